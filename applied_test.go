@@ -13,13 +13,13 @@ import (
 var deterministic = []string{
 	"bytes", "cmp", "encoding", "encoding/base64", "encoding/binary", "encoding/hex", "errors", "fmt", "hash", "io", "maps", "math/big", "math/bits", "reflect",
 	"slices", "sort", "strconv", "strings", "sync", "sync/atomic", "time", "unicode/utf16", "unicode/utf8",
-	"crypto", "crypto/ecdsa", "crypto/elliptic", "crypto/rsa", "crypto/sha256", "crypto/sha512", // mathematics, within the bounds of trust/certs
+	"crypto", "crypto/ecdsa", "crypto/elliptic", "crypto/rsa", "crypto/sha256", "crypto/sha512", // mathematics, within the bounds of trust/crypto/certs
 	"github.com/emmansun/gmsm/sm2", "github.com/emmansun/gmsm/sm3", "github.com/fxamacker/cbor/v2", "github.com/transparency-dev/merkle/compact",
 	"golang.org/x/crypto/cryptobyte", "golang.org/x/crypto/cryptobyte/asn1", "golang.org/x/text/encoding", "golang.org/x/text/encoding/simplifiedchinese",
 }
 
 const (
-	tables  = "it uses the toolchain's Unicode tables, which grow; use trust/characters, or compare bytes"
+	tables  = "it uses the toolchain's Unicode tables, which grow; use trust/encoding/characters, or compare bytes"
 	clock   = "nodes apply at different times; the command carries its own"
 	zone    = "the time zone is the machine's; use trust.Time"
 	order   = "equal elements come in an order that changes with the toolchain; use slices.SortStableFunc"
@@ -38,9 +38,9 @@ var forbidden = map[string]string{
 	"time.Local": zone, "time.LoadLocation": zone, "(time.Time).Local": zone, "(time.Time).In": zone, "(time.Time).Zone": zone,
 	"time.Parse": parsing + "; use trust.ParseTime", "time.ParseInLocation": parsing + "; use trust.ParseTime", "time.ParseDuration": parsing,
 	"slices.SortFunc": order, "sort.Slice": order, "sort.Sort": order,
-	"net/url": parsing + "; use trust/characters", "net/netip": parsing + "; use trust/characters", "net": parsing + "; use trust/characters", "net/mail": parsing, "mime": parsing,
-	"encoding/json": parsing + "; use trust/strictjson", "encoding/json/v2": parsing + "; use trust/strictjson", "encoding/xml": parsing, "regexp": parsing, "text/template": parsing,
-	"crypto/x509": parsing + "; use trust/certs", "github.com/emmansun/gmsm/smx509": parsing + "; use trust/certs", "encoding/asn1.Unmarshal": parsing + "; use cryptobyte",
+	"net/url": parsing + "; use trust/encoding/characters", "net/netip": parsing + "; use trust/encoding/characters", "net": parsing + "; use trust/encoding/characters", "net/mail": parsing, "mime": parsing,
+	"encoding/json": parsing + "; use trust/encoding/strictjson", "encoding/json/v2": parsing + "; use trust/encoding/strictjson", "encoding/xml": parsing, "regexp": parsing, "text/template": parsing,
+	"crypto/x509": parsing + "; use trust/crypto/certs", "github.com/emmansun/gmsm/smx509": parsing + "; use trust/crypto/certs", "encoding/asn1.Unmarshal": parsing + "; use cryptobyte",
 	"os": "the environment, the disk and the process are this node's alone", "runtime": "it depends on the machine", "hash/maphash": "it is seeded anew in each process",
 	"math/rand": "random values differ between nodes", "math/rand/v2": "random values differ between nodes", "crypto/rand": "random values differ between nodes",
 	"maps.Keys": ranged, "maps.Values": ranged, "maps.All": ranged, "(reflect.Value).MapRange": ranged, "(reflect.Value).MapKeys": ranged,
@@ -48,24 +48,24 @@ var forbidden = map[string]string{
 
 // harmless maps exempt functions to the reason why their results are deterministic.
 var harmless = map[string]string{
-	"trust/strictjson.appendMap":             "sorts",
-	"(*trust/statuslog.Kind).UnmarshalText":  "names are unique",
-	"consensus/state.byKey":                  "no two are equal",
-	"(*trust/sm2sig.Tables).wakeUp":          "randomness affects only the speed",
-	"trust/certs.canonicalRDN":               "equal ones are the same bytes",
-	"(*trust/budget.Budget).Err":             "apply's budgets cannot be canceled",
-	"trust/certs.pssHashes":                  "fills another map",
-	"consensus/state.DecompressList":         "decompression is deterministic (RFC 8878); apply passes this function on without calling it",
-	"trust/strictjson.appendValue":           "only command output has floats; signed formats have none",
-	"trust/strictjson.appendFloat":           "only command output has floats; signed formats have none",
-	"(*trust/strictjson.scanner).readNumber": "accepts only integers",
+	"trust/encoding/strictjson.appendMap":             "sorts",
+	"(*trust/status/statuslog.Kind).UnmarshalText":    "names are unique",
+	"consensus/state.byKey":                           "no two are equal",
+	"(*trust/crypto/sm2sig.Tables).wakeUp":            "randomness affects only the speed",
+	"trust/crypto/certs.canonicalRDN":                 "equal ones are the same bytes",
+	"(*trust/budget.Budget).Err":                      "apply's budgets cannot be canceled",
+	"trust/crypto/certs.pssHashes":                    "fills another map",
+	"consensus/state.DecompressList":                  "decompression is deterministic (RFC 8878); apply passes this function on without calling it",
+	"trust/encoding/strictjson.appendValue":           "only command output has floats; signed formats have none",
+	"trust/encoding/strictjson.appendFloat":           "only command output has floats; signed formats have none",
+	"(*trust/encoding/strictjson.scanner).readNumber": "accepts only integers",
 }
 
 // TestApplyRestsOnStateAndCommand checks that the replicated state depends only on the log. Code reachable from apply must not use
 // Unicode tables, the environment, the clock, map order, floating point or unstable parsers. Nodes run different builds during an
 // upgrade, and a different result would split the cluster.
 func TestApplyRestsOnStateAndCommand(t *testing.T) {
-	r := loadReach(t, "./consensus/state", "consensus/store", "consensus/cryptfs", "trust/sm4/atrest") // the database and its files
+	r := loadReach(t, "./consensus/state", "consensus/storage/store", "consensus/storage/cryptfs", "trust/crypto/sm4/atrest") // the database and its files
 	r.start(t, "consensus/state.Load")
 	r.start(t, "(*consensus/state.Machine).Apply")
 	sorted := map[ast.Node]bool{} // what slices.Sorted is called with
@@ -100,7 +100,7 @@ func TestApplyRestsOnStateAndCommand(t *testing.T) {
 			}
 		}
 	})
-	for _, name := range []string{"trust/national.checkText", "trust/characters.ValidHTTPS", "trust/strictjson.Unmarshal", "trust/certs.readTime", "(*consensus/state.Machine).compact"} {
+	for _, name := range []string{"trust/registry/national.checkText", "trust/encoding/characters.ValidHTTPS", "trust/encoding/strictjson.Unmarshal", "trust/crypto/certs.readTime", "(*consensus/state.Machine).compact"} {
 		found := false
 		for o := range r.from {
 			found = found || short(o) == name

@@ -16,7 +16,7 @@ func TestArchitecture(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Run("the store hides Pebble's types", func(t *testing.T) { // see consensus/store/opaque.go
+	t.Run("the store hides Pebble's types", func(t *testing.T) { // see consensus/storage/store/opaque.go
 		store := program.packages[module+"/consensus/store"]
 		for _, o := range program.info.Defs {
 			if o == nil || o.Pkg() != store {

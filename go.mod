@@ -134,6 +134,6 @@ require (
 	lukechampine.com/blake3 v1.4.1 // indirect
 )
 
-replace github.com/boltdb/bolt => ./consensus/raftlog/boltdb
+replace github.com/boltdb/bolt => ./consensus/storage/raftlog/boltdb
 
-replace github.com/DataDog/zstd => ./consensus/store/zstd
+replace github.com/DataDog/zstd => ./consensus/storage/store/zstd

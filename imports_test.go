@@ -31,25 +31,25 @@ var layers = map[string][]string{
 
 // importers maps a restricted library to the directories that may import it, tests included.
 var importers = map[string][]string{
-	"github.com/emmansun/gmsm":            {"trust/sm3", "trust/sm4", "trust/sm2sig", "trust/certs", "node/keyfile", "node/tlcp"},
+	"github.com/emmansun/gmsm":            {"trust/crypto/sm3", "trust/crypto/sm4", "trust/crypto/sm2sig", "trust/crypto/certs", "node/keys/keyfile", "node/channel/tlcp"},
 	"github.com/hashicorp/raft":           {"consensus"},
 	"github.com/hashicorp/raft-autopilot": {"consensus"},
-	"github.com/cockroachdb/pebble":       {"consensus", "node/records", "node/licences", "node/nodetest"},
+	"github.com/cockroachdb/pebble":       {"consensus", "node/services/records", "node/services/licences", "node/localnet/nodetest"},
 	"go.etcd.io/bbolt":                    {"consensus"},
-	"github.com/klauspost/compress":       {"consensus", "node/nodetest", "trust/credential/ofd"},
+	"github.com/klauspost/compress":       {"consensus", "node/localnet/nodetest", "trust/credential/ofd"},
 	"github.com/libp2p/go-libp2p":         {"federation", "node"},
-	"github.com/transparency-dev/merkle":  {"trust/statuslog"},
+	"github.com/transparency-dev/merkle":  {"trust/status/statuslog"},
 	"github.com/veraison/go-cose":         {"trust"},
 	"github.com/makiuchi-d/gozxing":       {"trust/credential/photo"},
 	"golang.org/x/image":                  {"trust/credential/photo"},
 	"github.com/prometheus/client_golang": {"consensus", "federation", "node"},
 	"github.com/chromedp":                 {"node/console"},
-	"github.com/coreos/go-oidc":           {"node/openid"},
-	"golang.org/x/oauth2":                 {"node/openid"},
+	"github.com/coreos/go-oidc":           {"node/access/openid"},
+	"golang.org/x/oauth2":                 {"node/access/openid"},
 	"github.com/ebitengine/purego":        {"cmd/hutong-sdf"},
 	"github.com/twmb/franz-go":            {"cmd/hutong-kafka"},
 	"github.com/spf13/cobra":              {"cmd"},
-	"github.com/tjfoc/gmsm":               {"node/tlcp"},
+	"github.com/tjfoc/gmsm":               {"node/channel/tlcp"},
 }
 
 // ioPackages lists the packages that trust may import only in tests.
@@ -143,7 +143,7 @@ func TestWhatShips(t *testing.T) {
 		t.Fatalf("go list -deps names %d packages: the test looks for the wrong thing", len(packages))
 	}
 	unwanted := []string{"github.com/quic-go/", "github.com/pion/", "go.uber.org/fx", "github.com/tjfoc/"}
-	for _, part := range []string{"cmd/hutong-bench", "node/sample", "node/model", "trust/credential/costly"} {
+	for _, part := range []string{"cmd/hutong-bench", "node/localnet/sample", "node/model", "trust/trusttest/costly"} {
 		unwanted = append(unwanted, module+"/"+part)
 	}
 	for _, line := range packages {

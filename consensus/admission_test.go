@@ -14,11 +14,11 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/datadir"
-	"github.com/hutong-project/hutong/consensus/freeports"
 	"github.com/hutong-project/hutong/consensus/lifecycle"
 	"github.com/hutong-project/hutong/consensus/peers"
+	"github.com/hutong-project/hutong/consensus/transport/freeports"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // wired is a cluster with real disks, ports and handshakes.

@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/calls"
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/forward"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // Writes through a follower get busy while the other provinces are behind, and late confirmations space the heads.

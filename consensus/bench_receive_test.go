@@ -11,7 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // BenchmarkReceive compares appending local batches of 1,000 events, eight at a time, with adopting the same batches as a foreign log.

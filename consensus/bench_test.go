@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/heads"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // BenchmarkAppend appends batches of 1,000 events to three nodes over TCP, one after the other.

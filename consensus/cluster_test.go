@@ -15,8 +15,8 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/calls"
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/trust/head"
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
 // node is a member of a test cluster. Its files and log survive a restart.

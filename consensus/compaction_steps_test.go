@@ -10,8 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/trust/compaction"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/compaction"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // crash simulates a power loss and restarts the node.

@@ -9,11 +9,11 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/head"
-	"github.com/hutong-project/hutong/trust/list"
-	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // checkDoubts checks that every way to read the foreign log finds exactly these credentials in doubt.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 // The revocations under a subject key must not vanish with it.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/disk"
+	"github.com/hutong-project/hutong/consensus/storage/disk"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 

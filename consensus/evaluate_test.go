@@ -6,8 +6,8 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/list"
-	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // A forwarded list is in force on every node, without the anchors that claim too much.

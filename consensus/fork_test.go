@@ -7,10 +7,10 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/evidence"
-	"github.com/hutong-project/hutong/trust/head"
-	"github.com/hutong-project/hutong/trust/national"
-	"github.com/hutong-project/hutong/trust/statuslog/statuslogtest"
+	"github.com/hutong-project/hutong/trust/registry/evidence"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog/statuslogtest"
 )
 
 // The proof of a fork is stored on every node and survives a restart and a new session. A third party can verify the export with the

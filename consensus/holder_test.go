@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
 // gatedKey signs once its gate returns nil.

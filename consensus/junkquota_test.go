@@ -9,8 +9,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/adopt"
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/list"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // A thief of the head key can fill a log with unsigned or repeated leaves, so a quota limits them. Leaves that an authority signed are

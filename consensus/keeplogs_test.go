@@ -12,9 +12,9 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/state"
-	"github.com/hutong-project/hutong/trust/dsse"
-	"github.com/hutong-project/hutong/trust/list"
-	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 var keep = flag.Bool("keep", false, "make the kept logs of consensus/state anew, after a deliberate change of what commands do")

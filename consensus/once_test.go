@@ -18,7 +18,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // once has the operator sign a revocation of name under a key, through a node.

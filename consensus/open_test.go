@@ -18,9 +18,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/freeports"
 	"github.com/hutong-project/hutong/consensus/lifecycle"
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/transport/freeports"
 	"github.com/hutong-project/hutong/trust"
 )
 

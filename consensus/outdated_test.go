@@ -7,7 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // An outdated node applies the national list that raises the format version and nothing after it, whichever node leads. It catches up

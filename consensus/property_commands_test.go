@@ -10,10 +10,10 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/head"
-	"github.com/hutong-project/hutong/trust/list"
-	"github.com/hutong-project/hutong/trust/national"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // adoptNational proposes the next list, a known one, a rival, or one whose predecessor is missing.

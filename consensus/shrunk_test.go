@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 // A signed foreign trust list that drops its entries is accepted, and flagged on every node until a list restores them. The own cluster

@@ -5,8 +5,8 @@ import (
 	"sync"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/trust/sm2sig"
-	"github.com/hutong-project/hutong/trust/sm4/atrest"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
 // encrypted gives the nodes a storage key. The build tag of that name sets it; .ci/run lists the tests that support this.

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // A suspended hosted jurisdiction gets no new heads, so that its last one can be named at its withdrawal. The host's heads continue.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/freeports"
+	"github.com/hutong-project/hutong/consensus/transport/freeports"
 )
 
 // wires are the registries of one process.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/freeports"
 	"github.com/hutong-project/hutong/consensus/settings"
 	"github.com/hutong-project/hutong/consensus/transport"
+	"github.com/hutong-project/hutong/consensus/transport/freeports"
 	"github.com/hutong-project/hutong/trust"
 )
 

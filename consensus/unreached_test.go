@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/freeports"
 	"github.com/hutong-project/hutong/consensus/peers"
+	"github.com/hutong-project/hutong/consensus/transport/freeports"
 )
 
 // An isolated node reports each unreachable member with its address and the error.

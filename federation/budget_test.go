@@ -8,7 +8,7 @@ import (
 
 	"github.com/hutong-project/hutong/federation/admission"
 	"github.com/hutong-project/hutong/federation/wire"
-	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 // A peer that exhausts its budget is rejected and counted until the budget refills. Other peers are still served.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/head"
+	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
 // maxMarks bounds the marks of one log at one target. A leaf before the oldest mark gets that mark's time.

@@ -5,7 +5,7 @@ import (
 	"github.com/multiformats/go-multiaddr"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // CheckDialable returns a Malformed refusal if a peer has an invalid id, no address, or an address other than TCP at an IP address or

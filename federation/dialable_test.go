@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // CheckDialable reports unreachable peers to the signer of a list.

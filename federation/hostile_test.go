@@ -19,8 +19,8 @@ import (
 	"github.com/hutong-project/hutong/federation/admission"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/head"
-	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 // swallow makes a bare host accept streams and never respond.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/head"
+	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
 const (

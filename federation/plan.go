@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/federation/wire"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/federation/transport"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/head"
-	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // A candidate is a received head on its way to adoption. Its attached data is untrusted.

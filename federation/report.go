@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/federation/transport"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/head"
+	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
 // A table stores one value for each province under a lock. Its keys are limited to the national list. The zero value is ready to use.

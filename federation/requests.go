@@ -9,7 +9,7 @@ import (
 
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // SubjectKey fetches a province's subject key from its peers, or else from other connected peers, and verifies its SM3. The error wraps

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // A cluster holds a copy of a list that lacks the new key's signature. When the old key is revoked, it fetches a complete copy. If

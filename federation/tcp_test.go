@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/federation/transport"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // eventually waits for a condition in real time.

@@ -13,10 +13,10 @@ import (
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/httpapi"
-	"github.com/hutong-project/hutong/node/ownlists"
+	"github.com/hutong-project/hutong/node/status/ownlists"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // registryAdapter adapts the registry to the federation and the other readers of its published view.

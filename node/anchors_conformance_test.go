@@ -15,13 +15,13 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/certs"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
-	"github.com/hutong-project/hutong/trust/identifier"
-	"github.com/hutong-project/hutong/trust/list"
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -30,7 +30,7 @@ import (
 // observer is a province without certificates of its own: it learns everything over libp2p.
 const observer = trust.Province("100000")
 
-// maxGenuine is how many provinces get a cluster. TestConformanceGenuineAnchors of trust/list looks at all.
+// maxGenuine is how many provinces get a cluster. TestConformanceGenuineAnchors of trust/registry/list looks at all.
 const maxGenuine = 6
 
 // genuine is the content of the directory of genuine certificates.

@@ -10,18 +10,18 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/auditlog"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/courier"
-	"github.com/hutong-project/hutong/node/keyholder"
-	"github.com/hutong-project/hutong/node/release"
-	"github.com/hutong-project/hutong/node/services"
+	"github.com/hutong-project/hutong/node/keys/keyholder"
+	"github.com/hutong-project/hutong/node/ops/auditlog"
+	"github.com/hutong-project/hutong/node/ops/release"
+	"github.com/hutong-project/hutong/node/services/courier"
+	"github.com/hutong-project/hutong/node/services/questions"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
-	"github.com/hutong-project/hutong/trust/sm2sig"
-	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
 func auditName(cfg *config.Config) string { return cfg.Province + "/" + cfg.Node }
@@ -134,7 +134,7 @@ type auditedHome struct {
 func (h auditedHome) Ask(ctx context.Context, q ask.Question) ask.Answer {
 	e := auditlog.Entry{Action: "question", Request: q.ID, Who: string(q.From), Role: "province", Office: string(q.Authority)}
 	asked := q
-	_ = services.Normalize(&asked) // the home reports the fault
+	_ = questions.Normalize(&asked) // the home reports the fault
 	e.NoteQuestion(&asked)
 	later := ask.Answer{ID: q.ID, Outcome: ask.TryLater}
 	if auditlog.Changes(&q) && h.log.Begin(e) != nil {

@@ -15,16 +15,16 @@ import (
 
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/access/login"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/auditlog"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/keyholder"
-	"github.com/hutong-project/hutong/node/keyholder/holdertest"
-	"github.com/hutong-project/hutong/node/login"
-	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/node/keys/keyholder"
+	"github.com/hutong-project/hutong/node/keys/keyholder/holdertest"
+	"github.com/hutong-project/hutong/node/localnet/nodetest"
+	"github.com/hutong-project/hutong/node/ops/auditlog"
 	"github.com/hutong-project/hutong/trust/ask"
-	"github.com/hutong-project/hutong/trust/sm2sig"
-	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
 )
 
 // Check opens the files that a configuration names and starts nothing. The error lists each file that is unreadable or exposed to other

@@ -13,12 +13,12 @@ import (
 	"github.com/hutong-project/hutong/consensus/calls"
 	"github.com/hutong-project/hutong/federation"
 	"github.com/hutong-project/hutong/federation/wire"
-	"github.com/hutong-project/hutong/node/login"
-	"github.com/hutong-project/hutong/node/records"
-	"github.com/hutong-project/hutong/node/session"
-	"github.com/hutong-project/hutong/node/subjectkeys"
+	"github.com/hutong-project/hutong/node/access/login"
+	"github.com/hutong-project/hutong/node/access/session"
+	"github.com/hutong-project/hutong/node/services/records"
+	"github.com/hutong-project/hutong/node/status/subjectkeys"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // The calls that this package adds to those of consensus. docs/cluster.md lists all of them.

@@ -2,7 +2,7 @@ package node
 
 import (
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/courier"
+	"github.com/hutong-project/hutong/node/services/courier"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 )

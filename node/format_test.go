@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/nodetest"
-	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/node/localnet/nodetest"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 

@@ -13,13 +13,13 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 
-	"github.com/hutong-project/hutong/node/clustertls"
+	"github.com/hutong-project/hutong/node/channel/clustertls"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/keyfile"
-	"github.com/hutong-project/hutong/trust/sm2sig"
-	"github.com/hutong-project/hutong/trust/sm4/atrest"
-	"github.com/hutong-project/hutong/trust/statuslog"
-	"github.com/hutong-project/hutong/trust/tokenstatus"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
 
 // keys are the private keys that a node holds.

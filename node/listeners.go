@@ -9,10 +9,10 @@ import (
 	"net"
 
 	"github.com/hutong-project/hutong/consensus/transport"
+	"github.com/hutong-project/hutong/node/channel/tlcpcert"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/httpapi"
-	"github.com/hutong-project/hutong/node/keyfile"
-	"github.com/hutong-project/hutong/node/tlcpcert"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
 )
 
 // httpPairs has the TLCP files of the HTTP listeners and clients, by the name of their setting.

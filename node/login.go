@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 
+	"github.com/hutong-project/hutong/node/access/login"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/login"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
 func (s *startup) signedRequests() *login.Verifier {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/wire"
 	federationwire "github.com/hutong-project/hutong/federation/wire"
-	"github.com/hutong-project/hutong/node/sample"
+	"github.com/hutong-project/hutong/node/localnet/sample"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )

@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 
-	"github.com/hutong-project/hutong/node/objections"
+	"github.com/hutong-project/hutong/node/services/objections"
 	"github.com/hutong-project/hutong/trust/ask"
 )
 

@@ -12,12 +12,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/backups"
 	"github.com/hutong-project/hutong/node/httpapi"
-	"github.com/hutong-project/hutong/node/release"
-	"github.com/hutong-project/hutong/node/vitals"
+	"github.com/hutong-project/hutong/node/ops/backups"
+	"github.com/hutong-project/hutong/node/ops/release"
+	"github.com/hutong-project/hutong/node/ops/vitals"
 )
 
 // publicationLimit is the longest time that hutong_publication_seconds records.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // oneCaller accepts any token as that of one principal.

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"slices"
 
-	"github.com/hutong-project/hutong/trust/sm4/atrest"
+	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
 // personal lists the log attributes that may contain a person's name. No other attribute may contain one.

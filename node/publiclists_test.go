@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/keyfile"
-	"github.com/hutong-project/hutong/node/keyholder"
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/keys/keyholder"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
 // TestListSigner: lists are signed by the key that is named for them, of either kind, and else by the operator's.

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 // Done becomes true only after each trust list was parsed once. Later lists are parsed without a request.

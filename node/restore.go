@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/consensus/datadir"
 	"github.com/hutong-project/hutong/consensus/repair"
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/node/config"
 )
 

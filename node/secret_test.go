@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/access/session"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/keyfile"
-	"github.com/hutong-project/hutong/node/nodetest"
-	"github.com/hutong-project/hutong/node/session"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/keyfile"
-	"github.com/hutong-project/hutong/node/keyholder"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/keys/keyholder"
 )
 
 // Guard returns what opens the keys of a node. The caller closes it.

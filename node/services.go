@@ -1,16 +1,16 @@
 package node
 
 import (
-	"github.com/hutong-project/hutong/consensus/store"
-	"github.com/hutong-project/hutong/node/services"
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/node/services/questions"
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
 // questionServices are the parts that ask and answer questions.
 type questionServices struct {
-	store, objections services.Answerer // optional; set before openServices
-	asker             *services.Asker
-	home              *services.Home
+	store, objections questions.Answerer // optional; set before openServices
+	asker             *questions.Asker
+	home              *questions.Home
 }
 
 // openServices starts to answer questions. It needs the federation.
@@ -19,7 +19,7 @@ func (s *startup) openServices() error {
 	if err != nil {
 		return err
 	}
-	c := services.Config{
+	c := questions.Config{
 		Own: s.cfg.Code(), Registry: registryAdapter{s.registry}, SubjectKeys: s.subjects, Now: s.now, Logger: s.log.With("part", "services"),
 		Settings: s.cfg.Services, Key: key, Ledger: registryAdapter{s.registry},
 		Store: s.services.store, Objections: s.services.objections,
@@ -27,23 +27,23 @@ func (s *startup) openServices() error {
 	if s.records != nil {
 		c.Records = s.records
 	}
-	home := services.NewHome(c)
+	home := questions.NewHome(c)
 	courier, err := s.openCourier(home)
 	if err != nil {
 		return err
 	}
-	s.services.home, s.services.asker = home, services.NewAsker(c, home, courier)
+	s.services.home, s.services.asker = home, questions.NewAsker(c, home, courier)
 	return s.metrics.Register(home.Collector())
 }
 
-// Read implements services.Registry.
+// Read implements questions.Registry.
 func (b registryAdapter) Read(f func(*registry.View, registry.StatusReader)) {
 	reading := b.Reading()
 	defer reading.Close()
 	f(reading.View, reading)
 }
 
-// ReadNotes implements services.Ledger.
+// ReadNotes implements questions.Ledger.
 func (b registryAdapter) ReadNotes(f func(store.Reader) error) error {
 	reading := b.Reading()
 	defer reading.Close()

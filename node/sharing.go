@@ -6,9 +6,9 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/services"
-	"github.com/hutong-project/hutong/node/sharing"
-	"github.com/hutong-project/hutong/node/upstream"
+	"github.com/hutong-project/hutong/node/services/questions"
+	"github.com/hutong-project/hutong/node/services/sharing"
+	"github.com/hutong-project/hutong/node/services/upstream"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -46,7 +46,7 @@ func (s *startup) openSharing() error {
 	}
 	sessions, ledger := s.cluster.sessions, registryAdapter{s.registry}
 	s.sharing = sharing.New(sharing.Config{
-		Asker: s.services.asker, Settings: *s.cfg.API.Sharing, Now: s.now, Explain: services.Explain,
+		Asker: s.services.asker, Settings: *s.cfg.API.Sharing, Now: s.now, Explain: questions.Explain,
 		LinkKey: [16]byte(key[:]), Spend: ledger.spendLink, HomeOf: s.services.asker.Destination,
 		Authenticate: func(token string) (sharing.Client, bool) {
 			p, err := sessions.Direct(token)

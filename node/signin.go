@@ -9,12 +9,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hutong-project/hutong/node/apitls"
+	"github.com/hutong-project/hutong/node/access/login"
+	"github.com/hutong-project/hutong/node/access/openid"
+	"github.com/hutong-project/hutong/node/access/session"
+	"github.com/hutong-project/hutong/node/channel/apitls"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/keyfile"
-	"github.com/hutong-project/hutong/node/login"
-	"github.com/hutong-project/hutong/node/openid"
-	"github.com/hutong-project/hutong/node/session"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
 )
 
 // clusterKey derives a key from the cluster secret.

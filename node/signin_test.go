@@ -18,10 +18,10 @@ import (
 
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/apitls"
+	"github.com/hutong-project/hutong/node/channel/apitls"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/localnet"
-	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 

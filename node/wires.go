@@ -6,15 +6,15 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/node/clustertls"
+	"github.com/hutong-project/hutong/node/channel/clustertls"
+	"github.com/hutong-project/hutong/node/channel/tlcpcert"
+	"github.com/hutong-project/hutong/node/channel/tlcpnodes"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/expiry"
-	"github.com/hutong-project/hutong/node/keyfile"
-	"github.com/hutong-project/hutong/node/tlcpcert"
-	"github.com/hutong-project/hutong/node/tlcpnodes"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/ops/expiry"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/national"
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // A clusterCertificate is the content of cluster.tls or of cluster.tlcp.

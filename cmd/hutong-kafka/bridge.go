@@ -16,10 +16,10 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/atomicfile"
+	"github.com/hutong-project/hutong/node/config/atomicfile"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
 const (

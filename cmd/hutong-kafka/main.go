@@ -21,8 +21,8 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/help"
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
-	"github.com/hutong-project/hutong/node/keyfile"
-	"github.com/hutong-project/hutong/node/keyholder"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/keys/keyholder"
 	"github.com/hutong-project/hutong/trust"
 )
 

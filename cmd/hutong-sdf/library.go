@@ -11,9 +11,9 @@ import (
 
 	"github.com/ebitengine/purego"
 
-	"github.com/hutong-project/hutong/node/keyholder/frame"
-	"github.com/hutong-project/hutong/node/keyholder/sdf"
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/node/keys/keyholder/frame"
+	"github.com/hutong-project/hutong/node/keys/keyholder/sdf"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
 // The structures of GM/T 0018-2012. A number is right-aligned in 64 bytes. Open arrays have room for vendors' longer variants.

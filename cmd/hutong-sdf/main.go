@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/hutong-project/hutong/node/keyholder/frame"
-	"github.com/hutong-project/hutong/node/keyholder/sdf"
+	"github.com/hutong-project/hutong/node/keys/keyholder/frame"
+	"github.com/hutong-project/hutong/node/keys/keyholder/sdf"
 )
 
 // Some libraries tie a session to its thread.

@@ -15,12 +15,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/keyholder"
-	"github.com/hutong-project/hutong/node/keyholder/holder"
-	"github.com/hutong-project/hutong/node/keyholder/holdertest"
-	"github.com/hutong-project/hutong/node/keyholder/sdf"
+	"github.com/hutong-project/hutong/node/keys/keyholder"
+	"github.com/hutong-project/hutong/node/keys/keyholder/holder"
+	"github.com/hutong-project/hutong/node/keys/keyholder/holdertest"
+	"github.com/hutong-project/hutong/node/keys/keyholder/sdf"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )

@@ -5,7 +5,7 @@ import (
 	"syscall/js"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/pack"
+	"github.com/hutong-project/hutong/trust/offline/pack"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 

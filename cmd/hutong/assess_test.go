@@ -54,7 +54,7 @@ func TestAssessmentRecipe(t *testing.T) {
 // The commands and settings in the page's table and in the report's remedies exist.
 func TestAssessmentNamesWhatExists(t *testing.T) {
 	var text []byte
-	for _, file := range append(trusttest.Must(filepath.Glob("../../node/assess/*.go")), "../../node/assess/items.txt") {
+	for _, file := range append(trusttest.Must(filepath.Glob("../internal/assess/*.go")), "../internal/assess/items.txt") {
 		text = append(text, trusttest.Must(os.ReadFile(file))...)
 	}
 	commands := regexp.MustCompile(`hutong((?: [a-z][a-z-]+)+)((?: --[a-z-]+| [A-Z]+)*)`).FindAllStringSubmatch(string(text), -1)

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/node/auditlog"
-	"github.com/hutong-project/hutong/node/keyfile"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/ops/auditlog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 

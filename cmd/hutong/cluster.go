@@ -12,8 +12,8 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keys/keydir"
 )
 
 func clusterCommand() *cobra.Command {

@@ -18,7 +18,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/bundle"
+	"github.com/hutong-project/hutong/trust/offline/bundle"
 )
 
 // nodeTomorrow CONFIG is `hutong node` with a clock that jumps 25 hours ahead once the working directory has a file "tomorrow".

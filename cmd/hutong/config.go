@@ -9,13 +9,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
 	"github.com/hutong-project/hutong/node"
-	"github.com/hutong-project/hutong/node/ceremony/keydir"
-	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/keyfile"
-	"github.com/hutong-project/hutong/node/signedfile"
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/node/config/signedfile"
+	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
 // uncheckedProvinceDir is provinceDir for the commands that sign files as they are.

@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
-	"github.com/hutong-project/hutong/node/ceremony/keydir"
-	"github.com/hutong-project/hutong/node/keyfile"
-	"github.com/hutong-project/hutong/node/signedfile"
+	"github.com/hutong-project/hutong/node/config/signedfile"
+	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 )
 

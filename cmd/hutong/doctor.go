@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
-	"github.com/hutong-project/hutong/node/doctor"
+	"github.com/hutong-project/hutong/node/ops/doctor"
 )
 
 // installedConfig is the configuration that the systemd unit uses.

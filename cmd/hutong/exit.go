@@ -10,16 +10,16 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
 	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/consensus/lifecycle"
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/ceremony/signing"
-	"github.com/hutong-project/hutong/node/keyholder/keylog"
-	"github.com/hutong-project/hutong/node/keyholder/sdf"
-	"github.com/hutong-project/hutong/node/tlcp"
+	"github.com/hutong-project/hutong/node/channel/tlcp"
+	"github.com/hutong-project/hutong/node/keys/keyholder/keylog"
+	"github.com/hutong-project/hutong/node/keys/keyholder/sdf"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/sm4/atrest"
+	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 

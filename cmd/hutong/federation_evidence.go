@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
-	proof "github.com/hutong-project/hutong/trust/evidence"
-	"github.com/hutong-project/hutong/trust/national"
+	proof "github.com/hutong-project/hutong/trust/registry/evidence"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 func federationEvidence() *cobra.Command {

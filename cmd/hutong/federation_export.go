@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/consensus/osfile"
+	"github.com/hutong-project/hutong/consensus/storage/osfile"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/trust/bundle"
+	"github.com/hutong-project/hutong/trust/offline/bundle"
 )
 
 type exportOutput struct {

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	proof "github.com/hutong-project/hutong/trust/evidence"
-	"github.com/hutong-project/hutong/trust/head"
+	proof "github.com/hutong-project/hutong/trust/registry/evidence"
+	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
 // A third party needs only a national list to verify proofs. An invalid proof is reported.

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/atomicfile"
-	"github.com/hutong-project/hutong/node/feed"
+	"github.com/hutong-project/hutong/node/config/atomicfile"
+	"github.com/hutong-project/hutong/node/status/feed"
 	"github.com/hutong-project/hutong/trust"
 )
 

@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
-	"github.com/hutong-project/hutong/node/ceremony/province"
-	"github.com/hutong-project/hutong/node/courier"
-	"github.com/hutong-project/hutong/node/guest"
+	"github.com/hutong-project/hutong/node/services/courier"
+	"github.com/hutong-project/hutong/node/services/guest"
 	"github.com/hutong-project/hutong/trust"
 )
 

@@ -9,10 +9,10 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/hutong-project/hutong/node/keyfile"
-	"github.com/hutong-project/hutong/node/keyholder/holder"
-	"github.com/hutong-project/hutong/node/keyholder/holdertest"
-	"github.com/hutong-project/hutong/node/keyholder/sdf"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/keys/keyholder/holder"
+	"github.com/hutong-project/hutong/node/keys/keyholder/holdertest"
+	"github.com/hutong-project/hutong/node/keys/keyholder/sdf"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )

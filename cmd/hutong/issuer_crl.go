@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/certs"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
 func issuerImportCRL() *cobra.Command {

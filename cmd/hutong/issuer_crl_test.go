@@ -10,9 +10,9 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/certs"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
 // makeCRL is the script command crl OUT DIR NUMBER ARG…. It creates a CRL of the CA in the key directory DIR. An ARG is made=DURATION

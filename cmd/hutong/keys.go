@@ -17,11 +17,11 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/hutong-project/hutong/node/ceremony/keydir"
-	"github.com/hutong-project/hutong/node/keyholder"
-	"github.com/hutong-project/hutong/node/keyholder/holder"
-	"github.com/hutong-project/hutong/node/keyholder/sdf"
-	"github.com/hutong-project/hutong/node/sdnotify"
+	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/keys/keyholder"
+	"github.com/hutong-project/hutong/node/keys/keyholder/holder"
+	"github.com/hutong-project/hutong/node/keys/keyholder/sdf"
+	"github.com/hutong-project/hutong/node/ops/sdnotify"
 )
 
 const holderDirUsage = "the key holder's directory"

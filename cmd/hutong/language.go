@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/help"
-	"github.com/hutong-project/hutong/node/loglimit"
-	"github.com/hutong-project/hutong/node/words"
+	"github.com/hutong-project/hutong/node/ops/loglimit"
+	"github.com/hutong-project/hutong/node/ops/words"
 )
 
 // localized is a stream for people. It translates text and puts local time beside UTC. A line must not span two writes.

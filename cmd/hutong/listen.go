@@ -7,10 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/node/keyfile"
-	"github.com/hutong-project/hutong/node/tlcp"
-	"github.com/hutong-project/hutong/node/tlcpcert"
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/node/channel/tlcp"
+	"github.com/hutong-project/hutong/node/channel/tlcpcert"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
 // tlcpServerFlags adds the flags of a command that serves HTTP. The result listens with TLCP if they are set, and otherwise calls other.

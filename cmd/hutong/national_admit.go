@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/node/ceremony/coordinator"
-	"github.com/hutong-project/hutong/node/ceremony/keydir"
-	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
+	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 )
 

@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/ceremony/coordinator"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 type sessionOutput struct {

@@ -6,10 +6,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/node/ceremony/coordinator"
-	"github.com/hutong-project/hutong/node/ceremony/keydir"
-	"github.com/hutong-project/hutong/node/ceremony/signing"
-	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
+	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 func nationalSigner() *cobra.Command {

@@ -6,10 +6,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 func provinceCommand() *cobra.Command {

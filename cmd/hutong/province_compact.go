@@ -8,11 +8,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/ceremony/province"
-	"github.com/hutong-project/hutong/node/ceremony/signing"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/compaction"
+	"github.com/hutong-project/hutong/trust/status/compaction"
 )
 
 // defaultRetention is how long obsolete batches are kept. It exceeds any expected outage or query about the past.

@@ -9,11 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/node/ceremony/keydir"
-	"github.com/hutong-project/hutong/node/ceremony/packing"
-	"github.com/hutong-project/hutong/node/ceremony/province"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/packing"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
 )
 
 var errNoConfigurations = errors.New("the nodes have no configurations yet; run `hutong province nodes`")

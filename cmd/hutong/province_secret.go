@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/node/ceremony/province"
-	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
 )
 
 func provinceSecretAdd() *cobra.Command {

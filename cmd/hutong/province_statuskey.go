@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/node/ceremony/keydir"
-	"github.com/hutong-project/hutong/node/ceremony/province"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
+	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
 )
 

@@ -7,11 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/node/ceremony/keydir"
-	"github.com/hutong-project/hutong/node/ceremony/province"
-	"github.com/hutong-project/hutong/node/keyfile"
-	"github.com/hutong-project/hutong/node/tlcp"
-	"github.com/hutong-project/hutong/node/tlcpcert"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
+	"github.com/hutong-project/hutong/node/channel/tlcp"
+	"github.com/hutong-project/hutong/node/channel/tlcpcert"
+	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
 )
 
 func provinceTLCP() *cobra.Command {

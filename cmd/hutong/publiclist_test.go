@@ -9,7 +9,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/hutong-project/hutong/trust/tokenstatus"
+	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
 
 // listed NODE URI IDX STATUS waits until the public status list has STATUS at IDX. NODE replaces the gateway in URI.

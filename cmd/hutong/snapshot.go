@@ -14,13 +14,13 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/consensus/repair"
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/sm4/atrest"
 )
 
 func snapshotCommand() *cobra.Command {

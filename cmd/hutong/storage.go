@@ -10,12 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/consensus/cryptfs"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
+	"github.com/hutong-project/hutong/consensus/storage/cryptfs"
 	"github.com/hutong-project/hutong/node"
-	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/keyfile"
-	"github.com/hutong-project/hutong/trust/sm4/atrest"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
 func storageCommand() *cobra.Command {

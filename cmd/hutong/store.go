@@ -13,12 +13,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/node/ceremony/authority"
-	"github.com/hutong-project/hutong/node/ceremony/keydir"
-	"github.com/hutong-project/hutong/node/keyfile"
-	"github.com/hutong-project/hutong/node/licences"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
+	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/services/licences"
 	"github.com/hutong-project/hutong/trust/ask"
-	"github.com/hutong-project/hutong/trust/copies"
+	"github.com/hutong-project/hutong/trust/credential/copies"
 )
 
 func storeCommand() *cobra.Command {

@@ -10,9 +10,9 @@ import (
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
-	"github.com/hutong-project/hutong/trust/national"
-	"github.com/hutong-project/hutong/trust/receipt"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/verdict"
+	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
 // A receiptCheck is the output of verify receipt.

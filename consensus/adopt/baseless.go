@@ -7,10 +7,10 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/reading"
 	"github.com/hutong-project/hutong/consensus/state"
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
 // An attacker with a stolen head key can pin arbitrary leaves, which every other province would store. The attacker cannot sign

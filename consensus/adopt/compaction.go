@@ -7,8 +7,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/reading"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/compaction"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/compaction"
 )
 
 // PlanCompaction returns a statement that drops all eligible leaves from the published part of this province's log, or nil if there are

@@ -7,11 +7,11 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/reading"
 	"github.com/hutong-project/hutong/consensus/state"
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/list"
-	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // commandTarget is the size in bytes at which a chain of national lists is split into several commands.

@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/reading"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/sm3"
-	"github.com/hutong-project/hutong/trust/tokenstatus"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
 
 // AdoptStatusList stores a copy of the status list that a province's trust list names at address. It is idempotent. Refusals: those of

@@ -14,8 +14,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/reading"
 	"github.com/hutong-project/hutong/consensus/settings"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
 // Config configures an Agreement.

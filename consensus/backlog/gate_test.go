@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/state"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // A fixture is a gate before a log that 32 provinces confirm on demand.

@@ -1,6 +1,6 @@
 package backlog
 
-import "github.com/hutong-project/hutong/trust/statuslog"
+import "github.com/hutong-project/hutong/trust/status/statuslog"
 
 const (
 	// smallEvents is the largest number of events in a small write, such as an officer's decision.

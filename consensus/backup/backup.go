@@ -12,19 +12,19 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/hutong-project/hutong/consensus/state"
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/sm3"
-	"github.com/hutong-project/hutong/trust/sm4/atrest"
-	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
 // A backup file is, with numbers big-endian:
 //
 //	magic "HUTONGBACKUP\x00\x00\x00\x02" (16 bytes; the last one is the format's version)
 //	length of the label (4), the label (JSON), SM3 of everything before (32)
-//	a snapshot archive of consensus/store, which ends with its own SM3
+//	a snapshot archive of consensus/storage/store, which ends with its own SM3
 //
 // If the label names a storage key, the archive is an encrypted stream whose purpose contains the label.
 const backupMagic = "HUTONGBACKUP\x00\x00\x00\x02"

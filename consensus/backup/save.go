@@ -9,7 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 )
 
 // Save stores the output of write as a backup file and returns its label and size. It syncs and verifies a temporary file before linking

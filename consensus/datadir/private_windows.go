@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/hutong-project/hutong/consensus/osfile"
+	"github.com/hutong-project/hutong/consensus/storage/osfile"
 )
 
 // checkPrivate rejects a directory that other users can access, because the registry names peers and authorities.

@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/settings"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // Call is the kind of call that carries a Request.

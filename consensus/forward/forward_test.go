@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/wire"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // A NotReady refusal does not resolve an earlier attempt with an unknown outcome.

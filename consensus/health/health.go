@@ -8,14 +8,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/audit"
 	"github.com/hutong-project/hutong/consensus/clocks"
-	"github.com/hutong-project/hutong/consensus/disk"
 	"github.com/hutong-project/hutong/consensus/lifecycle"
 	"github.com/hutong-project/hutong/consensus/peers"
 	"github.com/hutong-project/hutong/consensus/replica"
 	"github.com/hutong-project/hutong/consensus/settings"
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/state/audit"
+	"github.com/hutong-project/hutong/consensus/storage/disk"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 )
 
 const (

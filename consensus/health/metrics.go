@@ -10,9 +10,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hutong-project/hutong/consensus/backlog"
-	"github.com/hutong-project/hutong/consensus/raftlog"
 	"github.com/hutong-project/hutong/consensus/replica"
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/raftlog"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust/registry"
 )
 

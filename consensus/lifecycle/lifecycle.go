@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/disk"
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/storage/disk"
 )
 
 // Config configures a Supervisor.

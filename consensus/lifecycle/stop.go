@@ -3,8 +3,8 @@ package lifecycle
 import (
 	"errors"
 
-	"github.com/hutong-project/hutong/consensus/disk"
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/storage/disk"
 )
 
 // Exit codes of a node that cannot continue, in the spirit of sysexits.h. docs/cli.md lists them.

@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/hutong-project/hutong/consensus/disk"
+	"github.com/hutong-project/hutong/consensus/storage/disk"
 )
 
 // TestStopFor: each reason to stop has an exit code and a remedy of its own.

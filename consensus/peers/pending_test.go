@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/freeports"
 	"github.com/hutong-project/hutong/consensus/transport"
+	"github.com/hutong-project/hutong/consensus/transport/freeports"
 )
 
 // A silent untrusted client gets a bounded number of connections and does not evict those of other addresses.

@@ -8,9 +8,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/freeports"
 	"github.com/hutong-project/hutong/consensus/settings"
 	"github.com/hutong-project/hutong/consensus/transport"
+	"github.com/hutong-project/hutong/consensus/transport/freeports"
 )
 
 // The logged remedy matches the handshake error, over real TLS.

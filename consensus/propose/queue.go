@@ -9,7 +9,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/lifecycle"
 	"github.com/hutong-project/hutong/consensus/state"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 const (

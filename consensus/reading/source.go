@@ -7,11 +7,11 @@ import (
 	"sync/atomic"
 
 	"github.com/hutong-project/hutong/consensus/state"
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/statuslog"
-	"github.com/hutong-project/hutong/trust/tokenstatus"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
 
 // A Source provides the readings of one node. Its other read methods use the newest reading. It is safe for concurrent use.

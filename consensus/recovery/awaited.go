@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/head"
-	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // awaited describes the provinces whose answer is missing, or returns "". One confirmation publishes a batch, so every province that

@@ -3,12 +3,12 @@ package repair
 import (
 	"errors"
 
-	"github.com/hutong-project/hutong/consensus/cryptfs"
 	"github.com/hutong-project/hutong/consensus/datadir"
-	"github.com/hutong-project/hutong/consensus/raftlog"
 	"github.com/hutong-project/hutong/consensus/replica"
 	"github.com/hutong-project/hutong/consensus/settings"
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/cryptfs"
+	"github.com/hutong-project/hutong/consensus/storage/raftlog"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 )
 
 // WhileStopped calls f and keeps the node from starting meanwhile. It returns ErrRunning if the node is running.

@@ -7,9 +7,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/hutong-project/hutong/consensus/raftlog"
 	"github.com/hutong-project/hutong/consensus/replica"
 	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/storage/raftlog"
 )
 
 // An Inspection summarizes a data directory. Among the survivors of a cluster, the most up-to-date log has the highest LastTerm and then

@@ -14,13 +14,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
-	"github.com/hutong-project/hutong/consensus/audit"
 	"github.com/hutong-project/hutong/consensus/datadir"
-	"github.com/hutong-project/hutong/consensus/disk"
 	"github.com/hutong-project/hutong/consensus/replica"
 	"github.com/hutong-project/hutong/consensus/settings"
 	"github.com/hutong-project/hutong/consensus/state"
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/state/audit"
+	"github.com/hutong-project/hutong/consensus/storage/disk"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 )
 
 // RecoverOptions are the operator's statements for Recover.

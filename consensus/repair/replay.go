@@ -9,9 +9,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/propose"
-	"github.com/hutong-project/hutong/consensus/raftlog"
 	"github.com/hutong-project/hutong/consensus/replica"
 	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/storage/raftlog"
 )
 
 // A Replay is the time that a node needs for the entries of a Raft log.

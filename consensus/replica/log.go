@@ -13,11 +13,11 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/datadir"
-	"github.com/hutong-project/hutong/consensus/disk"
 	"github.com/hutong-project/hutong/consensus/lifecycle"
-	"github.com/hutong-project/hutong/consensus/raftlog"
 	"github.com/hutong-project/hutong/consensus/settings"
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/disk"
+	"github.com/hutong-project/hutong/consensus/storage/raftlog"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 )
 
 // Raft's keys for the current term and the term of the last vote.

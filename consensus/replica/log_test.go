@@ -7,8 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/hutong-project/hutong/consensus/raftlog"
 	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/storage/raftlog"
 )
 
 // A node that may have voted, or on which Raft has run, does not bootstrap again.

@@ -12,14 +12,14 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/agreement"
 	"github.com/hutong-project/hutong/consensus/calls"
-	"github.com/hutong-project/hutong/consensus/cryptfs"
 	"github.com/hutong-project/hutong/consensus/datadir"
-	"github.com/hutong-project/hutong/consensus/disk"
 	"github.com/hutong-project/hutong/consensus/generations"
 	"github.com/hutong-project/hutong/consensus/lifecycle"
 	"github.com/hutong-project/hutong/consensus/reading"
 	"github.com/hutong-project/hutong/consensus/settings"
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/cryptfs"
+	"github.com/hutong-project/hutong/consensus/storage/disk"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 )

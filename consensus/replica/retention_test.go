@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/hutong-project/hutong/consensus/raftlog"
+	"github.com/hutong-project/hutong/consensus/storage/raftlog"
 )
 
 // Eight times the limit passes through a real file, with restarts. Entries remain while the state cannot be synced.

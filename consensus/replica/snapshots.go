@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/lifecycle"
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 )
 
 // Snapshots is Raft's snapshot store. It keeps no copies: the state is durable and records its applied index, so it is the only snapshot.

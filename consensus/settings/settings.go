@@ -19,12 +19,12 @@ import (
 	"github.com/hutong-project/hutong/consensus/datadir"
 	"github.com/hutong-project/hutong/consensus/recovery"
 	"github.com/hutong-project/hutong/consensus/state"
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/sm2sig"
-	"github.com/hutong-project/hutong/trust/sm3"
-	"github.com/hutong-project/hutong/trust/sm4/atrest"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
 // MaxLag is how many entries a node may lag behind the leader when it is promoted.

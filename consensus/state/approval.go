@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/sm3"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // ApprovalRequired refuses events that only an approved proposal may append. See docs/decisions/0070.

@@ -3,9 +3,9 @@ package state
 import (
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // appendBatches appends the batches in order and stops at the first refusal. Earlier batches stay appended.

@@ -6,7 +6,7 @@ import (
 	"encoding/hex"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // A Digest is the SHA-256 of all decisions up to an entry, in a canonical form. It shows whether nodes agree and never leaves the

@@ -6,9 +6,9 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 // Four fifths of a trust list are certificates in double base64, so the leader compresses lists with zstd (RFC 8878). Apply stores the

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"math"
 
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // InDoubt reports whether the void entry is the one that leaves its subject in doubt. That is true of one entry per such subject and

@@ -1,11 +1,11 @@
 package state
 
 import (
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/compaction"
-	"github.com/hutong-project/hutong/trust/national"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/compaction"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // A statusLog is the in-memory state of one province's log. It knows nothing of heads, sessions or the national list.

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"errors"
 
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
 )
 

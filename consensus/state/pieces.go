@@ -4,7 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 )
 
 // PieceBytes is the size of one piece of a large command. A link of 10 Mbit/s carries it in 0.2 s.

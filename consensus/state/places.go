@@ -1,9 +1,9 @@
 package state
 
 import (
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
 // The province also publishes its status log as Token Status Lists. A credential's place, a list and an index, is permanent. The leader

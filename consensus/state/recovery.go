@@ -5,10 +5,10 @@ import (
 	"math"
 	"slices"
 
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
 // A recovering cluster may have lost data that it published. It accepts no events or lists and signs nothing. It adopts its own heads

@@ -3,7 +3,7 @@ package state
 import (
 	"fmt"
 
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
 )
 

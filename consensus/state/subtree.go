@@ -3,9 +3,9 @@ package state
 import (
 	"fmt"
 
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // minStoredLevel is the lowest level of stored tree nodes. Lower ones are recomputed from at most four leaves, which saves two keys per

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 )
 
 // NewestClusterVersion is the highest cluster version that this build supports. It supports all lower ones too.

@@ -24,7 +24,7 @@ export SOURCE_DATE_EPOCH
 git -C "$root" -c tar.umask=022 -c core.autocrlf=false archive --prefix=source/ "$commit" | tar -x -C "$work"
 (
   cd "$work/source"
-  version=${RELEASE_VERSION:-$(sed -n 's/^\tVersion = "\(.*\)"$/\1/p' node/release/release.go)}
+  version=${RELEASE_VERSION:-$(sed -n 's/^\tVersion = "\(.*\)"$/\1/p' node/ops/release/release.go)}
   names=$(go list -m)/node/release
   go -C deploy/release build -o "$work/package" .
   go generate ./cmd/hutong-wasm # with the tag verifier, the compiler fails without its files

@@ -13,8 +13,8 @@ import (
 	"github.com/multiformats/go-multiaddr"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // maxPeers bounds the peers that one list can admit for one province.

@@ -3,7 +3,7 @@ package wire
 import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
-	"github.com/hutong-project/hutong/trust/characters"
+	"github.com/hutong-project/hutong/trust/encoding/characters"
 )
 
 // An AskRequest carries a sealed question (docs/formats/ask.md).

@@ -4,12 +4,12 @@ import (
 	"cmp"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/characters"
-	"github.com/hutong-project/hutong/trust/compaction"
-	"github.com/hutong-project/hutong/trust/list"
-	"github.com/hutong-project/hutong/trust/national"
-	"github.com/hutong-project/hutong/trust/statuslog"
-	"github.com/hutong-project/hutong/trust/tokenstatus"
+	"github.com/hutong-project/hutong/trust/encoding/characters"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/compaction"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
 
 // A NationalRequest asks for the national lists starting at a number, or for the rival of a fork.

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/head"
+	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
 // samples holds one of every message, with its bytes as docs/formats/federation.md has them.

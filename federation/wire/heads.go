@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/head"
+	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
 // An Outcome is the result of a Push.

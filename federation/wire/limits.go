@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // Limits of the wire protocol, in bytes unless noted.

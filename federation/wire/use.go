@@ -6,7 +6,7 @@ import (
 	"encoding/binary"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // Limits of records of use. maxUse exceeds the encoded size of the longest record.

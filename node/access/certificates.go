@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/certs"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
 var (

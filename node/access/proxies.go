@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hutong-project/hutong/node/tlcp"
+	"github.com/hutong-project/hutong/node/channel/tlcp"
 )
 
 // Proxies lists the address ranges of the reverse proxies whose X-Forwarded-For and X-Forwarded-Proto a node believes.

@@ -20,12 +20,12 @@ import (
 
 	"github.com/goccy/go-yaml"
 
-	"github.com/hutong-project/hutong/node/atomicfile"
-	"github.com/hutong-project/hutong/node/keyfile"
-	"github.com/hutong-project/hutong/node/signedfile"
+	"github.com/hutong-project/hutong/node/config/atomicfile"
+	"github.com/hutong-project/hutong/node/config/signedfile"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/certs"
-	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
 // TokenPrefix starts every token, so that a leaked one is recognised.

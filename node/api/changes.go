@@ -2,7 +2,7 @@ package api
 
 import (
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // An AuthorityProfile tells how the calling authority changes statuses.

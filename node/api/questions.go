@@ -3,7 +3,7 @@ package api
 import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
-	"github.com/hutong-project/hutong/trust/identifier"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 )
 
 // A Question asks the home province of a credential. docs/services.md lists the members that each operation needs.

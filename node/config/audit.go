@@ -6,7 +6,7 @@ import (
 
 	"github.com/goccy/go-yaml/ast"
 
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
 // Audit configures the audit log, which keys.audit switches on; see docs/audit.md.

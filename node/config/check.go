@@ -13,7 +13,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/settings"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/characters"
+	"github.com/hutong-project/hutong/trust/encoding/characters"
 )
 
 // check reports all problems at once.

@@ -19,8 +19,8 @@ import (
 
 	"github.com/goccy/go-yaml"
 
-	"github.com/hutong-project/hutong/node/atomicfile"
-	"github.com/hutong-project/hutong/node/signedfile"
+	"github.com/hutong-project/hutong/node/config/atomicfile"
+	"github.com/hutong-project/hutong/node/config/signedfile"
 	"github.com/hutong-project/hutong/trust"
 )
 

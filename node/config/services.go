@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/identifier"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 )
 
 // Services configures the answers to questions about the province's credentials; see docs/services.md. It must be the same on all nodes.

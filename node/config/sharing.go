@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
 // Sharing configures the interfaces that existing platform software speaks; see docs/sharing.md. It must be the same on all nodes.

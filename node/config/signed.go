@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"reflect"
 
-	"github.com/hutong-project/hutong/node/signedfile"
+	"github.com/hutong-project/hutong/node/config/signedfile"
 )
 
 // A Source is the file from which Load read a configuration.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/node/console/browsertest"
-	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/node/localnet/nodetest"
 )
 
 func TestAPIReference(t *testing.T) {

@@ -16,9 +16,9 @@ import (
 
 	"github.com/hutong-project/hutong/node/console/browsertest"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
-	"github.com/hutong-project/hutong/trust/receipt"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
+	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
 // TestCheck opens the page as a desk does: from another machine, without HTTPS.

@@ -11,7 +11,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/hutong-project/hutong/node/console/browsertest"
-	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )

@@ -23,10 +23,10 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/hutong-project/hutong/node/console/browsertest"
-	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
-	"github.com/hutong-project/hutong/trust/list"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 

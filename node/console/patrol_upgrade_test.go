@@ -13,7 +13,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/console"
 	"github.com/hutong-project/hutong/node/console/browsertest"
-	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/console/browsertest"
-	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/console"
 	"github.com/hutong-project/hutong/node/console/browsertest"
-	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/node/localnet/nodetest"
 )
 
 func TestMain(m *testing.M) { browsertest.Main(m) }

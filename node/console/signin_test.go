@@ -16,12 +16,12 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/access/login"
+	"github.com/hutong-project/hutong/node/access/openid/openidtest"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/console/browsertest"
-	"github.com/hutong-project/hutong/node/login"
-	"github.com/hutong-project/hutong/node/nodetest"
-	"github.com/hutong-project/hutong/node/openid/openidtest"
+	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 

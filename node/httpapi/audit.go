@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/auditlog"
+	"github.com/hutong-project/hutong/node/ops/auditlog"
 )
 
 // Audit is the node's audit log. auditlog.Log documents the methods.

@@ -7,14 +7,14 @@ import (
 	"strconv"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/auditlog"
-	"github.com/hutong-project/hutong/node/services"
-	"github.com/hutong-project/hutong/node/sharing"
+	"github.com/hutong-project/hutong/node/ops/auditlog"
+	"github.com/hutong-project/hutong/node/services/questions"
+	"github.com/hutong-project/hutong/node/services/sharing"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential"
-	"github.com/hutong-project/hutong/trust/sm3"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -171,7 +171,7 @@ func (t *trail) Asked(q *ask.Question, answer func() ask.Answer) ask.Answer {
 		return answer()
 	}
 	asked := *q
-	_ = services.Normalize(&asked) // the answer reports the fault
+	_ = questions.Normalize(&asked) // the answer reports the fault
 	if t.entry.NoteQuestion(&asked); auditlog.Changes(q) {
 		t.class = auditChange
 	}

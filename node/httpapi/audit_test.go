@@ -14,12 +14,12 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/auditlog"
-	"github.com/hutong-project/hutong/node/sample"
+	"github.com/hutong-project/hutong/node/localnet/sample"
+	"github.com/hutong-project/hutong/node/ops/auditlog"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
-	"github.com/hutong-project/hutong/trust/sm2sig"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 

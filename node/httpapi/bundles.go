@@ -13,10 +13,10 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/bundle"
+	"github.com/hutong-project/hutong/trust/offline/bundle"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/statuslog"
-	"github.com/hutong-project/hutong/trust/tokenstatus"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
 
 // BundleType is the media type of an export: one JSON object per line.

@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/bundle"
-	"github.com/hutong-project/hutong/trust/compaction"
+	"github.com/hutong-project/hutong/trust/offline/bundle"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/compaction"
 )
 
 // earlierStatements returns the compaction statements before the one that started generation, as many as are stored and fit in a line.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/login"
+	"github.com/hutong-project/hutong/node/access/login"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
 // A call is one HTTP request and its response, as a handler sees them.

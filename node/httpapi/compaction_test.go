@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/trust/compaction"
-	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/compaction"
 )
 
 func TestLogShrunkIsShown(t *testing.T) {

@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/node/packs"
-	"github.com/hutong-project/hutong/node/sample"
+	"github.com/hutong-project/hutong/node/localnet/sample"
+	"github.com/hutong-project/hutong/node/status/packs"
 	"github.com/hutong-project/hutong/trust/credential/photo"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 

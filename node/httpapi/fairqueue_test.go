@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/trust/credential/costly"
 	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/trusttest/costly"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 

@@ -12,11 +12,11 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/access/fairqueue"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/fairqueue"
-	"github.com/hutong-project/hutong/node/feed"
+	"github.com/hutong-project/hutong/node/status/feed"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
 const maxFeedFiles = 4 // in memory at a time

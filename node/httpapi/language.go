@@ -3,7 +3,7 @@ package httpapi
 import (
 	"net/http"
 
-	"github.com/hutong-project/hutong/node/words"
+	"github.com/hutong-project/hutong/node/ops/words"
 )
 
 // translate puts texts into the language of the request's Accept-Language. The response must own them.

@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // TooManyEvents is the code of the problem that lists the events of a request that would exceed statuslog.MaxHistory.

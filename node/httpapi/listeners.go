@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hutong-project/hutong/node/tlcp"
+	"github.com/hutong-project/hutong/node/channel/tlcp"
 )
 
 // A scope is what a listener serves.

@@ -4,9 +4,9 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/hutong-project/hutong/node/access/login"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/login"
-	"github.com/hutong-project/hutong/node/tlcp"
+	"github.com/hutong-project/hutong/node/channel/tlcp"
 	"github.com/hutong-project/hutong/trust"
 )
 

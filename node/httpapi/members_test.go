@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
 // cluster records its calls and returns err.

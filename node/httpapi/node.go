@@ -8,11 +8,11 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/expiry"
-	"github.com/hutong-project/hutong/node/tlcp"
+	"github.com/hutong-project/hutong/node/channel/tlcp"
+	"github.com/hutong-project/hutong/node/ops/expiry"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 // Health reports the health of this node and its cluster.

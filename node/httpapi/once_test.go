@@ -9,7 +9,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
 // TestIdempotencyKey checks that a repeat under one key counts once, that other events under it are rejected, and that a rejected

@@ -3,7 +3,7 @@ package httpapi
 import (
 	"strings"
 
-	"github.com/hutong-project/hutong/node/sharing"
+	"github.com/hutong-project/hutong/node/services/sharing"
 )
 
 const (

@@ -19,8 +19,8 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/sm2sig"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -154,7 +154,7 @@ func leaves() map[reflect.Type]*jsonschema.Schema {
 
 // schemas returns the schema of each named type. References have the form #/$defs/NAME.
 func schemas(t *testing.T, roots []reflect.Type) map[string]*jsonschema.Schema {
-	comments := commentsOf(t, ".", "../api", "../feed", "../services", "../../trust/verdict")
+	comments := commentsOf(t, ".", "../api", "../status/feed", "../services/questions", "../../trust/verdict")
 	known := leaves()
 	var named []reflect.Type
 	var walk func(reflect.Type)

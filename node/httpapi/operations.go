@@ -5,8 +5,8 @@ import (
 	"net/url"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/backups"
-	"github.com/hutong-project/hutong/node/vitals"
+	"github.com/hutong-project/hutong/node/ops/backups"
+	"github.com/hutong-project/hutong/node/ops/vitals"
 	"github.com/hutong-project/hutong/trust"
 )
 

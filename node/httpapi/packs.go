@@ -8,10 +8,10 @@ import (
 	"strconv"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/access/fairqueue"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/fairqueue"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/pack"
+	"github.com/hutong-project/hutong/trust/offline/pack"
 )
 
 // Packs makes signed offline packs; see packs.Maker.

@@ -12,12 +12,12 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/access/session"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/objections"
-	"github.com/hutong-project/hutong/node/session"
+	"github.com/hutong-project/hutong/node/services/objections"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/sm2sig"
-	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
 // A problemError is an error that carries its own response.

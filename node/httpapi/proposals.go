@@ -6,10 +6,10 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/access/session"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/session"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // Proposals stores changes that wait for a second officer. Both methods are idempotent and return once the cluster has committed.

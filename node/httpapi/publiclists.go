@@ -10,10 +10,10 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/ownlists"
+	"github.com/hutong-project/hutong/node/status/ownlists"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/statuslog"
-	"github.com/hutong-project/hutong/trust/tokenstatus"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
 
 // PublicLists are the Token Status Lists that the province publishes.

@@ -4,17 +4,17 @@ import (
 	"cmp"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/services"
+	"github.com/hutong-project/hutong/node/services/questions"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
-	"github.com/hutong-project/hutong/trust/identifier"
-	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
 // questionHandler serves askers and the holder platform.
 type questionHandler struct {
-	asker  services.Answerer
-	home   *services.Home
+	asker  questions.Answerer
+	home   *questions.Home
 	bodies *bodyQuota
 }
 
@@ -57,7 +57,7 @@ func (h *questionHandler) send(c *call, q ask.Question) error {
 			a, consent = ask.Answer{ID: a.ID, Outcome: ask.NotProvided}, nil
 		}
 	}
-	zh, en := services.Explain(a)
+	zh, en := questions.Explain(a)
 	return c.writePrivateJSON(api.Answer{
 		ID: a.ID, Outcome: a.Outcome, Reason: a.Reason, ZH: zh, EN: en, Status: a.Status, Match: a.Match,
 		Found: a.Found, Fields: a.Fields, Format: a.Format, File: a.File, Consent: consent,
@@ -69,7 +69,7 @@ func (h *questionHandler) issueCode(c *call) error {
 	if err := c.readJSON(h.bodies, maxCredential, &in); err != nil {
 		return err
 	}
-	code, expires, err := h.home.IssueCode(services.Permission{
+	code, expires, err := h.home.IssueCode(questions.Permission{
 		Identifier: in.Identifier, Province: in.Province, Authority: identifier.USCC(in.Authority), Purpose: in.Purpose,
 		Operation: in.Operation, CopyDays: in.CopyDays,
 	})
@@ -87,7 +87,7 @@ func (h *questionHandler) listConsents(c *call) (err error) {
 	if page.Consents, err = h.home.PendingConsents(ctx, c.r.URL.Query().Get("after")); err != nil {
 		return err
 	}
-	if n := len(page.Consents); n == services.MaxPending {
+	if n := len(page.Consents); n == questions.MaxPending {
 		page.Next = page.Consents[n-1].ID
 	}
 	return c.writePrivateJSON(page)

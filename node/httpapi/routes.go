@@ -6,10 +6,10 @@ import (
 	"runtime"
 
 	"github.com/hutong-project/hutong/consensus/state"
-	"github.com/hutong-project/hutong/node/fairqueue"
-	"github.com/hutong-project/hutong/node/openid"
+	"github.com/hutong-project/hutong/node/access/fairqueue"
+	"github.com/hutong-project/hutong/node/access/openid"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/certs"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
 // A route is one endpoint of the API.

@@ -13,17 +13,17 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/access/login"
+	"github.com/hutong-project/hutong/node/access/openid"
+	"github.com/hutong-project/hutong/node/access/session"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/login"
-	"github.com/hutong-project/hutong/node/objections"
-	"github.com/hutong-project/hutong/node/openid"
-	"github.com/hutong-project/hutong/node/services"
-	"github.com/hutong-project/hutong/node/session"
-	"github.com/hutong-project/hutong/node/sharing"
-	"github.com/hutong-project/hutong/node/tlcp"
+	"github.com/hutong-project/hutong/node/channel/tlcp"
+	"github.com/hutong-project/hutong/node/services/objections"
+	"github.com/hutong-project/hutong/node/services/questions"
+	"github.com/hutong-project/hutong/node/services/sharing"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
 // Config holds the settings and dependencies of a Server. Peers, Health and Metrics may be nil, as may the fields marked so.
@@ -65,8 +65,8 @@ type Config struct {
 	Logger      *slog.Logger
 	Clock       func() time.Time
 
-	Asker services.Answerer // nil disables questions
-	Home  *services.Home    // nil disables holders' codes and consents
+	Asker questions.Answerer // nil disables questions
+	Home  *questions.Home    // nil disables holders' codes and consents
 
 	Connections int // maximum of open connections; default 4,096
 	PerAddress  int // maximum of open connections per address; default 1,024

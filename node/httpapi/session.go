@@ -9,11 +9,11 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/access/fairqueue"
+	"github.com/hutong-project/hutong/node/access/login"
+	"github.com/hutong-project/hutong/node/access/openid"
+	"github.com/hutong-project/hutong/node/access/session"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/fairqueue"
-	"github.com/hutong-project/hutong/node/login"
-	"github.com/hutong-project/hutong/node/openid"
-	"github.com/hutong-project/hutong/node/session"
 	"github.com/hutong-project/hutong/trust"
 )
 

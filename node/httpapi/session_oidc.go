@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/openid"
+	"github.com/hutong-project/hutong/node/access/openid"
 )
 
 // inTurn shares the connections to the identity provider among client addresses.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/hutong-project/hutong/node/openid"
+	"github.com/hutong-project/hutong/node/access/openid"
 )
 
 func TestCallbacksOfOneAddressCannotStarveSignIn(t *testing.T) {

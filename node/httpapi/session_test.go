@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/access/session"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/session"
 )
 
 // recorderProxy contains the address from which front.send sends.

@@ -3,7 +3,7 @@ package httpapi
 import (
 	"context"
 
-	"github.com/hutong-project/hutong/node/sharing"
+	"github.com/hutong-project/hutong/node/services/sharing"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/node/sharing"
+	"github.com/hutong-project/hutong/node/services/sharing"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"

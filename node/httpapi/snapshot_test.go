@@ -9,7 +9,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/sample"
+	"github.com/hutong-project/hutong/node/localnet/sample"
 )
 
 // TestSnapshot checks that only operators get a backup, one at a time, and that an operator's token cannot push events.

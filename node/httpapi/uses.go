@@ -7,10 +7,10 @@ import (
 
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/services"
+	"github.com/hutong-project/hutong/node/services/questions"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -69,7 +69,7 @@ func (h *usesHandler) find(c *call) error {
 
 func showUse(u *wire.Use) api.Use {
 	shown := api.Use{Time: u.Time, Province: u.Verifier, Asker: u.Asker, Authority: u.Authority, Result: useResults[u.Result], Reasons: []api.UseReason{}}
-	if asked, ok := services.AskedIn(u); ok {
+	if asked, ok := questions.AskedIn(u); ok {
 		shown.Result, shown.Question, shown.Operation, shown.Outcome, shown.Ground = "", asked.Question, asked.Operation, asked.Outcome, asked.Ground
 		return shown
 	}

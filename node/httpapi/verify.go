@@ -12,7 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/fairqueue"
+	"github.com/hutong-project/hutong/node/access/fairqueue"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential"

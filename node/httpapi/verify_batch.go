@@ -10,7 +10,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/ndjson"
+	"github.com/hutong-project/hutong/node/httpapi/ndjson"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/verdict"
 )

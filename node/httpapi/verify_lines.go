@@ -9,12 +9,12 @@ import (
 	"runtime/debug"
 
 	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/node/ndjson"
+	"github.com/hutong-project/hutong/node/httpapi/ndjson"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/formats"
-	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 

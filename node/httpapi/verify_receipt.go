@@ -6,13 +6,13 @@ import (
 	"net/http"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/access/fairqueue"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/fairqueue"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/national"
-	"github.com/hutong-project/hutong/trust/receipt"
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/verdict"
+	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
 // A receiptSigner is the identity under which a node signs receipts.

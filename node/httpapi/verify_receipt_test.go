@@ -6,8 +6,8 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/hutong-project/hutong/node/fairqueue"
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/node/access/fairqueue"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
 func TestReceiptsQueueWithFiles(t *testing.T) {

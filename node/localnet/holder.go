@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/hutong-project/hutong/node/keyfile"
-	"github.com/hutong-project/hutong/node/keyholder"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/keys/keyholder"
 )
 
 // A Holder is a child process that runs `hutong keys serve`. It can be started and stopped repeatedly.

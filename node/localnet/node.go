@@ -18,11 +18,11 @@ import (
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/channel/connect"
+	"github.com/hutong-project/hutong/node/channel/tlcp"
+	"github.com/hutong-project/hutong/node/channel/tlcpcert"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/connect"
-	"github.com/hutong-project/hutong/node/signedfile"
-	"github.com/hutong-project/hutong/node/tlcp"
-	"github.com/hutong-project/hutong/node/tlcpcert"
+	"github.com/hutong-project/hutong/node/config/signedfile"
 	"github.com/hutong-project/hutong/trust"
 )
 

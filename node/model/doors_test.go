@@ -17,14 +17,14 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/feed"
 	"github.com/hutong-project/hutong/node/model"
+	"github.com/hutong-project/hutong/node/status/feed"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/offline"
-	"github.com/hutong-project/hutong/trust/pack"
-	"github.com/hutong-project/hutong/trust/statuslog"
-	"github.com/hutong-project/hutong/trust/tokenstatus"
+	"github.com/hutong-project/hutong/trust/offline/pack"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 

@@ -19,8 +19,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/hutong-project/hutong/node/httpapi"
-	"github.com/hutong-project/hutong/node/nodetest"
-	"github.com/hutong-project/hutong/node/sharing"
+	"github.com/hutong-project/hutong/node/localnet/nodetest"
+	"github.com/hutong-project/hutong/node/services/sharing"
 )
 
 var (

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/model"
-	"github.com/hutong-project/hutong/trust/head"
-	"github.com/hutong-project/hutong/trust/list"
-	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/characters"
+	"github.com/hutong-project/hutong/trust/encoding/characters"
 )
 
 // Limits of questions and answers.

@@ -5,10 +5,10 @@ import (
 	"encoding/binary"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/list"
-	"github.com/hutong-project/hutong/trust/sm2sig"
-	"github.com/hutong-project/hutong/trust/sm3"
-	"github.com/hutong-project/hutong/trust/sm4"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/crypto/sm4"
+	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 // Size limits of sealed messages, in bytes.

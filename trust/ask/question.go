@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/identifier"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 )
 
 // An Operation is the kind of a question.

@@ -6,7 +6,7 @@ package credential
 
 import (
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/certs"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
 // A KIDRule describes how a format derives its key hint. The hint only narrows the search for an anchor. The signature decides.

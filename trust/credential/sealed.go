@@ -2,7 +2,7 @@ package credential
 
 import (
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/certs"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
 // Sealed is a document that needs checks beyond the issuer's signature: seals and their makers, file digests and further signatures.

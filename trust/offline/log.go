@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/bundle"
-	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/offline/bundle"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 var _ registry.StatusReader = (*Copy)(nil)

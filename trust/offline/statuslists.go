@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/bundle"
-	"github.com/hutong-project/hutong/trust/tokenstatus"
+	"github.com/hutong-project/hutong/trust/offline/bundle"
+	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
 
 // A listKey identifies a status list by its address and the province that lists it.

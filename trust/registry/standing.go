@@ -2,7 +2,7 @@ package registry
 
 import (
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // Standing summarizes the state of a province in one word of a closed set.

@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/certs"
-	"github.com/hutong-project/hutong/trust/list"
-	"github.com/hutong-project/hutong/trust/tokenstatus"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
 
 // StatusLists returns the distinct status list addresses of p's trust list in anchor order. The caller must not modify the result.

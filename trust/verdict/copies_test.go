@@ -13,14 +13,14 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
-	"github.com/hutong-project/hutong/trust/certs"
-	"github.com/hutong-project/hutong/trust/copies"
+	"github.com/hutong-project/hutong/trust/credential/copies"
 	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/pdfcopy"
-	"github.com/hutong-project/hutong/trust/identifier"
-	"github.com/hutong-project/hutong/trust/list"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/identifier"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 )
 
 // preferHome selects among the signers of a credential that names no province. Any province can list another's public certificate, so

@@ -4,12 +4,12 @@ import (
 	"fmt"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/credential"
-	"github.com/hutong-project/hutong/trust/list"
-	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 // maxCopyLife is in seconds: the 90 days of a copy and the rest of the last one. It ends the use of a withdrawn key for backdated copies.

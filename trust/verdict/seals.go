@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/credential"
-	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 // judgeSeals is step 6 for a sealed document.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/tokenstatus"
+	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
 
 // hasListedStatusList reports whether the credential names a status list that is in its issuer's entry. Such a list counts even if the

@@ -1,10 +1,10 @@
 package verdict
 
 import (
-	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
 // A Signature is the result of VerifyTogether for one credential. Judge ignores the zero value and results for another credential or

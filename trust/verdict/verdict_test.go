@@ -10,8 +10,8 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
-	"github.com/hutong-project/hutong/trust/statuslog"
-	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 

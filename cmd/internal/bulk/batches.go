@@ -2,7 +2,7 @@ package bulk
 
 import (
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // maxBatchBytes limits the events of a batch, signed or as JSON. Both forms allow 1 MiB; the rest is for the envelope.

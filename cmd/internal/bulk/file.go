@@ -14,9 +14,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/charset"
-	"github.com/hutong-project/hutong/trust/sm3"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/encoding/charset"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // A File is a validated file of events. It keeps about 80 bytes per line and rereads the lines to send them. It is not safe for

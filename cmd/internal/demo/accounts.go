@@ -6,11 +6,11 @@ import (
 	"path/filepath"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/access/login"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/keyfile"
-	keyserver "github.com/hutong-project/hutong/node/keyholder/holder"
-	"github.com/hutong-project/hutong/node/login"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	keyserver "github.com/hutong-project/hutong/node/keys/keyholder/holder"
 )
 
 // A vault protects the keys of one party, by a passphrase or in a key holder.

@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/node/console"
-	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
 )
 
 // A Console is the last line of --serve --json.

@@ -19,7 +19,7 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/osfile"
+	"github.com/hutong-project/hutong/consensus/storage/osfile"
 	"github.com/hutong-project/hutong/node/localnet"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/sdjwt"
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
 func TestLinesFit80Columns(t *testing.T) {

@@ -11,12 +11,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/ceremony/province"
-	"github.com/hutong-project/hutong/node/connect"
+	"github.com/hutong-project/hutong/node/channel/connect"
+	"github.com/hutong-project/hutong/node/channel/tlcp"
 	"github.com/hutong-project/hutong/node/console"
 	"github.com/hutong-project/hutong/node/localnet"
-	"github.com/hutong-project/hutong/node/tlcp"
 )
 
 // An inspection plays an assessor at one node. It uses the real commands.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
-	"github.com/hutong-project/hutong/trust/identifier"
 )
 
 // makeSeal returns an electronic seal for an authority of m.

@@ -8,8 +8,8 @@ import (
 	"log/slog"
 	"os"
 
-	"github.com/hutong-project/hutong/consensus/osfile"
-	"github.com/hutong-project/hutong/node/knownanswers"
+	"github.com/hutong-project/hutong/consensus/storage/osfile"
+	"github.com/hutong-project/hutong/trust/crypto/knownanswers"
 )
 
 // SelfTest checks this build on this processor. It compares SM2, SM3 and SM4 with known answers, and then plays the first chapters of the

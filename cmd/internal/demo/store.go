@@ -7,14 +7,14 @@ import (
 	"net"
 	"path/filepath"
 
-	"github.com/hutong-project/hutong/consensus/freeports"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
+	"github.com/hutong-project/hutong/consensus/transport/freeports"
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/ceremony/authority"
-	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/licences"
+	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/localnet"
-	"github.com/hutong-project/hutong/trust/identifier"
+	"github.com/hutong-project/hutong/node/services/licences"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 

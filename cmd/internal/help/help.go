@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/hutong-project/hutong/node/words"
+	"github.com/hutong-project/hutong/node/ops/words"
 )
 
 type languageFlag words.Language

@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/connect"
-	"github.com/hutong-project/hutong/node/keyfile"
-	"github.com/hutong-project/hutong/node/signedfile"
+	"github.com/hutong-project/hutong/node/channel/connect"
+	"github.com/hutong-project/hutong/node/config/signedfile"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
 )
 
 // The environment variables that supply the CAFile and the Certificate of a connect.Config.

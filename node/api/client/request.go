@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
 // A request describes one HTTP request to the node. It is a POST if it has a body, and a GET otherwise.

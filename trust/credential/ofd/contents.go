@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
 // contents is the part of a package's analysis that does not depend on trust: parsed signatures, embedded certificates and reference

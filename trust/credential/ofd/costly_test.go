@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust/budget"
-	"github.com/hutong-project/hutong/trust/credential/costly"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/trusttest/costly"
 )
 
 // cost returns the work charged for opening and verifying a file, out of a ten-second budget.

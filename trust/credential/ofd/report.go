@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/credential/ofd/eseal"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
 // An Outcome is the result of a check.

@@ -4,10 +4,10 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/eseal"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
 // A trusted stamp sets the signing time. A malformed or untrusted one has no effect. A wrong imprint or signature fails.

@@ -13,9 +13,9 @@ import (
 	"golang.org/x/crypto/cryptobyte/asn1"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
 const (

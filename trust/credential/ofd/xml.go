@@ -9,7 +9,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
-	"github.com/hutong-project/hutong/trust/charset"
+	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
 // Limits on each parsed XML file.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
-	"github.com/hutong-project/hutong/trust/charset"
+	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
 // Constants of the zip format (APPNOTE.TXT 6.3.10). OFD does not use encryption, multiple disks, or methods other than stored and

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential"
-	"github.com/hutong-project/hutong/trust/credential/costly"
+	"github.com/hutong-project/hutong/trust/trusttest/costly"
 )
 
 // A JPEG with hundreds of scans exhausts the budget. A striped image costs only in proportion to its pixels.

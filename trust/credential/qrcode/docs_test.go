@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust/credential/qrcode/qrcodetest"
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
 var update = flag.Bool("update", false, "write a new example into docs/formats/qrcode.md, under a new key")

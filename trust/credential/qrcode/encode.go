@@ -6,7 +6,7 @@ import (
 
 	"github.com/fxamacker/cbor/v2"
 
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
 // The structures that Encode writes. The encoder sorts the keys (RFC 8949 section 4.2.1), regardless of field order.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/qrcode/qrcodetest"
-	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
 func defects(c *credential.Credential) []string {

@@ -3,7 +3,7 @@ package qrcode
 import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
-	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
 // TypeHT1 is both the protected typ and the external_aad of an HT1 code. It prevents confusion between credentials and other COSE

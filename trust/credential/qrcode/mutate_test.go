@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust/credential/qrcode/qrcodetest"
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
 // passes reports whether a code is read and its signature verifies.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
-	"github.com/hutong-project/hutong/trust/jws"
-	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/encoding/jws"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
 // bindingType is the typ of a key binding JWT (RFC 9901 section 4.3).

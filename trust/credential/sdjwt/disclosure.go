@@ -2,8 +2,8 @@ package sdjwt
 
 import (
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/jws"
-	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/encoding/jws"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
 // The names that RFC 9901 reserves.

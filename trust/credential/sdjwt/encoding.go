@@ -6,8 +6,8 @@ import (
 	"crypto/sha512"
 	"hash"
 
-	"github.com/hutong-project/hutong/trust/jws"
-	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/encoding/jws"
 )
 
 // A HashName is a value of _sd_alg.

@@ -7,9 +7,9 @@ import (
 	"math/big"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/jws"
-	"github.com/hutong-project/hutong/trust/sm2sig"
-	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/jws"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
 // A HolderKey is the key to which a credential is bound: an EC JSON Web Key (RFC 7517) in cnf (RFC 7800), on P-256 or the privately

@@ -10,9 +10,9 @@ import (
 	"sort"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/jws"
-	"github.com/hutong-project/hutong/trust/sm2sig"
-	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/jws"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
 // Contents describes a credential to issue.

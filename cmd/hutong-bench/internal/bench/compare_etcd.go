@@ -20,9 +20,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/hutong-project/hutong/consensus/freeports"
+	"github.com/hutong-project/hutong/consensus/transport/freeports"
 	"github.com/hutong-project/hutong/node/localnet"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // An etcdProgram is the path of etcd. It runs the writes of the registry benchmark on three processes, with fsync and without TLS.

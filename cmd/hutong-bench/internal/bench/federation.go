@@ -12,9 +12,9 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/localnet"
-	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/identifier"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 )
 
 // FederationOptions configures Federation.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 

@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/hutong-project/hutong/node/nodetest"
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/node/localnet/nodetest"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
 // GrowthOptions configures Growth.

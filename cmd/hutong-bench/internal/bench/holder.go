@@ -11,13 +11,13 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/hutong-project/hutong/node/keyholder"
-	"github.com/hutong-project/hutong/node/keyholder/holder"
-	"github.com/hutong-project/hutong/node/keyholder/holdertest"
+	"github.com/hutong-project/hutong/node/keys/keyholder"
+	"github.com/hutong-project/hutong/node/keys/keyholder/holder"
+	"github.com/hutong-project/hutong/node/keys/keyholder/holdertest"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/dsse"
-	"github.com/hutong-project/hutong/trust/receipt"
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
 // A HolderReport compares signatures by a key holder with signatures in the process. Times are medians in milliseconds.

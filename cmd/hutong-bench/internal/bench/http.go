@@ -20,9 +20,9 @@ import (
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/httpapi"
-	"github.com/hutong-project/hutong/node/records"
-	"github.com/hutong-project/hutong/node/sample"
-	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/node/localnet/sample"
+	"github.com/hutong-project/hutong/node/services/records"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/localnet"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 

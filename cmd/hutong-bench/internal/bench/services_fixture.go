@@ -13,16 +13,16 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/localnet"
-	"github.com/hutong-project/hutong/node/nodetest"
-	"github.com/hutong-project/hutong/node/sharing"
-	"github.com/hutong-project/hutong/node/upstream"
+	"github.com/hutong-project/hutong/node/localnet/nodetest"
+	"github.com/hutong-project/hutong/node/services/sharing"
+	"github.com/hutong-project/hutong/node/services/upstream"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
-	"github.com/hutong-project/hutong/trust/copies"
+	"github.com/hutong-project/hutong/trust/credential/copies"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
-	"github.com/hutong-project/hutong/trust/identifier"
 )
 
 const (

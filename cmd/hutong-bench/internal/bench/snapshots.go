@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/backup"
-	"github.com/hutong-project/hutong/consensus/store"
-	"github.com/hutong-project/hutong/trust/sm2sig"
-	"github.com/hutong-project/hutong/trust/sm4/atrest"
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
 // SnapshotsReport compares a plain state with the same state under a storage key.

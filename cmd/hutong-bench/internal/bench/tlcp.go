@@ -7,7 +7,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/node/localnet/nodetest"
 )
 
 // TLCPOptions configures TLCP.

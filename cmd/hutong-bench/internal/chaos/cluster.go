@@ -15,12 +15,12 @@ import (
 	"github.com/hutong-project/hutong/cmd/hutong-bench/internal/netlab"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/channel/connect"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/connect"
 	"github.com/hutong-project/hutong/node/localnet"
-	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 

@@ -7,6 +7,6 @@
 // writes against a model. Each read is checked against the final log. A run with too little load or too few effective faults is void,
 // which is an error.
 //
-// Network and disk faults require root on Linux. The package does not simulate power loss; the tests of consensus/store do that with
+// Network and disk faults require root on Linux. The package does not simulate power loss; the tests of consensus/storage/store do that with
 // in-memory file systems. It also does not falsify Raft messages.
 package chaos

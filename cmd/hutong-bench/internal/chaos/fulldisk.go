@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/disk"
 	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/storage/disk"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // An outcome is a client's knowledge about a write after the call has returned.

@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/localnet"
-	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 const (

@@ -10,19 +10,19 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/freeports"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
+	"github.com/hutong-project/hutong/consensus/transport/freeports"
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/ceremony/authority"
-	"github.com/hutong-project/hutong/node/ceremony/coordinator"
-	"github.com/hutong-project/hutong/node/ceremony/province"
-	"github.com/hutong-project/hutong/node/ceremony/signing"
-	"github.com/hutong-project/hutong/node/clustertls"
+	"github.com/hutong-project/hutong/node/channel/clustertls"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/identifier"
-	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/localnet"
-	"github.com/hutong-project/hutong/node/loglimit"
+	"github.com/hutong-project/hutong/node/ops/loglimit"
 	"github.com/hutong-project/hutong/trust"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 func TestResults(t *testing.T) {

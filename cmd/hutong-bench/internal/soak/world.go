@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hutong-project/hutong/node/ceremony/authority"
-	"github.com/hutong-project/hutong/node/ceremony/coordinator"
-	"github.com/hutong-project/hutong/node/ceremony/province"
-	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
 )

@@ -3,7 +3,7 @@ package eseal
 import (
 	"golang.org/x/crypto/cryptobyte/asn1"
 
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
 // maxDropped limits how many trailing zero bytes a BIT STRING may omit. One random value in 2³² ends in four.

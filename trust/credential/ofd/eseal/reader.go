@@ -10,7 +10,7 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 	"golang.org/x/crypto/cryptobyte/asn1"
 
-	"github.com/hutong-project/hutong/trust/charset"
+	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
 // A MalformedError names the part of a structure that violates its standard.

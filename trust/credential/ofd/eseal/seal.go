@@ -7,8 +7,8 @@ import (
 	"golang.org/x/crypto/cryptobyte/asn1"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/der"
-	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/encoding/der"
 )
 
 // The versions of the seal and signature forms.

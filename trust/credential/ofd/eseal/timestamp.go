@@ -6,8 +6,8 @@ import (
 	"golang.org/x/crypto/cryptobyte/asn1"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/certs"
-	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
 // A TimeStamp is a time-stamp token (RFC 3161; GM/T 0033 with SM3 and SM2), in which a third party attests that a value existed.

@@ -3,8 +3,8 @@ package eseal
 import (
 	"golang.org/x/crypto/cryptobyte/asn1"
 
-	"github.com/hutong-project/hutong/trust/certs"
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
 // A Value is the content of a SignedValue file. Exactly one field is set.

@@ -3,8 +3,8 @@ package eseal
 import (
 	"errors"
 
-	"github.com/hutong-project/hutong/trust/certs"
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
 // signedBytes is a message as received, with its signature.

@@ -12,7 +12,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
 // A File is one entry of a package. Name has no leading slash.

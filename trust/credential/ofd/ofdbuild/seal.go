@@ -4,9 +4,9 @@ import (
 	"golang.org/x/crypto/cryptobyte/asn1"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/der"
-	"github.com/hutong-project/hutong/trust/sm2sig"
-	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/encoding/der"
 )
 
 // SM2WithSM3 is the OID of the signature algorithm.

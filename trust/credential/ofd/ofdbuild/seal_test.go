@@ -3,10 +3,10 @@ package ofdbuild_test
 import (
 	"testing"
 
-	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
 func TestSealedDocumentVerifies(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/crypto/cryptobyte/asn1"
 
-	"github.com/hutong-project/hutong/trust/der"
+	"github.com/hutong-project/hutong/trust/encoding/der"
 )
 
 // Bits selects how byte strings are encoded as BIT STRINGs.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
-	"github.com/hutong-project/hutong/trust/der"
+	"github.com/hutong-project/hutong/trust/encoding/der"
 )
 
 // A Seal describes a seal to build. Setting only Version, Maker and Signers gives a valid seal.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
-	"github.com/hutong-project/hutong/trust/der"
-	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/encoding/der"
 )
 
 // The forms of a signed value.

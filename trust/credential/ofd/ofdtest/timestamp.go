@@ -5,7 +5,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
-	"github.com/hutong-project/hutong/trust/der"
+	"github.com/hutong-project/hutong/trust/encoding/der"
 )
 
 // A Stamp describes a time stamp to build.

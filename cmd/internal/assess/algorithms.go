@@ -1,0 +1,63 @@
+package assess
+
+import (
+	"slices"
+
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/trust/crypto/knownanswers"
+)
+
+func (c *collector) knownAnswers() {
+	const remedy = "不要在这台机器上运行节点"
+	c.check("algorithms/sm2", "算法 SM2 的已知答案正确", remedy).observed(knownanswers.SM2(), "用原消息和改动的消息验证 OpenSSL 生成的签名")
+	c.check("algorithms/sm3", "算法 SM3 的已知答案正确", remedy).observed(knownanswers.SM3(), "比对 GB/T 32905 的示例")
+	c.check("algorithms/sm4", "算法 SM4-GCM 的已知答案正确", remedy).observed(knownanswers.SM4(), "比对 RFC 8998 附录 A.1")
+	c.check("algorithms/others", "其他算法的用途已在方案中说明", "").manual("程序还使用 Ed25519、Noise、SHA-256 等，见算法表。不得将它们申报为保护措施")
+}
+
+// algorithms lists each place that uses cryptography. TestOtherAlgorithmsAreDeclared notices a new use of another algorithm.
+func algorithms(cfg *config.Config) []Algorithm {
+	const none, tlcp, tls = "无", "TLCP：SM2、SM3、SM4-GCM/CBC", "TLS：ECDSA P-256 或 RSA、X25519、ML-KEM、AES 或 ChaCha20、SHA-2"
+	either := func(place string, on bool, uses, otherwise string) Algorithm {
+		return Algorithm{Place: place, Uses: pick(on, uses, otherwise), SM: on}
+	}
+	all := []Algorithm{
+		either("接口和控制台通道", cfg.API.TLCP != nil, tlcp, pick(cfg.API.TLS != nil, tls, none)),
+		either("集群通道", cfg.Cluster.TLCP != nil, tlcp, pick(cfg.Cluster.TLS != nil, tls, none)),
+		either("省际通道外层", cfg.Federation.TLCP != nil, tlcp, none),
+		{"省际通道内层", "Noise：Ed25519、X25519、ChaCha20-Poly1305、SHA-256", false, pick(cfg.Federation.TLCP != nil, "始终存在，位于 TLCP 之内", "节点仅以此保护该通道")},
+		either("获取外部状态列表", cfg.StatusLists.TLCP != nil, tlcp, tls),
+		{"清单、签名头、状态批次、回执", "SM2、SM3", true, ""},
+		{"状态日志及其中的证照标识", "SM3、HMAC-SM3", true, "日志按设计公开"},
+		{"跨省查询及应答", "SM2、SM4-GCM", true, ""},
+		{"登录、会话", "SM2、SM3、SM4-GCM", true, "静态令牌以 SM3 摘要保存，不属于密码鉴别"},
+		either("配置和权限文件", cfg.Source.Signed != nil, "SM2、SM3", none),
+		either("审计日志", cfg.Keys.Audit != "", "SM2、SM3、SM4-GCM", none),
+		either("状态、Raft 日志、使用记录、备份", len(cfg.Keys.Storage) > 0, "SM4-GCM、HMAC-SM3", none),
+		{"发布版本", "SM2、SM3", true, "另附的 SHA256SUMS 和镜像摘要不参与验签"},
+		{"副本状态比对、索引、缓存、页面资源摘要", "SHA-256", false, "始终存在，不替代签名"},
+		{"核验证照", "SM2、SM3；ECDSA P-256、RSA、SHA-2", false, "其他签名算法用于境外伙伴的证照和持证人密钥；SD-JWT 摘要可为 SHA-2"},
+		{"随机数", "操作系统的随机数发生器", false, "未经 GM/T 0005 检测；设备内的密钥由设备生成"},
+	}
+	add := func(used bool, a Algorithm) {
+		if used {
+			all = append(all, a)
+		}
+	}
+	files := node.SecretFiles(cfg)
+	protects := func(p keyfile.Protection) bool {
+		return slices.ContainsFunc(files, func(f node.SecretFile) bool { return f.Protection == p })
+	}
+	add(protects(keyfile.ByHolder), Algorithm{"密钥保管程序的文件", "SM4-GCM、HMAC-SM3；PBKDF2-HMAC-SM3 或设备的 SM2", true, "派生密钥和非 SM2 密钥会进入节点内存"})
+	add(protects(keyfile.ByPassphrase), Algorithm{"口令加密的密钥文件", "PBKDF2-HMAC-SHA256、SM4-CBC", false, ""})
+	add(cfg.Federation.NetworkKey != "", Algorithm{"省际网络密钥", "XSalsa20", false, "位于 Noise 之外"})
+	add(cfg.Keys.StatusLists != "", Algorithm{"公开状态列表", "SM2 或 ECDSA P-256、SHA-256", false, "取决于 keys.statusLists"})
+	add(cfg.API.OIDC != nil, Algorithm{"统一身份认证", tls, false, "令牌的签名算法由身份提供方决定"})
+	add(cfg.API.Monitor != "", Algorithm{"监控端口", none, false, "仅限本机回环地址"})
+	add(len(cfg.Federation.Guests) > 0, either("托管方网关通道", cfg.Federation.GuestTLCP != nil, tlcp, "明文或 TLS"))
+	add(cfg.Store != nil, either("证照库通道", cfg.Store != nil && cfg.Store.TLCP != nil, tlcp, "明文或 TLS"))
+	add(cfg.Store != nil || cfg.API.Sharing != nil, Algorithm{"共享接口的报文加密", "SM2、SM4", true, "是否加密及其模式取决于对接的接口"})
+	return all
+}

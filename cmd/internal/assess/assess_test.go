@@ -1,0 +1,184 @@
+package assess
+
+import (
+	"errors"
+	"io/fs"
+	"maps"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/assess/capture"
+	"github.com/hutong-project/hutong/node/channel/tlcp"
+	"github.com/hutong-project/hutong/node/channel/tlcpcert"
+	"github.com/hutong-project/hutong/node/channel/tlcpcert/tlcpcerttest"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keys/keyholder"
+	"github.com/hutong-project/hutong/node/localnet/nodetest"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func resultsOf(run func(*collector, pending)) (all []Result) {
+	c := &collector{report: new(Report)}
+	run(c, c.check("", "", ""))
+	for _, check := range c.report.Checks {
+		all = append(all, check.Result)
+	}
+	return all
+}
+
+func expect(t *testing.T, name string, run func(*collector, pending), want ...Result) {
+	t.Helper()
+	if got := resultsOf(run); !slices.Equal(got, want) {
+		t.Errorf("%s = %v, want %v", name, got, want)
+	}
+}
+
+func TestPlainNode(t *testing.T) {
+	f := trusttest.Must(nodetest.Start(t.Context(), nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: "310000", TLS: true}}}))
+	defer f.Close()
+	cfg := trusttest.Must(config.LoadChecked(f.Nodes()[0].ConfigFile))
+	r := trusttest.Must(Collect(t.Context(), cfg, Options{}))
+	find := func(id string) Check {
+		return r.Checks[slices.IndexFunc(r.Checks, func(c Check) bool { return c.ID == id })]
+	}
+	for id, detail := range map[string]string{
+		"http/api": "明文 HTTP", "nodes/cluster": "TLS 握手", "nodes/federation": "libp2p",
+		"storage/headers": "明文", "keys/held": ".pem", "device/keys": "", "login/certificates-only": "",
+	} {
+		if c := find(id); !c.HighRisk || !strings.Contains(c.Detail, detail) || !strings.Contains(c.Remedy, "hutong ") {
+			t.Errorf("got %+v, want a high risk with %q and a command", c, detail)
+		}
+	}
+	for id, want := range map[string]Result{
+		"files/signed": Gap, "audit/on": Gap, "program/signature": NotChecked, "capture/suites": NotChecked, "lists/national": Observed,
+	} {
+		if c := find(id); c.Result != want || c.HighRisk {
+			t.Errorf("got %+v, want %s", c, want)
+		}
+	}
+	for _, c := range r.Checks {
+		if len(c.Clauses) == 0 {
+			t.Errorf("%s belongs to no item", c.ID)
+		}
+	}
+	var html strings.Builder
+	r.Node = "<script>"
+	if err := r.WriteHTML(&html); err != nil || regexp.MustCompile(`<script|src=|href="[^#]|%!|`+nodetest.Passphrase).MatchString(html.String()) {
+		t.Errorf("WriteHTML = %v, want a self-contained page without secrets:\n%s", err, &html)
+	}
+	cfg.NationalPin = r.Configuration.String()
+	if r = trusttest.Must(Collect(t.Context(), cfg, Options{})); find("lists/national").Result != Gap {
+		t.Errorf("with another pin: got %+v, want a gap", find("lists/national"))
+	}
+}
+
+// The settings claim TLCP with client certificates, and the port does something else.
+func TestProbesDistrustSettings(t *testing.T) {
+	ca, subject := tlcpcerttest.New(t), tlcpcert.Subject{Name: "node"}
+	pair := ca.Issue(t, subject)
+	l := listener{tlcp: &pair, mutual: true}
+	probe := func(name string, start func(*httptest.Server), want ...Result) {
+		s := httptest.NewUnstartedServer(nil)
+		l.address = s.Listener.Addr().String()
+		start(s)
+		defer s.Close()
+		expect(t, name, func(c *collector, p pending) {
+			c.guard.Passphrase = []byte(tlcpcerttest.Passphrase)
+			c.probeTLCP(t.Context(), l)
+			l.refuses(t.Context(), p, sendTLS)
+			l.refuses(t.Context(), p, sendPlain)
+		}, want...)
+	}
+	with := func(identity func() *tlcp.Identity) func(*httptest.Server) {
+		return func(s *httptest.Server) {
+			s.Listener = tlcp.NewListener(s.Listener, &tlcp.Config{Identity: identity})
+			s.Start()
+		}
+	}
+	var owner collector
+	owner.guard.Passphrase = []byte(tlcpcerttest.Passphrase)
+	probe("anonymous clients", with(trusttest.Must(owner.clientOf(l)).Identity), Observed, Gap, Observed, Observed)
+	l.mutual = false
+	probe("another pair", with(ca.Open(t, subject).Identity), Gap, Observed, Observed)
+	probe("TLS", (*httptest.Server).StartTLS, Gap, Gap, Gap)
+	probe("a filter", func(s *httptest.Server) {
+		s.Config.ConnState = func(c net.Conn, _ http.ConnState) { c.Close() }
+		s.Start()
+	}, NotChecked, NotChecked, NotChecked)
+}
+
+func TestVerifierMustAcceptAndRefuse(t *testing.T) {
+	for name, err := range map[string]error{"accepts all": nil, "refuses all": errors.ErrUnsupported} {
+		expect(t, name, func(_ *collector, p pending) { p.verified("", []byte{0}, 0, func([]byte) error { return err }) }, Gap)
+	}
+}
+
+func TestJudgeCapture(t *testing.T) {
+	group := func(p capture.Protocol, suite string, own int) capture.Group {
+		return capture.Group{Kind: capture.Kind{Protocol: p, Suite: suite}, Connections: 1, Own: own}
+	}
+	of := func(g ...capture.Group) func(*collector, pending) {
+		return func(c *collector, p pending) { c.judgeCapture(p, g) }
+	}
+	good := group(capture.TLCP, "0xe053", 1)
+	expect(t, "empty", of(), NotChecked)
+	expect(t, "of another node", of(group(capture.TLCP, "0xe053", 0)), NotChecked)
+	expect(t, "with a refusal", of(good, group(capture.Refused, "", 0)), Observed)
+	expect(t, "begun late", of(good, group(capture.Unknown, "", 0)), Observed, NotChecked)
+	expect(t, "with RSA", of(good, group(capture.TLCP, "0xe019", 1)), Gap)
+	expect(t, "with plaintext", of(good, group(capture.Other, "", 0)), Gap)
+}
+
+func TestJudgeDevice(t *testing.T) {
+	with := func(k Key) func(*collector, pending) {
+		return func(_ *collector, p pending) {
+			judgeDevice(p, "device", []Key{{File: "a", Role: keyholder.RoleHead, Made: 1, Index: 2}, k})
+		}
+	}
+	expect(t, "a secret", with(Key{File: "b", Role: keyholder.RoleSecret}), Observed)
+	expect(t, "an imported key", with(Key{File: "b", Role: keyholder.RoleAudit, Made: 1}), Gap)
+	expect(t, "a passphrase", with(Key{File: "b"}), Gap)
+	expect(t, "an unregistered key", with(Key{File: "b", Role: keyholder.RoleAudit}), NotChecked)
+}
+
+func TestPagesListTheItems(t *testing.T) {
+	rows := func(file string) []string {
+		return regexp.MustCompile(`(?m)^\| [58].*`).FindAllString(string(trusttest.Must(os.ReadFile("../../../docs/"+file))), -1)
+	}
+	en, zh, lines := rows("assessment.md"), rows("zh-CN/assessment.md"), strings.Split(strings.TrimSpace(itemTable), "\n")
+	if want := 3 + 41; len(en) != want || len(zh) != want || len(lines) != want {
+		t.Fatalf("the pages have %d and %d items and the report %d, want %d", len(en), len(zh), len(lines), want)
+	}
+	for i, line := range lines {
+		f, e := strings.Split(line, " | ")[1:], strings.Split(en[i][2:], " | ")
+		if zh[i] != "| "+strings.Join(f, " | ")+" |" || e[0] != f[0] || e[1] != f[1] || e[3] != f[3] {
+			t.Errorf("the pages differ from items.txt:\n%s\n%s\n%s", line, zh[i], en[i])
+		}
+	}
+}
+
+func TestOtherAlgorithmsAreDeclared(t *testing.T) {
+	declared := strings.Fields(`consensus/peers consensus/state consensus/storage/store consensus/transport federation/transport node node/channel/apitls cmd/internal/assess
+		cmd/internal/ceremony/packing cmd/internal/ceremony/province node/channel/clustertls node/channel/connect node/console node/ops/doctor node/httpapi node/keys/keyfile node/access/openid
+		node/status/statuslists node/services/upstream trust/crypto/certs trust/credential/ofd trust/credential/sdjwt trust/crypto/sm2sig trust/status/tokenstatus`)
+	other := regexp.MustCompile(`"crypto/(aes|des|ecdh|ecdsa|ed25519|md5|rc4|rsa|sha\d+|tls)"|/noise"|/chacha20`)
+	root, found := os.DirFS("../../.."), map[string]bool{}
+	for _, top := range []string{"consensus", "federation", "node", "trust"} {
+		fs.WalkDir(root, top, func(file string, _ fs.DirEntry, _ error) error {
+			if strings.HasSuffix(file, ".go") && !strings.Contains(file, "test") && other.Match(trusttest.Must(fs.ReadFile(root, file))) {
+				found[path.Dir(file)] = true
+			}
+			return nil
+		})
+	}
+	if got := slices.Sorted(maps.Keys(found)); !slices.Equal(got, declared) {
+		t.Errorf("other algorithms than SM are in %v, want %v; update algorithms.go and this list", got, declared)
+	}
+}

@@ -1,0 +1,78 @@
+package capture
+
+import (
+	"errors"
+	"fmt"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
+)
+
+const (
+	syn     = "1.5|0|50000|443|0x0002|0||||||\n"
+	request = "1.5|0|50000|443|0x0018|50||||||\n"
+	hello   = "1.5|0|443|50000|0x0018|900|160101|2,11|0x0101|0xe053|61,62|1.2,1.1,1.2\n"
+	verify  = "1.5|0|50000|443|0x0018|900|160101|11,16,15||||\n"
+	alert   = "1.5|0|443|50000|0x0018|7|15010100020246|||||\n"
+	data    = "1.5|0|443|50000|0x0018|70||||||\n"
+)
+
+func read(text string) (*Summary, error) {
+	return summarize(strings.NewReader(strings.NewReplacer("|", "\t", "\n", "\t966\t966\n").Replace(text)), []trust.Digest{sm3.Sum([]byte("a"))})
+}
+
+func TestSummarize(t *testing.T) {
+	for text, want := range map[string]string{
+		syn:                                "[]",
+		syn + data + hello + verify + data: "[{{443 tlcp 0x0101 0xe053} 1 1 1 [1.1 1.2]}]",
+		strings.NewReplacer("0x0101", "0x0303", "61,", "").Replace(hello): "[{{443 tls 0x0303 0xe053} 1 0 0 [1.1 1.2]}]",
+		syn + request + alert:        "[{{443 refused  } 1 0 0 []}]",
+		syn + request + data + alert: "[{{443 other  } 1 0 0 []}]",
+		syn + request:                "[{{443 unknown  } 1 0 0 []}]",
+		request + data:               "[{{0 unknown  } 1 0 0 []}]",
+	} {
+		if s, err := read(text); err != nil || fmt.Sprint(s.Groups) != want {
+			t.Errorf("summarize(%q) = %v, %v, want %s", text, s, err, want)
+		}
+	}
+}
+
+func TestShortenedPacketIsRefused(t *testing.T) {
+	if s, err := read(syn + strings.TrimSpace(data) + "|136|96"); !errors.Is(err, errShortened) {
+		t.Errorf("summarize = %v, %v, want %v", s, err, errShortened)
+	}
+}
+
+// The file has one HTTP request, one TLS 1.3 connection and one request that gets a TLCP alert, all on loopback.
+func TestRead(t *testing.T) {
+	tier.Integration.Require(t)
+	if _, err := exec.LookPath("tshark"); err != nil {
+		t.Skip("needs tshark")
+	}
+	const want = "[{{9741 other  } 1 0 0 []} {{9742 tls 0x0303 0x1302} 1 0 0 []} {{9743 refused  } 1 0 0 []}]"
+	if s, err := Read(t.Context(), "testdata/others.pcap", nil); err != nil || fmt.Sprint(s.Groups) != want {
+		t.Errorf("Read = %v, %v, want %s", s, err, want)
+	}
+	if s, err := Read(t.Context(), "capture.go", nil); err == nil {
+		t.Errorf("Read(capture.go) = %v, want an error", s)
+	}
+}
+
+func FuzzSummarize(f *testing.F) {
+	f.Add(syn + request + hello + verify + alert)
+	f.Fuzz(func(t *testing.T, text string) {
+		s, err := read(text)
+		if err != nil {
+			return
+		}
+		for _, g := range s.Groups {
+			if max(g.Own, g.Mutual) > g.Connections || g.Connections > s.Packets || g.Protocol == TLCP && g.Version != "0x0101" {
+				t.Errorf("summarize(%q) has %+v", text, g)
+			}
+		}
+	})
+}

@@ -1,0 +1,143 @@
+package assess
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/channel/tlcpcert"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/keys/keyholder"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+)
+
+const useDevice = "采购经认证的密码机，运行 hutong keys init --dir DIR --library FILE，再更换密钥"
+
+func (c *collector) keys() {
+	if c.cfg.PassphraseBesideKeys() {
+		c.check("keys/passphrase", "口令不与密钥放在一起", "hutong province pack --dir DIR --out OUT").setting(false, "设置 keys.passphraseFile 指向密钥旁的明文文件")
+	}
+	var outside, unread []string
+	for _, f := range node.SecretFiles(c.cfg) {
+		key := Key{File: filepath.Base(f.Path), Protection: f.Protection}
+		content, _ := keyfile.Read(f.Path)
+		if held, err := keyholder.ParseFile(content); err == nil {
+			key.ID, key.Role = held.ID, held.Role
+		} else {
+			outside = append(outside, key.File)
+		}
+		c.report.Keys = append(c.report.Keys, key)
+	}
+	for _, path := range c.cfg.Files() { // SecretFiles omits a file that is missing or exposed
+		content, err := os.ReadFile(*path)
+		secret := keyfile.ProtectionOf(content) != keyfile.InClear || slices.Contains(c.cfg.ForeignSecrets(), *path)
+		if err == nil && secret {
+			_, err = keyfile.Read(*path)
+		}
+		if err != nil {
+			unread = append(unread, say(err))
+		}
+	}
+	switch p := c.check("keys/held", "节点的密钥均由密钥保管程序保护", "hutong keys import --key-holder SOCKET DIR"); {
+	case len(outside) > 0:
+		p.observed(false, "未受其保护：%s", strings.Join(outside, "、"))
+	case len(unread) > 0:
+		p.skipped(strings.Join(unread, "；"))
+	default:
+		p.observed(true, "读取 %d 个密钥文件，均为密钥保管程序的格式", len(c.report.Keys))
+	}
+	c.check("keys/offline", "离线密钥的生命周期有记录", "").manual("清单、CA 和配置密钥应保存在节点之外。请在其所在机器运行 hutong keys report")
+	c.register()
+}
+
+func (c *collector) register() {
+	device := c.check("device/keys", "节点的 SM2 私钥在密码设备内", useDevice)
+	if c.guard.Holder == nil {
+		device.setting(false, "未设置 keys.holder，私钥在节点进程内")
+		return
+	}
+	record := c.check("keys/record", "密钥使用记录的 HMAC-SM3 链完好", incident)
+	r, err := c.guard.Holder.Report()
+	if err != nil {
+		device.skipped(say(err))
+		record.skipped(say(err))
+		return
+	}
+	record.observed(r.Record.Problem == "", "密钥保管程序验证了自 %s 起的 %d 行，末行校验值 %s %s", r.Record.Since, r.Record.Lines, r.Record.Last, r.Record.Problem)
+	c.check("keys/roles", "节点不能使用离线密钥", "hutong keys serve --dir DIR --socket SOCKET --roles node").
+		observed(!slices.ContainsFunc(r.Roles, keyholder.Role.Offline), "密钥保管程序提供的角色：%v", r.Roles)
+	keys := c.report.Keys
+	for _, k := range r.Keys {
+		i := slices.IndexFunc(keys, func(own Key) bool { return own.ID == k.ID })
+		if i < 0 {
+			i, keys = len(keys), append(keys, Key{})
+		}
+		keys[i] = Key{keys[i].File, keyfile.ByHolder, k.ID, k.Role, k.Origin.Made, k.Origin.Imported, k.Origin.Index, k.Uses, k.Failures, k.LastUsed, k.Destroyed}
+	}
+	c.report.Keys = keys
+	judgeDevice(device, r.Device, keys)
+}
+
+func judgeDevice(p pending, device string, keys []Key) {
+	used := slices.DeleteFunc(slices.Clone(keys), func(k Key) bool { return k.File == "" || k.Role.Secret() })
+	switch {
+	case device == "":
+		p.observed(false, "密钥保管程序以软件运算，没有连接密码设备")
+	case slices.ContainsFunc(used, func(k Key) bool { return k.Role == "" || !k.Made.IsZero() && k.Index == 0 }):
+		p.observed(false, "已连接 %s，但部分密钥仍以软件运算，见密钥表", device)
+	case len(used) == 0 || slices.ContainsFunc(used, func(k Key) bool { return k.Made.IsZero() }):
+		p.skipped("已连接 " + device + "，但部分密钥尚未登记，见密钥表")
+	default:
+		p.observed(true, "设备自报为 %s，%d 个密钥有设备索引。未核实设备的认证证书", device, len(used))
+	}
+}
+
+func unnamed(place string, c *certs.Certificate) Certificate {
+	algorithm, _ := c.Algorithm()
+	use := pick(c.CA, "CA", pick(c.KeyUsagePresent && c.KeyUsage&certs.DigitalSignature == 0, "加密", "签名"))
+	return Certificate{Place: place, Algorithm: cmp.Or(string(algorithm), "其他"), Use: use, NotBefore: c.NotBefore, NotAfter: c.NotAfter, Digest: c.Digest()}
+}
+
+func (c *collector) describe(place string, all []*certs.Certificate) {
+	for _, one := range all {
+		d := unnamed(place, one)
+		d.Subject, d.Issuer, d.Serial = one.SubjectText, one.IssuerText, one.SerialText
+		c.report.Certificates = append(c.report.Certificates, d)
+	}
+}
+
+// certificates lists and checks the certificates of the channels.
+func (c *collector) certificates() {
+	files := c.cfg.CAFiles()
+	for _, l := range listenersOf(c.cfg) {
+		if l.tlcp != nil {
+			files = append(files, l.tlcp.Certificate)
+		}
+	}
+	for _, s := range c.cfg.HTTPOverTLCP() {
+		files = append(files, s.Certificate)
+	}
+	if t := c.cfg.Cluster.TLS; t != nil {
+		files = append(files, t.Certificate)
+	}
+	if t := c.cfg.API.TLS; t != nil {
+		files = append(files, t.Certificate)
+	}
+	files = slices.DeleteFunc(files, func(file string) bool { return file == "" })
+	slices.Sort(files)
+	for _, file := range slices.Compact(files) {
+		all, err := tlcpcert.Read(file)
+		name, foreign := filepath.Base(file), slices.ContainsFunc(all, func(one *certs.Certificate) bool { return one.SM2Key() == nil })
+		p := c.check("certificates/"+name, "证书 "+name+" 使用 SM2 且在有效期内", pick(foreign, enableTLCP, "hutong province renew --dir DIR"))
+		if err != nil {
+			p.skipped(say(err))
+			continue
+		}
+		c.describe(name, all)
+		_, inForce := certs.AllInForce(all, c.report.Time)
+		p.observed(inForce && !foreign, "共 %d 张，%s，%s", len(all), pick(foreign, "有非 SM2 公钥", "均为 SM2 公钥"), pick(inForce, "均在有效期内", "有的不在有效期内"))
+	}
+}

@@ -1,0 +1,198 @@
+package province
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
+	"github.com/hutong-project/hutong/federation"
+	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// A TrustList is the draft of the province's next trust list and the life cycle of the lists built from it.
+type TrustList struct {
+	*signing.Lifecycle[list.Document]
+	Draft Draft
+
+	dir        string
+	enrollment *Enrollment
+	peers      func() []national.Peer
+}
+
+func loadTrustList(dir string, e *Enrollment, peers func() []national.Peer, signed func(*sm2sig.PrivateKey) error) (l *TrustList, err error) {
+	l = &TrustList{dir: dir, enrollment: e, peers: peers}
+	if err := keydir.ReadJSON(filepath.Join(dir, draftFile), &l.Draft); err != nil {
+		return nil, err
+	}
+	l.Lifecycle, err = signing.Load(dir, signing.Rules[list.Document]{
+		Name: "trust list", Command: "hutong province list",
+		Read: list.Read, Next: l.next, Review: l.review, Signed: signed,
+		Quorum: func(*list.Document) (signing.Quorum, error) { return e.quorum() },
+		Header: func(d *list.Document) signing.Header {
+			return signing.Header{Session: d.Session, Number: d.Number, Digest: d.Digest, Raw: d.Raw}
+		},
+	})
+	return l, err
+}
+
+// A Draft holds the parts of the trust list that the operator chooses.
+type Draft struct {
+	Anchors            []list.Anchor     `json:"anchors"` // in ascending order of ID
+	OperatorStatusKeys []list.StatusKey  `json:"operatorStatusKeys"`
+	SubjectKeyDigest   trust.Digest      `json:"subjectKeyDigest,omitzero"`
+	EarlierSubjectKeys []trust.Digest    `json:"earlierSubjectKeys,omitzero"`
+	SupplyPoints       []string          `json:"supplyPoints"`
+	EncryptionKey      *sm2sig.PublicKey `json:"encryptionKey,omitzero"`
+	ApprovalAbove      uint32            `json:"approvalAbove,omitzero"`
+}
+
+func (s *State) firstDraft() Draft {
+	d := Draft{Anchors: []list.Anchor{}, SupplyPoints: []string{}}
+	for _, key := range s.Operator {
+		d.OperatorStatusKeys = append(d.OperatorStatusKeys, list.StatusKey{Key: key})
+	}
+	return d
+}
+
+func (d Draft) clone() Draft {
+	d.OperatorStatusKeys = slices.Clone(d.OperatorStatusKeys)
+	d.Anchors = slices.Clone(d.Anchors)
+	for i := range d.Anchors {
+		d.Anchors[i].History = slices.Clone(d.Anchors[i].History)
+		d.Anchors[i].StatusKeys = slices.Clone(d.Anchors[i].StatusKeys)
+	}
+	return d
+}
+
+func (d *Draft) find(id string) *list.Anchor {
+	for i := range d.Anchors {
+		if d.Anchors[i].ID == id {
+			return &d.Anchors[i]
+		}
+	}
+	return nil
+}
+
+func (d *Draft) insert(a list.Anchor) {
+	at, _ := slices.BinarySearchFunc(d.Anchors, a.ID, func(x list.Anchor, id string) int { return cmp.Compare(x.ID, id) })
+	d.Anchors = slices.Insert(d.Anchors, at, a)
+}
+
+func (d *Draft) ids() []string {
+	ids := make([]string, len(d.Anchors))
+	for i := range d.Anchors {
+		ids[i] = d.Anchors[i].ID
+	}
+	return ids
+}
+
+// SetApprovalAbove sets list.List.ApprovalAbove in the draft.
+func (l *TrustList) SetApprovalAbove(changes uint32, now trust.Time) error {
+	if err := l.CheckEditable(); err != nil {
+		return err
+	}
+	draft := l.Draft.clone()
+	draft.ApprovalAbove = changes
+	return l.saveDraft(draft, now)
+}
+
+// saveDraft stores d if it yields a well-formed list.
+func (l *TrustList) saveDraft(d Draft, now trust.Time) error {
+	if _, err := l.build(d, now, signing.DefaultDays); err != nil {
+		return err
+	}
+	if err := keydir.WriteJSON(filepath.Join(l.dir, draftFile), d); err != nil {
+		return err
+	}
+	l.Draft = d
+	return nil
+}
+
+// build returns the unsigned list that d yields after the last published one.
+func (l *TrustList) build(d Draft, now trust.Time, days int) (*list.Document, error) {
+	next := &list.List{
+		Version: list.FormatVersion, Province: l.enrollment.Request.Code, Session: 1, Number: 1, Issued: now,
+		Anchors: d.Anchors, OperatorStatusKeys: d.OperatorStatusKeys, SupplyPoints: d.SupplyPoints, Peers: l.peers(),
+		SubjectKeyDigest: d.SubjectKeyDigest, EarlierSubjectKeys: d.EarlierSubjectKeys, EncryptionKey: d.EncryptionKey,
+		ApprovalAbove: d.ApprovalAbove,
+	}
+	if entry := l.enrollment.Entry(); entry != nil {
+		next.Session = entry.Session
+	}
+	if last := l.Last(); last != nil {
+		next.Issued = max(now, last.Issued)
+		if last.Session == next.Session {
+			next.Number, next.Previous = last.Number+1, last.Digest
+		}
+	}
+	next.NextUpdate = next.Issued.Add(time.Duration(days) * 24 * time.Hour)
+	raw, err := next.Sign()
+	if err != nil {
+		return nil, err
+	}
+	return list.Read(raw)
+}
+
+// checkGrantable fails unless the draft is editable and there is a national list to check grants against.
+func (l *TrustList) checkGrantable() error {
+	if l.enrollment.National == nil {
+		return ErrNoNational
+	}
+	return l.CheckEditable()
+}
+
+// next builds the next list from the draft and applies the checks that a node applies on publication.
+func (l *TrustList) next(now trust.Time, days int) (*list.Document, error) {
+	if l.enrollment.National == nil {
+		return nil, ErrNoNational
+	}
+	if err := l.checkRestored(); err != nil {
+		return nil, err
+	}
+	d, err := l.build(l.Draft, now, days)
+	if err != nil {
+		return nil, err
+	}
+	if err := federation.CheckDialable("peers", d.Peers); err != nil || l.Last() == nil {
+		return d, err
+	}
+	if err := d.CheckFollows(l.Last()); err != nil {
+		return nil, err
+	}
+	return d, d.CheckKeeps(l.Last())
+}
+
+// review warns of anchors that nodes will reject, that expire soon or before the list, or whose names suggest another province.
+func (l *TrustList) review(d *list.Document, now trust.Time) *signing.Preview {
+	old := &list.List{}
+	if last := l.Last(); last != nil {
+		old = &last.List
+	}
+	preview := &signing.Preview{Title: fmt.Sprintf("trust list %d of %s", d.Number, d.Province), NextUpdate: d.NextUpdate, Changes: Diff(old, &d.List)}
+	warn := func(format string, args ...any) {
+		preview.Warnings = append(preview.Warnings, fmt.Sprintf(format, args...))
+	}
+	evaluated := list.Evaluate(d, l.enrollment.Entry(), l.enrollment.National.Roots)
+	for _, r := range evaluated.Refused {
+		warn("every node will reject anchor %s: %s: %s", r.ID, r.Code, r.Detail)
+	}
+	for _, a := range evaluated.Expiring(max(now.Add(list.ExpiryWarning), d.NextUpdate)) {
+		warn("expires soon, so issue a renewed certificate as a new anchor: %s until %s", a.ID, a.Certificate.NotAfter)
+	}
+	for _, a := range d.Anchors {
+		for _, other := range l.enrollment.National.Provinces {
+			if a.Status == list.Granted && other.Code != d.Province && strings.HasPrefix(a.Name, other.NameZH) {
+				warn("check this name before you sign: %s is named %s, which suggests %s (%s)", a.ID, a.Name, other.NameZH, other.Code)
+			}
+		}
+	}
+	return preview
+}

@@ -1,0 +1,78 @@
+package province
+
+import (
+	"bytes"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+// A StatusKey is a key of the draft that signs status batches.
+type StatusKey struct {
+	*list.StatusKey
+	Anchor string // the owner; empty for the operator
+	File   string // set only by AddOperatorKey
+}
+
+// StatusKeys returns the keys of the draft that sign status batches, the operator's first.
+func (d *Draft) StatusKeys() (keys []StatusKey) {
+	for i := range d.OperatorStatusKeys {
+		keys = append(keys, StatusKey{StatusKey: &d.OperatorStatusKeys[i]})
+	}
+	for i := range d.Anchors {
+		a := &d.Anchors[i]
+		for j := range a.StatusKeys {
+			keys = append(keys, StatusKey{StatusKey: &a.StatusKeys[j], Anchor: a.ID})
+		}
+	}
+	return keys
+}
+
+// CloseStatusKey ends the span of an authority's or the operator's status key in the draft. The key's batches stop counting from log
+// position until on, including batches that are already logged. Call it again to correct the position.
+func (l *TrustList) CloseStatusKey(id string, until uint64, now trust.Time) (*StatusKey, error) {
+	if err := l.CheckEditable(); err != nil {
+		return nil, err
+	}
+	draft := l.Draft.clone()
+	keys := draft.StatusKeys()
+	ids := make([]trust.KeyID, len(keys))
+	for i, k := range keys {
+		ids[i] = k.Key.ID()
+	}
+	at, err := keyWith(ids, id, "draft")
+	if err != nil {
+		return nil, err
+	}
+	keys[at].Until = &until
+	return &keys[at], l.saveDraft(draft, now)
+}
+
+// AddStatusKey adds the status key in an authority's request to its anchor. The anchor's credential key must have signed the request.
+// An authority that has also lost that key needs a new anchor.
+func (l *TrustList) AddStatusKey(request []byte, now trust.Time) (*StatusKey, error) {
+	r, _, err := authority.ReadRequest(request)
+	if err != nil {
+		return nil, err
+	}
+	if err := l.CheckEditable(); err != nil {
+		return nil, err
+	}
+	draft := l.Draft.clone()
+	a := draft.find(r.ID)
+	if a == nil {
+		return nil, trust.Refuse(trust.UnknownAuthority, "the draft has no anchor %s; `hutong province anchor add` lists one, with its status key", r.ID)
+	}
+	c, err := certs.Parse(a.Certificate)
+	if err != nil {
+		return nil, err
+	}
+	if a.Authority != r.Authority || !bytes.Equal(c.RawSPKI, r.CredentialKey.Bytes()) {
+		return nil, trust.Refuse(trust.UnknownKey, "the request is not signed with the credential key of anchor %s; a new credential key needs a new anchor", r.ID)
+	}
+	key := list.StatusKey{Key: r.StatusKey}
+	a.StatusKeys = append(a.StatusKeys, key)
+	return &StatusKey{StatusKey: &key, Anchor: a.ID}, l.saveDraft(draft, now)
+}

@@ -1,0 +1,163 @@
+package cryptfs
+
+import (
+	"bytes"
+	crand "crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/hutong-project/hutong/consensus/storage/disk"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+var (
+	keys  = must(atrest.NewKeys(must(sm2sig.Generate(crand.Reader))))
+	value = must(io.ReadAll(io.LimitReader(crand.Reader, 9000)))
+)
+
+const rows = 8
+
+func key(i int) []byte { return fmt.Appendf(nil, "a secret key %d", i) }
+
+type quiet struct{ pebble.Logger }
+
+func (quiet) Infof(string, ...any)  {}
+func (quiet) Errorf(string, ...any) {}
+
+func open(d Database) (*pebble.DB, error) {
+	return pebble.Open("/db", &pebble.Options{
+		FS: d.FS(), Logger: quiet{pebble.DefaultLogger}, FormatMajorVersion: pebble.FormatTableFormatV6, DisableAutomaticCompactions: true,
+		DisableTableStats: true, EventListener: &pebble.EventListener{DataCorruption: func(pebble.DataCorruptionInfo) {}},
+	})
+}
+
+// fill leaves rows in two tables and in a log. It reports how many are durable.
+func fill(d Database, durable func(int)) {
+	db := must(open(d))
+	for i := range rows {
+		must(0, db.Set(key(i), value, pebble.Sync))
+		durable(i + 1)
+		if i%3 == 2 {
+			must(0, db.Flush())
+		}
+	}
+	must(0, db.Close())
+}
+
+func read(d Database, n int) error {
+	if err := d.Check("/db"); err != nil {
+		return err
+	}
+	db, err := open(d)
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	for i := range n {
+		got, closer, err := db.Get(key(i))
+		if err != nil {
+			return err
+		}
+		defer closer.Close()
+		if !bytes.Equal(got, value) {
+			return fmt.Errorf("row %d differs", i)
+		}
+	}
+	return nil
+}
+
+// crashing calls f before each write, with disks that have lost all or half of the unsynced data.
+func crashing(mem *vfs.MemFS, f func(crash func() Database)) Database {
+	return Database{errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		for _, percent := range []int{0, 50} {
+			if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
+				f(func() Database {
+					return Database{mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(rand.Uint64(), 0))}), keys, "test"}
+				})
+			}
+		}
+		return nil
+	})), keys, "test"}
+}
+
+func TestACrashLosesNoSyncedWrite(t *testing.T) {
+	var durable, crashes atomic.Int64
+	fill(crashing(vfs.NewCrashableMem(), func(crash func() Database) {
+		if n := int(durable.Load()); n > 0 {
+			crashes.Add(1)
+			if err := read(crash(), n); err != nil {
+				t.Errorf("after a crash with %d durable rows: %v", n, err)
+			}
+		}
+	}), func(n int) { durable.Store(int64(n)) })
+	if crashes.Load() < 50 {
+		t.Errorf("%d crashes, want at least 50", crashes.Load())
+	}
+}
+
+func TestEncryptResumesAfterACrash(t *testing.T) {
+	mem := vfs.NewCrashableMem()
+	fill(Database{Disk: mem}, func(int) {})
+	d := Database{mem, keys, "test"}
+	for _, err := range []error{read(d, rows), d.Encrypt("/db", false)} {
+		if !errors.Is(err, atrest.ErrPlain) || disk.IsDamaged(err) {
+			t.Errorf("plain files: %v, want ErrPlain and no damage", err)
+		}
+	}
+	must(0, crashing(mem, func(crash func() Database) {
+		d := crash()
+		if err := errors.Join(d.Encrypt("/db", true), d.Verify("/db"), read(d, rows)); err != nil {
+			t.Error(err)
+		}
+	}).Encrypt("/db", true))
+	if err := read(Database{Disk: mem}, rows); !errors.Is(err, atrest.ErrKey) || disk.IsDamaged(err) {
+		t.Errorf("without keys: %v, want ErrKey and no damage", err)
+	}
+	must(0, read(d, rows))
+}
+
+func TestTamperingIsRefusedByName(t *testing.T) {
+	mem := vfs.NewCrashableMem()
+	d := Database{mem, keys, "test"}
+	fill(d, func(int) {})
+	content := func(fs vfs.FS, path string) []byte { return must(io.ReadAll(must(fs.Open(path)))) }
+	newest := map[string]string{}
+	must(0, d.walk("/db", func(path string, _ []byte) error {
+		newest[strings.Trim(mem.PathBase(path), "0123456789")] = path
+		return nil
+	}))
+	for _, kind := range []string{".sst", ".log", "MANIFEST-"} {
+		path := newest[kind]
+		changed, plain := content(mem, path), content(d.FS(), path)
+		if secret := []byte("a secret key"); bytes.Contains(changed, secret) || !bytes.Contains(plain, secret) {
+			t.Errorf("%s: want a key in its plaintext and none on the disk", path)
+		}
+		changed[len(changed)/2] ^= 1
+		for what, bad := range map[string][]byte{"changed": changed, "plain": plain, "renamed": keys.Seal(plain, "test/000099.sst")} {
+			d := Database{mem.CrashClone(vfs.CrashCloneCfg{}), keys, "test"}
+			must(0, disk.WriteSynced(d.Disk, path, bytes.NewReader(bad)))
+			for _, err := range []error{d.Verify("/db"), read(d, rows)} {
+				if err == nil || !strings.Contains(err.Error(), path) || pebble.IsCorruptionError(err) == (what == "plain") {
+					t.Errorf("%s %s: %v, want a refusal with its name", what, path, err)
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,50 @@
+package raftlog
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"runtime/debug"
+
+	"github.com/hashicorp/raft"
+	bbolterrors "go.etcd.io/bbolt/errors"
+
+	"github.com/hutong-project/hutong/consensus/storage/disk"
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// checksum covers all fields that Raft acts on. AppendedAt is informational and excluded.
+func checksum(e *raft.Log) uint32 {
+	var head [18]byte
+	head[0] = format
+	binary.BigEndian.PutUint64(head[1:], e.Index)
+	binary.BigEndian.PutUint64(head[9:], e.Term)
+	head[17] = byte(e.Type)
+	return crc32.Update(crc32.Checksum(head[:], castagnoli), castagnoli, e.Data)
+}
+
+func extension(sum uint32) []byte { return binary.BigEndian.AppendUint32([]byte{format}, sum) }
+
+// guard runs f and converts a panic or memory fault to a disk.DamagedError. bbolt maps the file and trusts its content.
+func (l *Log) guard(f func() error) (err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if p := recover(); p != nil {
+			err = disk.Damaged(l.path, fmt.Errorf("reading its pages: %v", p))
+		} else if errors.Is(err, bbolterrors.ErrIncompatibleValue) { // an entry is marked as a nested bucket, which the log never has
+			err = disk.Damaged(l.path, fmt.Errorf("reading its pages: %w", err))
+		}
+	}()
+	return f()
+}
+
+// guarded is guard for a function with a result.
+func guarded[T any](l *Log, f func() (T, error)) (result T, err error) {
+	err = l.guard(func() (err error) {
+		result, err = f()
+		return err
+	})
+	return result, err
+}

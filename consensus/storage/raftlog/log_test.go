@@ -1,0 +1,307 @@
+package raftlog
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hutong-project/hutong/consensus/storage/disk"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
+)
+
+func open(t testing.TB, path string) *Log {
+	t.Helper()
+	l, err := Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	return l
+}
+
+// fill stores entries, some of them of several pages.
+func fill(t testing.TB, l *Log, low, high, term uint64) {
+	t.Helper()
+	for index := low; index <= high; index++ {
+		if err := l.StoreLogs([]*raft.Log{entry(index, term)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func entry(index, term uint64) *raft.Log {
+	return &raft.Log{Index: index, Term: term, Type: raft.LogCommand, Data: bytes.Repeat([]byte{byte(index)}, int(index%7)*700+1)}
+}
+
+func wantEntries(t *testing.T, l *Log, low, high uint64) {
+	t.Helper()
+	first, err := l.FirstIndex()
+	if err != nil || first != low {
+		t.Errorf("FirstIndex() = %d, %v, want %d", first, err, low)
+	}
+	last, err := l.LastIndex()
+	if err != nil || last != high {
+		t.Errorf("LastIndex() = %d, %v, want %d", last, err, high)
+	}
+	for index := max(low, 1); index <= high; index++ {
+		var got raft.Log
+		if err := l.GetLog(index, &got); err != nil {
+			t.Errorf("GetLog(%d) = %v", index, err)
+		} else if want := entry(index, got.Term); !bytes.Equal(got.Data, want.Data) || got.Index != index || got.Extensions != nil {
+			t.Errorf("GetLog(%d) = entry %d with %d bytes, want %d bytes as stored", index, got.Index, len(got.Data), len(want.Data))
+		}
+	}
+	var none raft.Log
+	for _, index := range []uint64{0, high + 1, endKey} {
+		if err := l.GetLog(index, &none); !errors.Is(err, raft.ErrLogNotFound) {
+			t.Errorf("GetLog(%d) = %v, want ErrLogNotFound", index, err)
+		}
+	}
+}
+
+// Appends, truncations at either end and votes survive reopening.
+func TestLogSurvivesReopening(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "log.db")
+	l := open(t, path)
+	wantEntries(t, l, 0, 0)
+	if _, err := l.GetUint64([]byte("CurrentTerm")); err == nil || err.Error() != "not found" {
+		t.Errorf("GetUint64(a term never set) = %v, want what Raft takes for nothing", err)
+	}
+	steps := []struct {
+		name      string
+		do        func(*Log) error
+		low, high uint64
+	}{
+		{"thirty entries", func(l *Log) error { fill(t, l, 1, 30, 1); return nil }, 1, 30},
+		{"cut at the beginning", func(l *Log) error { return l.DeleteRange(1, 9) }, 10, 30},
+		{"cut at the end", func(l *Log) error { return l.DeleteRange(21, 30) }, 10, 20},
+		{"others in their place", func(l *Log) error { fill(t, l, 21, 25, 2); return nil }, 10, 25},
+		{"term and vote", func(l *Log) error {
+			return errors.Join(l.SetUint64([]byte("CurrentTerm"), 7), l.Set([]byte("LastVoteCand"), []byte("n2")))
+		}, 10, 25},
+		{"emptied", func(l *Log) error { return l.DeleteRange(1, 25) }, 0, 0},
+		{"after a hole", func(l *Log) error { fill(t, l, 1000, 1010, 3); return nil }, 1000, 1010},
+	}
+	for _, step := range steps {
+		if err := step.do(l); err != nil {
+			t.Fatalf("%s: %v", step.name, err)
+		}
+		wantEntries(t, l, step.low, step.high)
+		if err := l.Close(); err != nil {
+			t.Fatal(err)
+		}
+		l = open(t, path)
+		wantEntries(t, l, step.low, step.high)
+	}
+	if term, err := l.GetUint64([]byte("CurrentTerm")); err != nil || term != 7 {
+		t.Errorf("CurrentTerm = %d, %v, want 7", term, err)
+	}
+	if vote, err := l.Get([]byte("LastVoteCand")); err != nil || string(vote) != "n2" {
+		t.Errorf("LastVoteCand = %q, %v, want n2", vote, err)
+	}
+	if err := l.StoreLogs([]*raft.Log{{Index: 1011, Extensions: []byte("x")}}); err == nil {
+		t.Error("StoreLogs(an entry with extensions) = nil, want an error: they would be lost")
+	}
+}
+
+// Open completes a tail removal that was interrupted between its two transactions.
+func TestCrashWhileTheEndIsRemoved(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "log.db")
+	l := open(t, path)
+	fill(t, l, 1, 20, 1)
+	if err := l.endBefore(11); err != nil {
+		t.Fatal(err)
+	}
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+	l = open(t, path)
+	wantEntries(t, l, 1, 10)
+	if last, _ := guarded(l, l.bolt.LastIndex); last != endKey {
+		t.Fatalf("the record of the last entry is gone")
+	}
+	var e raft.Log
+	if err := l.bolt.GetLog(keyOf(11), &e); !errors.Is(err, raft.ErrLogNotFound) {
+		t.Errorf("entry 11 below = %v, want none", err)
+	}
+}
+
+// sample returns a log file of the given entries, closed.
+func sample(t testing.TB, high uint64) (path string, content []byte) {
+	t.Helper()
+	path = filepath.Join(t.TempDir(), "log.db")
+	l := open(t, path)
+	fill(t, l, 1, high, 1)
+	if err := errors.Join(l.SetUint64([]byte("CurrentTerm"), 3), l.SetUint64([]byte("LastVoteTerm"), 3), l.Set([]byte("LastVoteCand"), []byte("n1"))); err != nil {
+		t.Fatal(err)
+	}
+	fill(t, l, high+1, high+1, 3)
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+	content, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path, content
+}
+
+// checkDamaged requires that a damaged file is rejected by name or returns only correct data.
+func checkDamaged(t *testing.T, what, path string, content []byte, high uint64) (refused bool) {
+	t.Helper()
+	if err := os.WriteFile(path, content, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	l, err := openSynced(path, false)
+	if err != nil {
+		if !disk.IsDamaged(err) || !strings.Contains(err.Error(), path) {
+			t.Errorf("Open(%s) = %v, want a damaged file with its name", what, err)
+		}
+		return true
+	}
+	defer l.Close()
+	if last, err := l.LastIndex(); last != high || err != nil {
+		t.Errorf("LastIndex() with %s = %d, %v, want %d or a refusal", what, last, err, high)
+	}
+	for key, want := range map[string]string{"CurrentTerm": "\x00\x00\x00\x00\x00\x00\x00\x03", "LastVoteTerm": "\x00\x00\x00\x00\x00\x00\x00\x03", "LastVoteCand": "n1"} {
+		if got, err := l.Get([]byte(key)); err != nil || string(got) != want {
+			t.Errorf("Get(%s) with %s = %q, %v, want %q or a refusal", key, what, got, err, want)
+		}
+	}
+	for index := uint64(1); index <= high; index++ {
+		var got raft.Log
+		err := l.GetLog(index, &got)
+		if err == nil {
+			if want := entry(index, got.Term); !bytes.Equal(got.Data, want.Data) || got.Index != index || got.Type != want.Type || got.Term != 1 && index < high {
+				t.Fatalf("GetLog(%d) with %s is not what was stored", index, what)
+			}
+		} else if disk.IsDamaged(err) {
+			refused = true
+		} else if !errors.Is(err, raft.ErrLogNotFound) { // a leader then sends a snapshot, and a node that needs the entry reports an error
+			t.Errorf("GetLog(%d) with %s = %v, want the entry or a damaged file", index, what, err)
+		}
+	}
+	return refused
+}
+
+// The test flips bits in many bytes of a small file, including all of bbolt's structures, and truncates it at many sizes.
+func TestDamagedLog(t *testing.T) {
+	path, content := sample(t, 5)
+	const high = 6
+	refused, tried := 0, 0
+	random := rand.New(rand.NewPCG(7, 7))
+	page := os.Getpagesize()
+	for at := range content {
+		if !tier.Long.Enabled() && at%page >= 32 && at%197 != 0 {
+			continue
+		}
+		bad := bytes.Clone(content)
+		bad[at] ^= 1 << random.IntN(8)
+		tried++
+		if checkDamaged(t, fmt.Sprintf("a bit flipped in byte %d", at), path, bad, high) {
+			refused++
+		}
+	}
+	if refused < 100 {
+		t.Errorf("%d of %d flipped bits were noticed: the test shows nothing", refused, tried)
+	}
+	for size := 1; size < len(content); size += 4093 {
+		if !checkDamaged(t, fmt.Sprintf("%d of %d bytes", size, len(content)), path, content[:size], high) && size < len(content)/2 {
+			t.Errorf("a file cut to %d of %d bytes was taken", size, len(content))
+		}
+	}
+}
+
+// A file written by plain raft-boltdb has no checksums and is rejected.
+func TestLogWithoutChecksumsIsRefused(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "log.db")
+	l := open(t, path)
+	if err := l.bolt.DeleteRange(endKey, endKey); err != nil {
+		t.Fatal(err)
+	}
+	if err := l.bolt.StoreLog(entry(1, 1)); err != nil {
+		t.Fatal(err)
+	}
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Open(path); !disk.IsDamaged(err) {
+		t.Errorf("Open(a log without checksums) = %v, want a damaged file", err)
+	}
+}
+
+// Compact keeps every record, frees space and survives a crash at each step.
+func TestCompact(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "log.db")
+	l := open(t, path)
+	fill(t, l, 1, 300, 1)
+	if err := l.DeleteRange(1, 290); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Compact(path); !errors.Is(err, ErrInUse) {
+		t.Errorf("Compact(a log that is open) = %v, want ErrInUse", err)
+	}
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+	defer func(f func(string) error) { compactStep = f }(compactStep)
+	crash := errors.New("the power is gone")
+	for _, at := range []string{"copy", "verify", "rename", "sync"} {
+		compactStep = func(name string) error {
+			if name == at {
+				return crash
+			}
+			return nil
+		}
+		if _, err := Compact(path); !errors.Is(err, crash) {
+			t.Fatalf("Compact(cut off before %s) = %v, want that", at, err)
+		}
+		l := open(t, path)
+		wantEntries(t, l, 291, 300)
+		if err := l.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := os.Stat(compacting(path)); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("after a start there is still %s: %v", compacting(path), err)
+		}
+	}
+	compactStep = func(string) error { return nil }
+	l = open(t, path)
+	fill(t, l, 301, 600, 1)
+	if err := l.DeleteRange(1, 590); err != nil {
+		t.Fatal(err)
+	}
+	l.Close()
+	s, err := Compact(path)
+	if err != nil || s.Content.First != 591 || s.Content.Last != 600 || s.Content.Records != 11 {
+		t.Errorf("Compact() = %+v, %v, want entries 591 to 600", s, err)
+	}
+	if info, err := os.Stat(path); err != nil || info.Size() != s.After || s.After*2 > s.Before || info.Mode().Perm() != 0o600 {
+		t.Errorf("Compact() from %d bytes left %d, %v with mode %v, want less than half of it, for the owner alone", s.Before, s.After, err, info.Mode())
+	}
+	wantEntries(t, open(t, path), 591, 600)
+}
+
+// Compact finds a damaged entry before copying and leaves the file unchanged.
+func TestCompactRefusesDamage(t *testing.T) {
+	path, content := sample(t, 12)
+	bad := bytes.Clone(content)
+	at := bytes.LastIndex(bad, bytes.Repeat([]byte{5}, 2000)) // inside of the data of entry 5
+	bad[at+100] ^= 1
+	if err := os.WriteFile(path, bad, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Compact(path); !disk.IsDamaged(err) {
+		t.Errorf("Compact(a damaged log) = %v, want that", err)
+	}
+	if now, err := os.ReadFile(path); err != nil || len(now) != len(bad) {
+		t.Errorf("the file has %d bytes after it, %v, want %d", len(now), err, len(bad))
+	}
+}

@@ -1,0 +1,120 @@
+package raftlog
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"slices"
+	"sync"
+
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"github.com/hutong-project/hutong/consensus/storage/disk"
+)
+
+// stable caches Raft's stored term and vote.
+type stable struct {
+	mu     sync.Mutex
+	values map[string][]byte
+}
+
+// stableKey is the key of the single record with all values: format (1); for each key in order its length (1), the key, the value's
+// length (2) and the value; CRC-32C of all preceding bytes (4).
+var stableKey = []byte("stable")
+
+// loadStable reports whether there is a record.
+func (l *Log) loadStable() (known bool, err error) {
+	raw, err := guarded(l, func() ([]byte, error) { return l.bolt.Get(stableKey) })
+	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	values, err := parseStable(raw)
+	if err != nil {
+		return false, disk.Damaged(l.path, fmt.Errorf("reading its term and vote: %w", err))
+	}
+	l.values = values
+	return true, nil
+}
+
+func parseStable(raw []byte) (map[string][]byte, error) {
+	n := len(raw) - 4
+	if n < 1 || raw[0] != format || binary.BigEndian.Uint32(raw[n:]) != crc32.Checksum(raw[:n], castagnoli) {
+		return nil, fmt.Errorf("checksum mismatch in %d bytes", len(raw))
+	}
+	values := map[string][]byte{}
+	for rest := raw[1:n]; len(rest) > 0; {
+		k := 1 + int(rest[0])
+		if len(rest) < k+2 {
+			return nil, errors.New("a key is truncated")
+		}
+		v := k + 2 + int(binary.BigEndian.Uint16(rest[k:]))
+		if len(rest) < v {
+			return nil, errors.New("a value is truncated")
+		}
+		values[string(rest[1:k])] = rest[k+2 : v]
+		rest = rest[v:]
+	}
+	return values, nil
+}
+
+func (l *Log) storeStable(values map[string][]byte) error {
+	raw := []byte{format}
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		if len(key) > 255 || len(values[key]) > 1<<16-1 {
+			return fmt.Errorf("storing %q: %d bytes are too many", key, len(values[key]))
+		}
+		raw = append(append(raw, byte(len(key))), key...)
+		raw = append(binary.BigEndian.AppendUint16(raw, uint16(len(values[key]))), values[key]...)
+	}
+	raw = binary.BigEndian.AppendUint32(raw, crc32.Checksum(raw, castagnoli))
+	return l.guard(func() error { return l.bolt.Set(stableKey, raw) })
+}
+
+// Set implements raft.StableStore.
+func (l *Log) Set(key, value []byte) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	next := maps.Clone(l.values)
+	if next == nil {
+		next = map[string][]byte{}
+	}
+	next[string(key)] = slices.Clone(value)
+	if err := l.storeStable(next); err != nil {
+		return err
+	}
+	l.values = next
+	return nil
+}
+
+// Get implements raft.StableStore.
+func (l *Log) Get(key []byte) ([]byte, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	value, known := l.values[string(key)]
+	if !known {
+		return nil, raftboltdb.ErrKeyNotFound
+	}
+	return slices.Clone(value), nil
+}
+
+// SetUint64 implements raft.StableStore.
+func (l *Log) SetUint64(key []byte, value uint64) error {
+	return l.Set(key, binary.BigEndian.AppendUint64(nil, value))
+}
+
+// GetUint64 implements raft.StableStore.
+func (l *Log) GetUint64(key []byte) (uint64, error) {
+	value, err := l.Get(key)
+	if err != nil {
+		return 0, err
+	}
+	if len(value) != 8 {
+		return 0, fmt.Errorf("reading %s: %d bytes, want 8", key, len(value))
+	}
+	return binary.BigEndian.Uint64(value), nil
+}

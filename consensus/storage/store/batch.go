@@ -1,0 +1,192 @@
+package store
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/hutong-project/hutong/consensus/storage/disk"
+)
+
+var appliedKey = MetaKey("applied")
+
+// A Batch collects the writes of one or more Raft entries. It is not safe for concurrent use. The first error is sticky and makes
+// Commit fail, so a partial entry is never written.
+type Batch struct {
+	store *Store
+	b     opaque // *pebble.Batch
+	err   error
+	blind blindKeys
+	wrote [256]bool // by table, since the last call of Tables
+}
+
+// A Reader reads the latest value of a key.
+type Reader interface {
+	// Load returns a copy of the value, or nil where the key is absent.
+	Load(key []byte) ([]byte, error)
+	// Peek calls f with the value, unless the key is absent. The slice is valid during the call only.
+	Peek(key []byte, f func(value []byte) error) error
+	// Scan calls f with each key and value in [lower, upper) in order until f returns an error. The slices are
+	// valid during the call only.
+	Scan(lower, upper []byte, f func(key, value []byte) error) error
+}
+
+// Set writes a value.
+func (b *Batch) Set(key, value []byte) {
+	if b.err == nil {
+		b.wrote[key[0]] = true
+		b.err = batchOf(b).Set(key, value, nil)
+	}
+}
+
+// Delete removes a key.
+func (b *Batch) Delete(key []byte) {
+	if b.err == nil {
+		b.wrote[key[0]] = true
+		b.reveal(key, key)
+		b.err = batchOf(b).Delete(key, nil)
+	}
+}
+
+// DeleteRange removes all keys in [lower, upper).
+func (b *Batch) DeleteRange(lower, upper []byte) {
+	if b.err == nil {
+		b.wrote[lower[0]] = true
+		b.reveal(lower, upper)
+		b.err = batchOf(b).DeleteRange(lower, upper, nil)
+	}
+}
+
+// Tables returns the first bytes of the keys that were written or removed since the last call, in ascending order.
+func (b *Batch) Tables() (tables []byte) {
+	for table, wrote := range b.wrote {
+		if wrote {
+			tables = append(tables, byte(table))
+		}
+	}
+	b.wrote = [256]bool{}
+	return tables
+}
+
+// NewBulkBatch returns a separate write-only batch for keys that are too many for b. Commit it before b. Nothing may read the keys
+// until b is committed. If b is lost, replay writes them again.
+func (b *Batch) NewBulkBatch() *Batch { return &Batch{store: b.store, b: dbOf(b.store.db).NewBatch()} }
+
+// NewBulkBatch returns a write-only batch for many keys that have no readers yet. It may be used concurrently with the state machine.
+func (s *Store) NewBulkBatch() *Batch {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return &Batch{store: s, b: dbOf(s.db).NewBatch()}
+}
+
+// Bytes returns the size of the batch.
+func (b *Batch) Bytes() int { return batchOf(b).Len() + len(b.blind.data) }
+
+// Load implements Reader. It sees the batch's own writes.
+func (b *Batch) Load(key []byte) ([]byte, error) {
+	b.reveal(key, key)
+	return load(batchOf(b), key)
+}
+
+// Peek implements Reader. It sees the batch's own writes.
+func (b *Batch) Peek(key []byte, f func(value []byte) error) error {
+	value, err := b.Load(key)
+	if err != nil || value == nil {
+		return err
+	}
+	return f(value)
+}
+
+// Scan implements Reader. It sees the batch's writes from before the call.
+func (b *Batch) Scan(lower, upper []byte, f func(key, value []byte) error) error {
+	b.reveal(lower, upper)
+	return scan(batchOf(b), lower, upper, f)
+}
+
+// ScanBack is Scan from the last key to the first.
+func (b *Batch) ScanBack(lower, upper []byte, f func(key, value []byte) error) error {
+	b.reveal(lower, upper)
+	return walk(batchOf(b), lower, upper, (*pebble.Iterator).Last, (*pebble.Iterator).Prev, f)
+}
+
+// SetApplied records the last Raft entry that the batch applies.
+func (b *Batch) SetApplied(index, term uint64) {
+	b.notePredecessor()
+	var v [16]byte
+	binary.BigEndian.PutUint64(v[:8], index)
+	binary.BigEndian.PutUint64(v[8:], term)
+	b.Set(appliedKey, v[:])
+}
+
+// Commit writes the batch atomically. It becomes durable with the next Checkpoint or flush; until then the Raft log covers it.
+func (b *Batch) Commit() error {
+	defer batchOf(b).Close()
+	if b.err != nil {
+		return fmt.Errorf("collecting a batch: %w", b.err)
+	}
+	b.flushBlind(false)
+	if err := batchOf(b).Commit(pebble.NoSync); err != nil {
+		return fmt.Errorf("committing a batch: %w", damage(err))
+	}
+	return nil
+}
+
+// Drop discards the batch.
+func (b *Batch) Drop() { batchOf(b).Close() }
+
+func loadApplied(r pebble.Reader) (index, term uint64, err error) {
+	v, err := load(r, appliedKey)
+	if err != nil {
+		return 0, 0, fmt.Errorf("reading the applied index: %w", err)
+	}
+	if v == nil {
+		return 0, 0, nil
+	}
+	if len(v) != 16 {
+		return 0, 0, fmt.Errorf("reading the applied index: %d bytes, want 16", len(v))
+	}
+	return binary.BigEndian.Uint64(v[:8]), binary.BigEndian.Uint64(v[8:]), nil
+}
+
+func load(r pebble.Reader, key []byte) ([]byte, error) {
+	v, closer, err := r.Get(key)
+	if errors.Is(err, pebble.ErrNotFound) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, damage(err)
+	}
+	return append(make([]byte, 0, len(v)), v...), closer.Close()
+}
+
+// damage converts a Pebble corruption error to a disk.DamagedError. It returns other errors unchanged.
+func damage(err error) error {
+	if err == nil || !pebble.IsCorruptionError(err) {
+		return err
+	}
+	path := "the state"
+	if info := pebble.ExtractDataCorruptionInfo(err); info != nil {
+		path, err = info.Path, info.Details
+	}
+	return disk.Damaged(path, err)
+}
+
+func scan(r pebble.Reader, lower, upper []byte, f func(key, value []byte) error) error {
+	return walk(r, lower, upper, (*pebble.Iterator).First, (*pebble.Iterator).Next, f)
+}
+
+func walk(r pebble.Reader, lower, upper []byte, first, next func(*pebble.Iterator) bool, f func(key, value []byte) error) error {
+	it, err := r.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
+	if err != nil {
+		return err
+	}
+	for ok := first(it); ok; ok = next(it) {
+		if err = f(it.Key(), it.Value()); err != nil {
+			break
+		}
+	}
+	return damage(cmp.Or(err, it.Error(), it.Close()))
+}

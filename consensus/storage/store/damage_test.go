@@ -1,0 +1,168 @@
+package store
+
+import (
+	"bytes"
+	"log/slog"
+	"math/rand/v2"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/hutong-project/hutong/consensus/storage/disk"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// A corrupt table block never reads as "absent". The read fails, and Config.Damaged receives the file name.
+func TestDamagedBlock(t *testing.T) {
+	fs := vfs.NewMem()
+	s := openAt(t, fs)
+	random := rand.New(rand.NewPCG(1, 1))
+	b := s.NewBatch()
+	for i := range uint64(2000) {
+		v := make([]byte, 100)
+		for j := range v {
+			v[j] = byte(random.Uint32())
+		}
+		b.Set(NationalKey(i), v)
+	}
+	b.SetApplied(1, 1)
+	if err := b.Commit(); err != nil {
+		t.Fatal(err)
+	}
+	if err := dbOf(s.db).Flush(); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
+	}
+	table := ""
+	names, err := fs.List("state/000001")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range names {
+		if strings.HasSuffix(name, ".sst") {
+			table = "state/000001/" + name
+		}
+	}
+	content, err := ReadFile(fs, table, 1<<30)
+	if err != nil {
+		t.Fatal(err)
+	}
+	content[len(content)/2] ^= 1
+	f, err := fs.Create(table, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.Write(content); err != nil {
+		t.Fatal(err)
+	}
+	f.Close()
+	told := make(chan error, 100)
+	s, err = Open(Config{FS: fs, Dir: "state", Cluster: trust.Digest{7}, Logger: slog.New(slog.DiscardHandler), Damaged: func(err error) {
+		select {
+		case told <- err:
+		default:
+		}
+	}})
+	if err != nil {
+		t.Fatalf("Open(a table with a damaged block) = %v, want it open until the block is read", err)
+	}
+	defer s.Close()
+	v, err := s.View()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer v.Close()
+	failed := 0
+	for i := range uint64(2000) {
+		value, err := v.Load(NationalKey(i))
+		if err == nil && value == nil {
+			t.Errorf("Load(%d) = absent, want the value or an error", i)
+		}
+		if err != nil {
+			failed++
+			if !disk.IsDamaged(err) || !strings.Contains(err.Error(), table) {
+				t.Errorf("Load(%d) = %v, want a damaged file with the name %s", i, err, table)
+			}
+		}
+	}
+	if failed == 0 {
+		t.Error("no read failed: the test shows nothing")
+	}
+	if err := v.Scan(nil, nil, func(_, _ []byte) error { return nil }); !disk.IsDamaged(err) {
+		t.Errorf("Scan() = %v, want a damaged file", err)
+	}
+	if err := <-told; !strings.Contains(err.Error(), table) {
+		t.Errorf("Damaged was told %v, want the name %s", err, table)
+	}
+}
+
+// A snapshot of 200,000 events is sent and received in constant memory.
+func TestArchiveInConstantMemory(t *testing.T) {
+	from, to := openAt(t, Disk, t.TempDir()), openAt(t, Disk, t.TempDir())
+	value := bytes.Repeat([]byte("x"), 120)
+	random := rand.New(rand.NewPCG(1, 1))
+	for index := uint64(1); index <= 200; index++ {
+		b := from.NewBatch()
+		for i := range uint32(1000) {
+			var subject trust.Subject
+			for j := range subject {
+				subject[j] = byte(random.Uint32())
+			}
+			for j := range value {
+				value[j] = byte(random.Uint32())
+			}
+			b.Set(EventKey("310000", 1, subject, "police", index, i), value)
+		}
+		b.SetApplied(index, 1)
+		if err := b.Commit(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c, err := from.Checkpoint()
+	if err != nil {
+		t.Fatal(err)
+	}
+	archive := c.Reader()
+	defer archive.Close()
+	var before runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&before)
+	in := &peak{r: archive, from: before.HeapAlloc}
+	if err := to.Restore(in); err != nil {
+		t.Fatal(err)
+	}
+	if size := c.Header().Size; size < 20<<20 {
+		t.Fatalf("the archive has %d bytes: the test shows nothing", size)
+	}
+	if most := uint64(16 << 20); in.most > most {
+		t.Errorf("restoring %d bytes took %d of memory, want %d at most", c.Header().Size, in.most, most)
+	}
+	if got, want := appliedOf(t, to), uint64(200); got != want {
+		t.Errorf("applied after the restore = %d, want %d", got, want)
+	}
+}
+
+// peak records the maximum live heap above from while r is read.
+type peak struct {
+	r          interface{ Read([]byte) (int, error) }
+	from, most uint64
+	read, next int
+}
+
+func (p *peak) Read(b []byte) (int, error) {
+	n, err := p.r.Read(b)
+	if p.read += n; p.read >= p.next {
+		p.next = p.read + 4<<20
+		var now runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&now)
+		if now.HeapAlloc > p.from {
+			p.most = max(p.most, now.HeapAlloc-p.from)
+		}
+	}
+	return n, err
+}

@@ -1,0 +1,220 @@
+package store
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/hutong-project/hutong/consensus/storage/disk"
+)
+
+const (
+	dirMode  = 0o700
+	fileMode = 0o600
+)
+
+// Disk is the operating system's file system. Only the owner can read the files that it creates.
+var Disk vfs.FS = privateFS{vfs.Default}
+
+// privateFS restricts the files that Pebble creates to their owner.
+type privateFS struct{ vfs.FS }
+
+func (fs privateFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	return private(name)(fs.FS.Create(name, c))
+}
+
+func (fs privateFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
+	return private(name)(fs.FS.OpenReadWrite(name, c, opts...))
+}
+
+func (fs privateFS) MkdirAll(dir string, _ os.FileMode) error { return fs.FS.MkdirAll(dir, dirMode) }
+
+func (fs privateFS) Lock(name string) (io.Closer, error) {
+	l, err := fs.FS.Lock(name)
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Chmod(name, fileMode); err != nil {
+		l.Close()
+		return nil, err
+	}
+	return l, nil
+}
+
+func private(name string) func(vfs.File, error) (vfs.File, error) {
+	return func(f vfs.File, err error) (vfs.File, error) {
+		if err != nil {
+			return nil, err
+		}
+		if err := os.Chmod(name, fileMode); err != nil {
+			f.Close()
+			return nil, err
+		}
+		return f, nil
+	}
+}
+
+// WriteFile replaces a small file atomically and durably.
+func WriteFile(fs vfs.FS, dir, name string, content []byte) error {
+	tmp := fs.PathJoin(dir, name+".new")
+	err := disk.WriteSynced(fs, tmp, bytes.NewReader(content))
+	if err == nil {
+		err = fs.Rename(tmp, fs.PathJoin(dir, name))
+	}
+	if err == nil {
+		err = SyncDir(fs, dir)
+	}
+	if err != nil {
+		return fmt.Errorf("writing %s: %w", name, err)
+	}
+	return nil
+}
+
+// ReadFile reads a file of at most limit bytes. The error for a missing file matches fs.ErrNotExist.
+func ReadFile(fs vfs.FS, name string, limit int64) ([]byte, error) {
+	f, err := fs.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	b, err := io.ReadAll(io.LimitReader(f, limit+1))
+	if err == nil && int64(len(b)) > limit {
+		err = fmt.Errorf("reading %s: more than %d bytes", name, limit)
+	}
+	return b, err
+}
+
+// SyncDir makes the creation, renaming and removal of files in a directory durable.
+func SyncDir(fs vfs.FS, dir string) error {
+	d, err := fs.OpenDir(dir)
+	if err == nil {
+		err = cmp.Or(d.Sync(), d.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("syncing the directory %s: %w", dir, err)
+	}
+	return nil
+}
+
+// ParentDir returns the parent of dir for SyncDir. An in-memory file system has no ".".
+func ParentDir(fs vfs.FS, dir string) string {
+	parent := fs.PathDir(dir)
+	if _, memory := vfs.Root(fs).(*vfs.MemFS); memory && parent == "." {
+		return ""
+	}
+	return parent
+}
+
+// MakeDir durably creates a directory and any missing parents.
+func MakeDir(fs vfs.FS, dir string) error {
+	parent := ParentDir(fs, dir)
+	if _, err := fs.Stat(dir); err == nil || parent == dir {
+		return nil
+	}
+	if parent != "" {
+		if err := MakeDir(fs, parent); err != nil {
+			return err
+		}
+	}
+	if err := fs.MkdirAll(dir, dirMode); err != nil {
+		return err
+	}
+	return SyncDir(fs, parent)
+}
+
+// validName accepts the file names of a Pebble checkpoint and rejects path traversal.
+func validName(name string) bool {
+	return name != "" && len(name) <= 255 && name[0] != '.' && !strings.ContainsAny(name, "/\\\x00")
+}
+
+// MoveDir durably renames a directory within its parent.
+func MoveDir(fs vfs.FS, from, to string) error {
+	if err := fs.Rename(from, to); err != nil {
+		return fmt.Errorf("moving %s to %s: %w", from, to, err)
+	}
+	return SyncDir(fs, ParentDir(fs, to))
+}
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// checkSize is the length of the checksum line that WriteChecked appends.
+const checkSize = 1 + 8 + 1
+
+// WriteChecked is like WriteFile but appends a line with the content's CRC-32C in hexadecimal.
+func WriteChecked(fs vfs.FS, dir, name string, content []byte) error {
+	return WriteFile(fs, dir, name, fmt.Appendf(nil, "%s\n%08x\n", content, crc32.Checksum(content, castagnoli)))
+}
+
+// ReadChecked reads a file written by WriteChecked. A wrong checksum is a disk.DamagedError. A missing file matches fs.ErrNotExist.
+func ReadChecked(fs vfs.FS, path string, limit int64) ([]byte, error) {
+	b, err := ReadFile(fs, path, limit+checkSize)
+	if err != nil {
+		return nil, err
+	}
+	n := len(b) - checkSize
+	if n < 0 || b[n] != '\n' || b[len(b)-1] != '\n' {
+		return nil, disk.Damaged(path, errors.New("it does not end with its checksum"))
+	}
+	content, got := b[:n], string(b[n+1:len(b)-1])
+	if want := fmt.Sprintf("%08x", crc32.Checksum(content, castagnoli)); got != want {
+		return nil, disk.Damaged(path, fmt.Errorf("its content has the checksum %s, want %q", want, got))
+	}
+	return content, nil
+}
+
+// CopyDir durably copies a directory tree, except for the top-level names that skip selects. to must not exist.
+func CopyDir(fs vfs.FS, from, to string, skip func(name string) bool) error {
+	if err := fs.MkdirAll(to, dirMode); err != nil {
+		return fmt.Errorf("copying %s: %w", from, err)
+	}
+	names, err := fs.List(from)
+	if err != nil {
+		return fmt.Errorf("copying %s: %w", from, err)
+	}
+	for _, name := range names {
+		if skip != nil && skip(name) {
+			continue
+		}
+		source, target := fs.PathJoin(from, name), fs.PathJoin(to, name)
+		info, err := fs.Stat(source)
+		if err != nil {
+			return fmt.Errorf("copying %s: %w", source, err)
+		}
+		if info.IsDir() {
+			err = CopyDir(fs, source, target, nil)
+		} else {
+			err = copyFile(fs, source, target)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return SyncDir(fs, to)
+}
+
+func copyFile(fs vfs.FS, from, to string) error {
+	in, err := fs.Open(from)
+	if err == nil {
+		defer in.Close()
+		err = disk.WriteSynced(fs, to, in)
+	}
+	if err != nil {
+		return fmt.Errorf("copying %s: %w", from, err)
+	}
+	return nil
+}
+
+// syncDirAndParent makes the entries of dir durable, and its own entry in its parent.
+func syncDirAndParent(fs vfs.FS, dir string) error {
+	if err := SyncDir(fs, dir); err != nil {
+		return err
+	}
+	return SyncDir(fs, ParentDir(fs, dir))
+}

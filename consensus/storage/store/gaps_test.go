@@ -1,0 +1,49 @@
+package store
+
+import (
+	"bytes"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/hutong-project/hutong/consensus/storage/disk"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// An intruder needs no key to delete the seal and to cut a flush off the manifest.
+func TestAnEncryptedStateSkipsNoEntry(t *testing.T) {
+	check := func(errs ...error) {
+		t.Helper()
+		if err := errors.Join(errs...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	fs := vfs.NewMem()
+	cfg := Config{FS: fs, Dir: "state", Logger: slog.New(slog.DiscardHandler), Keys: trusttest.Must(atrest.NewKeys(trusttest.Must(sm2sig.Generate(nil))))}
+	s := trusttest.Must(Open(cfg))
+	manifest := fs.PathJoin(s.path(first), slices.Max(sealable(trusttest.Must(fs.List(s.path(first))), false)))
+	short := trusttest.Must(ReadFile(fs, manifest, 1<<20))
+	write(t, s, 1, MetaKey("revocation"))
+	check(dbOf(s.db).Flush())
+	write(t, s, 3, MetaKey("later"))
+	write(t, s, 4, MetaKey("last"))
+	check(s.Close(), fs.Remove("state/"+sealFile))
+	whole := trusttest.Must(ReadFile(fs, manifest, 1<<20))
+
+	check(disk.WriteSynced(fs, manifest, bytes.NewReader(short)))
+	if _, err := Open(cfg); !disk.IsDamaged(err) || !strings.Contains(err.Error(), "it continues entry 1, but the earlier files end at entry 0") {
+		t.Fatalf("Open with a shortened manifest = %v, want a gap", err)
+	}
+	check(disk.WriteSynced(fs, manifest, bytes.NewReader(whole)))
+	s = trusttest.Must(Open(cfg))
+	defer s.Close()
+	if got := appliedOf(t, s); got != 4 {
+		t.Errorf("applied index with the whole manifest = %d, want 4", got)
+	}
+}

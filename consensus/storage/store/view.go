@@ -1,0 +1,140 @@
+package store
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"sync"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+// ErrClosed is returned by View after the Store is closed.
+var ErrClosed = errors.New("the state is closed")
+
+// A handle is a reference-counted database. Each View has a reference, and so does the Store while the database is current.
+type handle struct {
+	db      opaque // *pebble.DB
+	users   atomic.Int64
+	onClose func() // called after the database was closed; may be nil
+}
+
+func newHandle(db *pebble.DB) *handle {
+	h := &handle{db: db}
+	h.users.Store(1)
+	return h
+}
+
+func (h *handle) release() error {
+	if h.users.Add(-1) > 0 {
+		return nil
+	}
+	err := dbOf(h).Close()
+	if h.onClose != nil {
+		h.onClose()
+	}
+	return err
+}
+
+// A View is the database at one moment. It may be used by several goroutines. Views pin memory and files: they
+// are meant to live for a request, or until the state changes.
+type View struct {
+	handle *handle
+	snap   opaque // *pebble.Snapshot
+	closed atomic.Bool
+	kinds  sync.Map // results of HasEvents
+
+	leaves, others iteratorPool // for ScanPrefix and Peek
+}
+
+// View returns the database as it is now.
+func (s *Store) View() (*View, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		return nil, ErrClosed
+	}
+	s.db.users.Add(1)
+	return &View{handle: s.db, snap: dbOf(s.db).NewSnapshot()}, nil
+}
+
+// Close releases the view. It waits for calls of ScanPrefix and Peek, so their callbacks must not call it. It is idempotent.
+func (v *View) Close() error {
+	if v.closed.Swap(true) {
+		return nil
+	}
+	err := cmp.Or(v.leaves.close(), v.others.close())
+	return cmp.Or(err, snapshotOf(v).Close(), v.handle.release())
+}
+
+// Load implements Reader.
+func (v *View) Load(key []byte) ([]byte, error) { return load(snapshotOf(v), key) }
+
+// Scan implements Reader.
+func (v *View) Scan(lower, upper []byte, f func(key, value []byte) error) error {
+	return scan(snapshotOf(v), lower, upper, f)
+}
+
+// ScanBack is Scan from the last key to the first.
+func (v *View) ScanBack(lower, upper []byte, f func(key, value []byte) error) error {
+	return walk(snapshotOf(v), lower, upper, (*pebble.Iterator).Last, (*pebble.Iterator).Prev, f)
+}
+
+// Applied returns the last entry applied in the view.
+func (v *View) Applied() (index, term uint64, err error) {
+	return loadApplied(snapshotOf(v))
+}
+
+// ScanPrefix calls f for each event under prefix, which must start with an EventPrefix. An absent subject costs only bloom filter
+// checks. Unlike a plain read, it also uses the filters of the last level, which contains nearly all data.
+func (v *View) ScanPrefix(prefix []byte, f func(key, value []byte) error) error {
+	return v.seek(prefix, false, f)
+}
+
+// HasEvents reports whether a province has any event of a kind. Only the first call reads the database.
+func (v *View) HasEvents(p trust.Province, kind uint8) (bool, error) {
+	key := [provinceSize + 1]byte{kind}
+	copy(key[1:], p)
+	if has, known := v.kinds.Load(key); known {
+		return has.(bool), nil
+	}
+	lower, upper := EventKeys(p, kind, trust.Subject{})
+	err := v.Scan(lower, upper, func(_, _ []byte) error { return errFound })
+	if err != nil && err != errFound {
+		return false, err
+	}
+	v.kinds.Store(key, err == errFound)
+	return err == errFound, nil
+}
+
+var errFound = errors.New("found")
+
+// Peek implements Reader. It is cheaper than Load, but keeps an iterator until the view is closed.
+func (v *View) Peek(key []byte, f func(value []byte) error) error {
+	return v.seek(key, true, func(found, value []byte) error {
+		if len(found) != len(key) {
+			return nil
+		}
+		return f(value)
+	})
+}
+
+// Digest returns an SM3 over all keys and values: equal on two nodes exactly when their states are equal.
+func (v *View) Digest() (d trust.Digest, err error) {
+	h := sm3.New()
+	var n [8]byte
+	err = v.Scan(nil, nil, func(key, value []byte) error {
+		for _, b := range [2][]byte{key, value} {
+			binary.BigEndian.PutUint64(n[:], uint64(len(b)))
+			h.Write(n[:])
+			h.Write(b)
+		}
+		return nil
+	})
+	h.Sum(d[:0])
+	return d, err
+}

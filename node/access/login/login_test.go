@@ -1,0 +1,171 @@
+package login
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+type fixture struct {
+	now      time.Time
+	signer   api.Signer
+	nonces   *Nonces
+	verifier *Verifier
+}
+
+func newFixture() *fixture {
+	key := trusttest.Must(sm2sig.Generate(nil))
+	der := trusttest.Must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: "a", NotBefore: 1, NotAfter: 2e9}, key))
+	f := &fixture{now: time.Unix(1.8e9, 0), signer: api.Signer{Certificate: trusttest.Must(certs.Parse(der)), Key: key, Audience: "310000"}, nonces: NewNonces("n1")}
+	f.verifier = NewVerifier(Config{
+		Audience: "310000", Clock: func() time.Time { return f.now },
+		Key:   func(trust.Digest) (*sm2sig.PublicKey, error) { return key.Public(), nil },
+		Spend: func(_ context.Context, n Nonce) error { return f.nonces.Spend(n, f.now) },
+	})
+	return f
+}
+
+func (f *fixture) request() *http.Request {
+	r := httptest.NewRequest("POST", "/v1/crls?plan=true", strings.NewReader("abc"))
+	r.Header.Set("Content-Type", "text/plain")
+	r.Header.Set("Idempotency-Key", "k")
+	return trusttest.Must(r, f.signer.Sign(r, []byte("abc"), f.nonces.Challenge(), f.now))
+}
+
+func (f *fixture) verify(r *http.Request) trust.RefusalCode {
+	_, err := f.verifier.Verify(r, netip.Prefix{})
+	if err == nil {
+		_, err = io.ReadAll(r.Body)
+	}
+	return codeOf(err)
+}
+
+func codeOf(err error) trust.RefusalCode {
+	if err == nil {
+		return ""
+	}
+	return err.(*trust.Refusal).Code
+}
+
+// The digest is that of "abc" in GB/T 32905, annex A.
+func TestSignatureBase(t *testing.T) {
+	f := newFixture()
+	r := f.request()
+	s := trusttest.Must(parse(r))
+	want := `"@method": POST
+"@path": /v1/crls
+"@query": ?plan=true
+"content-digest": sm3=:Zsfw9GLu7dnR8tRr3BDk4kFnxIdc8veiKX2gK49LqOA=:
+"content-type": text/plain
+"idempotency-key": k
+"@signature-params": ("@method" "@path" "@query" "content-digest" "content-type" "idempotency-key");created=1800000000;keyid="` +
+		f.signer.Certificate.Digest().String() + `";nonce="` + f.nonces.Challenge() + "." + s.Random + `";tag="hutong-310000"`
+	if !f.signer.Key.Public().VerifyRaw([]byte(want), s.value) || s.Node() != "n1" {
+		t.Errorf("signed for node %q:\n%s\nwant n1:\n%s", s.Node(), api.SignatureBase(r), want)
+	}
+}
+
+func TestRefusals(t *testing.T) {
+	var f *fixture
+	var r *http.Request
+	input := func(old, new string) {
+		r.Header.Set(api.InputHeader, strings.Replace(r.Header.Get(api.InputHeader), old, new, 1))
+	}
+	for name, c := range map[string]struct {
+		change func()
+		want   trust.RefusalCode
+	}{
+		"unchanged":        {func() {}, ""},
+		"last second":      {func() { f.now = f.now.Add(api.SignatureWindow * time.Second) }, ""},
+		"late":             {func() { f.now = f.now.Add((api.SignatureWindow + 1) * time.Second) }, api.WrongTime},
+		"early":            {func() { f.now = f.now.Add(-(api.SignatureWindow + 1) * time.Second) }, api.WrongTime},
+		"method":           {func() { r.Method = "GET" }, api.WrongSignature},
+		"path":             {func() { r.URL.Path += "x" }, api.WrongSignature},
+		"query":            {func() { r.URL.RawQuery = "" }, api.WrongSignature},
+		"type":             {func() { r.Header.Set("Content-Type", "a/b") }, api.WrongSignature},
+		"idempotency key":  {func() { r.Header.Set("Idempotency-Key", "l") }, api.WrongSignature},
+		"body":             {func() { r.Body = io.NopCloser(strings.NewReader("abd")) }, api.WrongSignature},
+		"no body":          {func() { r.ContentLength = 0 }, api.WrongSignature},
+		"time":             {func() { input("=1800000000", "=1800000001") }, api.WrongSignature},
+		"nonce":            {func() { input(`";tag`, `A";tag`) }, api.WrongSignature},
+		"other key":        {func() { r = newFixture().request() }, api.WrongSignature},
+		"other province":   {func() { f.signer.Audience = "110000"; r = f.request() }, api.WrongAudience},
+		"changed audience": {func() { f.signer.Audience = "110000"; r = f.request(); input("hutong-11", "hutong-31") }, api.WrongSignature},
+		"removed header":   {func() { r.Header.Del("Idempotency-Key") }, trust.Malformed},
+		"second header":    {func() { r.Header.Add("Content-Type", "a/b") }, trust.Malformed},
+		"no signature":     {func() { r.Header.Del(api.SignatureHeader) }, trust.Malformed},
+		"replay":           {func() { f.verify(r) }, api.Replayed},
+		"restart":          {func() { f.nonces = NewNonces("n1") }, api.StaleChallenge},
+	} {
+		f = newFixture()
+		r = f.request()
+		c.change()
+		if got := f.verify(r); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestFailuresLimitOneAddressForOneSecond(t *testing.T) {
+	f, forged := newFixture(), newFixture().request()
+	for range maxFailures {
+		f.verify(forged)
+	}
+	if got := f.verify(forged); got != api.LoginLimited {
+		t.Errorf("got %q, want %q", got, api.LoginLimited)
+	}
+	if _, err := f.verifier.Verify(f.request(), netip.MustParsePrefix("10.0.0.1/32")); err != nil {
+		t.Errorf("another address: %v", err)
+	}
+	if f.now = f.now.Add(time.Second); f.verify(f.request()) != "" {
+		t.Error("the limit outlasts its second")
+	}
+}
+
+func TestNoncesAreBounded(t *testing.T) {
+	s := NewNonces("n")
+	spend := func(certificate, n int, at int64, want trust.RefusalCode) {
+		if got := codeOf(s.Spend(Nonce{trust.Digest{byte(certificate)}, at, s.challenge, fmt.Sprint(n)}, time.Unix(at, 0))); got != want {
+			t.Fatalf("Spend(%d, %d) at %d = %q, want %q", certificate, n, at, got, want)
+		}
+	}
+	for certificate := range maxNonces / maxPerCertificate {
+		for n := range maxPerCertificate {
+			spend(certificate, n, 1000, "")
+		}
+		spend(certificate, -1, 1000, api.LoginLimited)
+	}
+	spend(9, 0, 1000, api.LoginLimited)
+	spend(0, 0, 1000, api.Replayed)
+	spend(0, -1, 1e6, "")
+	spend(0, 0, 1000, api.WrongTime) // the clock has stepped back
+	spend(0, -2, 1001, "")
+}
+
+func FuzzVerify(z *testing.F) {
+	seed := newFixture().request()
+	z.Add(seed.Header.Get(api.InputHeader), seed.Header.Get(api.SignatureHeader))
+	f := newFixture()
+	z.Fuzz(func(t *testing.T, input, signature string) {
+		r := seed.Clone(t.Context())
+		r.Header.Set(api.InputHeader, input)
+		r.Header.Set(api.SignatureHeader, signature)
+		clear(f.verifier.failures)
+		if got := f.verify(r); got == "" || got == api.StaleChallenge {
+			t.Fatal("a signature verifies without the key")
+		}
+	})
+}

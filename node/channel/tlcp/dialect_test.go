@@ -1,0 +1,61 @@
+package tlcp
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+
+	"github.com/emmansun/gmsm/smx509"
+	"github.com/tjfoc/gmsm/gmtls"
+
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+)
+
+func TestOneClientCertificate(t *testing.T) {
+	sub := root.issue("sub", smx509.KeyUsageCertSign)
+	below := sub.identity("client")
+	below.Chain = []*certs.Certificate{sub.cert}
+	for name, tt := range map[string]struct {
+		id      *Identity
+		allowed bool
+		want    error
+	}{
+		"allowed":              {clientID, true, nil},
+		"with an intermediate": {below, true, nil},
+		"by default":           {below, false, errOneCertificate},
+		"for encryption":       {&Identity{Sign: clientID.Encrypt, SignKey: clientID.EncryptKey}, true, errOneCertificate},
+		"a CA":                 {&Identity{Sign: root.cert, SignKey: root.key}, true, errOneCertificate},
+		"without its key":      {&Identity{Sign: clientID.Sign, SignKey: serverID.SignKey}, true, errSignature},
+		"of another CA":        {keyPair{}.identity("client"), true, certs.ErrNoPath},
+	} {
+		a, b := sockets(t)
+		cc, sc := configs()
+		cc.Identity, cc.OneClientCertificate, sc.OneClientCertificate = always(tt.id), true, tt.allowed
+		if _, err := shake(Client(a, cc), Server(b, sc)); !errors.Is(err, tt.want) {
+			t.Errorf("%s: Handshake() = %v, want %v", name, err, tt.want)
+		}
+	}
+	a, b := sockets(t)
+	cc, sc := configs()
+	cc.OneClientCertificate, sc.OneClientCertificate = true, true
+	mustShake(t, gmtls.Client(a, gmtlsConfig("client")), Server(b, sc))
+	if _, err := (&handshake{Conn: Client(a, cc)}).verifyPeer([][]byte{serverID.Sign.Raw}); !errors.Is(err, errOneCertificate) {
+		t.Errorf("verifyPeer(a server with one certificate) = %v, want %v", err, errOneCertificate)
+	}
+}
+
+func TestSignMessages(t *testing.T) {
+	cc, _ := configs()
+	cc.SignMessages = true
+	h := &handshake{Conn: Client(nil, cc), identity: clientID, requested: true}
+	h.state.Peer = &Peer{Encrypt: serverID.Encrypt}
+	if err := h.sendClientKeyExchange(); err != nil {
+		t.Fatal(err)
+	}
+	peer := &handshake{Conn: Server(script{input: bytes.NewReader(h.flight)}, cc)}
+	must(peer.read(typeCertificate))
+	must(peer.read(typeClientKeyExchange))
+	if messages := peer.transcript; !clientID.Sign.SM2Key().Verify(messages, must(peer.readVector(typeCertificateVerify))) {
+		t.Error("CertificateVerify does not sign the messages")
+	}
+}

@@ -1,0 +1,194 @@
+package tlcp
+
+import (
+	"encoding/binary"
+	"math/big"
+	"slices"
+
+	"golang.org/x/crypto/cryptobyte"
+	"golang.org/x/crypto/cryptobyte/asn1"
+
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+)
+
+// Handshake message types (GB/T 38636, 6.4.5).
+const (
+	typeClientHello        = 1
+	typeServerHello        = 2
+	typeCertificate        = 11
+	typeServerKeyExchange  = 12
+	typeCertificateRequest = 13
+	typeServerHelloDone    = 14
+	typeCertificateVerify  = 15
+	typeClientKeyExchange  = 16
+	typeFinished           = 20
+)
+
+const (
+	maxMessage   = 32 << 10 // bytes; a real Certificate message has 1 to 8 KiB
+	maxSessionID = 32       // bytes
+	ecdsaSign    = 64       // the certificate type that means SM2
+)
+
+// vector16 and vector24 prefix b with its length.
+func vector16(b []byte) []byte { return vector24(b)[1:] }
+func vector24(b []byte) []byte {
+	return slices.Concat([]byte{byte(len(b) >> 16), byte(len(b) >> 8), byte(len(b))}, b)
+}
+
+func parseVector16(s cryptobyte.String) ([]byte, error) {
+	var content cryptobyte.String
+	if !s.ReadUint16LengthPrefixed(&content) || !s.Empty() {
+		return nil, errMalformed
+	}
+	return content, nil
+}
+
+// Both hellos have an empty session ID, which rules out resumption, and no compression.
+func marshalClientHello(random []byte, suites []Suite) []byte {
+	var list []byte
+	for _, suite := range suites {
+		list = binary.BigEndian.AppendUint16(list, uint16(suite))
+	}
+	return slices.Concat([]byte{version >> 8, version & 0xff}, random, []byte{0}, vector16(list), []byte{1, 0})
+}
+
+func marshalServerHello(random []byte, suite Suite) []byte {
+	return slices.Concat([]byte{version >> 8, version & 0xff}, random, []byte{0, byte(suite >> 8), byte(suite), 0})
+}
+
+// readHelloStart reads version, random and session ID.
+func readHelloStart(s *cryptobyte.String) (random []byte, err error) {
+	var v uint16
+	var session cryptobyte.String
+	if !s.ReadUint16(&v) || !s.ReadBytes(&random, randomSize) || !s.ReadUint8LengthPrefixed(&session) || len(session) > maxSessionID {
+		return nil, errMalformed
+	}
+	if v != version {
+		return nil, ErrNotTLCP
+	}
+	return random, nil
+}
+
+// onlyExtensions reports whether s is empty or a well-formed list of TLS extensions. Browsers send them, and this package ignores them.
+func onlyExtensions(s cryptobyte.String) bool {
+	var list, content cryptobyte.String
+	if !s.Empty() && !s.ReadUint16LengthPrefixed(&list) {
+		return false
+	}
+	for !list.Empty() {
+		if !list.Skip(2) || !list.ReadUint16LengthPrefixed(&content) {
+			return false
+		}
+	}
+	return s.Empty()
+}
+
+func parseClientHello(s cryptobyte.String) (random []byte, suites []Suite, err error) {
+	if random, err = readHelloStart(&s); err != nil {
+		return nil, nil, err
+	}
+	var list, compressions cryptobyte.String
+	if !s.ReadUint16LengthPrefixed(&list) || len(list)%2 != 0 || !s.ReadUint8LengthPrefixed(&compressions) ||
+		!slices.Contains(compressions, 0) || !onlyExtensions(s) {
+		return nil, nil, errMalformed
+	}
+	for suite := uint16(0); list.ReadUint16(&suite); {
+		suites = append(suites, Suite(suite))
+	}
+	return random, suites, nil
+}
+
+func parseServerHello(s cryptobyte.String) (random []byte, suite Suite, err error) {
+	if random, err = readHelloStart(&s); err != nil {
+		return nil, 0, err
+	}
+	var compression uint8
+	if !s.ReadUint16((*uint16)(&suite)) || !s.ReadUint8(&compression) || compression != 0 || !onlyExtensions(s) {
+		return nil, 0, errMalformed
+	}
+	return random, suite, nil
+}
+
+// marshalCertificates returns an empty list for a nil id.
+func marshalCertificates(id *Identity) []byte {
+	if id == nil {
+		return vector24(nil)
+	}
+	list := vector24(id.Sign.Raw)
+	if id.Encrypt != nil {
+		list = append(list, vector24(id.Encrypt.Raw)...)
+	}
+	for _, c := range id.Chain {
+		list = append(list, vector24(c.Raw)...)
+	}
+	return vector24(list)
+}
+
+func parseCertificates(s cryptobyte.String) (all [][]byte, err error) {
+	var list, der cryptobyte.String
+	if !s.ReadUint24LengthPrefixed(&list) || !s.Empty() {
+		return nil, errMalformed
+	}
+	for !list.Empty() {
+		if !list.ReadUint24LengthPrefixed(&der) {
+			return nil, errMalformed
+		}
+		if all = append(all, der); len(all) > maxCertificates {
+			return nil, errTooLarge
+		}
+	}
+	return all, nil
+}
+
+// marshalCertificateRequest names the CAs, because some clients send no certificate otherwise. If they do not fit, it names none,
+// which means any.
+func marshalCertificateRequest(a *Authorities) []byte {
+	var names []byte
+	if a != nil {
+		for _, root := range a.roots {
+			names = append(names, vector16(root.RawSubject)...)
+		}
+	}
+	if len(names) > maxMessage-4 {
+		names = nil
+	}
+	return append([]byte{1, ecdsaSign}, vector16(names)...)
+}
+
+// checkCertificateRequest checks only the form, because a client has one identity to offer.
+func checkCertificateRequest(s cryptobyte.String) error {
+	var types, names, name cryptobyte.String
+	ok := s.ReadUint8LengthPrefixed(&types) && !types.Empty() && s.ReadUint16LengthPrefixed(&names) && s.Empty()
+	for ok && !names.Empty() {
+		ok = names.ReadUint16LengthPrefixed(&name)
+	}
+	if !ok {
+		return errMalformed
+	}
+	return nil
+}
+
+// marshalCiphertext converts 04 ‖ x ‖ y ‖ C3 ‖ C2 to the SM2Cipher structure of GB/T 35276.
+func marshalCiphertext(c []byte) []byte {
+	var b cryptobyte.Builder
+	b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) {
+		b.AddASN1BigInt(new(big.Int).SetBytes(c[1:33]))
+		b.AddASN1BigInt(new(big.Int).SetBytes(c[33:65]))
+		b.AddASN1OctetString(c[65:sm2sig.CiphertextOverhead])
+		b.AddASN1OctetString(c[sm2sig.CiphertextOverhead:])
+	})
+	return b.BytesOrPanic()
+}
+
+// parseCiphertext reverses marshalCiphertext for the ciphertext of a premaster secret. It accepts only DER.
+func parseCiphertext(s cryptobyte.String) ([]byte, error) {
+	var fields cryptobyte.String
+	var x, y, c3, c2 []byte
+	if !s.ReadASN1(&fields, asn1.SEQUENCE) || !s.Empty() || !fields.ReadASN1Integer(&x) || !fields.ReadASN1Integer(&y) ||
+		!fields.ReadASN1Bytes(&c3, asn1.OCTET_STRING) || !fields.ReadASN1Bytes(&c2, asn1.OCTET_STRING) || !fields.Empty() ||
+		len(x) > 32 || len(y) > 32 || len(c3) != macSize || len(c2) != secretSize {
+		return nil, errMalformed
+	}
+	return slices.Concat([]byte{4}, make([]byte, 32-len(x)), x, make([]byte, 32-len(y)), y, c3, c2), nil
+}

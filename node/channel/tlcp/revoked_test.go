@@ -1,0 +1,64 @@
+package tlcp
+
+import (
+	"errors"
+	"sync/atomic"
+	"testing"
+
+	"github.com/emmansun/gmsm/smx509"
+
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+)
+
+func revoking(c *certs.Certificate) *Authorities {
+	return NewAuthorities([]*certs.Certificate{root.cert}, c.SigningKey())
+}
+
+func TestRevokedKeyFailsTheHandshake(t *testing.T) {
+	renewed := root.certify("client", smx509.KeyUsageDigitalSignature, clientID.SignKey.CryptoSigner().Public())
+	for name, c := range map[string]struct {
+		revoked  *certs.Certificate
+		byClient bool
+	}{
+		"the client's signing key":       {clientID.Sign, false},
+		"the client's encryption key":    {clientID.Encrypt, false},
+		"its key in another certificate": {renewed, false},
+		"the server's signing key":       {serverID.Sign, true},
+		"the server's encryption key":    {serverID.Encrypt, true},
+	} {
+		a, b := sockets(t)
+		cc, sc := configs()
+		cc.Authorities, sc.Authorities = always(revoking(c.revoked)), always(revoking(c.revoked))
+		owner, other := shake(Client(a, cc), Server(b, sc))
+		if c.byClient {
+			owner, other = other, owner
+		}
+		if !errors.Is(other, ErrRevoked) || !errors.Is(owner, certificateRevoked) {
+			t.Errorf("revoking %s: its owner gets %v and the other side %v, want the alert and ErrRevoked", name, owner, other)
+		}
+	}
+}
+
+func TestRevokedKeyEndsAnOpenConnection(t *testing.T) {
+	for name, use := range map[string]func(*Conn, []byte) (int, error){"Read": (*Conn).Read, "Write": (*Conn).Write} {
+		var current atomic.Pointer[Authorities]
+		current.Store(revoking(root.identity("another").Sign))
+		a, b := sockets(t)
+		cc, sc := configs()
+		sc.Authorities = current.Load
+		client, server := Client(a, cc), Server(b, sc)
+		mustShake(t, client, server)
+		must(client.Write([]byte{1}))
+		must(client.Write([]byte{2}))
+		must(server.Read(make([]byte, 1)))
+
+		current.Store(revoking(clientID.Sign))
+		if n, err := use(server, make([]byte, 1)); n != 0 || !errors.Is(err, ErrRevoked) {
+			t.Errorf("%s() = %d, %v, want ErrRevoked", name, n, err)
+		}
+		server.Close()
+		if n, err := client.Read(make([]byte, 1)); n != 0 || err == nil {
+			t.Errorf("after %s(), the revoked client reads %d, %v, want an error", name, n, err)
+		}
+	}
+}

@@ -1,0 +1,144 @@
+// Package signedfile protects configuration files with an SM2 signature in their first line, which is a YAML comment. The signature also
+// covers the file's purpose, a serial number and other files, such as CA certificates. docs/signed-files.md specifies it.
+//
+// A Verifier refuses a file that is changed, unsigned, signed by another key, meant for another purpose, or older than one it has accepted.
+// Its trust comes from a Pin, which must be stored where the writers of the files cannot change it.
+package signedfile
+
+import (
+	"bytes"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+)
+
+// PayloadType is the DSSE payload type of a Statement.
+const PayloadType = "application/vnd.hutong.signed-file+json"
+
+// Access is the subject of access.yaml.
+const Access = "access"
+
+// Unsigned is the refusal of a file that lacks its signature.
+const Unsigned trust.RefusalCode = "unsigned"
+
+const (
+	prefix   = "# hutong-signature: "
+	maxLine  = 16 << 10
+	maxBytes = 32 << 20
+)
+
+// A Statement is the signed description of a file.
+type Statement struct {
+	Subject string            `json:"subject"` // the file's purpose, such as access or 310000/node-1
+	Serial  uint64            `json:"serial"`  // rises with each signature; usually Unix milliseconds
+	Key     *sm2sig.PublicKey `json:"key"`
+	Digest  trust.Digest      `json:"digest"` // SM3 of everything after the first line
+	Files   []File            `json:"files,omitzero"`
+}
+
+// A File is another file that a Statement covers.
+type File struct {
+	Path   string       `json:"path"` // absolute, or relative to the directory of the signed file
+	Digest trust.Digest `json:"digest"`
+}
+
+// Sign returns text with a new signature line in place of any old one. It sets s.Key and s.Digest.
+func Sign(text []byte, s Statement, key *sm2sig.PrivateKey) ([]byte, error) {
+	body := Body(text)
+	s.Key, s.Digest = key.Public(), sm3.Sum(body)
+	payload, err := strictjson.Marshal(s)
+	if err != nil {
+		return nil, err
+	}
+	signature, err := key.SignRaw(dsse.PAE(PayloadType, payload))
+	if err != nil {
+		return nil, err
+	}
+	return slices.Concat([]byte(line(payload, signature)+"\n"), body), nil
+}
+
+func line(payload, signature []byte) string {
+	return prefix + base64.StdEncoding.EncodeToString(payload) + "." + base64.StdEncoding.EncodeToString(signature)
+}
+
+// IsSigned reports whether text starts with a signature line, valid or not.
+func IsSigned(text []byte) bool { return bytes.HasPrefix(text, []byte(prefix)) }
+
+// Body returns text without its signature line.
+func Body(text []byte) []byte {
+	if IsSigned(text) {
+		_, text, _ = bytes.Cut(text, []byte("\n"))
+	}
+	return text
+}
+
+// Parse returns the statement of the file name, if its own key has signed text. It does not decide whether that key is trusted. Refusals:
+// Unsigned, BadSignature.
+func Parse(name string, text []byte) (*Statement, error) {
+	if !IsSigned(text) {
+		return nil, trust.Refuse(Unsigned, "%s has no signature in its first line", name)
+	}
+	first, body, complete := bytes.Cut(text, []byte("\n"))
+	if !complete || len(first) > maxLine {
+		return nil, changed(name)
+	}
+	left, right, _ := strings.Cut(string(first[len(prefix):]), ".")
+	payload, _ := base64.StdEncoding.DecodeString(left) // the comparison with line finds all errors
+	signature, _ := base64.StdEncoding.DecodeString(right)
+	var s Statement
+	if line(payload, signature) != string(first) || strictjson.Unmarshal(payload, &s) != nil || s.Key == nil ||
+		!s.Key.VerifyRaw(dsse.PAE(PayloadType, payload), signature) || s.Digest != sm3.Sum(body) {
+		return nil, changed(name)
+	}
+	return &s, nil
+}
+
+func changed(name string) error {
+	return trust.Refuse(trust.BadSignature, "%s was changed after it was signed", name)
+}
+
+// Describe reads the files at paths, which are absolute or relative to dir.
+func Describe(dir string, paths []string) (files []File, err error) {
+	for _, path := range slices.Compact(slices.Sorted(slices.Values(paths))) {
+		content, err := read(resolve(dir, path))
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, File{path, sm3.Sum(content)})
+	}
+	return files, nil
+}
+
+// resolve returns an absolute path.
+func resolve(dir, path string) string {
+	if !filepath.IsAbs(path) {
+		path = filepath.Join(dir, path)
+	}
+	if absolute, err := filepath.Abs(path); err == nil {
+		return absolute
+	}
+	return path
+}
+
+func read(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	content, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
+	if len(content) > maxBytes {
+		return nil, fmt.Errorf("reading %s: over %d bytes", path, maxBytes)
+	}
+	return content, err
+}

@@ -1,0 +1,104 @@
+package signedfile
+
+import (
+	"bytes"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+var key, otherKey = trusttest.Must(sm2sig.Generate(nil)), trusttest.Must(sm2sig.Generate(nil))
+
+func signed(subject string, serial uint64, key *sm2sig.PrivateKey) []byte {
+	return trusttest.Must(Sign([]byte("a: 1\n"), Statement{Subject: subject, Serial: serial}, key))
+}
+
+func TestEveryByteCounts(t *testing.T) {
+	text := signed("a", 1, key)
+	trusttest.Must(Parse("f", text))
+	for i := range text {
+		flipped := bytes.Clone(text)
+		flipped[i] ^= 1
+		for _, bad := range [][]byte{flipped, text[:i], []byte(string(text[:i+1]) + "\r" + string(text[i+1:]))} {
+			if _, err := Parse("f", bad); err == nil {
+				t.Fatalf("Parse accepts %q", bad)
+			}
+		}
+	}
+}
+
+func TestOpen(t *testing.T) {
+	forget := func(c *Config) { _ = os.Remove(c.Serials) }
+	for name, c := range map[string]struct {
+		change func(*Config)
+		want   trust.RefusalCode
+	}{
+		"same":                  {func(*Config) {}, ""},
+		"newer":                 {func(c *Config) { c.Text = signed("a", 6, key) }, ""},
+		"new key and pin":       {func(c *Config) { c.Text, c.Pin = signed("a", 1, otherKey), otherKey.Public().String() }, ""},
+		"older":                 {func(c *Config) { c.Text = signed("a", 4, key) }, trust.Rollback},
+		"older than the pin":    {func(c *Config) { c.Text = signed("a", 2, key); forget(c) }, trust.Rollback},
+		"stripped, no serials":  {func(c *Config) { c.Text = Body(c.Text); forget(c) }, Unsigned},
+		"stripped, no pin":      {func(c *Config) { c.Text, c.Pin = Body(c.Text), "" }, Unsigned},
+		"other key, no serials": {func(c *Config) { c.Text = signed("a", 6, otherKey); forget(c) }, trust.UnknownKey},
+		"other key, no pin":     {func(c *Config) { c.Text, c.Pin = signed("a", 6, otherKey), "" }, trust.UnknownKey},
+		"other purpose":         {func(c *Config) { c.Text = signed("b", 6, key) }, trust.NotPinned},
+		"other node":            {func(c *Config) { c.Text, c.Subject = signed("b", 6, key), "b" }, trust.NotPinned},
+		"no pin":                {func(c *Config) { c.Pin = "" }, trust.NotPinned},
+	} {
+		cfg := Config{Path: "node.yaml", Subject: "a", Text: signed("a", 5, key), Pin: Pin{key.Public().ID(), 3, "a"}.String(), Serials: filepath.Join(t.TempDir(), "s")}
+		if err := trusttest.Must(Open(cfg)).Remember(); err != nil {
+			t.Fatal(err)
+		}
+		c.change(&cfg)
+		v, err := Open(cfg)
+		if err == nil {
+			err = v.Enforce(slog.New(slog.DiscardHandler))
+		}
+		if (err == nil) != (c.want == "") || err != nil && !strings.HasPrefix(err.Error(), string(c.want)+": node.yaml") {
+			t.Errorf("%s: got %v, want %q", name, err, c.want)
+		}
+	}
+}
+
+func TestCoveredFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	write := func(content string, serial uint64) []byte {
+		trusttest.Must(0, os.WriteFile("ca", []byte(content), 0o600))
+		text := trusttest.Must(Sign(nil, Statement{Subject: "a", Serial: serial, Files: trusttest.Must(Describe(".", []string{"ca"}))}, key))
+		return trusttest.Must(text, os.WriteFile("main", text, 0o600))
+	}
+	v := trusttest.Must(Open(Config{Path: "main", Subject: "a", Text: write("one", 1), Serials: "s"}))
+	check := func(path, content string, want bool) {
+		t.Helper()
+		if err := v.CheckCovered(path, []byte(content)); (err == nil) != want {
+			t.Errorf("CheckCovered(%s, %s) = %v, want success: %v", path, content, err, want)
+		}
+	}
+	check("ca", "one", true)
+	check("ca", "two", false)
+	check("other", "one", false)
+	write("two", 2)
+	check("ca", "two", true)
+	write("one", 1)
+	check("ca", "one", false)
+}
+
+func FuzzParse(f *testing.F) {
+	f.Add(signed("a", 1, key))
+	f.Add([]byte(Pin{key.Public().ID(), 3, "a"}.String()))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		if s, err := Parse("f", text); err == nil && (s.Subject != "a" || s.Serial != 1 || string(Body(text)) != "a: 1\n") {
+			t.Error("Parse accepts a changed file")
+		}
+		if p, err := ParsePin(string(text)); err == nil && len(text) > 0 && p.Key.IsZero() {
+			t.Error("a pin switches the checks off")
+		}
+	})
+}

@@ -1,0 +1,69 @@
+package keydir
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+)
+
+// MaxRequestBytes bounds a request in its envelope.
+const MaxRequestBytes = 1 << 20
+
+// SignRequest returns request in an envelope signed by every key that it names. The signatures prove possession of the keys.
+func SignRequest(payloadType string, request any, keys ...*sm2sig.PrivateKey) ([]byte, error) {
+	payload, err := strictjson.Marshal(request)
+	if err != nil {
+		return nil, err
+	}
+	envelope := dsse.New(payloadType, payload)
+	for _, key := range keys {
+		if err := envelope.Sign(key); err != nil {
+			return nil, err
+		}
+	}
+	raw, err := envelope.Marshal()
+	if err == nil && len(raw) > MaxRequestBytes {
+		err = trust.Refuse(trust.TooLarge, "request: %d bytes, want at most %d", len(raw), MaxRequestBytes)
+	}
+	return raw, err
+}
+
+// ReadRequest parses the output of SignRequest into request and returns its digest. It then calls keys and requires a signature by each
+// key. Refusals: TooLarge, Malformed, Contradiction, BadSignature.
+func ReadRequest(raw []byte, payloadType string, request any, keys func() []*sm2sig.PublicKey) (trust.Digest, error) {
+	if len(raw) > MaxRequestBytes {
+		return trust.Digest{}, trust.Refuse(trust.TooLarge, "request: %d bytes, want at most %d", len(raw), MaxRequestBytes)
+	}
+	envelope, err := dsse.Parse(raw, MaxRequestBytes)
+	if err != nil {
+		return trust.Digest{}, trust.Refuse(trust.Malformed, "request: %v", err)
+	}
+	if envelope.PayloadType != payloadType {
+		return trust.Digest{}, trust.Refuse(trust.Malformed, "request: payloadType %.100q, want %q", envelope.PayloadType, payloadType)
+	}
+	if err := strictjson.Unmarshal(envelope.Payload, request); err != nil {
+		return trust.Digest{}, trust.Refuse(trust.Malformed, "request: %v", err)
+	}
+	named := keys()
+	distinct := map[trust.KeyID]bool{}
+	for _, key := range named {
+		if distinct[key.ID()] {
+			return trust.Digest{}, trust.Refuse(trust.Contradiction, "request: key %s appears twice; each role needs its own key", key.ID().Short())
+		}
+		distinct[key.ID()] = true
+	}
+	_, err = envelope.Verify(payloadType, named, len(named))
+	var missed *dsse.ThresholdError
+	if errors.As(err, &missed) {
+		return trust.Digest{}, trust.Refuse(trust.BadSignature,
+			"request: only %d of its %d keys signed this content; it was changed after signing, so ask for it again", missed.Got, missed.Want)
+	}
+	if err != nil {
+		return trust.Digest{}, fmt.Errorf("reading a request: %w", err)
+	}
+	return envelope.Digest(), nil
+}

@@ -1,0 +1,59 @@
+package sample
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+const heartbeat = 50 * time.Millisecond
+
+// RegistryConfig returns the configuration of a single-node registry for the province Code of w.
+func RegistryConfig(dir string, w *trusttest.World) consensus.Config {
+	const address = "127.0.0.1:0" // never dialled
+	own := w.Provinces[Code]
+	return consensus.Config{
+		Dir: dir, NodeID: "sample", Bind: address, Bootstrap: true, Members: []consensus.Member{{ID: "sample", Address: address}},
+		Own: Code, Pin: w.Chain[0].Digest, HeadKeys: []*sm2sig.PrivateKey{own.HeadKey()}, OperatorKey: own.OperatorKey(), PublicLists: PublicLists,
+		Logger: slog.New(slog.DiscardHandler), HeartbeatTimeout: heartbeat,
+	}
+}
+
+// StartRegistry runs a registry with RegistryConfig and makes it adopt the national lists of w. stop stops and closes it.
+func StartRegistry(ctx context.Context, dir string, w *trusttest.World) (r *consensus.Registry, stop func() error, err error) {
+	if r, err = consensus.Open(RegistryConfig(dir, w)); err != nil {
+		return nil, nil, err
+	}
+	stop = Background(r.Run, r.Close)
+	if err := retryNoLeader(ctx, func() error { return r.AdoptNational(ctx, w.Raws()) }); err != nil {
+		return nil, nil, errors.Join(err, stop())
+	}
+	return r, stop, nil
+}
+
+// Background calls run in a goroutine. stop cancels run, waits for it, calls cleanup and returns both errors. It is idempotent.
+func Background(run func(context.Context) error, cleanup func() error) (stop func() error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan error, 1)
+	go func() { done <- run(ctx) }()
+	return sync.OnceValue(func() error {
+		cancel()
+		return errors.Join(<-done, cleanup())
+	})
+}
+
+// retryNoLeader retries fn until the node has elected itself. On a busy machine, that takes longer than the registry itself waits.
+func retryNoLeader(ctx context.Context, fn func() error) error {
+	for {
+		if err := fn(); !errors.Is(err, consensus.ErrNoLeader) || ctx.Err() != nil {
+			return err
+		}
+		time.Sleep(heartbeat)
+	}
+}

@@ -1,0 +1,120 @@
+package auditlog
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+)
+
+// Bounds of a stored entry.
+const (
+	maxText  = 256 // bytes of a string; the rest is dropped
+	maxAbout = 256 // items; the rest continues in further entries
+)
+
+// Begun is the outcome of the entry that precedes a change.
+const Begun = "begun"
+
+// Omitted is the action of an entry that counts the requests for which there was no room.
+const Omitted = "omitted"
+
+// An Entry records one action. It is stored encrypted, so it may contain personal data. It must not contain secrets.
+type Entry struct {
+	Time    trust.Time `json:"time"`             // set by the Log
+	Action  string     `json:"action"`           // from a fixed set, such as the patterns of routes
+	Outcome string     `json:"outcome,omitzero"` // Begun, an HTTP status, or the result of a verdict or question
+	Refused bool       `json:"refused,omitzero"`
+	Request string     `json:"request,omitzero"` // pairs a Begun entry with its outcome
+
+	Who     string `json:"who,omitzero"` // the authenticated principal; empty if anonymous
+	Role    string `json:"role,omitzero"`
+	Office  string `json:"office,omitzero"` // 统一社会信用代码
+	Address string `json:"address,omitzero"`
+
+	About []string `json:"about,omitempty"` // the things concerned, each as kind:value
+}
+
+// Note adds an item to About, unless value is empty.
+func (e *Entry) Note(kind, value string) {
+	if value != "" {
+		e.About = append(e.About, Item(kind, value))
+	}
+}
+
+// Item returns an item of Entry.About. All spellings of an identifier, or of a holder's number or name, give the same item.
+func Item(kind, value string) string {
+	if kind == "identifier" || kind == "holder" || kind == "name" {
+		value = strings.ToUpper(strings.Join(strings.Fields(value), ""))
+	}
+	if kind == "identifier" {
+		value = identifier.Canonical(strings.TrimPrefix(value, strings.ToUpper(identifier.Verbatim)))
+	}
+	return kind + ":" + clip(value)
+}
+
+// Changes reports whether q may store a request for consent or an objection. Other questions are look-ups.
+func Changes(q *ask.Question) bool { return q.Operation == ask.Consent || q.Operation == ask.Objection }
+
+// NoteQuestion adds the credential or person that q concerns, and its purpose. q must be normalized; see services.Normalize.
+func (e *Entry) NoteQuestion(q *ask.Question) {
+	e.Note("operation", string(q.Operation))
+	e.Note("identifier", q.Identifier)
+	e.Note("holder", q.Holder.Number)
+	e.Note("name", q.Holder.Name)
+	e.Note("purpose", q.Purpose)
+	e.Note("clerk", q.Clerk)
+}
+
+// NoteAnswer sets the outcome and adds the credentials that a revealed.
+func (e *Entry) NoteAnswer(a *ask.Answer) {
+	e.Outcome, e.Refused = string(a.Outcome), a.Outcome != ask.Answered && a.Outcome != ask.NotFound
+	e.Note("question", a.ID)
+	for _, found := range a.Found {
+		e.Note("identifier", found.Identifier)
+	}
+	var consent ask.ConsentState
+	if len(a.Body) > 0 && strictjson.Unmarshal(a.Body, &consent) == nil {
+		for _, grant := range consent.Grants {
+			e.Note("identifier", grant.Identifier)
+		}
+	}
+}
+
+// clip bounds s and replaces control characters and invalid UTF-8.
+func clip(s string) string {
+	return strings.Map(func(r rune) rune {
+		if r < ' ' {
+			return '?'
+		}
+		return r
+	}, s[:min(len(s), maxText)])
+}
+
+// parts returns the JSON of e within the bounds of a stored entry.
+func (e Entry) parts() (texts [][]byte) {
+	e.About = slices.Clone(e.About)
+	for i := range e.About {
+		e.About[i] = clip(e.About[i])
+	}
+	for _, s := range []*string{&e.Action, &e.Outcome, &e.Request, &e.Who, &e.Role, &e.Office, &e.Address} {
+		*s = clip(*s)
+	}
+	for rest := e.About; len(rest) > 0 || texts == nil; rest = rest[len(e.About):] {
+		e.About = rest[:min(len(rest), maxAbout)]
+		texts = append(texts, encode(&e))
+	}
+	return texts
+}
+
+// size estimates the bytes of e on the disk.
+func (e *Entry) size() int {
+	n := len(e.Action) + len(e.Outcome) + len(e.Request) + len(e.Who) + len(e.Role) + len(e.Office) + len(e.Address)
+	for _, item := range e.About {
+		n += len(item) + 3 + strings.Count(item, `"`) + strings.Count(item, `\`)
+	}
+	return 270 + n*4/3
+}

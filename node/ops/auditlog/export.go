@@ -1,0 +1,91 @@
+package auditlog
+
+import (
+	"encoding/base64"
+	"errors"
+
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm4"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+)
+
+// A Record is a decrypted entry with its place.
+type Record struct {
+	Log    string `json:"log"`
+	Line   uint64 `json:"line"`
+	Signed bool   `json:"signed"` // an unbroken chain leads from it to a trusted seal of the same process
+	Entry  Entry  `json:"entry"`
+}
+
+// Export is like Verify, and also passes each entry to emit, in order. It stops at emit's first error. unreadable counts the entries
+// that none of the readers' keys decrypts. The entries between two seals stay in memory.
+func Export(c Check, readers []*sm2sig.PrivateKey, emit func(*Record) error) (r *Report, unreadable int, err error) {
+	x := &exporter{readers: readers, emit: emit}
+	r, err = verify(c, x)
+	return r, x.unreadable, err
+}
+
+// An exporter decrypts the entries that a scanner passes. A nil exporter does nothing.
+type exporter struct {
+	readers []*sm2sig.PrivateKey
+	emit    func(*Record) error
+
+	log        string
+	cipher     *sm4.Cipher // nil if the segment is for other readers
+	waiting    []*Record   // for their seal
+	unreadable int
+	err        error
+}
+
+func (x *exporter) begin(h *header) {
+	if x == nil {
+		return
+	}
+	x.log, x.cipher = h.Log, nil
+	for _, reader := range x.readers {
+		for _, wrapped := range h.Keys {
+			if wrapped.Reader != reader.Public().ID() {
+				continue
+			}
+			if key, err := reader.Decrypt(wrapped.Key, sm2sig.C1C3C2); len(key) == sm4.KeySize {
+				x.cipher = sm4.New([sm4.KeySize]byte(key))
+			} else if err != nil && !errors.Is(err, sm2sig.ErrDecryption) {
+				x.err = err
+			}
+			break
+		}
+	}
+}
+
+func (x *exporter) take(l *line) {
+	if x == nil {
+		return
+	}
+	if sealed, err := base64.StdEncoding.AppendDecode(nil, l.body); err == nil && x.cipher != nil {
+		r := &Record{Log: x.log, Line: l.number}
+		if text, err := x.cipher.Open(sealed, numberBytes(l.number)); err == nil && strictjson.Unmarshal(text, &r.Entry) == nil {
+			x.waiting = append(x.waiting, r)
+			return
+		}
+	}
+	x.unreadable++
+}
+
+func (x *exporter) release(signed bool) {
+	if x == nil {
+		return
+	}
+	for _, r := range x.waiting {
+		if r.Signed = signed; x.err == nil {
+			x.err = x.emit(r)
+		}
+	}
+	x.waiting = nil
+}
+
+func (x *exporter) failure() error {
+	if x == nil {
+		return nil
+	}
+	return x.err
+}

@@ -1,0 +1,117 @@
+// Package auditlog records who changed or looked up what, as a chain of SM2-signed segment files (docs/formats/audit-log.md).
+//
+// A Log writes the files and Verify checks them. Entries are encrypted to the auditors' keys, so a node cannot read its own log, and
+// verification needs only public keys. A chain cannot reveal that its end is missing; that takes a Witness from outside the directory.
+// The package detects tampering. It does not prevent it, and it cannot tell whether a running node lies.
+package auditlog
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+)
+
+// MinKeep is the shortest retention. 网络安全法 requires six months.
+const MinKeep = 180 * 24 * time.Hour
+
+// maxLine bounds a line in bytes. It fits the largest entry that Entry.parts returns.
+const maxLine = 1 << 20
+
+// The kinds of lines.
+const (
+	kindSegment = "segment"
+	kindEntry   = "entry"
+	kindSeal    = "seal"
+	kindExpire  = "expire"
+	kindStop    = "stop"
+)
+
+// A line is one link of the chain.
+type line struct {
+	number uint64 // from 1, across segments
+	chain  trust.Digest
+	kind   string
+	body   []byte
+}
+
+// link returns the chain value that l must have after previous.
+func (l *line) link(previous trust.Digest) trust.Digest {
+	return sm3.Sum(previous[:], numberBytes(l.number), []byte(l.kind+" "), l.body)
+}
+
+func numberBytes(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
+
+func (l *line) appendTo(b []byte) []byte {
+	return fmt.Appendf(b, "%d %x %s %s\n", l.number, l.chain[:], l.kind, l.body)
+}
+
+// parseLine accepts exactly the output of appendTo. The body aliases text.
+func parseLine(text []byte) (l line, ok bool) {
+	text, ok = bytes.CutSuffix(text, []byte("\n"))
+	fields := bytes.SplitN(text, []byte(" "), 4)
+	if !ok || len(fields) != 4 {
+		return l, false
+	}
+	number, badNumber := strconv.ParseUint(string(fields[0]), 10, 52)
+	chain, badChain := trust.ParseDigest(string(fields[1]))
+	return line{number, chain, string(fields[2]), fields[3]}, badNumber == nil && badChain == nil && text[0] != '0'
+}
+
+// A header is the body of a segment's first line.
+type header struct {
+	Log      string       `json:"log"`
+	Segment  uint64       `json:"segment"`
+	Time     trust.Time   `json:"time"`
+	Previous trust.Digest `json:"previous,omitzero"`
+	Keys     []wrappedKey `json:"keys"`
+
+	Start     bool   `json:"start,omitzero"`     // the first segment of a process, which does not vouch for earlier unsigned lines
+	Found     Code   `json:"found,omitzero"`     // the process found that the log contradicted its witnesses
+	Discarded uint64 `json:"discarded,omitzero"` // bytes of an interrupted write that the process removed
+}
+
+// A wrappedKey is the SM4 key of a segment, encrypted to one reader.
+type wrappedKey struct {
+	Reader trust.KeyID `json:"reader"`
+	Key    []byte      `json:"key"`
+}
+
+// An expiry announces the deletion of the segments before one.
+type expiry struct {
+	Before uint64 `json:"before"`
+}
+
+// encode is for this package's fixed types, which always have a JSON form.
+func encode(v any) []byte {
+	text, err := strictjson.Marshal(v)
+	if err != nil {
+		panic(err)
+	}
+	return text
+}
+
+func segmentName(n uint64) string { return fmt.Sprintf("%012d.log", n) }
+
+// segments returns the numbers of the segment files in ascending order. A missing directory has none.
+func segments(dir string) (numbers []uint64, err error) {
+	files, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, f := range files {
+		if n, _ := strconv.ParseUint(strings.TrimSuffix(f.Name(), ".log"), 10, 39); n > 0 && f.Name() == segmentName(n) {
+			numbers = append(numbers, n)
+		}
+	}
+	return numbers, err
+}

@@ -1,0 +1,117 @@
+package auditlog
+
+import (
+	"encoding/pem"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+)
+
+// SealType is the payload type of the only statement that an audit key signs.
+const SealType = "application/vnd.hutong.audit-seal+json"
+
+var sealFormat = dsse.Format{Name: "audit seal", PayloadType: SealType, MaxBytes: 2 << 10}
+
+// A seal states the chain value of a line.
+type seal struct {
+	Log    string       `json:"log"`
+	Number uint64       `json:"number"`
+	Chain  trust.Digest `json:"chain"`
+}
+
+func (s seal) digest() trust.Digest { return sm3.Sum(encode(s)) }
+
+// A Witness is knowledge from outside the directory that the log once reached a line: a key holder's mark, or a checkpoint.
+type Witness struct {
+	Number uint64       // of the last line that a seal covered; 0 proves nothing
+	Digest trust.Digest // SM3 of that seal's payload
+
+	// checkpoint is nil for a mark. A mark precedes the line of its seal, so a crash may lose that line. A checkpoint follows it.
+	checkpoint *dsse.Envelope
+	log        string // that the checkpoint names
+}
+
+// ParseCheckpoint parses the result of Log.Checkpoint. Verify checks its signature.
+func ParseCheckpoint(text []byte) (Witness, error) {
+	envelope, err := sealFormat.Parse(text)
+	if err != nil {
+		return Witness{}, err
+	}
+	var s seal
+	if strictjson.Unmarshal(envelope.Payload, &s) != nil || s.Number == 0 || s.Number >= 1<<51 {
+		return Witness{}, trust.Refuse(trust.Malformed, "the payload is not an audit seal")
+	}
+	return Witness{s.Number, envelope.Digest(), envelope, s.Log}, nil
+}
+
+// ReadCheckpoint is ParseCheckpoint for a file.
+func ReadCheckpoint(path string) (Witness, error) {
+	text, err := readStart(path, sealFormat.MaxBytes+1)
+	if err != nil {
+		return Witness{}, err
+	}
+	return ParseCheckpoint(text)
+}
+
+// Add adds checkpoints that the auditor has kept. It fails if one is not for c.Log, because that mix-up would look like tampering.
+func (c *Check) Add(kept ...Witness) error {
+	for _, w := range kept {
+		if c.Log != "" && w.log != c.Log {
+			return fmt.Errorf("the checkpoint belongs to the audit log %q, not to %q", w.log, c.Log)
+		}
+		c.Witnesses = append(c.Witnesses, w)
+	}
+	return nil
+}
+
+// last returns the number of the last line that must exist.
+func (w Witness) last() uint64 {
+	if w.checkpoint != nil {
+		return w.Number + 1
+	}
+	return w.Number
+}
+
+// signer returns the index of the key that signed a seal, or -1.
+func signer(e *dsse.Envelope, keys []*sm2sig.PublicKey) int {
+	return slices.IndexFunc(keys, func(k *sm2sig.PublicKey) bool {
+		_, err := e.Verify(SealType, []*sm2sig.PublicKey{k}, 1)
+		return err == nil
+	})
+}
+
+// ReadKeys reads a PEM file of at least one SM2 public key, in order.
+func ReadKeys(path string) (keys []*sm2sig.PublicKey, err error) {
+	text, err := readStart(path, 1<<20)
+	if err != nil {
+		return nil, err
+	}
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		key, err := sm2sig.ParsePublicKey(block.Bytes)
+		if err != nil {
+			return nil, fmt.Errorf("reading %s: %w", path, err)
+		}
+		keys = append(keys, key)
+	}
+	if keys == nil {
+		return nil, fmt.Errorf("%s contains no PEM public key", path)
+	}
+	return keys, nil
+}
+
+// readStart returns up to n bytes of a file.
+func readStart(path string, n int) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, int64(n)))
+}

@@ -1,0 +1,137 @@
+// Package expiry reports when the lists, heads and certificates that a node depends on expire, and how to renew them.
+//
+// An item is due in the last third of its lifetime, and Watch then logs it daily. The package renews nothing.
+package expiry
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// A Kind is a type of expiring item. It is the metric label `what`.
+type Kind string
+
+// The kinds.
+const (
+	NationalList       Kind = "national-list"
+	TrustList          Kind = "trust-list"
+	Head               Kind = "head"
+	Anchor             Kind = "anchor"
+	ClusterCertificate Kind = "cluster-certificate"
+	ClusterCA          Kind = "cluster-ca"
+	APICertificate     Kind = "api-certificate"
+	TLCPCertificate    Kind = "tlcp-certificate"
+	StatusList         Kind = "status-list"
+)
+
+// A Deadline is the expiry of one item.
+type Deadline struct {
+	Kind     Kind
+	Province trust.Province // the owner; empty for the national list
+	Name     string         // for people, such as "trust list 12 of 310000"
+	From     trust.Time     // start of its lifetime; zero if the item is missing
+	Until    trust.Time
+	Remedy   string // how to renew it
+}
+
+// Due reports whether at most a third of the lifetime remains.
+func (d *Deadline) Due(now trust.Time) bool { return now >= d.Until-(d.Until-d.From)/3 }
+
+// Text describes the deadline. It includes the remedy once the item is due.
+func (d *Deadline) Text(now trust.Time) string {
+	switch {
+	case d.From == 0:
+		return fmt.Sprintf("%s is missing; %s", d.Name, d.Remedy)
+	case now >= d.Until:
+		return fmt.Sprintf("%s expired at %s; %s", d.Name, d.Until, d.Remedy)
+	case d.Due(now):
+		return fmt.Sprintf("%s expires at %s, in %s; %s", d.Name, d.Until, left(d.Until-now), d.Remedy)
+	}
+	return fmt.Sprintf("%s until %s", d.Name, d.Until)
+}
+
+func left(seconds trust.Time) string {
+	const day = 24 * 60 * 60
+	if seconds >= 2*day {
+		return fmt.Sprintf("%d days", seconds/day)
+	}
+	return (time.Duration(seconds) * time.Second).String()
+}
+
+// Of returns the deadline of the national list and, for the own and hosted provinces, those of the head, the trust list and the first
+// authority to expire. Other provinces monitor their own.
+func Of(v *registry.View, now trust.Time) []Deadline {
+	if v.National == nil {
+		return nil
+	}
+	n := &v.National.List
+	all := []Deadline{{
+		Kind: NationalList, Name: fmt.Sprintf("national list %d", n.Sequence), From: n.Issued, Until: n.NextUpdate,
+		Remedy: "the coordinator signs the next one (`hutong national sign`)",
+	}}
+	for _, code := range v.Codes() {
+		p := v.Provinces[code]
+		if !p.Local || p.Entry == nil || p.Entry.Status != national.Admitted {
+			continue
+		}
+		if h := p.Head; h != nil {
+			maxAge := trust.Time(p.Entry.ClocksOf(n.Policy).MaxHeadAge)
+			all = append(all, Deadline{
+				Kind: Head, Province: code, Name: fmt.Sprintf("head %d of %s", h.Head.Sequence, code), From: h.Head.Issued, Until: h.Head.Issued + maxAge,
+				Remedy: "the cluster signs none: see `/readyz?verbose` and the leader's log",
+			})
+		}
+		if l := p.List; l != nil {
+			all = append(all, Deadline{
+				Kind: TrustList, Province: code, Name: fmt.Sprintf("trust list %d of %s", l.Number, code), From: l.Issued, Until: l.NextUpdate,
+				Remedy: "without a new one every credential of the province becomes indeterminate everywhere: `hutong province list sign` and `publish`",
+			})
+			if first := firstAnchor(l.Evaluated(), now); first != nil {
+				all = append(all, *first)
+			}
+		}
+	}
+	return all
+}
+
+// reportExpiredFor is how long an expired authority is reported, in seconds. After that the expiry is assumed to be intended.
+const reportExpiredFor = 30 * 24 * 60 * 60
+
+// firstAnchor returns the deadline of the authority whose newest certificate expires first, or nil.
+func firstAnchor(l *list.Evaluated, now trust.Time) *Deadline {
+	newest := map[string]*Deadline{}
+	for _, a := range l.Anchors {
+		if a.Status != list.Granted || !a.HasRole(list.RoleIssuer) && !a.HasRole(list.RoleCopyMaker) || len(a.CredentialTypes) == 0 {
+			continue
+		}
+		d := &Deadline{
+			Kind: Anchor, Province: a.Province, Name: fmt.Sprintf("certificate of anchor %s of %s", a.ID, a.Province),
+			Remedy: "the authority asks for a new anchor (`hutong issuer init`, `hutong province anchor add`)",
+		}
+		for _, c := range a.Path {
+			if d.Until == 0 || c.NotAfter < d.Until {
+				d.From, d.Until = c.NotBefore, c.NotAfter
+			}
+		}
+		duty := fmt.Sprint(a.Authority, a.HasRole(list.RoleCopyMaker)) // a copy maker does not succeed an issuer
+		if held := newest[duty]; held == nil || held.Until < d.Until {
+			newest[duty] = d
+		}
+	}
+	var first *Deadline
+	for _, d := range newest {
+		if d.Until+reportExpiredFor < now {
+			continue
+		}
+		if first == nil || cmp.Or(cmp.Compare(d.Until, first.Until), cmp.Compare(d.Name, first.Name)) < 0 {
+			first = d
+		}
+	}
+	return first
+}

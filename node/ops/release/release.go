@@ -1,0 +1,150 @@
+// Package release names this build and verifies the files of a release (docs/release.md).
+package release
+
+import (
+	"encoding/hex"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"regexp"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+// Only the linker changes these (deploy/release/build.sh).
+var (
+	// Version is the release that this source is, or will become.
+	Version = "0.1.0"
+	// Commit is empty unless the program was built for a release.
+	Commit string
+)
+
+const (
+	sumsFile      = "SM3SUMS"
+	signatureFile = "SM3SUMS.sig"
+	maxSumsBytes  = 64 << 10
+)
+
+// sumLine matches a line of `openssl dgst -sm3 -r`.
+var sumLine = regexp.MustCompile(`^([0-9a-f]{64}) \*(\w[\w.~+-]*)\n$`)
+
+// ParseKey reads an SM2 public key in PEM.
+func ParseKey(data []byte) (*sm2sig.PublicKey, error) {
+	block, _ := pem.Decode(data)
+	if block == nil || block.Type != "PUBLIC KEY" {
+		return nil, errors.New("not a public key in PEM")
+	}
+	return sm2sig.ParsePublicKey(block.Bytes)
+}
+
+// Verify checks that key signed the checksums in dir, and that they cover every other file there. It returns the names of those files.
+// dir may contain just a part of the release. A failed check is a *trust.Refusal; other errors come from reading.
+func Verify(dir fs.FS, key *sm2sig.PublicKey) (names []string, err error) {
+	entries, err := fs.ReadDir(dir, ".")
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		if !e.Type().IsRegular() { // before any is opened, because a pipe would block
+			return nil, trust.Refuse(trust.Malformed, "%q is not a plain file; keep the release in a directory of its own", e.Name())
+		}
+		if e.Name() != sumsFile && e.Name() != signatureFile {
+			names = append(names, e.Name())
+		}
+	}
+	sums, err := signedSums(dir, key)
+	if err != nil {
+		return nil, err
+	}
+	if len(names) == 0 {
+		return nil, trust.Refuse(trust.Incomplete, "the directory has the checksums but no file to check")
+	}
+	for _, name := range names {
+		want, listed := sums[name]
+		if !listed {
+			return nil, trust.Refuse(trust.DigestMismatch, "%q is not part of the release; remove it", name)
+		}
+		got, err := digest(dir, name)
+		if err != nil {
+			return nil, err
+		}
+		if got != want {
+			return nil, trust.Refuse(trust.DigestMismatch, "%s was changed or is damaged; do not install it", name)
+		}
+	}
+	return names, nil
+}
+
+// Identify returns the name under which key signed content in the checksums in dir. Its errors are like those of Verify.
+func Identify(dir fs.FS, key *sm2sig.PublicKey, content []byte) (string, error) {
+	sums, err := signedSums(dir, key)
+	if err != nil {
+		return "", err
+	}
+	sum := sm3.Sum(content)
+	for name, listed := range sums {
+		if listed == hex.EncodeToString(sum[:]) {
+			return name, nil
+		}
+	}
+	return "", trust.Refuse(trust.DigestMismatch, "the program is not part of the release")
+}
+
+func signedSums(dir fs.FS, key *sm2sig.PublicKey) (map[string]string, error) {
+	sums, err := readSmall(dir, sumsFile)
+	if err != nil {
+		return nil, err
+	}
+	signature, err := readSmall(dir, signatureFile)
+	if err != nil {
+		return nil, err
+	}
+	if !key.Verify(sums, signature) {
+		return nil, trust.Refuse(trust.BadSignature, "this key did not sign these checksums; install nothing from the directory")
+	}
+	return parseSums(string(sums))
+}
+
+// parseSums maps file names to hexadecimal digests.
+func parseSums(text string) (map[string]string, error) {
+	sums := map[string]string{}
+	for line := range strings.Lines(text) {
+		m := sumLine.FindStringSubmatch(line)
+		if m == nil || sums[m[2]] != "" {
+			return nil, trust.Refuse(trust.Malformed, "line %d of the checksums is malformed or repeats a name", len(sums)+1)
+		}
+		sums[m[2]] = m[1]
+	}
+	return sums, nil
+}
+
+func readSmall(dir fs.FS, name string) ([]byte, error) {
+	f, err := dir.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, maxSumsBytes+1))
+	if len(data) > maxSumsBytes {
+		return nil, trust.Refuse(trust.TooLarge, "%s is over %d bytes", name, maxSumsBytes)
+	}
+	return data, err
+}
+
+func digest(dir fs.FS, name string) (string, error) {
+	f, err := dir.Open(name)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	h := sm3.New()
+	if _, err := io.Copy(h, f); err != nil {
+		return "", fmt.Errorf("reading %s: %w", name, err)
+	}
+	return hex.EncodeToString(h.Sum(nil)), nil
+}

@@ -1,0 +1,178 @@
+package objections
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
+)
+
+const (
+	watchEvery   = 250 * time.Millisecond // for changes of objections
+	roundEvery   = 30 * time.Second       // also the time limit of a round
+	maxExchanges = 50                     // per round and home province
+	restFactor   = 9                      // maintenance uses at most a tenth of the time
+)
+
+// Run performs the leader's duties until ctx ends. Exchanges have their own goroutine, so a slow province delays no mark.
+func (s *Service) Run(ctx context.Context) error {
+	var group sync.WaitGroup
+	defer group.Wait()
+	group.Go(func() {
+		for wait(ctx, roundEvery) {
+			if s.writesAsLeader() > 0 {
+				s.report("sending objections", s.exchangeAll(ctx))
+			}
+		}
+	})
+	var seen uint64
+	var last time.Time
+	for wait(ctx, watchEvery) {
+		writes := s.writesAsLeader()
+		if writes == 0 && seen != 0 {
+			s.publish(nil)
+		} else if writes != 0 && (writes != seen || time.Since(last) > roundEvery) {
+			last = time.Now()
+			s.report("maintaining objections", s.maintain(ctx))
+			wait(ctx, min(restFactor*time.Since(last), roundEvery))
+		}
+		seen = writes
+	}
+	return nil
+}
+
+func wait(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
+
+// writesAsLeader returns the number of changes of objections, or 0 on a follower.
+func (s *Service) writesAsLeader() (n uint64) {
+	if _, _, self := s.cfg.StatusLog.Leader(); self {
+		s.report("reading objections", s.cfg.Ledger.ReadNotes(func(db store.Reader) (err error) {
+			n, err = state.ObjectionWrites(db)
+			return err
+		}))
+	}
+	return n
+}
+
+// report logs the failure of work that the next round repeats.
+func (s *Service) report(work string, err error) {
+	if err != nil && !refusedAs(err, state.Conflict) && !errors.Is(err, context.Canceled) && !errors.Is(err, state.ErrClosed) {
+		s.cfg.Logger.Warn(work, "error", err)
+	}
+}
+
+// exchangeAll delivers and refreshes objections. The order is random, so one that always fails cannot block the others.
+func (s *Service) exchangeAll(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, roundEvery)
+	defer cancel()
+	homes := map[trust.Province][]*record{}
+	err := s.storage.scan(ctx, func(r *record) {
+		if r.Active && r.from == s.cfg.Own && s.storage.open(r) == nil && s.awaitsHome(r) {
+			homes[r.Home] = append(homes[r.Home], r)
+		}
+	})
+	var group sync.WaitGroup
+	for _, records := range homes {
+		group.Go(func() {
+			for n, i := range rand.Perm(len(records)) {
+				if n == maxExchanges || s.exchange(ctx, records[i]) == ask.TryLater {
+					return
+				}
+			}
+		})
+	}
+	group.Wait()
+	return err
+}
+
+// maintain writes marks, deletes expired objections, encrypts for new keys, and updates the metrics.
+func (s *Service) maintain(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, roundEvery)
+	defer cancel()
+	oldest := s.cfg.Now().Add(-time.Duration(cmp.Or(s.cfg.Settings.KeepDays, 180)) * 24 * time.Hour)
+	counts, credentials := tally{}, map[string][]*record{}
+	var expired, outdated []*record
+	refused := map[[2]string][]*record{} // by province and filer
+	err := s.storage.scan(ctx, func(r *record) {
+		lacksKey := s.storage.lacksKey(r)
+		unreadable := (r.Active || lacksKey) && s.storage.open(r) != nil
+		side := sideHome
+		if r.Home != s.cfg.Own {
+			side = sideFiling
+		}
+		switch {
+		case r.Changed < oldest && (!r.Active || unreadable || side == sideFiling && r.Reason != ""):
+			expired = append(expired, r)
+			return
+		case unreadable:
+			counts.add(side, "unreadable", true)
+			return
+		case lacksKey:
+			counts.add(side, "old-key", true)
+			outdated = append(outdated, r)
+		}
+		if filer := [2]string{string(r.from), r.filer}; r.refused && !r.Active {
+			refused[filer] = append(refused[filer], r)
+		}
+		if r.Active {
+			counts.add(side, "open", isOpen(r.state()))
+			counts.add(side, "overdue", s.overdue(r))
+			counts.add(side, "mark-pending", r.MarkPending)
+			if id := r.Filing.Claim.Identifier; side == sideHome && (r.MarkPending || disputes(r.state())) {
+				credentials[id] = append(credentials[id], r)
+			}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	s.publish(counts)
+	for _, records := range credentials {
+		err = cmp.Or(err, s.mark(ctx, records))
+	}
+	for _, r := range outdated {
+		err = cmp.Or(err, s.storage.save(ctx, r))
+	}
+	for _, records := range refused { // no quota bounds them, so the oldest make room
+		slices.SortFunc(records, func(a, b *record) int { return cmp.Compare(b.Changed, a.Changed) })
+		expired = append(expired, records[min(len(records), s.storage.quota/2):]...)
+	}
+	for _, r := range expired {
+		err = cmp.Or(err, s.storage.remove(ctx, r))
+	}
+	return err
+}
+
+const sideHome, sideFiling = "home", "filing"
+
+// A tally counts objections by side and condition.
+type tally map[[2]string]float64
+
+func (t tally) add(side, condition string, applies bool) {
+	if applies {
+		t[[2]string{side, condition}]++
+	}
+}
+
+func (s *Service) publish(t tally) {
+	for _, side := range []string{sideHome, sideFiling} {
+		for _, condition := range []string{"open", "overdue", "mark-pending", "old-key", "unreadable"} {
+			s.counts.WithLabelValues(side, condition).Set(t[[2]string{side, condition}])
+		}
+	}
+}

@@ -1,0 +1,194 @@
+package questions
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"encoding/hex"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+)
+
+// MaxPending is the size of a page of PendingConsents.
+const MaxPending = 256
+
+// maxGrants bounds the types of a request and the credentials of a decision.
+const maxGrants = 16
+
+// consentKey parses an ID: the expiry and the name of a note, in hexadecimal.
+func consentKey(space state.NoteSpace, id string) (state.NoteKey, bool) {
+	raw, err := hex.DecodeString(id)
+	if err != nil || len(raw) != 4+16 {
+		return state.NoteKey{Space: space}, false
+	}
+	return state.NoteKey{Space: space, Expires: trust.Time(binary.BigEndian.Uint32(raw)), Name: [16]byte(raw[4:])}, true
+}
+
+func (h *Home) consent(ctx context.Context, q *ask.Question) (a ask.Answer, _ error) {
+	var r ask.ConsentRequest
+	switch {
+	case strictjson.Unmarshal(q.Body, &r) != nil || len(r.Types) > maxGrants || !needsCode(r.Operation):
+		return a, errForm
+	case r.ID != "":
+		return h.pollConsent(ctx, q, r.ID)
+	case q.Identifier == "" && r.Scanned == "":
+		return a, errIncomplete
+	case r.Scanned != "" && !strings.Contains(r.Scanned, q.Identifier): // one person's phone must not confirm another's credential
+		return a, errTwoValues
+	case q.Purpose == "":
+		return a, errPurpose
+	}
+	q.Holder = ask.Holder{Number: r.Scanned} // the limit per person protects the holder's phone
+	return h.guesses.limit(ctx, q, func(ctx context.Context) (ask.Answer, error) {
+		key := state.NoteKey{Space: state.ConsentRequests, Expires: h.cfg.Now() + codeLife, Name: random()}
+		p := api.PendingConsent{
+			ID: fmt.Sprintf("%08x%x", uint32(key.Expires), key.Name), Expires: key.Expires, Province: q.From, Authority: q.Authority,
+			Purpose: q.Purpose, Operation: r.Operation, Identifier: q.Identifier, Scanned: r.Scanned, Types: r.Types,
+		}
+		if err := h.saveSealed(ctx, key, p); err != nil {
+			return a, err
+		}
+		return consentAnswer(ask.ConsentState{ID: p.ID, State: ask.ConsentPending, Expires: p.Expires})
+	})
+}
+
+func consentAnswer(s ask.ConsentState) (ask.Answer, error) {
+	body, err := strictjson.Marshal(s)
+	return ask.Answer{Outcome: ask.Answered, Body: body}, err
+}
+
+// pollConsent returns the same codes each time.
+func (h *Home) pollConsent(ctx context.Context, q *ask.Question, id string) (ask.Answer, error) {
+	key, ok := consentKey(state.ConsentRequests, id)
+	s := ask.ConsentState{ID: id, State: ask.ConsentExpired, Expires: key.Expires}
+	if ok && h.cfg.Now() > key.Expires {
+		return consentAnswer(s)
+	}
+	p, d, err := h.loadConsent(ctx, key)
+	switch {
+	case err != nil:
+		return ask.Answer{}, err
+	case p == nil || p.Province != q.From || p.Authority != q.Authority:
+		return ask.Answer{}, errNoConsent
+	case d == nil:
+		s.State = ask.ConsentPending
+	case !d.Granted:
+		s.State = ask.ConsentRefused
+	default:
+		s.State, s.Purpose = ask.ConsentGranted, p.Purpose
+		for _, id := range d.Identifiers {
+			s.Grants = append(s.Grants, ask.ConsentGrant{Identifier: id, HolderCode: h.makeCode(permissionFor(p, id, d), key.Expires, key.Name)})
+		}
+	}
+	return consentAnswer(s)
+}
+
+func permissionFor(p *api.PendingConsent, id string, d *api.ConsentDecision) *Permission {
+	return &Permission{Identifier: id, Province: p.Province, Authority: p.Authority, Purpose: p.Purpose, Operation: p.Operation, CopyDays: d.CopyDays}
+}
+
+// PendingConsents returns up to MaxPending undecided requests, the oldest first. after is empty, or the last ID of the previous page.
+func (h *Home) PendingConsents(ctx context.Context, after string) ([]api.PendingConsent, error) {
+	from, ok := consentKey(state.ConsentRequests, after)
+	if !ok && after != "" {
+		return nil, trust.BadField("after", "want the id of a request")
+	}
+	if now := h.cfg.Now(); from.Expires < now {
+		from = state.NoteKey{Space: state.ConsentRequests, Expires: now}
+	}
+	if err := h.cfg.Ledger.Linearize(ctx); err != nil {
+		return nil, err
+	}
+	all := []api.PendingConsent{}
+	err := h.cfg.Ledger.ReadNotes(func(r store.Reader) (failed error) {
+		err := state.NotesAfter(r, from, func(sealed []byte) bool {
+			if p := unseal[api.PendingConsent](h, from, sealed); p != nil {
+				var decision []byte
+				key, _ := consentKey(state.ConsentDecisions, p.ID)
+				if decision, failed = state.Note(r, key); decision == nil {
+					all = append(all, *p)
+				}
+			}
+			return failed == nil && len(all) < MaxPending
+		})
+		return cmp.Or(err, failed)
+	})
+	return all, err
+}
+
+// DecideConsent stores the holder's decision. The first one wins, and repeating it has no effect. Refusals: Malformed, state.Conflict.
+func (h *Home) DecideConsent(ctx context.Context, id string, d api.ConsentDecision) error {
+	key, _ := consentKey(state.ConsentDecisions, id)
+	p, earlier, err := h.loadConsent(ctx, key)
+	if err != nil {
+		return err
+	}
+	if p == nil || h.cfg.Now() > key.Expires {
+		return trust.Refuse(state.Conflict, "the request is unknown or has expired")
+	}
+	if !d.Granted {
+		d = api.ConsentDecision{}
+	} else if len(d.Identifiers) == 0 {
+		d.Identifiers = []string{p.Identifier}
+	}
+	for i, id := range d.Identifiers {
+		licence, _, err := identifier.ParseLicence(id)
+		if err != nil || i == maxGrants || p.Identifier != "" && id != p.Identifier || len(p.Types) > 0 && !slices.Contains(p.Types, licence.Type) {
+			return trust.BadField("identifiers", "want 1 to %d of the requested credentials", maxGrants)
+		}
+		if err := h.checkPermission(permissionFor(p, id, &d)); err != nil {
+			return err
+		}
+	}
+	switch {
+	case earlier == nil:
+		return h.saveSealed(ctx, key, d)
+	case !reflect.DeepEqual(*earlier, d):
+		return trust.Refuse(state.Conflict, "the holder has decided otherwise")
+	}
+	return nil
+}
+
+// loadConsent returns a request and its decision. Either may be nil.
+func (h *Home) loadConsent(ctx context.Context, key state.NoteKey) (*api.PendingConsent, *api.ConsentDecision, error) {
+	if err := h.cfg.Ledger.Linearize(ctx); err != nil {
+		return nil, nil, err
+	}
+	key.Space = state.ConsentRequests
+	request, requestErr := h.cfg.note(key)
+	p := unseal[api.PendingConsent](h, key, request)
+	key.Space = state.ConsentDecisions
+	decision, err := h.cfg.note(key)
+	return p, unseal[api.ConsentDecision](h, key, decision), cmp.Or(requestErr, err)
+}
+
+func (h *Home) saveSealed(ctx context.Context, key state.NoteKey, v any) error {
+	plain, err := strictjson.Marshal(v)
+	if err != nil {
+		return err
+	}
+	sealed := h.sealing.Seal(plain, []byte{byte(key.Space)})
+	if len(sealed) > state.MaxNoteBytes {
+		return errForm
+	}
+	return h.cfg.Ledger.ClaimNote(ctx, key, sealed)
+}
+
+// unseal returns nil for an absent note, and for one that was encrypted before a change of key.
+func unseal[T any](h *Home, key state.NoteKey, sealed []byte) *T {
+	v := new(T)
+	if plain, err := h.sealing.Open(sealed, []byte{byte(key.Space)}); err != nil || strictjson.Unmarshal(plain, v) != nil {
+		return nil
+	}
+	return v
+}

@@ -1,0 +1,82 @@
+package questions
+
+import (
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential/copies"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func TestBothNodesCheckCopies(t *testing.T) {
+	f := newFixture(t)
+	f.cfg.Settings.Rights = []config.Right{{Province: string(shanghai), Authority: "*", Operations: []string{"copy"}}}
+	f.restart()
+	police, forger := ofdtest.Holder{Certificate: f.police.Certificate, Key: f.police.Key}, ofdtest.NewAuthority(t, f.police.Code).Signer
+	original := func(by ofdtest.Holder, id string) []byte {
+		seal := ofdtest.Seal{Version: 4, Maker: police, Signers: [][]byte{by.Certificate.Raw}, Created: f.now, From: f.now, Until: f.now + 1}
+		return trusttest.Must(trusttest.Must(ofdbuild.Document("ZZBS", id).Seal(seal.Make(t), by.Key, by.Certificate.Raw, f.now)).Zip())
+	}
+	copyOf := func(by ofdtest.Holder, id string) func(ask.Question) []byte {
+		return func(q ask.Question) []byte {
+			return trusttest.Must(copies.Make(original(by, id), copies.Order{Cause: copies.CauseOf(&q).String(), Now: f.now}, copies.Sealer{Key: by.Key}))
+		}
+	}
+	asking := f.cfg
+	asking.Own = shanghai
+	for name, file := range map[string]func(ask.Question) []byte{
+		"good":             copyOf(police, f.id),
+		"forged":           copyOf(forger, f.id),
+		"another licence":  copyOf(police, f.other),
+		"another question": func(ask.Question) []byte { return copyOf(police, f.id)(f.question(ask.Copy)) },
+		"the original":     func(ask.Question) []byte { return original(police, f.id) },
+		"nothing":          func(ask.Question) []byte { return nil },
+	} {
+		f.store = func(q ask.Question) ask.Answer {
+			return ask.Answer{Outcome: ask.Answered, Format: "pdf", File: file(q)}
+		}
+		want, format := "bad-copy", ""
+		if name == "good" {
+			want, format = "answered", "ofd"
+		}
+		for side, node := range map[string]Answerer{"home": f.home, "asker": NewAsker(asking, nil, f.store)} {
+			if a := node.Ask(t.Context(), f.question(ask.Copy)); summary(a) != want || a.Format != format || (a.File != nil) != (name == "good") {
+				t.Errorf("%s, %s: %s with %d bytes of %q, want %s %q", name, side, summary(a), len(a.File), a.Format, want, format)
+			}
+		}
+	}
+}
+
+func TestFilesInMemoryAreBounded(t *testing.T) {
+	f := newFixture(t)
+	f.cfg.Settings.Rights = []config.Right{{Province: string(shanghai), Authority: "*", Operations: []string{"copy"}}}
+	synctest.Test(t, func(t *testing.T) {
+		f.restart()
+		var fetched atomic.Int32
+		f.store = func(ask.Question) ask.Answer {
+			fetched.Add(1)
+			return ask.Answer{Outcome: ask.Answered, File: []byte("a file")}
+		}
+		slots := f.home.copies.slots
+		for range cap(slots) { // the checks are busy
+			slots <- struct{}{}
+		}
+		var askers sync.WaitGroup
+		for range 2 * maxFiles {
+			askers.Go(func() { f.home.Ask(t.Context(), f.question(ask.Copy)) })
+		}
+		if synctest.Wait(); fetched.Load() != maxFiles {
+			t.Errorf("%d files wait for their check, want %d", fetched.Load(), maxFiles)
+		}
+		<-slots
+		if askers.Wait(); fetched.Load() != 2*maxFiles {
+			t.Errorf("%d files were fetched in the end, want %d", fetched.Load(), 2*maxFiles)
+		}
+	})
+}

@@ -1,0 +1,126 @@
+package questions
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
+)
+
+const (
+	guessWindow      = 3600 // seconds
+	defaultPerPerson = 10
+	defaultPerAsker  = 300
+	// askersPerProvince multiplies the limit of an asker for its province, which could invent askers.
+	askersPerProvince = 100
+)
+
+// guesses limits the misses in each clock hour. The ledger counts them, so a hit costs no write.
+type guesses struct {
+	cfg *Config
+
+	mu     sync.Mutex
+	window trust.Time
+	open   map[state.NoteKey]int // running attempts, and misses that the ledger failed to count
+}
+
+// quotas returns the limit of each counter that q affects, and which of them are about a person. Each asking province has its own, so it
+// cannot lock a person out elsewhere.
+func (g *guesses) quotas(q *ask.Question, window trust.Time) (all map[state.NoteKey]int, personal []state.NoteKey) {
+	group, about := "misses", map[string]string{"name": q.Holder.Name, "number": q.Holder.Number, "identifier": q.Identifier}
+	switch q.Operation {
+	case ask.Consent:
+		group = "consents"
+	case ask.Status:
+		about = nil
+	case ask.Search: // most people lack most types, so only many numbers for one name are suspect
+		group, about = "searches "+string(q.Authority), map[string]string{q.Type: q.Holder.Name}
+	}
+	key := func(kind, value string) state.NoteKey {
+		return g.cfg.noteKey(state.Counters, window, group, string(q.From), kind, folded(value))
+	}
+	all = map[state.NoteKey]int{}
+	for kind, value := range about {
+		if value != "" {
+			all[key(kind, value)] = cmp.Or(g.cfg.Settings.MissesPerPerson, defaultPerPerson)
+		}
+	}
+	personal = slices.Collect(maps.Keys(all))
+	if perAsker := cmp.Or(g.cfg.Settings.MissesPerAsker, defaultPerAsker); q.Operation != ask.Search {
+		all[key("asker", string(q.Authority))], all[key("province", "")] = perAsker, perAsker*askersPerProvince
+	}
+	return all, personal
+}
+
+// limit runs attempt unless a quota is used up. It counts a miss before it returns the answer. Every request for consent counts.
+func (g *guesses) limit(ctx context.Context, q *ask.Question, attempt step) (a ask.Answer, err error) {
+	window := (g.cfg.Now()/guessWindow + 1) * guessWindow
+	quotas, personal := g.quotas(q, window)
+	keys := slices.Collect(maps.Keys(quotas))
+	if err = g.check(quotas, g.reserve(keys, window)); err == nil {
+		a, err = attempt(ctx)
+	}
+	var missed []state.NoteKey
+	switch r, refused := errors.AsType[*refusal](err); {
+	case r == errNotFound, err == nil && a.Match != ask.Same && q.Operation != ask.Status && q.Operation != ask.Search:
+		missed = keys
+	case refused && r.outcome == ask.NotProvided && r != errNotOffered:
+		missed = personal // GB/T 36906 has no code for "different", so stores invent one; a broken store must not lock out the asker
+	}
+	if len(missed) > 0 {
+		if err := g.cfg.Ledger.CountNotes(ctx, missed); err != nil {
+			return ask.Answer{}, err // this failure reveals the miss, so the reservation stays
+		}
+	}
+	g.release(keys)
+	return a, err
+}
+
+func (g *guesses) check(quotas, open map[state.NoteKey]int) error {
+	return g.cfg.Ledger.ReadNotes(func(r store.Reader) (busy error) {
+		for key, limit := range quotas {
+			switch misses, err := state.Counter(r, key); {
+			case err != nil:
+				return err
+			case misses >= limit:
+				return errGuesses
+			case misses+open[key] >= limit:
+				busy = errUnavailable
+			}
+		}
+		return busy
+	})
+}
+
+// reserve adds an open attempt to each counter and returns the previous numbers.
+func (g *guesses) reserve(keys []state.NoteKey, window trust.Time) map[state.NoteKey]int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.window != window {
+		g.window = window
+		maps.DeleteFunc(g.open, func(key state.NoteKey, _ int) bool { return key.Expires < window })
+	}
+	before := make(map[state.NoteKey]int, len(keys))
+	for _, key := range keys {
+		before[key] = g.open[key]
+		g.open[key]++
+	}
+	return before
+}
+
+func (g *guesses) release(keys []state.NoteKey) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, key := range keys {
+		if g.open[key]--; g.open[key] <= 0 {
+			delete(g.open, key)
+		}
+	}
+}

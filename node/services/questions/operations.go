@@ -1,0 +1,214 @@
+package questions
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+)
+
+// Limits on a holder's credentials of one type.
+const (
+	maxFound    = 256
+	maxCompared = 8 // each costs a call to the store
+)
+
+// askStore sends the store a question in the asker's name. It returns any outcome but "answered" as an error.
+func (in *inquiry) askStore(ctx context.Context, q ask.Question) (ask.Answer, error) {
+	if in.cfg.Store == nil {
+		return ask.Answer{}, errNotOffered
+	}
+	q.ID, q.Time, q.From, q.Home = in.q.ID, in.q.Time, in.q.From, in.q.Home
+	q.Authority, q.Purpose, q.Clerk = in.q.Authority, in.q.Purpose, in.q.Clerk
+	switch a := in.cfg.Store.Ask(ctx, q); {
+	case a.Check() != nil:
+		return ask.Answer{}, errStoreAnswer
+	case a.Outcome == ask.NotFound:
+		return ask.Answer{}, errNotFound
+	case a.Outcome != ask.Answered:
+		return ask.Answer{}, &refusal{a.Outcome, a.Reason}
+	default:
+		return a, nil
+	}
+}
+
+func (in *inquiry) status(ctx context.Context) (ask.Answer, error) {
+	c := in.concerns[0]
+	if c.barred() {
+		return ask.Answer{Outcome: ask.Answered, Status: c.status}, nil
+	}
+	a, err := in.askStore(ctx, ask.Question{Operation: ask.Status, Identifier: c.Text()})
+	return ask.Answer{Outcome: ask.Answered, Status: c.over(a.Status)}, err
+}
+
+func (in *inquiry) search(ctx context.Context) (ask.Answer, error) {
+	found, err := in.find(ctx, in.q.Type, in.q.Holder)
+	var current, ended []ask.Found // some clients read only the first
+	for i, f := range found {
+		if in.concerns[i].barred() {
+			ended = append(ended, f)
+		} else {
+			current = append(current, f)
+		}
+	}
+	return ask.Answer{Outcome: ask.Answered, Found: append(current, ended...)}, err
+}
+
+// find adds a holder's credentials of one type to the concerns. It returns errNotFound if there are none, and errNotInForce if
+// the store withholds them because of their status.
+func (in *inquiry) find(ctx context.Context, credentialType string, holder ask.Holder) ([]ask.Found, error) {
+	a, err := in.askStore(ctx, ask.Question{Operation: ask.Search, Type: credentialType, Holder: holder})
+	if len(a.Found) == 0 && isBarred(a.Status) {
+		return nil, errNotInForce
+	} else if len(a.Found) == 0 {
+		return nil, cmp.Or[error](err, errNotFound)
+	}
+	for i, f := range a.Found {
+		if l, _, err := identifier.ParseLicence(f.Identifier); err != nil || l.Type != credentialType || i == maxFound {
+			return nil, errStoreAnswer
+		}
+		if err := in.concern(ctx, f.Identifier); err != nil {
+			return nil, err
+		}
+	}
+	return a.Found, nil
+}
+
+// fields returns all fields of a credential, after checking that they name it.
+func (in *inquiry) fields(ctx context.Context, c logged) (ask.Answer, error) {
+	a, err := in.askStore(ctx, ask.Question{Operation: ask.Info, Identifier: c.Text()})
+	if err == nil && len(a.Fields) > 0 && a.Fields[fieldIdentifier] != c.Text() {
+		err = errStoreAnswer
+	}
+	if errors.Is(err, errNotFound) && c.barred() { // some stores deny that a revoked licence exists
+		err = nil
+	}
+	status := c.over(a.Status)
+	if err == nil && status == unknown && (c.status == unknown || isBarred(a.Status) || !c.fresh) {
+		err = errUnclear // existing clients see no status, and take fields for a credential in force
+	}
+	if err == nil && len(a.Fields) == 0 && !isBarred(status) {
+		err = errStoreAnswer
+	}
+	return ask.Answer{Outcome: ask.Answered, Status: status, Fields: maps.Clone(a.Fields)}, err
+}
+
+func (in *inquiry) info(ctx context.Context) (ask.Answer, error) {
+	a, err := in.fields(ctx, in.concerns[0])
+	if len(in.q.Wanted) > 0 {
+		maps.DeleteFunc(a.Fields, func(name, _ string) bool { return !slices.Contains(in.q.Wanted, name) })
+	}
+	return a, err
+}
+
+func (in *inquiry) copy(ctx context.Context) (a ask.Answer, err error) {
+	q, c := &in.q, in.concerns[0]
+	switch {
+	case q.Until <= in.cfg.Now():
+		return a, errUntil
+	case c.barred():
+		return a, errNotInForce
+	case c.status == unknown || !c.fresh:
+		return a, errUnclear
+	}
+	if in.home.files.Acquire(ctx, 1) != nil {
+		return a, errUnavailable
+	}
+	defer in.home.files.Release(1)
+	if a, err = in.askStore(ctx, ask.Question{Operation: ask.Copy, Identifier: q.Identifier, Format: q.Format, Until: q.Until}); err != nil {
+		return a, err
+	}
+	return ask.Answer{Outcome: ask.Answered, Format: q.Format, File: a.File}, in.home.copies.check(ctx, q, a.File)
+}
+
+func (in *inquiry) compare(ctx context.Context) (ask.Answer, error) {
+	return in.bestMatch(ctx, in.q.Type, func(c logged) (ask.Match, string, error) {
+		if in.q.Type != "" && in.q.Type != c.Type {
+			return ask.Different, "", nil
+		}
+		a, err := in.askStore(ctx, ask.Question{Operation: ask.Compare, Identifier: c.Text(), Type: c.Type, Holder: in.q.Holder, Fields: in.q.Fields})
+		if errors.Is(err, errNotFound) {
+			a.Match, err = ask.NoRecord, nil
+		}
+		switch {
+		case err != nil || a.Match == "":
+			return "", "", cmp.Or[error](err, errStoreAnswer)
+		case a.Match == ask.Same:
+			return a.Match, c.over(a.Status), nil
+		case c.barred() && a.Match != ask.Different && in.q.Identifier != "": // some stores deny that a revoked licence exists
+			return ask.CannotTell, c.status, nil
+		}
+		return a.Match, "", nil
+	})
+}
+
+// identity compares the name here, because verifyinfo of GB/T 36906 has no result for "different".
+func (in *inquiry) identity(ctx context.Context) (ask.Answer, error) {
+	return in.bestMatch(ctx, in.cfg.Settings.IdentityType, func(c logged) (ask.Match, string, error) {
+		a, err := in.fields(ctx, c)
+		switch name := a.Fields[fieldName]; {
+		case errors.Is(err, errUnclear), errors.Is(err, errNotFound): // the search has found the number
+			return ask.CannotTell, "", nil
+		case err != nil:
+			return "", "", err
+		case name == "" || strings.Contains(name+a.Fields[fieldNumber], "*") || isBarred(a.Status) || !c.fresh: // stores mask with asterisks
+			return ask.CannotTell, "", nil
+		case folded(a.Fields[fieldNumber]) != folded(in.q.Holder.Number):
+			return "", "", errStoreAnswer
+		case folded(name) == folded(in.q.Holder.Name):
+			return ask.Same, "", nil
+		}
+		return ask.Different, "", nil
+	})
+}
+
+// bestMatch compares the named credential, or else the holder's credentials of a type. compare returns a match and a status.
+func (in *inquiry) bestMatch(ctx context.Context, credentialType string, compare func(logged) (ask.Match, string, error)) (ask.Answer, error) {
+	best := ask.Answer{Outcome: ask.Answered, Match: ask.NoRecord}
+	if in.q.Identifier == "" {
+		holder := ask.Holder{Number: folded(in.q.Holder.Number), NumberType: in.q.Holder.NumberType}
+		if _, err := in.find(ctx, credentialType, holder); errors.Is(err, errNotInForce) {
+			best.Match = ask.CannotTell
+		} else if err != nil && !errors.Is(err, errNotFound) {
+			return best, err
+		}
+	}
+	rank := []ask.Match{ask.NoRecord, ask.CannotTell, ask.Different, ask.Same}
+	for i, c := range in.concerns {
+		if i == maxCompared {
+			return ask.Answer{Outcome: ask.Answered, Match: ask.CannotTell}, nil
+		}
+		match, status, err := compare(c)
+		if err != nil && i > 0 { // a failure here reveals that the first credential differs, so it must count as a miss
+			return ask.Answer{Outcome: ask.Answered, Match: ask.CannotTell}, nil
+		} else if err != nil {
+			return best, err
+		}
+		if slices.Index(rank, match) >= slices.Index(rank, best.Match) {
+			best.Match, best.Status = match, status
+		}
+		if match == ask.Same && !isBarred(status) {
+			break
+		}
+	}
+	return best, nil
+}
+
+// folded removes white space, and unifies letter case and the middle dots of transliterated names.
+func folded(text string) string {
+	return strings.Map(func(r rune) rune {
+		switch {
+		case unicode.IsSpace(r):
+			return -1
+		case strings.ContainsRune("•・‧∙", r):
+			return '·'
+		}
+		return unicode.ToUpper(r)
+	}, text)
+}

@@ -1,0 +1,81 @@
+package questions
+
+import (
+	"cmp"
+
+	"github.com/hutong-project/hutong/trust/ask"
+)
+
+// A refusal is an outcome other than "answered", as an error.
+type refusal struct {
+	outcome ask.Outcome
+	reason  string
+}
+
+func (r *refusal) Error() string { return string(r.outcome) + ": " + r.reason }
+
+type message struct{ zh, en string }
+
+// messages explains outcomes, matches and reasons.
+var messages = map[string]message{
+	string(ask.Answered):    {"已答复", "Answered"},
+	string(ask.NotFound):    {"发证省未检索到记录", "The home province has no such record"},
+	string(ask.NotAllowed):  {"未获得授权", "Not allowed"},
+	string(ask.NotProvided): {"发证省未提供此服务", "The home province does not provide this"},
+	string(ask.Malformed):   {"请求格式有误", "The question is malformed"},
+	string(ask.Limited):     {"请求过多，请稍后再试", "Too many questions; try later"},
+	string(ask.TryLater):    {"发证省暂时无法答复，请稍后再试", "The home province cannot answer now; try later"},
+	string(ask.Same):        {"信息一致", "The data is the same"},
+	string(ask.Different):   {"信息不一致", "The data differs"},
+	string(ask.CannotTell):  {"无法判断", "The home province cannot tell"},
+
+	// Reasons of package courier that need more than the sentence of their outcome.
+	"no-encryption-key":          {"本省尚未配置加密密钥，无法跨省调用", "This province has no encryption key, so it cannot ask others"},
+	"home-has-no-encryption-key": {"发证省尚未开通跨省调用", "The home province has not published an encryption key"},
+	"trust-list-unusable":        {"信任列表当前不可用，请联系运维人员", "A trust list is unusable; contact the operator"},
+	"home-unreachable":           {"暂时无法连接发证省，请稍后再试", "The home province is unreachable; try later"},
+	"answer-unusable":            {"发证省的答复未通过校验", "The home province's answer failed its checks"},
+
+	// Reasons of package upstream.
+	"store-unavailable": {"发证省证照库暂时无法访问，请稍后再试", "The licence store is unavailable; try later"},
+	"store-refused":     {"发证省证照库拒绝了节点的请求", "The licence store refused the request of its node"},
+}
+
+func define(outcome ask.Outcome, reason, zh, en string) *refusal {
+	messages[reason] = message{zh, en}
+	return &refusal{outcome, reason}
+}
+
+var (
+	errForm        = define(ask.Malformed, "bad-form", "请求中有字段过长或格式有误", "A member of the question is too long or malformed")
+	errIncomplete  = define(ask.Malformed, "incomplete", "请求缺少此操作所需的字段", "The question lacks a member that the operation needs")
+	errTwoValues   = define(ask.Malformed, "two-values", "请求中同一字段有两个不同的值", "The question has two different values for one field")
+	errIdentifier  = define(ask.Malformed, "bad-identifier", "证照标识有误：应以 1.2.156.3005.2 开头、以校验位结尾，不是证照编号", "The identifier is malformed: want a 证照标识 from 1.2.156.3005.2 to its check character, not the printed number")
+	errPurpose     = define(ask.Malformed, "purpose-needed", "请填写用途", "State the purpose")
+	errUntil       = define(ask.Malformed, "expiry-passed", "加注件的截止时间已过", "The requested expiry of the copy has passed")
+	errNoHome      = define(ask.NotProvided, "home-unknown", "无法确定发证省，请指定省份", "The trust lists name no single home for this issuer; name the province")
+	errWrongHome   = define(ask.NotProvided, "wrong-home", "该证照不由此省签发", "The credential belongs to another province")
+	errNotOffered  = define(ask.NotProvided, "not-offered", "发证省未开通此服务", "The home province has not set up this service")
+	errStoreAnswer = define(ask.NotProvided, "bad-store-answer", "发证省证照库的答复与请求不符", "The licence store's answer does not fit the question")
+	errUnclear     = define(ask.NotProvided, "status-unclear", "证照可能已失效或已迁出，请联系发证机关", "The credential may have ended or moved; contact its issuer")
+	errCopy        = define(ask.NotProvided, "bad-copy", "发证省提供的文件不是本次请求的有效加注件", "The file is not a valid copy for this question")
+	errNeedsRight  = define(ask.NotAllowed, "right-needed", "发证省未授予本机关对此类证照的这项查询权限", "The home province has not allowed this authority to ask this about the type")
+	errNeedsCode   = define(ask.NotAllowed, "code-needed", "需要持证人的授权码", "This needs the holder's code")
+	errWrongCode   = define(ask.NotAllowed, "code-wrong", "授权码与证照、机关、用途或操作不符", "The code does not fit the credential, asker, purpose or operation")
+	errCodeExpired = define(ask.NotAllowed, "code-expired", "授权码已过期，请持证人重新授权", "The code has expired; ask the holder for a new one")
+	errCodeUsed    = define(ask.NotAllowed, "code-used", "授权码已使用，请持证人重新授权", "The code has been used; ask the holder for a new one")
+	errNoConsent   = define(ask.NotAllowed, "consent-unknown", "本机关没有这项授权请求", "This asker has no such request for consent")
+	errNotInForce  = define(ask.NotAllowed, "not-in-force", "证照当前无效，不提供加注件", "The credential is not in force, so it gets no copy")
+	errGuesses     = define(ask.Limited, "too-many-guesses", "尝试次数过多，请下一个整点后再试", "Too many attempts; try again after the full hour")
+	errUnavailable = define(ask.TryLater, "unavailable", "服务暂时不可用，请稍后再试", "The service is unavailable; try later")
+	errNotFound    = &refusal{outcome: ask.NotFound}
+)
+
+// Explain returns a sentence about an answer, in Chinese and English.
+func Explain(a ask.Answer) (zh, en string) {
+	m := cmp.Or(messages[a.Reason], messages[string(a.Outcome)])
+	if a.Outcome == ask.Answered {
+		m = cmp.Or(messages[string(a.Match)], messages[string(a.Outcome)])
+	}
+	return m.zh, m.en
+}

@@ -1,0 +1,53 @@
+package questions
+
+import (
+	"cmp"
+
+	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/trust/ask"
+)
+
+// The grounds on which a Home answers.
+const (
+	groundNone = "none"
+	groundCode = "holder-code"
+	groundLaw  = "law"
+)
+
+// questionMark is the first reason in the record of a question. No verdict has this reason.
+const questionMark = "question"
+
+// Asked is the part of a record of use that describes a question.
+type Asked struct{ Question, Operation, Outcome, Ground string }
+
+// AskedIn returns the question that a record describes. It returns false for the record of a verdict.
+func AskedIn(u *wire.Use) (Asked, bool) {
+	if r := u.Reasons; len(r) == 5 && r[0] == questionMark {
+		return Asked{r[1], r[2], r[3], r[4]}, true
+	}
+	return Asked{}, false
+}
+
+// record durably stores a record of use for each credential that the question concerned, also after a refusal.
+func (in *inquiry) record(a *ask.Answer) error {
+	if len(in.concerns) == 0 || a.Outcome == ask.Limited { // a flood must not bury the holder's other records
+		return nil
+	}
+	q, uses := &in.q, make([]wire.Use, len(in.concerns))
+	for i, c := range in.concerns {
+		uses[i] = wire.Use{
+			ID:   random(), // with the question's ID, an asker could replace an earlier record
+			Time: in.cfg.Now(), Verifier: q.From, Asker: string(q.Authority), Home: q.Home, Authority: c.Issuer, Subject: c.subject,
+			Result:  wire.UseIndeterminate,
+			Reasons: []string{questionMark, q.ID, string(q.Operation), outcomeOf(a), cmp.Or(in.ground, groundNone)},
+		}
+	}
+	if err := wire.CheckUses(uses); err != nil {
+		return err
+	}
+	stored, err := in.cfg.Records.Asked(uses)
+	if err == nil && stored != len(uses) {
+		return errUnavailable
+	}
+	return err
+}

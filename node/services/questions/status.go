@@ -1,0 +1,137 @@
+package questions
+
+import (
+	"context"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// The values of ask.Answer.Status.
+const (
+	active      = "active"
+	notYetValid = "not-yet-valid"
+	suspended   = "suspended"
+	expired     = "expired"
+	revoked     = "revoked"
+	unknown     = "unknown"
+)
+
+func isBarred(status string) bool {
+	return status == notYetValid || status == suspended || status == expired || status == revoked
+}
+
+// A logged is a credential as the status log knows it.
+type logged struct {
+	identifier.Licence
+	subject trust.Subject // the first of its subjects
+	status  string        // empty without an event
+	fresh   bool          // the log is recent enough to exclude a revocation
+}
+
+func (c logged) barred() bool { return isBarred(c.status) }
+
+// over combines the log's status with the store's. The result is "active" only if neither contradicts it.
+func (c logged) over(stored string) string {
+	switch {
+	case c.barred():
+		return c.status
+	case c.status == unknown && !isBarred(stored):
+		return unknown
+	case c.status == active && (stored == suspended || stored == revoked): // one of the two is outdated
+		return unknown
+	case isBarred(stored):
+		return stored
+	case stored == active && c.fresh:
+		return active
+	}
+	return unknown
+}
+
+// concern looks up a credential in the status log and adds it to the concerns.
+func (in *inquiry) concern(ctx context.Context, id string) (err error) {
+	var c logged
+	in.cfg.Registry.Read(func(v *registry.View, log registry.StatusReader) { c, err = in.cfg.lookUp(ctx, v, log, id) })
+	if err == nil {
+		in.concerns = append(in.concerns, c)
+	}
+	return err
+}
+
+func (c *Config) lookUp(ctx context.Context, v *registry.View, store registry.StatusReader, id string) (found logged, err error) {
+	if found.Licence, _, err = identifier.ParseLicence(id); err != nil {
+		return found, errIdentifier
+	}
+	log, err := v.Log(store, c.Own, c.Now(), budget.New(budget.Second, ctx.Done()))
+	p := log.Province
+	if err != nil || !p.Counts() {
+		return found, errUnavailable
+	}
+	authority := found.Issuer
+	if !p.HasAuthority(authority) {
+		if belongsElsewhere(v, id, c.Own) {
+			return found, errWrongHome
+		}
+		authority = "" // some identifiers have a region code in place of the issuer
+	}
+	subjects, err := c.subjects(p, id)
+	if err != nil {
+		return found, err
+	}
+	entries, err := log.Events(authority, statuslog.KindCredential, subjects...)
+	found.subject, found.status, found.fresh = subjects[0], statusOf(statuslog.Fold(entries, log.Now), log.Now), log.Current()
+	if authority == "" && len(entries) > 0 && !fromSoleIssuer(p, found.Type, entries) {
+		found.status = unknown
+	}
+	return found, err
+}
+
+// fromSoleIssuer reports whether all entries are from the only authority that may issue the type. Any authority can log any subject.
+func fromSoleIssuer(p *registry.Province, credentialType string, entries []statuslog.Entry) bool {
+	author, granted := entries[0].Authority, false
+	for _, a := range p.List.Evaluated().Anchors {
+		if a.IssuesType(credentialType) {
+			if granted = a.Authority == author; !granted {
+				return false
+			}
+		}
+	}
+	return granted && !slices.ContainsFunc(entries, func(e statuslog.Entry) bool { return e.Authority != author })
+}
+
+// subjects returns at least one subject. Without a subject key a credential can have neither a status nor a record of use.
+func (c *Config) subjects(p *registry.Province, id string) ([]trust.Subject, error) {
+	all, missing := p.Subjects(c.SubjectKeys, id)
+	switch {
+	case missing > 0:
+		return nil, errUnavailable
+	case len(all) == 0:
+		return nil, errNotOffered
+	}
+	return all, nil
+}
+
+func statusOf(s statuslog.State, now trust.Time) string {
+	switch s.Status {
+	case 0:
+		return ""
+	case statuslog.StatusValid:
+		if !s.Expires.IsZero() && s.Expires < now {
+			return expired
+		}
+		return active
+	case statuslog.StatusNotActive:
+		return notYetValid
+	case statuslog.StatusSuspended:
+		return suspended
+	case statuslog.StatusLapsed:
+		return expired
+	case statuslog.StatusRescinded, statuslog.StatusCancelled, statuslog.StatusRevoked, statuslog.StatusSuperseded:
+		return revoked
+	}
+	return unknown // a transfer depends on another province's log
+}

@@ -1,0 +1,200 @@
+package records
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+const (
+	sh trust.Province = "310000"
+	zj trust.Province = "330000"
+	gd trust.Province = "440000"
+
+	police  = "11310000002420084Y"
+	welfare = "11310000002420164J"
+)
+
+var discard = slog.New(slog.DiscardHandler)
+
+// noLists is a registry without lists, so no province is hosted.
+type noLists struct{}
+
+func (noLists) View() *registry.View { return &registry.View{} }
+
+// A testKeeper is one node's Keeper on fake time, in memory by default.
+type testKeeper struct {
+	*Keeper
+	t    *testing.T
+	log  *bytes.Buffer
+	stop func()
+}
+
+func open(t *testing.T, own trust.Province, change func(*Config)) *testKeeper {
+	t.Helper()
+	d := &testKeeper{t: t, log: new(bytes.Buffer), stop: func() {}}
+	cfg := Config{
+		Dir: "records", Own: own, Keep: 180 * 24 * time.Hour, MaxBytes: 1 << 30, SendEvery: 10 * time.Second,
+		Registry: noLists{}, Logger: slog.New(slog.NewTextHandler(d.log, nil)), FS: vfs.NewMem(),
+	}
+	change(&cfg)
+	d.Keeper = Open(cfg)
+	t.Cleanup(d.close)
+	return d
+}
+
+func asIs(*Config) {}
+
+// run has the keeper work until close.
+func (d *testKeeper) run(to Provinces) {
+	ctx, cancel := context.WithCancel(context.Background())
+	ended := make(chan error)
+	go func() { ended <- d.Run(ctx, to) }()
+	d.stop = func() {
+		cancel()
+		if err := <-ended; err != nil {
+			d.t.Errorf("Run = %v", err)
+		}
+		d.stop = func() {}
+	}
+}
+
+func (d *testKeeper) close() {
+	d.stop()
+	if err := d.Close(); err != nil {
+		d.t.Errorf("Close = %v", err)
+	}
+}
+
+// counted returns a counter's value by its one label, or a gauge's.
+func (d *testKeeper) counted(name, label string) float64 {
+	d.t.Helper()
+	all := prometheus.NewRegistry()
+	all.MustRegister(d.Keeper)
+	families, err := all.Gather()
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	for _, f := range families {
+		for _, m := range f.GetMetric() {
+			if f.GetName() == name && (label == "" || m.GetLabel()[0].GetValue() == label) {
+				return m.GetCounter().GetValue() + m.GetGauge().GetValue()
+			}
+		}
+	}
+	return 0
+}
+
+// files reports whether a table or a log on the disk holds some bytes.
+func (d *testKeeper) files(holding []byte) bool {
+	d.t.Helper()
+	fs := d.cfg.FS
+	names, err := fs.List(d.cfg.Dir)
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	for _, name := range names {
+		if !strings.HasSuffix(name, ".sst") && !strings.HasSuffix(name, ".log") {
+			continue
+		}
+		f, err := fs.Open(fs.PathJoin(d.cfg.Dir, name))
+		if errors.Is(err, os.ErrNotExist) {
+			continue // Pebble removes obsolete files in the background
+		} else if err != nil {
+			d.t.Fatal(err)
+		}
+		text, err := io.ReadAll(f)
+		if err = errors.Join(err, f.Close()); err != nil {
+			d.t.Fatal(err)
+		}
+		if bytes.Contains(text, holding) {
+			return true
+		}
+	}
+	return false
+}
+
+// ask returns what the node holds about a subject of a province, at most limit records.
+func (d *testKeeper) ask(home trust.Province, subject trust.Subject, limit uint64) []wire.Use {
+	d.t.Helper()
+	held, err := d.Held(d.t.Context(), about(home, subject, limit))
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	return held
+}
+
+func about(home trust.Province, subject trust.Subject, limit uint64) wire.UseQuery {
+	return wire.UseQuery{
+		Home: home, Subjects: []trust.Subject{subject}, Limit: limit, Before: wire.UsesUntil(trust.TimeOf(time.Now())),
+	}
+}
+
+// judged is a verdict about a credential of a province.
+func judged(home trust.Province, subject trust.Subject, result verdict.Result) *verdict.Verdict {
+	v := &verdict.Verdict{
+		Result: result, Issuer: &verdict.Issuer{Province: home, Authority: police}, Subject: subject, EvaluatedAt: trust.TimeOf(time.Now()),
+	}
+	if result == verdict.Invalid {
+		v.Reasons = []verdict.Reason{{Code: verdict.CredentialRevoked, Detail: "not to be repeated"}}
+	}
+	return v
+}
+
+// told is a record of another province.
+func told(verifier trust.Province, subject trust.Subject, id byte, at trust.Time) wire.Use {
+	return wire.Use{
+		ID: [16]byte{id}, Time: at, Verifier: verifier, Home: sh, Authority: police, Subject: subject, Result: wire.UseValid,
+	}
+}
+
+// provinces delivers records like the federation. err simulates an unreachable province.
+type provinces struct {
+	mu  sync.Mutex
+	at  map[trust.Province]*testKeeper
+	err error
+}
+
+func (p *provinces) SendUses(ctx context.Context, home trust.Province, uses []wire.Use) (int, error) {
+	p.mu.Lock()
+	err := p.err
+	p.mu.Unlock()
+	if err != nil {
+		return 0, err
+	}
+	return p.at[home].Receive(ctx, uses)
+}
+
+func (p *provinces) fail(err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.err = err
+}
+
+// bubble runs test on fake time; a goroutine left over fails it.
+func bubble(t *testing.T, test func(t *testing.T)) {
+	t.Helper()
+	synctest.Test(t, test)
+}
+
+// later lets d of fake time pass.
+func later(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}

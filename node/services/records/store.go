@@ -1,0 +1,245 @@
+package records
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/fxamacker/cbor/v2"
+
+	"github.com/hutong-project/hutong/consensus/storage/cryptfs"
+	"github.com/hutong-project/hutong/consensus/storage/pebbledb"
+	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/trust"
+)
+
+const (
+	// minFree is the disk space left to the registry, which stops the node when the disk is full.
+	minFree   = 256 << 20
+	cacheSize = 8 << 20
+
+	// Records are written often, in random order, and rarely read. Large memtables and late compaction cost less than half of Pebble's
+	// defaults.
+	memTableSize   = 16 << 20
+	mergeFrom      = 16
+	stopWritesFrom = 64
+	baseSize       = 256 << 20
+)
+
+var (
+	errNoSpace = errors.New("too little disk space for records")
+	errBroken  = errors.New("the record store failed")
+)
+
+// A store keeps records in a Pebble database of its own. It may be used concurrently.
+type store struct {
+	fs     vfs.FS
+	tables vfs.FS // fs with encryption
+	dir    string
+	db     *pebble.DB
+	log    *slog.Logger
+	broken atomic.Pointer[error]     // Pebble's fatal error; once it is set, db must not be used
+	roomy  atomic.Pointer[time.Time] // when the disk last had twice minFree
+}
+
+// openStore opens the database in dir. It moves a damaged one aside, replacing any earlier damaged copy. On other errors it returns a
+// broken store.
+func openStore(files cryptfs.Database, dir string, log *slog.Logger) *store {
+	fs := files.Disk
+	s := &store{fs: fs, tables: files.FS(), dir: dir, log: log}
+	err := errors.Join(fs.MkdirAll(dir, 0o700), s.checkSpace(), files.Check(dir))
+	if err == nil {
+		err = s.open()
+	}
+	if err != nil && !isSystemError(err) && !cryptfs.IsMismatch(err) {
+		aside := dir + DamagedSuffix
+		log.Error("the record store is damaged; moving it aside and starting a new one", "aside", fs.PathBase(aside), "error", err)
+		s.broken.Store(nil)
+		err = errors.Join(fs.RemoveAll(aside), fs.Rename(dir, aside), fs.MkdirAll(dir, 0o700), s.open())
+	}
+	if err != nil {
+		log.Error("cannot open the record store; no records of use are kept until a restart", "error", err)
+		s.broken.Store(&err)
+	}
+	return s
+}
+
+// isSystemError reports whether opening failed because of a lock, disk space or permissions. A missing file counts as damage.
+func isSystemError(err error) bool {
+	var number syscall.Errno
+	return errors.Is(err, errNoSpace) || errors.As(err, &number) && number != syscall.ENOENT || strings.Contains(err.Error(), "lock held")
+}
+
+func (s *store) open() (err error) {
+	ended := make(chan struct{})
+	go func() { // logger.Fatalf exits the goroutine
+		defer close(ended)
+		defer func() {
+			if p := recover(); p != nil { // Pebble panics on some damaged files
+				err = fmt.Errorf("opening it: %v", p)
+			}
+		}()
+		s.db, err = pebbledb.Open(s.dir, &pebble.Options{
+			FS: s.tables, CacheSize: cacheSize, FormatMajorVersion: pebble.FormatTableFormatV6, Logger: logger{s},
+			MemTableSize: memTableSize, L0CompactionThreshold: mergeFrom, L0StopWritesThreshold: stopWritesFrom, LBaseMaxBytes: baseSize,
+			Cleaner: cleaner{},
+			EventListener: &pebble.EventListener{DataCorruption: func(info pebble.DataCorruptionInfo) {
+				s.log.Error("a file of the records of use is damaged", "error", info.Details)
+			}},
+		}, 0)
+	}()
+	<-ended
+	return errors.Join(err, s.failure())
+}
+
+// A cleaner deletes obsolete files. By default Pebble recycles its logs, which would leave delivered records on disk. It does not
+// recycle if the cleaner has the marker method of ArchiveCleaner.
+type cleaner struct {
+	pebble.DeleteCleaner
+	needsContents
+}
+
+type needsContents struct{ pebble.ArchiveCleaner } // nested, so that only the marker method is promoted
+
+// failure returns why the store is broken, or nil.
+func (s *store) failure() error {
+	if why := s.broken.Load(); why != nil {
+		return *why
+	}
+	return nil
+}
+
+// checkSpace returns errNoSpace if less than minFree is available. Opening the store also needs space. Every question waits for this
+// check, so a roomy disk is examined only once a second.
+func (s *store) checkSpace() error {
+	if last := s.roomy.Load(); last != nil && time.Since(*last) < time.Second {
+		return nil
+	}
+	switch usage, err := s.fs.GetDiskUsage(s.dir); {
+	case err != nil:
+	case usage.AvailBytes < minFree:
+		return errNoSpace
+	case usage.AvailBytes >= 2*minFree:
+		s.roomy.Store(new(time.Now()))
+	}
+	return nil
+}
+
+// add writes records atomically and durably. Records for which kept returns false wait for delivery.
+func (s *store) add(uses []wire.Use, kept func(home trust.Province) bool) error {
+	if len(uses) == 0 {
+		return nil
+	}
+	if err := s.checkSpace(); err != nil {
+		return err
+	}
+	slices.SortFunc(uses, func(a, b wire.Use) int { return bytes.Compare(a.Subject[:], b.Subject[:]) })
+	return s.commit(func(b *pebble.Batch) error {
+		for i := range uses {
+			u := &uses[i]
+			value, err := cbor.Marshal(u)
+			if err != nil {
+				return err
+			}
+			key := waitingKey(u)
+			if kept(u.Home) {
+				key = keptKey(u)
+			}
+			if err := b.Set(key, value, nil); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// commit writes a batch durably. It uses a new goroutine, because logger.Fatalf exits the writing goroutine when the disk fails.
+func (s *store) commit(fill func(*pebble.Batch) error) error {
+	if err := s.failure(); err != nil {
+		return err
+	}
+	ended := make(chan error, 1)
+	go func() {
+		err := errBroken
+		defer func() { ended <- err }()
+		b := s.db.NewBatch()
+		if err = fill(b); err != nil {
+			_ = b.Close()
+			return
+		}
+		err = errBroken // until Commit returns
+		err = b.Commit(pebble.Sync)
+	}()
+	return <-ended
+}
+
+func (s *store) close() error {
+	if s.failure() != nil {
+		return nil // Close might hang, and the node is stopping
+	}
+	return s.db.Close()
+}
+
+// iterate returns an iterator over the keys in [lower, upper).
+func (s *store) iterate(lower, upper []byte) (*pebble.Iterator, error) {
+	if err := s.failure(); err != nil {
+		return nil, err
+	}
+	return s.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
+}
+
+// owners returns the owners that have records in the key spaces first to last.
+func (s *store) owners(first, last byte) (all []owner, err error) {
+	it, err := s.iterate([]byte{first}, []byte{last + 1})
+	if err != nil {
+		return nil, err
+	}
+	for ok := it.First(); ok; {
+		o := owner(it.Key()[:ownerSize])
+		all = append(all, o)
+		ok = it.SeekGE(o.end())
+	}
+	return all, errors.Join(it.Error(), it.Close())
+}
+
+func read(it *pebble.Iterator) (u wire.Use, err error) {
+	value, err := it.ValueAndErr()
+	if err == nil {
+		err = cbor.Unmarshal(value, &u)
+	}
+	if err != nil {
+		err = fmt.Errorf("reading a record of use: %w", err)
+	}
+	return u, err
+}
+
+// A logger forwards Pebble's messages. A fatal one marks the store as broken but does not stop the node.
+type logger struct{ s *store }
+
+func (l logger) Infof(string, ...any) {}
+
+func (l logger) Errorf(format string, args ...any) {
+	l.s.log.Error("error in the record store", "detail", fmt.Sprintf(format, args...))
+}
+
+func (l logger) Fatalf(format string, args ...any) {
+	err := fmt.Errorf("%w: %s", errBroken, fmt.Sprintf(format, args...))
+	for _, a := range args {
+		if cause, ok := a.(error); ok { // keep the cause to distinguish a full disk from damage
+			err = fmt.Errorf("%w: %w", errBroken, cause)
+		}
+	}
+	if l.s.broken.CompareAndSwap(nil, &err) {
+		l.s.log.Error("no more records of use are kept until a restart", "error", err)
+	}
+	runtime.Goexit() // Pebble relies on Fatalf not returning
+}

@@ -1,0 +1,237 @@
+// Package dialect reads the messages of GB/T 36906 and CertShare as deployed software writes them, and holds the codes and field names of
+// both. It tolerates only deviations that have one possible meaning. Its errors never quote the input. See docs/sharing.md.
+package dialect
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/charset"
+)
+
+// Limits of a message.
+const (
+	MaxMessage     = 64 << 10 // bytes of a request without a file
+	MaxFileMessage = 12 << 20 // bytes: 8 MiB in base64, with escapes
+	maxValues      = 1 << 15
+	maxDepth       = 16
+)
+
+var errJSON = errors.New("malformed or too complex JSON")
+
+// An Object is a JSON object. Numbers are json.Number.
+type Object = map[string]any
+
+// A Reader reads the parts of one message. After a failure its methods return zero values for the bad part, and Err is set.
+type Reader struct {
+	Err      error    // the first failure
+	Oddities []string // tolerated deviations, each once; docs/sharing.md lists them
+}
+
+// Note records an oddity if seen is true.
+func (r *Reader) Note(oddity string, seen bool) {
+	if seen && !slices.Contains(r.Oddities, oddity) {
+		r.Oddities = append(r.Oddities, oddity)
+	}
+}
+
+func (r *Reader) fail(err error) { r.Err = cmp.Or(r.Err, err) }
+
+// Message returns the head and the data of a request or answer.
+func (r *Reader) Message(body []byte) (head Object, data any) {
+	if body = r.trim(body); !bytes.HasPrefix(body, []byte("{")) && bytes.Count(body, []byte("&")) < 64 {
+		if form, _ := url.ParseQuery(string(body)); len(form["ParamJson"]) == 1 {
+			r.Note("form", true)
+			body = []byte(form.Get("ParamJson"))
+		}
+	}
+	message, ok := r.JSON(body).(Object)
+	if !ok {
+		r.fail(errJSON)
+	}
+	return r.Object(message["head"]), message["data"]
+}
+
+func (r *Reader) trim(text []byte) []byte {
+	text, bom := bytes.CutPrefix(text, []byte("\uFEFF"))
+	r.Note("bom", bom)
+	return bytes.TrimSpace(text)
+}
+
+// JSON parses one value in UTF-8 or GB 18030. It rejects repeated members.
+func (r *Reader) JSON(text []byte) any {
+	if text = r.trim(text); !utf8.Valid(text) {
+		decoded, ok := charset.Decode(text)
+		r.Note("gb18030", ok)
+		text = []byte(decoded)
+	}
+	p := parser{Decoder: json.NewDecoder(bytes.NewReader(text))}
+	p.UseNumber()
+	v := p.value(0)
+	if p.failed || p.InputOffset() != int64(len(text)) {
+		r.Note("broken-json", true)
+		r.fail(errJSON)
+		return nil
+	}
+	return v
+}
+
+// A parser bounds the number of values, because a body is parsed before its token is known.
+type parser struct {
+	*json.Decoder
+	values int
+	failed bool
+}
+
+func (p *parser) token() json.Token {
+	t, err := p.Token()
+	p.failed = p.failed || err != nil
+	return t
+}
+
+func (p *parser) value(depth int) any {
+	p.values++
+	p.failed = p.failed || p.values > maxValues || depth > maxDepth
+	switch t := p.token(); t {
+	case json.Delim('{'):
+		object := Object{}
+		for !p.failed && p.More() {
+			name, _ := p.token().(string)
+			if _, twice := object[name]; twice {
+				p.failed = true
+			}
+			object[name] = p.value(depth + 1)
+		}
+		p.token()
+		return object
+	case json.Delim('['):
+		list := []any{}
+		for !p.failed && p.More() {
+			list = append(list, p.value(depth+1))
+		}
+		p.token()
+		return list
+	default:
+		return t
+	}
+}
+
+// Text reads a string or a number. An absent value is empty.
+func (r *Reader) Text(v any) string {
+	switch v := v.(type) {
+	case nil:
+	case string:
+		r.Note("empty-string", v == "")
+		return strings.TrimSpace(v)
+	case json.Number:
+		r.Note("number-for-text", true)
+		return v.String()
+	default:
+		r.fail(errors.New("a member must be text"))
+	}
+	return ""
+}
+
+// nested parses v if it is JSON in a string.
+func (r *Reader) nested(v any) any {
+	if _, ok := v.(string); !ok {
+		return v
+	}
+	if text := r.Text(v); text != "" {
+		return r.JSON([]byte(text))
+	}
+	return nil
+}
+
+// Object reads an object, or its JSON in a string.
+func (r *Reader) Object(v any) Object {
+	v = r.nested(v)
+	object, ok := v.(Object)
+	if !ok && v != nil {
+		r.fail(errors.New("a member must be an object"))
+	}
+	return object
+}
+
+// List reads a list, or its JSON in a string. A single value is a list of one.
+func (r *Reader) List(v any) []any {
+	v = r.nested(v)
+	if list, ok := v.([]any); ok || v == nil {
+		return list
+	}
+	return []any{v}
+}
+
+// Texts reads a list of texts.
+func (r *Reader) Texts(v any) (texts []string) {
+	for _, item := range r.List(v) {
+		texts = append(texts, r.Text(item))
+	}
+	return texts
+}
+
+// File reads base64, which may have line breaks.
+func (r *Reader) File(v any) []byte {
+	file, err := base64.StdEncoding.DecodeString(r.Text(v))
+	if err != nil {
+		r.fail(errors.New("the file is not base64"))
+		return nil
+	}
+	return file
+}
+
+// Expiry reads a time in China, or milliseconds since 1970. A date means its last second.
+func (r *Reader) Expiry(v any) trust.Time {
+	text := r.Text(v)
+	if text == "" {
+		return 0
+	}
+	t, ok := parseTime(text)
+	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && len(text) == 13 {
+		r.Note("milliseconds", true)
+		t, ok = time.UnixMilli(ms), true
+	}
+	if !ok || t.Unix() <= 0 {
+		r.fail(errors.New("want a date such as 2027-01-31"))
+		return 0
+	}
+	return trust.TimeOf(t)
+}
+
+func parseTime(text string) (time.Time, bool) {
+	for _, layout := range []string{time.DateOnly, "20060102", time.DateTime, "20060102150405", time.RFC3339} {
+		if t, err := time.ParseInLocation(layout, text, trust.China); err == nil {
+			if len(layout) <= len(time.DateOnly) {
+				t = t.Add(24*time.Hour - time.Second)
+			}
+			return t, true
+		}
+	}
+	return time.Time{}, false
+}
+
+// Cause reads useCause as text, as an object, or as an object in a string. Of an object it returns the most specific member.
+func (r *Reader) Cause(v any) string {
+	object, isObject := v.(Object)
+	r.Note("cause-object", isObject)
+	if !isObject {
+		text := r.Text(v)
+		if !strings.HasPrefix(text, "{") {
+			return text
+		}
+		r.Note("cause-json-text", true)
+		object = r.Object(text)
+	}
+	return cmp.Or(r.Text(object["certificateCopyCause"]), r.Text(object["certificateMatterName"]),
+		r.Text(object["certificateEventCode"]), r.Text(object["certificateSystemName"]))
+}

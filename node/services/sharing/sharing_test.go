@@ -1,0 +1,185 @@
+package sharing
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"maps"
+	"net/url"
+	"os"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/text/encoding/simplifiedchinese"
+
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+)
+
+var update = flag.Bool("update", false, "rewrite the results in testdata/exchanges.txt")
+
+// TestGoldenExchanges replays each paragraph of the file. Lines that start with ">" are the expected results.
+func TestGoldenExchanges(t *testing.T) {
+	const file = "testdata/exchanges.txt"
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var all []string
+	for want := range strings.SplitSeq(strings.TrimSpace(string(text)), "\n\n") {
+		input, _, _ := strings.Cut(want, "\n>")
+		got := input + replay(t, input)
+		if all = append(all, got); got != want && !*update {
+			t.Errorf("got\n%s\nwant\n%s", got, want)
+		}
+	}
+	if *update {
+		if err := os.WriteFile(file, []byte(strings.Join(all, "\n\n")+"\n"), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func replay(t *testing.T, input string) (out string) {
+	f := newFixture(config.Sharing{})
+	var method, target, body string
+	var headers []string
+	for line := range strings.SplitSeq(input, "\n") {
+		var err error
+		switch word, rest, _ := strings.Cut(line, " "); word {
+		case "#":
+		case "settings":
+			var s config.Sharing
+			err = json.Unmarshal([]byte(rest), &s)
+			f = newFixture(s)
+		case "home":
+			f.answer = rest
+		case "header":
+			headers = append(headers, rest)
+		case "gb18030":
+			body, err = simplifiedchinese.GB18030.NewEncoder().String(body)
+		case "bom":
+			body = "\uFEFF" + body
+		case "form":
+			body = "APIKEY=k&ParamJson=" + url.QueryEscape(body)
+		default:
+			method = word
+			target, body, _ = strings.Cut(placeholders.Replace(rest), " ")
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	w := f.send(method, target, body, headers...)
+	for _, q := range f.asked {
+		text, _ := json.Marshal(q)
+		out += "\n> asked " + string(text)
+	}
+	out += fmt.Sprintf("\n> %d %s %v", w.Code, strings.TrimSpace(w.Body.String()), f.counted(t))
+	out = regexp.MustCompile(`\?id=[\w-]+`).ReplaceAllString(out, "?id=…")
+	return strings.NewReplacer(testID, "$ID", testType, "$TYPE", `"id":"","time":"1970-01-01T00:00:00Z","from":"",`, "", `"home":"",`, "").Replace(out)
+}
+
+func TestSealingUsesTheClientsKey(t *testing.T) {
+	common, _ := sm2sig.Generate(rand.Reader)
+	own, _ := sm2sig.Generate(rand.Reader)
+	text := func(k *sm2sig.PrivateKey) config.SealingKey {
+		return config.SealingKey(hex.EncodeToString(k.Public().Point()))
+	}
+	for client, key := range map[string]*sm2sig.PrivateKey{"hall": own, "another": common} {
+		f := newFixture(config.Sharing{PublicKey: text(common), ClientKeys: map[string]config.SealingKey{client: text(own)}})
+		for name := range certShareOperations {
+			if strings.HasSuffix(name, "file") {
+				continue
+			}
+			body := f.send("POST", name, `{$HEAD,"data":{"certIdentifier":"$ID","useCause":"c","qrcode":"$ID","certTypeCode":"$TYPE",
+				"holderCode":"9","holderTypeCode":"111","trxId":"-c1","certCodes":["$TYPE"],"certData":{"holder":"甲"}}}`).Body.String()
+			m := regexp.MustCompile(`"data":(?:\{"certData":)?"(04[0-9A-F]+)"\}`).FindStringSubmatch(body)
+			if m == nil {
+				t.Fatalf("%s is not sealed: %s", name, body)
+			}
+			raw, _ := hex.DecodeString(m[1])
+			if plain, err := key.Decrypt(raw, sm2sig.C1C2C3); err != nil || !json.Valid(plain) {
+				t.Errorf("%s: %q, %v", name, plain, err)
+			}
+		}
+	}
+}
+
+func TestLinks(t *testing.T) {
+	for name, c := range map[string]struct {
+		before func(f *fixture, link string)
+		want   int
+	}{
+		"last second":       {func(f *fixture, _ string) { f.now += 600 }, 200},
+		"another node":      {func(f *fixture, _ string) { f.Handler = New(f.cfg) }, 200},
+		"after HEAD":        {func(f *fixture, link string) { f.send("HEAD", link, "") }, 200},
+		"expired":           {func(f *fixture, _ string) { f.now += 601 }, 403},
+		"used":              {func(f *fixture, link string) { f.send("GET", link, "") }, 403},
+		"used, spelt oddly": {func(f *fixture, link string) { f.send("GET", link+"%0A", "") }, 403},
+		"token withdrawn":   {func(f *fixture, _ string) { f.token = "T1" }, 403},
+		"another cluster":   {func(f *fixture, _ string) { f.Handler = newFixture(config.Sharing{}).Handler }, 403},
+		"no consent":        {func(f *fixture, _ string) { f.answer = `{"outcome":"not-allowed"}` }, 403},
+		"home is down":      {func(f *fixture, _ string) { f.answer = `{"outcome":"try-later"}` }, 503},
+	} {
+		f := newFixture(config.Sharing{})
+		var m struct{ Data struct{ Content string } }
+		w := f.send("POST", "$N/getdownloadurl", `{$HEAD,"data":{"certificateIdentifier":"$ID","authCode":"K"}}`)
+		if err := json.Unmarshal(w.Body.Bytes(), &m); err != nil {
+			t.Fatal(err)
+		}
+		c.before(f, m.Data.Content)
+		if w = f.send("GET", m.Data.Content, ""); w.Code != c.want || (w.Body.String() == "copy") != (c.want == 200) {
+			t.Errorf("%s: %d %s", name, w.Code, w.Body)
+		}
+		want := ask.Question{Operation: ask.Copy, Authority: "HALL", Identifier: testID, HolderCode: "K", Purpose: defaultPurpose, Format: "ofd"}
+		if q := f.asked[len(f.asked)-1]; c.want == 200 && !reflect.DeepEqual(q, want) {
+			t.Errorf("%s: asked %+v", name, q)
+		}
+	}
+}
+
+func FuzzRequest(f *testing.F) {
+	f.Add(`{$HEAD,"data":{"certIdentifier":"$ID","useCause":"{}","certData":{"holder":1},"expiryTime":1800000000000}}`)
+	f.Add(`ParamJson=%7B%7D`)
+	f.Fuzz(func(t *testing.T, body string) {
+		h := newFixture(config.Sharing{})
+		paths := slices.Collect(maps.Keys(certShareOperations))
+		for name := range nationalOperations {
+			paths = append(paths, "$N/"+name)
+		}
+		for _, p := range paths {
+			if w := h.send("POST", p, body); w.Code != 200 || !json.Valid(w.Body.Bytes()) || strings.Count(w.Body.String(), "\n") != 1 {
+				t.Errorf("%s: %d %s", p, w.Code, w.Body)
+			}
+		}
+	})
+}
+
+// twoLicences refuses the first of a holder's two licences.
+type twoLicences ask.Answer
+
+func (first twoLicences) Ask(_ context.Context, q ask.Question) ask.Answer {
+	if q.Identifier == "OLD" {
+		return ask.Answer(first)
+	}
+	return ask.Answer{Outcome: ask.Answered, Found: []ask.Found{{Identifier: "OLD"}, {Identifier: "NEW"}}, Fields: map[string]string{"id": q.Identifier}}
+}
+
+func TestEndedLicenceHidesNoOther(t *testing.T) {
+	for _, first := range []twoLicences{{Outcome: ask.NotFound}, {Outcome: ask.NotProvided, Reason: statusUnclear}} {
+		f := newFixture(config.Sharing{})
+		f.cfg.Asker = first
+		w := f.send("POST", "/CertShare/queryCertInfoByHolderCode", `{$HEAD,"data":{"holderCode":"99","holderTypeCode":"111","certTypeCode":"T","useCause":"事项"}}`)
+		if !strings.Contains(w.Body.String(), `[{"id":"NEW"}]`) {
+			t.Errorf("after %s: %s, want the second licence", first.Outcome, w.Body)
+		}
+	}
+}

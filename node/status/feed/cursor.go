@@ -1,0 +1,91 @@
+package feed
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A cursor names the last leaf that a reader has seen, and the history that led to it.
+type cursor struct {
+	session, generation uint64 // session is 0 only in the empty cursor
+	subjectKeys         int
+	position            uint64 // before the first leaf: the number of cut events that the reader has passed
+	events              int    // of the leaf that the reader has, or wholeLeaf
+	check               uint64 // see cursorAt; 0 before the first leaf
+}
+
+const (
+	wholeLeaf    = statuslog.MaxEvents
+	cursorFormat = "%d.%d.%d.%d.%d.%016x"
+)
+
+func (c cursor) String() string {
+	return fmt.Sprintf(cursorFormat, c.session, c.generation, c.subjectKeys, c.position, c.events, c.check)
+}
+
+func parseCursor(text string) (c cursor, err error) {
+	if text == "" {
+		return c, nil
+	}
+	_, err = fmt.Sscanf(text, cursorFormat, &c.session, &c.generation, &c.subjectKeys, &c.position, &c.events, &c.check)
+	if err != nil || c.String() != text || c.session == 0 || c.events < 0 || c.events > wholeLeaf || c.check == 0 && c.events != 0 {
+		return c, trust.Refuse(trust.Malformed, "after: want the value of next from an earlier page")
+	}
+	return c, nil
+}
+
+// cursorAt returns the cursor in a leaf, which is nil for an empty log. The check covers the leaf and the uncounted positions up to it.
+// A compaction preserves both.
+func (l *Log) cursorAt(leaf *statuslog.Leaf, events int) cursor {
+	c := cursor{session: l.province.Entry.Session, generation: l.province.Log.Generation, subjectKeys: l.subjectKeys}
+	if leaf == nil {
+		return c
+	}
+	covered := leaf.Marshal()
+	for _, u := range l.province.NotCounting {
+		if u.Position <= leaf.Position {
+			covered = binary.BigEndian.AppendUint64(covered, u.Position)
+		}
+	}
+	sum := sm3.Sum(covered)
+	c.position, c.events, c.check = leaf.Position, events, binary.BigEndian.Uint64(sum[:])|1
+	return c
+}
+
+// resume returns the index of the cursor's leaf, or the reason why the reader must start again.
+func (l *Log) resume(c cursor) (index uint64, _ api.Reset, _ error) {
+	switch {
+	case c.session == 0:
+		return 0, api.ResetStart, nil
+	case c.session != l.province.Entry.Session:
+		return 0, api.ResetSession, nil
+	case c.subjectKeys != l.subjectKeys:
+		return 0, api.ResetSubjectKey, nil
+	case c.check == 0:
+		return 0, "", nil
+	}
+	index, leaf, err := l.leaves.find(c.position)
+	switch {
+	case err != nil:
+		return 0, "", err
+	case c.generation != l.province.Log.Generation && (leaf == nil || !l.keptAllAfter(leaf, c.generation)):
+		return 0, api.ResetCompacted, nil
+	case leaf == nil || l.cursorAt(leaf, 0).check != c.check:
+		return 0, api.ResetRewritten, nil
+	}
+	return index, "", nil
+}
+
+// keptAllAfter reports whether the compactions since a generation certainly kept every later leaf.
+func (l *Log) keptAllAfter(leaf *statuslog.Leaf, generation uint64) bool {
+	last := l.province.Compaction
+	if last == nil || generation > last.Old.Generation {
+		return false
+	}
+	return leaf.Recorded > last.HistoryFrom || generation == last.Old.Generation && last.Dropped[len(last.Dropped)-1].Until <= leaf.Position
+}

@@ -1,0 +1,168 @@
+// Package feed turns a province's status log into pages and signed files for platforms that keep their own tables.
+// docs/feed.md describes both.
+//
+// The node stores nothing about a reader. A reader that applies every page, and clears its table at a reset, ends with the statuses
+// of the log. The feed has no verdicts: it omits signatures of credentials, trust lists and Token Status Lists.
+package feed
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// MaxPage is the largest number of changes in a page of the HTTP API.
+const MaxPage = 1000
+
+// maxWork ends a page early. It counts the events that were parsed or folded.
+const maxWork = 1 << 18
+
+// Page returns up to limit changes that follow the cursor. An empty cursor selects the start. limit is positive. Refusal: Malformed.
+func (l *Log) Page(after string, limit int) (*api.Page, error) {
+	at, err := parseCursor(after)
+	if err != nil {
+		return nil, err
+	}
+	index, reset, err := l.resume(at)
+	if err != nil {
+		return nil, err
+	}
+	if reset != "" {
+		index, at = 0, cursor{}
+	}
+	w := walk{log: l, histories: map[row][]statuslog.Entry{}, changes: []api.Change{}, limit: limit}
+	cut := l.province.Cut
+	if at.check == 0 {
+		if cut, err = w.readCut(at.position); err != nil {
+			return nil, fmt.Errorf("reading the cut events of %s: %w", l.province.Code, err)
+		}
+	}
+	var last *statuslog.Leaf
+	for skip := at.events; index < l.province.Log.Size && !w.full(); index, skip = index+1, 0 {
+		if last, err = l.leaves.leaf(index); err != nil {
+			return nil, err
+		}
+		if at.events, err = w.read(last, skip); err != nil {
+			return nil, fmt.Errorf("reading position %d of %s: %w", last.Position, l.province.Code, err)
+		}
+		if at.events != wholeLeaf {
+			break
+		}
+	}
+	next := l.cursorAt(last, at.events)
+	if last == nil {
+		next.position = cut
+	}
+	return &api.Page{
+		Province: l.province.Code, Standing: l.standing, Reset: reset, Changes: w.changes,
+		Next: next.String(), More: index < l.province.Log.Size || cut < l.province.Cut,
+	}, nil
+}
+
+type row struct {
+	authority string
+	kind      statuslog.Kind
+	subject   trust.Subject
+}
+
+// A walk collects the changes of one page.
+type walk struct {
+	log         *Log
+	histories   map[row][]statuslog.Entry
+	changes     []api.Change
+	limit, work int
+}
+
+func (w *walk) full() bool { return len(w.changes) >= w.limit || w.work >= maxWork }
+
+var errFull = errors.New("the page is full")
+
+// readCut adds the doubts from events that new sessions removed, except the first skip. They precede all leaves and have position 0.
+// It returns the number of events that the reader has passed.
+func (w *walk) readCut(skip uint64) (passed uint64, err error) {
+	passed = skip
+	err = w.log.leaves.eachCut(skip, func(e *statuslog.Entry) error {
+		if w.full() {
+			return errFull
+		}
+		passed, w.work = passed+1, w.work+1
+		after, err := w.stateAfter(e, statuslog.EventRef{Position: math.MaxUint64})
+		if after.Status == statuslog.StatusInDoubt && after.Entry.Repeats(e) {
+			e.Ref = statuslog.EventRef{}
+			w.add(e, after)
+		}
+		return err
+	})
+	if err == errFull {
+		err = nil
+	}
+	return passed, err
+}
+
+// read adds a leaf's events after the first skip. It returns the index of the first event that did not fit, or wholeLeaf.
+func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
+	w.work += 1 + len(leaf.Signed)/64 // an event has about 64 bytes
+	why := w.log.province.NotCounting.Why(leaf.Position)
+	void := why.Voids()
+	if skip == wholeLeaf || why != statuslog.Counts && !void {
+		return wholeLeaf, nil
+	}
+	batch, err := statuslog.ReadBatch(leaf.Signed)
+	if err != nil {
+		return 0, err
+	}
+	for i, e := range batch.Entries(leaf.Position, leaf.Recorded) {
+		if i < skip || e.Kind == statuslog.KindCRL || e.Kind == statuslog.KindIssuance || e.Kind == statuslog.KindSeal || void && !e.Adverse() {
+			continue
+		}
+		if w.full() {
+			return i, nil
+		}
+		after, err := w.stateAfter(&e, e.Ref)
+		if err != nil {
+			return 0, err
+		}
+		if e.Void = void; !void || after.Status == statuslog.StatusInDoubt {
+			w.add(&e, after)
+		}
+	}
+	return wholeLeaf, nil
+}
+
+func (w *walk) add(e *statuslog.Entry, after statuslog.State) {
+	w.changes = append(w.changes, api.Change{
+		Province: w.log.province.Code, Position: e.Ref.Position, Index: e.Ref.Index,
+		Authority: e.Authority, Kind: e.Kind.String(), Subject: e.Subject,
+		Event: e.Status, Void: e.Void, Reason: e.Reason, SourceCode: e.SourceCode, Effective: e.Effective, Recorded: e.Recorded,
+		Status: after.Status, Since: after.Since, Expires: after.Expires, Successor: (*api.Replacement)(after.Successor),
+	})
+}
+
+// stateAfter folds the events about e's subject up to last, and all void ones, because those that a session cut have no place in the
+// log. It ignores the clock, because no further change would announce an event that takes effect a few seconds from now. An event that a
+// statuslog.Overflow omits has the zero state.
+func (w *walk) stateAfter(e *statuslog.Entry, last statuslog.EventRef) (_ statuslog.State, err error) {
+	key := row{e.Authority, e.Kind, e.Subject}
+	history, known := w.histories[key]
+	if !known {
+		if history, err = w.log.leaves.events(key); err != nil {
+			return statuslog.State{}, err
+		}
+		w.histories[key] = history
+	}
+	w.work += max(len(history), statuslog.HistoryLength(history))
+	if !slices.ContainsFunc(history, func(h statuslog.Entry) bool { return h.Ref == e.Ref }) {
+		return statuslog.State{}, nil
+	}
+	history = slices.DeleteFunc(slices.Clone(history), func(h statuslog.Entry) bool { return !h.Void && last.Before(h.Ref) })
+	if e.Kind == statuslog.KindDispute {
+		return statuslog.State{Status: e.Status, Since: cmp.Or(statuslog.DisputedSince(history, math.MaxInt64), e.Effective)}, nil
+	}
+	return statuslog.Fold(history, math.MaxInt64), nil
+}

@@ -1,0 +1,261 @@
+package feed
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/compaction"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+var key = trusttest.Must(sm2sig.Generate(nil))
+
+// memory is a log whose leaf at position n was recorded at 1000 + n.
+type memory struct {
+	registry.Province
+	all []statuslog.Leaf
+	cut []statuslog.Entry
+}
+
+func (m *memory) leaf(index uint64) (*statuslog.Leaf, error) { return &m.all[index], nil }
+
+func (m *memory) find(position uint64) (uint64, *statuslog.Leaf, error) {
+	if i := slices.IndexFunc(m.all, func(l statuslog.Leaf) bool { return l.Position == position }); i >= 0 {
+		return uint64(i), &m.all[i], nil
+	}
+	return 0, nil, nil
+}
+
+func (m *memory) events(of row) (entries []statuslog.Entry, _ error) {
+	for _, l := range m.all {
+		for _, e := range trusttest.Must(statuslog.ReadBatch(l.Signed)).Entries(l.Position, l.Recorded) {
+			e.Void = m.NotCounting.Why(l.Position).Voids() && e.Adverse()
+			if of == (row{e.Authority, e.Kind, e.Subject}) && (e.Void || !m.NotCounting.Has(l.Position)) {
+				entries = append(entries, e)
+			}
+		}
+	}
+	for _, e := range m.cut {
+		if e.Subject == of.subject {
+			entries = append(entries, e)
+		}
+	}
+	return entries, nil
+}
+
+func (m *memory) eachCut(skip uint64, f func(*statuslog.Entry) error) error {
+	for _, e := range m.cut[min(skip, m.Cut):] {
+		if err := f(&e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// forged marks a position as one that has never counted.
+func forged(position uint64) registry.Uncounted {
+	return registry.Uncounted{{Position: position, Why: string(statuslog.NotVerified)}}
+}
+
+func (m *memory) add(status statuslog.Status, subjects ...byte) {
+	n := uint64(len(m.all))
+	b := statuslog.Batch{Province: m.Code, Authority: "A", Number: n + 1, Time: 1000}
+	for _, s := range subjects {
+		b.Events = append(b.Events, statuslog.Event{Kind: statuslog.KindCredential, Subject: trust.Subject{s}, Status: status, Effective: trust.Time(1e6 + n)})
+	}
+	m.all = append(m.all, statuslog.Leaf{Position: n, Recorded: trust.Time(1000 + n), Signed: trusttest.Must(b.Sign(key))})
+}
+
+func (m *memory) compact(position uint64, historyFrom trust.Time) {
+	m.all = slices.DeleteFunc(m.all, func(l statuslog.Leaf) bool { return l.Position == position })
+	m.Compaction = &compaction.Document{Statement: compaction.Statement{
+		HistoryFrom: historyFrom, Old: national.LogState{Generation: m.Log.Generation}, Dropped: []compaction.Range{{From: position, Until: position + 1}},
+	}}
+	m.Log.Generation++
+}
+
+func (m *memory) page(after string, limit int) *api.Page {
+	m.Log.Size = uint64(len(m.all))
+	return trusttest.Must((&Log{province: &m.Province, standing: registry.StandingFresh, leaves: m}).Page(after, limit))
+}
+
+func newMemory(leaves byte) *memory {
+	m := &memory{Province: registry.Province{Code: "310000", Entry: &national.Province{Session: 1}}}
+	for i := range leaves {
+		m.add(statuslog.StatusRevoked, i+1)
+	}
+	return m
+}
+
+func TestPagesOfAnySizeHaveEachStatusOnce(t *testing.T) {
+	const valid, suspended, revoked = statuslog.StatusValid, statuslog.StatusSuspended, statuslog.StatusRevoked
+	m := newMemory(0)
+	start := m.page("", 1).Next
+	m.add(suspended, 1, 2, 3)
+	m.add(revoked, 2)
+	m.add(revoked, 1)
+	m.add(valid, 1, 2)
+	m.NotCounting = forged(1)
+	want := []statuslog.Status{suspended, suspended, suspended, revoked, revoked, valid}
+	for limit := 1; limit <= len(want)+1; limit++ {
+		var got []statuslog.Status
+		p := &api.Page{Next: start, More: true}
+		for p.More {
+			if p = m.page(p.Next, limit); p.Reset != "" || len(p.Changes) > limit {
+				t.Fatalf("limit %d: page %+v", limit, p)
+			}
+			for _, c := range p.Changes {
+				got = append(got, c.Status)
+			}
+		}
+		if end := m.page(p.Next, limit); !slices.Equal(got, want) || len(end.Changes) > 0 || end.Next != p.Next {
+			t.Errorf("limit %d: %v and then %+v, want %v and then nothing", limit, got, end, want)
+		}
+	}
+}
+
+// A reader must fetch the new key before it can match further subjects, so the feed starts again.
+func TestNewSubjectKeyResetsTheFeed(t *testing.T) {
+	m := newMemory(2)
+	next := m.page("", 10).Next
+	p := trusttest.Must((&Log{province: &m.Province, subjectKeys: 1, leaves: m}).Page(next, 10))
+	if p.Reset != api.ResetSubjectKey || len(p.Changes) != 2 {
+		t.Errorf("Page() = reset %q with %d changes, want %q with 2", p.Reset, len(p.Changes), api.ResetSubjectKey)
+	}
+}
+
+func TestDoubtsReachTheTable(t *testing.T) {
+	const valid, doubt = statuslog.StatusValid, statuslog.StatusInDoubt
+	m := newMemory(0)
+	m.add(valid, 1)
+	m.add(statuslog.StatusRevoked, 2, 3)
+	m.add(valid, 3, 4)
+	m.NotCounting = registry.Uncounted{{Position: 1, Why: string(statuslog.OutsideSpan)}}
+	for _, subject := range []byte{1, 4, 5, 6} {
+		event := statuslog.Event{Kind: statuslog.KindCredential, Subject: trust.Subject{subject}, Status: statuslog.StatusRevoked, Effective: 1}
+		m.cut, m.Cut = append(m.cut, statuslog.Entry{Ref: statuslog.EventRef{Position: 9}, Authority: "A", Recorded: 1001, Void: true, Event: event}), m.Cut+1
+	}
+	for limit := 1; limit < 9; limit++ {
+		var table [7]statuslog.Status
+		for p := (&api.Page{More: true}); p.More; {
+			p = m.page(p.Next, limit)
+			for _, c := range p.Changes {
+				table[c.Subject[0]] = c.Status
+			}
+		}
+		if want := [7]statuslog.Status{0, doubt, doubt, valid, valid, doubt, doubt}; table != want {
+			t.Errorf("limit %d: table %v, want %v", limit, table, want)
+		}
+	}
+}
+
+func TestDisputesHaveTheirOwnRow(t *testing.T) {
+	m := newMemory(1)
+	for i, disputed := range []bool{true, true, false} {
+		e, n := statuslog.DisputeEvent(trust.Subject{1}, disputed), uint64(i+1)
+		e.Effective = trust.Time(n)
+		b := statuslog.Batch{Province: m.Code, Authority: statuslog.DisputeAuthority, Operator: true, Number: n, Time: 1000, Events: []statuslog.Event{e}}
+		m.all = append(m.all, statuslog.Leaf{Position: n, Recorded: 1000, Signed: trusttest.Must(b.Sign(key))})
+	}
+	c := m.page("", MaxPage).Changes
+	if c[2].Kind != "dispute" || c[2].Status != statuslog.StatusDisputed || c[2].Since != 1 || c[3].Status != statuslog.StatusSettled {
+		t.Errorf("changes %+v, want a dispute since its first mark, then settled", c)
+	}
+}
+
+func TestIssuancesAreNoChanges(t *testing.T) {
+	m := newMemory(1)
+	e := statuslog.Event{Kind: statuslog.KindIssuance, Subject: trust.Subject{1}, Status: statuslog.StatusValid, Effective: 1}
+	b := statuslog.Batch{Province: m.Code, Authority: "A", Number: 2, Time: 1000, Events: []statuslog.Event{e}}
+	want := len(m.page("", MaxPage).Changes)
+	m.all = append(m.all, statuslog.Leaf{Position: 1, Recorded: 1000, Signed: trusttest.Must(b.Sign(key))})
+	if got := len(m.page("", MaxPage).Changes); got != want {
+		t.Errorf("%d changes after an issuance, want %d", got, want)
+	}
+}
+
+func TestCursorAfterTheLogChanged(t *testing.T) {
+	for _, test := range []struct {
+		name    string
+		change  func(*memory)
+		reset   api.Reset
+		changes int
+	}{
+		{"nothing", func(*memory) {}, "", 2},
+		{"a read leaf is dropped", func(m *memory) { m.compact(1, 2000) }, "", 2},
+		{"two compactions of older leaves", func(m *memory) { m.compact(0, 1000); m.compact(1, 1001) }, "", 2},
+		{"an unread leaf is dropped", func(m *memory) { m.compact(3, 2000) }, api.ResetCompacted, 4},
+		{"an earlier compaction dropped it", func(m *memory) { m.compact(3, 2000); m.compact(0, 2000) }, api.ResetCompacted, 3},
+		{"the cursor's leaf is dropped", func(m *memory) { m.compact(2, 2000) }, api.ResetCompacted, 4},
+		{"a new session", func(m *memory) { m.Entry.Session++ }, api.ResetSession, 5},
+		{"a read leaf stops counting", func(m *memory) { m.NotCounting = forged(2) }, api.ResetRewritten, 4},
+		{"an unread leaf stops counting", func(m *memory) { m.NotCounting = forged(3) }, "", 1},
+		{"a restore loses the leaf", func(m *memory) { m.all = m.all[:2] }, api.ResetRewritten, 2},
+		{"and its position is reused", func(m *memory) { m.all = m.all[:2]; m.add(statuslog.StatusValid, 9) }, api.ResetRewritten, 3},
+	} {
+		m := newMemory(5)
+		after := m.page("", 3).Next
+		test.change(m)
+		p := m.page(after, MaxPage)
+		if p.Reset != test.reset || len(p.Changes) != test.changes || m.page(p.Next, 1).Reset != "" {
+			t.Errorf("%s: reset %q with %d changes, want %q once with %d", test.name, p.Reset, len(p.Changes), test.reset, test.changes)
+		}
+	}
+}
+
+func signerWith(k *sm2sig.PrivateKey) Signer {
+	entry := national.Province{Code: "330000", Status: national.Admitted, HeadKeys: []national.Key{{Key: k.Public()}}}
+	return Signer{Province: entry.Code, National: &national.List{Provinces: []national.Province{entry}}, Keys: []*sm2sig.PrivateKey{k}}
+}
+
+func TestFiles(t *testing.T) {
+	s, page := signerWith(key), newMemory(2).page("", 2)
+	good := trusttest.Must(s.File(page, "", 2000))
+	for _, test := range []struct {
+		name   string
+		file   []byte
+		signer trust.Province
+		want   trust.RefusalCode
+	}{
+		{"genuine", good, "330000", ""},
+		{"another signer", good, "310000", trust.ForeignProvince},
+		{"altered", bytes.ReplaceAll(good, []byte("revoked"), []byte("valid")), "330000", trust.DigestMismatch},
+		{"without its last line", good[:bytes.LastIndex(good, []byte("\n{"))+1], "330000", trust.DigestMismatch},
+		{"an unlisted key", trusttest.Must(signerWith(trusttest.Must(sm2sig.Generate(nil))).File(page, "", 2000)), "330000", trust.ThresholdMissed},
+	} {
+		f, err := ReadFile(test.file)
+		if err == nil {
+			err = f.Verify(s.National, test.signer)
+		}
+		if r, refused := trust.AsRefusal(err); refused != (test.want != "") || err != nil && r.Code != test.want {
+			t.Errorf("%s: %v, want %q", test.name, err, test.want)
+		}
+	}
+}
+
+func FuzzReadFile(f *testing.F) {
+	s := signerWith(key)
+	f.Add(trusttest.Must(s.File(newMemory(1).page("", 1), "", 2000)))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if file, err := ReadFile(data); err == nil && file.Verify(s.National, s.Province) == nil && file.Count != 1 {
+			t.Errorf("a file with %d changes verifies", file.Count)
+		}
+	})
+}
+
+func FuzzCursor(f *testing.F) {
+	m := newMemory(3)
+	f.Add(m.page("", 1).Next)
+	f.Fuzz(func(t *testing.T, text string) {
+		if _, err := parseCursor(text); err == nil && m.page(m.page(text, 1).Next, 1).Reset != "" {
+			t.Errorf("the page after %q has an unusable cursor", text)
+		}
+	})
+}

@@ -1,0 +1,67 @@
+package feed
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/hutong-project/hutong/consensus/reading"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A Log is one province's status log in one snapshot.
+type Log struct {
+	province    *registry.Province
+	standing    registry.Standing
+	subjectKeys int // how many the trust list names; it never removes one
+	leaves      leaves
+}
+
+type leaves interface {
+	leaf(index uint64) (*statuslog.Leaf, error)
+	find(position uint64) (index uint64, _ *statuslog.Leaf, _ error) // the leaf is nil if the log lacks the position
+	events(row) ([]statuslog.Entry, error)
+	eachCut(skip uint64, f func(*statuslog.Entry) error) error // see state.EachCut
+}
+
+// Of returns a province's log, which is usable until r is closed or ctx is done. It refuses an incomplete log, which would make readers
+// discard their revocations. Refusals: UnknownProvince, NotReady.
+func Of(ctx context.Context, r *reading.Reading, code trust.Province, now trust.Time) (*Log, error) {
+	log, err := r.Log(ctx, code, now)
+	if err != nil {
+		return nil, err
+	}
+	return &Log{province: log.Province, standing: log.Standing, subjectKeys: len(log.Province.List.SubjectKeys()), leaves: stored{r, log.Province, &log}}, nil
+}
+
+type stored struct {
+	r   *reading.Reading
+	p   *registry.Province
+	log *registry.Log
+}
+
+func (s stored) leaf(index uint64) (*statuslog.Leaf, error) {
+	raw, err := state.Leaves(s.r.Store(), s.p.Code, s.p.Log.Generation, index, index+1, statuslog.MaxLeafBytes)
+	if err != nil {
+		return nil, err
+	}
+	if len(raw) == 0 {
+		return nil, fmt.Errorf("reading leaf %d of %s: it is missing", index, s.p.Code)
+	}
+	leaf, err := statuslog.ReadLeaf(raw[0])
+	return &leaf, err
+}
+
+func (s stored) find(position uint64) (uint64, *statuslog.Leaf, error) {
+	return state.LeafAt(s.r.Store(), s.p, position)
+}
+
+func (s stored) events(of row) ([]statuslog.Entry, error) {
+	return s.log.Events(of.authority, of.kind, of.subject)
+}
+
+func (s stored) eachCut(skip uint64, f func(*statuslog.Entry) error) error {
+	return state.EachCut(s.r.Store(), s.p, skip, f)
+}

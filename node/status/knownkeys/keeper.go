@@ -1,0 +1,190 @@
+// Package knownkeys speeds up signature checks with precomputed tables (sm2sig.Tables) for anchors, status signers and head keys.
+//
+// When a trust list is adopted, a Keeper builds tables for its keys in the background, one at a time, and drops those of removed keys.
+// Verdicts never wait: the library verifies for a key without a table.
+package knownkeys
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"sync"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// DefaultBudget is the default memory limit of all tables, in bytes: enough for 256 keys.
+const DefaultBudget = 256 * sm2sig.TableSize
+
+// Registry provides the state that a Keeper watches.
+type Registry interface {
+	// View returns the newest applied view.
+	View() *registry.View
+	// Changed returns a channel that is closed at the next change of View. Call it before View, so that no change is missed.
+	Changed() <-chan struct{}
+}
+
+// A Keeper maintains the tables for one registry while Run is running.
+type Keeper struct {
+	registry Registry
+	log      *slog.Logger
+	open     func(budget int64) (*sm2sig.Tables, error)
+	lists    map[trust.Province]*list.Held // the lists whose keys are registered; owned by Run
+	tested   bool                          // the self-test has run; owned by Run
+	changed  chan struct{}                 // notifies Run of a new budget
+
+	mu     sync.Mutex
+	budget int64
+	tables *sm2sig.Tables // nil until the self-test has passed
+}
+
+// New returns a Keeper whose tables use at most budget bytes; 0 disables them.
+func New(r Registry, budget int64, log *slog.Logger) *Keeper {
+	return newKeeper(r, budget, log, sm2sig.NewTables)
+}
+
+func newKeeper(r Registry, budget int64, log *slog.Logger, open func(int64) (*sm2sig.Tables, error)) *Keeper {
+	k := &Keeper{registry: r, log: log, open: open, changed: make(chan struct{}, 1)}
+	k.SetBudget(budget)
+	return k
+}
+
+// SetBudget changes the memory limit. Excess tables are dropped immediately, and Run builds additional ones. It is safe during
+// verification and changes no verdict.
+func (k *Keeper) SetBudget(budget int64) {
+	if budget < sm2sig.TableSize {
+		budget = 0
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.budget = budget
+	if k.tables != nil {
+		k.tables.SetBudget(budget)
+	}
+	select {
+	case k.changed <- struct{}{}:
+	default: // already notified
+	}
+}
+
+func (k *Keeper) currentTables() *sm2sig.Tables {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.tables
+}
+
+// openTables runs the self-test when the tables are first enabled. It returns nil if they never were, or if the test failed.
+func (k *Keeper) openTables() *sm2sig.Tables {
+	k.mu.Lock()
+	tables, budget := k.tables, k.budget
+	k.mu.Unlock()
+	if k.tested || budget == 0 {
+		return tables
+	}
+	k.tested = true
+	tables, err := k.open(budget)
+	if err != nil {
+		k.log.Error("known keys are verified without tables, several times slower: the self-test failed, so test the machine's memory and processor", "error", err)
+		return nil
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	tables.SetBudget(k.budget) // it may have changed during the test
+	k.tables = tables
+	return tables
+}
+
+// Run follows the registry until ctx ends, and returns nil. It runs a self-test of about 50 ms before it builds the first table, so the
+// test does not delay the node's start. If the test fails, Run logs an error and builds no tables.
+func (k *Keeper) Run(ctx context.Context) error {
+	for {
+		changed, tables := k.registry.Changed(), k.openTables()
+		var wake <-chan struct{} // nil without tables
+		if tables != nil {
+			k.follow(k.registry.View())
+			for ctx.Err() == nil && tables.BuildNext() {
+			}
+			wake = tables.Wake()
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
+		case <-wake:
+		case <-k.changed:
+		}
+	}
+}
+
+// follow registers the keys of v's lists if the lists have changed. Anchors have priority, because people wait for verdicts.
+func (k *Keeper) follow(v *registry.View) {
+	lists := make(map[trust.Province]*list.Held, len(v.Provinces))
+	for code, p := range v.Provinces {
+		if p != nil && p.List != nil {
+			lists[code] = p.List
+		}
+	}
+	if k.lists != nil && maps.Equal(lists, k.lists) {
+		return
+	}
+	k.lists = lists
+	var keys []*sm2sig.PublicKey
+	take := func(code trust.Province) {
+		if l := lists[code]; l != nil {
+			for _, a := range l.Evaluated().Anchors {
+				if key := a.Certificate.SM2Key(); key != nil {
+					keys = append(keys, key)
+				}
+			}
+		}
+	}
+	take(v.Own) // first, because most checked credentials are local
+	for _, code := range v.Codes() {
+		if code != v.Own {
+			take(code)
+		}
+	}
+	anchors := len(keys)
+	for _, code := range v.Codes() {
+		if p := v.Provinces[code]; p != nil && p.Entry != nil {
+			keys = append(keys, national.PublicKeys(p.Entry.HeadKeys)...)
+		}
+		if l := lists[code]; l != nil {
+			keys = append(keys, l.Evaluated().StatusSigners()...)
+		}
+	}
+	k.currentTables().Adopt(keys)
+	k.log.Debug("known keys", "anchors", anchors, "all", len(keys))
+}
+
+// Stats returns the statistics of the tables, or zero if they are disabled.
+func (k *Keeper) Stats() sm2sig.TablesStats {
+	tables := k.currentTables()
+	if tables == nil {
+		return sm2sig.TablesStats{}
+	}
+	return tables.Stats()
+}
+
+// Register registers the Keeper's metrics; docs/metrics.md lists them.
+func (k *Keeper) Register(r prometheus.Registerer) error {
+	gauge := func(name, help string, value func(sm2sig.TablesStats) float64) error {
+		return r.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return value(k.Stats()) }))
+	}
+	return errors.Join(
+		gauge("hutong_known_keys", "Keys of anchors, heads and status signers that are eligible for a table.", func(s sm2sig.TablesStats) float64 { return float64(s.Known) }),
+		gauge("hutong_known_key_tables", "Keys that have a table.", func(s sm2sig.TablesStats) float64 { return float64(s.Tables) }),
+		gauge("hutong_known_key_table_bytes", "Bytes of the tables.", func(s sm2sig.TablesStats) float64 { return float64(s.Bytes) }),
+		gauge("hutong_known_key_table_budget_bytes", "Memory limit of the tables in bytes.", func(s sm2sig.TablesStats) float64 { return float64(s.Budget) }),
+		r.Register(prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "hutong_known_key_misses_total", Help: "Verifications under known keys without a table.",
+		}, func() float64 { return float64(k.Stats().Missed) })),
+	)
+}

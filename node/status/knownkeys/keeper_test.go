@@ -1,0 +1,267 @@
+package knownkeys
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+const (
+	now  trust.Time = 1_780_000_000
+	here            = trust.Province("310000")
+	they            = trust.Province("110000")
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// A fake is a registry whose view the test changes.
+type fake struct {
+	mu      sync.Mutex
+	view    *registry.View
+	changed chan struct{}
+}
+
+func newFake() *fake { return &fake{view: view(nil), changed: make(chan struct{})} }
+
+func (f *fake) View() *registry.View {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.view
+}
+
+func (f *fake) Changed() <-chan struct{} {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.changed
+}
+
+func (f *fake) set(v *registry.View) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.view = v
+	close(f.changed)
+	f.changed = make(chan struct{})
+}
+
+func view(lists map[trust.Province]*list.Held) *registry.View {
+	v := registry.View{Own: here, Provinces: map[trust.Province]*registry.Province{"440000": {Code: "440000"}}}
+	for code, l := range lists {
+		v.Provinces[code] = &registry.Province{Code: code, List: l}
+	}
+	return registry.New(v)
+}
+
+// evaluated is a list with an anchor for each key.
+func evaluated(code trust.Province, keys ...*sm2sig.PrivateKey) *list.Held {
+	l := list.List{Province: code}
+	for i, key := range keys {
+		name := fmt.Sprintf("a%d", i)
+		der := must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: name, NotBefore: now, NotAfter: now + 1000}, key))
+		l.Anchors = append(l.Anchors, list.Anchor{ID: name, Authority: "x", Roles: []list.Role{list.RoleIssuer}, Certificate: der, CredentialTypes: []string{"t"}, Status: list.Granted, Since: 1})
+	}
+	entry := &national.Province{Code: code, Status: national.Admitted, Since: 1, Anchoring: national.Pinned, Algorithms: []string{"SM2"}, Types: []string{"t"}}
+	e := list.Evaluate(&list.Document{List: l}, entry, nil)
+	if len(e.Refused) > 0 {
+		panic(e.Refused[0].Detail)
+	}
+	return e.Held()
+}
+
+func keys(n int) (all []*sm2sig.PrivateKey) {
+	for range n {
+		all = append(all, must(sm2sig.Generate(rand.Reader)))
+	}
+	return all
+}
+
+func TestKeeperFollowsTheLists(t *testing.T) {
+	all := keys(5)
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake()
+		k := New(f, 3*sm2sig.TableSize, slog.New(slog.DiscardHandler))
+		ctx, cancel := context.WithCancel(t.Context())
+		ended := make(chan error)
+		go func() { ended <- k.Run(ctx) }()
+		check := func(what string, known, tables int) {
+			t.Helper()
+			synctest.Wait()
+			got := k.Stats()
+			want := sm2sig.TablesStats{Known: known, Tables: tables, Bytes: int64(tables) * sm2sig.TableSize, Budget: 3 * sm2sig.TableSize, Missed: got.Missed}
+			if got != want {
+				t.Errorf("%s: Stats = %+v, want %+v", what, got, want)
+			}
+		}
+		check("no lists", 0, 0)
+		home, other := evaluated(here, all[0], all[1]), evaluated(they, all[2], all[3], all[4])
+		f.set(view(map[trust.Province]*list.Held{here: home}))
+		check("the own list", 2, 2)
+		f.set(view(map[trust.Province]*list.Held{here: home, they: other}))
+		check("another list, for one of which there is room", 5, 3)
+
+		// A key in use gets the table of an unused key.
+		rs, message := must(all[4].SignRaw([]byte("m"))), []byte("m")
+		for range 100 {
+			if !other.Evaluated().Anchors[2].Certificate.Verify(certs.SM2, message, rs) {
+				t.Fatal("a good signature does not verify")
+			}
+		}
+		check("a key that is used", 5, 3)
+		missed := k.Stats().Missed
+		if !other.Evaluated().Anchors[2].Certificate.Verify(certs.SM2, message, rs) || k.Stats().Missed != missed {
+			t.Error("the key that is used has no table, want one in place of another's")
+		}
+
+		// Head keys and status signers rank below anchors.
+		signing := evaluated(here, all[0])
+		signing.Evaluated().List.Anchors[0].StatusKeys = []list.StatusKey{{Key: all[1].Public()}, {Key: all[2].Public(), From: 5}}
+		signing.Evaluated().List.OperatorStatusKeys = []list.StatusKey{{Key: all[1].Public()}}
+		v := view(map[trust.Province]*list.Held{here: signing})
+		v.Provinces[here].Entry = &national.Province{HeadKeys: []national.Key{{Key: all[3].Public()}}}
+		f.set(v)
+		check("keys of heads and statuses", 4, 3)
+		if signing.Evaluated().Anchors[0].Certificate.Verify(certs.SM2, message, rs); k.Stats().Missed != missed {
+			t.Error("the anchor has no table, want that before others")
+		}
+
+		f.set(view(map[trust.Province]*list.Held{they: evaluated(they, all[4])}))
+		check("anchors that went", 1, 1)
+		f.set(view(nil))
+		check("all lists gone", 0, 0)
+		cancel()
+		if err := <-ended; err != nil {
+			t.Errorf("Run = %v, want nil", err)
+		}
+	})
+}
+
+// TestOwnKeysFirst: with room for few, the keys of the own province get the tables, though others' codes are lower.
+func TestOwnKeysFirst(t *testing.T) {
+	all := keys(4)
+	home, other := evaluated(here, all[:2]...), evaluated(they, all[2:]...)
+	k := New(newFake(), 2*sm2sig.TableSize, slog.New(slog.DiscardHandler))
+	tables := k.openTables()
+	k.follow(view(map[trust.Province]*list.Held{here: home, they: other}))
+	for tables.BuildNext() {
+	}
+	for i, key := range all {
+		anchors := append(home.Evaluated().Anchors, other.Evaluated().Anchors...)
+		before := k.Stats().Missed
+		if !anchors[i].Certificate.Verify(certs.SM2, []byte("m"), must(key.SignRaw([]byte("m")))) {
+			t.Errorf("key %d: a good signature does not verify", i)
+		}
+		if got, want := k.Stats().Missed-before, uint64(i/2); got != want {
+			t.Errorf("key %d: %d verifications without a table, want %d", i, got, want)
+		}
+	}
+}
+
+func TestKeeperOff(t *testing.T) {
+	var logged bytes.Buffer
+	log := slog.New(slog.NewTextHandler(&logged, nil))
+	for _, c := range []struct {
+		name   string
+		budget int64
+		open   func(int64) (*sm2sig.Tables, error)
+		error  bool
+	}{
+		{"no budget", 0, sm2sig.NewTables, false},
+		{"too little for one table", sm2sig.TableSize - 1, sm2sig.NewTables, false},
+		{"a test that fails", 1 << 20, func(int64) (*sm2sig.Tables, error) { return nil, sm2sig.ErrSelfTest }, true},
+	} {
+		logged.Reset()
+		synctest.Test(t, func(t *testing.T) {
+			f := newFake()
+			k := newKeeper(f, c.budget, log, c.open)
+			key := keys(1)[0]
+			l := evaluated(here, key)
+			f.set(view(map[trust.Province]*list.Held{here: l}))
+			ctx, cancel := context.WithCancel(t.Context())
+			ended := make(chan error)
+			go func() { ended <- k.Run(ctx) }()
+			synctest.Wait()
+			if got := k.Stats(); got != (sm2sig.TablesStats{}) {
+				t.Errorf("%s: Stats = %+v, want none", c.name, got)
+			}
+			if !l.Evaluated().Anchors[0].Certificate.Verify(certs.SM2, []byte("m"), must(key.SignRaw([]byte("m")))) {
+				t.Errorf("%s: a good signature does not verify", c.name)
+			}
+			cancel()
+			<-ended
+		})
+		if got := strings.Contains(logged.String(), "level=ERROR"); got != c.error {
+			t.Errorf("%s: an error was logged: %v, want %v:\n%s", c.name, got, c.error, logged.String())
+		}
+	}
+}
+
+// TestSwitch turns the tables on, off and on again while the Keeper runs.
+func TestSwitch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake()
+		k := New(f, 0, slog.New(slog.DiscardHandler))
+		f.set(view(map[trust.Province]*list.Held{here: evaluated(here, keys(3)...)}))
+		ctx, cancel := context.WithCancel(t.Context())
+		ended := make(chan error)
+		go func() { ended <- k.Run(ctx) }()
+		for _, c := range []struct{ budget, tables int64 }{{0, 0}, {4, 3}, {0, 0}, {2, 2}, {4, 3}, {1, 1}} {
+			k.SetBudget(c.budget * sm2sig.TableSize)
+			synctest.Wait()
+			if got := k.Stats(); int64(got.Tables) != c.tables || got.Bytes != c.tables*sm2sig.TableSize {
+				t.Errorf("with room for %d: %+v, want %d tables", c.budget, got, c.tables)
+			}
+		}
+		cancel()
+		<-ended
+	})
+}
+
+func TestMetrics(t *testing.T) {
+	r := prometheus.NewRegistry()
+	k := New(newFake(), 2*sm2sig.TableSize, slog.New(slog.DiscardHandler))
+	if err := k.Register(r); err != nil {
+		t.Fatal(err)
+	}
+	tables := k.openTables()
+	k.follow(view(map[trust.Province]*list.Held{here: evaluated(here, keys(3)...)}))
+	for tables.BuildNext() {
+	}
+	families, err := r.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := map[string]float64{
+		"hutong_known_keys": 3, "hutong_known_key_tables": 2, "hutong_known_key_table_bytes": float64(2 * sm2sig.TableSize),
+		"hutong_known_key_table_budget_bytes": float64(2 * sm2sig.TableSize),
+		"hutong_known_key_misses_total":       0,
+	}
+	for _, f := range families {
+		m := f.GetMetric()[0]
+		if got := m.GetGauge().GetValue() + m.GetCounter().GetValue(); got != want[f.GetName()] {
+			t.Errorf("%s = %v, want %v", f.GetName(), got, want[f.GetName()])
+		}
+		delete(want, f.GetName())
+	}
+	if len(want) > 0 {
+		t.Errorf("metrics missing: %v", want)
+	}
+}

@@ -1,0 +1,148 @@
+package packs
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/reading"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/offline/pack"
+	"github.com/hutong-project/hutong/trust/offline/pack/golomb"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// After a scan, changes of the log wait for restPerEvent times the number of events, but at most maxRest. That is well within the
+// default age of a fresh head.
+const (
+	restPerEvent = 50 * time.Microsecond
+	maxRest      = 2 * time.Minute
+)
+
+// randomRead is the price of looking up an event, relative to reading it in order.
+const randomRead = 10
+
+// A scan is the result of reading all events of a province.
+type scan struct {
+	lists   [3]trust.Digest // national list, applied trust list, published trust list
+	log     registry.LogInfo
+	head    []byte    // the newest head whose log the sets cover
+	rest    time.Time // no new scan before
+	pending bool      // an event was not effective yet, so the sets may shrink without a change of the log
+	events  int
+
+	// The position of an unfinished scan. Each part reads a newer state than the last, so all parts cover head.
+	kinds       []statuslog.Kind           // not yet read completely
+	next        trust.Subject              // of kinds[0]
+	builders    map[string]*golomb.Builder // of kinds[0], by authority
+	advanced    time.Time
+	credentials *state.Survey
+
+	sets []pack.Set
+	crls []pack.CRL
+}
+
+// scanned returns a current or recent scan. The applied log is never behind the published head.
+func (m *Maker) scanned(r *reading.Reading, published *registry.Province, now trust.Time) (*scan, error) {
+	p := r.View.Provinces[published.Code]
+	lists := [3]trust.Digest{r.View.National.Digest, p.List.Digest, published.List.Digest}
+	last := m.scans[p.Code]
+	reusable := last != nil && last.lists == lists
+	if reusable && last.log == p.Log && !last.pending {
+		last.head = published.Head.Raw
+		return last, nil
+	}
+	if reusable && m.cfg.Clock().Before(last.rest) {
+		return last, nil
+	}
+	s := m.unfinished[p.Code]
+	delete(m.unfinished, p.Code)
+	if s == nil || s.lists != lists || s.log.Generation != p.Log.Generation || m.cfg.Clock().Sub(s.advanced) > maxRest {
+		s = &scan{
+			lists: lists, log: p.Log, head: published.Head.Raw, builders: map[string]*golomb.Builder{}, credentials: state.NewSurvey(p),
+			kinds: []statuslog.Kind{statuslog.KindCredential, statuslog.KindCertificate, statuslog.KindCRL},
+		}
+	}
+	for s.advanced = m.cfg.Clock(); len(s.kinds) > 0; {
+		switch err := s.read(r, p.Code, now, m.budget); {
+		case errors.Is(err, budget.ErrSpent):
+			m.unfinished[p.Code] = s
+			if reusable && m.cfg.Clock().Before(last.rest.Add(maxRest)) {
+				return last, nil
+			}
+			return nil, fmt.Errorf("%w: the log is long; ask again to continue", state.ErrBusy)
+		case err != nil:
+			return nil, err
+		}
+	}
+	s.rest = m.cfg.Clock().Add(min(time.Duration(s.events)*restPerEvent, maxRest))
+	m.scans[p.Code], s.credentials = s, nil
+	return s, nil
+}
+
+// read adds the remaining events of one kind, until b is spent. Each authority's events count separately.
+func (s *scan) read(r *reading.Reading, code trust.Province, now trust.Time, b *budget.Budget) error {
+	kind, sets := s.kinds[0], s.builders
+	pay := func(sequential, random int) error {
+		err := b.Err()
+		_ = b.Take(sequential+randomRead*random, budget.Element) // stops the next step, so that every request advances
+		return err
+	}
+	add := func(all []statuslog.Entry) {
+		s.events += len(all)
+		byAuthority := map[string][]statuslog.Entry{}
+		for _, e := range all {
+			byAuthority[e.Authority] = append(byAuthority[e.Authority], e)
+			s.pending = s.pending || e.Effective > now
+		}
+		for authority, entries := range byAuthority {
+			switch {
+			case kind == statuslog.KindCRL:
+				last := &entries[len(entries)-1]
+				s.crls = append(s.crls, pack.CRL{Subject: last.Subject, ThisUpdate: last.Effective, NextUpdate: last.Expires})
+			case !staysValid(entries, now):
+				if sets[authority] == nil {
+					sets[authority] = new(golomb.Builder)
+				}
+				sets[authority].Add(all[0].Subject)
+			}
+		}
+	}
+	var err error
+	if kind == statuslog.KindCredential {
+		err = s.credentials.Continue(r.Store(), r.View.Provinces[code], pay, add)
+	} else {
+		err = r.Subjects(code, kind, s.next, func(subject trust.Subject, all []statuslog.Entry) error {
+			s.next = subject
+			if err := pay(0, len(all)); err != nil {
+				return err
+			}
+			add(all)
+			return nil
+		})
+	}
+	if err != nil {
+		return err
+	}
+	for _, authority := range slices.Sorted(maps.Keys(sets)) {
+		count, code := sets[authority].Encode()
+		s.sets = append(s.sets, pack.Set{Authority: authority, Kind: kind, Count: count, Code: code})
+	}
+	s.kinds, s.next = s.kinds[1:], trust.Subject{}
+	clear(sets)
+	return nil
+}
+
+// staysValid reports whether the entries leave their subject valid now and at all later times.
+func staysValid(entries []statuslog.Entry, now trust.Time) bool {
+	valid := func(at trust.Time) bool {
+		status := statuslog.Fold(entries, at).Status
+		return status == 0 || status == statuslog.StatusValid
+	}
+	return valid(now) && !slices.ContainsFunc(entries, func(e statuslog.Entry) bool { return e.Effective > now && !valid(e.Effective) })
+}

@@ -1,0 +1,191 @@
+// Package copies makes and checks annotated copies (加注件) of sealed OFD credentials. docs/formats/copy.md specifies them.
+//
+// A store calls Make. Both nodes on a copy's way call Check. Verifiers need neither: package verdict judges copies like other documents.
+package copies
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// The formats of a copy.
+const (
+	OFD = "ofd"
+	PDF = "pdf"
+)
+
+// Limits of a copy.
+const (
+	DefaultLife = 30 * 24 * time.Hour
+	MaxLife     = 90 * 24 * time.Hour // as for copies of professional certificates (中国人事考试网)
+	MaxCause    = 300                 // characters; fits a Cause with the longest purpose
+)
+
+// maxSkew is how far the issuer's clock may be ahead of the maker's.
+const maxSkew = time.Minute
+
+// Errors of Make.
+var (
+	ErrOriginal = errors.New("the original cannot be copied")
+	ErrSealer   = errors.New("the key, certificate and seal cannot seal a copy now")
+)
+
+// An Order describes the copy to make.
+type Order struct {
+	Cause  string // usually from Cause.String
+	Format string // OFD (the default) or PDF
+	Now    trust.Time
+	Until  trust.Time // default: Now plus DefaultLife
+}
+
+// A Sealer seals copies. Verifiers accept them only from an issuer of the original's type or a copy maker of its authority.
+type Sealer struct {
+	Key         *sm2sig.PrivateKey
+	Certificate []byte // DER; default: the original's
+	Seal        []byte // DER; default: the original's
+
+	// Originals lists the signers whose originals it copies, in addition to those sealed with Key.
+	Originals []*certs.Certificate
+}
+
+// Make returns a marked and newly sealed copy of an OFD file. The copy contains none of the original's signatures, so its receiver
+// cannot restore the original. Make verifies those signatures first, but it knows neither the trust list nor the credential's status.
+// The copy therefore names the original's signer and signing time, which verifiers judge.
+func Make(original []byte, o Order, s Sealer) ([]byte, error) {
+	o.Until = cmp.Or(o.Until, o.Now.Add(DefaultLife))
+	if err := o.check(); err != nil {
+		return nil, err
+	}
+	p, report, err := inspect(original, o.Now)
+	if err != nil {
+		return nil, fmt.Errorf("%w: it is not a readable OFD file", ErrOriginal)
+	}
+	issued, err := ofd.Read(original, budget.New(verdict.MaxWork, nil))
+	if err != nil || issued.Issued <= 0 || issued.Issued > o.Now.Add(maxSkew) {
+		return nil, fmt.Errorf("%w: want consistent metadata and a signature with a time in the past", ErrOriginal)
+	}
+	lock, err := s.accept(report, issued.Signature)
+	if err != nil {
+		return nil, err
+	}
+	if s.Certificate == nil {
+		s.Certificate = lock.Signer.Raw
+	}
+	if s.Seal == nil && lock.Seal != nil {
+		s.Seal = lock.Seal.Raw
+	}
+	m := report.Metadata
+	marks := []ofd.Item{
+		{Name: "加注件制作时间", Value: chinaTime(o.Now)},
+		{Name: "加注件制作者", Value: m.AuthorityCode},
+		{Name: "加注件制作事由", Value: o.Cause},
+		{Name: "加注件有效期截止时间", Value: chinaTime(o.Until)},
+		ofd.OriginalItem(lock),
+	}
+	// An original may have these fields as placeholders.
+	items := slices.DeleteFunc(slices.Clone(m.Items), func(i ofd.Item) bool { return copyField.MatchString(i.Name) })
+	visible := []string{"加注件 Annotated copy", o.Cause, "有效期至 Valid until " + chinaTime(o.Until)}
+	if c, ok := ParseCause(o.Cause); ok { // keep the number on one line
+		visible = slices.Replace(visible, 1, 2, strings.TrimSuffix(o.Cause, "；编号"+c.Question), "编号 "+c.Question)
+	}
+	d, err := newDraft(p, lock, visible)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrOriginal, err)
+	}
+	seal := func(more ...ofd.Item) ([]byte, error) { return d.seal(slices.Concat(items, marks, more), s, o.Now) }
+	if o.Format == PDF {
+		return makePDF(layOut(visible, slices.Concat(items, marks[:2])), seal)
+	}
+	return seal()
+}
+
+func (o Order) check() error {
+	if o.Format != "" && o.Format != OFD && o.Format != PDF {
+		return trust.BadField("format", "want ofd or pdf")
+	}
+	hidden := func(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }
+	if strings.TrimSpace(o.Cause) == "" || !utf8.ValidString(o.Cause) || utf8.RuneCountInString(o.Cause) > MaxCause || strings.ContainsFunc(o.Cause, hidden) {
+		return trust.BadField("cause", "want 1 to %d characters without control characters", MaxCause)
+	}
+	return checkLife(o.Until, o.Now)
+}
+
+func chinaTime(t trust.Time) string { return t.Std().In(trust.China).Format(time.DateTime) }
+
+// inspect runs the checks of an OFD file that need no anchors.
+func inspect(file []byte, now trust.Time) (*ofd.Package, *ofd.Report, error) {
+	p, err := ofd.Open(file, budget.New(verdict.MaxWork, nil))
+	if err != nil {
+		return nil, nil, err
+	}
+	report, err := p.Verify(ofd.Trust{Now: now})
+	return p, report, err
+}
+
+// accept returns the signature with the value issuer, which a verdict would judge, if it locks the original. Without these checks,
+// sealing would turn a forgery into a genuine copy.
+func (s Sealer) accept(r *ofd.Report, issuer []byte) (lock *ofd.Signature, err error) {
+	m := r.Metadata
+	switch {
+	case m == nil || m.Identifier == "":
+		return nil, fmt.Errorf("%w: it has no identifier, so a revocation would not reach the copy", ErrOriginal)
+	case !m.CopyUntil.IsZero() || len(m.CopyCauses) > 0:
+		return nil, ErrCopyOfCopy
+	case r.Unsupported != "":
+		return nil, fmt.Errorf("%w: it uses GM/T 0099", ErrOriginal)
+	}
+	for i := range r.Signatures {
+		signature := &r.Signatures[i]
+		if !passes(signature, ofd.StepSignature, ofd.StepContent) {
+			return nil, fmt.Errorf("%w: it was altered, or a seal is invalid", ErrOriginal)
+		}
+		if !s.knows(signature.Signer) {
+			return nil, fmt.Errorf("%w: another key signed it", ErrOriginal)
+		}
+		if bytes.Equal(signature.Value, issuer) && locks(signature) && slices.Contains(signature.Covered, m.File) {
+			lock = signature
+		}
+	}
+	if lock == nil {
+		return nil, fmt.Errorf("%w: the issuer's signature does not cover all of it", ErrOriginal)
+	}
+	return lock, nil
+}
+
+func (s Sealer) knows(signer *certs.Certificate) bool {
+	return signer != nil && signer.SM2Key() != nil && (signer.SM2Key().Equal(s.Key.Public()) || s.Copies(signer.KeyID()))
+}
+
+// Copies reports whether s copies the originals that the key with this id has signed.
+func (s Sealer) Copies(signer trust.KeyID) bool {
+	return signer == s.Key.Public().ID() || slices.ContainsFunc(s.Originals, func(c *certs.Certificate) bool { return c.KeyID() == signer })
+}
+
+// locks reports whether s verifies and covers all displayed files.
+func locks(s *ofd.Signature) bool {
+	return passes(s, ofd.StepSignature, ofd.StepContent, ofd.StepReferences, ofd.StepCoverage)
+}
+
+// passes reports whether s passed these steps and failed no other.
+func passes(s *ofd.Signature, steps ...ofd.Step) bool {
+	for _, step := range steps {
+		if outcome, checked := s.Step(step); !checked || outcome != ofd.Passed {
+			return false
+		}
+	}
+	return s.Outcome() != ofd.Failed
+}

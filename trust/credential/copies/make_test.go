@@ -1,0 +1,205 @@
+package copies
+
+import (
+	"bytes"
+	"errors"
+	"html"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdfcopy"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+)
+
+const (
+	authority = "11990000000000001G"
+	licence   = "1.2.156.3005.2.11990000000000001G001.11990000000000001G.TEST000000000001.001.I"
+	stamp     = `<ofd:StampAnnot ID="1" PageRef="1" Boundary="9 9 40 40"/>`
+)
+
+var order = Order{Cause: Cause{"310000", authority, "入学登记", ask.NewID()}.String(), Now: ofdtest.Now}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func newSealer(t testing.TB, version int) Sealer {
+	a := ofdtest.NewAuthority(t, authority)
+	return sealerOf(t, a.Signer, a.Maker, version)
+}
+
+func sealerOf(t testing.TB, signer, maker ofdtest.Holder, version int) Sealer {
+	certificate := signer.Certificate.Raw
+	seal := ofdtest.Seal{Version: version, Maker: maker, Signers: [][]byte{certificate}, Created: ofdtest.Begin, From: ofdtest.Begin, Until: ofdtest.End}
+	return Sealer{Key: signer.Key, Certificate: certificate, Seal: seal.Make(t)}
+}
+
+func document(more ...string) ofdbuild.Files {
+	return ofdbuild.Document(append([]string{"ZZBS", licence, "ZZMC", "示例许可证", "CZZT", "示例甲"}, more...)...)
+}
+
+func issue(s Sealer, f ofdbuild.Files) ofdbuild.Files {
+	return must(f.Seal(s.Seal, s.Key, s.Certificate, ofdtest.Signed, stamp))
+}
+
+func TestOriginals(t *testing.T) {
+	s, other := newSealer(t, 4), newSealer(t, 4)
+	good := issue(s, document())
+	for name, row := range map[string]struct {
+		files ofdbuild.Files
+		want  error
+	}{
+		"good":                        {good, nil},
+		"sealed twice":                {issue(s, good), nil},
+		"placeholders":                {issue(s, document("JZJZZSY", "无", "JZJYXQJZSJ", "null")), nil},
+		"missing resources":           {issue(s, ofdbuild.Files(ofdtest.Files(document()).Without("Doc_0/PublicRes.xml"))), nil},
+		"unsigned":                    {document(), ErrOriginal},
+		"altered":                     {good.With(ofdbuild.PageFile, []byte("<Page/>")), ErrOriginal},
+		"extended":                    {good.With("Doc_0/more.xml", []byte("<Page/>")), ErrOriginal},
+		"forged under the same name":  {issue(other, document()), ErrOriginal},
+		"forged with the certificate": {issue(Sealer{Key: other.Key, Certificate: s.Certificate, Seal: s.Seal}, document()), ErrOriginal},
+		"sealed jointly":              {issue(other, good), ErrOriginal},
+		"no identifier":               {issue(s, ofdbuild.Document("ZZMC", "证")), ErrOriginal},
+		"unreadable page":             {issue(s, document().With(ofdbuild.PageFile, []byte("<"))), ErrOriginal},
+		"sealed tomorrow":             {must(document().Seal(s.Seal, s.Key, s.Certificate, order.Now+86400)), ErrOriginal},
+		"only a cause":                {issue(s, document("JZJZZSY", "贷款")), ErrCopyOfCopy},
+	} {
+		file, err := Make(must(row.files.Zip()), order, s)
+		if !errors.Is(err, row.want) {
+			t.Errorf("%s: Make = %v, want %v", name, err, row.want)
+		} else if err == nil {
+			must(ofd.Read(file, nil))
+			if _, err := Make(file, order, s); !errors.Is(err, ErrCopyOfCopy) {
+				t.Errorf("%s: Make of the copy = %v, want ErrCopyOfCopy", name, err)
+			}
+		}
+	}
+}
+
+func TestSealersAndOrders(t *testing.T) {
+	s, successor := newSealer(t, 4), newSealer(t, 4)
+	original := must(issue(s, document()).Zip())
+	successor.Originals = []*certs.Certificate{must(certs.Parse(s.Certificate))}
+	must(Make(original, order, successor))
+	successor.Seal = nil
+	if _, err := Make(original, order, successor); !errors.Is(err, ErrSealer) {
+		t.Errorf("Make with another signer's seal = %v, want ErrSealer", err)
+	}
+	for _, version := range []int{1, 5} {
+		s := newSealer(t, version)
+		must(Make(must(issue(s, document()).Zip()), order, s))
+	}
+	for name, change := range map[string]func(*Order){
+		"no cause":             func(o *Order) { o.Cause = " " },
+		"reversed text":        func(o *Order) { o.Cause += "\u202e" },
+		"png":                  func(o *Order) { o.Format = "png" },
+		"ended":                func(o *Order) { o.Until = o.Now },
+		"91 days":              func(o *Order) { o.Until = o.Now + 91*86400 },
+		"after the seal's end": func(o *Order) { o.Now = ofdtest.End + 86400 },
+	} {
+		o := order
+		change(&o)
+		if _, err := Make(original, o, s); err == nil {
+			t.Errorf("%s: Make succeeded", name)
+		}
+	}
+}
+
+func TestEveryPageIsMarked(t *testing.T) {
+	s := newSealer(t, 4)
+	files := issue(s, document().
+		With("Doc_0/Document.xml", []byte(`<Document><Pages><Page BaseLoc="Pages/Page_0/Content.xml"/><Page BaseLoc="2.xml"/></Pages></Document>`)).
+		With("Doc_0/2.xml", []byte("<?xml version='1.0' encoding='GBK'?><Page><Content>\xd6\xa4\xd5\xd5</Content></Page>")))
+	p := must(ofd.Open(must(Make(must(files.Zip()), order, s)), nil))
+	page := []string{"证照", authority, "入学登记", "2026-01-31 00:00:00"}
+	for path, texts := range map[string][]string{
+		ofdbuild.PageFile: page, "Doc_0/2.xml": page, "CopyRes.xml": {"宋体"}, "Doc_0/Signs/Sign_0/Signature.xml": {stamp},
+	} {
+		for _, text := range texts {
+			if data, _ := p.File("/" + path); !bytes.Contains(data, []byte(text)) {
+				t.Errorf("%s lacks %q", path, text)
+			}
+		}
+	}
+	const value = "Doc_0/Signs/Sign_0/SignedValue.dat"
+	if data, _ := p.File("/" + value); bytes.Equal(data, files.Data(value)) {
+		t.Error("the copy contains the original's signature")
+	}
+}
+
+func TestLongValuesContinueOnMarkedPages(t *testing.T) {
+	pages := layOut([]string{"加", "注"}, []ofd.Item{{Name: "经营范围", Value: strings.Repeat("餐", 2000)}})
+	unmarked := slices.ContainsFunc(pages, func(page string) bool { return !strings.Contains(page, "<6ce8>") })
+	if n := strings.Count(strings.Join(pages, ""), "9910"); len(pages) != 2 || n != 2000 || unmarked {
+		t.Errorf("layOut = %d pages, %d characters, unmarked %v; want 2, 2000, false", len(pages), n, unmarked)
+	}
+}
+
+func FuzzCause(f *testing.F) {
+	f.Add(order.Cause)
+	f.Add(strings.Repeat("事", ask.MaxPurpose))
+	f.Fuzz(func(t *testing.T, text string) {
+		if c, ok := ParseCause(text); ok && c.String() != text {
+			t.Errorf("ParseCause(%q) = %q", text, c)
+		}
+		want := Cause{"MO", authority, text, ask.NewID()}
+		if got, _ := ParseCause(want.String()); got != want && text != "" && !strings.Contains(text, "\n") {
+			t.Errorf("ParseCause = %q, want %q", got, want)
+		}
+	})
+}
+
+func FuzzPage(f *testing.F) {
+	s := newSealer(f, 4)
+	f.Add([]byte("<Page><Area><PhysicalBox>0 0 85 54</PhysicalBox></Area></Page>"))
+	f.Fuzz(func(t *testing.T, page []byte) {
+		if _, err := Make(must(issue(s, document().With(ofdbuild.PageFile, page)).Zip()), order, s); err != nil && !errors.Is(err, ErrOriginal) {
+			t.Error(err)
+		}
+	})
+}
+
+func FuzzPDF(f *testing.F) {
+	s, o := newSealer(f, 4), order
+	o.Format = PDF
+	f.Add(must(Make(must(issue(s, document()).Zip()), o, s)))
+	f.Fuzz(func(t *testing.T, file []byte) {
+		if _, err := pdfcopy.Read(file, nil); err == nil && len(bytes.Trim(pdfcopy.Slot(file), "0123456789abcdefABCDEF ")) > 0 {
+			t.Error("Read accepted other bytes in the slot")
+		}
+	})
+}
+
+func TestCosignerCannotAddContent(t *testing.T) {
+	s, a := newSealer(t, 4), ofdtest.NewAuthority(t, authority)
+	a.Signer = a.Issue(t, certs.Template{CommonName: "Cosigner", NotBefore: ofdtest.Begin, NotAfter: ofdtest.End})
+	s.Originals = []*certs.Certificate{a.Signer.Certificate}
+	good := issue(s, document())
+	for want, files := range map[error]ofdbuild.Files{nil: good, ErrOriginal: good.With("Doc_0/more.xml", []byte("<Page/>"))} {
+		if _, err := Make(must(issue(sealerOf(t, a.Signer, a.Maker, 4), files).Zip()), order, s); !errors.Is(err, want) {
+			t.Errorf("Make = %v, want %v", err, want)
+		}
+	}
+}
+
+func FuzzOriginalField(f *testing.F) {
+	s := newSealer(f, 4)
+	item := ofd.OriginalItem(&ofd.Signature{Signer: must(certs.Parse(s.Certificate)), SigningTime: 1})
+	for _, value := range []string{item.Value, "0" + item.Value[1:], "1 AAAA", ""} {
+		f.Add(value)
+	}
+	f.Fuzz(func(t *testing.T, value string) {
+		c, err := ofd.Read(must(issue(s, document("JZJZZSY", "贷款", item.Name, html.EscapeString(value))).Zip()), nil)
+		if err == nil && (c.Original == nil || c.Original.Issued <= 0) {
+			t.Error("Read ignored the field")
+		}
+	})
+}

@@ -1,0 +1,176 @@
+package certs
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"golang.org/x/crypto/cryptobyte"
+	"golang.org/x/crypto/cryptobyte/asn1"
+
+	"github.com/hutong-project/hutong/trust/encoding/charset"
+	"github.com/hutong-project/hutong/trust/encoding/der"
+)
+
+// A Name is an X.509 name in canonical DER (docs/formats/certificates.md), so equivalent names compare equal. Strings become
+// UTF8String, ASCII letters become lower case, and whitespace is trimmed and collapsed. No Unicode tables are used, so all builds
+// agree.
+type Name string
+
+// emptyName never matches an issuer.
+const emptyName Name = "\x30\x00"
+
+// NameOf returns the canonical form of a DER name. It returns a malformed name unchanged.
+func NameOf(raw []byte) Name {
+	parts, ok := canonicalRDNs(raw, foldedText)
+	if !ok {
+		return Name(raw)
+	}
+	return Name(der.Sequence(parts...))
+}
+
+// SameName reports whether two DER names have the same RDNs in any order, even if one uses GB 18030. It is for structures that
+// re-encode a name. Certificates are compared by Name.
+func SameName(a, b []byte) bool {
+	ours, ok := canonicalRDNs(a, anyText)
+	theirs, ok2 := canonicalRDNs(b, anyText)
+	slices.SortFunc(ours, bytes.Compare)
+	slices.SortFunc(theirs, bytes.Compare)
+	return ok && ok2 && len(ours) > 0 && slices.EqualFunc(ours, theirs, bytes.Equal)
+}
+
+// canonicalRDNs returns the re-encoded relative distinguished names in order. It skips empty ones, which occur in practice.
+func canonicalRDNs(raw []byte, read stringDecoder) (parts [][]byte, ok bool) {
+	input := cryptobyte.String(raw)
+	var list cryptobyte.String
+	if !input.ReadASN1(&list, asn1.SEQUENCE) || !input.Empty() {
+		return nil, false
+	}
+	for !list.Empty() {
+		var set cryptobyte.String
+		if !list.ReadASN1(&set, asn1.SET) {
+			return nil, false
+		}
+		if set.Empty() {
+			continue
+		}
+		part, ok := canonicalRDN(set, read)
+		if !ok {
+			return nil, false
+		}
+		parts = append(parts, part)
+	}
+	return parts, true
+}
+
+// canonicalRDN re-encodes one RDN and sorts its attributes by their new encoding, as DER requires.
+func canonicalRDN(set cryptobyte.String, read stringDecoder) (raw []byte, ok bool) {
+	var attributes [][]byte
+	for !set.Empty() {
+		oid, tag, value, ok := readAttribute(&set)
+		if !ok {
+			return nil, false
+		}
+		if utf, ok := read(tag, value); ok {
+			tag, value = asn1.UTF8String, utf
+		}
+		var b cryptobyte.Builder
+		b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) {
+			b.AddASN1ObjectIdentifier(oid)
+			b.AddASN1(tag, func(b *cryptobyte.Builder) { b.AddBytes(value) })
+		})
+		whole, err := b.Bytes()
+		if err != nil {
+			return nil, false
+		}
+		attributes = append(attributes, whole)
+	}
+	slices.SortFunc(attributes, bytes.Compare)
+	return der.Set(attributes...), true
+}
+
+// String types that cryptobyte does not define.
+const (
+	numericString   asn1.Tag = 18
+	visibleString   asn1.Tag = 26
+	universalString asn1.Tag = 28
+	bmpString       asn1.Tag = 30
+)
+
+// A stringDecoder converts an attribute value to UTF-8. It reports false if it cannot.
+type stringDecoder func(tag asn1.Tag, value []byte) (utf []byte, ok bool)
+
+// foldedText is the stringDecoder for names in certificates and CRLs.
+func foldedText(tag asn1.Tag, value []byte) (utf []byte, ok bool) {
+	utf, ok = text(tag, value)
+	return fold(utf), ok
+}
+
+// anyText is like text, but falls back to GB 18030.
+func anyText(tag asn1.Tag, value []byte) (utf []byte, ok bool) {
+	if utf, ok = text(tag, value); ok || !slices.Contains(stringTypes, tag) || tag == bmpString {
+		return utf, ok
+	}
+	decoded, ok := charset.Decode(value)
+	return []byte(decoded), ok
+}
+
+// text converts a string of any ASN.1 type to UTF-8. It reports false for other types and for invalid encodings.
+func text(tag asn1.Tag, value []byte) (utf []byte, ok bool) {
+	switch tag {
+	case asn1.UTF8String, asn1.PrintableString, asn1.T61String, asn1.IA5String, numericString, visibleString:
+		return value, utf8.Valid(value)
+	case bmpString:
+		return fromUTF16(value)
+	case universalString:
+		for ; len(value) >= 4; value = value[4:] {
+			r := binary.BigEndian.Uint32(value)
+			if r > utf8.MaxRune || !utf8.ValidRune(rune(r)) {
+				return nil, false
+			}
+			utf = utf8.AppendRune(utf, rune(r))
+		}
+		return utf, len(value) == 0
+	}
+	return nil, false
+}
+
+func fromUTF16(value []byte) (utf []byte, ok bool) {
+	for ; len(value) >= 2; value = value[2:] {
+		r := rune(binary.BigEndian.Uint16(value))
+		if utf16.IsSurrogate(r) {
+			if len(value) < 4 {
+				return nil, false
+			}
+			value = value[2:]
+			if r = utf16.DecodeRune(r, rune(binary.BigEndian.Uint16(value))); r == utf8.RuneError {
+				return nil, false
+			}
+		}
+		utf = utf8.AppendRune(utf, r)
+	}
+	return utf, len(value) == 0
+}
+
+// fold lower-cases ASCII letters, trims whitespace and collapses each inner run to one space. Whitespace is U+0020 and U+0009 to
+// U+000D.
+func fold(text []byte) []byte {
+	folded := make([]byte, 0, len(text))
+	blank := false
+	for _, c := range text {
+		if c == ' ' || '\t' <= c && c <= '\r' {
+			blank = len(folded) > 0
+			continue
+		}
+		if blank {
+			folded, blank = append(folded, ' '), false
+		}
+		if 'A' <= c && c <= 'Z' {
+			c += 'a' - 'A'
+		}
+		folded = append(folded, c)
+	}
+	return folded
+}

@@ -1,0 +1,129 @@
+package certs
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+// KeyUsage is the set of purposes in the keyUsage extension (RFC 5280, 4.2.1.3), first bit lowest.
+type KeyUsage uint16
+
+// Key usages.
+const (
+	DigitalSignature KeyUsage = 1 << iota
+	NonRepudiation            // also called contentCommitment
+	KeyEncipherment
+	DataEncipherment
+	KeyAgreement
+	KeyCertSign
+	CRLSign
+	EncipherOnly
+	DecipherOnly
+)
+
+const (
+	signingUsages    = DigitalSignature | NonRepudiation
+	encryptingUsages = KeyEncipherment | DataEncipherment | KeyAgreement | EncipherOnly | DecipherOnly
+)
+
+// A Certificate is a parsed X.509 certificate. Its fields are read-only.
+type Certificate struct {
+	Raw        []byte // the whole DER
+	RawIssuer  []byte // DER of the issuer's name
+	RawSubject []byte // DER of the subject's name
+	RawSPKI    []byte // the SubjectPublicKeyInfo as encoded
+
+	// SerialDER is the serial number as a DER INTEGER with tag and length. It is normalized to the minimal encoding, so a CRL entry matches
+	// its certificate even if the CA padded one of them.
+	SerialDER  []byte
+	SerialText string // the serial's bytes in lower-case hexadecimal
+
+	// SubjectText and IssuerText are for display: RFC 4514 order, at most 512 bytes, printable characters only. Do not log them, because a
+	// subject can name a person.
+	SubjectText string
+	IssuerText  string
+
+	NotBefore trust.Time // inclusive
+	NotAfter  trust.Time // inclusive
+
+	CA      bool // basicConstraints has cA
+	PathLen int  // maximum number of CAs between this CA and an end entity; −1 if unlimited
+
+	KeyUsage                KeyUsage // 0 if the extension is absent
+	KeyUsagePresent         bool     // whether the extension is present
+	ExtendedKeyUsage        []string // dotted OIDs; empty if the extension is malformed
+	ExtendedKeyUsagePresent bool     // whether the extension is present
+	SubjectKeyID            []byte   // nil if absent
+	AuthorityKeyID          []byte   // nil if absent
+
+	// Defects describes, for operators, deviations from the standards that do not affect the signed content.
+	Defects []string
+
+	envelope
+	key      publicKey
+	orgCode  string
+	critical []string // critical extensions that this package does not understand
+	digest   trust.Digest
+	sha256   [sha256.Size]byte
+	keyID    trust.KeyID
+	issuer   Name
+	subject  Name
+}
+
+// Digest returns the SM3 of the certificate's DER.
+func (c *Certificate) Digest() trust.Digest { return c.digest }
+
+// SHA256 returns the SHA-256 of the certificate's DER, which identifies it in partners' COSE formats.
+func (c *Certificate) SHA256() [32]byte { return c.sha256 }
+
+// KeyID returns the SM3 of the SubjectPublicKeyInfo as encoded in the certificate.
+func (c *Certificate) KeyID() trust.KeyID { return c.keyID }
+
+// SigningKey returns the SM3 of the canonical SubjectPublicKeyInfo. All certificates for one key have the same SigningKey.
+func (c *Certificate) SigningKey() trust.KeyID { return c.key.id }
+
+// SubjectDigest returns the SM3 of the subject name's DER, by which a trust list can name an end entity.
+func (c *Certificate) SubjectDigest() trust.Digest { return sm3.Sum(c.RawSubject) }
+
+// Subject returns the canonical subject name.
+func (c *Certificate) Subject() Name { return c.subject }
+
+// Issuer returns the canonical issuer name.
+func (c *Certificate) Issuer() Name { return c.issuer }
+
+// OrganizationCode returns the code in extension 1.2.156.10260.4.1.4 (组织机构代码 or 统一社会信用代码), or "".
+func (c *Certificate) OrganizationCode() string { return c.orgCode }
+
+// Algorithm returns the only algorithm with which the key may verify credentials, or false if there is none.
+func (c *Certificate) Algorithm() (Algorithm, bool) { return c.key.algorithm() }
+
+// SM2Key returns the certificate's key, or nil if it is not an SM2 key.
+func (c *Certificate) SM2Key() *sm2sig.PublicKey { return c.key.sm2 }
+
+// Verify reports whether signature is valid for message under the certificate's key. SM2 (default user ID) and ES256 signatures are r ‖
+// s in 64 bytes. PS256 is RSASSA-PSS with SHA-256 and a 32-byte salt. Verify returns false if alg is not the key's algorithm.
+func (c *Certificate) Verify(alg Algorithm, message, signature []byte) bool {
+	return c.key.verify(alg, message, signature)
+}
+
+func (c *Certificate) checkCritical() error {
+	if len(c.critical) > 0 {
+		return fmt.Errorf("%w: %s", ErrCriticalExtension, strings.Join(c.critical, ", "))
+	}
+	return nil
+}
+
+// InForce reports whether t is within the validity period, including both ends.
+func (c *Certificate) InForce(t trust.Time) bool { return c.NotBefore <= t && t <= c.NotAfter }
+
+func (c *Certificate) computeDigests() {
+	c.digest = sm3.Sum(c.Raw)
+	c.sha256 = sha256.Sum256(c.Raw)
+	c.keyID = trust.KeyID(sm3.Sum(c.RawSPKI))
+	c.issuer, c.subject = NameOf(c.RawIssuer), NameOf(c.RawSubject)
+}

@@ -1,0 +1,194 @@
+package certs
+
+import (
+	"errors"
+	"fmt"
+
+	"golang.org/x/crypto/cryptobyte"
+	"golang.org/x/crypto/cryptobyte/asn1"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+// MaxCRLSize is the maximum size of a DER CRL in bytes. It allows about 900,000 entries with reason codes.
+const MaxCRLSize = 32 << 20
+
+// A CRL is a CA's certificate revocation list (RFC 5280, section 5). It is read-only and safe for concurrent use.
+type CRL struct {
+	Raw       []byte // the whole DER
+	RawIssuer []byte // DER of the issuer's name
+
+	// IssuerText is for display: RFC 4514 order, printable characters only.
+	IssuerText string
+
+	// Part is the raw issuingDistributionPoint of a partitioned CRL. It is nil if the CRL covers all of the CA's certificates.
+	Part []byte
+
+	// Number is the decimal CRL number without leading zeros, or "" if absent.
+	Number string
+
+	ThisUpdate     trust.Time // when the CA issued the CRL
+	NextUpdate     trust.Time // when the next CRL is due; always after ThisUpdate
+	AuthorityKeyID []byte     // nil if absent
+	Len            int        // number of distinct certificates
+
+	// Defects describes, for operators, deviations from the standard that do not affect the meaning.
+	Defects []string
+
+	envelope
+	entries  cryptobyte.String        // content of revokedCertificates
+	repeated map[string]*RevokedEntry // merged entries for duplicate serial numbers, by SerialDER
+	content  trust.Digest
+	issuer   Name
+}
+
+// Issuer returns the canonical issuer name.
+func (c *CRL) Issuer() Name { return c.issuer }
+
+// Content returns the SM3 of the signed part. It stays the same if the CA signs the CRL again, although SM2 signatures are randomized.
+func (c *CRL) Content() trust.Digest { return c.content }
+
+// ParseCRL parses a DER CRL. The error is a *trust.Refusal: TooLarge before parsing, or Malformed with the name of the field.
+//
+// It accepts full and partitioned CRLs for a CA's own certificates. It rejects delta CRLs, indirect CRLs and unknown critical
+// extensions. nextUpdate is required. The CRL number is optional, because some CAs omit it. Duplicate entries are merged into the most
+// severe one.
+//
+// The CRL retains der, which the caller must not modify. Parsing temporarily needs eight more bytes per entry.
+func ParseCRL(der []byte) (*CRL, error) {
+	if len(der) > MaxCRLSize {
+		return nil, trust.Refuse(trust.TooLarge, "CRL of %d bytes, want at most %d", len(der), MaxCRLSize)
+	}
+	c, err := parseCRL(der)
+	if err != nil {
+		return nil, trust.Refuse(trust.Malformed, "CRL: %v", err)
+	}
+	return c, nil
+}
+
+func parseCRL(der []byte) (*CRL, error) {
+	if err := checkLength(der); err != nil {
+		return nil, err
+	}
+	c := &CRL{Raw: der}
+	if err := c.envelope.parse(der, "tbsCertList", c.parseTBS); err != nil {
+		return nil, err
+	}
+	c.content = sm3.Sum(c.rawTBS)
+	return c, nil
+}
+
+// checkLength gives specific errors for truncated CRLs and for trailing bytes.
+func checkLength(der []byte) error {
+	if len(der) < 2 || der[0] != 0x30 {
+		return errors.New("no SEQUENCE at the start")
+	}
+	header, length := 2, int(der[1])
+	if length >= 0x80 {
+		octets := length - 0x80
+		if octets == 0 || octets > 4 || len(der) < 2+octets {
+			return errors.New("no SEQUENCE of known length at the start")
+		}
+		header, length = 2+octets, 0
+		for _, b := range der[2:header] {
+			length = length<<8 | int(b)
+		}
+	}
+	switch have := len(der) - header; {
+	case have < length:
+		return fmt.Errorf("truncated: the header declares %d bytes, got %d", length, have)
+	case have > length:
+		return fmt.Errorf("%d bytes after its end", have-length)
+	}
+	return nil
+}
+
+func (c *CRL) parseTBS(tbs cryptobyte.String) (alg cryptobyte.String, err error) {
+	version := 1 // encodes version 2
+	if !tbs.ReadASN1(&tbs, asn1.SEQUENCE) {
+		return nil, errors.New("malformed tbsCertList")
+	}
+	first := !tbs.PeekASN1Tag(asn1.INTEGER)
+	if first {
+		c.Defects = append(c.Defects, "version 1, which has no extensions")
+	}
+	switch {
+	case !first && (!tbs.ReadASN1Integer(&version) || version != 1):
+		return nil, errors.New("malformed version, want 1 or 2")
+	case !tbs.ReadASN1(&alg, asn1.SEQUENCE):
+		return nil, errors.New("malformed signature algorithm")
+	case !tbs.ReadASN1Element((*cryptobyte.String)(&c.RawIssuer), asn1.SEQUENCE):
+		return nil, errors.New("malformed issuer")
+	}
+	if c.issuer = NameOf(c.RawIssuer); c.issuer == emptyName {
+		return nil, errors.New("the issuer's name is empty")
+	}
+	if err := c.readTimes(&tbs); err != nil {
+		return nil, err
+	}
+	if tbs.PeekASN1Tag(asn1.SEQUENCE) {
+		if !tbs.ReadASN1(&c.entries, asn1.SEQUENCE) {
+			return nil, errors.New("malformed revokedCertificates")
+		}
+		if c.entries.Empty() {
+			c.Defects = append(c.Defects, "revokedCertificates is present but empty")
+		}
+	}
+	// Read the extensions before the entries, so that a delta or indirect CRL is reported as such.
+	if first && !tbs.Empty() {
+		return nil, errors.New("extensions in a list of version 1")
+	}
+	if err := c.readExtensions(tbs); err != nil {
+		return nil, err
+	}
+	if c.IssuerText, err = nameText(c.RawIssuer); err != nil {
+		c.Defects = append(c.Defects, fmt.Sprintf("unreadable issuer name: %v", err))
+	}
+	return alg, c.checkEntries()
+}
+
+func (c *CRL) readTimes(tbs *cryptobyte.String) (err error) {
+	if c.ThisUpdate, err = readTime(tbs); err != nil {
+		return fmt.Errorf("reading thisUpdate: %w", err)
+	}
+	if !tbs.PeekASN1Tag(asn1.UTCTime) && !tbs.PeekASN1Tag(asn1.GeneralizedTime) {
+		return errors.New("no nextUpdate")
+	}
+	if c.NextUpdate, err = readTime(tbs); err != nil {
+		return fmt.Errorf("reading nextUpdate: %w", err)
+	}
+	if c.ThisUpdate <= 0 || c.NextUpdate <= c.ThisUpdate {
+		return fmt.Errorf("nextUpdate %s is not after thisUpdate %s, or thisUpdate is not after 1970", c.NextUpdate, c.ThisUpdate)
+	}
+	return nil
+}
+
+// ErrNotCRLSigner is returned when the issuer may not sign CRLs. An issuer with keyUsage needs cRLSign, and one without must be a CA.
+// Some CAs sign CRLs with a separate key that has a non-CA certificate.
+var ErrNotCRLSigner = errors.New("issuer may not sign CRLs")
+
+// CheckSignatureFrom checks that ca is the CRL's named issuer, may sign CRLs, and made the signature. It does not check time or
+// revocation. The errors are ErrIssuerName, ErrNotCRLSigner, ErrCriticalExtension and ErrSignature.
+func (c *CRL) CheckSignatureFrom(ca *Certificate) error {
+	if c.Issuer() != ca.subject {
+		return ErrIssuerName
+	}
+	if !ca.CA && !ca.KeyUsagePresent {
+		return fmt.Errorf("%w: it is not marked as a CA", ErrNotCRLSigner)
+	}
+	if ca.KeyUsagePresent && ca.KeyUsage&CRLSign == 0 {
+		return fmt.Errorf("%w: its key usage lacks cRLSign", ErrNotCRLSigner)
+	}
+	if err := ca.checkCritical(); err != nil {
+		return err
+	}
+	if c.signatureAlg.verify(ca.key, c.rawTBS, c.signature) {
+		return nil
+	}
+	if rs, _ := sm2sig.Normalize(c.signature); ca.key.sm2.SignedWithoutID(c.rawTBS, rs) {
+		return fmt.Errorf("%w: the CA signed with an empty user ID and must use 1234567812345678 (OpenSSL: -sigopt distid:1234567812345678)", ErrSignature)
+	}
+	return ErrSignature
+}

@@ -1,0 +1,90 @@
+package certs_test
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/emmansun/gmsm/smx509"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/trusttest/conformance"
+)
+
+// TestConformanceCRLs compares the entry count and signature check of every CRL with the library. Rejections must give a reason.
+func TestConformanceCRLs(t *testing.T) {
+	root := conformance.Dir(t)
+	var cas []*certs.Certificate
+	read := 0
+	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		if ext := filepath.Ext(path); err != nil || d.IsDir() || ext != ".pem" && ext != ".crt" && ext != ".cer" {
+			return err
+		}
+		data, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		if all, err := certs.ParsePEM(data); err == nil {
+			cas = append(cas, all...)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() || filepath.Ext(path) != ".crl" {
+			return err
+		}
+		read++
+		data, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		compareCRL(t, filepath.Base(path), data, cas)
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if read == 0 {
+		t.Log("the conformance data has no CRL: there is nothing to compare")
+	}
+}
+
+func compareCRL(t *testing.T, name string, data []byte, cas []*certs.Certificate) {
+	t.Helper()
+	der, err := certs.CRLFromFile(data)
+	if err != nil {
+		t.Errorf("%s: %v", name, err)
+		return
+	}
+	crl, err := certs.ParseCRL(der)
+	if err != nil {
+		if _, rejected := trust.AsRefusal(err); !rejected {
+			t.Errorf("%s: ParseCRL = %v, want a refusal", name, err)
+		}
+		t.Logf("%s: %v", name, err)
+		return
+	}
+	t.Logf("%s: %s, number %s, %d entries, part %x, defects %q", name, crl.IssuerText, crl.Number, crl.Len, crl.Part, crl.Defects)
+	other, err := smx509.ParseRevocationList(der)
+	if err != nil {
+		t.Logf("%s: the library refuses it: %v", name, err)
+		return
+	}
+	if len(other.RevokedCertificateEntries) != crl.Len {
+		t.Errorf("%s: %d entries, the library has %d", name, crl.Len, len(other.RevokedCertificateEntries))
+	}
+	for _, ca := range cas {
+		issuer, err := smx509.ParseCertificate(ca.Raw)
+		if err != nil || string(ca.RawSubject) != string(crl.RawIssuer) {
+			continue
+		}
+		if ours, theirs := crl.CheckSignatureFrom(ca), other.CheckSignatureFrom(issuer); (ours == nil) != (theirs == nil) {
+			t.Errorf("%s under %s: CheckSignatureFrom = %v, the library says %v", name, ca.SubjectText, ours, theirs)
+		}
+	}
+}

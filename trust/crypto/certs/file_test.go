@@ -1,0 +1,47 @@
+package certs_test
+
+import (
+	"encoding/base64"
+	"encoding/pem"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+)
+
+// All file encodings give the same certificate, and other files get a specific error.
+func TestParseFile(t *testing.T) {
+	a := newRoot(t, caTemplate("A", -1))
+	block := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.Raw})
+	encoded := base64.StdEncoding.EncodeToString(a.Raw)
+	const mark = "\xef\xbb\xbf"
+	for name, file := range map[string][]byte{
+		"PEM": block, "PEM with a mark of byte order": append([]byte(mark), block...), "PEM with text": append([]byte("subject=A\n"), block...),
+		"DER": a.Raw, "base64": []byte(encoded), "base64 in lines": []byte(mark + encoded[:64] + "\r\n" + encoded[64:] + "\r\n"),
+	} {
+		if all, err := certs.ParseFile(file); err != nil || len(all) != 1 || all[0].Digest() != a.Digest() {
+			t.Errorf("ParseFile(%s) = %d certificates, %v, want the one", name, len(all), err)
+		}
+	}
+	bundle := sequence(oid(1, 2, 840, 113549, 1, 7, 2), element(0xa0, sequence(a.Raw)))
+	for name, c := range map[string]struct {
+		file []byte
+		says string
+	}{
+		"nothing":                       {nil, "neither PEM"},
+		"text":                          {[]byte("hello"), "neither PEM"},
+		"base64 with a wrong character": {[]byte(strings.Replace(encoded, encoded[40:41], "!", 1)), "neither PEM"},
+		"base64 that is cut off":        {[]byte(encoded[:len(encoded)/8*4]), "parsing a certificate"},
+		"base64 of something else":      {[]byte(base64.StdEncoding.EncodeToString([]byte("0 hello"))), "parsing a certificate"},
+		"DER with a byte behind it":     {append(slices.Clone(a.Raw), 0), "1 bytes after its end"},
+		"a PKCS #7 bundle":              {bundle, "openssl pkcs7"},
+		"a PKCS #7 bundle in PEM":       {pem.EncodeToMemory(&pem.Block{Type: "PKCS7", Bytes: bundle}), "openssl pkcs7"},
+		"more than is read":             {make([]byte, certs.MaxPEMSize+1), "want at most"},
+		"a key beside the certificate":  {append(slices.Clone(block), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: []byte{1}})...), "want CERTIFICATE"},
+	} {
+		if all, err := certs.ParseFile(c.file); err == nil || !strings.Contains(err.Error(), c.says) {
+			t.Errorf("ParseFile(%s) = %d certificates, %v, want an error with %q", name, len(all), err, c.says)
+		}
+	}
+}

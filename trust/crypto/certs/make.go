@@ -1,0 +1,164 @@
+package certs
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"math/big"
+	"net/netip"
+	"strconv"
+	"strings"
+
+	"crypto/x509/pkix"
+	stdasn1 "encoding/asn1"
+
+	"github.com/emmansun/gmsm/smx509"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+)
+
+// A Template describes a certificate to create.
+type Template struct {
+	CommonName   string
+	Organization string
+	Country      string // empty means CN
+
+	// OrganizationCode is an optional 统一社会信用代码 for extension 1.2.156.10260.4.1.4.
+	OrganizationCode string
+
+	NotBefore, NotAfter trust.Time
+
+	CA      bool
+	PathLen int // maximum number of CAs between this CA and an end entity; negative for no limit
+
+	ExtendedKeyUsage []string // object identifiers, dotted, such as TimeStamping; nil: no such extension
+	KeyUsage         KeyUsage // zero: signing, or for a CA signing certificates and CRLs
+	Hosts            []string // DNS names and IP addresses, as alternative names
+
+	Serial []byte // big-endian, positive, at most 20 bytes; nil for 16 random bytes
+}
+
+// SelfSigned creates a self-signed certificate: a root if t.CA is set, otherwise an end-entity certificate for pinning.
+func SelfSigned(rand io.Reader, t Template, key *sm2sig.PrivateKey) ([]byte, error) {
+	signed, err := t.fill(rand, key.Public())
+	if err != nil {
+		return nil, fmt.Errorf("making a self-signed certificate: %w", err)
+	}
+	signed.AuthorityKeyId = signed.SubjectKeyId
+	return create(rand, signed, signed, key.Public(), key)
+}
+
+// Issue creates a certificate for public. It fails if issuer is not a CA, if issuerKey does not match issuer, or if the issuer's path
+// length forbids the new certificate.
+func Issue(rand io.Reader, t Template, public *sm2sig.PublicKey, issuer *Certificate, issuerKey *sm2sig.PrivateKey) ([]byte, error) {
+	signed, err := t.fill(rand, public)
+	switch {
+	case err != nil:
+	case !issuer.CA || issuer.KeyUsagePresent && issuer.KeyUsage&KeyCertSign == 0:
+		err = ErrNotCA
+	case issuer.key.sm2 == nil || issuer.key.sm2.ID() != issuerKey.Public().ID():
+		err = errors.New("the signing key is not the one in the issuer's certificate")
+	case t.CA && issuer.PathLen == 0:
+		err = fmt.Errorf("%w for a CA: its path length is 0", ErrNotCA)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("issuing a certificate: %w", err)
+	}
+	parent := &smx509.Certificate{RawSubject: issuer.RawSubject, SubjectKeyId: issuer.SubjectKeyID}
+	signed.AuthorityKeyId = issuer.SubjectKeyID
+	return create(rand, signed, parent, public, issuerKey)
+}
+
+func create(rand io.Reader, t, parent *smx509.Certificate, public *sm2sig.PublicKey, key *sm2sig.PrivateKey) ([]byte, error) {
+	spki, err := smx509.ParsePKIXPublicKey(public.Bytes())
+	if err != nil {
+		return nil, fmt.Errorf("making a certificate: %w", err)
+	}
+	der, err := smx509.CreateCertificate(rand, t, parent, spki, key.CryptoSigner())
+	if err != nil {
+		return nil, fmt.Errorf("making a certificate: %w", err)
+	}
+	return der, nil
+}
+
+func (t Template) fill(rand io.Reader, public *sm2sig.PublicKey) (*smx509.Certificate, error) {
+	if t.CommonName == "" {
+		return nil, errors.New("the common name is empty")
+	}
+	if t.NotAfter <= t.NotBefore {
+		return nil, fmt.Errorf("the validity ends at %v, which is not after its start %v", t.NotAfter, t.NotBefore)
+	}
+	serial, err := t.serial(rand)
+	if err != nil {
+		return nil, err
+	}
+	name := pkix.Name{CommonName: t.CommonName, Country: []string{"CN"}}
+	if t.Country != "" {
+		name.Country = []string{t.Country}
+	}
+	if t.Organization != "" {
+		name.Organization = []string{t.Organization}
+	}
+	keyID := public.ID()
+	c := &smx509.Certificate{SerialNumber: serial, Subject: name, NotBefore: t.NotBefore.Std(), NotAfter: t.NotAfter.Std(),
+		BasicConstraintsValid: true, MaxPathLen: -1, SubjectKeyId: keyID[:20], SignatureAlgorithm: smx509.SM2WithSM3,
+		KeyUsage: smx509.KeyUsageDigitalSignature | smx509.KeyUsageContentCommitment}
+	if t.CA {
+		c.IsCA = true
+		c.KeyUsage = smx509.KeyUsageCertSign | smx509.KeyUsageCRLSign
+		if t.PathLen >= 0 {
+			c.MaxPathLen, c.MaxPathLenZero = t.PathLen, t.PathLen == 0
+		}
+	}
+	if t.KeyUsage != 0 {
+		c.KeyUsage = smx509.KeyUsage(t.KeyUsage)
+	}
+	for _, host := range t.Hosts {
+		if ip, err := netip.ParseAddr(host); err == nil {
+			c.IPAddresses = append(c.IPAddresses, ip.AsSlice())
+		} else {
+			c.DNSNames = append(c.DNSNames, host)
+		}
+	}
+	for _, purpose := range t.ExtendedKeyUsage {
+		var oid stdasn1.ObjectIdentifier
+		for arc := range strings.SplitSeq(purpose, ".") {
+			n, err := strconv.Atoi(arc)
+			if err != nil {
+				return nil, fmt.Errorf("extended key usage %.60q is not an object identifier", purpose)
+			}
+			oid = append(oid, n)
+		}
+		c.UnknownExtKeyUsage = append(c.UnknownExtKeyUsage, oid)
+	}
+	if t.OrganizationCode != "" {
+		if _, ok := organizationCode([]byte(t.OrganizationCode)); !ok {
+			return nil, errors.New("the organization code has characters other than letters, digits and hyphens")
+		}
+		value, err := stdasn1.MarshalWithParams(t.OrganizationCode, "printable")
+		if err != nil {
+			return nil, fmt.Errorf("encoding the organization code: %w", err)
+		}
+		c.ExtraExtensions = []pkix.Extension{{Id: stdasn1.ObjectIdentifier{1, 2, 156, 10260, 4, 1, 4}, Value: value}}
+	}
+	return c, nil
+}
+
+func (t Template) serial(rand io.Reader) (*big.Int, error) {
+	raw := bytes.Clone(t.Serial)
+	if raw == nil {
+		raw = make([]byte, 16)
+		if _, err := io.ReadFull(rand, raw); err != nil {
+			return nil, fmt.Errorf("generating a serial number: %w", err)
+		}
+		raw[0] &= 0x7f // no sign byte in DER
+		raw[0] |= 0x40 // no leading zero
+	}
+	serial := new(big.Int).SetBytes(raw)
+	if serial.Sign() == 0 || len(raw) > 20 {
+		return nil, fmt.Errorf("serial number of %d bytes, want a positive number of at most 20", len(raw))
+	}
+	return serial, nil
+}

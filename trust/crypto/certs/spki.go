@@ -1,0 +1,99 @@
+package certs
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rsa"
+	stdasn1 "encoding/asn1"
+	"errors"
+	"fmt"
+	"math/big"
+
+	"golang.org/x/crypto/cryptobyte"
+	"golang.org/x/crypto/cryptobyte/asn1"
+
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+)
+
+// Bounds on usable RSA keys. Smaller moduli are too weak and larger ones too slow. The other rules follow FIPS 186-5, sections 5.1 and
+// 5.4. The standard library's own bounds depend on process settings, but are never narrower.
+const (
+	minRSABits     = 2048
+	maxRSABits     = 8192
+	minRSAExponent = 1<<16 + 1
+	maxRSAExponent = 1<<31 - 1
+)
+
+// OIDs of key algorithms and curves.
+const (
+	oidRSA          = "1.2.840.113549.1.1.1"
+	oidEC           = "1.2.840.10045.2.1"
+	oidSM2Curve     = "1.2.156.10197.1.301"
+	oidSM2Signature = "1.2.156.10197.1.301.1"
+)
+
+var curves = map[string]elliptic.Curve{
+	"1.2.840.10045.3.1.7": elliptic.P256(), "1.3.132.0.34": elliptic.P384(), "1.3.132.0.35": elliptic.P521(),
+}
+
+// parseKey parses a SubjectPublicKeyInfo. An unusable key is only a defect, so the certificate can still be displayed and identified.
+func parseKey(spki []byte) (key publicKey, defects []string) {
+	if own, err := sm2sig.ParsePublicKey(spki); err == nil { // fast path: a canonical SM2 key
+		return publicKey{sm2: own}, nil
+	}
+	key, defect, err := readKey(spki)
+	if err != nil {
+		return publicKey{}, []string{fmt.Sprintf("unusable public key: %v", err)}
+	}
+	if defect != "" {
+		defects = []string{defect}
+	}
+	return key, defects
+}
+
+func readKey(spki cryptobyte.String) (key publicKey, defect string, err error) {
+	var content, identifier cryptobyte.String
+	var algorithm, curve stdasn1.ObjectIdentifier
+	var data []byte
+	if !spki.ReadASN1(&content, asn1.SEQUENCE) || !spki.Empty() || !content.ReadASN1(&identifier, asn1.SEQUENCE) ||
+		!identifier.ReadASN1ObjectIdentifier(&algorithm) || !content.ReadASN1BitStringAsBytes(&data) || !content.Empty() {
+		return key, "", errors.New("malformed SubjectPublicKeyInfo")
+	}
+	parameters := identifier
+	named := identifier.ReadASN1ObjectIdentifier(&curve) && identifier.Empty()
+	switch id := algorithm.String(); {
+	case id == oidRSA && string(parameters) == string(stdasn1.NullBytes):
+		key.rsa, err = readRSA(data)
+	case id == oidEC && named && curve.String() == oidSM2Curve:
+		defect = "non-canonical encoding of the public key"
+		key.sm2, err = sm2sig.FromPoint(data)
+	case id == oidEC && named && curve.String() == oidSM2Signature:
+		defect = "public key names the SM2 signature as its curve"
+		key.sm2, err = sm2sig.FromPoint(data)
+	case id == oidEC && named && curves[curve.String()] != nil:
+		key.ec, err = ecdsa.ParseUncompressedPublicKey(curves[curve.String()], data)
+	case id == oidSM2Curve, id == oidSM2Signature: // instead of id-ecPublicKey with a curve parameter
+		defect = "public key names the SM2 curve as its algorithm"
+		key.sm2, err = sm2sig.FromPoint(data)
+	default:
+		err = fmt.Errorf("algorithm %s or its parameters are not supported", id)
+	}
+	return key, defect, err
+}
+
+func readRSA(der cryptobyte.String) (*rsa.PublicKey, error) {
+	var content cryptobyte.String
+	n, e := new(big.Int), 0
+	if !der.ReadASN1(&content, asn1.SEQUENCE) || !der.Empty() || !content.ReadASN1Integer(n) || !content.ReadASN1Integer(&e) || !content.Empty() {
+		return nil, errors.New("malformed RSA key")
+	}
+	switch bits := n.BitLen(); {
+	case bits < minRSABits || bits > maxRSABits:
+		return nil, fmt.Errorf("RSA of %d bits, want %d to %d", bits, minRSABits, maxRSABits)
+	case bits%2 == 1 || n.Sign() < 0 || n.Bit(0) == 0:
+		return nil, errors.New("RSA with a modulus that is negative, even, or of an odd number of bits")
+	case e < minRSAExponent || e > maxRSAExponent || e%2 == 0:
+		return nil, fmt.Errorf("RSA with exponent %d, want an odd one from %d to %d", e, minRSAExponent, maxRSAExponent)
+	}
+	return &rsa.PublicKey{N: n, E: e}, nil
+}

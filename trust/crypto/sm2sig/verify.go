@@ -1,0 +1,107 @@
+package sm2sig
+
+import (
+	"github.com/emmansun/gmsm/sm2"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig/fixedbase"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+// RawSize is the length in bytes of a raw signature: r and s, 32 bytes each, big-endian.
+const RawSize = 64
+
+// maxDERSize is the length of the longest signature in DER: both integers with a leading zero byte.
+const maxDERSize = 72
+
+// Verify reports whether der is a valid signature of message under k. It accepts only a canonical DER SEQUENCE of r and s in [1, n−1].
+func (k *PublicKey) Verify(message, der []byte) bool {
+	if k == nil || k.point == nil || len(der) > maxDERSize {
+		return false
+	}
+	// ZA was precomputed when the key was parsed.
+	return k.verifyHash(sm3.Sum(k.za[:], message), der)
+}
+
+// verifyHash checks der against e = SM3(ZA ‖ M).
+func (k *PublicKey) verifyHash(e trust.Digest, der []byte) bool {
+	if table := k.table(); table != nil {
+		sig, ok := fixedbase.ParseDER(der)
+		if !ok {
+			return false
+		}
+		if outcome := table.Verify((*[32]byte)(&e), &sig); outcome != fixedbase.Undecided {
+			return outcome == fixedbase.Valid
+		}
+	}
+	return sm2.VerifyASN1(k.point, e[:], der)
+}
+
+// VerifyRaw reports whether rs is a valid signature of message under k. It accepts only the 64 bytes r ‖ s, both in [1, n−1].
+func (k *PublicKey) VerifyRaw(message, rs []byte) bool { return k.VerifyRawParts(nil, message, rs) }
+
+// VerifyRawParts is VerifyRaw for the message prefix ‖ rest. It saves the copy of a long message.
+func (k *PublicKey) VerifyRawParts(prefix, rest, rs []byte) bool {
+	if k == nil || k.point == nil || len(rs) != RawSize {
+		return false
+	}
+	return k.verifyRawHash(sm3.Sum(k.za[:], prefix, rest), rs)
+}
+
+// verifyRawHash checks the 64 bytes rs against e = SM3(ZA ‖ M).
+func (k *PublicKey) verifyRawHash(e trust.Digest, rs []byte) bool {
+	if table := k.table(); table != nil {
+		sig, ok := fixedbase.ParseRaw(rs)
+		if !ok {
+			return false
+		}
+		if outcome := table.Verify((*[32]byte)(&e), &sig); outcome != fixedbase.Undecided {
+			return outcome == fixedbase.Valid
+		}
+	}
+	return k.libraryRaw(e, rs)
+}
+
+// SignedWithoutID reports whether rs is valid under the empty user ID, which OpenSSL before 4.0 uses unless distid is set. Such
+// signatures are never accepted. Use this only to explain a failure.
+func (k *PublicKey) SignedWithoutID(message, rs []byte) bool {
+	if k == nil || k.point == nil || len(rs) != RawSize {
+		return false
+	}
+	curve := zaPrefix[len(zaPrefix)-4*32:]
+	za := sm3.Sum([]byte{0, 0}, curve, k.spki[len(spkiPrefix)+1:])
+	return k.libraryRaw(sm3.Sum(za[:], message), rs)
+}
+
+// libraryRaw verifies the 64 bytes rs against e using the library.
+func (k *PublicKey) libraryRaw(e trust.Digest, rs []byte) bool {
+	var buf [maxDERSize]byte
+	return sm2.VerifyASN1(k.point, e[:], appendDER(buf[:0], (*[RawSize]byte)(rs)))
+}
+
+// table returns k's table, or nil.
+func (k *PublicKey) table() *fixedbase.Table {
+	if known := k.known.Load(); known != nil {
+		return known.use()
+	}
+	return nil
+}
+
+// appendDER appends the DER of a raw signature. A zero integer is encoded as one zero byte and later fails the range check.
+func appendDER(dst []byte, rs *[RawSize]byte) []byte {
+	start := len(dst)
+	dst = append(dst, 0x30, 0)
+	for _, n := range [][]byte{rs[:RawSize/2], rs[RawSize/2:]} {
+		for len(n) > 1 && n[0] == 0 {
+			n = n[1:]
+		}
+		if n[0]&0x80 != 0 {
+			dst = append(dst, 0x02, byte(len(n)+1), 0)
+		} else {
+			dst = append(dst, 0x02, byte(len(n)))
+		}
+		dst = append(dst, n...)
+	}
+	dst[start+1] = byte(len(dst) - start - 2)
+	return dst
+}

@@ -1,0 +1,169 @@
+package atrest
+
+import (
+	"bytes"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"io"
+	"slices"
+	"testing"
+	"testing/iotest"
+
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func newKeys() *Keys { return must(NewKeys(must(sm2sig.Generate(rand.Reader)))) }
+
+func random(n int) []byte { return must(io.ReadAll(io.LimitReader(rand.Reader, int64(n)))) }
+
+func readStream(k *Keys, file []byte) ([]byte, error) {
+	r, err := k.NewReader(bytes.NewReader(file), "p")
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(r)
+}
+
+func wantRefused(t *testing.T, what any, k *Keys, file []byte, want error) {
+	t.Helper()
+	_, streamErr := readStream(k, file)
+	if _, err := k.Open(file, "p"); !errors.Is(err, want) || !errors.Is(streamErr, want) {
+		t.Fatalf("%v: Open = %v, Read = %v, want %v", what, err, streamErr, want)
+	}
+}
+
+func TestRoundTrip(t *testing.T) {
+	k := newKeys()
+	sizes := []int{chunkSize - 1, chunkSize, chunkSize + 1, 16 * chunkSize, 40*chunkSize + 7}
+	for n := range 300 {
+		sizes = append(sizes, n)
+	}
+	for _, n := range sizes {
+		plain, file := random(n), new(bytes.Buffer)
+		w := k.NewWriter(file, "p")
+		for part := range slices.Chunk(plain, 9001) {
+			must(w.Write(part))
+		}
+		must(0, w.Close())
+		r := bytes.NewReader(file.Bytes())
+		if !bytes.Equal(must(k.Open(file.Bytes(), "p")), plain) {
+			t.Fatalf("Open of %d bytes differs", n)
+		}
+		got := make([]byte, n/2)
+		if _, err := must(k.NewTable(r, r.Size(), "p")).ReadAt(got, int64(n/3)); !bytes.Equal(got, plain[n/3:][:n/2]) {
+			t.Fatalf("ReadAt in %d bytes differs: %v", n, err)
+		}
+		if err := errors.Join(iotest.TestReader(must(k.NewReader(r, "p")), plain), Scan(file)); err != nil {
+			t.Fatalf("%d bytes: %.200v", n, err)
+		}
+	}
+}
+
+func TestTampering(t *testing.T) {
+	k, plain := newKeys(), random(2*chunkSize+5)
+	small := k.Seal(plain[:100], "p")
+	for i := range small {
+		bad := bytes.Clone(small)
+		bad[i] ^= 1
+		wantRefused(t, i, k, bad, ErrAltered)
+		wantRefused(t, i, k, small[:max(i, len(magic))], ErrAltered)
+		if Scan(bytes.NewReader(bad)) == nil || Scan(bytes.NewReader(small[:i])) == nil {
+			t.Fatalf("Scan accepts a change or a cut at byte %d", i)
+		}
+	}
+	file, other := k.Seal(plain, "p"), k.Seal(plain, "p")
+	const a, b, c = HeaderSize, HeaderSize + frameSize, HeaderSize + 2*frameSize
+	changed := bytes.Clone(file[a : b-crcSize])
+	changed[9] ^= 1
+	forger := newKeys()
+	forger.all[0].prefix = k.all[0].prefix
+	for what, bad := range map[string][]byte{
+		"changed with a new CRC": slices.Concat(file[:a], appendCRC(changed, 0), file[b:]),
+		"reordered":              slices.Concat(file[:a], file[b:c], file[a:b], file[c:]),
+		"frame removed":          slices.Concat(file[:a], file[b:]),
+		"mark moved forward":     slices.Concat(file[:b], file[len(file)-markSize:]),
+		"spliced":                slices.Concat(file[:b], other[b:]),
+		"extended":               slices.Concat(file, []byte{0}),
+		"other purpose":          k.Seal(plain, "q"),
+		"forged":                 forger.Seal(plain, "p"),
+	} {
+		wantRefused(t, what, k, bad, ErrAltered)
+	}
+	wantRefused(t, "plain", k, plain, ErrPlain)
+}
+
+func TestKeys(t *testing.T) {
+	old, next := must(sm2sig.Generate(rand.Reader)), must(sm2sig.Generate(rand.Reader))
+	file, both := must(NewKeys(old)).Seal([]byte("x"), "p"), must(NewKeys(next, old))
+	must(both.Open(file, "p"))
+	must(must(NewKeys(next)).Open(both.Seal(nil, "p"), "p"))
+	wantRefused(t, "other key", must(NewKeys(next)), file, ErrKey)
+	wantRefused(t, "no key", nil, file, ErrKey)
+	wrong := newKeys()
+	copy(wrong.all[0].prefix, file[:checkAt])
+	wantRefused(t, "a holder derives another secret", wrong, file, ErrKey)
+}
+
+// The file was made from the format's page with OpenSSL, through Python's cryptography 48.
+func TestKnownAnswer(t *testing.T) {
+	file := must(hex.DecodeString("4855544f4e47534d3447434d000000010000000000000000104c7483013b8930" +
+		"000102030405060708090a0b0c0d0e0f1011121314151617e64bd9d153b67b60f518a37c9efa4d7240039c52" +
+		"0006a9e426d762e711270e8a10f5dc97cfd5e86ad1883d6a2a44a44c0000df2bd07a132712bef2274418975940e276777c8f"))
+	k := &Keys{[]secret{{file[:saltAt], [32]byte(must(hex.DecodeString("6d52ff06c7fd983916388a0c8a10d090b603e1b5b324325f1a0c25cd5e0d6bb1")))}}}
+	if got, err := k.Open(file, "p"); string(got) != "hutong" {
+		t.Errorf("Open = %q, %v, want hutong", got, err)
+	}
+}
+
+func TestJournal(t *testing.T) {
+	k, file := newKeys(), new(bytes.Buffer)
+	w := k.NewWriter(file, "p")
+	must(io.WriteString(w, "durable"))
+	must(0, w.Mark())
+	durable := file.Len() - markSize
+	must(io.WriteString(w, " and torn"))
+	must(0, w.Flush())
+	for i := range file.Len() {
+		bad := bytes.Clone(file.Bytes())
+		bad[i] ^= 1
+		got, err := k.OpenJournal(bad, "p")
+		if i < durable && !errors.Is(err, ErrAltered) || i >= durable && string(got) != "durable" {
+			t.Errorf("OpenJournal(byte %d changed, %d durable) = %q, %v", i, durable, got, err)
+		}
+	}
+	if got := must(k.OpenJournal(file.Bytes(), "p")); string(got) != "durable and torn" {
+		t.Errorf("OpenJournal = %q, want all", got)
+	}
+}
+
+func FuzzRead(f *testing.F) {
+	k, plain := &Keys{[]secret{{prefix: []byte(magic + "0123456789abcdef")}}}, []byte("the only content")
+	f.Add(k.Seal(plain, "p"))
+	f.Fuzz(func(t *testing.T, file []byte) {
+		scanErr := Scan(bytes.NewReader(file))
+		streamed, streamErr := readStream(k, file)
+		opened, err := k.Open(file, "p")
+		if (err == nil) != (streamErr == nil) || err == nil && (scanErr != nil || !bytes.Equal(opened, plain)) {
+			t.Fatalf("Open = %q, %v; Read = %v; Scan = %v", opened, err, streamErr, scanErr)
+		}
+		if got, _ := k.OpenJournal(bytes.Clone(file), "p"); !bytes.HasPrefix(plain, got) || !bytes.HasPrefix(plain, streamed) {
+			t.Fatalf("released %q and %q, want prefixes of %q", got, streamed, plain)
+		}
+	})
+}
+
+func BenchmarkWrite(b *testing.B) {
+	w, plain := newKeys().NewWriter(io.Discard, "p"), random(1<<20)
+	b.SetBytes(1 << 20)
+	for b.Loop() {
+		must(w.Write(plain))
+	}
+}

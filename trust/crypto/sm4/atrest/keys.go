@@ -1,0 +1,157 @@
+// Package atrest encrypts and authenticates stored data with SM4-GCM, in the format of docs/formats/encrypted-file.md.
+//
+// Each file has a key of its own, derived from a storage key, a random salt and the file's purpose. Only the private storage key yields
+// that key, so nobody else can forge a file. Readers release only authenticated bytes. They detect changed, reordered, foreign and
+// missing frames, except at the end of a journal. They cannot detect an older file with the same purpose.
+package atrest
+
+import (
+	"bytes"
+	"crypto/cipher"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+
+	"github.com/emmansun/gmsm/sm4"
+
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+var (
+	// ErrAltered is returned when data is damaged, truncated or forged, or was written for another purpose.
+	ErrAltered = errors.New("the encrypted data is altered")
+	// ErrKey is returned when the key of the data is missing. The data may be intact.
+	ErrKey = errors.New("keys.storage lacks the key of the encrypted data")
+	// ErrPlain is returned when data should be encrypted and is not.
+	ErrPlain = errors.New("the data is not encrypted although keys.storage is set")
+)
+
+// A header is magic ‖ key id ‖ check value ‖ salt ‖ tag ‖ CRC.
+const (
+	magic   = "HUTONGSM4GCM\x00\x00\x00\x01"
+	idAt    = len(magic)
+	checkAt = idAt + 8
+	saltAt  = checkAt + 8
+	tagAt   = saltAt + 24
+
+	// HeaderSize is the number of bytes before the first frame.
+	HeaderSize = tagAt + tagSize + crcSize
+)
+
+// Keys are the secrets of a list of storage keys. The first encrypts, and all decrypt. Keys are safe for concurrent use.
+// A nil *Keys means that encryption is off: it refuses encrypted data with ErrKey, and must not be given to a writer.
+type Keys struct{ all []secret }
+
+type secret struct {
+	prefix []byte // of its headers, up to the salt
+	root   [32]byte
+}
+
+// NewKeys derives the secrets, or returns nil for an empty list. No other function needs the private keys, so a later outage of their
+// holder has no effect. The errors are those of DeriveKey.
+func NewKeys(keys ...*sm2sig.PrivateKey) (*Keys, error) {
+	if len(keys) == 0 {
+		return nil, nil
+	}
+	k := new(Keys)
+	for _, key := range keys {
+		id := key.Public().ID()
+		root, err := key.DeriveKey("hutong/v1/storage")
+		if err != nil {
+			return nil, fmt.Errorf("opening storage key %s: %w", id.Short(), err)
+		}
+		check := sm3.HMAC(root[:], []byte("check"))
+		k.all = append(k.all, secret{append(append([]byte(magic), id[:8]...), check[:8]...), root})
+	}
+	return k, nil
+}
+
+// Current returns the first 16 hexadecimal digits of the id of the key that encrypts.
+func (k *Keys) Current() string { return hex.EncodeToString(k.all[0].prefix[idAt:checkAt]) }
+
+// Pseudonym returns 16 hexadecimal digits that replace a name. They change with the key that encrypts.
+func (k *Keys) Pseudonym(name string) string {
+	sum := sm3.HMAC(k.all[0].root[:], []byte("name"+name))
+	return hex.EncodeToString(sum[:8])
+}
+
+// KeyOf returns the key that the header at the start of data names, in the form of Current. It authenticates nothing. The error wraps
+// ErrPlain or ErrAltered.
+func KeyOf(data []byte) (string, error) {
+	// The CRC also recognizes a header whose magic is damaged.
+	intact := len(data) >= HeaderSize && hasCRC(append([]byte(magic), data[idAt:HeaderSize]...))
+	switch marked := bytes.HasPrefix(data, []byte(magic)); {
+	case marked && intact:
+		return hex.EncodeToString(data[idAt:checkAt]), nil
+	case marked || intact:
+		return "", alteredAt(0)
+	}
+	return "", ErrPlain
+}
+
+// Unfinished reports whether data is what a crash can leave of a new file: zeros, or a part of a header.
+func Unfinished(data []byte) bool {
+	return len(bytes.TrimLeft(data, "\x00")) == 0 || len(data) < HeaderSize && bytes.HasPrefix([]byte(magic), data[:min(len(data), idAt)])
+}
+
+// Check reports whether k fits the header at the start of data. Plain data fits a nil k. The error wraps ErrKey, ErrPlain or ErrAltered.
+func (k *Keys) Check(data []byte) error {
+	_, err := k.find(data)
+	if k == nil && errors.Is(err, ErrPlain) {
+		return nil
+	}
+	return err
+}
+
+// find compares the check value too. A holder that derives a wrong secret therefore causes ErrKey, and the data does not seem damaged.
+func (k *Keys) find(header []byte) (*secret, error) {
+	id, err := KeyOf(header)
+	if err != nil {
+		return nil, err
+	}
+	for i := 0; k != nil && i < len(k.all); i++ {
+		if s := &k.all[i]; bytes.HasPrefix(header, s.prefix) {
+			return s, nil
+		} else if bytes.HasPrefix(header, s.prefix[:checkAt]) {
+			return nil, fmt.Errorf("%w: storage key %s now yields another secret; check its holder", ErrKey, id)
+		}
+	}
+	return nil, fmt.Errorf("%w: storage key %s", ErrKey, id)
+}
+
+func (s *secret) fileKey(salt []byte, purpose string) fileKey {
+	key := sm3.HMAC(s.root[:], []byte("file"+string(salt)+purpose))
+	block, err := sm4.NewCipher(key[:16])
+	if err != nil {
+		panic(err) // the key size is constant
+	}
+	gcm, err := cipher.NewGCM(block)
+	if err != nil {
+		panic(err) // the block size is constant
+	}
+	return fileKey{gcm}
+}
+
+// newHeader returns the key and the header of a new file.
+func (k *Keys) newHeader(purpose string) (fileKey, []byte) {
+	header := make([]byte, tagAt, HeaderSize)
+	copy(header, k.all[0].prefix)
+	_, _ = rand.Read(header[saltAt:]) // never fails
+	key := k.all[0].fileKey(header[saltAt:], purpose)
+	return key, appendCRC(append(header, key.gcm.Seal(nil, nonce(0), nil, header)...), 0)
+}
+
+// openHeader authenticates the header at the start of data.
+func (k *Keys) openHeader(data []byte, purpose string) (fileKey, error) {
+	s, err := k.find(data)
+	if err != nil {
+		return fileKey{}, err
+	}
+	key := s.fileKey(data[saltAt:tagAt], purpose)
+	if _, err := key.gcm.Open(nil, nonce(0), data[tagAt:tagAt+tagSize], data[:tagAt]); err != nil {
+		return fileKey{}, fmt.Errorf("%w: it is forged or belongs elsewhere", ErrAltered)
+	}
+	return key, nil
+}

@@ -1,0 +1,138 @@
+// Package dsse implements the signed envelope of national lists, trust lists and heads: DSSE v1.0.2 in strict JSON, with SM2
+// signatures. docs/formats/envelope.md specifies it.
+//
+// A payload is accepted only if a threshold of distinct listed keys signed exactly these bytes with exactly this payload type. The
+// package does not parse payloads, and the caller supplies the keys.
+package dsse
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+)
+
+// MaxSignatures bounds the signatures in an envelope, and so the cost of verifying it.
+const MaxSignatures = 64
+
+// maxPayloadType is the length in bytes of the longest payload type.
+const maxPayloadType = 255
+
+// A Signature is one key's signature of the pre-authentication encoding.
+type Signature struct {
+	// KeyID is the text form of a trust.KeyID. It is an unsigned hint for selecting the key.
+	KeyID string `json:"keyid"`
+	// Sig is DER SEQUENCE{r, s}.
+	Sig []byte `json:"sig"`
+}
+
+// An Envelope is a payload with its type and signatures. All methods except Sign are safe for concurrent use.
+type Envelope struct {
+	// PayloadType is a media type, such as application/vnd.hutong.head+json. It is signed together with the payload.
+	PayloadType string `json:"payloadType"`
+	// Payload is the signed bytes. They are never re-encoded.
+	Payload []byte `json:"payload"`
+	// Signatures may be empty while signatures are being collected.
+	Signatures []Signature `json:"signatures"`
+}
+
+// New returns an envelope without signatures. The payload is copied.
+func New(payloadType string, payload []byte) *Envelope {
+	return &Envelope{PayloadType: payloadType, Payload: bytes.Clone(payload)}
+}
+
+// Parse reads an envelope of at most max bytes. No signature is verified.
+func Parse(data []byte, max int) (*Envelope, error) {
+	if len(data) > max {
+		return nil, fmt.Errorf("reading an envelope: %d bytes, want at most %d", len(data), max)
+	}
+	e := new(Envelope)
+	if err := strictjson.Unmarshal(data, e); err != nil {
+		return nil, fmt.Errorf("reading an envelope: %w", err)
+	}
+	if err := e.check(); err != nil {
+		return nil, fmt.Errorf("reading an envelope: %w", err)
+	}
+	return e, nil
+}
+
+// Marshal returns the JSON form. It rejects the same envelopes as Parse.
+func (e *Envelope) Marshal() ([]byte, error) {
+	if err := e.check(); err != nil {
+		return nil, fmt.Errorf("writing an envelope: %w", err)
+	}
+	return strictjson.Marshal(e)
+}
+
+func (e *Envelope) check() error {
+	switch {
+	case e.PayloadType == "" || len(e.PayloadType) > maxPayloadType:
+		return fmt.Errorf("payloadType: %d bytes, want 1 to %d", len(e.PayloadType), maxPayloadType)
+	case len(e.Payload) == 0:
+		return fmt.Errorf("payload: is empty")
+	case len(e.Signatures) > MaxSignatures:
+		return fmt.Errorf("signatures: %d, want at most %d", len(e.Signatures), MaxSignatures)
+	}
+	return nil
+}
+
+// Digest returns the SM3 of the payload. Other documents refer to this one by it.
+func (e *Envelope) Digest() trust.Digest { return sm3.Sum(e.Payload) }
+
+// PAE returns the DSSE v1 pre-authentication encoding, which is what is signed:
+// "DSSEv1" SP LEN(type) SP type SP LEN(payload) SP payload, with lengths in bytes as decimal digits.
+func PAE(payloadType string, payload []byte) []byte {
+	return append(fmt.Appendf(nil, "DSSEv1 %d %s %d ", len(payloadType), payloadType, len(payload)), payload...)
+}
+
+// Sign adds k's signature and removes earlier ones with k's id. On failure the envelope is unchanged.
+func (e *Envelope) Sign(k *sm2sig.PrivateKey) error {
+	sig, err := k.Sign(PAE(e.PayloadType, e.Payload))
+	if err != nil {
+		return fmt.Errorf("signing an envelope: %w", err)
+	}
+	id := k.Public().ID().String()
+	kept := slices.DeleteFunc(slices.Clone(e.Signatures), func(s Signature) bool { return s.KeyID == id })
+	if len(kept) >= MaxSignatures {
+		return fmt.Errorf("signing an envelope: it has %d signatures of other keys, want fewer than %d", len(kept), MaxSignatures)
+	}
+	e.Signatures = append(kept, Signature{KeyID: id, Sig: sig})
+	return nil
+}
+
+// A Format describes one kind of signed document with a strict JSON payload.
+type Format struct {
+	Name        string // for errors, such as "trust list"
+	PayloadType string
+	MaxBytes    int // size limit of the envelope
+}
+
+// Parse parses an envelope of this format. It does not decode the payload or verify signatures. Refusals: TooLarge, Malformed.
+func (f Format) Parse(raw []byte) (*Envelope, error) {
+	if len(raw) > f.MaxBytes {
+		return nil, trust.Refuse(trust.TooLarge, "%s: %d bytes, want at most %d", f.Name, len(raw), f.MaxBytes)
+	}
+	e, err := Parse(raw, f.MaxBytes)
+	if err != nil {
+		return nil, trust.BadField(f.Name, "%v", err)
+	}
+	if e.PayloadType != f.PayloadType {
+		return nil, trust.BadField(f.Name, "payloadType %.100q, want %q", e.PayloadType, f.PayloadType)
+	}
+	return e, nil
+}
+
+// Sign returns payload in an envelope with a signature by each key.
+func (f Format) Sign(payload []byte, keys ...*sm2sig.PrivateKey) ([]byte, error) {
+	e := New(f.PayloadType, payload)
+	for _, key := range keys {
+		if err := e.Sign(key); err != nil {
+			return nil, fmt.Errorf("signing a %s: %w", f.Name, err)
+		}
+	}
+	return e.Marshal()
+}

@@ -1,0 +1,213 @@
+package pack_test
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/offline/pack"
+	"github.com/hutong-project/hutong/trust/offline/pack/golomb"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+const (
+	now  = trust.Time(1_790_000_000)
+	hour = 3600
+	year = 366 * trusttest.Day
+)
+
+// A fixture is an unsigned pack of one province, with a good and a revoked credential.
+type fixture struct {
+	pack.Pack
+	part          *pack.Province
+	world         *trusttest.World
+	province      *trusttest.Province
+	police        *trusttest.Authority
+	good, revoked string
+}
+
+func newFixture() *fixture {
+	w := trusttest.NewWorld(trusttest.Config{Time: now})
+	p := w.Admit("310000")
+	f := &fixture{world: w, province: p, police: p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{"licence"}})}
+	w.NextNational(nil)
+	part := pack.Province{Code: p.Code, List: p.NextList(nil).Raw, Head: p.NextHead(now, nil).Raw}
+	f.Pack = pack.Pack{Version: pack.FormatVersion, Signer: p.Code, Issued: now, National: w.Raws(), Provinces: []pack.Province{part}}
+	f.part = &f.Provinces[0]
+	var handle trusttest.Handle
+	f.good, _ = f.police.Issue()
+	f.revoked, handle = f.police.Issue()
+	f.addSet(statuslog.KindCredential, statuslog.HandleSubject(handle[:]))
+	return f
+}
+
+func (f *fixture) addSet(kind statuslog.Kind, s trust.Subject) {
+	var b golomb.Builder
+	b.Add(s)
+	count, code := b.Encode()
+	f.part.Sets = append(f.part.Sets, pack.Set{Authority: f.police.Code, Kind: kind, Count: count, Code: code})
+}
+
+func (f *fixture) signed() []byte           { return trusttest.Must(f.Sign(f.province.HeadKey())) }
+func (f *fixture) verified() *pack.Verified { return trusttest.Must(pack.Verify(f.signed())) }
+
+func codeOf(err error) trust.RefusalCode {
+	if refusal, ok := trust.AsRefusal(err); ok {
+		return refusal.Code
+	}
+	return ""
+}
+
+func TestUndecided(t *testing.T) {
+	for want, change := range map[verdict.Code]func(*fixture){
+		verdict.AskOnline:             func(f *fixture) { f.good = f.revoked },
+		verdict.NotKnownOffline:       func(f *fixture) { f.part.Authorities = []string{"another"} },
+		verdict.TrustListUnavailable:  func(f *fixture) { f.Provinces = nil },
+		verdict.ProvinceEquivocating:  func(f *fixture) { f.part.Equivocating = true },
+		verdict.NationalListContested: func(f *fixture) { f.Contested = true },
+		verdict.StaleHead:             func(f *fixture) { f.Issued += hour },
+		verdict.CRLPastGrace: func(f *fixture) {
+			subject := statuslog.CRLSubject(f.world.Root.Certificate, nil)
+			f.part.CRLs = []pack.CRL{{Subject: subject, ThisUpdate: now - year, NextUpdate: now - year/2}}
+		},
+	} {
+		f := newFixture()
+		change(f)
+		v := f.verified().Judge(verdict.Request{Credential: f.good, AcceptStale: true}, pack.Clock{Now: f.Issued, Received: f.Issued})
+		if v.Result != verdict.Indeterminate || !v.Has(want) {
+			t.Errorf("Judge() = %s %v, want indeterminate %s", v.Result, v.Reasons, want)
+		}
+	}
+}
+
+func TestClocks(t *testing.T) {
+	f := newFixture()
+	p := f.verified()
+	for _, c := range []struct {
+		name      string
+		clock     pack.Clock
+		doubt     pack.Doubt
+		freshness string
+	}{
+		{"right", pack.Clock{Now: now, Received: now}, "", "fresh"},
+		{"a shift later", pack.Clock{Now: now + 8*hour, Received: now}, "", "stale"},
+		{"a year ahead", pack.Clock{Now: now + year, Received: now + year}, pack.ClockWrong, "expired"},
+		{"a year behind", pack.Clock{Now: now - year, Received: now - year}, pack.ClockWrong, "expired"},
+		{"a year behind, a year later", pack.Clock{Now: now, Received: now - year}, pack.ClockWrong, "expired"},
+		{"jumps a year ahead", pack.Clock{Now: now + year, Received: now}, pack.ClockBeyond, "expired"},
+		{"jumps a year back", pack.Clock{Now: now - year, Received: now}, pack.ClockSetBack, "expired"},
+		{"set back to the download", pack.Clock{Now: now, Received: now, Latest: now + hour}, pack.ClockSetBack, "expired"},
+	} {
+		if s := p.Summary(c.clock); s.Doubt != c.doubt || s.Provinces[0].Freshness != c.freshness {
+			t.Errorf("%s: Summary() = %+v, want doubt %q and %s", c.name, s, c.doubt, c.freshness)
+		}
+		want := verdict.Valid
+		if c.doubt != "" {
+			want = verdict.Indeterminate
+		}
+		v := p.Judge(verdict.Request{Credential: f.good, AcceptStale: true}, c.clock)
+		if v.Result != want || v.Has(verdict.StaleAccepted) != (c.freshness == "stale") {
+			t.Errorf("%s: Judge() = %s %v, want %s on %s data", c.name, v.Result, v.Reasons, want, c.freshness)
+		}
+	}
+}
+
+func TestDamageIsRefused(t *testing.T) {
+	raw := newFixture().signed()
+	for i := range raw {
+		if _, err := pack.Verify(raw[:i]); codeOf(err) != trust.Malformed {
+			t.Fatalf("Verify(%d of %d bytes) = %v, want malformed", i, len(raw), err)
+		}
+		if i%37 == 0 || i > len(raw)-120 { // the set and the signature are at the end
+			changed := bytes.Clone(raw)
+			changed[i] ^= 1
+			if _, err := pack.Verify(changed); err == nil {
+				t.Fatalf("Verify accepts a change of byte %d", i)
+			}
+		}
+	}
+}
+
+func TestSignedDefectsAreRefused(t *testing.T) {
+	other := newFixture()
+	for name, change := range map[string]func(*fixture){
+		"version":         func(f *fixture) { f.Version++ },
+		"no chain":        func(f *fixture) { f.National = nil },
+		"broken chain":    func(f *fixture) { f.National = append(other.world.Raws(), f.world.NextNational(nil).Raw) },
+		"foreign key":     func(f *fixture) { f.province = other.province },
+		"foreign data":    func(f *fixture) { f.Provinces = other.Provinces },
+		"unpinned list":   func(f *fixture) { f.part.List = f.province.NextList(nil).Raw },
+		"future head":     func(f *fixture) { f.Issued -= hour },
+		"province twice":  func(f *fixture) { f.Provinces = append(f.Provinces, *f.part) },
+		"set twice":       func(f *fixture) { f.addSet(statuslog.KindCredential, trust.Subject{}) },
+		"a set cut short": func(f *fixture) { f.part.Sets[0].Count++ },
+	} {
+		f := newFixture()
+		change(f)
+		if _, err := pack.Verify(f.signed()); codeOf(err) == "" {
+			t.Errorf("%s: Verify() = %v, want a refusal", name, err)
+		}
+	}
+}
+
+func TestCheckFollows(t *testing.T) {
+	f := newFixture()
+	first := f.verified()
+	f.Issued++
+	later := f.verified()
+	f.part.Head = f.province.NextHead(now+1, nil).Raw
+	newHead := f.verified()
+	f.National = append(f.National, f.world.NextNational(nil).Raw)
+	newList := f.verified()
+	for i, c := range []struct {
+		prev, next *pack.Verified
+		want       trust.RefusalCode
+	}{
+		{first, first, ""}, {first, newList, ""}, {later, first, trust.Rollback}, {newHead, later, trust.Rollback},
+		{newList, newHead, trust.NotPinned}, {first, newFixture().verified(), trust.NotPinned},
+	} {
+		if err := c.next.CheckFollows(c.prev); codeOf(err) != c.want {
+			t.Errorf("case %d: CheckFollows() = %v, want %q", i, err, c.want)
+		}
+	}
+}
+
+// After a compromise a pack goes back to the pinned head. It may carry no later one, and the stolen keys sign no pack.
+func TestCompromisedProvince(t *testing.T) {
+	f := newFixture()
+	stolen, other := f.province, f.world.Admit("330000")
+	f.world.NextNational(nil)
+	f.National, f.Signer, f.province = f.world.Raws(), other.Code, other
+	f.part.Head = stolen.NextHead(now, nil).Raw
+	before := f.verified()
+	f.National = append(f.National, f.world.NextNational(func(l *national.List) {
+		e := &l.Provinces[0]
+		e.History = []national.Period{{Status: e.Status, Since: e.Since}}
+		e.Status, e.Since, e.Compromised = national.Suspended, now, new(stolen.Heads[0].Compromise())
+	}).Raw)
+	if _, err := pack.Verify(f.signed()); codeOf(err) != trust.WrongSuccession {
+		t.Errorf("Verify(a later head) = %v, want %s", err, trust.WrongSuccession)
+	}
+	f.part.Head = stolen.Heads[0].Raw
+	if err := f.verified().CheckFollows(before); err != nil {
+		t.Errorf("CheckFollows(back to the pinned head) = %v, want nil", err)
+	}
+	f.Signer, f.province = stolen.Code, stolen
+	if _, err := pack.Verify(f.signed()); codeOf(err) != trust.BadSignature {
+		t.Errorf("Verify(signed with a stolen key) = %v, want %s", err, trust.BadSignature)
+	}
+}
+
+func FuzzVerify(f *testing.F) {
+	f.Add(newFixture().signed())
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		if v, err := pack.Verify(raw); err == nil {
+			v.Summary(pack.Clock{Now: now, Received: now})
+		} else if codeOf(err) == "" {
+			t.Errorf("Verify() = %v, want a refusal", err)
+		}
+	})
+}

@@ -1,0 +1,165 @@
+package evidence_test
+
+import (
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry/evidence"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog/statuslogtest"
+)
+
+const start trust.Time = 1_800_000_000
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+type world struct {
+	coordinator, listKey, headKey *sm2sig.PrivateKey
+	list                          *national.List
+	doc                           *national.Document
+}
+
+func newWorld() *world {
+	w := &world{coordinator: must(sm2sig.Generate(nil)), listKey: must(sm2sig.Generate(nil)), headKey: must(sm2sig.Generate(nil))}
+	w.list = &national.List{
+		Version: 1, Sequence: 1, Issued: start, NextUpdate: start + 1000, Operator: "x", Threshold: 1, Policy: national.DefaultPolicy(),
+		Keys:  []national.Key{must(national.NewKey(w.coordinator, national.RoleNational, ""))},
+		Roots: [][]byte{},
+		Provinces: []national.Province{{
+			Code: "AT", NameZH: "x", NameEN: "x", Status: national.Admitted, Since: start, History: []national.Period{}, Session: 1,
+			ListKeys: []national.Key{must(national.NewKey(w.listKey, national.RoleList, "AT"))}, ListThreshold: 1,
+			HeadKeys:  []national.Key{must(national.NewKey(w.headKey, national.RoleHead, "AT"))},
+			Anchoring: national.Pinned, Algorithms: []string{"SM2"}, Types: []string{"x"}, Peers: []national.Peer{},
+		}},
+	}
+	w.doc = w.sign(w.list)
+	return w
+}
+
+func (w *world) sign(l *national.List) *national.Document {
+	return must(national.Read(must(l.Sign(w.coordinator))))
+}
+
+func (w *world) head(sequence uint64, leaves [][]byte, change func(*head.Head), key *sm2sig.PrivateKey) []byte {
+	tree := statuslog.NewTree()
+	for _, leaf := range leaves {
+		tree.Append(leaf)
+	}
+	h := head.Head{
+		Version: 1, Province: "AT", Session: 1, Sequence: sequence, Issued: start + trust.Time(sequence),
+		TrustList: head.ListRef{Number: 2, Digest: trust.Digest{1}}, Log: national.LogState{Generation: 1, Size: tree.Size(), Root: tree.Root()},
+		NationalList: head.NationalRef{Sequence: 1, Digest: w.doc.Digest},
+	}
+	if change != nil {
+		change(&h)
+	}
+	return must(h.Sign(key))
+}
+
+func leaves(n int, mark byte) (all [][]byte) {
+	for i := range n {
+		all = append(all, statuslog.Leaf{Position: uint64(i), Recorded: start, Signed: []byte{mark, byte(i)}}.Marshal())
+	}
+	return all
+}
+
+func codeOf(err error) trust.RefusalCode {
+	if err == nil {
+		return ""
+	}
+	if r, ok := trust.AsRefusal(err); ok {
+		return r.Code
+	}
+	return "error"
+}
+
+// A national list suffices to verify each kind of proof, and incomplete proofs are rejected.
+func TestProofs(t *testing.T) {
+	w := newWorld()
+	stranger := must(sm2sig.Generate(nil))
+	a, forked := leaves(3, 'a'), append(leaves(2, 'a'), leaves(5, 'b')[2:]...)
+	first := w.head(1, a, nil, w.headKey)
+	proof := func(b []byte) evidence.Proof {
+		return evidence.Proof{Kind: evidence.Heads, Province: "AT", A: first, B: b}
+	}
+	fork := evidence.Proof{Kind: evidence.Leaves, Province: "AT", A: first, B: w.head(2, forked, nil, w.headKey), Fork: statuslogtest.Fork(t, a, forked)}
+	rival := *w.list
+	rival.Operator = "y"
+	other := w.sign(&rival)
+	second := *w.list
+	second.Sequence, second.Previous = 2, w.doc.Digest
+	secondRival := second
+	secondRival.Operator = "y"
+	for _, test := range []struct {
+		name  string
+		proof evidence.Proof
+		want  trust.RefusalCode
+	}{
+		{"same sequence, other payload", proof(w.head(1, a, func(h *head.Head) { h.Issued++ }, w.headKey)), ""},
+		{"higher sequence, lower list", proof(w.head(2, a, func(h *head.Head) { h.TrustList.Number = 1 }, w.headKey)), ""},
+		{"higher sequence, smaller log", proof(w.head(2, a[:2], nil, w.headKey)), ""},
+		{"same list version, other digest", proof(w.head(2, a, func(h *head.Head) { h.TrustList.Digest = trust.Digest{2} }, w.headKey)), ""},
+		{"same size, other root", proof(w.head(2, leaves(3, 'b'), nil, w.headKey)), ""},
+		{"lower generation", proof(w.head(2, a, func(h *head.Head) { h.Log.Generation = 0 }, w.headKey)), ""},
+		{"two leaves at one index", fork, ""},
+		{"two national lists, one of them known", evidence.Proof{Kind: evidence.NationalLists, A: w.doc.Raw, B: other.Raw}, ""},
+		{"two national lists after the known one", evidence.Proof{Kind: evidence.NationalLists, A: w.sign(&second).Raw, B: w.sign(&secondRival).Raw}, ""},
+
+		{"no contradiction", proof(w.head(2, a, nil, w.headKey)), trust.Malformed},
+		{"same head", proof(first), trust.Malformed},
+		{"another session", proof(w.head(1, a, func(h *head.Head) { h.Session = 2 }, w.headKey)), trust.Malformed},
+		{"a stranger's head", proof(w.head(1, nil, nil, stranger)), trust.UnknownKey},
+		{"a list key's head", proof(w.head(1, nil, nil, w.listKey)), trust.UnknownKey},
+		{"no head", proof([]byte("{}")), trust.Malformed},
+		{"longer log without a fork", evidence.Proof{Kind: evidence.Heads, Province: "AT", A: first, B: fork.B}, trust.Malformed},
+		{"fork of another head", evidence.Proof{Kind: evidence.Leaves, Province: "AT", A: first, B: w.head(2, leaves(5, 'a'), nil, w.headKey), Fork: fork.Fork}, trust.RootMismatch},
+		{"unknown province", evidence.Proof{Kind: evidence.Heads, Province: "DE", A: first, B: first}, trust.UnknownProvince},
+		{"fork without leaves", evidence.Proof{Kind: evidence.Leaves, Province: "AT", A: first, B: fork.B}, trust.Malformed},
+		{"unknown kind", evidence.Proof{Kind: "x", A: first, B: first}, trust.Malformed},
+		{"one national list twice", evidence.Proof{Kind: evidence.NationalLists, A: w.doc.Raw, B: w.doc.Raw}, trust.Malformed},
+		{"national lists that follow each other", evidence.Proof{Kind: evidence.NationalLists, A: w.doc.Raw, B: w.sign(&second).Raw}, trust.Malformed},
+		{"a national list by a stranger", evidence.Proof{Kind: evidence.NationalLists, A: w.doc.Raw, B: must(rival.Sign(stranger))}, trust.ThresholdMissed},
+	} {
+		why, err := test.proof.Check(w.doc)
+		if codeOf(err) != test.want || (why == "") != (err != nil) {
+			t.Errorf("%s: Check() = %q, %v, want %q", test.name, why, err, test.want)
+		}
+		if test.want != "" {
+			continue
+		}
+		raw := must((&evidence.File{Version: 1, Proofs: []evidence.Proof{test.proof}}).Marshal())
+		f, err := evidence.Read(raw)
+		if err != nil || len(f.Proofs) != 1 {
+			t.Errorf("%s: Read(Marshal()) = %v, %v, want one proof", test.name, f, err)
+			continue
+		}
+		if _, err := f.Proofs[0].Check(w.doc); err != nil {
+			t.Errorf("%s: Check() after Read = %v, want no error", test.name, err)
+		}
+	}
+}
+
+func FuzzRead(f *testing.F) {
+	w := newWorld()
+	f.Add([]byte(`{"formatVersion":1,"proofs":[]}`))
+	f.Add(must((&evidence.File{Version: 1, Proofs: []evidence.Proof{{Kind: evidence.Heads, Province: "AT", A: []byte{1}, B: []byte{2}}}}).Marshal()))
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		file, err := evidence.Read(raw)
+		if err != nil {
+			return
+		}
+		for _, p := range file.Proofs {
+			if _, err := p.Check(w.doc); err == nil {
+				t.Errorf("Check(%q) = no error, want a refusal: nobody signed it", raw)
+			}
+		}
+	})
+}

@@ -1,0 +1,126 @@
+package head
+
+import (
+	"bytes"
+
+	"github.com/fxamacker/cbor/v2"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// compact is the form in which peers exchange a head. The receiver rebuilds the JSON of payload and envelope from it.
+type compact struct {
+	_                struct{} `cbor:",toarray"`
+	Version          int
+	Province         trust.Province
+	Session          uint64
+	Sequence         uint64
+	Issued           int64 // seconds since 1970
+	ListNumber       uint64
+	ListDigest       trust.Digest
+	Generation       uint64
+	Size             uint64
+	Root             trust.Digest
+	NationalSequence uint64
+	NationalDigest   trust.Digest
+	Signatures       []compactSignature
+}
+
+type compactSignature struct {
+	_     struct{} `cbor:",toarray"`
+	KeyID trust.KeyID
+	Sig   []byte
+}
+
+// The options are constant, so an error would fail every test.
+var (
+	compactEncoding, _ = cbor.EncOptions{
+		Sort: cbor.SortCoreDeterministic, IndefLength: cbor.IndefLengthForbidden, TagsMd: cbor.TagsForbidden, NilContainers: cbor.NilContainerAsEmpty,
+	}.EncMode()
+	compactDecoding, _ = cbor.DecOptions{
+		IndefLength:       cbor.IndefLengthForbidden,
+		TagsMd:            cbor.TagsForbidden,
+		MaxNestedLevels:   4, // the library's minimum; three are used
+		MaxArrayElements:  dsse.MaxSignatures,
+		MaxMapPairs:       16, // the library's minimum; the form has no map
+		UTF8:              cbor.UTF8RejectInvalid,
+		ExtraReturnErrors: cbor.ExtraDecErrorUnknownField,
+	}.DecMode()
+)
+
+// Compact returns d in the compact form, about a quarter of the envelope's size. ReadCompact restores Raw from it byte for byte. If the
+// envelope is formatted differently from this package's output, Compact returns Raw.
+func (d *Document) Compact() []byte {
+	c := compact{
+		Version: d.Version, Province: d.Province, Session: d.Session, Sequence: d.Sequence, Issued: int64(d.Issued),
+		ListNumber: d.TrustList.Number, ListDigest: d.TrustList.Digest,
+		Generation: d.Log.Generation, Size: d.Log.Size, Root: d.Log.Root,
+		NationalSequence: d.NationalList.Sequence, NationalDigest: d.NationalList.Digest,
+	}
+	for _, s := range d.envelope.Signatures {
+		var id trust.KeyID
+		if id.UnmarshalText([]byte(s.KeyID)) != nil {
+			return d.Raw
+		}
+		c.Signatures = append(c.Signatures, compactSignature{KeyID: id, Sig: s.Sig})
+	}
+	raw, err := c.envelope()
+	if err != nil || !bytes.Equal(raw, d.Raw) {
+		return d.Raw
+	}
+	carried, err := compactEncoding.Marshal(&c)
+	if err != nil {
+		return d.Raw
+	}
+	return carried
+}
+
+// ReadCompact is like Read but also accepts the compact form. A compact form that is not deterministically encoded is Malformed.
+func ReadCompact(carried []byte) (*Document, error) {
+	const array13 = 0x80 | 13 // an envelope begins with a brace
+	if len(carried) == 0 || carried[0] != array13 {
+		return Read(carried)
+	}
+	if len(carried) > MaxBytes {
+		return nil, trust.Refuse(trust.TooLarge, "compact head: %d bytes, want at most %d", len(carried), MaxBytes)
+	}
+	var c compact
+	if err := compactDecoding.Unmarshal(carried, &c); err != nil {
+		return nil, trust.Refuse(trust.Malformed, "compact head: %.200v", err)
+	}
+	again, err := compactEncoding.Marshal(&c)
+	if err != nil || !bytes.Equal(again, carried) {
+		return nil, trust.Refuse(trust.Malformed, "compact head is not in deterministic encoding")
+	}
+	raw, err := c.envelope()
+	if err != nil {
+		return nil, err
+	}
+	return Read(raw)
+}
+
+// envelope returns the head's envelope as Sign would have written it.
+func (c *compact) envelope() ([]byte, error) {
+	h := Head{
+		Version: c.Version, Province: c.Province, Session: c.Session, Sequence: c.Sequence, Issued: trust.Time(c.Issued),
+		TrustList:    ListRef{Number: c.ListNumber, Digest: c.ListDigest},
+		Log:          national.LogState{Generation: c.Generation, Size: c.Size, Root: c.Root},
+		NationalList: NationalRef{Sequence: c.NationalSequence, Digest: c.NationalDigest},
+	}
+	payload, err := strictjson.Marshal(&h) // Read validates it
+	if err != nil {
+		return nil, trust.Refuse(trust.Malformed, "head: %v", err)
+	}
+	e := dsse.New(PayloadType, payload)
+	for _, s := range c.Signatures {
+		e.Signatures = append(e.Signatures, dsse.Signature{KeyID: s.KeyID.String(), Sig: s.Sig})
+	}
+	raw, err := e.Marshal()
+	if err != nil {
+		return nil, trust.Refuse(trust.Malformed, "compact head: %v", err)
+	}
+	return raw, nil
+}

@@ -1,0 +1,127 @@
+package head_test
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/registry/head"
+)
+
+// The compact form restores the envelope byte for byte, including signatures.
+func TestCompactRoundTrip(t *testing.T) {
+	twice := must(dsse.Parse(must(first().Sign(keys()[0])), head.MaxBytes))
+	if err := twice.Sign(keys()[1]); err != nil {
+		t.Fatal(err)
+	}
+	for name, raw := range map[string][]byte{
+		"one signature":  must(first().Sign(keys()[0])),
+		"two signatures": must(twice.Marshal()),
+		"no signature":   must(dsse.New(head.PayloadType, must(first().Payload())).Marshal()),
+	} {
+		d := must(head.Read(raw))
+		carried := d.Compact()
+		if 2*len(carried) > len(raw) {
+			t.Errorf("%s: Compact() = %d bytes of an envelope of %d, want less than half", name, len(carried), len(raw))
+		}
+		again, err := head.ReadCompact(carried)
+		if err != nil {
+			t.Fatalf("%s: ReadCompact(Compact()) = %v, want no error", name, err)
+		}
+		if !bytes.Equal(again.Raw, raw) || again.Digest != d.Digest || again.Head != d.Head {
+			t.Errorf("%s: ReadCompact(Compact()) = %s, want %s", name, again.Raw, raw)
+		}
+	}
+}
+
+// An envelope with another program's formatting is sent unchanged, so its signature stays valid.
+func TestCompactKeepsForeignFormatting(t *testing.T) {
+	payload := string(must(first().Payload()))
+	other := dsse.New(head.PayloadType, []byte(strings.Replace(payload, `,"province"`, `, "province"`, 1)))
+	if err := other.Sign(keys()[0]); err != nil {
+		t.Fatal(err)
+	}
+	hinted := must(dsse.Parse(must(first().Sign(keys()[0])), head.MaxBytes))
+	hinted.Signatures[0].KeyID = "the head key"
+	for name, raw := range map[string][]byte{
+		"payload with a space":  must(other.Marshal()),
+		"envelope with a space": append(must(first().Sign(keys()[0])), '\n'),
+		"a keyid of words":      must(hinted.Marshal()),
+	} {
+		d := must(head.Read(raw))
+		if got := d.Compact(); !bytes.Equal(got, raw) {
+			t.Errorf("%s: Compact() = %.40q, want the envelope", name, got)
+		}
+		if again := must(head.ReadCompact(d.Compact())); !bytes.Equal(again.Raw, raw) {
+			t.Errorf("%s: ReadCompact() = %s, want %s", name, again.Raw, raw)
+		}
+	}
+}
+
+func TestReadCompactIsStrict(t *testing.T) {
+	carried := must(head.Read(must(first().Sign(keys()[0])))).Compact()
+	swap := func(old, new string) []byte {
+		if bytes.Count(carried, []byte(old)) != 1 {
+			t.Fatalf("the compact form has %q %d times, want once", old, bytes.Count(carried, []byte(old)))
+		}
+		return bytes.Replace(carried, []byte(old), []byte(new), 1)
+	}
+	for _, test := range []struct {
+		name    string
+		carried []byte
+		want    trust.RefusalCode
+	}{
+		{"as it is", carried, ""},
+		{"nothing", nil, trust.Malformed},
+		{"too large", append([]byte{0x8d}, make([]byte, head.MaxBytes)...), trust.TooLarge},
+		{"cut off", carried[:len(carried)-1], trust.Malformed},
+		{"a byte after it", append(bytes.Clone(carried), 0), trust.Malformed},
+		{"twelve elements", append([]byte{0x8c}, carried[1:]...), trust.Malformed},
+		{"another version", swap("\x8d\x01\x66", "\x8d\x02\x66"), trust.Malformed},
+		{"a longer integer", swap("\x01\x18\x64", "\x01\x19\x00\x64"), trust.Malformed},
+		{"no province", swap("310000", "31000x"), trust.Malformed},
+		{"a time before 1970", swap("\x1a\x6b\x02\xa1\x00", "\x3a\x6b\x02\xa1\x00"), trust.Malformed},
+	} {
+		if _, err := head.ReadCompact(test.carried); codeOf(err) != test.want {
+			t.Errorf("%s: ReadCompact() = %v, want %q", test.name, err, test.want)
+		}
+	}
+}
+
+// Flipping any bit of the compact form gets the head rejected.
+func TestFlippedBitsOfCompact(t *testing.T) {
+	carried := must(head.Read(must(first().Sign(keys()[0])))).Compact()
+	for i := range 8 * len(carried) {
+		bad := bytes.Clone(carried)
+		bad[i/8] ^= 1 << (i % 8)
+		d, err := head.ReadCompact(bad)
+		if err == nil {
+			err = d.CheckSigned(entry())
+		}
+		if codeOf(err) == "" || codeOf(err) == "error" {
+			t.Errorf("bit %d flipped: ReadCompact and CheckSigned = %v, want a refusal", i, err)
+		}
+	}
+}
+
+func FuzzReadCompact(f *testing.F) {
+	f.Add(must(head.Read(must(first().Sign(keys()[0])))).Compact())
+	f.Add(must(first().Sign(keys()[0])))
+	f.Fuzz(func(t *testing.T, carried []byte) {
+		d, err := head.ReadCompact(carried)
+		if err != nil {
+			if codeOf(err) == "error" {
+				t.Errorf("ReadCompact() = %v, want a refusal", err)
+			}
+			return
+		}
+		if got := d.Compact(); carried[0] != '{' && !bytes.Equal(got, carried) {
+			t.Errorf("Compact() of what ReadCompact read = %x, want %x", got, carried)
+		}
+		if again := must(head.ReadCompact(d.Compact())); !bytes.Equal(again.Raw, d.Raw) {
+			t.Errorf("ReadCompact(Compact()) = %s, want %s", again.Raw, d.Raw)
+		}
+	})
+}

@@ -1,0 +1,103 @@
+package head
+
+import (
+	"bytes"
+	"fmt"
+	"time"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/probe"
+)
+
+var format = dsse.Format{Name: "head", PayloadType: PayloadType, MaxBytes: MaxBytes}
+
+// A Document is a parsed head: well-formed but not verified. It must not be modified and is safe for concurrent use.
+type Document struct {
+	Head
+	Digest trust.Digest // SM3 of the payload as carried
+	Raw    []byte       // the envelope as carried
+
+	envelope dsse.Envelope
+}
+
+// Read parses and validates an enveloped head. It copies raw and does not verify signatures. Refusals: TooLarge, Malformed,
+// Contradiction.
+func Read(raw []byte) (*Document, error) {
+	envelope, err := format.Parse(raw)
+	if err != nil {
+		return nil, err
+	}
+	h, err := ReadPayload(envelope.Payload)
+	if err != nil {
+		return nil, err
+	}
+	return &Document{Head: *h, Digest: envelope.Digest(), Raw: bytes.Clone(raw), envelope: *envelope}, nil
+}
+
+// ReadPayload is Read for a bare payload. A cluster agrees on the payload before it signs it.
+func ReadPayload(payload []byte) (*Head, error) {
+	if len(payload) > MaxBytes {
+		return nil, trust.Refuse(trust.TooLarge, "head: %d bytes, want at most %d", len(payload), MaxBytes)
+	}
+	probe.Note(probe.Parse, payload)
+	h := new(Head)
+	if err := strictjson.Unmarshal(payload, h); err != nil {
+		return nil, trust.Refuse(trust.Malformed, "head: %v", err)
+	}
+	if err := h.check(); err != nil {
+		return nil, fmt.Errorf("checking head %d of %s: %w", h.Sequence, h.Province, err)
+	}
+	return h, nil
+}
+
+// Payload returns the JSON to be signed, which is deterministic. It rejects the same heads as Read, with the same codes.
+func (h *Head) Payload() ([]byte, error) {
+	payload, err := strictjson.Marshal(h)
+	if err != nil {
+		return nil, trust.Refuse(trust.Malformed, "head: %v", err)
+	}
+	if _, err := ReadPayload(payload); err != nil {
+		return nil, err
+	}
+	return payload, nil
+}
+
+// Sign returns the head in an envelope signed by key.
+func (h *Head) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
+	payload, err := h.Payload()
+	if err != nil {
+		return nil, err
+	}
+	return SignPayload(payload, key)
+}
+
+// SignPayload returns an agreed payload, unchanged and unparsed, in an envelope signed by key.
+func SignPayload(payload []byte, key *sm2sig.PrivateKey) ([]byte, error) {
+	return format.Sign(payload, key)
+}
+
+func (h *Head) check() error {
+	switch {
+	case h.Version != FormatVersion:
+		return trust.BadField("formatVersion", "%d, want %d", h.Version, FormatVersion)
+	case !h.Province.Valid():
+		return trust.BadField("province", "%.20q has no known form", h.Province)
+	case h.Session < 1:
+		return trust.BadField("session", "0, want at least 1")
+	case h.Sequence < 1:
+		return trust.BadField("sequence", "0, want at least 1")
+	case h.Issued <= 0:
+		return trust.BadField("issued", "%s, want a time after 1970", h.Issued)
+	case h.TrustList.Number < 1 || h.TrustList.Digest.IsZero():
+		return trust.BadField("trustList", "version %d with digest %s names no list", h.TrustList.Number, h.TrustList.Digest.Short())
+	case h.NationalList.Sequence < 1 || h.NationalList.Digest.IsZero():
+		return trust.BadField("nationalList", "sequence %d with digest %s names no list", h.NationalList.Sequence, h.NationalList.Digest.Short())
+	}
+	return h.Log.Check("log")
+}
+
+// Age returns the time since the head was issued, or zero for a head from the future.
+func (h *Head) Age(now trust.Time) time.Duration { return max(0, now.Sub(h.Issued)) }

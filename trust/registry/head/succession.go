@@ -1,0 +1,145 @@
+package head
+
+import (
+	"fmt"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/probe"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// RisePerSecond is the number of heads that a province may sign per second.
+const RisePerSecond = 10
+
+// CheckFollows checks that d may be adopted after prev at time now. prev is the adopted head or nil; it remains the floor even after it
+// has expired. A head follows itself. The caller must have verified the signature.
+//
+// The sequence may rise by RisePerSecond for each started second between the two issue times. If prev is nil or from an earlier
+// session, the time counts from when the province joined the federation.
+//
+// Refusals: ForeignProvince, WrongSession, FromFuture, Rollback (a number or time below prev's, or a log below the session's start),
+// Equivocation (see Contradicts), FastForward, RootMismatch (wrong root at the session's start), WrongSuccession and DigestMismatch
+// (the heads of a withdrawn province end with lastHead; a compromised session has only its pinned head).
+func (d *Document) CheckFollows(prev *Document, entry *national.Province, now trust.Time, policy national.Policy) error {
+	probe.Note(probe.Succession, d.envelope.Payload)
+	switch {
+	case d.Province != entry.Code:
+		return trust.Refuse(trust.ForeignProvince, "head of %s, want of %s", d.Province, entry.Code)
+	case d.Session != entry.Session:
+		return trust.Refuse(trust.WrongSession, "head of %s in session %d, want %d", d.Province, d.Session, entry.Session)
+	case d.Issued > now+trust.Time(policy.Skew):
+		return trust.Refuse(trust.FromFuture, "head %d of %s issued %s, more than %d s after %s", d.Sequence, d.Province, d.Issued, policy.Skew, now)
+	}
+	if err := d.checkLastHead(entry); err != nil {
+		return err
+	}
+	if prev != nil && prev.Province != d.Province {
+		return trust.Refuse(trust.ForeignProvince, "head of %s, want of %s", d.Province, prev.Province)
+	}
+	if prev != nil && prev.Session > d.Session {
+		return trust.Refuse(trust.Rollback, "head of %s in session %d, below %d", d.Province, d.Session, prev.Session)
+	}
+	if prev != nil && prev.Session == d.Session {
+		return d.checkAbove(prev)
+	}
+	if err := d.checkLogState(entry.LogState); err != nil {
+		return err
+	}
+	return d.checkRise(0, entry.Joined())
+}
+
+// checkAbove compares with a head of the same session.
+func (d *Document) checkAbove(prev *Document) error {
+	if d.Digest == prev.Digest {
+		return nil
+	}
+	if why, yes := Contradicts(prev, d); yes {
+		return trust.Refuse(trust.Equivocation, "%s: %s", d.Province, why)
+	}
+	switch {
+	case d.Sequence < prev.Sequence:
+		return trust.Refuse(trust.Rollback, "head %d of %s, below %d", d.Sequence, d.Province, prev.Sequence)
+	case d.Issued < prev.Issued:
+		return trust.Refuse(trust.Rollback, "head %d of %s issued %s, before head %d (%s)", d.Sequence, d.Province, d.Issued, prev.Sequence, prev.Issued)
+	case d.NationalList.Sequence < prev.NationalList.Sequence:
+		return trust.Refuse(trust.Rollback, "head %d of %s names national list %d, below %d", d.Sequence, d.Province, d.NationalList.Sequence, prev.NationalList.Sequence)
+	}
+	return d.checkRise(prev.Sequence, prev.Issued)
+}
+
+// checkRise counts a started second as a whole one, because times have no fractions (docs/decisions/0002).
+func (d *Document) checkRise(floor uint64, since trust.Time) error {
+	seconds := uint64(max(0, d.Issued-since)) + 1
+	if rise := d.Sequence - floor; rise > RisePerSecond*seconds {
+		return trust.Refuse(trust.FastForward, "head %d of %s is %d above %d, want at most %d in %d s", d.Sequence, d.Province, rise, floor, RisePerSecond*seconds, seconds)
+	}
+	return nil
+}
+
+// checkLogState checks that a session's log continues the state in the national list.
+func (d *Document) checkLogState(start *national.LogState) error {
+	switch {
+	case start == nil:
+		return nil
+	case d.Log.Generation < start.Generation || d.Log.Generation == start.Generation && d.Log.Size < start.Size:
+		return trust.Refuse(trust.Rollback, "log of %s: %s, below %s, with which session %d started", d.Province, show(d.Log), show(*start), d.Session)
+	case d.Log.Generation == start.Generation && d.Log.Size == start.Size && d.Log.Root != start.Root:
+		return trust.Refuse(trust.RootMismatch, "log of %s: root %s at the start of session %d, want %s", d.Province, d.Log.Root.Short(), d.Session, start.Root.Short())
+	}
+	return nil
+}
+
+// Compromise returns the entry of the national list that makes d the last head that counts.
+func (d *Document) Compromise() national.Compromise {
+	return national.Compromise{Head: national.HeadRef{Session: d.Session, Sequence: d.Sequence, Digest: d.Digest}, TrustList: d.TrustList.Digest, Log: d.Log}
+}
+
+func (d *Document) checkLastHead(entry *national.Province) error {
+	last := entry.LastHead
+	switch c := entry.Compromised; {
+	case entry.InCompromisedSession() && d.Compromise() != *c:
+		return trust.Refuse(trust.WrongSuccession, "head %d of %s, which is compromised: only head %d (%s) counts", d.Sequence, d.Province, c.Head.Sequence, c.Head.Digest.Short())
+	case entry.InCompromisedSession():
+		return nil
+	case last == nil || d.Sequence < last.Sequence:
+		return nil
+	case d.Sequence > last.Sequence:
+		return trust.Refuse(trust.WrongSuccession, "head %d of %s, which is withdrawn: its last is %d", d.Sequence, d.Province, last.Sequence)
+	case d.Digest != last.Digest:
+		return trust.Refuse(trust.DigestMismatch, "last head %d of %s has digest %s, want %s", d.Sequence, d.Province, d.Digest, last.Digest)
+	}
+	return nil
+}
+
+// Contradicts reports whether two heads of one province and session contradict each other, and why. They do if they have the same
+// sequence and different payloads, if the later one has a lower list version, generation or size, or if they pin different contents
+// under the same numbers. The order of a and b does not matter. The caller verifies the signatures.
+func Contradicts(a, b *Document) (why string, yes bool) {
+	if a.Province != b.Province || a.Session != b.Session || a.Digest == b.Digest {
+		return "", false
+	}
+	if a.Sequence > b.Sequence {
+		a, b = b, a
+	}
+	switch {
+	case a.Sequence == b.Sequence:
+		return fmt.Sprintf("two heads %d: %s and %s", a.Sequence, a.Digest, b.Digest), true
+	case b.TrustList.Number < a.TrustList.Number:
+		return fmt.Sprintf("head %d pins trust list %d, head %d the lower %d", a.Sequence, a.TrustList.Number, b.Sequence, b.TrustList.Number), true
+	case b.TrustList.Number == a.TrustList.Number && b.TrustList.Digest != a.TrustList.Digest:
+		return fmt.Sprintf("heads %d and %d pin two trust lists %d: %s and %s", a.Sequence, b.Sequence, a.TrustList.Number, a.TrustList.Digest, b.TrustList.Digest), true
+	case b.Log.Generation < a.Log.Generation:
+		return fmt.Sprintf("head %d pins log %s, head %d the lower %s", a.Sequence, show(a.Log), b.Sequence, show(b.Log)), true
+	case b.Log.Generation > a.Log.Generation:
+		return "", false
+	case b.Log.Size < a.Log.Size:
+		return fmt.Sprintf("head %d pins log %s, head %d the smaller %s", a.Sequence, show(a.Log), b.Sequence, show(b.Log)), true
+	case b.Log.Size == a.Log.Size && b.Log.Root != a.Log.Root:
+		return fmt.Sprintf("heads %d and %d pin two roots of log %s: %s and %s", a.Sequence, b.Sequence, show(a.Log), a.Log.Root, b.Log.Root), true
+	}
+	return "", false
+}
+
+func show(s national.LogState) string {
+	return fmt.Sprintf("generation %d size %d", s.Generation, s.Size)
+}

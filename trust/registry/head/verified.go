@@ -1,0 +1,84 @@
+package head
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/probe"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// A Verified is a head whose signature this process has verified. Only Document.Verify creates one, and it has no serialized form, so it
+// cannot come from another node. It is immutable.
+//
+// The checks of a head run in this order: Read, Document.Verify, Verified.Follow. A caller passes the result to the next stage, which repeats
+// a check only if the inputs of that check have changed.
+type Verified struct {
+	doc    *Document
+	signer trust.KeyID
+
+	// The inputs with which Follow succeeded. entry is nil before that.
+	prev  *Document
+	entry *national.Province
+}
+
+// Document returns the head.
+func (v *Verified) Document() *Document { return v.doc }
+
+// Verify checks that one of the head keys in entry signed d. It ignores the session, so it also works for heads kept as evidence.
+// earlier is a previous result or nil. If it belongs to d and its key is still listed, the signature is not verified again.
+//
+// Refusals: ForeignProvince, UnknownKey (no signature names a listed key), BadSignature, Contradiction (a hosted jurisdiction has leaves).
+func (d *Document) Verify(entry *national.Province, earlier *Verified) (*Verified, error) {
+	if d.Province != entry.Code {
+		return nil, trust.Refuse(trust.ForeignProvince, "head of %s, want of %s", d.Province, entry.Code)
+	}
+	v := earlier
+	if v == nil || v.doc != d || !slices.ContainsFunc(entry.HeadKeys, func(k national.Key) bool { return k.Key.ID() == v.signer }) {
+		probe.Note(probe.Signature, d.envelope.Payload)
+		signers, err := d.envelope.Verify(PayloadType, national.PublicKeys(entry.HeadKeys), 1)
+		if errors.As(err, new(*dsse.ThresholdError)) {
+			return nil, d.whyUnsigned(entry)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("verifying head %d of %s: %w", d.Sequence, d.Province, err)
+		}
+		v = &Verified{doc: d, signer: signers[0]}
+	}
+	if entry.Host != "" && d.Log.Size > 0 {
+		return nil, trust.Refuse(trust.Contradiction, "log of %s has size %d, want 0: the jurisdiction is hosted", d.Province, d.Log.Size)
+	}
+	return v, nil
+}
+
+// CheckSigned is Verify for callers that do not pass the result on.
+func (d *Document) CheckSigned(entry *national.Province) error {
+	_, err := d.Verify(entry, nil)
+	return err
+}
+
+// Follow runs Document.CheckFollows, unless v has already passed it with the same prev and entry. policy must come from the same national
+// list as entry. On failure Follow returns v with the refusal.
+func (v *Verified) Follow(prev *Document, entry *national.Province, now trust.Time, policy national.Policy) (*Verified, error) {
+	if v.prev == prev && v.entry == entry {
+		return v, nil
+	}
+	if err := v.doc.CheckFollows(prev, entry, now, policy); err != nil {
+		return v, err
+	}
+	return &Verified{doc: v.doc, signer: v.signer, prev: prev, entry: entry}, nil
+}
+
+func (d *Document) whyUnsigned(entry *national.Province) error {
+	for _, s := range d.envelope.Signatures {
+		for _, k := range entry.HeadKeys {
+			if s.KeyID == k.Key.ID().String() {
+				return trust.Refuse(trust.BadSignature, "head %d of %s: the signature of key %s does not verify", d.Sequence, d.Province, k.Key.ID().Short())
+			}
+		}
+	}
+	return trust.Refuse(trust.UnknownKey, "head %d of %s has no signature by a listed head key", d.Sequence, d.Province)
+}

@@ -1,0 +1,132 @@
+package list
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/characters"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// Limits of a list. Its size is limited first, by MaxBytes.
+const (
+	MaxAnchors         = 100_000
+	MaxIDBytes         = 64
+	MaxSubjects        = 65_536 // of one anchor
+	MaxCredentialTypes = 4_096  // of one anchor
+	MaxFormats         = 16     // of one anchor
+	MaxFormatBytes     = 16
+	MaxStatusKeys      = 64 // of one anchor, and of the operator
+	MaxHistory         = 1_024
+	MaxSupplyPoints    = 64
+	MaxURLBytes        = 512
+	maxSubjectBytes    = 64
+)
+
+func (l *List) check() error {
+	err := cmp.Or(l.checkHead(), l.checkSubjectKeys(), checkSupplyPoints(l.SupplyPoints), national.CheckPeers("peers", l.Peers))
+	if err != nil {
+		return err
+	}
+	if len(l.Anchors) > MaxAnchors {
+		return trust.BadField("anchors", "%d, want at most %d", len(l.Anchors), MaxAnchors)
+	}
+	keys, lists := make(map[trust.KeyID]string), 0
+	if err := checkStatusKeys("operatorStatusKeys", l.OperatorStatusKeys, keys); err != nil {
+		return err
+	}
+	for i := range l.Anchors {
+		a := &l.Anchors[i]
+		if i > 0 && l.Anchors[i-1].ID >= a.ID {
+			return trust.BadField(a.at(), "follows %.64q, want unique ascending ids", l.Anchors[i-1].ID)
+		}
+		if err := a.check(); err != nil {
+			return err
+		}
+		if err := checkStatusKeys(a.at()+".statusKeys", a.StatusKeys, keys); err != nil {
+			return err
+		}
+		if lists += len(a.StatusLists); lists > MaxStatusLists {
+			return trust.BadField(a.at()+".statusLists", "%d including those of earlier anchors, want at most %d", lists, MaxStatusLists)
+		}
+	}
+	if k := l.EncryptionKey; k != nil && keys[k.ID()] != "" {
+		return trust.Inconsistent("encryptionKey", "also appears in %s", keys[k.ID()])
+	}
+	return nil
+}
+
+func (l *List) checkHead() error {
+	switch {
+	case l.Version != FormatVersion:
+		return trust.BadField("formatVersion", "%d, want %d", l.Version, FormatVersion)
+	case !l.Province.Valid():
+		return trust.BadField("province", "%.20q has no known form", l.Province)
+	case l.Session < 1:
+		return trust.BadField("session", "0, want at least 1")
+	case l.Number < 1 || l.Number > strictjson.MaxInteger:
+		return trust.BadField("version", "%d, want 1 to %d", l.Number, uint64(strictjson.MaxInteger))
+	case l.Number == 1 && !l.Previous.IsZero():
+		return trust.Inconsistent("previous", "is set in list 1, the first of its session")
+	case l.Number > 1 && l.Previous.IsZero():
+		return trust.Inconsistent("previous", "is missing in list %d", l.Number)
+	case l.Issued <= 0:
+		return trust.BadField("issued", "%s, want a time after 1970", l.Issued)
+	case l.NextUpdate <= l.Issued:
+		return trust.Inconsistent("nextUpdate", "%s is not after issued %s", l.NextUpdate, l.Issued)
+	}
+	return nil
+}
+
+// checkSupplyPoints checks the syntax of the addresses. It resolves nothing.
+func checkSupplyPoints(points []string) error {
+	if len(points) > MaxSupplyPoints {
+		return trust.BadField("supplyPoints", "%d, want at most %d", len(points), MaxSupplyPoints)
+	}
+	for i, point := range points {
+		at := fmt.Sprintf("supplyPoints[%d]", i)
+		if len(point) > MaxURLBytes {
+			return trust.BadField(at, "%d bytes, want at most %d", len(point), MaxURLBytes)
+		}
+		if !characters.ValidHTTPS(point) {
+			return trust.BadField(at, "%.100q, want an https address without user and fragment", point)
+		}
+		if slices.Contains(points[:i], point) {
+			return trust.BadField(at, "%.100q appears twice", point)
+		}
+	}
+	return nil
+}
+
+// checkStatusKeys checks spans and rejects duplicates: a key listed twice could sign for two authorities.
+func checkStatusKeys(at string, keys []StatusKey, place map[trust.KeyID]string) error {
+	if len(keys) > MaxStatusKeys {
+		return trust.BadField(at, "%d keys, want at most %d", len(keys), MaxStatusKeys)
+	}
+	for i, k := range keys {
+		if k.Until != nil && k.From >= *k.Until {
+			return trust.Inconsistent(fmt.Sprintf("%s[%d]", at, i), "from %d is not below until %d", k.From, *k.Until)
+		}
+		if other, ok := place[k.Key.ID()]; ok {
+			return trust.Inconsistent(fmt.Sprintf("%s[%d]", at, i), "key %s also appears in %s", k.Key.ID().Short(), other)
+		}
+		place[k.Key.ID()] = at
+	}
+	return nil
+}
+
+func validID(s string) bool {
+	return characters.Only(s, characters.Digits+characters.Lower+".-", MaxIDBytes)
+}
+
+func validFormat(s string) bool {
+	return characters.Only(s, characters.Alphanumeric+".-+", MaxFormatBytes)
+}
+
+// validSubject accepts an organization code as found in certificates, or an SM3 in hexadecimal.
+func validSubject(s string) bool {
+	return characters.Only(s, characters.Alphanumeric+"-", maxSubjectBytes)
+}

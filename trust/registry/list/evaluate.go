@@ -1,0 +1,173 @@
+package list
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// Evaluated is a list whose anchors were checked against one national list. It must not be modified and is safe for concurrent use.
+type Evaluated struct {
+	*Document
+	Anchors []*Anchored     // the anchors that count, in list order
+	Refused []RefusedAnchor // the other anchors, in list order
+}
+
+// A RefusedAnchor says why one anchor does not count.
+type RefusedAnchor struct {
+	ID     string            `json:"id"`
+	Code   trust.RefusalCode `json:"code"`   // see Evaluate
+	Detail string            `json:"detail"` // for operators
+
+	Certificate *certs.Certificate `json:"-"` // nil if it cannot be parsed
+}
+
+// An Anchored is an anchor that passed Evaluate. It may still be suspended, expired or compromised at a given time.
+type Anchored struct {
+	Anchor
+	Province    trust.Province
+	Certificate *certs.Certificate
+	Path        []*certs.Certificate // the certificate first, a national root last; the certificate alone when pinned
+
+	pool     *certs.Pool // frozen; nil when pinned
+	pinned   bool
+	subjects map[string]bool
+}
+
+// domesticFormats may be issued by GB/T 2260 provinces only, not by partners.
+var domesticFormats = []string{"HT1"}
+
+// evaluateWork bounds path building for one list to 20,000 signatures, about a second of one core. A list of the maximum 16 MiB has
+// about 12,000 anchors with typical certificates, and each needs one signature.
+const evaluateWork = 2 * budget.Second
+
+// maxRenewals limits the certificates per CA key that a path search considers. Real keys have far fewer.
+const maxRenewals = 64
+
+// Evaluate determines which anchors of d count under the province's entry and the national roots. It is pure and verifies about one
+// signature per anchor and CA. The caller must have called CheckSigned. Statuses are ignored, because a withdrawn anchor counts for
+// earlier times.
+//
+// An anchor is rejected as
+//   - Malformed if its certificate cannot be parsed;
+//   - Contradiction if it is an end entity with subjects;
+//   - OverClaim if it claims an issuer, credential type, key algorithm or format that the province may not grant;
+//   - NotChained if the province is chained and no path leads through the list's CA certificates to a national root;
+//   - TooCostly if the list's work budget is exhausted before a path is found.
+func Evaluate(d *Document, entry *national.Province, roots []*certs.Certificate) *Evaluated {
+	return evaluate(d, entry, roots, budget.New(evaluateWork, nil))
+}
+
+func evaluate(d *Document, entry *national.Province, roots []*certs.Certificate, work *budget.Budget) *Evaluated {
+	e := &Evaluated{Document: d}
+	parsed := make([]*certs.Certificate, len(d.List.Anchors))
+	why := make([]error, len(d.List.Anchors))
+	var between []*certs.Certificate // possible intermediates
+	renewals := make(map[trust.KeyID]int)
+	for i := range d.List.Anchors {
+		parsed[i], why[i] = certs.Parse(d.List.Anchors[i].Certificate)
+		if c := parsed[i]; why[i] == nil && c.CA && mayUse(entry, c) && renewals[c.KeyID()] < maxRenewals {
+			renewals[c.KeyID()]++
+			between = append(between, c)
+		}
+	}
+	pool := certs.NewPool(roots, between)
+	for i := range d.List.Anchors {
+		a := &d.List.Anchors[i]
+		if why[i] != nil {
+			e.refuse(a, nil, trust.Malformed, "certificate: "+why[i].Error())
+			continue
+		}
+		if err := a.checkClaims(parsed[i], entry); err != nil {
+			refusal, _ := trust.AsRefusal(err)
+			e.refuse(a, parsed[i], refusal.Code, refusal.Detail)
+			continue
+		}
+		path := []*certs.Certificate{parsed[i]}
+		pinned := entry.Anchoring == national.Pinned
+		if !pinned {
+			var err error
+			if path, err = pool.Path(parsed[i], certs.PathOptions{Issuer: true}, work); err != nil {
+				code := trust.NotChained
+				if errors.Is(err, budget.ErrSpent) {
+					code = trust.TooCostly
+				}
+				e.refuse(a, parsed[i], code, err.Error())
+				continue
+			}
+		}
+		e.Anchors = append(e.Anchors, anchored(a, entry.Code, path, pinned))
+	}
+	e.buildPool(roots)
+	return e
+}
+
+func (e *Evaluated) refuse(a *Anchor, c *certs.Certificate, code trust.RefusalCode, detail string) {
+	e.Refused = append(e.Refused, RefusedAnchor{ID: a.ID, Code: code, Detail: detail, Certificate: c})
+}
+
+func anchored(a *Anchor, province trust.Province, path []*certs.Certificate, pinned bool) *Anchored {
+	x := &Anchored{Anchor: *a, Province: province, Certificate: path[0], Path: path, pinned: pinned}
+	x.subjects = make(map[string]bool, len(a.Subjects))
+	for _, s := range a.Subjects {
+		x.subjects[s] = true
+	}
+	return x
+}
+
+// checkClaims rejects an anchor that claims more than entry grants.
+func (a *Anchor) checkClaims(c *certs.Certificate, entry *national.Province) error {
+	if len(a.Subjects) > 0 && !c.CA {
+		return trust.Inconsistent("subjects", "%d, but the certificate is not a CA certificate", len(a.Subjects))
+	}
+	if !mayUse(entry, c) {
+		algorithm, ok := c.Algorithm()
+		if !ok {
+			return trust.Refuse(trust.OverClaim, "certificate: its key fits none of the admitted algorithms")
+		}
+		return trust.Refuse(trust.OverClaim, "certificate: %s key, which %s may not use", algorithm, entry.Code)
+	}
+	if a.HasRole(RoleIssuer) && !entry.MayName(a.Authority) {
+		return trust.Refuse(trust.OverClaim, "authority: %q belongs elsewhere, and %s may not list it", a.Authority, entry.Code)
+	}
+	for _, t := range a.CredentialTypes {
+		if !entry.MayGrant(t) {
+			return trust.Refuse(trust.OverClaim, "credentialTypes: %q, which %s may not grant", t, entry.Code)
+		}
+	}
+	for _, f := range a.Formats {
+		if entry.Code.Partner() && slices.Contains(domesticFormats, f) {
+			return trust.Refuse(trust.OverClaim, "formats: %q, which a partner may not grant", f)
+		}
+	}
+	return nil
+}
+
+// mayUse reports whether the province may use c's key algorithm. The rule applies to anchors and intermediates.
+func mayUse(entry *national.Province, c *certs.Certificate) bool {
+	algorithm, ok := c.Algorithm()
+	return ok && slices.Contains(entry.Algorithms, string(algorithm))
+}
+
+// SpeaksFor reports whether the anchor covers the end-entity certificate leaf. It does if it is that certificate, or if it is a CA
+// whose subjects contain the leaf's organization code or the SM3 of its subject name. SpeaksFor does not check that the CA issued the
+// leaf.
+//
+// A CA covers its own certificate only if it is pinned or named in subjects. It never covers another CA.
+func (a *Anchored) SpeaksFor(leaf *certs.Certificate) bool {
+	itself := leaf.Digest() == a.Certificate.Digest()
+	if itself && (a.pinned || !leaf.CA) {
+		return true
+	}
+	if !a.Certificate.CA || leaf.CA && !itself {
+		return false
+	}
+	if code := leaf.OrganizationCode(); code != "" && a.subjects[code] {
+		return true
+	}
+	return a.subjects[leaf.SubjectDigest().String()]
+}

@@ -1,0 +1,84 @@
+package list
+
+import (
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+)
+
+// buildPool lets chained anchors find alternative paths through each other's certificates. It trusts their existing paths and verifies
+// nothing, so evaluated and restored lists behave alike.
+func (e *Evaluated) buildPool(roots []*certs.Certificate) {
+	var cas []*certs.Certificate
+	var links []certs.Link
+	seen, renewals := make(map[trust.Digest]bool), make(map[trust.KeyID]int)
+	for _, a := range e.Anchors {
+		for i, c := range a.Path {
+			if seen[c.Digest()] {
+				break // its issuers were seen too
+			}
+			seen[c.Digest()] = true
+			if i+1 < len(a.Path) {
+				links = append(links, certs.Link{Certificate: c.Digest(), Issuer: a.Path[i+1].SigningKey()})
+			}
+			if c.CA && renewals[c.SigningKey()] < maxRenewals {
+				renewals[c.SigningKey()]++
+				cas = append(cas, c)
+			}
+		}
+	}
+	pool := certs.NewPool(roots, cas)
+	pool.AddLinks(links)
+	pool.Freeze()
+	for _, a := range e.Anchors {
+		if !a.pinned {
+			a.pool = pool
+		}
+	}
+}
+
+// PathAt returns a path whose certificates were all in force at t, or Path if there is none. It may replace a CA certificate by a
+// renewal with the same key. If above is set, it may also replace the anchor's own certificate; use this for certificates that the
+// anchor issued.
+func (a *Anchored) PathAt(t trust.Time, above bool) []*certs.Certificate {
+	if _, ok := certs.AllInForce(a.Path, t); ok || a.pool == nil {
+		return a.Path
+	}
+	path, err := a.pool.Path(a.Certificate, certs.PathOptions{At: t, Issuer: true, Renewed: above}, nil)
+	if err != nil {
+		return a.Path
+	}
+	return path
+}
+
+// Renewals returns ca, a CA of the anchor's path, followed by the listed certificates and national roots with the same name and key.
+func (a *Anchored) Renewals(ca *certs.Certificate) []*certs.Certificate {
+	all := []*certs.Certificate{ca}
+	if a.pool == nil {
+		return all
+	}
+	for _, c := range a.pool.Renewals(ca) {
+		if c.Digest() != ca.Digest() {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// ExpiryWarning is how long before an anchor's certificate expires operators are warned. Renewal takes time: the authority must request
+// a new anchor, and the list keys must sign it.
+const ExpiryWarning = 30 * 24 * time.Hour
+
+// Expiring returns, in list order, the granted anchors with a certificate in their path that expires before by. Signatures made before
+// the expiry remain valid.
+func (e *Evaluated) Expiring(by trust.Time) []*Anchored {
+	var ending []*Anchored
+	for _, a := range e.Anchors {
+		if a.Status == Granted && slices.ContainsFunc(a.Path, func(c *certs.Certificate) bool { return c.NotAfter < by }) {
+			ending = append(ending, a)
+		}
+	}
+	return ending
+}

@@ -1,0 +1,49 @@
+package list_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+func TestSubjectKeys(t *testing.T) {
+	for _, test := range []struct {
+		list list.List
+		want []trust.Digest
+	}{
+		{list.List{}, nil},
+		{list.List{SubjectKeyDigest: trust.Digest{1}}, []trust.Digest{{1}}},
+		{list.List{SubjectKeyDigest: trust.Digest{3}, EarlierSubjectKeys: []trust.Digest{{1}, {2}}}, []trust.Digest{{3}, {2}, {1}}},
+	} {
+		earlier := slices.Clone(test.list.EarlierSubjectKeys)
+		if got := test.list.SubjectKeys(); !slices.Equal(got, test.want) || !slices.Equal(earlier, test.list.EarlierSubjectKeys) {
+			t.Errorf("SubjectKeys() = %v, want %v and the list as it was", got, test.want)
+		}
+	}
+}
+
+// A replaced subject key must stay in the list, because old events use it.
+func TestSubjectKeysAreKept(t *testing.T) {
+	one, two := trust.Digest{1}, trust.Digest{2}
+	for _, test := range []struct {
+		name   string
+		change func(*list.List)
+		want   trust.RefusalCode
+	}{
+		{"as it was", func(*list.List) {}, ""},
+		{"replaced", func(l *list.List) { l.SubjectKeyDigest, l.EarlierSubjectKeys = two, []trust.Digest{one} }, ""},
+		{"another", func(l *list.List) { l.SubjectKeyDigest = two }, trust.WrongSuccession},
+		{"gone", func(l *list.List) { l.SubjectKeyDigest = trust.Digest{} }, trust.WrongSuccession},
+	} {
+		first, next := list1(), list1()
+		first.SubjectKeyDigest, next.SubjectKeyDigest = one, one
+		test.change(next)
+		prev := signed(t, first, 0, 1)
+		next.Number, next.Previous = 2, prev.Digest
+		if err := signed(t, next, 0, 1).CheckKeeps(prev); codeOf(err) != test.want {
+			t.Errorf("%s: CheckKeeps() = %v, want %q", test.name, err, test.want)
+		}
+	}
+}

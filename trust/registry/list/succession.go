@@ -1,0 +1,103 @@
+package list
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// CheckSigned verifies that a threshold of the province's list keys signed d in the current session. Refusals: ForeignProvince,
+// WrongSession, ThresholdMissed.
+func (d *Document) CheckSigned(entry *national.Province) error {
+	if d.Province != entry.Code {
+		return trust.Refuse(trust.ForeignProvince, "trust list of %s, want of %s", d.Province, entry.Code)
+	}
+	if d.Session != entry.Session {
+		return trust.Refuse(trust.WrongSession, "trust list of %s in session %d, want %d", d.Province, d.Session, entry.Session)
+	}
+	return d.CheckKeys(entry)
+}
+
+// CheckKeys returns a ThresholdMissed refusal if too few signers of an adopted list are still listed. It ignores the session, because
+// the previous session's list applies until a new one arrives.
+func (d *Document) CheckKeys(entry *national.Province) error {
+	return national.CheckThreshold(d.envelope, PayloadType, entry.ListKeys, entry.ListThreshold, "the list keys of "+string(entry.Code))
+}
+
+// CheckFollows verifies that d may replace prev, the stored list or nil. It also returns nil if d equals prev. A higher session follows
+// any lower one and resets all numbers. An expired prev still prevents rollback.
+//
+// Refusals: ForeignProvince, Rollback (a lower session, version or time), Equivocation (a different list with prev's version),
+// WrongSuccession (the next version names a different predecessor).
+func (d *Document) CheckFollows(prev *Document) error {
+	if prev == nil {
+		return nil
+	}
+	return d.Summary().CheckFollows(prev.Summary())
+}
+
+// CheckTime returns a FromFuture refusal if d was issued more than skew seconds after now. A list past its nextUpdate is stale but
+// accepted.
+func (d *Document) CheckTime(now trust.Time, skew int) error { return d.Summary().CheckTime(now, skew) }
+
+// CheckKeeps protects a province from dropping history when it publishes d after prev. Every anchor must remain, with its certificate,
+// authority and history. Status keys and subject keys must remain. Batches that the operator signed for an authority must still count.
+// The refusal is WrongSuccession. Receivers do not enforce this rule.
+func (d *Document) CheckKeeps(prev *Document) error {
+	if err := keepsKeys("operatorStatusKeys", prev.OperatorStatusKeys, d.OperatorStatusKeys); err != nil {
+		return err
+	}
+	if err := d.CheckKeepsSubjectKeys(&prev.List); err != nil {
+		return err
+	}
+	anchors := make(map[string]*Anchor, len(d.Anchors))
+	operated := make(map[string]bool)
+	for i := range d.Anchors {
+		a := &d.Anchors[i]
+		anchors[a.ID] = a
+		operated[a.Authority] = operated[a.Authority] || a.StatusSigner == SignerOperator
+	}
+	for i := range prev.Anchors {
+		old := &prev.Anchors[i]
+		a, ok := anchors[old.ID]
+		if !ok {
+			return trust.Refuse(trust.WrongSuccession, "%s was removed; withdraw the anchor instead", old.at())
+		}
+		if err := a.keeps(old); err != nil {
+			return err
+		}
+		if old.StatusSigner == SignerOperator && !operated[old.Authority] {
+			return trust.Refuse(trust.WrongSuccession,
+				"%s: its authority has no anchor with statusSigner operator left; the operator's batches for it would stop counting", old.at())
+		}
+	}
+	return nil
+}
+
+// keeps allows corrections to the start and reason of the current status. Past statuses must not change.
+func (a *Anchor) keeps(old *Anchor) error {
+	was, now := old.periods(), a.periods()
+	last := len(was) - 1
+	switch {
+	case !bytes.Equal(a.Certificate, old.Certificate):
+		return trust.Refuse(trust.WrongSuccession, "%s: another certificate; a renewed one is a new anchor", a.at())
+	case a.Authority != old.Authority:
+		return trust.Refuse(trust.WrongSuccession, "%s: another authority", a.at())
+	case len(now) < len(was) || !slices.Equal(now[:last], was[:last]) || now[last].Status != was[last].Status:
+		return trust.Refuse(trust.WrongSuccession, "%s: history does not continue %s since %s", a.at(), old.Status, old.Since)
+	case !old.CompromisedSince.IsZero() && a.CompromisedSince.IsZero():
+		return trust.Refuse(trust.WrongSuccession, "%s: compromisedSince was removed", a.at())
+	}
+	return keepsKeys(a.at()+".statusKeys", old.StatusKeys, a.StatusKeys)
+}
+
+func keepsKeys(at string, old, now []StatusKey) error {
+	for _, k := range old {
+		if !slices.ContainsFunc(now, func(n StatusKey) bool { return n.Key.Equal(k.Key) }) {
+			return trust.Refuse(trust.WrongSuccession, "%s: key %s was removed; set its until instead", at, k.Key.ID().Short())
+		}
+	}
+	return nil
+}

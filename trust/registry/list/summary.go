@@ -1,0 +1,81 @@
+package list
+
+import (
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// A Summary is a list without its anchors and status keys. A cluster stores it separately, so that most reads need not load the list.
+type Summary struct {
+	_                  struct{} `cbor:",toarray"`
+	Province           trust.Province
+	Session            uint64
+	Number             uint64
+	Issued             trust.Time
+	NextUpdate         trust.Time
+	Previous           trust.Digest
+	Digest             trust.Digest // of the list
+	SubjectKeyDigest   trust.Digest
+	EarlierSubjectKeys []trust.Digest
+	Peers              []national.Peer
+	ApprovalAbove      uint32
+}
+
+// Summary returns the summary of d. It shares slices with d.
+func (d *Document) Summary() *Summary {
+	return &Summary{
+		Province: d.Province, Session: d.Session, Number: d.Number, Issued: d.Issued, NextUpdate: d.NextUpdate, Previous: d.Previous,
+		Digest: d.Digest, SubjectKeyDigest: d.SubjectKeyDigest, EarlierSubjectKeys: d.EarlierSubjectKeys, Peers: d.Peers,
+		ApprovalAbove: d.ApprovalAbove,
+	}
+}
+
+// SubjectKeys is List.SubjectKeys.
+func (s *Summary) SubjectKeys() []trust.Digest {
+	return subjectKeys(s.SubjectKeyDigest, s.EarlierSubjectKeys)
+}
+
+func subjectKeys(present trust.Digest, earlier []trust.Digest) []trust.Digest {
+	if present.IsZero() {
+		return nil
+	}
+	keys := append([]trust.Digest{present}, earlier...)
+	slices.Reverse(keys[1:])
+	return keys
+}
+
+// CheckFollows is Document.CheckFollows.
+func (s *Summary) CheckFollows(prev *Summary) error {
+	switch {
+	case prev == nil:
+		return nil
+	case s.Province != prev.Province:
+		return trust.Refuse(trust.ForeignProvince, "trust list of %s, want of %s", s.Province, prev.Province)
+	case s.Session < prev.Session:
+		return trust.Refuse(trust.Rollback, "trust list of %s in session %d, below %d", s.Province, s.Session, prev.Session)
+	case s.Session > prev.Session:
+		return nil
+	case s.Number < prev.Number:
+		return trust.Refuse(trust.Rollback, "trust list %d of %s, below %d", s.Number, s.Province, prev.Number)
+	case s.Number == prev.Number && s.Digest == prev.Digest:
+		return nil
+	case s.Number == prev.Number:
+		return trust.Refuse(trust.Equivocation, "two trust lists %d of %s: %s and %s", s.Number, s.Province, prev.Digest, s.Digest)
+	case s.Number == prev.Number+1 && s.Previous != prev.Digest:
+		return trust.Refuse(trust.WrongSuccession, "previous of trust list %d of %s is %s, want %s", s.Number, s.Province, s.Previous, prev.Digest)
+	case s.Issued < prev.Issued:
+		return trust.Refuse(trust.Rollback, "trust list %d of %s issued %s, before list %d (%s)",
+			s.Number, s.Province, s.Issued, prev.Number, prev.Issued)
+	}
+	return nil
+}
+
+// CheckTime is Document.CheckTime.
+func (s *Summary) CheckTime(now trust.Time, skew int) error {
+	if s.Issued > now+trust.Time(skew) {
+		return trust.Refuse(trust.FromFuture, "trust list %d of %s issued %s, more than %d s after %s", s.Number, s.Province, s.Issued, skew, now)
+	}
+	return nil
+}

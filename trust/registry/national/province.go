@@ -1,0 +1,202 @@
+package national
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+)
+
+// at names the entry in a refusal.
+func (p *Province) at() string { return "province " + string(p.Code) }
+
+// check validates an entry, except for its keys and host, which depend on the whole list.
+func (p *Province) check(l *List) error {
+	if !p.Code.Valid() {
+		return trust.BadField("provinces", "code %.20q has no known form", p.Code)
+	}
+	err := cmp.Or(
+		CheckText(p.at()+".nameZh", p.NameZH),
+		CheckText(p.at()+".nameEn", p.NameEN),
+		p.checkStatus(l.Issued),
+		p.checkSession(),
+		p.checkCompromise(),
+		CheckPeers(p.at()+".peers", p.Peers),
+	)
+	if err != nil {
+		return err
+	}
+	if p.Host != "" && len(p.Peers) > 0 {
+		return trust.Inconsistent(p.at(), "is hosted by %s and has %d peers of its own", p.Host, len(p.Peers))
+	}
+	if p.Clocks != nil {
+		if err := p.Clocks.check(p.at() + ".clocks"); err != nil {
+			return err
+		}
+	}
+	return p.checkGrants(l)
+}
+
+func (p *Province) checkStatus(issued trust.Time) error {
+	if len(p.History) > MaxHistory {
+		return trust.BadField(p.at()+".history", "%d periods, want at most %d", len(p.History), MaxHistory)
+	}
+	var last trust.Time
+	periods := p.periods()
+	for i, period := range periods {
+		switch {
+		case period.Status != Admitted && period.Status != Suspended && period.Status != Withdrawn:
+			return trust.BadField(p.at(), "status %.20q, want %s, %s or %s", period.Status, Admitted, Suspended, Withdrawn)
+		case period.Status == Withdrawn && i < len(periods)-1:
+			return trust.Inconsistent(p.at()+".history", "contains a withdrawal, but a withdrawal is permanent")
+		case period.Since <= last:
+			return trust.Inconsistent(p.at(), "%s since %s, want later than %s", period.Status, period.Since, last)
+		}
+		if err := CheckReason(p.at()+".reason", period.Reason); err != nil {
+			return err
+		}
+		last = period.Since
+	}
+	switch withdrawn := p.Status == Withdrawn; {
+	case withdrawn && p.LastHead == nil:
+		return trust.Inconsistent(p.at(), "is withdrawn and lacks lastHead")
+	case !withdrawn && p.LastHead != nil:
+		return trust.Inconsistent(p.at(), "has lastHead and is %s", p.Status)
+	case withdrawn && p.Since > issued:
+		return trust.Inconsistent(p.at(), "withdrawn since %s, after the list was issued (%s): its last head cannot be known", p.Since, issued)
+	}
+	return nil
+}
+
+func (p *Province) checkSession() error {
+	if p.Session < 1 {
+		return trust.BadField(p.at()+".session", "0, want at least 1")
+	}
+	if h := p.LastHead; h != nil {
+		if h.Session != p.Session {
+			return trust.Inconsistent(p.at()+".lastHead", "session %d, want the entry's %d", h.Session, p.Session)
+		}
+		if h.Sequence < 1 || h.Digest.IsZero() {
+			return trust.BadField(p.at()+".lastHead", "sequence %d with digest %s names no head", h.Sequence, h.Digest.Short())
+		}
+	}
+	if p.LogState == nil {
+		if p.Session > 1 && p.Host == "" {
+			return trust.Inconsistent(p.at(), "session %d lacks logState, the state of the log at its start", p.Session)
+		}
+		return nil
+	}
+	if p.Host != "" && p.LogState.Size > 0 {
+		return trust.Inconsistent(p.at()+".logState", "size %d of a hosted jurisdiction, whose log is empty", p.LogState.Size)
+	}
+	return p.LogState.Check(p.at() + ".logState")
+}
+
+// checkGrants validates the entry's permissions. Only partners may use pinned anchors or algorithms other than SM2.
+func (p *Province) checkGrants(l *List) error {
+	switch p.Anchoring {
+	case Chained:
+		if len(l.Roots) == 0 {
+			return trust.Inconsistent(p.at()+".anchoring", "chained, in a list without roots")
+		}
+	case Pinned:
+		if !p.Code.Partner() {
+			return trust.Inconsistent(p.at()+".anchoring", "pinned, which only a partner may be")
+		}
+	default:
+		return trust.BadField(p.at()+".anchoring", "%.20q, want %s or %s", p.Anchoring, Chained, Pinned)
+	}
+	if len(p.Algorithms) == 0 {
+		return trust.BadField(p.at()+".algorithms", "is empty")
+	}
+	for i, a := range p.Algorithms {
+		switch certs.Algorithm(a) {
+		case certs.SM2:
+		case certs.ES256, certs.PS256:
+			if !p.Code.Partner() {
+				return trust.Inconsistent(p.at()+".algorithms", "%s, which only a partner may use", a)
+			}
+		default:
+			return trust.BadField(p.at()+".algorithms", "%.20q, want SM2, ES256 or PS256", a)
+		}
+		if slices.Contains(p.Algorithms[:i], a) {
+			return trust.BadField(p.at()+".algorithms", "%s appears twice", a)
+		}
+	}
+	if err := p.checkAuthorities(); err != nil {
+		return err
+	}
+	return p.checkTypes()
+}
+
+func (p *Province) checkTypes() error {
+	at := p.at() + ".types"
+	if len(p.Types) > MaxTypes {
+		return trust.BadField(at, "%d patterns, want at most %d", len(p.Types), MaxTypes)
+	}
+	seen := make(map[string]bool, len(p.Types))
+	for _, pattern := range p.Types {
+		prefix, _ := strings.CutSuffix(pattern, "*")
+		switch {
+		case pattern == "*" && p.Code.Partner():
+			return trust.Inconsistent(at, "* for a partner, whose types must be named")
+		case prefix != "" && !ValidType(prefix):
+			return trust.BadField(at, "%.40q, want a type, or a prefix followed by *", pattern)
+		case pattern == "":
+			return trust.BadField(at, "an empty pattern")
+		case seen[pattern]:
+			return trust.BadField(at, "%q appears twice", pattern)
+		}
+		seen[pattern] = true
+	}
+	return nil
+}
+
+// MayGrant reports whether a pattern of the entry matches the credential type. The empty type never matches.
+func (p *Province) MayGrant(credentialType string) bool {
+	return credentialType != "" && matchesAny(p.Types, credentialType)
+}
+
+// ClocksOf returns the province's own clocks if it has any, and otherwise those of the policy.
+func (p *Province) ClocksOf(policy Policy) Clocks {
+	if p.Clocks != nil {
+		return *p.Clocks
+	}
+	return policy.Clocks
+}
+
+// Signer returns the province whose cluster signs p's heads and serves its list: the host, or p itself.
+func (p *Province) Signer() trust.Province {
+	if p.Host != "" {
+		return p.Host
+	}
+	return p.Code
+}
+
+// periods returns all statuses, oldest first, including the current one.
+func (p *Province) periods() []Period {
+	return append(slices.Clone(p.History), Period{Status: p.Status, Since: p.Since, Reason: p.Reason})
+}
+
+// Joined returns the start of the province's first status.
+func (p *Province) Joined() trust.Time {
+	if len(p.History) > 0 {
+		return p.History[0].Since
+	}
+	return p.Since
+}
+
+// StatusAt returns the status at t with its start and reason. It returns "" before the first status.
+func (p *Province) StatusAt(t trust.Time) (status Status, since trust.Time, reason string) {
+	if t >= p.Since {
+		return p.Status, p.Since, p.Reason
+	}
+	for _, period := range slices.Backward(p.History) {
+		if t >= period.Since {
+			return period.Status, period.Since, period.Reason
+		}
+	}
+	return "", 0, ""
+}

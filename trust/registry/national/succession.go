@@ -1,0 +1,143 @@
+package national
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+)
+
+// CheckPinned verifies that d may be a node's first list. Its digest must equal pin, and a threshold of its own keys must have signed
+// it. Refusals: NotPinned, ThresholdMissed.
+func (d *Document) CheckPinned(pin trust.Digest) error {
+	if d.Digest != pin {
+		return trust.Refuse(trust.NotPinned, "national list %d has digest %s, want %s", d.Sequence, d.Digest, pin)
+	}
+	return CheckThreshold(d.envelope, PayloadType, d.Keys, d.Threshold, "the list's own keys")
+}
+
+// CheckFollows verifies that d is the successor of prev by TUF's rule for root metadata. d must have the next number, name prev's
+// digest, and be signed by a threshold of both prev's keys and its own. All provinces must remain, with their history. An expired prev
+// still prevents rollback.
+//
+// Refusals: Rollback (prev itself, or a lower number, time, session or format version), Incomplete (a gap), WrongSuccession,
+// ThresholdMissed, Equivocation (a different, fully signed list with prev's number). To detect a fork at any number, use Contradicts and
+// CheckSignedAfter.
+func (d *Document) CheckFollows(prev *Document) error {
+	if err := d.checkNumber(prev); err != nil {
+		return err
+	}
+	if err := d.CheckSignedAfter(prev); err != nil {
+		return err
+	}
+	return d.checkContent(prev)
+}
+
+// CheckSignedAfter verifies that a threshold of prev's keys and a threshold of d's own keys signed d. The refusal is ThresholdMissed.
+func (d *Document) CheckSignedAfter(prev *Document) error {
+	if err := CheckThreshold(d.envelope, PayloadType, prev.Keys, prev.Threshold, "the previous list's keys"); err != nil {
+		return err
+	}
+	return CheckThreshold(d.envelope, PayloadType, d.Keys, d.Threshold, "the list's own keys")
+}
+
+// Contradicts reports whether d and held belong to different chains: d has held's number and another digest, or the next number and
+// another predecessor. It verifies no signatures.
+func (d *Document) Contradicts(held *Document) bool {
+	return d.Sequence == held.Sequence && d.Digest != held.Digest || d.Sequence == held.Sequence+1 && d.Previous != held.Digest
+}
+
+// CheckContinues is CheckFollows without the signature checks. Use it only if a trusted party has already made them.
+func (d *Document) CheckContinues(prev *Document) error {
+	if err := d.checkNumber(prev); err != nil {
+		return err
+	}
+	return d.checkContent(prev)
+}
+
+func (d *Document) checkNumber(prev *Document) error {
+	switch {
+	case d.Digest == prev.Digest:
+		return trust.Refuse(trust.Rollback, "national list %d is already in force", d.Sequence)
+	case d.Sequence < prev.Sequence:
+		return trust.Refuse(trust.Rollback, "national list %d, below %d", d.Sequence, prev.Sequence)
+	case d.Sequence > prev.Sequence+1:
+		return trust.Refuse(trust.Incomplete, "national list %d does not follow %d: the lists between are needed", d.Sequence, prev.Sequence)
+	}
+	return nil
+}
+
+func (d *Document) checkContent(prev *Document) error {
+	switch {
+	case d.Sequence == prev.Sequence:
+		return trust.Refuse(trust.Equivocation, "two national lists %d: %s and %s", d.Sequence, prev.Digest, d.Digest)
+	case d.Previous != prev.Digest:
+		return trust.Refuse(trust.WrongSuccession, "previous of national list %d is %s, want %s", d.Sequence, d.Previous, prev.Digest)
+	case d.Issued < prev.Issued:
+		return trust.Refuse(trust.Rollback, "national list %d issued %s, before list %d (%s)", d.Sequence, d.Issued, prev.Sequence, prev.Issued)
+	case d.Policy.FormatVersion < prev.Policy.FormatVersion: // data written under the newer rules may break the older ones
+		return trust.Refuse(trust.Rollback, "policy.formatVersion %d of national list %d, below %d",
+			d.Policy.FormatVersion, d.Sequence, prev.Policy.FormatVersion)
+	}
+	for i := range prev.Provinces {
+		old := &prev.Provinces[i]
+		entry, ok := d.Province(old.Code)
+		if !ok {
+			return trust.Refuse(trust.WrongSuccession, "%s was removed from national list %d; withdraw the province instead", old.Code, d.Sequence)
+		}
+		if err := entry.checkFollows(old); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkFollows verifies that an entry preserves its history.
+func (p *Province) checkFollows(old *Province) error {
+	was, now := old.periods(), p.periods()
+	switch {
+	case old.Status == Withdrawn && p.Status != Withdrawn:
+		return trust.Refuse(trust.WrongSuccession, "%s was withdrawn and is %s; a withdrawal is permanent", p.at(), p.Status)
+	case len(now) < len(was) || !slices.Equal(now[:len(was)], was):
+		return trust.Refuse(trust.WrongSuccession, "%s: history does not continue %s since %s", p.at(), old.Status, old.Since)
+	case p.Session < old.Session:
+		return trust.Refuse(trust.Rollback, "%s: session %d, below %d", p.at(), p.Session, old.Session)
+	case p.Session == old.Session && !equal(p.LogState, old.LogState):
+		return trust.Refuse(trust.WrongSuccession, "%s: logState changed within session %d", p.at(), p.Session)
+	case old.LastHead != nil && !equal(p.LastHead, old.LastHead):
+		return trust.Refuse(trust.WrongSuccession, "%s: lastHead changed after the withdrawal", p.at())
+	}
+	return p.checkCompromiseFollows(old)
+}
+
+func equal[T comparable](a, b *T) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return *a == *b
+}
+
+// CheckTime returns a FromFuture refusal if d was issued more than skew seconds after now. A list past its nextUpdate is stale but
+// accepted.
+func (d *Document) CheckTime(now trust.Time, skew int) error {
+	if d.Issued > now+trust.Time(skew) {
+		return trust.Refuse(trust.FromFuture, "national list %d issued %s, more than %d s after %s", d.Sequence, d.Issued, skew, now)
+	}
+	return nil
+}
+
+// Signers returns the list's own keys that have signed it, in the order of Keys, even if they miss the threshold.
+func (d *Document) Signers() ([]trust.KeyID, error) {
+	return d.SignersAmong(d.Keys, d.Threshold)
+}
+
+// SignersAmong is Signers for other keys, such as those of the previous list. An error means that keys and threshold are inconsistent.
+func (d *Document) SignersAmong(keys []Key, threshold int) ([]trust.KeyID, error) {
+	signers, err := d.envelope.Verify(PayloadType, PublicKeys(keys), threshold)
+	var missed *dsse.ThresholdError
+	if errors.As(err, &missed) {
+		return missed.Signers, nil
+	}
+	return signers, err
+}

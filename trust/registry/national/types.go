@@ -1,0 +1,139 @@
+package national
+
+import (
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+)
+
+// PayloadType is the envelope's payload type of a national list.
+const PayloadType = "application/vnd.hutong.national-list+json"
+
+// FormatVersion is the one payload version that this package reads and writes.
+const FormatVersion = 1
+
+// MaxBytes is the size limit of an enveloped national list.
+const MaxBytes = 2 << 20
+
+// A List names the members of the federation and their keys. One list is in force at a time (see CheckFollows).
+type List struct {
+	Version    int          `json:"formatVersion"` // FormatVersion
+	Sequence   uint64       `json:"sequence"`      // from 1, +1 each time
+	Issued     trust.Time   `json:"issued"`
+	NextUpdate trust.Time   `json:"nextUpdate"`        // after it the list counts as stale
+	Previous   trust.Digest `json:"previous,omitzero"` // digest of the payload of Sequence − 1; absent in number 1
+	Operator   string       `json:"operator"`          // display name of the publisher
+	Keys       []Key        `json:"keys"`              // the coordinator's keys, role RoleNational
+	Threshold  int          `json:"threshold"`         // how many of Keys must sign
+	Roots      [][]byte     `json:"roots"`             // DER of the national root CA certificates
+	Provinces  []Province   `json:"provinces"`         // in ascending order of Code
+	Policy     Policy       `json:"policy"`
+}
+
+// Role determines which documents a key may sign.
+type Role string
+
+// The roles. A key appears once in a list, in one role of one province.
+const (
+	RoleNational Role = "national" // national lists
+	RoleList     Role = "list"     // a province's trust lists
+	RoleHead     Role = "head"     // a province's heads
+)
+
+// A Key is a public key with a proof that its holder intended it for this role.
+type Key struct {
+	Key   *sm2sig.PublicKey `json:"key"`   // base64 of the SubjectPublicKeyInfo DER
+	Proof []byte            `json:"proof"` // DER signature by Key over KeyProofMessage(role, code)
+}
+
+// Status is the membership status of a province.
+type Status string
+
+// The statuses of a province.
+const (
+	Admitted  Status = "admitted"
+	Suspended Status = "suspended"
+	Withdrawn Status = "withdrawn"
+)
+
+// A Period is an earlier status of a province. Verdicts about the past need it.
+type Period struct {
+	Status Status     `json:"status"`
+	Since  trust.Time `json:"since"`
+	Reason string     `json:"reason,omitzero"`
+}
+
+// Anchoring says how a province's anchors are authenticated.
+type Anchoring string
+
+// The two kinds of anchoring.
+const (
+	Chained Anchoring = "chained" // each anchor chains to one of the list's roots
+	Pinned  Anchoring = "pinned"  // each anchor is trusted directly (partners only)
+)
+
+// A Province is one member's entry.
+type Province struct {
+	Code          trust.Province `json:"code"`
+	NameZH        string         `json:"nameZh"`
+	NameEN        string         `json:"nameEn"`
+	Status        Status         `json:"status"`
+	Since         trust.Time     `json:"since"`
+	Reason        string         `json:"reason,omitzero"`
+	History       []Period       `json:"history"`              // past statuses, oldest first
+	LastHead      *HeadRef       `json:"lastHead,omitzero"`    // present exactly when withdrawn
+	Compromised   *Compromise    `json:"compromised,omitzero"` // the latest theft of its keys; it stays in later sessions
+	ListKeys      []Key          `json:"listKeys"`             // role RoleList
+	ListThreshold int            `json:"listThreshold"`
+	HeadKeys      []Key          `json:"headKeys"`          // role RoleHead
+	Session       uint64         `json:"session"`           // only increases; a new session resets all numbers of the province
+	LogState      *LogState      `json:"logState,omitzero"` // at the start of the session
+	Peers         []Peer         `json:"peers"`             // entry peers
+	Host          trust.Province `json:"host,omitzero"`     // the province that signs its heads and serves its lists, if not itself
+	Anchoring     Anchoring      `json:"anchoring"`
+	Algorithms    []string       `json:"algorithms"`           // SM2; ES256 and PS256 for partners only
+	Types         []string       `json:"types"`                // patterns of credential types: exact, or a prefix ending in *
+	Authorities   []string       `json:"authorities,omitzero"` // outside issuers that it may list: exact codes, or prefixes ending in *
+	Clocks        *Clocks        `json:"clocks,omitzero"`      // instead of the policy's
+}
+
+// A HeadRef names one head of a province.
+type HeadRef struct {
+	Session  uint64       `json:"session"`
+	Sequence uint64       `json:"sequence"`
+	Digest   trust.Digest `json:"digest"`
+}
+
+// A LogState names one state of a status log.
+type LogState struct {
+	Generation uint64       `json:"generation"`
+	Size       uint64       `json:"size"`
+	Root       trust.Digest `json:"root"`
+}
+
+// A Peer is a libp2p node: its peer id and its multiaddresses without the /p2p part.
+type Peer struct {
+	ID    string   `json:"id"`
+	Addrs []string `json:"addrs"`
+}
+
+// Clocks are the durations, in whole seconds, that determine the freshness of a province's data.
+type Clocks struct {
+	HeadInterval int `json:"headInterval"` // a head is signed at least this often: 30
+	MaxHeadAge   int `json:"maxHeadAge"`   // a head older than this is stale: 300
+	Grace        int `json:"grace"`        // how long a verifier may choose to accept stale data: 86400
+}
+
+// A Policy applies to all provinces.
+type Policy struct {
+	Clocks        Clocks `json:"clocks"`
+	Skew          int    `json:"skew"`          // how far ahead signed times may be, seconds: 60
+	FormatVersion int    `json:"formatVersion"` // version of the rules for all signed formats; see NewestFormat
+}
+
+// NewestFormat is the highest policy.formatVersion that this program implements. It implements all lower ones too. The rules of a
+// version never change. New rules need a higher number, which the national list activates for all provinces at once
+// (docs/formats/national-list.md).
+const NewestFormat = 2
+
+// maxFormat bounds policy.formatVersion to catch typing errors.
+const maxFormat = 1000

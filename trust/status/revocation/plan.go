@@ -1,0 +1,206 @@
+package revocation
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A Plan lists the events that are still needed to import a CRL.
+type Plan struct {
+	Events []statuslog.Event
+	// Complete is true if Events finish the import. The last one is then the crl event, unless the log already has it.
+	Complete bool
+
+	New     int // certificates newly revoked or put on hold
+	Changed int // certificates with an earlier date, a hold that became final, or a compromise
+	Lifted  int // holds and doubts that were lifted
+	Kept    int // certificates that keep a worse status from the log
+}
+
+// errFull stops the search when a plan reaches its limit.
+var errFull = errors.New("the plan is full")
+
+// Plan compares the CRL with the log and returns up to limit (at least 1) missing events. Apply them in order and repeat until the plan
+// is complete. The crl event is last; it completes the import and excludes older CRLs. Errors come from log.
+func (in *Intake) Plan(log Log, limit int) (*Plan, error) {
+	p := &Plan{}
+	listed := make(map[trust.Subject]bool) // certificates on hold or in doubt that the CRL still lists
+	for e := range in.CRL.Entries() {
+		subject := statuslog.CertificateSubject(in.CRL.Issuer(), e.SerialDER)
+		entries, err := log.Events(statuslog.CRLAuthority, statuslog.KindCertificate, subject)
+		if err != nil {
+			return nil, err
+		}
+		if in.liftable(subject, entries) {
+			listed[subject] = true
+		}
+		event, change := in.compare(in.eventFor(subject, &e), entries)
+		if change > kept && len(p.Events) >= limit {
+			return p, nil
+		}
+		p.add(event, change)
+	}
+	err := log.Certificates(func(s trust.Subject, entries []statuslog.Entry) error {
+		if listed[s] || !in.liftable(s, entries) {
+			return nil
+		}
+		if len(p.Events) >= limit {
+			return errFull
+		}
+		p.add(in.lift(s), lifted)
+		return nil
+	})
+	switch {
+	case errors.Is(err, errFull), err == nil && len(p.Events) >= limit && !in.Again:
+		return p, nil
+	case err != nil:
+		return nil, err
+	}
+	if !in.Again {
+		p.Events = append(p.Events, in.Event())
+	}
+	p.Complete = true
+	return p, nil
+}
+
+// eventFor converts a CRL entry to an event.
+func (in *Intake) eventFor(subject trust.Subject, e *certs.RevokedEntry) statuslog.Event {
+	if e.Reason == certs.RemoveFromCRL {
+		return in.lift(subject)
+	}
+	return statuslog.Event{
+		Kind: statuslog.KindCertificate, Subject: subject, Status: StatusOf(e.Reason),
+		Effective: in.since(e), SourceCode: e.Reason.String(), Reason: in.tag,
+	}
+}
+
+// since returns the earliest of the revocation date, the invalidity date and the CRL's thisUpdate.
+func (in *Intake) since(e *certs.RevokedEntry) trust.Time {
+	since := min(e.Revoked, in.CRL.ThisUpdate)
+	if !e.Invalid.IsZero() {
+		since = min(since, e.Invalid)
+	}
+	if since.IsZero() { // zero means "absent" in an event
+		since = -1
+	}
+	return since
+}
+
+func (in *Intake) lift(subject trust.Subject) statuslog.Event {
+	return statuslog.Event{
+		Kind: statuslog.KindCertificate, Subject: subject, Status: statuslog.StatusValid,
+		Effective: in.CRL.ThisUpdate, SourceCode: certs.RemoveFromCRL.String(), Reason: in.tag,
+	}
+}
+
+// StatusOf maps a CRL reason to a status. A reason that does not rule out key compromise, or a missing one, maps to 吊销 (revoked).
+func StatusOf(r certs.Reason) statuslog.Status {
+	switch r {
+	case certs.CertificateHold:
+		return statuslog.StatusSuspended
+	case certs.RemoveFromCRL:
+		return statuslog.StatusValid
+	case certs.Superseded:
+		return statuslog.StatusSuperseded
+	case certs.AffiliationChanged, certs.CessationOfOperation:
+		return statuslog.StatusCancelled
+	case certs.PrivilegeWithdrawn:
+		return statuslog.StatusRescinded
+	}
+	return statuslog.StatusRevoked
+}
+
+// A change is the effect of a CRL entry on the log.
+type change uint8
+
+const (
+	known change = iota // already in the log
+	kept                // the log has a worse status
+	added
+	changed
+	lifted
+)
+
+func (p *Plan) add(e statuslog.Event, c change) {
+	switch c {
+	case known:
+		return
+	case kept:
+		p.Kept++
+		return
+	case added:
+		p.New++
+	case changed:
+		p.Changed++
+	case lifted:
+		p.Lifted++
+	}
+	p.Events = append(p.Events, e)
+}
+
+// compare returns the event to append and its effect. A final status never improves: the earlier date wins, and 吊销 overrides all
+// others.
+func (in *Intake) compare(event statuslog.Event, entries []statuslog.Entry) (statuslog.Event, change) {
+	have := statuslog.Fold(entries, in.at)
+	switch {
+	case event.Status == statuslog.StatusValid:
+		if in.onHold(entries) {
+			return event, lifted
+		}
+		return event, known
+	case event.Status == statuslog.StatusSuspended:
+		switch {
+		case have.Final:
+			return event, kept
+		case have.Status == statuslog.StatusSuspended:
+			return event, known
+		}
+		return event, added
+	case !have.Final:
+		if have.Status == statuslog.StatusSuspended {
+			return event, changed
+		}
+		return event, added
+	}
+	revokes, revoked := event.Status == statuslog.StatusRevoked, have.Status == statuslog.StatusRevoked
+	switch {
+	case revoked && !revokes:
+		return event, kept
+	case revokes && !revoked:
+		// Fold uses the earliest final event, so the milder one must be corrected.
+		event.Effective = min(event.Effective, have.Since)
+		ref := have.Entry.Ref
+		event.Corrects = &ref
+		return event, changed
+	case event.Effective > have.Since:
+		return event, kept
+	case event.Effective == have.Since:
+		return event, known
+	}
+	return event, changed
+}
+
+// onHold reports whether a CRL of this series put the certificate on hold.
+func (in *Intake) onHold(entries []statuslog.Entry) bool {
+	have := statuslog.Fold(entries, in.at)
+	return have.Status == statuslog.StatusSuspended && have.Entry.Event.Reason == in.tag
+}
+
+// liftable reports whether the CRL makes the certificate valid by omitting it: it is on hold, or in doubt and covered by this CRL. A
+// thief of the operator's key chooses the tag, so a complete CRL also covers the listed certificates of its CA under any tag.
+func (in *Intake) liftable(s trust.Subject, entries []statuslog.Entry) bool {
+	have := statuslog.Fold(entries, in.at)
+	if have.Status != statuslog.StatusInDoubt || max(have.Since, have.Entry.Recorded) >= in.CRL.ThisUpdate { // an older CRL cannot know of it
+		return in.onHold(entries)
+	}
+	issued := func(c *certs.Certificate) bool {
+		return statuslog.CertificateSubject(in.CRL.Issuer(), c.SerialDER) == s
+	}
+	return have.Entry.Reason == in.tag ||
+		in.CRL.Part == nil && slices.ContainsFunc(in.anchors, func(a *list.Anchored) bool { return slices.ContainsFunc(a.Path, issued) })
+}

@@ -1,0 +1,149 @@
+package revocation_test
+
+import (
+	"bytes"
+	"crypto/rand"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/revocation"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// respelled renews the CA's certificate with the same key, and the same name in another string type and letter case.
+func (w *world) respelled() *certs.Certificate {
+	w.t.Helper()
+	printable, utf8 := []byte("\x13\x06CRL CA"), []byte("\x0c\x06crl ca")
+	if !bytes.Contains(w.ca.RawSubject, printable) {
+		w.t.Fatalf("the CA's name is % x, want a PrintableString in it", w.ca.RawSubject)
+	}
+	ca := *w.ca
+	ca.RawSubject = bytes.Replace(w.ca.RawSubject, printable, utf8, 1)
+	return &ca
+}
+
+// A CRL may encode its issuer in another string type. Its revocations are found under any spelling of the name.
+func TestOtherSpelling(t *testing.T) {
+	w := newWorld(t)
+	der, err := certs.MakeCRL(w.template(now-hour, entry(1, certs.KeyCompromise, now-9*hour)), w.respelled(), w.key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	crl, err := certs.ParseCRL(der)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if bytes.Equal(crl.RawIssuer, w.ca.RawSubject) {
+		t.Fatal("the CRL spells the name as the certificate does")
+	}
+	w.take(crl, 100)
+	w.want(1, statuslog.StatusRevoked, now-9*hour)
+	w.take(w.make(w.template(now, entry(1, certs.KeyCompromise, now-9*hour))), 100) // one series, however it is spelled
+}
+
+// TestTwoKeys: a CA with two keys under one name keeps a list for each. Neither lifts the holds of the other, and each has numbers
+// of its own.
+func TestTwoKeys(t *testing.T) {
+	w := newWorld(t)
+	second := *w
+	second.ca, second.key = newCA(t, "CRL CA")
+	w.anchors = append(w.anchors, &list.Anchored{Anchor: list.Anchor{Authority: police}, Path: []*certs.Certificate{second.ca}})
+	second.anchors, second.number = w.anchors, 100
+	w.take(w.make(w.template(now-5*hour, entry(1, certs.CertificateHold, now-9*hour))), 100)
+	second.take(second.make(second.template(now-4*hour, entry(2, certs.CertificateHold, now-9*hour))), 100)
+	w.take(w.make(w.template(now-3*hour, entry(1, certs.CertificateHold, now-9*hour))), 100) // a lower number, of the other key
+	w.want(1, statuslog.StatusSuspended, now-9*hour)
+	w.want(2, statuslog.StatusSuspended, now-9*hour)
+	second.take(second.make(second.template(now-2*hour)), 100)
+	w.want(1, statuslog.StatusSuspended, now-9*hour)
+	w.want(2, statuslog.StatusValid, now-2*hour)
+}
+
+// Among a CA's certificates for one key, Check uses the one that was in force when the CRL was issued.
+func TestRenewedCA(t *testing.T) {
+	w := newWorld(t)
+	renewed := func(from, until trust.Time) *certs.Certificate {
+		der, err := certs.SelfSigned(rand.Reader, certs.Template{CommonName: "CRL CA", NotBefore: from, NotAfter: until, CA: true, PathLen: -1}, w.key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c, err := certs.Parse(der)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+	ended, current := renewed(now-100*hour, now-50*hour), renewed(now-60*hour, now+100*hour)
+	anchor := func(ca *certs.Certificate) *list.Anchored {
+		return &list.Anchored{Anchor: list.Anchor{Authority: police}, Path: []*certs.Certificate{ca}}
+	}
+	crl := w.make(w.template(now - hour))
+	for name, c := range map[string]struct {
+		anchors []*list.Anchored
+		good    bool
+	}{
+		"ended only":          {[]*list.Anchored{anchor(ended)}, false},
+		"ended, then renewed": {[]*list.Anchored{anchor(ended), anchor(current)}, true},
+	} {
+		if _, err := revocation.Check(crl, c.anchors, police, w.log, now, skew); (err == nil) != c.good {
+			t.Errorf("%s: Check = %v, want it taken: %v", name, err, c.good)
+		}
+	}
+}
+
+// A stolen key can backdate CRLs, so all CRLs of a revoked CA are rejected.
+func TestRevokedSigner(t *testing.T) {
+	w := newWorld(t)
+	subject := statuslog.CertificateSubject(w.ca.Issuer(), w.ca.SerialDER)
+	ended := func(s statuslog.Status) {
+		w.log.append(statuslog.Event{Kind: statuslog.KindCertificate, Subject: subject, Status: s, Effective: now - 2*hour})
+	}
+	before, after := w.make(w.template(now-3*hour)), w.make(w.template(now-hour))
+	ended(statuslog.StatusSuperseded)
+	if _, err := w.check(before); err != nil {
+		t.Errorf("made before the certificate was superseded: Check = %v, want it taken", err)
+	}
+	if _, err := w.check(after); err == nil {
+		t.Error("made after the certificate was superseded: it is taken")
+	}
+	w.log = newMemory()
+	ended(statuslog.StatusRevoked)
+	if _, err := w.check(before); err == nil {
+		t.Error("signed with a key that was revoked since: it is taken")
+	}
+}
+
+// An authority that declares a CA revoked stops its own imports, but not those of others.
+func TestAuthorityCannotBlockTheImportsOfAnother(t *testing.T) {
+	w := newWorld(t)
+	w.anchors[0].Path = w.anchors[1].Path
+	subject := statuslog.CertificateSubject(w.ca.Issuer(), w.ca.SerialDER)
+	w.log.appendAs(other, statuslog.Event{Kind: statuslog.KindCertificate, Subject: subject, Status: statuslog.StatusRevoked, Effective: now - 2*hour})
+	crl := w.make(w.template(now))
+	for authority, accepted := range map[string]bool{police: true, other: false} {
+		if _, err := revocation.Check(crl, w.anchors, authority, w.log, now, skew); (err == nil) != accepted {
+			t.Errorf("Check(as %s) = %v, want it accepted: %v", authority, err, accepted)
+		}
+	}
+}
+
+// The owner of a subordinate CA creates a CA with the name of another authority's CA. Its CRL would name the same certificates.
+func TestNamesakeOfAHigherCA(t *testing.T) {
+	w, namesake := newWorld(t), newWorld(t)
+	between, _ := newCA(t, "Subordinate CA")
+	w.anchors[0].Path = []*certs.Certificate{namesake.ca, between, w.ca}
+	forged := namesake.make(namesake.template(now, entry(1, certs.KeyCompromise, now-hour)))
+	_, err := revocation.Check(forged, w.anchors, other, w.log, now, skew)
+	if r, refused := trust.AsRefusal(err); !refused || r.Code != trust.UnknownAuthority {
+		t.Errorf("Check(the namesake's CRL) = %v, want %s", err, trust.UnknownAuthority)
+	}
+	if _, err := w.check(w.make(w.template(now))); err != nil {
+		t.Errorf("Check(the real CA's CRL) = %v, want nil", err)
+	}
+	w.anchors[0].Path = []*certs.Certificate{namesake.ca, w.ca}
+	if _, err := revocation.Check(forged, w.anchors, other, w.log, now, skew); err != nil {
+		t.Errorf("Check(a CRL under a new key that the CA has certified itself) = %v, want nil", err)
+	}
+}

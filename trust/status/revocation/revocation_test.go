@@ -1,0 +1,390 @@
+package revocation_test
+
+import (
+	"crypto/rand"
+	"crypto/x509/pkix"
+	"encoding/asn1"
+	"errors"
+	"math/big"
+	mathrand "math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/revocation"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+const (
+	police = "11310000002420084Y"
+	other  = "11310000002420164J"
+	skew   = time.Minute
+	hour   = trust.Time(3600)
+)
+
+var now, _ = trust.ParseTime("2026-06-10T00:00:00Z")
+
+// A memory is an in-memory log.
+type memory struct {
+	position uint64
+	entries  map[trust.Subject][]statuslog.Entry
+	order    []trust.Subject
+	broken   error
+}
+
+func newMemory() *memory { return &memory{entries: map[trust.Subject][]statuslog.Entry{}} }
+
+func (m *memory) append(events ...statuslog.Event) { m.appendAs(statuslog.CRLAuthority, events...) }
+
+func (m *memory) appendAs(authority string, events ...statuslog.Event) {
+	for i, e := range events {
+		if _, known := m.entries[e.Subject]; !known {
+			m.order = append(m.order, e.Subject)
+		}
+		m.entries[e.Subject] = append(m.entries[e.Subject], statuslog.Entry{Ref: statuslog.EventRef{Position: m.position, Index: uint32(i)}, Authority: authority, Event: e})
+	}
+	m.position++
+}
+
+func (m *memory) Events(authority string, _ statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
+	return slices.DeleteFunc(slices.Clone(m.entries[s]), func(e statuslog.Entry) bool { return e.Authority != authority }), m.broken
+}
+
+func (m *memory) Certificates(f func(trust.Subject, []statuslog.Entry) error) error {
+	for _, s := range m.order {
+		if e, _ := m.Events(statuslog.CRLAuthority, 0, s); len(e) > 0 && e[0].Kind == statuslog.KindCertificate {
+			if err := f(s, e); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+type world struct {
+	t       *testing.T
+	ca      *certs.Certificate
+	key     *sm2sig.PrivateKey
+	anchors []*list.Anchored
+	log     *memory
+	number  int64
+}
+
+func newCA(t *testing.T, name string) (*certs.Certificate, *sm2sig.PrivateKey) {
+	t.Helper()
+	key, err := sm2sig.Generate(rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	der, err := certs.SelfSigned(rand.Reader, certs.Template{CommonName: name, NotBefore: now - 10000*hour, NotAfter: now + 10000*hour, CA: true, PathLen: -1}, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ca, err := certs.Parse(der)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return ca, key
+}
+
+func newWorld(t *testing.T) *world {
+	w := &world{t: t, log: newMemory(), number: 1}
+	w.ca, w.key = newCA(t, "CRL CA")
+	w.anchors = []*list.Anchored{
+		{Anchor: list.Anchor{Authority: other}, Path: []*certs.Certificate{}},
+		{Anchor: list.Anchor{Authority: police}, Path: []*certs.Certificate{w.ca}},
+	}
+	return w
+}
+
+func serial(n int) []byte { return []byte{2, 2, byte(1 + n>>8&0x3f), byte(n)} }
+
+func entry(n int, r certs.Reason, revoked trust.Time) certs.RevokedEntry {
+	return certs.RevokedEntry{SerialDER: serial(n), Revoked: revoked, Reason: r}
+}
+
+func (w *world) template(made trust.Time, entries ...certs.RevokedEntry) certs.CRLTemplate {
+	w.number++
+	return certs.CRLTemplate{Number: big.NewInt(w.number), ThisUpdate: made, NextUpdate: now + 24*hour, Entries: entries}
+}
+
+func (w *world) make(t certs.CRLTemplate) *certs.CRL {
+	w.t.Helper()
+	der, err := certs.MakeCRL(t, w.ca, w.key)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	c, err := certs.ParseCRL(der)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return c
+}
+
+func (w *world) check(c *certs.CRL) (*revocation.Intake, error) {
+	return revocation.Check(c, w.anchors, police, w.log, now, skew)
+}
+
+// take imports a CRL in pages of the given size and returns the counts.
+func (w *world) take(c *certs.CRL, page int) (total revocation.Plan) {
+	w.t.Helper()
+	for range 1000 {
+		in, err := w.check(c)
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		p, err := in.Plan(w.log, page)
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		if len(p.Events) > page && !p.Complete || len(p.Events) > page+1 {
+			w.t.Fatalf("plan of %d events, want at most %d", len(p.Events), page)
+		}
+		w.log.append(p.Events...)
+		total.New, total.Changed, total.Lifted, total.Kept = total.New+p.New, total.Changed+p.Changed, total.Lifted+p.Lifted, p.Kept
+		total.Events = append(total.Events, p.Events...)
+		if p.Complete {
+			return total
+		}
+	}
+	w.t.Fatal("the import does not end")
+	return total
+}
+
+func (w *world) status(n int) statuslog.State {
+	return statuslog.Fold(w.log.entries[statuslog.CertificateSubject(w.ca.Subject(), serial(n))], now)
+}
+
+func (w *world) want(n int, status statuslog.Status, since trust.Time) {
+	w.t.Helper()
+	if got := w.status(n); got.Status != status || status != 0 && got.Since != since {
+		w.t.Errorf("certificate %d: %s since %s, want %s since %s", n, got.Status, got.Since, status, since)
+	}
+}
+
+func TestImport(t *testing.T) {
+	w := newWorld(t)
+	invalid := entry(4, certs.KeyCompromise, now-5*hour)
+	invalid.Invalid = now - 50*hour
+	late := entry(5, certs.Unspecified, now+hour)
+	first := w.make(w.template(now-3*hour,
+		entry(1, certs.Superseded, now-9*hour), entry(2, certs.CertificateHold, now-8*hour), entry(3, certs.CertificateHold, now-8*hour), invalid, late))
+	p := w.take(first, 100)
+	if len(p.Events) != 6 || p.New != 5 || p.Changed+p.Lifted+p.Kept != 0 {
+		t.Errorf("first: %d events, %+v, want 5 new and the crl event", len(p.Events), p)
+	}
+	last := p.Events[5]
+	if last.Kind != statuslog.KindCRL || last.SourceCode != "2" || last.Effective != now-3*hour || last.Expires != now+24*hour || last.Subject != statuslog.CRLSubject(w.ca, nil) {
+		t.Errorf("crl event %+v", last)
+	}
+	w.want(1, statuslog.StatusSuperseded, now-9*hour)
+	w.want(2, statuslog.StatusSuspended, now-8*hour)
+	w.want(4, statuslog.StatusRevoked, now-50*hour)
+	w.want(5, statuslog.StatusRevoked, now-3*hour) // at the latest when the list was made
+
+	if again := w.take(first, 100); len(again.Events) != 0 {
+		t.Errorf("the same again: %d events, want none", len(again.Events))
+	}
+
+	// 2 is no longer on hold, 3 is final, 1 was compromised, 4 has a milder reason, and 5 is no longer listed.
+	w.log.appendAs(police, statuslog.Event{Kind: statuslog.KindCertificate, Subject: statuslog.CertificateSubject(w.ca.Subject(), serial(9)),
+		Status: statuslog.StatusSuspended, Effective: now - 2*hour, Reason: "by hand"})
+	second := w.make(w.template(now-hour,
+		entry(3, certs.CessationOfOperation, now-2*hour), entry(1, certs.KeyCompromise, now-4*hour), entry(4, certs.Superseded, now-60*hour)))
+	p = w.take(second, 100)
+	if len(p.Events) != 4 || p.New != 0 || p.Changed != 2 || p.Lifted != 1 || p.Kept != 1 {
+		t.Errorf("second: %d events, %+v, want 2 changed, 1 lifted, 1 kept and the crl event", len(p.Events), p)
+	}
+	w.want(1, statuslog.StatusRevoked, now-9*hour) // the earlier date wins
+	w.want(2, statuslog.StatusValid, now-hour)
+	w.want(3, statuslog.StatusCancelled, now-2*hour)
+	w.want(4, statuslog.StatusRevoked, now-50*hour)
+	w.want(5, statuslog.StatusRevoked, now-3*hour)
+	w.want(9, statuslog.StatusSuspended, now-2*hour) // the authority's own hold is not lifted
+	if again := w.take(second, 100); len(again.Events) != 0 {
+		t.Errorf("the second again: %+v, want nothing", again.Events)
+	}
+
+	// removeFromCRL lifts, too; a hold can come back; an earlier date moves the date.
+	third := w.make(w.template(now, entry(2, certs.CertificateHold, now-8*hour), entry(3, certs.CessationOfOperation, now-6*hour)))
+	w.take(third, 100)
+	w.want(2, statuslog.StatusSuspended, now-8*hour)
+	w.want(3, statuslog.StatusCancelled, now-6*hour)
+	w.take(w.make(w.template(now, entry(2, certs.RemoveFromCRL, now-8*hour), entry(8, certs.RemoveFromCRL, now-8*hour))), 100)
+	w.want(2, statuslog.StatusValid, now)
+	w.want(8, 0, 0)
+}
+
+// Each partition of a CA's certificates has its own CRL numbers and holds.
+// After a theft of the operator's key, the next CRL settles the doubts about its CA's certificates.
+func TestCRLSettlesDoubts(t *testing.T) {
+	w := newWorld(t)
+	w.anchors[0].Path = []*certs.Certificate{{SerialDER: serial(3)}}
+	w.take(w.make(w.template(now-2*hour, entry(1, certs.KeyCompromise, now-3*hour), entry(2, certs.KeyCompromise, now-3*hour))), 10)
+	for _, n := range []int{3, 4} {
+		subject := statuslog.CertificateSubject(w.ca.Subject(), serial(n))
+		w.log.append(statuslog.Event{Kind: statuslog.KindCertificate, Subject: subject, Status: statuslog.StatusRevoked, Effective: now - 3*hour})
+	}
+	for _, entries := range w.log.entries {
+		entries[0].Void = entries[0].Adverse()
+	}
+	w.take(w.make(w.template(now-hour, entry(1, certs.KeyCompromise, now-3*hour))), 10)
+	w.want(1, statuslog.StatusRevoked, now-3*hour)
+	w.want(2, statuslog.StatusValid, now-hour)
+	w.want(3, statuslog.StatusValid, now-hour)
+	w.want(4, statuslog.StatusInDoubt, now-3*hour) // it may be another CA's
+}
+
+func TestParts(t *testing.T) {
+	w := newWorld(t)
+	part := func(name byte, number int64, made trust.Time, entries ...certs.RevokedEntry) *certs.CRL {
+		c := w.template(made, entries...)
+		c.Number = big.NewInt(number)
+		c.Extra = []pkix.Extension{{Id: asn1.ObjectIdentifier{2, 5, 29, 28}, Critical: true, Value: []byte{0x30, 7, 0xa0, 5, 0xa0, 3, 0x86, 1, name}}}
+		return w.make(c)
+	}
+	w.take(part('a', 9, now-3*hour, entry(1, certs.CertificateHold, now-9*hour), entry(2, certs.Superseded, now-9*hour)), 100)
+	w.take(part('b', 3, now-3*hour, entry(3, certs.CertificateHold, now-9*hour)), 100)
+	w.take(part('b', 4, now-2*hour), 100)
+	w.want(1, statuslog.StatusSuspended, now-9*hour)
+	w.want(2, statuslog.StatusSuperseded, now-9*hour)
+	w.want(3, statuslog.StatusValid, now-2*hour)
+	if _, err := w.check(part('a', 8, now)); err == nil {
+		t.Error("a lower number of the same part is taken")
+	}
+	if entries, _ := w.log.Events(statuslog.CRLAuthority, statuslog.KindCRL, statuslog.CRLSubject(w.ca, nil)); len(entries) != 0 {
+		t.Errorf("%d events say that a list of all certificates was taken in", len(entries))
+	}
+}
+
+func TestCheckRefuses(t *testing.T) {
+	w := newWorld(t)
+	w.number = 10
+	w.take(w.make(w.template(now-hour)), 10)
+	foreign := newWorld(t)
+	foreign.ca, foreign.key = newCA(t, "Foreign CA")
+	impostor := newWorld(t) // a CA of the same name with another key
+	for _, c := range []struct {
+		name   string
+		crl    func() *certs.CRL
+		caller string
+		code   trust.RefusalCode
+	}{
+		{"the next one", func() *certs.CRL { return w.make(w.template(now)) }, police, ""},
+		{"another authority's", func() *certs.CRL { return w.make(w.template(now)) }, other, trust.UnknownAuthority},
+		{"of a CA that nobody lists", func() *certs.CRL { return foreign.make(foreign.template(now)) }, police, trust.UnknownAuthority},
+		{"signed with another key", func() *certs.CRL { return impostor.make(impostor.template(now)) }, police, trust.BadSignature},
+		{"from the future", func() *certs.CRL { return w.make(w.template(now + 61)) }, police, trust.FromFuture},
+		{"expired", func() *certs.CRL {
+			c := w.template(now - hour)
+			c.NextUpdate = now
+			return w.make(c)
+		}, police, trust.Expired},
+		{"made after the CA had ended", func() *certs.CRL {
+			c := w.template(now - 10001*hour)
+			return w.make(c)
+		}, police, trust.BadSignature},
+		{"a lower number", func() *certs.CRL { c := w.template(now); c.Number = big.NewInt(10); return w.make(c) }, police, trust.Rollback},
+		{"an earlier time", func() *certs.CRL { return w.make(w.template(now - 2*hour)) }, police, trust.Rollback},
+		{"the same number, other content", func() *certs.CRL {
+			c := w.template(now-hour, entry(1, certs.Superseded, now-9*hour))
+			c.Number = big.NewInt(11)
+			return w.make(c)
+		}, police, trust.Equivocation},
+	} {
+		_, err := revocation.Check(c.crl(), w.anchors, c.caller, w.log, now, skew)
+		r, refused := trust.AsRefusal(err)
+		if c.code == "" && err != nil || c.code != "" && (!refused || r.Code != c.code) {
+			t.Errorf("%s: Check = %v, want code %q", c.name, err, c.code)
+		}
+	}
+}
+
+func TestUnreadableLog(t *testing.T) {
+	w := newWorld(t)
+	c := w.make(w.template(now, entry(1, certs.Superseded, now)))
+	in, err := w.check(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.log.broken = errors.New("broken")
+	if _, err := w.check(c); !errors.Is(err, w.log.broken) {
+		t.Errorf("Check = %v, want the log's error", err)
+	}
+	if _, err := in.Plan(w.log, 1); !errors.Is(err, w.log.broken) {
+		t.Errorf("Plan = %v, want the log's error", err)
+	}
+}
+
+// Importing random CRLs whole, in pages, or with interruptions gives the same statuses, which are consistent with the CRLs.
+func TestPagedAndInterruptedImports(t *testing.T) {
+	reasons := []certs.Reason{certs.Unspecified, certs.KeyCompromise, certs.Superseded, certs.CessationOfOperation, certs.CertificateHold, certs.CertificateHold, certs.PrivilegeWithdrawn, certs.RemoveFromCRL}
+	for seed := range uint64(30) {
+		random := mathrand.New(mathrand.NewPCG(seed, 1))
+		whole := newWorld(t)
+		pages := *whole
+		pages.log = newMemory()
+		var held, final [12]bool
+		for n := range 6 {
+			made := now - hour*trust.Time(20-n)
+			var entries []certs.RevokedEntry
+			for i := range held {
+				held[i] = false
+				if random.IntN(2) == 0 {
+					continue
+				}
+				e := entry(i, reasons[random.IntN(len(reasons))], made-trust.Time(random.IntN(30))*hour)
+				held[i] = e.Reason == certs.CertificateHold
+				final[i] = final[i] || !held[i] && e.Reason != certs.RemoveFromCRL
+				entries = append(entries, e)
+			}
+			c := whole.make(whole.template(made, entries...))
+			whole.take(c, 1000)
+			if in, err := pages.check(c); err != nil {
+				t.Fatal(err)
+			} else if p, err := in.Plan(pages.log, 5); err != nil {
+				t.Fatal(err)
+			} else { // a partial import before a crash
+				pages.log.append(p.Events[:random.IntN(len(p.Events)+1)]...)
+			}
+			pages.take(c, 1+random.IntN(3))
+			for i := range held {
+				a, b := whole.status(i), pages.status(i)
+				if a.Status != b.Status || a.Since != b.Since {
+					t.Fatalf("seed %d, CRL %d, certificate %d: whole %s since %s, in pages %s since %s", seed, n, i, a.Status, a.Since, b.Status, b.Since)
+				}
+				if a.Final != final[i] || !final[i] && held[i] != (a.Status == statuslog.StatusSuspended) {
+					t.Fatalf("seed %d, CRL %d, certificate %d: %s, want final %v or held %v", seed, n, i, a.Status, final[i], held[i])
+				}
+			}
+		}
+	}
+}
+
+// The events of a plan can be signed for any CRL content.
+func TestEventsFitBatches(t *testing.T) {
+	w := newWorld(t)
+	odd := entry(2, certs.KeyCompromise, now-hour)
+	odd.Invalid = 1
+	var entries []certs.RevokedEntry
+	for i := range 4100 {
+		entries = append(entries, entry(i+3, certs.AACompromise, now-hour))
+	}
+	template := w.template(now, append(entries, odd, entry(1, certs.Superseded, 0))...)
+	template.Number = new(big.Int).Lsh(big.NewInt(1), 158)
+	p := w.take(w.make(template), 1<<20)
+	if len(p.Events) != 4103 {
+		t.Fatalf("%d events, want 4103", len(p.Events))
+	}
+	for batch := range slices.Chunk(p.Events, statuslog.MaxEvents) {
+		b := statuslog.Batch{Province: "310000", Authority: statuslog.CRLAuthority, Operator: true, Number: 1, Time: now, Events: batch}
+		signed, err := b.Sign(w.key)
+		if err != nil || len(signed) > statuslog.MaxBatchBytes {
+			t.Fatalf("signing %d events: %d bytes, %v", len(batch), len(signed), err)
+		}
+	}
+}

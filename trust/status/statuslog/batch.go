@@ -1,0 +1,174 @@
+package statuslog
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/probe"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+// sign1Tag is the CBOR tag of COSE_Sign1 (RFC 9052, section 2).
+const sign1Tag = 18
+
+// sign1 is a COSE_Sign1. The unprotected map must be empty, because the signature does not cover it.
+type sign1 struct {
+	_           struct{} `cbor:",toarray"`
+	Protected   []byte
+	Unprotected struct{}
+	Payload     []byte
+	Signature   []byte
+}
+
+// protectedMap contains the protected headers. All three are required.
+type protectedMap struct {
+	Algorithm int64  `cbor:"1,keyasint"`
+	KeyID     []byte `cbor:"4,keyasint"`
+	Type      string `cbor:"16,keyasint"`
+}
+
+// signedPrefix returns the input of the signature (RFC 9052, section 4.4) up to the content of the payload.
+func signedPrefix(protected, payload []byte) []byte {
+	b := append(make([]byte, 0, 160), majorArray|4, majorText|10)
+	b = append(b, "Signature1"...)
+	b = append(appendHead(b, majorBytes, uint64(len(protected))), protected...)
+	b = append(appendHead(b, majorBytes, uint64(len(PayloadType))), PayloadType...)
+	return appendHead(b, majorBytes, uint64(len(payload)))
+}
+
+// Sign validates b like ReadBatch and returns its signed form. Each call gives a different signature, so a retry must resend the same
+// bytes.
+func (b *Batch) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
+	if key == nil {
+		return nil, errors.New("signing a status batch: no key was set")
+	}
+	if err := b.Check(); err != nil {
+		return nil, fmt.Errorf("signing a status batch: %w", err)
+	}
+	id := key.Public().ID()
+	protected := encode(&protectedMap{Algorithm: Algorithm, KeyID: id[:], Type: PayloadType})
+	payload := encodeBatch(b)
+	signature, err := key.SignRaw(append(signedPrefix(protected, payload), payload...))
+	if err != nil {
+		return nil, fmt.Errorf("signing a status batch: %w", err)
+	}
+	signed := encode(&sign1{Protected: protected, Payload: payload, Signature: signature})
+	if len(signed) > MaxBatchBytes {
+		return nil, fmt.Errorf("signing a status batch: %w", trust.Refuse(trust.TooLarge,
+			"%d bytes, want at most %d: put fewer events or shorter reasons into one batch", len(signed), MaxBatchBytes))
+	}
+	return signed, nil
+}
+
+// A SignedBatch is a parsed batch: well-formed but not verified. KeyID is the key that it claims to be signed with.
+type SignedBatch struct {
+	Batch
+	KeyID  trust.KeyID
+	Digest trust.Digest // SM3 of Raw
+	Raw    []byte       // the COSE_Sign1 as carried
+
+	protected, payload, signature []byte   // parts of Raw
+	offsets                       []uint32 // see EventSpan
+}
+
+// ReadBatch parses and validates a signed batch. It does not verify the signature. Every error is a refusal. Raw and Verify refer
+// to signed, which must not change while they are used; the other fields are independent of it.
+func ReadBatch(signed []byte) (*SignedBatch, error) {
+	if len(signed) > MaxBatchBytes {
+		return nil, trust.Refuse(trust.TooLarge, "status batch of %d bytes, want at most %d", len(signed), MaxBatchBytes)
+	}
+	probe.Note(probe.Parse, signed)
+	s := scanSigned(signed)
+	if s == nil {
+		_, err := decodeSigned(signed)
+		return nil, cmp.Or[error](err, trust.Refuse(trust.Malformed, "a status batch is not in the deterministic encoding"))
+	}
+	if err := s.Check(); err != nil {
+		return nil, err
+	}
+	s.Digest = sm3.Sum(signed)
+	return s, nil
+}
+
+// decodeSigned is the general reader. It is slower than scanSigned, but names the fault.
+func decodeSigned(signed []byte) (*SignedBatch, error) {
+	var s sign1
+	if err := decode(signed, &s, "a status batch"); err != nil {
+		return nil, err
+	}
+	var p protectedMap
+	if err := decode(s.Protected, &p, "the protected headers of a status batch"); err != nil {
+		return nil, err
+	}
+	switch {
+	case p.Algorithm != Algorithm:
+		return nil, trust.Refuse(trust.Malformed, "algorithm %d of a status batch, want %d", p.Algorithm, Algorithm)
+	case p.Type != PayloadType:
+		return nil, trust.Refuse(trust.Malformed, "type %.60q of a status batch, want %q", p.Type, PayloadType)
+	case len(p.KeyID) != trust.HashSize:
+		return nil, trust.Refuse(trust.Malformed, "key id of a status batch has %d bytes, want %d", len(p.KeyID), trust.HashSize)
+	case len(s.Signature) != sm2sig.RawSize:
+		return nil, trust.Refuse(trust.Malformed, "signature of a status batch has %d bytes, want %d", len(s.Signature), sm2sig.RawSize)
+	}
+	batch, err := decodeBatch(s.Payload)
+	if err != nil {
+		return nil, err
+	}
+	return &SignedBatch{
+		Batch: batch, KeyID: trust.KeyID(p.KeyID), Raw: signed, protected: s.Protected, payload: s.Payload, signature: s.Signature,
+	}, nil
+}
+
+// Verify reports whether the batch names key and is signed with it. A Counter decides whether that key may sign for the authority.
+// Verify is safe for concurrent use.
+func (s *SignedBatch) Verify(key *sm2sig.PublicKey) bool {
+	probe.Note(probe.Signature, s.Raw)
+	return key != nil && s.KeyID == key.ID() && key.VerifyRawParts(signedPrefix(s.protected, s.payload), s.payload, s.signature)
+}
+
+// Entries returns the batch's events as log entries, for a leaf at position.
+func (s *SignedBatch) Entries(position uint64, recorded trust.Time) []Entry {
+	entries := make([]Entry, len(s.Events))
+	for i, e := range s.Events {
+		entries[i] = Entry{
+			Ref: EventRef{Position: position, Index: uint32(i)}, Authority: s.Authority, Recorded: recorded,
+			Number: s.Number, Operator: s.Operator, Event: e,
+		}
+	}
+	return entries
+}
+
+// A VerifiedBatch is a batch whose signature this process has verified. Only SignedBatch.VerifyUnder creates one.
+type VerifiedBatch struct{ raw []byte }
+
+// Raw returns the signed bytes.
+func (v VerifiedBatch) Raw() []byte { return v.raw }
+
+// VerifyUnder verifies the signature with the key that l lists for the batch's signer. It ignores the key's span, because the batch has no
+// position yet. Refusals: UnknownAuthority, UnknownKey, BadSignature.
+func (s *SignedBatch) VerifyUnder(l *list.List) (VerifiedBatch, error) {
+	var keys []list.StatusKey
+	known := s.Authority == DisputeAuthority || s.Authority == CRLAuthority
+	for i := range l.Anchors {
+		if a := &l.Anchors[i]; a.Authority == s.Authority {
+			keys, known = append(keys, a.StatusKeys...), true
+		}
+	}
+	if s.Operator {
+		keys = l.OperatorStatusKeys
+	}
+	switch i := slices.IndexFunc(keys, func(k list.StatusKey) bool { return k.Key.ID() == s.KeyID }); {
+	case i < 0 && !known:
+		return VerifiedBatch{}, trust.Refuse(trust.UnknownAuthority, "no anchor of %s has the authority %.40q", l.Province, s.Authority)
+	case i < 0:
+		return VerifiedBatch{}, trust.Refuse(trust.UnknownKey, "key %s is not a status key of the authority %.40q", s.KeyID.Short(), s.Authority)
+	case !s.Verify(keys[i].Key):
+		return VerifiedBatch{}, trust.Refuse(trust.BadSignature, "batch %d of %s: the signature of key %s does not verify", s.Number, s.Authority, s.KeyID.Short())
+	}
+	return VerifiedBatch{s.Raw}, nil
+}

@@ -1,0 +1,56 @@
+package statuslog
+
+import (
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+func TestDisputeRules(t *testing.T) {
+	if national.CheckText("authority", DisputeAuthority) == nil {
+		t.Error("a trust list can name DisputeAuthority")
+	}
+	key := newKey(t)
+	payload := func(change func(*Batch, *Event)) []byte {
+		b := &Batch{Province: "310000", Authority: DisputeAuthority, Number: 1, Time: monday, Operator: true, Events: []Event{DisputeEvent(subjectOf(1), true)}}
+		b.Events[0].Effective = monday
+		change(b, &b.Events[0])
+		return encodeBatch(b)
+	}
+	for _, test := range []struct {
+		name   string
+		change func(*Batch, *Event)
+		says   string
+	}{
+		{"by an authority", func(b *Batch, _ *Event) { b.Authority = "A" }, "only disputes"},
+		{"not by the operator", func(b *Batch, _ *Event) { b.Operator = false }, "only disputes"},
+		{"a revocation in the reserved name", func(_ *Batch, e *Event) { e.Kind, e.Status = KindCredential, StatusRevoked }, "only disputes"},
+		{"settled as a credential's status", func(b *Batch, e *Event) { b.Authority, e.Kind, e.Status = "A", KindCredential, StatusSettled }, "does not apply"},
+		{"a valid dispute", func(_ *Batch, e *Event) { e.Status = StatusValid }, "does not apply"},
+		{"with text", func(_ *Batch, e *Event) { e.Reason = "姓名有误" }, "optional field"},
+		{"with a correction", func(_ *Batch, e *Event) { e.Corrects = &EventRef{} }, "optional field"},
+	} {
+		_, err := ReadBatch(signAnyway(t, payload(test.change), key))
+		checkRefusal(t, test.name, err, trust.Malformed, test.says)
+	}
+	good := payload(func(*Batch, *Event) {})
+	if _, err := ReadBatch(signAnyway(t, good, key)); err != nil {
+		t.Fatal(err)
+	}
+	good[2] = 1
+	_, err := ReadBatch(signAnyway(t, good, key))
+	checkRefusal(t, "in version 1", err, trust.Malformed, "version 1 of a status batch, want 2")
+}
+
+func TestDisputedSince(t *testing.T) {
+	var entries []Entry
+	for i, s := range []Status{StatusSettled, StatusDisputed, StatusDisputed, StatusSettled, StatusDisputed} {
+		entries = append(entries, Entry{Event: Event{Kind: KindDispute, Status: s, Effective: trust.Time(i + 1)}})
+	}
+	for at, want := range []trust.Time{0, 0, 2, 2, 0, 5, 5} {
+		if got := DisputedSince(entries, trust.Time(at)); got != want {
+			t.Errorf("DisputedSince(at %d) = %d, want %d", at, got, want)
+		}
+	}
+}

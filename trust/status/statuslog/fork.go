@@ -1,0 +1,95 @@
+package statuslog
+
+import (
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// An Inclusion is a leaf with its inclusion path, from the leaf upwards (RFC 6962, section 2.1.1).
+type Inclusion struct {
+	Leaf []byte         `json:"leaf"`
+	Path []trust.Digest `json:"path"`
+}
+
+// MaxPath is the longest path of a log of at most MaxNumber leaves.
+const MaxPath = 53
+
+// A LogSide is one of two logs that are compared.
+type LogSide struct {
+	Log national.LogState
+	// Leaf returns a leaf and its path in the whole tree. Its results are untrusted.
+	Leaf func(index uint64) (Inclusion, error)
+}
+
+// at returns the verified leaf at index and the root of the leaves before it.
+func (s *LogSide) at(index uint64) (leaf Inclusion, before trust.Digest, err error) {
+	if leaf, err = s.Leaf(index); err != nil {
+		return leaf, before, err
+	}
+	tree, err := leaf.verify(index, s.Log)
+	if err != nil {
+		return leaf, before, err
+	}
+	return leaf, tree.Root(), nil
+}
+
+// verify checks that log contains the leaf at index, and returns the tree of the leaves before it.
+func (i *Inclusion) verify(index uint64, log national.LogState) (before *Tree, err error) {
+	return (&Subtree{Index: index, Leaves: [][]byte{i.Leaf}, Path: i.Path}).Verify(log.Size, log.Root)
+}
+
+// A Fork is two different leaves at the same index and generation. It proves that the owner published two logs.
+type Fork struct {
+	Index uint64    `json:"index"`
+	A     Inclusion `json:"a"` // in the log that the first head pins
+	B     Inclusion `json:"b"` // in the log that the second head pins
+}
+
+// FindFork returns the first difference between two logs of one generation, or nil if one extends the other. A leaf's path yields the
+// root of all earlier leaves, so a binary search needs one leaf from each side per bit of the shorter log's size. FindFork returns the
+// errors of the sides and the refusals of Subtree.Verify.
+func FindFork(a, b LogSide) (*Fork, error) {
+	from, to := uint64(0), min(a.Log.Size, b.Log.Size) // the leaves before from are equal
+	for from < to {
+		index := from + (to-from)/2
+		ours, before, err := a.at(index)
+		if err != nil {
+			return nil, err
+		}
+		theirs, otherBefore, err := b.at(index)
+		switch {
+		case err != nil:
+			return nil, err
+		case before != otherBefore:
+			to = index
+		case string(ours.Leaf) != string(theirs.Leaf):
+			return &Fork{Index: index, A: ours, B: theirs}, nil
+		default:
+			from = index + 1
+		}
+	}
+	return nil, nil
+}
+
+// Check verifies that the fork proves a and b to be different logs. Refusals: Malformed (equal leaves, or paths that do not fit the
+// sizes), Contradiction (different generations), RootMismatch (a leaf is not in its log).
+func (f *Fork) Check(a, b national.LogState) error {
+	if a.Generation != b.Generation {
+		return trust.Refuse(trust.Contradiction, "leaves of generations %d and %d prove nothing against each other", a.Generation, b.Generation)
+	}
+	if string(f.A.Leaf) == string(f.B.Leaf) {
+		return trust.Refuse(trust.Malformed, "the two leaves at index %d are the same", f.Index)
+	}
+	for _, side := range []struct {
+		Inclusion
+		log national.LogState
+	}{{f.A, a}, {f.B, b}} {
+		if _, err := ReadLeaf(side.Leaf); err != nil {
+			return err
+		}
+		if _, err := side.verify(f.Index, side.log); err != nil {
+			return err
+		}
+	}
+	return nil
+}

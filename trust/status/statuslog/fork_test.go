@@ -1,0 +1,106 @@
+package statuslog_test
+
+import (
+	"fmt"
+	"io"
+	"math/bits"
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/status/statuslog/statuslogtest"
+)
+
+func leavesOf(n int, mark string) (leaves [][]byte) {
+	for i := range n {
+		leaves = append(leaves, statuslog.Leaf{Position: uint64(i), Recorded: 1000, Signed: []byte(mark + fmt.Sprint(i))}.Marshal())
+	}
+	return leaves
+}
+
+// FindFork needs one leaf from each log per bit of the shorter size. It finds nothing if one log extends the other.
+func TestFindFork(t *testing.T) {
+	common := leavesOf(40, "a")
+	for _, test := range []struct{ common, a, b int }{
+		{0, 1, 1}, {0, 9, 30}, {1, 1, 1}, {7, 1, 2}, {8, 8, 3}, {16, 1, 24}, {31, 2, 9}, {32, 1, 1}, {40, 100, 1}, {40, 1, 100},
+		{0, 0, 0}, {0, 0, 5}, {5, 0, 0}, {5, 0, 40}, {33, 30, 0},
+	} {
+		log := func(more int, mark string) [][]byte {
+			return append(slices.Clone(common[:test.common]), leavesOf(test.common+more, mark)[test.common:]...)
+		}
+		a, b := log(test.a, "x"), log(test.b, "y")
+		asked := 0
+		left, right := statuslogtest.Side(t, a), statuslogtest.Side(t, b)
+		leaf := right.Leaf
+		right.Leaf = func(index uint64) (statuslog.Inclusion, error) { asked++; return leaf(index) }
+		fork, err := statuslog.FindFork(left, right)
+		if most := bits.Len(uint(min(len(a), len(b)))); err != nil || asked > most {
+			t.Errorf("FindFork(%+v) asked for %d leaves, %v, want at most %d", test, asked, err, most)
+		}
+		if forked := test.a > 0 && test.b > 0; forked != (fork != nil) {
+			t.Errorf("FindFork(%+v) = %+v, want a fork: %v", test, fork, forked)
+		}
+		if fork != nil && (fork.Index != uint64(test.common) || fork.Check(left.Log, right.Log) != nil) {
+			t.Errorf("FindFork(%+v) = a fork at %d, Check() = %v, want one at %d that holds", test, fork.Index, fork.Check(left.Log, right.Log), test.common)
+		}
+	}
+}
+
+// FindFork fails if a side returns an error or a leaf that does not match its root.
+func TestFindForkOfALiar(t *testing.T) {
+	honest := statuslogtest.Side(t, leavesOf(9, "a"))
+	for name, test := range map[string]struct {
+		leaf func(index uint64) (statuslog.Inclusion, error)
+		want trust.RefusalCode
+	}{
+		"leaves of another log": {statuslogtest.Side(t, leavesOf(9, "b")).Leaf, trust.RootMismatch},
+		"no path":               {func(uint64) (statuslog.Inclusion, error) { return statuslog.Inclusion{Leaf: []byte{1}}, nil }, trust.Malformed},
+		"silence":               {func(uint64) (statuslog.Inclusion, error) { return statuslog.Inclusion{}, io.EOF }, "error"},
+	} {
+		fork, err := statuslog.FindFork(honest, statuslog.LogSide{Log: honest.Log, Leaf: test.leaf})
+		if fork != nil || codeOf(err) != test.want {
+			t.Errorf("%s: FindFork() = %v, %v, want %q", name, fork, err, test.want)
+		}
+	}
+}
+
+func TestFork(t *testing.T) {
+	a, b := leavesOf(9, "a"), append(leavesOf(5, "a"), leavesOf(12, "b")[5:]...)
+	sa, sb := statuslogtest.Side(t, a).Log, statuslogtest.Side(t, b).Log
+	if fork := statuslogtest.Fork(t, a, b); fork.Check(sa, sb) != nil {
+		t.Fatalf("Check() = %v, want no error", fork.Check(sa, sb))
+	}
+	for _, test := range []struct {
+		name   string
+		want   trust.RefusalCode
+		change func(f *statuslog.Fork, a, b *national.LogState)
+	}{
+		{"same leaf", trust.Malformed, func(f *statuslog.Fork, _, _ *national.LogState) { f.B = f.A }},
+		{"other generations", trust.Contradiction, func(_ *statuslog.Fork, a, _ *national.LogState) { a.Generation++ }},
+		{"index beyond", trust.Malformed, func(f *statuslog.Fork, _, _ *national.LogState) { f.Index = 9 }},
+		{"index moved", trust.RootMismatch, func(f *statuslog.Fork, _, _ *national.LogState) { f.Index = 4 }},
+		{"path cut", trust.Malformed, func(f *statuslog.Fork, _, _ *national.LogState) { f.A.Path = f.A.Path[1:] }},
+		{"path changed", trust.RootMismatch, func(f *statuslog.Fork, _, _ *national.LogState) { f.B.Path[0][0] ^= 1 }},
+		{"no leaf", trust.Malformed, func(f *statuslog.Fork, _, _ *national.LogState) { f.A.Leaf = []byte{1} }},
+		{"another root", trust.RootMismatch, func(_ *statuslog.Fork, _, b *national.LogState) { b.Root[0] ^= 1 }},
+	} {
+		f, x, y := *statuslogtest.Fork(t, a, b), sa, sb
+		test.change(&f, &x, &y)
+		if got := codeOf(f.Check(x, y)); got != test.want {
+			t.Errorf("Check(%s) = %q, want %q", test.name, got, test.want)
+		}
+	}
+}
+
+// codeOf returns the refusal's code, "" for nil and "error" for any other error.
+func codeOf(err error) trust.RefusalCode {
+	if err == nil {
+		return ""
+	}
+	if r, ok := trust.AsRefusal(err); ok {
+		return r.Code
+	}
+	return "error"
+}

@@ -1,0 +1,108 @@
+package statuslog
+
+import (
+	"math"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+)
+
+// This file reads a batch in one pass. The general reader in payload.go explains the input that it declines. FuzzReadersAgree checks
+// that both accept the same batches with the same result.
+
+const (
+	// minEventBytes is the size of an event with only the required fields and one-byte numbers.
+	minEventBytes = 1 + 2 + 3 + trust.HashSize + 2 + 2
+	// MaxEventBytes bounds a valid encoded event.
+	MaxEventBytes = 512
+)
+
+// scanSigned checks the form, encoding and sizes of a signed batch, but not the rules of Batch.Check. It returns nil on failure.
+func scanSigned(signed []byte) *SignedBatch {
+	s, c := &SignedBatch{Raw: signed}, cursor{input: signed}
+	s.protected = c.expect(majorTag | sign1Tag).expect(majorArray | 4).content(majorBytes)
+	s.payload = c.expect(majorMap).content(majorBytes)
+	payload := cursor{input: signed[:c.at], at: c.at - len(s.payload)}
+	s.signature = c.content(majorBytes)
+
+	headers := cursor{input: s.protected}
+	headers.require(headers.expect(majorMap|3).expect(1).integer() == Algorithm)
+	s.KeyID = headers.expect(4).hash()
+	headers.require(string(headers.expect(16).content(majorText)) == PayloadType)
+	if !c.done() || !headers.done() || len(s.signature) != sm2sig.RawSize {
+		return nil
+	}
+	if s.offsets = payload.batch(&s.Batch); !payload.done() {
+		return nil
+	}
+	return s
+}
+
+// batch reads a payload. It returns the offset of each event, followed by the end of the last.
+func (c *cursor) batch(b *Batch) (offsets []uint32) {
+	version := c.expect(majorMap | 7).expect(1).number()
+	b.Province = trust.Province(c.expect(2).text(""))
+	b.Authority = c.expect(3).text("")
+	b.Number = c.expect(4).number()
+	b.Time = trust.Time(c.expect(5).integer())
+	if b.Operator = c.expect(6).accept(cborTrue); !b.Operator {
+		c.expect(cborFalse)
+	}
+	c.require(version == b.version())
+	n := c.expect(7).argument(majorArray, uint64(min(MaxEvents, len(c.input)/minEventBytes)))
+	b.Events, offsets = make([]Event, n), make([]uint32, n+1)
+	for i := 0; i < len(b.Events) && !c.failed; i++ {
+		offsets[i] = uint32(c.at)
+		c.event(&b.Events[i], &b.Events[max(0, i-1)])
+	}
+	offsets[n] = uint32(c.at)
+	return offsets
+}
+
+// event reads into the zero event e. Texts that equal those of previous share their memory.
+func (c *cursor) event(e, previous *Event) {
+	fields := c.argument(majorMap, 10)
+	c.require(fields >= 4)
+	e.Kind = Kind(c.expect(1).argument(majorUnsigned, math.MaxUint8))
+	e.Subject = c.expect(2).hash()
+	e.Status = Status(c.expect(3).argument(majorUnsigned, math.MaxUint8))
+	e.Effective = trust.Time(c.expect(4).integer())
+	for last := uint64(4); fields > 4; fields-- {
+		key := c.argument(majorUnsigned, 10)
+		c.require(key > last)
+		switch last = key; key {
+		case 5:
+			e.Expires = trust.Time(c.integer())
+			c.require(e.Expires != 0)
+		case 6:
+			e.Reason = c.text(previous.Reason)
+		case 7:
+			e.SourceCode = c.text(previous.SourceCode)
+		case 8:
+			e.Predecessor = c.link()
+		case 9:
+			e.Successor = c.link()
+		case 10:
+			c.expect(majorArray | 2)
+			e.Corrects = &EventRef{Position: c.number(), Index: uint32(c.argument(majorUnsigned, math.MaxUint32))}
+		}
+	}
+}
+
+func (c *cursor) link() *Link {
+	c.expect(majorArray | 2)
+	return &Link{Province: trust.Province(c.text("")), Subject: c.hash()}
+}
+
+// EventSpan locates the event with index i: Raw[from:to] is its encoding.
+func (s *SignedBatch) EventSpan(i int) (from, to int) { return int(s.offsets[i]), int(s.offsets[i+1]) }
+
+// ReadEvent parses the event at the start of b and returns its size in bytes. It checks only the encoding, so b must be part of a batch
+// that ReadBatch has accepted. The event does not refer to b. The error is Malformed.
+func ReadEvent(b []byte) (e Event, size int, err error) {
+	c := cursor{input: b}
+	if c.event(&e, &e); c.failed {
+		return Event{}, 0, trust.Refuse(trust.Malformed, "the bytes do not start with an event in the deterministic encoding")
+	}
+	return e, c.at, nil
+}

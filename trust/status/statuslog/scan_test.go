@@ -1,0 +1,180 @@
+package statuslog
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+// toBeSigned encodes the input of a signature with the library.
+func toBeSigned(protected, payload []byte) []byte {
+	return encode([]any{"Signature1", protected, []byte(PayloadType), payload})
+}
+
+// enveloped returns payload with valid headers and a signature of zeros.
+func enveloped(payload []byte) []byte {
+	protected := encode(&protectedMap{Algorithm: Algorithm, KeyID: make([]byte, trust.HashSize), Type: PayloadType})
+	return encode(&sign1{Protected: protected, Payload: payload, Signature: make([]byte, 64)})
+}
+
+// edgeBatches returns valid batches with the smallest event, the largest event, each size of integer, and a dispute.
+func edgeBatches() (all []*Batch) {
+	link := &Link{Province: "440000", Subject: subjectOf(2)}
+	for _, e := range []Event{
+		{Status: StatusRevoked, Effective: 1},
+		{Status: StatusOther, Effective: -24, Expires: 24, Reason: "注销", Corrects: &EventRef{}},
+		{Status: StatusSuperseded, Effective: 256, Expires: 65536, SourceCode: "7", Successor: link},
+		{Status: StatusValid, Effective: minTime, Expires: maxTime, Reason: strings.Repeat("r", MaxReasonBytes),
+			SourceCode: strings.Repeat("s", MaxSourceCodeBytes), Predecessor: link, Corrects: &EventRef{MaxNumber, MaxEvents - 1}},
+	} {
+		e.Kind, e.Subject = KindCredential, subjectOf(1)
+		all = append(all, &Batch{Province: "310000", Authority: "A", Number: 1, Time: monday, Events: []Event{e}})
+	}
+	dispute := DisputeEvent(subjectOf(1), true)
+	dispute.Effective = monday
+	return append(all, batchOf(2),
+		&Batch{Province: "310000", Authority: DisputeAuthority, Number: 1 << 32, Time: monday, Operator: true, Events: []Event{dispute}})
+}
+
+// readersAgree compares ReadBatch with the general reader, and reports whether they accept raw.
+func readersAgree(t *testing.T, raw []byte) bool {
+	if len(raw) > MaxBatchBytes {
+		return false
+	}
+	got, err := ReadBatch(raw)
+	want, wantErr := decodeSigned(raw)
+	if fmt.Sprint(err) != fmt.Sprint(wantErr) {
+		t.Fatalf("ReadBatch(%x) = %v, the general reader says %v", raw, err, wantErr)
+	}
+	if err != nil {
+		return false
+	}
+	if want.Digest, want.offsets = sm3.Sum(raw), got.offsets; !reflect.DeepEqual(got, want) {
+		t.Fatalf("ReadBatch(%x) = %+v, the general reader says %+v", raw, got, want)
+	}
+	if !bytes.Equal(append(signedPrefix(got.protected, got.payload), got.payload...), toBeSigned(want.protected, want.payload)) {
+		t.Fatalf("the signature of %x has the wrong input", raw)
+	}
+	for i := range want.Events {
+		from, to := got.EventSpan(i)
+		if e, size, err := ReadEvent(raw[from:]); err != nil || size != to-from || size > MaxEventBytes || !reflect.DeepEqual(e, want.Events[i]) {
+			t.Fatalf("event %d of %x at %d to %d = %+v, %d bytes, %v", i, raw, from, to, e, size, err)
+		}
+		if _, _, err := ReadEvent(raw[from : to-1]); err == nil {
+			t.Fatalf("ReadEvent accepts event %d of %x without its last byte", i, raw)
+		}
+	}
+	return true
+}
+
+func FuzzReadersAgree(f *testing.F) {
+	for _, b := range append(edgeBatches(), fullBatch()) {
+		f.Add(encodeBatch(b))
+		f.Add(enveloped(encodeBatch(b)))
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		readersAgree(t, b)
+		readersAgree(t, enveloped(b))
+	})
+}
+
+// eachEdit calls f with b after each truncation, deletion and bit flip, and with each byte taken as a head and made longer.
+func eachEdit(b []byte, f func([]byte)) {
+	for i, old := range b {
+		f(b[:i])
+		edits := [][]byte{{}, {0}, {0xf6}, {old + 1}, {old - 1}, {old&0xe0 | 24, old & 31}, {old + 1, 0}, {old + 1, 0, 0}, {old + 1, 0, 0, 0, 0}, {old, 0}}
+		for bit := range 8 {
+			edits = append(edits, []byte{old ^ 1<<bit})
+		}
+		for _, edit := range edits {
+			f(slices.Concat(b[:i], edit, b[i+1:]))
+		}
+	}
+}
+
+func TestReadersAgree(t *testing.T) {
+	for _, b := range edgeBatches() {
+		if !readersAgree(t, enveloped(encodeBatch(b))) {
+			t.Fatalf("both readers reject %+v", b)
+		}
+		eachEdit(encodeBatch(b), func(payload []byte) { readersAgree(t, enveloped(payload)) })
+	}
+	eachEdit(enveloped(encodeBatch(batchOf(1))), func(raw []byte) { readersAgree(t, raw) })
+	for n, want := range map[int]bool{0: false, MaxEvents: true, MaxEvents + 1: false} {
+		if got := readersAgree(t, enveloped(encodeBatch(batchOf(n)))); got != want {
+			t.Errorf("%d events: accepted = %v", n, got)
+		}
+	}
+}
+
+func TestLastByteWrong(t *testing.T) {
+	key := newKey(t)
+	payload := encodeBatch(batchOf(MaxEvents))
+	good, last := signAnyway(t, payload, key), len(payload)-1
+	for name, raw := range map[string][]byte{
+		"missing":                       good[:len(good)-1],
+		"surplus":                       slices.Concat(good, []byte{0}),
+		"missing in the payload":        signAnyway(t, payload[:last], key),
+		"surplus in the payload":        signAnyway(t, slices.Concat(payload, []byte{0}), key),
+		"not UTF-8 in the payload":      signAnyway(t, slices.Concat(payload[:last], []byte{0xff}), key),
+		"a control code in the payload": signAnyway(t, slices.Concat(payload[:last], []byte{7}), key),
+	} {
+		s, err := ReadBatch(raw)
+		if r, ok := trust.AsRefusal(err); s != nil || !ok || r.Code != trust.Malformed {
+			t.Errorf("last byte %s: %v, want Malformed and no events", name, err)
+		}
+	}
+	for _, want := range []bool{true, false} {
+		if s, err := ReadBatch(good); err != nil || s.Verify(key.Public()) != want {
+			t.Errorf("ReadBatch: %v; want Verify = %v", err, want)
+		}
+		good[len(good)-1] ^= 1
+	}
+}
+
+func TestContradictionAmongCollidingSubjects(t *testing.T) {
+	for _, n := range []int{3, MaxEvents} {
+		b := batchOf(n)
+		for i := range b.Events {
+			b.Events[i].Subject = trust.Subject{0xff, 0xff}
+			binary.BigEndian.PutUint16(b.Events[i].Subject[30:], uint16(i))
+		}
+		if err := b.Check(); err != nil {
+			t.Fatal(err)
+		}
+		b.Events[n-1] = b.Events[n-2]
+		if r, ok := trust.AsRefusal(b.Check()); !ok || r.Code != trust.Contradiction {
+			t.Errorf("%d events: %v, want Contradiction", n, r)
+		}
+	}
+}
+
+func TestReadBatchAllocatesPerBatch(t *testing.T) {
+	raw := enveloped(encodeBatch(batchOf(MaxEvents)))
+	if n := testing.AllocsPerRun(3, func() { _, _ = ReadBatch(raw) }); n > 16 {
+		t.Errorf("%v allocations for %d events, want at most 16", n, MaxEvents)
+	}
+}
+
+// BenchmarkReaders compares the two readers. Both figures include the rules and the digest.
+func BenchmarkReaders(b *testing.B) {
+	raw := enveloped(encodeBatch(batchOf(1000)))
+	b.Run("general", func(b *testing.B) {
+		for b.Loop() {
+			_, _ = decodeSigned(raw)
+			sm3.Sum(raw)
+		}
+	})
+	b.Run("one-pass", func(b *testing.B) {
+		for b.Loop() {
+			_, _ = ReadBatch(raw)
+		}
+	})
+}

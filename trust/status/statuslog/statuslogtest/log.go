@@ -1,0 +1,53 @@
+// Package statuslogtest makes logs of given leaves for tests.
+//
+// It is imported by tests only.
+package statuslogtest
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// Side returns the log of generation 0 that has exactly these leaves, to be compared with another one.
+func Side(t testing.TB, leaves [][]byte) statuslog.LogSide {
+	t.Helper()
+	type place struct {
+		level uint
+		index uint64
+	}
+	nodes := map[place]trust.Digest{}
+	tree := statuslog.NewTree()
+	for _, leaf := range leaves {
+		tree.AppendNoting(leaf, func(n statuslog.Node) { nodes[place{n.Level, n.Index}] = n.Hash })
+	}
+	return statuslog.LogSide{
+		Log: national.LogState{Size: tree.Size(), Root: tree.Root()},
+		Leaf: func(index uint64) (statuslog.Inclusion, error) {
+			path, err := statuslog.SubtreePath(0, index, tree.Size(), func(level uint, index uint64) (trust.Digest, error) {
+				d, ok := nodes[place{level, index}]
+				if !ok {
+					return d, fmt.Errorf("no node %d of level %d in a log of %d leaves", index, level, tree.Size())
+				}
+				return d, nil
+			})
+			if err != nil {
+				return statuslog.Inclusion{}, err
+			}
+			return statuslog.Inclusion{Leaf: leaves[index], Path: path}, nil
+		},
+	}
+}
+
+// Fork returns the first place where two logs of generation 0 differ.
+func Fork(t testing.TB, a, b [][]byte) *statuslog.Fork {
+	t.Helper()
+	fork, err := statuslog.FindFork(Side(t, a), Side(t, b))
+	if err != nil || fork == nil {
+		t.Fatalf("FindFork() = %v, %v, want a fork", fork, err)
+	}
+	return fork
+}

@@ -1,0 +1,59 @@
+package statuslog
+
+import (
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+// HandleSize is the length in bytes of a credential's status handle.
+const HandleSize = 16
+
+// Domain separation prefixes for the kinds of subjects.
+const (
+	handlePrefix      = "hutong/handle/v1\x00"
+	identifierPrefix  = "hutong/identifier/v1\x00"
+	certificatePrefix = "hutong/certificate/v1\x00"
+	crlPrefix         = "hutong/crl/v1\x00"
+	issuancePrefix    = "hutong/issuance/v1\x00"
+)
+
+// HandleSubject returns the subject of the credential with this handle. The caller checks that the handle has HandleSize bytes.
+func HandleSubject(handle []byte) trust.Subject {
+	return trust.Subject(sm3.Sum([]byte(handlePrefix), handle))
+}
+
+// IdentifierHandle returns the handle of the licence with an identifier, in any spelling (see identifier.Canonical). The province's
+// subject key prevents enumeration of serials and ID numbers.
+func IdentifierHandle(key []byte, id string) [HandleSize]byte {
+	sum := sm3.HMAC(key, []byte(identifierPrefix), []byte(identifier.Canonical(id)))
+	return [HandleSize]byte(sum[:])
+}
+
+// IdentifierSubject returns the subject of the licence with an identifier. It is the subject of its handle, so a sealed file and a code
+// of one licence have one status.
+func IdentifierSubject(key []byte, id string) trust.Subject {
+	handle := IdentifierHandle(key, id)
+	return HandleSubject(handle[:])
+}
+
+// CertificateSubject returns the subject of a certificate. It uses the normalized issuer name, so the encoding in a certificate or CRL
+// does not matter. serialDER is a whole DER element.
+func CertificateSubject(issuer certs.Name, serialDER []byte) trust.Subject {
+	return trust.Subject(sm3.Sum([]byte(certificatePrefix), []byte(issuer), serialDER))
+}
+
+// CRLSubject returns the subject of the series of CRLs that are signed with the key of ca. For partitioned CRLs, part is their
+// issuingDistributionPoint as a whole DER element.
+func CRLSubject(ca *certs.Certificate, part []byte) trust.Subject {
+	key := ca.SigningKey()
+	return trust.Subject(sm3.Sum([]byte(crlPrefix), []byte(ca.Subject()), key[:], part))
+}
+
+// IssuanceSubject returns the subject of a credential's signed bytes and their raw signature. The signature makes it impossible to guess
+// the subject from the holder's data.
+func IssuanceSubject(message, signature []byte) trust.Subject {
+	content := sm3.Sum(message)
+	return trust.Subject(sm3.Sum([]byte(issuancePrefix), content[:], signature))
+}

@@ -1,0 +1,67 @@
+package statuslog
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+// SubjectKeySize is the length in bytes of a province's subject key.
+const SubjectKeySize = 32
+
+// A SubjectKey is the secret with which a province derives subjects from identifiers. It allows guessing identifiers, so only admitted
+// nodes and the province's authorities receive it. The trust list publishes its Digest. It is immutable and prints as a prefix of that
+// digest.
+type SubjectKey struct{ secret [SubjectKeySize]byte }
+
+// NewSubjectKey generates a key from random.
+func NewSubjectKey(random io.Reader) (*SubjectKey, error) {
+	k := new(SubjectKey)
+	if _, err := io.ReadFull(random, k.secret[:]); err != nil {
+		return nil, fmt.Errorf("generating a subject key: %w", err)
+	}
+	return k, nil
+}
+
+// ReadSubjectKey returns the key with these bytes. A wrong length or an all-zero key is Malformed.
+func ReadSubjectKey(secret []byte) (*SubjectKey, error) {
+	if len(secret) != SubjectKeySize {
+		return nil, trust.Refuse(trust.Malformed, "subject key: %d bytes, want %d", len(secret), SubjectKeySize)
+	}
+	k := &SubjectKey{[SubjectKeySize]byte(secret)}
+	if k.secret == [SubjectKeySize]byte{} {
+		return nil, trust.Refuse(trust.Malformed, "subject key: all zero")
+	}
+	return k, nil
+}
+
+// Bytes returns the secret itself.
+func (k *SubjectKey) Bytes() []byte {
+	secret := k.secret
+	return secret[:]
+}
+
+// Digest returns the SM3 of the key, as the trust list names it.
+func (k *SubjectKey) Digest() trust.Digest { return sm3.Sum(k.secret[:]) }
+
+// Subject returns the subject of the credential with that identifier; see IdentifierSubject.
+func (k *SubjectKey) Subject(identifier string) trust.Subject {
+	return IdentifierSubject(k.secret[:], identifier)
+}
+
+// Handle returns the handle of the credential with that identifier; see IdentifierHandle.
+func (k *SubjectKey) Handle(identifier string) [HandleSize]byte {
+	return IdentifierHandle(k.secret[:], identifier)
+}
+
+// String returns the first digits of the digest.
+func (k *SubjectKey) String() string { return "subject key " + k.Digest().Short() }
+
+// GoString is String, so that %#v does not reveal the secret.
+func (k *SubjectKey) GoString() string { return k.String() }
+
+// LogValue is String, so that logs do not reveal the secret.
+func (k *SubjectKey) LogValue() slog.Value { return slog.StringValue(k.String()) }

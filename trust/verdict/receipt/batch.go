@@ -1,0 +1,56 @@
+package receipt
+
+import (
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// BatchPayloadType is the payload type of a Batch.
+const BatchPayloadType = "application/vnd.hutong.batch-receipt+json"
+
+var batchFormat = dsse.Format{Name: "batch receipt", PayloadType: BatchPayloadType, MaxBytes: 8 << 10}
+
+// A Batch is a province's statement that its status log has a batch. With it, the authority can prove that a log which lacks the
+// batch has lost or suppressed it.
+type Batch struct {
+	Province     trust.Province `json:"province"`
+	Authority    string         `json:"authority"`
+	Number       uint64         `json:"number"`
+	Digest       trust.Digest   `json:"digest"` // SM3 of the signed batch
+	Position     uint64         `json:"position"`
+	Recorded     trust.Time     `json:"recorded"`
+	NationalList uint64         `json:"nationalList"` // the number of a list that names the signing key; Sign sets it
+}
+
+// Sign returns the envelope, signed with the first of keys that l names as a head key of the province, or ErrNoKey.
+func (b Batch) Sign(l *national.List, keys []*sm2sig.PrivateKey) ([]byte, error) {
+	b.NationalList = l.Sequence
+	return sign(batchFormat, b, signers(l, b.Province), keys)
+}
+
+// A BatchDocument is a parsed batch receipt. Its content is unproven until Verify succeeds.
+type BatchDocument struct {
+	Batch
+	envelope *dsse.Envelope
+}
+
+// ReadBatch parses an envelope. Refusals: TooLarge, Malformed.
+func ReadBatch(data []byte) (*BatchDocument, error) {
+	envelope, err := batchFormat.Parse(data)
+	if err != nil {
+		return nil, err
+	}
+	d := &BatchDocument{envelope: envelope}
+	if err := strictjson.Unmarshal(envelope.Payload, &d.Batch); err != nil {
+		return nil, trust.Refuse(trust.Malformed, "receipt: %v", err)
+	}
+	return d, nil
+}
+
+// Verify is like Document.Verify.
+func (d *BatchDocument) Verify(l *national.List) error {
+	return verify(batchFormat, d.envelope, l, d.Province)
+}

@@ -1,0 +1,151 @@
+// Package receipt implements a province's signed statements that one of its nodes reached a verdict, or that it logged a status batch.
+// docs/formats/receipt.md specifies them.
+//
+// A receipt has no data about the holder. It does not prove who asked, or that the credential is still valid.
+package receipt
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"rsc.io/qr"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential/photo"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// PayloadType is signed with the payload, so a receipt can never pass for a head under the same key.
+const PayloadType = "application/vnd.hutong.receipt+json"
+
+var format = dsse.Format{Name: "receipt", PayloadType: PayloadType, MaxBytes: 4 << 10}
+
+// ErrNoKey is returned by Sign when none of the keys may sign for the province.
+var ErrNoKey = errors.New("the national list names none of the keys as a head key of an admitted province")
+
+// A Receipt is the signed payload.
+type Receipt struct {
+	Province    trust.Province   `json:"province"` // of the node that judged
+	Node        string           `json:"node"`
+	EvaluatedAt trust.Time       `json:"evaluatedAt"`
+	ValidAt     trust.Time       `json:"validAt"` // the moment that the result is about
+	Result      verdict.Result   `json:"result"`
+	Reasons     []verdict.Code   `json:"reasons,omitzero"`
+	Credential  trust.Digest     `json:"credential,omitzero"` // absent if nothing was read
+	Type        string           `json:"type,omitzero"`       // the name that the issuer signed
+	IssuedIn    trust.Province   `json:"issuedIn,omitzero"`
+	Issuer      string           `json:"issuer,omitzero"` // its name in the trust list
+	Evidence    verdict.Evidence `json:"evidence"`
+}
+
+// New returns the receipt for a verdict. It copies no text that the requester could have chosen.
+func New(province trust.Province, node string, v *verdict.Verdict) Receipt {
+	r := Receipt{Province: province, Node: node, EvaluatedAt: v.EvaluatedAt, ValidAt: v.ValidAt, Result: v.Result, Evidence: v.Evidence}
+	for _, reason := range v.Reasons {
+		if !slices.Contains(r.Reasons, reason.Code) {
+			r.Reasons = append(r.Reasons, reason.Code)
+		}
+	}
+	if v.Credential != nil {
+		r.Credential, r.Type = v.Credential.Digest, v.Credential.TypeName
+	}
+	if v.Issuer != nil {
+		r.IssuedIn, r.Issuer = v.Issuer.Province, v.Issuer.Name
+	}
+	return r
+}
+
+// Sign returns the envelope, signed with the first of keys that l names as a head key of the province. If the verdict needed no
+// national list, the receipt names l.
+func (r Receipt) Sign(l *national.List, keys []*sm2sig.PrivateKey) ([]byte, error) {
+	if r.Evidence.NationalList == 0 {
+		r.Evidence.NationalList = l.Sequence
+	}
+	return sign(format, r, signers(l, r.Province), keys)
+}
+
+// sign signs content with the first of keys that is allowed.
+func sign(f dsse.Format, content any, allowed []national.Key, keys []*sm2sig.PrivateKey) ([]byte, error) {
+	payload, err := strictjson.Marshal(content)
+	if err != nil {
+		return nil, err
+	}
+	for _, key := range keys {
+		if slices.ContainsFunc(allowed, func(k national.Key) bool { return k.Key.ID() == key.Public().ID() }) {
+			return f.Sign(payload, key)
+		}
+	}
+	return nil, ErrNoKey
+}
+
+// signers returns the keys that may sign a province's receipts.
+func signers(l *national.List, code trust.Province) []national.Key {
+	for _, p := range l.Provinces {
+		if p.Code == code && p.Status == national.Admitted {
+			return p.HeadKeys
+		}
+	}
+	return nil
+}
+
+// PNG draws an envelope as a QR code. It fails if the envelope has more than 2,953 bytes.
+func PNG(envelope []byte) ([]byte, error) {
+	code, err := qr.Encode(string(envelope), qr.L)
+	if err != nil {
+		return nil, fmt.Errorf("drawing a receipt: %w", err)
+	}
+	return code.PNG(), nil
+}
+
+// A Document is a parsed receipt. Its content is unproven until Verify succeeds.
+type Document struct {
+	Receipt
+	envelope *dsse.Envelope
+}
+
+// Read parses an envelope, or a PNG, JPEG or WebP image of its QR code. Reading an image is charged to b.
+// Refusals: TooLarge, Malformed, and those of photo.Read.
+func Read(data []byte, b *budget.Budget) (*Document, error) {
+	if photo.Kind(data) != "" {
+		text, err := photo.Read(data, func(text string) bool { return strings.Contains(text, PayloadType) }, b)
+		if err != nil {
+			return nil, err
+		}
+		data = []byte(text)
+	}
+	envelope, err := format.Parse(data)
+	if err != nil {
+		return nil, err
+	}
+	d := &Document{envelope: envelope}
+	if err := strictjson.Unmarshal(envelope.Payload, &d.Receipt); err != nil {
+		return nil, trust.Refuse(trust.Malformed, "receipt: %v", err)
+	}
+	if !slices.Contains([]verdict.Result{verdict.Valid, verdict.Invalid, verdict.Indeterminate, verdict.NotRead}, d.Result) {
+		return nil, trust.BadField("result", "unknown value")
+	}
+	return d, nil
+}
+
+// Verify checks that l admits the receipt's province and that one of its head keys signed. Refusals: UnknownKey, BadSignature.
+func (d *Document) Verify(l *national.List) error { return verify(format, d.envelope, l, d.Province) }
+
+func verify(f dsse.Format, envelope *dsse.Envelope, l *national.List, signer trust.Province) error {
+	for _, k := range signers(l, signer) {
+		if !slices.ContainsFunc(envelope.Signatures, func(s dsse.Signature) bool { return s.KeyID == k.Key.ID().String() }) {
+			continue
+		}
+		if national.CheckThreshold(envelope, f.PayloadType, []national.Key{k}, 1, string(signer)) != nil {
+			return trust.Refuse(trust.BadSignature, "the receipt was altered or forged")
+		}
+		return nil
+	}
+	return trust.Refuse(trust.UnknownKey, "national list %d does not allow the receipt's key to sign for %s", l.Sequence, signer)
+}

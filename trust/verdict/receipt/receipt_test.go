@@ -1,0 +1,109 @@
+package receipt_test
+
+import (
+	"bytes"
+	"errors"
+	"reflect"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+	"github.com/hutong-project/hutong/trust/verdict/receipt"
+)
+
+type fixture struct {
+	own, other   *trusttest.Province
+	list         *national.List
+	receipt      receipt.Receipt
+	raw, payload []byte
+}
+
+func newFixture() (f fixture) {
+	w := trusttest.NewWorld(trusttest.Config{})
+	f.own, f.other = w.Admit("310000"), w.Admit("330000")
+	f.list = &w.NextNational(nil).List
+	f.receipt = receipt.New(f.own.Code, "node-1", &verdict.Verdict{
+		Result: verdict.Invalid, EvaluatedAt: w.Now(), ValidAt: w.Now() - 5, Evidence: verdict.Evidence{NationalList: 1},
+		Reasons:    []verdict.Reason{{Code: verdict.CredentialRevoked, Detail: "secret"}},
+		Credential: &verdict.Credential{Digest: trust.Digest{1}, Type: "secret", TypeName: "驾驶证", Face: []verdict.Claim{{Name: "姓名", Value: "secret"}}},
+		Issuer:     &verdict.Issuer{Province: f.other.Code, Name: "公安厅"},
+	})
+	f.raw = trusttest.Must(f.receipt.Sign(f.list, []*sm2sig.PrivateKey{f.other.HeadKey(), f.own.HeadKey()}))
+	f.payload = trusttest.Must(dsse.Parse(f.raw, len(f.raw))).Payload
+	return f
+}
+
+func TestRoundTrip(t *testing.T) {
+	f := newFixture()
+	if bytes.Contains(f.payload, []byte("secret")) {
+		t.Errorf("the payload has personal or unverified text: %s", f.payload)
+	}
+	for _, data := range [][]byte{f.raw, trusttest.Must(receipt.PNG(f.raw))} {
+		d, err := receipt.Read(data, budget.New(verdict.MaxWork, nil))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := d.Verify(f.list); err != nil || !reflect.DeepEqual(d.Receipt, f.receipt) {
+			t.Errorf("Read() = %+v, Verify() = %v, want %+v, nil", d.Receipt, err, f.receipt)
+		}
+	}
+}
+
+func TestRefusals(t *testing.T) {
+	f := newFixture()
+	sign := func(payloadType string, payload []byte, key *sm2sig.PrivateKey) []byte {
+		return trusttest.Must(dsse.Format{PayloadType: payloadType, MaxBytes: 1 << 20}.Sign(payload, key))
+	}
+	edit := func(old, new string) []byte { return bytes.Replace(f.payload, []byte(old), []byte(new), 1) }
+	altered := trusttest.Must(dsse.Parse(f.raw, len(f.raw)))
+	altered.Payload = edit("invalid", "valid")
+	for name, row := range map[string]struct {
+		raw  []byte
+		want trust.RefusalCode
+	}{
+		"altered result":         {trusttest.Must(altered.Marshal()), trust.BadSignature},
+		"another province's key": {sign(receipt.PayloadType, f.payload, f.other.HeadKey()), trust.UnknownKey},
+		"a list key":             {sign(receipt.PayloadType, f.payload, f.own.ListKey()), trust.UnknownKey},
+		"signed as a head":       {sign(head.PayloadType, f.payload, f.own.HeadKey()), trust.Malformed},
+		"unknown result":         {sign(receipt.PayloadType, edit("invalid", "fine"), f.own.HeadKey()), trust.Malformed},
+		"two results":            {sign(receipt.PayloadType, edit("{", `{"result":"valid",`), f.own.HeadKey()), trust.Malformed},
+		"truncated":              {f.raw[:len(f.raw)/2], trust.Malformed},
+		"too large":              {bytes.Repeat(f.raw, 10), trust.TooLarge},
+	} {
+		d, err := receipt.Read(row.raw, nil)
+		if err == nil {
+			err = d.Verify(f.list)
+		}
+		if got, ok := trust.AsRefusal(err); !ok || got.Code != row.want {
+			t.Errorf("%s: got %v, want %s", name, err, row.want)
+		}
+	}
+}
+
+func TestSuspendedProvince(t *testing.T) {
+	f := newFixture()
+	f.list.Provinces[0].Status = national.Suspended
+	if _, err := f.receipt.Sign(f.list, []*sm2sig.PrivateKey{f.own.HeadKey()}); !errors.Is(err, receipt.ErrNoKey) {
+		t.Errorf("Sign() = %v, want ErrNoKey", err)
+	}
+	if trusttest.Must(receipt.Read(f.raw, nil)).Verify(f.list) == nil {
+		t.Error("Verify() = nil, want a refusal")
+	}
+}
+
+func FuzzRead(f *testing.F) {
+	signed := newFixture()
+	f.Add(signed.raw)
+	f.Fuzz(func(t *testing.T, data []byte) {
+		d, err := receipt.Read(data, budget.New(verdict.MaxWork, nil))
+		if err == nil && d.Verify(signed.list) == nil && !reflect.DeepEqual(d.Receipt, signed.receipt) {
+			t.Errorf("Verify accepts %+v, which nobody signed", d.Receipt)
+		}
+	})
+}
