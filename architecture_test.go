@@ -12,7 +12,7 @@ import (
 
 func TestArchitecture(t *testing.T) {
 	program := loadReach(t, "./cmd/hutong")
-	page, err := os.ReadFile("docs/architecture.md")
+	page, err := os.ReadFile("docs/explain/architecture.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +33,7 @@ func TestArchitecture(t *testing.T) {
 	t.Run("the map lists every package", func(t *testing.T) {
 		for path := range program.packages {
 			if link := "](.." + strings.TrimPrefix(path, module) + ")"; !strings.Contains(string(page), link) {
-				t.Errorf("docs/architecture.md has no link to %s", path)
+				t.Errorf("docs/explain/architecture.md has no link to %s", path)
 			}
 		}
 	})

@@ -90,7 +90,7 @@ func checkFile(t *testing.T, path string) error {
 	layer, _, _ := strings.Cut(dir, "/")
 	allowed, known := layers[layer]
 	if !known {
-		t.Errorf("%s: %q is not a known top-level directory; see docs/architecture.md", path, layer)
+		t.Errorf("%s: %q is not a known top-level directory; see docs/explain/architecture.md", path, layer)
 		return nil
 	}
 	for _, imp := range parsed.Imports {
@@ -162,13 +162,13 @@ func TestWhatShips(t *testing.T) {
 	}
 }
 
-// TestDirectDependenciesAreDocumented checks that docs/dependencies.md lists each direct dependency with its version.
+// TestDirectDependenciesAreDocumented checks that docs/develop/dependencies.md lists each direct dependency with its version.
 func TestDirectDependenciesAreDocumented(t *testing.T) {
 	mod, err := os.ReadFile("go.mod")
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("docs/dependencies.md")
+	page, err := os.ReadFile("docs/develop/dependencies.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -182,7 +182,7 @@ func TestDirectDependenciesAreDocumented(t *testing.T) {
 			line = "| " + d[1] + " (pinned commit) |"
 		}
 		if !strings.Contains(string(page), line) {
-			t.Errorf("docs/dependencies.md has no line that starts %q", line)
+			t.Errorf("docs/develop/dependencies.md has no line that starts %q", line)
 		}
 	}
 }

@@ -21,7 +21,7 @@ cluster:
     certificate: keys/cluster.pem    # with this node's id: `hutong province nodes` and `hutong province renew` make it
     key: keys/cluster-key.pem        # encrypted, mode 0600
     ca: keys/cluster-ca.pem          # of this cluster alone
-  # TLCP in place of tls; `hutong province tlcp enable` writes it (docs/tlcp-nodes.md)
+  # TLCP in place of tls; `hutong province tlcp enable` writes it (docs/secure/tlcp-nodes.md)
   # tlcp: {certificate: tlcp-cluster.pem, signKey: tlcp-cluster-sign-key.pem, encryptKey: tlcp-cluster-encrypt-key.pem, ca: tlcp-ca.pem}
 
 disk:
@@ -43,14 +43,14 @@ federation:
   # via: {"10.33.0.1:7200": "10.31.0.9:9331"}   # listed address: the port of the local gateway that forwards to it
   # networkKey: keys/federation.key   # shared by all nodes of the federation: `hutong national federation-key` makes it
   # guests: {MO: "http://10.0.0.9:8200"}   # gateways of hosted jurisdictions (`hutong guest`)
-  # guestTLCP: {ca: guests-ca.pem}         # speak only TLCP to them: docs/tlcp-http.md
+  # guestTLCP: {ca: guests-ca.pem}         # speak only TLCP to them: docs/secure/tlcp-http.md
 
-records:                             # records of use (docs/records.md)
+records:                             # records of use (docs/integrate/records.md)
   # off: true                        # keep none; use the same value on all nodes
   keep: 4320h                        # 180 days
   maxMiB: 4096                       # approximate limit; beyond it the largest province loses its oldest records
 
-# services:                          # answers about this province's credentials (docs/services.md); the same on all nodes
+# services:                          # answers about this province's credentials (docs/integrate/services.md); the same on all nodes
 #   identityType: 11990000000000001G001   # the credential type that identity checks use
 #   openTypes: [11100000000019713D001]    # any asker may ask their status and compare them by identifier; default: none
 #   missesPerPerson: 10              # failed comparisons per hour and asking province
@@ -62,7 +62,7 @@ records:                             # records of use (docs/records.md)
 #       types: [11990000000000001G001]    # default: all
 #       law: 个人信息保护法第三十四条
 
-# objections:                        # docs/objections.md; the same on all nodes
+# objections:                        # docs/integrate/objections.md; the same on all nodes
 #   acceptDays: 2                    # working days to accept or refuse
 #   decideDays: 5                    # working days from acceptance to the decision
 #   checkingDays: 10                 # the same for a hard case
@@ -80,12 +80,12 @@ api:
   listen: 10.31.0.1:8100
   allow: [127.0.0.0/8, 10.31.0.0/16] # allowed clients; default: loopback only
   tokens: access.yaml                # of the authorities that push status changes: `hutong province token add`
-  # machineTokensOnly: true          # people must sign in with SM2 certificates, the same on all nodes: docs/login.md
+  # machineTokensOnly: true          # people must sign in with SM2 certificates, the same on all nodes: docs/secure/login.md
   # statusLists: https://status.example/v1/status-lists # public address of this route, the same on all nodes: docs/formats/status-list.md
   rate: {perSecond: 200, burst: 400} # by client address, IPv6 by /56; perSecond 0: no limit
-  # drain: 5s                        # behind a load balancer: fail /readyz for this long before stopping (docs/upgrades.md)
-  # sharing: {publicURL: "https://hutong.example"} # serve GB/T 36906 and CertShare: docs/sharing.md
-  # Only TLCP, instead of tls: docs/tlcp-http.md
+  # drain: 5s                        # behind a load balancer: fail /readyz for this long before stopping (docs/operate/upgrades.md)
+  # sharing: {publicURL: "https://hutong.example"} # serve GB/T 36906 and CertShare: docs/integrate/sharing.md
+  # Only TLCP, instead of tls: docs/secure/tlcp-http.md
   # tlcp: {certificate: api.pem, signKey: api-sign-key.pem, encryptKey: api-encrypt-key.pem, ca: tlcp-ca.pem} # ca verifies clients
   #   for peers like GmSSL, any tlcp section also takes oneClientCertificate and signMessages
   # requireClientCertificate: false
@@ -96,12 +96,12 @@ api:
   # trustedProxies: [10.31.0.250/32] # front ends that set X-Forwarded-For and X-Forwarded-Proto
   # oidc: {issuer: "https://id.example", clientID: hutong, redirectURL: "https://hutong.example/v1/session/oidc/callback", roles: [{group: platform, role: operator}]}
 
-# The licence store of the province: docs/sharing.md. With tlcp: {ca: tlcp-ca.pem}, the node speaks only TLCP to it.
+# The licence store of the province: docs/integrate/sharing.md. With tlcp: {ca: tlcp-ca.pem}, the node speaks only TLCP to it.
 # store: {dialect: gbt36906, address: "https://store.example/license/national", tokenFile: keys/store-token}
 
 keys:
   head: [keys/head.pem]              # shared by the cluster
-  secret: keys/secret-1.pem          # protects sessions, holders' codes, links and objections; the same on all nodes (docs/keys.md)
+  secret: keys/secret-1.pem          # protects sessions, holders' codes, links and objections; the same on all nodes (docs/secure/keys.md)
   # earlierSecrets: [keys/secret-0.pem]   # still decrypt stored objections after `hutong province secret add`
   # subject: [keys/subject-1.pem]    # derive subjects from identifiers; `hutong province subject-key add` creates them
   # storage: [keys/storage-1.pem]    # encrypt data and backups, newest first; `hutong province storage-key add` creates them
@@ -110,9 +110,9 @@ keys:
   operator: keys/operator.pem        # signs CRL imports, and for authorities that cannot; leave out to refuse both
   # statusLists: keys/lists.pem      # signs the lists of api.statusLists, with SM2 or on P-256; default: the operator's
   passphraseFile: /run/hutong/passphrase # mode 0600, never beside the keys; else the environment's HUTONG_PASSPHRASE
-  # holder: /run/hutong-keys/socket  # a key holder in place of passphraseFile (docs/secrets.md); else HUTONG_KEY_HOLDER
+  # holder: /run/hutong-keys/socket  # a key holder in place of passphraseFile (docs/secure/secrets.md); else HUTONG_KEY_HOLDER
 
-# audit:                             # needs keys.audit; see docs/audit.md
+# audit:                             # needs keys.audit; see docs/secure/audit.md
 #   readers: [MFkwEwYH...]           # SM2 public keys that can decrypt the entries
 #   dir: data-audit                  # default: dataDir with -audit appended
 #   checkpoint: data-audit.checkpoint   # witnesses the end of the log; best on another volume

@@ -11,5 +11,5 @@
 // It does not contact other provinces, authenticate its callers or judge credentials.
 //
 // Registry is a facade. A write passes through the subpackages forward, adopt, propose, replica and state, in this order.
-// docs/consensus.md lists all subpackages and describes the commands, keys and invariants.
+// docs/explain/consensus.md lists all subpackages and describes the commands, keys and invariants.
 package consensus

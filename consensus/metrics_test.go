@@ -73,13 +73,13 @@ func TestMetrics(t *testing.T) {
 	checkMetricsPage(t)
 }
 
-// checkMetricsPage compares docs/metrics.md with health/metrics.go.
+// checkMetricsPage compares docs/reference/metrics.md with health/metrics.go.
 func checkMetricsPage(t *testing.T) {
 	code, err := os.ReadFile("health/metrics.go")
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../docs/metrics.md")
+	page, err := os.ReadFile("../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +87,7 @@ func checkMetricsPage(t *testing.T) {
 	for _, m := range regexp.MustCompile(`\t\{"([a-z0-9_]+)"`).FindAllStringSubmatch(string(code), -1) {
 		named = append(named, "hutong_"+m[1])
 		if !strings.Contains(string(page), "`hutong_"+m[1]+"`") {
-			t.Errorf("docs/metrics.md does not list hutong_%s", m[1])
+			t.Errorf("docs/reference/metrics.md does not list hutong_%s", m[1])
 		}
 	}
 	if len(named) < 20 {
@@ -97,7 +97,7 @@ func checkMetricsPage(t *testing.T) {
 		`verdict_seconds|auditlog_.*|key_holder_.*|sharing_.*|http_.*|publication_seconds|statuses_in_doubt|backup_due_timestamp_seconds|disk_size_bytes)$`) // of the federation and of the node
 	for _, m := range regexp.MustCompile("`(hutong_[a-z0-9_]+)`").FindAllStringSubmatch(string(page), -1) {
 		if !elsewhere.MatchString(m[1]) && !slices.Contains(named, m[1]) {
-			t.Errorf("docs/metrics.md lists %s, which metrics.go does not have", m[1])
+			t.Errorf("docs/reference/metrics.md lists %s, which metrics.go does not have", m[1])
 		}
 	}
 }

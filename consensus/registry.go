@@ -174,7 +174,7 @@ func (r *Registry) ClockInDoubt() bool { return r.leader.Clocks.Contradiction() 
 // PeerConfirmed tells the registry that the result of Config.PeerProgress may have risen. It may wait for a call of that function.
 func (r *Registry) PeerConfirmed() { r.backlog.Confirmed() }
 
-// Collector returns the registry's Prometheus metrics, which docs/metrics.md lists.
+// Collector returns the registry's Prometheus metrics, which docs/reference/metrics.md lists.
 func (r *Registry) Collector() prometheus.Collector {
 	return r.watcher.Collector(r.cluster.AutopilotState, r.backlog)
 }

@@ -35,7 +35,7 @@ const (
 )
 
 // conformancePage lists the cases that do not come out as expected, and why the data is at fault.
-const conformancePage = "../docs/conformance.md"
+const conformancePage = "../docs/evidence/conformance.md"
 
 // A dccCase is one file of the EU DCC test data.
 type dccCase struct {
@@ -329,7 +329,7 @@ func checkHeld(t *testing.T, ctx context.Context, n *nodetest.Node, sets map[tru
 
 var faultRow = regexp.MustCompile(`(?m)^\| ([^|\s]+) \| (EXPECTED\w+) \| ([^|]+) \|$`)
 
-// readFaults reads the table of docs/conformance.md, so that page and test cannot differ.
+// readFaults reads the table of docs/evidence/conformance.md, so that page and test cannot differ.
 func readFaults(t *testing.T, page string) map[string]string {
 	t.Helper()
 	text, err := os.ReadFile(page)

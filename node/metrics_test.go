@@ -7,13 +7,13 @@ import (
 	"testing"
 )
 
-// docs/metrics.md must list the metrics in the code.
+// docs/reference/metrics.md must list the metrics in the code.
 func TestMetricsAreDocumented(t *testing.T) {
 	code, err := os.ReadFile("../federation/metrics.go")
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../docs/metrics.md")
+	page, err := os.ReadFile("../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,18 +40,18 @@ func TestMetricsAreDocumented(t *testing.T) {
 	whole = append(whole, ofUses...)
 	for _, name := range append(whole, []string{"", "hutong_clock_offset_seconds"}) {
 		if !strings.Contains(string(page), "`"+name[1]+"`") {
-			t.Errorf("docs/metrics.md does not list %s", name[1])
+			t.Errorf("docs/reference/metrics.md does not list %s", name[1])
 		}
 	}
 	if !strings.Contains(string(page), "`hutong_verdicts_total`") {
-		t.Error("docs/metrics.md does not list hutong_verdicts_total")
+		t.Error("docs/reference/metrics.md does not list hutong_verdicts_total")
 	}
 	if !strings.Contains(string(page), "`hutong_subject_keys_missing`") {
-		t.Error("docs/metrics.md does not list hutong_subject_keys_missing")
+		t.Error("docs/reference/metrics.md does not list hutong_subject_keys_missing")
 	}
 	for _, name := range names {
 		if !strings.Contains(string(page), "`hutong_federation_"+name[1]+"`") {
-			t.Errorf("docs/metrics.md does not list hutong_federation_%s", name[1])
+			t.Errorf("docs/reference/metrics.md does not list hutong_federation_%s", name[1])
 		}
 	}
 }

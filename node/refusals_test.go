@@ -325,7 +325,7 @@ func post(ctx context.Context, n *nodetest.Node, path, token, kind string, body 
 	return problem
 }
 
-// TestBodyThatNeverEnds: a body that drips costs one connection for the ten seconds of docs/http-api.md.
+// TestBodyThatNeverEnds: a body that drips costs one connection for the ten seconds of docs/reference/http-api.md.
 func TestBodyThatNeverEnds(t *testing.T) {
 	tier.Integration.Require(t)
 	if testing.Short() {

@@ -1,4 +1,4 @@
-// Command hutong-bench measures Hutong on this machine. docs/performance.md explains the figures. It is separate from hutong because it
+// Command hutong-bench measures Hutong on this machine. docs/evidence/performance.md explains the figures. It is separate from hutong because it
 // also builds hostile inputs, which provinces do not need.
 package main
 

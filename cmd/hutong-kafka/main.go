@@ -1,4 +1,4 @@
-// Command hutong-kafka copies a node's feed of status changes into a Kafka topic (docs/feed.md). It is a separate program, so that
+// Command hutong-kafka copies a node's feed of status changes into a Kafka topic (docs/integrate/feed.md). It is a separate program, so that
 // the node contains no Kafka client.
 package main
 

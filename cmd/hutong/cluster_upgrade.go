@@ -15,7 +15,7 @@ func clusterUpgrade() *cobra.Command {
 	var finalize bool
 	c := command("upgrade --node URL", cobra.NoArgs, "Show the progress of an upgrade, or finalize it")
 	c.Long = `Shows the cluster version in force and the newest one that each node supports. A new release keeps the old rules and data
-formats, so you can go back, until you run this command with --finalize. Take a backup first. See docs/upgrades.md.`
+formats, so you can go back, until you run this command with --finalize. Take a backup first. See docs/operate/upgrades.md.`
 	c.Flags().BoolVar(&finalize, "finalize", false, "put the new cluster version in force; older releases cannot run afterwards")
 	return withNode(c, operatorToken, func(n *client.Client, token string, _ []string) error {
 		v, err := n.Upgrade(c.Context(), token, finalize)

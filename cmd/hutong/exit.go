@@ -23,7 +23,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// The exit codes. docs/cli.md lists them.
+// The exit codes. docs/reference/cli.md lists them.
 const (
 	exitDone          = 0 // done, or valid
 	exitRefused       = 1 // rejected, or invalid
@@ -107,7 +107,7 @@ func message(err error) string {
 	case errors.As(err, &network) && network.Op == "dial":
 		return text + "; is a node running there? `hutong node --config FILE` starts one"
 	case strings.Contains(text, "(401 ") && !strings.Contains(text, "(401 unauthorized)"):
-		return text + "; see docs/login.md"
+		return text + "; see docs/secure/login.md"
 	case errors.As(err, &problem) && problem.Status == http.StatusUnauthorized,
 		errors.As(err, &refusal) && refusal.Code == "unauthorized": // the response to a batch: see authority.Outcome
 		return text + "; the province's operator creates a token with `hutong province token add`"

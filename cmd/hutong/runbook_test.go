@@ -23,17 +23,17 @@ func foundIn(t *testing.T, path, pattern string) (found []string) {
 
 func TestRunbookCoversAlertsAndExitCodes(t *testing.T) {
 	for _, alert := range foundIn(t, "deploy/prometheus/rules.yml", `alert: (\w+)`) {
-		foundIn(t, "docs/runbook.md", "(`"+alert+"`)")
+		foundIn(t, "docs/operate/runbook.md", "(`"+alert+"`)")
 	}
 	for _, code := range foundIn(t, "consensus/lifecycle/stop.go", `Exit\w+ += (\d+)`) {
-		foundIn(t, "docs/runbook.md", `(\| exit code `+code+` \|)`)
+		foundIn(t, "docs/operate/runbook.md", `(\| exit code `+code+` \|)`)
 	}
 }
 
 // The commands are parsed and not run. TestChinesePages checks that the Chinese runbook has the same ones.
 func TestRunbookCommandsParse(t *testing.T) {
 	t.Setenv("HUTONG_NODE", "http://127.0.0.1:1")
-	for _, line := range foundIn(t, "docs/runbook.md", "(?:`|-- )hutong ([^`\n]+)") {
+	for _, line := range foundIn(t, "docs/operate/runbook.md", "(?:`|-- )hutong ([^`\n]+)") {
 		if err := parseCommandLine(line); err != nil {
 			t.Errorf("hutong %s: %v", line, err)
 		}

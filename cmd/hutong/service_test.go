@@ -11,7 +11,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// servicePage is the script around the commands of docs/operations.md: what comes before them, and the unit's own command.
+// servicePage is the script around the commands of docs/operate/operations.md: what comes before them, and the unit's own command.
 const servicePage = `
 base SH
 code 0 hutong national init --dir national --operator 国家政务服务平台
@@ -53,12 +53,12 @@ wait node
 a passphrase of the tests
 `
 
-// TestServicePage follows the systemd section of docs/operations.md in a temporary directory and runs the unit's command.
+// TestServicePage follows the systemd section of docs/operate/operations.md in a temporary directory and runs the unit's command.
 func TestServicePage(t *testing.T) {
 	if _, err := exec.LookPath("bash"); err != nil {
 		t.Skip("no bash")
 	}
-	page, err := os.ReadFile("../../docs/operations.md")
+	page, err := os.ReadFile("../../docs/operate/operations.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +99,7 @@ func TestPagesQuoteTheFirstHour(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, path := range []string{"../../docs/operations.md", "../../docs/zh-CN/operations.md"} {
+	for _, path := range []string{"../../docs/operate/operations.md", "../../docs/zh-CN/operate/operations.md"} {
 		if page, err := os.ReadFile(path); !strings.Contains(string(page), "```sh\n"+string(script)+"```\n") {
 			t.Errorf("%s does not quote deploy/release/first-hour.sh as it is (%v)", path, err)
 		}

@@ -146,7 +146,7 @@ func snapshotRestore() *cobra.Command {
 	var members []string
 	c := command("restore --config FILE SNAPSHOT", cobra.ExactArgs(1),
 		"Restore a stopped node's data directory from a snapshot; repeat for every node of the lost cluster")
-	c.Long = `Restores a stopped node's data directory from a snapshot; see docs/backup.md. After the loss of a whole cluster, restore
+	c.Long = `Restores a stopped node's data directory from a snapshot; see docs/operate/backup.md. After the loss of a whole cluster, restore
 every node in the snapshot from the same file, then start the nodes. If some nodes are gone or have new addresses, list all
 nodes of the restored cluster with --members, identically on each node. The cluster starts in recovery: it accepts no events
 and signs nothing until it has fetched its published data from the other provinces.`

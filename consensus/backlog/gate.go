@@ -1,6 +1,6 @@
 // Package backlog bounds the status events that a province has accepted and the other provinces have not yet confirmed. Nothing overtakes
 // inside the log, so this bound is the delay of a revocation. Excess writes wait before the log, revocations first, and then fail with
-// state.ErrBusy. The Gate runs on the leader, and a Relay on each follower. Neither stores anything. docs/overload.md gives the rules.
+// state.ErrBusy. The Gate runs on the leader, and a Relay on each follower. Neither stores anything. docs/explain/overload.md gives the rules.
 package backlog
 
 import (

@@ -1,4 +1,4 @@
-// Package backup writes, verifies and unpacks backup files. Package repair restores them. See docs/backup.md.
+// Package backup writes, verifies and unpacks backup files. Package repair restores them. See docs/operate/backup.md.
 package backup
 
 import (
@@ -131,7 +131,7 @@ func ReadLabel(r io.Reader) (l Label, err error) {
 	if magic := string(head[:len(backupMagic)]); magic != backupMagic {
 		if magic[:12] == backupMagic[:12] {
 			return l, fmt.Errorf("%w: it has format %d, this version reads %d; restore it with the version of hutong that wrote it, or start "+
-				"with empty directories and fetch the published data from other provinces (docs/backup.md, \"Data of an older format\")",
+				"with empty directories and fetch the published data from other provinces (docs/operate/backup.md, \"Data of an older format\")",
 				ErrInvalid, binary.BigEndian.Uint32(head[12:]), Version)
 		}
 		return l, fmt.Errorf("%w: it does not start with the magic bytes", ErrInvalid)

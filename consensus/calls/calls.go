@@ -1,7 +1,7 @@
 // Package calls carries request-response calls between the nodes of a cluster. A Table maps kinds of calls to handlers, a Link delivers
 // requests, and a Port is the Link of a running cluster.
 //
-// Callers are already authenticated; handlers must authorize them. docs/cluster.md lists the calls.
+// Callers are already authenticated; handlers must authorize them. docs/operate/cluster.md lists the calls.
 package calls
 
 import (

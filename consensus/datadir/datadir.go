@@ -141,7 +141,7 @@ func readIdentity(disk vfs.FS, path string, newest uint64) (have Identity, _ err
 	if have.Format != identityFormat {
 		return have, fmt.Errorf("%w: %s has format %d, want %d; start it with the version of hutong that wrote it, or join this node to the cluster "+
 			"under a new id with an empty directory (`hutong province add-node`, `hutong cluster join`); if no node has the new format, "+
-			"start all with empty directories, and they fetch the published data from other provinces (docs/backup.md, \"Data of an older format\")",
+			"start all with empty directories, and they fetch the published data from other provinces (docs/operate/backup.md, \"Data of an older format\")",
 			ErrWrong, path, have.Format, identityFormat)
 	}
 	return have, nil

@@ -2,7 +2,7 @@
 // directory that the cluster registered and runs as a single process. The others check this node in the same way, and until they accept
 // it, no Raft traffic and no call passes.
 //
-// Raft defines the membership. This package changes only the address of a member that moved. docs/cluster.md describes the handshake.
+// Raft defines the membership. This package changes only the address of a member that moved. docs/operate/cluster.md describes the handshake.
 package peers
 
 import (

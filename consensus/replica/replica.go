@@ -25,7 +25,7 @@ import (
 )
 
 // RemedyDiverged tells the operator what to do about a node whose state differs from that of the others.
-const RemedyDiverged = "install the version of hutong that the other nodes run, then copy their state with `hutong cluster resync` (docs/cluster.md, \"When nodes disagree\")"
+const RemedyDiverged = "install the version of hutong that the other nodes run, then copy their state with `hutong cluster resync` (docs/operate/cluster.md, \"When nodes disagree\")"
 
 // A Replica opens, starts and closes the parts of the core. Call New, Open, Start and Close in this order from one goroutine. The other
 // methods are safe for concurrent use.

@@ -1,4 +1,4 @@
-# Scrape each cluster as one job whose name begins with "hutong". See docs/metrics.md.
+# Scrape each cluster as one job whose name begins with "hutong". See docs/reference/metrics.md.
 groups:
   - name: hutong
     rules:

@@ -6,7 +6,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 )
 
-// A Question asks the home province of a credential. docs/services.md lists the members that each operation needs.
+// A Question asks the home province of a credential. docs/integrate/services.md lists the members that each operation needs.
 type Question struct {
 	Operation  ask.Operation      `json:"operation"`         // status, compare, search, info, copy or consent
 	Province   trust.Province     `json:"province,omitzero"` // default: the one that lists the identifier's issuer; without identifier the node's

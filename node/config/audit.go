@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// Audit configures the audit log, which keys.audit switches on; see docs/audit.md.
+// Audit configures the audit log, which keys.audit switches on; see docs/secure/audit.md.
 type Audit struct {
 	Readers      []string `yaml:"readers,omitempty"`      // SM2 public keys that can decrypt entries: SubjectPublicKeyInfo in base64
 	Dir          string   `yaml:"dir,omitempty"`          // default: dataDir with -audit appended, so that it outlasts a restore

@@ -183,7 +183,7 @@ type Verify struct {
 // Tables returns TablesMiB in bytes.
 func (v Verify) Tables() int64 { return int64(*v.TablesMiB) << 20 }
 
-// Records configures records of use; see docs/records.md.
+// Records configures records of use; see docs/integrate/records.md.
 type Records struct {
 	Off    bool     `yaml:"off,omitempty"`    // create, store and send none; must be the same on all nodes
 	Keep   Duration `yaml:"keep,omitempty"`   // retention; default 4320h (180 days)

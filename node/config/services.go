@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 )
 
-// Services configures the answers to questions about the province's credentials; see docs/services.md. It must be the same on all nodes.
+// Services configures the answers to questions about the province's credentials; see docs/integrate/services.md. It must be the same on all nodes.
 type Services struct {
 	Rights []Right `yaml:"rights,omitempty"`
 	// OpenTypes are the credential types whose status and comparison by identifier need no right. All others are closed.

@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// Sharing configures the interfaces that existing platform software speaks; see docs/sharing.md. It must be the same on all nodes.
+// Sharing configures the interfaces that existing platform software speaks; see docs/integrate/sharing.md. It must be the same on all nodes.
 type Sharing struct {
 	Prefix     string                    `yaml:"prefix,omitempty"`    // of the GB/T 36906 operations; default /license/national
 	Errors     string                    `yaml:"errors,omitempty"`    // where GB/T 36906 puts the number of a refusal: status (default) or message
@@ -35,7 +35,7 @@ func (k SealingKey) Parse() (*sm2sig.PublicKey, error) {
 	return sm2sig.FromPoint(point)
 }
 
-// Store configures the connection to the province's licence store; see docs/sharing.md.
+// Store configures the connection to the province's licence store; see docs/integrate/sharing.md.
 type Store struct {
 	Dialect   string            `yaml:"dialect"`             // gbt36906 or certshare
 	Address   string            `yaml:"address"`             // the URL of an operation, without its name

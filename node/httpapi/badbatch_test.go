@@ -90,7 +90,7 @@ func TestBadBatches(t *testing.T) {
 }
 
 // TestRedundantEvents checks that redundant events are accepted and have no effect: a second revocation (also an earlier one, or
-// another final status), lifting a suspension that does not exist, and lifting a final status. See docs/http-api.md.
+// another final status), lifting a suspension that does not exist, and lifting a final status. See docs/reference/http-api.md.
 func TestRedundantEvents(t *testing.T) {
 	w := open(t)
 	f := w.front(t)

@@ -1,4 +1,4 @@
-// Package httpapi implements the HTTP API of a node, as specified in docs/http-api.md. It verifies credentials, accepts status events
+// Package httpapi implements the HTTP API of a node, as specified in docs/reference/http-api.md. It verifies credentials, accepts status events
 // and lists, and reports the state of the registry. Start with the table in routes.go.
 //
 // Every body has a size limit and a time limit. Errors are problem details (RFC 9457) with a code from a fixed set. Logs and error

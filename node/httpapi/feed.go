@@ -23,7 +23,7 @@ const maxFeedFiles = 4 // in memory at a time
 
 var anyToken = requireToken(func(access.Principal) bool { return true }, nil)
 
-// feedHandler serves the feed of status changes (docs/feed.md).
+// feedHandler serves the feed of status changes (docs/integrate/feed.md).
 type feedHandler struct {
 	province  trust.Province
 	keys      []*sm2sig.PrivateKey

@@ -118,7 +118,7 @@ func (w writes) AppendOnce(context.Context, string, string, []statuslog.Event) (
 	return consensus.Receipt{}, w.err
 }
 
-// TestErrors checks that cluster errors become the responses listed in docs/http-api.md.
+// TestErrors checks that cluster errors become the responses listed in docs/reference/http-api.md.
 func TestErrors(t *testing.T) {
 	w := open(t)
 	handle := strings.Repeat("ab", 16)

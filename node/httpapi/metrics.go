@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// Usage holds the metrics of verdicts and requests (docs/metrics.md).
+// Usage holds the metrics of verdicts and requests (docs/reference/metrics.md).
 type Usage struct {
 	verdicts, errors *prometheus.CounterVec
 	judging, serving *prometheus.HistogramVec

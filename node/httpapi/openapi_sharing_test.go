@@ -72,7 +72,7 @@ func sharingPaths() object {
 	}
 	for _, d := range sharingDocs {
 		add("post", d.path, d.zh, d.en, object{
-			"description": "需要 Needs api.sharing (docs/sharing.md). 访问令牌 Access token: authority or asker, in head.accessToken",
+			"description": "需要 Needs api.sharing (docs/integrate/sharing.md). 访问令牌 Access token: authority or asker, in head.accessToken",
 			"requestBody": object{"content": message("accessToken! accessId", membersOf(d.members))},
 			"responses": object{"200": object{
 				"description": "Success if head.status is 0, otherwise a refusal",

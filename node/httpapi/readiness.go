@@ -169,7 +169,7 @@ func (h *nodeHandler) warnings(v *registry.View) (all []string) {
 		if p.Local && p.Head != nil && p.Head.Issued > h.now()+trust.Time(v.National.Policy.Skew) {
 			all = append(all, fmt.Sprintf("the head of %[1]s is dated %[2]s because the cluster's clocks were ahead. Until then other provinces "+
 				"reject its heads and miss its revocations. Ask the coordinator to run `hutong national new-session --dir DIR %[1]s --node URL` "+
-				"with a node of another province, then publish a new trust list (docs/cluster.md)", code, p.Head.Issued))
+				"with a node of another province, then publish a new trust list (docs/operate/cluster.md)", code, p.Head.Issued))
 		}
 	}
 	return all

@@ -15,7 +15,7 @@ import (
 // A route is one endpoint of the API.
 type route struct {
 	pattern string            // as for http.ServeMux
-	door    bool              // its response can say that a credential is in force; TestModel must then ask it (docs/model.md)
+	door    bool              // its response can say that a credential is in force; TestModel must then ask it (docs/evidence/model.md)
 	auth    policy            // checked before the body is read
 	handle  func(*call) error // writes the response, or returns an error that becomes a problem response
 	enabled bool              // false if the node lacks what the route needs; the response is then 404
@@ -58,7 +58,7 @@ type handlers struct {
 }
 
 // routes returns the table of all routes. To add one, write a method on a handler group, add a row here, and describe the route in
-// openapi_test.go and docs/http-api.md. Classify it in audit_routes.go.
+// openapi_test.go and docs/reference/http-api.md. Classify it in audit_routes.go.
 func (h *handlers) routes() []route {
 	const always = true
 	proposals := h.events.proposals != nil

@@ -379,7 +379,7 @@ func askStatusList(v *visit) {
 	v.excused = status == 3 // a restore has lost the slot
 }
 
-// A feedReader keeps a table as docs/feed.md describes. It computes the subjects of its licences anew only after a reset.
+// A feedReader keeps a table as docs/integrate/feed.md describes. It computes the subjects of its licences anew only after a reset.
 type feedReader struct {
 	cursor string
 	keys   []*statuslog.SubjectKey

@@ -69,7 +69,7 @@ func (w *world) heal() {
 }
 
 // giveUpLog begins a session from the log that a restored cluster has, if the cluster asks for that. It cannot fetch its leaves if it was
-// lost between a change of its national entry and its next head: see docs/backup.md.
+// lost between a change of its national entry and its next head: see docs/operate/backup.md.
 func (w *world) giveUpLog(p *province) {
 	s, _ := w.stateOf(p.nodes[0])
 	if own := provinceIn(s, p); own.Diverged || strings.Contains(s.Recovering, "only a new session") {

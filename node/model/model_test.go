@@ -94,7 +94,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestModel drives a federation through random histories, and checks every door against the model after each step. See docs/model.md.
+// TestModel drives a federation through random histories, and checks every door against the model after each step. See docs/evidence/model.md.
 func TestModel(t *testing.T) {
 	for name, value := range map[string]string{"rapid.checks": "1", "rapid.nofailfile": "true", "rapid.shrinktime": "0s"} {
 		defer flag.Set(name, flag.Lookup(name).Value.String())

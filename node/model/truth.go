@@ -1,8 +1,8 @@
 // Package model states what a federation may answer about a credential after any history. TestModel compares real nodes with it.
 //
-// It is written from docs/formats and docs/verdicts.md, and imports nothing of the product. It has no keys, encodings or logs: a history
+// It is written from docs/formats and docs/reference/verdicts.md, and imports nothing of the product. It has no keys, encodings or logs: a history
 // is a list of facts. This file judges a credential from a set of facts. knowledge.go decides which facts a node must know.
-// Times are seconds since 1970. Nothing here is safe for concurrent use. See docs/model.md.
+// Times are seconds since 1970. Nothing here is safe for concurrent use. See docs/evidence/model.md.
 package model
 
 import (
@@ -179,7 +179,7 @@ func judgeEvents(events []*Fact, now int64) Answer {
 	return Invalid
 }
 
-// judgeCertificate follows step 8 of docs/verdicts.md. An earlier, milder status does not hide a revocation, which means theft.
+// judgeCertificate follows step 8 of docs/reference/verdicts.md. An earlier, milder status does not hide a revocation, which means theft.
 func judgeCertificate(c Credential, events []*Fact) Answer {
 	switch e := fold(events); {
 	case e == nil || e.Status == "valid":
@@ -202,7 +202,7 @@ func beforeTheft(c Credential) Answer {
 	return Valid | Unknown
 }
 
-// judgeAnchor follows step 4 of docs/verdicts.md.
+// judgeAnchor follows step 4 of docs/reference/verdicts.md.
 func judgeAnchor(c Credential, periods, thefts []*Fact) Answer {
 	a := atIssue(c, periods, Invalid)
 	for _, theft := range thefts {

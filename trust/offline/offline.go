@@ -7,7 +7,7 @@
 // A copy has no rollback floors, so only its age reveals an older bundle. It has no proofs of equivocation. It has no subject keys,
 // which are needed for the status of a credential with only an identifier. The package writes nothing and uses no network.
 //
-// It is part of the public API (docs/go.md).
+// It is part of the public API (docs/integrate/go.md).
 package offline
 
 import (

@@ -10,11 +10,11 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-var update = flag.Bool("update", false, "rewrite docs/verdicts.md from the table of messages")
+var update = flag.Bool("update", false, "rewrite docs/reference/verdicts.md from the table of messages")
 
-const docs = "../../docs/verdicts.md"
+const docs = "../../docs/reference/verdicts.md"
 
-// TestDocs checks that docs/verdicts.md matches the reason codes.
+// TestDocs checks that docs/reference/verdicts.md matches the reason codes.
 func TestDocs(t *testing.T) {
 	want := page()
 	if *update {

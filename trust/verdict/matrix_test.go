@@ -71,9 +71,9 @@ type defect struct {
 	after  func(w *world, f *column)                // changes the credential or the request
 }
 
-const matrixPage = "../../docs/verdict-matrix.md"
+const matrixPage = "../../docs/reference/verdict-matrix.md"
 
-// TestMatrix judges every defect in every format and timing, and compares the results with docs/verdict-matrix.md. -update rewrites it.
+// TestMatrix judges every defect in every format and timing, and compares the results with docs/reference/verdict-matrix.md. -update rewrites it.
 func TestMatrix(t *testing.T) {
 	var lines []string
 	part := ""

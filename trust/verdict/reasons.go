@@ -10,7 +10,7 @@ import (
 
 // A Code identifies a finding. Codes are stable: programs compare them, people read the messages.
 //
-// To add a code, define it below, report it with Verdict.report, add a test row that produces it, and regenerate docs/verdicts.md with
+// To add a code, define it below, report it with Verdict.report, add a test row that produces it, and regenerate docs/reference/verdicts.md with
 // go test ./trust/verdict -run TestDocs -update.
 type Code string
 

@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	incident    = "保留现场，按 docs/zh-CN/runbook.md 查明原因"
+	incident    = "保留现场，按 docs/zh-CN/operate/runbook.md 查明原因"
 	verifyUnit  = "/etc/systemd/system/hutong.service.d/hutong-verify.conf"
 	maxCopySize = 256 << 20
 )

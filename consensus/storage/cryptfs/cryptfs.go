@@ -1,5 +1,5 @@
 // Package cryptfs encrypts the files of a Pebble database: its tables, write-ahead logs and manifests, and thereby all keys and values.
-// Other files contain no data and stay plain. Callers see plain contents and sizes. See docs/encryption.md.
+// Other files contain no data and stay plain. Callers see plain contents and sizes. See docs/secure/encryption.md.
 package cryptfs
 
 import (

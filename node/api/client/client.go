@@ -1,4 +1,4 @@
-// Package client calls the HTTP API of a node (docs/http-api.md). It is part of the public API (docs/go.md); the commands use it too.
+// Package client calls the HTTP API of a node (docs/reference/http-api.md). It is part of the public API (docs/integrate/go.md); the commands use it too.
 //
 // A credential that fails a check is a verdict, not an error. An error is a [*ProblemError] if the node refused the request, wraps
 // [ErrResponse] if the server is not a node of this version, and otherwise comes from the connection or the context. A call takes at most

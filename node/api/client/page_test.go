@@ -15,12 +15,12 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-// TestProgramsOfThePage builds the programs of docs/go.md in a module of their own, and runs them against a node and its export.
+// TestProgramsOfThePage builds the programs of docs/integrate/go.md in a module of their own, and runs them against a node and its export.
 func TestProgramsOfThePage(t *testing.T) {
 	tier.Integration.Require(t)
 	root := trusttest.Must(filepath.Abs("../../.."))
 	read := func(name string) string { return string(trusttest.Must(os.ReadFile(filepath.Join(root, name)))) }
-	programs := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(read("docs/go.md"), -1)
+	programs := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(read("docs/integrate/go.md"), -1)
 	if len(programs) != 2 {
 		t.Fatalf("the page has %d programs, want 2", len(programs))
 	}

@@ -1,5 +1,5 @@
 // Package signedfile protects configuration files with an SM2 signature in their first line, which is a YAML comment. The signature also
-// covers the file's purpose, a serial number and other files, such as CA certificates. docs/signed-files.md specifies it.
+// covers the file's purpose, a serial number and other files, such as CA certificates. docs/secure/signed-files.md specifies it.
 //
 // A Verifier refuses a file that is changed, unsigned, signed by another key, meant for another purpose, or older than one it has accepted.
 // Its trust comes from a Pin, which must be stored where the writers of the files cannot change it.

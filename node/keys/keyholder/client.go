@@ -1,5 +1,5 @@
 // Package keyholder is the client of a key holder: a separate process behind a unix socket that uses keys without handing them out
-// (docs/key-holder.md). Package holder is the server.
+// (docs/secure/key-holder.md). Package holder is the server.
 //
 // Every call returns within its timeout. An absent, slow or wrong holder gives sm2sig.ErrUnavailable. The client verifies signatures and
 // unwrapped secrets. Decrypted messages and derived keys carry only a checksum.

@@ -40,7 +40,7 @@ const (
 	ground  = "姓名中有一个错别字"
 )
 
-// TestWhoLearnsWhat checks docs/privacy.md. 上海 asks 广东 and 香港. 浙江 hosts 香港 and relays everyone's lists and logs.
+// TestWhoLearnsWhat checks docs/explain/privacy.md. 上海 asks 广东 and 香港. 浙江 hosts 香港 and relays everyone's lists and logs.
 // With the tag e2e the nodes are processes, and it searches their memory too (Linux).
 func TestWhoLearnsWhat(t *testing.T) {
 	program := ""

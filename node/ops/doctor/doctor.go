@@ -1,4 +1,4 @@
-// Package doctor examines a node and says what is wrong, who can fix it, and how (docs/doctor.md).
+// Package doctor examines a node and says what is wrong, who can fix it, and how (docs/operate/doctor.md).
 //
 // It reads the configuration, the files that it names, and the routes that need no token. It never opens the state and changes nothing.
 package doctor

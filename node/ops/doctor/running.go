@@ -119,7 +119,7 @@ func (r *Report) unreachable(err error) (responds bool) {
 	case problem != nil, errors.Is(err, client.ErrResponse), errors.Is(err, http.ErrSchemeMismatch):
 		r.add(Problem, "response", err.Error(), advice{operator, "Check the port and the choice of http or https. Use the same version of hutong as the node."})
 	default:
-		r.add(Problem, "down", err.Error(), advice{operator, "Check the address. Run `systemctl status hutong` and `journalctl -u hutong -n 50` on the node, and look up the exit code in docs/runbook.md."})
+		r.add(Problem, "down", err.Error(), advice{operator, "Check the address. Run `systemctl status hutong` and `journalctl -u hutong -n 50` on the node, and look up the exit code in docs/operate/runbook.md."})
 		return false
 	}
 	return true

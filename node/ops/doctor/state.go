@@ -29,13 +29,13 @@ var forCheck = map[string]advice{
 	"tlcp":          startHolder,
 	"caught-up":     wait,
 	"trust-lists":   wait,
-	"recovery":      {operator, "The cluster fetches its data from other provinces. Check with `hutong federation status` that it reaches two of them (docs/backup.md)."},
+	"recovery":      {operator, "The cluster fetches its data from other provinces. Check with `hutong federation status` that it reaches two of them (docs/operate/backup.md)."},
 	"clock":         {administrator, "Check `timedatectl` and NTP on all nodes and correct the clock. No restart is needed."},
-	"agreement":     {operator, "Compare `hutong version` on all nodes. Stop the wrong node and run `hutong cluster resync` there (docs/cluster.md)."},
+	"agreement":     {operator, "Compare `hutong version` on all nodes. Stop the wrong node and run `hutong cluster resync` there (docs/operate/cluster.md)."},
 	"national-list": publishNational,
 	"federation":    {administrator, "Check the link to other provinces, the firewall and federation.networkKey. `hutong federation status` shows the last errors."},
 	"disk":          {administrator, "Check the data disk with `df -h` and `dmesg`."},
-	"membership":    {operator, "Run `hutong cluster members` against another node. Replace a removed node under a new id (docs/cluster.md)."},
+	"membership":    {operator, "Run `hutong cluster members` against another node. Replace a removed node under a new id (docs/operate/cluster.md)."},
 }
 
 var forDeadline = map[expiry.Kind]advice{
@@ -44,7 +44,7 @@ var forDeadline = map[expiry.Kind]advice{
 	expiry.Head:               signHeads,
 	expiry.Anchor:             {authority, "Run `hutong issuer init`. The province lists the new key with `hutong province anchor add`, signs and publishes."},
 	expiry.ClusterCertificate: {operator, "Run `hutong province renew` and copy each certificate to its node. No restart is needed."},
-	expiry.ClusterCA:          {operator, "Replace the cluster's CA as docs/cluster.md describes."},
+	expiry.ClusterCA:          {operator, "Replace the cluster's CA as docs/operate/cluster.md describes."},
 	expiry.APICertificate:     {operator, "Replace the files of api.tls. No restart is needed."},
 	expiry.TLCPCertificate:    {operator, "Run `hutong province renew` and copy each certificate to its node. No restart is needed."},
 	expiry.StatusList:         {authority, "Serve a current status list. If the server is in the intranet, ask the operator to add it to statusLists.allow."},

@@ -1,4 +1,4 @@
-// Package release names this build and verifies the files of a release (docs/release.md).
+// Package release names this build and verifies the files of a release (docs/operate/release.md).
 package release
 
 import (

@@ -2,7 +2,7 @@
 //
 // The source has English only. The catalogue in zh/ pairs each format string with its Chinese, and finished text is matched against those
 // formats just before a person reads it. That also works for a message from another node, and keeps language out of replicated state.
-// Text without an entry stays English. See docs/languages.md.
+// Text without an entry stays English. See docs/reference/languages.md.
 package words
 
 import (

@@ -1,7 +1,7 @@
 // Package licences is a small licence store (证照库), for trials and for provinces that have none. It runs outside the node.
 //
 // It keeps sealed OFD files in Pebble, answers questions from their metadata, and makes annotated copies. Values are encrypted and keys
-// are keyed digests. It knows neither trust lists, rights nor revocations: the node in front of it applies those. See docs/store.md.
+// are keyed digests. It knows neither trust lists, rights nor revocations: the node in front of it applies those. See docs/operate/store.md.
 package licences
 
 import (

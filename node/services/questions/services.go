@@ -1,7 +1,7 @@
 // Package questions asks and answers questions about credentials: their status, fields and copies, and identity checks.
 //
 // An Asker sends a question to exactly one province. A Home decides whether the asker may have the answer, asks the licence store,
-// checks the store's answer and stores a record of use. Neither stores or logs a question in clear. See docs/services.md.
+// checks the store's answer and stores a record of use. Neither stores or logs a question in clear. See docs/integrate/services.md.
 package questions
 
 import (

@@ -6,7 +6,7 @@
 // durable and deduplicated. Age and size are bounded. A full queue, a full disk or a crash can lose records; a metric counts the first
 // two.
 //
-// See docs/records.md for access, docs/formats/federation.md for the protocol, and docs/decisions/0009-records-of-use.md for the
+// See docs/integrate/records.md for access, docs/formats/federation.md for the protocol, and docs/decisions/0009-records-of-use.md for the
 // reasons.
 package records
 

@@ -1,5 +1,5 @@
 // Package sharing serves GB/T 36906 and Shandong's CertShare to existing clients. It translates each request into new questions, so
-// nothing lenient passes it. It decides no rights and stores nothing. See docs/sharing.md.
+// nothing lenient passes it. It decides no rights and stores nothing. See docs/integrate/sharing.md.
 package sharing
 
 import (
@@ -106,7 +106,7 @@ type operation func(*exchange) (any, error)
 
 // An entry is a row in a dialect's table of operations.
 type entry struct {
-	// door is true if the answer confirms that a licence is in force; TestModel must then ask it (docs/model.md). Operations that hand out
+	// door is true if the answer confirms that a licence is in force; TestModel must then ask it (docs/evidence/model.md). Operations that hand out
 	// fields or copies only relay a question, and questions are a door of their own.
 	door bool
 	run  operation

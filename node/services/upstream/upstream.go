@@ -1,5 +1,5 @@
 // Package upstream asks a province's licence store in GB/T 36906 or CertShare. It reports "not found" only if the store says so, and never
-// passes on the store's messages, which may contain personal data. Its caller judges files. See docs/sharing.md.
+// passes on the store's messages, which may contain personal data. Its caller judges files. See docs/integrate/sharing.md.
 package upstream
 
 import (

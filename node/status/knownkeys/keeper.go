@@ -173,7 +173,7 @@ func (k *Keeper) Stats() sm2sig.TablesStats {
 	return tables.Stats()
 }
 
-// Register registers the Keeper's metrics; docs/metrics.md lists them.
+// Register registers the Keeper's metrics; docs/reference/metrics.md lists them.
 func (k *Keeper) Register(r prometheus.Registerer) error {
 	gauge := func(name, help string, value func(sm2sig.TablesStats) float64) error {
 		return r.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return value(k.Stats()) }))

@@ -86,10 +86,10 @@ func sealTrust(a *ofdtest.Authority) credential.SealTrust {
 		Revoked: func(*certs.Certificate) (trust.Time, error) { return 0, nil }}
 }
 
-// Each known quirk passes, is reported as a defect and appears in docs/conformance.md.
+// Each known quirk passes, is reported as a defect and appears in docs/evidence/conformance.md.
 func TestQuirks(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
-	page, err := os.ReadFile("../../../docs/conformance.md")
+	page, err := os.ReadFile("../../../docs/evidence/conformance.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,7 +109,7 @@ func TestQuirks(t *testing.T) {
 				t.Errorf("defects %+v, want %q", c.Defects, h.Reported)
 			}
 			if row := "| " + h.Name + " |"; !bytes.Contains(page, []byte(row)) || !bytes.Contains(page, []byte("`"+h.Reported+"`")) {
-				t.Errorf("docs/conformance.md has no row %q with `%s`", row, h.Reported)
+				t.Errorf("docs/evidence/conformance.md has no row %q with `%s`", row, h.Reported)
 			}
 		})
 	}

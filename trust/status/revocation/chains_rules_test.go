@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// A deviation is a rule, named in docs/conformance.md, by which a result differs from a suite's.
+// A deviation is a rule, named in docs/evidence/conformance.md, by which a result differs from a suite's.
 type deviation struct {
 	name  string
 	taken bool // true if this project accepts the case and the suite rejects it
@@ -134,7 +134,7 @@ var tableRow = regexp.MustCompile(`(?m)^\| \*\*([^*]+)\*\* \|`)
 
 // documentedRules reads the names of the rules off the page.
 func documentedRules(t *testing.T) map[string]bool {
-	page, err := os.ReadFile("../../../docs/conformance.md")
+	page, err := os.ReadFile("../../../docs/evidence/conformance.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,7 +144,7 @@ func documentedRules(t *testing.T) map[string]bool {
 	}
 	for _, d := range slices.Concat(deviations, formDeviations) {
 		if !rules[d.name] {
-			t.Errorf("docs/conformance.md has no rule %q", d.name)
+			t.Errorf("docs/evidence/conformance.md has no rule %q", d.name)
 		}
 	}
 	return rules

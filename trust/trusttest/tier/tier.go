@@ -1,4 +1,4 @@
-// Package tier assigns tests to the tiers of docs/testing.md. The build tags integration, e2e and long switch a tier on. Without its tag
+// Package tier assigns tests to the tiers of docs/develop/testing.md. The build tags integration, e2e and long switch a tier on. Without its tag
 // a test is still compiled and vetted, and reports itself as skipped.
 package tier
 

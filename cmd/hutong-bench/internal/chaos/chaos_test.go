@@ -60,7 +60,7 @@ func runNode(file string) int {
 	return 0
 }
 
-// TestHistories runs real processes under faults: without -chaos.long, four runs with fixed seeds and at least 200 faults. See docs/reliability.md.
+// TestHistories runs real processes under faults: without -chaos.long, four runs with fixed seeds and at least 200 faults. See docs/evidence/reliability.md.
 func TestHistories(t *testing.T) {
 	tier.E2E.Require(t)
 	self, err := os.Executable()

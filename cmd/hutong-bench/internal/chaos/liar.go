@@ -46,7 +46,7 @@ const (
 	dialWithin = 2 * time.Second
 )
 
-// Connection purposes and handshake results; see docs/cluster.md.
+// Connection purposes and handshake results; see docs/operate/cluster.md.
 const (
 	forRoll, forCall               = 2, 3
 	welcome, firstFatal, lastFatal = 0, 3, 6 // removed, wiped, twin, elsewhere

@@ -22,7 +22,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A hello is the first message of a handshake; see docs/cluster.md.
+// A hello is the first message of a handshake; see docs/operate/cluster.md.
 type hello struct {
 	_           struct{} `cbor:",toarray"`
 	Version     uint64

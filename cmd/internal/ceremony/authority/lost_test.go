@@ -127,7 +127,7 @@ func TestNumbersAreReused(t *testing.T) {
 	}
 }
 
-// The procedure in docs/backup.md works when no copy of the lost batches exists.
+// The procedure in docs/operate/backup.md works when no copy of the lost batches exists.
 func TestContinueWithoutLostBatches(t *testing.T) {
 	a, dir, c := pushed(t)
 	third := c.taken[2]

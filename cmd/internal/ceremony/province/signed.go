@@ -22,7 +22,7 @@ const (
 	guestFile   = "guest.signed"
 )
 
-// Signatures signs access.yaml and the nodes' configurations in a key directory. See docs/signed-files.md.
+// Signatures signs access.yaml and the nodes' configurations in a key directory. See docs/secure/signed-files.md.
 type Signatures struct{ p *Province }
 
 // Signatures returns the part that signs files.

@@ -20,7 +20,7 @@ type AddedStorageKey struct {
 }
 
 // AddStorageKey generates a key for the nodes' disks and backups. It puts the key first in keys.storage of existing and future
-// configurations, before the earlier keys that remain in the directory. See docs/encryption.md.
+// configurations, before the earlier keys that remain in the directory. See docs/secure/encryption.md.
 func (p *Province) AddStorageKey(guard keyfile.Guard) (*AddedStorageKey, error) {
 	file := keydir.UnusedName(p.dir, "keys/storage-%d.pem", len(p.StorageFiles)+1)
 	key, err := keydir.NewKey(filepath.Join(p.dir, file), keyholder.RoleStorage, guard)

@@ -1,4 +1,4 @@
-// Calls the node's HTTP API (docs/http-api.md).
+// Calls the node's HTTP API (docs/reference/http-api.md).
 
 import { language } from "./text.js";
 

@@ -1,5 +1,5 @@
 // Package holder is the key holder: it uses keys for the clients of a unix socket, within the rules of package policy, and records each
-// use (docs/key-holder.md).
+// use (docs/secure/key-holder.md).
 //
 // It stores master keys and its record. Each request brings the key file, which binds the key to its role. No result leaves before the
 // record has admitted it. Destroy, ResetMark and ChangePassphrase cannot be reached through the socket.

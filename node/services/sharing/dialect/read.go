@@ -1,5 +1,5 @@
 // Package dialect reads the messages of GB/T 36906 and CertShare as deployed software writes them, and holds the codes and field names of
-// both. It tolerates only deviations that have one possible meaning. Its errors never quote the input. See docs/sharing.md.
+// both. It tolerates only deviations that have one possible meaning. Its errors never quote the input. See docs/integrate/sharing.md.
 package dialect
 
 import (
@@ -35,7 +35,7 @@ type Object = map[string]any
 // A Reader reads the parts of one message. After a failure its methods return zero values for the bad part, and Err is set.
 type Reader struct {
 	Err      error    // the first failure
-	Oddities []string // tolerated deviations, each once; docs/sharing.md lists them
+	Oddities []string // tolerated deviations, each once; docs/integrate/sharing.md lists them
 }
 
 // Note records an oddity if seen is true.

@@ -6,5 +6,5 @@
 // If an addition formula does not apply, the outcome is Undecided and the caller must use the general library. Nothing here runs in
 // constant time: never pass a private key or nonce. The package does not hash and has no state besides its tables.
 //
-// docs/known-keys.md explains why each formula applies.
+// docs/explain/known-keys.md explains why each formula applies.
 package fixedbase

@@ -17,7 +17,7 @@ import java.util.StringJoiner;
 import java.util.stream.Collectors;
 
 /**
- * Calls a Hutong node (docs/http-api.md). It is safe for concurrent use.
+ * Calls a Hutong node (docs/reference/http-api.md). It is safe for concurrent use.
  *
  * <p>An error response throws ProblemException. Any IOException means "unknown", never "invalid". Every call may be repeated with the
  * same arguments. While the node responds with busy, a push waits for Retry-After and tries up to 15 times, about a minute.

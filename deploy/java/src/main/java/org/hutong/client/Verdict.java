@@ -2,7 +2,7 @@ package org.hutong.client;
 
 import java.util.List;
 
-/** The verdict on a credential 核验结论 (docs/verdicts.md). */
+/** The verdict on a credential 核验结论 (docs/reference/verdicts.md). */
 public final class Verdict extends Json {
     /** Only VALID accepts a credential, and only INVALID counts against its holder. */
     public enum Result { VALID, INVALID, INDETERMINATE, NOT_READ }
