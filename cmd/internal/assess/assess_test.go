@@ -152,7 +152,7 @@ func TestPagesListTheItems(t *testing.T) {
 	rows := func(file string) []string {
 		return regexp.MustCompile(`(?m)^\| [58].*`).FindAllString(string(trusttest.Must(os.ReadFile("../../../docs/"+file))), -1)
 	}
-	en, zh, lines := rows("assessment.md"), rows("zh-CN/assessment.md"), strings.Split(strings.TrimSpace(itemTable), "\n")
+	en, zh, lines := rows("secure/assessment.md"), rows("zh-CN/secure/assessment.md"), strings.Split(strings.TrimSpace(itemTable), "\n")
 	if want := 3 + 41; len(en) != want || len(zh) != want || len(lines) != want {
 		t.Fatalf("the pages have %d and %d items and the report %d, want %d", len(en), len(zh), len(lines), want)
 	}

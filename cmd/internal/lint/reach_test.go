@@ -1,4 +1,4 @@
-package hutong_test
+package lint
 
 import (
 	"go/ast"

@@ -1,4 +1,4 @@
-package hutong_test
+package lint
 
 import (
 	"flag"
@@ -31,10 +31,13 @@ var (
 // Each section of a Chinese page has a stamp: the checksum of the English section that it translates.
 func TestChinesePages(t *testing.T) {
 	pages, _ := filepath.Glob("docs/*.md")
-	console, _ := filepath.Glob("docs/console/*.md")
-	for _, source := range append(pages, console...) {
+	for _, dir := range strings.Fields("console operate secure integrate reference explain") {
+		more, _ := filepath.Glob("docs/" + dir + "/*.md")
+		pages = append(pages, more...)
+	}
+	for _, source := range pages {
 		name := strings.TrimPrefix(source, "docs/")
-		if slices.Contains(englishOnly, strings.TrimSuffix(name, ".md")) {
+		if slices.Contains(englishOnly, strings.TrimSuffix(filepath.Base(name), ".md")) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
@@ -105,7 +108,7 @@ func readSections(t *testing.T, path string) (sections []string) {
 
 func translationFaults(en, zh string) (faults []string) {
 	if !strings.Contains(zh, stampOf(en)) {
-		faults = append(faults, "the English section changed; translate it, then run go test . -run TestChinesePages -stamp")
+		faults = append(faults, "the English section changed; translate it, then run go test ./cmd/internal/lint -run TestChinesePages -stamp")
 	}
 	if !hanCharacter.MatchString(zh) {
 		faults = append(faults, "has no Chinese text")

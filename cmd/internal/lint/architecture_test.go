@@ -1,4 +1,4 @@
-package hutong_test
+package lint
 
 import (
 	"go/ast"
@@ -32,7 +32,7 @@ func TestArchitecture(t *testing.T) {
 	})
 	t.Run("the map lists every package", func(t *testing.T) {
 		for path := range program.packages {
-			if link := "](.." + strings.TrimPrefix(path, module) + ")"; !strings.Contains(string(page), link) {
+			if link := "](../.." + strings.TrimPrefix(path, module) + ")"; !strings.Contains(string(page), link) {
 				t.Errorf("docs/explain/architecture.md has no link to %s", path)
 			}
 		}
@@ -45,7 +45,7 @@ func TestArchitecture(t *testing.T) {
 }
 
 // journeyStep matches a list item such as "  - [`Type.method`](../package/file.go)".
-var journeyStep = regexp.MustCompile("(?m)^( *)- \\[`([\\w.]+)`\\]\\(\\.\\.(/.+?\\.go)\\)")
+var journeyStep = regexp.MustCompile("(?m)^( *)- \\[`([\\w.]+)`\\]\\(\\.\\./\\.\\.(/.+?\\.go)\\)")
 
 // checkJourney checks that each function is declared in the linked file, and that its parent in the list calls it.
 func checkJourney(t *testing.T, program *reach, section string) {

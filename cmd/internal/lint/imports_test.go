@@ -1,4 +1,4 @@
-package hutong_test
+package lint
 
 import (
 	"go/parser"
@@ -26,7 +26,6 @@ var layers = map[string][]string{
 	"configs":    {"configs", "node", "trust"},
 	"docs":       {},
 	"deploy":     {"deploy", "node", "trust"},
-	".":          {},
 }
 
 // importers maps a restricted library to the directories that may import it, tests included.
