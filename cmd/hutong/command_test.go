@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
 )
 
 // Commands for a stopped node refuse to run as root if another user owns the data directory.
@@ -32,9 +34,9 @@ func TestStoppedNodeWantsItsUser(t *testing.T) {
 		"node compact-log",
 	} {
 		var errs strings.Builder
-		code := run(append(strings.Fields(args), "--config", file), strings.NewReader(""), io.Discard, &errs)
-		if code != exitCouldNotRun || !strings.Contains(errs.String(), "runuser -u 54321 --") {
-			t.Errorf("hutong %s = %d, %q, want %d and runuser", args, code, errs.String(), exitCouldNotRun)
+		code := cli.Run(rootCommand(), append(strings.Fields(args), "--config", file), strings.NewReader(""), io.Discard, &errs)
+		if code != cli.ExitCouldNotRun || !strings.Contains(errs.String(), "runuser -u 54321 --") {
+			t.Errorf("hutong %s = %d, %q, want %d and runuser", args, code, errs.String(), cli.ExitCouldNotRun)
 		}
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {

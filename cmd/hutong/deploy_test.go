@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+
 	"github.com/goccy/go-yaml"
 
 	"github.com/hutong-project/hutong/consensus/lifecycle"
@@ -107,7 +109,7 @@ func TestUnitStarts(t *testing.T) {
 func mustRun(t *testing.T, args []string) {
 	t.Helper()
 	var out, errs strings.Builder
-	if code := run(args, strings.NewReader(""), &out, &errs); code != 0 {
+	if code := cli.Run(rootCommand(), args, strings.NewReader(""), &out, &errs); code != 0 {
 		t.Errorf("hutong %s = %d, want 0: %s", strings.Join(args, " "), code, errs.String())
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/hutong-project/hutong/node/keys/keyfile"
@@ -52,7 +54,7 @@ func TestHolderProcess(t *testing.T) {
 
 func TestWrongPINIsNotRepeated(t *testing.T) {
 	final := readUnit(t, "../../deploy/hutong-keys.service")["Service.RestartPreventExitStatus"]
-	if code := exitCode(sdf.ErrPIN); !slices.Contains(final, strconv.Itoa(code)) {
+	if code := cli.ExitCode(sdf.ErrPIN); !slices.Contains(final, strconv.Itoa(code)) {
 		t.Errorf("exit code %d, want one of %v, after which systemd does not restart", code, final)
 	}
 }

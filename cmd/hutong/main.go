@@ -1,11 +1,38 @@
 // Command hutong (互通) verifies electronic credentials across provinces and runs a province's nodes. See `hutong help`,
-// docs/quickstart.md and docs/reference/cli.md.
-//
-// A command's function and file are named after its path: `hutong province anchor add` is provinceAnchorAdd in province_anchor.go. The
-// file of each group, such as province.go, lists its commands. All commands build on command.go, flags.go, input.go, output.go and
-// exit.go. signing.go has the sign, publish and discard steps that the lists share.
+// docs/quickstart.md and docs/reference/cli.md. The commands are in cmd/internal/cli.
 package main
 
-import "os"
+import (
+	"os"
+	"slices"
 
-func main() { os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) }
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/cli/issuer"
+	"github.com/hutong-project/hutong/cmd/internal/cli/national"
+	"github.com/hutong-project/hutong/cmd/internal/cli/operate"
+	"github.com/hutong-project/hutong/cmd/internal/cli/province"
+	"github.com/hutong-project/hutong/cmd/internal/cli/security"
+	"github.com/hutong-project/hutong/cmd/internal/cli/services"
+	"github.com/hutong-project/hutong/cmd/internal/cli/trial"
+	"github.com/hutong-project/hutong/cmd/internal/cli/verify"
+)
+
+func main() { os.Exit(cli.Run(rootCommand(), os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) }
+
+func rootCommand() *cobra.Command {
+	return cli.Root(slices.Concat(
+		cli.Section("To try it:", trial.DemoCommand()),
+		cli.Section("For verifiers:", verify.Command(), verify.AskCommand(), verify.FeedCommand(), verify.LoginCommand()),
+		cli.Section("For issuing authorities:", issuer.Command(), issuer.HolderCommand(), issuer.ObjectionCommand(), services.StoreCommand()),
+		cli.Section("For provincial operators:",
+			province.Command(), operate.NodeCommand(), operate.StatusCommand(), operate.DoctorCommand(), operate.ConfigCommand(),
+			operate.ClusterCommand(), operate.FederationCommand(), operate.SnapshotCommand(), services.GuestCommand()),
+		cli.Section("For national coordinators:", national.Command()),
+		cli.Section("For security officers:",
+			security.KeysCommand(), security.StorageCommand(), security.AuditCommand(), security.AssessCommand(),
+			security.VerifyReleaseCommand(), trial.SelfTestCommand()),
+		[]*cobra.Command{trial.VersionCommand()},
+	)...)
+}

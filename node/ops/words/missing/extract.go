@@ -23,7 +23,7 @@ var (
 	// forMachines matches functions whose arguments are not shown to people.
 	forMachines = regexp.MustCompile(`^(panic|regexp\.\w+|prometheus\.\w+|(strings|bytes)\.(Has|Cut|Trim|Contains|Index)\w*|\[\]byte|.*\.Header(\(\))?\.\w+)$`)
 	logs        = regexp.MustCompile(`(?i)log(ger)?(\(\))?\.(Debug|Info|Warn|Error|Log)(Context)?$`)
-	prints      = regexp.MustCompile(`^(fmt\.(Errorf|Fprint\w*)|errors\.New|emitf|\w+\.row)$`)
+	prints      = regexp.MustCompile(`^(fmt\.(Errorf|Fprint\w*)|errors\.New|(cli\.)?Emitf|\w+\.Row)$`)
 
 	verbs    = regexp.MustCompile(`%[-+#0-9.\[\]]*[a-zA-Z]`)
 	word     = regexp.MustCompile(`(^|[ (])([A-Za-z][a-z']+|[A-Z]{5,}:)($|[ ,:;)]|\.$)`)
@@ -101,7 +101,7 @@ func (x *extractor) call(c *ast.CallExpr) {
 	switch {
 	case len(args) == 0 || forMachines.MatchString(name):
 		return
-	case name == "command": // starts with the syntax
+	case name == "Command" || name == "cli.Command": // starts with the syntax
 		args = args[1:]
 	case logs.MatchString(name):
 		x.add(c, []string{x.format(args[0])}, true, " (log)")

@@ -1,0 +1,74 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// WithNode adds --node and --token-file, and runs action with a client for that node. tokenKind appears in the help.
+func WithNode(c *cobra.Command, tokenKind string, action func(n *client.Client, token string, args []string) error) *cobra.Command {
+	address, tokenFile := NodeFlag(c), TokenFlag(c, tokenKind)
+	return Does(c, func(args []string) error {
+		token, err := ReadToken(*tokenFile)
+		if err != nil {
+			return err
+		}
+		n, err := nodeclient.Open(*address)
+		if err != nil {
+			return err
+		}
+		defer n.Close()
+		return action(n, token, args)
+	})
+}
+
+// CallNode calls fn with a client for the node at address.
+func CallNode[T any](address string, fn func(*client.Client) (T, error)) (result T, err error) {
+	n, err := nodeclient.Open(address)
+	if err != nil {
+		return result, err
+	}
+	defer n.Close()
+	return fn(n)
+}
+
+// NodeState asks the node at address for its state.
+func NodeState(ctx context.Context, address string) (api.NodeState, error) {
+	return CallNode(address, func(n *client.Client) (api.NodeState, error) { return n.Node(ctx) })
+}
+
+// NationalListOf fetches the node's national list that query selects, or the newest. It checks no signature.
+func NationalListOf(ctx context.Context, n *client.Client, query string) (*national.List, error) {
+	raw, err := n.Raw(ctx, "/v1/national-list"+query)
+	if err != nil {
+		return nil, err
+	}
+	d, err := national.Read(raw)
+	if err != nil {
+		return nil, err
+	}
+	return &d.List, nil
+}
+
+// TrustListAt fetches the trust list with a digest from a node.
+func TrustListAt(ctx context.Context, node string, code trust.Province, digest trust.Digest) (*list.Document, error) {
+	path := fmt.Sprintf("/v1/trust-lists/%s?digest=%s", code, digest)
+	raw, err := CallNode(node, func(n *client.Client) ([]byte, error) { return n.Raw(ctx, path) })
+	if err != nil {
+		return nil, err
+	}
+	d, err := list.Read(raw)
+	if err == nil && d.Digest != digest {
+		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s", code, d.Digest.Short(), digest.Short())
+	}
+	return d, err
+}

@@ -1,0 +1,27 @@
+// Package clitest helps the tests of single commands. The tests of the whole program are in cmd/hutong.
+package clitest
+
+import (
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+)
+
+// Run runs a command line in English, with c as the only command of hutong, and returns the exit code.
+func Run(c *cobra.Command, args []string, in io.Reader, out, errs io.Writer) int {
+	return cli.Run(cli.Root(c), append([]string{"--lang=en"}, args...), in, out, errs)
+}
+
+// CheckWidth fails the test for each line that is wider than the screen.
+func CheckWidth(t *testing.T, text string) {
+	t.Helper()
+	for line := range strings.Lines(text) {
+		if n := cli.Columns(strings.TrimSuffix(line, "\n")); n > cli.Screen {
+			t.Errorf("%d columns, want at most %d: %q", n, cli.Screen, line)
+		}
+	}
+}

@@ -1,0 +1,63 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// Group returns a command that only has subcommands.
+func Group(use, short string, commands ...*cobra.Command) *cobra.Command {
+	var names []string
+	for _, c := range commands {
+		names = append(names, c.Name())
+	}
+	g := &cobra.Command{Use: use, Short: short, Args: cobra.ArbitraryArgs, SuggestionsMinimumDistance: 2}
+	unknown := func(name string) error {
+		if meant := g.SuggestionsFor(name); len(meant) > 0 {
+			return fmt.Errorf("%s has no command %.40q; did you mean %s?", g.CommandPath(), name, strings.Join(meant, " or "))
+		}
+		return fmt.Errorf("%s has no command %.40q; there are %s", g.CommandPath(), name, strings.Join(names, ", "))
+	}
+	g.RunE = func(c *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return c.Help()
+		}
+		return unknown(args[0])
+	}
+	// The flags after a misspelled subcommand are unknown to the group, but they are not the mistake.
+	g.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
+		if c == g && c.Flags().NArg() > 0 {
+			return unknown(c.Flags().Arg(0))
+		}
+		return err
+	})
+	for _, c := range commands {
+		if title := c.GroupID; title != "" && !g.ContainsGroup(title) {
+			g.AddGroup(&cobra.Group{ID: title, Title: title})
+		}
+	}
+	g.AddCommand(commands...)
+	return g
+}
+
+// Section puts commands under a title in the help of their Group.
+func Section(title string, commands ...*cobra.Command) []*cobra.Command {
+	for _, c := range commands {
+		c.GroupID = title
+	}
+	return commands
+}
+
+// Command returns a command without an action. The caller adds flags and then sets the action with Does, or with one of the
+// With… functions, which also add the flags for the resource that they open.
+func Command(use string, args cobra.PositionalArgs, short string) *cobra.Command {
+	return &cobra.Command{Use: use, Args: args, Short: short}
+}
+
+// Does sets the action of c and returns c.
+func Does(c *cobra.Command, action func(args []string) error) *cobra.Command {
+	c.RunE = func(_ *cobra.Command, args []string) error { return action(args) }
+	return c
+}

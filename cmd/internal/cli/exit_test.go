@@ -1,0 +1,61 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/channel/tlcp"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+func TestExitCodes(t *testing.T) {
+	problem := func(status int) error {
+		return fmt.Errorf("asking: %w", &client.ProblemError{Problem: api.Problem{Status: status, Code: "x", Title: "Refused"}})
+	}
+	for _, test := range []struct {
+		err  error
+		want int
+		text string // in the message; empty: no message
+	}{
+		{nil, 0, ""},
+		{ResultOf(verdict.Valid), 0, ""},
+		{ResultOf(verdict.Invalid), 1, ""},
+		{ResultOf(verdict.Indeterminate), 2, ""},
+		{ResultOf(verdict.NotRead), 4, ""},
+		{ResultOf("new in a later version"), 2, ""},
+		{fmt.Errorf("signing: %w", trust.Refuse(trust.UnknownKey, "none")), 1, "signing: unknown-key: none"},
+		{problem(403), 1, "Refused"},
+		{problem(409), 1, "Refused"},
+		{problem(401), 1, "docs/secure/login.md"},
+		{&client.ProblemError{Problem: api.Problem{Status: 401, Code: "unauthorized"}}, 1, "hutong province token add"},
+		{problem(429), 3, "Refused"},
+		{problem(500), 3, "Refused"},
+		{problem(503), 3, "Refused"},
+		{signing.ErrPending, 1, "publish it"},
+		{fmt.Errorf("x: %w", signing.ErrComplete), 1, "equivocation"},
+		{&net.OpError{Op: "dial", Net: "tcp", Err: errors.New("connection refused")}, 3, "is a node running there?"},
+		{fmt.Errorf("opening: %w", &lifecycle.StopError{Code: lifecycle.ExitDiskFull, Err: errors.New("full"), Remedy: "make room"}), 75, "full; make room"},
+		{fmt.Errorf("%w: %w", tlcp.ErrHandshake, tlcp.Alert(42)), 3, "bad_certificate; check --cacert"},
+		{fmt.Errorf("%w: %w", tlcp.ErrHandshake, tlcp.Alert(80)), 3, "check its key holder"},
+		{context.Canceled, 3, "interrupted"},
+		{fs.ErrNotExist, 3, "not exist"},
+		{errors.New("unknown flag: --x"), 3, "--help lists them"},
+	} {
+		if got := ExitCode(test.err); got != test.want {
+			t.Errorf("exitCode(%v) = %d, want %d", test.err, got, test.want)
+		}
+		if got := Message(test.err); !strings.Contains(got, test.text) || (test.text == "") != (got == "") {
+			t.Errorf("message(%v) = %q, want %q in it", test.err, got, test.text)
+		}
+	}
+}

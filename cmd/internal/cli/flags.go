@@ -1,0 +1,114 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// Require marks flags as required.
+func Require(c *cobra.Command, flags ...string) {
+	for _, f := range flags {
+		if err := c.MarkFlagRequired(f); err != nil {
+			panic(err) // the flag does not exist: a bug in this program
+		}
+	}
+}
+
+// RequiredFlag adds a string flag that the user must give.
+func RequiredFlag(c *cobra.Command, name, usage string) *string {
+	value := c.Flags().String(name, "", usage)
+	Require(c, name)
+	return value
+}
+
+// ExactlyOne requires exactly one of the flags.
+func ExactlyOne(c *cobra.Command, flags ...string) {
+	c.MarkFlagsOneRequired(flags...)
+	c.MarkFlagsMutuallyExclusive(flags...)
+}
+
+// NodeFlag adds the required flag --node.
+func NodeFlag(c *cobra.Command) *string {
+	return RequiredFlag(c, "node", "address of a node, such as http://127.0.0.1:8101")
+}
+
+// caFlag adds --cacert and --tlcp-cert to c and its subcommands. They override the variables that every client reads.
+func caFlag(c *cobra.Command) {
+	c.PersistentFlags().Func("cacert", "PEM file with the node's HTTPS certificate or its CA; an SM2 CA selects TLCP (default: $HUTONG_CACERT, or the system's CAs)",
+		func(file string) error { return os.Setenv(nodeclient.CAVariable, file) })
+	c.PersistentFlags().Func("tlcp-cert", "PEM file with this client's TLCP certificate pair; its keys lie beside it (default: $HUTONG_TLCP_CERT)",
+		func(file string) error { return os.Setenv(nodeclient.CertificateVariable, file) })
+}
+
+// OperatorToken is the kind of token that operators have, for TokenFlag and WithNode.
+const OperatorToken = "an operator's access token"
+
+// TokenFlag adds --token-file and the LoginFlags. kind appears in the help. Pass the result to ReadToken.
+func TokenFlag(c *cobra.Command, kind string) *string {
+	LoginFlags(c)
+	return c.Flags().String("token-file", "", "file with "+kind+" (default: $"+TokenVariable+")")
+}
+
+// ParsedFlag adds a flag whose text is parsed into *p. If the text is empty, the default applies; if that is empty too, *p stays zero.
+func ParsedFlag[T any](c *cobra.Command, p *T, parse func(string) (T, error), name, defaultText, usage string) {
+	set := func(text string) (err error) {
+		if text = cmp.Or(text, defaultText); text != "" {
+			*p, err = parse(text)
+		}
+		return err
+	}
+	if err := set(""); err != nil {
+		panic(err) // the default is invalid: a bug in this program
+	}
+	c.Flags().Func(name, usage, set)
+	c.Flag(name).DefValue = defaultText
+}
+
+// TimeFlag adds a flag for an RFC 3339 time in any zone, in whole seconds.
+func TimeFlag(c *cobra.Command, p *trust.Time, name, usage string) {
+	ParsedFlag(c, p, func(text string) (trust.Time, error) {
+		t, err := time.Parse(time.RFC3339, text)
+		if err != nil || t.Nanosecond() != 0 {
+			return 0, errors.New("want a time such as 2026-11-22T08:00:00Z or 2026-11-22T16:00:00+08:00")
+		}
+		if trust.TimeOf(t).IsZero() { // indistinguishable from an absent flag
+			return 0, errors.New("this is a null date; give the real time or omit the flag")
+		}
+		return trust.TimeOf(t), nil
+	}, name, "", usage)
+}
+
+// OneOf returns a parser that accepts only the given words.
+func OneOf[T ~string](words ...T) func(string) (T, error) {
+	return func(text string) (T, error) {
+		if !slices.Contains(words, T(text)) {
+			return "", fmt.Errorf("want one of %v", words)
+		}
+		return T(text), nil
+	}
+}
+
+// NodeVariable is the environment variable that supplies a required --node.
+const NodeVariable = "HUTONG_NODE"
+
+// defaultNode sets --node from the environment if the flag is required, or if verify has no --registry.
+func defaultNode(c *cobra.Command) error {
+	usual, node := os.Getenv(NodeVariable), c.Flags().Lookup("node")
+	if usual == "" || node == nil || node.Changed {
+		return nil
+	}
+	registry := c.Flags().Lookup("registry")
+	if node.Annotations[cobra.BashCompOneRequiredFlag] == nil && (registry == nil || registry.Changed) {
+		return nil
+	}
+	return c.Flags().Set("node", usual)
+}

@@ -1,0 +1,203 @@
+package cli
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/keys/keyholder"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+)
+
+// TokenVariable is the environment variable that supplies the access token by default.
+const TokenVariable = "HUTONG_TOKEN"
+
+// maxCredential is the largest credential, text or file. A node has limits of its own.
+const maxCredential = formats.MaxFile
+
+// ReadToken returns the access token from file, which only its owner may read, or from the environment. If there is only a
+// certificate, it returns client.ByCertificate.
+func ReadToken(file string) (string, error) {
+	text := os.Getenv(TokenVariable)
+	if text == "" && cmp.Or(os.Getenv(loginVariable), os.Getenv(nodeclient.CertificateVariable)) != "" {
+		text = client.ByCertificate
+	}
+	if file != "" {
+		data, err := keyfile.LoadSecret(file, HolderGuard())
+		if err != nil {
+			return "", err
+		}
+		text = string(data)
+	}
+	if text = strings.TrimSpace(text); text == "" {
+		return "", errors.New("no access token: set " + TokenVariable + " or pass --token-file; `hutong province token add` creates one")
+	}
+	return text, nil
+}
+
+// CredentialText returns the credential in an argument, which is a text, a file name, or - for standard input. It trims only trailing
+// line breaks, because spaces are significant in some codes.
+func CredentialText(c *cobra.Command, argument string) (string, error) {
+	if argument == "-" {
+		return readCredential(c.InOrStdin())
+	}
+	f, err := os.Open(argument)
+	if err == nil {
+		defer f.Close()
+		return readCredential(f)
+	}
+	if IsText(argument) {
+		return argument, nil
+	}
+	return "", fmt.Errorf("%.60q is neither a file nor the text of a credential, such as HT1:…; - reads standard input", argument)
+}
+
+// IsText reports whether an argument looks like a credential's text: a code's prefix, or an SD-JWT.
+func IsText(argument string) bool {
+	return len(argument) > 3 && (argument[3] == ':' || strings.HasPrefix(argument[3:], "：")) || strings.Contains(argument, "~")
+}
+
+func readCredential(r io.Reader) (string, error) {
+	data, err := io.ReadAll(io.LimitReader(r, maxCredential+1))
+	if err != nil {
+		return "", fmt.Errorf("reading the credential: %w", err)
+	}
+	if len(data) > maxCredential {
+		return "", trust.Refuse(trust.TooLarge, "the credential has more than %d bytes", maxCredential)
+	}
+	if formats.IsFile(string(data)) {
+		return string(data), nil
+	}
+	return strings.TrimRight(strings.TrimPrefix(string(data), "\ufeff"), "\r\n"), nil // editors add both
+}
+
+// PassphraseFile returns the value of --passphrase-file.
+func PassphraseFile(c *cobra.Command) string { return c.Flag("passphrase-file").Value.String() }
+
+// ReadGuard returns the key holder, or else the passphrase of the keys from the file, the environment or the terminal, in that order.
+func ReadGuard(c *cobra.Command) (keyfile.Guard, error) { return askGuard(c, false) }
+
+// NewGuard is ReadGuard for new keys. On a terminal it asks twice.
+func NewGuard(c *cobra.Command) (keyfile.Guard, error) { return askGuard(c, true) }
+
+func askGuard(c *cobra.Command, twice bool) (guard keyfile.Guard, err error) {
+	if guard = HolderGuard(); guard.Holder == nil {
+		guard.Passphrase, err = AskPassphrase(c, twice)
+		return guard, err
+	}
+	// Some files may not be held yet.
+	if guard.Passphrase, err = keyfile.Passphrase(PassphraseFile(c)); errors.Is(err, keyfile.ErrNoPassphrase) {
+		err = nil
+	}
+	return guard, err
+}
+
+// HolderGuard returns the guard of --key-holder, or the zero Guard.
+func HolderGuard() (guard keyfile.Guard) {
+	if socket := os.Getenv(keyfile.HolderVariable); socket != "" {
+		guard.Holder = keyholder.New(keyholder.Config{Socket: socket})
+	}
+	return guard
+}
+
+// AskPassphrase returns the passphrase of the keys from the file, the environment or the terminal. It ignores a key holder.
+func AskPassphrase(c *cobra.Command, twice bool) ([]byte, error) {
+	given, missing := keyfile.Passphrase(PassphraseFile(c))
+	terminal, ok := c.InOrStdin().(*os.File)
+	if missing == nil || PassphraseFile(c) != "" || !ok || !term.IsTerminal(int(terminal.Fd())) {
+		return given, missing
+	}
+	return PromptPassphrase(c, terminal, "Passphrase of the keys 密钥口令: ", twice, missing)
+}
+
+// PromptPassphrase reads from the terminal without echo. It returns missing for an empty answer.
+func PromptPassphrase(c *cobra.Command, terminal *os.File, prompt string, twice bool, missing error) ([]byte, error) {
+	ask := func(question string) ([]byte, error) {
+		fd := int(terminal.Fd())
+		before, err := term.GetState(fd)
+		if err != nil {
+			return nil, err
+		}
+		defer term.Restore(fd, before) // after an interruption, the echo is still off
+		fmt.Fprint(c.ErrOrStderr(), question)
+		defer fmt.Fprintln(c.ErrOrStderr())
+		return Interruptible(c.Context(), func() ([]byte, error) { return term.ReadPassword(fd) })
+	}
+	typed, err := ask(prompt)
+	if err != nil || len(typed) == 0 {
+		return nil, errors.Join(missing, err)
+	}
+	if twice {
+		again, err := ask("Once more 再次输入: ")
+		if err != nil || !bytes.Equal(typed, again) {
+			return nil, errors.Join(errors.New("the two passphrases differ; nothing was created"), err)
+		}
+	}
+	return typed, nil
+}
+
+// NodeGuard reads the passphrase of a node's keys into cfg, unless the node has keys.passphraseFile or a key holder.
+func NodeGuard(c *cobra.Command, cfg *config.Config) (err error) {
+	if cfg.Keys.PassphraseFile == "" && node.HolderSocket(cfg) == "" || PassphraseFile(c) != "" {
+		cfg.Keys.Passphrase, err = AskPassphrase(c, false)
+	}
+	return err
+}
+
+// Interruptible abandons read when ctx ends. The program catches Ctrl-C, so a read from the terminal would continue to wait.
+func Interruptible[T any](ctx context.Context, read func() (T, error)) (none T, _ error) {
+	var value T
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		value, err = read()
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return value, err
+	case <-ctx.Done():
+		return none, ctx.Err()
+	}
+}
+
+var errUnconfirmed = errors.New("cannot ask for confirmation: standard input is not a terminal; review the changes and repeat with --yes")
+
+// Confirm asks a yes-or-no question on the terminal, unless yes is set.
+func Confirm(c *cobra.Command, yes bool, question string) error {
+	if yes {
+		return nil
+	}
+	if f, ok := c.InOrStdin().(*os.File); ok {
+		if info, err := f.Stat(); err != nil || info.Mode()&os.ModeCharDevice == 0 {
+			return errUnconfirmed
+		}
+	}
+	fmt.Fprintf(c.ErrOrStderr(), "%s [y/N] ", Localize(Stderr(c), question))
+	answer, err := Interruptible(c.Context(), func() (string, error) {
+		return bufio.NewReader(io.LimitReader(c.InOrStdin(), 100)).ReadString('\n')
+	})
+	if err != nil { // the null device looks like a terminal
+		fmt.Fprintln(c.ErrOrStderr())
+		return cmp.Or(c.Context().Err(), errUnconfirmed)
+	}
+	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
+		return errors.New("not confirmed; nothing was changed")
+	}
+	return nil
+}

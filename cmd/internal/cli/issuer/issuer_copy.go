@@ -1,0 +1,125 @@
+package issuer
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/copies"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+)
+
+type copyOutput struct {
+	File   string     `json:"file"`
+	Format string     `json:"format"`
+	Until  trust.Time `json:"until"`
+}
+
+func issuerCopy() *cobra.Command {
+	var files sealerFiles
+	var cause, until, out string
+	c := cli.Command("copy ORIGINAL --dir DIR --cause TEXT --out FILE", cobra.ExactArgs(1), "Make a marked and sealed copy (加注件) of an OFD file")
+	c.Flags().StringVar(&cause, "cause", "", "for whom and for what; a store passes certificateCopyCause unchanged")
+	c.Flags().StringVar(&until, "until", "", "the last day (2026-01-31) or second (2026-01-31 17:00:00) in China, within 90 days (default: in 30 days)")
+	c.Flags().StringVar(&out, "out", "", "the new file, ending in .ofd or .pdf")
+	c.Flags().StringVar(&files.dir, "dir", "", "the authority's key directory")
+	c.Flags().StringVar(&files.key, "key", "", "instead of --dir: an encrypted SM2 key file")
+	c.Flags().StringVar(&files.certificate, "certificate", "", "the key's certificate (default: the original's)")
+	c.Flags().StringVar(&files.seal, "seal", "", "the electronic seal, in DER (default: the original's)")
+	c.Flags().StringVar(&files.originals, "original-signers", "", "certificates of other keys whose originals may be copied")
+	cli.Require(c, "cause", "out")
+	return cli.Does(c, func(args []string) (err error) {
+		order := copies.Order{Cause: cause, Format: strings.ToLower(strings.TrimPrefix(filepath.Ext(out), ".")), Now: cli.Now()}
+		if order.Format != copies.OFD && order.Format != copies.PDF {
+			return errors.New("--out: want a name that ends in .ofd or .pdf")
+		}
+		if order.Until, err = copyExpiry(until, order.Now); err != nil {
+			return err
+		}
+		original, err := os.ReadFile(args[0])
+		if err != nil {
+			return err
+		}
+		sealer, err := files.load(c)
+		if err != nil {
+			return err
+		}
+		file, err := copies.Make(original, order, sealer)
+		if err != nil {
+			return err
+		}
+		if err := writePrivate(out, file); err != nil {
+			return err
+		}
+		return cli.Emit(c, copyOutput{out, order.Format, order.Until}, func(w io.Writer) { fmt.Fprintf(w, "wrote %s, valid until %s\n", out, order.Until) })
+	})
+}
+
+func copyExpiry(text string, now trust.Time) (trust.Time, error) {
+	if text == "" {
+		return now.Add(copies.DefaultLife), nil
+	}
+	if len(text) == len(time.DateOnly) {
+		text += " 23:59:59"
+	}
+	t, err := time.ParseInLocation(time.DateTime, text, trust.China)
+	if err != nil {
+		return 0, errors.New("--until: want 2026-01-31 or 2026-01-31 17:00:00")
+	}
+	return trust.TimeOf(t), nil
+}
+
+// sealerFiles names the parts of a copies.Sealer.
+type sealerFiles struct{ dir, key, certificate, seal, originals string }
+
+func (f sealerFiles) load(c *cobra.Command) (s copies.Sealer, err error) {
+	if s, err = f.open(c); err != nil {
+		return s, err
+	}
+	if f.certificate != "" {
+		chain, err := keydir.Parse(f.certificate, certs.ParseFile)
+		if err != nil {
+			return s, err
+		}
+		s.Certificate = chain[0].Raw
+	}
+	if f.originals != "" {
+		if s.Originals, err = keydir.Parse(f.originals, certs.ParseFile); err != nil {
+			return s, err
+		}
+	}
+	if f.seal != "" {
+		s.Seal, err = os.ReadFile(f.seal)
+	}
+	return s, err
+}
+
+func (f sealerFiles) open(c *cobra.Command) (s copies.Sealer, _ error) {
+	if (f.dir == "") == (f.key == "") {
+		return s, errors.New("want either --dir or --key")
+	}
+	guard, err := cli.ReadGuard(c)
+	if err != nil {
+		return s, err
+	}
+	if f.key != "" {
+		s.Key, err = keyfile.LoadSM2(f.key, guard)
+		return s, err
+	}
+	a, err := authority.Load(f.dir, guard)
+	if err != nil {
+		return s, err
+	}
+	return a.Sealer()
+}

@@ -1,0 +1,250 @@
+package issuer
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
+	"github.com/hutong-project/hutong/consensus/storage/osfile"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+type issueOutput struct {
+	Code         string     `json:"code"`
+	Handle       string     `json:"handle"`
+	Presentation bool       `json:"presentation"`
+	Issued       trust.Time `json:"issued"`
+	Expires      trust.Time `json:"expires,omitzero"` // none: 长期
+
+	Issuance trust.Subject    `json:"issuance"`        // the subject of an event of kind issuance
+	Status   *api.StatusPlace `json:"status,omitzero"` // its slot in a Token Status List
+}
+
+func issuerIssue() *cobra.Command {
+	var dir, handle, id, holder, image, node, statusNode, tokenFile string
+	var register, operator bool
+	var days int
+	var presentation time.Duration
+	var face []string
+	var claims authority.Claims
+	c := cli.Command("issue --dir DIR --type CODE", cobra.NoArgs, "Sign a credential and print it as the text of a QR code or as an SD-JWT")
+	c.Flags().StringVar(&dir, "dir", "", "the authority's key directory")
+	c.Flags().StringVar(&claims.Type, "type", "", "证照类型代码")
+	c.Flags().StringVar(&claims.Format, "format", "qr", "qr (or HT1) for the text of a QR code, or sd-jwt (or dc+sd-jwt) for selective disclosure")
+	c.Flags().StringVar(&holder, "holder", "", "SD-JWT only: the public key from hutong holder init, as text or as a file")
+	c.Flags().StringVar(&statusNode, "status-node", "", "SD-JWT only: a node of your province that assigns a Token Status List slot, for software that cannot read the status log")
+	c.Flags().StringVar(&id, "identifier", "", "the licence's 证照标识, if it has one, so that all its forms share one status (default: the claim 证照标识)")
+	c.Flags().StringVar(&node, "node", "", "with an identifier or --register: a node of your province (default: --status-node)")
+	c.Flags().BoolVar(&register, "register", false, "log the content, so that the credential stays valid after a theft of the key")
+	c.Flags().BoolVar(&operator, "operator", false, "with --register: let the cluster sign with its operator key")
+	cli.LoginFlags(c)
+	c.Flags().StringVar(&tokenFile, "token-file", "", "with --node or --status-node: file with the access token (default: $"+cli.TokenVariable+")")
+	c.Flags().StringVar(&image, "png", "", "QR code only: also write the image to this new file")
+	c.Flags().IntVar(&days, "days", 365, "days of validity; 0 means no expiry (长期)")
+	c.Flags().DurationVar(&presentation, "presentation", 0, "issue a presentation code with this lifetime, such as 5m, instead of a credential")
+	c.Flags().StringVar(&handle, "handle", "", "32 hexadecimal digits: the status handle of the credential that is presented (default: a new one)")
+	c.Flags().StringArrayVar(&face, "claim", nil, "NAME=VALUE that the code shows; may be repeated")
+	cli.Require(c, "dir", "type")
+	c.MarkFlagsMutuallyExclusive("handle", "identifier")
+	return cli.Does(c, func([]string) error {
+		if register && node == "" && statusNode == "" {
+			return errors.New("--register needs --node")
+		}
+		guard, err := cli.ReadGuard(c)
+		if err != nil {
+			return err
+		}
+		if claims.Face, err = faceClaims(face); err != nil {
+			return err
+		}
+		if handle != "" {
+			if claims.Handle, err = parseHandle(handle); err != nil {
+				return err
+			}
+		}
+		if err := applyFormat(&claims, holder, image); err != nil {
+			return err
+		}
+		claims.Issued = cli.Now()
+		if err := lifetime(&claims, days, presentation); err != nil {
+			return err
+		}
+		f, err := authority.Load(dir, guard)
+		if err != nil {
+			return err
+		}
+		stated, _ := credential.IdentifierIn(claims.Face)
+		if id = cmp.Or(id, stated); stated != "" && identifier.Canonical(id) != identifier.Canonical(stated) {
+			return errors.New("--identifier differs from the claim 证照标识")
+		}
+		if id != "" && handle == "" {
+			if claims.Handle, err = licenceHandle(c.Context(), f, id, cmp.Or(node, statusNode), tokenFile); err != nil {
+				return err
+			}
+		}
+		if statusNode != "" {
+			if err := reserveSlot(c.Context(), f, &claims, statusNode, tokenFile); err != nil {
+				return err
+			}
+		}
+		text, given, err := f.Issue(claims)
+		if err != nil {
+			return err
+		}
+		issuance, err := issuanceOf(f, text)
+		if err != nil {
+			return err
+		}
+		if register {
+			s := &sender{authority: f, operator: operator, notices: cli.Stderr(c), address: cmp.Or(node, statusNode), tokenFile: tokenFile}
+			defer s.close()
+			if _, err := s.register(c, []statuslog.Event{issuance}); err != nil {
+				return err
+			}
+		}
+		if image != "" {
+			if err := writePNG(image, text); err != nil {
+				return err
+			}
+		}
+		out := issueOutput{text, hex.EncodeToString(given[:]), claims.Presentation, claims.Issued, claims.Expires, issuance.Subject, claims.Place}
+		return cli.Emit(c, out, func(w io.Writer) { fmt.Fprintln(cli.Verbatim(w), text) })
+	})
+}
+
+// licenceHandle asks a node for the handle of the licence with an identifier.
+func licenceHandle(ctx context.Context, f *authority.Authority, id, url, tokenFile string) (handle [qrcode.HandleSize]byte, err error) {
+	if url == "" {
+		return handle, errors.New("a node derives the handle of a licence with an identifier; add --node")
+	}
+	s := sender{address: url, tokenFile: tokenFile}
+	if err := s.connect(); err != nil {
+		return handle, err
+	}
+	defer s.node.Close()
+	status, err := s.node.LookupStatus(ctx, s.token, api.StatusRequest{Province: f.Province, Identifier: id, Consistency: "linearizable"})
+	if err != nil {
+		return handle, err
+	}
+	if status.Handle == "" {
+		return handle, errors.New("the node returned no handle: it needs your province's authority token, a grant of the identifier's type as HT1 or SD-JWT, and no events from before that grant under a later subject key")
+	}
+	return parseHandle(status.Handle)
+}
+
+// reserveSlot asks a node for the credential's slot in a Token Status List.
+func reserveSlot(ctx context.Context, f *authority.Authority, claims *authority.Claims, url, tokenFile string) error {
+	if claims.Format != authority.FormatSDJWT {
+		return errors.New("--status-node: only an SD-JWT names a status list; add --format sd-jwt")
+	}
+	access, err := cli.ReadToken(tokenFile)
+	if err != nil {
+		return err
+	}
+	node, err := nodeclient.Open(url)
+	if err != nil {
+		return err
+	}
+	defer node.Close()
+	if claims.Handle == [qrcode.HandleSize]byte{} {
+		claims.Handle = authority.NewHandle()
+	}
+	// The node needs only the subject, which reveals less than the handle.
+	subject := statuslog.HandleSubject(claims.Handle[:])
+	given, err := node.Places(ctx, access, api.PlacesRequest{Authority: f.Authority, Credentials: []api.NewlyIssued{{Subject: &subject}}})
+	if err == nil {
+		claims.Place = &given.Places[0]
+	}
+	return err
+}
+
+// applyFormat normalizes the format and checks the flags that depend on it.
+func applyFormat(claims *authority.Claims, holder, image string) (err error) {
+	switch claims.Format {
+	case "qr", authority.FormatCode:
+		claims.Format = authority.FormatCode
+		if holder != "" {
+			return errors.New("--holder: a QR code cannot be bound to a holder; add --format sd-jwt")
+		}
+	case "sd-jwt", authority.FormatSDJWT:
+		claims.Format = authority.FormatSDJWT
+		if image != "" {
+			return errors.New("--png: an SD-JWT is too long for a QR code")
+		}
+		if holder != "" {
+			claims.Holder, err = holderKey(holder)
+		}
+	default:
+		return fmt.Errorf("--format %.20q, want qr or sd-jwt", claims.Format)
+	}
+	return err
+}
+
+func writePNG(file, text string) error {
+	image, err := qrcode.PNG(text)
+	if err != nil {
+		return err
+	}
+	return writePrivate(file, image)
+}
+
+// writePrivate creates a file that only its owner can read. It fails if the file exists.
+func writePrivate(file string, data []byte) error {
+	f, err := osfile.Create(file)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(data)
+	return errors.Join(err, f.Close())
+}
+
+func lifetime(claims *authority.Claims, days int, presentation time.Duration) error {
+	switch {
+	case days < 0 || days > 100*366:
+		return fmt.Errorf("--days %d, want 0 (no expiry) to %d", days, 100*366)
+	case presentation < 0 || presentation > qrcode.MaxPresentation:
+		return fmt.Errorf("--presentation %v, want at most %v", presentation, qrcode.MaxPresentation)
+	case presentation > 0:
+		claims.Presentation, claims.Expires = true, claims.Issued.Add(max(presentation, time.Second))
+	case days > 0:
+		claims.Expires = claims.Issued.Add(time.Duration(days) * 24 * time.Hour)
+	}
+	return nil
+}
+
+func faceClaims(pairs []string) ([]credential.Claim, error) {
+	var face []credential.Claim
+	for i, pair := range pairs {
+		name, value, ok := strings.Cut(pair, "=")
+		if !ok || name == "" || value == "" {
+			return nil, fmt.Errorf("--claim number %d is not NAME=VALUE", i+1)
+		}
+		face = append(face, credential.Claim{Name: name, Value: value})
+	}
+	return face, nil
+}
+
+// parseHandle reads a status handle. Its errors do not repeat it.
+func parseHandle(s string) (handle [qrcode.HandleSize]byte, err error) {
+	raw, err := hex.DecodeString(s)
+	if err != nil || len(raw) != len(handle) {
+		return handle, errors.New("--handle: want 32 hexadecimal digits")
+	}
+	copy(handle[:], raw)
+	return handle, nil
+}

@@ -1,0 +1,72 @@
+package issuer
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+func issuerRegister() *cobra.Command {
+	c := cli.Command("register --dir DIR --node URL FILE…", cobra.RangeArgs(1, statuslog.MaxEvents),
+		"Log the content of issued credentials, so that they stay valid after a theft of the key")
+	c.Long = `Logs a digest of each credential's signed content. It reveals nothing about the holder and changes no status.
+Register only credentials from the authority's own records: the command does not verify them.`
+	return withSender(c, func(s *sender, files []string) error {
+		var events []statuslog.Event
+		seen := map[trust.Subject]bool{}
+		for i, file := range files {
+			text, err := cli.CredentialText(c, file)
+			if err != nil {
+				return err
+			}
+			e, err := issuanceOf(s.authority, text)
+			if err != nil {
+				return fmt.Errorf("credential %d: %w", i+1, err)
+			}
+			if !seen[e.Subject] {
+				seen[e.Subject], events = true, append(events, e)
+			}
+		}
+		receipt, err := s.register(c, events)
+		if err != nil {
+			return err
+		}
+		return cli.Emit(c, receipt, func(w io.Writer) {
+			fmt.Fprintf(w, "%d registered: batch %d is at position %d of the status log of %s\n", len(events), receipt.Number, receipt.Position, receipt.Province)
+		})
+	})
+}
+
+// issuanceOf returns the event that registers a credential of owner. It states no expiry, so no compaction drops it.
+func issuanceOf(owner *authority.Authority, text string) (statuslog.Event, error) {
+	read, err := readOwn(owner, text)
+	if err != nil {
+		return statuslog.Event{}, err
+	}
+	subject := statuslog.IssuanceSubject(read.Message, read.Signature)
+	return statuslog.Event{Kind: statuslog.KindIssuance, Subject: subject, Status: statuslog.StatusValid, Effective: cli.Now()}, nil
+}
+
+// register connects and logs issuances as one batch. A repetition is harmless.
+func (s *sender) register(c *cobra.Command, events []statuslog.Event) (receipt api.Receipt, err error) {
+	if err := s.connect(); err != nil {
+		return receipt, err
+	}
+	if !s.operator {
+		_, err = s.push(events, s.post(c.Context(), &receipt))
+		return receipt, err
+	}
+	in := api.Events{Authority: s.authority.Authority}
+	for _, e := range events {
+		in.Events = append(in.Events, api.Event{Kind: e.Kind.String(), Subject: &e.Subject, Status: e.Status.String()})
+	}
+	return s.postEvents(c.Context(), client.NewKey(), in)
+}

@@ -1,0 +1,171 @@
+package issuer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// issuerChange returns revoke, suspend or reinstate. If choices is not empty, it is the help of --status.
+func issuerChange(verb, short string, status statuslog.Status, choices string) *cobra.Command {
+	e := statuslog.Event{Kind: statuslog.KindCredential}
+	name := status.String()
+	c := cli.Command(verb+" --dir DIR --node URL (--handle HEX | --identifier ID | --code TEXT|FILE)", cobra.NoArgs, short)
+	which := addCredentialFlags(c)
+	c.Flags().StringVar(&e.Reason, "reason", "", "the reason, without personal data")
+	c.Flags().StringVar(&e.SourceCode, "source-code", "", "the status code of the authority's own system, verbatim")
+	cli.TimeFlag(c, &e.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
+	wait := c.Flags().Bool("wait-replicated", false, "wait until another province has the change, so that it survives the loss of the whole cluster")
+	if choices != "" {
+		c.Flags().StringVar(&name, "status", name, choices)
+	}
+	if status == statuslog.StatusValid {
+		cli.ParsedFlag(c, &e.Corrects, parseRef, "corrects", "", "POSITION or POSITION/INDEX of the event whose final status is reversed")
+	}
+	withSender(c, func(s *sender, _ []string) (err error) {
+		if _, err := which.resolve(c, s.authority); err != nil {
+			return err
+		}
+		if e.Status, err = statuslog.ParseStatus(name); err != nil {
+			return cli.Usage(err, trust.Malformed)
+		}
+		if err := s.prepare(c.Context(), which, &e); err != nil {
+			return err
+		}
+		if s.operator {
+			return s.pushUnsigned(c, e)
+		}
+		return s.pushSigned(c, e, *wait)
+	})
+	c.MarkFlagsMutuallyExclusive("operator", "wait-replicated")
+	return c
+}
+
+type pushedOutput struct {
+	api.Receipt
+	Resent       uint64 `json:"resent,omitzero"`       // number of an earlier batch that was sent again first
+	ResentEvents bool   `json:"resentEvents,omitzero"` // earlier events without a receipt were resent
+	Published    bool   `json:"published,omitzero"`    // another province has the batch; set only with --wait-replicated
+}
+
+// prepare connects and sets the event's subject. It fails if the credential has a final status that the event would not change.
+func (s *sender) prepare(ctx context.Context, which *credentialFlags, e *statuslog.Event) (err error) {
+	if which.identifier == "" {
+		handle, err := parseHandle(which.handle)
+		if err != nil {
+			return err
+		}
+		e.Subject = statuslog.HandleSubject(handle[:])
+	}
+	if err = s.connect(); err == nil && which.identifier != "" {
+		e.Subject, err = s.Subject(ctx, which.identifier)
+	}
+	if err != nil || e.Status.Final() || e.Corrects != nil {
+		return err
+	}
+	current, err := s.node.LookupStatus(ctx, s.token, api.StatusRequest{Province: s.authority.Province, Handle: which.handle, Identifier: which.identifier})
+	if err != nil {
+		return err
+	}
+	for _, st := range current.Statuses {
+		if st.Authority == s.authority.Authority && st.Status.Final() {
+			return fmt.Errorf("the credential is %s %s since %s, which is final; nothing was sent. If that was a mistake: hutong issuer reinstate --corrects %d/%d",
+				st.Status, st.StatusZH, st.Since, st.Position.Position, st.Position.Index)
+		}
+	}
+	return nil
+}
+
+// pushSigned sends e in a batch that the authority signs. If only the wait for replication fails, it still prints the receipt.
+func (s *sender) pushSigned(c *cobra.Command, e statuslog.Event, waitReplicated bool) error {
+	var out pushedOutput
+	var unreplicated error
+	send := s.post(c.Context(), &out.Receipt)
+	if waitReplicated {
+		send = func(signed []byte) (err error) {
+			out.Receipt, err = s.node.PushPublished(c.Context(), s.token, signed)
+			out.Published, unreplicated = err == nil, nil
+			if problem, ok := errors.AsType[*client.ProblemError](err); ok && problem.Receipt != nil {
+				out.Receipt, unreplicated, err = *problem.Receipt, err, nil
+			}
+			if err == nil {
+				s.keep(c.Context(), &out.Receipt, signed)
+			}
+			return authority.Outcome(err)
+		}
+	}
+	e.Effective = cmp.Or(e.Effective, cli.Now())
+	done, err := s.push([]statuslog.Event{e}, send)
+	if err != nil {
+		return err
+	}
+	out.Resent = done.Resent
+	return errors.Join(emitReceipt(c, out, e.Status), unreplicated)
+}
+
+// pushUnsigned asks the cluster to sign e. The cluster fills in a zero effective time, so a repeated command makes the same request.
+func (s *sender) pushUnsigned(c *cobra.Command, e statuslog.Event) (err error) {
+	in := api.Event{Subject: &e.Subject, Status: e.Status.String(), Reason: e.Reason, SourceCode: e.SourceCode}
+	if !e.Effective.IsZero() {
+		in.Effective = &e.Effective
+	}
+	if ref := e.Corrects; ref != nil {
+		in.Corrects = &api.Position{Position: ref.Position, Index: ref.Index}
+	}
+	var out pushedOutput
+	var nodeErr error
+	out.ResentEvents, err = s.authority.PushEvents([]api.Event{in}, func(key string, in api.Events) error {
+		out.Receipt, nodeErr = s.postEvents(c.Context(), key, in)
+		return authority.Outcome(nodeErr)
+	})
+	if _, refused := trust.AsRefusal(err); refused && nodeErr != nil {
+		return nodeErr
+	}
+	if err != nil {
+		return err
+	}
+	return emitReceipt(c, out, e.Status)
+}
+
+func emitReceipt(c *cobra.Command, out pushedOutput, status statuslog.Status) error {
+	return cli.Emit(c, out, func(w io.Writer) {
+		if out.Resent > 0 {
+			fmt.Fprintf(w, "batch %d had no receipt and was sent again first\n", out.Resent)
+		}
+		if out.ResentEvents {
+			fmt.Fprintln(w, "an earlier request had no receipt and was sent again first; it counts once")
+		}
+		fmt.Fprintf(w, "%s %s: batch %d is at position %d of the status log of %s\n", status, status.Chinese(), out.Number, out.Position, out.Province)
+		if out.Published {
+			fmt.Fprintln(w, "replicated: another province has it")
+		}
+	})
+}
+
+func parseRef(s string) (*statuslog.EventRef, error) {
+	position, index, _ := strings.Cut(s, "/")
+	var ref statuslog.EventRef
+	var err error
+	if ref.Position, err = strconv.ParseUint(position, 10, 53); err == nil && index != "" {
+		var i uint64
+		i, err = strconv.ParseUint(index, 10, 12)
+		ref.Index = uint32(i)
+	}
+	if err != nil {
+		return nil, errors.New("want POSITION or POSITION/INDEX from the receipt")
+	}
+	return &ref, nil
+}

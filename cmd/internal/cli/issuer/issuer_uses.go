@@ -1,0 +1,60 @@
+package issuer
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+)
+
+func issuerUses() *cobra.Command {
+	var q api.UsesRequest
+	c := cli.Command("uses --node URL (--handle HEX | --identifier ID | --code TEXT|FILE)", cobra.NoArgs,
+		"Show the issuer or holder where and when a credential was verified; ask a node of its province")
+	which := addCredentialFlags(c)
+	cli.TimeFlag(c, &q.From, "from", "earliest time, such as 2026-11-22T08:00:00Z (default: the oldest record)")
+	cli.TimeFlag(c, &q.Until, "until", "latest time (default: now)")
+	c.Flags().Uint64Var(&q.Limit, "limit", 100, "maximum number of records, newest first: 1 to 1024")
+	c.Flags().StringVar(&q.Before, "before", "", "continue from the cursor that an earlier call printed")
+	return cli.WithNode(c, "the access token", func(n *client.Client, token string, _ []string) (err error) {
+		if q.Province, err = which.resolve(c, nil); err != nil {
+			return err
+		}
+		q.Handle, q.Identifier = which.handle, which.identifier
+		uses, err := n.Uses(c.Context(), token, q)
+		if err != nil {
+			return err
+		}
+		return cli.Emit(c, uses, func(w io.Writer) { printUses(w, uses) })
+	})
+}
+
+func printUses(w io.Writer, uses api.Uses) {
+	var rows cli.Table
+	for _, u := range uses.Uses {
+		if u.Question != "" {
+			rows.Row(u.Time.String(), string(u.Province), u.Asker, u.Operation+": "+u.Outcome, "question "+u.Question+", ground "+u.Ground)
+			continue
+		}
+		why := make([]string, len(u.Reasons))
+		for i, r := range u.Reasons {
+			why[i] = strings.TrimSpace(r.Code + " " + r.ZH)
+		}
+		rows.Row(u.Time.String(), string(u.Province), u.Asker, cli.ResultWords[u.Result], strings.Join(why, ", "))
+	}
+	rows.Print(w)
+	if len(uses.Uses) == 0 {
+		fmt.Fprintf(w, "no uses since %s\n", uses.Since)
+	}
+	if len(uses.Missing) > 0 {
+		fmt.Fprintf(w, "incomplete: %s did not respond; try again later\n", strings.Join(uses.Missing, ", "))
+	}
+	if uses.Next != "" {
+		fmt.Fprintf(w, "there may be more: --before %s\n", uses.Next)
+	}
+}

@@ -1,0 +1,111 @@
+package issuer
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// ObjectionCommand returns `hutong objection`.
+func ObjectionCommand() *cobra.Command {
+	return cli.Group("objection", "File, follow and decide objections to the content of a credential",
+		objectionFile(), objectionList(), objectionShow(), objectionDecide())
+}
+
+func objectionFile() *cobra.Command {
+	var claim api.Complaint
+	c := cli.Command("file --node URL --item NAME --ground TEXT IDENTIFIER", cobra.ExactArgs(1), "Send an objection to the credential's home province")
+	c.Flags().StringVar(&claim.Item, "item", "", "name of the faulty item, such as certificateHolderName")
+	c.Flags().StringVar(&claim.Ground, "ground", "", "what is wrong, in at most 500 characters")
+	cli.Require(c, "item", "ground")
+	cli.ParsedFlag(c, &claim.Evidence, trust.ParseDigest, "evidence", "", "SM3 of a file with evidence, in hexadecimal")
+	key := c.Flags().String("key", "", "idempotency key; the same key files the objection only once (default: random)")
+	return withObjection(c, func(n client.Objections, args []string) (api.Objection, error) {
+		claim.Identifier = args[0]
+		return n.File(c.Context(), cmp.Or(*key, client.NewKey()), claim)
+	})
+}
+
+func objectionShow() *cobra.Command {
+	c := cli.Command("show --node URL ID", cobra.ExactArgs(1), "Show an objection with its steps and its deadline")
+	return withObjection(c, func(n client.Objections, args []string) (api.Objection, error) {
+		return n.Find(c.Context(), args[0])
+	})
+}
+
+func objectionDecide() *cobra.Command {
+	var d api.Decision
+	c := cli.Command("decide --node URL ID STATE", cobra.ExactArgs(2),
+		"As the issuer, set the state: accepted or refused; then checking, corrected, upheld or unsettled")
+	c.Flags().StringVar(&d.Note, "note", "", "reason for the filer; required for refused, upheld and unsettled")
+	c.Flags().StringVar(&d.Successor, "successor", "", "identifier of the new credential; required for corrected")
+	c.Flags().BoolVar(&d.Supersede, "supersede", false, "with corrected: also log the old credential as superseded, which is final")
+	return withObjection(c, func(n client.Objections, args []string) (api.Objection, error) {
+		d.State = api.ObjectionState(args[1])
+		return n.Decide(c.Context(), args[0], d)
+	})
+}
+
+func objectionList() *cobra.Command {
+	c := cli.Command("list --node URL", cobra.NoArgs, "List the objections that you filed or received, newest first")
+	before := c.Flags().String("before", "", "continue from the cursor that an earlier call printed")
+	return cli.WithNode(c, "the access token", func(n *client.Client, token string, _ []string) error {
+		page, err := client.Objections{Client: n, Token: token}.List(c.Context(), *before)
+		if err != nil {
+			return err
+		}
+		return cli.Emit(c, page, func(w io.Writer) { printObjections(w, page) })
+	})
+}
+
+func withObjection(c *cobra.Command, call func(client.Objections, []string) (api.Objection, error)) *cobra.Command {
+	return cli.WithNode(c, "the access token", func(n *client.Client, token string, args []string) error {
+		o, err := call(client.Objections{Client: n, Token: token}, args)
+		if err != nil {
+			return err
+		}
+		return cli.Emit(c, o, func(w io.Writer) { printObjection(w, o) })
+	})
+}
+
+func printObjections(w io.Writer, page api.ObjectionPage) {
+	for _, o := range page.Objections {
+		fmt.Fprintf(w, "%s\n  %s → %s  %s  %s  %s\n", o.ID, o.From, o.Home, o.State, o.Claim.Item, objectionDeadline(o))
+	}
+	if page.Unreadable > 0 {
+		fmt.Fprintf(w, "incomplete: the node lacks the key of %d objections\n", page.Unreadable)
+	} else if len(page.Objections) == 0 {
+		fmt.Fprintln(w, "no objections")
+	}
+	if page.Next != (trust.Digest{}) {
+		fmt.Fprintf(w, "there are more: --before %s\n", page.Next)
+	}
+}
+
+func printObjection(w io.Writer, o api.Objection) {
+	fmt.Fprintf(w, "objection %s\n", o.ID)
+	fmt.Fprintf(cli.Verbatim(w), "%s  %s\n%s\n%s: %s\n", o.ZH, o.EN, o.Claim.Identifier, o.Claim.Item, o.Claim.Ground)
+	var rows cli.Table
+	for _, step := range o.Steps {
+		rows.Data(cli.Localize(w, step.Time.String()), string(step.State), step.Note, step.Successor)
+	}
+	rows.Print(w)
+	fmt.Fprintln(w, objectionDeadline(o))
+}
+
+func objectionDeadline(o api.Objection) string {
+	switch {
+	case o.Overdue:
+		return "已逾期 overdue since " + o.Due.String()
+	case o.Due.IsZero():
+		return "已办结 closed"
+	}
+	return "办理期限 due " + o.Due.String()
+}

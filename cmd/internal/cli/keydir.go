@@ -1,0 +1,66 @@
+package cli
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
+	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+)
+
+// A KeyDir describes the key directory of a role.
+type KeyDir[T any] struct {
+	Usage string
+	Load  func(dir string) (T, error)
+	// around, if set, runs the action of With and WithKeys.
+	around func(c *cobra.Command, loaded T, guard func() (keyfile.Guard, error), action func() error) error
+}
+
+// ProvinceDir is the key directory of a province. Its commands renew the signatures of the files that they change.
+var ProvinceDir = KeyDir[*province.Province]{Usage: "the province's key directory", Load: province.Load, around: KeepSigned}
+
+// Change locks and loads dir, and calls action.
+func (k KeyDir[T]) Change(dir string, action func(T) error) error {
+	if !keydir.Exists(dir) {
+		_, err := k.Load(dir) // the error names the command that creates the directory
+		return err
+	}
+	unlock, err := keydir.Lock(dir)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	loaded, err := k.Load(dir)
+	if err != nil {
+		return err
+	}
+	return action(loaded)
+}
+
+// run is Change, with action inside k.around.
+func (k KeyDir[T]) run(c *cobra.Command, dir string, guard func() (keyfile.Guard, error), action func(T) error) error {
+	if k.around == nil {
+		return k.Change(dir, action)
+	}
+	return k.Change(dir, func(loaded T) error { return k.around(c, loaded, guard, func() error { return action(loaded) }) })
+}
+
+// With adds --dir and runs action while that directory is locked.
+func (k KeyDir[T]) With(c *cobra.Command, action func(loaded T, args []string) error) *cobra.Command {
+	dir := RequiredFlag(c, "dir", k.Usage)
+	return Does(c, func(args []string) error {
+		return k.run(c, *dir, func() (keyfile.Guard, error) { return ReadGuard(c) }, func(loaded T) error { return action(loaded, args) })
+	})
+}
+
+// WithKeys is like With. It reads the passphrase before it takes the lock.
+func (k KeyDir[T]) WithKeys(c *cobra.Command, action func(loaded T, guard keyfile.Guard, args []string) error) *cobra.Command {
+	dir := RequiredFlag(c, "dir", k.Usage)
+	return Does(c, func(args []string) error {
+		guard, err := ReadGuard(c)
+		if err != nil {
+			return err
+		}
+		return k.run(c, *dir, func() (keyfile.Guard, error) { return guard, nil }, func(loaded T) error { return action(loaded, guard, args) })
+	})
+}

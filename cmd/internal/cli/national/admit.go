@@ -1,0 +1,75 @@
+package national
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/trust"
+)
+
+type admitOutput struct {
+	Province    trust.Province `json:"province"`
+	NameZH      string         `json:"nameZh"`
+	NameEN      string         `json:"nameEn"`
+	Request     trust.Digest   `json:"request"` // digest: the province's `init` printed the same one
+	Replaced    bool           `json:"replaced"`
+	Types       []string       `json:"types"`
+	Peers       int            `json:"peers"`
+	Host        trust.Province `json:"host,omitzero"`
+	Certificate string         `json:"certificate,omitzero"` // a partner has none
+}
+
+func nationalAdmit() *cobra.Command {
+	var terms coordinator.Terms
+	var host trust.Province
+	c := cli.Command("admit --dir DIR REQUEST.json", cobra.ExactArgs(1),
+		"Add a province to the draft or replace its keys, and issue its CA certificate")
+	c.Flags().StringArrayVar(&terms.Types, "type", nil, "credential type that the province may grant, or a prefix followed by * (default: all); may be repeated")
+	c.Flags().StringArrayVar(&terms.Authorities, "authority", nil, "code of an outside issuer or ministry that the province may list, or a prefix of at least 8 characters followed by *; may be repeated")
+	c.Flags().StringArrayVar(&terms.Partner, "partner", nil, "admit a partner jurisdiction, whose anchors are pinned, with this key algorithm: SM2, ES256 or PS256; may be repeated")
+	cli.ParsedFlag(c, &host, trust.ParseProvince, "host", "", "for a member without nodes: the province that signs its heads and serves its list; \"\" ends the hosting")
+	c.Flags().BoolVar(&terms.Replacing, "replace-keys", false, "allow replacing all list keys or all head keys, after theft or loss")
+	return coordinatorDir.WithKeys(c, func(f *coordinator.Coordinator, guard keyfile.Guard, args []string) error {
+		request, err := keydir.Read(args[0])
+		if err != nil {
+			return err
+		}
+		if c.Flags().Changed("host") {
+			terms.Host = &host
+		}
+		done, err := f.Admit(request, terms, guard, cli.Now())
+		if err != nil {
+			return err
+		}
+		e := &done.Entry
+		out := admitOutput{e.Code, e.NameZH, e.NameEN, done.Digest, done.Replaced, e.Types, len(e.Peers), e.Host, done.CertificateFile}
+		return cli.Emit(c, out, func(w io.Writer) { printAdmitted(w, out) })
+	})
+}
+
+func printAdmitted(w io.Writer, out admitOutput) {
+	verb := "admitted"
+	if out.Replaced {
+		verb = "replaced"
+	}
+	fmt.Fprintf(w, "%s %s %s in the draft, with %d peers\n", verb, out.Province, out.NameZH, out.Peers)
+	var t cli.Table
+	t.Row("request", out.Request.String())
+	for _, pattern := range out.Types {
+		t.Row("may grant", pattern)
+	}
+	if out.Host != "" {
+		t.Row("hosted by", string(out.Host))
+	}
+	if out.Certificate != "" {
+		t.Row("certificate", out.Certificate)
+	}
+	t.Print(w)
+	fmt.Fprintln(w, "Have the province read out its request's digest before anyone signs.")
+}

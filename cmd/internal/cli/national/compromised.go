@@ -1,0 +1,133 @@
+package national
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// A pastHead is one choice of `national compromised`.
+type pastHead struct {
+	Sequence  uint64       `json:"sequence"`
+	Digest    trust.Digest `json:"digest"`
+	Issued    trust.Time   `json:"issued"`
+	Leaves    uint64       `json:"leaves"`
+	TrustList head.ListRef `json:"trustList"`
+	Changes   []string     `json:"changes,omitzero"` // of the trust list since the previous head
+}
+
+type compromisedOutput struct {
+	Province    trust.Province       `json:"province"`
+	Status      national.Status      `json:"status"`
+	Compromised *national.Compromise `json:"compromised"`
+}
+
+// minHeadPrefix is the number of digits that identify a head. A thief can find a head that shares fewer with an honest one.
+const minHeadPrefix = 16
+
+func nationalCompromised() *cobra.Command {
+	var chosen, reason string
+	c := cli.Command("compromised --dir DIR CODE --node URL [--head DIGEST]", cobra.ExactArgs(1),
+		"After a theft of a province's keys: show its history, and pin the last trust list and head that count")
+	node := cli.RequiredFlag(c, "node", "address of another province's node, which has the history")
+	c.Flags().StringVar(&chosen, "head", "", "digest of the last head that counts, or a prefix of at least 16 digits (default: only show the history)")
+	c.Flags().StringVar(&reason, "reason", "keys compromised", "the reason, as free text")
+	return coordinatorDir.With(c, func(f *coordinator.Coordinator, args []string) error {
+		code, err := trust.ParseProvince(args[0])
+		if err != nil {
+			return err
+		}
+		heads, err := pastHeads(c.Context(), f, *node, code)
+		if err != nil {
+			return err
+		}
+		if chosen == "" {
+			return showHistory(c, *node, heads)
+		}
+		at := slices.IndexFunc(heads, func(h *head.Document) bool { return strings.HasPrefix(h.Digest.String(), chosen) })
+		if at < 0 || len(chosen) < minHeadPrefix {
+			return fmt.Errorf("--head %.70q: want at least %d digits of a digest from the history", chosen, minHeadPrefix)
+		}
+		last := heads[at]
+		e, err := f.Compromised(last, reason, cli.Now())
+		if err != nil {
+			return err
+		}
+		return cli.Emitf(c, compromisedOutput{e.Code, e.Status, e.Compromised},
+			"%s is compromised in the draft: nothing counts after head %d, with trust list %d and %d leaves; sign and publish it\n",
+			code, last.Sequence, last.TrustList.Number, last.Log.Size)
+	})
+}
+
+// pastHeads returns the heads that a node remembers of a province's session, oldest first. It omits heads that do not verify, because a
+// thief's head may name any national list.
+func pastHeads(ctx context.Context, f *coordinator.Coordinator, node string, code trust.Province) (heads []*head.Document, _ error) {
+	for skip := 0; ; {
+		path := fmt.Sprintf("/v1/trust-lists/%s/history?skip=%d", code, skip)
+		raw, err := cli.CallNode(node, func(n *client.Client) ([]byte, error) { return n.Raw(ctx, path) })
+		if err != nil {
+			return nil, err
+		}
+		var page api.ListHistory
+		if err := strictjson.Unmarshal(raw, &page); err != nil {
+			return nil, fmt.Errorf("reading the heads of %s: %w", node, err)
+		}
+		if len(page.Heads) == 0 {
+			break
+		}
+		skip += len(page.Heads)
+		for _, envelope := range page.Heads {
+			if h, err := head.Read(envelope); err == nil && h.Province == code && f.CheckPastHead(h) == nil {
+				heads = append(heads, h)
+			}
+		}
+	}
+	if len(heads) == 0 {
+		return nil, trust.Refuse(trust.UnknownProvince, "%s has no head of %s; ask a node that does", node, code)
+	}
+	return heads, nil
+}
+
+// showHistory prints each head, and before it the changes of its trust list.
+func showHistory(c *cobra.Command, node string, heads []*head.Document) error {
+	var history []pastHead
+	previous := &list.Document{}
+	for _, h := range heads {
+		row := pastHead{Sequence: h.Sequence, Digest: h.Digest, Issued: h.Issued, Leaves: h.Log.Size, TrustList: h.TrustList}
+		if h.TrustList.Digest != previous.Digest {
+			d, err := cli.TrustListAt(c.Context(), node, h.Province, h.TrustList.Digest)
+			if err != nil {
+				return err
+			}
+			row.Changes, previous = province.Diff(&previous.List, &d.List), d
+		}
+		history = append(history, row)
+	}
+	return cli.Emit(c, history, func(w io.Writer) {
+		for i, h := range history {
+			if i == 0 || h.TrustList != history[i-1].TrustList {
+				fmt.Fprintf(w, "trust list %d, digest %s\n", h.TrustList.Number, h.TrustList.Digest)
+			}
+			for _, line := range h.Changes {
+				cli.Hanging(w, 4, line)
+			}
+			fmt.Fprintf(w, "  head %d of %s with %d leaves, digest %s\n", h.Sequence, h.Issued, h.Leaves, h.Digest)
+		}
+		fmt.Fprintln(w, "Choose the last head that the province confirms as its own, and repeat the command with --head DIGEST.")
+	})
+}

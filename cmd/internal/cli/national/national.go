@@ -1,0 +1,138 @@
+package national
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+var coordinatorDir = cli.KeyDir[*coordinator.Coordinator]{Usage: "the coordinator's key directory", Load: coordinator.Load}
+
+// Command returns `hutong national`.
+func Command() *cobra.Command {
+	return cli.Group("national", "For the national coordinator: the member provinces and their keys", slices.Concat(
+		cli.Section("To found the federation:", nationalInit(), nationalAdmit(), nationalSigner(), nationalFederationKey()),
+		cli.Section("To change the draft:",
+			nationalChange("suspend", "Suspend a province; none of its credentials is valid until it is readmitted", national.Suspended),
+			nationalChange("readmit", "End the suspension of a province", national.Admitted),
+			nationalChange("withdraw", "Permanently withdraw a suspended province; the status of its credentials stays unknown", national.Withdrawn),
+			nationalCompromised(), nationalNewSession(), nationalRotate(), nationalFormat()),
+		cli.Section("To sign and publish:", nationalPrepare(), nationalSign(), nationalPublish(), nationalDiscard()),
+	)...)
+}
+
+type keyOutput struct {
+	File string      `json:"file,omitzero"` // absent if the signer keeps the key
+	ID   trust.KeyID `json:"id"`
+}
+
+type nationalInitOutput struct {
+	Dir       string      `json:"dir"`
+	Operator  string      `json:"operator"`
+	Threshold int         `json:"threshold"`
+	Keys      []keyOutput `json:"keys"`
+}
+
+func nationalInit() *cobra.Command {
+	var dir string
+	var o coordinator.Options
+	c := cli.Command("init --dir DIR --operator NAME", cobra.NoArgs, "Create the coordinator's key directory and the national root")
+	c.Flags().StringVar(&dir, "dir", "", "key directory to create")
+	c.Flags().StringVar(&o.Operator, "operator", "", "display name of the coordinator")
+	c.Flags().IntVar(&o.Keys, "keys", 3, "number of keys")
+	c.Flags().IntVar(&o.Threshold, "threshold", 2, "number of keys that must sign a list")
+	signerFlag(c, &o.Signers)
+	c.MarkFlagsMutuallyExclusive("keys", "signer")
+	cli.Require(c, "dir", "operator")
+	return cli.Does(c, func([]string) error {
+		if len(o.Signers) > 0 {
+			o.Keys = 0
+		}
+		guard, err := cli.NewGuard(c)
+		if err != nil {
+			return err
+		}
+		made, err := coordinator.Create(dir, guard, o, cli.Now())
+		if err != nil {
+			return err
+		}
+		out := nationalInitOutput{Dir: dir, Operator: o.Operator, Threshold: made.Draft.Threshold}
+		for i, k := range made.Draft.Keys {
+			out.Keys = append(out.Keys, keyOutput{ID: k.Key.ID()})
+			if i < o.Keys {
+				out.Keys[i].File = made.KeyFile(i)
+			}
+		}
+		return cli.Emit(c, out, func(w io.Writer) {
+			fmt.Fprintf(w, "national coordinator %s: %d of %d keys sign a list\n", o.Operator, out.Threshold, len(out.Keys))
+			if len(o.Signers) > 0 {
+				printSigners(w, o.Signers)
+				return
+			}
+			var t cli.Table
+			for _, k := range out.Keys {
+				t.Row("  "+k.File, k.ID.Short())
+			}
+			t.Print(w)
+			fmt.Fprintln(w, "Give each key file to a different person; they sign in turn.")
+		})
+	})
+}
+
+func nationalRotate() *cobra.Command {
+	var r coordinator.Rotation
+	c := cli.Command("rotate --dir DIR [--add N] [--drop KEYID] [--threshold K]", cobra.NoArgs,
+		"Change the coordinator's keys; both the old and the new keys must sign")
+	c.Flags().IntVar(&r.Add, "add", 0, "number of keys to generate")
+	c.Flags().StringArrayVar(&r.Drop, "drop", nil, "id of a key to drop, or a prefix of at least 8 digits; may be repeated")
+	c.Flags().IntVar(&r.Threshold, "threshold", 0, "number of keys that must sign from then on (default: unchanged)")
+	signerFlag(c, &r.Signers)
+	return coordinatorDir.WithKeys(c, func(f *coordinator.Coordinator, guard keyfile.Guard, _ []string) error {
+		out, err := f.Rotate(r, guard, cli.Now())
+		if err != nil {
+			return err
+		}
+		return cli.Emit(c, out, func(w io.Writer) {
+			fmt.Fprintf(w, "%d of %d keys sign national lists from the next one on\n", out.Threshold, len(out.Keys))
+			var t cli.Table
+			for _, file := range out.Added {
+				t.Row("  new", file)
+			}
+			for _, id := range out.Dropped {
+				t.Row("  dropped", id.String())
+			}
+			t.Print(w)
+			printSigners(w, r.Signers)
+			fmt.Fprintln(w, "The next list must meet both the old and the new threshold. Only the signers need to know.")
+		})
+	})
+}
+
+type federationKeyOutput struct {
+	File string `json:"file"`
+}
+
+func nationalFederationKey() *cobra.Command {
+	var out federationKeyOutput
+	c := cli.Command("federation-key --out FILE", cobra.NoArgs,
+		"Generate the optional network key that every node then needs for a handshake")
+	c.Flags().StringVar(&out.File, "out", "", "file to create")
+	cli.Require(c, "out")
+	return cli.Does(c, func([]string) error {
+		if err := keyfile.NewFederationKey(out.File); err != nil {
+			return err
+		}
+		return cli.Emit(c, out, func(w io.Writer) {
+			fmt.Fprintf(w, "wrote %s; send it to every province over a confidential channel\n", out.File)
+			fmt.Fprintln(w, "and set it as federation.networkKey in the configuration of every node.")
+		})
+	})
+}

@@ -1,0 +1,133 @@
+package national
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+type sessionOutput struct {
+	Province  trust.Province    `json:"province"`
+	Session   uint64            `json:"session"`
+	Log       national.LogState `json:"log"`
+	Differing []heldLog         `json:"differing,omitzero"` // nodes that have another log
+}
+
+func nationalNewSession() *cobra.Command {
+	var root string
+	var nodes, without []string
+	var agreed national.LogState
+	c := cli.Command("new-session --dir DIR CODE --node URL... [--size N --root DIGEST]", cobra.ExactArgs(1),
+		"Restart a province's numbering from an agreed status log, after equivocation or a stolen head key")
+	c.Flags().StringArrayVar(&nodes, "node", nil, "address of a node; repeat it for every other province. Without --size, all must have the same log")
+	c.Flags().StringSliceVar(&without, "without", nil, "comma-separated provinces that cannot be asked; revocations that only they have are cut")
+	c.Flags().Uint64Var(&agreed.Generation, "generation", 0, "generation of the agreed log")
+	c.Flags().Uint64Var(&agreed.Size, "size", 0, "number of leaves in the agreed log")
+	c.Flags().StringVar(&root, "root", "", "root hash of the agreed log")
+	return coordinatorDir.With(c, func(f *coordinator.Coordinator, args []string) error {
+		code, err := trust.ParseProvince(args[0])
+		if err != nil {
+			return err
+		}
+		named := c.Flags().Changed("size") || c.Flags().Changed("root") || c.Flags().Changed("generation")
+		if !named && len(nodes) == 0 {
+			return errors.New("new-session: specify the agreed log either with --node or with --size and --root")
+		}
+		if named {
+			if agreed.Root, err = trust.ParseDigest(root); err != nil {
+				return fmt.Errorf("--root: %w", err)
+			}
+		}
+		held, err := heldLogs(c.Context(), f, code, nodes, without)
+		if err != nil {
+			return err
+		}
+		if !named {
+			if agreed, err = agreedLog(held, code); err != nil {
+				return err
+			}
+		}
+		e, err := f.NewSession(code, agreed, cli.Now())
+		if err != nil {
+			return err
+		}
+		out := sessionOutput{e.Code, e.Session, *e.LogState, slices.DeleteFunc(held, func(h heldLog) bool { return h.Log == agreed })}
+		return cli.Emit(c, out, func(w io.Writer) {
+			fmt.Fprintf(w, "%s begins session %d in the draft, with the status log of\n", out.Province, out.Session)
+			fmt.Fprintf(w, "  %d leaves in generation %d, root %s\n", out.Log.Size, out.Log.Generation, out.Log.Root)
+			for _, h := range out.Differing {
+				fmt.Fprintf(w, "%s has another log, with %d leaves in generation %d. It will cut the leaves that the agreed log lacks.\n", h.Node, h.Log.Size, h.Log.Generation)
+			}
+			if len(out.Differing) > 0 {
+				fmt.Fprintln(w, "Unless the province publishes those leaves again, their revocations are in doubt there and unknown everywhere else.")
+			}
+			fmt.Fprintln(w, "Sign and publish it; then the province signs and publishes a trust list of that session.")
+		})
+	})
+}
+
+// A heldLog is the log in the newest head of a province that one node has.
+type heldLog struct {
+	Node string            `json:"node"`
+	Log  national.LogState `json:"log"`
+}
+
+// heldLogs asks the nodes for the province's log. A published batch may exist in only one other province, so it refuses unless each
+// admitted province with a cluster is among the nodes or in without.
+func heldLogs(ctx context.Context, f *coordinator.Coordinator, code trust.Province, nodes, without []string) (held []heldLog, _ error) {
+	covered := append(slices.Clone(without), string(code))
+	for _, node := range nodes {
+		state, err := cli.NodeState(ctx, node)
+		if err != nil {
+			return nil, err
+		}
+		covered = append(covered, string(state.Province))
+		if slices.ContainsFunc(state.Provinces, func(p api.ProvinceState) bool { return p.Province == code && p.Sequence == 0 }) {
+			continue
+		}
+		d, err := headAt(ctx, f.CheckHead, node, code)
+		if err != nil {
+			return nil, err
+		}
+		held = append(held, heldLog{node, d.Log})
+	}
+	var missing []string
+	if last := f.Last(); last != nil {
+		for _, p := range last.Provinces {
+			if p.Status == national.Admitted && p.Host == "" && !slices.Contains(covered, string(p.Code)) {
+				missing = append(missing, string(p.Code))
+			}
+		}
+	}
+	if missing != nil {
+		return nil, trust.Refuse(trust.Incomplete, "no node of %s was asked. Revocations that only they have would be cut from the log of %s; "+
+			"add a --node of each, or accept that with --without", strings.Join(missing, ", "), code)
+	}
+	return held, nil
+}
+
+// agreedLog returns the log that all nodes have.
+func agreedLog(held []heldLog, code trust.Province) (national.LogState, error) {
+	if len(held) == 0 {
+		return national.LogState{}, trust.Refuse(trust.Incomplete, "none of the nodes has a head of %s", code)
+	}
+	first := held[0]
+	for _, h := range held {
+		if h.Log != first.Log {
+			return h.Log, trust.Refuse(trust.Contradiction, "the log of %s has %d leaves with root %s at %s, and %d with root %s at %s; choose one with --size and --root",
+				code, first.Log.Size, first.Log.Root, first.Node, h.Log.Size, h.Log.Root, h.Node)
+		}
+	}
+	return first.Log, nil
+}

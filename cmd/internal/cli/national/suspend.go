@@ -1,0 +1,115 @@
+package national
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+type changeOutput struct {
+	Province trust.Province    `json:"province"`
+	Status   national.Status   `json:"status"`
+	Since    trust.Time        `json:"since"`
+	Reason   string            `json:"reason,omitzero"`
+	LastHead *national.HeadRef `json:"lastHead,omitzero"`
+}
+
+func nationalChange(verb, short string, status national.Status) *cobra.Command {
+	var nodes []string
+	change := coordinator.Change{Status: status}
+	c := cli.Command(verb+" --dir DIR CODE", cobra.ExactArgs(1), short)
+	c.Flags().StringVar(&change.Reason, "reason", "", "the reason, as free text")
+	cli.Require(c, "reason")
+	if status == national.Withdrawn {
+		c.Flags().StringArrayVar(&nodes, "node", nil, "address of another province's node, which reports the last head; may be repeated, and all must agree")
+		cli.Require(c, "node")
+	}
+	return coordinatorDir.With(c, func(f *coordinator.Coordinator, args []string) error {
+		code, err := trust.ParseProvince(args[0])
+		if err != nil {
+			return err
+		}
+		if status == national.Withdrawn {
+			if change.LastHead, err = lastHead(c.Context(), f, nodes, code); err != nil {
+				return err
+			}
+		}
+		e, err := f.Change(code, change, cli.Now())
+		if err != nil {
+			return err
+		}
+		out := changeOutput{e.Code, e.Status, e.Since, e.Reason, e.LastHead}
+		return cli.Emitf(c, out, "%s is %s since %s in the draft; sign and publish it\n", out.Province, out.Status, out.Since)
+	})
+}
+
+// lastHead returns the last head of a suspended province. All nodes must report the same head.
+func lastHead(ctx context.Context, f *coordinator.Coordinator, nodes []string, code trust.Province) (last *national.HeadRef, err error) {
+	for _, node := range nodes {
+		if err := checkSuspended(ctx, node, code); err != nil {
+			return nil, err
+		}
+		d, err := headAt(ctx, f.CheckLastHead, node, code)
+		if err != nil {
+			return nil, err
+		}
+		ref := national.HeadRef{Session: d.Session, Sequence: d.Sequence, Digest: d.Digest}
+		if last != nil && ref != *last {
+			return nil, trust.Refuse(trust.Contradiction, "%s ended with head %d of session %d at %s, and with head %d of session %d at %s; try again when the nodes have synchronized",
+				code, last.Sequence, last.Session, nodes[0], ref.Sequence, ref.Session, node)
+		}
+		last = &ref
+	}
+	return last, nil
+}
+
+// checkSuspended rejects a node that may still adopt heads of the province. The withdrawal must name a head that is still the last one
+// when the list is signed, days later.
+func checkSuspended(ctx context.Context, node string, code trust.Province) error {
+	state, err := cli.NodeState(ctx, node)
+	if err != nil {
+		return err
+	}
+	if state.Province == code {
+		return trust.Refuse(trust.NotReady, "%s is a node of %s itself, which keeps signing heads that no other province adopts; ask a node of another province", node, code)
+	}
+	for _, p := range state.Provinces {
+		if p.Province == code && p.Status != string(national.Suspended) {
+			return trust.Refuse(trust.NotReady, "%s has %s as %s and still adopts its heads; first publish the list that suspends it to that node", node, code, p.Status)
+		}
+	}
+	return nil
+}
+
+// headAt fetches a province's head from a node and verifies it with signed.
+func headAt(ctx context.Context, signed func(trust.Province, *head.Document) error, node string, code trust.Province) (*head.Document, error) {
+	response, err := cli.CallNode(node, func(n *client.Client) ([]byte, error) { return n.Raw(ctx, "/v1/heads") })
+	if err != nil {
+		return nil, err
+	}
+	var heads []api.HeadState
+	if err := strictjson.Unmarshal(response, &heads); err != nil {
+		return nil, fmt.Errorf("reading the heads of %s: %w", node, err)
+	}
+	for _, h := range heads {
+		if h.Province != code {
+			continue
+		}
+		d, err := head.Read(h.Envelope)
+		if err != nil {
+			return nil, err
+		}
+		return d, signed(code, d)
+	}
+	return nil, trust.Refuse(trust.UnknownProvince, "%s has no head of %s; ask a node that does", node, code)
+}

@@ -1,0 +1,45 @@
+package national
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// All nodes must report the same last head of a suspended province.
+func TestLastHeadIsAgreed(t *testing.T) {
+	w := consensustest.New()
+	p := w.Provinces[consensustest.Foreign]
+	p.NextList(nil)
+	at := func(h *head.Document) string {
+		answers := map[string]any{
+			"/v1/node": api.NodeState{Province: consensustest.Own, Provinces: []api.ProvinceState{
+				{Province: p.Code, Status: string(national.Suspended), Refused: []api.RefusedAnchor{}},
+			}},
+			"/v1/heads": []api.HeadState{{Province: p.Code, Envelope: h.Raw}},
+		}
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			_ = json.NewEncoder(w).Encode(answers[r.URL.Path])
+		}))
+		t.Cleanup(s.Close)
+		return s.URL
+	}
+	earlier, last := p.NextHead(consensustest.Start, nil), p.NextHead(consensustest.Start+1, nil)
+	f := &coordinator.Coordinator{Draft: coordinator.Draft{Provinces: w.National().Provinces}}
+	got, err := lastHead(t.Context(), f, []string{at(last), at(last)}, p.Code)
+	if want := (national.HeadRef{Session: 1, Sequence: 2, Digest: last.Digest}); err != nil || *got != want {
+		t.Errorf("lastHead(two that agree) = %v, %v, want %v", got, err, want)
+	}
+	_, err = lastHead(t.Context(), f, []string{at(last), at(earlier)}, p.Code)
+	if refusal, _ := trust.AsRefusal(err); refusal == nil || refusal.Code != trust.Contradiction {
+		t.Errorf("lastHead(two that differ) = %v, want %s", err, trust.Contradiction)
+	}
+}

@@ -1,0 +1,94 @@
+package operate
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/consensus/repair"
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/config"
+)
+
+type recoveredOutput struct {
+	Kept string `json:"kept"` // the original data directory
+	repair.Inspection
+}
+
+func clusterRecover() *cobra.Command {
+	var inspect bool
+	var how repair.RecoverOptions
+	c := cli.Command("recover --config FILE (--inspect | --lost ID,ID…)", cobra.NoArgs,
+		"After the permanent loss of a majority: inspect a stopped node, or continue with it alone")
+	c.Long = `Recovers a cluster that has permanently lost most of its nodes; see docs/operate/cluster.md. The node must be stopped.
+
+--inspect shows the end of the node's log. Choose the node with the highest term and, among those, the highest index.
+
+--lost names every other node and turns this node into a cluster of one. It works on a verified copy of the data directory and
+keeps the original. The lost ids cannot be reused, so add new nodes. The cluster starts in recovery: it accepts no events and
+signs nothing until it has asked the other provinces what it had published.`
+	c.Flags().BoolVar(&inspect, "inspect", false, "only show the end of the node's log and the members of its cluster")
+	c.Flags().StringSliceVar(&how.Lost, "lost", nil, "ids of all other nodes; none of them may return")
+	c.Flags().BoolVar(&how.NoOtherProvince, "no-other-province", false, "declare that no other province has data of this one, and do not ask them")
+	cli.ExactlyOne(c, "inspect", "lost")
+	return cli.WithStoppedNode(c, func(cfg *config.Config, _ []string) (err error) {
+		log := cli.CommandLog(c, slog.LevelError)
+		if inspect {
+			found, err := node.Inspect(cfg, log)
+			if err != nil {
+				return err
+			}
+			return cli.Emit(c, found, func(w io.Writer) { printInspection(w, found) })
+		}
+		out := recoveredOutput{Kept: cfg.DataDir + ".before-recover"}
+		if out.Inspection, err = node.Recover(c.Context(), cfg, how, log); err != nil {
+			return err
+		}
+		return cli.Emit(c, out, func(w io.Writer) {
+			fmt.Fprintf(w, "%s continues alone from entry %d of term %d; it is recovering until it has asked the other provinces\n", out.Node, out.LastIndex, out.LastTerm)
+			fmt.Fprintf(w, "start it with `hutong node --config %s`, then add nodes under new ids; the original data directory is %s\n", c.Flag("config").Value, out.Kept)
+		})
+	})
+}
+
+func printInspection(w io.Writer, f repair.Inspection) {
+	fmt.Fprintf(w, "%s: last entry is %d of term %d, newest snapshot %d, in %s\n", f.Node, f.LastIndex, f.LastTerm, f.Snapshot, f.DataDir)
+	var t cli.Table
+	t.Row("node", "vote", "address")
+	for _, m := range f.Members {
+		t.Row(m.ID, strconv.FormatBool(m.Voter), m.Address)
+	}
+	t.Print(w)
+}
+
+func clusterResync() *cobra.Command {
+	var from string
+	c := cli.Command("resync --config FILE [--from ID]", cobra.NoArgs, "Replace a stopped node's state with the majority's; the node keeps its vote")
+	c.Long = `Repairs a node that stopped with exit code 81 because its state diverged from the majority, or a cluster whose nodes
+disagree without a majority; see docs/operate/cluster.md. This node must be stopped and the others must be running. First install the
+version of hutong that they run. The command copies the state on which a majority of all voters agrees, or the state of the
+node named by --from. The node keeps its Raft log, its vote and its id.`
+	c.Flags().StringVar(&from, "from", "", "id of the node with the correct state, if no majority agrees")
+	return cli.WithStoppedNode(c, func(cfg *config.Config, _ []string) (err error) {
+		if len(cfg.Keys.Storage) == 0 { // otherwise cli.WithStoppedNode has asked
+			if err := cli.NodeGuard(c, cfg); err != nil {
+				return err
+			}
+		}
+		done, err := node.Resync(c.Context(), cfg, from, cli.CommandLog(c, slog.LevelError))
+		if err != nil {
+			return err
+		}
+		return cli.Emit(c, done, func(w io.Writer) {
+			if done.From == "" {
+				fmt.Fprintf(w, "%s agrees with the majority, nothing was replaced; start it with `hutong node --config %s`\n", done.Node, c.Flag("config").Value)
+				return
+			}
+			fmt.Fprintf(w, "%s has the state of %s, at entry %d; start it with `hutong node --config %s`\n", done.Node, done.From, done.Entry, c.Flag("config").Value)
+		})
+	})
+}

@@ -1,0 +1,51 @@
+package operate
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/consensus/members"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+)
+
+func clusterUpgrade() *cobra.Command {
+	var finalize bool
+	c := cli.Command("upgrade --node URL", cobra.NoArgs, "Show the progress of an upgrade, or finalize it")
+	c.Long = `Shows the cluster version in force and the newest one that each node supports. A new release keeps the old rules and data
+formats, so you can go back, until you run this command with --finalize. Take a backup first. See docs/operate/upgrades.md.`
+	c.Flags().BoolVar(&finalize, "finalize", false, "put the new cluster version in force; older releases cannot run afterwards")
+	return cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
+		v, err := n.Upgrade(c.Context(), token, finalize)
+		if err != nil {
+			return err
+		}
+		return cli.Emit(c, v, func(w io.Writer) { printVersions(w, v) })
+	})
+}
+
+func printVersions(w io.Writer, v api.Versions) {
+	fmt.Fprintf(w, "cluster version in force: %d\n", v.InForce)
+	for _, n := range v.Nodes {
+		if n.Newest > 0 {
+			fmt.Fprintf(w, "%s supports up to cluster version %d\n", n.ID, n.Newest)
+		}
+	}
+	if target, err := upgradeTarget(v); err != nil {
+		fmt.Fprintln(w, err)
+	} else if target > v.InForce {
+		fmt.Fprintf(w, "all nodes support cluster version %d; take a backup, then repeat this command with --finalize\n", target)
+	}
+}
+
+// upgradeTarget applies the cluster's own rule, members.Versions.Target, to a response.
+func upgradeTarget(v api.Versions) (uint64, error) {
+	own := members.Versions{InForce: v.InForce}
+	for _, n := range v.Nodes {
+		own.Nodes = append(own.Nodes, members.NodeVersion(n))
+	}
+	return own.Target()
+}

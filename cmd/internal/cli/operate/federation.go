@@ -1,0 +1,143 @@
+package operate
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+)
+
+// FederationCommand returns `hutong federation`.
+func FederationCommand() *cobra.Command {
+	return cli.Group("federation", "Show the state of other provinces, export evidence, and transfer data offline",
+		federationStatus(), federationEvidence(), federationExport(), federationImport())
+}
+
+func federationStatus() *cobra.Command {
+	c := cli.Command("status --node URL", cobra.NoArgs,
+		"Show each province's standing, age, lag, errors and rejected anchors; with an operator's token, also its peers")
+	node, tokenFile := cli.NodeFlag(c), cli.TokenFlag(c, cli.OperatorToken+", needed only to show peers")
+	return cli.Does(c, func([]string) error {
+		secret, err := cli.ReadToken(*tokenFile)
+		if err != nil && (*tokenFile != "" || os.Getenv(cli.TokenVariable) != "") {
+			return err
+		}
+		state, err := cli.CallNode(*node, func(n *client.Client) (api.FederationState, error) {
+			state, err := n.Federation(c.Context(), secret)
+			if p, ok := errors.AsType[*client.ProblemError](err); ok && secret == client.ByCertificate && (p.Code == "forbidden" || p.Code == "unknown-certificate") {
+				return n.Federation(c.Context(), "") // the certificate may only serve to connect
+			}
+			return state, err
+		})
+		if err != nil {
+			return err
+		}
+		return cli.Emit(c, state, func(w io.Writer) { printFederation(w, &state) })
+	})
+}
+
+func printFederation(w io.Writer, s *api.FederationState) {
+	if s.National == nil {
+		fmt.Fprintln(w, "no national list yet")
+		return
+	}
+	contested := ""
+	if s.Contested {
+		contested = ", CONTESTED until the keys that signed the fork are dropped"
+	}
+	fmt.Fprintf(w, "national list %d, %s, next update %s%s\n", s.National.Sequence, cli.Localize(w, s.National.Freshness), s.National.NextUpdate, contested)
+	for _, sequence := range s.Forks {
+		fmt.Fprintf(w, "the national list forked at number %d; `hutong federation evidence` saves the proof\n", sequence)
+	}
+	var t cli.Table
+	t.Row("province", "standing", "head", "age", "lag", "generation/size", "from")
+	for _, p := range s.Provinces {
+		t.Row(string(p.Province)+" "+cli.Cut(p.NameZH, 12), string(p.Standing), headOf(p.Session, p.Sequence), ageText(p.Sequence, p.AgeSeconds),
+			lagOf(&p), fmt.Sprintf("%d/%d", p.Log.Generation, p.Log.Size), sourceOf(p.Local, p.Source))
+	}
+	t.Print(w)
+	newest := uint64(s.Reads)
+	for _, p := range s.Provinces {
+		newest = max(newest, p.FormatVersion)
+	}
+	for _, p := range s.Provinces {
+		for _, line := range remarks(&p, newest) {
+			cli.Hanging(w, 2, string(p.Province)+": "+line)
+		}
+	}
+}
+
+// headOf formats a head as session.sequence.
+func headOf(session, sequence uint64) string {
+	if sequence == 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%d.%d", session, sequence)
+}
+
+func lagOf(p *api.FederationProvince) string {
+	if p.HeadLag == 0 {
+		return "0"
+	}
+	return fmt.Sprintf("%d heads, %d batches", p.HeadLag, p.LogLag)
+}
+
+// remarks returns the problems of a province that need an operator's attention.
+func remarks(p *api.FederationProvince, newest uint64) (lines []string) {
+	if p.FormatVersion > 0 && p.FormatVersion < newest {
+		lines = append(lines, fmt.Sprintf("not all of its nodes read format version %d, only up to %d; upgrade them before the national list requires it", newest, p.FormatVersion))
+	}
+	if p.Equivocation != "" {
+		lines = append(lines, "contradicts itself: "+p.Equivocation+"; `hutong federation evidence` exports the proof")
+	}
+	if p.Diverged {
+		lines = append(lines, "its log differs from the one in the national list; the coordinator must start a session from a log that the province has")
+	}
+	if p.Shrunk != "" {
+		lines = append(lines, "its trust list dropped earlier content: "+p.Shrunk)
+	}
+	if p.LogShrunk != "" {
+		lines = append(lines, "log-shrunk: "+p.LogShrunk)
+	}
+	for _, r := range p.Refused {
+		lines = append(lines, fmt.Sprintf("anchor %s is rejected: %s: %s", r.ID, r.Code, r.Detail))
+	}
+	for _, e := range p.Ending {
+		lines = append(lines, fmt.Sprintf("the certificate of anchor %s expires %s", e.ID, e.NotAfter))
+	}
+	for _, peer := range p.Peers {
+		switch {
+		case peer.Undialable:
+			lines = append(lines, fmt.Sprintf("peer %s has no address that can be dialed", peer.ID))
+		case !peer.Connected && peer.LastError != "":
+			lines = append(lines, fmt.Sprintf("peer %s is unreachable: %s", peer.ID, peer.LastError))
+		}
+	}
+	if p.LastError != "" {
+		lines = append(lines, fmt.Sprintf("last error (%s): %s", p.LastErrorAt, p.LastError))
+	}
+	return lines
+}
+
+// ageText formats the age of a head, with less precision for older heads.
+func ageText(sequence uint64, seconds int64) string {
+	age := time.Duration(seconds) * time.Second
+	switch {
+	case sequence == 0:
+		return "-"
+	case age < time.Hour:
+		return age.String()
+	case age < 100*time.Hour:
+		return strings.TrimSuffix(age.Truncate(time.Minute).String(), "0s")
+	}
+	return strconv.Itoa(int(age.Hours()/24)) + "d"
+}

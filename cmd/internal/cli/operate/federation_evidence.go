@@ -1,0 +1,134 @@
+package operate
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/trust"
+	proof "github.com/hutong-project/hutong/trust/registry/evidence"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+func federationEvidence() *cobra.Command {
+	var node, out string
+	c := cli.Command("evidence --node URL [--out FILE]", cobra.NoArgs, "Export the proofs that a province, or the coordinator, contradicted itself")
+	c.Flags().StringVar(&node, "node", "", "address of a node, such as http://127.0.0.1:8101")
+	c.Flags().StringVar(&out, "out", "", "file to write (default: standard output)")
+	c.AddCommand(federationEvidenceVerify())
+	cli.Require(c, "node")
+	return cli.Does(c, func([]string) error {
+		raw, err := cli.CallNode(node, func(n *client.Client) ([]byte, error) { return n.Raw(c.Context(), "/v1/federation/evidence") })
+		if err != nil {
+			return err
+		}
+		f, err := proof.Read(raw)
+		if err != nil {
+			return err
+		}
+		if out == "" {
+			_, err := fmt.Fprintf(c.OutOrStdout(), "%s\n", strings.TrimSpace(string(raw)))
+			return err
+		}
+		if err := keydir.Write(out, raw); err != nil {
+			return err
+		}
+		return cli.Emitf(c, evidenceOutput{File: out, Proofs: len(f.Proofs)},
+			"wrote %d proofs to %s; `hutong federation evidence verify` needs only a national list to check them\n", len(f.Proofs), out)
+	})
+}
+
+type evidenceOutput struct {
+	File   string `json:"file"`
+	Proofs int    `json:"proofs"`
+}
+
+type verifiedProof struct {
+	Kind     proof.Kind        `json:"kind"`
+	Province trust.Province    `json:"province,omitzero"`
+	Proved   bool              `json:"proved"`
+	Why      string            `json:"why,omitzero"`
+	Code     trust.RefusalCode `json:"code,omitzero"` // why the proof is invalid
+	Detail   string            `json:"detail,omitzero"`
+}
+
+type verifiedEvidence struct {
+	NationalList uint64          `json:"nationalList"`
+	Digest       trust.Digest    `json:"digest"`
+	Proofs       []verifiedProof `json:"proofs"`
+}
+
+func federationEvidenceVerify() *cobra.Command {
+	var list, pin string
+	c := cli.Command("verify FILE --national-list LIST.json", cobra.ExactArgs(1),
+		"Verify proofs of contradiction offline with the keys in a national list")
+	c.Flags().StringVar(&list, "national-list", "", "a national list that names the signing keys")
+	c.Flags().StringVar(&pin, "pin", "", "digest that this list must have (default: the digest is printed, for you to compare)")
+	cli.Require(c, "national-list")
+	return cli.Does(c, func(args []string) error {
+		f, err := keydir.Parse(args[0], proof.Read)
+		if err != nil {
+			return err
+		}
+		n, err := pinnedList(list, pin)
+		if err != nil {
+			return err
+		}
+		out := verifiedEvidence{NationalList: n.Sequence, Digest: n.Digest, Proofs: []verifiedProof{}}
+		var failed error
+		for _, p := range f.Proofs {
+			v := verifiedProof{Kind: p.Kind, Province: p.Province}
+			why, err := p.Check(n)
+			if r, refused := trust.AsRefusal(err); refused {
+				v.Code, v.Detail = r.Code, r.Detail
+				failed = cli.ResultError(cli.ExitRefused)
+			} else if err != nil {
+				return err
+			} else {
+				v.Proved, v.Why = true, why
+			}
+			out.Proofs = append(out.Proofs, v)
+		}
+		err = cli.Emit(c, out, func(w io.Writer) { printProofs(w, &out) })
+		return cmp.Or(err, failed)
+	})
+}
+
+// pinnedList reads a national list and checks its own threshold and, if pin is not empty, its digest.
+func pinnedList(file, pin string) (*national.Document, error) {
+	n, err := keydir.Parse(file, national.Read)
+	if err != nil {
+		return nil, err
+	}
+	want := n.Digest
+	if pin != "" {
+		if want, err = trust.ParseDigest(pin); err != nil {
+			return nil, fmt.Errorf("--pin: %w", err)
+		}
+	}
+	return n, n.CheckPinned(want)
+}
+
+func printProofs(w io.Writer, out *verifiedEvidence) {
+	fmt.Fprintf(w, "under national list %d, digest\n  %s\n", out.NationalList, out.Digest)
+	for i, p := range out.Proofs {
+		who := string(p.Province)
+		if who == "" {
+			who = "the coordinator"
+		}
+		if p.Proved {
+			cli.Hanging(w, 0, fmt.Sprintf("%d: PROVED, %s: %s", i+1, who, p.Why))
+		} else {
+			cli.Hanging(w, 0, fmt.Sprintf("%d: NOT PROVED, %s: %s: %s", i+1, who, p.Code, p.Detail))
+		}
+	}
+	if len(out.Proofs) == 0 {
+		fmt.Fprintln(w, "the file contains no proof")
+	}
+}

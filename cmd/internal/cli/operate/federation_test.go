@@ -1,0 +1,63 @@
+package operate
+
+import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli/clitest"
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	proof "github.com/hutong-project/hutong/trust/registry/evidence"
+	"github.com/hutong-project/hutong/trust/registry/head"
+)
+
+// A third party needs only a national list to verify proofs. An invalid proof is reported.
+func TestEvidenceIsVerifiedOffline(t *testing.T) {
+	w := consensustest.New()
+	p := w.Provinces[consensustest.Foreign]
+	p.NextList(nil)
+	first := p.NextHead(consensustest.Start+1, nil)
+	other := first.Head
+	other.Issued++
+	write := func(name string, raw []byte) string {
+		path := filepath.Join(t.TempDir(), name)
+		if err := os.WriteFile(path, raw, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	file := func(b []byte) string {
+		f := &proof.File{Version: 1, Proofs: []proof.Proof{{Kind: proof.Heads, Province: p.Code, A: first.Raw, B: b}}}
+		return write("evidence.json", consensustest.Must(f.Marshal()))
+	}
+	sign := func(h head.Head) []byte { return consensustest.Must(h.Sign(p.HeadKey())) }
+	list := write("national.json", w.National().Raw)
+	for _, test := range []struct {
+		name string
+		args []string
+		code int
+		want string
+	}{
+		{"proof", []string{file(sign(other))}, 0, "PROVED, 330000: two heads 1:"},
+		{"pinned", []string{file(sign(other)), "--pin", w.National().Digest.String()}, 0, "PROVED"},
+		{"no proof", []string{file(first.Raw)}, 1, "NOT PROVED, 330000: malformed: "},
+		{"forged", []string{file(consensustest.Must(other.Sign(consensustest.Key("thief"))))}, 1, "NOT PROVED, 330000: unknown-key: "},
+		{"another list than pinned", []string{file(sign(other)), "--pin", strings.Repeat("00", 32)}, 1, ""},
+		{"no file", []string{"nothing.json"}, 3, ""},
+	} {
+		var out, errs bytes.Buffer
+		args := append([]string{"federation", "evidence", "verify", "--national-list", list}, test.args...)
+		if got := clitest.Run(FederationCommand(), args, strings.NewReader(""), &out, &errs); got != test.code || !strings.Contains(out.String(), test.want) {
+			t.Errorf("%s: exit code %d with %q and %q, want %d with %q", test.name, got, out.String(), errs.String(), test.code, test.want)
+		}
+	}
+	var out, errs bytes.Buffer
+	clitest.Run(FederationCommand(), []string{"federation", "evidence", "verify", "--national-list", list, file(sign(other)), "-o", "json"}, strings.NewReader(""), &out, &errs)
+	var said verifiedEvidence
+	if err := json.Unmarshal(out.Bytes(), &said); err != nil || len(said.Proofs) != 1 || !said.Proofs[0].Proved {
+		t.Errorf("-o json = %q, %v, want one proof that holds", out.String(), err)
+	}
+}

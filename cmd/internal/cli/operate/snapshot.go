@@ -1,0 +1,193 @@
+package operate
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/backup"
+	"github.com/hutong-project/hutong/consensus/repair"
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
+	"github.com/hutong-project/hutong/trust/registry"
+)
+
+// SnapshotCommand returns `hutong snapshot`.
+func SnapshotCommand() *cobra.Command {
+	return cli.Group("snapshot", "Save, inspect and restore the state of a province's cluster",
+		snapshotSave(), snapshotInspect(), snapshotRestore())
+}
+
+type savedOutput struct {
+	File  string `json:"file"`
+	Bytes int64  `json:"bytes"`
+	backup.Label
+}
+
+func snapshotSave() *cobra.Command {
+	c := cli.Command("save --node URL FILE", cobra.ExactArgs(1), "Save the whole state of a node into a new file; an operator's token is needed")
+	return cli.WithNode(c, cli.OperatorToken, func(node *client.Client, token string, args []string) error {
+		label, size, err := backup.Save(store.Disk, args[0], func(w io.Writer) (int64, error) { return node.Snapshot(c.Context(), token, w) })
+		if err != nil {
+			return err
+		}
+		out := savedOutput{args[0], size, label}
+		return cli.Emitf(c, out, "%s: %d bytes, the state of %s at entry %d\n", out.File, out.Bytes, out.Province, out.Index)
+	})
+}
+
+type inspectOutput struct {
+	File          string `json:"file"`
+	FormatVersion int    `json:"formatVersion"`
+	backup.Label
+	National  uint64              `json:"nationalList"` // sequence; 0: none
+	Provinces []inspectedProvince `json:"provinces"`
+}
+
+type inspectedProvince struct {
+	Province trust.Province `json:"province"`
+	Local    bool           `json:"local"`
+	Session  uint64         `json:"session"`  // of the head; 0: none
+	Sequence uint64         `json:"sequence"` // of the head; 0: none
+	List     uint64         `json:"trustList"`
+	Log      uint64         `json:"log"` // leaves
+}
+
+func snapshotInspect() *cobra.Command {
+	c := cli.Command("inspect FILE", cobra.ExactArgs(1),
+		"Verify and summarize a snapshot offline; needs its size in temporary disk space")
+	file := c.Flags().String("config", "", "a node's configuration (YAML), for its storage keys")
+	return cli.Does(c, func(args []string) error {
+		keys, err := cli.StorageKeysOf(c, *file)
+		if err != nil {
+			return err
+		}
+		out, err := inspectSnapshot(args[0], keys)
+		if errors.Is(err, atrest.ErrKey) {
+			return fmt.Errorf("%w; name a configuration that has the key with --config", err)
+		}
+		if err != nil {
+			return err
+		}
+		return cli.Emit(c, out, func(w io.Writer) {
+			fmt.Fprintf(w, "%s: format %d, undamaged\n", out.File, out.FormatVersion)
+			if out.StorageKey != "" {
+				fmt.Fprintf(w, "encrypted with SM4-GCM under storage key %s, authentic\n", out.StorageKey)
+			}
+			fmt.Fprintf(w, "cluster %s of province %s, by node %s at %s\n", out.Cluster, out.Province, out.Node, out.Made)
+			fmt.Fprintf(w, "applied entry %d of term %d, national list %d\n", out.Index, out.Term, out.National)
+			var t cli.Table
+			t.Row("province", "session", "head", "list", "log")
+			for _, p := range out.Provinces {
+				t.Row(string(p.Province), strconv.FormatUint(p.Session, 10), strconv.FormatUint(p.Sequence, 10),
+					strconv.FormatUint(p.List, 10), strconv.FormatUint(p.Log, 10))
+			}
+			t.Print(w)
+		})
+	})
+}
+
+func inspectSnapshot(path string, keys *atrest.Keys) (out inspectOutput, err error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return out, fmt.Errorf("inspecting a snapshot: %w", err)
+	}
+	defer f.Close()
+	dir, err := os.MkdirTemp("", "hutong-snapshot-")
+	if err != nil {
+		return out, fmt.Errorf("inspecting a snapshot: %w", err)
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	label, view, err := backup.Inspect(f, store.Disk, dir, keys)
+	if err != nil {
+		return out, fmt.Errorf("inspecting %s: %w", path, err)
+	}
+	out = inspectOutput{File: path, FormatVersion: backup.Version, Label: label, Provinces: inspected(view)}
+	if view.National != nil {
+		out.National = view.National.Sequence
+	}
+	return out, nil
+}
+
+func inspected(v *registry.View) []inspectedProvince {
+	all := []inspectedProvince{}
+	for _, code := range v.Codes() {
+		p := v.Provinces[code]
+		line := inspectedProvince{Province: code, Local: p.Local, Log: p.Log.Size}
+		if p.Head != nil {
+			line.Session, line.Sequence = p.Head.Session, p.Head.Sequence
+		}
+		if p.List != nil {
+			line.List = p.List.Number
+		}
+		all = append(all, line)
+	}
+	return all
+}
+
+type restoredOutput struct {
+	File    string `json:"file"`
+	DataDir string `json:"dataDir"`
+	backup.Label
+}
+
+func snapshotRestore() *cobra.Command {
+	var how repair.RestoreOptions
+	var members []string
+	c := cli.Command("restore --config FILE SNAPSHOT", cobra.ExactArgs(1),
+		"Restore a stopped node's data directory from a snapshot; repeat for every node of the lost cluster")
+	c.Long = `Restores a stopped node's data directory from a snapshot; see docs/operate/backup.md. After the loss of a whole cluster, restore
+every node in the snapshot from the same file, then start the nodes. If some nodes are gone or have new addresses, list all
+nodes of the restored cluster with --members, identically on each node. The cluster starts in recovery: it accepts no events
+and signs nothing until it has fetched its published data from the other provinces.`
+	c.Flags().StringSliceVar(&members, "members", nil, "comma-separated nodes of the restored cluster, each ID=HOST:PORT, or ID to keep the address in the snapshot")
+	c.Flags().BoolVar(&how.Force, "force", false, "accept a backup of another cluster of the same province, or one that is older than the existing state")
+	c.Flags().BoolVar(&how.NoOtherProvince, "no-other-province", false, "declare that no other province has data of this one, and do not ask them")
+	c.Flags().BoolVar(&how.FromPlain, "from-plain", false, "accept unencrypted data, whose origin cannot be verified")
+	return cli.WithStoppedNode(c, func(cfg *config.Config, args []string) (err error) {
+		if how.Members, err = readMembers(members); err != nil {
+			return err
+		}
+		snapshot, err := os.Open(args[0])
+		if err != nil {
+			return fmt.Errorf("restoring a snapshot: %w", err)
+		}
+		defer snapshot.Close()
+		out := restoredOutput{File: args[0], DataDir: cfg.DataDir}
+		log := cli.CommandLog(c, slog.LevelWarn)
+		if out.Label, err = node.Restore(cfg, snapshot, how, log); err != nil {
+			return fmt.Errorf("restoring %s: %w", args[0], err)
+		}
+		return cli.Emitf(c, out, "%s has the state of %s as of %s, at entry %d; it is recovering until it has asked the other provinces\n",
+			out.DataDir, out.Province, out.Made, out.Index)
+	})
+}
+
+// readMembers parses --members.
+func readMembers(texts []string) (members []consensus.Member, err error) {
+	for _, text := range texts {
+		id, address, named := strings.Cut(text, "=")
+		if id == "" || named && address == "" {
+			return nil, fmt.Errorf("--members %.100q, want ID=HOST:PORT or ID", text)
+		}
+		if named {
+			if err := config.CheckAddress(address); err != nil {
+				return nil, fmt.Errorf("--members %.100q: %w", text, err)
+			}
+		}
+		members = append(members, consensus.Member{ID: id, Address: address})
+	}
+	return members, nil
+}

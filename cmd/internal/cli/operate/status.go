@@ -1,0 +1,209 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+type statusOutput struct {
+	Nodes []nodeStatus `json:"nodes"`
+}
+
+type nodeStatus struct {
+	Address string         `json:"address"`
+	Error   string         `json:"error,omitzero"` // the node did not respond
+	State   *api.NodeState `json:"state,omitzero"`
+}
+
+// StatusCommand returns `hutong status`.
+func StatusCommand() *cobra.Command {
+	var nodes []string
+	var wait time.Duration
+	var ready bool
+	c := cli.Command("status --node URL", cobra.NoArgs, "Show each node's view of the provinces and how fresh it is")
+	c.Flags().StringArrayVar(&nodes, "node", nil, "address of a node, such as http://127.0.0.1:8101; may be repeated")
+	c.Flags().DurationVar(&wait, "wait", 0, "maximum time to wait until each node knows its leader or, with --ready, is ready")
+	c.Flags().BoolVar(&ready, "ready", false, "show only the readiness checks; exit with 3 unless all nodes are ready")
+	cli.Require(c, "node")
+	return cli.Does(c, func([]string) error {
+		if ready {
+			return showReady(c, nodes, wait)
+		}
+		all, failed := pollNodes(c.Context(), nodes, wait, askStatus)
+		err := cli.Emit(c, statusOutput{all}, func(w io.Writer) {
+			for _, n := range all {
+				if n.State != nil {
+					printNode(w, n)
+				}
+			}
+		})
+		return cmp.Or(err, failed)
+	})
+}
+
+func printNode(w io.Writer, n nodeStatus) {
+	s := n.State
+	leader := "no leader"
+	switch {
+	case s.Leading:
+		leader = cli.Localize(w, "leading")
+	case s.Leader != "":
+		leader = "led by " + s.Leader
+	}
+	fmt.Fprintf(w, "%s: node %s of %s, %s, %d peers\n", n.Address, s.Node, s.Province, leader, s.Connected)
+	if s.Excluded != "" {
+		cli.Hanging(w, 2, "EXCLUDED by other nodes of its cluster: "+s.Excluded)
+	}
+	if s.Clock != "" {
+		cli.Hanging(w, 2, "CLOCK: "+s.Clock)
+	}
+	for _, warning := range s.Warnings {
+		cli.Hanging(w, 2, "WARNING: "+warning)
+	}
+	for _, m := range s.Missing {
+		cli.Hanging(w, 2, "MISSING: "+m.String())
+	}
+	if s.Recovering != "" {
+		cli.Hanging(w, 2, "RECOVERING, it accepts no events and signs nothing: "+s.Recovering)
+	}
+	if s.Split != "" {
+		cli.Hanging(w, 2, "SPLIT, it accepts no writes, signs nothing and verifies nothing: "+s.Split)
+	}
+	for _, d := range s.Deadlines {
+		if d.Due {
+			cli.Hanging(w, 2, "EXPIRES: "+d.Detail)
+		}
+	}
+	if s.National == nil {
+		fmt.Fprintln(w, "  no national list yet")
+		return
+	}
+	fmt.Fprintf(w, "  national list %d, %s, next update %s\n", s.National.Sequence, cli.Localize(w, s.National.Freshness), s.National.NextUpdate)
+	var t cli.Table
+	t.Row("  province", "state", "head", "age", "list", "anch", "log", "from")
+	for _, p := range s.Provinces {
+		t.Row("  "+string(p.Province)+" "+cli.Cut(p.NameZH, 12), stateOf(&p), strconv.FormatUint(p.Sequence, 10), ageText(p.Sequence, p.AgeSeconds),
+			strconv.FormatUint(p.List, 10), strconv.Itoa(p.Anchors), strconv.FormatUint(p.Log.Size, 10), sourceOf(p.Local, p.Source))
+	}
+	t.Print(w)
+	for _, p := range s.Provinces {
+		for _, r := range p.Refused {
+			cli.Hanging(w, 2, fmt.Sprintf("%s: anchor %s is rejected: %s: %s", p.Province, r.ID, r.Code, r.Detail))
+		}
+		if p.Evidence != "" {
+			cli.Hanging(w, 2, fmt.Sprintf("%s contradicts itself: %s", p.Province, p.Evidence))
+		}
+		if c := p.CatchUp; c != nil {
+			cli.Hanging(w, 2, fmt.Sprintf("%s: catching up, %d of %d leaves, %d per second from %d peers", p.Province, c.Have, c.Of, c.LeavesPerSecond, len(c.Sources)))
+		}
+		if p.Diverged {
+			cli.Hanging(w, 2, fmt.Sprintf("%s: its log differs from the one in the national list for session %d; the coordinator must start a session from a log that the province has", p.Province, p.Session))
+		}
+		if p.Shrunk != "" {
+			cli.Hanging(w, 2, fmt.Sprintf("%s: its trust list dropped earlier content: %s", p.Province, p.Shrunk))
+		}
+		if p.LastError != "" {
+			cli.Hanging(w, 2, fmt.Sprintf("%s: last error: %s", p.Province, p.LastError))
+		}
+	}
+}
+
+// stateOf returns the freshness of an admitted province, or else its status.
+func stateOf(p *api.ProvinceState) string {
+	if p.Status != string(national.Admitted) {
+		return p.Status
+	}
+	return p.Freshness
+}
+
+// sourceOf abbreviates the id of the peer that supplied the newest data.
+func sourceOf(local bool, source string) string {
+	switch {
+	case local:
+		return "own"
+	case source == "":
+		return "-"
+	}
+	return "…" + source[max(0, len(source)-5):]
+}
+
+// pollNodes calls ask for each node. It repeats the call every 100 ms until ask reports done or wait has elapsed for all nodes together.
+// It returns each node's last result and the first of their errors.
+func pollNodes[T any](ctx context.Context, nodes []string, wait time.Duration, ask func(context.Context, string) (T, bool, error)) (all []T, failed error) {
+	ctx, cancel := context.WithTimeout(ctx, wait+30*time.Second)
+	defer cancel()
+	deadline := time.Now().Add(wait)
+	for _, address := range nodes {
+		result, done, err := ask(ctx, address)
+		for !done && time.Now().Before(deadline) && ctx.Err() == nil {
+			select {
+			case <-ctx.Done():
+			case <-time.After(100 * time.Millisecond):
+			}
+			result, done, err = ask(ctx, address)
+		}
+		all, failed = append(all, result), cmp.Or(failed, err)
+	}
+	return all, failed
+}
+
+func askStatus(ctx context.Context, address string) (status nodeStatus, hasLeader bool, err error) {
+	state, err := cli.NodeState(ctx, address)
+	if err != nil {
+		return nodeStatus{Address: address, Error: err.Error()}, false, err
+	}
+	return nodeStatus{Address: address, State: &state}, state.Leader != "", nil
+}
+
+type readyOutput struct {
+	Nodes []nodeReady `json:"nodes"`
+}
+
+type nodeReady struct {
+	Address string   `json:"address"`
+	Ready   bool     `json:"ready"`
+	Checks  []string `json:"checks,omitzero"` // one line per check
+	Error   string   `json:"error,omitzero"`  // the node did not respond
+}
+
+// showReady prints each node's readiness checks. It succeeds only if all nodes are ready, so it can serve as a health check.
+func showReady(c *cobra.Command, nodes []string, wait time.Duration) error {
+	all, failed := pollNodes(c.Context(), nodes, wait, askReady)
+	err := cli.Emit(c, readyOutput{all}, func(w io.Writer) {
+		for _, n := range all {
+			if n.Error == "" {
+				fmt.Fprintf(w, "%s\n  %s\n", n.Address, strings.Join(n.Checks, "\n  "))
+			}
+		}
+	})
+	return cmp.Or(err, failed)
+}
+
+func askReady(ctx context.Context, address string) (nodeReady, bool, error) {
+	out := nodeReady{Address: address}
+	text, err := cli.CallNode(address, func(n *client.Client) (text string, err error) {
+		out.Ready, text, err = n.Ready(ctx)
+		return strings.TrimSpace(text), err
+	})
+	if text != "" {
+		out.Checks = strings.Split(text, "\n")
+	}
+	if err != nil {
+		out.Ready, out.Error = false, err.Error()
+	} else if !out.Ready {
+		err = fmt.Errorf("a node is not ready: %s", address)
+	}
+	return out, out.Ready, err
+}

@@ -1,0 +1,213 @@
+package province
+
+import (
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+type anchorOutput struct {
+	ID        string      `json:"id"`
+	Name      string      `json:"name"`
+	Authority string      `json:"authority"`
+	Types     []string    `json:"types"`
+	Formats   []string    `json:"formats"`
+	Status    list.Status `json:"status"`
+	Since     trust.Time  `json:"since"`
+	Reason    string      `json:"reason,omitzero"`
+	// StatusKeys are the keys of a withdrawn anchor that stay valid.
+	StatusKeys []trust.KeyID `json:"statusKeys,omitzero"`
+}
+
+func emitAnchor(c *cobra.Command, x *list.Anchor) error {
+	out := anchorOutput{x.ID, x.Name, x.Authority, x.CredentialTypes, x.Formats, x.Status, x.Since, x.Reason, nil}
+	for _, k := range x.StatusKeys {
+		if x.Status == list.Withdrawn && k.Until == nil {
+			out.StatusKeys = append(out.StatusKeys, k.Key.ID())
+		}
+	}
+	return cli.Emit(c, out, func(w io.Writer) {
+		fmt.Fprintf(w, "%s %s (%s) is %s since %s in the draft\n", out.ID, out.Name, out.Authority, out.Status, out.Since)
+		for _, t := range out.Types {
+			fmt.Fprintf(w, "  may issue %s\n", t)
+		}
+		for _, id := range out.StatusKeys {
+			fmt.Fprintf(w, "  its status key %s stays valid for revocations; if it was also stolen, close it with `hutong province status-key close`\n", id.Short())
+		}
+		fmt.Fprintln(w, "Sign the list and publish it to put this into force.")
+	})
+}
+
+func provinceAnchorAdd() *cobra.Command {
+	var g province.AnchorGrant
+	c := cli.Command("add --dir DIR ISSUER.json (--type CODE | --role ROLE)", cobra.ExactArgs(1),
+		"Issue an authority's certificate and grant it credential types in the draft")
+	c.Flags().StringArrayVar(&g.Types, "type", nil, "credential type that the authority may issue; may be repeated")
+	c.Flags().StringArrayVar(&g.Formats, "format", []string{"HT1"}, "format that it may issue in: HT1, HC1, OFD or sd-jwt; may be repeated")
+	roleFlag(c, &g.Roles)
+	cli.ParsedFlag(c, &g.Signer, signerKind, "signer", "self", "signer of its status batches: self, or operator if it cannot sign")
+	cli.ParsedFlag(c, &g.Coverage, coverageKind, "coverage", "log", "log: all its status changes reach the status log; none: they do not")
+	cli.TimeFlag(c, &g.Since, "since", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
+	c.Flags().BoolVar(&g.Force, "force", false, "list it even if the national list does not grant the types; nodes will reject it")
+	c.MarkFlagsOneRequired("type", "role")
+	return cli.ProvinceDir.WithKeys(c, func(p *province.Province, guard keyfile.Guard, args []string) error {
+		request, err := keydir.Read(args[0])
+		if err != nil {
+			return err
+		}
+		x, err := p.List.AddAnchor(request, g, guard, cli.Now())
+		if err != nil {
+			return err
+		}
+		return emitAnchor(c, x)
+	})
+}
+
+func provinceAnchorChange() *cobra.Command {
+	var lists, listKeys []string
+	var t province.AnchorTerms
+	c := cli.Command("change --dir DIR ID", cobra.ExactArgs(1),
+		"Change an anchor's types, formats, name, status signer, coverage or status lists in the draft")
+	c.Flags().StringArrayVar(&t.AddTypes, "add-type", nil, "credential type to grant; may be repeated")
+	c.Flags().StringArrayVar(&t.DropTypes, "drop-type", nil, "credential type that was listed by mistake; may be repeated")
+	c.Flags().StringArrayVar(&t.AddFormats, "add-format", nil, "format to grant: HT1, HC1, OFD or sd-jwt; may be repeated")
+	c.Flags().StringArrayVar(&t.DropFormats, "drop-format", nil, "format that was listed by mistake; may be repeated")
+	c.Flags().StringVar(&t.Name, "name", "", "display name")
+	cli.ParsedFlag(c, &t.Signer, signerKind, "signer", "", "operator: the cluster may sign its status changes, too")
+	cli.ParsedFlag(c, &t.Coverage, coverageKind, "coverage", "", "log: from now on all its status changes reach the status log; none: they do not")
+	c.Flags().BoolVar(&t.Force, "force", false, "add types that nodes will reject or that look misspelt")
+	c.Flags().StringArrayVar(&lists, "add-status-list", nil, "https address of a Token Status List that its credentials name; may be repeated")
+	c.Flags().StringArrayVar(&listKeys, "status-list-key", nil, "file with a public key or certificate that signs the added lists (default: the anchor's own); may be repeated")
+	c.Flags().StringArrayVar(&t.DropLists, "drop-status-list", nil, "address of a status list that the credentials no longer name; may be repeated")
+	c.MarkFlagsOneRequired("add-type", "drop-type", "add-format", "drop-format", "name", "signer", "coverage", "add-status-list", "drop-status-list")
+	return cli.ProvinceDir.With(c, func(p *province.Province, args []string) error {
+		var err error
+		if t.AddLists, err = readStatusLists(lists, listKeys); err != nil {
+			return err
+		}
+		x, changes, err := p.List.ChangeTerms(args[0], t, cli.Now())
+		if err != nil {
+			return err
+		}
+		cli.PrintChanges(cli.PreviewWriter(c), "In the draft:", changes)
+		return emitAnchor(c, x)
+	})
+}
+
+// readStatusLists returns the lists at these addresses, each signed by one of the keys in files.
+func readStatusLists(addresses, files []string) (lists []list.StatusList, err error) {
+	if len(files) > 0 && len(addresses) == 0 {
+		return nil, errors.New("--status-list-key requires the address of a status list")
+	}
+	var keys [][]byte
+	for _, file := range files {
+		key, err := keydir.Parse(file, publicKey)
+		if err != nil {
+			return nil, err
+		}
+		keys = append(keys, key)
+	}
+	for _, address := range addresses {
+		lists = append(lists, list.StatusList{URI: address, Keys: keys})
+	}
+	return lists, nil
+}
+
+// publicKey returns the SubjectPublicKeyInfo, in DER, of a public key in PEM or of the first certificate in a file.
+func publicKey(data []byte) ([]byte, error) {
+	if block, _ := pem.Decode(data); block != nil && block.Type == "PUBLIC KEY" {
+		if !certs.UsableKey(block.Bytes) {
+			return nil, errors.New("unsupported public key, want SM2, P-256, or RSA with 2,048 to 8,192 bits")
+		}
+		return block.Bytes, nil
+	}
+	certificates, err := certs.ParseFile(data)
+	if err != nil {
+		return nil, fmt.Errorf("neither a public key in PEM nor a certificate: %w", err)
+	}
+	return certificates[0].RawSPKI, nil
+}
+
+func provinceAnchorStatus(verb, short string, status list.Status) *cobra.Command {
+	change := province.AnchorChange{Status: status}
+	c := cli.Command(verb+" --dir DIR ID", cobra.ExactArgs(1), short)
+	c.Flags().StringVar(&change.Reason, "reason", "", "the reason, as free text")
+	cli.TimeFlag(c, &change.Since, "since", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
+	if status != list.Granted {
+		cli.Require(c, "reason")
+	}
+	if status == list.Withdrawn {
+		cli.TimeFlag(c, &change.CompromisedSince, "compromised-since", "time at which the key was stolen")
+		c.Flags().Uint64Var(&change.LastTrustedIndex, "last-trusted", 0, "with --compromised-since: the last status log position before the theft")
+	}
+	return cli.ProvinceDir.With(c, func(p *province.Province, args []string) error {
+		if c.Flags().Changed("compromised-since") != c.Flags().Changed("last-trusted") {
+			return errors.New("--compromised-since and --last-trusted must be used together: a thief can forge dates, so the log position decides")
+		}
+		x, err := p.List.ChangeAnchor(args[0], change, cli.Now())
+		if err != nil {
+			return err
+		}
+		return emitAnchor(c, x)
+	})
+}
+
+var (
+	signerKind   = cli.OneOf(list.SignerSelf, list.SignerOperator)
+	coverageKind = cli.OneOf(list.CoverageLog, list.CoverageNone)
+)
+
+func roleFlag(c *cobra.Command, roles *[]list.Role) {
+	c.Flags().Func("role", "role of the authority: issuer (default), sealMaker (of electronic seals) or timeStamp, which may be combined; or copyMaker (seals only copies, in OFD)", func(text string) error {
+		role, err := cli.OneOf(list.RoleIssuer, list.RoleCopyMaker, list.RoleSealMaker, list.RoleTimeStamp)(text)
+		*roles = append(*roles, role)
+		return err
+	})
+}
+
+func provinceAnchorImport() *cobra.Command {
+	var lists, listKeys []string
+	var i province.ImportedAnchor
+	c := cli.Command("import --dir DIR CERT.pem (--request ISSUER.json | --id ID --name NAME --authority CODE) [--type TYPE | --role ROLE] --format FORMAT", cobra.ExactArgs(1),
+		"Add an existing certificate from a licensed CA or a partner to the draft")
+	cli.ParsedFlag(c, &i.Request, keydir.Read, "request", "", "the authority's issuer.json, with its id, name, code and status key")
+	cli.ParsedFlag(c, &i.Signer, signerKind, "signer", "self", "signer of its status batches: self (the key in --request) or operator")
+	cli.ParsedFlag(c, &i.Coverage, coverageKind, "coverage", "none", "log: all its status changes reach the status log; none: they do not")
+	c.Flags().StringVar(&i.ID, "id", "", "id of the anchor, which is never reused: a-z, 0-9, dot and hyphen")
+	c.Flags().StringVar(&i.Name, "name", "", "display name of the issuer")
+	c.Flags().StringVar(&i.Authority, "authority", "", "the issuer's code: 统一社会信用代码, or a partner's own")
+	c.Flags().StringArrayVar(&i.Types, "type", nil, "credential type that it may issue; may be repeated (default: those that the certificate itself names)")
+	roleFlag(c, &i.Roles)
+	c.Flags().StringArrayVar(&i.Formats, "format", nil, "format that it may issue in, such as HC1; may be repeated")
+	c.Flags().StringArrayVar(&i.Subjects, "subject", nil, "CA only: organisation code, or SM3 of the subject name, of an end entity that it vouches for; may be repeated")
+	c.Flags().StringArrayVar(&lists, "status-list", nil, "https address of a Token Status List that its credentials name; may be repeated")
+	c.Flags().StringArrayVar(&listKeys, "status-list-key", nil, "file with a public key or certificate that signs these lists (default: the certificate itself); may be repeated")
+	cli.TimeFlag(c, &i.Since, "since", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
+	c.Flags().BoolVar(&i.Force, "force", false, "list it even if every node will reject it")
+	cli.Require(c, "format")
+	return cli.ProvinceDir.With(c, func(p *province.Province, args []string) error {
+		certificate, err := keydir.Read(args[0])
+		if err != nil {
+			return err
+		}
+		if i.Lists, err = readStatusLists(lists, listKeys); err != nil {
+			return err
+		}
+		x, err := p.List.ImportAnchor(certificate, i, cli.Now())
+		if err != nil {
+			return err
+		}
+		return emitAnchor(c, x)
+	})
+}

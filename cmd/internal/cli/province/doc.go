@@ -1,0 +1,2 @@
+// Package province has `hutong province`, the commands that change a province's key directory. The work is done by ceremony/province.
+package province

@@ -1,0 +1,93 @@
+package province
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+type keyChangeOutput struct {
+	Role    national.Role `json:"role"`
+	ID      trust.KeyID   `json:"id"`
+	File    string        `json:"file,omitzero"` // of a new key
+	Request trust.Digest  `json:"request"`       // digest of the new request
+}
+
+func provinceKeyChange(use, short string, add bool) *cobra.Command {
+	var role string
+	change := province.KeyChange{Add: add}
+	c := cli.Command(use, cobra.NoArgs, short)
+	c.Flags().StringVar(&role, "role", "", "list or head")
+	c.Flags().IntVar(&change.ListThreshold, "list-threshold", 0, "number of list keys that must sign from then on (default: unchanged)")
+	cli.Require(c, "role")
+	if !add {
+		c.Flags().StringVar(&change.Drop, "id", "", "id of the key, or a prefix of at least 8 digits")
+		c.Flags().BoolVar(&change.Stolen, "stolen", false, "drop the key even though that invalidates the published trust list")
+		cli.Require(c, "id")
+	}
+	return cli.ProvinceDir.WithKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) error {
+		var err error
+		if change.Role, err = cli.OneOf(national.RoleList, national.RoleHead)(role); err != nil {
+			return fmt.Errorf("--role %.20q: %w", role, err)
+		}
+		done, err := p.ChangeKeys(change, guard)
+		if err != nil {
+			return err
+		}
+		out := keyChangeOutput{change.Role, done.ID, done.File, done.Digest}
+		return cli.Emit(c, out, func(w io.Writer) {
+			if add {
+				fmt.Fprintf(w, "%s key %s in %s\n", out.Role, out.ID.Short(), out.File)
+			} else {
+				fmt.Fprintf(w, "%s key %s is dropped from the request\n", out.Role, out.ID.Short())
+			}
+			fmt.Fprintf(w, "request digest\n  %s\n", out.Request)
+			fmt.Fprintf(w, "Send %s to the national coordinator; the change takes effect with a new national list.\n", done.Request)
+			fmt.Fprintln(w, "When that list is published, import it with `hutong province nodes`.")
+			if add && change.Role == national.RoleHead {
+				fmt.Fprintf(w, "Before that, add %s to keys.head of every node and restart the nodes one by one.\n", out.File)
+			}
+		})
+	})
+}
+
+func provinceSubjectKeyAdd() *cobra.Command {
+	c := cli.Command("add --dir DIR", cobra.NoArgs,
+		"Generate the first or next subject key and make it current in the draft")
+	return cli.ProvinceDir.WithKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) error {
+		out, err := p.AddSubjectKey(guard, cli.Now())
+		if err != nil {
+			return err
+		}
+		return cli.Emit(c, out, func(w io.Writer) {
+			fmt.Fprintf(w, "subject key %s in %s\n", out.Digest.Short(), out.File)
+			fmt.Fprintf(w, "Add it to keys.subject of every node, keep the earlier keys there, and restart the nodes one by one;\n")
+			fmt.Fprintf(w, "then sign and publish the trust list. Configurations written by `hutong province nodes` from now on name it.\n")
+		})
+	})
+}
+
+func provinceEncryptionKeyAdd() *cobra.Command {
+	c := cli.Command("add --dir DIR", cobra.NoArgs, "Generate the first or next encryption key and put it in the draft")
+	return cli.ProvinceDir.WithKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) error {
+		out, err := p.AddEncryptionKey(guard, cli.Now())
+		if err != nil {
+			return err
+		}
+		return cli.Emit(c, out, func(w io.Writer) {
+			fmt.Fprintf(w, "encryption key %s in %s\n", out.ID.Short(), out.File)
+			for _, file := range out.Configs {
+				fmt.Fprintf(w, "changed keys.encryption in %s\n", file)
+			}
+			fmt.Fprintln(w, "Copy the key and the configurations to your own nodes or gateway, never to a host, and restart them one by one;")
+			fmt.Fprintln(w, "then sign and publish the trust list.")
+		})
+	})
+}

@@ -1,0 +1,30 @@
+package province
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+)
+
+func provinceSecretAdd() *cobra.Command {
+	c := cli.Command("add --dir DIR", cobra.NoArgs, "Generate the next cluster secret and put it in the configurations")
+	return cli.ProvinceDir.WithKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) error {
+		out, err := p.Cluster.AddSecret(guard)
+		if err != nil {
+			return err
+		}
+		return cli.Emit(c, out, func(w io.Writer) {
+			fmt.Fprintf(w, "cluster secret in %s\n", out.File)
+			for _, file := range out.Configs {
+				fmt.Fprintf(w, "changed keys.secret in %s\n", file)
+			}
+			fmt.Fprintln(w, "Copy the key and the configurations to the nodes, and restart them one by one.")
+			fmt.Fprintln(w, "That ends all console sessions, holders' codes and download links.")
+		})
+	})
+}

@@ -1,0 +1,33 @@
+package province
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+)
+
+func provinceStorageKeyAdd() *cobra.Command {
+	c := cli.Command("add --dir DIR", cobra.NoArgs, "Generate the first or next storage key and put it in the configurations")
+	return cli.ProvinceDir.WithKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) error {
+		out, err := p.AddStorageKey(guard)
+		if err != nil {
+			return err
+		}
+		return cli.Emit(c, out, func(w io.Writer) {
+			fmt.Fprintf(w, "storage key %s in %s\n", out.ID.String()[:16], out.File)
+			for _, file := range out.Configs {
+				fmt.Fprintf(w, "changed keys.storage in %s\n", file)
+			}
+			fmt.Fprintln(w, "Keep a copy of the key apart from the backups: they cannot be restored without it.")
+			fmt.Fprintln(w, "Copy the key and the configurations to the nodes, and restart them one by one.")
+			if out.First {
+				fmt.Fprintln(w, "If a node already has data, run `hutong storage encrypt --from-plain` while it is stopped.")
+			}
+		})
+	})
+}

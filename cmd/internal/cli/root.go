@@ -1,0 +1,58 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/help"
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// Run runs one command line and returns the exit code.
+func Run(root *cobra.Command, args []string, in io.Reader, out, errs io.Writer) int {
+	// The handler is installed first and never removed, so that a signal during shutdown cannot change the exit code.
+	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	root.SetArgs(args)
+	root.SetIn(in)
+	root.SetOut(out)
+	root.SetErr(errs)
+	err := root.ExecuteContext(ctx)
+	if text := Message(err); text != "" {
+		fmt.Fprintln(errs, "hutong:", Localize(Stderr(root), text))
+	}
+	return ExitCode(err)
+}
+
+// Root returns the command hutong, with the flags that all commands share.
+func Root(commands ...*cobra.Command) *cobra.Command {
+	cobra.EnableCommandSorting = false // the lists are in the order of use
+	root := Group("hutong", "Verify electronic credentials of every province, and run a province's node", commands...)
+	caFlag(root)
+	help.Install(root)
+	root.SilenceErrors, root.SilenceUsage = true, true
+	flags := root.PersistentFlags()
+	output := flags.StringP("output", "o", "table", "table or json (one object on standard output)")
+	flags.String("passphrase-file", "", "file with the passphrase of the keys (default: $"+keyfile.PassphraseVariable+", or a prompt)")
+	flags.Func("key-holder", "the `socket` of a key holder that makes and uses the keys (default: $"+keyfile.HolderVariable+")",
+		func(socket string) error { return os.Setenv(keyfile.HolderVariable, socket) })
+	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
+		nodeclient.SetGuard(func() (keyfile.Guard, error) { return ReadGuard(c) })
+		if *output != "table" && *output != "json" {
+			return fmt.Errorf("-o %.20q, want table or json", *output)
+		}
+		return defaultNode(c)
+	}
+	return root
+}
+
+// Now returns the current time.
+func Now() trust.Time { return trust.TimeOf(time.Now()) }

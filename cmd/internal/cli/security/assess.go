@@ -1,0 +1,110 @@
+package security
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/assess"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/ops/auditlog"
+	"github.com/hutong-project/hutong/node/ops/release"
+)
+
+// AssessCommand returns `hutong assess`.
+func AssessCommand() *cobra.Command {
+	var o assess.Options
+	c := cli.Command("assess --out DIR [--config FILE]", cobra.NoArgs, "Collect evidence for the cryptography assessment (GB/T 39786, level 3)")
+	c.Long = `Checks a running node and writes report.html and report.json, in Chinese. Run it on the node's machine, as the node's user.
+
+The exit code is 1 if it finds a gap, and otherwise 2 if a check could not run. Even 0 does not mean that the assessment is passed.`
+	out := cli.RequiredFlag(c, "out", "directory to create")
+	file := c.Flags().String("config", cli.InstalledConfig, "the node's configuration (YAML)")
+	c.Flags().StringVar(&o.Capture, "capture", "", "pcap or pcapng file of the node's traffic; needs tshark")
+	trusted := c.Flags().String("audit-trust", "", "the auditor's copy of audit-keys.pem")
+	checkpoint := c.Flags().String("audit-checkpoint", "", "a checkpoint of the audit log that the auditor has kept")
+	c.Flags().StringVar(&o.Release, "release", "", "directory with the signed checksums of this program's release")
+	releaseKey := c.Flags().String("release-key", "", "the publisher's public key, obtained separately from the release")
+	c.MarkFlagsRequiredTogether("release", "release-key")
+	return cli.Does(c, func([]string) error {
+		cfg, err := config.LoadChecked(*file)
+		if err == nil && cli.PassphraseFile(c) != "" {
+			err = cli.NodeGuard(c, cfg)
+		}
+		if err == nil {
+			err = readAssessorFiles(&o, *trusted, *checkpoint, *releaseKey)
+		}
+		if err != nil {
+			return err
+		}
+		o.Client = nodeclient.Config()
+		report, err := assess.Collect(c.Context(), cfg, o)
+		if err == nil {
+			err = writeAssessment(*out, report)
+		}
+		if err == nil {
+			err = cli.Emit(c, report, func(w io.Writer) { printAssessment(w, *out, report) })
+		}
+		switch {
+		case err != nil:
+			return err
+		case len(report.With(assess.Gap)) > 0:
+			return cli.ResultError(cli.ExitRefused)
+		case len(report.With(assess.NotChecked)) > 0:
+			return cli.ResultError(cli.ExitIndeterminate)
+		}
+		return nil
+	})
+}
+
+func readAssessorFiles(o *assess.Options, trusted, checkpoint, releaseKey string) (err error) {
+	o.Program, err = os.Executable()
+	if err == nil && trusted != "" {
+		o.AuditKeys, err = auditlog.ReadKeys(trusted)
+	}
+	if err == nil && checkpoint != "" {
+		o.Checkpoints = make([]auditlog.Witness, 1)
+		o.Checkpoints[0], err = auditlog.ReadCheckpoint(checkpoint)
+	}
+	if err == nil && releaseKey != "" {
+		o.ReleaseKey, err = keydir.Parse(releaseKey, release.ParseKey)
+	}
+	return err
+}
+
+func writeAssessment(dir string, r *assess.Report) error {
+	var page bytes.Buffer
+	data, err := json.MarshalIndent(r, "", "  ")
+	if err := cmp.Or(err, r.WriteHTML(&page), keydir.Create(dir)); err != nil {
+		return err
+	}
+	return cmp.Or(keyfile.Write(filepath.Join(dir, "report.html"), page.Bytes()), keyfile.Write(filepath.Join(dir, "report.json"), append(data, '\n')))
+}
+
+func printAssessment(w io.Writer, dir string, r *assess.Report) {
+	gaps, skipped := r.With(assess.Gap), r.With(assess.NotChecked)
+	for _, check := range gaps {
+		if check.HighRisk {
+			fmt.Fprintf(w, "high-risk gap [%s]\n", check.ID)
+		} else {
+			fmt.Fprintf(w, "gap [%s]\n", check.ID)
+		}
+		fmt.Fprintf(cli.Verbatim(w), "  %s\n  → %s\n", check.Detail, check.Remedy)
+	}
+	for _, check := range skipped {
+		fmt.Fprintf(w, "not checked [%s]\n", check.ID)
+		fmt.Fprintf(cli.Verbatim(w), "  %s\n", check.Detail)
+	}
+	fmt.Fprintf(w, "\ngaps: %d, not checked: %d, observed: %d. This is evidence, not a verdict.\n", len(gaps), len(skipped), len(r.With(assess.Observed)))
+	fmt.Fprintf(w, "wrote %s\nwrote %s\n", filepath.Join(dir, "report.html"), filepath.Join(dir, "report.json"))
+}

@@ -1,0 +1,217 @@
+package security
+
+import (
+	"bufio"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/ops/auditlog"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// AuditCommand returns `hutong audit`.
+func AuditCommand() *cobra.Command {
+	return cli.Group("audit", "Verify and read a node's audit log", auditVerify(), auditExport(), auditCheckpoint())
+}
+
+// withAuditLog adds the flags that name a log, its keys and its witnesses.
+func withAuditLog(c *cobra.Command, action func(auditlog.Check) error) *cobra.Command {
+	trusted := cli.RequiredFlag(c, "trust", "the province's audit-keys.pem; do not take it from the node")
+	file := c.Flags().String("config", "", "the node's configuration; its checkpoint file and key holder are the witnesses")
+	dir := c.Flags().String("log", "", "directory with a copy of the audit log, in place of --config")
+	checkpoints := c.Flags().StringArray("checkpoint", nil, "file with a checkpoint that the log must reach; repeatable")
+	return cli.Does(c, func([]string) error {
+		if (*file == "") == (*dir == "") {
+			return errors.New("give exactly one of --config and --log")
+		}
+		keys, err := auditlog.ReadKeys(*trusted)
+		if err != nil {
+			return err
+		}
+		check := auditlog.Check{Dir: *dir, Keys: keys, Now: cli.Now()}
+		if *file != "" {
+			cfg, err := config.LoadChecked(*file)
+			if err != nil {
+				return err
+			}
+			if check, err = node.AuditCheck(cfg, keys); err != nil {
+				return err
+			}
+		}
+		for _, path := range *checkpoints {
+			w, err := auditlog.ReadCheckpoint(path)
+			if err == nil {
+				err = check.Add(w)
+			}
+			if err != nil {
+				return fmt.Errorf("reading %s: %w", path, err)
+			}
+		}
+		return action(check)
+	})
+}
+
+func auditVerify() *cobra.Command {
+	c := cli.Command("verify --trust FILE (--config FILE | --log DIR)", cobra.NoArgs, "Check that an audit log is complete and unchanged")
+	return withAuditLog(c, func(check auditlog.Check) error {
+		r, err := auditlog.Verify(check)
+		if err != nil {
+			return err
+		}
+		if err := cli.Emit(c, r, func(w io.Writer) { printAuditReport(w, r) }); err != nil {
+			return err
+		}
+		return auditResult(r)
+	})
+}
+
+func auditResult(r *auditlog.Report) error {
+	if err := r.Err(); err != nil || r.Proven() {
+		return err
+	}
+	return cli.ResultError(cli.ExitIndeterminate)
+}
+
+func printAuditReport(w io.Writer, r *auditlog.Report) {
+	fmt.Fprintf(w, "audit log %s: lines %d to %d, %d entries, %d segments\n", r.Log, r.Lines.From, r.Lines.To, r.Entries, r.Segments)
+	if r.Findings != nil {
+		return
+	}
+	for _, crash := range r.Crashes {
+		fmt.Fprintf(w, "crash: the node did not stop in order before line %d\n", crash.Line)
+	}
+	for _, span := range r.Unsigned {
+		fmt.Fprintf(w, "unsigned: no seal vouches for lines %d to %d\n", span.From, span.To)
+	}
+	if r.Torn > 0 {
+		fmt.Fprintf(w, "unsigned: the last %d bytes are an incomplete write\n", r.Torn)
+	}
+	if r.Witnessed == 0 {
+		fmt.Fprintln(w, "no witness: a missing end would go unnoticed; give a recent --checkpoint")
+	} else if r.Proven() {
+		fmt.Fprintf(w, "intact; a witness confirms it up to line %d\n", r.Witnessed)
+	}
+}
+
+// An auditFilter selects entries. Its zero value selects all.
+type auditFilter struct {
+	who, identifier, handle string
+	subjectKeys, about      []string
+}
+
+// resolve adds each name of the credential to about.
+func (f *auditFilter) resolve(guard keyfile.Guard) error {
+	for i, item := range f.about {
+		kind, value, _ := strings.Cut(item, ":")
+		f.about[i] = auditlog.Item(kind, value)
+	}
+	add := func(s trust.Subject) { f.about = append(f.about, "subject:"+hex.EncodeToString(s[:])) }
+	if f.handle != "" {
+		handle, err := hex.DecodeString(f.handle)
+		if err != nil || len(handle) != statuslog.HandleSize {
+			return errors.New("handle: want 32 hexadecimal digits")
+		}
+		add(statuslog.HandleSubject(handle))
+	}
+	if f.identifier == "" {
+		return nil
+	}
+	f.about = append(f.about, auditlog.Item("identifier", f.identifier))
+	for _, path := range f.subjectKeys {
+		key, err := keyfile.LoadSubjectKey(path, guard)
+		if err != nil {
+			return err
+		}
+		add(key.Subject(f.identifier))
+	}
+	return nil
+}
+
+func (f *auditFilter) selects(e *auditlog.Entry) bool {
+	concerns := func(item string) bool { return slices.Contains(e.About, item) }
+	return (f.who == "" || f.who == e.Who) && (len(f.about) == 0 || slices.ContainsFunc(f.about, concerns))
+}
+
+func auditExport() *cobra.Command {
+	var f auditFilter
+	c := cli.Command("export --trust FILE --key FILE (--config FILE | --log DIR)", cobra.NoArgs, "Verify an audit log and print its entries as lines of JSON")
+	files := c.Flags().StringArray("key", nil, "the auditor's key, such as keys/auditor.pem; repeatable")
+	cli.Require(c, "key")
+	c.Flags().StringVar(&f.who, "who", "", "only the entries of this principal")
+	c.Flags().StringVar(&f.identifier, "identifier", "", "only the entries about the credential with this identifier")
+	c.Flags().StringArrayVar(&f.subjectKeys, "subject-key", nil, "subject key file, so that --identifier also finds status changes; repeatable")
+	c.Flags().StringVar(&f.handle, "handle", "", "only the entries about the credential with this handle")
+	c.Flags().StringArrayVar(&f.about, "about", nil, "only the entries with this item, such as holder:NUMBER; repeatable")
+	return withAuditLog(c, func(check auditlog.Check) error {
+		guard, err := cli.ReadGuard(c)
+		if err != nil {
+			return err
+		}
+		readers := make([]*sm2sig.PrivateKey, len(*files))
+		for i, path := range *files {
+			if readers[i], err = keyfile.LoadSM2(path, guard); err != nil {
+				return err
+			}
+		}
+		if err := f.resolve(guard); err != nil {
+			return err
+		}
+		return exportAudit(c, check, readers, &f)
+	})
+}
+
+func exportAudit(c *cobra.Command, check auditlog.Check, readers []*sm2sig.PrivateKey, f *auditFilter) error {
+	out, summaries := bufio.NewWriter(c.OutOrStdout()), 0
+	r, unreadable, err := auditlog.Export(check, readers, func(record *auditlog.Record) error {
+		if record.Entry.Action == auditlog.Omitted {
+			summaries++
+		}
+		if err := c.Context().Err(); err != nil || !f.selects(&record.Entry) {
+			return err
+		}
+		text, err := strictjson.Marshal(record)
+		if err == nil {
+			_, err = out.Write(append(text, '\n'))
+		}
+		return err
+	})
+	if err := errors.Join(err, out.Flush()); err != nil {
+		return err
+	}
+	printAuditReport(cli.Stderr(c), r)
+	if summaries > 0 {
+		fmt.Fprintf(cli.Stderr(c), "some requests were only counted: see the %d entries with the action omitted\n", summaries)
+	}
+	if unreadable > 0 && r.Err() == nil {
+		return fmt.Errorf("no --key decrypts %d of the entries", unreadable)
+	}
+	return auditResult(r)
+}
+
+func auditCheckpoint() *cobra.Command {
+	c := cli.Command("checkpoint", cobra.NoArgs, "Print the latest seal of a running node, to keep on another machine")
+	return cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
+		seal, err := client.AuditCheckpoint(c.Context(), n, token)
+		if err == nil {
+			_, err = auditlog.ParseCheckpoint(seal)
+		}
+		if err == nil {
+			_, err = fmt.Fprintf(c.OutOrStdout(), "%s\n", seal)
+		}
+		return err
+	})
+}

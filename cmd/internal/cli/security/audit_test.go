@@ -1,0 +1,33 @@
+package security
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/ops/auditlog"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func TestAuditFilter(t *testing.T) {
+	key, guard, path := trusttest.Must(statuslog.ReadSubjectKey([]byte(strings.Repeat("k", 32)))), keyfile.Under("a long passphrase"), filepath.Join(t.TempDir(), "key")
+	if err := keyfile.SaveSubjectKey(path, key, guard); err != nil {
+		t.Fatal(err)
+	}
+	f := auditFilter{who: "a", identifier: "1.2", about: []string{"holder:9x"}, subjectKeys: []string{path}, handle: strings.Repeat("0", 32)}
+	if err := f.resolve(guard); err != nil {
+		t.Fatal(err)
+	}
+	subject := func(s [32]byte) string { return fmt.Sprintf("subject:%x", s) }
+	for item, want := range map[string]bool{
+		"holder:9X": true, "identifier:1.2": true, subject(key.Subject("1.2")): true, subject(statuslog.HandleSubject(make([]byte, 16))): true,
+		"identifier:1.23": false, subject(key.Subject("1.3")): false,
+	} {
+		if about := []string{item}; f.selects(&auditlog.Entry{Who: "a", About: about}) != want || f.selects(&auditlog.Entry{Who: "b", About: about}) {
+			t.Errorf("selects(%s): want %t for a, and false for b", item, want)
+		}
+	}
+}

@@ -1,0 +1,199 @@
+package security
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/keys/keyholder"
+	"github.com/hutong-project/hutong/node/keys/keyholder/holder"
+	"github.com/hutong-project/hutong/node/keys/keyholder/sdf"
+	"github.com/hutong-project/hutong/node/ops/sdnotify"
+)
+
+const holderDirUsage = "the key holder's directory"
+
+// KeysCommand returns `hutong keys`.
+func KeysCommand() *cobra.Command {
+	return cli.Group("keys", "Keep keys outside the node, in a key holder or a GM/T 0018 device",
+		keysInit(), keysServe(), keysImport(), keysReport(), keysResetMark(), keysNewRecord(), keysDestroy(), keysPassphrase())
+}
+
+type keysDirOutput struct {
+	Dir string `json:"dir"`
+}
+
+func keysInit() *cobra.Command {
+	var device sdf.Settings
+	c := cli.Command("init --dir DIR [--from DIR | --library FILE]", cobra.NoArgs, "Create a key holder")
+	dir, f := cli.RequiredFlag(c, "dir", holderDirUsage), c.Flags()
+	from := f.String("from", "", "create a node's holder that opens the node keys of this holder, with the same passphrase or device")
+	f.StringVar(&device.Library, "library", "", "absolute path of a device's GM/T 0018 library (default: keys in software)")
+	f.StringVar(&device.Program, "program", "/usr/local/bin/hutong-sdf", "the program that loads the library")
+	f.Uint32Var(&device.MasterIndex, "master-index", 1, "the device's encryption key that wraps secrets")
+	f.IntVar(&device.Sessions, "sessions", 4, "concurrent calls to the device")
+	f.IntVar(&device.TimeoutSeconds, "device-timeout", 5, "seconds for one call to the device")
+	f.BoolVar(&device.ShortDecrypt, "short-decrypt", false, "the library's SDF_InternalDecrypt_ECC has no argument uiAlgID")
+	c.MarkFlagsMutuallyExclusive("from", "library")
+	create := func() error {
+		var settings *sdf.Settings
+		if device.Library != "" {
+			settings = &device
+		} else if slices.ContainsFunc([]string{"program", "master-index", "sessions", "device-timeout", "short-decrypt"}, f.Changed) {
+			return errors.New("the settings of a device need --library")
+		}
+		if *from != "" {
+			return holder.Clone(*from, *dir)
+		}
+		passphrase, err := holderPassphrase(c, settings == nil)
+		if err != nil {
+			return err
+		}
+		return holder.CreateWith(*dir, passphrase, settings)
+	}
+	return cli.Does(c, func([]string) error {
+		if err := create(); err != nil {
+			return err
+		}
+		return cli.Emitf(c, keysDirOutput{*dir}, "Created a key holder in %s. Back up holder.json: its keys are lost without it.\n", *dir)
+	})
+}
+
+func keysServe() *cobra.Command {
+	var cfg holder.Config
+	c := cli.Command("serve --dir DIR --socket PATH", cobra.NoArgs, "Run a key holder")
+	c.Long = `Runs a key holder until SIGINT or SIGTERM. It reads its passphrase, or the device's PIN, from the systemd credential
+holder-passphrase, from a prompt, or from standard input. Its own user and group may use the socket.`
+	dir, socket := cli.RequiredFlag(c, "dir", holderDirUsage), cli.RequiredFlag(c, "socket", "the key holder's unix socket")
+	roles := c.Flags().String("roles", "node", "roles that clients may use: node, all, or names with commas")
+	indexes := c.Flags().String("indexes", "", "unused key pairs of the device for new keys, such as 2-40")
+	c.Flags().IntVar(&cfg.RecordMiB, "record-mib", holder.DefaultRecordMiB, "size of the record of key use; the oldest lines are deleted")
+	return cli.Does(c, func([]string) (err error) {
+		cfg.Dir, cfg.Logger = *dir, cli.ServiceLog(c, slog.LevelInfo)
+		if cfg.Roles, err = keyholder.ParseRoles(*roles); err != nil {
+			return err
+		}
+		if cfg.Indexes, err = parseIndexes(*indexes); err != nil {
+			return err
+		}
+		return useHolder(c, cfg, func(s *holder.Server) error { return serveHolder(c.Context(), s, *socket, cfg.Logger) })
+	})
+}
+
+func serveHolder(ctx context.Context, s *holder.Server, socket string, log *slog.Logger) error {
+	manager, err := sdnotify.Connect(os.Getenv, os.Getpid(), log)
+	if err != nil {
+		return err
+	}
+	defer manager.Close()
+	l, err := holder.Listen(socket)
+	if err != nil {
+		return err
+	}
+	log.Info("the key holder is serving", "socket", socket)
+	self := keyholder.New(keyholder.Config{Socket: socket})
+	defer self.Close()
+	var group sync.WaitGroup
+	defer group.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	group.Go(func() { manager.Serving(ctx, func(context.Context) error { return self.Ping() }) })
+	return s.Serve(ctx, l)
+}
+
+func parseIndexes(text string) (indexes []uint32, _ error) {
+	if text == "" {
+		return nil, nil
+	}
+	from, to, _ := strings.Cut(text, "-")
+	first, err1 := strconv.ParseUint(from, 10, 16)
+	last, err2 := strconv.ParseUint(to, 10, 16)
+	if err1 != nil || err2 != nil || first == 0 || first > last {
+		return nil, fmt.Errorf("--indexes %.20q, want a range such as 2-40", text)
+	}
+	for i := first; i <= last; i++ {
+		indexes = append(indexes, uint32(i))
+	}
+	return indexes, nil
+}
+
+// useHolder opens a holder's directory with its passphrase.
+func useHolder(c *cobra.Command, cfg holder.Config, action func(*holder.Server) error) (err error) {
+	if err := keydir.CheckUser(cfg.Dir); err != nil {
+		return err
+	}
+	if cfg.Passphrase, err = holderPassphrase(c, false); err != nil {
+		return err
+	}
+	s, err := holder.Open(cfg)
+	clear(cfg.Passphrase)
+	if err != nil {
+		return err
+	}
+	return errors.Join(action(s), s.Close())
+}
+
+// holderPassphrase accepts no file and no variable, because either would leave the passphrase in clear beside the keys.
+func holderPassphrase(c *cobra.Command, fresh bool) ([]byte, error) {
+	if cli.PassphraseFile(c) != "" {
+		return nil, errHolderPassphrase
+	}
+	if err := holder.Harden(); err != nil {
+		return nil, err
+	}
+	if dir := os.Getenv("CREDENTIALS_DIRECTORY"); dir != "" {
+		f, err := os.Open(filepath.Join(dir, "holder-passphrase"))
+		if err == nil {
+			defer f.Close()
+			return passphraseLine(f)
+		}
+		if !errors.Is(err, os.ErrNotExist) {
+			return nil, err
+		}
+	}
+	return enterHolderPassphrase(c, fresh)
+}
+
+var errHolderPassphrase = errors.New("want the key holder's passphrase, of 1 to 1024 bytes, from a prompt, standard input or the systemd credential holder-passphrase")
+
+func enterHolderPassphrase(c *cobra.Command, fresh bool) ([]byte, error) {
+	terminal, ok := c.InOrStdin().(*os.File)
+	if !ok || !term.IsTerminal(int(terminal.Fd())) {
+		return cli.Interruptible(c.Context(), func() ([]byte, error) { return passphraseLine(c.InOrStdin()) })
+	}
+	if fresh {
+		return cli.PromptPassphrase(c, terminal, "New passphrase of the key holder 密钥保管程序的新口令: ", true, errHolderPassphrase)
+	}
+	return cli.PromptPassphrase(c, terminal, "Passphrase or PIN of the key holder 密钥保管程序的口令或 PIN: ", false, errHolderPassphrase)
+}
+
+// passphraseLine reads byte by byte, so that the next line stays in r.
+func passphraseLine(r io.Reader) (line []byte, _ error) {
+	for b := make([]byte, 1); len(line) <= 1024; line = append(line, b[0]) {
+		_, err := io.ReadFull(r, b)
+		if err != nil && err != io.EOF {
+			return nil, err
+		}
+		if err == io.EOF || b[0] == '\n' {
+			if line = bytes.TrimSuffix(line, []byte("\r")); len(line) == 0 {
+				break
+			}
+			return line, nil
+		}
+	}
+	return nil, errHolderPassphrase
+}

@@ -1,0 +1,51 @@
+package security
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/keys/keyholder"
+)
+
+type keysImportOutput struct {
+	Moved []keydir.Move `json:"moved,omitzero"`
+}
+
+func keysImport() *cobra.Command {
+	c := cli.Command("import DIR|FILE --key-holder SOCKET", cobra.ExactArgs(1), "Move existing keys into a key holder")
+	c.Long = `Replaces each key file by one that only the key holder can use. The public keys stay the same. There is no way back, so back up
+the holder first. Older copies of the files still open with the passphrase: destroy them, or rotate the keys.`
+	role := c.Flags().String("role", "", "the role of FILE, if its name does not tell; secret for a token or another file in clear")
+	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
+	return cli.Does(c, func(args []string) error {
+		guard := cli.HolderGuard()
+		if guard.Holder == nil {
+			return errors.New("no key holder: pass --key-holder")
+		}
+		moves, err := keydir.PlanImport(args[0], keyholder.Role(*role))
+		if err != nil {
+			return err
+		}
+		for _, m := range moves {
+			fmt.Fprintln(c.ErrOrStderr(), m.File, m.Role)
+		}
+		if slices.ContainsFunc(moves, func(m keydir.Move) bool { return m.Encrypted }) {
+			if guard.Passphrase, err = cli.AskPassphrase(c, false); err != nil {
+				return err
+			}
+		}
+		if err := cli.Confirm(c, *yes || len(moves) == 0, "Move these files into the key holder for good?"); err != nil {
+			return err
+		}
+		if err := keydir.Import(moves, guard); err != nil {
+			return err
+		}
+		return cli.Emit(c, keysImportOutput{moves}, func(w io.Writer) { fmt.Fprintf(w, "files moved into the key holder: %d\n", len(moves)) })
+	})
+}

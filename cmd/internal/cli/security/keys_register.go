@@ -1,0 +1,179 @@
+package security
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/keys/keyholder"
+	"github.com/hutong-project/hutong/node/keys/keyholder/holder"
+	"github.com/hutong-project/hutong/trust"
+)
+
+func keysReport() *cobra.Command {
+	c := cli.Command("report --socket PATH | --dir DIR", cobra.NoArgs, "List a key holder's keys and marks, and verify its record of key use")
+	socket := c.Flags().String("socket", "", "the key holder's unix socket")
+	dir := c.Flags().String("dir", "", "the directory of a stopped key holder")
+	c.MarkFlagsMutuallyExclusive("socket", "dir")
+	show := func(r *keyholder.Report) error {
+		if err := cli.Emit(c, r, func(w io.Writer) { printKeyReport(w, r) }); err != nil || r.Record.Problem == "" {
+			return err
+		}
+		return cli.ResultError(cli.ExitRefused)
+	}
+	return cli.Does(c, func([]string) error {
+		if *dir != "" {
+			return useHolder(c, stoppedHolder(*dir), func(s *holder.Server) error { return show(s.Report()) })
+		}
+		path := cmp.Or(*socket, os.Getenv(keyfile.HolderVariable))
+		if path == "" {
+			return errors.New("name the key holder with --socket or --dir")
+		}
+		client := keyholder.New(keyholder.Config{Socket: path})
+		defer client.Close()
+		r, err := client.Report()
+		if err != nil {
+			return err
+		}
+		return show(r)
+	})
+}
+
+func printKeyReport(w io.Writer, r *keyholder.Report) {
+	if r.Device != "" {
+		fmt.Fprintf(w, "Device: %q\n", r.Device)
+	}
+	for _, k := range r.Keys {
+		fmt.Fprintln(cli.Verbatim(w), k.ID.Short(), k.Role, k.Origin.Label)
+		switch o := k.Origin; {
+		case o.Index != 0:
+			fmt.Fprintf(w, "  taken from index %d of the device at %s by %s\n", o.Index, o.Made, o.By)
+		case o.Imported:
+			fmt.Fprintf(w, "  imported at %s by %s; used in software\n", o.Made, o.By)
+		default:
+			fmt.Fprintf(w, "  generated at %s by %s; used in software\n", o.Made, o.By)
+		}
+		fmt.Fprintf(w, "  uses: %d, refused or failed: %d\n", k.Uses, k.Failures)
+		if k.LastUsed != 0 {
+			fmt.Fprintf(w, "  last used at %s\n", k.LastUsed)
+		}
+		if k.Destroyed != 0 {
+			fmt.Fprintf(w, "  destroyed at %s by %s\n", k.Destroyed, k.DestroyedBy)
+		}
+	}
+	for _, m := range r.Marks {
+		fmt.Fprintf(w, "Mark %s: session %d, number %d, payload %s\n", m.Series, m.Session, m.Number, m.Payload.Short())
+	}
+	if r.Record.Problem != "" {
+		fmt.Fprintln(w, r.Record.Problem)
+		return
+	}
+	fmt.Fprintf(w, "The record began at %s. Its %d lines are intact and end with:\n%s\n", r.Record.Since, r.Record.Lines, r.Record.Last)
+}
+
+// changeRegister opens a stopped holder for a command with one argument.
+func changeRegister(c *cobra.Command, question string, change func(s *holder.Server, argument, reason string) error) *cobra.Command {
+	return withReason(c, question, func(cfg holder.Config, args []string, reason string) error {
+		return useHolder(c, cfg, func(s *holder.Server) error { return change(s, args[0], reason) })
+	})
+}
+
+// withReason adds --dir, --reason and --yes to a command.
+func withReason(c *cobra.Command, question string, run func(cfg holder.Config, args []string, reason string) error) *cobra.Command {
+	dir := cli.RequiredFlag(c, "dir", "the directory of a stopped key holder")
+	reason := cli.RequiredFlag(c, "reason", "why; it enters the record of key use")
+	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
+	return cli.Does(c, func(args []string) error {
+		if strings.TrimSpace(*reason) == "" || len(*reason) > 500 {
+			return errors.New("--reason needs 1 to 500 bytes")
+		}
+		if err := cli.Confirm(c, *yes, question); err != nil {
+			return err
+		}
+		return run(stoppedHolder(*dir), args, *reason)
+	})
+}
+
+// stoppedHolder sets no limit on the record, because the service may keep more than the default.
+func stoppedHolder(dir string) holder.Config {
+	return holder.Config{Dir: dir, RecordMiB: math.MaxInt32}
+}
+
+func keysResetMark() *cobra.Command {
+	c := cli.Command("reset-mark SERIES --dir DIR --reason TEXT", cobra.ExactArgs(1), "Let a stopped key holder sign a number again")
+	c.Long = `Forgets the highest number that the key holder has signed in a series, such as head/310000, list/310000 or national.
+Use it after you discard a signed draft, after a restore that lost signed heads, or after an intruder had a huge number signed.
+
+First make sure that no other province has the signed statement. Two statements with one number prove equivocation.
+If in doubt, ask the coordinator for a new session.`
+	return changeRegister(c, "Allow a second statement under a signed number?", func(s *holder.Server, series, reason string) error {
+		m, err := s.ResetMark(series, reason)
+		if err != nil {
+			return err
+		}
+		return cli.Emitf(c, m, "Forgot the mark %s at session %d, number %d.\n", m.Series, m.Session, m.Number)
+	})
+}
+
+func keysNewRecord() *cobra.Command {
+	c := cli.Command("new-record --dir DIR --reason TEXT", cobra.NoArgs, "Replace a key holder's lost record of key use by an empty one")
+	return withReason(c, "Forget all marks, destroyed keys and used indexes?", func(cfg holder.Config, _ []string, reason string) error {
+		cfg.NewRecord = reason
+		if err := useHolder(c, cfg, func(*holder.Server) error { return nil }); err != nil {
+			return err
+		}
+		return cli.Emitf(c, keysDirOutput{cfg.Dir}, "Began a new record. Repeat each `hutong keys destroy`. With a device, remove all used key pairs from --indexes.\n")
+	})
+}
+
+type keysDestroyOutput struct {
+	Key   trust.KeyID `json:"key"`
+	Index uint32      `json:"index,omitzero"` // still to be erased in the device
+}
+
+func keysDestroy() *cobra.Command {
+	c := cli.Command("destroy ID|FILE --dir DIR --reason TEXT", cobra.ExactArgs(1), "Make a stopped key holder refuse a key for ever")
+	return changeRegister(c, "Destroy the key? Data that it encrypts becomes unreadable.", func(s *holder.Server, id, reason string) (err error) {
+		if keydir.Exists(id) {
+			if id, err = keydir.Parse(id, s.Enrol); err != nil {
+				return err
+			}
+		}
+		k, err := s.Destroy(id, reason)
+		if err != nil {
+			return err
+		}
+		return cli.Emit(c, keysDestroyOutput{k.ID, k.Origin.Index}, func(w io.Writer) {
+			fmt.Fprintf(w, "This holder now refuses key %s. Repeat this at the other holders, and delete all copies of the key file.\n", k.ID.Short())
+			if k.Origin.Index != 0 {
+				fmt.Fprintf(w, "Erase index %d of the device with the vendor's tool.\n", k.Origin.Index)
+			}
+		})
+	})
+}
+
+func keysPassphrase() *cobra.Command {
+	c := cli.Command("passphrase --dir DIR", cobra.NoArgs, "Change a stopped key holder's passphrase: enter the old one, then the new one")
+	dir := cli.RequiredFlag(c, "dir", "the directory of a stopped key holder")
+	return cli.Does(c, func([]string) error {
+		return useHolder(c, stoppedHolder(*dir), func(s *holder.Server) error {
+			passphrase, err := enterHolderPassphrase(c, true)
+			if err == nil {
+				err = s.ChangePassphrase(passphrase)
+			}
+			if err != nil {
+				return err
+			}
+			return cli.Emitf(c, keysDirOutput{*dir}, "Changed the passphrase of %s. Older copies of holder.json keep the old one.\n", *dir)
+		})
+	})
+}

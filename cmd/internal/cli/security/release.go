@@ -1,0 +1,62 @@
+package security
+
+import (
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/ops/release"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+)
+
+type releaseOutput struct {
+	Key   trust.KeyID `json:"key"`
+	Files []string    `json:"files"`
+}
+
+// VerifyReleaseCommand returns `hutong verify-release`.
+func VerifyReleaseCommand() *cobra.Command {
+	c := cli.Command("verify-release DIR --key PUBLIC.pem", cobra.ExactArgs(1), "Check the signature and the files of a release before installing it")
+	keyFile := cli.RequiredFlag(c, "key", "the publisher's public key, obtained separately from the release")
+	program := c.Flags().String("program", "", "check this installed program instead of the files in DIR")
+	return cli.Does(c, func(args []string) error {
+		key, err := keydir.Parse(*keyFile, release.ParseKey)
+		if err != nil {
+			return err
+		}
+		dir, err := os.OpenRoot(args[0])
+		if err != nil {
+			return err
+		}
+		defer dir.Close()
+		files, err := verifyFiles(dir.FS(), key, *program)
+		if err != nil {
+			return err
+		}
+		return cli.Emit(c, releaseOutput{key.ID(), files}, func(w io.Writer) {
+			fmt.Fprintf(w, "these files are as key %s signed them\n", key.ID())
+			for _, name := range files {
+				fmt.Fprintln(w, " ", name)
+			}
+		})
+	})
+}
+
+// verifyFiles returns the release's names of the files in dir, or that of the program if there is one.
+func verifyFiles(dir fs.FS, key *sm2sig.PublicKey, program string) ([]string, error) {
+	if program == "" {
+		return release.Verify(dir, key)
+	}
+	content, err := os.ReadFile(program)
+	if err != nil {
+		return nil, err
+	}
+	name, err := release.Identify(dir, key, content)
+	return []string{name}, err
+}

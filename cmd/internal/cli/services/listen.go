@@ -1,0 +1,42 @@
+package services
+
+import (
+	"errors"
+	"log/slog"
+	"net"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/channel/tlcp"
+	"github.com/hutong-project/hutong/node/channel/tlcpcert"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+)
+
+// tlcpServerFlags adds the flags of a command that serves HTTP. The result listens with TLCP if they are set, and otherwise calls other.
+func tlcpServerFlags(c *cobra.Command, other func(address string) (net.Listener, error)) func(string, keyfile.Guard) (net.Listener, error) {
+	pair := c.Flags().String("tlcp-server-cert", "", "serve only TLCP, with the certificate pair in this PEM file; its keys lie beside it")
+	ca := c.Flags().String("tlcp-client-ca", "", "require TLCP client certificates from the CAs in this PEM file")
+	return func(address string, guard keyfile.Guard) (net.Listener, error) {
+		if *pair == "" && *ca != "" {
+			return nil, errors.New("--tlcp-client-ca needs --tlcp-server-cert")
+		}
+		if *pair == "" {
+			return other(address)
+		}
+		files, err := tlcpcert.Open(tlcpcert.Config{
+			Paths: tlcpcert.Beside(*pair, *ca), Setting: "--tlcp-server-cert", Logger: cli.ServiceLog(c, slog.LevelInfo),
+			Signed:  verifierOf(c),
+			LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, guard) },
+		})
+		if err != nil {
+			return nil, err
+		}
+		l, err := net.Listen("tcp", address)
+		if err != nil {
+			return nil, err
+		}
+		return tlcp.NewListener(l, files.ServerConfig(*ca != "")), nil
+	}
+}

@@ -1,0 +1,173 @@
+package services
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/services/licences"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential/copies"
+)
+
+// StoreCommand returns `hutong store`.
+func StoreCommand() *cobra.Command {
+	c := cli.Command("store --dir DIR", cobra.NoArgs, "Run a small licence store, for trials and for provinces that have none")
+	c.Long = `Serves sealed OFD files to the province's nodes in GB/T 36906 and CertShare, until SIGINT or SIGTERM.
+The subcommands need a stopped store. A running store accepts new files at POST /licences.`
+	listen := c.Flags().String("listen", "127.0.0.1:8200", "host:port; any address but loopback needs TLS")
+	issuers := c.Flags().StringArray("issuer", nil, "key directory of an authority, to seal copies of its licences; may be repeated")
+	certificate := c.Flags().String("tls-certificate", "", "PEM file with the server's certificate chain")
+	key := c.Flags().String("tls-key", "", "PEM file with the server's key")
+	c.MarkFlagsRequiredTogether("tls-certificate", "tls-key")
+	listenOn := tlcpServerFlags(c, func(address string) (net.Listener, error) { return listenPrivately(address, *certificate, *key) })
+	c.MarkFlagsMutuallyExclusive("tls-certificate", "tlcp-server-cert")
+	c.AddCommand(storeInit(), storeAdd(), storeList(), storeRemove())
+	withStore(c, issuers, func(s *licences.Store, guard keyfile.Guard, _ []string) error {
+		l, err := listenOn(*listen, guard)
+		if err != nil {
+			return err
+		}
+		s.UseVerifier(verifierOf(c))
+		return s.Serve(c.Context(), l, cli.ServiceLog(c, slog.LevelInfo))
+	})
+	return signedService(c, []string{"issuer", "tls-certificate", "tls-key"}, licences.NodeTokenFile, licences.AdminTokenFile)
+}
+
+// listenPrivately listens with TLS, or else on loopback.
+func listenPrivately(address, certificate, key string) (net.Listener, error) {
+	if certificate != "" {
+		pair, err := loadTLSPair(certificate, key)
+		if err != nil {
+			return nil, err
+		}
+		return tls.Listen("tcp", address, &tls.Config{Certificates: []tls.Certificate{pair}})
+	}
+	resolved, err := net.ResolveTCPAddr("tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	if !resolved.IP.IsLoopback() {
+		return nil, errors.New("--listen: the answers are personal data; use a loopback address, or add --tls-certificate and --tls-key")
+	}
+	return net.Listen("tcp", resolved.String())
+}
+
+// loadTLSPair is tls.LoadX509KeyPair for a key that a holder may have wrapped.
+func loadTLSPair(certificate, key string) (tls.Certificate, error) {
+	chain, chainErr := keydir.Read(certificate)
+	private, err := keydir.Read(key)
+	if keyfile.ProtectionOf(private) == keyfile.ByHolder {
+		private, err = keyfile.LoadSecret(key, cli.HolderGuard())
+	}
+	if err := errors.Join(chainErr, err); err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(chain, private)
+}
+
+// withStore adds --dir and runs action on the open store. issuers lists the key directories of its sealers.
+func withStore(c *cobra.Command, issuers *[]string, action func(s *licences.Store, guard keyfile.Guard, args []string) error) *cobra.Command {
+	dir := cli.RequiredFlag(c, "dir", "the store's directory")
+	return cli.Does(c, func(args []string) error {
+		guard, err := cli.ReadGuard(c)
+		if err != nil {
+			return err
+		}
+		sealers := make([]copies.Sealer, len(*issuers))
+		for i, path := range *issuers {
+			a, err := authority.Load(path, guard)
+			if err != nil {
+				return err
+			}
+			if sealers[i], err = a.Sealer(); err != nil {
+				return err
+			}
+		}
+		if err := keydir.CheckUser(*dir); err != nil {
+			return err
+		}
+		s, err := licences.Open(*dir, guard, sealers...)
+		if err != nil {
+			return err
+		}
+		return errors.Join(action(s, guard, args), s.Close())
+	})
+}
+
+func storeInit() *cobra.Command {
+	c := cli.Command("init --dir DIR", cobra.NoArgs, "Create an empty store with its key and tokens")
+	dir := cli.RequiredFlag(c, "dir", "a new directory")
+	return cli.Does(c, func([]string) error {
+		guard, err := cli.NewGuard(c)
+		if err != nil {
+			return err
+		}
+		if err := licences.Create(*dir, guard); err != nil {
+			return err
+		}
+		token := filepath.Join(*dir, licences.NodeTokenFile)
+		return cli.Emitf(c, map[string]string{"dir": *dir, "tokenFile": token}, "created a store in %s; give %s to the nodes as store.tokenFile\n", *dir, token)
+	})
+}
+
+func storeAdd() *cobra.Command {
+	c := cli.Command("add --dir DIR FILE...", cobra.MinimumNArgs(1), "Add sealed OFD originals, replacing those with the same identifiers")
+	return withStore(c, new([]string), func(s *licences.Store, _ keyfile.Guard, files []string) error {
+		var added []ask.Found
+		for _, name := range files {
+			var l *licences.Licence
+			file, err := keydir.Read(name)
+			if err == nil {
+				l, err = s.Add(file)
+			}
+			if err != nil {
+				return fmt.Errorf("adding %s, after %d added files: %w", name, len(added), err)
+			}
+			added = append(added, l.Summary())
+		}
+		return emitLicences(c, added)
+	})
+}
+
+func storeList() *cobra.Command {
+	c := cli.Command("list --dir DIR", cobra.NoArgs, "Print the identifier and title of every licence")
+	return withStore(c, new([]string), func(s *licences.Store, _ keyfile.Guard, _ []string) error {
+		all := []ask.Found{}
+		if err := s.Each(func(l *licences.Licence) { all = append(all, l.Summary()) }); err != nil {
+			return err
+		}
+		slices.SortFunc(all, func(a, b ask.Found) int { return strings.Compare(a.Identifier, b.Identifier) })
+		return emitLicences(c, all)
+	})
+}
+
+func storeRemove() *cobra.Command {
+	c := cli.Command("remove --dir DIR IDENTIFIER", cobra.ExactArgs(1), "Delete a licence from the store, without revoking it")
+	return withStore(c, new([]string), func(s *licences.Store, _ keyfile.Guard, args []string) error {
+		if err := s.Remove(args[0]); err != nil {
+			return err
+		}
+		return cli.Emitf(c, map[string]string{"removed": args[0]}, "removed %s\n", args[0])
+	})
+}
+
+func emitLicences(c *cobra.Command, all []ask.Found) error {
+	return cli.Emit(c, map[string][]ask.Found{"licences": all}, func(w io.Writer) {
+		for _, l := range all {
+			fmt.Fprintf(w, "%s  %q\n", l.Identifier, l.Name)
+		}
+	})
+}

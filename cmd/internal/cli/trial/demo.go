@@ -1,0 +1,47 @@
+package trial
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/demo"
+)
+
+// DemoCommand returns `hutong demo`.
+func DemoCommand() *cobra.Command {
+	var serve, lines, gm bool
+	var keep string
+	c := cli.Command("demo", cobra.NoArgs, "Run three provinces of three nodes each, and issue, verify and revoke credentials")
+	c.Long = `Starts a national coordinator (2 of 3 keys) and three provinces: 上海 310000, 浙江 330000 and 广东 440000.
+Each province is a cluster of three processes with separate data directories, connected by TCP on loopback.
+广东 also runs a licence store, for a citizen who needs a copy at a counter in 上海.
+Each step prints a verdict, its reason and the measured delay. The exit code is 1 if a verdict is unexpected.
+All files are in one temporary directory, which is removed at the end.`
+	c.Flags().BoolVar(&serve, "serve", false, "keep the provinces up until Ctrl-C to try the console (default on a terminal)")
+	c.Flags().StringVar(&keep, "documents", "", "directory in which to save valid, revoked and forged credentials to try")
+	c.Flags().BoolVar(&lines, "json", false, "print one JSON object per line instead of the table")
+	c.Flags().BoolVar(&gm, "gm", false, "use TLCP, key holders, certificates, and signed and encrypted files; then tamper with the files")
+	return cli.Does(c, func([]string) error {
+		binary, err := os.Executable()
+		if err != nil {
+			return fmt.Errorf("finding this program: %w", err)
+		}
+		lines = lines || cli.WantsJSON(c)
+		if !c.Flags().Changed("serve") {
+			serve = !lines && term.IsTerminal(int(os.Stdin.Fd())) && term.IsTerminal(int(os.Stdout.Fd()))
+		}
+		err = demo.Run(c.Context(), demo.Options{
+			Binary: binary, GM: gm, JSON: lines, Serve: serve, Keep: keep, Out: c.OutOrStdout(), Errors: cli.Stderr(c),
+		})
+		if errors.Is(err, demo.ErrDiffers) {
+			fmt.Fprintln(cli.Stderr(c), "hutong:", err)
+			return cli.ResultError(cli.ExitRefused)
+		}
+		return err
+	})
+}

@@ -1,0 +1,2 @@
+// Package trial has the commands that need no installation: demo, self-test and version.
+package trial

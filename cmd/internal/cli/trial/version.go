@@ -1,0 +1,46 @@
+package trial
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"runtime"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/demo"
+	"github.com/hutong-project/hutong/node/ops/release"
+)
+
+type versionOutput struct {
+	Version  string `json:"version"`
+	Commit   string `json:"commit,omitzero"`
+	Go       string `json:"go"`
+	Platform string `json:"platform"`
+}
+
+func thisBuild() versionOutput {
+	return versionOutput{release.Version, release.Commit, runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH}
+}
+
+// VersionCommand returns `hutong version`.
+func VersionCommand() *cobra.Command {
+	c := cli.Command("version", cobra.NoArgs, "Print the version")
+	return cli.Does(c, func([]string) error {
+		v := thisBuild()
+		return cli.Emit(c, v, func(w io.Writer) { fmt.Fprintln(w, "hutong", v.Version, cmp.Or(v.Commit, "(devel)"), v.Go, v.Platform) })
+	})
+}
+
+// SelfTestCommand returns `hutong self-test`.
+func SelfTestCommand() *cobra.Command {
+	c := cli.Command("self-test", cobra.NoArgs, "Test cryptography, storage and verdicts on this machine, with temporary nodes on loopback")
+	return cli.Does(c, func([]string) error {
+		if err := demo.SelfTest(c.Context(), cli.PreviewWriter(c)); err != nil {
+			return fmt.Errorf("the self-test failed: %w", err)
+		}
+		v := thisBuild()
+		return cli.Emitf(c, v, "the self-test passed on %s\n", v.Platform)
+	})
+}

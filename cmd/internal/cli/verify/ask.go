@@ -1,0 +1,122 @@
+package verify
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/consensus/storage/osfile"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
+)
+
+const askerToken = "the asker's access token"
+
+// AskCommand returns `hutong ask`.
+func AskCommand() *cobra.Command {
+	return cli.Group("ask", "Ask a credential's home province for its status, fields or a copy, or check an identity",
+		askAbout(ask.Status, "Ask for the status of a credential"),
+		askAbout(ask.Compare, "Ask whether fields are those of a credential"),
+		askAbout(ask.Info, "Ask for the fields of a credential"),
+		askAbout(ask.Copy, "Ask for an annotated copy (加注件)"),
+		askIdentity())
+}
+
+func askAbout(op ask.Operation, summary string) *cobra.Command {
+	q, file := api.Question{Operation: op}, new(string)
+	c := cli.Command(string(op)+" --node URL IDENTIFIER", cobra.ExactArgs(1), summary)
+	cli.ParsedFlag(c, &q.Province, trust.ParseProvince, "province", "", "home province (default: the one that lists the issuer)")
+	c.Flags().StringVar(&q.Purpose, "purpose", "", "the matter for which you ask")
+	c.Flags().StringVar(&q.HolderCode, "holder-code", "", "the holder's code; not needed with a right by law")
+	switch op {
+	case ask.Compare:
+		c.Flags().StringToStringVar(&q.Fields, "field", nil, "NAME=VALUE, with a long name of GB/T 36903; repeatable")
+		cli.Require(c, "field")
+	case ask.Info:
+		c.Flags().StringSliceVar(&q.Wanted, "wanted", nil, "long names of GB/T 36903 (default: all)")
+	case ask.Copy:
+		file = cli.RequiredFlag(c, "out", "file to create; it must not exist")
+		cli.ParsedFlag(c, &q.Format, cli.OneOf("ofd", "pdf"), "format", "ofd", "ofd for archives, pdf for people")
+		cli.TimeFlag(c, &q.Until, "until", "expiry of the copy (default: in 30 days)")
+		cli.Require(c, "purpose")
+	}
+	return cli.WithNode(c, askerToken, func(n *client.Client, token string, args []string) (err error) {
+		var out *os.File
+		if op == ask.Copy { // first, because the question spends the code
+			if out, err = osfile.Create(*file); err != nil {
+				return err
+			}
+		}
+		q.Identifier = args[0]
+		a, err := n.Ask(c.Context(), token, q)
+		if out != nil {
+			err = errors.Join(err, fillOrRemove(out, a.File))
+		}
+		if err != nil {
+			return err
+		}
+		a.File = nil
+		return emitAnswer(c, a)
+	})
+}
+
+// fillOrRemove writes data to f and closes it. It removes the file if data is empty or the write fails.
+func fillOrRemove(f *os.File, data []byte) error {
+	_, err := f.Write(data)
+	if err = errors.Join(err, f.Close()); err != nil || len(data) == 0 {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return nil
+}
+
+func askIdentity() *cobra.Command {
+	var q api.IdentityCheck
+	c := cli.Command("identity --node URL --province CODE --name NAME --number NUMBER --purpose TEXT", cobra.NoArgs,
+		"Ask whether a name and a number belong together")
+	cli.ParsedFlag(c, &q.Province, trust.ParseProvince, "province", "", "the province that issued the identity credential")
+	c.Flags().StringVar(&q.Name, "name", "", "the person's name")
+	c.Flags().StringVar(&q.Number, "number", "", "公民身份号码")
+	c.Flags().StringVar(&q.Purpose, "purpose", "", "the matter for which you ask")
+	cli.Require(c, "province", "name", "number", "purpose")
+	return cli.WithNode(c, askerToken, func(n *client.Client, token string, _ []string) error {
+		a, err := n.CheckIdentity(c.Context(), token, q)
+		if err != nil {
+			return err
+		}
+		return emitAnswer(c, a)
+	})
+}
+
+// emitAnswer prints an answer and returns its exit code.
+func emitAnswer(c *cobra.Command, a api.Answer) error {
+	err := cli.Emit(c, a, func(w io.Writer) {
+		fmt.Fprintf(cli.Verbatim(w), "%s: %s\n%s\n", cmp.Or(string(a.Match), a.Reason, string(a.Outcome)), a.ZH, a.EN)
+		if a.Status != "" {
+			fmt.Fprintf(w, "status %s\n", a.Status)
+		}
+		for _, name := range slices.Sorted(maps.Keys(a.Fields)) {
+			fmt.Fprintf(cli.Verbatim(w), "  %q: %q\n", name, a.Fields[name]) // quoted, because another province wrote them
+		}
+		fmt.Fprintf(w, "question %s\n", a.ID)
+	})
+	switch {
+	case err != nil:
+		return err
+	case a.Outcome == ask.TryLater || a.Outcome == ask.Limited || a.Outcome == ask.NotProvided || a.Outcome == ask.Malformed:
+		return cli.ResultError(cli.ExitCouldNotRun)
+	case a.Outcome == ask.NotAllowed || a.Match == ask.Different || !slices.Contains([]string{"", "active", "unknown"}, a.Status):
+		return cli.ResultError(cli.ExitRefused)
+	case a.Outcome != ask.Answered || a.Status == "unknown" || a.Match != "" && a.Match != ask.Same:
+		return cli.ResultError(cli.ExitIndeterminate)
+	}
+	return nil
+}

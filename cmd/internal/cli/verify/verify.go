@@ -1,0 +1,279 @@
+package verify
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/offline"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// verifyFlags are the options for each credential and the source of verdicts.
+type verifyFlags struct {
+	request            verdict.Request
+	node               string
+	registry, national string // an exported registry and its pin
+	subjectKeys        []string
+}
+
+// Command returns `hutong verify`.
+func Command() *cobra.Command {
+	var flags verifyFlags
+	var batch string
+	arity := func(c *cobra.Command, args []string) error {
+		if batch != "" {
+			return cobra.NoArgs(c, args)
+		}
+		return cobra.MinimumNArgs(1)(c, args)
+	}
+	c := cli.Command("verify FILE|TEXT|-…|--batch FILE (--node URL | --registry FILE --national DIGEST)", arity,
+		"Verify an OFD, an SD-JWT, or a code's text or image; exit code 0 valid, 1 invalid, 2 indeterminate, 4 not read")
+	c.AddCommand(verifyReceiptCommand())
+	f := c.Flags()
+	f.StringVar(&flags.node, "node", "", "address of a node, such as http://127.0.0.1:8101")
+	f.StringVar(&flags.registry, "registry", "", "verify offline against a file from hutong federation export")
+	f.StringVar(&flags.national, "national", "", "with --registry: a national list's digest from a separate, trusted source (64 hexadecimal digits)")
+	f.StringArrayVar(&flags.subjectKeys, "subject-key", nil, "with --registry: a province's subject key file, for credentials that have only an identifier; may be repeated")
+	f.StringVar(&batch, "batch", "", "file with one credential per line, as text or {\"credential\", \"id\", …}; - for standard input")
+	cli.TimeFlag(c, &flags.request.ValidAt, "at", "verify as of this time, such as 2026-11-22T08:00:00Z (default: now)")
+	f.StringVar(&flags.request.As, "as", "", "zip, eml or json: verify the credential inside such a file (default: the file's extension)")
+	f.BoolVar(&flags.request.AcceptStale, "accept-stale", false, "accept stale data within the grace period")
+	f.StringVar(&flags.request.Nonce, "nonce", "", "require a holder's proof with this nonce")
+	f.StringVar(&flags.request.Audience, "audience", "", "require a holder's proof for this verifier")
+	f.BoolVar(&flags.request.Disclose, "disclose", false, "also show the face claims, which are personal data")
+	cli.ExactlyOne(c, "node", "registry")
+	c.MarkFlagsRequiredTogether("registry", "national")
+	c.MarkFlagsMutuallyExclusive("node", "subject-key")
+	return cli.Does(c, func(args []string) error {
+		if batch != "" {
+			return verifyBatch(c, batch, &flags)
+		}
+		ask, done, err := flags.judge(c)
+		if err != nil {
+			return err
+		}
+		defer done()
+		about := func(ctx context.Context, argument string) (*verdict.Verdict, error) {
+			text, err := cli.CredentialText(c, argument)
+			if _, refused := trust.AsRefusal(err); refused {
+				return verdict.Unreadable(nil, err, verdict.Input{Now: cli.Now(), Request: verdict.Request{ValidAt: flags.request.ValidAt}}), nil
+			}
+			if err != nil {
+				return nil, err
+			}
+			q := flags.request
+			if q.Credential = text; text != argument {
+				q.As = cmp.Or(q.As, strings.TrimPrefix(filepath.Ext(argument), "."))
+			}
+			return ask(ctx, q)
+		}
+		if len(args) == 1 {
+			return verifyOne(c, args[0], about)
+		}
+		return verifyAll(c, args, about)
+	})
+}
+
+// A judgeFunc returns the verdict on the credential in a command-line argument.
+type judgeFunc func(ctx context.Context, argument string) (*verdict.Verdict, error)
+
+// A verdictSource is a node or an exported registry.
+type verdictSource func(context.Context, verdict.Request) (*verdict.Verdict, error)
+
+// judge returns the source of verdicts. The caller must call done.
+func (flags *verifyFlags) judge(c *cobra.Command) (ask verdictSource, done func(), err error) {
+	if flags.registry != "" {
+		ask, err = flags.offlineJudge(c)
+		return ask, func() {}, err
+	}
+	n, err := nodeclient.Open(flags.node)
+	if err != nil {
+		return nil, nil, err
+	}
+	ask = func(ctx context.Context, q verdict.Request) (*verdict.Verdict, error) {
+		if formats.MediaType(q.Credential) == formats.UnknownType { // never upload a file that contains no credential
+			if _, err := formats.ReadAs(q.Credential, q.As, budget.New(verdict.MaxWork, ctx.Done())); err != nil {
+				return verdict.Unreadable(nil, err, verdict.Input{Now: cli.Now(), Request: verdict.Request{ValidAt: flags.request.ValidAt}}), nil
+			}
+		}
+		return n.Verify(ctx, q)
+	}
+	return ask, n.Close, nil
+}
+
+// openCopy reads an exported registry. Its errors are never refusals, because a bad export must not look like an invalid credential.
+func (flags *verifyFlags) openCopy(c *cobra.Command) (*offline.Copy, error) {
+	pin, err := trust.ParseDigest(flags.national)
+	if err != nil {
+		return nil, fmt.Errorf("--national: want the digest of a national list, 64 hexadecimal digits; `hutong national sign` prints it")
+	}
+	f, err := os.Open(flags.registry)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	held, err := offline.Read(f, pin, cli.Now())
+	if err != nil {
+		return nil, fmt.Errorf("reading the registry from %s: %v", flags.registry, err) // not %w: see above
+	}
+	for _, why := range held.Refused {
+		fmt.Fprintf(cli.Stderr(c), "hutong: skipped in %s: %s\n", flags.registry, why)
+	}
+	if !held.Whole {
+		fmt.Fprintf(cli.Stderr(c), "hutong: %s is truncated and may lack provinces; export it again\n", flags.registry)
+	}
+	held.SubjectKeys, err = loadSubjectKeys(c, flags.subjectKeys)
+	return held, err
+}
+
+func (flags *verifyFlags) offlineJudge(c *cobra.Command) (verdictSource, error) {
+	held, err := flags.openCopy(c)
+	if err != nil {
+		return nil, err
+	}
+	return func(ctx context.Context, in verdict.Request) (*verdict.Verdict, error) {
+		v := held.Judge(in.Credential, verdict.Input{
+			Budget: budget.New(verdict.MaxWork, ctx.Done()),
+			Now:    cli.Now(), Request: in,
+		})
+		if v.Has(verdict.SubjectKeyMissing) {
+			fmt.Fprintln(cli.Stderr(c), "hutong: an exported registry has no subject keys; pass the province's key with --subject-key, or ask a node")
+		}
+		return v, nil
+	}, nil
+}
+
+// A keyring holds subject keys by their SM3, as trust lists name them.
+type keyring map[trust.Digest]*statuslog.SubjectKey
+
+// SubjectKey implements registry.SubjectKeys.
+func (k keyring) SubjectKey(digest trust.Digest) *statuslog.SubjectKey { return k[digest] }
+
+func loadSubjectKeys(c *cobra.Command, files []string) (keyring, error) {
+	keys := keyring{}
+	if len(files) == 0 {
+		return keys, nil
+	}
+	guard, err := cli.ReadGuard(c)
+	if err != nil {
+		return nil, err
+	}
+	for _, file := range files {
+		key, err := keyfile.LoadSubjectKey(file, guard)
+		if err != nil {
+			return nil, err
+		}
+		keys[key.Digest()] = key
+	}
+	return keys, nil
+}
+
+func verifyOne(c *cobra.Command, argument string, ask judgeFunc) error {
+	v, err := ask(c.Context(), argument)
+	if err != nil {
+		return notVerified(err)
+	}
+	if err := cli.Emit(c, v, func(w io.Writer) { printVerdict(w, v) }); err != nil {
+		return err
+	}
+	return cli.ResultOf(v.Result)
+}
+
+// notVerified gives a rejected request cli.ExitCouldNotRun, so that it cannot be mistaken for an invalid credential.
+func notVerified(err error) error {
+	if err != nil && cli.ExitCode(err) == cli.ExitRefused {
+		return errors.New(cli.Message(err))
+	}
+	return err
+}
+
+// A fileResult is the verdict or the error for one of several arguments.
+type fileResult struct {
+	File    string           `json:"file"`
+	Verdict *verdict.Verdict `json:"verdict,omitzero"`
+	Error   string           `json:"error,omitzero"`
+}
+
+type verifyOutput struct {
+	Worst   string       `json:"worst"` // valid, indeterminate, not-read, invalid, or could-not-run
+	Answers []fileResult `json:"answers"`
+}
+
+// verifyAll verifies several credentials and continues after errors. It returns the worst exit code.
+func verifyAll(c *cobra.Command, arguments []string, ask judgeFunc) error {
+	out := verifyOutput{Worst: string(verdict.Valid), Answers: make([]fileResult, 0, len(arguments))}
+	worst := cli.ExitDone
+	for i, argument := range arguments {
+		result := fileResult{File: shownName(argument, i)}
+		var err error
+		result.Verdict, err = ask(c.Context(), argument)
+		if c.Context().Err() != nil {
+			return c.Context().Err()
+		}
+		code := cli.ExitCouldNotRun
+		if err == nil {
+			code = cli.ExitCode(cli.ResultOf(result.Verdict.Result))
+		} else {
+			result.Verdict, result.Error = nil, cli.Message(err)
+		}
+		if worse(code, worst) {
+			worst, out.Worst = code, "could-not-run"
+			if err == nil {
+				out.Worst = string(result.Verdict.Result)
+			}
+		}
+		out.Answers = append(out.Answers, result)
+	}
+	err := cli.Emit(c, out, func(w io.Writer) {
+		for i, result := range out.Answers {
+			if i > 0 {
+				fmt.Fprintln(w)
+			}
+			fmt.Fprintf(cli.Verbatim(w), "== %s\n", result.File)
+			if result.Verdict == nil {
+				fmt.Fprintln(w, "NOT VERIFIED 未能核验")
+				cli.Indented(w, 2, result.Error)
+				continue
+			}
+			printVerdict(w, result.Verdict)
+		}
+	})
+	if err != nil || worst == cli.ExitDone {
+		return err
+	}
+	return cli.ResultError(worst)
+}
+
+// severity orders the exit codes from best to worst.
+var severity = []int{cli.ExitDone, cli.ExitIndeterminate, cli.ExitNotRead, cli.ExitRefused, cli.ExitCouldNotRun}
+
+func worse(a, b int) bool { return slices.Index(severity, a) > slices.Index(severity, b) }
+
+// shownName returns a label for an argument. It never repeats a credential's text.
+func shownName(argument string, i int) string {
+	if argument == "-" {
+		return "standard input"
+	}
+	if cli.IsText(argument) {
+		if _, err := os.Stat(argument); err != nil {
+			return fmt.Sprintf("argument %d", i+1)
+		}
+	}
+	return argument
+}

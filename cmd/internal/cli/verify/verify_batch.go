@@ -1,0 +1,174 @@
+package verify
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"sync/atomic"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// maxResponseLine bounds one response line. It fits a verdict with all claims of the largest credential.
+const maxResponseLine = 4 << 20
+
+// A batchSummary counts the results of `hutong verify --batch`.
+type batchSummary struct {
+	Lines         uint64 `json:"lines"`
+	Valid         uint64 `json:"valid"`
+	Invalid       uint64 `json:"invalid"`
+	Indeterminate uint64 `json:"indeterminate"`
+	NotRead       uint64 `json:"notRead"` // no credentials
+	Errors        uint64 `json:"errors"`  // lines without a verdict
+	worst         int    // exit code
+}
+
+// verifyBatch verifies one credential per line, in order. It prints the lines that need attention or, with -o json, every response.
+func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) {
+	lines, size := c.InOrStdin(), int64(0)
+	if file != "-" {
+		f, err := os.Open(file)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		info, err := f.Stat()
+		if err != nil {
+			return err
+		}
+		lines, size = f, info.Size()
+	}
+	counted := &countingReader{in: lines}
+	responses, err := judgeLines(c, flags, counted)
+	if err != nil {
+		return notVerified(err)
+	}
+	defer responses.Close()
+	var sum batchSummary
+	progress := newProgress(cli.Stderr(c), size)
+	out := bufio.NewWriter(c.OutOrStdout())
+	scan := bufio.NewScanner(responses)
+	scan.Buffer(make([]byte, 64<<10), maxResponseLine)
+	for scan.Scan() {
+		var response api.LineResponse
+		if err := strictjson.Unmarshal(scan.Bytes(), &response); err != nil {
+			return fmt.Errorf("reading response %d: %w: %v", sum.Lines+1, client.ErrResponse, err)
+		}
+		sum.add(&response)
+		if cli.WantsJSON(c) {
+			_, err = fmt.Fprintf(out, "%s\n", scan.Bytes())
+		} else {
+			err = printLine(out, &response)
+		}
+		if err != nil {
+			return err
+		}
+		progress.show(counted.read.Load(), &sum)
+	}
+	progress.end()
+	if err := errors.Join(out.Flush(), c.Context().Err()); err != nil {
+		return err
+	}
+	fmt.Fprintf(cli.Stderr(c), "%d lines: %d valid, %d invalid, %d indeterminate, %d not read, %d not verified\n", sum.Lines, sum.Valid, sum.Invalid, sum.Indeterminate, sum.NotRead, sum.Errors)
+	if err := scan.Err(); err != nil {
+		return fmt.Errorf("the response was interrupted after line %d: %v", sum.Lines, err)
+	}
+	if sum.worst == cli.ExitDone {
+		return nil
+	}
+	return cli.ResultError(sum.worst)
+}
+
+// judgeLines streams the lines to a node or to an exported registry.
+func judgeLines(c *cobra.Command, flags *verifyFlags, lines io.Reader) (io.ReadCloser, error) {
+	if flags.registry == "" {
+		n, err := nodeclient.Open(flags.node)
+		if err != nil {
+			return nil, err
+		}
+		return n.VerifyBatch(c.Context(), flags.request, lines)
+	}
+	held, err := flags.openCopy(c)
+	if err != nil {
+		return nil, err
+	}
+	responses, out := io.Pipe()
+	verifier := httpapi.Verifier{View: held.View, Status: held, SubjectKeys: held.SubjectKeys, Now: cli.Now} // that of POST /v1/verify/batch
+	go func() { _ = out.CloseWithError(verifier.VerifyLines(c.Context(), flags.request, lines, out)) }()
+	return responses, nil
+}
+
+func (s *batchSummary) add(response *api.LineResponse) {
+	s.Lines++
+	code := cli.ExitCouldNotRun
+	switch {
+	case response.Verdict == nil:
+		s.Errors++
+	case response.Verdict.Result == verdict.Valid:
+		s.Valid++
+	case response.Verdict.Result == verdict.Invalid:
+		s.Invalid++
+	case response.Verdict.Result == verdict.NotRead:
+		s.NotRead++
+	default:
+		s.Indeterminate++
+	}
+	if response.Verdict != nil {
+		code = cli.ExitCode(cli.ResultOf(response.Verdict.Result))
+	}
+	if worse(code, s.worst) {
+		s.worst = code
+	}
+}
+
+// printLine prints a result unless it is valid and has no reasons.
+func printLine(w io.Writer, response *api.LineResponse) error {
+	name := fmt.Sprint(response.Line)
+	if response.ID != "" {
+		name += " " + string(response.ID)
+	}
+	if response.Verdict == nil {
+		text := "no response"
+		if p := response.Error; p != nil {
+			text = p.Code + ": " + p.Title
+			if p.Detail != "" {
+				text = p.Code + ": " + p.Detail
+			}
+		}
+		_, err := fmt.Fprintf(w, "%s: NOT VERIFIED 未能核验 %s\n", name, text)
+		return err
+	}
+	v := response.Verdict
+	if v.Result == verdict.Valid && len(v.Reasons) == 0 {
+		return nil
+	}
+	var codes []string
+	for _, r := range v.Reasons {
+		codes = append(codes, string(r.Code))
+	}
+	_, err := fmt.Fprintf(w, "%s: %s %s\n", name, cli.ResultWords[v.Result], strings.Join(codes, ", "))
+	return err
+}
+
+// A countingReader counts bytes for the progress line.
+type countingReader struct {
+	in   io.Reader
+	read atomic.Int64
+}
+
+func (r *countingReader) Read(b []byte) (int, error) {
+	n, err := r.in.Read(b)
+	r.read.Add(int64(n))
+	return n, err
+}

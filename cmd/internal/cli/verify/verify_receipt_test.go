@@ -1,0 +1,77 @@
+package verify
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/cli/clitest"
+	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/localnet/nodetest"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func TestVerifyReceipt(t *testing.T) {
+	f := trusttest.Must(nodetest.New(nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: "310000"}}}))
+	t.Cleanup(func() { _ = f.Close() })
+	token := trusttest.Must(access.AddOperatorToken(f.Nodes()[0].Config.API.Tokens, "operator"))
+	if err := errors.Join(f.Start(), f.PublishNational(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	url := f.Nodes()[0].Client.Base()
+	ask := func(want int) (signed api.SignedVerdict) {
+		response := trusttest.Must(http.Post(url+"/v1/verify/receipt", "text/plain", strings.NewReader("no credential")))
+		defer response.Body.Close()
+		if err := json.NewDecoder(response.Body).Decode(&signed); err != nil || response.StatusCode != want {
+			t.Fatalf("asking for a receipt: %s, %v, want %d", response.Status, err, want)
+		}
+		return signed
+	}
+	source := []string{"--node", url}
+	check := func(input []byte, wantCode int, wantText string) {
+		t.Helper()
+		var out bytes.Buffer
+		code := clitest.Run(Command(), append([]string{"verify", "receipt", "-"}, source...), bytes.NewReader(input), &out, &out)
+		if code != wantCode || !strings.Contains(out.String(), wantText) {
+			t.Errorf("exit code %d, want %d and %q in:\n%s", code, wantCode, wantText, &out)
+		}
+	}
+	signed := ask(http.StatusOK)
+	genuine := []byte(signed.Envelope)
+	envelope := trusttest.Must(dsse.Parse(genuine, len(genuine)))
+	envelope.Payload = bytes.Replace(envelope.Payload, []byte("not-read"), []byte("valid"), 1)
+	altered := trusttest.Must(envelope.Marshal())
+	check(genuine, cli.ExitDone, "没有读到证照")
+	check(signed.PNG, cli.ExitDone, "node-1 of 310000")
+	check(altered, cli.ExitRefused, "bad-signature")
+	check(genuine[:100], cli.ExitNotRead, "没有读到回执")
+
+	var export bytes.Buffer
+	trusttest.Must(f.Nodes()[0].Client.Export(t.Context(), token, &export))
+	file := filepath.Join(t.TempDir(), "registry.jsonl")
+	if err := os.WriteFile(file, export.Bytes(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f.NextNational(func(l *national.List) {
+		l.Provinces[0].HeadKeys = []national.Key{trusttest.Must(national.NewKey(trusttest.NewKey(), national.RoleHead, "310000"))}
+	})
+	if err := f.PublishNational(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	check(genuine, cli.ExitIndeterminate, "retired")
+	check(altered, cli.ExitRefused, "unknown-key")
+	ask(http.StatusServiceUnavailable)
+
+	source = []string{"--registry", file, "--national", f.Chain[0].Digest.String()}
+	check(genuine, cli.ExitDone, "回执属实")
+	check(altered, cli.ExitRefused, "bad-signature")
+}
