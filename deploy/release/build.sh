@@ -25,7 +25,7 @@ git -C "$root" -c tar.umask=022 -c core.autocrlf=false archive --prefix=source/ 
 (
   cd "$work/source"
   version=${RELEASE_VERSION:-$(sed -n 's/^\tVersion = "\(.*\)"$/\1/p' node/ops/release/release.go)}
-  names=$(go list -m)/node/release
+  names=$(go list -m)/node/ops/release
   go -C deploy/release build -o "$work/package" .
   go generate ./cmd/hutong-wasm # with the tag verifier, the compiler fails without its files
   for arch in ${RELEASE_ARCHES:-amd64 arm64 loong64}; do

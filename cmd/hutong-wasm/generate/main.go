@@ -23,7 +23,7 @@ const module = "github.com/hutong-project/hutong"
 // download.
 var inlined = []string{
 	"math", "math/bits", "encoding/binary", "image/...", "github.com/makiuchi-d/gozxing/...", "github.com/emmansun/gmsm/internal/sm...",
-	module + "/trust/credential/photo", module + "/trust/golomb",
+	module + "/trust/credential/photo", module + "/trust/offline/pack/golomb",
 }
 
 func main() {

@@ -168,9 +168,10 @@ func TestOtherAlgorithmsAreDeclared(t *testing.T) {
 	declared := strings.Fields(`consensus/peers consensus/state consensus/storage/store consensus/transport federation/transport node node/channel/apitls cmd/internal/assess
 		cmd/internal/ceremony/packing cmd/internal/ceremony/province node/channel/clustertls node/channel/connect node/console node/ops/doctor node/httpapi node/keys/keyfile node/access/openid
 		node/status/statuslists node/services/upstream trust/crypto/certs trust/credential/ofd trust/credential/sdjwt trust/crypto/sm2sig trust/status/tokenstatus`)
+	slices.Sort(declared)
 	other := regexp.MustCompile(`"crypto/(aes|des|ecdh|ecdsa|ed25519|md5|rc4|rsa|sha\d+|tls)"|/noise"|/chacha20`)
 	root, found := os.DirFS("../../.."), map[string]bool{}
-	for _, top := range []string{"consensus", "federation", "node", "trust"} {
+	for _, top := range []string{"cmd/internal/assess", "cmd/internal/ceremony", "consensus", "federation", "node", "trust"} {
 		fs.WalkDir(root, top, func(file string, _ fs.DirEntry, _ error) error {
 			if strings.HasSuffix(file, ".go") && !strings.Contains(file, "test") && other.Match(trusttest.Must(fs.ReadFile(root, file))) {
 				found[path.Dir(file)] = true

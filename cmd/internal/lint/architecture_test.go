@@ -17,7 +17,10 @@ func TestArchitecture(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Run("the store hides Pebble's types", func(t *testing.T) { // see consensus/storage/store/opaque.go
-		store := program.packages[module+"/consensus/store"]
+		store := program.packages[module+"/consensus/storage/store"]
+		if store == nil {
+			t.Fatal("the program lacks the package: the test looks in the wrong place")
+		}
 		for _, o := range program.info.Defs {
 			if o == nil || o.Pkg() != store {
 				continue
