@@ -3,6 +3,7 @@
 package main
 
 import (
+	_ "embed"
 	"os"
 	"slices"
 
@@ -19,10 +20,13 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli/verify"
 )
 
+//go:embed examples.txt
+var examples string
+
 func main() { os.Exit(cli.Run(rootCommand(), os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) }
 
 func rootCommand() *cobra.Command {
-	return cli.Root(slices.Concat(
+	root := cli.Root(slices.Concat(
 		cli.Section("To try it:", trial.DemoCommand()),
 		cli.Section("For verifiers:", verify.Command(), verify.AskCommand(), verify.FeedCommand(), verify.LoginCommand()),
 		cli.Section("For issuing authorities:", issuer.Command(), issuer.HolderCommand(), issuer.ObjectionCommand(), services.StoreCommand()),
@@ -35,4 +39,6 @@ func rootCommand() *cobra.Command {
 			security.VerifyReleaseCommand(), trial.SelfTestCommand()),
 		[]*cobra.Command{trial.VersionCommand()},
 	)...)
+	cli.AddExamples(root, examples)
+	return root
 }

@@ -53,7 +53,7 @@ func parseCommandLine(line string) error {
 	if err := c.ParseFlags(rest); err != nil {
 		return err
 	}
-	if c.HasSubCommands() && c.Flags().NArg() > 0 && c.Use == c.Name() {
+	if isGroup(c) && c.Flags().NArg() > 0 {
 		return errors.New("unknown subcommand")
 	}
 	if err := c.Root().PersistentPreRunE(c, nil); err != nil { // applies HUTONG_NODE

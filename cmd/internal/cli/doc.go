@@ -4,5 +4,5 @@
 // `hutong province anchor add` is provinceAnchorAdd in province/anchor.go. The subpackages do not import each other.
 //
 // A function makes a Command, adds flags, and sets the action with Does or with one of the With… functions. The action prints its
-// result with Emit. Its error decides the exit code: see ExitCode.
+// result with Emit. Its error decides the exit code: see ExitCode. Its examples are in cmd/hutong/examples.txt.
 package cli

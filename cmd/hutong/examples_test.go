@@ -1,0 +1,155 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/testscript"
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
+)
+
+// onlyParsed names the examples that no story can run, with the reason.
+var onlyParsed = map[string]string{
+	"keys init 2":       "needs a GM/T 0018 device",
+	"cluster upgrade 2": "needs a newer release; .ci/upgrade builds one",
+	"national format":   "needs a release that reads format version 2",
+}
+
+// allCommands returns c and all commands below it, in the order of the help.
+func allCommands(c *cobra.Command) []*cobra.Command {
+	all := []*cobra.Command{c}
+	for _, sub := range c.Commands() {
+		all = append(all, allCommands(sub)...)
+	}
+	return all
+}
+
+// isGroup reports whether c only lists other commands. The syntax of `hutong verify` and the like names arguments.
+func isGroup(c *cobra.Command) bool { return c.HasSubCommands() && c.Use == c.Name() }
+
+// examplesByName returns the lines that the help shows. A line has its command's name, and a number if the command has several.
+func examplesByName() map[string]string {
+	named := map[string]string{}
+	for _, c := range allCommands(rootCommand()) {
+		for i, line := range strings.Split(c.Example, "\n") {
+			name := strings.TrimPrefix(c.CommandPath(), "hutong ")
+			if strings.Contains(c.Example, "\n") {
+				name += fmt.Sprint(" ", i+1)
+			}
+			if line != "" {
+				named[name] = strings.TrimSpace(line)
+			}
+		}
+	}
+	return named
+}
+
+func TestEveryCommandHasAnExample(t *testing.T) {
+	for _, c := range allCommands(rootCommand()) {
+		if !isGroup(c) && c.Example == "" {
+			t.Errorf("%s has no line in examples.txt", c.CommandPath())
+		} else if isGroup(c) && c.Example != "" {
+			t.Errorf("%s has no such command:\n%s", c.CommandPath(), c.Example)
+		}
+	}
+}
+
+func TestExamplesParse(t *testing.T) {
+	t.Setenv("HUTONG_NODE", "")
+	t.Chdir(t.TempDir())
+	for name, line := range examplesByName() {
+		_, words, _ := strings.Cut(line, "hutong ")
+		words, _, _ = strings.Cut(words, " > ")
+		if err := parseCommandLine(words); err != nil && (onlyParsed[name] != "" || !strings.Contains(err.Error(), "no such file")) {
+			t.Errorf("%s: %v", line, err) // some flags read their file at once, which only a story has
+		}
+	}
+}
+
+var (
+	includeLine = regexp.MustCompile(`(?m)^include (\w+)$`)
+	exampleLine = regexp.MustCompile(`(?m)^(|confirmed |exec |code \d+ |eventually \d+ )example ([a-z\d -]*[a-z\d])`)
+)
+
+// readStories returns the scripts in testdata/examples by file name. The line "include NAME" stands for the content of NAME.txt.
+func readStories(t *testing.T) map[string]string {
+	read := func(path string) string {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	stories := map[string]string{}
+	for _, path := range trusttest.Must(filepath.Glob("testdata/examples/*.txtar")) {
+		stories[filepath.Base(path)] = includeLine.ReplaceAllStringFunc(read(path), func(line string) string {
+			return read("testdata/examples/" + strings.Fields(line)[1] + ".txt")
+		})
+	}
+	return stories
+}
+
+func TestEveryExampleIsInAStory(t *testing.T) {
+	examples, told := examplesByName(), map[string]bool{}
+	for file, story := range readStories(t) {
+		for _, m := range exampleLine.FindAllStringSubmatch(story, -1) {
+			if told[m[2]] = true; examples[m[2]] == "" {
+				t.Errorf("%s: there is no example %q; it needs a number if the command has several", file, m[2])
+			}
+		}
+	}
+	for name := range examples {
+		if told[name] == (onlyParsed[name] != "") {
+			t.Errorf("want %q either in a story in testdata/examples or in onlyParsed", "example "+name)
+		}
+	}
+}
+
+// addresses replaces the ports in an example by free ones.
+var addresses = strings.NewReplacer(
+	"--base-port 7100", "--base-port $SH", "http://127.0.0.1:8101", "$SH_API",
+	"--base-port 7300", "--base-port $ZJ", "http://127.0.0.1:8301", "$ZJ_API",
+	"127.0.0.1:8200", "$STORE", "127.0.0.1:8400", "127.0.0.1:0",
+)
+
+// TestExamples runs the examples against real nodes. In a story, "example NAME" stands for a shell that runs that line of the help.
+// After "confirmed", a terminal answers its question with yes.
+func TestExamples(t *testing.T) {
+	tier.Integration.Require(t)
+	dir, examples := t.TempDir(), examplesByName()
+	for file, story := range readStories(t) {
+		script := exampleLine.ReplaceAllStringFunc(story, func(text string) string {
+			m := exampleLine.FindStringSubmatch(text)
+			prefix, line := m[1], addresses.Replace(examples[m[2]])
+			switch prefix {
+			case "":
+				prefix = "exec "
+			case "confirmed ":
+				prefix = "ttyin -stdin yes\nexec "
+			case "exec ": // in the background, where signals must reach the program
+				line = "exec " + line
+			}
+			return prefix + "sh -c '" + strings.ReplaceAll(line, "'", "''") + "'"
+		})
+		if err := os.WriteFile(filepath.Join(dir, file), []byte(script+"-- yes --\ny\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	testscript.Run(t, testscript.Params{Dir: dir, RequireExplicitExec: true, Cmds: scriptCommands(), Setup: func(env *testscript.Env) error {
+		for _, name := range []string{"SH", "ZJ"} {
+			base := freeBase(env.T().(testing.TB).Fatalf, 4)
+			env.Setenv(name, strconv.Itoa(base))
+			env.Setenv(name+"_API", fmt.Sprint("http://127.0.0.1:", base+1001))
+		}
+		env.Setenv("STORE", fmt.Sprint("127.0.0.1:", freeBase(env.T().(testing.TB).Fatalf, 1)+1))
+		return setup(env)
+	}})
+}
