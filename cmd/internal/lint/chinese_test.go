@@ -40,6 +40,9 @@ func TestChinesePages(t *testing.T) {
 		if slices.Contains(englishOnly, strings.TrimSuffix(filepath.Base(name), ".md")) {
 			continue
 		}
+		if name == "reference/commands.md" { // generated in both languages
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			target := "docs/zh-CN/" + name
 			english, chinese := readSections(t, source), readSections(t, target)

@@ -1,0 +1,98 @@
+package main
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+)
+
+var writePages = flag.Bool("pages", false, "write the reference of all commands, in both languages")
+
+// A commandPage is the reference of all commands in one language. The texts of the commands come from their help.
+type commandPage struct{ language, path, top, flagsHeader string }
+
+var commandPages = []commandPage{{
+	"en", "../../docs/reference/commands.md", `# All commands
+
+[中文](../zh-CN/reference/commands.md)
+
+You want a command's flags or an example, and have no terminal at hand. This page repeats the help of each command.
+[The command line](cli.md) explains exit codes, passphrases and the jobs that take several commands.
+
+The examples share their files. Shanghai's first node is at port 8101 and Zhejiang's at 8301. A variable stands for a value that
+you have, or that an earlier command printed. All commands accept these flags:
+`, "| flag | meaning |",
+}, {
+	"zh", "../../docs/zh-CN/reference/commands.md", `# 全部命令
+
+[English](../../reference/commands.md)
+
+你想查某条命令的选项或示例，而手边没有终端。本页收录每条命令的帮助。退出码、密钥口令以及需要多条命令才能完成的工作见[命令行](cli.md)。
+
+各示例共用同一批文件。上海第一个节点的端口是 8101，浙江的是 8301。变量代表你已有的值，或此前某条命令输出的值。所有命令都接受以下选项：
+`, "| 选项 | 含义 |",
+}}
+
+func TestCommandPages(t *testing.T) {
+	for _, page := range commandPages {
+		want := page.render(t)
+		if *writePages {
+			if err := os.WriteFile(page.path, []byte(want), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got, err := os.ReadFile(page.path); string(got) != want {
+			t.Errorf("%s differs from the help (%v); run go test ./cmd/hutong -run TestCommandPages -pages", page.path, err)
+		}
+	}
+}
+
+var (
+	usageHeading = regexp.MustCompile(`\n.*\n  hutong\b`)
+	flagLine     = regexp.MustCompile(`(?m)^ +((?:-\w, )?--([\w-]+))(?: \w+)?  +(.*)`)
+	markup       = strings.NewReplacer("|", `\|`, "*", `\*`, "<", "&lt;")
+)
+
+func (p commandPage) render(t *testing.T) string {
+	var b strings.Builder
+	root := rootCommand()
+	b.WriteString(p.top + "\n<!-- Do not edit. go test ./cmd/hutong -run TestCommandPages -pages writes this page. -->\n")
+	for _, c := range allCommands(root) {
+		help := p.help(t, c)
+		if c != root {
+			level := "###"
+			if c.Parent() == root {
+				level = "##"
+			}
+			fmt.Fprintf(&b, "\n%s %s\n\n%s\n", level, c.CommandPath(), markup.Replace(strings.TrimSpace(usageHeading.Split(help, 2)[0])))
+		}
+		if !isGroup(c) {
+			examples := strings.ReplaceAll(strings.TrimSpace(c.Example), "\n  ", "\n")
+			fmt.Fprintf(&b, "\n`%s %s`\n\n```sh\n%s\n```\n", c.Parent().CommandPath(), c.Use, examples)
+		}
+		header := "\n" + p.flagsHeader + "\n|---|---|\n"
+		for _, m := range flagLine.FindAllStringSubmatch(help, -1) {
+			if c.LocalFlags().Lookup(m[2]) != nil { // not the inherited flags, and not --help
+				fmt.Fprintf(&b, "%s| `%s` | %s |\n", header, m[1], markup.Replace(m[3]))
+				header = ""
+			}
+		}
+	}
+	return b.String()
+}
+
+func (p commandPage) help(t *testing.T, c *cobra.Command) string {
+	var out strings.Builder
+	root := rootCommand()
+	root.SetOut(&out)
+	root.SetArgs(append(strings.Fields(c.CommandPath())[1:], "--lang", p.language, "--help"))
+	if err := root.Execute(); err != nil {
+		t.Fatalf("%s has no help: %v", c.CommandPath(), err)
+	}
+	return out.String()
+}
