@@ -21,7 +21,7 @@ cluster:
     certificate: keys/cluster.pem    # with this node's id: `hutong province nodes` and `hutong province renew` make it
     key: keys/cluster-key.pem        # encrypted, mode 0600
     ca: keys/cluster-ca.pem          # of this cluster alone
-  # TLCP in place of tls; `hutong province tlcp enable` writes it (docs/secure/tlcp-nodes.md)
+  # TLCP in place of tls; `hutong province tlcp enable` writes it (docs/secure/tlcp.md)
   # tlcp: {certificate: tlcp-cluster.pem, signKey: tlcp-cluster-sign-key.pem, encryptKey: tlcp-cluster-encrypt-key.pem, ca: tlcp-ca.pem}
 
 disk:
@@ -43,7 +43,7 @@ federation:
   # via: {"10.33.0.1:7200": "10.31.0.9:9331"}   # listed address: the port of the local gateway that forwards to it
   # networkKey: keys/federation.key   # shared by all nodes of the federation: `hutong national federation-key` makes it
   # guests: {MO: "http://10.0.0.9:8200"}   # gateways of hosted jurisdictions (`hutong guest`)
-  # guestTLCP: {ca: guests-ca.pem}         # speak only TLCP to them: docs/secure/tlcp-http.md
+  # guestTLCP: {ca: guests-ca.pem}         # speak only TLCP to them: docs/secure/tlcp.md
 
 records:                             # records of use (docs/integrate/records.md)
   # off: true                        # keep none; use the same value on all nodes
@@ -85,7 +85,7 @@ api:
   rate: {perSecond: 200, burst: 400} # by client address, IPv6 by /56; perSecond 0: no limit
   # drain: 5s                        # behind a load balancer: fail /readyz for this long before stopping (docs/operate/upgrades.md)
   # sharing: {publicURL: "https://hutong.example"} # serve GB/T 36906 and CertShare: docs/integrate/sharing.md
-  # Only TLCP, instead of tls: docs/secure/tlcp-http.md
+  # Only TLCP, instead of tls: docs/secure/tlcp.md
   # tlcp: {certificate: api.pem, signKey: api-sign-key.pem, encryptKey: api-encrypt-key.pem, ca: tlcp-ca.pem} # ca verifies clients
   #   for peers like GmSSL, any tlcp section also takes oneClientCertificate and signMessages
   # requireClientCertificate: false
@@ -110,7 +110,7 @@ keys:
   operator: keys/operator.pem        # signs CRL imports, and for authorities that cannot; leave out to refuse both
   # statusLists: keys/lists.pem      # signs the lists of api.statusLists, with SM2 or on P-256; default: the operator's
   passphraseFile: /run/hutong/passphrase # mode 0600, never beside the keys; else the environment's HUTONG_PASSPHRASE
-  # holder: /run/hutong-keys/socket  # a key holder in place of passphraseFile (docs/secure/secrets.md); else HUTONG_KEY_HOLDER
+  # holder: /run/hutong-keys/socket  # a key holder in place of passphraseFile (docs/secure/key-holder.md); else HUTONG_KEY_HOLDER
 
 # audit:                             # needs keys.audit; see docs/secure/audit.md
 #   readers: [MFkwEwYH...]           # SM2 public keys that can decrypt the entries

@@ -57,7 +57,7 @@ func emitSwitched(c *cobra.Command, written []string) error {
 		for _, file := range written {
 			fmt.Fprintf(w, "wrote %s\n", file)
 		}
-		fmt.Fprintln(w, "Pack and restart the nodes as docs/secure/tlcp-nodes.md describes. Both ends of a connection must switch.")
+		fmt.Fprintln(w, "Pack and restart the nodes as docs/secure/tlcp.md describes. Both ends of a connection must switch.")
 	})
 }
 

@@ -29,7 +29,7 @@ type Channel interface {
 	Secure(raw net.Conn, server bool, verified func(trust.Province)) SecureConn
 }
 
-const remedyMixed = "either both nodes have federation.tlcp (or a gateway) or neither; see docs/secure/tlcp-nodes.md"
+const remedyMixed = "either both nodes have federation.tlcp (or a gateway) or neither; see docs/secure/tlcp.md"
 
 // A wrapper puts the Channel between TCP and libp2p's upgrader, and thus outside the network key and Noise.
 type wrapper struct {

@@ -43,7 +43,7 @@ unattended() {
     cp node-holder/holder.json .'
   secret='a \ $holder %s'
   # The page's commands for a node.
-  sed -n '/^install -d/,/^```/p' "$here/../../docs/secure/secrets.md" | sed '$d' | put "$1" holder.sh
+  sed -n '/^install -d/,/^```/p' "$here/../../docs/secure/key-holder.md" | sed '$d' | put "$1" holder.sh
   on "$1" "unset HUTONG_PASSPHRASE; bash -e holder.sh <<<'$secret'"
   starts_alone "$1"
   on "$1" 'systemctl kill -s KILL hutong-keys'

@@ -1,4 +1,4 @@
-// Package connect makes clients of a node's API that trust the certificates in a file, or speak TLCP (docs/secure/tlcp-http.md).
+// Package connect makes clients of a node's API that trust the certificates in a file, or speak TLCP (docs/secure/tlcp.md).
 //
 // It reads the files that the caller names, and no environment variable. It is not part of the public API.
 package connect

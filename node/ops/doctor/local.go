@@ -52,7 +52,7 @@ func (r *Report) configuration(o Options) *config.Config {
 			advice{operator, "Set keys.passphraseFile, so that the node can restart unattended."})
 	}
 	for _, warning := range node.SecretWarnings(cfg) {
-		r.add(Warning, "secrets", warning, advice{operator, "Follow docs/secure/secrets.md, and pack the node's files again."})
+		r.add(Warning, "secrets", warning, advice{operator, "Follow docs/secure/key-holder.md, and pack the node's files again."})
 	}
 	if _, err := datadir.ReadIdentity(store.Disk, cfg.DataDir); errors.Is(err, state.ErrNewer) {
 		r.add(Problem, "release", err.Error(),
