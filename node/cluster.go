@@ -21,7 +21,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// The calls that this package adds to those of consensus. docs/operate/cluster.md lists all of them.
+// The calls that this package adds to those of consensus. docs/formats/cluster-calls.md lists all of them.
 const (
 	callConfirmations = "confirmations"
 	callPublished     = "published"

@@ -40,7 +40,7 @@ const scanTimer = `{
 	}).observe(document.querySelector("#result"), { childList: true });
 }`
 
-// BenchmarkCheck measures the check page against a real node on loopback. docs/console/check.md has the command and the goals.
+// BenchmarkCheck measures the check page against a real node on loopback. docs/develop/console.md has the command and the goals.
 func BenchmarkCheck(b *testing.B) {
 	c := newCounter(b)
 	url := browsertest.URL(c.node, "")
