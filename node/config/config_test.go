@@ -215,6 +215,31 @@ func TestSizeLimit(t *testing.T) {
 	}
 }
 
+func TestANewSectionComesBeforeThePin(t *testing.T) {
+	text, err := os.ReadFile("../../configs/single.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(t.TempDir(), "node.yaml")
+	if err := os.WriteFile(path, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := SetStatusLists(path, "", []string{"10.9.0.0/16"}); err != nil {
+		t.Fatal(err)
+	}
+	changed, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	before, _, _ := strings.Cut(string(changed), "# Keep this required setting last")
+	if !strings.Contains(before, "10.9.0.0/16") || strings.Contains(before, "nationalPin:") {
+		t.Errorf("the file is\n%s\nwant the new section, then the comment and nationalPin", changed)
+	}
+	if _, err := Parse(changed); err != nil {
+		t.Errorf("Parse = %v", err)
+	}
+}
+
 func FuzzParse(f *testing.F) {
 	text, err := os.ReadFile("../../configs/single.yaml")
 	if err != nil {

@@ -136,5 +136,20 @@ func change(path string, do func(whole *ast.File) error) error {
 	if err := do(whole); err != nil {
 		return fmt.Errorf("changing %s: %w", path, err)
 	}
+	keepPinLast(whole)
 	return Write(path, []byte(whole.String()))
+}
+
+// keepPinLast moves nationalPin behind a new section. A file that is cut short then lacks it, and is refused.
+func keepPinLast(whole *ast.File) {
+	for _, doc := range whole.Docs {
+		top, ok := doc.Body.(*ast.MappingNode)
+		if !ok {
+			continue
+		}
+		if i := slices.IndexFunc(top.Values, func(v *ast.MappingValueNode) bool { return v.Key.GetToken().Value == "nationalPin" }); i >= 0 {
+			pin := top.Values[i]
+			top.Values = append(slices.Delete(top.Values, i, i+1), pin)
+		}
+	}
 }
