@@ -1,5 +1,5 @@
-// Command diagram draws the packages of the hutong program and their imports into docs/images/packages.svg.
-// Run it with `go generate ./docs/diagram`. It needs Graphviz; the test that compares the image with the imports does not.
+// Command diagram draws the layers of the hutong program, their groups and their imports into docs/images/groups.svg.
+// Run it with `go generate ./docs/diagram`. It needs Graphviz; the test that compares the image with the code does not.
 package main
 
 //go:generate go run .
@@ -16,13 +16,19 @@ import (
 
 const (
 	module = "github.com/hutong-project/hutong/"
-	image  = "../images/packages.svg"
+	image  = "../images/groups.svg"
 )
 
 var colours = map[string]string{"cmd": "#f3f3f3", "node": "#e3eefb", "consensus": "#fdeedc", "federation": "#f0e6f8", "trust": "#e3f4e6"}
 
-// A graph maps each box to the set of boxes that it imports.
-type graph map[string]map[string]bool
+// A layer is a top-level directory.
+type layer struct {
+	groups  map[string]bool // its subdirectories that have packages below them
+	imports map[string]bool // other layers
+}
+
+// A graph has the layers by name.
+type graph map[string]layer
 
 func main() {
 	g, err := load()
@@ -36,43 +42,64 @@ func main() {
 	}
 }
 
-// load returns the transitive reduction of the program's imports.
+// load returns the program's layers. It omits an import that follows from two others.
 func load() (graph, error) {
 	out, err := exec.Command("go", "list", "-deps", "-f", `{{.ImportPath}} {{join .Imports " "}}`, module+"cmd/hutong").Output()
 	if err != nil {
 		return nil, fmt.Errorf("listing imports: %w", err)
 	}
-	direct, indirect := graph{}, graph{}
-	for line := range strings.Lines(string(out)) { // go list prints a package after its imports
+	g := graph{}
+	for line := range strings.Lines(string(out)) {
 		paths := strings.Fields(line)
-		from, own := strings.CutPrefix(paths[0], module)
+		dir, own := strings.CutPrefix(paths[0], module)
 		if !own {
 			continue
 		}
-		direct[from], indirect[from] = map[string]bool{}, map[string]bool{}
+		parts := strings.Split(dir, "/")
+		from := parts[0]
+		if _, known := g[from]; !known {
+			g[from] = layer{groups: map[string]bool{}, imports: map[string]bool{}}
+		}
+		if len(parts) > 2 {
+			g[from].groups[parts[1]] = true
+		}
 		for _, path := range paths[1:] {
-			if to, own := strings.CutPrefix(path, module); own {
-				direct[from][to] = true
-				maps.Copy(indirect[from], direct[to])
-				maps.Copy(indirect[from], indirect[to])
+			dir, own := strings.CutPrefix(path, module)
+			if to, _, _ := strings.Cut(dir, "/"); own && to != from {
+				g[from].imports[to] = true
 			}
 		}
-		maps.DeleteFunc(direct[from], func(to string, _ bool) bool { return indirect[from][to] })
 	}
-	return direct, nil
+	return g.reduced(), nil
 }
 
-// dot returns the graph in the DOT language.
+func (g graph) reduced() graph {
+	result := graph{}
+	for name, l := range g {
+		direct := maps.Clone(l.imports)
+		for between := range l.imports {
+			maps.DeleteFunc(direct, func(to string, _ bool) bool { return g[between].imports[to] })
+		}
+		result[name] = layer{groups: l.groups, imports: direct}
+	}
+	return result
+}
+
+// dot returns the graph in the DOT language. A layer is a table with its name above its groups.
 func (g graph) dot() string {
 	var b strings.Builder
-	b.WriteString(`digraph packages { ranksep=0.22; nodesep=0.12; edge [color="#00000060", arrowsize=0.6]
-node [shape=box, style="filled,rounded", color="#999999", fontname=Helvetica, fontsize=11, height=0.25, margin="0.07,0.03"]
-`)
-	for _, from := range slices.Sorted(maps.Keys(g)) {
-		top, _, _ := strings.Cut(from, "/")
-		fmt.Fprintf(&b, "%q [fillcolor=%q, label=%q]\n", from, colours[top], strings.Replace(from, "/", "/\n", 1))
-		for _, to := range slices.Sorted(maps.Keys(g[from])) {
-			fmt.Fprintf(&b, "%q -> %q\n", from, to)
+	b.WriteString("digraph groups { ranksep=0.25; nodesep=0.4; edge [arrowsize=0.7]\nnode [shape=plain, fontname=Helvetica, fontsize=11]\n")
+	for _, name := range slices.Sorted(maps.Keys(g)) {
+		groups := slices.Sorted(maps.Keys(g[name].groups))
+		fmt.Fprintf(&b, `%q [label=<<table bgcolor=%q color="#999999" cellborder="0" cellspacing="4" cellpadding="4"><tr><td colspan="%d"><b>%s</b></td></tr>`,
+			name, colours[name], max(len(groups), 1), name)
+		if len(groups) > 0 {
+			const cell = `<td bgcolor="white">`
+			b.WriteString("<tr>" + cell + strings.Join(groups, "</td>"+cell) + "</td></tr>")
+		}
+		b.WriteString("</table>>]\n")
+		for _, to := range slices.Sorted(maps.Keys(g[name].imports)) {
+			fmt.Fprintf(&b, "%q -> %q\n", name, to)
 		}
 	}
 	return b.String() + "}\n"

@@ -2,12 +2,14 @@ package main
 
 import (
 	"encoding/xml"
+	"maps"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 )
 
-// Graphviz gives each box and arrow a title. The test compares the titles, because the layout depends on the version of Graphviz.
+// Graphviz gives each box and arrow a title. The test compares titles and texts, because the layout depends on the version of Graphviz.
 func TestImageShowsTheImports(t *testing.T) {
 	g, err := load()
 	if err != nil {
@@ -18,25 +20,25 @@ func TestImageShowsTheImports(t *testing.T) {
 		t.Fatal(err)
 	}
 	var svg struct {
-		Titles []string `xml:"g>g>title"`
+		Parts []struct {
+			Title string   `xml:"title"`
+			Texts []string `xml:"text"`
+		} `xml:"g>g"`
 	}
 	if err := xml.Unmarshal(data, &svg); err != nil {
 		t.Fatal(err)
 	}
-	want := []string{"cmd/hutong"}
-	for from, imports := range g {
-		for to := range imports {
-			want = append(want, to, from+"->"+to)
+	got, want := map[string]string{}, map[string]string{}
+	for _, part := range svg.Parts {
+		got[part.Title] = strings.Join(part.Texts, " ")
+	}
+	for name, l := range g {
+		want[name] = strings.Join(append([]string{name}, slices.Sorted(maps.Keys(l.groups))...), " ")
+		for to := range l.imports {
+			want[name+"->"+to] = ""
 		}
 	}
-	for _, title := range want {
-		if !slices.Contains(svg.Titles, title) {
-			t.Errorf("the image lacks %s: run go generate ./docs/diagram", title)
-		}
-	}
-	for _, title := range svg.Titles {
-		if !slices.Contains(want, title) {
-			t.Errorf("the image shows %s, which is out of date: run go generate ./docs/diagram", title)
-		}
+	if len(want) == 0 || !maps.Equal(got, want) {
+		t.Errorf("the image shows\n%q, want\n%q: run go generate ./docs/diagram", got, want)
 	}
 }

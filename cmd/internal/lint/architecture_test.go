@@ -2,6 +2,7 @@ package lint
 
 import (
 	"go/ast"
+	"go/build"
 	"go/types"
 	"os"
 	"regexp"
@@ -12,10 +13,6 @@ import (
 
 func TestArchitecture(t *testing.T) {
 	program := loadReach(t, "./cmd/hutong")
-	page, err := os.ReadFile("docs/explain/architecture.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	t.Run("the store hides Pebble's types", func(t *testing.T) { // see consensus/storage/store/opaque.go
 		store := program.packages[module+"/consensus/storage/store"]
 		if store == nil {
@@ -33,17 +30,39 @@ func TestArchitecture(t *testing.T) {
 			}
 		}
 	})
-	t.Run("the map lists every package", func(t *testing.T) {
-		for path := range program.packages {
-			if link := "](../.." + strings.TrimPrefix(path, module) + ")"; !strings.Contains(string(page), link) {
-				t.Errorf("docs/explain/architecture.md has no link to %s", path)
-			}
-		}
-	})
+	t.Run("every group has its sentence and is on the map", func(t *testing.T) { checkGroups(t, program) })
+	page, err := os.ReadFile("docs/develop/journeys.md")
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, title := range []string{"A revocation", "A check"} {
 		_, section, _ := strings.Cut(string(page), "\n## "+title+"\n")
 		section, _, _ = strings.Cut(section, "\n## ")
 		t.Run(title, func(t *testing.T) { checkJourney(t, program, section) })
+	}
+}
+
+// checkGroups checks the groups of the program: the directories of the two top levels that have packages below them.
+func checkGroups(t *testing.T, program *reach) {
+	page, err := os.ReadFile("docs/explain/architecture.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	groups := map[string]bool{}
+	for path := range program.packages {
+		parts := strings.Split(strings.TrimPrefix(path, module+"/"), "/")
+		groups[parts[0]] = true
+		if len(parts) > 2 {
+			groups[parts[0]+"/"+parts[1]] = true
+		}
+	}
+	for dir := range groups {
+		if !strings.Contains(string(page), "["+dir+"](../../"+dir+")") {
+			t.Errorf("docs/explain/architecture.md has no row for %s", dir)
+		}
+		if p, err := build.ImportDir(dir, 0); err != nil || p.Doc == "" {
+			t.Errorf("%s has no package comment that says what belongs there: add a doc.go", dir)
+		}
 	}
 }
 
