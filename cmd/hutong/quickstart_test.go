@@ -16,11 +16,18 @@ import (
 const quickstart = "../../docs/quickstart.md"
 
 // TestQuickstart runs the commands of docs/quickstart.md, all and exactly those, on free ports, and compares what they
-// print with what the page shows.
+// print with what the page shows. It continues with the first page of each role, whose examples use that federation.
 func TestQuickstart(t *testing.T) {
 	page, err := os.ReadFile(quickstart)
 	if err != nil {
 		t.Fatal(err)
+	}
+	for _, role := range []string{"verifier", "authority", "operator", "coordinator"} {
+		more, err := os.ReadFile("../../docs/start/" + role + ".md")
+		if err != nil {
+			t.Fatal(err)
+		}
+		page = append(page, more...)
 	}
 	script, shown, err := scriptOf(string(page))
 	if err != nil {

@@ -66,3 +66,19 @@ func TestPagesReferToWhatExists(t *testing.T) {
 		}
 	}
 }
+
+// The README of these directories is their index.
+func TestIndexesListEveryPage(t *testing.T) {
+	for _, dir := range []string{"docs/decisions", "docs/formats"} {
+		index, err := os.ReadFile(dir + "/README.md")
+		if err != nil {
+			t.Fatal(err)
+		}
+		pages, _ := filepath.Glob(dir + "/*.md")
+		for _, page := range pages {
+			if name := filepath.Base(page); name != "README.md" && !strings.Contains(string(index), "]("+name+")") {
+				t.Errorf("%s/README.md does not list %s", dir, name)
+			}
+		}
+	}
+}
