@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Makes all files of a release from the commit HEAD, the same bytes each time (docs/operate/release.md). Needs Go, git and OpenSSL 3.
+# Makes all files of a release from the commit HEAD, the same bytes each time (docs/operate/release.md). Needs Go, git, OpenSSL 3,
+# and Debian's mkdocs and mkdocs-material.
 #
 #   deploy/release/build.sh [DIR]    DIR (default: dist) must not exist
 #
@@ -27,6 +28,11 @@ git -C "$root" -c tar.umask=022 -c core.autocrlf=false archive --prefix=source/ 
   version=${RELEASE_VERSION:-$(sed -n 's/^\tVersion = "\(.*\)"$/\1/p' node/ops/release/release.go)}
   names=$(go list -m)/node/ops/release
   go -C deploy/release build -o "$work/package" .
+  manual=hutong-${version:?}-manual
+  PYTHONDONTWRITEBYTECODE=1 mkdocs build --strict -f docs/site/mkdocs.yml -d "$work/$manual" # the packages contain all files of docs
+  mkdir "$work/out"
+  tar -c -C "$work" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX "$manual" |
+    gzip -n >"$work/out/$manual.tar.gz"
   go generate ./cmd/hutong-wasm # with the tag verifier, the compiler fails without its files
   for arch in ${RELEASE_ARCHES:-amd64 arm64 loong64}; do
     binary=$work/out/hutong-${version:?}-linux-$arch

@@ -10,6 +10,7 @@ test_build() {
   version=${version%-1}
   expect 0 "hutong $version $(git -C "$here" rev-parse HEAD)" "$hutong" version
   expect 0 "pkg:golang/github.com/emmansun/gmsm@v" cat "$hutong.cdx.json"
+  expect 0 /zh-CN/index.html tar -tzf "release/hutong-$version-manual.tar.gz"
   say "built $version: $(ls release | wc -l) files"
 
   git clone -q "$here/../.." clone
