@@ -21,6 +21,7 @@ import (
 	"github.com/goccy/go-yaml"
 
 	"github.com/hutong-project/hutong/node/config/atomicfile"
+	"github.com/hutong-project/hutong/node/config/reload"
 	"github.com/hutong-project/hutong/node/config/signedfile"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
@@ -121,19 +122,12 @@ type Tokens struct {
 
 	mu         sync.Mutex
 	log        *slog.Logger
-	checked    time.Time            // time of the last check for changes
-	seen       stamp                // version last loaded
+	checked    time.Time // time of the last check for changes
+	watch      *reload.Watch
 	failing    bool                 // the last reload failed
 	principals map[string]Principal // by digest
 	digest     trust.Digest         // of the file in force
 	observe    func(Change)         // may be nil
-}
-
-// A stamp identifies a version of the file.
-type stamp struct {
-	modified time.Time
-	size     int64
-	mode     os.FileMode
 }
 
 // OpenTokens reads the token file at path. With an empty path, every token is unknown.
@@ -151,7 +145,7 @@ func Open(path string, o Options) (*Tokens, error) {
 	if o.Clock == nil {
 		o.Clock = time.Now
 	}
-	t := &Tokens{path: path, options: o, log: slog.New(slog.DiscardHandler)}
+	t := &Tokens{path: path, options: o, watch: reload.NewWatch(path), log: slog.New(slog.DiscardHandler)}
 	if path == "" {
 		return t, nil
 	}
@@ -200,8 +194,9 @@ func (t *Tokens) Stale() bool {
 
 // refresh reloads the file at most once a second.
 // It logs each failure (package loglimit suppresses repeats) and the recovery. The caller holds mu.
+// It does not use a reload.Pace: other callers must wait, or a withdrawn token would work during the reading.
 func (t *Tokens) refresh() {
-	if t.path == "" || time.Since(t.checked) <= time.Second {
+	if t.path == "" || time.Since(t.checked) <= reload.Interval {
 		return
 	}
 	err := t.reload()
@@ -218,12 +213,11 @@ func (t *Tokens) refresh() {
 // reload reads the file if it has changed. The caller holds mu or has exclusive access to t.
 func (t *Tokens) reload() error {
 	t.checked = time.Now()
-	info, err := os.Stat(t.path)
+	changed, err := t.watch.Changed()
 	if err != nil {
 		return fmt.Errorf("reading the access tokens: %w", err)
 	}
-	now := stamp{info.ModTime(), info.Size(), info.Mode()}
-	if now == t.seen && !t.failing {
+	if !changed && !t.failing {
 		return nil
 	}
 	file, err := readTokens(t.path, t.options.Signed)
@@ -232,7 +226,7 @@ func (t *Tokens) reload() error {
 	}
 	defer t.report(t.principals)
 	t.digest = file.digest
-	t.seen, t.principals = now, make(map[string]Principal, len(file.Tokens))
+	t.principals = make(map[string]Principal, len(file.Tokens))
 	for _, p := range file.Tokens {
 		t.principals[p.Digest] = p
 	}

@@ -12,13 +12,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hutong-project/hutong/node/config/reload"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/ops/expiry"
 	"github.com/hutong-project/hutong/trust"
 )
-
-// reloadEvery is the shortest interval between two reads of the files.
-const reloadEvery = time.Second
 
 // Config names the files.
 type Config struct {
@@ -30,19 +28,19 @@ type Config struct {
 
 // Files holds the latest usable pair of certificate and key. It is safe for concurrent use.
 type Files struct {
-	cfg     Config
-	key     *keyfile.Secret
-	pair    atomic.Pointer[tls.Certificate]
-	checked atomic.Pointer[time.Time]
+	cfg  Config
+	key  *keyfile.Secret
+	pair atomic.Pointer[tls.Certificate]
+	pace reload.Pace
 }
 
 // Open reads the files. It accepts an expired certificate, so that the node still starts and votes in its cluster.
 func Open(cfg Config) (*Files, error) {
 	f := &Files{cfg: cfg, key: keyfile.NewSecret(cfg.Key, cfg.Guard)}
-	f.checked.Store(new(time.Now()))
-	if err := f.reload(); err != nil {
+	if err := f.load(); err != nil {
 		return nil, err
 	}
+	f.pace.Start()
 	return f, nil
 }
 
@@ -64,17 +62,16 @@ func (f *Files) Deadline(own trust.Province) expiry.Deadline {
 	}
 }
 
-// current lets one caller per interval read the files. The others do not wait for the disk.
 func (f *Files) current() *tls.Certificate {
-	if last := f.checked.Load(); time.Since(*last) >= reloadEvery && f.checked.CompareAndSwap(last, new(time.Now())) {
-		if err := f.reload(); err != nil {
+	f.pace.Do(func() {
+		if err := f.load(); err != nil {
 			f.cfg.Logger.Error("the files of api.tls are unusable; the previous certificate stays in use", "error", err)
 		}
-	}
+	})
 	return f.pair.Load()
 }
 
-func (f *Files) reload() error {
+func (f *Files) load() error {
 	chain, err := os.ReadFile(f.cfg.Certificate)
 	if err != nil {
 		return err

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hutong-project/hutong/node/config/reload"
 )
 
 func TestReload(t *testing.T) {
@@ -43,7 +45,7 @@ func TestReload(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(reloadEvery) // fake time
+			time.Sleep(reload.Interval) // fake time
 			if got := f.current().Leaf.DNSNames[0]; got != step.want {
 				t.Errorf("%s: the certificate is %s, want %s", step.name, got, step.want)
 			}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/transport"
+	"github.com/hutong-project/hutong/node/config/reload"
 	"github.com/hutong-project/hutong/node/config/signedfile"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/ops/expiry"
@@ -41,32 +42,25 @@ type Files struct {
 	cfg Config
 
 	mu          sync.Mutex
-	seen        []stamp   // versions of the files at the last check
+	watch       *reload.Watch
 	retry       time.Time // when to read unchanged files again, because the key holder was unavailable
 	certificate *tls.Certificate
 	authorities []*x509.Certificate
 	roots       *x509.CertPool
 }
 
-// A stamp identifies a version of a file.
-type stamp struct {
-	modified time.Time
-	size     int64
-}
-
 var _ transport.Credentials = (*Files)(nil)
 
 // Open loads the files. An expired certificate is only logged: other nodes reject it, but its replacement is used without a restart.
 func Open(cfg Config) (*Files, error) {
-	f := &Files{cfg: cfg}
-	seen, err := f.stamps()
+	f := &Files{cfg: cfg, watch: reload.NewWatch(cfg.Certificate, cfg.Key, cfg.CA)}
+	_, err := f.watch.Changed()
 	if err == nil {
 		err = f.read()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("opening the certificate of node %s: %w", cfg.Node, err)
 	}
-	f.seen = seen
 	if ended := f.checkValidity(); ended != nil {
 		cfg.Logger.Error("the other nodes reject this node's certificate; a new one is loaded without a restart", "error", ended)
 	}
@@ -134,37 +128,24 @@ func (f *Files) deadline(kind expiry.Kind, c *x509.Certificate, name, remedy str
 
 // refresh reloads the files once per change. The caller holds mu.
 func (f *Files) refresh() {
-	seen, err := f.stamps()
-	if err == nil && slices.Equal(seen, f.seen) && (f.retry.IsZero() || time.Now().Before(f.retry)) {
+	changed, err := f.watch.Changed()
+	if !changed && (f.retry.IsZero() || time.Now().Before(f.retry)) {
 		return
 	}
 	if err == nil {
 		err = f.read()
 	}
 	if err != nil {
-		if !slices.Equal(seen, f.seen) {
+		if changed {
 			f.cfg.Logger.Error("the new certificate of the cluster cannot be used; the old one stays in use", "error", err)
 		}
 	} else {
 		f.cfg.Logger.Info("the certificate of the cluster was renewed", "until", f.certificate.Leaf.NotAfter)
 	}
-	f.seen, f.retry = seen, time.Time{}
+	f.retry = time.Time{}
 	if errors.Is(err, sm2sig.ErrUnavailable) {
 		f.retry = time.Now().Add(time.Minute)
 	}
-}
-
-// stamps returns the versions of the files, or nil and an error if one is missing.
-func (f *Files) stamps() ([]stamp, error) {
-	var seen []stamp
-	for _, path := range []string{f.cfg.Certificate, f.cfg.Key, f.cfg.CA} {
-		info, err := os.Stat(path)
-		if err != nil {
-			return nil, err
-		}
-		seen = append(seen, stamp{info.ModTime(), info.Size()})
-	}
-	return seen, nil
 }
 
 // read loads the files if they are consistent. The caller holds mu or has exclusive access.

@@ -8,7 +8,6 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
-	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -16,15 +15,13 @@ import (
 
 	"github.com/hutong-project/hutong/node/access/fairqueue"
 	"github.com/hutong-project/hutong/node/channel/tlcp"
+	"github.com/hutong-project/hutong/node/config/reload"
 	"github.com/hutong-project/hutong/node/config/signedfile"
 	"github.com/hutong-project/hutong/node/ops/expiry"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
-
-// checkEvery is the shortest interval between two checks of the files.
-const checkEvery = time.Second
 
 // Paths names the files of one side. Either the pair with its keys or the CA may be empty.
 type Paths struct {
@@ -71,9 +68,9 @@ type Files struct {
 	cfg     Config
 	turns   *fairqueue.Queue
 	content atomic.Pointer[content]
-	checked atomic.Pointer[time.Time] // nil while a caller checks the files
-	waiting bool                      // for the signature of the CA file; owned by that caller
-	seen    []stamp                   // owned by that caller
+	pace    reload.Pace
+	watch   *reload.Watch // owned by the check that pace admits
+	waiting bool          // for the signature of the CA file; likewise
 }
 
 type content struct {
@@ -82,25 +79,22 @@ type content struct {
 	authorities *tlcp.Authorities
 }
 
-// A stamp identifies a version of a file. It is zero for a missing file.
-type stamp struct {
-	modified time.Time
-	size     int64
-	mode     os.FileMode
-}
-
 // Open loads the files. It only logs an expired pair, so that the node starts and can load the replacement.
 func Open(cfg Config) (*Files, error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).With("setting", cfg.Setting)
-	f := &Files{cfg: cfg, turns: fairqueue.New(maxKeyUses)}
-	f.seen = f.stamps()
+	var paths []string
+	for _, path := range cfg.Files() {
+		paths = append(paths, *path)
+	}
+	f := &Files{cfg: cfg, turns: fairqueue.New(maxKeyUses), watch: reload.NewWatch(paths...)}
+	_, _ = f.watch.Changed() // load reports a missing file
 	if err := f.load(); err != nil {
 		return nil, err
 	}
 	if err := f.CheckValidity(); err != nil {
 		cfg.Logger.Error("peers reject the TLCP certificates; new ones are loaded without a restart", "error", err)
 	}
-	f.checked.Store(new(time.Now()))
+	f.pace.Start()
 	return f, nil
 }
 
@@ -145,22 +139,18 @@ func certificatesOf(id *tlcp.Identity) []*certs.Certificate {
 	return append([]*certs.Certificate{id.Sign, id.Encrypt}, id.Chain...)
 }
 
-// current lets one caller per interval check the files. The others do not wait for the disk.
 func (f *Files) current() *content {
-	if last := f.checked.Load(); last != nil && time.Since(*last) >= checkEvery && f.checked.CompareAndSwap(last, nil) {
-		f.reload()
-		f.checked.Store(new(time.Now()))
-	}
+	f.pace.Do(f.refresh)
 	return f.content.Load()
 }
 
-// reload loads the files if they have changed, or if the signature that the CA file lacked has arrived.
-func (f *Files) reload() {
-	seen := f.stamps()
-	if slices.Equal(seen, f.seen) && (!f.waiting || f.unsigned()) {
+// refresh loads the files if they have changed, or if the signature that the CA file lacked has arrived.
+func (f *Files) refresh() {
+	changed, _ := f.watch.Changed() // a missing key must not keep load from reading revocations
+	if !changed && (!f.waiting || f.unsigned()) {
 		return
 	}
-	f.seen, f.waiting = seen, f.unsigned()
+	f.waiting = f.unsigned()
 	if err := f.load(); err != nil {
 		f.cfg.Logger.Error("the new TLCP certificates cannot be used; the old ones stay in use", "error", err)
 	} else {
@@ -174,17 +164,6 @@ func (f *Files) unsigned() bool {
 	}
 	_, err := read(f.cfg.CA, f.cfg.Signed)
 	return err != nil
-}
-
-func (f *Files) stamps() []stamp {
-	paths := f.cfg.Files()
-	seen := make([]stamp, len(paths))
-	for i, path := range paths {
-		if info, err := os.Stat(*path); err == nil {
-			seen[i] = stamp{info.ModTime(), info.Size(), info.Mode()}
-		}
-	}
-	return seen
 }
 
 func (f *Files) load() (err error) {

@@ -23,6 +23,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/channel/tlcp"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/config/reload"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/services/sharing/dialect"
 	"github.com/hutong-project/hutong/trust/ask"
@@ -46,7 +47,7 @@ type Store struct {
 
 	tokenFile *keyfile.Secret
 	token     atomic.Pointer[string]
-	loaded    atomic.Pointer[time.Time]
+	pace      reload.Pace
 }
 
 // Open reads the files that cfg names. It does not contact the store. guard opens cfg.Key.
@@ -60,7 +61,7 @@ func Open(cfg config.Store, guard keyfile.Guard) (_ *Store, err error) {
 		s.dialect = dialect.CertShare
 	}
 	s.tokenFile = keyfile.NewSecret(cfg.TokenFile, guard)
-	s.loaded.Store(new(time.Time))
+	s.pace.Start()
 	if err := s.loadToken(); err != nil {
 		return nil, fmt.Errorf("reading store.tokenFile: %w", err)
 	}
@@ -105,9 +106,7 @@ func (s *Store) loadToken() error {
 
 // currentToken reloads the file at most once a second. While it is unreadable, the previous token stays in use.
 func (s *Store) currentToken() string {
-	if last := s.loaded.Load(); time.Since(*last) > time.Second && s.loaded.CompareAndSwap(last, new(time.Now())) {
-		_ = s.loadToken()
-	}
+	s.pace.Do(func() { _ = s.loadToken() })
 	return *s.token.Load()
 }
 
