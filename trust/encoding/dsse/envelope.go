@@ -2,7 +2,7 @@
 // signatures. docs/formats/envelope.md specifies it.
 //
 // A payload is accepted only if a threshold of distinct listed keys signed exactly these bytes with exactly this payload type. The
-// package does not parse payloads, and the caller supplies the keys.
+// caller supplies the keys and the parser of the payload.
 package dsse
 
 import (

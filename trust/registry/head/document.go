@@ -26,11 +26,7 @@ type Document struct {
 // Read parses and validates an enveloped head. It copies raw and does not verify signatures. Refusals: TooLarge, Malformed,
 // Contradiction.
 func Read(raw []byte) (*Document, error) {
-	envelope, err := format.Parse(raw)
-	if err != nil {
-		return nil, err
-	}
-	h, err := ReadPayload(envelope.Payload)
+	h, envelope, err := dsse.Read(format, raw, ReadPayload)
 	if err != nil {
 		return nil, err
 	}
@@ -54,16 +50,7 @@ func ReadPayload(payload []byte) (*Head, error) {
 }
 
 // Payload returns the JSON to be signed, which is deterministic. It rejects the same heads as Read, with the same codes.
-func (h *Head) Payload() ([]byte, error) {
-	payload, err := strictjson.Marshal(h)
-	if err != nil {
-		return nil, trust.Refuse(trust.Malformed, "head: %v", err)
-	}
-	if _, err := ReadPayload(payload); err != nil {
-		return nil, err
-	}
-	return payload, nil
-}
+func (h *Head) Payload() ([]byte, error) { return dsse.Payload(format, h, ReadPayload) }
 
 // Sign returns the head in an envelope signed by key.
 func (h *Head) Sign(key *sm2sig.PrivateKey) ([]byte, error) {

@@ -24,11 +24,7 @@ type Document struct {
 // Read parses and validates an enveloped list. It copies raw and verifies no signatures. It does not parse certificates: a malformed
 // one invalidates only its anchor (see Evaluate). Refusals: TooLarge, Malformed, Contradiction.
 func Read(raw []byte) (*Document, error) {
-	envelope, err := format.Parse(raw)
-	if err != nil {
-		return nil, err
-	}
-	l, err := readPayload(envelope.Payload)
+	l, envelope, err := dsse.Read(format, raw, readPayload)
 	if err != nil {
 		return nil, err
 	}
@@ -47,16 +43,7 @@ func readPayload(payload []byte) (*List, error) {
 }
 
 // Payload returns the deterministic JSON to be signed. It rejects the same lists as Read, with the same codes.
-func (l *List) Payload() ([]byte, error) {
-	payload, err := strictjson.Marshal(l)
-	if err != nil {
-		return nil, trust.Refuse(trust.Malformed, "trust list: %v", err)
-	}
-	if _, err := readPayload(payload); err != nil {
-		return nil, err
-	}
-	return payload, nil
-}
+func (l *List) Payload() ([]byte, error) { return dsse.Payload(format, l, readPayload) }
 
 // Sign returns the list in an envelope signed by each key. It does not check the threshold.
 func (l *List) Sign(keys ...*sm2sig.PrivateKey) ([]byte, error) {

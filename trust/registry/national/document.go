@@ -49,11 +49,7 @@ func (d *Document) CheckProofs() error {
 // ReadTrusted is Read without verifying the key proofs. Unless a trusted party has verified them, call CheckProofs after checking the
 // signatures.
 func ReadTrusted(raw []byte) (*Document, error) {
-	envelope, err := format.Parse(raw)
-	if err != nil {
-		return nil, err
-	}
-	d, err := readPayload(envelope.Payload)
+	d, envelope, err := dsse.Read(format, raw, readPayload)
 	if err != nil {
 		return nil, err
 	}
@@ -84,18 +80,13 @@ func checked(err error, d *Document) error {
 
 // Payload returns the deterministic JSON to be signed. It rejects the same lists as Read, with the same codes.
 func (l *List) Payload() ([]byte, error) {
-	payload, err := strictjson.Marshal(l)
-	if err != nil {
-		return nil, trust.Refuse(trust.Malformed, "national list: %v", err)
-	}
-	d, err := readPayload(payload)
-	if err != nil {
-		return nil, err
-	}
-	if err := d.CheckProofs(); err != nil {
-		return nil, err
-	}
-	return payload, nil
+	return dsse.Payload(format, l, func(payload []byte) (*Document, error) {
+		d, err := readPayload(payload)
+		if err != nil {
+			return nil, err
+		}
+		return d, d.CheckProofs()
+	})
 }
 
 // Sign returns the list in an envelope signed by each key. It does not check the threshold; signatures can be added later.

@@ -25,11 +25,7 @@ type Document struct {
 // Read parses and validates an enveloped statement. It copies raw and verifies no signatures. Refusals: TooLarge, Malformed,
 // Contradiction.
 func Read(raw []byte) (*Document, error) {
-	envelope, err := format.Parse(raw)
-	if err != nil {
-		return nil, err
-	}
-	s, err := readPayload(envelope.Payload)
+	s, envelope, err := dsse.Read(format, raw, readPayload)
 	if err != nil {
 		return nil, err
 	}
@@ -48,16 +44,7 @@ func readPayload(payload []byte) (*Statement, error) {
 }
 
 // Payload returns the deterministic JSON to be signed. It rejects the same statements as Read, with the same codes.
-func (s *Statement) Payload() ([]byte, error) {
-	payload, err := strictjson.Marshal(s)
-	if err != nil {
-		return nil, trust.Refuse(trust.Malformed, "compaction: %v", err)
-	}
-	if _, err := readPayload(payload); err != nil {
-		return nil, err
-	}
-	return payload, nil
-}
+func (s *Statement) Payload() ([]byte, error) { return dsse.Payload(format, s, readPayload) }
 
 // Sign returns the statement in an envelope signed by each key, if any. It does not check the threshold; signatures can be added later.
 func (s *Statement) Sign(keys ...*sm2sig.PrivateKey) ([]byte, error) {
