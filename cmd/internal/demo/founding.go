@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
@@ -50,39 +48,21 @@ func (s *story) found(ctx context.Context) (err error) {
 }
 
 func (w *world) admit(m *member) error {
-	request, err := os.ReadFile(filepath.Join(m.Dir(), province.RequestFile))
-	if err != nil {
-		return err
-	}
 	types := []string{m.typeCode}
 	if m == w.visit.home {
 		types = []string{typeIdentity, m.typeCode}
 	}
-	_, err = w.coordinator.Admit(request, coordinator.Terms{Types: types}, w.guard, now())
-	return err
+	return w.coordinator.AdmitProvince(m.Province, coordinator.Terms{Types: types})
 }
 
-func (w *world) signNational() error {
-	for i := range w.coordinator.Draft.Threshold {
-		if _, err := w.coordinator.Sign(w.coordinator.KeyFile(i), w.guard, now(), nationalDays); err != nil {
-			return err
-		}
-	}
-	signed, err := w.coordinator.ToPublish()
-	if err != nil {
-		return err
-	}
-	w.national = signed.Raw
-	return w.coordinator.Published()
+func (w *world) signNational() (err error) {
+	w.national, err = w.coordinator.SignList(nationalDays)
+	return err
 }
 
 // configure gives a province the national list and its CA certificate, and writes its nodes' configurations.
 func (w *world) configure(m *member) error {
-	ca, err := os.ReadFile(w.coordinator.CertificateFile(m.Code))
-	if err != nil {
-		return err
-	}
-	files, err := m.ImportNational(w.national, ca)
+	files, err := w.coordinator.Deliver(m.Province)
 	if err != nil {
 		return err
 	}
@@ -151,15 +131,11 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 		}
 	}
 	for a, g := range grants {
-		request, err := os.ReadFile(filepath.Join(m.Dir(), a.ID, authority.RequestFile))
-		if err != nil {
-			return err
-		}
 		if m.operated && a == m.authority {
 			g.Signer = list.SignerOperator
 		}
 		g.Since = now().Add(-10 * time.Minute)
-		anchor, err := m.List.AddAnchor(request, g, m.own.guard, now())
+		anchor, err := m.Grant(a.ID, g)
 		if err != nil {
 			return err
 		}
@@ -170,17 +146,7 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 
 // publishList signs and publishes the next trust list of m.
 func (w *world) publishList(ctx context.Context, m *member) error {
-	if _, err := m.List.Sign(m.ListKeyFile(0), m.own.guard, now(), listDays); err != nil {
-		return err
-	}
-	signed, err := m.List.ToPublish()
-	if err != nil {
-		return err
-	}
-	if err := m.cluster.PublishList(ctx, signed.Raw); err != nil {
-		return err
-	}
-	return m.List.Published()
+	return m.PublishList(ctx, m.cluster, listDays)
 }
 
 // knowsAll returns an error unless n has a trust list and a fresh head of every province.

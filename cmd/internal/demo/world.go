@@ -2,22 +2,18 @@ package demo
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
-	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
-	"github.com/hutong-project/hutong/consensus/transport/freeports"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/founding"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -51,10 +47,9 @@ const (
 // A world is a federation in one directory. It is created by the same ceremonies that the commands use.
 type world struct {
 	localnet.Federation
-	passphrase  string        // of all key files or key holders
-	gm          *gm           // nil in the plain demo
-	guard       keyfile.Guard // of the coordinator's keys
-	coordinator *coordinator.Coordinator
+	passphrase  string // of all key files or key holders
+	gm          *gm    // nil in the plain demo
+	coordinator *founding.Coordinator
 	national    []byte // envelope of the national list
 	members     []*member
 	visit       visit
@@ -62,7 +57,7 @@ type world struct {
 
 // A member is a province with its nodes and authorities.
 type member struct {
-	*province.Province
+	*founding.Province
 	cluster           *localnet.Cluster
 	own, users        vault // of the province's keys; of those of its authorities, staff and store
 	short             string
@@ -86,9 +81,8 @@ func (w *world) create(ctx context.Context, dir, binary string, nodes int) (err 
 	if err != nil {
 		return err
 	}
-	w.guard = national.guard
 	options := coordinator.Options{Operator: "Hutong demo", Keys: 3, Threshold: 2}
-	if w.coordinator, err = coordinator.Create(filepath.Join(dir, "national"), w.guard, options, now()); err != nil {
+	if w.coordinator, err = founding.CreateCoordinator(filepath.Join(dir, "national"), national.guard, options, now); err != nil {
 		return err
 	}
 	for _, c := range cast {
@@ -101,16 +95,10 @@ func (w *world) create(ctx context.Context, dir, binary string, nodes int) (err 
 		if m.users, err = w.newVault(ctx, dir, string(c.code)+"-users"); err != nil {
 			return err
 		}
-		ports, err := freeports.Take(3 * nodes)
-		if err != nil {
-			return err
-		}
-		options := province.Options{Code: c.code}
-		for p := range slices.Chunk(ports, 3) {
-			options.Nodes = append(options.Nodes, province.Addresses{Host: "127.0.0.1", Raft: p[0], P2P: p[1], API: p[2]})
+		for range nodes {
 			cluster.Nodes = append(cluster.Nodes, &localnet.Node{Binary: binary, Env: m.own.env})
 		}
-		if m.Province, err = province.Create(cluster.Dir, m.own.guard, options); err != nil {
+		if m.Province, err = w.coordinator.CreateProvince(cluster.Dir, m.own.guard, c.code, nodes); err != nil {
 			return err
 		}
 		if m.authority, err = w.createIssuer(m, 0, "issuer-1", c.name); err != nil {
@@ -129,16 +117,12 @@ func (w *world) create(ctx context.Context, dir, binary string, nodes int) (err 
 }
 
 // createIssuer creates an authority's directory and account. number must be unique within the province.
-func (w *world) createIssuer(m *member, number int, id, name string) (*issuer, error) {
-	code, err := identifier.MakeUSCC("11", string(m.Code), fmt.Sprintf("%08d", number))
-	if err != nil {
+func (w *world) createIssuer(m *member, number int, id, name string) (a *issuer, err error) {
+	a = new(issuer)
+	if a.Authority, err = m.CreateAuthority(m.users.guard, number, id, name); err != nil {
 		return nil, err
 	}
-	a := new(issuer)
-	if a.Authority, err = authority.Create(filepath.Join(m.Dir(), id), m.users.guard, m.Code, string(code), name, id); err != nil {
-		return nil, err
-	}
-	a.account, err = w.newAccount(m, access.Principal{Name: id, Authority: string(code)})
+	a.account, err = w.newAccount(m, access.Principal{Name: id, Authority: a.Request.Authority})
 	return a, err
 }
 

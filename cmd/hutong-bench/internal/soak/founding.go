@@ -5,13 +5,12 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/founding"
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
@@ -21,7 +20,6 @@ import (
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
@@ -43,7 +41,7 @@ func (w *world) found(ctx context.Context) (err error) {
 	since := w.now().Add(time.Duration(w.Days*9/10-anchorDays) * day)
 	policy := national.Policy{Clocks: national.Clocks{HeadInterval: 3600, MaxHeadAge: maxHeadDays * 86400, Grace: 86400}, Skew: 3600, FormatVersion: 1}
 	options := coordinator.Options{Operator: "Hutong soak", Policy: policy, Since: since}
-	if w.coordinator, err = coordinator.Create(filepath.Join(w.Dir, "national"), w.guard, options, w.now()); err != nil {
+	if w.coordinator, err = founding.CreateCoordinator(filepath.Join(w.Dir, "national"), w.guard, options, w.now); err != nil {
 		return err
 	}
 	for _, code := range codes[:w.Provinces] {
@@ -51,7 +49,7 @@ func (w *world) found(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	signed, err := w.signNational()
+	signed, err := w.coordinator.SignList(signing.DefaultDays)
 	if err != nil {
 		return err
 	}
@@ -67,31 +65,22 @@ func (w *world) found(ctx context.Context) (err error) {
 	return each(ctx, w.settle, w.changeStatuses)
 }
 
-func (w *world) admit(code trust.Province, since trust.Time) error {
-	m, options := new(member), province.Options{Code: code}
-	ports, err := freeports.Take(3 * 4)
-	if err != nil {
-		return err
-	}
-	for p := range slices.Chunk(ports, 4) {
-		options.Nodes = append(options.Nodes, province.Addresses{Host: "127.0.0.1", Raft: p[0], P2P: p[1], API: p[2]})
+func (w *world) admit(code trust.Province, since trust.Time) (err error) {
+	const nodes = 3
+	m := new(member)
+	for range nodes {
 		n := &localnet.Node{Binary: w.Binary, Env: []string{keyfile.PassphraseVariable + "=" + string(w.guard.Passphrase)}}
-		m.servers = append(m.servers, &server{Node: n, profiles: fmt.Sprint("127.0.0.1:", p[3]), old: len(w.members) > 0})
+		m.servers = append(m.servers, &server{Node: n, profiles: freeports.Address(), old: len(w.members) > 0})
 	}
-	if m.Province, err = province.Create(filepath.Join(w.Dir, string(code)), w.guard, options); err != nil {
+	if m.Province, err = w.coordinator.CreateProvince(filepath.Join(w.Dir, string(code)), w.guard, code, nodes); err != nil {
 		return err
 	}
 	w.members = append(w.members, m)
-	request, err := os.ReadFile(filepath.Join(m.Dir(), province.RequestFile))
-	if err != nil {
-		return err
-	}
-	_, err = w.coordinator.Admit(request, coordinator.Terms{Since: since}, w.guard, w.now())
-	return err
+	return w.coordinator.AdmitProvince(m.Province, coordinator.Terms{Since: since})
 }
 
 func (w *world) launch(m *member, since trust.Time) error {
-	files, err := w.importNational(m)
+	files, err := w.coordinator.Deliver(m.Province)
 	if err != nil {
 		return err
 	}
@@ -126,69 +115,30 @@ func (w *world) launch(m *member, since trust.Time) error {
 }
 
 // addIssuer gives the province's authority new keys and adds their anchor to the draft.
-func (w *world) addIssuer(m *member, since trust.Time) error {
-	code, err := identifier.MakeUSCC("11", string(m.Code), "00000001")
-	if err != nil {
-		return err
-	}
+func (w *world) addIssuer(m *member, since trust.Time) (err error) {
 	m.issuers++
 	id := fmt.Sprint("issuer-", m.issuers)
-	if m.authority, err = authority.Create(filepath.Join(m.Dir(), id), w.guard, m.Code, string(code), "住房和城乡建设厅", id); err != nil {
+	if m.authority, err = m.CreateAuthority(w.guard, 1, id, "住房和城乡建设厅"); err != nil {
 		return err
 	}
-	request, err := os.ReadFile(filepath.Join(m.Dir(), id, authority.RequestFile))
-	if err != nil {
-		return err
-	}
-	_, err = m.List.AddAnchor(request, province.AnchorGrant{Types: []string{credentialType}, Formats: formats, Since: since}, w.guard, w.now())
+	_, err = m.Grant(id, province.AnchorGrant{Types: []string{credentialType}, Formats: formats, Since: since})
 	return err
-}
-
-func (w *world) signNational() ([]byte, error) {
-	for i := range w.coordinator.Draft.Threshold {
-		if _, err := w.coordinator.Sign(w.coordinator.KeyFile(i), w.guard, w.now(), signing.DefaultDays); err != nil {
-			return nil, err
-		}
-	}
-	signed, err := w.coordinator.ToPublish()
-	if err != nil {
-		return nil, err
-	}
-	return signed.Raw, w.coordinator.Published()
 }
 
 // publishNational sends the next national list to one province. The others must fetch it.
 func (w *world) publishNational(ctx context.Context) error {
-	signed, err := w.signNational()
+	signed, err := w.coordinator.SignList(signing.DefaultDays)
 	if err != nil {
 		return err
 	}
 	for _, m := range w.members {
-		if _, err := w.importNational(m); err != nil {
+		if _, err := w.coordinator.Deliver(m.Province); err != nil {
 			return err
 		}
 	}
 	return w.members[0].cluster().PublishNational(ctx, signed)
 }
 
-func (w *world) importNational(m *member) (configurations []string, err error) {
-	ca, err := os.ReadFile(w.coordinator.CertificateFile(m.Code))
-	if err != nil {
-		return nil, err
-	}
-	return m.ImportNational(w.coordinator.Last().Raw, ca)
-}
-
 func (w *world) publishList(ctx context.Context, m *member) error {
-	if _, err := m.List.Sign(m.ListKeyFile(0), w.guard, w.now(), signing.DefaultDays); err != nil {
-		return err
-	}
-	signed, err := m.List.ToPublish()
-	if err != nil {
-		return err
-	}
-	if err := m.cluster().PublishList(ctx, signed.Raw); err != nil {
-		return err
-	}
-	return m.List.Published()
+	return m.PublishList(ctx, m.cluster(), signing.DefaultDays)
 }

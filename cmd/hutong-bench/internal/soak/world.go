@@ -10,8 +10,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
-	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
-	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/founding"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
@@ -25,7 +24,7 @@ type world struct {
 	Options
 	clock       clock
 	guard       keyfile.Guard
-	coordinator *coordinator.Coordinator
+	coordinator *founding.Coordinator
 	members     []*member // the nodes of the first never restart, so a leak accumulates there
 	report      *Report
 	plan        []project
@@ -41,7 +40,7 @@ type world struct {
 
 // A member is a province.
 type member struct {
-	*province.Province
+	*founding.Province
 	servers   []*server
 	authority *authority.Authority
 	forger    *authority.Authority // has the same name and other keys
