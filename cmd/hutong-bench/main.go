@@ -1,5 +1,7 @@
 // Command hutong-bench measures Hutong on this machine. docs/evidence/performance.md explains the figures. It is separate from hutong because it
 // also builds hostile inputs, which provinces do not need.
+//
+// It measures whole nodes. A measurement of one package is a testing.B beside that package: see docs/develop/testing.md.
 package main
 
 import (
@@ -40,8 +42,7 @@ func root() *cobra.Command {
 		}
 		return nil
 	}
-	c.AddCommand(verify(), registry(), snapshots(), federation(), lists(), hostile(), services(), compare(), soakCommand(), node(), soakNode())
-	c.AddCommand(tlcpCommand(), keyHolder(), keyHolderServer())
+	c.AddCommand(verify(), registry(), federation(), lists(), hostile(), services(), tlcpCommand(), compare(), soakCommand(), node(), soakNode())
 	return c
 }
 
