@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"flag"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -21,19 +20,21 @@ import (
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-var (
-	oldBinary = flag.String("upgrade.old", "", "the release to upgrade from; see .ci/upgrade")
-	newBinary = flag.String("upgrade.new", "", "the release to upgrade to")
-	newRule   = flag.Bool("upgrade.rule", false, "the new cluster version rejects long-lived join tokens")
-)
-
-// TestRollingUpgrade upgrades three nodes under load, goes back, upgrades again and finalizes. A second province keeps the old release.
+// TestRollingUpgrade upgrades from this build to a made-up next release, and from the last release to this build. See
+// docs/operate/upgrades.md.
 func TestRollingUpgrade(t *testing.T) {
-	if *oldBinary == "" {
-		t.Skip("run .ci/upgrade")
-	}
+	tier.E2E.Require(t)
+	this := tier.Program(t)
+	t.Run("to the next release", func(t *testing.T) { rollUpgrade(t, this, buildNextRelease(t), true) })
+	t.Run("from the last release", func(t *testing.T) { rollUpgrade(t, buildLastRelease(t), this, false) })
+}
+
+// rollUpgrade upgrades three nodes under load, goes back, upgrades again and finalizes. A second province keeps the old release.
+// newRule says that the new cluster version rejects long-lived join tokens.
+func rollUpgrade(t *testing.T, oldBinary, newBinary string, newRule bool) {
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
 	ok := func(err error) {
@@ -43,7 +44,7 @@ func TestRollingUpgrade(t *testing.T) {
 		}
 	}
 	grants := []trusttest.Grant{{ID: "police", Types: []string{nodetest.LicenceType}}}
-	f, err := nodetest.Start(ctx, nodetest.Plan{Dir: t.TempDir(), Binary: *oldBinary, Clusters: []nodetest.ClusterPlan{
+	f, err := nodetest.Start(ctx, nodetest.Plan{Dir: t.TempDir(), Binary: oldBinary, Clusters: []nodetest.ClusterPlan{
 		{Province: "310000", Nodes: 3, TLS: true, Authorities: grants, Configure: func(c *config.Config) {
 			c.Cluster.Heartbeat, c.API.Drain = config.Duration(time.Second), config.Duration(2*probeEvery*probeFailures)
 		}},
@@ -61,7 +62,7 @@ func TestRollingUpgrade(t *testing.T) {
 		ok(localnet.Retry(ctx, what, time.Minute, try, f.Nodes()...))
 	}
 	finalize := func(ctx context.Context) error {
-		cmd := exec.CommandContext(ctx, *newBinary, "cluster", "upgrade", "--finalize", "--node", first.Client.Base())
+		cmd := exec.CommandContext(ctx, newBinary, "cluster", "upgrade", "--finalize", "--node", first.Client.Base())
 		cmd.Env = append(os.Environ(), "HUTONG_TOKEN="+token)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
@@ -89,14 +90,14 @@ func TestRollingUpgrade(t *testing.T) {
 
 	load := startUpgradeLoad(ctx, t, f)
 	defer load.stop()
-	for _, binary := range []string{*newBinary, *oldBinary, *newBinary} {
+	for _, binary := range []string{newBinary, oldBinary, newBinary} {
 		for i, n := range nodes {
 			ok(n.Stop())
 			n.Binary = binary
 			ok(n.Start())
 			eventually("readiness", n.Ready)
 			eventually("a command under the old rule", longToken)
-			if *newRule && i < len(nodes)-1 {
+			if newRule && i < len(nodes)-1 {
 				refused("behind", finalize)
 			}
 			if got := inForce(); got != before {
@@ -105,7 +106,7 @@ func TestRollingUpgrade(t *testing.T) {
 		}
 	}
 	eventually("the new release's version", finalize)
-	if *newRule {
+	if newRule {
 		refused("bad-token", longToken)
 	}
 	load.stop()
@@ -114,7 +115,7 @@ func TestRollingUpgrade(t *testing.T) {
 	if inForce() > before {
 		ok(first.Stop())
 		files := fingerprints(t, first.DataDir())
-		old := exec.CommandContext(ctx, *oldBinary, "node", "--config", first.ConfigFile)
+		old := exec.CommandContext(ctx, oldBinary, "node", "--config", first.ConfigFile)
 		if out, err := old.CombinedOutput(); old.ProcessState.ExitCode() != lifecycle.ExitNewer {
 			t.Errorf("the old release on newer data: %v, want exit code %d\n%s", err, lifecycle.ExitNewer, out)
 		}
