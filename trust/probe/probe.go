@@ -1,5 +1,8 @@
 // Package probe lets a test observe how often a signed document is parsed and verified. An observer cannot influence any result.
 // Without one, Note costs a single atomic load.
+//
+// Its only observer is TestChecksOfOneRevocation in package node. That test counts per document, while heads of other provinces and
+// earlier sequences are checked too, so counters of coverage cannot replace it (docs/decisions/0077).
 package probe
 
 import "sync/atomic"
