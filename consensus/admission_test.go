@@ -14,8 +14,8 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/datadir"
-	"github.com/hutong-project/hutong/consensus/lifecycle"
-	"github.com/hutong-project/hutong/consensus/peers"
+	"github.com/hutong-project/hutong/consensus/internal/members"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -135,7 +135,7 @@ func (w *wired) wantStop(id string, code int) {
 	w.t.Helper()
 	select {
 	case err := <-w.ended[id]:
-		var stop *lifecycle.StopError
+		var stop *replica.StopError
 		if !errors.As(err, &stop) || stop.Code != code {
 			w.t.Errorf("%s ended with %v, want exit code %d", id, err, code)
 		}
@@ -208,16 +208,16 @@ func TestWipedFoundingNodeIsRefused(t *testing.T) {
 			w.stop("n3")
 			w.wipe("n3")
 			w.start("n3")
-			w.wantStop("n3", lifecycle.ExitWiped)
+			w.wantStop("n3", replica.ExitWiped)
 			w.start("n3") // a restart does not help
-			w.wantStop("n3", lifecycle.ExitWiped)
+			w.wantStop("n3", replica.ExitWiped)
 
 			w.stop("n2")
 			w.wipe("n3") // a single survivor cannot stop it, but does not accept it either
 			w.start("n3")
 			w.wantApart("n3", "n1 says")
 			w.start("n2")
-			w.wantStop("n3", lifecycle.ExitWiped)
+			w.wantStop("n3", replica.ExitWiped)
 			w.append(1, consensustest.Revoked("a"))
 		})
 	}
@@ -267,7 +267,7 @@ func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.start("n4")
-	w.wantStop("n4", lifecycle.ExitWiped)
+	w.wantStop("n4", replica.ExitWiped)
 	w.wipe("n4")
 	if err := os.Rename(kept, w.configs["n4"].Dir); err != nil {
 		t.Fatal(err)
@@ -279,9 +279,9 @@ func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 		err := w.leader().Cluster().Remove(ctx, "n4", true)
 		return err == nil || strings.HasPrefix(err.Error(), "unknown-member") // the previous response was lost
 	})
-	w.wantStop("n4", lifecycle.ExitRemoved)
+	w.wantStop("n4", replica.ExitRemoved)
 	w.start("n4")
-	w.wantStop("n4", lifecycle.ExitRemoved)
+	w.wantStop("n4", replica.ExitRemoved)
 	w.append(1, consensustest.Revoked("a"))
 }
 
@@ -308,9 +308,9 @@ func TestCopiedDirectoryStops(t *testing.T) {
 	}
 	defer r.Close()
 	err = r.Run(w.ctx)
-	var stop *lifecycle.StopError
-	if !errors.As(err, &stop) || stop.Code != lifecycle.ExitTwin {
-		t.Errorf("the copy ended with %v, want exit code %d", err, lifecycle.ExitTwin)
+	var stop *replica.StopError
+	if !errors.As(err, &stop) || stop.Code != replica.ExitTwin {
+		t.Errorf("the copy ended with %v, want exit code %d", err, replica.ExitTwin)
 	}
 	w.until("n3 has a leader", func() bool { id, _, _ := w.nodes["n3"].Leader(); return id != "" })
 }
@@ -338,11 +338,11 @@ func TestTwinsAtOneAddressStop(t *testing.T) {
 	}
 	defer r.Close()
 	err = r.Run(w.ctx)
-	var stop *lifecycle.StopError
-	if !errors.As(err, &stop) || stop.Code != lifecycle.ExitTwin {
-		t.Errorf("the copy ended with %v, want exit code %d", err, lifecycle.ExitTwin)
+	var stop *replica.StopError
+	if !errors.As(err, &stop) || stop.Code != replica.ExitTwin {
+		t.Errorf("the copy ended with %v, want exit code %d", err, replica.ExitTwin)
 	}
-	w.wantStop("n3", lifecycle.ExitTwin)
+	w.wantStop("n3", replica.ExitTwin)
 	_ = r.Close() // like the end of its process; until then its Raft may still dial the others
 	w.append(1, consensustest.Revoked("a"))
 	w.start("n3") // a single new process is accepted
@@ -373,7 +373,7 @@ func TestNoCallsBeforeRaftRuns(t *testing.T) {
 	})
 }
 
-func records(r *Registry) peers.Records { return peers.NewRecords(r.Source, r.cfg.Logger) }
+func records(r *Registry) members.Records { return members.NewRecords(r.Source, r.cfg.Logger) }
 
 // identity returns the identity on the node's disk.
 func identity(r *Registry) datadir.Identity {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/state/audit"
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
@@ -119,11 +119,11 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 				m := c.nodes[0]
 				flip(t, m, test.key(c, m), test.at)
 				c.eventually("the end of the node", func() bool { return m.core.Life().Failure() != nil })
-				var stop *lifecycle.StopError
+				var stop *replica.StopError
 				var fault *audit.Fault
 				err := m.core.Life().Failure()
-				if !errors.As(err, &stop) || stop.Code != lifecycle.ExitState || !errors.As(err, &fault) {
-					t.Fatalf("the node stopped for %v, want a fault of the audit and exit code %d", err, lifecycle.ExitState)
+				if !errors.As(err, &stop) || stop.Code != replica.ExitState || !errors.As(err, &fault) {
+					t.Fatalf("the node stopped for %v, want a fault of the audit and exit code %d", err, replica.ExitState)
 				}
 				if !strings.Contains(fault.Error(), test.want) {
 					t.Errorf("the fault is %q, want %q in it", fault, test.want)

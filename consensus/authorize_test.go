@@ -6,12 +6,11 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/hutong-project/hutong/consensus/adopt"
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/forward"
-	"github.com/hutong-project/hutong/consensus/members"
+	"github.com/hutong-project/hutong/consensus/internal/adopt"
+	"github.com/hutong-project/hutong/consensus/internal/members"
 	"github.com/hutong-project/hutong/consensus/state"
-	"github.com/hutong-project/hutong/consensus/wire"
+	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -36,29 +35,29 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 		foreignHead := c.world.Provinces[foreign]
 		forgedList := foreignHead.NextList(nil).Raw
 		events := revokedNow("b")
-		places := &adopt.Input{Kind: adopt.KindPlaces, Raws: [][]byte{consensustest.Must(wire.Marshal([]any{consensustest.Police, []trust.Subject{{1}}}))}}
+		places := &adopt.Input{Kind: adopt.KindPlaces, Raws: [][]byte{consensustest.Must(transport.Marshal([]any{consensustest.Police, []trust.Subject{{1}}}))}}
 		for _, test := range []struct {
 			name string
-			q    forward.Request
+			q    Request
 			want trust.RefusalCode
 		}{
-			{"events for the operator to sign, without a token", forward.Request{Authority: consensustest.Labour, Events: events}, trust.BadToken},
-			{"events of one authority with the token of another", forward.Request{Authority: consensustest.Labour, Events: events, Access: "token of " + consensustest.Police}, trust.BadToken},
-			{"places without a token", forward.Request{Input: places}, trust.BadToken},
-			{"places disguised as a join", forward.Request{Input: places, Change: &members.Change{Op: members.OpJoin}}, trust.BadToken},
-			{"places disguised as a registration", forward.Request{Input: places, Directory: &forward.Directory{ID: liar.id}}, trust.BadToken},
-			{"a join token", forward.Request{Change: &members.Change{Op: members.OpToken, Token: trust.Digest{1}, Until: now() + 60}}, trust.BadToken},
-			{"the removal of a node", forward.Request{Change: &members.Change{Op: members.OpRemove, Member: NewMember{ID: leader.id}, Force: true}}, trust.BadToken},
-			{"the removal of a node, with an authority's token", forward.Request{Change: &members.Change{Op: members.OpRemove, Member: NewMember{ID: leader.id}, Force: true}, Access: "token of " + consensustest.Labour}, trust.BadToken},
-			{"a node that joins without a join token", forward.Request{Change: &members.Change{Op: members.OpJoin, Member: NewMember{ID: "n9", Address: "n9:1"}}}, trust.BadToken},
-			{"a batch that its authority did not sign", forward.Request{Input: &adopt.Input{Kind: adopt.KindBatch, Raws: [][]byte{forged}}}, trust.BadSignature},
-			{"a trust list of another province", forward.Request{Input: &adopt.Input{Kind: adopt.KindList, Raws: [][]byte{forgedList}}}, trust.ForeignProvince},
-			{"leaves of another province, without its head", forward.Request{Input: &adopt.Input{Kind: adopt.KindLeaves, Update: &adopt.Update{Province: foreign, Leaves: [][]byte{{1}}}}}, trust.Malformed},
-			{"an input without documents", forward.Request{Input: &adopt.Input{Kind: adopt.KindList}}, trust.Malformed},
-			{"an unknown input", forward.Request{Input: &adopt.Input{Kind: 99, Raws: [][]byte{{1}}}}, trust.Malformed},
-			{"nothing at all", forward.Request{}, trust.Malformed},
+			{"events for the operator to sign, without a token", Request{Authority: consensustest.Labour, Events: events}, trust.BadToken},
+			{"events of one authority with the token of another", Request{Authority: consensustest.Labour, Events: events, Access: "token of " + consensustest.Police}, trust.BadToken},
+			{"places without a token", Request{Input: places}, trust.BadToken},
+			{"places disguised as a join", Request{Input: places, Change: &members.Change{Op: members.OpJoin}}, trust.BadToken},
+			{"places disguised as a registration", Request{Input: places, Directory: &Directory{ID: liar.id}}, trust.BadToken},
+			{"a join token", Request{Change: &members.Change{Op: members.OpToken, Token: trust.Digest{1}, Until: now() + 60}}, trust.BadToken},
+			{"the removal of a node", Request{Change: &members.Change{Op: members.OpRemove, Member: NewMember{ID: leader.id}, Force: true}}, trust.BadToken},
+			{"the removal of a node, with an authority's token", Request{Change: &members.Change{Op: members.OpRemove, Member: NewMember{ID: leader.id}, Force: true}, Access: "token of " + consensustest.Labour}, trust.BadToken},
+			{"a node that joins without a join token", Request{Change: &members.Change{Op: members.OpJoin, Member: NewMember{ID: "n9", Address: "n9:1"}}}, trust.BadToken},
+			{"a batch that its authority did not sign", Request{Input: &adopt.Input{Kind: adopt.KindBatch, Raws: [][]byte{forged}}}, trust.BadSignature},
+			{"a trust list of another province", Request{Input: &adopt.Input{Kind: adopt.KindList, Raws: [][]byte{forgedList}}}, trust.ForeignProvince},
+			{"leaves of another province, without its head", Request{Input: &adopt.Input{Kind: adopt.KindLeaves, Update: &adopt.Update{Province: foreign, Leaves: [][]byte{{1}}}}}, trust.Malformed},
+			{"an input without documents", Request{Input: &adopt.Input{Kind: adopt.KindList}}, trust.Malformed},
+			{"an unknown input", Request{Input: &adopt.Input{Kind: 99, Raws: [][]byte{{1}}}}, trust.Malformed},
+			{"nothing at all", Request{}, trust.Malformed},
 		} {
-			reply, err := forward.Send(t.Context(), liar.core.Calls(), leader.id, test.q)
+			reply, err := Send(t.Context(), liar.core.Calls(), leader.id, test.q)
 			if err == nil {
 				err = reply.Err()
 			}
@@ -68,8 +67,8 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 		}
 		// A ready-made command is not a valid request.
 		command := consensustest.Must(state.Encode(&state.AppendBatches{Now: now(), Batches: [][]byte{forged}}))
-		raw := consensustest.Must(wire.Marshal([]any{command, false, "", nil, nil, "", nil, ""}))
-		if _, err := leader.core.Calls().Table().Serve(t.Context(), liar.id, forward.Call, raw); codeOf(err) != trust.Malformed {
+		raw := consensustest.Must(transport.Marshal([]any{command, false, "", nil, nil, "", nil, ""}))
+		if _, err := leader.core.Calls().Table().Serve(t.Context(), liar.id, Call, raw); codeOf(err) != trust.Malformed {
 			t.Errorf("the leader was handed a command: %v, want %s", err, trust.Malformed)
 		}
 		if got := sizeOf(leader.Registry); got != 0 {
@@ -119,12 +118,12 @@ func TestDirectoryIsConfirmedByItsNode(t *testing.T) {
 		if r == leader || r == liar {
 			continue
 		}
-		wrong := forward.Directory{ID: id, Incarnation: state.Incarnation{1}}
-		if _, err := forward.Send(w.ctx, liar.core.Calls(), leader.cfg.NodeID, forward.Request{Directory: &wrong}); codeOf(err) != trust.Contradiction {
+		wrong := Directory{ID: id, Incarnation: state.Incarnation{1}}
+		if _, err := Send(w.ctx, liar.core.Calls(), leader.cfg.NodeID, Request{Directory: &wrong}); codeOf(err) != trust.Contradiction {
 			t.Errorf("the leader was told of another directory of %s: %v, want %s", id, err, trust.Contradiction)
 		}
 		if err := insist(w.ctx, func() error {
-			_, err := liar.router.Submit(w.ctx, forward.Request{Directory: &forward.Directory{ID: id, Incarnation: identity(r).Incarnation}})
+			_, err := liar.router.Submit(w.ctx, Request{Directory: &Directory{ID: id, Incarnation: identity(r).Incarnation}})
 			return err
 		}); err != nil {
 			t.Errorf("the leader was told of the directory of %s: %v, want no error", id, err)

@@ -12,9 +12,8 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/hutong-project/hutong/consensus/calls"
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/forward"
+	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -77,14 +76,14 @@ func TestConfirmationReachesTheGate(t *testing.T) {
 	})
 }
 
-// A narrowLink has as many connections for forwarded requests as a calls.Port.
+// A narrowLink has as many connections for forwarded requests as a transport.CallPort.
 type narrowLink struct {
-	calls.Link
+	transport.Link
 	conns *semaphore.Weighted
 }
 
 func (l narrowLink) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
-	if kind == forward.Call {
+	if kind == Call {
 		if err := l.conns.Acquire(ctx, 1); err != nil {
 			return nil, err
 		}
@@ -99,7 +98,7 @@ func TestWaitingWritersLeaveRoomOnFollower(t *testing.T) {
 		var confirmed atomic.Uint64
 		c := startCluster(t, 3, func(cfg *Config) {
 			cfg.PeerProgress = func(_, _ uint64) (uint64, int) { return confirmed.Load(), 500 }
-			cfg.Link = narrowLink{cfg.Link, semaphore.NewWeighted(calls.MaxConnsPerKind)}
+			cfg.Link = narrowLink{cfg.Link, semaphore.NewWeighted(transport.MaxConnsPerKind)}
 		})
 		c.begin()
 		var events []statuslog.Event
@@ -110,7 +109,7 @@ func TestWaitingWritersLeaveRoomOnFollower(t *testing.T) {
 		consensustest.Must(m.AppendEvents(t.Context(), consensustest.Labour, events)) // fills the window
 		var flood sync.WaitGroup
 		var ended atomic.Int32
-		for range 2 * calls.MaxConnsPerKind {
+		for range 2 * transport.MaxConnsPerKind {
 			flood.Go(func() {
 				if _, err := m.AppendEvents(t.Context(), consensustest.Labour, events); err != nil && !errors.Is(err, ErrBusy) {
 					t.Errorf("a write of the flood = %v, want nil or ErrBusy", err)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/heads"
+	"github.com/hutong-project/hutong/consensus/internal/leader"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -107,7 +107,7 @@ func BenchmarkPublish(b *testing.B) {
 	number := uint64(0)
 	for b.Loop() {
 		number++
-		time.Sleep(2 * heads.MaxSpacing) // idle: else the distance between heads is measured
+		time.Sleep(2 * leader.MaxSpacing) // idle: else the distance between heads is measured
 		batch := w.Provinces[own].Batch(number, consensustest.Revoked(fmt.Sprint(number)))
 		began := time.Now()
 		if _, err := m.AppendBatch(b.Context(), batch); err != nil {

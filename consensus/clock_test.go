@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/clocks"
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/internal/leader"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -127,7 +127,7 @@ func TestNobodyKnowsTheTime(t *testing.T) {
 				ahead *= 2
 			}
 		}
-		time.Sleep(2 * clocks.ReadingLife)
+		time.Sleep(2 * leader.ReadingLife)
 		batch := c.world.Provinces[own].Batch(2, consensustest.Revoked("x"))
 		if _, err := led.AppendBatch(t.Context(), batch); codeOf(err) != trust.NotReady || !strings.Contains(err.Error(), "clocks of this cluster differ") {
 			t.Errorf("AppendBatch with three clocks of three times = %v, want a refusal that says so", err)
@@ -171,7 +171,7 @@ func TestTwoWrongClocksInTurn(t *testing.T) {
 			}
 		}
 		all[other.cfg.NodeID].jump(8 * time.Hour)
-		time.Sleep(clocks.ReadingLife)
+		time.Sleep(leader.ReadingLife)
 		c.push(1, "while a follower is wrong")
 		all[other.cfg.NodeID].jump(-8 * time.Hour)
 		all[m.cfg.NodeID].jump(8 * time.Hour)

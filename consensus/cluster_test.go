@@ -13,8 +13,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
-	"github.com/hutong-project/hutong/consensus/calls"
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry/head"
 )
@@ -177,13 +177,13 @@ type link struct {
 	from string
 }
 
-// Call implements calls.Link.
+// Call implements transport.Link.
 func (l link) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
 	_, out := l.c.ways.Load(l.from)
 	if r, ok := l.c.ways.Load(to); ok && out {
 		return r.(*Registry).core.Calls().Table().Serve(ctx, l.from, kind, request)
 	}
-	return nil, fmt.Errorf("%w: there is no way to %s", calls.ErrNotReached, to)
+	return nil, fmt.Errorf("%w: there is no way to %s", transport.ErrNotReached, to)
 }
 
 // leader waits until exactly one connected node leads and returns it.

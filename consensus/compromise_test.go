@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/recovery"
+	"github.com/hutong-project/hutong/consensus/internal/leader"
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -266,7 +266,7 @@ func TestRecoveryBesideAPinnedGuest(t *testing.T) {
 		c.mustAdopt(c.compromised(pin))
 		v := *c.published().View()
 		v.Recovering = &registry.Recovering{}
-		found := recovery.New(recovery.Config{Now: now, Source: c.leader().core.Source()}).Evaluate(&v, []Testimony{{Province: foreign, Heads: [][]byte{pin.Raw}}})
+		found := leader.NewRecoverer(leader.RecovererConfig{Now: now, Source: c.leader().core.Source()}).Evaluate(&v, []Testimony{{Province: foreign, Heads: [][]byte{pin.Raw}}})
 		if found.Trouble != "" {
 			t.Errorf("Evaluate(the pinned head) = %q, want no obstacle", found.Trouble)
 		}

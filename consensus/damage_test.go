@@ -15,7 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
-	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
@@ -171,9 +171,9 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 	cfg.Exit = func(code int) { exit.CompareAndSwap(0, int32(code)) }
 	r, err := Open(cfg)
 	if err != nil {
-		var stopped *lifecycle.StopError
-		if !errors.Is(err, ErrWrongDir) && (!errors.As(err, &stopped) || stopped.Code != lifecycle.ExitState) {
-			t.Errorf("Open(%s %s) = %v, want exit code %d, or ErrWrongDir", path, what, err, lifecycle.ExitState)
+		var stopped *replica.StopError
+		if !errors.Is(err, ErrWrongDir) && (!errors.As(err, &stopped) || stopped.Code != replica.ExitState) {
+			t.Errorf("Open(%s %s) = %v, want exit code %d, or ErrWrongDir", path, what, err, replica.ExitState)
 		}
 		if !strings.Contains(err.Error(), "data") || !strings.Contains(err.Error(), "new id") && !strings.Contains(err.Error(), "another directory") && !strings.Contains(err.Error(), "empty directory") &&
 			!strings.Contains(err.Error(), "version of hutong") {
@@ -197,8 +197,8 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 	time.Sleep(10 * time.Second)
 	switch {
 	case exit.Load() != 0:
-		if exit.Load() != lifecycle.ExitState || !strings.Contains(r.core.Life().Failure().Error(), "state") {
-			t.Errorf("with %s %s the process ended with code %d for %v, want %d", path, what, exit.Load(), r.core.Life().Failure(), lifecycle.ExitState)
+		if exit.Load() != replica.ExitState || !strings.Contains(r.core.Life().Failure().Error(), "state") {
+			t.Errorf("with %s %s the process ended with code %d for %v, want %d", path, what, exit.Load(), r.core.Life().Failure(), replica.ExitState)
 		}
 		return "stopped" // the block is only read after the start; see TestDamagedBlock in package store
 	case err != nil:

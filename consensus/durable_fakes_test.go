@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 )
 
 // An injector fails one durable step of a node's file system, Raft log or snapshots. It ignores steps after the simulated exit, when
@@ -81,7 +81,7 @@ func (i *injector) files(fs vfs.FS) vfs.FS {
 
 // stepLogs is a Raft log whose steps fail.
 type stepLogs struct {
-	settings.LogStore
+	replica.LogStore
 	i *injector
 }
 

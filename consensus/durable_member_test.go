@@ -14,8 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/lifecycle"
-	"github.com/hutong-project/hutong/consensus/replica"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 )
 
 // A frail is a node that exits when a step of its Raft log fails.
@@ -108,8 +107,8 @@ func failMember(t *testing.T, kind string, fault consensustest.Fault, leading bo
 		}
 		return f.code.Load() != 0
 	})
-	if got := f.code.Load(); got != lifecycle.ExitStorage {
-		t.Errorf("exit code %d, want %d", got, lifecycle.ExitStorage)
+	if got := f.code.Load(); got != replica.ExitStorage {
+		t.Errorf("exit code %d, want %d", got, replica.ExitStorage)
 	}
 	before := l.acked.Load()
 	c.eventually("writes without the node", func() bool { return l.acked.Load() > before+3 })

@@ -11,9 +11,9 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/datadir"
-	"github.com/hutong-project/hutong/consensus/replica"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/state"
-	"github.com/hutong-project/hutong/consensus/wire"
+	"github.com/hutong-project/hutong/consensus/transport"
 )
 
 // A liar completes the handshake and sends an arbitrary result.
@@ -74,7 +74,7 @@ func (l *liar) serve(t *testing.T, address string) {
 
 // sendFrame sends a handshake frame.
 func sendFrame(w io.Writer, v any) error {
-	body := consensustest.Must(wire.Marshal(v))
+	body := consensustest.Must(transport.Marshal(v))
 	_, err := w.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(body))), body...))
 	return err
 }
@@ -89,7 +89,7 @@ func readFrame(r io.Reader, v any) error {
 	if _, err := io.ReadFull(r, body); err != nil {
 		return err
 	}
-	return wire.Unmarshal(body, v)
+	return transport.Unmarshal(body, v)
 }
 
 // One member cannot stop another by excluding it. If that member is the only reachable one, the node stays apart and reports the

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -50,8 +50,8 @@ func TestFullDiskOfARealProcess(t *testing.T) {
 	child.Stdout, child.Stderr = &out, &log
 	err := child.Run()
 	var exit *exec.ExitError
-	if !errors.As(err, &exit) || exit.ExitCode() != lifecycle.ExitDiskFull {
-		t.Fatalf("the process ended with %v, want exit code %d; it said\n%s", err, lifecycle.ExitDiskFull, log.String())
+	if !errors.As(err, &exit) || exit.ExitCode() != replica.ExitDiskFull {
+		t.Fatalf("the process ended with %v, want exit code %d; it said\n%s", err, replica.ExitDiskFull, log.String())
 	}
 	if !strings.Contains(log.String(), "--free-reserve") {
 		t.Errorf("it said\n%s\nwant the remedy in it", log.String())

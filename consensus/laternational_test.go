@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/recovery"
+	"github.com/hutong-project/hutong/consensus/internal/leader"
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
@@ -30,7 +30,7 @@ func TestRecoveryPastAnInventedNationalList(t *testing.T) {
 		h := p.NextHead(now(), func(h *head.Head) { h.NationalList.Sequence = 99 })
 		heard := []Testimony{{Province: foreign, Heads: [][]byte{h.Raw}}}
 		v := c.leader().View()
-		if got := recovery.LaterNational(v, heard); got != 0 {
+		if got := leader.LaterNational(v, heard); got != 0 {
 			t.Errorf("laterNational = %d on the word of one province, want 0", got)
 		}
 		recovering := *v
@@ -39,7 +39,7 @@ func TestRecoveryPastAnInventedNationalList(t *testing.T) {
 			t.Errorf("Evaluate() = %+v, want to wait until the list arrives or an operator gives the province up", found)
 		}
 		ours := consensustest.Must(head.Read(consensustest.Must(ownHead(c, 98).Sign(c.world.Provinces[own].HeadKey()))))
-		if got := recovery.LaterNational(v, append(heard, Testimony{Province: foreign, Heads: [][]byte{ours.Raw}})); got != 98 {
+		if got := leader.LaterNational(v, append(heard, Testimony{Province: foreign, Heads: [][]byte{ours.Raw}})); got != 98 {
 			t.Errorf("laterNational = %d where a head of this cluster names 98, want that", got)
 		}
 	})
@@ -148,7 +148,7 @@ func TestRecoveryDoesNotCountALaggingPeer(t *testing.T) {
 		c.begin()
 		v := *c.published().View()
 		v.Recovering = &registry.Recovering{}
-		s := recovery.New(recovery.Config{Now: now})
+		s := leader.NewRecoverer(leader.RecovererConfig{Now: now})
 		heard := []Testimony{{Province: foreign, Lagging: true}}
 		if got := s.Evaluate(&v, heard).Trouble; !strings.HasPrefix(got, "waiting for "+string(foreign)) {
 			t.Errorf("Evaluate(a lagging peer) = %q, want a wait for its province", got)

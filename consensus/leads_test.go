@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/lead"
+	"github.com/hutong-project/hutong/consensus/internal/leader"
 )
 
 // messages notes the messages that were logged.
@@ -71,8 +71,8 @@ func TestLeaderTriesAgain(t *testing.T) {
 				allowed.Store(true)
 				begin := time.Now()
 				c.eventually("a leader that leads", func() bool { return m.leader.Proposer.Ready() })
-				if took := time.Since(begin); took > lead.RetryInterval+100*time.Millisecond {
-					t.Errorf("it led %s after it could, want within %s", took, lead.RetryInterval)
+				if took := time.Since(begin); took > leader.RetryInterval+100*time.Millisecond {
+					t.Errorf("it led %s after it could, want within %s", took, leader.RetryInterval)
 				}
 				c.begin()
 				c.eventually("a head", func() bool { return m.View().Provinces[own].Head != nil })
@@ -88,26 +88,26 @@ func TestLeaderTriesAgain(t *testing.T) {
 func TestLeadsAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		leader := c.leader()
+		first := c.leader()
 		for _, m := range c.nodes {
 			begin := time.Now()
-			if got := m.core.Node().LeadsAfter(t.Context(), lead.RetryInterval); got != (m == leader) {
-				t.Errorf("leadsAfter() on %s = %v, want %v", m.id, got, m == leader)
+			if got := m.core.Node().LeadsAfter(t.Context(), leader.RetryInterval); got != (m == first) {
+				t.Errorf("leadsAfter() on %s = %v, want %v", m.id, got, m == first)
 			}
-			if took := time.Since(begin); took != lead.RetryInterval {
-				t.Errorf("leadsAfter() took %s, want %s", took, lead.RetryInterval)
+			if took := time.Since(begin); took != leader.RetryInterval {
+				t.Errorf("leadsAfter() took %s, want %s", took, leader.RetryInterval)
 			}
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if leader.core.Node().LeadsAfter(ctx, time.Hour) {
+		if first.core.Node().LeadsAfter(ctx, time.Hour) {
 			t.Error("leadsAfter(a context that ended) = true")
 		}
 		waited := make(chan bool)
-		r := leader.Registry
+		r := first.Registry
 		go func() { waited <- r.core.Node().LeadsAfter(t.Context(), time.Hour) }()
 		synctest.Wait()
-		c.stop(leader)
+		c.stop(first)
 		if <-waited {
 			t.Error("leadsAfter() on a node that was closed = true")
 		}

@@ -8,10 +8,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/hutong-project/hutong/consensus/adopt"
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/reading"
-	"github.com/hutong-project/hutong/consensus/replica"
+	"github.com/hutong-project/hutong/consensus/internal/adopt"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
@@ -189,7 +188,7 @@ func (m *model) step(from *modelState, states map[string]*modelState, refused ma
 	if got := summary(from.view); got != from.key {
 		m.t.Fatalf("the state in memory was %s, the one read back is %s", from.key, got)
 	}
-	d := reading.Of(from.view, v)
+	d := state.ReadingOf(from.view, v)
 	for _, what := range m.deliveries {
 		body, err := m.verify(d, what)
 		to := from

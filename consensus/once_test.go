@@ -13,10 +13,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/hutong-project/hutong/consensus/calls"
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -178,7 +178,7 @@ func TestOnceMerged(t *testing.T) {
 
 // A lossy link delivers the request and loses the response.
 type lossy struct {
-	calls.Link
+	transport.Link
 	lose *int
 }
 

@@ -6,20 +6,12 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/hutong-project/hutong/consensus/adopt"
-	"github.com/hutong-project/hutong/consensus/backlog"
-	"github.com/hutong-project/hutong/consensus/clocks"
-	"github.com/hutong-project/hutong/consensus/forward"
-	"github.com/hutong-project/hutong/consensus/generations"
-	"github.com/hutong-project/hutong/consensus/health"
-	"github.com/hutong-project/hutong/consensus/lead"
-	"github.com/hutong-project/hutong/consensus/lifecycle"
-	"github.com/hutong-project/hutong/consensus/members"
-	"github.com/hutong-project/hutong/consensus/peers"
-	"github.com/hutong-project/hutong/consensus/propose"
-	"github.com/hutong-project/hutong/consensus/recovery"
+	"github.com/hutong-project/hutong/consensus/internal/adopt"
+	"github.com/hutong-project/hutong/consensus/internal/backlog"
+	"github.com/hutong-project/hutong/consensus/internal/leader"
+	"github.com/hutong-project/hutong/consensus/internal/members"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/repair"
-	"github.com/hutong-project/hutong/consensus/replica"
 	"github.com/hutong-project/hutong/consensus/state"
 )
 
@@ -36,7 +28,7 @@ func Open(cfg Config) (*Registry, error) {
 		}
 		r.Close()
 	}
-	return nil, fmt.Errorf("opening the registry of %s: %w", cfg.Own, lifecycle.WithRemedy(err))
+	return nil, fmt.Errorf("opening the registry of %s: %w", cfg.Own, replica.WithRemedy(err))
 }
 
 // assemble opens the files and connects the parts. It starts nothing.
@@ -57,35 +49,35 @@ func assemble(cfg Config) (*Registry, error) {
 
 	// Parts that work on every node and submit requests to the leader.
 	r.Client = adopt.NewClient(cfg.Own, cfg.Now, r.Source, func(ctx context.Context, in adopt.Input) (state.Reply, error) {
-		return r.router.Submit(ctx, forward.Request{Input: &in})
+		return r.router.Submit(ctx, Request{Input: &in})
 	})
-	r.peers = peers.Open(core, peers.Config{Config: cfg, Data: dir, Register: func(ctx context.Context, id string, i state.Incarnation) error {
-		_, err := r.router.Submit(ctx, forward.Request{Directory: &forward.Directory{ID: id, Incarnation: i}})
+	r.peers = members.OpenPeers(core, members.PeersConfig{Config: cfg, Data: dir, Register: func(ctx context.Context, id string, i state.Incarnation) error {
+		_, err := r.router.Submit(ctx, Request{Directory: &Directory{ID: id, Incarnation: i}})
 		return err
 	}})
 	monitor := members.NewMonitor(cfg, core, r.peers)
 	r.cluster = members.NewCluster(monitor, func(ctx context.Context, c members.Change) error {
-		_, err := r.router.Submit(ctx, forward.Request{Change: &c})
+		_, err := r.router.Submit(ctx, Request{Change: &c})
 		return err
 	})
 
 	// Parts that work on the leader.
-	clock := clocks.New(cfg, core)
+	clock := leader.NewClocks(cfg, core)
 	r.backlog = backlog.New(r.progress)
-	proposer := propose.New(cfg, core, clock)
+	proposer := leader.NewProposer(cfg, core, clock)
 	manager := members.NewManager(cfg, core, proposer, monitor)
-	recoverer := recovery.New(recovery.Config{
+	recoverer := leader.NewRecoverer(leader.RecovererConfig{
 		Source: r.Source, Witnesses: cfg.Witnesses, Now: cfg.Now, Timeout: cfg.Timeout(), Logger: cfg.Logger, Propose: proposer.Commit,
 	})
 	r.adopter = adopt.New(adopt.Config{
 		Own: cfg.Own, Pin: cfg.Pin, PublicLists: cfg.PublicLists, Now: cfg.Now, Source: r.Source, Backlog: r.backlog,
 		Write: proposer.Write, Propose: proposer.Commit, NoticeLost: recoverer.NoticeLost,
 	})
-	executor := forward.NewExecutor(cfg, core, forward.Targets{
-		Clocks: clock, Adopter: r.adopter, Operator: propose.NewOperator(cfg, proposer, r.adopter, r.backlog), Members: manager, Peers: r.peers,
+	executor := NewExecutor(cfg, core, Targets{
+		Clocks: clock, Adopter: r.adopter, Operator: leader.NewOperator(cfg, proposer, r.adopter, r.backlog), Members: manager, Peers: r.peers,
 	})
-	r.router = forward.NewRouter(cfg, core, executor.Execute)
-	r.leader = lead.Config{
+	r.router = NewRouter(cfg, core, executor.Execute)
+	r.leader = leader.Config{
 		Settings: cfg, Life: core.Life(), Node: core.Node(), Source: r.Source, Agreement: core.Agreement(), Proposer: proposer,
 		Clocks: clock, Recoverer: recoverer, Barrier: core.Node().Barrier, Autopilot: manager.RunAutopilot, Announce: core.Announce,
 		Delay: r.backlog.Delay, Electable: r.peers.Electable,
@@ -124,13 +116,13 @@ func start(r *Registry) error {
 	if err := r.peers.FollowConfiguration(); err != nil {
 		return err
 	}
-	r.watcher = health.Start(r.cfg, r.core, r.peers, r.leader.Clocks)
+	r.watcher = startWatcher(r.cfg, r.core, r.peers, r.leader.Clocks)
 	life, ctx := r.core.Life(), r.core.Life().Context()
 	life.Go(func() error { return r.peers.Run(ctx) })
 	life.Go(func() error { return r.leader.Clocks.Run(ctx) })
 	life.Go(func() error { return r.core.Agreement().Run(ctx) })
 	life.Go(func() error {
-		return life.CheckDisk(r.core.Maker().Run(ctx, r.core.Store(), generations.Leader{Propose: r.leader.Proposer.Commit, Lock: r.adopter.Lock}))
+		return life.CheckDisk(r.core.Maker().Run(ctx, r.core.Store(), replica.Leader{Propose: r.leader.Proposer.Commit, Lock: r.adopter.Lock}))
 	})
 	return nil
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
 	"github.com/hutong-project/hutong/trust"
@@ -258,9 +258,9 @@ func TestStateBehindTheLogIsRefused(t *testing.T) {
 		now := m.fs
 		m.fs = behind
 		_, m.transport = raft.NewInmemTransport(m.address())
-		var stopped *lifecycle.StopError
-		if _, err := Open(c.config(m)); !errors.As(err, &stopped) || stopped.Code != lifecycle.ExitState || !strings.Contains(err.Error(), "new id") {
-			t.Errorf("Open(a state from before the log begins) = %v, want exit code %d and the remedy", err, lifecycle.ExitState)
+		var stopped *replica.StopError
+		if _, err := Open(c.config(m)); !errors.As(err, &stopped) || stopped.Code != replica.ExitState || !strings.Contains(err.Error(), "new id") {
+			t.Errorf("Open(a state from before the log begins) = %v, want exit code %d and the remedy", err, replica.ExitState)
 		}
 		m.fs = now
 		c.start(m)

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/calls"
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/transport"
 )
 
 // A network carries Raft traffic and calls. Each direction of each link can be blocked.
@@ -52,11 +52,11 @@ type line struct {
 	from string
 }
 
-// Call implements calls.Link. A delivered request is executed even if its response is lost.
+// Call implements transport.Link. A delivered request is executed even if its response is lost.
 func (l line) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
 	r, there := l.w.way(l.from, to)
 	if !there {
-		return nil, fmt.Errorf("%w: there is no way to %s", calls.ErrNotReached, to)
+		return nil, fmt.Errorf("%w: there is no way to %s", transport.ErrNotReached, to)
 	}
 	answer, err := r.core.Calls().Table().Serve(ctx, l.from, kind, request)
 	if _, back := l.w.way(to, l.from); !back {

@@ -14,8 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/reading"
-	"github.com/hutong-project/hutong/consensus/replica"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
@@ -27,7 +26,7 @@ type bareReplica struct {
 	t    *rapid.T
 	fs   *vfs.MemFS
 	core *replica.Replica
-	*reading.Source
+	*state.Source
 }
 
 func openReplica(t *rapid.T, fs *vfs.MemFS) *bareReplica {

@@ -12,9 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/lifecycle"
-	"github.com/hutong-project/hutong/consensus/replica"
-	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/state"
 )
 
@@ -71,7 +69,7 @@ func TestRaft697DivergentTail(t *testing.T) {
 
 // hungLogs is a Raft log whose writes block.
 type hungLogs struct {
-	settings.LogStore
+	replica.LogStore
 	hang    *atomic.Bool
 	release chan struct{}
 }
@@ -121,8 +119,8 @@ func TestRaft503HungLeader(t *testing.T) {
 			}
 		}
 		c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
-		if got := a.exit(m.id); got != lifecycle.ExitDiskHung {
-			t.Errorf("exit code %d, want %d", got, lifecycle.ExitDiskHung)
+		if got := a.exit(m.id); got != replica.ExitDiskHung {
+			t.Errorf("exit code %d, want %d", got, replica.ExitDiskHung)
 		}
 		c.cut(m) // as its process is gone
 		if _, err := c.leader().AppendBatch(t.Context(), signed); err != nil {

@@ -10,19 +10,13 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/hutong-project/hutong/consensus/adopt"
-	"github.com/hutong-project/hutong/consensus/backlog"
 	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/consensus/datadir"
-	"github.com/hutong-project/hutong/consensus/forward"
-	"github.com/hutong-project/hutong/consensus/health"
-	"github.com/hutong-project/hutong/consensus/lead"
-	"github.com/hutong-project/hutong/consensus/members"
-	"github.com/hutong-project/hutong/consensus/peers"
-	"github.com/hutong-project/hutong/consensus/reading"
-	"github.com/hutong-project/hutong/consensus/recovery"
-	"github.com/hutong-project/hutong/consensus/replica"
-	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/internal/adopt"
+	"github.com/hutong-project/hutong/consensus/internal/backlog"
+	"github.com/hutong-project/hutong/consensus/internal/leader"
+	"github.com/hutong-project/hutong/consensus/internal/members"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -30,20 +24,23 @@ import (
 
 // Types of the subpackages that appear in the methods of Registry.
 type (
-	Config      = settings.Config    // the configuration of a node
-	Member      = settings.Member    // a configured member
-	Autopilot   = settings.Autopilot // thresholds for health and promotion
-	Witnesses   = recovery.Witnesses // the clusters of other provinces
-	Testimony   = recovery.Testimony // the heads that one of them has
-	NewMember   = members.NewMember  // a node that wants to join
-	NodeHealth  = members.NodeHealth // the leader's view of a member
-	Health      = health.Status      // the condition of this node
-	Reading     = reading.Reading    // a View with its events
-	Receipt     = state.Receipt      // the position of a status batch in the log
-	NumberError = state.NumberError  // a status batch has an unexpected number
-	PublicList  = state.PublicList   // a Token Status List that the province publishes
-	Place       = reading.Place      // a credential's slot in such a list
-	Placed      = state.Placed       // the credential in a slot
+	Config      = replica.Config    // the configuration of a node
+	Member      = replica.Member    // a configured member
+	Autopilot   = replica.Autopilot // thresholds for health and promotion
+	Witnesses   = replica.Witnesses // the clusters of other provinces
+	Testimony   = replica.Testimony // the heads that one of them has
+	NewMember   = members.NewMember // a node that wants to join
+	Cluster     = members.Cluster
+	Versions    = members.Versions    // the progress of an upgrade
+	NodeVersion = members.NodeVersion // the newest cluster version that a member supports
+	StopError   = replica.StopError   // why a node stopped for good or could not start
+	NodeHealth  = members.NodeHealth  // the leader's view of a member
+	Reading     = state.Reading       // a View with its events
+	Receipt     = state.Receipt       // the position of a status batch in the log
+	NumberError = state.NumberError   // a status batch has an unexpected number
+	PublicList  = state.PublicList    // a Token Status List that the province publishes
+	Place       = state.PublicPlace   // a credential's slot in such a list
+	Placed      = state.Placed        // the credential in a slot
 )
 
 // Limits that the subpackages document.
@@ -52,6 +49,20 @@ const (
 	MaxPlaces      = state.MaxPlaces
 	MaxKeyBytes    = state.MaxKeyBytes
 	MaxTokenLife   = members.MaxTokenLife
+)
+
+// The codes of a StopError, with which the process exits. docs/reference/cli.md explains them.
+const (
+	ExitStorage  = replica.ExitStorage
+	ExitDiskFull = replica.ExitDiskFull
+	ExitDiskHung = replica.ExitDiskHung
+	ExitState    = replica.ExitState
+	ExitWiped    = replica.ExitWiped
+	ExitRemoved  = replica.ExitRemoved
+	ExitTwin     = replica.ExitTwin
+	ExitDiverged = replica.ExitDiverged
+	ExitNoFiles  = replica.ExitNoFiles
+	ExitNewer    = replica.ExitNewer
 )
 
 // Errors other than refusals. Packages state and datadir say when each is returned.
@@ -64,25 +75,20 @@ var (
 	ErrWrongDir       = datadir.ErrWrong
 )
 
-// WithAccess returns a context that carries the client's access token, for writes that are forwarded to the leader.
-func WithAccess(ctx context.Context, token string) context.Context {
-	return forward.WithAccess(ctx, token)
-}
-
 // A Registry is one node of the cluster. It is safe for concurrent use.
 type Registry struct {
-	*reading.Source // reads the applied state
-	*adopt.Client   // submits signed documents
+	*state.Source // reads the applied state
+	*adopt.Client // submits signed documents
 
 	cfg     Config
 	core    *replica.Replica
-	peers   *peers.Node
+	peers   *members.Peers
 	adopter *adopt.Adopter
 	backlog *backlog.Gate
-	router  *forward.Router
+	router  *Router
 	cluster *members.Cluster
-	leader  lead.Config
-	watcher *health.Watcher
+	leader  leader.Config
+	watcher *watcher
 	close   func() error
 }
 
@@ -96,7 +102,7 @@ func (r *Registry) Run(ctx context.Context) error {
 			r.core.CaughtUp()
 		}
 	})
-	return lead.Run(ctx, r.leader)
+	return leader.Run(ctx, r.leader)
 }
 
 // Close transfers leadership, disconnects and closes the data directory, within a few election timeouts. Open readings stay valid until
@@ -109,7 +115,7 @@ func (r *Registry) Leader() (id, address string, self bool) { return r.core.Node
 // Linearize waits until this node's readings include every write that any node acknowledged before the call. It returns ErrNoLeader if
 // the leader cannot be asked, and ErrBusy if this node does not catch up in time.
 func (r *Registry) Linearize(ctx context.Context) error {
-	reply, err := r.router.Submit(ctx, forward.Request{Position: true})
+	reply, err := r.router.Submit(ctx, Request{Position: true})
 	if errors.Is(err, ErrUnknownOutcome) {
 		return fmt.Errorf("%w: asking for the commit index: %v", ErrNoLeader, err)
 	}
@@ -141,7 +147,7 @@ func (r *Registry) AppendOnce(ctx context.Context, authority, key string, events
 	case len(events) == 0:
 		return Receipt{}, trust.Refuse(trust.Malformed, "no events")
 	}
-	reply, err := r.router.Submit(ctx, forward.Request{Authority: authority, Key: key, Events: events})
+	reply, err := r.router.Submit(ctx, Request{Authority: authority, Key: key, Events: events})
 	if err != nil {
 		return Receipt{}, fmt.Errorf("appending %d events of %s: %w", len(events), authority, err)
 	}

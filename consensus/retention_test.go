@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/hutong-project/hutong/consensus/replica"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 )
 
 // slowSnapshots is a transport on which a snapshot needs 10 s.

@@ -13,9 +13,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/repair"
-	"github.com/hutong-project/hutong/consensus/replica"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
@@ -112,8 +111,8 @@ func (s *splitCluster) stopped() (ids []string) {
 		if n.Registry == nil {
 			continue
 		}
-		var stop *lifecycle.StopError
-		if err := n.core.Life().Failure(); errors.As(err, &stop) && stop.Code == lifecycle.ExitDiverged {
+		var stop *replica.StopError
+		if err := n.core.Life().Failure(); errors.As(err, &stop) && stop.Code == replica.ExitDiverged {
 			ids = append(ids, n.id)
 			if !strings.Contains(err.Error(), "a command PublishList") {
 				s.t.Errorf("%s stopped: %v, want the entry and the command that it decided otherwise", n.id, err)
@@ -157,8 +156,8 @@ func TestMinorityStops(t *testing.T) {
 					if r, err := Open(s.config(n)); err == nil {
 						r.Close()
 						t.Errorf("%s started again with a state that the others do not have", n.id)
-					} else if stop := new(lifecycle.StopError); !errors.As(err, &stop) || stop.Code != lifecycle.ExitDiverged {
-						t.Errorf("starting %s again = %v, want exit code %d", n.id, err, lifecycle.ExitDiverged)
+					} else if stop := new(replica.StopError); !errors.As(err, &stop) || stop.Code != replica.ExitDiverged {
+						t.Errorf("starting %s again = %v, want exit code %d", n.id, err, replica.ExitDiverged)
 					}
 				}
 				before := s.lastShown()

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/settings"
 	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
 	"github.com/hutong-project/hutong/trust"
@@ -71,7 +70,7 @@ func TestPlainTrafficStaysOnOneMachine(t *testing.T) {
 		"127.0.0.1:1": true, "127.9.9.9:1": true, "[::1]:1": true, "localhost:1": true,
 		"0.0.0.0:1": false, "10.0.0.1:1": false, "[::]:1": false, "localhost.example:1": false, "127.0.0.1": false, ":1": false,
 	} {
-		if got := settings.Loopback(address); got != want {
+		if got := transport.Loopback(address); got != want {
 			t.Errorf("Loopback(%q) = %v, want %v", address, got, want)
 		}
 	}

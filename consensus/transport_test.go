@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
-	"github.com/hutong-project/hutong/consensus/wire"
 )
 
 // Close does not wait for the response of a frozen or stopping node.
@@ -54,8 +54,8 @@ func TestCloseDoesNotWaitForPeers(t *testing.T) {
 		if err != nil {
 			t.Errorf("Close() = %v", err)
 		}
-	case <-time.After(wire.StepTimeout * 3 / 4):
-		t.Errorf("Close() still waits for an answer after %s", wire.StepTimeout*3/4)
+	case <-time.After(transport.StepTimeout * 3 / 4):
+		t.Errorf("Close() still waits for an answer after %s", transport.StepTimeout*3/4)
 		<-closed
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/peers"
+	"github.com/hutong-project/hutong/consensus/internal/members"
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
 )
 
@@ -33,7 +33,7 @@ func TestUnreachableMembersAreNamed(t *testing.T) {
 		silent := r.peers.Unreached()
 		named = len(silent) == 2
 		for i, m := range cfg.Members[1:] {
-			named = named && strings.HasPrefix(silent[i].Text, m.ID+" at "+m.Address+": ") && strings.Contains(silent[i].Text, "refused") && silent[i].Remedy == peers.RemedyDown
+			named = named && strings.HasPrefix(silent[i].Text, m.ID+" at "+m.Address+": ") && strings.Contains(silent[i].Text, "refused") && silent[i].Remedy == members.RemedyDown
 		}
 	}
 	if missing := r.Missing(t.Context()); len(missing) != 2 || missing[0].ID != "n2" || missing[1].ID != "n3" {

@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/store"
@@ -35,8 +35,8 @@ func wantVersion(t *testing.T, c *cluster, want uint64) {
 
 func wantNewer(t *testing.T, err error) {
 	t.Helper()
-	if stop, ok := errors.AsType[*lifecycle.StopError](err); !ok || stop.Code != lifecycle.ExitNewer {
-		t.Fatalf("got %v, want exit code %d", err, lifecycle.ExitNewer)
+	if stop, ok := errors.AsType[*replica.StopError](err); !ok || stop.Code != replica.ExitNewer {
+		t.Fatalf("got %v, want exit code %d", err, replica.ExitNewer)
 	}
 }
 

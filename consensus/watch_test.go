@@ -15,8 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/lifecycle"
-	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 )
 
 // ailing injects disk faults into nodes and records their exit codes.
@@ -66,7 +65,7 @@ func (a *ailing) exit(id string) int {
 
 // fullLogs is a Raft log on a disk that may be full.
 type fullLogs struct {
-	settings.LogStore
+	replica.LogStore
 	full func() bool
 }
 
@@ -97,8 +96,8 @@ func TestHungDisk(t *testing.T) {
 				begin := time.Now()
 				c.eventually("doubt", func() bool { return m.Health().Disk != "" })
 				c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
-				if got := a.exit(m.id); got != lifecycle.ExitDiskHung {
-					t.Errorf("exit code %d, want %d", got, lifecycle.ExitDiskHung)
+				if got := a.exit(m.id); got != replica.ExitDiskHung {
+					t.Errorf("exit code %d, want %d", got, replica.ExitDiskHung)
 				}
 				if took := time.Since(begin); took > 10*time.Second {
 					t.Errorf("the process ended after %s, want 10 s at most", took)
@@ -134,8 +133,8 @@ func TestFullRaftLog(t *testing.T) {
 			t.Errorf("AppendBatch() on a full disk = %+v, %v, want an error that promises nothing", receipt, err)
 		}
 		c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
-		if got := a.exit(m.id); got != lifecycle.ExitDiskFull {
-			t.Fatalf("exit code %d, want %d", got, lifecycle.ExitDiskFull)
+		if got := a.exit(m.id); got != replica.ExitDiskFull {
+			t.Fatalf("exit code %d, want %d", got, replica.ExitDiskFull)
 		}
 		if err := m.core.Life().Failure(); err == nil || !strings.Contains(err.Error(), "--free-reserve") {
 			t.Errorf("it stopped for %v, want the remedy in it", err)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/consensus/members"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/federation"
 	"github.com/hutong-project/hutong/node/access"
@@ -67,7 +66,7 @@ func (w *witnesses) QueryHeads(ctx context.Context, connected bool) (all []conse
 }
 
 // membership implements httpapi.Members.
-type membership struct{ *members.Cluster }
+type membership struct{ *consensus.Cluster }
 
 // Nodes returns the members of the cluster.
 func (m membership) Nodes(ctx context.Context) ([]api.ClusterNode, error) {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/consensus/calls"
+	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/federation"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/access/login"
@@ -53,15 +53,15 @@ type cluster struct {
 	records    *records.Keeper // nil if records are off
 }
 
-func (c *cluster) table() (t calls.Table) {
-	calls.Handle(&t, callPublished, membersOnly(c, c.servePublished))
-	calls.Handle(&t, callConfirmations, membersOnly(c, c.serveConfirmations))
-	calls.Handle(&t, callUses, membersOnly(c, c.serveUses))
-	calls.Handle(&t, callSubjectKey, membersOnly(c, c.serveSubjectKey))
-	calls.Handle(&t, callSignOut, membersOnly(c, c.serveSignOut))
-	calls.Handle(&t, callNonce, membersOnly(c, c.serveNonce))
-	calls.Handle(&t, callVitals, membersOnly(c, c.operations.serveReport))
-	calls.Handle(&t, callTicket, membersOnly(c, c.operations.serveTicket))
+func (c *cluster) table() (t transport.Table) {
+	transport.Handle(&t, callPublished, membersOnly(c, c.servePublished))
+	transport.Handle(&t, callConfirmations, membersOnly(c, c.serveConfirmations))
+	transport.Handle(&t, callUses, membersOnly(c, c.serveUses))
+	transport.Handle(&t, callSubjectKey, membersOnly(c, c.serveSubjectKey))
+	transport.Handle(&t, callSignOut, membersOnly(c, c.serveSignOut))
+	transport.Handle(&t, callNonce, membersOnly(c, c.serveNonce))
+	transport.Handle(&t, callVitals, membersOnly(c, c.operations.serveReport))
+	transport.Handle(&t, callTicket, membersOnly(c, c.operations.serveTicket))
 	return t
 }
 
@@ -87,7 +87,7 @@ func call[A any](ctx context.Context, c *cluster, to, kind string, request any) 
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	link, _ := c.registry.Cluster().Others()
-	return calls.Ask[A](ctx, link, to, kind, request)
+	return transport.Ask[A](ctx, link, to, kind, request)
 }
 
 // Others returns the ids of the other members.

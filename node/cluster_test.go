@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/calls"
+	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
@@ -44,7 +44,7 @@ func TestSubjectKeySpreadsInsideTheCluster(t *testing.T) {
 	member, err := config.Load(nodes[0].ConfigFile)
 	check(err)
 	request := func(from string) ([]byte, error) {
-		return calls.Ask[[]byte](ctx, holder.LinkFrom(from), cfg.Node, "subject-key", key.Digest())
+		return transport.Ask[[]byte](ctx, holder.LinkFrom(from), cfg.Node, "subject-key", key.Digest())
 	}
 	if got, err := request(member.Node); err != nil || len(got) != 0 {
 		t.Errorf("request for an unlisted key = %d bytes, %v, want none", len(got), err)

@@ -10,7 +10,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
-	"github.com/hutong-project/hutong/consensus/reading"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -23,7 +22,7 @@ const (
 
 // A doubtWatch counts the subjects whose status is in doubt, for the operator. Verdicts do not depend on it.
 type doubtWatch struct {
-	source *reading.Source
+	source *state.Source
 	gauge  *prometheus.GaugeVec
 	log    *slog.Logger
 	counts map[trust.Province]doubtCount // owned by run
@@ -44,7 +43,7 @@ type doubtCause struct {
 	notCounting              int
 }
 
-func newDoubtWatch(source *reading.Source, f promauto.Factory, log *slog.Logger) *doubtWatch {
+func newDoubtWatch(source *state.Source, f promauto.Factory, log *slog.Logger) *doubtWatch {
 	gauge := f.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "hutong_statuses_in_doubt", Help: "Subjects with an adverse event that no longer counts and that the authority has not settled.",
 	}, []string{"province"})

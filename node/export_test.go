@@ -3,14 +3,14 @@ package node
 import (
 	"context"
 
-	"github.com/hutong-project/hutong/consensus/calls"
+	"github.com/hutong-project/hutong/consensus/transport"
 )
 
 // LinkFrom returns a link that delivers calls to n as if the node from had an open connection.
-func (n *Node) LinkFrom(from string) calls.Link { return openLink{n.cluster.table(), from} }
+func (n *Node) LinkFrom(from string) transport.Link { return openLink{n.cluster.table(), from} }
 
 type openLink struct {
-	table calls.Table
+	table transport.Table
 	from  string
 }
 

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/hutong-project/hutong/consensus/wire"
+	"github.com/hutong-project/hutong/consensus/transport"
 	federationwire "github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/localnet/sample"
 	"github.com/hutong-project/hutong/trust"
@@ -20,7 +20,7 @@ func TestCallsAreForMembersOnly(t *testing.T) {
 	for kind, request := range map[string]any{
 		callUses: federationwire.UseQuery{}, callSubjectKey: trust.Digest{}, callPublished: publishedRequest{Province: sample.Code},
 	} {
-		_, err := table.Serve(t.Context(), "outsider", kind, trusttest.Must(wire.Marshal(request)))
+		_, err := table.Serve(t.Context(), "outsider", kind, trusttest.Must(transport.Marshal(request)))
 		if refusal, ok := trust.AsRefusal(err); !ok || refusal.Code != trust.UnknownMember {
 			t.Errorf("Serve(outsider, %s) = %v, want %s", kind, err, trust.UnknownMember)
 		}

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/backup"
-	"github.com/hutong-project/hutong/consensus/lifecycle"
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/access"
@@ -115,7 +115,7 @@ func TestEncryptingACluster(t *testing.T) {
 	data[len(data)/2] ^= 1
 	must(os.WriteFile(path, data, 0o600))
 	err := first.Start()
-	if stop, ok := errors.AsType[*lifecycle.StopError](err); !ok || stop.Code != lifecycle.ExitState || !strings.Contains(err.Error(), path) {
+	if stop, ok := errors.AsType[*consensus.StopError](err); !ok || stop.Code != consensus.ExitState || !strings.Contains(err.Error(), path) {
 		t.Errorf("Start() = %v, want exit code 77 for %s", err, path)
 	}
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/consensus/members"
+	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 )
@@ -40,11 +40,11 @@ func printVersions(w io.Writer, v api.Versions) {
 	}
 }
 
-// upgradeTarget applies the cluster's own rule, members.Versions.Target, to a response.
+// upgradeTarget applies the cluster's own rule, consensus.Versions.Target, to a response.
 func upgradeTarget(v api.Versions) (uint64, error) {
-	own := members.Versions{InForce: v.InForce}
+	own := consensus.Versions{InForce: v.InForce}
 	for _, n := range v.Nodes {
-		own.Nodes = append(own.Nodes, members.NodeVersion(n))
+		own.Nodes = append(own.Nodes, consensus.NodeVersion(n))
 	}
 	return own.Target()
 }

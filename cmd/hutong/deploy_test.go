@@ -13,7 +13,7 @@ import (
 
 	"github.com/goccy/go-yaml"
 
-	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus"
 )
 
 const (
@@ -83,7 +83,7 @@ func TestUnit(t *testing.T) {
 			t.Errorf("%s of the unit = %s, want at least %s", key, got, least)
 		}
 	}
-	want := fmt.Sprintf("%d %d %d %d %d %d %d %d", lifecycle.ExitStorage, lifecycle.ExitDiskFull, lifecycle.ExitState, lifecycle.ExitWiped, lifecycle.ExitRemoved, lifecycle.ExitTwin, lifecycle.ExitDiverged, lifecycle.ExitNewer)
+	want := fmt.Sprintf("%d %d %d %d %d %d %d %d", consensus.ExitStorage, consensus.ExitDiskFull, consensus.ExitState, consensus.ExitWiped, consensus.ExitRemoved, consensus.ExitTwin, consensus.ExitDiverged, consensus.ExitNewer)
 	if got := unit["Service.RestartPreventExitStatus"]; len(got) != 1 || got[0] != want {
 		t.Errorf("RestartPreventExitStatus = %q, want the exit codes that need somebody to act, %q", got, want)
 	}

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
+	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/backup"
-	"github.com/hutong-project/hutong/consensus/lifecycle"
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/channel/tlcp"
@@ -30,7 +30,7 @@ const (
 	exitIndeterminate = 2 // could not be decided
 	exitCouldNotRun   = 3 // usage, files, network, a node that is not ready
 	exitNotRead       = 4 // there was no credential to judge
-	// lifecycle.ExitStorage and its neighbours: 74 and above, of a node whose disk or state is bad
+	// consensus.ExitStorage and its neighbours: 74 and above, of a node whose disk or state is bad
 )
 
 // A resultError sets the exit code and prints nothing.
@@ -55,7 +55,7 @@ func resultOf(r verdict.Result) error {
 func exitCode(err error) int {
 	var result resultError
 	var problem *client.ProblemError
-	var stopped *lifecycle.StopError
+	var stopped *consensus.StopError
 	switch {
 	case err == nil:
 		return exitDone

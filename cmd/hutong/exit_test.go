@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
-	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/channel/tlcp"
@@ -44,7 +44,7 @@ func TestExitCodes(t *testing.T) {
 		{signing.ErrPending, 1, "publish it"},
 		{fmt.Errorf("x: %w", signing.ErrComplete), 1, "equivocation"},
 		{&net.OpError{Op: "dial", Net: "tcp", Err: errors.New("connection refused")}, 3, "is a node running there?"},
-		{fmt.Errorf("opening: %w", &lifecycle.StopError{Code: lifecycle.ExitDiskFull, Err: errors.New("full"), Remedy: "make room"}), 75, "full; make room"},
+		{fmt.Errorf("opening: %w", &consensus.StopError{Code: consensus.ExitDiskFull, Err: errors.New("full"), Remedy: "make room"}), 75, "full; make room"},
 		{fmt.Errorf("%w: %w", tlcp.ErrHandshake, tlcp.Alert(42)), 3, "bad_certificate; check --cacert"},
 		{fmt.Errorf("%w: %w", tlcp.ErrHandshake, tlcp.Alert(80)), 3, "check its key holder"},
 		{context.Canceled, 3, "interrupted"},

@@ -4,15 +4,14 @@ import (
 	"errors"
 
 	"github.com/hutong-project/hutong/consensus/datadir"
-	"github.com/hutong-project/hutong/consensus/replica"
-	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/storage/cryptfs"
 	"github.com/hutong-project/hutong/consensus/storage/raftlog"
 	"github.com/hutong-project/hutong/consensus/storage/store"
 )
 
 // WhileStopped calls f and keeps the node from starting meanwhile. It returns ErrRunning if the node is running.
-func WhileStopped(cfg settings.Config, f func() error) error {
+func WhileStopped(cfg replica.Config, f func() error) error {
 	if _, err := datadir.Load(cfg.Disk(), cfg.Dir, cfg.Identity()); err != nil {
 		return err
 	}
@@ -27,7 +26,7 @@ func WhileStopped(cfg settings.Config, f func() error) error {
 }
 
 // EncryptLog rewrites the Raft log under the current storage key, and drops the pages with the old entries. Call it in WhileStopped.
-func EncryptLog(cfg settings.Config, fromPlain bool) error {
+func EncryptLog(cfg replica.Config, fromPlain bool) error {
 	file, err := raftlog.Open(replica.LogFile(cfg.Dir))
 	if err != nil {
 		return err
@@ -39,7 +38,7 @@ func EncryptLog(cfg settings.Config, fromPlain bool) error {
 }
 
 // VerifyLog authenticates and counts the entries of the Raft log. Call it in WhileStopped.
-func VerifyLog(cfg settings.Config) (cryptfs.Census, error) {
+func VerifyLog(cfg replica.Config) (cryptfs.Census, error) {
 	file, err := raftlog.Open(replica.LogFile(cfg.Dir))
 	if err != nil {
 		return nil, err

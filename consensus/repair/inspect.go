@@ -7,8 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/hutong-project/hutong/consensus/replica"
-	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/storage/raftlog"
 )
 
@@ -32,7 +31,7 @@ type Inspected struct {
 
 // Inspect reads the data directory of a stopped node. The error wraps ErrRecover if the node is running or has no state, and
 // datadir.ErrWrong if the directory belongs to another node or a recovery was interrupted.
-func Inspect(cfg settings.Config) (Inspection, error) {
+func Inspect(cfg replica.Config) (Inspection, error) {
 	if err := cfg.Fill(); err != nil {
 		return Inspection{}, err
 	}
@@ -40,7 +39,7 @@ func Inspect(cfg settings.Config) (Inspection, error) {
 }
 
 // inspect calls then with the members, and keeps the node from starting until it returns.
-func inspect(cfg settings.Config, then func([]raft.Server) error) (Inspection, error) {
+func inspect(cfg replica.Config, then func([]raft.Server) error) (Inspection, error) {
 	found := Inspection{Node: cfg.NodeID, DataDir: cfg.Dir, Members: []Inspected{}}
 	dir, err := loadDir(cfg)
 	if err != nil {

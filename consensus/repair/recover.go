@@ -15,8 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/datadir"
-	"github.com/hutong-project/hutong/consensus/replica"
-	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/state/audit"
 	"github.com/hutong-project/hutong/consensus/storage/disk"
@@ -37,7 +36,7 @@ type RecoverOptions struct {
 // between the two renames the node does not start, and Recover begins again from the original.
 //
 // The error wraps ErrRecover for a rejection and datadir.ErrWrong for the directory of another node.
-func Recover(ctx context.Context, cfg settings.Config, how RecoverOptions) (Inspection, error) {
+func Recover(ctx context.Context, cfg replica.Config, how RecoverOptions) (Inspection, error) {
 	if err := cfg.Fill(); err != nil {
 		return Inspection{}, err
 	}
@@ -45,7 +44,7 @@ func Recover(ctx context.Context, cfg settings.Config, how RecoverOptions) (Insp
 		return Inspection{}, fmt.Errorf("undoing an interrupted recovery: %w", err)
 	}
 	return inspect(cfg, func(servers []raft.Server) error {
-		if err := how.check(cfg.NodeID, settings.IDs(servers)); err != nil {
+		if err := how.check(cfg.NodeID, replica.IDs(servers)); err != nil {
 			return err
 		}
 		files, before, copied := cfg.Disk(), cfg.Dir+datadir.BeforeRecover, cfg
@@ -89,8 +88,8 @@ func replaceDir(files vfs.FS, from, to string) error {
 
 // check requires Lost to name exactly the other members, which shows that the operator knows them.
 func (how RecoverOptions) check(self string, ids []string) error {
-	others := settings.Without(ids, self)
-	switch unknown, unnamed := settings.Without(how.Lost, ids...), settings.Without(others, how.Lost...); {
+	others := replica.Without(ids, self)
+	switch unknown, unnamed := replica.Without(how.Lost, ids...), replica.Without(others, how.Lost...); {
 	case !slices.Contains(ids, self):
 		return fmt.Errorf("%w: %s is not in the latest configuration of its own log; it was removed or never admitted", ErrRecover, self)
 	case slices.Contains(how.Lost, self):
@@ -104,14 +103,14 @@ func (how RecoverOptions) check(self string, ids []string) error {
 }
 
 // recoverCopy creates cfg.Dir from the directory from: it replays the log, replaces Raft's configuration and audits the state.
-func recoverCopy(ctx context.Context, from string, cfg settings.Config, how RecoverOptions) error {
+func recoverCopy(ctx context.Context, from string, cfg replica.Config, how RecoverOptions) error {
 	if err := cfg.Disk().RemoveAll(cfg.Dir); err != nil {
 		return err
 	}
 	if err := store.CopyDir(cfg.Disk(), from, cfg.Dir, func(name string) bool { return name == disk.ReserveFile }); err != nil {
 		return err
 	}
-	self, _ := settings.Find(cfg.Servers(), cfg.NodeID)
+	self, _ := replica.Find(cfg.Servers(), cfg.NodeID)
 	alone := raft.Configuration{Servers: []raft.Server{self}}
 	_, offline := raft.NewInmemTransport(self.Address)
 	err := withReplica(cfg, func(core *replica.Replica, _ *datadir.Dir) error {
@@ -136,7 +135,7 @@ func recoverCopy(ctx context.Context, from string, cfg settings.Config, how Reco
 }
 
 // mark removes the lost members from the state and marks it as recovering.
-func (how RecoverOptions) mark(cfg settings.Config, core *replica.Replica, alone raft.Configuration) error {
+func (how RecoverOptions) mark(cfg replica.Config, core *replica.Replica, alone raft.Configuration) error {
 	b := core.Store().NewBatch()
 	replica.SetMembers(b, core.Source().View().Applied, raft.EncodeConfiguration(alone))
 	if err := cmp.Or(core.Life().Failure(), state.MarkAlone(b, cfg.NodeID, how.Lost)); err != nil {
@@ -166,7 +165,7 @@ func (f recoveryFSM) Snapshot() (raft.FSMSnapshot, error) {
 }
 
 // trialRun starts the recovered node without a network. It must become the leader and be recovering.
-func trialRun(ctx context.Context, cfg settings.Config, offline raft.Transport) error {
+func trialRun(ctx context.Context, cfg replica.Config, offline raft.Transport) error {
 	if _, err := replica.Claim(cfg); err != nil {
 		return err
 	}

@@ -11,9 +11,7 @@ import (
 	"syscall"
 
 	"github.com/hutong-project/hutong/consensus/datadir"
-	"github.com/hutong-project/hutong/consensus/lifecycle"
-	"github.com/hutong-project/hutong/consensus/replica"
-	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/raftlog"
 	"github.com/hutong-project/hutong/consensus/storage/store"
@@ -36,7 +34,7 @@ func inUse(err error) bool {
 }
 
 // loadDir opens an existing data directory.
-func loadDir(cfg settings.Config) (*datadir.Dir, error) {
+func loadDir(cfg replica.Config) (*datadir.Dir, error) {
 	dir, err := datadir.Load(cfg.Disk(), cfg.Dir, cfg.Identity())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%w: %s contains no node", ErrRecover, cfg.Dir)
@@ -45,7 +43,7 @@ func loadDir(cfg settings.Config) (*datadir.Dir, error) {
 }
 
 // withReplica opens the replica in an existing data directory, calls f, and closes it.
-func withReplica(cfg settings.Config, f func(*replica.Replica, *datadir.Dir) error) error {
+func withReplica(cfg replica.Config, f func(*replica.Replica, *datadir.Dir) error) error {
 	dir, err := loadDir(cfg)
 	if err != nil {
 		return err
@@ -59,7 +57,7 @@ func withReplica(cfg settings.Config, f func(*replica.Replica, *datadir.Dir) err
 }
 
 // readState opens the state alone and returns what f reads from it.
-func readState[T any](cfg settings.Config, f func(*store.Store) (T, error)) (v T, err error) {
+func readState[T any](cfg replica.Config, f func(*store.Store) (T, error)) (v T, err error) {
 	s, err := store.Open(cfg.Store())
 	if err != nil {
 		return v, err
@@ -69,7 +67,7 @@ func readState[T any](cfg settings.Config, f func(*store.Store) (T, error)) (v T
 }
 
 // markVersion copies the cluster version of a state that was replaced to its directory. It fails if this build is too old for the state.
-func markVersion(cfg settings.Config, dir *datadir.Dir, s *store.Store) error {
+func markVersion(cfg replica.Config, dir *datadir.Dir, s *store.Store) error {
 	v, err := s.View()
 	if err != nil {
 		return err
@@ -96,5 +94,5 @@ func CompactLog(dir string) (sizes raftlog.Sizes, err error) {
 	if inUse(err) {
 		return sizes, fmt.Errorf("compacting the Raft log in %s: %w", dir, ErrRunning)
 	}
-	return sizes, lifecycle.WithRemedy(err)
+	return sizes, replica.WithRemedy(err)
 }

@@ -8,9 +8,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/hutong-project/hutong/consensus/propose"
-	"github.com/hutong-project/hutong/consensus/replica"
-	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/internal/leader"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/storage/raftlog"
 )
 
@@ -24,7 +23,7 @@ type Replay struct {
 
 // ReplayLog measures applying the Raft log of a stopped node to a new state in dir, and loading that state. The log must still begin
 // with entry 1. The node's data directory is unchanged.
-func ReplayLog(cfg settings.Config, dir string) (done Replay, err error) {
+func ReplayLog(cfg replica.Config, dir string) (done Replay, err error) {
 	if err := cfg.Fill(); err != nil {
 		return done, err
 	}
@@ -66,7 +65,7 @@ func (r *Replay) apply(core *replica.Replica, logs raft.LogStore) error {
 		took := time.Since(start)
 		r.Entries, r.Applying, r.Longest = r.Entries+1, r.Applying+took, max(r.Longest, took)
 		if len(entry.Data) > 768<<10 { // pause like a cluster between foreign heads, or this would measure the disk
-			time.Sleep(propose.UpdateGap)
+			time.Sleep(leader.UpdateGap)
 		}
 	}
 	return core.Life().Failure()

@@ -13,8 +13,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/consensus/datadir"
-	"github.com/hutong-project/hutong/consensus/replica"
-	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -28,7 +27,7 @@ type RestoreOptions struct {
 
 	// Members are the nodes of the restored cluster and must be the same on each of them. An empty address or an empty list defaults to
 	// the backup. The configuration is not used for this, because it may be older than the backup.
-	Members []settings.Member
+	Members []replica.Member
 }
 
 // Restore creates the data directory of a stopped node from a backup. All members that are restored from the same backup get the same
@@ -38,7 +37,7 @@ type RestoreOptions struct {
 // renames the node does not start until Restore is run again.
 //
 // The error wraps backup.ErrInvalid for a damaged file, ErrRestore for a rejection, and datadir.ErrWrong for the directory of another node.
-func Restore(cfg settings.Config, file io.Reader, how RestoreOptions) (label backup.Label, err error) {
+func Restore(cfg replica.Config, file io.Reader, how RestoreOptions) (label backup.Label, err error) {
 	if err := cfg.Fill(); err != nil {
 		return label, err
 	}
@@ -70,7 +69,7 @@ func Restore(cfg settings.Config, file io.Reader, how RestoreOptions) (label bac
 }
 
 // checkLabel rejects the backup of another province, federation or cluster.
-func (how RestoreOptions) checkLabel(cfg settings.Config, l backup.Label) error {
+func (how RestoreOptions) checkLabel(cfg replica.Config, l backup.Label) error {
 	switch {
 	case l.Province != cfg.Own:
 		return fmt.Errorf("%w: it belongs to province %s, the configuration to %s", ErrRestore, l.Province, cfg.Own)
@@ -85,7 +84,7 @@ func (how RestoreOptions) checkLabel(cfg settings.Config, l backup.Label) error 
 
 // build creates a data directory with the backup's state and an empty Raft log in the same term. The state is that log's snapshot, so
 // no member bootstraps and no majority can start without the state.
-func (how RestoreOptions) build(cfg settings.Config, file io.Reader, label backup.Label) error {
+func (how RestoreOptions) build(cfg replica.Config, file io.Reader, label backup.Label) error {
 	if err := cfg.Disk().RemoveAll(cfg.Dir); err != nil {
 		return err
 	}
@@ -115,7 +114,7 @@ func (how RestoreOptions) build(cfg settings.Config, file io.Reader, label backu
 }
 
 // mark writes the members of the restored cluster to the state and marks it as recovering.
-func (how RestoreOptions) mark(cfg settings.Config, s *store.Store, label backup.Label) error {
+func (how RestoreOptions) mark(cfg replica.Config, s *store.Store, label backup.Label) error {
 	at, err := replica.Describe(s)
 	if at == nil {
 		return cmp.Or(err, fmt.Errorf("%w: it contains no entry", backup.ErrInvalid))
@@ -130,7 +129,7 @@ func (how RestoreOptions) mark(cfg settings.Config, s *store.Store, label backup
 	b := s.NewBatch()
 	replica.SetMembers(b, label.Index, raft.EncodeConfiguration(next))
 	state.MarkRecovering(b, label.Made, fmt.Sprintf("its state was restored from a backup of %s", label.Made), how.NoOtherProvince)
-	if err := cmp.Or(state.ForgetIncarnations(b), checkNotRemoved(b, settings.IDs(next.Servers)), state.MarkGone(b, gone)); err != nil {
+	if err := cmp.Or(state.ForgetIncarnations(b), checkNotRemoved(b, replica.IDs(next.Servers)), state.MarkGone(b, gone)); err != nil {
 		b.Drop()
 		return err
 	}
@@ -141,13 +140,13 @@ func (how RestoreOptions) mark(cfg settings.Config, s *store.Store, label backup
 }
 
 // checkSelf requires this node to be among servers, at its configured address.
-func (how RestoreOptions) checkSelf(cfg settings.Config, servers []raft.Server) error {
+func (how RestoreOptions) checkSelf(cfg replica.Config, servers []raft.Server) error {
 	const remedy = "name all nodes of the restored cluster, the same on each of them: --members ID=HOST:PORT,…"
-	self, err := settings.Find(servers, cfg.NodeID)
+	self, err := replica.Find(servers, cfg.NodeID)
 	want := cfg.Address(cfg.NodeID)
 	switch {
 	case err != nil:
-		return fmt.Errorf("%w: its cluster has the nodes %s, and %s is not among them; %s", ErrRestore, strings.Join(settings.IDs(servers), ", "), cfg.NodeID, remedy)
+		return fmt.Errorf("%w: its cluster has the nodes %s, and %s is not among them; %s", ErrRestore, strings.Join(replica.IDs(servers), ", "), cfg.NodeID, remedy)
 	case string(self.Address) == want:
 		return nil
 	case len(how.Members) > 0:
@@ -157,13 +156,13 @@ func (how RestoreOptions) checkSelf(cfg settings.Config, servers []raft.Server) 
 }
 
 // replaceMembers returns the configuration of the given members and the ids that it drops from old. New members are voters.
-func replaceMembers(old raft.Configuration, given []settings.Member) (next raft.Configuration, gone []string, err error) {
+func replaceMembers(old raft.Configuration, given []replica.Member) (next raft.Configuration, gone []string, err error) {
 	if len(given) == 0 {
 		return old, nil, nil
 	}
 	for _, m := range given {
 		s := m.Server()
-		if was, err := settings.Find(old.Servers, m.ID); err == nil {
+		if was, err := replica.Find(old.Servers, m.ID); err == nil {
 			s.Suffrage, s.Address = was.Suffrage, cmp.Or(s.Address, was.Address)
 		}
 		if s.Address == "" {
@@ -176,10 +175,10 @@ func replaceMembers(old raft.Configuration, given []settings.Member) (next raft.
 		}
 		next.Servers = append(next.Servers, s)
 	}
-	if len(settings.Voters(next.Servers)) == 0 {
+	if len(replica.Voters(next.Servers)) == 0 {
 		return next, nil, fmt.Errorf("%w: none of the members has a vote", ErrRestore)
 	}
-	return next, settings.Without(settings.IDs(old.Servers), settings.IDs(next.Servers)...), nil
+	return next, replica.Without(replica.IDs(old.Servers), replica.IDs(next.Servers)...), nil
 }
 
 // checkNotRemoved rejects ids that were retired before the backup.
@@ -194,7 +193,7 @@ func checkNotRemoved(v store.Reader, ids []string) error {
 }
 
 // checkExisting decides whether fresh may replace the directory of cfg, which contains names.
-func (how RestoreOptions) checkExisting(cfg, fresh settings.Config, names []string) error {
+func (how RestoreOptions) checkExisting(cfg, fresh replica.Config, names []string) error {
 	if _, err := datadir.Claim(cfg.Disk(), cfg.Dir, cfg.Identity()); err != nil && !how.Force {
 		return err
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 )
 
 // The backup or the operator defines the members of a restored cluster, never the configuration.
@@ -17,19 +17,19 @@ func TestRestoredMembers(t *testing.T) {
 	}}
 	for _, test := range []struct {
 		name  string
-		given []settings.Member
+		given []replica.Member
 		want  []raft.Server
 		gone  []string
 	}{
-		{"one is gone", []settings.Member{{ID: "n1"}, {ID: "n2"}}, held.Servers[:2], []string{"n3"}},
-		{"one has moved", []settings.Member{{ID: "n1", Address: "d:1"}, {ID: "n2"}, {ID: "n3"}},
+		{"one is gone", []replica.Member{{ID: "n1"}, {ID: "n2"}}, held.Servers[:2], []string{"n3"}},
+		{"one has moved", []replica.Member{{ID: "n1", Address: "d:1"}, {ID: "n2"}, {ID: "n3"}},
 			[]raft.Server{{ID: "n1", Address: "d:1"}, held.Servers[1], held.Servers[2]}, nil},
-		{"all are new", []settings.Member{{ID: "n4", Address: "a:1"}, {ID: "n5", Address: "b:1"}},
+		{"all are new", []replica.Member{{ID: "n4", Address: "a:1"}, {ID: "n5", Address: "b:1"}},
 			[]raft.Server{{ID: "n4", Address: "a:1"}, {ID: "n5", Address: "b:1"}}, []string{"n1", "n2", "n3"}},
-		{"nobody knows where", []settings.Member{{ID: "n1"}, {ID: "n4"}}, nil, nil},
-		{"two at one address", []settings.Member{{ID: "n1"}, {ID: "n4", Address: "a:1"}}, nil, nil},
-		{"one twice", []settings.Member{{ID: "n1"}, {ID: "n1", Address: "d:1"}}, nil, nil},
-		{"nobody with a vote", []settings.Member{{ID: "n3"}}, nil, nil},
+		{"nobody knows where", []replica.Member{{ID: "n1"}, {ID: "n4"}}, nil, nil},
+		{"two at one address", []replica.Member{{ID: "n1"}, {ID: "n4", Address: "a:1"}}, nil, nil},
+		{"one twice", []replica.Member{{ID: "n1"}, {ID: "n1", Address: "d:1"}}, nil, nil},
+		{"nobody with a vote", []replica.Member{{ID: "n3"}}, nil, nil},
 	} {
 		next, gone, err := replaceMembers(held, test.given)
 		if test.want == nil {

@@ -10,15 +10,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/agreement"
-	"github.com/hutong-project/hutong/consensus/calls"
 	"github.com/hutong-project/hutong/consensus/datadir"
-	"github.com/hutong-project/hutong/consensus/lifecycle"
-	"github.com/hutong-project/hutong/consensus/peers"
-	"github.com/hutong-project/hutong/consensus/replica"
-	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/internal/members"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -47,7 +44,7 @@ type Resynced struct {
 
 // Resync replaces the state of a stopped node by that of the member from or, if from is empty, of a majority of the voters. The node
 // keeps its Raft log, term and vote. The new state is swapped in when it is complete. The error wraps ErrResync for a rejection.
-func Resync(ctx context.Context, cfg settings.Config, from string) (Resynced, error) {
+func Resync(ctx context.Context, cfg replica.Config, from string) (Resynced, error) {
 	done := Resynced{Node: cfg.NodeID, From: from}
 	if err := cfg.Fill(); err != nil {
 		return done, err
@@ -63,16 +60,16 @@ func Resync(ctx context.Context, cfg settings.Config, from string) (Resynced, er
 			return err
 		}
 		defer ServeState(core, cfg.Logger)() // a port sends only the kinds of calls that are registered
-		network := peers.Open(core, peers.Config{Config: cfg, Data: dir, Offline: servers})
+		network := members.OpenPeers(core, members.PeersConfig{Config: cfg, Data: dir, Offline: servers})
 		if _, err := network.Listen(); err != nil {
 			return err
 		}
 		defer network.HangUp()
 		if from == "" {
-			if done.From, err = findMajority(ctx, core.Agreement(), cfg.NodeID, settings.Voters(servers)); err != nil {
+			if done.From, err = findMajority(ctx, core.Agreement(), cfg.NodeID, replica.Voters(servers)); err != nil {
 				return err
 			}
-		} else if from == cfg.NodeID || !slices.Contains(settings.IDs(network.Servers()), from) {
+		} else if from == cfg.NodeID || !slices.Contains(replica.IDs(network.Servers()), from) {
 			return fmt.Errorf("%w: %.100q is not another node of its cluster", ErrResync, from)
 		}
 		if done.From != "" {
@@ -93,13 +90,13 @@ func Resync(ctx context.Context, cfg settings.Config, from string) (Resynced, er
 
 // findMajority returns a member of the majority, or "" if this node agrees with it. Members that are far ahead no longer have a digest
 // of this node's last entry. The latest entry that they have in common decides then.
-func findMajority(ctx context.Context, a *agreement.Agreement, self string, voters []string) (string, error) {
-	own, err := a.DecidedAt(agreement.Latest)
+func findMajority(ctx context.Context, a *replica.Agreement, self string, voters []string) (string, error) {
+	own, err := a.DecidedAt(replica.Latest)
 	if err != nil {
 		return "", err
 	}
 	var responses map[string]state.Decided
-	for _, common := range []uint64{own.Index, agreement.Latest} {
+	for _, common := range []uint64{own.Index, replica.Latest} {
 		responses = a.Poll(ctx, voters, state.Decided{Index: common})
 		for _, r := range responses {
 			common = min(common, r.Index)
@@ -114,11 +111,11 @@ func findMajority(ctx context.Context, a *agreement.Agreement, self string, vote
 		if slices.Contains(voters, self) {
 			sides[own] = append(sides[own], self)
 		}
-		if len(sides[own]) >= settings.Majority(voters) {
+		if len(sides[own]) >= replica.Majority(voters) {
 			return "", nil
 		}
 		for _, ids := range sides {
-			if len(ids) >= settings.Majority(voters) {
+			if len(ids) >= replica.Majority(voters) {
 				return slices.Min(ids), nil
 			}
 		}
@@ -130,7 +127,7 @@ func findMajority(ctx context.Context, a *agreement.Agreement, self string, vote
 func fetchState(ctx context.Context, core *replica.Replica, from string) error {
 	in := core.Store().Receive()
 	for offset, more := uint64(0), true; more; offset += statePiece {
-		r, err := calls.Ask[stateResponse](ctx, core.Calls(), from, callState, stateRequest{Offset: offset})
+		r, err := transport.Ask[stateResponse](ctx, core.Calls(), from, callState, stateRequest{Offset: offset})
 		if err == nil {
 			_, err = in.Write(r.Piece)
 		}
@@ -164,13 +161,13 @@ func fetchState(ctx context.Context, core *replica.Replica, from string) error {
 // ServeState lets a running node send its state to one resyncing member at a time. stop releases an unfinished transfer.
 func ServeState(core *replica.Replica, log *slog.Logger) (stop func()) {
 	s := &stateSender{store: core.Store(), life: core.Life(), log: log}
-	calls.Handle(core.Calls().Table(), callState, s.serve)
+	transport.Handle(core.Calls().Table(), callState, s.serve)
 	return s.release
 }
 
 type stateSender struct {
 	store *store.Store
-	life  *lifecycle.Supervisor
+	life  *replica.Supervisor
 	log   *slog.Logger
 
 	mu      sync.Mutex

@@ -13,7 +13,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/hutong-project/hutong/consensus/wire"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -196,7 +195,7 @@ func (a *accepted) PeerID() string { return a.id }
 // Read performs the handshake first.
 func (a *accepted) Read(b []byte) (int, error) {
 	if !a.handshaken {
-		ctx, cancel := context.WithTimeout(context.Background(), wire.StepTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), StepTimeout)
 		defer cancel()
 		if err := a.HandshakeContext(ctx); err != nil {
 			return 0, err

@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/hutong-project/hutong/consensus/wire"
 )
 
 // Traffic is Raft's transport, with requests small enough for a slow link.
@@ -19,7 +17,7 @@ func NewTraffic(port raft.StreamLayer, members raft.ServerAddressProvider, log *
 		MaxPool: 3,
 		// No pipeline: after a follower has stalled, Raft's pipeline may never send to it again.
 		MaxRPCsInFlight:         1,
-		Timeout:                 wire.StepTimeout,
+		Timeout:                 StepTimeout,
 		Logger:                  Logger(log),
 		MsgpackUseNewTimeFormat: true,
 		ServerAddressProvider:   members,

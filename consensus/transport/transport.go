@@ -13,7 +13,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/hutong-project/hutong/consensus/wire"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -136,7 +135,7 @@ type dialed struct {
 	until time.Time // the earliest deadline for the response; zero: the reader sets its own
 }
 
-// SetDeadline implements net.Conn. Each piece written later extends the deadline to wire.StepTimeout from then.
+// SetDeadline implements net.Conn. Each piece written later extends the deadline to StepTimeout from then.
 func (c *dialed) SetDeadline(t time.Time) error {
 	c.until = t
 	return c.Conn.SetDeadline(t)
@@ -145,7 +144,7 @@ func (c *dialed) SetDeadline(t time.Time) error {
 // Write implements net.Conn.
 func (c *dialed) Write(b []byte) (sent int, err error) {
 	for err == nil && sent < len(b) {
-		soon := time.Now().Add(wire.StepTimeout)
+		soon := time.Now().Add(StepTimeout)
 		switch {
 		case c.until.IsZero():
 			err = c.Conn.SetWriteDeadline(soon)
@@ -154,7 +153,7 @@ func (c *dialed) Write(b []byte) (sent int, err error) {
 		}
 		if err == nil {
 			var n int
-			n, err = c.Conn.Write(b[sent:min(len(b), sent+wire.PieceBytes)])
+			n, err = c.Conn.Write(b[sent:min(len(b), sent+PieceBytes)])
 			sent += n
 		}
 	}
@@ -193,3 +192,9 @@ func (a address) Network() string { return "tcp" }
 
 // String returns host:port.
 func (a address) String() string { return string(a) }
+
+// Loopback reports whether host:port can only be an address of this machine.
+func Loopback(address string) bool {
+	host, _, _ := net.SplitHostPort(address)
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
+}

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/encoding/characters"
 )
@@ -134,7 +134,7 @@ func (c *Config) checkTLS(p *problems) {
 		return
 	}
 	for i, m := range c.Cluster.Members {
-		if _, _, err := net.SplitHostPort(m.Address); err == nil && !settings.Loopback(m.Address) {
+		if _, _, err := net.SplitHostPort(m.Address); err == nil && !transport.Loopback(m.Address) {
 			p.add("cluster.tls", "missing, and cluster.members[%d] at %.60q is on another machine: name certificate, key and ca, which `hutong province init` and `hutong province nodes` make", i, m.Address)
 			return
 		}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/consensus/members"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
@@ -24,7 +23,7 @@ type Members interface {
 	Remove(ctx context.Context, id string, force bool) error
 	TransferLeader(ctx context.Context, id string) error
 	Move(ctx context.Context, id, address string) error
-	Versions(ctx context.Context) (members.Versions, error)
+	Versions(ctx context.Context) (consensus.Versions, error)
 	FinalizeUpgrade(ctx context.Context) error
 	GiveUp(ctx context.Context, code trust.Province) error
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/consensus/members"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
@@ -58,8 +57,8 @@ func (c *cluster) Remove(_ context.Context, id string, force bool) error {
 
 func (c *cluster) TransferLeader(_ context.Context, id string) error { return c.note("transfer", id) }
 
-func (c *cluster) Versions(context.Context) (members.Versions, error) {
-	return members.Versions{InForce: 1, Nodes: []members.NodeVersion{{ID: "n1", Newest: 1}}}, c.err
+func (c *cluster) Versions(context.Context) (consensus.Versions, error) {
+	return consensus.Versions{InForce: 1, Nodes: []consensus.NodeVersion{{ID: "n1", Newest: 1}}}, c.err
 }
 
 func (c *cluster) GiveUp(context.Context, trust.Province) error { return c.note("give-up") }

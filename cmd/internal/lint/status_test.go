@@ -11,13 +11,13 @@ import (
 var rawReaders = map[string][]string{
 	"(trust/registry.StatusReader).Events":     {"registry/log.go"},
 	"(trust/registry.StatusReader).StatusList": {"registry/log.go"},
-	"(*consensus/reading.Reading).Events":      nil,
+	"(*consensus/state.Reading).Events":        nil,
 	"(*trust/offline.Copy).Events":             nil,
-	"consensus/state.Events":                   {"reading/reading.go", "state/doubts.go"}, // the latter finds only doubts, never a valid status
+	"consensus/state.Events":                   {"state/reading.go", "state/doubts.go"}, // the latter finds only doubts, never a valid status
 	// These scan a whole log. Their callers have checked it first.
-	"(*consensus/reading.Reading).Subjects": {"packs/scan.go", "httpapi/crls.go"},
-	"consensus/state.Subjects":              {"reading/reading.go"},
-	"consensus/state.NewSurvey":             {"packs/scan.go"},
+	"(*consensus/state.Reading).Subjects": {"packs/scan.go", "httpapi/crls.go"},
+	"consensus/state.Subjects":            {"state/reading.go"},
+	"consensus/state.NewSurvey":           {"packs/scan.go"},
 }
 
 // Only a registry.Log reads a status, so no interface can decide for itself whether the log is complete.

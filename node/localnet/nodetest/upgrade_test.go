@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/localnet"
@@ -116,8 +116,8 @@ func rollUpgrade(t *testing.T, oldBinary, newBinary string, newRule bool) {
 		ok(first.Stop())
 		files := fingerprints(t, first.DataDir())
 		old := exec.CommandContext(ctx, oldBinary, "node", "--config", first.ConfigFile)
-		if out, err := old.CombinedOutput(); old.ProcessState.ExitCode() != lifecycle.ExitNewer {
-			t.Errorf("the old release on newer data: %v, want exit code %d\n%s", err, lifecycle.ExitNewer, out)
+		if out, err := old.CombinedOutput(); old.ProcessState.ExitCode() != consensus.ExitNewer {
+			t.Errorf("the old release on newer data: %v, want exit code %d\n%s", err, consensus.ExitNewer, out)
 		}
 		if !maps.Equal(files, fingerprints(t, first.DataDir())) {
 			t.Error("the old release changed the data directory")

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/store"
-	"github.com/hutong-project/hutong/consensus/wire"
+	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm4"
@@ -59,7 +59,7 @@ type storage struct {
 
 func recordOf(o state.Objection) (*record, error) {
 	r := &record{id: o.ID, revision: o.Revision, from: o.From, filer: o.Filer, refused: o.Refused}
-	return r, wire.Unmarshal(o.Value, &r.envelope)
+	return r, transport.Unmarshal(o.Value, &r.envelope)
 }
 
 // load returns the cluster's latest revision of a record, or ErrNotFound.
@@ -140,7 +140,7 @@ func (s *storage) save(ctx context.Context, r *record) error {
 	for _, key := range s.keys {
 		r.Keys = append(r.Keys, key.Seal(raw[:], r.id[:]))
 	}
-	value, err := wire.Marshal(r.envelope)
+	value, err := transport.Marshal(r.envelope)
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/hutong-project/hutong/consensus/reading"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -28,7 +27,7 @@ type leaves interface {
 
 // Of returns a province's log, which is usable until r is closed or ctx is done. It refuses an incomplete log, which would make readers
 // discard their revocations. Refusals: UnknownProvince, NotReady.
-func Of(ctx context.Context, r *reading.Reading, code trust.Province, now trust.Time) (*Log, error) {
+func Of(ctx context.Context, r *state.Reading, code trust.Province, now trust.Time) (*Log, error) {
 	log, err := r.Log(ctx, code, now)
 	if err != nil {
 		return nil, err
@@ -37,7 +36,7 @@ func Of(ctx context.Context, r *reading.Reading, code trust.Province, now trust.
 }
 
 type stored struct {
-	r   *reading.Reading
+	r   *state.Reading
 	p   *registry.Province
 	log *registry.Log
 }

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/reading"
+	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -23,9 +23,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Source is the node's registry; see reading.Source.
+// Source is the node's registry; see state.Source.
 type Source interface {
-	Reading() *reading.Reading
+	Reading() *state.Reading
 	NationalChain(from uint64, maxBytes int) ([][]byte, error)
 	StatusListRaw(p trust.Province, address string) ([]byte, trust.Digest, error)
 }
@@ -139,7 +139,7 @@ func (m *Maker) chain(from, last uint64) ([][]byte, error) {
 }
 
 // province returns nil if the node has no usable data of the province, or knows none of the chosen authorities.
-func (m *Maker) province(r *reading.Reading, code trust.Province, authorities []string) (*pack.Province, error) {
+func (m *Maker) province(r *state.Reading, code trust.Province, authorities []string) (*pack.Province, error) {
 	entry, _, err := r.View.Member(code)
 	if err != nil {
 		return nil, err

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/reading"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
@@ -48,7 +47,7 @@ type scan struct {
 }
 
 // scanned returns a current or recent scan. The applied log is never behind the published head.
-func (m *Maker) scanned(r *reading.Reading, published *registry.Province, now trust.Time) (*scan, error) {
+func (m *Maker) scanned(r *state.Reading, published *registry.Province, now trust.Time) (*scan, error) {
 	p := r.View.Provinces[published.Code]
 	lists := [3]trust.Digest{r.View.National.Digest, p.List.Digest, published.List.Digest}
 	last := m.scans[p.Code]
@@ -86,7 +85,7 @@ func (m *Maker) scanned(r *reading.Reading, published *registry.Province, now tr
 }
 
 // read adds the remaining events of one kind, until b is spent. Each authority's events count separately.
-func (s *scan) read(r *reading.Reading, code trust.Province, now trust.Time, b *budget.Budget) error {
+func (s *scan) read(r *state.Reading, code trust.Province, now trust.Time, b *budget.Budget) error {
 	kind, sets := s.kinds[0], s.builders
 	pay := func(sequential, random int) error {
 		err := b.Err()

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/cmd/hutong-bench/internal/netlab"
-	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus"
 	hutong "github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
@@ -52,7 +52,7 @@ func runNode(file string) int {
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
-		if stop := (*lifecycle.StopError)(nil); errors.As(err, &stop) { // same exit code as hutong
+		if stop := (*consensus.StopError)(nil); errors.As(err, &stop) { // same exit code as hutong
 			return stop.Code
 		}
 		return 1

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 )
 
@@ -61,8 +61,8 @@ func fillUntilExit(n *node, filler string) error {
 		return cmp.Or(err, fmt.Errorf("it is still running after %s", exitWithin))
 	}
 	err = n.Stop()
-	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != lifecycle.ExitDiskFull {
-		return fmt.Errorf("want exit code %d, got: %v", lifecycle.ExitDiskFull, err)
+	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != consensus.ExitDiskFull {
+		return fmt.Errorf("want exit code %d, got: %v", consensus.ExitDiskFull, err)
 	}
 	return nil
 }

@@ -1,0 +1,124 @@
+package adopt
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// evaluator evaluates one trust list at a time, to leave the other cores free. It caches the findings, because several nodes forward
+// the same list and commands are retried.
+type evaluator struct {
+	turn  chan struct{}                 // full while a list is evaluated
+	known map[findingsKey]list.Findings // guarded by turn
+	order []findingsKey                 // keys of known, oldest first
+}
+
+// A findingsKey identifies a list and the inputs of its evaluation.
+type findingsKey struct{ list, grounds trust.Digest }
+
+// maxEvaluated is the size of the cache. It exceeds the number of provinces.
+const maxEvaluated = 64
+
+// find returns the findings about a list under a national list.
+func (e *evaluator) find(ctx context.Context, d *list.Document, entry *national.Province, n *national.Document) (list.Findings, error) {
+	select {
+	case e.turn <- struct{}{}:
+		defer func() { <-e.turn }()
+	case <-ctx.Done():
+		return list.Findings{}, fmt.Errorf("%w: another trust list is being evaluated: %v", state.ErrBusy, ctx.Err())
+	}
+	this := findingsKey{d.Digest, list.Grounds(entry, n.Roots)}
+	if f, known := e.known[this]; known {
+		f.ListKeysRevoked = d.CheckKeys(entry) != nil // copies of one list differ in their signatures
+		return f, nil
+	}
+	f := list.Find(d, entry, n.Roots)
+	if len(e.order) == maxEvaluated {
+		delete(e.known, e.order[0])
+		e.order = e.order[1:]
+	}
+	e.known[this], e.order = f, append(e.order, this)
+	return f, nil
+}
+
+// NewList computes everything that apply needs to know about a trust list. verified lists the indexes of stored leaves that verify
+// under the list's new keys. A hostile list can take seconds here, but does not delay other writes.
+func (a *Adopter) NewList(ctx context.Context, d *state.Reading, p *registry.Province, doc *list.Document, verified []uint64) (*state.NewList, error) {
+	findings, err := a.evaluator.find(ctx, doc, p.Entry, d.View.National)
+	if err != nil {
+		return nil, err
+	}
+	n := &state.NewList{Facts: *state.FactsOf(doc, findings)}
+	if p.List != nil {
+		n.Before = p.List.Digest
+		if n.Before == doc.Digest {
+			return n, nil
+		}
+		if err := compare(d, p, doc, n); err != nil {
+			return nil, err
+		}
+	}
+	if n.Counted, err = state.Count(d.Store(), p, &n.Facts, verified); err != nil {
+		return nil, fmt.Errorf("counting the log of %s under trust list %d: %w", p.Code, doc.Number, err)
+	}
+	if n.Counted == nil && p.Log.Size > 0 && !p.Local { // counting them in apply would block all writes
+		return nil, trust.Refuse(trust.TooCostly, "too many leaves of the log of %s would not count under its trust list %d", p.Code, doc.Number)
+	}
+	return n, nil
+}
+
+// compare records in n what doc omits from the list in force, and from the last list that omitted nothing.
+func compare(d *state.Reading, p *registry.Province, doc *list.Document, n *state.NewList) error {
+	held := p.List.Evaluated().Document
+	if refusal, shrunk := trust.AsRefusal(doc.CheckKeeps(held)); shrunk {
+		n.Forgets = refusal.Detail
+	}
+	kept := held
+	if p.Shrunk != "" {
+		raw, err := state.Keeper(d.Store(), p.Code)
+		if err != nil {
+			return err
+		}
+		if kept, err = list.Read(raw); err != nil {
+			return fmt.Errorf("reading an earlier trust list of %s: %v", p.Code, err)
+		}
+	}
+	if refusal, shrunk := trust.AsRefusal(doc.CheckKeeps(kept)); shrunk {
+		n.Shrunk, n.Keeper = fmt.Sprintf("trust list %d against %d: %s", doc.Number, kept.Number, refusal.Detail), kept.Digest
+		n.KeyDropped = doc.CheckKeepsSubjectKeys(&kept.List) != nil
+	}
+	return nil
+}
+
+// newFindings evaluates again the trust lists that the national list n affects or puts back in force.
+func (a *Adopter) newFindings(ctx context.Context, d *state.Reading, n *national.Document) (all []state.NewFindings, err error) {
+	for _, code := range d.View.Codes() {
+		held := d.View.Provinces[code].List
+		var doc *list.Document
+		entry, listed := n.Province(code)
+		switch {
+		case !listed:
+		case entry.InCompromisedSession():
+			if doc, err = state.PinnedList(d.Store(), entry); err != nil {
+				return nil, err
+			}
+		case held != nil && held.Grounds != list.Grounds(entry, n.Roots):
+			doc = held.Evaluated().Document
+		}
+		if doc == nil {
+			continue
+		}
+		f, err := a.evaluator.find(ctx, doc, entry, n)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, state.NewFindings{Province: code, List: doc.Digest, Findings: f})
+	}
+	return all, nil
+}

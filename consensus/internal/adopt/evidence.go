@@ -1,0 +1,56 @@
+package adopt
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/evidence"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// AdoptProof stores a proof that another province equivocated in its current session. No further head of that session is adopted. Only
+// the first proof of a session is stored; later ones are ignored. Refusals: those of evidence.Proof.Check, Malformed (not about a
+// province), ForeignProvince (this cluster signs its heads), WrongSession, Incomplete (no head of the province is stored).
+func (c *Client) AdoptProof(ctx context.Context, proof evidence.Proof) error {
+	if _, err := c.submit(ctx, Input{Kind: KindProof, Proof: &proof}); err != nil {
+		return fmt.Errorf("adopting a proof against %s: %w", proof.Province, err)
+	}
+	return nil
+}
+
+func (a *Adopter) adoptProof(ctx context.Context, proof evidence.Proof) (state.Reply, error) {
+	return a.cfg.Write(ctx, func(d *state.Reading) (any, error) {
+		entry, p, err := d.View.Member(proof.Province)
+		if err != nil {
+			return nil, err
+		}
+		if err := checkProof(d.View.National, entry, p, &proof); err != nil || p.Equivocation != nil {
+			return nil, err
+		}
+		return state.NewRecordProof(a.cfg.Now(), state.BasisOf(d.View), &proof), nil
+	})
+}
+
+func checkProof(n *national.Document, entry *national.Province, p *registry.Province, proof *evidence.Proof) error {
+	switch {
+	case p.Local:
+		return trust.Refuse(trust.ForeignProvince, "the heads of %s are signed here and not accepted from outside", entry.Code)
+	case p.Head == nil:
+		return trust.Refuse(trust.Incomplete, "no head of %s is stored", entry.Code)
+	}
+	if _, err := proof.Check(n); err != nil {
+		return err
+	}
+	first, err := head.Read(proof.A)
+	if err != nil {
+		return err
+	}
+	if first.Session != entry.Session {
+		return trust.Refuse(trust.WrongSession, "heads of session %d of %s, which is in %d", first.Session, entry.Code, entry.Session)
+	}
+	return nil
+}

@@ -1,0 +1,199 @@
+package adopt
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// commandTarget is the size in bytes at which a chain of national lists is split into several commands.
+const commandTarget = 3 << 20
+
+// AdoptNational appends national lists, given in ascending order, and skips those already stored. A cluster's first list must be the
+// pinned one. Refusals are those of package national; earlier lists may stay adopted. A fully signed list that contradicts the stored chain
+// is rejected as Equivocation, and stored as the proof of a fork. The call is idempotent.
+func (c *Client) AdoptNational(ctx context.Context, chain [][]byte) error {
+	_, err := c.Adopt(ctx, chain)
+	return err
+}
+
+// Adopt is like AdoptNational and also returns a Raft index at which the lists are in force.
+func (c *Client) Adopt(ctx context.Context, chain [][]byte) (index uint64, err error) {
+	for _, run := range split(chain, commandTarget) {
+		reply, err := c.submit(ctx, Input{Kind: KindNational, Raws: run})
+		if err != nil {
+			return 0, fmt.Errorf("adopting a national list: %w", err)
+		}
+		index = reply.Index
+	}
+	return index, nil
+}
+
+func (a *Adopter) adoptNational(ctx context.Context, chain [][]byte) (state.Reply, error) {
+	docs := make([]*national.Document, len(chain))
+	for i, raw := range chain {
+		var err error
+		if docs[i], err = national.ReadTrusted(raw); err != nil {
+			return state.Reply{}, err
+		}
+	}
+	return a.cfg.Write(ctx, func(d *state.Reading) (any, error) { return a.VerifyNational(ctx, d, docs) })
+}
+
+// VerifyNational returns the command that adopts the new lists of a chain or records a fork, or nil if no list is new. It verifies the
+// key proofs of a list after its signatures, because anybody may send one.
+func (a *Adopter) VerifyNational(ctx context.Context, d *state.Reading, docs []*national.Document) (any, error) {
+	c := &state.AdoptNational{Now: a.cfg.Now(), Pin: a.cfg.Pin}
+	last := d.View.National
+	if last != nil {
+		c.Before = last.Digest
+	}
+	for _, doc := range docs {
+		held, err := d.Store().Load(store.NationalKey(doc.Sequence))
+		if err != nil {
+			return nil, fmt.Errorf("reading national list %d: %w", doc.Sequence, err)
+		}
+		if held != nil && sameNational(held, doc) {
+			continue
+		}
+		if len(c.Raws) == 0 {
+			if forks, err := provesFork(d, doc); err != nil {
+				return nil, err
+			} else if forks {
+				c.Raws = [][]byte{doc.Raw}
+				return c, nil
+			}
+		}
+		if err := a.checkNext(last, doc); err != nil {
+			return nil, err
+		}
+		last, c.Raws = doc, append(c.Raws, doc.Raw)
+	}
+	if len(c.Raws) == 0 {
+		return nil, nil
+	}
+	var err error
+	c.Findings, err = a.newFindings(ctx, d, last)
+	return c, err
+}
+
+// checkNext verifies doc as the successor of last, or as the first list if last is nil.
+func (a *Adopter) checkNext(last, doc *national.Document) (err error) {
+	if last == nil {
+		err = doc.CheckPinned(a.cfg.Pin)
+	} else {
+		err = doc.CheckFollows(last)
+	}
+	if err != nil {
+		return err
+	}
+	if err := doc.CheckTime(a.cfg.Now(), doc.Policy.Skew); err != nil {
+		return err
+	}
+	return doc.CheckProofs()
+}
+
+// provesFork reports whether doc proves a fork that the cluster must store. Retired keys can sign any number of rivals, so a further
+// one of the same sequence is only refused, unless it is the first that contests the list in force.
+func provesFork(d *state.Reading, doc *national.Document) (bool, error) {
+	fork, err := state.FindFork(d.Store(), d.View.National, doc)
+	if err != nil || fork == nil {
+		return false, err
+	}
+	before, err := state.StoredNational(d.Store(), doc.Sequence-1)
+	if err == nil && before == nil { // the fork is at the cluster's first list
+		before, err = state.StoredNational(d.Store(), doc.Sequence)
+	}
+	if err != nil {
+		return false, fmt.Errorf("reading national list %d: %w", doc.Sequence-1, err)
+	}
+	if err := doc.CheckSignedAfter(before); err != nil {
+		return false, err
+	}
+	known := slices.ContainsFunc(d.View.Forks, func(f registry.Fork) bool { return f.Sequence == fork.Sequence })
+	if known && (d.View.Contested || !fork.Contests(d.View.National)) {
+		return false, state.ForkRefusal(fork)
+	}
+	return true, doc.CheckProofs()
+}
+
+func sameNational(raw []byte, doc *national.Document) bool {
+	held, err := national.ReadTrusted(raw)
+	return err == nil && held.Digest == doc.Digest
+}
+
+// PublishList puts a trust list of this province, or of a hosted jurisdiction, in force. It is idempotent. Refusals: those of package
+// list, ForeignProvince and NotReady.
+func (c *Client) PublishList(ctx context.Context, raw []byte) error {
+	_, err := c.Publish(ctx, raw)
+	return err
+}
+
+// Publish is like PublishList and also returns a Raft index at which the list is in force.
+func (c *Client) Publish(ctx context.Context, raw []byte) (index uint64, err error) {
+	reply, err := c.submit(ctx, Input{Kind: KindList, Raws: [][]byte{raw}})
+	if err != nil {
+		return 0, fmt.Errorf("publishing a trust list: %w", err)
+	}
+	return reply.Index, nil
+}
+
+func (a *Adopter) publishList(ctx context.Context, raw []byte) (state.Reply, error) {
+	doc, err := list.Read(raw)
+	if err != nil {
+		return state.Reply{}, err
+	}
+	return a.cfg.Write(ctx, func(d *state.Reading) (any, error) {
+		entry, p, err := d.View.Member(doc.Province)
+		if err != nil {
+			return nil, err
+		}
+		if !p.Local {
+			return nil, trust.Refuse(trust.ForeignProvince, "the lists of %s come from the cluster of %s, this is the one of %s", doc.Province, entry.Signer(), a.cfg.Own)
+		}
+		if err := doc.CheckFormat(d.View.National.Policy.FormatVersion); err != nil {
+			return nil, err
+		}
+		if err := doc.CheckSigned(entry); err != nil {
+			return nil, err
+		}
+		basis, verified, err := a.BasisOf(d, p, doc)
+		if err != nil {
+			return nil, err
+		}
+		c := &state.PublishList{Now: a.cfg.Now(), Basis: basis, Raw: state.CompressList(raw)}
+		if c.New, err = a.NewList(ctx, d, p, doc, verified); err != nil {
+			return nil, err
+		}
+		c.Verified, err = a.markExcess(ctx, p, verified)
+		return c, err
+	})
+}
+
+// BasisOf returns the basis of a verification, and the indexes of stored leaves that the new list l makes verifiable.
+func (a *Adopter) BasisOf(d *state.Reading, p *registry.Province, l *list.Document) (state.Basis, []uint64, error) {
+	basis := state.Basis{National: d.View.National.Digest, Size: p.Log.Size}
+	if l == nil || p.List != nil && p.List.Digest == l.Digest {
+		return basis, nil, nil
+	}
+	positions, err := state.NowVerifiable(d.Store(), p, &l.List, &a.badLeaves)
+	return basis, positions, err
+}
+
+// markExcess proposes MarkLeaves commands until the remaining indexes fit into the command with the list. It returns those.
+func (a *Adopter) markExcess(ctx context.Context, p *registry.Province, verified []uint64) ([]uint64, error) {
+	for len(verified) > state.MaxMarks {
+		if _, err := a.cfg.Propose(ctx, &state.MarkLeaves{Province: p.Code, Generation: p.Log.Generation, Verified: verified[:state.MaxMarks]}); err != nil {
+			return nil, fmt.Errorf("marking verified leaves of %s: %w", p.Code, err)
+		}
+		verified = verified[state.MaxMarks:]
+	}
+	return verified, nil
+}

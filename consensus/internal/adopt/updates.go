@@ -1,0 +1,263 @@
+package adopt
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// AdoptUpdate atomically adopts another province's head, with the trust list and the leaves that it pins. It is idempotent. A refusal
+// names the failed check; Incomplete means that the list or leaves are missing. A head that contradicts the adopted one is rejected as
+// Equivocation, and both are stored as proof. An unknown head of this cluster's own starts recovery, during which such heads are
+// adopted like foreign ones.
+func (c *Client) AdoptUpdate(ctx context.Context, u registry.Update) error {
+	if _, err := c.submit(ctx, Input{Kind: KindUpdate, Update: updateOf(u)}); err != nil {
+		return fmt.Errorf("adopting an update of %s: %w", u.Province, err)
+	}
+	return nil
+}
+
+// A parsedUpdate is an update on its way through the leader's checks. Verified accumulates the results for its head.
+type parsedUpdate struct {
+	registry.Update
+	head *head.Document
+	list *list.Document // nil: the update has no list
+}
+
+func (a *Adopter) adoptUpdate(ctx context.Context, u *parsedUpdate) error {
+	if err := a.stageExcess(ctx, u); err != nil {
+		return err
+	}
+	_, err := a.cfg.Write(ctx, func(d *state.Reading) (any, error) { return a.verifyUpdate(ctx, d, u) })
+	if err != nil {
+		return err
+	}
+	return a.stillRefused(u.head)
+}
+
+// stillRefused returns the refusal for a head whose contradiction has just been recorded.
+func (a *Adopter) stillRefused(h *head.Document) error {
+	d := a.cfg.Source.Reading()
+	defer d.Close()
+	p := d.View.Provinces[h.Province]
+	if p == nil || p.Equivocation == nil || p.Head != nil && p.Head.Digest == h.Digest {
+		return nil
+	}
+	return trust.Refuse(trust.Equivocation, "%s: %s", h.Province, p.Equivocation.Why)
+}
+
+// VerifyUpdate returns the command that adopts u or records a contradiction, or nil if u is already adopted. h and l are parsed from u.
+func (a *Adopter) VerifyUpdate(ctx context.Context, d *state.Reading, u registry.Update, h *head.Document, l *list.Document) (any, error) {
+	return a.verifyUpdate(ctx, d, &parsedUpdate{u, h, l})
+}
+
+// verifyUpdate defines the order of checks: head signature, succession, trust list, log root, leaf signatures.
+func (a *Adopter) verifyUpdate(ctx context.Context, d *state.Reading, u *parsedUpdate) (any, error) {
+	h, l := u.head, u.list
+	p, contradiction, err := a.verifyHead(d, u)
+	if err != nil {
+		return nil, err
+	}
+	if contradiction != nil {
+		return contradiction, nil
+	}
+	if p.Head != nil && p.Head.Digest == h.Digest {
+		return nil, nil
+	}
+	pinned, err := a.verifyList(d, p, h, l)
+	if err != nil {
+		return nil, err
+	}
+	t, err := tailOf(d, u.Update, h)
+	if err != nil {
+		return nil, err
+	}
+	unverified, err := a.verifyLeaves(d, p, h, pinned, t.from, t.leaves)
+	if err != nil {
+		return nil, err
+	}
+	basis, verified, err := a.BasisOf(d, p, l)
+	if err != nil {
+		return nil, err
+	}
+	basis.Size = t.from
+	staged, err := t.nowVerifiable(d, pinned, &a.badLeaves)
+	if err != nil {
+		return nil, err
+	}
+	verified = append(verified, staged...)
+	c := &state.AdoptUpdate{
+		Now: a.cfg.Now(), Basis: basis, Province: u.Province, Head: u.Head,
+		Generation: u.Generation, From: t.from, Leaves: t.leaves, Unverified: unverified, StagedList: t.stage.StagedList,
+	}
+	if l != nil {
+		c.List = state.CompressList(u.List)
+		if c.New, err = a.NewList(ctx, d, p, l, verified); err != nil {
+			return nil, err
+		}
+	}
+	c.Verified, err = a.markExcess(ctx, p, verified)
+	return c, err
+}
+
+// verifyHead checks signature and succession. If the head contradicts the adopted one, it returns the command that records both.
+func (a *Adopter) verifyHead(d *state.Reading, u *parsedUpdate) (*registry.Province, *state.RecordEquivocation, error) {
+	h := u.head
+	entry, p, err := d.View.Member(u.Province)
+	if err != nil {
+		return nil, nil, err
+	}
+	if p.Local && d.View.Recovering == nil {
+		return nil, nil, trust.Refuse(trust.ForeignProvince, "the heads of %s are signed here and not accepted from outside", u.Province)
+	}
+	if u.Verified, err = h.Verify(entry, u.Verified); err != nil {
+		return nil, nil, err
+	}
+	now := a.cfg.Now()
+	u.Verified, err = u.Verified.Follow(p.Head, entry, now, d.View.National.Policy)
+	if err == nil {
+		return p, nil, nil
+	}
+	if p.Head != nil && p.Equivocation == nil && !p.Local && h.Session == entry.Session {
+		if _, yes := head.Contradicts(p.Head, h); yes {
+			return p, &state.RecordEquivocation{
+				Now: now, Basis: state.BasisOf(d.View), Province: u.Province, A: p.Head.Raw, B: u.Head,
+			}, nil
+		}
+	}
+	return p, nil, err
+}
+
+// verifyPinned verifies the head and the trust list of an update that is not adopted yet, and returns the list.
+func (a *Adopter) verifyPinned(d *state.Reading, u *parsedUpdate) (*registry.Province, *list.Document, error) {
+	p, contradiction, err := a.verifyHead(d, u)
+	if err != nil {
+		return nil, nil, err
+	}
+	if contradiction != nil {
+		return nil, nil, trust.Refuse(trust.Equivocation, "the head contradicts the adopted one")
+	}
+	pinned, err := a.verifyList(d, p, u.head, u.list)
+	return p, pinned, err
+}
+
+// verifyList returns the list that the head pins. It verifies l, or uses the stored list if l is nil.
+func (a *Adopter) verifyList(d *state.Reading, p *registry.Province, h *head.Document, l *list.Document) (*list.Document, error) {
+	if l == nil {
+		if p.List == nil || p.List.Digest != h.TrustList.Digest {
+			return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d (%s), which is not stored", p.Code, h.TrustList.Number, h.TrustList.Digest.Short())
+		}
+		return p.List.Evaluated().Document, nil
+	}
+	if l.Digest != h.TrustList.Digest {
+		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s", p.Code, l.Digest.Short(), h.TrustList.Digest.Short())
+	}
+	if err := l.CheckFormat(d.View.National.Policy.FormatVersion); err != nil {
+		return nil, err
+	}
+	if err := l.CheckSigned(p.Entry); err != nil {
+		return nil, err
+	}
+	if p.List != nil {
+		if err := l.Summary().CheckFollows(&p.List.Summary); err != nil {
+			return nil, err
+		}
+	}
+	return l, l.CheckTime(a.cfg.Now(), d.View.National.Policy.Skew)
+}
+
+// A tail is the part of an update that is not stored yet.
+type tail struct {
+	stage  state.Log
+	from   uint64 // number of pinned leaves that are stored or staged
+	leaves [][]byte
+	// other is set if the staged leaves belong to a different log and must be dropped first.
+	other bool
+}
+
+// tailOf returns the new leaves of an update and checks that they lead to the pinned root.
+func tailOf(d *state.Reading, u registry.Update, h *head.Document) (*tail, error) {
+	stage, _, err := state.LogOf(d.Store(), u.Province)
+	if err != nil {
+		return nil, fmt.Errorf("reading the log of %s: %w", u.Province, err)
+	}
+	if (stage.Staged != nil || stage.Tree.Size() > 0) && stage.Generation != h.Log.Generation {
+		return nil, trust.Refuse(trust.Incomplete, "the log of %s is stored in generation %d, the head pins %d", u.Province, stage.Generation, h.Log.Generation)
+	}
+	base := stage.Tree
+	if stage.Staged != nil {
+		base = stage.Staged
+		if size := h.Log.Size; size < base.Size() && size >= stage.Tree.Size() {
+			if base, err = stage.At(d.Store(), size); err != nil {
+				return nil, fmt.Errorf("reading the log of %s: %w", u.Province, err)
+			}
+		}
+	}
+	if u.From > base.Size() {
+		return nil, trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is stored up to %d", u.Province, u.From, base.Size())
+	}
+	t := &tail{stage: stage, from: base.Size(), leaves: after(u, base)}
+	if _, err = base.Extend(t.leaves, h.Log.Size, h.Log.Root); err != nil && stage.Staged != nil && u.From <= stage.Tree.Size() {
+		t.from, t.leaves, t.other = stage.Tree.Size(), after(u, stage.Tree), true
+		_, err = stage.Tree.Extend(t.leaves, h.Log.Size, h.Log.Root)
+	}
+	return t, err
+}
+
+// nowVerifiable returns the indexes of staged leaves that verify only under the pinned list.
+func (t *tail) nowVerifiable(d *state.Reading, pinned *list.Document, bad *state.BadLeaves) ([]uint64, error) {
+	if t.stage.Staged == nil || t.other || t.stage.StagedList == pinned.Digest {
+		return nil, nil
+	}
+	return t.stage.StagedVerifiable(d.Store(), statuslog.NewCounter(&pinned.List), t.from, bad)
+}
+
+// after returns the leaves of u that t does not contain.
+func after(u registry.Update, t *statuslog.Tree) [][]byte {
+	return u.Leaves[min(uint64(len(u.Leaves)), t.Size()-u.From):]
+}
+
+// stageExcess reduces u to the size of one command. It drops staged leaves of a different log and stages all but the last run of
+// leaves.
+func (a *Adopter) stageExcess(ctx context.Context, u *parsedUpdate) error {
+	d := a.cfg.Source.Reading()
+	if p := d.View.Provinces[u.Province]; p != nil && p.Staged.Size == 0 && len(split(u.Leaves, stageBytes)) <= 1 {
+		d.Close()
+		return nil
+	}
+	t, err := tailOf(d, u.Update, u.head)
+	d.Close()
+	if err != nil {
+		return nil // the following write reports the error, after making sure that this node is not just behind
+	}
+	if t.other {
+		if err := a.dropStaged(ctx, u); err != nil {
+			return err
+		}
+	}
+	runs := split(t.leaves, stageBytes)
+	if len(runs) <= 1 {
+		return nil
+	}
+	u.Leaves = runs[len(runs)-1]
+	u.From = t.from + uint64(len(t.leaves)-len(u.Leaves))
+	return a.stageRuns(ctx, u, t.from, runs[:len(runs)-1])
+}
+
+// Lock blocks the adoption of a province's updates until unlock is called. It returns state.ErrBusy if ctx ends first.
+func (a *Adopter) Lock(ctx context.Context, code trust.Province) (unlock func(), err error) {
+	stored, _ := a.updating.LoadOrStore(code, make(chan struct{}, 1))
+	slot := stored.(chan struct{})
+	select {
+	case slot <- struct{}{}:
+		return func() { <-slot }, nil
+	case <-ctx.Done():
+		return nil, fmt.Errorf("%w: another update of %s is being adopted: %v", state.ErrBusy, code, ctx.Err())
+	}
+}

@@ -1,0 +1,78 @@
+package leader
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// awaited describes the provinces whose answer is missing, or returns "". One confirmation publishes a batch, so every province that
+// may have given one must answer (docs/decisions/0060). highest has the heads that the peers presented.
+func (s *Recoverer) awaited(v *registry.View, responded map[trust.Province]bool, highest map[trust.Province]*head.Document) string {
+	since, then := "the beginning", (*national.Document)(nil)
+	if own := v.Provinces[v.Own]; own != nil && own.Head != nil {
+		since, then = own.Head.Issued.String(), s.nationalList(v, own.Head.NationalList.Sequence)
+	}
+	var missing []string
+	for _, code := range v.Codes() {
+		p := v.Provinces[code]
+		if p.Local || p.Entry == nil || !hadCluster(p.Entry, then) || !admittedSince(p.Entry, then) || slices.Contains(v.Recovering.Without, code) {
+			continue
+		}
+		// A newer national list may admit a further province, so an answer counts only once this cluster has that list.
+		h := cmp.Or(highest[code], p.Head)
+		if !responded[code] || h != nil && h.NationalList.Sequence > v.National.Sequence {
+			missing = append(missing, string(code))
+		}
+	}
+	switch {
+	case missing != nil:
+		return fmt.Sprintf("waiting for %s: changes that were published since %s may exist only there. If a province cannot answer, "+
+			"`hutong cluster give-up CODE` accepts their loss", strings.Join(missing, ", "), since)
+	case v.OtherProvinces() == 0 && !slices.ContainsFunc(v.Recovering.Without, func(code trust.Province) bool { return code != v.Own }):
+		return "the national list names no other admitted province; restore with --no-other-province to state that there is none"
+	}
+	return ""
+}
+
+// nationalList returns the list with a number, or nil if it cannot be read.
+func (s *Recoverer) nationalList(v *registry.View, sequence uint64) *national.Document {
+	if sequence == v.National.Sequence {
+		return v.National
+	}
+	chain, err := s.cfg.Source.NationalChain(sequence, 1)
+	if err != nil || len(chain) == 0 {
+		return nil
+	}
+	d, err := national.ReadTrusted(chain[0])
+	if err != nil || d.Sequence != sequence {
+		return nil
+	}
+	return d
+}
+
+// hadCluster reports whether the province has a cluster of its own, or had one in the list then, which may be nil.
+func hadCluster(entry *national.Province, then *national.Document) bool {
+	if entry.Host == "" || then == nil {
+		return entry.Host == ""
+	}
+	old, listed := then.Province(entry.Code)
+	return listed && old.Host == ""
+}
+
+// admittedSince reports whether the list then, or a later one, admitted the province. A nil list stands for the first one.
+func admittedSince(entry *national.Province, then *national.Document) bool {
+	periods := entry.History
+	if then != nil {
+		if old, listed := then.Province(entry.Code); listed {
+			periods = periods[min(len(old.History), len(periods)):]
+		}
+	}
+	return entry.Status == national.Admitted || slices.ContainsFunc(periods, func(p national.Period) bool { return p.Status == national.Admitted })
+}

@@ -1,0 +1,86 @@
+package leader
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// A single clock never decides the time of a cluster, not even the leader's.
+func TestWhoseClockIsUsed(t *testing.T) {
+	const m = time.Minute
+	type ahead = map[string]time.Duration
+	for _, c := range []struct {
+		name   string
+		ahead  ahead
+		voters int
+		behind time.Duration
+		known  bool
+		want   string
+	}{
+		{"all agree", ahead{"a": 0, "b": 30 * time.Second, "c": -30 * time.Second}, 3, 0, false, "a"},
+		{"one follower is wrong", ahead{"a": 0, "b": 10 * m, "c": 0}, 3, 0, false, "a"},
+		{"the leader is wrong", ahead{"a": 0, "b": 10 * m, "c": 10 * m}, 3, 0, false, "b"},
+		{"the leader is wrong and one is away", ahead{"a": 0, "b": 10 * m}, 3, 0, false, ""},
+		{"the same, the other provinces know better", ahead{"a": 0, "b": 10 * m}, 3, 10 * m, true, "b"},
+		{"the same, the leader is right", ahead{"a": 0, "b": 10 * m}, 3, 0, true, "a"},
+		{"the same, both are wrong", ahead{"a": 0, "b": 10 * m}, 3, -5 * m, true, ""},
+		{"nobody was heard yet", ahead{"a": 0}, 3, 0, false, ""},
+		{"one is away, the others agree", ahead{"a": 0, "c": time.Second}, 3, 0, false, "a"},
+		{"three clocks, three times", ahead{"a": 0, "b": 10 * m, "c": -10 * m}, 3, 0, false, ""},
+		{"two of four are no majority", ahead{"a": 0, "b": 0, "c": m, "d": m}, 4, 0, false, ""},
+		{"a majority outweighs the other provinces", ahead{"a": 0, "b": 0, "c": 0}, 3, 10 * m, true, "a"},
+		{"a node alone", ahead{"a": 0}, 1, 0, false, "a"},
+		{"a node alone, contradicted", ahead{"a": 0}, 1, 31 * time.Second, true, ""},
+		{"a node alone, confirmed", ahead{"a": 0}, 1, 30 * time.Second, true, "a"},
+	} {
+		q := ballot{self: "a", ahead: c.ahead, voters: c.voters, limit: 30 * time.Second, behind: c.behind, known: c.known}
+		if got := q.winner(); got != c.want {
+			t.Errorf("%s: answer() = %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+// A reading expires after a while, and when this node's clock jumps.
+func TestOffsets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var k samples
+		asked := time.Now()
+		time.Sleep(2 * time.Second)
+		k.record("b", asked.Add(time.Second+time.Hour), time.Now(), asked, time.Now()) // an hour ahead of this one
+		time.Sleep(ReadingLife / 2)
+		if got := k.offsets("a", []string{"a", "b", "c"}, time.Now()); got["b"] != time.Hour || len(got) != 2 {
+			t.Errorf("offsets = %v, want 0 of a and an hour of b", got)
+		}
+		if got := k.offsets("a", []string{"a", "b"}, time.Now().Add(time.Hour)); len(got) != 1 {
+			t.Errorf("offsets after this clock was put forward = %v, want that of a alone", got)
+		}
+		time.Sleep(ReadingLife)
+		if got := k.offsets("a", []string{"a", "b"}, time.Now()); len(got) != 1 {
+			t.Errorf("offsets after %s more = %v, want that of a alone", ReadingLife, got)
+		}
+	})
+}
+
+func TestOnSelf(t *testing.T) {
+	type offsets = map[string]time.Duration
+	const h = time.Hour
+	for name, c := range map[string]struct {
+		q                       ballot
+		confirmed, contradicted bool
+	}{
+		"one liar":                    {ballot{ahead: offsets{"a": 0, "b": h, "c": 0}}, true, false},
+		"one liar, one down":          {ballot{ahead: offsets{"a": 0, "b": h}}, false, false},
+		"one voter and the provinces": {ballot{ahead: offsets{"a": 0, "b": h}, behind: h, known: true}, false, true},
+		"a majority":                  {ballot{ahead: offsets{"a": 0, "b": -h, "c": -h}}, false, true},
+		"within skew":                 {ballot{ahead: offsets{"a": 0, "b": time.Minute, "c": time.Minute}}, true, false},
+		"the provinces break a tie":   {ballot{ahead: offsets{"a": 0, "b": h, "c": -h}, known: true}, true, false},
+		"no samples after a jump":     {ballot{ahead: offsets{"a": 0}, known: true}, false, false},
+		"a non-voter":                 {ballot{ahead: offsets{"b": h, "c": h}}, false, true},
+	} {
+		c.q.self, c.q.voters, c.q.limit = "a", 3, 30*time.Second
+		if confirmed, contradicted := c.q.onSelf(); confirmed != c.confirmed || contradicted != c.contradicted {
+			t.Errorf("%s: onSelf() = %v, %v, want %v, %v", name, confirmed, contradicted, c.confirmed, c.contradicted)
+		}
+	}
+}

@@ -1,0 +1,37 @@
+package leader
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// Both are in election timeouts. A key holder may restart without a change of leader, and a cluster without any working holder must
+// still accept the batches that authorities sign.
+const (
+	handOverAfter = 3
+	handOverEvery = 60
+)
+
+// handOver transfers leadership if the key holder has been unavailable for too long. It goes round the voters, because Raft's own
+// choice could alternate between two nodes that cannot sign.
+func (l *leader) handOver(ctx context.Context, unavailable time.Duration) {
+	if t := l.Settings.ElectionTimeout; unavailable < handOverAfter*t || time.Since(l.handedOver) < handOverEvery*t {
+		return
+	}
+	l.handedOver = time.Now()
+	voters := slices.Sorted(slices.Values(l.Node.Voters()))
+	self := slices.Index(voters, l.Settings.NodeID)
+	for i := 1; i < len(voters); i++ {
+		next := voters[(self+i)%len(voters)]
+		if !l.Electable(ctx, next) {
+			l.log.Warn("leadership is not handed to a node that cannot connect to a majority", "to", next)
+			continue
+		}
+		err := l.Node.Transfer(ctx, next)
+		l.log.Warn("handing over leadership because the key holder is unavailable", "to", next, "error", err)
+		if err == nil || !l.Node.Leads() {
+			return
+		}
+	}
+}

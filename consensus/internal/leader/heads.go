@@ -1,0 +1,280 @@
+package leader
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// The spacing between the heads of a province that keeps changing. The first change is published immediately. The spacing doubles as
+// long as every head is followed by another change.
+const (
+	minSpacing = 200 * time.Millisecond
+	// MaxSpacing is the largest spacing while the other provinces keep up.
+	MaxSpacing = time.Second
+	// overloadSpacing is the largest spacing while they confirm late. Each head costs every receiver a signature and a Raft entry.
+	overloadSpacing = 2 * time.Second
+
+	idle = time.Minute
+)
+
+// signerConfig configures a signer.
+type signerConfig struct {
+	Keys    []*sm2sig.PrivateKey // the national list selects one for each province
+	Source  *state.Source
+	Clock   func() time.Time
+	Timeout time.Duration // for one head
+	Logger  *slog.Logger
+	// Propose commits a command. It fails on a follower.
+	Propose func(ctx context.Context, command any) (state.Reply, error)
+	// Compare starts a comparison of state digests at an entry and returns immediately.
+	Compare func(ctx context.Context, entry uint64)
+	// Delay returns how long the other provinces recently needed to confirm a write. Heads are at least half of that apart.
+	Delay func() time.Duration
+}
+
+// A signer signs heads while its node is the leader. It is not safe for concurrent use.
+type signer struct {
+	cfg      signerConfig
+	paces    map[trust.Province]*pace
+	attempts sync.WaitGroup
+	finished chan struct{}
+}
+
+// newSigner returns a signer for one period of leadership.
+func newSigner(cfg signerConfig) *signer {
+	return &signer{cfg: cfg, paces: map[trust.Province]*pace{}, finished: make(chan struct{}, 1)}
+}
+
+// A pace limits how often a province's head is cut.
+type pace struct {
+	last        time.Time // of the last attempt
+	spacing     time.Duration
+	obstacle    string     // as last logged
+	failure     string     // as last logged
+	result      chan error // of the attempt in progress; nil if there is none
+	unavailable time.Time  // since when the key holder has failed every attempt; may be zero
+}
+
+// Finished signals that an attempt has ended.
+func (s *signer) Finished() <-chan struct{} { return s.finished }
+
+// Collect takes the results of the attempts that have ended. The next Cut needs a reading from after this call. Collect returns for how
+// long a key holder has been unavailable, or 0.
+func (s *signer) Collect() (unavailable time.Duration) {
+	for code, c := range s.paces {
+		select {
+		case err := <-c.result:
+			c.finish(s.cfg.Logger, code, err)
+			if !c.unavailable.IsZero() {
+				unavailable = max(unavailable, time.Since(c.unavailable))
+			}
+		default:
+		}
+	}
+	return unavailable
+}
+
+// Wait waits for the attempts in progress.
+func (s *signer) Wait() { s.attempts.Wait() }
+
+// finish ends an attempt. It logs a failure unless it repeats the previous one.
+func (c *pace) finish(log *slog.Logger, p trust.Province, err error) {
+	c.result = nil
+	if !errors.Is(err, sm2sig.ErrUnavailable) {
+		c.unavailable = time.Time{}
+	} else if c.unavailable.IsZero() {
+		c.unavailable = c.last
+	}
+	if err == nil {
+		c.failure = ""
+		return
+	}
+	if why := err.Error(); why != c.failure {
+		c.failure = why
+		log.Warn("a head was not signed", "province", p, "error", err)
+	}
+}
+
+// Cut starts an attempt for each head that is due, and returns how long to wait until the next one is, if nothing changes. It does not
+// wait for the attempts, so a slow key delays only its own province.
+func (s *signer) Cut(ctx context.Context, d *state.Reading) time.Duration {
+	wait := idle
+	for _, code := range d.View.Codes() {
+		p := d.View.Provinces[code]
+		if !p.Local {
+			continue
+		}
+		c := s.paces[code]
+		if c == nil {
+			c = &pace{spacing: minSpacing}
+			s.paces[code] = c
+		}
+		if c.result != nil {
+			continue
+		}
+		key, in := s.due(d, p, c)
+		if key == nil || in > 0 {
+			wait = min(wait, in)
+			continue
+		}
+		wait = min(wait, c.spacing)
+		c.next(time.Now())
+		result := make(chan error, 1)
+		c.result = result
+		s.attempts.Go(func() {
+			result <- s.cutHead(ctx, code, key)
+			select {
+			case s.finished <- struct{}{}:
+			default:
+			}
+		})
+	}
+	return wait
+}
+
+// next records an attempt and adjusts the spacing.
+func (c *pace) next(now time.Time) {
+	if now.Sub(c.last) < 2*c.spacing {
+		c.spacing = min(2*c.spacing, MaxSpacing)
+	} else {
+		c.spacing = minSpacing
+	}
+	c.last = now
+}
+
+// due returns the key for the province's next head and the time until it is due. The key is nil if no head may be signed.
+func (s *signer) due(d *state.Reading, p *registry.Province, c *pace) (*sm2sig.PrivateKey, time.Duration) {
+	key := s.headKey(p.Entry)
+	why := obstacle(p, key)
+	if why != "" && why != c.obstacle {
+		s.cfg.Logger.Warn("no heads are signed for a province", "province", p.Code, "why", why)
+	}
+	if c.obstacle = why; why != "" {
+		return nil, idle
+	}
+	soonest := max(c.spacing, min(s.cfg.Delay()/2, overloadSpacing)) - time.Since(c.last)
+	if behind(d.View, p) { // before the read, which visits every earlier payload in the memtable
+		return key, soonest
+	}
+	if pending, err := s.pending(d, p.Code); err != nil || pending != nil {
+		return key, soonest
+	}
+	interval := time.Duration(p.Entry.ClocksOf(d.View.National.Policy).HeadInterval) * time.Second
+	age := s.cfg.Clock().Sub(p.Head.Issued.Std())
+	return key, max(soonest, interval-age)
+}
+
+// obstacle returns why no head of p may be signed, or "".
+func obstacle(p *registry.Province, key *sm2sig.PrivateKey) string {
+	switch {
+	case p.Entry.Status == national.Withdrawn:
+		return "it is withdrawn"
+	case p.Entry.InCompromisedSession():
+		return "its session is compromised"
+	case p.Entry.Status == national.Suspended && p.Entry.Host != "":
+		// A suspended province with its own nodes is disconnected, but peers would keep adopting the heads of a hosted one. They must all
+		// stay at one head, which the coordinator names when it withdraws the jurisdiction.
+		return "it is hosted and suspended"
+	case key == nil:
+		return "no head key of this node is in its national entry"
+	case p.List == nil || p.List.Session != p.Entry.Session:
+		return "it has no trust list in the current session"
+	}
+	return ""
+}
+
+// behind reports whether the state has changed since the last head.
+func behind(v *registry.View, p *registry.Province) bool {
+	h := p.Head
+	return h == nil || h.Session != p.Entry.Session || h.TrustList.Digest != p.List.Digest ||
+		h.Log.Generation != p.Log.Generation || h.Log.Size != p.Log.Size || h.NationalList.Digest != v.National.Digest
+}
+
+// headKey returns the key of this node that the province's national entry lists, or nil.
+func (s *signer) headKey(entry *national.Province) *sm2sig.PrivateKey {
+	for _, listed := range entry.HeadKeys {
+		for _, key := range s.cfg.Keys {
+			if key.Public().Equal(listed.Key) {
+				return key
+			}
+		}
+	}
+	return nil
+}
+
+func (s *signer) pending(d *state.Reading, p trust.Province) ([]byte, error) {
+	v, err := d.Database()
+	if err != nil {
+		return nil, err
+	}
+	return state.Pending(v, p)
+}
+
+// cutHead commits the next payload unless one is pending, signs it and commits the signature.
+func (s *signer) cutHead(ctx context.Context, p trust.Province, key *sm2sig.PrivateKey) error {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
+	defer cancel()
+	d := s.cfg.Source.Reading()
+	payload, err := s.pending(d, p)
+	made := d.View.Applied
+	d.Close()
+	if err != nil {
+		return err
+	}
+	if payload == nil {
+		if payload, made, err = s.commitPayload(ctx, p); err != nil || payload == nil {
+			return err
+		}
+	}
+	// The entry with the signature tells the followers that the payload is committed, so their responses add no latency.
+	s.cfg.Compare(ctx, made)
+	raw, err := head.SignPayload(payload, key)
+	if err != nil {
+		return err
+	}
+	return s.proposeSigned(ctx, p, raw)
+}
+
+// commitPayload commits the next payload and returns it with the index of its entry.
+func (s *signer) commitPayload(ctx context.Context, p trust.Province) (payload []byte, made uint64, err error) {
+	reply, err := s.cfg.Propose(ctx, &state.CutHead{Now: trust.TimeOf(s.cfg.Clock()), Province: p})
+	if err != nil {
+		return nil, 0, err
+	}
+	if err := s.cfg.Source.WaitApplied(ctx, reply.Index); err != nil {
+		return nil, 0, err
+	}
+	d := s.cfg.Source.Reading()
+	defer d.Close()
+	payload, err = s.pending(d, p)
+	return payload, reply.Index, err
+}
+
+// proposeSigned proposes the signed head. It verifies it first, like everything that enters the log.
+func (s *signer) proposeSigned(ctx context.Context, p trust.Province, raw []byte) error {
+	h, err := head.Read(raw)
+	if err != nil {
+		return err
+	}
+	v := s.cfg.Source.View()
+	entry, _, err := v.Member(p)
+	if err != nil {
+		return err
+	}
+	verified, err := h.Verify(entry, nil)
+	if err != nil {
+		return err
+	}
+	_, err = s.cfg.Propose(ctx, state.NewSignHead(state.BasisOf(v), verified))
+	return err
+}

@@ -1,0 +1,196 @@
+package leader
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/hutong-project/hutong/consensus/internal/replica"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/trust"
+)
+
+const (
+	// maxAttempts bounds how often a write is verified again because the state changed concurrently.
+	maxAttempts = 16
+	// maxEntry bounds an entry of the Raft log. Merged or staged documents fill up to 1 MiB of it.
+	maxEntry = 1<<20 + 64<<10
+	// flushTimeout is how long a merged entry may take before its callers get state.ErrUnknownOutcome.
+	flushTimeout = 10 * time.Second
+	// batchesInFlight is the number of entries of signed batches in flight: one is written while followers acknowledge the other.
+	batchesInFlight = 2
+)
+
+// A Proposer proposes commands. It is safe for concurrent use.
+type Proposer struct {
+	life      *replica.Supervisor
+	node      *replica.Node
+	source    *state.Source
+	agreement *replica.Agreement
+	clocks    *Clocks
+	timeout   time.Duration // of a merged entry
+
+	ready   atomic.Bool
+	large   *semaphore.Weighted // held while a command is proposed in pieces
+	queue   queue
+	updates updateBatcher
+}
+
+// NewProposer returns the Proposer of a replica.
+func NewProposer(cfg replica.Config, core *replica.Replica, c *Clocks) *Proposer {
+	return &Proposer{
+		life: core.Life(), node: core.Node(), source: core.Source(), agreement: core.Agreement(), clocks: c,
+		timeout: max(cfg.Timeout(), flushTimeout), large: semaphore.NewWeighted(1),
+		queue: queue{life: core.Life(), limit: cfg.MaxQueued, lanes: map[string]*lane{}},
+	}
+}
+
+// SetReady records whether this node is the leader and has applied all entries of earlier leaders.
+func (p *Proposer) SetReady(ready bool) { p.ready.Store(ready) }
+
+// Ready returns the last value given to SetReady.
+func (p *Proposer) Ready() bool { return p.ready.Load() }
+
+// Write calls verify with the latest reading and proposes the command that it returns; nil means that there is nothing to do. Write
+// calls verify again if the state changed in between. It also does so once if verify fails on a new leader, which may not have
+// applied all committed entries yet.
+func (p *Proposer) Write(ctx context.Context, verify func(*state.Reading) (any, error)) (state.Reply, error) {
+	caughtUp := p.Ready()
+	for range maxAttempts {
+		if err := p.life.Usable(); err != nil {
+			return state.Reply{}, err
+		}
+		d := p.source.Reading()
+		body, err := verify(d)
+		d.Close()
+		if err != nil && !caughtUp {
+			if e := p.node.Barrier(ctx); e != nil {
+				return state.Reply{}, fmt.Errorf("%w (this node, which may be behind, would have rejected the write: %v)", e, err)
+			}
+			caughtUp = true
+			continue
+		}
+		if err != nil || body == nil {
+			return state.Reply{}, err
+		}
+		reply, err := p.proposeGrouped(ctx, body)
+		if err != nil || reply.Outcome != state.Moved {
+			return reply, cmp.Or(err, reply.Err())
+		}
+		if err := p.source.WaitApplied(ctx, reply.Index); err != nil {
+			return reply, fmt.Errorf("%w: waiting for entry %d: %v", state.ErrBusy, reply.Index, err)
+		}
+	}
+	return state.Reply{}, fmt.Errorf("%w: the state changed %d times", state.ErrBusy, maxAttempts)
+}
+
+// proposeGrouped is Propose, but status batches share an entry and foreign heads share an fsync.
+func (p *Proposer) proposeGrouped(ctx context.Context, body any) (state.Reply, error) {
+	switch c := body.(type) {
+	case *state.AppendBatches:
+		l := lane{name: "batches", width: batchesInFlight, maxItems: state.MaxBatches, maxBytes: maxMergedBytes, flush: p.flushBatches}
+		return p.queue.do(ctx, l, &write{batch: c, items: 1, size: len(c.Batches[0])})
+	case *state.AdoptUpdate:
+		if err := p.updates.wait(ctx); err != nil {
+			return state.Reply{}, err
+		}
+		defer p.updates.adopted(time.Now())
+	}
+	return p.Propose(ctx, body)
+}
+
+// flushBatches proposes the batches as one entry. Applying stops at the first rejected batch. Its caller gets the refusal, and the
+// batches after it are proposed again.
+func (p *Proposer) flushBatches(all []*write) {
+	for len(all) > 0 {
+		var c state.AppendBatches
+		for _, w := range all {
+			c.Now = max(c.Now, w.batch.Now)
+			c.Batches = append(c.Batches, w.batch.Batches[0])
+		}
+		reply, err := p.proposeMerged(&c)
+		if err != nil {
+			finish(all, reply, err)
+			return
+		}
+		done := min(len(reply.Receipts), len(all))
+		for i := range done {
+			finish(all[i:i+1], receiptOf(reply, i), nil)
+		}
+		if all = all[done:]; len(all) > 0 { // even if the reply gives no reason, so that the loop ends
+			reply.Receipts = nil
+			finish(all[:1], reply, nil)
+			all = all[1:]
+		}
+	}
+}
+
+// receiptOf returns the reply to the i-th write of a merged entry.
+func receiptOf(reply state.Reply, i int) state.Reply {
+	return state.Reply{Index: reply.Index, Receipts: reply.Receipts[i : i+1]}
+}
+
+// proposeMerged proposes for several callers, so none of their contexts may cancel it.
+func (p *Proposer) proposeMerged(body any) (state.Reply, error) {
+	if err := p.life.Usable(); err != nil {
+		return state.Reply{}, err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), p.timeout)
+	defer cancel()
+	return p.Propose(ctx, body)
+}
+
+// Commit is Propose, but it returns an error unless the command took effect.
+func (p *Proposer) Commit(ctx context.Context, body any) (state.Reply, error) {
+	reply, err := p.Propose(ctx, body)
+	if err == nil && reply.Outcome == state.Moved {
+		err = errors.New("the national list changed meanwhile")
+	}
+	return reply, cmp.Or(err, reply.Err())
+}
+
+// Propose appends a command to the Raft log and returns the reply of the state machine. Commands carry the leader's time, so Propose
+// fails unless package clocks accepts its clock.
+func (p *Proposer) Propose(ctx context.Context, body any) (state.Reply, error) {
+	command, err := state.Encode(body)
+	if err != nil {
+		return state.Reply{}, err
+	}
+	if split := p.agreement.Split(); split != "" {
+		return state.Reply{}, trust.Refuse(trust.NotReady, "the nodes of the cluster disagree: %s", split)
+	}
+	if err := cmp.Or(p.clocks.Check(ctx), p.clocks.CheckStamp(body)); err != nil {
+		return state.Reply{}, err
+	}
+	if len(command) > maxEntry {
+		return p.proposePieces(ctx, command)
+	}
+	return p.node.Apply(ctx, command)
+}
+
+// proposePieces splits a large command, so that it does not delay other writes and heartbeats on a slow link.
+func (p *Proposer) proposePieces(ctx context.Context, command []byte) (reply state.Reply, err error) {
+	if err := p.large.Acquire(ctx, 1); err != nil {
+		return reply, fmt.Errorf("%w: another large write is in progress: %v", state.ErrBusy, err)
+	}
+	defer p.large.Release(1)
+	for _, piece := range state.Pieces(command) {
+		entry, err := state.Encode(piece)
+		if err != nil {
+			return state.Reply{}, err
+		}
+		reply, err = p.node.Apply(ctx, entry)
+		if piece.Index+1 < piece.Count && errors.Is(err, state.ErrUnknownOutcome) { // only the last piece has an effect
+			err = fmt.Errorf("%w: piece %d of %d of a large write: %v", state.ErrNoLeader, piece.Index+1, piece.Count, err)
+		}
+		if err != nil || reply.Outcome != state.Applied {
+			return reply, err
+		}
+	}
+	return reply, nil
+}

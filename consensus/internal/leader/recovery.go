@@ -1,0 +1,295 @@
+package leader
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/internal/replica"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/head"
+)
+
+const (
+	// checkTimeout is how long a new leader waits for the connected peers.
+	checkTimeout = time.Second
+	// queryTimeout bounds one round of queries, and roundInterval is the pause between two.
+	queryTimeout  = 5 * time.Second
+	roundInterval = time.Second
+)
+
+// RecovererConfig configures a Recoverer.
+type RecovererConfig struct {
+	Source    *state.Source
+	Witnesses replica.Witnesses // may be nil
+	Now       func() trust.Time
+	Timeout   time.Duration // for one command
+	Logger    *slog.Logger
+	// Propose commits a command. It fails on a follower.
+	Propose func(ctx context.Context, command any) (state.Reply, error)
+}
+
+// A Recoverer starts and finishes recoveries on the leader. It is safe for concurrent use.
+type Recoverer struct{ cfg RecovererConfig }
+
+// NewRecoverer returns a Recoverer.
+func NewRecoverer(cfg RecovererConfig) *Recoverer { return &Recoverer{cfg} }
+
+// CheckPeers starts a recovery if a connected peer has a local head that the state lacks. Every new leader calls it first.
+func (s *Recoverer) CheckPeers(ctx context.Context) {
+	if s.cfg.Witnesses == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	for _, t := range s.cfg.Witnesses.QueryHeads(ctx, true) {
+		for _, raw := range t.Heads {
+			h, err := head.Read(raw)
+			if err != nil {
+				continue // the federation records the sender
+			}
+			if err := s.NoticeLost(context.WithoutCancel(ctx), h); err != nil {
+				s.cfg.Logger.Warn("checking a peer's heads of this province", "peer_of", t.Province, "error", err)
+			}
+		}
+	}
+}
+
+// NoticeLost starts a recovery if the cluster signed h and lacks it. It ignores other heads.
+func (s *Recoverer) NoticeLost(ctx context.Context, h *head.Document) error {
+	d := s.cfg.Source.Reading()
+	defer d.Close()
+	if d.View.Recovering != nil || d.View.National == nil || !s.lost(d.View, h) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
+	defer cancel()
+	_, err := s.cfg.Propose(ctx, &state.StartRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(d.View), Head: h.Raw})
+	if err != nil {
+		return fmt.Errorf("a peer has head %d of %s, which this cluster lacks: %w", h.Sequence, h.Province, err)
+	}
+	s.cfg.Logger.Error("this cluster is recovering: a peer has a head that it signed and lacks", "province", h.Province,
+		"session", h.Session, "sequence", h.Sequence)
+	return nil
+}
+
+// lost reports whether h is a validly signed head of a local province that follows or contradicts the stored one. After a theft the
+// coordinator has made the cluster drop its heads, so their absence proves no loss.
+func (s *Recoverer) lost(v *registry.View, h *head.Document) bool {
+	entry, p, err := v.Member(h.Province)
+	if err != nil || !p.Local || h.Session != entry.Session || entry.InCompromisedSession() || h.CheckSigned(entry) != nil {
+		return false
+	}
+	if p.Head == nil {
+		return true
+	}
+	if p.Head.Digest == h.Digest {
+		return false
+	}
+	if _, conflict := head.Contradicts(p.Head, h); conflict {
+		return true
+	}
+	return h.CheckFollows(p.Head, entry, s.cfg.Now(), v.National.Policy) == nil
+}
+
+// Step performs one round of recovery and returns the time until the next.
+func (s *Recoverer) Step(ctx context.Context, d *state.Reading) time.Duration {
+	u := *d.View.Recovering
+	if d.View.National == nil {
+		return roundInterval // an operator has to publish it
+	}
+	var responses []replica.Testimony
+	if s.cfg.Witnesses != nil {
+		asking, cancel := context.WithTimeout(ctx, queryTimeout)
+		responses = s.cfg.Witnesses.QueryHeads(asking, false)
+		cancel()
+	}
+	found := s.Evaluate(d.View, responses)
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
+	defer cancel()
+	var err error
+	switch {
+	case u.Stuck:
+	case found.Trouble == "" && !hasUnpublishedLeaves(d.View):
+		if _, err = s.cfg.Propose(ctx, &state.FinishRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(d.View), Floors: found.Floors}); err == nil {
+			s.cfg.Logger.Info("this cluster has recovered", "responses", len(responses), "floors", len(found.Floors), "without", u.Without)
+		}
+	case found.Trouble != u.Trouble || found.Stuck || hasUnpublishedLeaves(d.View):
+		_, err = s.cfg.Propose(ctx, &state.StartRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(d.View), Trouble: found.Trouble, Stuck: found.Stuck})
+		s.cfg.Logger.Warn("this cluster is recovering", "why", u.Why, "waits_for", found.Trouble, "stuck", found.Stuck)
+	}
+	if err != nil {
+		s.cfg.Logger.Warn("a round of recovery failed", "error", err)
+	}
+	return roundInterval
+}
+
+// hasUnpublishedLeaves reports whether leaves after the last own head, or after the start of the session, must still be set aside.
+func hasUnpublishedLeaves(v *registry.View) bool {
+	p := v.Provinces[v.Own]
+	switch {
+	case p == nil || p.Entry == nil || p.Entry.InCompromisedSession():
+		return false
+	case p.Head != nil && p.Head.Session == p.Entry.Session:
+		return p.Log.Size > p.Head.Log.Size
+	}
+	s := p.Entry.LogState
+	return s != nil && s.Generation == p.Log.Generation && s.Size < p.Log.Size
+}
+
+// Findings summarize the responses of one round.
+type Findings struct {
+	Floors  [][]byte // the highest head presented for each province
+	Trouble string   // what blocks the recovery, or ""
+	Stuck   bool
+}
+
+// Evaluate examines the peers' responses. A mere claim delays the cluster no more than its sender's silence would.
+func (s *Recoverer) Evaluate(v *registry.View, responses []replica.Testimony) (f Findings) {
+	if number := LaterNational(v, responses); number > 0 {
+		f.Trouble = fmt.Sprintf("heads name national list %d, this cluster has %d: it is being fetched, as it may have begun a new session; if no peer has it, an operator must publish it",
+			number, v.National.Sequence)
+		return f
+	}
+	responded := map[trust.Province]bool{}
+	highest := map[trust.Province]*head.Document{}
+	dropped, cut := "", ""
+	for _, t := range responses {
+		responded[t.Province] = responded[t.Province] || !t.Lagging
+		for _, raw := range t.Heads {
+			h, err := head.Read(raw)
+			if err != nil || pinnedHere(v, h.Province) {
+				continue
+			}
+			if why, conflict := s.conflicting(v, h, highest[h.Province]); conflict {
+				f.Trouble, f.Stuck = "two own heads conflict, so only a new session of the national list helps: "+why, true
+				return f
+			}
+			if underDroppedKey(v, h) && !slices.Contains(v.Recovering.Without, t.Province) {
+				dropped = fmt.Sprintf("%s has head %d of %s under a key that is no longer listed; unless the coordinator lists that key until the recovery ends, only a new session of the national list helps",
+					t.Province, h.Sequence, h.Province)
+			}
+			if pinsCutLeaves(v, h) && !slices.Contains(v.Recovering.Without, v.Own) {
+				cut = fmt.Sprintf("a new session has cut published leaves that this cluster has lost. Their revocations are unknown here; `hutong issuer doubts` "+
+					"at a node of %s lists them. `hutong cluster give-up %s` accepts that they are valid here until the authorities send them again", t.Province, v.Own)
+			}
+			err = s.follows(v, h)
+			if refusal, _ := trust.AsRefusal(err); refusal != nil && refusal.Code == trust.FromFuture && v.Provinces[h.Province].Local {
+				f.Trouble = "an own head cannot be recovered until this node's clock is right: " + refusal.Detail
+				return f
+			}
+			if err == nil && (highest[h.Province] == nil || highest[h.Province].Sequence < h.Sequence) {
+				highest[h.Province] = h
+			}
+		}
+	}
+	for _, code := range v.Codes() {
+		h := highest[code]
+		if h == nil {
+			continue
+		}
+		f.Floors = append(f.Floors, h.Raw)
+		if p := v.Provinces[code]; p.Local && f.Trouble == "" {
+			f.Trouble = fmt.Sprintf("head %d of %s and its %d leaves are being fetched; if neither a peer nor a file exported by another site has them, only a new session of the national list helps",
+				h.Sequence, code, h.Log.Size)
+		}
+	}
+	if f.Trouble == "" && !v.Recovering.NoOtherProvince {
+		f.Trouble = cmp.Or(dropped, s.awaited(v, responded, highest), cut)
+	}
+	return f
+}
+
+// pinnedHere reports whether a local province is in a compromised session. It signs no further head in that session, so none needs to be
+// recovered, and a thief may have signed any.
+func pinnedHere(v *registry.View, code trust.Province) bool {
+	entry, p, err := v.Member(code)
+	return err == nil && p.Local && entry.InCompromisedSession()
+}
+
+// underDroppedKey reports whether h claims to be a lost local head, and no listed key signed it. The head key may have been replaced since,
+// and finishing would then lose published leaves. The cluster cannot verify the claim, so giving up its sender overrides it.
+func underDroppedKey(v *registry.View, h *head.Document) bool {
+	entry, p, err := v.Member(h.Province)
+	if err != nil || !p.Local || h.Session != entry.Session {
+		return false
+	}
+	return (p.Head == nil || p.Head.Session != h.Session || p.Head.Sequence < h.Sequence) && h.CheckSigned(entry) != nil
+}
+
+// pinsCutLeaves reports whether h is an own head of an earlier session, with leaves that neither the current session nor this cluster has.
+// The peers have removed them, so nobody can supply them. Its key may have been replaced, so the claim is not verified.
+func pinsCutLeaves(v *registry.View, h *head.Document) bool {
+	entry, p, err := v.Member(h.Province)
+	if err != nil || h.Province != v.Own || h.Session >= entry.Session || entry.LogState == nil {
+		return false
+	}
+	exceeds := func(generation, size uint64) bool {
+		return cmp.Or(cmp.Compare(h.Log.Generation, generation), cmp.Compare(h.Log.Size, size)) > 0
+	}
+	return exceeds(entry.LogState.Generation, entry.LogState.Size) &&
+		(p.Head == nil || p.Head.Session < entry.Session && exceeds(p.Head.Log.Generation, p.Head.Log.Size))
+}
+
+// LaterNational returns the number of a newer national list that must exist, or 0. It must exist if a head of this cluster names it, or
+// heads of enough other provinces do. Under an older list the cluster would not recognize its own latest heads.
+func LaterNational(v *registry.View, responses []replica.Testimony) uint64 {
+	var signed []*head.Document
+	for _, t := range responses {
+		for _, raw := range t.Heads {
+			h, err := head.Read(raw)
+			if err != nil || h.NationalList.Sequence <= v.National.Sequence {
+				continue
+			}
+			entry, p, err := v.Member(h.Province)
+			if err != nil || h.CheckSigned(entry) != nil {
+				continue
+			}
+			if p.Local {
+				return h.NationalList.Sequence
+			}
+			signed = append(signed, h)
+		}
+	}
+	return v.NewerList(signed)
+}
+
+// follows returns nil if h is validly signed, belongs to the session and follows the stored head.
+func (s *Recoverer) follows(v *registry.View, h *head.Document) error {
+	entry, p, err := v.Member(h.Province)
+	if err != nil {
+		return err
+	}
+	if err := h.CheckSigned(entry); err != nil {
+		return err
+	}
+	if p.Head != nil && p.Head.Digest == h.Digest {
+		return errHeld
+	}
+	return h.CheckFollows(p.Head, entry, s.cfg.Now(), v.National.Policy)
+}
+
+var errHeld = errors.New("the head is already stored")
+
+// conflicting reports whether a local head contradicts the stored one or other.
+func (s *Recoverer) conflicting(v *registry.View, h, other *head.Document) (string, bool) {
+	entry, p, err := v.Member(h.Province)
+	if err != nil || !p.Local || h.Session != entry.Session || h.CheckSigned(entry) != nil {
+		return "", false
+	}
+	for _, known := range []*head.Document{p.Head, other} {
+		if known == nil {
+			continue
+		}
+		if why, yes := head.Contradicts(known, h); yes {
+			return why, true
+		}
+	}
+	return "", false
+}

@@ -1,0 +1,54 @@
+package members
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+	autopilot "github.com/hashicorp/raft-autopilot"
+
+	"github.com/hutong-project/hutong/consensus/internal/replica"
+	"github.com/hutong-project/hutong/consensus/state"
+)
+
+// Only stable non-voters are promoted.
+func TestPromoter(t *testing.T) {
+	now := time.Now()
+	server := func(s autopilot.RaftState, healthy bool, since time.Duration) *autopilot.ServerState {
+		return &autopilot.ServerState{State: s, Health: autopilot.ServerHealth{Healthy: healthy, StableSince: now.Add(-since)}}
+	}
+	conf := (&delegate{cfg: replica.Config{Autopilot: replica.Autopilot{Stabilization: 10 * time.Second}}}).AutopilotConfig()
+	if conf.CleanupDeadServers {
+		t.Error("dead nodes are removed by themselves, want never")
+	}
+	for _, test := range []struct {
+		name   string
+		server *autopilot.ServerState
+		want   bool
+	}{
+		{"stable", server(autopilot.RaftNonVoter, true, time.Minute), true},
+		{"healthy for a moment", server(autopilot.RaftNonVoter, true, time.Second), false},
+		{"unhealthy", server(autopilot.RaftNonVoter, false, time.Minute), false},
+		{"with a vote", server(autopilot.RaftVoter, true, time.Minute), false},
+	} {
+		s := &autopilot.State{Servers: map[raft.ServerID]*autopilot.ServerState{"n2": test.server}}
+		p := promoter{registrations: func() map[string]state.Registration { return nil }}
+		if got := len(p.CalculatePromotionsAndDemotions(conf, s).Promotions) == 1; got != test.want {
+			t.Errorf("a node that is %s gets a vote: %v, want %v", test.name, got, test.want)
+		}
+	}
+}
+
+// Autopilot can make no change other than a promotion.
+func TestAutopilotOnlyPromotes(t *testing.T) {
+	var p promoteOnly
+	for name, err := range map[string]error{
+		"AddNonvoter": p.AddNonvoter("n2", "n2", 0, 0).Error(), "DemoteVoter": p.DemoteVoter("n2", 0, 0).Error(),
+		"RemoveServer": p.RemoveServer("n2", 0, 0).Error(), "LeadershipTransferToServer": p.LeadershipTransferToServer("n2", "n2").Error(),
+	} {
+		if !errors.Is(err, errOnlyPromotes) {
+			t.Errorf("%s() = %v, want it refused", name, err)
+		}
+	}
+}

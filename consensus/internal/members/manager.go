@@ -1,0 +1,262 @@
+package members
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"regexp"
+	"strconv"
+
+	"github.com/hashicorp/raft"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/hutong-project/hutong/consensus/internal/leader"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/consensus/transport"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// maxServers bounds the members of a cluster, including non-voters.
+const maxServers = 32
+
+// nodeID matches ids that are safe in a file name, a host name and a URI.
+var nodeID = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
+
+// A Manager executes membership changes on the leader, one at a time. It is safe for concurrent use.
+type Manager struct {
+	cfg      replica.Config
+	node     *replica.Node
+	source   *state.Source
+	records  Records
+	proposer *leader.Proposer
+	monitor  *Monitor
+	changing *semaphore.Weighted
+}
+
+// NewManager returns the Manager of a replica.
+func NewManager(cfg replica.Config, core *replica.Replica, p *leader.Proposer, m *Monitor) *Manager {
+	return &Manager{cfg, core.Node(), core.Source(), NewRecords(core.Source(), cfg.Logger), p, m, semaphore.NewWeighted(1)}
+}
+
+// Apply executes a change that has been authorized. It checks the token of OpJoin itself.
+func (m *Manager) Apply(ctx context.Context, c Change) error {
+	if c.Op == OpJoin {
+		if err := m.checkJoin(ctx, c); err != nil {
+			return err
+		}
+	}
+	if err := m.changing.Acquire(ctx, 1); err != nil {
+		return fmt.Errorf("%w: another membership change is in progress: %v", state.ErrBusy, err)
+	}
+	defer m.changing.Release(1)
+	if err := m.node.VerifyLeader(ctx); err != nil {
+		return err
+	}
+	switch c.Op {
+	case OpJoin:
+		return m.join(ctx, c.Token, c.Member)
+	case OpPromote:
+		return m.promote(ctx, c.Member.ID, c.Force)
+	case OpDemote:
+		return m.demote(ctx, c.Member.ID, c.Force)
+	case OpRemove:
+		return m.remove(ctx, c.Member.ID, c.Force)
+	case OpTransfer:
+		return m.node.Transfer(ctx, c.Member.ID)
+	case OpMove:
+		return m.move(ctx, c.Member.ID, c.Member.Address)
+	case OpFinalize:
+		return m.finalize(ctx)
+	case OpGiveUp:
+		return m.commit(ctx, &state.GiveUp{Province: c.Province})
+	case OpToken:
+		now := m.cfg.Now()
+		if c.Until <= now || c.Until > now.Add(MaxTokenLife) {
+			return trust.Refuse(trust.Malformed, "the join token expires at %s, want at most %s from now", c.Until, MaxTokenLife)
+		}
+		return m.commit(ctx, &state.AddToken{Now: now, Token: c.Token, Expires: c.Until})
+	}
+	return trust.Refuse(trust.Malformed, "unknown membership change %d", c.Op)
+}
+
+// Register records the data directory of a member.
+func (m *Manager) Register(ctx context.Context, id string, i state.Incarnation) error {
+	return m.commit(ctx, &state.Register{Now: m.cfg.Now(), ID: id, Incarnation: i})
+}
+
+func (m *Manager) commit(ctx context.Context, command any) error {
+	_, err := m.proposer.Commit(ctx, command)
+	return err
+}
+
+// checkJoin rejects an unknown join token before the request takes the lock or writes anything, because anybody can send one. The state
+// machine decides whether a known token is still valid.
+func (m *Manager) checkJoin(ctx context.Context, c Change) error {
+	if !nodeID.MatchString(c.Member.ID) {
+		return trust.Refuse(trust.Malformed, "the id: want up to 64 letters, digits, dots, dashes")
+	}
+	if err := m.checkAddress(c.Member.Address); err != nil {
+		return err
+	}
+	err := m.node.VerifyLeader(ctx)
+	if err == nil && !m.proposer.Ready() { // the previous leader may have issued the token
+		err = m.node.Barrier(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	d := m.source.Reading()
+	defer d.Close()
+	v, err := d.Database()
+	if err != nil {
+		return err
+	}
+	raw, err := v.Load(store.TokenKey(c.Token))
+	if err == nil && raw == nil {
+		err = trust.Refuse(trust.BadToken, "this cluster issued no such join token")
+	}
+	return err
+}
+
+func (m *Manager) checkAddress(address string) error {
+	host, port, err := net.SplitHostPort(address)
+	n, bad := strconv.ParseUint(port, 10, 16)
+	switch {
+	case err != nil || host == "" || bad != nil || n == 0 || len(address) > 255:
+		return trust.Refuse(trust.Malformed, "the Raft address: want host:port with a fixed port")
+	case m.cfg.TLS == nil && m.cfg.TLCP == nil && m.cfg.Transport == nil && !transport.Loopback(address):
+		return trust.Refuse(trust.Malformed, "a cluster without TLS cannot have a node on another machine; %s", replica.RemedyNoTLS)
+	}
+	return nil
+}
+
+func (m *Manager) join(ctx context.Context, token trust.Digest, n NewMember) error {
+	record := state.Member{ID: n.ID, Address: n.Address}
+	repeated := m.records.Members()[n.ID] == record // the state machine checks that the token is the same
+	s := raft.Server{ID: raft.ServerID(n.ID), Address: raft.ServerAddress(n.Address), Suffrage: raft.Nonvoter}
+	servers := m.node.Servers()
+	for _, other := range servers {
+		if (other.ID == s.ID || other.Address == s.Address) && !repeated {
+			return trust.Refuse(trust.MemberExists, "the id or the address belongs to %s at %s; a node that lost its data must join under a new id", other.ID, other.Address)
+		}
+	}
+	if len(servers) >= maxServers {
+		return trust.Refuse(trust.MemberExists, "the cluster has %d nodes, the limit is %d", len(servers), maxServers)
+	}
+	if err := m.commit(ctx, &state.Enroll{Now: m.cfg.Now(), Token: token, Member: record, Reader: n.ReadOnly}); err != nil {
+		return err
+	}
+	return m.node.SetServer(ctx, s)
+}
+
+func (m *Manager) move(ctx context.Context, id, address string) error {
+	s, err := m.node.Server(id)
+	if err := cmp.Or(err, m.checkAddress(address)); err != nil {
+		return err
+	}
+	s.Address = raft.ServerAddress(address)
+	for _, other := range m.node.Servers() {
+		if other.ID != s.ID && other.Address == s.Address {
+			return trust.Refuse(trust.MemberExists, "%s is the address of %s", address, other.ID)
+		}
+	}
+	if err := m.commit(ctx, &state.Relocate{Now: m.cfg.Now(), ID: id, Address: address}); err != nil {
+		return err
+	}
+	return m.node.SetServer(ctx, s)
+}
+
+func (m *Manager) promote(ctx context.Context, id string, force bool) error {
+	s, err := m.node.Server(id)
+	if err != nil || s.Suffrage == raft.Voter {
+		return err
+	}
+	if !force {
+		here := m.source.View().Applied
+		there, reachable := m.monitor.reports(ctx, []string{id})[id]
+		if !reachable {
+			return trust.Refuse(trust.Behind, "%s does not respond: is it running?", id)
+		}
+		if there.Applied+replica.MaxLag < here {
+			return trust.Refuse(trust.Behind, "%s has applied %d of %d entries; try again later", id, there.Applied, here)
+		}
+	}
+	if err := m.setReadOnly(ctx, id, false); err != nil {
+		return err
+	}
+	s.Suffrage = raft.Voter
+	return m.node.SetServer(ctx, s)
+}
+
+// autoPromote promotes a node for autopilot, unless an operator has marked it read-only meanwhile.
+func (m *Manager) autoPromote(ctx context.Context, id string) error {
+	if err := m.changing.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer m.changing.Release(1)
+	if m.records.Registrations()[id].Reader {
+		return fmt.Errorf("%s is read-only", id)
+	}
+	m.cfg.Logger.Info("promoting a node that has caught up", "member", id)
+	return m.promote(ctx, id, true)
+}
+
+func (m *Manager) demote(ctx context.Context, id string, force bool) error {
+	s, err := m.node.Server(id)
+	if err != nil || s.Suffrage != raft.Voter {
+		return err
+	}
+	if err := m.releaseVoter(ctx, id, force); err != nil {
+		return err
+	}
+	if err := m.setReadOnly(ctx, id, true); err != nil {
+		return err
+	}
+	return m.node.Await(ctx, func(r *raft.Raft) raft.Future { return r.DemoteVoter(s.ID, 0, m.cfg.Timeout()) })
+}
+
+func (m *Manager) setReadOnly(ctx context.Context, id string, readOnly bool) error {
+	if m.records.Registrations()[id].Reader == readOnly {
+		return nil
+	}
+	return m.commit(ctx, &state.SetReader{Now: m.cfg.Now(), ID: id, Reader: readOnly})
+}
+
+func (m *Manager) remove(ctx context.Context, id string, force bool) error {
+	configured := m.cfg.Address(id) // a founding member has no record yet
+	s, err := m.node.Server(id)
+	if err != nil {
+		// If a leader failed between the two steps of a removal, the second one is still to be done.
+		if record, recorded := m.records.Members()[id]; record.Removed || !recorded && configured == "" {
+			return err
+		}
+	} else {
+		if s.Suffrage == raft.Voter {
+			if err := m.releaseVoter(ctx, id, force); err != nil {
+				return err
+			}
+		}
+		if err := m.node.Await(ctx, func(r *raft.Raft) raft.Future { return r.RemoveServer(s.ID, 0, m.cfg.Timeout()) }); err != nil {
+			return err
+		}
+	}
+	return m.commit(ctx, &state.Retire{Now: m.cfg.Now(), ID: id, Address: configured})
+}
+
+// releaseVoter returns nil if the cluster can do without the vote of id. If id is this node, it transfers leadership and returns
+// state.ErrNoLeader, so that the request is retried on the next leader.
+func (m *Manager) releaseVoter(ctx context.Context, id string, force bool) error {
+	rest := replica.Without(m.node.Voters(), id)
+	switch reachable, want := len(m.monitor.reports(ctx, rest)), replica.Majority(rest); {
+	case len(rest) == 0:
+		return trust.Refuse(trust.NoQuorum, "%s is the last voter", id)
+	case reachable < want && !force:
+		return trust.Refuse(trust.NoQuorum, "without %s, %d of %d voters respond, want %d", id, reachable, len(rest), want)
+	case id == m.cfg.NodeID:
+		return cmp.Or(m.node.Transfer(ctx, ""), fmt.Errorf("%w: leadership has just been transferred", state.ErrNoLeader))
+	}
+	return nil
+}

@@ -1,0 +1,62 @@
+package members
+
+import (
+	"crypto/x509"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
+	"github.com/hutong-project/hutong/consensus/transport"
+	"github.com/hutong-project/hutong/consensus/transport/freeports"
+)
+
+// The logged remedy matches the handshake error, over real TLS.
+func TestRemedyFitsTheReason(t *testing.T) {
+	ca, n1, n2 := consensustest.NewCA(), transport.NodeURI(consensustest.Own, "n1"), transport.NodeURI(consensustest.Own, "n2")
+	expired := func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }
+	for _, test := range []struct {
+		name        string
+		own, theirs *consensustest.Credentials
+		want        string
+	}{
+		{"the other's certificate ended", ca.Issue(n1, nil), ca.Issue(n2, expired), remedyExpired},
+		{"the own certificate ended", ca.Issue(n1, expired), ca.Issue(n2, nil), remedyExpired},
+		{"left out", ca.Issue(n1, nil), ca.Issue(n2, nil), remedyRefused},
+	} {
+		members := []raft.Server{{ID: "n1", Address: raft.ServerAddress(freeports.Address())}, {ID: "n2", Address: raft.ServerAddress(freeports.Address())}}
+		err := talk(t, members, test.own, test.theirs)
+		n := &Peers{cfg: PeersConfig{Config: replica.Config{TLS: test.own}}}
+		if got := remedyFor(err, n.certificateExpired()); got != test.want {
+			t.Errorf("%s: remedyFor(%v) = %q, want %q", test.name, err, got, test.want)
+		}
+	}
+}
+
+// talk connects the first member to the second, which does not know it, and returns the dialer's error.
+func talk(t *testing.T, members []raft.Server, own, theirs transport.Credentials) error {
+	t.Helper()
+	open := func(self int, c transport.Credentials, known []raft.Server) *transport.Port {
+		at := string(members[self].Address)
+		port := consensustest.Must(transport.Listen(transport.Config{
+			Bind: at, Advertise: at, Own: consensustest.Own, Credentials: c, Members: func() []raft.Server { return known },
+		}))
+		t.Cleanup(func() { port.Close() })
+		return port
+	}
+	near, far := open(0, own, members), open(1, theirs, members[1:])
+	go func() {
+		if conn, err := far.Accept(); err == nil {
+			_, _ = conn.Read(make([]byte, 1))
+			conn.Close()
+		}
+	}()
+	conn, err := near.Dial(members[1].Address, 5*time.Second)
+	if err == nil {
+		_, err = conn.Read(make([]byte, 1))
+		conn.Close()
+	}
+	return err
+}

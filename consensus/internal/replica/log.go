@@ -1,0 +1,296 @@
+package replica
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hutong-project/hutong/consensus/datadir"
+	"github.com/hutong-project/hutong/consensus/storage/disk"
+	"github.com/hutong-project/hutong/consensus/storage/raftlog"
+	"github.com/hutong-project/hutong/consensus/storage/store"
+)
+
+// Raft's keys for the current term and the term of the last vote.
+var keyCurrentTerm, keyVoteTerm = []byte("CurrentTerm"), []byte("LastVoteTerm")
+
+// number returns the value of a key, or 0 if it is not set.
+func number(s raft.StableStore, key []byte) (uint64, error) {
+	n, err := s.GetUint64(key)
+	if err != nil && err.Error() != "not found" { // Raft matches the same text
+		return 0, fmt.Errorf("reading %s of the Raft log: %w", key, err)
+	}
+	return n, nil
+}
+
+// Bounds returns the first and the last index of a log.
+func Bounds(s raft.LogStore) (first, last uint64, err error) {
+	if first, err = s.FirstIndex(); err == nil {
+		last, err = s.LastIndex()
+	}
+	return first, last, err
+}
+
+// LogFile returns the path of the Raft log in a data directory.
+func LogFile(dir string) string { return filepath.Join(dir, "raft", "log.db") }
+
+// A Log is a node's Raft log with its term and vote.
+type Log struct {
+	LogStore
+	cfg  Config
+	file *raftlog.Log // nil if the configuration supplied the store
+}
+
+// OpenLog opens or creates the Raft log in the data directory.
+func OpenLog(cfg Config) (*Log, error) {
+	if cfg.Logs != nil {
+		return &Log{LogStore: cfg.Logs, cfg: cfg}, nil
+	}
+	dir := filepath.Dir(LogFile(cfg.Dir))
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, fmt.Errorf("creating the directory of the Raft log: %w", err)
+	}
+	file, err := raftlog.Open(LogFile(cfg.Dir))
+	if err != nil {
+		return nil, fmt.Errorf("opening the Raft log: %w", err)
+	}
+	if cfg.FS == nil { // bbolt syncs its file, but not the directory entries that lead to it
+		if err := cmp.Or(store.SyncDir(store.Disk, dir), store.SyncDir(store.Disk, cfg.Dir)); err != nil {
+			return nil, errors.Join(err, file.Close())
+		}
+	}
+	encrypted := raftlog.Encrypted{Log: file, Keys: cfg.Storage}
+	if _, err := encrypted.Verify(); err != nil { // later, a missing key would look like a failed disk
+		return nil, errors.Join(err, file.Close())
+	}
+	if cfg.Storage == nil {
+		return &Log{file, cfg, file}, nil
+	}
+	return &Log{encrypted, cfg, file}, nil
+}
+
+// Close closes the file that OpenLog opened.
+func (l *Log) Close() error {
+	if l.file == nil {
+		return nil
+	}
+	return l.file.Close()
+}
+
+// RaiseTerm sets the current term unless it is higher already, as a message from a new leader would. The vote is unchanged.
+func (l *Log) RaiseTerm(term uint64) error {
+	known, err := number(l, keyCurrentTerm)
+	if err != nil || known >= term {
+		return err
+	}
+	return l.SetUint64(keyCurrentTerm, term)
+}
+
+// LastApplicable returns the last entry up to index that reaches the state machine. Raft's internal entries never do, so waiting for
+// one of them would block.
+func (l *Log) LastApplicable(index, applied uint64) (uint64, error) {
+	for ; index > applied; index-- {
+		var entry raft.Log
+		switch err := l.GetLog(index, &entry); {
+		case errors.Is(err, raft.ErrLogNotFound): // applied and truncated meanwhile
+			return applied, nil
+		case err != nil:
+			return 0, fmt.Errorf("reading entry %d of the Raft log: %w", index, err)
+		case entry.Type == raft.LogCommand, entry.Type == raft.LogConfiguration:
+			return index, nil
+		}
+	}
+	return index, nil
+}
+
+// check verifies that the log's term is not below the state's and that the log has every entry that the state lacks. Otherwise one
+// of them was lost, damaged or rolled back, and the node has forgotten its promises.
+func (l *Log) check(s *store.Store, begun bool, guarded *guardedLog) error {
+	applied, appliedTerm, err := s.Applied()
+	if err != nil {
+		return err
+	}
+	term, err := number(l, keyCurrentTerm)
+	if err != nil {
+		return err
+	}
+	first, last, err := Bounds(l)
+	switch {
+	case err != nil:
+		return fmt.Errorf("reading the Raft log: %w", err)
+	case term == 0 && (begun || applied > 0 || last > 0):
+		return fmt.Errorf("%w: %s has lost its Raft log; %s", datadir.ErrWrong, l.cfg.Dir, RemedyDamaged)
+	case term < appliedTerm:
+		return disk.Damaged(LogFile(l.cfg.Dir), fmt.Errorf("its term is %d, the state has an entry of term %d", term, appliedTerm))
+	}
+	if last, err = l.dropUnconfirmed(applied, appliedTerm, last); err != nil {
+		return err
+	}
+	for index := applied + 1; index <= last; index++ {
+		if err := l.GetLog(index, new(raft.Log)); err != nil {
+			return disk.Damaged(l.cfg.Dir, fmt.Errorf("the state is at entry %d and the Raft log has %d to %d: reading entry %d: %w", applied, first, last, index, err))
+		}
+	}
+	// Raft counts entries towards a snapshot from its own start, so a node that restarts often would never truncate its log.
+	if keep := l.cfg.TrailingLogs; first > 0 && last > keep && last-first >= keep+l.cfg.SnapshotThreshold {
+		return guarded.DeleteRange(first, min(applied, last-keep))
+	}
+	return nil
+}
+
+// dropUnconfirmed empties a log that ends before the applied index or has another term there, and returns the new last index. It does
+// the work of snapshotInstalled after a crash or a resync.
+func (l *Log) dropUnconfirmed(applied, term, last uint64) (uint64, error) {
+	if applied == 0 || last == 0 {
+		return last, nil
+	}
+	if last >= applied {
+		var at raft.Log
+		err := l.GetLog(applied, &at)
+		if errors.Is(err, raft.ErrLogNotFound) || err == nil && at.Term == term {
+			return last, nil
+		}
+		if err != nil {
+			return 0, fmt.Errorf("reading the Raft log: %w", err)
+		}
+	}
+	l.cfg.Logger.Warn("removing entries of the Raft log that do not lead to the state", "applied", applied, "last", last)
+	return 0, l.DeleteRange(1, last)
+}
+
+// bootstrap writes the first configuration unless there is a Raft state. Raft writes the term and then the members, and rejects a
+// store that has a term. After a crash between the two writes bootstrap therefore resets the term, unless Raft has ever run (begun).
+func bootstrap(cfg Config, begun bool, logs LogStore, snapshots raft.SnapshotStore, traffic raft.Transport) error {
+	exists, err := raft.HasExistingState(logs, logs, snapshots)
+	if err == nil && exists && !begun {
+		if exists, err = hasMembers(logs, snapshots); err == nil && !exists {
+			err = logs.SetUint64(keyCurrentTerm, 0)
+		}
+	}
+	if err == nil && !exists {
+		err = raft.BootstrapCluster(cfg.Raft(), logs, logs, snapshots, traffic, raft.Configuration{Servers: cfg.Founders()})
+	}
+	if err != nil {
+		return fmt.Errorf("bootstrapping the cluster: %w", err)
+	}
+	return nil
+}
+
+// hasMembers reports whether Raft has stored more than the initial term.
+func hasMembers(logs LogStore, snapshots raft.SnapshotStore) (bool, error) {
+	listed, listErr := snapshots.List()
+	last, lastErr := logs.LastIndex()
+	vote, voteErr := number(logs, keyVoteTerm)
+	term, termErr := number(logs, keyCurrentTerm)
+	return len(listed) > 0 || last > 0 || vote > 0 || term != 1, cmp.Or(listErr, lastErr, voteErr, termErr)
+}
+
+// A guardedLog exits the process when the Raft log cannot be read or written. Raft itself would panic, or step down and continue with
+// unknown content on the disk.
+type guardedLog struct {
+	LogStore
+	failed  func(error)
+	durable func() uint64 // the last index that is durable in the state
+	term    sync.Mutex    // serializes writes of the term
+	pins    *pins
+
+	installed atomic.Pointer[raft.Log] // index and term of a snapshot that replaced the log; nil after the next write
+}
+
+// snapshotInstalled removes the entries up to a durable snapshot unless the log leads to it. They may include entries that were never
+// committed, which this node must never send as a leader.
+//
+// If uncommitted entries follow, Raft looks for the snapshot's term in the log, and would otherwise ask for snapshots forever
+// (hashicorp/raft#697). GetLog supplies the term until the leader has overwritten them.
+func (g *guardedLog) snapshotInstalled(index, term uint64) error {
+	var at raft.Log
+	if err := g.GetLog(index, &at); err == nil && at.Term == term {
+		return nil
+	}
+	first, last, err := Bounds(g)
+	if err != nil || first == 0 {
+		return g.guard(err)
+	}
+	if last > index {
+		g.installed.Store(&raft.Log{Index: index, Term: term, Type: raft.LogNoop})
+	}
+	if first > index {
+		return nil
+	}
+	return g.guard(g.LogStore.DeleteRange(first, min(index, last)))
+}
+
+func (g *guardedLog) guard(err error) error {
+	if err != nil {
+		err = fmt.Errorf("writing the Raft log: %w", err)
+		g.failed(err)
+	}
+	return err
+}
+
+// GetLog implements raft.LogStore. A missing entry is not a failure.
+func (g *guardedLog) GetLog(index uint64, l *raft.Log) error {
+	if at := g.installed.Load(); at != nil && at.Index == index {
+		*l = *at
+		return nil
+	}
+	err := g.LogStore.GetLog(index, l)
+	if err == nil {
+		g.pins.advance(l, g.LogStore)
+	} else if !errors.Is(err, raft.ErrLogNotFound) {
+		err = fmt.Errorf("reading the Raft log: %w", err)
+		g.failed(err)
+	}
+	return err
+}
+
+// StoreLog implements raft.LogStore.
+func (g *guardedLog) StoreLog(l *raft.Log) error {
+	g.installed.Store(nil)
+	return g.guard(g.LogStore.StoreLog(l))
+}
+
+// StoreLogs implements raft.LogStore.
+func (g *guardedLog) StoreLogs(l []*raft.Log) error {
+	g.installed.Store(nil)
+	return g.guard(g.LogStore.StoreLogs(l))
+}
+
+// DeleteRange implements raft.LogStore. It removes a prefix only as far as the state is durable, because Raft's snapshot index also
+// counts internal entries that never reach the state. Pinned entries remain. A suffix that a new leader overwrites is removed in full.
+func (g *guardedLog) DeleteRange(low, high uint64) error {
+	last, err := g.LogStore.LastIndex()
+	if err != nil {
+		return g.guard(err)
+	}
+	if high < last {
+		high = g.pins.deletable(min(high, g.durable()))
+	}
+	if low > high || low == 0 { // 0 is the first index of an empty log
+		return nil
+	}
+	return g.guard(g.LogStore.DeleteRange(low, high))
+}
+
+// Set implements raft.StableStore.
+func (g *guardedLog) Set(key, value []byte) error { return g.guard(g.LogStore.Set(key, value)) }
+
+// SetUint64 implements raft.StableStore. It never lowers the term, except to 0 for bootstrap. Raft writes the term from the election
+// goroutine and from the heartbeat handler, and on a slow disk the older term could be written last.
+func (g *guardedLog) SetUint64(key []byte, value uint64) error {
+	if bytes.Equal(key, keyCurrentTerm) && value > 0 {
+		g.term.Lock()
+		defer g.term.Unlock()
+		if stored, err := g.LogStore.GetUint64(key); err == nil && stored > value {
+			return nil
+		}
+	}
+	return g.guard(g.LogStore.SetUint64(key, value))
+}

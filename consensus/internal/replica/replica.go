@@ -1,0 +1,232 @@
+// Package replica is the core that every node runs, leader or not: the Raft log, the state machine over Pebble, snapshots and Raft itself.
+// It applies committed entries and publishes them as readings. It does not decide what is proposed or who is a member.
+package replica
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hutong-project/hutong/consensus/datadir"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/storage/cryptfs"
+	"github.com/hutong-project/hutong/consensus/storage/disk"
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/consensus/transport"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+)
+
+// RemedyDiverged tells the operator what to do about a node whose state differs from that of the others.
+const RemedyDiverged = "install the version of hutong that the other nodes run, then copy their state with `hutong cluster resync` (docs/operate/cluster.md, \"When nodes disagree\")"
+
+// A Replica opens, starts and closes the parts of the core. Call New, Open, Start and Close in this order from one goroutine. The other
+// methods are safe for concurrent use.
+type Replica struct {
+	cfg       Config
+	life      *Supervisor
+	node      *Node
+	calls     *transport.Endpoint
+	source    *state.Source
+	readings  *state.Publisher
+	agreement *Agreement
+	maker     *maker
+
+	// Set by Open.
+	dir       *datadir.Dir
+	store     *store.Store
+	log       *Log
+	snapshots *Snapshots
+	fsm       *FSM
+}
+
+// New returns a replica with nothing open. cfg must be filled.
+func New(cfg Config) *Replica {
+	r := &Replica{cfg: cfg, calls: transport.NewEndpoint(cfg.Calls, cfg.Link)}
+	r.source, r.readings = state.NewSource(cfg.Own, func(v *registry.View) (own, published *registry.View) { return r.agreement.Show(v) })
+	r.life = newSupervisor(supervisorConfig{
+		Logger: cfg.Logger, Exit: cfg.Exit, Grace: 2 * cfg.ElectionTimeout, StepDown: func() { r.node.StepDown() }, Ended: r.readings.End,
+	})
+	r.node = &Node{cfg: cfg, life: r.life, slots: make(chan struct{}, MaxInFlight)}
+	r.agreement = newAgreement(agreementConfig{
+		Self: cfg.NodeID, Voters: r.node.Voters, Every: cfg.CompareEvery, Source: r.source, Readings: r.readings, Calls: r.calls,
+		Logger: cfg.Logger, Diverged: r.stopDiverged, Remedy: RemedyDiverged,
+	})
+	r.maker = newMaker(makerConfig{
+		Self: cfg.NodeID, Voters: r.node.Voters, Leads: r.node.Leads, Source: r.source, Calls: r.calls, Logger: cfg.Logger,
+	})
+	return r
+}
+
+// stopDiverged stops the node and marks its data directory, so that it cannot restart before a resync.
+func (r *Replica) stopDiverged(why string) {
+	if err := r.dir.Change(func(id *datadir.Identity) { id.Diverged = why }); err != nil {
+		r.life.DiskFailed(err)
+	}
+	r.life.Fail(divergedError(why))
+}
+
+func divergedError(why string) error {
+	return &StopError{Code: ExitDiverged, Err: errors.New(why), Remedy: RemedyDiverged}
+}
+
+// Claim opens or creates the data directory of a node that is about to run. It returns a StopError if the node has diverged.
+func Claim(cfg Config) (*datadir.Dir, error) {
+	dir, err := datadir.Claim(cfg.Disk(), cfg.Dir, cfg.Identity())
+	if err == nil && dir.Identity().Diverged != "" {
+		return nil, divergedError(dir.Identity().Diverged)
+	}
+	return dir, err
+}
+
+// Open opens the state and the Raft log in dir. The caller must call Close even after an error.
+func (r *Replica) Open(dir *datadir.Dir) (err error) {
+	r.dir = dir
+	if err := r.openStore(); err != nil { // it locks the directory
+		return err
+	}
+	var logErr error
+	var opening sync.WaitGroup
+	opening.Go(func() { r.log, logErr = OpenLog(r.cfg) })
+	err = r.fsm.load()
+	opening.Wait()
+	return cmp.Or(err, logErr)
+}
+
+// OpenState opens only the state, for callers that pass entries to the FSM themselves.
+func (r *Replica) OpenState() error {
+	if err := r.openStore(); err != nil {
+		return err
+	}
+	return r.fsm.load()
+}
+
+func (r *Replica) openStore() (err error) {
+	c := r.cfg.Store()
+	c.Fatal = r.life.DiskFailed
+	c.Damaged = func(err error) { go r.life.DiskFailed(err) }
+	c.Background = func(err error) { // Pebble retries flushes and compactions; on a full disk that would exhaust the memory
+		if disk.IsFull(err) {
+			go r.life.DiskFailed(err)
+		}
+	}
+	if r.store, err = store.Open(c); cryptfs.IsMismatch(err) {
+		return err
+	} else if err != nil {
+		return fmt.Errorf("%w (is another process using the directory?)", err)
+	}
+	r.snapshots = &Snapshots{store: r.store, life: r.life, log: r.cfg.Logger, clock: r.cfg.Clock}
+	r.fsm = &FSM{cfg: r.cfg, dir: r.dir, life: r.life, store: r.store, readings: r.readings, snapshots: r.snapshots, agreement: r.agreement, maker: r.maker}
+	return nil
+}
+
+// CheckLog verifies that the Raft log continues the state, and removes entries that are obsolete. It must precede Start.
+func (r *Replica) CheckLog() error {
+	return r.log.check(r.store, r.dir.Identity().Begun, r.guardedLog())
+}
+
+func (r *Replica) guardedLog() *guardedLog {
+	return &guardedLog{LogStore: r.log, failed: r.life.LogFailed, durable: r.store.Durable, pins: &r.snapshots.pins}
+}
+
+// Start bootstraps the cluster if the configuration asks for it and the directory is new, and starts Raft.
+func (r *Replica) Start(traffic raft.Transport) error {
+	full, ok := traffic.(fullTransport)
+	if !ok {
+		return fmt.Errorf("starting Raft: %T lacks RequestPreVote or Close", traffic)
+	}
+	log := r.guardedLog()
+	if r.cfg.Bootstrap {
+		if err := bootstrap(r.cfg, r.dir.Identity().Begun, log, r.snapshots, traffic); err != nil {
+			return err
+		}
+	}
+	term, err := number(log, keyCurrentTerm)
+	if err == nil && term > 0 {
+		err = r.dir.Change(func(id *datadir.Identity) { id.Begun = true })
+	}
+	if err != nil {
+		return err
+	}
+	r.fsm.retention = &retention{log: log, limit: r.cfg.LogBytes, sync: r.snapshots.sync}
+	running, err := raft.NewRaft(r.cfg.Raft(), r.fsm, log, log, r.snapshots, patientTransport{boundedTransport{full}, r.node})
+	if err != nil {
+		return fmt.Errorf("starting Raft: %w", err)
+	}
+	r.node.running.Store(running)
+	return nil
+}
+
+// Close stops Raft, the readings and the files in this order, so that nothing is applied to a closed database. If hangUp is not nil, it
+// is called while Raft shuts down and must close the connections: Raft would otherwise wait for pending RPCs to time out.
+func (r *Replica) Close(hangUp func()) (err error) {
+	var down raft.Future
+	if running := r.node.Raft(); running != nil {
+		down = running.Shutdown()
+	}
+	if hangUp != nil {
+		hangUp()
+	}
+	if down != nil {
+		err = down.Error()
+	}
+	r.life.Disarm()
+	err = errors.Join(err, r.readings.Close())
+	if r.log != nil {
+		err = errors.Join(err, r.log.Close())
+	}
+	if r.store != nil {
+		r.snapshots.replace(nil)
+		err = errors.Join(err, r.store.Close())
+	}
+	return err
+}
+
+// Outdated returns a NotReady refusal if the national list requires a newer format version than this program reads. Such a node applies
+// that list, which all versions read alike, and nothing after it. It keeps the log and votes, and applies the rest after an upgrade.
+func Outdated(v *registry.View) error {
+	if version := v.UnreadFormat(); version != 0 {
+		return trust.Refuse(trust.NotReady, "national list %d requires format version %d, which this node does not read: install the version of hutong that the other provinces run",
+			v.National.Sequence, version)
+	}
+	return nil
+}
+
+// Announce wakes the goroutines that wait on Source.Changed.
+func (r *Replica) Announce() { r.readings.Announce() }
+
+// Life returns the node's supervisor.
+func (r *Replica) Life() *Supervisor { return r.life }
+
+// Node returns the handle of Raft.
+func (r *Replica) Node() *Node { return r.node }
+
+// Calls returns the endpoint for calls to and from other members.
+func (r *Replica) Calls() *transport.Endpoint { return r.calls }
+
+// Source returns the readings of the applied state.
+func (r *Replica) Source() *state.Source { return r.source }
+
+// Agreement returns the comparison of this state with those of the other members. The caller runs it.
+func (r *Replica) Agreement() *Agreement { return r.agreement }
+
+// Maker returns the builder of log generations. The caller runs it.
+func (r *Replica) Maker() *maker { return r.maker }
+
+// Store returns the database of the state.
+func (r *Replica) Store() *store.Store { return r.store }
+
+// Log returns the Raft log.
+func (r *Replica) Log() *Log { return r.log }
+
+// Snapshots returns Raft's snapshot store.
+func (r *Replica) Snapshots() *Snapshots { return r.snapshots }
+
+// FSM returns Raft's state machine.
+func (r *Replica) FSM() *FSM { return r.fsm }
+
+// CaughtUp records that this node has reached the cluster's commit index; see state.Publisher.CaughtUp.
+func (r *Replica) CaughtUp() { r.readings.CaughtUp() }

@@ -1,0 +1,75 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hutong-project/hutong/trust"
+)
+
+// RemedyNoTLS tells the operator what a cluster on several machines needs.
+const RemedyNoTLS = "give the node a certificate in cluster.tls (`hutong province init` and `hutong province nodes` create it)"
+
+// A Member is a node of the cluster as the configuration names it.
+type Member struct {
+	ID      string // never reused, not even by the same node after it lost its data
+	Address string // host:port of its Raft port
+	Joined  bool   // it joined the running cluster and is not part of the bootstrap
+}
+
+// Server returns m as a voter.
+func (m Member) Server() raft.Server {
+	return raft.Server{ID: raft.ServerID(m.ID), Address: raft.ServerAddress(m.Address)}
+}
+
+// Servers returns the configured members.
+func (c Config) Servers() (all []raft.Server) {
+	for _, m := range c.Members {
+		all = append(all, m.Server())
+	}
+	return all
+}
+
+// Founders returns the configured members that bootstrap a new cluster.
+func (c Config) Founders() []raft.Server {
+	c.Members = slices.DeleteFunc(slices.Clone(c.Members), func(m Member) bool { return m.Joined })
+	return c.Servers()
+}
+
+// Address returns the configured address of a member, or "".
+func (c Config) Address(id string) string {
+	s, _ := Find(c.Servers(), id)
+	return string(s.Address)
+}
+
+// Find returns the server with the given id, or an UnknownMember refusal.
+func Find(servers []raft.Server, id string) (raft.Server, error) {
+	for _, s := range servers {
+		if string(s.ID) == id {
+			return s, nil
+		}
+	}
+	return raft.Server{}, trust.Refuse(trust.UnknownMember, "the cluster has no node %.100q", id)
+}
+
+// IDs returns the ids of servers.
+func IDs(servers []raft.Server) (ids []string) {
+	for _, s := range servers {
+		ids = append(ids, string(s.ID))
+	}
+	return ids
+}
+
+// Voters returns the ids of the voters among servers.
+func Voters(servers []raft.Server) []string {
+	return IDs(slices.DeleteFunc(slices.Clone(servers), func(s raft.Server) bool { return s.Suffrage != raft.Voter }))
+}
+
+// Without returns a copy of ids that lacks the omitted ones.
+func Without(ids []string, omit ...string) []string {
+	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return slices.Contains(omit, id) })
+}
+
+// Majority returns the smallest number of voters that is more than half.
+func Majority(voters []string) int { return len(voters)/2 + 1 }

@@ -1,0 +1,30 @@
+package replica
+
+import (
+	"fmt"
+	"io"
+	"syscall"
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus/storage/disk"
+)
+
+// TestStopFor: each reason to stop has an exit code and a remedy of its own.
+func TestStopFor(t *testing.T) {
+	for _, test := range []struct {
+		err    error
+		code   int
+		remedy string
+	}{
+		{syscall.EIO, ExitStorage, RemedyStorage},
+		{syscall.ENOSPC, ExitDiskFull, RemedyFull},
+		{disk.ErrHung, ExitDiskHung, RemedyHung},
+		{disk.Damaged("log.db", io.ErrUnexpectedEOF), ExitState, RemedyDamaged},
+		{syscall.EMFILE, ExitNoFiles, RemedyNoFiles},
+		{disk.Damaged("log.db", syscall.ENFILE), ExitNoFiles, RemedyNoFiles},
+	} {
+		if got := stopFor(fmt.Errorf("opening: %w", test.err)); got.Code != test.code || got.Remedy != test.remedy {
+			t.Errorf("stopFor(%v) = %d, %q, want %d, %q", test.err, got.Code, got.Remedy, test.code, test.remedy)
+		}
+	}
+}

@@ -1,0 +1,209 @@
+package consensus
+
+import (
+	"cmp"
+	"os"
+	"strings"
+	"time"
+
+	autopilot "github.com/hashicorp/raft-autopilot"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hutong-project/hutong/consensus/internal/backlog"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
+	"github.com/hutong-project/hutong/consensus/storage/raftlog"
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/trust/registry"
+)
+
+// metrics lists the metrics of the registry; docs/reference/metrics.md describes them. Names that end in _total are counters.
+var metrics = []struct{ name, label, help string }{
+	{"raft_leader", "", "1 while this node leads its cluster."},
+	{"raft_term", "", "Raft's term."},
+	{"raft_last_index", "", "The last entry in this node's Raft log."},
+	{"raft_commit_index", "", "The last entry that this node knows to be committed."},
+	{"raft_applied_index", "", "The last entry that this node has applied."},
+	{"raft_last_contact_seconds", "", "Time since the last contact with the leader; 0 on the leader."},
+	{"raft_snapshot_age_seconds", "", "Time since a snapshot made the state durable."},
+	{"snapshot_received_bytes", "", "Received bytes of the incoming snapshot; 0 if there is none."},
+	{"snapshot_expected_bytes", "", "Size of the incoming snapshot; 0 if there is none."},
+	{"snapshots_installed_total", "", "Snapshots that replaced this node's state since the start."},
+	{"raft_log_file_bytes", "", "Size of the Raft log file, which never shrinks by itself."},
+	{"raft_log_free_bytes", "", "Free bytes in the Raft log file."},
+	{"cluster_healthy", "", "On the leader: 1 while all nodes of the cluster are healthy."},
+	{"cluster_failure_tolerance", "", "On the leader: healthy voters that can fail without loss of the majority."},
+	{"cluster_node_healthy", "node", "On the leader: 1 while the node is healthy."},
+	{"cluster_split", "", "1 while the nodes of the cluster disagree and no majority of them agrees."},
+	{"writes_in_flight", "", "Writes that wait for Raft on this node."},
+	{"backlog_bytes", "", "Accepted status changes that the other provinces have not confirmed."},
+	{"backlog_limit_bytes", "", "Backlog at which further writes wait; 0 without other provinces."},
+	{"backlog_age_seconds", "", "Age of the oldest write in the backlog."},
+	{"backlog_drain_seconds", "", "Estimated time until the backlog and the waiting writes are confirmed."},
+	{"backlog_waiting_writes", "", "Writes that wait before the status log."},
+	{"backlog_refused_total", "", "Writes that were answered with busy because of the backlog."},
+	{"state_disk_bytes", "", "Size of the state's database."},
+	{"state_l0_files", "", "Files of the state's database that were flushed and not compacted."},
+	{"state_compaction_debt_bytes", "", "Bytes that compactions still have to rewrite."},
+	{"state_background_errors_total", "", "Failed flushes and compactions of the state."},
+	{"state_slow_disk_total", "", "Operations on the state's files that took more than five seconds."},
+	{"state_write_stalls_total", "", "Times that writes of the state waited for flushes or compactions."},
+	{"state_write_stalled", "", "1 while writes of the state are stalled."},
+	{"disk_canary_seconds", "", "Duration of the last or the pending synced test write."},
+	{"disk_free_bytes", "", "Free space on the disk of the data directory."},
+	{"disk_reserve_bytes", "", "Bytes in reserve for a full disk."},
+	{"audit_signatures_total", "", "Stored signatures that were verified again since the start."},
+	{"audit_passes_total", "", "Complete audits since the start."},
+	{"national_forks", "", "Stored proofs that the national list has forked."},
+	{"national_contested", "", "1 while the keys that signed a fork can still sign national lists."},
+	{"head_age_seconds", "province", "Age of the province's head."},
+	{"head_sequence", "province", "Number of the province's head in its session."},
+	{"list_number", "province", "Number of the province's trust list."},
+	{"anchors", "province", "Accepted anchors of the province's trust list."},
+	{"anchors_refused", "province", "Rejected anchors of the province's trust list."},
+	{"log_size", "province", "Leaves of the province's status log."},
+	{"log_diverged", "province", "1 while the local log differs from the one that the national list names."},
+	{"list_shrunk", "province", "1 while the trust list lacks entries of an earlier one."},
+	{"log_dropped_share", "province", "Share of the leaves that the last compaction of the log dropped."},
+	{"log_not_counting", "province", "Leaves of the province's status log that have no effect."},
+	{"equivocation", "province", "1 while the province has contradicted itself in its session."},
+}
+
+type collector struct {
+	watcher *watcher
+	cluster func() *autopilot.State
+	backlog *backlog.Gate
+	descs   map[string]*prometheus.Desc
+}
+
+// Collector returns the metrics, which are sampled at each scrape. cluster returns autopilot's state, or nil on a follower.
+func (w *watcher) Collector(cluster func() *autopilot.State, gate *backlog.Gate) prometheus.Collector {
+	c := collector{w, cluster, gate, map[string]*prometheus.Desc{}}
+	for _, m := range metrics {
+		c.descs[m.name] = prometheus.NewDesc("hutong_"+m.name, m.help, strings.Fields(m.label), nil)
+	}
+	return c
+}
+
+// Describe implements prometheus.Collector.
+func (c collector) Describe(out chan<- *prometheus.Desc) {
+	for _, d := range c.descs {
+		out <- d
+	}
+}
+
+type emitFunc func(name string, value float64, labels ...string)
+
+// Collect implements prometheus.Collector.
+func (c collector) Collect(out chan<- prometheus.Metric) {
+	emit := func(name string, value float64, labels ...string) {
+		kind := prometheus.GaugeValue
+		if strings.HasSuffix(name, "_total") {
+			kind = prometheus.CounterValue
+		}
+		out <- prometheus.MustNewConstMetric(c.descs[name], kind, value, labels...)
+	}
+	w := c.watcher
+	w.collectRaft(emit)
+	w.collectDisk(emit)
+	collectBacklog(emit, c.backlog.Status())
+	view := w.core.Source().View()
+	emit("national_forks", float64(len(view.Forks)))
+	emit("national_contested", bit(view.Contested))
+	for _, p := range view.Provinces {
+		collectProvince(emit, p, w.cfg.Clock())
+	}
+	if s := c.cluster(); s != nil {
+		emit("cluster_healthy", bit(s.Healthy))
+		emit("cluster_failure_tolerance", float64(s.FailureTolerance))
+		for id, server := range s.Servers {
+			emit("cluster_node_healthy", bit(server.Health.Healthy), string(id))
+		}
+	}
+}
+
+func bit(b bool) float64 {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+func (w *watcher) collectRaft(emit emitFunc) {
+	node := w.core.Node()
+	emit("raft_leader", bit(node.Leads()))
+	emit("raft_term", float64(node.Raft().CurrentTerm()))
+	emit("raft_last_index", float64(node.Raft().LastIndex()))
+	emit("raft_commit_index", float64(node.Raft().CommitIndex()))
+	emit("raft_applied_index", float64(w.core.Source().View().Applied))
+	if last := node.Raft().LastContact(); node.Leads() {
+		emit("raft_last_contact_seconds", 0)
+	} else if !last.IsZero() {
+		emit("raft_last_contact_seconds", time.Since(last).Seconds())
+	}
+	installed, synced := w.core.Snapshots().Stats()
+	if synced != nil {
+		emit("raft_snapshot_age_seconds", w.cfg.Clock().Sub(*synced).Seconds())
+	}
+	incoming := cmp.Or(w.core.Snapshots().Installing(), &replica.Installing{})
+	emit("snapshot_received_bytes", float64(incoming.Received))
+	emit("snapshot_expected_bytes", float64(incoming.Expected))
+	emit("snapshots_installed_total", float64(installed))
+	emit("writes_in_flight", float64(node.InFlight()))
+	emit("cluster_split", bit(w.core.Agreement().Split() != ""))
+	if file, ok := w.core.Log().LogStore.(*raftlog.Log); ok {
+		emit("raft_log_free_bytes", float64(file.Free()))
+		if info, err := os.Stat(replica.LogFile(w.cfg.Dir)); err == nil {
+			emit("raft_log_file_bytes", float64(info.Size()))
+		}
+	}
+}
+
+func (w *watcher) collectDisk(emit emitFunc) {
+	s, size := w.Status(), w.core.Store().Size()
+	emit("state_disk_bytes", float64(size.DiskBytes))
+	emit("state_l0_files", float64(size.L0Files))
+	emit("state_compaction_debt_bytes", float64(size.CompactionDebt))
+	emit("state_background_errors_total", float64(s.Trouble.BackgroundErrors))
+	emit("state_slow_disk_total", float64(s.Trouble.SlowDisk))
+	emit("state_write_stalls_total", float64(s.Trouble.Stalls))
+	emit("state_write_stalled", bit(s.Trouble.Stalled))
+	emit("disk_canary_seconds", s.Canary.Seconds())
+	emit("disk_reserve_bytes", float64(s.Reserve))
+	emit("audit_signatures_total", float64(w.Auditor().Signatures()))
+	emit("audit_passes_total", float64(w.Auditor().Passes()))
+	if w.cfg.FS == nil {
+		if usage, err := store.Disk.GetDiskUsage(w.cfg.Dir); err == nil {
+			emit("disk_free_bytes", float64(usage.AvailBytes))
+		}
+	}
+}
+
+func collectBacklog(emit emitFunc, s backlog.Status) {
+	emit("backlog_bytes", float64(s.Bytes))
+	emit("backlog_limit_bytes", float64(s.Limit))
+	emit("backlog_age_seconds", s.Age.Seconds())
+	emit("backlog_drain_seconds", s.Drain.Seconds())
+	emit("backlog_waiting_writes", float64(s.Waiting))
+	emit("backlog_refused_total", float64(s.Refused))
+}
+
+func collectProvince(emit emitFunc, p *registry.Province, now time.Time) {
+	code := string(p.Code)
+	if p.Head != nil {
+		emit("head_age_seconds", max(0, now.Sub(p.Head.Issued.Std()).Seconds()), code)
+		emit("head_sequence", float64(p.Head.Sequence), code)
+	}
+	if p.List != nil {
+		emit("list_number", float64(p.List.Number), code)
+		emit("anchors", float64(p.List.Counting), code)
+		emit("anchors_refused", float64(p.List.Refused), code)
+	}
+	emit("log_size", float64(p.Log.Size), code)
+	if p.Compaction != nil {
+		emit("log_dropped_share", p.Compaction.Share(), code)
+	}
+	emit("log_not_counting", float64(len(p.NotCounting)), code)
+	emit("equivocation", bit(p.Equivocation != nil), code)
+	emit("log_diverged", bit(p.Diverged), code)
+	emit("list_shrunk", bit(p.Shrunk != ""), code)
+}

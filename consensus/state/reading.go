@@ -1,0 +1,188 @@
+package state
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/evidence"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A snapshot is the reference-counted state that readings share. The source keeps a reference to the newest one.
+type snapshot struct {
+	applied   *registry.View
+	view      *registry.View // derived from applied; see NewSource. Guarded by Source.mu
+	published *registry.View // like view
+	store     *store.View
+	users     atomic.Int64
+
+	// Cache of events about certificates and CRLs. Verdicts look up the same few again and again, and rarely find an event.
+	mu           sync.RWMutex
+	certificates map[certificate][]statuslog.Entry
+
+	lists *statusLists // shared by all snapshots
+}
+
+func newSnapshot(applied *registry.View, v *store.View, lists *statusLists) *snapshot {
+	m := &snapshot{applied: applied, view: applied, published: applied, store: v, certificates: map[certificate][]statuslog.Entry{}, lists: lists}
+	m.users.Store(1)
+	return m
+}
+
+type certificate struct {
+	province  trust.Province
+	authority string         // empty: all authorities
+	kind      statuslog.Kind // certificate or crl
+	subject   trust.Subject
+}
+
+// maxCertificates bounds the cache of a snapshot.
+const maxCertificates = 4096
+
+func (m *snapshot) release() error {
+	if m.users.Add(-1) > 0 {
+		return nil
+	}
+	return m.store.Close()
+}
+
+// A Reading is a snapshot of the registry. It is safe for concurrent use. Keep it for one request; after Close, methods return
+// ErrClosed.
+type Reading struct {
+	View *registry.View
+
+	published *registry.View
+	snapshot  *snapshot // nil after the source was closed
+	closed    atomic.Bool
+}
+
+var _ registry.StatusReader = (*Reading)(nil)
+
+// ReadingOf returns a reading without a source, for tests. Close closes v.
+func ReadingOf(view *registry.View, v *store.View) *Reading {
+	return &Reading{View: view, published: view, snapshot: newSnapshot(view, v, new(statusLists))}
+}
+
+// Published returns the View that other provinces may see. For local provinces it has the last head whose payload a majority of the
+// voters has confirmed, so a split cluster never contradicts itself.
+func (d *Reading) Published() *registry.View {
+	if d.published == nil {
+		return d.View
+	}
+	return d.published
+}
+
+// Close releases the snapshot. It is idempotent.
+func (d *Reading) Close() error {
+	if d.snapshot == nil || d.closed.Swap(true) {
+		return nil
+	}
+	return d.snapshot.release()
+}
+
+// Log opens a province's status log; see registry.View.Log. Reading it fails once ctx is done.
+func (d *Reading) Log(ctx context.Context, p trust.Province, now trust.Time) (registry.Log, error) {
+	return d.View.Log(d, p, now, budget.New(maxWork, ctx.Done()))
+}
+
+// maxWork lets a request read a full history for each event of a batch, several times.
+const maxWork = 10 * budget.Second
+
+// Events implements registry.StatusReader. The caller must not modify the entries.
+func (d *Reading) Events(p trust.Province, authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
+	province := d.View.Provinces[p]
+	if province == nil {
+		return nil, nil
+	}
+	v, err := d.Database()
+	if err != nil {
+		return nil, err
+	}
+	if kind == statuslog.KindCertificate || kind == statuslog.KindCRL {
+		return d.snapshot.certificateEvents(v, province, authority, kind, s)
+	}
+	return Events(v, province, authority, kind, s)
+}
+
+// Subjects calls f for each subject of a kind in p's log, with its events in log order, until f returns an error. f must not retain
+// entries. Subjects ascend, starting at from.
+func (d *Reading) Subjects(p trust.Province, kind statuslog.Kind, from trust.Subject, f func(s trust.Subject, entries []statuslog.Entry) error) error {
+	province := d.View.Provinces[p]
+	if province == nil {
+		return nil
+	}
+	return Subjects(d.Store(), province, kind, from, f)
+}
+
+func (m *snapshot) certificateEvents(v *store.View, p *registry.Province, authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
+	c := certificate{province: p.Code, authority: authority, kind: kind, subject: subject}
+	m.mu.RLock()
+	entries, known := m.certificates[c]
+	m.mu.RUnlock()
+	if known {
+		return entries, nil
+	}
+	entries, err := Events(v, p, authority, kind, subject)
+	if err != nil {
+		return nil, err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(m.certificates) < maxCertificates {
+		m.certificates[c] = entries
+	}
+	return entries, nil
+}
+
+// Database returns the reading's view of the database.
+func (d *Reading) Database() (*store.View, error) {
+	if d.snapshot == nil || d.closed.Load() {
+		return nil, ErrClosed
+	}
+	return d.snapshot.store, nil
+}
+
+// Store is Database for callers that only load and scan. After Close, each read fails with ErrClosed.
+func (d *Reading) Store() store.Reader {
+	if v, err := d.Database(); err == nil {
+		return v
+	}
+	return closedStore{}
+}
+
+type closedStore struct{}
+
+func (closedStore) Load([]byte) ([]byte, error)                             { return nil, ErrClosed }
+func (closedStore) Peek([]byte, func([]byte) error) error                   { return ErrClosed }
+func (closedStore) Scan(_, _ []byte, _ func(key, value []byte) error) error { return ErrClosed }
+
+// Evidence returns all stored proofs of equivocation: the first one per province and session, and the forks of the national list.
+func (d *Reading) Evidence() (*evidence.File, error) {
+	f := &evidence.File{Version: evidence.FormatVersion, Proofs: []evidence.Proof{}}
+	v, err := d.Database()
+	if err != nil {
+		return nil, err
+	}
+	for _, fork := range d.View.Forks {
+		proof, err := ForkProof(v, fork)
+		if err != nil {
+			return nil, err
+		}
+		f.Proofs = append(f.Proofs, proof)
+	}
+	for _, code := range d.View.Codes() {
+		proofs, err := Proofs(v, code)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range proofs {
+			f.Proofs = append(f.Proofs, e.Proof())
+		}
+	}
+	return f, nil
+}

@@ -1,0 +1,183 @@
+package state
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/status/tokenstatus"
+)
+
+// A Source provides the readings of one node. Its other read methods use the newest reading. It is safe for concurrent use.
+type Source struct {
+	own  trust.Province
+	show func(applied *registry.View) (own, published *registry.View)
+
+	mu      sync.Mutex
+	newest  *snapshot     // nil before the first Publish and after Close
+	changed chan struct{} // closed and replaced with each change
+	why     error         // the argument of Publisher.End
+
+	caughtUp atomic.Bool // written under mu
+
+	ended chan struct{} // closed by Publisher.End
+	lists statusLists
+}
+
+// NewSource returns an empty source and its writer. show derives two views from the applied state: one for this node's verdicts and one for
+// other provinces. It must be fast and must not call the source.
+func NewSource(own trust.Province, show func(applied *registry.View) (own, published *registry.View)) (*Source, *Publisher) {
+	s := &Source{own: own, show: show, changed: make(chan struct{}), ended: make(chan struct{})}
+	return s, &Publisher{s}
+}
+
+// Reading returns the newest snapshot, without disk access. After Publisher.Close its View is empty and its methods return
+// ErrClosed.
+func (s *Source) Reading() *Reading {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.newest == nil {
+		return &Reading{View: registry.New(registry.View{Own: s.own})}
+	}
+	s.newest.users.Add(1)
+	return &Reading{View: s.newest.view, published: s.newest.published, snapshot: s.newest}
+}
+
+// View returns the View of the latest reading.
+func (s *Source) View() *registry.View {
+	d := s.Reading()
+	defer d.Close()
+	return d.View
+}
+
+// CaughtUp reports whether this node has reached the cluster's commit index at some time since it started. Until then it may show an
+// older state than before its restart, because Raft replays the last entries only once a leader confirms them.
+func (s *Source) CaughtUp() bool { return s.caughtUp.Load() }
+
+// derive sets the views of the newest snapshot. The caller holds mu.
+func (s *Source) derive() {
+	v := s.newest.applied
+	if !s.CaughtUp() {
+		v = new(*v)
+		v.CatchingUp = true
+	}
+	s.newest.view, s.newest.published = s.show(v)
+}
+
+// Changed returns a channel that is closed at the next change of state or leadership. Call it before Reading, so that no change is
+// missed.
+func (s *Source) Changed() <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.changed
+}
+
+// WaitApplied waits until this node has applied the entry at index, for read-your-writes. It returns ErrBusy if ctx ends first.
+func (s *Source) WaitApplied(ctx context.Context, index uint64) error {
+	err := s.Wait(ctx, func(v *registry.View) bool { return v.Applied >= index })
+	if err != nil && ctx.Err() != nil {
+		return fmt.Errorf("%w: this node has not applied entry %d yet", ErrBusy, index)
+	}
+	return err
+}
+
+// Wait waits until done returns true for the newest view. It fails with the error of ctx or of Publisher.End.
+func (s *Source) Wait(ctx context.Context, done func(*registry.View) bool) error {
+	for {
+		changed := s.Changed()
+		d := s.Reading()
+		d.Close()
+		if done(d.View) {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-s.ended:
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			return s.why
+		}
+	}
+}
+
+// NationalChain returns the envelopes of the national lists from a sequence on, up to maxBytes. The first one may exceed the limit.
+func (s *Source) NationalChain(from uint64, maxBytes int) ([][]byte, error) {
+	d := s.Reading()
+	defer d.Close()
+	return NationalChain(d.Store(), from, maxBytes)
+}
+
+// Rival returns the envelope of the rival of a fork of the national list, or nil if it is not stored.
+func (s *Source) Rival(digest trust.Digest) ([]byte, error) {
+	d := s.Reading()
+	defer d.Close()
+	return d.Store().Load(store.RivalKey(digest))
+}
+
+// ListRaw returns the envelope of a current or earlier trust list, or nil if it is not stored.
+func (s *Source) ListRaw(p trust.Province, digest trust.Digest) ([]byte, error) {
+	d := s.Reading()
+	defer d.Close()
+	return ListRaw(d.Store(), p, digest)
+}
+
+// Leaves returns the adopted leaves at [from, to), up to maxBytes. The first one may exceed the limit. Only the current generation has
+// leaves.
+func (s *Source) Leaves(p trust.Province, generation, from, to uint64, maxBytes int) ([][]byte, error) {
+	d := s.Reading()
+	defer d.Close()
+	v, err := d.Database()
+	if err != nil {
+		return nil, err
+	}
+	province := d.View.Provinces[p]
+	if province == nil || province.Log.Generation != generation {
+		return nil, nil
+	}
+	return Leaves(v, p, generation, from, min(to, province.Log.Size), maxBytes)
+}
+
+// Subtree returns the subtree of p's log that starts at index·2^level, with its path in the tree of the first size leaves. It lowers
+// the level to fit maxBytes. The result is nil for another generation, or for a size beyond the adopted log.
+func (s *Source) Subtree(p trust.Province, generation, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error) {
+	d := s.Reading()
+	defer d.Close()
+	v, err := d.Database()
+	if err != nil {
+		return nil, err
+	}
+	province := d.View.Provinces[p]
+	if province == nil || province.Log.Generation != generation || province.Log.Size < size {
+		return nil, nil
+	}
+	return Subtree(v, p, generation, size, level, index, maxBytes)
+}
+
+// Compaction returns the signed statement that started a generation of p's log, or nil. All adopted statements are kept.
+func (s *Source) Compaction(p trust.Province, generation uint64) ([]byte, error) {
+	d := s.Reading()
+	defer d.Close()
+	return d.Store().Load(store.CompactionKey(p, generation))
+}
+
+// StatusListRaw returns the stored, signed copy of a province's status list and its SM3, or nil.
+func (s *Source) StatusListRaw(p trust.Province, address string) (raw []byte, digest trust.Digest, err error) {
+	d := s.Reading()
+	defer d.Close()
+	held, err := StatusListAt(d.Store(), p, address)
+	return held.Raw, held.Digest, err
+}
+
+// StatusList is like Reading.StatusList and also returns the SM3 of the stored copy, even if that copy is no longer valid.
+func (s *Source) StatusList(p trust.Province, address string) (*tokenstatus.List, trust.Digest, error) {
+	d := s.Reading()
+	defer d.Close()
+	return d.statusList(p, address)
+}

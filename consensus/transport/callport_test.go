@@ -1,0 +1,243 @@
+package transport
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hutong-project/hutong/trust"
+)
+
+// word is the payload of the test calls.
+type word struct {
+	_    struct{} `cbor:",toarray"`
+	Text string
+}
+
+// callers are two call ports in a bubble: n1 calls n2 over connections in memory.
+type callers struct {
+	table        Table
+	caller, port *CallPort
+	dialled      atomic.Int32
+	down         atomic.Bool
+}
+
+func newCallers(t *testing.T, answer func(ctx context.Context, from string, q word) (word, error)) *callers {
+	c := &callers{}
+	log := slog.New(slog.DiscardHandler)
+	Handle(&c.table, "say", answer)
+	Handle(&c.table, "other", answer)
+	c.port = OpenCalls(&c.table, nil, log)
+	c.caller = OpenCalls(&c.table, func(id string, _ time.Duration) (net.Conn, error) {
+		if id != "n2" || c.down.Load() {
+			return nil, errors.New("nobody is there")
+		}
+		c.dialled.Add(1)
+		near, far := net.Pipe()
+		go c.port.ServeConn(far, "n1")
+		return near, nil
+	}, log)
+	t.Cleanup(func() {
+		c.caller.Close(time.Second)
+		c.port.Close(time.Second)
+	})
+	return c
+}
+
+func (c *callers) say(ctx context.Context, text string) (string, error) {
+	a, err := Ask[word](ctx, c.caller, "n2", "say", word{Text: text})
+	return a.Text, err
+}
+
+// The caller can distinguish a response, a refusal with its code, a call without effect, and an unknown outcome.
+func TestCallOutcomes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCallers(t, func(_ context.Context, from string, q word) (word, error) {
+			switch q.Text {
+			case "refuse":
+				return word{}, trust.Refuse(trust.KeyReused, "as asked for 拒绝")
+			case "fail":
+				return word{}, errors.New("no luck")
+			case "long":
+				return word{Text: strings.Repeat("x", maxResponse)}, nil
+			}
+			return word{Text: from + " said " + q.Text}, nil
+		})
+		large := strings.Repeat("y", maxResponse-100)
+		for _, said := range []string{"hello", "", large} {
+			if got, err := c.say(t.Context(), said); err != nil || got != "n1 said "+said {
+				t.Errorf("say(%.20q) = %.40q, %v, want it answered", said, got, err)
+			}
+		}
+		_, err := c.say(t.Context(), "refuse")
+		if refusal, _ := trust.AsRefusal(err); refusal == nil || *refusal != (trust.Refusal{Code: trust.KeyReused, Detail: "as asked for 拒绝"}) {
+			t.Errorf("say(refuse) = %v, want the refusal itself", err)
+		}
+		for said, says := range map[string]string{"fail": "no luck", "long": "bytes"} {
+			_, err := c.say(t.Context(), said)
+			if _, refused := trust.AsRefusal(err); err == nil || refused || errors.Is(err, ErrNotReached) || !strings.Contains(err.Error(), says) {
+				t.Errorf("say(%s) = %v, want an error with %q whose effect is not known", said, err, says)
+			}
+		}
+		if n := c.dialled.Load(); n != 1 {
+			t.Errorf("%d connections for calls in turn, want 1", n)
+		}
+		if _, err := c.say(t.Context(), strings.Repeat("z", maxRequest)); codeOf(err) != trust.TooLarge {
+			t.Errorf("say(more than the largest request) = %v, want %s", err, trust.TooLarge)
+		}
+		if _, err := Ask[word](t.Context(), c.caller, "n7", "say", word{}); !errors.Is(err, ErrNotReached) {
+			t.Errorf("calling a node that is not there = %v, want ErrNotReached", err)
+		}
+		if _, err := c.table.Serve(t.Context(), "n1", "unknown", nil); codeOf(err) != trust.Malformed {
+			t.Errorf("Answer(a kind that there is not) = %v, want %s", err, trust.Malformed)
+		}
+		if _, err := c.table.Serve(t.Context(), "n1", "say", []byte{0x81}); codeOf(err) != trust.Malformed {
+			t.Errorf("Answer(half a request) = %v, want %s", err, trust.Malformed)
+		}
+	})
+}
+
+// Cancellation reaches the handler, and a call to a hung member times out.
+func TestCallEndsWithItsCaller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ended := make(chan time.Time, 2)
+		c := newCallers(t, func(ctx context.Context, _ string, _ word) (word, error) {
+			<-ctx.Done()
+			ended <- time.Now()
+			return word{}, ctx.Err()
+		})
+		start := time.Now()
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+		defer cancel()
+		if _, err := c.say(ctx, "wait"); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("say() = %v, want the caller's deadline", err)
+		}
+		if worked := (<-ended).Sub(start); worked != 3*time.Second {
+			t.Errorf("the other node worked for %s, want 3s", worked)
+		}
+		start = time.Now()
+		if _, err := c.say(t.Context(), "wait"); err == nil || time.Since(start) != callTimeout {
+			t.Errorf("say() without a deadline = %v after %s, want an error after %s", err, time.Since(start), callTimeout)
+		}
+		<-ended
+	})
+}
+
+// Blocked calls occupy only the connections of their kind.
+func TestCallsOfOneKindHoldUpNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		release := make(chan struct{})
+		var most, now atomic.Int32
+		c := newCallers(t, func(_ context.Context, _ string, q word) (word, error) {
+			if q.Text == "wait" {
+				most.Store(max(most.Load(), now.Add(1)))
+				<-release
+				now.Add(-1)
+			}
+			return q, nil
+		})
+		var waiting sync.WaitGroup
+		for range 3 * MaxConnsPerKind {
+			waiting.Go(func() {
+				if _, err := c.say(t.Context(), "wait"); err != nil {
+					t.Errorf("say(wait) = %v", err)
+				}
+			})
+		}
+		synctest.Wait()
+		if a, err := Ask[word](t.Context(), c.caller, "n2", "other", word{Text: "x"}); err != nil || a.Text != "x" {
+			t.Errorf("a call of another kind = %q, %v, want its answer", a.Text, err)
+		}
+		close(release)
+		waiting.Wait()
+		if most.Load() != MaxConnsPerKind {
+			t.Errorf("%d calls at a time, want %d", most.Load(), MaxConnsPerKind)
+		}
+		time.Sleep(idleTimeout + time.Second)
+		c.port.mu.Lock()
+		defer c.port.mu.Unlock()
+		if !c.port.quotas["n1"].conns.TryAcquire(maxCallerConns) {
+			t.Error("connections are open after a minute without a call, want none")
+		}
+	})
+}
+
+// A member can take up a bounded part of this node's memory and connections, whatever it sends.
+func TestHostileCallerIsBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCallers(t, func(_ context.Context, _ string, q word) (word, error) { return q, nil })
+		var open []net.Conn
+		dial := func() (net.Conn, error) {
+			near, far := net.Pipe()
+			open = append(open, near)
+			return near, c.port.ServeConn(far, "n3")
+		}
+		head := "POST /say HTTP/1.1\r\nHost: x\r\nContent-Length: "
+		for _, test := range []struct{ name, sent, want string }{
+			{"a length above the limit", head + "99999999999\r\n\r\n", "422"},
+			{"no length", "POST /say HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n1\r\n", "422"},
+			{"a kind that there is not", "POST /drop HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n", "422"},
+			{"no HTTP", "\x00\x01\x02\r\n\r\n", "400"},
+			{"a long head", "POST /" + strings.Repeat("a", 20<<10) + " HTTP/1.1\r\n\r\n", "431"},
+			{"half a request", head + "7\r\n\r\nabc", "500"},
+		} {
+			conn, err := dial()
+			if err != nil {
+				t.Fatal(err)
+			}
+			go conn.Write([]byte(test.sent))
+			answer := make([]byte, 64)
+			n, _ := conn.Read(answer)
+			if !bytes.HasPrefix(answer[:n], []byte("HTTP/1.1 "+test.want)) {
+				t.Errorf("%s: answer %q, want status %s", test.name, answer[:n], test.want)
+			}
+			conn.Close()
+		}
+		synctest.Wait()
+		for range maxCallerConns {
+			if _, err := dial(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if _, err := dial(); err == nil {
+			t.Errorf("connection %d of one member was taken, want at most %d", maxCallerConns+1, maxCallerConns)
+		}
+		if _, err := c.say(t.Context(), "x"); err != nil {
+			t.Errorf("another member's call = %v, want its answer", err)
+		}
+		for _, conn := range open {
+			conn.Close()
+		}
+	})
+}
+
+// codeOf returns the code of a refusal, "error" for another error, and nothing for nil.
+func codeOf(err error) trust.RefusalCode {
+	if err == nil {
+		return ""
+	}
+	if r, ok := trust.AsRefusal(err); ok {
+		return r.Code
+	}
+	return "error"
+}
+
+func TestRemovedNodeIsNotServed(t *testing.T) {
+	var table Table
+	served, removed := 0, ""
+	Handle(&table, "count", func(context.Context, string, Nothing) (int, error) { served++; return served, nil })
+	table.Exclude(func(id string) bool { return id == removed })
+	for _, removed = range []string{"b", "a"} {
+		if _, err := table.Serve(t.Context(), "a", "count", []byte{0x80}); served != 1 || (err != nil) != (removed == "a") {
+			t.Errorf("after the removal of %s: Serve(a) = %v with %d calls served, want 1", removed, err, served)
+		}
+	}
+}
