@@ -35,7 +35,7 @@ func TestMemberHearsFromTheLeaderAtOnceAfterAShortAbsence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()
-		leader, absent := c.leader().core.Node(), c.follower()
+		leader, absent := c.leader().core, c.follower()
 		failed := make(chan raft.Observation, 1)
 		leader.Raft().RegisterObserver(raft.NewObserver(failed, false, func(o *raft.Observation) bool {
 			_, ok := o.Data.(raft.FailedHeartbeatObservation)
@@ -49,7 +49,7 @@ func TestMemberHearsFromTheLeaderAtOnceAfterAShortAbsence(t *testing.T) {
 			time.Sleep(time.Microsecond)
 			leader.Met(absent.id)
 			synctest.Wait()
-			if got := absent.core.Node().Raft().LastContact().Equal(time.Now()); got != want {
+			if got := absent.core.Raft().LastContact().Equal(time.Now()); got != want {
 				t.Errorf("Met() made the leader contact the member: %v, want %v", got, want)
 			}
 		}
@@ -65,8 +65,8 @@ func TestMeetingAMemberWhileLosingLeadership(t *testing.T) {
 		c.cut(leader)
 		time.Sleep(leader.cfg.HeartbeatTimeout / 4) // heartbeats have failed, but the lease still holds
 		start := time.Now()
-		leader.core.Node().Met(member.id)
-		if !leader.core.Node().Leads() || !time.Now().Equal(start) {
+		leader.core.Met(member.id)
+		if !leader.core.Leads() || !time.Now().Equal(start) {
 			t.Error("Met() returned only after the node had lost leadership")
 		}
 		time.Sleep(2 * leader.cfg.HeartbeatTimeout)
@@ -85,11 +85,11 @@ func TestTransfersToAnAbsentMemberDoNotStopWrites(t *testing.T) {
 		c.push(1, "before")
 		time.Sleep(time.Minute)
 		for range 4 {
-			if err := leader.core.Node().Transfer(t.Context(), absent.id); err == nil {
+			if err := leader.core.Transfer(t.Context(), absent.id); err == nil {
 				t.Fatal("Transfer() to an absent member succeeded")
 			}
 		}
-		c.eventually("the leader to accept writes", func() bool { return leader.core.Node().Barrier(t.Context()) == nil })
+		c.eventually("the leader to accept writes", func() bool { return leader.core.Barrier(t.Context()) == nil })
 		c.push(2, "after")
 	})
 }

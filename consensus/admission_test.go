@@ -15,7 +15,6 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/datadir"
 	"github.com/hutong-project/hutong/consensus/internal/members"
-	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -135,7 +134,7 @@ func (w *wired) wantStop(id string, code int) {
 	w.t.Helper()
 	select {
 	case err := <-w.ended[id]:
-		var stop *replica.StopError
+		var stop *StopError
 		if !errors.As(err, &stop) || stop.Code != code {
 			w.t.Errorf("%s ended with %v, want exit code %d", id, err, code)
 		}
@@ -208,16 +207,16 @@ func TestWipedFoundingNodeIsRefused(t *testing.T) {
 			w.stop("n3")
 			w.wipe("n3")
 			w.start("n3")
-			w.wantStop("n3", replica.ExitWiped)
+			w.wantStop("n3", ExitWiped)
 			w.start("n3") // a restart does not help
-			w.wantStop("n3", replica.ExitWiped)
+			w.wantStop("n3", ExitWiped)
 
 			w.stop("n2")
 			w.wipe("n3") // a single survivor cannot stop it, but does not accept it either
 			w.start("n3")
 			w.wantApart("n3", "n1 says")
 			w.start("n2")
-			w.wantStop("n3", replica.ExitWiped)
+			w.wantStop("n3", ExitWiped)
 			w.append(1, consensustest.Revoked("a"))
 		})
 	}
@@ -232,7 +231,7 @@ func TestWipedNodeAloneDoesNotParticipate(t *testing.T) {
 	w.stop("n2")
 	w.wipe("n2")
 	w.start("n2")
-	w.until("n2 stands for election", func() bool { return w.nodes["n2"].core.Node().Raft().State() == raft.Candidate })
+	w.until("n2 stands for election", func() bool { return w.nodes["n2"].core.Raft().State() == raft.Candidate })
 	if id, _, _ := w.nodes["n2"].Leader(); id != "" || identity(w.nodes["n2"]).Admitted {
 		t.Errorf("a wiped node that is alone has leader %q, want none", id)
 	}
@@ -267,7 +266,7 @@ func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.start("n4")
-	w.wantStop("n4", replica.ExitWiped)
+	w.wantStop("n4", ExitWiped)
 	w.wipe("n4")
 	if err := os.Rename(kept, w.configs["n4"].Dir); err != nil {
 		t.Fatal(err)
@@ -279,9 +278,9 @@ func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 		err := w.leader().Cluster().Remove(ctx, "n4", true)
 		return err == nil || strings.HasPrefix(err.Error(), "unknown-member") // the previous response was lost
 	})
-	w.wantStop("n4", replica.ExitRemoved)
+	w.wantStop("n4", ExitRemoved)
 	w.start("n4")
-	w.wantStop("n4", replica.ExitRemoved)
+	w.wantStop("n4", ExitRemoved)
 	w.append(1, consensustest.Revoked("a"))
 }
 
@@ -308,9 +307,9 @@ func TestCopiedDirectoryStops(t *testing.T) {
 	}
 	defer r.Close()
 	err = r.Run(w.ctx)
-	var stop *replica.StopError
-	if !errors.As(err, &stop) || stop.Code != replica.ExitTwin {
-		t.Errorf("the copy ended with %v, want exit code %d", err, replica.ExitTwin)
+	var stop *StopError
+	if !errors.As(err, &stop) || stop.Code != ExitTwin {
+		t.Errorf("the copy ended with %v, want exit code %d", err, ExitTwin)
 	}
 	w.until("n3 has a leader", func() bool { id, _, _ := w.nodes["n3"].Leader(); return id != "" })
 }
@@ -338,11 +337,11 @@ func TestTwinsAtOneAddressStop(t *testing.T) {
 	}
 	defer r.Close()
 	err = r.Run(w.ctx)
-	var stop *replica.StopError
-	if !errors.As(err, &stop) || stop.Code != replica.ExitTwin {
-		t.Errorf("the copy ended with %v, want exit code %d", err, replica.ExitTwin)
+	var stop *StopError
+	if !errors.As(err, &stop) || stop.Code != ExitTwin {
+		t.Errorf("the copy ended with %v, want exit code %d", err, ExitTwin)
 	}
-	w.wantStop("n3", replica.ExitTwin)
+	w.wantStop("n3", ExitTwin)
 	_ = r.Close() // like the end of its process; until then its Raft may still dial the others
 	w.append(1, consensustest.Revoked("a"))
 	w.start("n3") // a single new process is accepted

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/state/audit"
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
@@ -60,7 +59,7 @@ func TestAuditOfASoundState(t *testing.T) {
 			}
 			// a national list by two of its keys and of the chain's, four trust lists, three heads, the batches
 			const least = 7 + ownBatches + 1
-			if passes, signatures := m.watcher.Auditor().Passes(), m.watcher.Auditor().Signatures(); passes < 3 || signatures < least*passes {
+			if passes, signatures := m.watcher.auditor.Passes(), m.watcher.auditor.Signatures(); passes < 3 || signatures < least*passes {
 				t.Errorf("%s made %d passes over %d signatures, want 3 of at least %d", m.id, passes, signatures, least)
 			}
 		}
@@ -78,10 +77,10 @@ func TestAuditAcrossSessions(t *testing.T) {
 		if err := m.PublishList(t.Context(), next.Raw); err != nil {
 			t.Fatal(err)
 		}
-		passes := m.watcher.Auditor().Passes()
+		passes := m.watcher.auditor.Passes()
 		time.Sleep(5 * time.Minute)
-		if err := m.core.Life().Failure(); err != nil || m.watcher.Auditor().Passes() < passes+3 {
-			t.Errorf("after %d more passes the node stopped for %v, want 3 and no stop", m.watcher.Auditor().Passes()-passes, err)
+		if err := m.core.Life().Failure(); err != nil || m.watcher.auditor.Passes() < passes+3 {
+			t.Errorf("after %d more passes the node stopped for %v, want 3 and no stop", m.watcher.auditor.Passes()-passes, err)
 		}
 	})
 }
@@ -119,11 +118,11 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 				m := c.nodes[0]
 				flip(t, m, test.key(c, m), test.at)
 				c.eventually("the end of the node", func() bool { return m.core.Life().Failure() != nil })
-				var stop *replica.StopError
+				var stop *StopError
 				var fault *audit.Fault
 				err := m.core.Life().Failure()
-				if !errors.As(err, &stop) || stop.Code != replica.ExitState || !errors.As(err, &fault) {
-					t.Fatalf("the node stopped for %v, want a fault of the audit and exit code %d", err, replica.ExitState)
+				if !errors.As(err, &stop) || stop.Code != ExitState || !errors.As(err, &fault) {
+					t.Fatalf("the node stopped for %v, want a fault of the audit and exit code %d", err, ExitState)
 				}
 				if !strings.Contains(fault.Error(), test.want) {
 					t.Errorf("the fault is %q, want %q in it", fault, test.want)
@@ -187,12 +186,12 @@ func TestAuditResumesAfterARestart(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		c.eventually("some of the audit", func() bool { return m.watcher.Auditor().Signatures() > 250 })
+		c.eventually("some of the audit", func() bool { return m.watcher.auditor.Signatures() > 250 })
 		c.stop(m)
 		c.start(m)
 		c.leader()
-		c.eventually("the rest of the audit", func() bool { return m.watcher.Auditor().Passes() > 0 })
-		if got := m.watcher.Auditor().Signatures(); got > batches-100 {
+		c.eventually("the rest of the audit", func() bool { return m.watcher.auditor.Passes() > 0 })
+		if got := m.watcher.auditor.Signatures(); got > batches-100 {
 			t.Errorf("after a restart the pass verified %d signatures, want only the rest of %d", got, batches)
 		}
 	})

@@ -266,7 +266,7 @@ func TestRecoveryBesideAPinnedGuest(t *testing.T) {
 		c.mustAdopt(c.compromised(pin))
 		v := *c.published().View()
 		v.Recovering = &registry.Recovering{}
-		found := leader.NewRecoverer(leader.RecovererConfig{Now: now, Source: c.leader().core.Source()}).Evaluate(&v, []Testimony{{Province: foreign, Heads: [][]byte{pin.Raw}}})
+		found := leader.NewRecoverer(Config{Clock: time.Now}, c.leader().core.Source(), nil).Evaluate(&v, []Testimony{{Province: foreign, Heads: [][]byte{pin.Raw}}})
 		if found.Trouble != "" {
 			t.Errorf("Evaluate(the pinned head) = %q, want no obstacle", found.Trouble)
 		}

@@ -10,7 +10,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/internal/replica"
 )
 
 // If a table is damaged under a running node, a read returns the truth or an error, never a false absence. The process exits with the
@@ -59,9 +58,9 @@ func TestDamageUnderARunningNode(t *testing.T) {
 			t.Error("no reading failed: the test shows nothing")
 		}
 		c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
-		var stopped *replica.StopError
-		if err := m.core.Life().Failure(); a.exit(m.id) != replica.ExitState || !errors.As(err, &stopped) || !strings.Contains(err.Error(), ".sst") {
-			t.Errorf("exit code %d for %v, want %d and the file", a.exit(m.id), err, replica.ExitState)
+		var stopped *StopError
+		if err := m.core.Life().Failure(); a.exit(m.id) != ExitState || !errors.As(err, &stopped) || !strings.Contains(err.Error(), ".sst") {
+			t.Errorf("exit code %d for %v, want %d and the file", a.exit(m.id), err, ExitState)
 		}
 	})
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
-	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
@@ -36,7 +35,7 @@ func leaveBehind(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 		c.push(number+1, fmt.Sprint(number))
 	}
 	c.published()
-	if err := m.core.Node().Raft().Snapshot().Error(); err != nil {
+	if err := m.core.Raft().Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
 	c.stop(m)
@@ -44,7 +43,7 @@ func leaveBehind(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 	c.leader()
 	c.push(first+1, "second")
 	c.published()
-	if err := m.core.Node().Raft().Snapshot().Error(); err != nil {
+	if err := m.core.Raft().Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
 	c.push(first+2, "third")
@@ -171,9 +170,9 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 	cfg.Exit = func(code int) { exit.CompareAndSwap(0, int32(code)) }
 	r, err := Open(cfg)
 	if err != nil {
-		var stopped *replica.StopError
-		if !errors.Is(err, ErrWrongDir) && (!errors.As(err, &stopped) || stopped.Code != replica.ExitState) {
-			t.Errorf("Open(%s %s) = %v, want exit code %d, or ErrWrongDir", path, what, err, replica.ExitState)
+		var stopped *StopError
+		if !errors.Is(err, ErrWrongDir) && (!errors.As(err, &stopped) || stopped.Code != ExitState) {
+			t.Errorf("Open(%s %s) = %v, want exit code %d, or ErrWrongDir", path, what, err, ExitState)
 		}
 		if !strings.Contains(err.Error(), "data") || !strings.Contains(err.Error(), "new id") && !strings.Contains(err.Error(), "another directory") && !strings.Contains(err.Error(), "empty directory") &&
 			!strings.Contains(err.Error(), "version of hutong") {
@@ -197,8 +196,8 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 	time.Sleep(10 * time.Second)
 	switch {
 	case exit.Load() != 0:
-		if exit.Load() != replica.ExitState || !strings.Contains(r.core.Life().Failure().Error(), "state") {
-			t.Errorf("with %s %s the process ended with code %d for %v, want %d", path, what, exit.Load(), r.core.Life().Failure(), replica.ExitState)
+		if exit.Load() != ExitState || !strings.Contains(r.core.Life().Failure().Error(), "state") {
+			t.Errorf("with %s %s the process ended with code %d for %v, want %d", path, what, exit.Load(), r.core.Life().Failure(), ExitState)
 		}
 		return "stopped" // the block is only read after the start; see TestDamagedBlock in package store
 	case err != nil:

@@ -107,8 +107,8 @@ func failMember(t *testing.T, kind string, fault consensustest.Fault, leading bo
 		}
 		return f.code.Load() != 0
 	})
-	if got := f.code.Load(); got != replica.ExitStorage {
-		t.Errorf("exit code %d, want %d", got, replica.ExitStorage)
+	if got := f.code.Load(); got != ExitStorage {
+		t.Errorf("exit code %d, want %d", got, ExitStorage)
 	}
 	before := l.acked.Load()
 	c.eventually("writes without the node", func() bool { return l.acked.Load() > before+3 })

@@ -22,7 +22,7 @@ type liar struct {
 	answer atomic.Pointer[handshakeResult]
 }
 
-// handshakeResult is the last frame of a handshake; see package peers.
+// handshakeResult is the last frame of a handshake; see package members.
 type handshakeResult struct {
 	_      struct{} `cbor:",toarray"`
 	Answer uint8

@@ -78,14 +78,14 @@ const (
 
 // A Router submits requests to the leader, which may be this node. It is safe for concurrent use.
 type Router struct {
-	cfg     replica.Config
+	cfg     Config
 	core    *replica.Replica
 	execute func(context.Context, Request) (state.Reply, error)
 	relay   *backlog.Relay
 }
 
 // NewRouter returns a Router that calls execute while this node is the leader.
-func NewRouter(cfg replica.Config, core *replica.Replica, execute func(context.Context, Request) (state.Reply, error)) *Router {
+func NewRouter(cfg Config, core *replica.Replica, execute func(context.Context, Request) (state.Reply, error)) *Router {
 	return &Router{cfg, core, execute, backlog.NewRelay()}
 }
 
@@ -135,7 +135,7 @@ func (r *Router) submitOnce(ctx context.Context, q Request) (state.Reply, error)
 	if err := r.core.Life().Usable(); err != nil {
 		return state.Reply{}, err
 	}
-	id, _, leads := r.core.Node().Leader()
+	id, _, leads := r.core.Leader()
 	switch {
 	case leads:
 		return r.execute(ctx, q)

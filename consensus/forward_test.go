@@ -36,7 +36,7 @@ func TestRefusalAfterAnUnknownOutcome(t *testing.T) {
 func FuzzForwarded(f *testing.F) {
 	f.Add(consensustest.Must(transport.Marshal(Request{Position: true})))
 	f.Add(consensustest.Must(transport.Marshal(Request{Authority: "x", Events: []statuslog.Event{consensustest.Revoked("a")}})))
-	cfg := replica.Config{Logger: slog.New(slog.DiscardHandler)}
+	cfg := Config{Logger: slog.New(slog.DiscardHandler)}
 	closed := replica.New(cfg)
 	closed.Life().Drain(time.Second)
 	NewExecutor(cfg, closed, Targets{Peers: &members.Peers{}})

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -50,8 +49,8 @@ func TestFullDiskOfARealProcess(t *testing.T) {
 	child.Stdout, child.Stderr = &out, &log
 	err := child.Run()
 	var exit *exec.ExitError
-	if !errors.As(err, &exit) || exit.ExitCode() != replica.ExitDiskFull {
-		t.Fatalf("the process ended with %v, want exit code %d; it said\n%s", err, replica.ExitDiskFull, log.String())
+	if !errors.As(err, &exit) || exit.ExitCode() != ExitDiskFull {
+		t.Fatalf("the process ended with %v, want exit code %d; it said\n%s", err, ExitDiskFull, log.String())
 	}
 	if !strings.Contains(log.String(), "--free-reserve") {
 		t.Errorf("it said\n%s\nwant the remedy in it", log.String())
@@ -79,7 +78,7 @@ func TestFullDiskOfARealProcess(t *testing.T) {
 	}
 	defer r.Close()
 	waitLeader(t, ctx, r)
-	if err := r.core.Node().Raft().Barrier(10 * time.Second).Error(); err != nil {
+	if err := r.core.Raft().Barrier(10 * time.Second).Error(); err != nil {
 		t.Fatal(err)
 	}
 	d := r.Reading()

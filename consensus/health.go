@@ -23,7 +23,7 @@ const (
 const remedyState = "this node must not serve: keep its directory for an investigation and replace it by a new node with an empty directory " +
 	"and a new id; if other nodes stop at the same entry, it was accepted unverified and the cluster must be restored from a backup"
 
-// A Health is the condition of a node. An empty string means that there is no problem.
+// Health is the condition of a node. An empty string means that there is no problem.
 type Health struct {
 	Disk    string        // why the disk is in doubt
 	Clock   string        // why the clock is in doubt; the node then signs nothing
@@ -36,9 +36,9 @@ type Health struct {
 	Installing *replica.Installing // the snapshot that is being received, or nil
 }
 
-// A watcher watches one node. It is safe for concurrent use.
+// A watcher watches a node's disk and audits its stored signatures in the background. It is safe for concurrent use.
 type watcher struct {
-	cfg      replica.Config
+	cfg      Config
 	core     *replica.Replica
 	peers    *members.Peers
 	clocks   *leader.Clocks
@@ -48,8 +48,9 @@ type watcher struct {
 }
 
 // startWatcher watches a node until it is closed. A signature that does not verify stops the node: the entry may be forged or damaged.
-func startWatcher(cfg replica.Config, core *replica.Replica, p *members.Peers, c *leader.Clocks) *watcher {
-	w := &watcher{cfg: cfg, core: core, peers: p, clocks: c}
+func startWatcher(r *Registry) *watcher {
+	cfg, core := r.cfg, r.core
+	w := &watcher{cfg: cfg, core: core, peers: r.peers, clocks: r.leader.Clocks}
 	w.canary = disk.New(disk.Config{FS: cfg.Disk(), Dir: cfg.Dir, Every: cfg.CanaryEvery, Limit: cfg.DiskLimit})
 	w.auditor = audit.New(audit.Config{
 		View: core.Store().View, Pin: cfg.Pin, FS: cfg.Disk(), Dir: cfg.Dir,
@@ -68,7 +69,7 @@ func startWatcher(cfg replica.Config, core *replica.Replica, p *members.Peers, c
 	if cfg.AuditRate >= 0 {
 		life.Go(func() error {
 			if err := w.auditor.Run(life.UntilClosed()); err != nil {
-				return &replica.StopError{Code: replica.ExitState, Err: fmt.Errorf("the state does not verify: %w", err), Remedy: remedyState}
+				return &StopError{Code: ExitState, Err: fmt.Errorf("the state does not verify: %w", err), Remedy: remedyState}
 			}
 			return nil
 		})
@@ -91,11 +92,8 @@ func (w *watcher) keepReserve() error {
 	}
 }
 
-// Auditor returns the background audit, for its counters.
-func (w *watcher) Auditor() *audit.Auditor { return w.auditor }
-
-// Status returns the node's condition without accessing the disk.
-func (w *watcher) Status() Health {
+// status returns the node's condition without accessing the disk.
+func (w *watcher) status() Health {
 	s := Health{
 		Disk: w.canary.Doubt(), Against: w.peers.Objections(), Canary: w.canary.Latency(),
 		Clock:   cmp.Or(w.clocks.Contradiction(), w.clocks.Doubt(w.core.Source().View())),

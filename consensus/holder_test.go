@@ -66,7 +66,7 @@ func TestLeadershipFindsAKeyHolder(t *testing.T) {
 		})
 		c.begin()
 		time.Sleep(5 * time.Minute) // in the bubble
-		if term := c.leader().core.Node().Raft().CurrentTerm(); term > 25 {
+		if term := c.leader().core.Raft().CurrentTerm(); term > 25 {
 			t.Errorf("term %d after five minutes without any holder, want about three a minute", term)
 		}
 		var sequence uint64

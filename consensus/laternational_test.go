@@ -148,7 +148,7 @@ func TestRecoveryDoesNotCountALaggingPeer(t *testing.T) {
 		c.begin()
 		v := *c.published().View()
 		v.Recovering = &registry.Recovering{}
-		s := leader.NewRecoverer(leader.RecovererConfig{Now: now})
+		s := leader.NewRecoverer(Config{Clock: time.Now}, nil, nil)
 		heard := []Testimony{{Province: foreign, Lagging: true}}
 		if got := s.Evaluate(&v, heard).Trouble; !strings.HasPrefix(got, "waiting for "+string(foreign)) {
 			t.Errorf("Evaluate(a lagging peer) = %q, want a wait for its province", got)

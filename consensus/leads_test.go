@@ -61,7 +61,7 @@ func TestLeaderTriesAgain(t *testing.T) {
 					if !allowed.Load() { // as if Raft's queue were full
 						return ErrBusy
 					}
-					return m.core.Node().Barrier(ctx)
+					return m.core.Barrier(ctx)
 				}
 				m.run()
 				c.eventually("failures to lead", func() bool { return log.count("leading ended early") == tries })
@@ -91,7 +91,7 @@ func TestLeadsAfter(t *testing.T) {
 		first := c.leader()
 		for _, m := range c.nodes {
 			begin := time.Now()
-			if got := m.core.Node().LeadsAfter(t.Context(), leader.RetryInterval); got != (m == first) {
+			if got := m.core.LeadsAfter(t.Context(), leader.RetryInterval); got != (m == first) {
 				t.Errorf("leadsAfter() on %s = %v, want %v", m.id, got, m == first)
 			}
 			if took := time.Since(begin); took != leader.RetryInterval {
@@ -100,12 +100,12 @@ func TestLeadsAfter(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if first.core.Node().LeadsAfter(ctx, time.Hour) {
+		if first.core.LeadsAfter(ctx, time.Hour) {
 			t.Error("leadsAfter(a context that ended) = true")
 		}
 		waited := make(chan bool)
 		r := first.Registry
-		go func() { waited <- r.core.Node().LeadsAfter(t.Context(), time.Hour) }()
+		go func() { waited <- r.core.LeadsAfter(t.Context(), time.Hour) }()
 		synctest.Wait()
 		c.stop(first)
 		if <-waited {

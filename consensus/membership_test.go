@@ -274,7 +274,7 @@ func TestDirectorySurvives(t *testing.T) {
 		if err := m.Cluster().Join(t.Context(), token, n4); err != nil {
 			t.Fatal(err)
 		}
-		if err := m.core.Node().Raft().Snapshot().Error(); err != nil {
+		if err := m.core.Raft().Snapshot().Error(); err != nil {
 			t.Fatal(err)
 		}
 		c.stop(m)

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	autopilot "github.com/hashicorp/raft-autopilot"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hutong-project/hutong/consensus/internal/backlog"
@@ -69,15 +68,13 @@ var metrics = []struct{ name, label, help string }{
 }
 
 type collector struct {
-	watcher *watcher
-	cluster func() *autopilot.State
-	backlog *backlog.Gate
-	descs   map[string]*prometheus.Desc
+	of    *Registry
+	descs map[string]*prometheus.Desc
 }
 
-// Collector returns the metrics, which are sampled at each scrape. cluster returns autopilot's state, or nil on a follower.
-func (w *watcher) Collector(cluster func() *autopilot.State, gate *backlog.Gate) prometheus.Collector {
-	c := collector{w, cluster, gate, map[string]*prometheus.Desc{}}
+// newCollector returns the metrics of r, which are sampled at each scrape.
+func newCollector(r *Registry) collector {
+	c := collector{r, map[string]*prometheus.Desc{}}
 	for _, m := range metrics {
 		c.descs[m.name] = prometheus.NewDesc("hutong_"+m.name, m.help, strings.Fields(m.label), nil)
 	}
@@ -102,17 +99,17 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		}
 		out <- prometheus.MustNewConstMetric(c.descs[name], kind, value, labels...)
 	}
-	w := c.watcher
+	w := c.of.watcher
 	w.collectRaft(emit)
 	w.collectDisk(emit)
-	collectBacklog(emit, c.backlog.Status())
+	collectBacklog(emit, c.of.backlog.Status())
 	view := w.core.Source().View()
 	emit("national_forks", float64(len(view.Forks)))
 	emit("national_contested", bit(view.Contested))
 	for _, p := range view.Provinces {
 		collectProvince(emit, p, w.cfg.Clock())
 	}
-	if s := c.cluster(); s != nil {
+	if s := c.of.cluster.AutopilotState(); s != nil {
 		emit("cluster_healthy", bit(s.Healthy))
 		emit("cluster_failure_tolerance", float64(s.FailureTolerance))
 		for id, server := range s.Servers {
@@ -129,7 +126,7 @@ func bit(b bool) float64 {
 }
 
 func (w *watcher) collectRaft(emit emitFunc) {
-	node := w.core.Node()
+	node := w.core
 	emit("raft_leader", bit(node.Leads()))
 	emit("raft_term", float64(node.Raft().CurrentTerm()))
 	emit("raft_last_index", float64(node.Raft().LastIndex()))
@@ -159,7 +156,7 @@ func (w *watcher) collectRaft(emit emitFunc) {
 }
 
 func (w *watcher) collectDisk(emit emitFunc) {
-	s, size := w.Status(), w.core.Store().Size()
+	s, size := w.status(), w.core.Store().Size()
 	emit("state_disk_bytes", float64(size.DiskBytes))
 	emit("state_l0_files", float64(size.L0Files))
 	emit("state_compaction_debt_bytes", float64(size.CompactionDebt))
@@ -169,8 +166,8 @@ func (w *watcher) collectDisk(emit emitFunc) {
 	emit("state_write_stalled", bit(s.Trouble.Stalled))
 	emit("disk_canary_seconds", s.Canary.Seconds())
 	emit("disk_reserve_bytes", float64(s.Reserve))
-	emit("audit_signatures_total", float64(w.Auditor().Signatures()))
-	emit("audit_passes_total", float64(w.Auditor().Passes()))
+	emit("audit_signatures_total", float64(w.auditor.Signatures()))
+	emit("audit_passes_total", float64(w.auditor.Passes()))
 	if w.cfg.FS == nil {
 		if usage, err := store.Disk.GetDiskUsage(w.cfg.Dir); err == nil {
 			emit("disk_free_bytes", float64(usage.AvailBytes))

@@ -32,7 +32,7 @@ func TestMetrics(t *testing.T) {
 	if _, err := r.AppendBatch(t.Context(), w.Provinces[own].Batch(1, consensustest.Revoked("a"))); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.core.Node().Raft().Snapshot().Error(); err != nil {
+	if err := r.core.Raft().Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
 	metrics := prometheus.NewPedanticRegistry()

@@ -62,31 +62,17 @@ func assemble(cfg Config) (*Registry, error) {
 	})
 
 	// Parts that work on the leader.
-	clock := leader.NewClocks(cfg, core)
 	r.backlog = backlog.New(r.progress)
-	proposer := leader.NewProposer(cfg, core, clock)
-	manager := members.NewManager(cfg, core, proposer, monitor)
-	recoverer := leader.NewRecoverer(leader.RecovererConfig{
-		Source: r.Source, Witnesses: cfg.Witnesses, Now: cfg.Now, Timeout: cfg.Timeout(), Logger: cfg.Logger, Propose: proposer.Commit,
-	})
-	r.adopter = adopt.New(adopt.Config{
-		Own: cfg.Own, Pin: cfg.Pin, PublicLists: cfg.PublicLists, Now: cfg.Now, Source: r.Source, Backlog: r.backlog,
-		Write: proposer.Write, Propose: proposer.Commit, NoticeLost: recoverer.NoticeLost,
-	})
-	executor := NewExecutor(cfg, core, Targets{
-		Clocks: clock, Adopter: r.adopter, Operator: leader.NewOperator(cfg, proposer, r.adopter, r.backlog), Members: manager, Peers: r.peers,
-	})
+	r.leader = leader.New(cfg, core, r.backlog)
+	r.manager = members.NewManager(cfg, core, r.leader.Proposer, monitor)
+	r.adopter = adopt.New(cfg, r.Source, r.leader, r.backlog)
+	executor := NewExecutor(cfg, core, Targets{Clocks: r.leader.Clocks, Adopter: r.adopter, Operator: r.leader.Operator, Members: r.manager, Peers: r.peers})
 	r.router = NewRouter(cfg, core, executor.Execute)
-	r.leader = leader.Config{
-		Settings: cfg, Life: core.Life(), Node: core.Node(), Source: r.Source, Agreement: core.Agreement(), Proposer: proposer,
-		Clocks: clock, Recoverer: recoverer, Barrier: core.Node().Barrier, Autopilot: manager.RunAutopilot, Announce: core.Announce,
-		Delay: r.backlog.Delay, Electable: r.peers.Electable,
-	}
 
 	stopServing := repair.ServeState(core, cfg.Logger)
 	r.close = sync.OnceValue(func() error {
 		core.Life().Drain(cfg.Timeout())
-		core.Node().StepDown()
+		core.StepDown()
 		return core.Close(func() {
 			r.peers.HangUp()
 			stopServing()
@@ -116,13 +102,13 @@ func start(r *Registry) error {
 	if err := r.peers.FollowConfiguration(); err != nil {
 		return err
 	}
-	r.watcher = startWatcher(r.cfg, r.core, r.peers, r.leader.Clocks)
+	r.watcher = startWatcher(r)
 	life, ctx := r.core.Life(), r.core.Life().Context()
 	life.Go(func() error { return r.peers.Run(ctx) })
 	life.Go(func() error { return r.leader.Clocks.Run(ctx) })
 	life.Go(func() error { return r.core.Agreement().Run(ctx) })
 	life.Go(func() error {
-		return life.CheckDisk(r.core.Maker().Run(ctx, r.core.Store(), replica.Leader{Propose: r.leader.Proposer.Commit, Lock: r.adopter.Lock}))
+		return r.core.MakeGenerations(ctx, replica.Leader{Propose: r.leader.Proposer.Commit, Lock: r.adopter.Lock})
 	})
 	return nil
 }

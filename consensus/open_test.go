@@ -18,7 +18,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
 	"github.com/hutong-project/hutong/trust"
@@ -83,7 +82,7 @@ func TestRealDiskAndPort(t *testing.T) {
 			t.Errorf("receipt after restart %d = %+v, want %+v", round, receipt, first)
 		}
 		if round == 1 {
-			if err := r.core.Node().Raft().Snapshot().Error(); err != nil {
+			if err := r.core.Raft().Snapshot().Error(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -221,7 +220,7 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 		before := m.View().Applied
 		command := consensustest.Must(state.Encode(&state.CutHead{Now: now(), Province: own}))
 		command[1]++ // the version
-		if _, err := m.core.Node().Apply(t.Context(), command); !errors.Is(err, ErrUnknownOutcome) || !errors.Is(err, ErrStopped) {
+		if _, err := m.core.Apply(t.Context(), command); !errors.Is(err, ErrUnknownOutcome) || !errors.Is(err, ErrStopped) {
 			t.Errorf("proposeEntry(newer command) = %v, want ErrUnknownOutcome and ErrStopped", err)
 		}
 		if err := <-m.ran; !errors.Is(err, state.ErrUnknown) {
@@ -251,16 +250,16 @@ func TestStateBehindTheLogIsRefused(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := m.core.Node().Raft().Snapshot().Error(); err != nil {
+		if err := m.core.Raft().Snapshot().Error(); err != nil {
 			t.Fatal(err)
 		}
 		c.stop(m)
 		now := m.fs
 		m.fs = behind
 		_, m.transport = raft.NewInmemTransport(m.address())
-		var stopped *replica.StopError
-		if _, err := Open(c.config(m)); !errors.As(err, &stopped) || stopped.Code != replica.ExitState || !strings.Contains(err.Error(), "new id") {
-			t.Errorf("Open(a state from before the log begins) = %v, want exit code %d and the remedy", err, replica.ExitState)
+		var stopped *StopError
+		if _, err := Open(c.config(m)); !errors.As(err, &stopped) || stopped.Code != ExitState || !strings.Contains(err.Error(), "new id") {
+			t.Errorf("Open(a state from before the log begins) = %v, want exit code %d and the remedy", err, ExitState)
 		}
 		m.fs = now
 		c.start(m)

@@ -48,7 +48,7 @@ func TestRaft697DivergentTail(t *testing.T) {
 		}
 		c.join(old)
 		c.checkEqual()
-		if n, _ := old.core.Snapshots().Stats(); n != 1 || next.core.Node().Raft().LastIndex() >= tail {
+		if n, _ := old.core.Snapshots().Stats(); n != 1 || next.core.Raft().LastIndex() >= tail {
 			t.Errorf("the deposed leader installed %d snapshots, want 1 within its tail", n)
 		}
 		if err := old.logs.GetLog(before+1, new(raft.Log)); err == nil {
@@ -119,8 +119,8 @@ func TestRaft503HungLeader(t *testing.T) {
 			}
 		}
 		c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
-		if got := a.exit(m.id); got != replica.ExitDiskHung {
-			t.Errorf("exit code %d, want %d", got, replica.ExitDiskHung)
+		if got := a.exit(m.id); got != ExitDiskHung {
+			t.Errorf("exit code %d, want %d", got, ExitDiskHung)
 		}
 		c.cut(m) // as its process is gone
 		if _, err := c.leader().AppendBatch(t.Context(), signed); err != nil {

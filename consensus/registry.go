@@ -87,7 +87,8 @@ type Registry struct {
 	backlog *backlog.Gate
 	router  *Router
 	cluster *members.Cluster
-	leader  leader.Config
+	leader  *leader.Leader
+	manager *members.Manager
 	watcher *watcher
 	close   func() error
 }
@@ -102,7 +103,7 @@ func (r *Registry) Run(ctx context.Context) error {
 			r.core.CaughtUp()
 		}
 	})
-	return leader.Run(ctx, r.leader)
+	return r.leader.Run(ctx, r.manager)
 }
 
 // Close transfers leadership, disconnects and closes the data directory, within a few election timeouts. Open readings stay valid until
@@ -110,7 +111,7 @@ func (r *Registry) Run(ctx context.Context) error {
 func (r *Registry) Close() error { return r.close() }
 
 // Leader returns the id and Raft address of the leader, and whether it is this node. Both strings are empty if no leader is known.
-func (r *Registry) Leader() (id, address string, self bool) { return r.core.Node().Leader() }
+func (r *Registry) Leader() (id, address string, self bool) { return r.core.Leader() }
 
 // Linearize waits until this node's readings include every write that any node acknowledged before the call. It returns ErrNoLeader if
 // the leader cannot be asked, and ErrBusy if this node does not catch up in time.
@@ -172,7 +173,7 @@ func (r *Registry) Cluster() *members.Cluster { return r.cluster }
 func (r *Registry) Missing(ctx context.Context) []NodeHealth { return r.cluster.Missing(ctx) }
 
 // Health returns the node's condition without accessing the disk.
-func (r *Registry) Health() Health { return r.watcher.Status() }
+func (r *Registry) Health() Health { return r.watcher.status() }
 
 // ClockInDoubt reports whether the voters contradict this node's clock. Verdicts must then not depend on it.
 func (r *Registry) ClockInDoubt() bool { return r.leader.Clocks.Contradiction() != "" }
@@ -181,6 +182,4 @@ func (r *Registry) ClockInDoubt() bool { return r.leader.Clocks.Contradiction() 
 func (r *Registry) PeerConfirmed() { r.backlog.Confirmed() }
 
 // Collector returns the registry's Prometheus metrics, which docs/reference/metrics.md lists.
-func (r *Registry) Collector() prometheus.Collector {
-	return r.watcher.Collector(r.cluster.AutopilotState, r.backlog)
-}
+func (r *Registry) Collector() prometheus.Collector { return newCollector(r) }

@@ -26,13 +26,13 @@ type Targets struct {
 
 // An Executor executes requests on the leader. It is safe for concurrent use.
 type Executor struct {
-	cfg  replica.Config
+	cfg  Config
 	core *replica.Replica
 	to   Targets
 }
 
 // NewExecutor returns an Executor and registers it for forwarded requests.
-func NewExecutor(cfg replica.Config, core *replica.Replica, to Targets) *Executor {
+func NewExecutor(cfg Config, core *replica.Replica, to Targets) *Executor {
 	e := &Executor{cfg, core, to}
 	transport.Handle(core.Calls().Table(), Call, e.serve)
 	return e
@@ -102,7 +102,7 @@ func (e *Executor) Execute(ctx context.Context, q Request) (reply state.Reply, e
 	case q.Directory != nil:
 		return reply, e.to.Members.Register(ctx, q.Directory.ID, q.Directory.Incarnation)
 	case q.Position:
-		if reply.Index, err = e.core.Node().CommitIndex(ctx); err == nil {
+		if reply.Index, err = e.core.CommitIndex(ctx); err == nil {
 			reply.Index, err = e.core.Log().LastApplicable(reply.Index, e.core.Source().View().Applied)
 		}
 		return reply, err

@@ -171,7 +171,7 @@ func TestNodeCatchesUpOverASlowLink(t *testing.T) {
 			}
 		}
 		behind := leader.View().Applied
-		term := leader.core.Node().Raft().CurrentTerm()
+		term := leader.core.Raft().CurrentTerm()
 		start := time.Now()
 		c.start(away)
 		if err := away.WaitApplied(t.Context(), behind); err != nil {
@@ -181,7 +181,7 @@ func TestNodeCatchesUpOverASlowLink(t *testing.T) {
 		if took > 2*line {
 			t.Errorf("catching up with %d MiB over 10 Mbit/s took %s, want at most %s, twice what the line needs", entries*size>>20, took, 2*line)
 		}
-		if now := leader.core.Node().Raft().CurrentTerm(); now != term {
+		if now := leader.core.Raft().CurrentTerm(); now != term {
 			t.Errorf("the term went from %d to %d meanwhile, want one leader", term, now)
 		}
 	})
@@ -195,7 +195,7 @@ func TestLargestCommandOverSlowLinks(t *testing.T) {
 		c.begin()
 		c.settle()
 		leader := c.leader()
-		term := leader.core.Node().Raft().CurrentTerm()
+		term := leader.core.Raft().CurrentTerm()
 		stop := c.revoking()
 		large := &state.RecordEquivocation{Province: foreign, A: make([]byte, state.MaxCommandBytes-100)}
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
@@ -208,7 +208,7 @@ func TestLargestCommandOverSlowLinks(t *testing.T) {
 		if n < 20 || longest > 3*time.Second {
 			t.Errorf("%d revocations meanwhile, one of which took %s, want at least 20 within 3s each", n, longest)
 		}
-		if now := leader.core.Node().Raft().CurrentTerm(); now != term {
+		if now := leader.core.Raft().CurrentTerm(); now != term {
 			t.Errorf("the term went from %d to %d meanwhile, want one leader", term, now)
 		}
 		c.checkEqual()

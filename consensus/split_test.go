@@ -111,8 +111,8 @@ func (s *splitCluster) stopped() (ids []string) {
 		if n.Registry == nil {
 			continue
 		}
-		var stop *replica.StopError
-		if err := n.core.Life().Failure(); errors.As(err, &stop) && stop.Code == replica.ExitDiverged {
+		var stop *StopError
+		if err := n.core.Life().Failure(); errors.As(err, &stop) && stop.Code == ExitDiverged {
 			ids = append(ids, n.id)
 			if !strings.Contains(err.Error(), "a command PublishList") {
 				s.t.Errorf("%s stopped: %v, want the entry and the command that it decided otherwise", n.id, err)
@@ -156,8 +156,8 @@ func TestMinorityStops(t *testing.T) {
 					if r, err := Open(s.config(n)); err == nil {
 						r.Close()
 						t.Errorf("%s started again with a state that the others do not have", n.id)
-					} else if stop := new(replica.StopError); !errors.As(err, &stop) || stop.Code != replica.ExitDiverged {
-						t.Errorf("starting %s again = %v, want exit code %d", n.id, err, replica.ExitDiverged)
+					} else if stop := new(StopError); !errors.As(err, &stop) || stop.Code != ExitDiverged {
+						t.Errorf("starting %s again = %v, want exit code %d", n.id, err, ExitDiverged)
 					}
 				}
 				before := s.lastShown()

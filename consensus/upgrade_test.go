@@ -13,7 +13,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/store"
@@ -35,8 +34,8 @@ func wantVersion(t *testing.T, c *cluster, want uint64) {
 
 func wantNewer(t *testing.T, err error) {
 	t.Helper()
-	if stop, ok := errors.AsType[*replica.StopError](err); !ok || stop.Code != replica.ExitNewer {
-		t.Fatalf("got %v, want exit code %d", err, replica.ExitNewer)
+	if stop, ok := errors.AsType[*StopError](err); !ok || stop.Code != ExitNewer {
+		t.Fatalf("got %v, want exit code %d", err, ExitNewer)
 	}
 }
 
@@ -109,7 +108,7 @@ func TestOldBuildInANewerCluster(t *testing.T) {
 			if _, err := leader.leader.Proposer.Commit(t.Context(), &state.RaiseVersion{To: nextVersion}); err != nil {
 				t.Fatal(err)
 			}
-			if r := leader.core.Node().Raft(); snapshot {
+			if r := leader.core.Raft(); snapshot {
 				cfg := r.ReloadableConfig()
 				cfg.TrailingLogs = 0
 				if err := errors.Join(r.ReloadConfig(cfg), r.Snapshot().Error()); err != nil {

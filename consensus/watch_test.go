@@ -96,8 +96,8 @@ func TestHungDisk(t *testing.T) {
 				begin := time.Now()
 				c.eventually("doubt", func() bool { return m.Health().Disk != "" })
 				c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
-				if got := a.exit(m.id); got != replica.ExitDiskHung {
-					t.Errorf("exit code %d, want %d", got, replica.ExitDiskHung)
+				if got := a.exit(m.id); got != ExitDiskHung {
+					t.Errorf("exit code %d, want %d", got, ExitDiskHung)
 				}
 				if took := time.Since(begin); took > 10*time.Second {
 					t.Errorf("the process ended after %s, want 10 s at most", took)
@@ -133,8 +133,8 @@ func TestFullRaftLog(t *testing.T) {
 			t.Errorf("AppendBatch() on a full disk = %+v, %v, want an error that promises nothing", receipt, err)
 		}
 		c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
-		if got := a.exit(m.id); got != replica.ExitDiskFull {
-			t.Fatalf("exit code %d, want %d", got, replica.ExitDiskFull)
+		if got := a.exit(m.id); got != ExitDiskFull {
+			t.Fatalf("exit code %d, want %d", got, ExitDiskFull)
 		}
 		if err := m.core.Life().Failure(); err == nil || !strings.Contains(err.Error(), "--free-reserve") {
 			t.Errorf("it stopped for %v, want the remedy in it", err)

@@ -181,11 +181,11 @@ func trialRun(ctx context.Context, cfg replica.Config, offline raft.Transport) e
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
 		select {
-		case <-core.Node().Raft().LeaderCh():
+		case <-core.Raft().LeaderCh():
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		err := core.Node().Barrier(ctx)
+		err := core.Barrier(ctx)
 		if err == nil && core.Source().View().Recovering == nil {
 			err = errors.New("the state is not marked as recovering")
 		}

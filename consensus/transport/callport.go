@@ -225,8 +225,8 @@ func (p *CallPort) serve(control *http.ResponseController, q *http.Request, call
 	if err := control.SetReadDeadline(time.Now().Add(StepTimeout)); err != nil { // also bounds draining the body after a refusal
 		return nil, err
 	}
-	if q.ContentLength < 0 || q.ContentLength > maxRequest {
-		return nil, trust.Refuse(trust.TooLarge, "a call of %d bytes, want at most %d", q.ContentLength, maxRequest)
+	if q.ContentLength < 0 || q.ContentLength > MaxRequest {
+		return nil, trust.Refuse(trust.TooLarge, "a call of %d bytes, want at most %d", q.ContentLength, MaxRequest)
 	}
 	if err := caller.quota.bytes.Acquire(q.Context(), q.ContentLength); err != nil {
 		return nil, err

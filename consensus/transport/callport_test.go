@@ -90,7 +90,7 @@ func TestCallOutcomes(t *testing.T) {
 		if n := c.dialled.Load(); n != 1 {
 			t.Errorf("%d connections for calls in turn, want 1", n)
 		}
-		if _, err := c.say(t.Context(), strings.Repeat("z", maxRequest)); codeOf(err) != trust.TooLarge {
+		if _, err := c.say(t.Context(), strings.Repeat("z", MaxRequest)); codeOf(err) != trust.TooLarge {
 			t.Errorf("say(more than the largest request) = %v, want %s", err, trust.TooLarge)
 		}
 		if _, err := Ask[word](t.Context(), c.caller, "n7", "say", word{}); !errors.Is(err, ErrNotReached) {

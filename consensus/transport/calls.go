@@ -8,13 +8,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 )
 
 const (
-	// maxRequest bounds a request: the largest command and its framing.
-	maxRequest = state.MaxCommandBytes + 1<<10
+	// MaxRequest bounds a request: the largest command of the registry and its framing.
+	MaxRequest = 24<<20 + 1<<10
 	// maxResponse bounds the response to a call. A full page of records of use must fit.
 	maxResponse = 2 << 20
 )
@@ -90,8 +89,8 @@ func (t *Table) Serve(ctx context.Context, from, kind string, request []byte) ([
 	if handle == nil {
 		return nil, trust.Refuse(trust.Malformed, "there is no call %.100q", kind)
 	}
-	if len(request) > maxRequest {
-		return nil, trust.Refuse(trust.TooLarge, "a call %q of %d bytes, want at most %d", kind, len(request), maxRequest)
+	if len(request) > MaxRequest {
+		return nil, trust.Refuse(trust.TooLarge, "a call %q of %d bytes, want at most %d", kind, len(request), MaxRequest)
 	}
 	response, err := handle(ctx, from, request)
 	if err == nil && len(response) > maxResponse {

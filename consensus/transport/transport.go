@@ -1,7 +1,11 @@
 // Package transport provides the connections between the nodes of a cluster and Raft's transport over them. Both ends authenticate with
 // certificates, timeouts allow for slow links, and a stopping node aborts its connections.
 //
-// A certificate says nothing about the node's data directory; package peers checks that.
+// It also carries request-response calls between the nodes. A Table maps kinds of calls to handlers, a Link delivers requests, and a
+// CallPort is the Link of a running cluster. Callers are already authenticated; handlers must authorize them. docs/operate/cluster.md
+// lists the calls. Their encoding is deterministic CBOR.
+//
+// A certificate says nothing about the node's data directory; package members checks that.
 package transport
 
 import (

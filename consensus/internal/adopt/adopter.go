@@ -10,32 +10,20 @@ import (
 	"sync"
 
 	"github.com/hutong-project/hutong/consensus/internal/backlog"
+	"github.com/hutong-project/hutong/consensus/internal/leader"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// Config contains the dependencies of an Adopter.
-type Config struct {
-	Own         trust.Province // this cluster's province
-	Pin         trust.Digest   // of the first national list
-	PublicLists string         // see consensus.Config
-	Now         func() trust.Time
-	Source      *state.Source
-	Backlog     *backlog.Gate // admits the batches of authorities
-
-	// Write calls verify with the newest reading and proposes the resulting command, unless it is nil. It retries if the state has moved.
-	Write func(ctx context.Context, verify func(*state.Reading) (any, error)) (state.Reply, error)
-	// Propose proposes a command that needs no verification.
-	Propose func(ctx context.Context, command any) (state.Reply, error)
-	// NoticeLost starts recovery if this cluster signed the head and has lost it.
-	NoticeLost func(context.Context, *head.Document) error
-}
-
 // An Adopter verifies input and proposes it. It runs on the leader and is safe for concurrent use.
 type Adopter struct {
-	cfg       Config
+	cfg     replica.Config
+	source  *state.Source
+	leader  *leader.Leader
+	backlog *backlog.Gate // admits the batches of authorities
+
 	updating  sync.Map // by province, a chan struct{} that is full while an update is adopted
 	signers   signerCache
 	placing   chan struct{} // full while places in status lists are assigned
@@ -44,9 +32,12 @@ type Adopter struct {
 	badLeaves state.BadLeaves
 }
 
-// New returns an adopter.
-func New(cfg Config) *Adopter {
-	return &Adopter{cfg: cfg, placing: make(chan struct{}, 1), evaluator: evaluator{turn: make(chan struct{}, 1), known: map[findingsKey]list.Findings{}}}
+// New returns an adopter that proposes through l. The methods that only verify need neither l nor gate.
+func New(cfg replica.Config, source *state.Source, l *leader.Leader, gate *backlog.Gate) *Adopter {
+	return &Adopter{
+		cfg: cfg, source: source, leader: l, backlog: gate,
+		placing: make(chan struct{}, 1), evaluator: evaluator{turn: make(chan struct{}, 1), known: map[findingsKey]list.Findings{}},
+	}
 }
 
 // A Client submits input to the leader from any node. It is safe for concurrent use.

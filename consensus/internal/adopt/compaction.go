@@ -48,7 +48,7 @@ func (a *Adopter) compactLog(ctx context.Context, raw []byte) (state.Reply, erro
 	if err != nil {
 		return state.Reply{}, err
 	}
-	return a.cfg.Write(ctx, func(d *state.Reading) (any, error) {
+	return a.leader.Proposer.Write(ctx, func(d *state.Reading) (any, error) {
 		entry, p, err := d.View.Member(doc.Province)
 		if err != nil {
 			return nil, err
@@ -144,7 +144,7 @@ func (a *Adopter) adoptCompaction(ctx context.Context, u *parsedUpdate) error {
 	if doc.Province != u.Province {
 		return trust.Refuse(trust.ForeignProvince, "compaction of the log of %s, want of %s", doc.Province, u.Province)
 	}
-	_, err = a.cfg.Write(ctx, func(d *state.Reading) (any, error) {
+	_, err = a.leader.Proposer.Write(ctx, func(d *state.Reading) (any, error) {
 		p, pinned, err := a.verifyPinned(d, u)
 		if err != nil {
 			return nil, err

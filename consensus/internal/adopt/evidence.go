@@ -23,7 +23,7 @@ func (c *Client) AdoptProof(ctx context.Context, proof evidence.Proof) error {
 }
 
 func (a *Adopter) adoptProof(ctx context.Context, proof evidence.Proof) (state.Reply, error) {
-	return a.cfg.Write(ctx, func(d *state.Reading) (any, error) {
+	return a.leader.Proposer.Write(ctx, func(d *state.Reading) (any, error) {
 		entry, p, err := d.View.Member(proof.Province)
 		if err != nil {
 			return nil, err

@@ -126,7 +126,7 @@ func (a *Adopter) Take(ctx context.Context, in *Input) (reply state.Reply, err e
 		return reply, nil
 	}
 	if reply.Index == 0 { // no entry was written, or several were
-		d := a.cfg.Source.Reading()
+		d := a.source.Reading()
 		reply.Index = d.View.Applied
 		d.Close()
 	}
@@ -148,7 +148,7 @@ func (a *Adopter) handleUpdate(ctx context.Context, kind Kind, raw registry.Upda
 		return err
 	}
 	if kind == KindUpdate {
-		if err := a.cfg.NoticeLost(ctx, u.head); err != nil {
+		if err := a.leader.Recoverer.NoticeLost(ctx, u.head); err != nil {
 			return err
 		}
 	}

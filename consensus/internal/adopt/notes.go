@@ -28,5 +28,5 @@ func (in *Input) proposeNote(ctx context.Context, a *Adopter) (state.Reply, erro
 		return state.Reply{}, in.malformed()
 	}
 	*now = a.cfg.Now()
-	return a.cfg.Propose(ctx, command)
+	return a.leader.Proposer.Commit(ctx, command)
 }

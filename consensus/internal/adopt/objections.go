@@ -18,5 +18,5 @@ func (in *Input) proposeObjection(ctx context.Context, a *Adopter) (state.Reply,
 	if len(in.Raws[0]) > 2*state.MaxObjectionBytes || transport.Unmarshal(in.Raws[0], put) != nil {
 		return state.Reply{}, in.malformed()
 	}
-	return a.cfg.Propose(ctx, put)
+	return a.leader.Proposer.Commit(ctx, put)
 }

@@ -73,9 +73,9 @@ func (a *Adopter) drawPlaces(ctx context.Context, raw []byte) (state.Reply, erro
 	case <-ctx.Done():
 		return state.Reply{}, fmt.Errorf("%w: other places are being assigned: %v", state.ErrBusy, ctx.Err())
 	}
-	reply, err := a.cfg.Write(ctx, func(d *state.Reading) (any, error) { return a.choosePlaces(d, q) })
+	reply, err := a.leader.Proposer.Write(ctx, func(d *state.Reading) (any, error) { return a.choosePlaces(d, q) })
 	if err == nil && reply.Index > 0 {
-		if err = a.cfg.Source.WaitApplied(ctx, reply.Index); err != nil { // the next request must see a newly started list
+		if err = a.source.WaitApplied(ctx, reply.Index); err != nil { // the next request must see a newly started list
 			err = fmt.Errorf("%w: %v", state.ErrUnknownOutcome, err)
 		}
 	}

@@ -70,5 +70,5 @@ func (a *Adopter) takeProposal(ctx context.Context, in *Input) (state.Reply, err
 	if err != nil {
 		return state.Reply{}, err
 	}
-	return a.cfg.Propose(ctx, command)
+	return a.leader.Proposer.Commit(ctx, command)
 }

@@ -34,7 +34,7 @@ func (a *Adopter) adoptStatusList(ctx context.Context, code trust.Province, raw 
 	if err != nil {
 		return state.Reply{}, err
 	}
-	return a.cfg.Write(ctx, func(d *state.Reading) (any, error) { return a.newStatusList(d, code, token, raw) })
+	return a.leader.Proposer.Write(ctx, func(d *state.Reading) (any, error) { return a.newStatusList(d, code, token, raw) })
 }
 
 func (a *Adopter) newStatusList(d *state.Reading, code trust.Province, token *tokenstatus.Token, raw []byte) (any, error) {
@@ -65,7 +65,7 @@ func (a *Adopter) newStatusList(d *state.Reading, code trust.Province, token *to
 // DropStatusLists deletes the copies of status lists that no trust list names any longer. Only the leader may call it.
 func (a *Adopter) DropStatusLists(ctx context.Context) error {
 	for {
-		reply, err := a.cfg.Write(ctx, unnamedStatusList)
+		reply, err := a.leader.Proposer.Write(ctx, unnamedStatusList)
 		if err != nil || reply.Index == 0 {
 			return err
 		}

@@ -34,7 +34,7 @@ func (a *Adopter) adoptUpdate(ctx context.Context, u *parsedUpdate) error {
 	if err := a.stageExcess(ctx, u); err != nil {
 		return err
 	}
-	_, err := a.cfg.Write(ctx, func(d *state.Reading) (any, error) { return a.verifyUpdate(ctx, d, u) })
+	_, err := a.leader.Proposer.Write(ctx, func(d *state.Reading) (any, error) { return a.verifyUpdate(ctx, d, u) })
 	if err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func (a *Adopter) adoptUpdate(ctx context.Context, u *parsedUpdate) error {
 
 // stillRefused returns the refusal for a head whose contradiction has just been recorded.
 func (a *Adopter) stillRefused(h *head.Document) error {
-	d := a.cfg.Source.Reading()
+	d := a.source.Reading()
 	defer d.Close()
 	p := d.View.Provinces[h.Province]
 	if p == nil || p.Equivocation == nil || p.Head != nil && p.Head.Digest == h.Digest {
@@ -226,7 +226,7 @@ func after(u registry.Update, t *statuslog.Tree) [][]byte {
 // stageExcess reduces u to the size of one command. It drops staged leaves of a different log and stages all but the last run of
 // leaves.
 func (a *Adopter) stageExcess(ctx context.Context, u *parsedUpdate) error {
-	d := a.cfg.Source.Reading()
+	d := a.source.Reading()
 	if p := d.View.Provinces[u.Province]; p != nil && p.Staged.Size == 0 && len(split(u.Leaves, stageBytes)) <= 1 {
 		d.Close()
 		return nil

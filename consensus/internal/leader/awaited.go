@@ -46,7 +46,7 @@ func (s *Recoverer) nationalList(v *registry.View, sequence uint64) *national.Do
 	if sequence == v.National.Sequence {
 		return v.National
 	}
-	chain, err := s.cfg.Source.NationalChain(sequence, 1)
+	chain, err := s.source.NationalChain(sequence, 1)
 	if err != nil || len(chain) == 0 {
 		return nil
 	}

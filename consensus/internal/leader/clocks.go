@@ -32,12 +32,11 @@ type clockResponse struct {
 	UnixMilli int64
 }
 
-// Clocks compares this node's clock with those of the members and of other provinces. It is safe for concurrent use.
+// Clocks compares this node's clock with those of the members and of other provinces, so that one wrong clock affects only its own
+// node. It is safe for concurrent use.
 type Clocks struct {
 	cfg     replica.Config
-	node    *replica.Node
-	source  *state.Source
-	link    transport.Link
+	core    *replica.Replica
 	opened  time.Time
 	samples samples
 
@@ -48,15 +47,15 @@ type Clocks struct {
 	asked     time.Time  // start of the last poll
 	resigning sync.Mutex // held during a leadership transfer
 
-	futureSince time.Time // when StateInFuture began to wait for other provinces
+	futureSince time.Time // when stateInFuture began to wait for other provinces
 }
 
-// NewClocks returns the Clocks of a node that has just started, and registers its call.
-func NewClocks(cfg replica.Config, core *replica.Replica) *Clocks {
+// newClocks returns the Clocks of a node that has just started, and registers its call.
+func newClocks(cfg replica.Config, core *replica.Replica) *Clocks {
 	transport.Handle(core.Calls().Table(), callClock, func(context.Context, string, transport.Nothing) (clockResponse, error) {
 		return clockResponse{UnixMilli: cfg.Clock().UnixMilli()}, nil
 	})
-	return &Clocks{cfg: cfg, node: core.Node(), source: core.Source(), link: core.Calls(), opened: time.Now()}
+	return &Clocks{cfg: cfg, core: core, opened: time.Now()}
 }
 
 // Doubt returns why this node must not sign, or "". Every province rejects signed times beyond the policy's skew, so a clock that is
@@ -95,7 +94,7 @@ func limitOf(v *registry.View) time.Duration {
 // Check returns nil if this node, the leader, may write its time to the log. If another member has the right clock, Check makes it the
 // leader and the error wraps state.ErrNoLeader. If the right clock is unknown, the error is a refusal.
 func (c *Clocks) Check(ctx context.Context) error {
-	v := c.source.View()
+	v := c.core.Source().View()
 	begun := time.Now()
 	q, winner := c.vote(v)
 	if winner != c.cfg.NodeID {
@@ -119,14 +118,14 @@ func (c *Clocks) Check(ctx context.Context) error {
 	return trust.Refuse(trust.NotReady, "the clocks of this cluster differ by more than %s, and neither a majority of them nor the other provinces say which is right: %s", q.limit, q.text())
 }
 
-// CheckStamp rejects a command if the clock has jumped since the command got its time, because Check covers only the current time. The
+// checkStamp rejects a command if the clock has jumped since the command got its time, because Check covers only the current time. The
 // error makes the write start over.
-func (c *Clocks) CheckStamp(body any) error {
+func (c *Clocks) checkStamp(body any) error {
 	stamped := state.TimeOf(body)
 	if stamped == 0 {
 		return nil
 	}
-	if ago := time.Duration(c.cfg.Now()-stamped) * time.Second; ago.Abs() > limitOf(c.source.View()) {
+	if ago := time.Duration(c.cfg.Now()-stamped) * time.Second; ago.Abs() > limitOf(c.core.Source().View()) {
 		return fmt.Errorf("%w: the leader's clock jumped by %s during the write", state.ErrNoLeader, ago)
 	}
 	return nil
@@ -134,7 +133,7 @@ func (c *Clocks) CheckStamp(body any) error {
 
 // vote returns the current ballot and its winner.
 func (c *Clocks) vote(v *registry.View) (q ballot, winner string) {
-	voters := c.node.Voters()
+	voters := c.core.Voters()
 	q = ballot{self: c.cfg.NodeID, voters: len(voters), limit: limitOf(v), ahead: c.samples.offsets(c.cfg.NodeID, voters, c.cfg.Clock())}
 	q.behind, q.known = c.peerClock()
 	return q, q.winner()
@@ -161,9 +160,9 @@ func (c *Clocks) readClocks(ctx context.Context, since time.Time) {
 
 // poll samples the clocks of all other members. It evaluates each response at once, so a dead member delays no result.
 func (c *Clocks) poll(ctx context.Context) {
-	transport.Poll(ctx, replica.Without(replica.IDs(c.node.Servers()), c.cfg.NodeID), func(ctx context.Context, id string) (clockResponse, error) {
+	transport.Poll(ctx, replica.Without(replica.IDs(c.core.Servers()), c.cfg.NodeID), func(ctx context.Context, id string) (clockResponse, error) {
 		sent, own := time.Now(), c.cfg.Clock() // read first, so that a jump during the call invalidates the sample
-		r, err := transport.Ask[clockResponse](ctx, c.link, id, callClock, transport.Nothing{})
+		r, err := transport.Ask[clockResponse](ctx, c.core.Calls(), id, callClock, transport.Nothing{})
 		if err == nil {
 			c.samples.record(id, time.UnixMilli(r.UnixMilli), own, sent, time.Now())
 			c.judge()
@@ -179,15 +178,15 @@ func (c *Clocks) resign(ctx context.Context, to string, ahead time.Duration) {
 	}
 	defer c.resigning.Unlock()
 	c.cfg.Logger.Error("this node's clock is wrong: it transfers leadership", "to", to, "their_clock_ahead", ahead.Round(time.Second))
-	if err := c.node.Transfer(ctx, to); err != nil {
+	if err := c.core.Transfer(ctx, to); err != nil {
 		c.cfg.Logger.Warn("leadership was not transferred", "to", to, "error", err)
 	}
 }
 
-// StateInFuture reports whether the registry's latest time is further ahead than any correct leader could have written, and whether this
+// stateInFuture reports whether the registry's latest time is further ahead than any correct leader could have written, and whether this
 // clock is good enough to reset it. A whole cluster whose clocks are behind sees the same, and a reset would let it accept expired
 // credentials. So the other provinces first get peerWait to contradict this clock. Only the leader's loop may call it.
-func (c *Clocks) StateInFuture(ctx context.Context, v *registry.View) (future, mayReset bool) {
+func (c *Clocks) stateInFuture(ctx context.Context, v *registry.View) (future, mayReset bool) {
 	if v.Newest <= c.cfg.Now()+2*trust.Time(limitOf(v)/time.Second) {
 		c.futureSince = time.Time{}
 		return false, false

@@ -37,7 +37,7 @@ func (c *Clocks) Contradiction() string {
 func (c *Clocks) judge() (confirmed bool) {
 	c.judging.Lock()
 	defer c.judging.Unlock()
-	q, _ := c.vote(c.source.View())
+	q, _ := c.vote(c.core.Source().View())
 	confirmed, contradicted := q.onSelf()
 	switch {
 	case confirmed && c.contradiction.Swap(nil) != nil:

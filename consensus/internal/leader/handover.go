@@ -15,22 +15,22 @@ const (
 
 // handOver transfers leadership if the key holder has been unavailable for too long. It goes round the voters, because Raft's own
 // choice could alternate between two nodes that cannot sign.
-func (l *leader) handOver(ctx context.Context, unavailable time.Duration) {
-	if t := l.Settings.ElectionTimeout; unavailable < handOverAfter*t || time.Since(l.handedOver) < handOverEvery*t {
+func (l *loop) handOver(ctx context.Context, unavailable time.Duration) {
+	if t := l.cfg.ElectionTimeout; unavailable < handOverAfter*t || time.Since(l.handedOver) < handOverEvery*t {
 		return
 	}
 	l.handedOver = time.Now()
-	voters := slices.Sorted(slices.Values(l.Node.Voters()))
-	self := slices.Index(voters, l.Settings.NodeID)
+	voters := slices.Sorted(slices.Values(l.core.Voters()))
+	self := slices.Index(voters, l.cfg.NodeID)
 	for i := 1; i < len(voters); i++ {
 		next := voters[(self+i)%len(voters)]
-		if !l.Electable(ctx, next) {
-			l.log.Warn("leadership is not handed to a node that cannot connect to a majority", "to", next)
+		if !l.members.Electable(ctx, next) {
+			l.cfg.Logger.Warn("leadership is not handed to a node that cannot connect to a majority", "to", next)
 			continue
 		}
-		err := l.Node.Transfer(ctx, next)
-		l.log.Warn("handing over leadership because the key holder is unavailable", "to", next, "error", err)
-		if err == nil || !l.Node.Leads() {
+		err := l.core.Transfer(ctx, next)
+		l.cfg.Logger.Warn("handing over leadership because the key holder is unavailable", "to", next, "error", err)
+		if err == nil || !l.core.Leads() {
 			return
 		}
 	}

@@ -27,32 +27,18 @@ const (
 	idle = time.Minute
 )
 
-// signerConfig configures a signer.
-type signerConfig struct {
-	Keys    []*sm2sig.PrivateKey // the national list selects one for each province
-	Source  *state.Source
-	Clock   func() time.Time
-	Timeout time.Duration // for one head
-	Logger  *slog.Logger
-	// Propose commits a command. It fails on a follower.
-	Propose func(ctx context.Context, command any) (state.Reply, error)
-	// Compare starts a comparison of state digests at an entry and returns immediately.
-	Compare func(ctx context.Context, entry uint64)
-	// Delay returns how long the other provinces recently needed to confirm a write. Heads are at least half of that apart.
-	Delay func() time.Duration
-}
-
-// A signer signs heads while its node is the leader. It is not safe for concurrent use.
+// A signer issues the heads of the own and hosted provinces. The cluster commits the payload, and then the leader signs it.
+// It is not safe for concurrent use.
 type signer struct {
-	cfg      signerConfig
+	*Leader
 	paces    map[trust.Province]*pace
 	attempts sync.WaitGroup
 	finished chan struct{}
 }
 
 // newSigner returns a signer for one period of leadership.
-func newSigner(cfg signerConfig) *signer {
-	return &signer{cfg: cfg, paces: map[trust.Province]*pace{}, finished: make(chan struct{}, 1)}
+func newSigner(l *Leader) *signer {
+	return &signer{Leader: l, paces: map[trust.Province]*pace{}, finished: make(chan struct{}, 1)}
 }
 
 // A pace limits how often a province's head is cut.
@@ -65,12 +51,12 @@ type pace struct {
 	unavailable time.Time  // since when the key holder has failed every attempt; may be zero
 }
 
-// Finished signals that an attempt has ended.
-func (s *signer) Finished() <-chan struct{} { return s.finished }
+// attemptEnded signals that an attempt has ended.
+func (s *signer) attemptEnded() <-chan struct{} { return s.finished }
 
-// Collect takes the results of the attempts that have ended. The next Cut needs a reading from after this call. Collect returns for how
+// collect takes the results of the attempts that have ended. The next cut needs a reading from after this call. collect returns for how
 // long a key holder has been unavailable, or 0.
-func (s *signer) Collect() (unavailable time.Duration) {
+func (s *signer) collect() (unavailable time.Duration) {
 	for code, c := range s.paces {
 		select {
 		case err := <-c.result:
@@ -84,8 +70,8 @@ func (s *signer) Collect() (unavailable time.Duration) {
 	return unavailable
 }
 
-// Wait waits for the attempts in progress.
-func (s *signer) Wait() { s.attempts.Wait() }
+// wait waits for the attempts in progress.
+func (s *signer) wait() { s.attempts.Wait() }
 
 // finish ends an attempt. It logs a failure unless it repeats the previous one.
 func (c *pace) finish(log *slog.Logger, p trust.Province, err error) {
@@ -105,9 +91,9 @@ func (c *pace) finish(log *slog.Logger, p trust.Province, err error) {
 	}
 }
 
-// Cut starts an attempt for each head that is due, and returns how long to wait until the next one is, if nothing changes. It does not
+// cut starts an attempt for each head that is due, and returns how long to wait until the next one is, if nothing changes. It does not
 // wait for the attempts, so a slow key delays only its own province.
-func (s *signer) Cut(ctx context.Context, d *state.Reading) time.Duration {
+func (s *signer) cut(ctx context.Context, d *state.Reading) time.Duration {
 	wait := idle
 	for _, code := range d.View.Codes() {
 		p := d.View.Provinces[code]
@@ -162,7 +148,8 @@ func (s *signer) due(d *state.Reading, p *registry.Province, c *pace) (*sm2sig.P
 	if c.obstacle = why; why != "" {
 		return nil, idle
 	}
-	soonest := max(c.spacing, min(s.cfg.Delay()/2, overloadSpacing)) - time.Since(c.last)
+	// Heads are also half as far apart as the other provinces recently needed to confirm a write.
+	soonest := max(c.spacing, min(s.backlog.Delay()/2, overloadSpacing)) - time.Since(c.last)
 	if behind(d.View, p) { // before the read, which visits every earlier payload in the memtable
 		return key, soonest
 	}
@@ -203,7 +190,7 @@ func behind(v *registry.View, p *registry.Province) bool {
 // headKey returns the key of this node that the province's national entry lists, or nil.
 func (s *signer) headKey(entry *national.Province) *sm2sig.PrivateKey {
 	for _, listed := range entry.HeadKeys {
-		for _, key := range s.cfg.Keys {
+		for _, key := range s.cfg.HeadKeys {
 			if key.Public().Equal(listed.Key) {
 				return key
 			}
@@ -222,9 +209,9 @@ func (s *signer) pending(d *state.Reading, p trust.Province) ([]byte, error) {
 
 // cutHead commits the next payload unless one is pending, signs it and commits the signature.
 func (s *signer) cutHead(ctx context.Context, p trust.Province, key *sm2sig.PrivateKey) error {
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout())
 	defer cancel()
-	d := s.cfg.Source.Reading()
+	d := s.core.Source().Reading()
 	payload, err := s.pending(d, p)
 	made := d.View.Applied
 	d.Close()
@@ -237,7 +224,10 @@ func (s *signer) cutHead(ctx context.Context, p trust.Province, key *sm2sig.Priv
 		}
 	}
 	// The entry with the signature tells the followers that the payload is committed, so their responses add no latency.
-	s.cfg.Compare(ctx, made)
+	s.core.Life().Go(func() error {
+		s.core.Agreement().Compare(context.WithoutCancel(ctx), made)
+		return nil
+	})
 	raw, err := head.SignPayload(payload, key)
 	if err != nil {
 		return err
@@ -247,14 +237,14 @@ func (s *signer) cutHead(ctx context.Context, p trust.Province, key *sm2sig.Priv
 
 // commitPayload commits the next payload and returns it with the index of its entry.
 func (s *signer) commitPayload(ctx context.Context, p trust.Province) (payload []byte, made uint64, err error) {
-	reply, err := s.cfg.Propose(ctx, &state.CutHead{Now: trust.TimeOf(s.cfg.Clock()), Province: p})
+	reply, err := s.Proposer.Commit(ctx, &state.CutHead{Now: s.cfg.Now(), Province: p})
 	if err != nil {
 		return nil, 0, err
 	}
-	if err := s.cfg.Source.WaitApplied(ctx, reply.Index); err != nil {
+	if err := s.core.Source().WaitApplied(ctx, reply.Index); err != nil {
 		return nil, 0, err
 	}
-	d := s.cfg.Source.Reading()
+	d := s.core.Source().Reading()
 	defer d.Close()
 	payload, err = s.pending(d, p)
 	return payload, reply.Index, err
@@ -266,7 +256,7 @@ func (s *signer) proposeSigned(ctx context.Context, p trust.Province, raw []byte
 	if err != nil {
 		return err
 	}
-	v := s.cfg.Source.View()
+	v := s.core.Source().View()
 	entry, _, err := v.Member(p)
 	if err != nil {
 		return err
@@ -275,6 +265,6 @@ func (s *signer) proposeSigned(ctx context.Context, p trust.Province, raw []byte
 	if err != nil {
 		return err
 	}
-	_, err = s.cfg.Propose(ctx, state.NewSignHead(state.BasisOf(v), verified))
+	_, err = s.Proposer.Commit(ctx, state.NewSignHead(state.BasisOf(v), verified))
 	return err
 }

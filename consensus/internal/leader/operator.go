@@ -8,7 +8,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/hutong-project/hutong/consensus/internal/adopt"
 	"github.com/hutong-project/hutong/consensus/internal/backlog"
 	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/state"
@@ -26,16 +25,15 @@ const maxNumbers = 4096
 type Operator struct {
 	cfg      replica.Config
 	proposer *Proposer
-	adopter  *adopt.Adopter
 	backlog  *backlog.Gate
 
 	mu   sync.Mutex
 	last map[string]uint64 // last batch number by authority; a miss costs one refusal, which names the right number
 }
 
-// NewOperator returns an Operator that waits for g, checks its batches with a and proposes them through p.
-func NewOperator(cfg replica.Config, p *Proposer, a *adopt.Adopter, g *backlog.Gate) *Operator {
-	return &Operator{cfg: cfg, proposer: p, adopter: a, backlog: g, last: map[string]uint64{}}
+// newOperator returns an Operator that waits for g and proposes its batches through p.
+func newOperator(cfg replica.Config, p *Proposer, g *backlog.Gate) *Operator {
+	return &Operator{cfg: cfg, proposer: p, backlog: g, last: map[string]uint64{}}
 }
 
 func (o *Operator) nextNumber(authority string) uint64 {
@@ -59,7 +57,7 @@ func (o *Operator) Append(ctx context.Context, authority, key string, events []s
 	if o.cfg.OperatorKey == nil {
 		return state.Refusal(trust.Refuse(trust.NotReady, "the leader has no operator key"))
 	}
-	if doubt := o.proposer.clocks.Doubt(o.proposer.source.View()); doubt != "" {
+	if doubt := o.proposer.clocks.Doubt(o.proposer.core.Source().View()); doubt != "" {
 		return state.Refusal(trust.Refuse(trust.NotReady, "%s", doubt))
 	}
 	w := &write{events: events, key: key, items: len(events)}
@@ -106,7 +104,7 @@ func partsOf(all []*write) (parts []*part) {
 func contentOf(events []statuslog.Event) trust.Digest {
 	b, err := transport.Marshal(events)
 	if err != nil {
-		panic("propose: encoding events: " + err.Error()) // their types are fixed and plain
+		panic("leader: encoding events: " + err.Error()) // their types are fixed and plain
 	}
 	return sm3.Sum(b)
 }
@@ -157,7 +155,7 @@ func (o *Operator) finishRepeated(authority string, p *part) bool {
 	if p.Key == "" {
 		return false
 	}
-	d := o.proposer.source.Reading()
+	d := o.proposer.core.Source().Reading()
 	defer d.Close()
 	var prior *state.PriorResult
 	v, err := d.Database()
@@ -198,10 +196,7 @@ func (o *Operator) appendNumbered(authority string, parts []*part, number uint64
 	if err != nil {
 		return state.Refusal(err)
 	}
-	d := o.proposer.source.Reading()
-	err = o.adopter.CheckBatch(d, s)
-	d.Close()
-	if err != nil {
+	if _, err := VerifyBatch(o.proposer.core.Source().View(), s, o.cfg.Now()); err != nil {
 		return state.Refusal(err)
 	}
 	return o.proposer.proposeMerged(c)

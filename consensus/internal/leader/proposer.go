@@ -28,12 +28,9 @@ const (
 
 // A Proposer proposes commands. It is safe for concurrent use.
 type Proposer struct {
-	life      *replica.Supervisor
-	node      *replica.Node
-	source    *state.Source
-	agreement *replica.Agreement
-	clocks    *Clocks
-	timeout   time.Duration // of a merged entry
+	core    *replica.Replica
+	clocks  *Clocks
+	timeout time.Duration // of a merged entry
 
 	ready   atomic.Bool
 	large   *semaphore.Weighted // held while a command is proposed in pieces
@@ -41,19 +38,18 @@ type Proposer struct {
 	updates updateBatcher
 }
 
-// NewProposer returns the Proposer of a replica.
-func NewProposer(cfg replica.Config, core *replica.Replica, c *Clocks) *Proposer {
+// newProposer returns the Proposer of a replica.
+func newProposer(cfg replica.Config, core *replica.Replica, c *Clocks) *Proposer {
 	return &Proposer{
-		life: core.Life(), node: core.Node(), source: core.Source(), agreement: core.Agreement(), clocks: c,
-		timeout: max(cfg.Timeout(), flushTimeout), large: semaphore.NewWeighted(1),
+		core: core, clocks: c, timeout: max(cfg.Timeout(), flushTimeout), large: semaphore.NewWeighted(1),
 		queue: queue{life: core.Life(), limit: cfg.MaxQueued, lanes: map[string]*lane{}},
 	}
 }
 
-// SetReady records whether this node is the leader and has applied all entries of earlier leaders.
-func (p *Proposer) SetReady(ready bool) { p.ready.Store(ready) }
+// setReady records whether this node is the leader and has applied all entries of earlier leaders.
+func (p *Proposer) setReady(ready bool) { p.ready.Store(ready) }
 
-// Ready returns the last value given to SetReady.
+// Ready returns the last value given to setReady.
 func (p *Proposer) Ready() bool { return p.ready.Load() }
 
 // Write calls verify with the latest reading and proposes the command that it returns; nil means that there is nothing to do. Write
@@ -62,14 +58,14 @@ func (p *Proposer) Ready() bool { return p.ready.Load() }
 func (p *Proposer) Write(ctx context.Context, verify func(*state.Reading) (any, error)) (state.Reply, error) {
 	caughtUp := p.Ready()
 	for range maxAttempts {
-		if err := p.life.Usable(); err != nil {
+		if err := p.core.Life().Usable(); err != nil {
 			return state.Reply{}, err
 		}
-		d := p.source.Reading()
+		d := p.core.Source().Reading()
 		body, err := verify(d)
 		d.Close()
 		if err != nil && !caughtUp {
-			if e := p.node.Barrier(ctx); e != nil {
+			if e := p.core.Barrier(ctx); e != nil {
 				return state.Reply{}, fmt.Errorf("%w (this node, which may be behind, would have rejected the write: %v)", e, err)
 			}
 			caughtUp = true
@@ -82,7 +78,7 @@ func (p *Proposer) Write(ctx context.Context, verify func(*state.Reading) (any, 
 		if err != nil || reply.Outcome != state.Moved {
 			return reply, cmp.Or(err, reply.Err())
 		}
-		if err := p.source.WaitApplied(ctx, reply.Index); err != nil {
+		if err := p.core.Source().WaitApplied(ctx, reply.Index); err != nil {
 			return reply, fmt.Errorf("%w: waiting for entry %d: %v", state.ErrBusy, reply.Index, err)
 		}
 	}
@@ -137,7 +133,7 @@ func receiptOf(reply state.Reply, i int) state.Reply {
 
 // proposeMerged proposes for several callers, so none of their contexts may cancel it.
 func (p *Proposer) proposeMerged(body any) (state.Reply, error) {
-	if err := p.life.Usable(); err != nil {
+	if err := p.core.Life().Usable(); err != nil {
 		return state.Reply{}, err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), p.timeout)
@@ -155,22 +151,22 @@ func (p *Proposer) Commit(ctx context.Context, body any) (state.Reply, error) {
 }
 
 // Propose appends a command to the Raft log and returns the reply of the state machine. Commands carry the leader's time, so Propose
-// fails unless package clocks accepts its clock.
+// fails unless Clocks accepts its clock.
 func (p *Proposer) Propose(ctx context.Context, body any) (state.Reply, error) {
 	command, err := state.Encode(body)
 	if err != nil {
 		return state.Reply{}, err
 	}
-	if split := p.agreement.Split(); split != "" {
+	if split := p.core.Agreement().Split(); split != "" {
 		return state.Reply{}, trust.Refuse(trust.NotReady, "the nodes of the cluster disagree: %s", split)
 	}
-	if err := cmp.Or(p.clocks.Check(ctx), p.clocks.CheckStamp(body)); err != nil {
+	if err := cmp.Or(p.clocks.Check(ctx), p.clocks.checkStamp(body)); err != nil {
 		return state.Reply{}, err
 	}
 	if len(command) > maxEntry {
 		return p.proposePieces(ctx, command)
 	}
-	return p.node.Apply(ctx, command)
+	return p.core.Apply(ctx, command)
 }
 
 // proposePieces splits a large command, so that it does not delay other writes and heartbeats on a slow link.
@@ -184,7 +180,7 @@ func (p *Proposer) proposePieces(ctx context.Context, command []byte) (reply sta
 		if err != nil {
 			return state.Reply{}, err
 		}
-		reply, err = p.node.Apply(ctx, entry)
+		reply, err = p.core.Apply(ctx, entry)
 		if piece.Index+1 < piece.Count && errors.Is(err, state.ErrUnknownOutcome) { // only the last piece has an effect
 			err = fmt.Errorf("%w: piece %d of %d of a large write: %v", state.ErrNoLeader, piece.Index+1, piece.Count, err)
 		}

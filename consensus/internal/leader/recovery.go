@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"time"
 
@@ -24,25 +23,21 @@ const (
 	roundInterval = time.Second
 )
 
-// RecovererConfig configures a Recoverer.
-type RecovererConfig struct {
-	Source    *state.Source
-	Witnesses replica.Witnesses // may be nil
-	Now       func() trust.Time
-	Timeout   time.Duration // for one command
-	Logger    *slog.Logger
-	// Propose commits a command. It fails on a follower.
-	Propose func(ctx context.Context, command any) (state.Reply, error)
+// A Recoverer repairs a cluster that may have lost data it published: after a restore, or when a peer presents a head that the cluster
+// signed and lacks. A recovering cluster signs nothing, because it could contradict itself. It is safe for concurrent use.
+type Recoverer struct {
+	cfg      replica.Config
+	source   *state.Source
+	proposer *Proposer
 }
 
-// A Recoverer starts and finishes recoveries on the leader. It is safe for concurrent use.
-type Recoverer struct{ cfg RecovererConfig }
+// NewRecoverer returns a Recoverer. Evaluate needs no Proposer.
+func NewRecoverer(cfg replica.Config, source *state.Source, p *Proposer) *Recoverer {
+	return &Recoverer{cfg, source, p}
+}
 
-// NewRecoverer returns a Recoverer.
-func NewRecoverer(cfg RecovererConfig) *Recoverer { return &Recoverer{cfg} }
-
-// CheckPeers starts a recovery if a connected peer has a local head that the state lacks. Every new leader calls it first.
-func (s *Recoverer) CheckPeers(ctx context.Context) {
+// checkPeers starts a recovery if a connected peer has a local head that the state lacks. Every new leader calls it first.
+func (s *Recoverer) checkPeers(ctx context.Context) {
 	if s.cfg.Witnesses == nil {
 		return
 	}
@@ -63,14 +58,14 @@ func (s *Recoverer) CheckPeers(ctx context.Context) {
 
 // NoticeLost starts a recovery if the cluster signed h and lacks it. It ignores other heads.
 func (s *Recoverer) NoticeLost(ctx context.Context, h *head.Document) error {
-	d := s.cfg.Source.Reading()
+	d := s.source.Reading()
 	defer d.Close()
 	if d.View.Recovering != nil || d.View.National == nil || !s.lost(d.View, h) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout())
 	defer cancel()
-	_, err := s.cfg.Propose(ctx, &state.StartRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(d.View), Head: h.Raw})
+	_, err := s.proposer.Commit(ctx, &state.StartRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(d.View), Head: h.Raw})
 	if err != nil {
 		return fmt.Errorf("a peer has head %d of %s, which this cluster lacks: %w", h.Sequence, h.Province, err)
 	}
@@ -98,8 +93,8 @@ func (s *Recoverer) lost(v *registry.View, h *head.Document) bool {
 	return h.CheckFollows(p.Head, entry, s.cfg.Now(), v.National.Policy) == nil
 }
 
-// Step performs one round of recovery and returns the time until the next.
-func (s *Recoverer) Step(ctx context.Context, d *state.Reading) time.Duration {
+// step performs one round of recovery and returns the time until the next.
+func (s *Recoverer) step(ctx context.Context, d *state.Reading) time.Duration {
 	u := *d.View.Recovering
 	if d.View.National == nil {
 		return roundInterval // an operator has to publish it
@@ -111,17 +106,17 @@ func (s *Recoverer) Step(ctx context.Context, d *state.Reading) time.Duration {
 		cancel()
 	}
 	found := s.Evaluate(d.View, responses)
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout())
 	defer cancel()
 	var err error
 	switch {
 	case u.Stuck:
 	case found.Trouble == "" && !hasUnpublishedLeaves(d.View):
-		if _, err = s.cfg.Propose(ctx, &state.FinishRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(d.View), Floors: found.Floors}); err == nil {
+		if _, err = s.proposer.Commit(ctx, &state.FinishRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(d.View), Floors: found.Floors}); err == nil {
 			s.cfg.Logger.Info("this cluster has recovered", "responses", len(responses), "floors", len(found.Floors), "without", u.Without)
 		}
 	case found.Trouble != u.Trouble || found.Stuck || hasUnpublishedLeaves(d.View):
-		_, err = s.cfg.Propose(ctx, &state.StartRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(d.View), Trouble: found.Trouble, Stuck: found.Stuck})
+		_, err = s.proposer.Commit(ctx, &state.StartRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(d.View), Trouble: found.Trouble, Stuck: found.Stuck})
 		s.cfg.Logger.Warn("this cluster is recovering", "why", u.Why, "waits_for", found.Trouble, "stuck", found.Stuck)
 	}
 	if err != nil {

@@ -185,7 +185,7 @@ func (n *Peers) commitMoves(ctx context.Context) {
 			continue
 		}
 		s.Address = at
-		if err := n.raft.SetServer(ctx, s); err != nil {
+		if err := n.core.SetServer(ctx, s); err != nil {
 			n.cfg.Logger.Warn("the cluster has not agreed on a member's new address yet", "member", string(s.ID), "address", string(at), "error", err)
 			return
 		}

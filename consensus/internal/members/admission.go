@@ -61,9 +61,9 @@ func (n *Peers) decide(h hello) result {
 	}
 	n.addresses.meet(h.ID, at)
 	switch {
-	case h.Purpose != forRoll && (!n.Participates() || n.life.Usable() != nil):
+	case h.Purpose != forRoll && (!n.Participates() || n.core.Life().Usable() != nil):
 		return resultf(statusLater, "%s does not participate yet", own.Node)
-	case h.Purpose == forCall && n.raft.Raft() == nil: // the port opens before Raft starts
+	case h.Purpose == forCall && n.core.Raft() == nil: // the port opens before Raft starts
 		return resultf(statusLater, "%s is still starting", own.Node)
 	case h.Purpose == forCall && known.IsZero(): // a join token alone does not permit calls
 		return resultf(statusLater, "%s does not know the data directory of %s yet", own.Node, h.ID)
@@ -86,7 +86,7 @@ func (n *Peers) admit(h hello, own datadir.Identity) (status, error) {
 		return statusRegistered, nil
 	case h.Founding && own.Founding && member:
 		return statusNoted, n.note(h.ID, h.Incarnation)
-	case !own.Admitted || n.raft.Raft() == nil:
+	case !own.Admitted || n.core.Raft() == nil:
 		return statusLater, state.ErrNoLeader
 	case !member: // the configuration may name a node that has not joined yet
 		return statusLater, fmt.Errorf("%s has not joined the cluster, as far as %s knows", h.ID, own.Node)

@@ -19,8 +19,8 @@ import (
 // RunAutopilot tracks the members' health and promotes stable ones until ctx is done. It runs on the leader.
 func (m *Manager) RunAutopilot(ctx context.Context) {
 	a := autopilot.New(
-		promoteOnly{m.node.Raft(), func(id string) error { return m.autoPromote(ctx, id) }},
-		&delegate{cfg: m.cfg, node: m.node, monitor: m.monitor, ctx: ctx, last: map[string]timedReport{}},
+		promoteOnly{m.core.Raft(), func(id string) error { return m.autoPromote(ctx, id) }},
+		&delegate{cfg: m.cfg, core: m.core, monitor: m.monitor, ctx: ctx, last: map[string]timedReport{}},
 		autopilot.WithPromoter(&promoter{off: m.cfg.Autopilot.Off, registrations: m.records.Registrations}),
 		autopilot.WithReconcileInterval(min(autopilot.DefaultReconcileInterval, m.cfg.Autopilot.Stabilization)),
 		autopilot.WithLogger(transport.Logger(m.cfg.Logger)),
@@ -31,10 +31,15 @@ func (m *Manager) RunAutopilot(ctx context.Context) {
 	m.monitor.state.Store(nil)
 }
 
+// Electable reports whether a voter could win an election now; see Peers.electable.
+func (m *Manager) Electable(ctx context.Context, id string) bool {
+	return m.monitor.peers.electable(ctx, id)
+}
+
 // delegate implements autopilot.ApplicationIntegration for one period of leadership.
 type delegate struct {
 	cfg     replica.Config
-	node    *replica.Node
+	core    *replica.Replica
 	monitor *Monitor
 	ctx     context.Context // done when leadership ends
 
@@ -69,7 +74,7 @@ func (d *delegate) FetchServerStats(ctx context.Context, servers map[raft.Server
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(d.ctx, cancel)()
-	reports := d.monitor.reports(ctx, replica.IDs(d.node.Servers()))
+	reports := d.monitor.reports(ctx, replica.IDs(d.core.Servers()))
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for id, r := range reports {
@@ -88,7 +93,7 @@ func (d *delegate) FetchServerStats(ctx context.Context, servers map[raft.Server
 // KnownServers returns Raft's members. All are marked alive, because their reports decide their health.
 func (d *delegate) KnownServers() map[raft.ServerID]*autopilot.Server {
 	known := map[raft.ServerID]*autopilot.Server{}
-	for _, s := range d.node.Servers() {
+	for _, s := range d.core.Servers() {
 		known[s.ID] = &autopilot.Server{
 			ID: s.ID, Name: string(s.ID), Address: s.Address, NodeStatus: autopilot.NodeAlive, IsLeader: string(s.ID) == d.cfg.NodeID,
 		}

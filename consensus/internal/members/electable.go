@@ -10,20 +10,20 @@ import (
 // callElectable asks whether a node can open connections to a majority. With the argument false it does nothing.
 const callElectable = "electable"
 
-// Electable reports whether a voter could win an election now. Only the leader may call it. With TLCP each new connection needs the key
+// electable reports whether a voter could win an election now. Only the leader may call it. With TLCP each new connection needs the key
 // holders at both ends, so a cluster that works on its open connections may be unable to elect. Without TLCP it returns true.
-func (n *Peers) Electable(ctx context.Context, id string) bool {
+func (n *Peers) electable(ctx context.Context, id string) bool {
 	if n.cfg.TLCP == nil {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*rollTimeout)
 	defer cancel()
-	electable, err := transport.Ask[bool](ctx, n.endpoint, id, callElectable, true)
+	electable, err := transport.Ask[bool](ctx, n.core.Calls(), id, callElectable, true)
 	return err == nil && electable
 }
 
 func (n *Peers) reachesMajority(ctx context.Context) bool {
-	voters, servers := n.raft.Voters(), n.Servers()
+	voters, servers := n.core.Voters(), n.Servers()
 	reached := transport.Poll(ctx, replica.Without(voters, n.cfg.NodeID), func(_ context.Context, id string) (result, error) {
 		s, _ := replica.Find(servers, id)
 		_, _, res, err := n.dial(s.Address, forRoll, rollTimeout)
@@ -32,13 +32,13 @@ func (n *Peers) reachesMajority(ctx context.Context) bool {
 	return 1+len(reached) > len(voters)/2
 }
 
-// stayConnected keeps the connections for Electable open, because a leader that has lost its key holder cannot dial. It returns nil
+// stayConnected keeps the connections for electable open, because a leader that has lost its key holder cannot dial. It returns nil
 // when ctx is done.
 func (n *Peers) stayConnected(ctx context.Context) error {
-	for n.cfg.TLCP != nil && n.life.Sleep(ctx, n.cfg.ElectionTimeout) {
-		if n.raft.Leads() {
-			transport.Poll(ctx, replica.Without(n.raft.Voters(), n.cfg.NodeID), func(ctx context.Context, id string) (bool, error) {
-				return transport.Ask[bool](ctx, n.endpoint, id, callElectable, false)
+	for n.cfg.TLCP != nil && n.core.Life().Sleep(ctx, n.cfg.ElectionTimeout) {
+		if n.core.Leads() {
+			transport.Poll(ctx, replica.Without(n.core.Voters(), n.cfg.NodeID), func(ctx context.Context, id string) (bool, error) {
+				return transport.Ask[bool](ctx, n.core.Calls(), id, callElectable, false)
 			})
 		}
 	}

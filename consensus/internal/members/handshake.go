@@ -33,7 +33,7 @@ type purpose uint8
 const (
 	forRaft purpose = 1
 	forRoll purpose = 2 // nothing
-	forCall purpose = 3 // see package calls
+	forCall purpose = 3 // see transport.CallPort
 )
 
 // status is the listener's decision.
@@ -232,7 +232,7 @@ func (n *Peers) accept(conn net.Conn) (hello, error) {
 	}
 	res := n.decide(theirs)
 	if res.Status.accepts() {
-		n.raft.Met(theirs.ID)
+		n.core.Met(theirs.ID)
 	} else if res.Status != statusLater {
 		n.cfg.Logger.Warn("a node was rejected", "member", theirs.ID, "why", res.Text)
 	}
@@ -283,7 +283,7 @@ type inbound struct {
 	purpose purpose // 0 before the handshake
 }
 
-// Close closes the connection, unless package calls owns it.
+// Close closes the connection, unless the CallPort owns it.
 func (c *inbound) Close() error {
 	if c.purpose == forCall {
 		return nil

@@ -28,8 +28,7 @@ var nodeID = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 // A Manager executes membership changes on the leader, one at a time. It is safe for concurrent use.
 type Manager struct {
 	cfg      replica.Config
-	node     *replica.Node
-	source   *state.Source
+	core     *replica.Replica
 	records  Records
 	proposer *leader.Proposer
 	monitor  *Monitor
@@ -38,7 +37,7 @@ type Manager struct {
 
 // NewManager returns the Manager of a replica.
 func NewManager(cfg replica.Config, core *replica.Replica, p *leader.Proposer, m *Monitor) *Manager {
-	return &Manager{cfg, core.Node(), core.Source(), NewRecords(core.Source(), cfg.Logger), p, m, semaphore.NewWeighted(1)}
+	return &Manager{cfg, core, NewRecords(core.Source(), cfg.Logger), p, m, semaphore.NewWeighted(1)}
 }
 
 // Apply executes a change that has been authorized. It checks the token of OpJoin itself.
@@ -52,7 +51,7 @@ func (m *Manager) Apply(ctx context.Context, c Change) error {
 		return fmt.Errorf("%w: another membership change is in progress: %v", state.ErrBusy, err)
 	}
 	defer m.changing.Release(1)
-	if err := m.node.VerifyLeader(ctx); err != nil {
+	if err := m.core.VerifyLeader(ctx); err != nil {
 		return err
 	}
 	switch c.Op {
@@ -65,7 +64,7 @@ func (m *Manager) Apply(ctx context.Context, c Change) error {
 	case OpRemove:
 		return m.remove(ctx, c.Member.ID, c.Force)
 	case OpTransfer:
-		return m.node.Transfer(ctx, c.Member.ID)
+		return m.core.Transfer(ctx, c.Member.ID)
 	case OpMove:
 		return m.move(ctx, c.Member.ID, c.Member.Address)
 	case OpFinalize:
@@ -101,14 +100,14 @@ func (m *Manager) checkJoin(ctx context.Context, c Change) error {
 	if err := m.checkAddress(c.Member.Address); err != nil {
 		return err
 	}
-	err := m.node.VerifyLeader(ctx)
+	err := m.core.VerifyLeader(ctx)
 	if err == nil && !m.proposer.Ready() { // the previous leader may have issued the token
-		err = m.node.Barrier(ctx)
+		err = m.core.Barrier(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	d := m.source.Reading()
+	d := m.core.Source().Reading()
 	defer d.Close()
 	v, err := d.Database()
 	if err != nil {
@@ -137,7 +136,7 @@ func (m *Manager) join(ctx context.Context, token trust.Digest, n NewMember) err
 	record := state.Member{ID: n.ID, Address: n.Address}
 	repeated := m.records.Members()[n.ID] == record // the state machine checks that the token is the same
 	s := raft.Server{ID: raft.ServerID(n.ID), Address: raft.ServerAddress(n.Address), Suffrage: raft.Nonvoter}
-	servers := m.node.Servers()
+	servers := m.core.Servers()
 	for _, other := range servers {
 		if (other.ID == s.ID || other.Address == s.Address) && !repeated {
 			return trust.Refuse(trust.MemberExists, "the id or the address belongs to %s at %s; a node that lost its data must join under a new id", other.ID, other.Address)
@@ -149,16 +148,16 @@ func (m *Manager) join(ctx context.Context, token trust.Digest, n NewMember) err
 	if err := m.commit(ctx, &state.Enroll{Now: m.cfg.Now(), Token: token, Member: record, Reader: n.ReadOnly}); err != nil {
 		return err
 	}
-	return m.node.SetServer(ctx, s)
+	return m.core.SetServer(ctx, s)
 }
 
 func (m *Manager) move(ctx context.Context, id, address string) error {
-	s, err := m.node.Server(id)
+	s, err := m.core.Server(id)
 	if err := cmp.Or(err, m.checkAddress(address)); err != nil {
 		return err
 	}
 	s.Address = raft.ServerAddress(address)
-	for _, other := range m.node.Servers() {
+	for _, other := range m.core.Servers() {
 		if other.ID != s.ID && other.Address == s.Address {
 			return trust.Refuse(trust.MemberExists, "%s is the address of %s", address, other.ID)
 		}
@@ -166,16 +165,16 @@ func (m *Manager) move(ctx context.Context, id, address string) error {
 	if err := m.commit(ctx, &state.Relocate{Now: m.cfg.Now(), ID: id, Address: address}); err != nil {
 		return err
 	}
-	return m.node.SetServer(ctx, s)
+	return m.core.SetServer(ctx, s)
 }
 
 func (m *Manager) promote(ctx context.Context, id string, force bool) error {
-	s, err := m.node.Server(id)
+	s, err := m.core.Server(id)
 	if err != nil || s.Suffrage == raft.Voter {
 		return err
 	}
 	if !force {
-		here := m.source.View().Applied
+		here := m.core.Source().View().Applied
 		there, reachable := m.monitor.reports(ctx, []string{id})[id]
 		if !reachable {
 			return trust.Refuse(trust.Behind, "%s does not respond: is it running?", id)
@@ -188,7 +187,7 @@ func (m *Manager) promote(ctx context.Context, id string, force bool) error {
 		return err
 	}
 	s.Suffrage = raft.Voter
-	return m.node.SetServer(ctx, s)
+	return m.core.SetServer(ctx, s)
 }
 
 // autoPromote promotes a node for autopilot, unless an operator has marked it read-only meanwhile.
@@ -205,7 +204,7 @@ func (m *Manager) autoPromote(ctx context.Context, id string) error {
 }
 
 func (m *Manager) demote(ctx context.Context, id string, force bool) error {
-	s, err := m.node.Server(id)
+	s, err := m.core.Server(id)
 	if err != nil || s.Suffrage != raft.Voter {
 		return err
 	}
@@ -215,7 +214,7 @@ func (m *Manager) demote(ctx context.Context, id string, force bool) error {
 	if err := m.setReadOnly(ctx, id, true); err != nil {
 		return err
 	}
-	return m.node.Await(ctx, func(r *raft.Raft) raft.Future { return r.DemoteVoter(s.ID, 0, m.cfg.Timeout()) })
+	return m.core.Await(ctx, func(r *raft.Raft) raft.Future { return r.DemoteVoter(s.ID, 0, m.cfg.Timeout()) })
 }
 
 func (m *Manager) setReadOnly(ctx context.Context, id string, readOnly bool) error {
@@ -227,7 +226,7 @@ func (m *Manager) setReadOnly(ctx context.Context, id string, readOnly bool) err
 
 func (m *Manager) remove(ctx context.Context, id string, force bool) error {
 	configured := m.cfg.Address(id) // a founding member has no record yet
-	s, err := m.node.Server(id)
+	s, err := m.core.Server(id)
 	if err != nil {
 		// If a leader failed between the two steps of a removal, the second one is still to be done.
 		if record, recorded := m.records.Members()[id]; record.Removed || !recorded && configured == "" {
@@ -239,7 +238,7 @@ func (m *Manager) remove(ctx context.Context, id string, force bool) error {
 				return err
 			}
 		}
-		if err := m.node.Await(ctx, func(r *raft.Raft) raft.Future { return r.RemoveServer(s.ID, 0, m.cfg.Timeout()) }); err != nil {
+		if err := m.core.Await(ctx, func(r *raft.Raft) raft.Future { return r.RemoveServer(s.ID, 0, m.cfg.Timeout()) }); err != nil {
 			return err
 		}
 	}
@@ -249,14 +248,14 @@ func (m *Manager) remove(ctx context.Context, id string, force bool) error {
 // releaseVoter returns nil if the cluster can do without the vote of id. If id is this node, it transfers leadership and returns
 // state.ErrNoLeader, so that the request is retried on the next leader.
 func (m *Manager) releaseVoter(ctx context.Context, id string, force bool) error {
-	rest := replica.Without(m.node.Voters(), id)
+	rest := replica.Without(m.core.Voters(), id)
 	switch reachable, want := len(m.monitor.reports(ctx, rest)), replica.Majority(rest); {
 	case len(rest) == 0:
 		return trust.Refuse(trust.NoQuorum, "%s is the last voter", id)
 	case reachable < want && !force:
 		return trust.Refuse(trust.NoQuorum, "without %s, %d of %d voters respond, want %d", id, reachable, len(rest), want)
 	case id == m.cfg.NodeID:
-		return cmp.Or(m.node.Transfer(ctx, ""), fmt.Errorf("%w: leadership has just been transferred", state.ErrNoLeader))
+		return cmp.Or(m.core.Transfer(ctx, ""), fmt.Errorf("%w: leadership has just been transferred", state.ErrNoLeader))
 	}
 	return nil
 }

@@ -1,5 +1,3 @@
-// Package members lists and changes the members of a cluster. Cluster is the interface on every node, a Monitor collects the members'
-// progress and health, and a Manager executes changes on the leader. Members are never removed automatically. See docs/operate/cluster.md.
 package members
 
 import (

@@ -71,7 +71,7 @@ func NewMonitor(cfg replica.Config, core *replica.Replica, p *Peers) *Monitor {
 }
 
 func (m *Monitor) ownReport() report {
-	node := m.core.Node().Raft()
+	node := m.core.Raft()
 	r := report{Applied: m.core.Source().View().Applied, LastIndex: node.LastIndex(), Contact: never}
 	r.LastTerm, _ = strconv.ParseUint(node.Stats()["last_log_term"], 10, 64)
 	if node.State() == raft.Leader {
@@ -106,7 +106,7 @@ func (m *Monitor) ownHealth() (all []NodeHealth) {
 
 // health returns the leader's view of the members, sorted by id, or nil if it is not available.
 func (m *Monitor) health(ctx context.Context) []NodeHealth {
-	leader, _, self := m.core.Node().Leader()
+	leader, _, self := m.core.Leader()
 	if self || leader == "" {
 		return m.ownHealth()
 	}
@@ -121,8 +121,8 @@ func (m *Monitor) health(ctx context.Context) []NodeHealth {
 
 // Members polls the members in Raft's latest configuration and returns them sorted by id.
 func (m *Monitor) Members(ctx context.Context) (all []Info) {
-	leader, _, _ := m.core.Node().Leader()
-	servers := m.core.Node().Servers()
+	leader, _, _ := m.core.Leader()
+	servers := m.core.Servers()
 	pending := make(chan []NodeHealth, 1)
 	go func() { pending <- m.health(ctx) }()
 	reports, health, registrations := m.reports(ctx, replica.IDs(servers)), <-pending, m.records.Registrations()
@@ -145,7 +145,7 @@ func (m *Monitor) Members(ctx context.Context) (all []Info) {
 // Missing returns the members that the leader considers down or far behind, sorted by id. Without a leader it returns the members that
 // appear not to run, with a zero Since.
 func (m *Monitor) Missing(ctx context.Context) (missing []NodeHealth) {
-	if leader, _, _ := m.core.Node().Leader(); leader != "" {
+	if leader, _, _ := m.core.Leader(); leader != "" {
 		return slices.DeleteFunc(m.health(ctx), func(h NodeHealth) bool { return h.Healthy })
 	}
 	for _, u := range m.peers.Unreached() {
@@ -158,7 +158,7 @@ func (m *Monitor) Missing(ctx context.Context) (missing []NodeHealth) {
 
 // Others returns the link to the other members and their ids. It omits nodes that have joined but never started.
 func (m *Monitor) Others() (link transport.Link, ids []string) {
-	for _, s := range m.core.Node().Servers() {
+	for _, s := range m.core.Servers() {
 		if id := string(s.ID); id != m.cfg.NodeID && (s.Suffrage == raft.Voter || !m.records.Registrations()[id].Incarnation.IsZero()) {
 			ids = append(ids, id)
 		}

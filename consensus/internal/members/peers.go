@@ -25,15 +25,13 @@ type PeersConfig struct {
 	Register func(ctx context.Context, id string, i state.Incarnation) error
 }
 
-// A Peers is this node's end of the cluster network. After Listen it is safe for concurrent use.
+// Peers is this node's end of the cluster network. After Listen it is safe for concurrent use.
 type Peers struct {
-	cfg      PeersConfig
-	life     *replica.Supervisor
-	raft     *replica.Node
-	endpoint *transport.Endpoint
-	records  Records
-	process  process
-	wake     chan struct{} // signals that a founder was noted and may now note this node
+	cfg     PeersConfig
+	core    *replica.Replica
+	records Records
+	process process
+	wake    chan struct{} // signals that a founder was noted and may now note this node
 
 	// Set by Listen, unless the configuration supplies a transport. There are no handshakes then.
 	port    *transport.Port
@@ -50,12 +48,12 @@ type Peers struct {
 // OpenPeers returns the Peers of a replica and loads the stored addresses.
 func OpenPeers(core *replica.Replica, c PeersConfig) *Peers {
 	n := &Peers{
-		cfg: c, life: core.Life(), raft: core.Node(), endpoint: core.Calls(), records: NewRecords(core.Source(), c.Logger),
+		cfg: c, core: core, records: NewRecords(core.Source(), c.Logger),
 		process: newNonce(), wake: make(chan struct{}, 1),
 	}
 	n.objections.Store(&objections{})
 	n.addresses.load(c.Data, c.Logger)
-	transport.Handle(n.endpoint.Table(), callElectable, func(ctx context.Context, _ string, try bool) (bool, error) {
+	transport.Handle(n.core.Calls().Table(), callElectable, func(ctx context.Context, _ string, try bool) (bool, error) {
 		return try && n.reachesMajority(ctx), nil
 	})
 	return n
@@ -74,9 +72,9 @@ func (n *Peers) Listen() (_ raft.Transport, err error) {
 	if err != nil {
 		return nil, err
 	}
-	n.endpoint.Table().Exclude(n.records.Removed)
-	n.calls = transport.OpenCalls(n.endpoint.Table(), n.Connect, c.Logger)
-	n.endpoint.SetLink(n.calls)
+	n.core.Calls().Table().Exclude(n.records.Removed)
+	n.calls = transport.OpenCalls(n.core.Calls().Table(), n.Connect, c.Logger)
+	n.core.Calls().SetLink(n.calls)
 	n.traffic = transport.NewTraffic(streamLayer{n.port, n}, transport.Members(n.Servers), c.Logger)
 	return n.traffic, nil
 }
@@ -91,11 +89,11 @@ func (n *Peers) HangUp() {
 }
 
 // agreed returns the servers of Raft's latest configuration, committed or not.
-func (n *Peers) agreed() []raft.Server { return slices.Concat(n.raft.Servers(), n.cfg.Offline) }
+func (n *Peers) agreed() []raft.Server { return slices.Concat(n.core.Servers(), n.cfg.Offline) }
 
 // agreedIndex returns the index of that configuration.
 func (n *Peers) agreedIndex() uint64 {
-	if running := n.raft.Raft(); running != nil {
+	if running := n.core.Raft(); running != nil {
 		return running.GetConfiguration().Index()
 	}
 	return 0

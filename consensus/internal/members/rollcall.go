@@ -29,8 +29,8 @@ func (n *Peers) Run(ctx context.Context) error {
 		n.cfg.Logger.Warn("the configuration names nodes that were removed from the cluster; they are ignored", "members", strings.Join(stale, ", "),
 			"remedy", "`hutong cluster members --node URL --write FILE` writes the current members into it")
 	}
-	n.life.Go(func() error { return n.logUnreachable(ctx) })
-	n.life.Go(func() error { return n.stayConnected(ctx) })
+	n.core.Life().Go(func() error { return n.logUnreachable(ctx) })
+	n.core.Life().Go(func() error { return n.stayConnected(ctx) })
 	for logged, backoff := "", minBackoff; ; {
 		unmet, err := n.rollCall(ctx)
 		if err != nil {
@@ -77,13 +77,13 @@ func (n *Peers) rollCall(ctx context.Context) (unmet []string, err error) {
 	unmet = slices.DeleteFunc(n.founders(), func(id string) bool { return id == self || results[id].Status == statusNoted })
 	registered := slices.ContainsFunc(servers, func(s raft.Server) bool { return results[string(s.ID)].Status == statusRegistered })
 	switch own := n.cfg.Data.Identity(); {
-	case n.life.Usable() != nil:
-	case own.Admitted && n.raft.Leads():
+	case n.core.Life().Usable() != nil:
+	case own.Admitted && n.core.Leads():
 		n.registerFounders(ctx, own)
 		n.commitMoves(ctx)
 	case !own.Admitted && (registered || own.Founding && len(unmet) == 0):
 		if err := n.cfg.Data.Change(func(id *datadir.Identity) { id.Admitted = true }); err != nil {
-			n.life.DiskFailed(err)
+			n.core.Life().DiskFailed(err)
 			return nil, err
 		}
 		n.cfg.Logger.Info("this node was admitted", "registered", registered)
@@ -104,7 +104,7 @@ func (n *Peers) registerFounders(ctx context.Context, own datadir.Identity) {
 		if i.IsZero() || !registrations[id].Incarnation.IsZero() || n.records.Removed(id) {
 			continue
 		}
-		if err := n.cfg.Register(ctx, id, i); err != nil && n.life.Usable() == nil {
+		if err := n.cfg.Register(ctx, id, i); err != nil && n.core.Life().Usable() == nil {
 			n.cfg.Logger.Warn("the data directory of a node was not registered", "member", id, "error", err)
 		}
 	}

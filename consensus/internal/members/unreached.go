@@ -119,9 +119,9 @@ func (n *Peers) certificateExpired() bool {
 
 // logUnreachable logs the unreachable members while the cluster has no leader. It returns nil when ctx is done.
 func (n *Peers) logUnreachable(ctx context.Context) error {
-	for pause := leaderless; n.life.Sleep(ctx, pause); {
+	for pause := leaderless; n.core.Life().Sleep(ctx, pause); {
 		pause = leaderless
-		if leader, _, _ := n.raft.Leader(); leader != "" {
+		if leader, _, _ := n.core.Leader(); leader != "" {
 			continue
 		}
 		var texts, advice []string

@@ -45,7 +45,7 @@ func (v Versions) Target() (version uint64, err error) {
 
 // Versions polls all members, including non-voters.
 func (m *Monitor) Versions(ctx context.Context) (v Versions, err error) {
-	ids := replica.IDs(m.core.Node().Servers())
+	ids := replica.IDs(m.core.Servers())
 	slices.Sort(ids)
 	newest := transport.Poll(ctx, ids, func(ctx context.Context, id string) (uint64, error) {
 		if id == m.cfg.NodeID {

@@ -19,7 +19,7 @@ const absentPoll = 10 * time.Millisecond
 // accepted the transfer's request.
 type patientTransport struct {
 	fullTransport
-	node *Node
+	of *Replica
 }
 
 // AppendEntries implements raft.Transport.
@@ -28,11 +28,11 @@ func (t patientTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 	err := t.fullTransport.AppendEntries(id, to, q, r)
 	switch {
 	case heartbeat && err == nil:
-		t.node.absent.Delete(string(id))
+		t.of.absent.Delete(string(id))
 	case heartbeat:
-		t.node.absent.Store(string(id), true)
+		t.of.absent.Store(string(id), true)
 	case err != nil:
-		for t.awaits(string(id), q.Term) && t.node.life.Sleep(context.Background(), absentPoll) {
+		for t.awaits(string(id), q.Term) && t.of.life.Sleep(context.Background(), absentPoll) {
 		}
 	}
 	return err
@@ -40,21 +40,21 @@ func (t patientTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 
 // awaits reports whether this node leads in a term and has an absent member with that id.
 func (t patientTransport) awaits(id string, term uint64) bool {
-	running := t.node.Raft()
-	if _, absent := t.node.absent.Load(id); !absent || running == nil || t.node.transferTerm.Load() == term {
+	running := t.of.Raft()
+	if _, absent := t.of.absent.Load(id); !absent || running == nil || t.of.transferTerm.Load() == term {
 		return false
 	}
-	_, err := t.node.Server(id)
-	return err == nil && t.node.Leads() && running.CurrentTerm() == term
+	_, err := t.of.Server(id)
+	return err == nil && t.of.Leads() && running.CurrentTerm() == term
 }
 
 // Met records a sign of life of a member. If the member was absent, a leader resumes replication to it and sends its heartbeats early:
 // a node that has started is not ready until it hears from the leader. The heartbeats help only after a short absence, because they
 // do not end Raft's growing pause after a failed one. Met does not block.
-func (n *Node) Met(id string) {
-	if _, wasAbsent := n.absent.LoadAndDelete(id); wasAbsent && n.Raft() != nil && n.Leads() {
-		n.life.Go(func() error {
-			_ = n.VerifyLeader(n.life.Context()) // Raft's only way to ask for heartbeats; the result does not matter
+func (r *Replica) Met(id string) {
+	if _, wasAbsent := r.absent.LoadAndDelete(id); wasAbsent && r.Raft() != nil && r.Leads() {
+		r.life.Go(func() error {
+			_ = r.VerifyLeader(r.life.Context()) // Raft's only way to ask for heartbeats; the result does not matter
 			return nil
 		})
 	}

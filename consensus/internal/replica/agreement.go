@@ -1,35 +1,23 @@
 package replica
 
 import (
-	"log/slog"
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
-	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
-// agreementConfig configures an Agreement.
-type agreementConfig struct {
-	Self     string          // the id of this node
-	Voters   func() []string // returns the ids of the voters
-	Every    time.Duration   // the interval between comparisons
-	Source   *state.Source
-	Readings *state.Publisher // of Source
-	Calls    *transport.Endpoint
-	Logger   *slog.Logger
-	Diverged func(why string) // called when a majority of the voters agrees on another digest
-	Remedy   string           // what the operator should do if there is no majority
-}
-
-// An Agreement tracks how far the other nodes agree with this one. It is safe for concurrent use.
+// An Agreement compares the state digests of a cluster's nodes, because equal logs give equal states only if all programs apply them
+// alike. A node that diverges from a majority stops. Without a majority no node writes, signs or judges. A head is shown to other
+// provinces only after a majority has computed the same one. See docs/explain/consensus.md, "When nodes disagree".
+//
+// It is safe for concurrent use.
 type Agreement struct {
-	cfg agreementConfig
+	core *Replica
 
 	mu       sync.Mutex
 	voters   []string
@@ -40,9 +28,9 @@ type Agreement struct {
 }
 
 // newAgreement returns an Agreement and registers its call.
-func newAgreement(cfg agreementConfig) *Agreement {
-	a := &Agreement{cfg: cfg, matched: map[string]uint64{cfg.Self: Latest}, heads: map[trust.Province]*head.Document{}}
-	transport.Handle(cfg.Calls.Table(), callDecided, a.serve)
+func newAgreement(core *Replica) *Agreement {
+	a := &Agreement{core: core, matched: map[string]uint64{core.cfg.NodeID: Latest}, heads: map[trust.Province]*head.Document{}}
+	transport.Handle(core.calls.Table(), callDecided, a.serve)
 	return a
 }
 
@@ -60,17 +48,19 @@ func (a *Agreement) recordMatch(id string, index uint64) {
 	a.update(func() { a.matched[id] = max(a.matched[id], index) })
 }
 
-// Forget discards all matches. Call it when the state is replaced.
-func (a *Agreement) Forget() { a.update(func() { a.matched = map[string]uint64{a.cfg.Self: Latest} }) }
+// forget discards all matches. Call it when the state is replaced.
+func (a *Agreement) forget() {
+	a.update(func() { a.matched = map[string]uint64{a.core.cfg.NodeID: Latest} })
+}
 
 func (a *Agreement) setSplit(split string) {
 	was := a.Split()
 	a.update(func() { a.split = split })
 	switch {
 	case was == "" && split != "":
-		a.cfg.Logger.Error("the nodes of this cluster disagree: it accepts no writes, signs nothing and judges nothing", "split", split)
+		a.core.cfg.Logger.Error("the nodes of this cluster disagree: it accepts no writes, signs nothing and judges nothing", "split", split)
 	case was != "" && split == "":
-		a.cfg.Logger.Info("a majority of the nodes of this cluster agrees again")
+		a.core.cfg.Logger.Info("a majority of the nodes of this cluster agrees again")
 	}
 }
 
@@ -93,15 +83,15 @@ func (a *Agreement) update(change func()) {
 	withheld, split := a.withheld, a.split
 	change()
 	a.mu.Unlock()
-	a.cfg.Readings.Show()
+	a.core.readings.Show()
 	if withheld && !a.withholds() || split != a.Split() {
-		a.cfg.Readings.Announce()
+		a.core.readings.Announce()
 	}
 }
 
-// Show derives two views from the applied one. own includes the split, if any. published is for other provinces and also omits local
+// show derives two views from the applied one. own includes the split, if any. published is for other provinces and also omits local
 // heads that no majority has confirmed yet.
-func (a *Agreement) Show(applied *registry.View) (own, published *registry.View) {
+func (a *Agreement) show(applied *registry.View) (own, published *registry.View) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if own = applied; own.Split != a.split {

@@ -32,7 +32,7 @@ type digestRequest struct {
 func (a *Agreement) serve(ctx context.Context, from string, q digestRequest) (state.Decided, error) {
 	ctx, cancel := context.WithTimeout(ctx, applyWait)
 	defer cancel()
-	_ = a.cfg.Source.WaitApplied(ctx, q.Index)
+	_ = a.core.source.WaitApplied(ctx, q.Index)
 	own, err := a.DecidedAt(q.Index)
 	if err == nil && own.Index == q.Index && own.Digest == q.Digest {
 		a.recordMatch(from, q.Index)
@@ -43,7 +43,7 @@ func (a *Agreement) serve(ctx context.Context, from string, q digestRequest) (st
 // DecidedAt returns this node's digest at an entry, or at its last applied entry if that is earlier. The result's Index is 0 if the digest
 // is no longer stored.
 func (a *Agreement) DecidedAt(index uint64) (state.Decided, error) {
-	d := a.cfg.Source.Reading()
+	d := a.core.source.Reading()
 	defer d.Close()
 	v, err := d.Database()
 	if err != nil {
@@ -53,11 +53,11 @@ func (a *Agreement) DecidedAt(index uint64) (state.Decided, error) {
 	return own, err
 }
 
-// Run compares every Config.Every, and sooner while a head is withheld. It returns nil when ctx is done.
+// Run compares every Config.CompareEvery, and sooner while a head is withheld. It returns nil when ctx is done.
 func (a *Agreement) Run(ctx context.Context) error {
 	var last time.Time
 	for {
-		changed, interval := a.cfg.Source.Changed(), a.cfg.Every
+		changed, interval := a.core.source.Changed(), a.core.cfg.CompareEvery
 		if a.withholds() {
 			interval = min(interval, minInterval)
 		}
@@ -74,7 +74,7 @@ func (a *Agreement) Run(ctx context.Context) error {
 
 // Compare asks the other voters for their digests at an entry and acts on the responses.
 func (a *Agreement) Compare(ctx context.Context, index uint64) {
-	voters := a.cfg.Voters()
+	voters := a.core.Voters()
 	a.update(func() { a.voters = voters })
 	own, err := a.DecidedAt(index)
 	if err != nil || own.Index == 0 {
@@ -90,7 +90,7 @@ func (a *Agreement) Compare(ctx context.Context, index uint64) {
 			matching++
 		}
 	}
-	if slices.Contains(voters, a.cfg.Self) {
+	if slices.Contains(voters, a.core.cfg.NodeID) {
 		matching++
 	}
 	if firstMismatch != Latest {
@@ -102,8 +102,8 @@ func (a *Agreement) Compare(ctx context.Context, index uint64) {
 
 // Poll returns the digests of the other voters at or before own.Index. It omits voters that do not respond or have no such digest.
 func (a *Agreement) Poll(ctx context.Context, voters []string, own state.Decided) map[string]state.Decided {
-	return transport.Poll(ctx, Without(voters, a.cfg.Self), func(ctx context.Context, id string) (state.Decided, error) {
-		theirs, err := transport.Ask[state.Decided](ctx, a.cfg.Calls, id, callDecided, digestRequest{Index: own.Index, Digest: own.Digest})
+	return transport.Poll(ctx, Without(voters, a.core.cfg.NodeID), func(ctx context.Context, id string) (state.Decided, error) {
+		theirs, err := transport.Ask[state.Decided](ctx, a.core.calls, id, callDecided, digestRequest{Index: own.Index, Digest: own.Digest})
 		mine := own
 		switch {
 		case err != nil:
@@ -113,7 +113,7 @@ func (a *Agreement) Poll(ctx context.Context, voters []string, own state.Decided
 			mine, err = a.DecidedAt(theirs.Index)
 		}
 		if err != nil {
-			a.cfg.Logger.Debug("comparing digests", "member", id, "error", err)
+			a.core.cfg.Logger.Debug("comparing digests", "member", id, "error", err)
 		} else if mine.Index == theirs.Index && mine.Digest == theirs.Digest {
 			a.recordMatch(id, theirs.Index) // immediately, because a head may be waiting
 		}
@@ -129,7 +129,7 @@ func (a *Agreement) resolve(ctx context.Context, voters []string, index uint64) 
 		return
 	}
 	digests := a.Poll(ctx, voters, own)
-	digests[a.cfg.Self] = own
+	digests[a.core.cfg.NodeID] = own
 	groups, opponent := map[state.Digest][]string{}, ""
 	for _, id := range slices.Sorted(slices.Values(voters)) {
 		if d := digests[id]; d.Index == index {
@@ -150,13 +150,13 @@ func (a *Agreement) resolve(ctx context.Context, voters []string, index uint64) 
 	switch largest := bySize[0]; {
 	case len(groups[own.Digest]) >= Majority(voters):
 		a.setSplit("")
-		a.cfg.Logger.Error("nodes diverged from the majority and must stop", "sides", strings.Join(sides, " | "), "entry", index)
+		a.core.cfg.Logger.Error("nodes diverged from the majority and must stop", "sides", strings.Join(sides, " | "), "entry", index)
 	case len(largest) >= Majority(voters):
-		a.cfg.Diverged(fmt.Sprintf("%d of %d voters (%s) disagree with %s, %s",
-			len(largest), len(voters), sides[0], a.cfg.Self, a.firstDifference(ctx, largest[0], own)))
+		a.core.stopDiverged(fmt.Sprintf("%d of %d voters (%s) disagree with %s, %s",
+			len(largest), len(voters), sides[0], a.core.cfg.NodeID, a.firstDifference(ctx, largest[0], own)))
 	case a.Split() == "":
 		a.setSplit(fmt.Sprintf("no majority of the %d voters agrees (%s), %s; an operator must choose: %s",
-			len(voters), strings.Join(sides, " | "), a.firstDifference(ctx, opponent, own), a.cfg.Remedy))
+			len(voters), strings.Join(sides, " | "), a.firstDifference(ctx, opponent, own), RemedyDiverged))
 	}
 }
 
@@ -169,7 +169,7 @@ func (a *Agreement) firstDifference(ctx context.Context, id string, differs stat
 		own, err := a.DecidedAt(middle)
 		if err == nil && own.Index > same {
 			ctx, cancel := context.WithTimeout(ctx, transport.PollTimeout)
-			theirs, err = transport.Ask[state.Decided](ctx, a.cfg.Calls, id, callDecided, digestRequest{Index: own.Index})
+			theirs, err = transport.Ask[state.Decided](ctx, a.core.calls, id, callDecided, digestRequest{Index: own.Index})
 			cancel()
 		}
 		switch {

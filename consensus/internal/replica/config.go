@@ -41,7 +41,9 @@ type Autopilot struct {
 	Stabilization time.Duration // 10 s; how long a node must be healthy before it is promoted
 }
 
-// Config configures one node. A zero duration or count selects the default at the start of its comment.
+// Config configures one node. Each part of the registry keeps its own copy and never modifies it.
+//
+// A zero duration or count selects the default at the start of its comment.
 type Config struct {
 	Dir       string // the data directory; created if missing
 	NodeID    string // one of Members

@@ -10,24 +10,15 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/hutong-project/hutong/consensus/datadir"
 	"github.com/hutong-project/hutong/consensus/state"
-	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // FSM is the registry as Raft's state machine. One goroutine calls its methods.
 type FSM struct {
-	cfg       Config
-	life      *Supervisor
-	store     *store.Store
-	readings  *state.Publisher
-	snapshots *Snapshots
-	agreement *Agreement
-	maker     *maker
-	retention *retention   // nil without Raft
-	dir       *datadir.Dir // nil in a replay
+	core      *Replica   // its dir is nil in a replay
+	retention *retention // nil without Raft
 
 	machine *state.Machine
 	view    *registry.View // as last published
@@ -37,7 +28,7 @@ var _ raft.BatchingFSM = (*FSM)(nil)
 
 // load reads the machine from the store and publishes it.
 func (f *FSM) load() error {
-	v, err := f.store.View()
+	v, err := f.core.store.View()
 	if err != nil {
 		return err
 	}
@@ -49,11 +40,11 @@ func (f *FSM) load() error {
 	if err != nil {
 		return err
 	}
-	if f.machine, err = state.Load(f.cfg.Own, v); err != nil {
+	if f.machine, err = state.Load(f.core.cfg.Own, v); err != nil {
 		return err
 	}
-	f.machine.Judge(f.cfg.Judge)
-	f.agreement.Forget()
+	f.machine.Judge(f.core.cfg.Judge)
+	f.core.agreement.forget()
 	f.publish()
 	return nil
 }
@@ -61,12 +52,12 @@ func (f *FSM) load() error {
 // enterVersion marks the data directory with a cluster version, before anything is written under it. It fails if this build is too old.
 // The mark then keeps that build from starting again and serving its outdated state.
 func (f *FSM) enterVersion(version uint64) error {
-	if f.dir != nil {
-		if err := f.dir.RaiseVersion(version); err != nil {
+	if f.core.dir != nil {
+		if err := f.core.dir.RaiseVersion(version); err != nil {
 			return err
 		}
 	}
-	return state.CheckVersion(version, f.cfg.NewestVersion())
+	return state.CheckVersion(version, f.core.cfg.NewestVersion())
 }
 
 // fail stops the node.
@@ -74,22 +65,22 @@ func (f *FSM) fail(err error) {
 	if errors.Is(err, state.ErrNewer) {
 		err = WithRemedy(err)
 	}
-	f.life.Fail(err)
+	f.core.life.Fail(err)
 }
 
 // publish makes the machine's state the latest reading.
 func (f *FSM) publish() {
-	v, err := f.store.View()
+	v, err := f.core.store.View()
 	if err != nil {
-		f.life.Fail(fmt.Errorf("opening a view of the state: %w", err))
+		f.core.life.Fail(fmt.Errorf("opening a view of the state: %w", err))
 		return
 	}
 	f.view = f.machine.View()
-	f.view.Reads = f.cfg.Reads
-	if err := f.readings.Publish(f.view, v); err != nil {
-		f.cfg.Logger.Error("an old view of the state was not closed", "error", err)
+	f.view.Reads = f.core.cfg.Reads
+	if err := f.core.readings.Publish(f.view, v); err != nil {
+		f.core.cfg.Logger.Error("an old view of the state was not closed", "error", err)
 	}
-	f.maker.Set(f.machine.Builders())
+	f.core.maker.set(f.machine.Builders())
 }
 
 // Apply applies one entry.
@@ -99,24 +90,24 @@ func (f *FSM) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 // restart. If an entry cannot be applied, nothing is written, all entries fail, and the node stops.
 func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 	replies := make([]any, len(logs))
-	err := f.life.Failure()
+	err := f.core.life.Failure()
 	if err == nil {
 		err = f.apply(logs, replies)
 	}
 	if err != nil {
-		f.fail(f.life.CheckDisk(err))
+		f.fail(f.core.life.CheckDisk(err))
 		return slices.Repeat([]any{state.ErrStopped}, len(logs))
 	}
 	return replies
 }
 
 func (f *FSM) apply(logs []*raft.Log, replies []any) (err error) {
-	batch, changed := f.store.NewBatch(), false
+	batch, changed := f.core.store.NewBatch(), false
 	for i, l := range logs {
 		switch {
 		case l.Index <= f.machine.AppliedIndex():
 			continue
-		case f.machine.FormatVersion() > cmp.Or(f.cfg.Reads, national.NewestFormat): // the entry waits in the log; see Outdated
+		case f.machine.FormatVersion() > cmp.Or(f.core.cfg.Reads, national.NewestFormat): // the entry waits in the log; see Outdated
 			replies[i] = state.ErrNoLeader
 			continue
 		case l.Type == raft.LogConfiguration:
@@ -150,10 +141,10 @@ func (f *FSM) apply(logs []*raft.Log, replies []any) (err error) {
 // Snapshot returns a snapshot that syncs the state when Raft persists it. It fails on an outdated node, whose log must keep the entries
 // that the state lacks.
 func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
-	if err := cmp.Or(f.life.Failure(), Outdated(f.view)); err != nil {
+	if err := cmp.Or(f.core.life.Failure(), Outdated(f.view)); err != nil {
 		return nil, err
 	}
-	return localSnapshot{f.snapshots}, nil
+	return localSnapshot{f.core.snapshots}, nil
 }
 
 // Restore replaces the state by a snapshot that Snapshots has received and verified.
@@ -166,20 +157,20 @@ func (f *FSM) Restore(archive io.ReadCloser) error {
 	if !ok {
 		return fmt.Errorf("restoring the state: %T is not a received snapshot", archive)
 	}
-	if err := f.life.Failure(); err != nil {
+	if err := f.core.life.Failure(); err != nil {
 		return err
 	}
-	f.maker.End() // or it would write to the new database
-	if err := f.snapshots.adopt(in.incoming); err != nil {
-		f.life.DiskFailed(err)
+	f.core.maker.end() // or it would write to the new database
+	if err := f.core.snapshots.adopt(in.incoming); err != nil {
+		f.core.life.DiskFailed(err)
 		return err
 	}
 	if err := f.load(); err != nil {
 		f.fail(fmt.Errorf("loading the restored state: %w", err))
 		return err
 	}
-	f.cfg.Logger.Info("restored the state from a snapshot", "applied", f.machine.AppliedIndex(), "duration", time.Since(start))
-	index, term, err := f.store.Applied()
+	f.core.cfg.Logger.Info("restored the state from a snapshot", "applied", f.machine.AppliedIndex(), "duration", time.Since(start))
+	index, term, err := f.core.store.Applied()
 	if err != nil || f.retention == nil {
 		return err
 	}

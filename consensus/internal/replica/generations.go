@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"maps"
 	"sync"
 	"time"
@@ -25,16 +24,6 @@ const (
 	callMaking = "making"
 )
 
-// makerConfig configures a maker.
-type makerConfig struct {
-	Self   string          // the id of this node
-	Voters func() []string // returns the ids of the voters
-	Leads  func() bool     // reports whether this node leads
-	Source *state.Source
-	Logger *slog.Logger
-	Calls  *transport.Endpoint
-}
-
 // Leader lists the operations that a maker needs on the leader.
 type Leader struct {
 	// Propose commits a command. It fails on a follower.
@@ -43,27 +32,28 @@ type Leader struct {
 	Lock func(ctx context.Context, code trust.Province) (unlock func(), err error)
 }
 
-// A maker runs the builders of the state machine. It is safe for concurrent use.
+// A maker builds the next generation of a status log after a compaction, in the background on every node. The cluster switches to it
+// once a majority has the same result. It is safe for concurrent use.
 type maker struct {
-	cfg  makerConfig
+	core *Replica
 	wake chan struct{} // signals new work
 
 	mu    sync.Mutex
 	all   []*state.Builder
 	sweep []trust.Province // provinces with dropped batches to delete
 
-	backoff map[trust.Province]time.Time // the end of each province's backoff; owned by Run
+	backoff map[trust.Province]time.Time // the end of each province's backoff; owned by run
 }
 
 // newMaker returns an idle maker and registers its call.
-func newMaker(cfg makerConfig) *maker {
-	m := &maker{cfg: cfg, wake: make(chan struct{}, 1), backoff: map[trust.Province]time.Time{}}
-	transport.Handle(cfg.Calls.Table(), callMaking, m.serve)
+func newMaker(core *Replica) *maker {
+	m := &maker{core: core, wake: make(chan struct{}, 1), backoff: map[trust.Province]time.Time{}}
+	transport.Handle(core.calls.Table(), callMaking, m.serve)
 	return m
 }
 
-// Set replaces the pending builders and sweeps.
-func (m *maker) Set(all []*state.Builder, sweep []trust.Province) {
+// set replaces the pending builders and sweeps.
+func (m *maker) set(all []*state.Builder, sweep []trust.Province) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.all, m.sweep = all, sweep
@@ -81,8 +71,8 @@ func (m *maker) get() ([]*state.Builder, []trust.Province) {
 	return m.all, m.sweep
 }
 
-// End stops all builders from writing.
-func (m *maker) End() {
+// end stops all builders from writing.
+func (m *maker) end() {
 	all, _ := m.get()
 	for _, g := range all {
 		g.End()
@@ -121,8 +111,12 @@ func outcomeOf(g *state.Builder) outcome {
 	return outcome{Done: done, Root: root}
 }
 
-// Run builds generations until ctx is done. An error means that the state of this node is unreliable.
-func (m *maker) Run(ctx context.Context, disk *store.Store, leader Leader) error {
+// MakeGenerations builds generations until ctx is done. An error means that the state of this node is unreliable.
+func (r *Replica) MakeGenerations(ctx context.Context, leader Leader) error {
+	return r.life.CheckDisk(r.maker.run(ctx, r.store, leader))
+}
+
+func (m *maker) run(ctx context.Context, disk *store.Store, leader Leader) error {
 	for ctx.Err() == nil {
 		all, sweep := m.get()
 		for _, g := range all {
@@ -131,14 +125,14 @@ func (m *maker) Run(ctx context.Context, disk *store.Store, leader Leader) error
 			} else if err != nil {
 				return fmt.Errorf("building generation %d of the log of %s: %w", g.Statement.New.Generation, g.Province, err)
 			}
-			if m.cfg.Leads() {
+			if m.core.Leads() {
 				m.change(ctx, g, leader)
 			}
 		}
-		if m.cfg.Leads() {
+		if m.core.Leads() {
 			for _, code := range sweep {
 				if _, err := leader.Propose(ctx, &state.SweepLog{Province: code}); err != nil {
-					m.cfg.Logger.Debug("deleting the batches that a compaction dropped", "province", code, "error", err)
+					m.core.cfg.Logger.Debug("deleting the batches that a compaction dropped", "province", code, "error", err)
 				}
 			}
 		}
@@ -161,7 +155,7 @@ func (m *maker) build(ctx context.Context, disk *store.Store, g *state.Builder) 
 	if begun.Before(m.backoff[g.Province]) {
 		return nil
 	}
-	held := m.cfg.Source.View().Provinces[g.Province] // all of it is copied below
+	held := m.core.source.View().Provinces[g.Province] // all of it is copied below
 	for more := true; more && ctx.Err() == nil; {
 		var err error
 		if more, err = g.Advance(disk, ctx.Err); err != nil {
@@ -196,31 +190,31 @@ func (m *maker) change(ctx context.Context, g *state.Builder, leader Leader) {
 	defer unlock()
 	c := &state.ChangeGeneration{Province: g.Province, Since: g.Since}
 	_, refusal, _ := g.Outcome()
-	if held := m.cfg.Source.View().Provinces[g.Province]; refusal == nil && held != nil && !g.Counted(held) {
+	if held := m.core.source.View().Provinces[g.Province]; refusal == nil && held != nil && !g.Counted(held) {
 		return // the next round counts it
 	}
 	if refusal != nil {
 		c.Code, c.Detail = refusal.Code, refusal.Detail
 	}
 	if _, err := leader.Propose(ctx, c); err != nil {
-		m.cfg.Logger.Debug("a log has not switched its generation yet", "province", g.Province, "error", err)
+		m.core.cfg.Logger.Debug("a log has not switched its generation yet", "province", g.Province, "error", err)
 		return
 	}
 	if refusal != nil {
-		m.cfg.Logger.Warn("a compaction is rejected", "province", g.Province, "generation", g.Statement.New.Generation, "why", refusal)
+		m.core.cfg.Logger.Warn("a compaction is rejected", "province", g.Province, "generation", g.Statement.New.Generation, "why", refusal)
 		return
 	}
-	m.cfg.Logger.Info("a log switched to a new generation", "province", g.Province, "generation", g.Statement.New.Generation, "dropped", g.Statement.Leaves())
+	m.core.cfg.Logger.Info("a log switched to a new generation", "province", g.Province, "generation", g.Statement.New.Generation, "dropped", g.Statement.Leaves())
 }
 
 // majorityAgrees reports whether a majority of the voters has the same outcome as this node.
 func (m *maker) majorityAgrees(ctx context.Context, since uint64, own outcome) bool {
-	voters := m.cfg.Voters()
+	voters := m.core.Voters()
 	outcomes := transport.Poll(ctx, voters, func(ctx context.Context, id string) (outcome, error) {
-		if id == m.cfg.Self {
+		if id == m.core.cfg.NodeID {
 			return own, nil
 		}
-		return transport.Ask[outcome](ctx, m.cfg.Calls, id, callMaking, outcomeRequest{Since: since})
+		return transport.Ask[outcome](ctx, m.core.calls, id, callMaking, outcomeRequest{Since: since})
 	})
 	maps.DeleteFunc(outcomes, func(_ string, o outcome) bool { return o != own })
 	return len(outcomes) >= Majority(voters)

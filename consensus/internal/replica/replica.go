@@ -1,5 +1,3 @@
-// Package replica is the core that every node runs, leader or not: the Raft log, the state machine over Pebble, snapshots and Raft itself.
-// It applies committed entries and publishes them as readings. It does not decide what is proposed or who is a member.
 package replica
 
 import (
@@ -7,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -23,12 +22,11 @@ import (
 // RemedyDiverged tells the operator what to do about a node whose state differs from that of the others.
 const RemedyDiverged = "install the version of hutong that the other nodes run, then copy their state with `hutong cluster resync` (docs/operate/cluster.md, \"When nodes disagree\")"
 
-// A Replica opens, starts and closes the parts of the core. Call New, Open, Start and Close in this order from one goroutine. The other
-// methods are safe for concurrent use.
+// A Replica is one node's copy of the registry, with the Raft that keeps it current. Call New, Open, Start and Close in this order from one
+// goroutine. The other methods are safe for concurrent use.
 type Replica struct {
 	cfg       Config
 	life      *Supervisor
-	node      *Node
 	calls     *transport.Endpoint
 	source    *state.Source
 	readings  *state.Publisher
@@ -41,23 +39,22 @@ type Replica struct {
 	log       *Log
 	snapshots *Snapshots
 	fsm       *FSM
+
+	running   atomic.Pointer[raft.Raft] // set by Start
+	slots     chan struct{}             // one element for each write in flight
+	queued    atomic.Int64              // writes that wait for a slot
+	readyTerm atomic.Uint64             // the last term in which this node, as leader, applied an entry of that term
+
+	// For patientTransport.
+	absent       sync.Map      // has the ids of the members whose last heartbeat failed
+	transferTerm atomic.Uint64 // the last term in which a leadership transfer began
 }
 
 // New returns a replica with nothing open. cfg must be filled.
 func New(cfg Config) *Replica {
-	r := &Replica{cfg: cfg, calls: transport.NewEndpoint(cfg.Calls, cfg.Link)}
-	r.source, r.readings = state.NewSource(cfg.Own, func(v *registry.View) (own, published *registry.View) { return r.agreement.Show(v) })
-	r.life = newSupervisor(supervisorConfig{
-		Logger: cfg.Logger, Exit: cfg.Exit, Grace: 2 * cfg.ElectionTimeout, StepDown: func() { r.node.StepDown() }, Ended: r.readings.End,
-	})
-	r.node = &Node{cfg: cfg, life: r.life, slots: make(chan struct{}, MaxInFlight)}
-	r.agreement = newAgreement(agreementConfig{
-		Self: cfg.NodeID, Voters: r.node.Voters, Every: cfg.CompareEvery, Source: r.source, Readings: r.readings, Calls: r.calls,
-		Logger: cfg.Logger, Diverged: r.stopDiverged, Remedy: RemedyDiverged,
-	})
-	r.maker = newMaker(makerConfig{
-		Self: cfg.NodeID, Voters: r.node.Voters, Leads: r.node.Leads, Source: r.source, Calls: r.calls, Logger: cfg.Logger,
-	})
+	r := &Replica{cfg: cfg, calls: transport.NewEndpoint(cfg.Calls, cfg.Link), slots: make(chan struct{}, MaxInFlight)}
+	r.life, r.agreement, r.maker = newSupervisor(r), newAgreement(r), newMaker(r)
+	r.source, r.readings = state.NewSource(cfg.Own, r.agreement.show)
 	return r
 }
 
@@ -119,7 +116,7 @@ func (r *Replica) openStore() (err error) {
 		return fmt.Errorf("%w (is another process using the directory?)", err)
 	}
 	r.snapshots = &Snapshots{store: r.store, life: r.life, log: r.cfg.Logger, clock: r.cfg.Clock}
-	r.fsm = &FSM{cfg: r.cfg, dir: r.dir, life: r.life, store: r.store, readings: r.readings, snapshots: r.snapshots, agreement: r.agreement, maker: r.maker}
+	r.fsm = &FSM{core: r}
 	return nil
 }
 
@@ -129,7 +126,7 @@ func (r *Replica) CheckLog() error {
 }
 
 func (r *Replica) guardedLog() *guardedLog {
-	return &guardedLog{LogStore: r.log, failed: r.life.LogFailed, durable: r.store.Durable, pins: &r.snapshots.pins}
+	return &guardedLog{LogStore: r.log, failed: r.life.logFailed, durable: r.store.Durable, pins: &r.snapshots.pins}
 }
 
 // Start bootstraps the cluster if the configuration asks for it and the directory is new, and starts Raft.
@@ -152,11 +149,11 @@ func (r *Replica) Start(traffic raft.Transport) error {
 		return err
 	}
 	r.fsm.retention = &retention{log: log, limit: r.cfg.LogBytes, sync: r.snapshots.sync}
-	running, err := raft.NewRaft(r.cfg.Raft(), r.fsm, log, log, r.snapshots, patientTransport{boundedTransport{full}, r.node})
+	running, err := raft.NewRaft(r.cfg.Raft(), r.fsm, log, log, r.snapshots, patientTransport{boundedTransport{full}, r})
 	if err != nil {
 		return fmt.Errorf("starting Raft: %w", err)
 	}
-	r.node.running.Store(running)
+	r.running.Store(running)
 	return nil
 }
 
@@ -164,7 +161,7 @@ func (r *Replica) Start(traffic raft.Transport) error {
 // is called while Raft shuts down and must close the connections: Raft would otherwise wait for pending RPCs to time out.
 func (r *Replica) Close(hangUp func()) (err error) {
 	var down raft.Future
-	if running := r.node.Raft(); running != nil {
+	if running := r.Raft(); running != nil {
 		down = running.Shutdown()
 	}
 	if hangUp != nil {
@@ -173,7 +170,7 @@ func (r *Replica) Close(hangUp func()) (err error) {
 	if down != nil {
 		err = down.Error()
 	}
-	r.life.Disarm()
+	r.life.disarm()
 	err = errors.Join(err, r.readings.Close())
 	if r.log != nil {
 		err = errors.Join(err, r.log.Close())
@@ -201,9 +198,6 @@ func (r *Replica) Announce() { r.readings.Announce() }
 // Life returns the node's supervisor.
 func (r *Replica) Life() *Supervisor { return r.life }
 
-// Node returns the handle of Raft.
-func (r *Replica) Node() *Node { return r.node }
-
 // Calls returns the endpoint for calls to and from other members.
 func (r *Replica) Calls() *transport.Endpoint { return r.calls }
 
@@ -212,9 +206,6 @@ func (r *Replica) Source() *state.Source { return r.source }
 
 // Agreement returns the comparison of this state with those of the other members. The caller runs it.
 func (r *Replica) Agreement() *Agreement { return r.agreement }
-
-// Maker returns the builder of log generations. The caller runs it.
-func (r *Replica) Maker() *maker { return r.maker }
 
 // Store returns the database of the state.
 func (r *Replica) Store() *store.Store { return r.store }

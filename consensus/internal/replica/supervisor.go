@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,18 +11,10 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 )
 
-// supervisorConfig configures a Supervisor.
-type supervisorConfig struct {
-	Logger   *slog.Logger
-	Exit     func(code int)  // exits the process
-	Grace    time.Duration   // the longest delay between a disk failure and Exit
-	StepDown func()          // transfers leadership if this node is the leader
-	Ended    func(why error) // called with state.ErrClosed or state.ErrStopped
-}
-
-// A Supervisor owns the life cycle of one node. It is safe for concurrent use.
+// A Supervisor tracks whether a node is running, closed or stopped by a failure. It waits for the node's goroutines at shutdown and
+// exits the process when the disk fails. It is safe for concurrent use.
 type Supervisor struct {
-	cfg                 supervisorConfig
+	core                *Replica
 	open, running       context.Context // see UntilClosed and Context
 	endOpen, endRunning context.CancelFunc
 	exiting             sync.Once
@@ -38,8 +29,8 @@ type Supervisor struct {
 }
 
 // newSupervisor returns the Supervisor of a running node.
-func newSupervisor(cfg supervisorConfig) *Supervisor {
-	s := &Supervisor{cfg: cfg, stopped: make(chan struct{})}
+func newSupervisor(core *Replica) *Supervisor {
+	s := &Supervisor{core: core, stopped: make(chan struct{})}
 	s.open, s.endOpen = context.WithCancel(context.Background())
 	s.running, s.endRunning = context.WithCancel(s.open)
 	return s
@@ -105,11 +96,11 @@ func (s *Supervisor) Drain(timeout time.Duration) {
 	s.entry.Lock()
 	s.endOpen()
 	s.entry.Unlock()
-	s.cfg.Ended(state.ErrClosed)
+	s.core.readings.End(state.ErrClosed)
 	select {
 	case <-done(&s.tasks):
 	case <-time.After(timeout):
-		s.cfg.Logger.Warn("shutting down Raft with requests still pending")
+		s.core.cfg.Logger.Warn("shutting down Raft with requests still pending")
 	case <-s.stopped:
 	}
 }
@@ -133,12 +124,12 @@ func (s *Supervisor) Fail(err error) {
 	s.failure = err
 	s.endRunning()
 	close(s.stopped)
-	s.cfg.Ended(state.ErrStopped)
+	s.core.readings.End(state.ErrStopped)
 	if errors.Is(err, state.ErrUnknown) {
-		s.cfg.Logger.Error("the node stops: it does not know a command that the cluster applied; install the version that the other nodes run", "error", err)
+		s.core.cfg.Logger.Error("the node stops: it does not know a command that the cluster applied; install the version that the other nodes run", "error", err)
 		return
 	}
-	s.cfg.Logger.Error("the node stops", "error", err)
+	s.core.cfg.Logger.Error("the node stops", "error", err)
 }
 
 // Failure returns the error given to Fail, or nil.
@@ -150,10 +141,10 @@ func (s *Supervisor) Failure() error {
 
 // DiskFailed stops the node and exits the process, because only a restart shows which writes reached the disk. All acknowledged writes
 // are durable. A leader steps down first: its heartbeats prevent an election for as long as the process lives.
-func (s *Supervisor) DiskFailed(err error) { s.exit(err, s.cfg.StepDown) }
+func (s *Supervisor) DiskFailed(err error) { s.exit(err, s.core.StepDown) }
 
-// LogFailed is DiskFailed for Raft's main goroutine, which cannot transfer leadership while it is blocked in this call.
-func (s *Supervisor) LogFailed(err error) { s.exit(err, func() {}) }
+// logFailed is DiskFailed for Raft's main goroutine, which cannot transfer leadership while it is blocked in this call.
+func (s *Supervisor) logFailed(err error) { s.exit(err, func() {}) }
 
 // CheckDisk calls DiskFailed if err reports a full disk or a damaged file. It returns err.
 func (s *Supervisor) CheckDisk(err error) error {
@@ -163,10 +154,10 @@ func (s *Supervisor) CheckDisk(err error) error {
 	return err
 }
 
-// Disarm keeps later disk failures from exiting the process. Call it when Raft has shut down and nothing can be acknowledged.
-func (s *Supervisor) Disarm() { s.disarmed.Store(true) }
+// disarm keeps later disk failures from exiting the process. Call it when Raft has shut down and nothing can be acknowledged.
+func (s *Supervisor) disarm() { s.disarmed.Store(true) }
 
-// exit takes at most Config.Grace, even if stepping down or logging hangs too.
+// exit takes at most two election timeouts, even if stepping down or logging hangs too.
 func (s *Supervisor) exit(err error, stepDown func()) {
 	if s.disarmed.Load() {
 		return
@@ -178,8 +169,8 @@ func (s *Supervisor) exit(err error, stepDown func()) {
 		wg.Go(func() { s.Fail(stop) })
 		select {
 		case <-done(&wg):
-		case <-time.After(s.cfg.Grace):
+		case <-time.After(2 * s.core.cfg.ElectionTimeout):
 		}
-		s.cfg.Exit(stop.Code)
+		s.core.cfg.Exit(stop.Code)
 	})
 }
