@@ -8,6 +8,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/internal/adopt"
+	"github.com/hutong-project/hutong/consensus/internal/leader"
 	"github.com/hutong-project/hutong/consensus/internal/members"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/transport"
@@ -28,36 +29,37 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 		})
 		c.begin()
 		c.settle()
-		liar, leader := c.follower(), c.leader()
+		liar, target := c.follower(), c.leader()
 		p := c.world.Provinces[own]
 		forged := slices.Clone(p.Batch(1, consensustest.Revoked("a")))
 		forged[len(forged)-1] ^= 1
 		foreignHead := c.world.Provinces[foreign]
 		forgedList := foreignHead.NextList(nil).Raw
 		events := revokedNow("b")
-		places := &adopt.Input{Kind: adopt.KindPlaces, Raws: [][]byte{consensustest.Must(transport.Marshal([]any{consensustest.Police, []trust.Subject{{1}}}))}}
+		places := adopt.Places{Authority: consensustest.Police, Subjects: []trust.Subject{{1}}}
+		signAs, removal := leader.Events{Authority: consensustest.Labour, Events: events}, members.Remove{ID: target.id, Force: true}
 		for _, test := range []struct {
-			name string
-			q    Request
-			want trust.RefusalCode
+			name  string
+			q     any
+			token string
+			want  trust.RefusalCode
 		}{
-			{"events for the operator to sign, without a token", Request{Authority: consensustest.Labour, Events: events}, trust.BadToken},
-			{"events of one authority with the token of another", Request{Authority: consensustest.Labour, Events: events, Access: "token of " + consensustest.Police}, trust.BadToken},
-			{"places without a token", Request{Input: places}, trust.BadToken},
-			{"places disguised as a join", Request{Input: places, Change: &members.Change{Op: members.OpJoin}}, trust.BadToken},
-			{"places disguised as a registration", Request{Input: places, Directory: &Directory{ID: liar.id}}, trust.BadToken},
-			{"a join token", Request{Change: &members.Change{Op: members.OpToken, Token: trust.Digest{1}, Until: now() + 60}}, trust.BadToken},
-			{"the removal of a node", Request{Change: &members.Change{Op: members.OpRemove, Member: NewMember{ID: leader.id}, Force: true}}, trust.BadToken},
-			{"the removal of a node, with an authority's token", Request{Change: &members.Change{Op: members.OpRemove, Member: NewMember{ID: leader.id}, Force: true}, Access: "token of " + consensustest.Labour}, trust.BadToken},
-			{"a node that joins without a join token", Request{Change: &members.Change{Op: members.OpJoin, Member: NewMember{ID: "n9", Address: "n9:1"}}}, trust.BadToken},
-			{"a batch that its authority did not sign", Request{Input: &adopt.Input{Kind: adopt.KindBatch, Raws: [][]byte{forged}}}, trust.BadSignature},
-			{"a trust list of another province", Request{Input: &adopt.Input{Kind: adopt.KindList, Raws: [][]byte{forgedList}}}, trust.ForeignProvince},
-			{"leaves of another province, without its head", Request{Input: &adopt.Input{Kind: adopt.KindLeaves, Update: &adopt.Update{Province: foreign, Leaves: [][]byte{{1}}}}}, trust.Malformed},
-			{"an input without documents", Request{Input: &adopt.Input{Kind: adopt.KindList}}, trust.Malformed},
-			{"an unknown input", Request{Input: &adopt.Input{Kind: 99, Raws: [][]byte{{1}}}}, trust.Malformed},
-			{"nothing at all", Request{}, trust.Malformed},
+			{"events for the operator to sign, without a token", signAs, "", trust.BadToken},
+			{"events of one authority with the token of another", signAs, "token of " + consensustest.Police, trust.BadToken},
+			{"places without a token", places, "", trust.BadToken},
+			{"a join token", members.AddToken{Token: trust.Digest{1}, Expires: now() + 60}, "", trust.BadToken},
+			{"the removal of a node", removal, "", trust.BadToken},
+			{"the removal of a node, with an authority's token", removal, "token of " + consensustest.Labour, trust.BadToken},
+			{"a node that joins without a join token", members.Join{Member: NewMember{ID: "n9", Address: "n9:1"}}, "", trust.BadToken},
+			{"a batch that its authority did not sign", adopt.Batch{Raw: forged}, "", trust.BadSignature},
+			{"a trust list of another province", adopt.List{Raw: forgedList}, "", trust.ForeignProvince},
+			{"leaves of another province, without its head", adopt.Leaves{Province: foreign, Leaves: [][]byte{{1}}}, "", trust.Malformed},
+			{"a request without its trust list", adopt.List{}, "", trust.Malformed},
+			{"a request without national lists", adopt.National{}, "", trust.Malformed},
+			{"a request without events", leader.Events{Authority: consensustest.Labour, Events: nil}, "token of " + consensustest.Labour, trust.Malformed},
+			{"an oversized note", state.ClaimNote{Value: make([]byte, 2*state.MaxNoteBytes)}, "", trust.Malformed},
 		} {
-			reply, err := Send(t.Context(), liar.core.Calls(), leader.id, test.q)
+			reply, err := forwardOnce(WithAccess(t.Context(), test.token), liar.core.Calls(), target.id, test.q)
 			if err == nil {
 				err = reply.Err()
 			}
@@ -65,13 +67,22 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 				t.Errorf("the leader was handed %s: %+v, %v, want %s", test.name, reply, err, test.want)
 			}
 		}
-		// A ready-made command is not a valid request.
+		numberOf := func(q any) uint8 { return consensustest.Must(rowOf(q)).number }
+		rawPlaces := consensustest.Must(transport.Marshal(places))
 		command := consensustest.Must(state.Encode(&state.AppendBatches{Now: now(), Batches: [][]byte{forged}}))
-		raw := consensustest.Must(transport.Marshal([]any{command, false, "", nil, nil, "", nil, ""}))
-		if _, err := leader.core.Calls().Table().Serve(t.Context(), liar.id, Call, raw); codeOf(err) != trust.Malformed {
-			t.Errorf("the leader was handed a command: %v, want %s", err, trust.Malformed)
+		for name, e := range map[string]envelope{
+			"places disguised as a join":         {Number: numberOf(members.Join{}), Body: rawPlaces},
+			"places disguised as a registration": {Number: numberOf(members.Register{}), Body: rawPlaces},
+			"a ready-made command":               {Number: numberOf(adopt.Batch{}), Body: command},
+			"an unknown request":                 {Number: 99, Body: rawPlaces},
+			"nothing at all":                     {},
+		} {
+			raw := consensustest.Must(transport.Marshal(e))
+			if _, err := target.core.Calls().Table().Serve(t.Context(), liar.id, callForward, raw); codeOf(err) != trust.Malformed {
+				t.Errorf("the leader was handed %s: %v, want %s", name, err, trust.Malformed)
+			}
 		}
-		if got := sizeOf(leader.Registry); got != 0 {
+		if got := sizeOf(target.Registry); got != 0 {
 			t.Errorf("the log has %d batches, want none", got)
 		}
 		// A valid token works through any node.
@@ -118,13 +129,12 @@ func TestDirectoryIsConfirmedByItsNode(t *testing.T) {
 		if r == leader || r == liar {
 			continue
 		}
-		wrong := Directory{ID: id, Incarnation: state.Incarnation{1}}
-		if _, err := Send(w.ctx, liar.core.Calls(), leader.cfg.NodeID, Request{Directory: &wrong}); codeOf(err) != trust.Contradiction {
+		wrong := members.Register{ID: id, Incarnation: state.Incarnation{1}}
+		if _, err := forwardOnce(w.ctx, liar.core.Calls(), leader.cfg.NodeID, wrong); codeOf(err) != trust.Contradiction {
 			t.Errorf("the leader was told of another directory of %s: %v, want %s", id, err, trust.Contradiction)
 		}
 		if err := insist(w.ctx, func() error {
-			_, err := liar.router.Submit(w.ctx, Request{Directory: &Directory{ID: id, Incarnation: identity(r).Incarnation}})
-			return err
+			return liar.write(w.ctx, members.Register{ID: id, Incarnation: identity(r).Incarnation})
 		}); err != nil {
 			t.Errorf("the leader was told of the directory of %s: %v, want no error", id, err)
 		}

@@ -83,7 +83,7 @@ type narrowLink struct {
 }
 
 func (l narrowLink) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
-	if kind == Call {
+	if kind == callForward {
 		if err := l.conns.Acquire(ctx, 1); err != nil {
 			return nil, err
 		}

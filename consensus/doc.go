@@ -10,6 +10,7 @@
 //
 // It does not contact other provinces, authenticate its callers or judge credentials.
 //
-// Registry is a facade. A write passes through the subpackages forward, adopt, propose, replica and state, in this order.
-// docs/explain/consensus.md lists all subpackages and describes the commands, keys and invariants.
+// A write starts in a method of Registry, which submits a request to the leader (forward.go). The table in requests.go says who may
+// send it and what runs. Package internal/adopt verifies it, internal/leader proposes the command, internal/replica commits it and state
+// applies it. docs/explain/consensus.md follows one write, and describes the packages, commands, keys and invariants.
 package consensus

@@ -8,49 +8,28 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/internal/adopt"
 	"github.com/hutong-project/hutong/consensus/internal/backlog"
-	"github.com/hutong-project/hutong/consensus/internal/members"
+	"github.com/hutong-project/hutong/consensus/internal/leader"
 	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Call is the kind of call that carries a Request.
-const Call = "forward"
+// callForward is the kind of call that carries an envelope.
+const callForward = "forward"
+
+// This does not compile unless a call can carry the largest command and its framing.
+const _ uint = transport.MaxRequest - (state.MaxCommandBytes + 1<<10)
 
 // pollInterval is how often a request looks for a leader.
 const pollInterval = 10 * time.Millisecond
 
-// A Request asks the leader for one of Input, Directory, Position, Change and Events. If several are set, the first in this order applies.
-type Request struct {
-	_         struct{} `cbor:",toarray"`
-	Input     *adopt.Input
-	Position  bool // the commit index
-	Authority string
-	Events    []statuslog.Event
-	Change    *members.Change
-	Key       string // optional idempotency key of Events
-	Directory *Directory
-	Access    string // the access token that the client presented to the forwarding node
-}
-
-// statusWrite describes a request that may have to wait for admission on the leader.
-func (q Request) statusWrite() (w backlog.Write, ok bool) {
-	switch {
-	case q.Input != nil && q.Input.Batch() != nil:
-		return backlog.Signed(q.Input.Batch()), true
-	case len(q.Events) > 0:
-		return backlog.Unsigned(q.Authority, q.Events), true
-	}
-	return w, false
-}
-
-// A Directory identifies the data directory with which a node wants to participate.
-type Directory struct {
-	_           struct{} `cbor:",toarray"`
-	ID          string
-	Incarnation state.Incarnation
+// An envelope carries one request to the leader.
+type envelope struct {
+	_      struct{} `cbor:",toarray"`
+	Number uint8    // of its row in requests
+	Body   []byte
+	Access string // the access token that the client presented to the forwarding node
 }
 
 type accessKey struct{}
@@ -76,31 +55,20 @@ const (
 	faultOther    = 4
 )
 
-// A Router submits requests to the leader, which may be this node. It is safe for concurrent use.
-type Router struct {
-	cfg     Config
-	core    *replica.Replica
-	execute func(context.Context, Request) (state.Reply, error)
-	relay   *backlog.Relay
-}
-
-// NewRouter returns a Router that calls execute while this node is the leader.
-func NewRouter(cfg Config, core *replica.Replica, execute func(context.Context, Request) (state.Reply, error)) *Router {
-	return &Router{cfg, core, execute, backlog.NewRelay()}
-}
-
-// Submit has the leader execute q and waits until this node has applied it too, so that the caller reads its own write. It retries for
+// submit has the leader execute q and waits until this node has applied it too, so that the caller reads its own write. It retries for
 // Config.Timeout while there is no leader. After an unknown outcome it retries only idempotent requests. A rejection is an error.
-func (r *Router) Submit(ctx context.Context, q Request) (state.Reply, error) {
-	if err := replica.Outdated(r.core.Source().View()); err != nil {
+func (r *Registry) submit(ctx context.Context, q any) (state.Reply, error) {
+	if err := replica.Outdated(r.View()); err != nil {
 		return state.Reply{}, err
 	}
-	q.Access, _ = ctx.Value(accessKey{}).(string)
-	idempotent := q.Input != nil || q.Directory != nil || q.Position || q.Key != ""
+	row, err := rowOf(q)
+	if err != nil {
+		return state.Reply{}, err
+	}
 	deadline := time.Now().Add(r.cfg.Timeout())
 	var last error
 	for {
-		reply, err := r.submitOnce(ctx, q)
+		reply, err := r.submitOnce(ctx, row, q)
 		if err == nil && conclusive(reply, last) {
 			r.awaitApplied(ctx, reply.Index)
 			return reply, reply.Err()
@@ -109,11 +77,17 @@ func (r *Router) Submit(ctx context.Context, q Request) (state.Reply, error) {
 		if unknown || last == nil {
 			last = err
 		}
-		retry := errors.Is(err, state.ErrNoLeader) || unknown && idempotent
+		retry := errors.Is(err, state.ErrNoLeader) || unknown && row.idempotent(q)
 		if !retry || time.Now().After(deadline) || !r.core.Life().Sleep(ctx, pollInterval) {
 			return reply, last
 		}
 	}
+}
+
+// write is submit for a caller that needs no reply.
+func (r *Registry) write(ctx context.Context, q any) error {
+	_, err := r.submit(ctx, q)
+	return err
 }
 
 // conclusive reports whether a reply gives the outcome of a write whose earlier attempt failed with last. A leader that is not ready
@@ -123,42 +97,54 @@ func conclusive(reply state.Reply, last error) bool {
 }
 
 // awaitApplied only logs a timeout, because the write is committed.
-func (r *Router) awaitApplied(ctx context.Context, index uint64) {
+func (r *Registry) awaitApplied(ctx context.Context, index uint64) {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout())
 	defer cancel()
-	if err := r.core.Source().WaitApplied(ctx, index); err != nil {
+	if err := r.WaitApplied(ctx, index); err != nil {
 		r.cfg.Logger.Warn("a write is committed but not yet applied on this node", "index", index, "error", err)
 	}
 }
 
-func (r *Router) submitOnce(ctx context.Context, q Request) (state.Reply, error) {
+func (r *Registry) submitOnce(ctx context.Context, row *request, q any) (state.Reply, error) {
 	if err := r.core.Life().Usable(); err != nil {
 		return state.Reply{}, err
 	}
 	id, _, leads := r.core.Leader()
 	switch {
 	case leads:
-		return r.execute(ctx, q)
+		return row.execute(ctx, r, q)
 	case id == "" || id == r.cfg.NodeID:
 		return state.Reply{}, state.ErrNoLeader
 	}
-	if w, ok := q.statusWrite(); ok {
+	if w, ok := statusWrite(q); ok {
 		leave, err := r.relay.Enter(ctx, w)
 		if err != nil {
 			return state.Reply{}, err
 		}
 		defer leave()
 	}
-	return Send(ctx, r.core.Calls(), id, q)
+	return send(ctx, r.core.Calls(), id, row, q)
 }
 
-// CatchUp retries until this node has applied the leader's commit index. It returns false if ctx is done or the node ends first.
-func (r *Router) CatchUp(ctx context.Context) bool {
+// statusWrite describes a request that may have to wait for admission on the leader.
+func statusWrite(q any) (w backlog.Write, ok bool) {
+	switch q := q.(type) {
+	case adopt.Batch:
+		return backlog.Signed(q.Parsed()), true
+	case leader.Events:
+		return backlog.Unsigned(q.Authority, q.Events), true
+	}
+	return w, false
+}
+
+// catchUp retries until this node has applied the leader's commit index. It returns false if ctx is done or the node ends first.
+func (r *Registry) catchUp(ctx context.Context) bool {
+	row, _ := rowOf(commitIndex{})
 	for {
 		attempt, cancel := context.WithTimeout(ctx, r.cfg.Timeout()+time.Second)
-		reply, err := r.submitOnce(attempt, Request{Position: true})
+		reply, err := r.submitOnce(attempt, row, commitIndex{})
 		if err == nil {
-			err = r.core.Source().WaitApplied(attempt, reply.Index)
+			err = r.WaitApplied(attempt, reply.Index)
 		}
 		cancel()
 		if err == nil || !r.core.Life().Sleep(ctx, pollInterval) {
@@ -167,9 +153,14 @@ func (r *Router) CatchUp(ctx context.Context) bool {
 	}
 }
 
-// Send forwards q to the leader once.
-func Send(ctx context.Context, link transport.Link, leader string, q Request) (state.Reply, error) {
-	a, err := transport.Ask[response](ctx, link, leader, Call, q)
+// send forwards q to the leader once, with the access token of ctx.
+func send(ctx context.Context, link transport.Link, to string, row *request, q any) (state.Reply, error) {
+	body, err := transport.Marshal(q)
+	if err != nil {
+		return state.Reply{}, err
+	}
+	token, _ := ctx.Value(accessKey{}).(string)
+	a, err := transport.Ask[response](ctx, link, to, callForward, envelope{Number: row.number, Body: body, Access: token})
 	switch _, refused := trust.AsRefusal(err); {
 	case refused:
 	case errors.Is(err, transport.ErrNotReached):
@@ -179,18 +170,40 @@ func Send(ctx context.Context, link transport.Link, leader string, q Request) (s
 	case a.Fault == faultNone:
 		return state.DecodeReply(a.Reply)
 	case a.Fault == faultNoLeader:
-		err = fmt.Errorf("%w: %s says: %s", state.ErrNoLeader, leader, a.Text)
+		err = fmt.Errorf("%w: %s says: %s", state.ErrNoLeader, to, a.Text)
 	case a.Fault == faultBusy:
-		err = fmt.Errorf("%w: %s says: %s", state.ErrBusy, leader, a.Text)
+		err = fmt.Errorf("%w: %s says: %s", state.ErrBusy, to, a.Text)
 	case a.Fault == faultOther:
-		err = fmt.Errorf("forwarding a write to %s: %s", leader, a.Text)
+		err = fmt.Errorf("forwarding a write to %s: %s", to, a.Text)
 	default:
-		err = fmt.Errorf("%w: %s says: %s", state.ErrUnknownOutcome, leader, a.Text)
+		err = fmt.Errorf("%w: %s says: %s", state.ErrUnknownOutcome, to, a.Text)
 	}
 	return state.Reply{}, err
 }
 
-// respond is the inverse of Send.
+// serve authorizes and executes a forwarded request. One row decides both, and both see the same decoded value.
+func (r *Registry) serve(ctx context.Context, _ string, e envelope) (response, error) {
+	row, err := rowNumbered(e.Number)
+	if err != nil {
+		return response{}, err
+	}
+	q, err := row.decode(e.Body)
+	if err != nil {
+		return response{}, trust.Refuse(trust.Malformed, "a call %q: %v", callForward, err)
+	}
+	if err := row.authorize(r, e.Access, q); err != nil {
+		return response{}, err
+	}
+	if err := r.core.Life().Usable(); err != nil {
+		return respond(state.Reply{}, err)
+	}
+	if err := replica.Outdated(r.View()); err != nil { // another node may lead soon
+		return respond(state.Reply{}, fmt.Errorf("%w that accepts writes: %w", state.ErrNoLeader, err))
+	}
+	return respond(row.execute(ctx, r, q))
+}
+
+// respond is the inverse of send.
 func respond(reply state.Reply, err error) (response, error) {
 	switch _, refused := trust.AsRefusal(err); {
 	case refused:

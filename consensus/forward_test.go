@@ -3,17 +3,12 @@ package consensus
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"testing"
-	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/internal/members"
-	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // A NotReady refusal does not resolve an earlier attempt with an unknown outcome.
@@ -34,14 +29,13 @@ func TestRefusalAfterAnUnknownOutcome(t *testing.T) {
 }
 
 func FuzzForwarded(f *testing.F) {
-	f.Add(consensustest.Must(transport.Marshal(Request{Position: true})))
-	f.Add(consensustest.Must(transport.Marshal(Request{Authority: "x", Events: []statuslog.Event{consensustest.Revoked("a")}})))
-	cfg := Config{Logger: slog.New(slog.DiscardHandler)}
-	closed := replica.New(cfg)
-	closed.Life().Drain(time.Second)
-	NewExecutor(cfg, closed, Targets{Peers: &members.Peers{}})
+	for _, s := range sampleRequests {
+		row := consensustest.Must(rowOf(s.q))
+		f.Add(consensustest.Must(transport.Marshal(envelope{Number: row.number, Body: consensustest.Must(transport.Marshal(s.q))})))
+	}
+	closed := closedRegistry(Config{})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		reply, err := closed.Calls().Table().Serve(context.Background(), "n2", Call, b)
+		reply, err := closed.core.Calls().Table().Serve(context.Background(), "n2", callForward, b)
 		if (reply == nil) == (err == nil) {
 			t.Errorf("answer(%x) = %x, %v, want one of the two", b, reply, err)
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/internal/members"
 	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/repair"
-	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/transport"
 )
 
 // Open opens or creates the node's data directory and starts Raft. The node participates in the cluster from then on, but the leader's
@@ -45,29 +45,20 @@ func assemble(cfg Config) (*Registry, error) {
 		core.Close(nil)
 		return nil, err
 	}
-	r := &Registry{cfg: cfg, core: core, Source: core.Source()}
+	r := &Registry{cfg: cfg, core: core, Source: core.Source(), relay: backlog.NewRelay()}
+	transport.Handle(core.Calls().Table(), callForward, r.serve)
 
-	// Parts that work on every node and submit requests to the leader.
-	r.Client = adopt.NewClient(cfg.Own, cfg.Now, r.Source, func(ctx context.Context, in adopt.Input) (state.Reply, error) {
-		return r.router.Submit(ctx, Request{Input: &in})
-	})
-	r.peers = members.OpenPeers(core, members.PeersConfig{Config: cfg, Data: dir, Register: func(ctx context.Context, id string, i state.Incarnation) error {
-		_, err := r.router.Submit(ctx, Request{Directory: &Directory{ID: id, Incarnation: i}})
-		return err
+	// Parts that work on every node.
+	r.peers = members.OpenPeers(core, members.PeersConfig{Config: cfg, Data: dir, Register: func(ctx context.Context, q members.Register) error {
+		return r.write(ctx, q)
 	}})
-	monitor := members.NewMonitor(cfg, core, r.peers)
-	r.cluster = members.NewCluster(monitor, func(ctx context.Context, c members.Change) error {
-		_, err := r.router.Submit(ctx, Request{Change: &c})
-		return err
-	})
+	r.cluster = &Cluster{Monitor: members.NewMonitor(cfg, core, r.peers), of: r}
 
 	// Parts that work on the leader.
 	r.backlog = backlog.New(r.progress)
 	r.leader = leader.New(cfg, core, r.backlog)
-	r.manager = members.NewManager(cfg, core, r.leader.Proposer, monitor)
+	r.manager = members.NewManager(cfg, core, r.leader.Proposer, r.cluster.Monitor)
 	r.adopter = adopt.New(cfg, r.Source, r.leader, r.backlog)
-	executor := NewExecutor(cfg, core, Targets{Clocks: r.leader.Clocks, Adopter: r.adopter, Operator: r.leader.Operator, Members: r.manager, Peers: r.peers})
-	r.router = NewRouter(cfg, core, executor.Execute)
 
 	stopServing := repair.ServeState(core, cfg.Logger)
 	r.close = sync.OnceValue(func() error {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -18,19 +17,16 @@ import (
 	"github.com/hutong-project/hutong/consensus/internal/members"
 	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/state"
-	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // Types of the subpackages that appear in the methods of Registry.
 type (
-	Config      = replica.Config    // the configuration of a node
-	Member      = replica.Member    // a configured member
-	Autopilot   = replica.Autopilot // thresholds for health and promotion
-	Witnesses   = replica.Witnesses // the clusters of other provinces
-	Testimony   = replica.Testimony // the heads that one of them has
-	NewMember   = members.NewMember // a node that wants to join
-	Cluster     = members.Cluster
+	Config      = replica.Config      // the configuration of a node
+	Member      = replica.Member      // a configured member
+	Autopilot   = replica.Autopilot   // thresholds for health and promotion
+	Witnesses   = replica.Witnesses   // the clusters of other provinces
+	Testimony   = replica.Testimony   // the heads that one of them has
+	NewMember   = members.NewMember   // a node that wants to join
 	Versions    = members.Versions    // the progress of an upgrade
 	NodeVersion = members.NodeVersion // the newest cluster version that a member supports
 	StopError   = replica.StopError   // why a node stopped for good or could not start
@@ -78,15 +74,14 @@ var (
 // A Registry is one node of the cluster. It is safe for concurrent use.
 type Registry struct {
 	*state.Source // reads the applied state
-	*adopt.Client // submits signed documents
 
 	cfg     Config
 	core    *replica.Replica
 	peers   *members.Peers
 	adopter *adopt.Adopter
 	backlog *backlog.Gate
-	router  *Router
-	cluster *members.Cluster
+	relay   *backlog.Relay
+	cluster *Cluster
 	leader  *leader.Leader
 	manager *members.Manager
 	watcher *watcher
@@ -99,7 +94,7 @@ func (r *Registry) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() {
-		if r.router.CatchUp(ctx) {
+		if r.catchUp(ctx) {
 			r.core.CaughtUp()
 		}
 	})
@@ -116,7 +111,7 @@ func (r *Registry) Leader() (id, address string, self bool) { return r.core.Lead
 // Linearize waits until this node's readings include every write that any node acknowledged before the call. It returns ErrNoLeader if
 // the leader cannot be asked, and ErrBusy if this node does not catch up in time.
 func (r *Registry) Linearize(ctx context.Context) error {
-	reply, err := r.router.Submit(ctx, Request{Position: true})
+	reply, err := r.submit(ctx, commitIndex{})
 	if errors.Is(err, ErrUnknownOutcome) {
 		return fmt.Errorf("%w: asking for the commit index: %v", ErrNoLeader, err)
 	}
@@ -129,35 +124,6 @@ func (r *Registry) Linearize(ctx context.Context) error {
 	return err
 }
 
-// AppendEvents has the leader sign events with the operator key and append them as the authority's next batch. The authority's trust
-// list entry must have statusSigner operator. An event without an effective time takes effect when it is signed. Repeating the call
-// after ErrUnknownOutcome may log the events twice; use AppendOnce for that.
-func (r *Registry) AppendEvents(ctx context.Context, authority string, events []statuslog.Event) (Receipt, error) {
-	return r.AppendOnce(ctx, authority, "", events)
-}
-
-// AppendOnce is AppendEvents with an idempotency key of 1 to 64 visible ASCII characters, scoped to the authority. For at least a day
-// the same key and events return the same receipt, and other events are rejected as KeyReused. A rejected write does not consume its
-// key. The receipt identifies the caller's events within the batch.
-func (r *Registry) AppendOnce(ctx context.Context, authority, key string, events []statuslog.Event) (Receipt, error) {
-	switch {
-	case strings.ContainsFunc(key, func(c rune) bool { return c <= ' ' || c > '~' }):
-		return Receipt{}, trust.Refuse(trust.Malformed, "idempotency key: want only visible ASCII characters")
-	case len(key) > MaxKeyBytes:
-		return Receipt{}, trust.Refuse(trust.Malformed, "idempotency key: %d bytes, want at most %d", len(key), MaxKeyBytes)
-	case len(events) == 0:
-		return Receipt{}, trust.Refuse(trust.Malformed, "no events")
-	}
-	reply, err := r.router.Submit(ctx, Request{Authority: authority, Key: key, Events: events})
-	if err != nil {
-		return Receipt{}, fmt.Errorf("appending %d events of %s: %w", len(events), authority, err)
-	}
-	return reply.Receipt()
-}
-
-// DropStatusLists deletes the copies of status lists that no trust list names. It works only on the leader.
-func (r *Registry) DropStatusLists(ctx context.Context) error { return r.adopter.DropStatusLists(ctx) }
-
 // WriteBackup writes a backup of the applied state; see backup.Write.
 func (r *Registry) WriteBackup(w io.Writer) (backup.Label, error) {
 	if err := r.core.Life().Usable(); err != nil {
@@ -167,7 +133,7 @@ func (r *Registry) WriteBackup(w io.Writer) (backup.Label, error) {
 }
 
 // Cluster returns the interface that lists and changes the members.
-func (r *Registry) Cluster() *members.Cluster { return r.cluster }
+func (r *Registry) Cluster() *Cluster { return r.cluster }
 
 // Missing returns the members that are down or far behind.
 func (r *Registry) Missing(ctx context.Context) []NodeHealth { return r.cluster.Missing(ctx) }

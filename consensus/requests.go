@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"reflect"
@@ -9,105 +8,152 @@ import (
 	"github.com/hutong-project/hutong/consensus/internal/adopt"
 	"github.com/hutong-project/hutong/consensus/internal/leader"
 	"github.com/hutong-project/hutong/consensus/internal/members"
-	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/evidence"
 )
 
-// Targets are the parts of the leader that execute requests.
-type Targets struct {
-	Clocks   *leader.Clocks
-	Adopter  *adopt.Adopter
-	Operator *leader.Operator
-	Members  *members.Manager
-	Peers    *members.Peers
+// requests lists everything that a node may ask of its leader. A row has:
+//   - the request's type, and its number between the nodes, which must never be reused;
+//   - who may send it (senders.go). The leader checks this for forwarded requests; a node authenticates its own callers;
+//   - whether a node sends it again after an unknown outcome;
+//   - what the leader runs.
+var requests = []request{
+	// Signed documents. Their handlers verify the signatures.
+	define[adopt.National](1, anyMember, idempotent, onAdopter((*adopt.Adopter).AdoptNational)),
+	define[adopt.List](2, anyMember, idempotent, onAdopter((*adopt.Adopter).PublishList)),
+	define[adopt.Batch](3, anyMember, idempotent, onAdopter((*adopt.Adopter).AppendBatch)),
+	define[adopt.Compaction](4, anyMember, idempotent, onAdopter((*adopt.Adopter).Compact)),
+	define[adopt.Update](5, anyMember, idempotent, onAdopter((*adopt.Adopter).AdoptUpdate)),
+	define[adopt.Leaves](6, anyMember, idempotent, onAdopter((*adopt.Adopter).StageLeaves)),
+	define[adopt.ForeignCompaction](7, anyMember, idempotent, onAdopter((*adopt.Adopter).AdoptCompaction)),
+	define[evidence.Proof](8, anyMember, idempotent, onAdopter((*adopt.Adopter).AdoptProof)),
+	define[adopt.StatusList](9, anyMember, idempotent, onAdopter((*adopt.Adopter).AdoptStatusList)),
+
+	// Unsigned requests in the name of an authority.
+	define[leader.Events](20, authorityOfEvents, idempotentWithKey, signEvents),
+	define[adopt.Places](21, authorityOfPlaces, idempotent, onAdopter((*adopt.Adopter).GivePlaces)),
+	define[state.OpenProposal](22, proposingOfficer, idempotent, onAdopter((*adopt.Adopter).OpenProposal)),
+	define[state.DecideProposal](23, decidingOfficer, idempotent, onAdopter((*adopt.Adopter).DecideProposal)),
+
+	// Questions of other provinces cause these, so there is no access token. A repeated CountNotes counts twice, which is accepted.
+	define[state.ClaimNote](30, anyMember, idempotent, onAdopter((*adopt.Adopter).ClaimNote)),
+	define[state.CountNotes](31, anyMember, idempotent, onAdopter((*adopt.Adopter).CountNotes)),
+	define[state.PutObjection](32, anyMember, idempotent, onAdopter((*adopt.Adopter).PutObjection)),
+
+	// Changes of the cluster. The handler of Join checks its join token.
+	define[members.Join](40, anyMember, notIdempotent, onManager((*members.Manager).Join)),
+	define[members.Promote](41, clusterOperator, notIdempotent, onManager((*members.Manager).Promote)),
+	define[members.Demote](42, clusterOperator, notIdempotent, onManager((*members.Manager).Demote)),
+	define[members.Remove](43, clusterOperator, notIdempotent, onManager((*members.Manager).Remove)),
+	define[members.Transfer](44, clusterOperator, notIdempotent, onManager((*members.Manager).Transfer)),
+	define[members.AddToken](45, clusterOperator, notIdempotent, onManager((*members.Manager).AddToken)),
+	define[members.Move](46, clusterOperator, notIdempotent, onManager((*members.Manager).Move)),
+	define[members.Finalize](47, clusterOperator, notIdempotent, onManager((*members.Manager).Finalize)),
+	define[members.GiveUp](48, clusterOperator, notIdempotent, onManager((*members.Manager).GiveUp)),
+
+	// What nodes ask for themselves.
+	define[members.Register](60, confirmedByItsNode, idempotent, registerDirectory),
+	define[commitIndex](61, anyMember, idempotent, readCommitIndex),
 }
 
-// An Executor executes requests on the leader. It is safe for concurrent use.
-type Executor struct {
-	cfg  Config
-	core *replica.Replica
-	to   Targets
+// A request is one row of the table. Its functions take a value of the type body.
+type request struct {
+	number     uint8
+	body       reflect.Type
+	decode     func(raw []byte) (any, error)
+	authorize  sender[any]
+	idempotent func(any) bool
+	execute    handler[any]
 }
 
-// NewExecutor returns an Executor and registers it for forwarded requests.
-func NewExecutor(cfg Config, core *replica.Replica, to Targets) *Executor {
-	e := &Executor{cfg, core, to}
-	transport.Handle(core.Calls().Table(), Call, e.serve)
-	return e
-}
+// A handler executes a request on the leader. It may return a refusal as a reply or as an error.
+type handler[Q any] func(ctx context.Context, r *Registry, q Q) (state.Reply, error)
 
-func (e *Executor) serve(ctx context.Context, _ string, q Request) (response, error) {
-	if err := e.authorize(q); err != nil {
-		return response{}, err
+func define[Q any](number uint8, who sender[Q], idempotent func(Q) bool, execute handler[Q]) request {
+	return request{
+		number: number,
+		body:   reflect.TypeFor[Q](),
+		decode: func(raw []byte) (any, error) {
+			var q Q
+			err := transport.Unmarshal(raw, &q)
+			return q, err
+		},
+		authorize:  func(r *Registry, token string, q any) error { return who(r, token, q.(Q)) },
+		idempotent: func(q any) bool { return idempotent(q.(Q)) },
+		execute:    func(ctx context.Context, r *Registry, q any) (state.Reply, error) { return execute(ctx, r, q.(Q)) },
 	}
-	if err := e.core.Life().Usable(); err != nil {
-		return respond(state.Reply{}, err)
-	}
-	if err := replica.Outdated(e.core.Source().View()); err != nil { // another node may lead soon
-		return respond(state.Reply{}, fmt.Errorf("%w that accepts writes: %w", state.ErrNoLeader, err))
-	}
-	return respond(e.Execute(ctx, q))
 }
 
-// authorize checks a forwarded request. Its cases must have the same order as those of Execute: otherwise a request with two fields
-// would be authorized as one and executed as the other.
-func (e *Executor) authorize(q Request) error {
-	switch {
-	case q.Input != nil:
-		authority, err := q.Input.Authority()
-		if err != nil || authority == "" { // the adopter verifies its signatures
-			return err
+// rowOf returns the row of a request. A type without a row is a mistake in this package.
+func rowOf(q any) (*request, error) {
+	body := reflect.TypeOf(q)
+	for i := range requests {
+		if requests[i].body == body {
+			return &requests[i], nil
 		}
-		return cmp.Or(e.permit(q.Access, authority), e.checkOfficer(q.Access, q.Input.Officer()))
-	case q.Directory != nil:
-		return e.to.Peers.Confirm(q.Directory.ID, q.Directory.Incarnation)
-	case q.Position, q.Change != nil && q.Change.Op == members.OpJoin: // a join carries its own token
-		return nil
-	case q.Change != nil:
-		return e.permit(q.Access, "")
-	case len(q.Events) > 0:
-		return e.permit(q.Access, q.Authority)
 	}
-	return trust.Refuse(trust.Malformed, "the request is empty")
+	return nil, fmt.Errorf("%T has no row in the table of requests", q)
 }
 
-func (e *Executor) permit(token, authority string) error {
-	if e.cfg.Permit == nil {
-		return trust.Refuse(trust.BadToken, "%s accepts no forwarded requests that need an access token", e.cfg.NodeID)
+// rowNumbered returns the row with a number, or a Malformed refusal.
+func rowNumbered(number uint8) (*request, error) {
+	for i := range requests {
+		if requests[i].number == number {
+			return &requests[i], nil
+		}
 	}
-	if err := e.cfg.Permit(token, authority); err != nil {
-		return trust.Refuse(trust.BadToken, "the leader %s does not accept the access token: %v; each node needs the same file of tokens", e.cfg.NodeID, err)
-	}
-	return nil
+	return nil, trust.Refuse(trust.Malformed, "there is no request %d", number)
 }
 
-// checkOfficer keeps a node with its own file of tokens from passing one person off as two.
-func (e *Executor) checkOfficer(token string, claimed *state.Officer) error {
-	if claimed == nil || e.cfg.OfficerOf != nil && reflect.DeepEqual(e.cfg.OfficerOf(token), *claimed) {
-		return nil
-	}
-	return trust.Refuse(trust.BadToken, "the leader %s knows another owner of the access token; each node needs the same file of tokens", e.cfg.NodeID)
-}
+func idempotent[Q any](Q) bool               { return true }
+func notIdempotent[Q any](Q) bool            { return false }
+func idempotentWithKey(q leader.Events) bool { return q.Key != "" }
 
-// Execute executes a request that has been authorized.
-func (e *Executor) Execute(ctx context.Context, q Request) (reply state.Reply, err error) {
-	switch {
-	case q.Input != nil:
-		if err := e.to.Clocks.Check(ctx); err != nil { // signed times are judged by this clock
+// onAdopter runs a method of the adopter once the leader's clock is confirmed, because that clock judges signed times. A node sees the
+// result once it has applied the reply's index.
+func onAdopter[Q any](method func(*adopt.Adopter, context.Context, Q) (state.Reply, error)) handler[Q] {
+	return func(ctx context.Context, r *Registry, q Q) (state.Reply, error) {
+		if err := r.leader.Clocks.Check(ctx); err != nil {
 			return state.Refusal(err)
 		}
-		return e.to.Adopter.Take(ctx, q.Input)
-	case q.Directory != nil:
-		return reply, e.to.Members.Register(ctx, q.Directory.ID, q.Directory.Incarnation)
-	case q.Position:
-		if reply.Index, err = e.core.CommitIndex(ctx); err == nil {
-			reply.Index, err = e.core.Log().LastApplicable(reply.Index, e.core.Source().View().Applied)
+		reply, err := method(r.adopter, ctx, q)
+		switch {
+		case reply.Outcome != state.Applied: // the reply already describes err
+			return reply, nil
+		case err != nil:
+			return state.Refusal(err)
+		case reply.Index == 0: // no entry was written, or several were
+			reply.Index = r.View().Applied
 		}
-		return reply, err
-	case q.Change != nil:
-		return state.Refusal(e.to.Members.Apply(ctx, *q.Change))
+		return reply, nil
 	}
-	return e.to.Operator.Append(ctx, q.Authority, q.Key, q.Events)
+}
+
+// onManager runs a change of the membership.
+func onManager[Q any](method func(*members.Manager, context.Context, Q) error) handler[Q] {
+	return func(ctx context.Context, r *Registry, q Q) (state.Reply, error) {
+		return state.Refusal(method(r.manager, ctx, q))
+	}
+}
+
+func signEvents(ctx context.Context, r *Registry, q leader.Events) (state.Reply, error) {
+	return r.leader.Operator.Append(ctx, q)
+}
+
+func registerDirectory(ctx context.Context, r *Registry, q members.Register) (state.Reply, error) {
+	return state.Reply{}, r.manager.Register(ctx, q)
+}
+
+// commitIndex asks for an index at or above every write that was acknowledged before.
+type commitIndex struct {
+	_ struct{} `cbor:",toarray"`
+}
+
+func readCommitIndex(ctx context.Context, r *Registry, _ commitIndex) (reply state.Reply, err error) {
+	if reply.Index, err = r.core.CommitIndex(ctx); err == nil {
+		reply.Index, err = r.core.Log().LastApplicable(reply.Index, r.View().Applied)
+	}
+	return reply, err
 }

@@ -1,19 +1,17 @@
 // Package adopt turns signed input into commands: national lists, trust lists, status batches and the updates of other provinces. The
 // leader verifies everything before it proposes a command, so that apply only compares and stores.
 //
-// Any node accepts input through a Client and forwards it to the leader's Adopter. The Adopter reuses checks made in its own process
+// Each request in requests.go has one method of Adopter, which runs on the leader. The Adopter reuses checks made in its own process
 // (see head.Verified), but never those of a forwarding node.
 package adopt
 
 import (
-	"context"
 	"sync"
 
 	"github.com/hutong-project/hutong/consensus/internal/backlog"
 	"github.com/hutong-project/hutong/consensus/internal/leader"
 	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/state"
-	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
@@ -38,17 +36,4 @@ func New(cfg replica.Config, source *state.Source, l *leader.Leader, gate *backl
 		cfg: cfg, source: source, leader: l, backlog: gate,
 		placing: make(chan struct{}, 1), evaluator: evaluator{turn: make(chan struct{}, 1), known: map[findingsKey]list.Findings{}},
 	}
-}
-
-// A Client submits input to the leader from any node. It is safe for concurrent use.
-type Client struct {
-	own    trust.Province
-	now    func() trust.Time
-	source *state.Source
-	submit func(context.Context, Input) (state.Reply, error)
-}
-
-// NewClient returns a client. submit delivers an input to the leader, possibly more than once, and returns a refusal as an error.
-func NewClient(own trust.Province, now func() trust.Time, source *state.Source, submit func(context.Context, Input) (state.Reply, error)) *Client {
-	return &Client{own, now, source, submit}
 }

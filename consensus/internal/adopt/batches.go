@@ -2,7 +2,6 @@ package adopt
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/hutong-project/hutong/consensus/internal/backlog"
 	"github.com/hutong-project/hutong/consensus/internal/leader"
@@ -11,30 +10,11 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// AppendBatch appends an authority's signed batch to this province's log. It is idempotent: the same bytes give the same receipt.
-// Refusals: those of statuslog.ReadBatch, Batch.CheckNew and SignedBatch.VerifyUnder, NotReady, ForeignProvince, FromFuture, and
-// *state.NumberError.
-func (c *Client) AppendBatch(ctx context.Context, signed []byte) (state.Receipt, error) {
-	s, err := statuslog.ReadBatch(signed)
-	if err != nil {
-		return state.Receipt{}, fmt.Errorf("appending a batch: %w", err)
-	}
-	return c.AppendSigned(ctx, s)
-}
-
-// AppendSigned is AppendBatch for a batch that the caller has already parsed.
-func (c *Client) AppendSigned(ctx context.Context, s *statuslog.SignedBatch) (state.Receipt, error) {
-	reply, err := c.submit(ctx, Input{Kind: KindBatch, Raws: [][]byte{s.Raw}, batch: s})
-	if err != nil {
-		return state.Receipt{}, fmt.Errorf("appending a batch: %w", err)
-	}
-	return reply.Receipt()
-}
-
-func (a *Adopter) appendBatch(ctx context.Context, in *Input) (_ state.Reply, err error) {
-	s := in.batch
+// AppendBatch waits for room in the backlog, verifies a batch and proposes it.
+func (a *Adopter) AppendBatch(ctx context.Context, q Batch) (_ state.Reply, err error) {
+	s := q.parsed
 	if s == nil { // forwarded by another node
-		if s, err = statuslog.ReadBatch(in.Raws[0]); err != nil {
+		if s, err = statuslog.ReadBatch(q.Raw); err != nil {
 			return state.Reply{}, err
 		}
 	}

@@ -2,7 +2,6 @@ package adopt
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
@@ -12,17 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// AdoptProof stores a proof that another province equivocated in its current session. No further head of that session is adopted. Only
-// the first proof of a session is stored; later ones are ignored. Refusals: those of evidence.Proof.Check, Malformed (not about a
-// province), ForeignProvince (this cluster signs its heads), WrongSession, Incomplete (no head of the province is stored).
-func (c *Client) AdoptProof(ctx context.Context, proof evidence.Proof) error {
-	if _, err := c.submit(ctx, Input{Kind: KindProof, Proof: &proof}); err != nil {
-		return fmt.Errorf("adopting a proof against %s: %w", proof.Province, err)
-	}
-	return nil
-}
-
-func (a *Adopter) adoptProof(ctx context.Context, proof evidence.Proof) (state.Reply, error) {
+// AdoptProof verifies a proof of equivocation and proposes it, unless one is stored.
+func (a *Adopter) AdoptProof(ctx context.Context, proof evidence.Proof) (state.Reply, error) {
 	return a.leader.Proposer.Write(ctx, func(d *state.Reading) (any, error) {
 		entry, p, err := d.View.Member(proof.Province)
 		if err != nil {

@@ -13,32 +13,13 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// commandTarget is the size in bytes at which a chain of national lists is split into several commands.
-const commandTarget = 3 << 20
-
-// AdoptNational appends national lists, given in ascending order, and skips those already stored. A cluster's first list must be the
-// pinned one. Refusals are those of package national; earlier lists may stay adopted. A fully signed list that contradicts the stored chain
-// is rejected as Equivocation, and stored as the proof of a fork. The call is idempotent.
-func (c *Client) AdoptNational(ctx context.Context, chain [][]byte) error {
-	_, err := c.Adopt(ctx, chain)
-	return err
-}
-
-// Adopt is like AdoptNational and also returns a Raft index at which the lists are in force.
-func (c *Client) Adopt(ctx context.Context, chain [][]byte) (index uint64, err error) {
-	for _, run := range split(chain, commandTarget) {
-		reply, err := c.submit(ctx, Input{Kind: KindNational, Raws: run})
-		if err != nil {
-			return 0, fmt.Errorf("adopting a national list: %w", err)
-		}
-		index = reply.Index
+// AdoptNational verifies a chain of national lists and proposes the new ones.
+func (a *Adopter) AdoptNational(ctx context.Context, q National) (state.Reply, error) {
+	if len(q.Chain) == 0 {
+		return state.Reply{}, trust.Refuse(trust.Malformed, "the request is empty")
 	}
-	return index, nil
-}
-
-func (a *Adopter) adoptNational(ctx context.Context, chain [][]byte) (state.Reply, error) {
-	docs := make([]*national.Document, len(chain))
-	for i, raw := range chain {
+	docs := make([]*national.Document, len(q.Chain))
+	for i, raw := range q.Chain {
 		var err error
 		if docs[i], err = national.ReadTrusted(raw); err != nil {
 			return state.Reply{}, err
@@ -129,24 +110,9 @@ func sameNational(raw []byte, doc *national.Document) bool {
 	return err == nil && held.Digest == doc.Digest
 }
 
-// PublishList puts a trust list of this province, or of a hosted jurisdiction, in force. It is idempotent. Refusals: those of package
-// list, ForeignProvince and NotReady.
-func (c *Client) PublishList(ctx context.Context, raw []byte) error {
-	_, err := c.Publish(ctx, raw)
-	return err
-}
-
-// Publish is like PublishList and also returns a Raft index at which the list is in force.
-func (c *Client) Publish(ctx context.Context, raw []byte) (index uint64, err error) {
-	reply, err := c.submit(ctx, Input{Kind: KindList, Raws: [][]byte{raw}})
-	if err != nil {
-		return 0, fmt.Errorf("publishing a trust list: %w", err)
-	}
-	return reply.Index, nil
-}
-
-func (a *Adopter) publishList(ctx context.Context, raw []byte) (state.Reply, error) {
-	doc, err := list.Read(raw)
+// PublishList verifies and evaluates a trust list and proposes it.
+func (a *Adopter) PublishList(ctx context.Context, q List) (state.Reply, error) {
+	doc, err := list.Read(q.Raw)
 	if err != nil {
 		return state.Reply{}, err
 	}
@@ -168,7 +134,7 @@ func (a *Adopter) publishList(ctx context.Context, raw []byte) (state.Reply, err
 		if err != nil {
 			return nil, err
 		}
-		c := &state.PublishList{Now: a.cfg.Now(), Basis: basis, Raw: state.CompressList(raw)}
+		c := &state.PublishList{Now: a.cfg.Now(), Basis: basis, Raw: state.CompressList(q.Raw)}
 		if c.New, err = a.NewList(ctx, d, p, doc, verified); err != nil {
 			return nil, err
 		}

@@ -9,63 +9,15 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/consensus/state"
-	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// placesRequest is the request that GivePlaces submits to the leader.
-type placesRequest struct {
-	_         struct{} `cbor:",toarray"`
-	Authority string
-	Subjects  []trust.Subject
-}
-
-// GivePlaces returns the places of 1 to state.MaxPlaces subjects in the province's public status lists, in the same order. A subject
-// without a place gets a random, permanent one. The call is idempotent. Refusals: Malformed; UnknownAuthority; OverClaim if the status
-// log does not cover the authority's credentials; NotReady without a trust list, without an address for the lists, or during recovery.
-func (c *Client) GivePlaces(ctx context.Context, authority string, subjects []trust.Subject) ([]state.PublicPlace, error) {
-	if len(subjects) < 1 || len(subjects) > state.MaxPlaces {
-		return nil, trust.Refuse(trust.Malformed, "%d subjects, want 1 to %d", len(subjects), state.MaxPlaces)
-	}
-	if places, err := c.placesOf(authority, subjects); err != nil || places != nil {
-		return places, err
-	}
-	raw, err := transport.Marshal(placesRequest{Authority: authority, Subjects: subjects})
-	if err != nil {
-		return nil, err
-	}
-	if _, err := c.submit(ctx, Input{Kind: KindPlaces, Raws: [][]byte{raw}}); err != nil {
-		return nil, fmt.Errorf("assigning %d places: %w", len(subjects), err)
-	}
-	places, err := c.placesOf(authority, subjects)
-	if err == nil && places == nil {
-		err = fmt.Errorf("%w: the places are assigned, but this node has not applied the entry yet", state.ErrUnknownOutcome)
-	}
-	return places, err
-}
-
-// placesOf returns the places of subjects from this node's state, or nil if any subject lacks one.
-func (c *Client) placesOf(authority string, subjects []trust.Subject) ([]state.PublicPlace, error) {
-	d := c.source.Reading()
-	defer d.Close()
-	places := make([]state.PublicPlace, len(subjects))
-	for i, s := range subjects {
-		p, err := d.PlaceOf(authority, s)
-		if err != nil || p == nil {
-			return nil, err
-		}
-		places[i] = *p
-	}
-	return places, nil
-}
-
-// drawPlaces assigns the missing places on the leader, one request at a time.
-func (a *Adopter) drawPlaces(ctx context.Context, raw []byte) (state.Reply, error) {
-	q, err := readPlacesRequest(raw)
-	if err != nil {
-		return state.Reply{}, err
+// GivePlaces assigns the missing places, one request at a time.
+func (a *Adopter) GivePlaces(ctx context.Context, q Places) (state.Reply, error) {
+	if len(q.Subjects) > state.MaxPlaces {
+		return state.Reply{}, trust.Refuse(trust.Malformed, "request for %d places is malformed or too large", len(q.Subjects))
 	}
 	select {
 	case a.placing <- struct{}{}:
@@ -82,15 +34,8 @@ func (a *Adopter) drawPlaces(ctx context.Context, raw []byte) (state.Reply, erro
 	return reply, err
 }
 
-func readPlacesRequest(raw []byte) (q placesRequest, err error) {
-	if err := transport.Unmarshal(raw, &q); err != nil || len(q.Subjects) > state.MaxPlaces {
-		return q, trust.Refuse(trust.Malformed, "request for %d places is malformed or too large", len(q.Subjects))
-	}
-	return q, nil
-}
-
 // choosePlaces returns the command that assigns the missing places, or nil if none is missing.
-func (a *Adopter) choosePlaces(d *state.Reading, q placesRequest) (any, error) {
+func (a *Adopter) choosePlaces(d *state.Reading, q Places) (any, error) {
 	if err := a.mayPlace(d.View, q.Authority); err != nil {
 		return nil, err
 	}

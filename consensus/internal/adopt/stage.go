@@ -2,24 +2,14 @@ package adopt
 
 import (
 	"context"
-	"fmt"
 	"sync"
 
 	"github.com/hutong-project/hutong/consensus/state"
-	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// StageLeaves stores leaves of a foreign log ahead of an update that is too large for one call. u contains that update's head, the
-// pinned list and some of the leaves. Head and list are checked as in AdoptUpdate, so staging requires the province's keys. Leaves that
-// fail under the pinned list are verified again if the adopted head pins another list.
-//
-// Staged leaves have no effect. They survive restarts and elections until an adopted head pins them or a different log. Leaves that are
-// already staged are skipped if equal, and rejected as RootMismatch otherwise. A call without leaves drops all staged ones.
-func (c *Client) StageLeaves(ctx context.Context, u registry.Update) error {
-	if _, err := c.submit(ctx, Input{Kind: KindLeaves, Update: updateOf(u)}); err != nil {
-		return fmt.Errorf("staging leaves of %s: %w", u.Province, err)
-	}
-	return nil
+// StageLeaves verifies the head, the trust list and the leaves of an update, and proposes the leaves.
+func (a *Adopter) StageLeaves(ctx context.Context, q Leaves) (state.Reply, error) {
+	return state.Reply{}, a.withUpdate(ctx, Update(q), nil, a.stageLeaves)
 }
 
 func (a *Adopter) stageLeaves(ctx context.Context, u *parsedUpdate) error {

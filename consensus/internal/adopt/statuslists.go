@@ -2,7 +2,6 @@ package adopt
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/hutong-project/hutong/consensus/state"
@@ -11,30 +10,13 @@ import (
 	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
 
-// AdoptStatusList stores a copy of the status list that a province's trust list names at address. It is idempotent. Refusals: those of
-// tokenstatus.Parse and registry.Province.CheckStatusList, Contradiction (the list names another address), FromFuture, Expired,
-// Rollback (older than the stored copy), Equivocation (same iat, different content; only a stricter list replaces the stored one).
-func (c *Client) AdoptStatusList(ctx context.Context, code trust.Province, address string, raw []byte) error {
-	token, err := tokenstatus.Parse(raw)
-	if err == nil && token.Address != address {
-		err = trust.Refuse(trust.Contradiction, "the status list at %s says that it is %s", address, token.Address)
-	}
-	if err == nil {
-		_, err = c.submit(ctx, Input{Kind: KindStatusList, Raws: [][]byte{[]byte(code), raw}})
-	}
-	if err != nil {
-		return fmt.Errorf("adopting a status list of %s: %w", code, err)
-	}
-	return nil
-}
-
-// adoptStatusList is the leader's side of AdoptStatusList. It stores the list under the address that the list names.
-func (a *Adopter) adoptStatusList(ctx context.Context, code trust.Province, raw []byte) (state.Reply, error) {
-	token, err := tokenstatus.Parse(raw)
+// AdoptStatusList verifies a status list and proposes to store it under the address that it names.
+func (a *Adopter) AdoptStatusList(ctx context.Context, q StatusList) (state.Reply, error) {
+	token, err := tokenstatus.Parse(q.Raw)
 	if err != nil {
 		return state.Reply{}, err
 	}
-	return a.leader.Proposer.Write(ctx, func(d *state.Reading) (any, error) { return a.newStatusList(d, code, token, raw) })
+	return a.leader.Proposer.Write(ctx, func(d *state.Reading) (any, error) { return a.newStatusList(d, q.Province, token, q.Raw) })
 }
 
 func (a *Adopter) newStatusList(d *state.Reading, code trust.Province, token *tokenstatus.Token, raw []byte) (any, error) {

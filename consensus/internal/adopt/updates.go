@@ -12,15 +12,33 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// AdoptUpdate atomically adopts another province's head, with the trust list and the leaves that it pins. It is idempotent. A refusal
-// names the failed check; Incomplete means that the list or leaves are missing. A head that contradicts the adopted one is rejected as
-// Equivocation, and both are stored as proof. An unknown head of this cluster's own starts recovery, during which such heads are
-// adopted like foreign ones.
-func (c *Client) AdoptUpdate(ctx context.Context, u registry.Update) error {
-	if _, err := c.submit(ctx, Input{Kind: KindUpdate, Update: updateOf(u)}); err != nil {
-		return fmt.Errorf("adopting an update of %s: %w", u.Province, err)
+// AdoptUpdate verifies an update and proposes it, in several commands if it is large. An own head that the cluster has lost starts a
+// recovery first.
+func (a *Adopter) AdoptUpdate(ctx context.Context, q Update) (state.Reply, error) {
+	return state.Reply{}, a.withUpdate(ctx, q, a.leader.Recoverer.NoticeLost, a.adoptUpdate)
+}
+
+// withUpdate parses an update and calls process. It calls onHead, which may be nil, before it parses the trust list. Updates of one
+// province run one at a time, or their staged leaves would mix.
+func (a *Adopter) withUpdate(ctx context.Context, q Update, onHead func(context.Context, *head.Document) error, process func(context.Context, *parsedUpdate) error) error {
+	unlock, err := a.Lock(ctx, q.Province)
+	if err != nil {
+		return err
 	}
-	return nil
+	defer unlock()
+	u := &parsedUpdate{Update: q.value()}
+	if u.head, err = u.ReadHead(); err != nil {
+		return err
+	}
+	if onHead != nil {
+		if err := onHead(ctx, u.head); err != nil {
+			return err
+		}
+	}
+	if u.list, err = u.ReadList(); err != nil {
+		return err
+	}
+	return process(ctx, u)
 }
 
 // A parsedUpdate is an update on its way through the leader's checks. Verified accumulates the results for its head.

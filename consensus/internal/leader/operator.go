@@ -51,9 +51,21 @@ func (o *Operator) usedNumber(authority string, number uint64) {
 	o.last[authority] = number
 }
 
+// Events asks the leader to sign events with the operator key.
+type Events struct {
+	_         struct{} `cbor:",toarray"`
+	Authority string
+	Key       string // optional idempotency key
+	Events    []statuslog.Event
+}
+
 // Append signs and appends events under an optional idempotency key. Concurrent calls for one authority share a batch with one number
 // and one signature. Refusals are returned in the reply.
-func (o *Operator) Append(ctx context.Context, authority, key string, events []statuslog.Event) (state.Reply, error) {
+func (o *Operator) Append(ctx context.Context, q Events) (state.Reply, error) {
+	authority, key, events := q.Authority, q.Key, q.Events
+	if len(events) == 0 {
+		return state.Refusal(trust.Refuse(trust.Malformed, "no events"))
+	}
 	if o.cfg.OperatorKey == nil {
 		return state.Refusal(trust.Refuse(trust.NotReady, "the leader has no operator key"))
 	}

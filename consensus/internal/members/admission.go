@@ -93,7 +93,7 @@ func (n *Peers) admit(h hello, own datadir.Identity) (status, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), rollTimeout)
 	defer cancel()
-	return statusRegistered, n.cfg.Register(ctx, h.ID, h.Incarnation)
+	return statusRegistered, n.cfg.Register(ctx, Register{ID: h.ID, Incarnation: h.Incarnation})
 }
 
 // note durably stores the first directory that a founder presents.

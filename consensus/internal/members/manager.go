@@ -40,13 +40,67 @@ func NewManager(cfg replica.Config, core *replica.Replica, p *leader.Proposer, m
 	return &Manager{cfg, core, NewRecords(core.Source(), cfg.Logger), p, m, semaphore.NewWeighted(1)}
 }
 
-// Apply executes a change that has been authorized. It checks the token of OpJoin itself.
-func (m *Manager) Apply(ctx context.Context, c Change) error {
-	if c.Op == OpJoin {
-		if err := m.checkJoin(ctx, c); err != nil {
-			return err
-		}
+// Join checks the join token and adds a non-voter.
+func (m *Manager) Join(ctx context.Context, q Join) error {
+	if err := m.checkJoin(ctx, q); err != nil {
+		return err
 	}
+	return m.change(ctx, func() error { return m.join(ctx, q.Token, q.Member) })
+}
+
+// Promote makes a node a voter.
+func (m *Manager) Promote(ctx context.Context, q Promote) error {
+	return m.change(ctx, func() error { return m.promote(ctx, q.ID, q.Force) })
+}
+
+// Demote makes a node a non-voter.
+func (m *Manager) Demote(ctx context.Context, q Demote) error {
+	return m.change(ctx, func() error { return m.demote(ctx, q.ID, q.Force) })
+}
+
+// Remove removes a node and retires its id.
+func (m *Manager) Remove(ctx context.Context, q Remove) error {
+	return m.change(ctx, func() error { return m.remove(ctx, q.ID, q.Force) })
+}
+
+// Transfer transfers leadership.
+func (m *Manager) Transfer(ctx context.Context, q Transfer) error {
+	return m.change(ctx, func() error { return m.core.Transfer(ctx, q.ID) })
+}
+
+// Move changes a node's address.
+func (m *Manager) Move(ctx context.Context, q Move) error {
+	return m.change(ctx, func() error { return m.move(ctx, q.ID, q.Address) })
+}
+
+// Finalize raises the cluster version to the newest that all members support.
+func (m *Manager) Finalize(ctx context.Context, _ Finalize) error {
+	return m.change(ctx, func() error { return m.finalize(ctx) })
+}
+
+// GiveUp lets the current recovery finish without a province.
+func (m *Manager) GiveUp(ctx context.Context, q GiveUp) error {
+	return m.change(ctx, func() error { return m.commit(ctx, &state.GiveUp{Province: q.Province}) })
+}
+
+// AddToken stores the digest of a join token.
+func (m *Manager) AddToken(ctx context.Context, q AddToken) error {
+	return m.change(ctx, func() error {
+		now := m.cfg.Now()
+		if q.Expires <= now || q.Expires > now.Add(MaxTokenLife) {
+			return trust.Refuse(trust.Malformed, "the join token expires at %s, want at most %s from now", q.Expires, MaxTokenLife)
+		}
+		return m.commit(ctx, &state.AddToken{Now: now, Token: q.Token, Expires: q.Expires})
+	})
+}
+
+// Register records the data directory of a member. It does not wait for other changes.
+func (m *Manager) Register(ctx context.Context, q Register) error {
+	return m.commit(ctx, &state.Register{Now: m.cfg.Now(), ID: q.ID, Incarnation: q.Incarnation})
+}
+
+// change calls f when no other change is in progress and a majority has confirmed that this node leads.
+func (m *Manager) change(ctx context.Context, f func() error) error {
 	if err := m.changing.Acquire(ctx, 1); err != nil {
 		return fmt.Errorf("%w: another membership change is in progress: %v", state.ErrBusy, err)
 	}
@@ -54,36 +108,7 @@ func (m *Manager) Apply(ctx context.Context, c Change) error {
 	if err := m.core.VerifyLeader(ctx); err != nil {
 		return err
 	}
-	switch c.Op {
-	case OpJoin:
-		return m.join(ctx, c.Token, c.Member)
-	case OpPromote:
-		return m.promote(ctx, c.Member.ID, c.Force)
-	case OpDemote:
-		return m.demote(ctx, c.Member.ID, c.Force)
-	case OpRemove:
-		return m.remove(ctx, c.Member.ID, c.Force)
-	case OpTransfer:
-		return m.core.Transfer(ctx, c.Member.ID)
-	case OpMove:
-		return m.move(ctx, c.Member.ID, c.Member.Address)
-	case OpFinalize:
-		return m.finalize(ctx)
-	case OpGiveUp:
-		return m.commit(ctx, &state.GiveUp{Province: c.Province})
-	case OpToken:
-		now := m.cfg.Now()
-		if c.Until <= now || c.Until > now.Add(MaxTokenLife) {
-			return trust.Refuse(trust.Malformed, "the join token expires at %s, want at most %s from now", c.Until, MaxTokenLife)
-		}
-		return m.commit(ctx, &state.AddToken{Now: now, Token: c.Token, Expires: c.Until})
-	}
-	return trust.Refuse(trust.Malformed, "unknown membership change %d", c.Op)
-}
-
-// Register records the data directory of a member.
-func (m *Manager) Register(ctx context.Context, id string, i state.Incarnation) error {
-	return m.commit(ctx, &state.Register{Now: m.cfg.Now(), ID: id, Incarnation: i})
+	return f()
 }
 
 func (m *Manager) commit(ctx context.Context, command any) error {
@@ -93,11 +118,11 @@ func (m *Manager) commit(ctx context.Context, command any) error {
 
 // checkJoin rejects an unknown join token before the request takes the lock or writes anything, because anybody can send one. The state
 // machine decides whether a known token is still valid.
-func (m *Manager) checkJoin(ctx context.Context, c Change) error {
-	if !nodeID.MatchString(c.Member.ID) {
+func (m *Manager) checkJoin(ctx context.Context, q Join) error {
+	if !nodeID.MatchString(q.Member.ID) {
 		return trust.Refuse(trust.Malformed, "the id: want up to 64 letters, digits, dots, dashes")
 	}
-	if err := m.checkAddress(c.Member.Address); err != nil {
+	if err := m.checkAddress(q.Member.Address); err != nil {
 		return err
 	}
 	err := m.core.VerifyLeader(ctx)
@@ -113,7 +138,7 @@ func (m *Manager) checkJoin(ctx context.Context, c Change) error {
 	if err != nil {
 		return err
 	}
-	raw, err := v.Load(store.TokenKey(c.Token))
+	raw, err := v.Load(store.TokenKey(q.Token))
 	if err == nil && raw == nil {
 		err = trust.Refuse(trust.BadToken, "this cluster issued no such join token")
 	}

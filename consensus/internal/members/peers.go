@@ -22,7 +22,7 @@ type PeersConfig struct {
 	Offline []raft.Server // the members, for a node that never starts Raft
 
 	// Register commits the data directory of a member. It must be safe for concurrent use.
-	Register func(ctx context.Context, id string, i state.Incarnation) error
+	Register func(context.Context, Register) error
 }
 
 // Peers is this node's end of the cluster network. After Listen it is safe for concurrent use.

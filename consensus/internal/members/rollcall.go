@@ -104,7 +104,7 @@ func (n *Peers) registerFounders(ctx context.Context, own datadir.Identity) {
 		if i.IsZero() || !registrations[id].Incarnation.IsZero() || n.records.Removed(id) {
 			continue
 		}
-		if err := n.cfg.Register(ctx, id, i); err != nil && n.core.Life().Usable() == nil {
+		if err := n.cfg.Register(ctx, Register{ID: id, Incarnation: i}); err != nil && n.core.Life().Usable() == nil {
 			n.cfg.Logger.Warn("the data directory of a node was not registered", "member", id, "error", err)
 		}
 	}

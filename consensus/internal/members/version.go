@@ -65,11 +65,6 @@ func (m *Monitor) Versions(ctx context.Context) (v Versions, err error) {
 	return v, err
 }
 
-// FinalizeUpgrade puts the target of Versions in force. Older builds cannot run in the cluster afterwards. It may be repeated.
-func (c *Cluster) FinalizeUpgrade(ctx context.Context) error {
-	return c.submit(ctx, Change{Op: OpFinalize})
-}
-
 // finalize runs under the lock of membership changes, so no node joins between the poll and the commit.
 func (m *Manager) finalize(ctx context.Context) error {
 	v, err := m.monitor.Versions(ctx)

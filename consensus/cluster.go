@@ -1,0 +1,63 @@
+package consensus
+
+import (
+	"context"
+
+	"github.com/hutong-project/hutong/consensus/internal/members"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// A Cluster lists and changes the members, from any node. It is safe for concurrent use.
+type Cluster struct {
+	*members.Monitor // Members, Missing, Others and Versions
+
+	of *Registry
+}
+
+// AddJoinToken lets one node join with the token that has this digest, until the token expires.
+func (c *Cluster) AddJoinToken(ctx context.Context, digest trust.Digest, expires trust.Time) error {
+	return c.of.write(ctx, members.AddToken{Token: digest, Expires: expires})
+}
+
+// Join adds a non-voter. It may be repeated if the response was lost. It rejects an unknown, expired or used token, and an id or address
+// that belongs or belonged to another node.
+func (c *Cluster) Join(ctx context.Context, token trust.Digest, m NewMember) error {
+	return c.of.write(ctx, members.Join{Token: token, Member: m})
+}
+
+// Promote makes a node a voter. Without force the node must be reachable and caught up.
+func (c *Cluster) Promote(ctx context.Context, id string, force bool) error {
+	return c.of.write(ctx, members.Promote{ID: id, Force: force})
+}
+
+// Demote makes a node a non-voter. Without force a majority of the remaining voters must be reachable.
+func (c *Cluster) Demote(ctx context.Context, id string, force bool) error {
+	return c.of.write(ctx, members.Demote{ID: id, Force: force})
+}
+
+// Remove removes a node and retires its id. A leader transfers leadership first. Without force a majority of the remaining voters must
+// be reachable. The last voter cannot be removed.
+func (c *Cluster) Remove(ctx context.Context, id string, force bool) error {
+	return c.of.write(ctx, members.Remove{ID: id, Force: force})
+}
+
+// Move changes a node's address. Call it before the node starts at the new address. For a cluster without a leader see docs/operate/cluster.md.
+func (c *Cluster) Move(ctx context.Context, id, address string) error {
+	return c.of.write(ctx, members.Move{ID: id, Address: address})
+}
+
+// TransferLeader makes the node id the leader. An empty id selects the most up-to-date voter.
+func (c *Cluster) TransferLeader(ctx context.Context, id string) error {
+	return c.of.write(ctx, members.Transfer{ID: id})
+}
+
+// GiveUp lets the current recovery finish without an answer of a province. Published changes that only this province has are then
+// missing. Refusals: UnknownProvince, ForeignProvince (it is the own one), state.Conflict (the cluster is not recovering).
+func (c *Cluster) GiveUp(ctx context.Context, code trust.Province) error {
+	return c.of.write(ctx, members.GiveUp{Province: code})
+}
+
+// FinalizeUpgrade puts the target of Versions in force. Older builds cannot run in the cluster afterwards. It may be repeated.
+func (c *Cluster) FinalizeUpgrade(ctx context.Context) error {
+	return c.of.write(ctx, members.Finalize{})
+}

@@ -1,0 +1,100 @@
+package adopt
+
+import (
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// The requests that an Adopter executes. All their exported fields are untrusted. The other fields are not sent to another node.
+
+// National asks to adopt national lists.
+type National struct {
+	_     struct{} `cbor:",toarray"`
+	Chain [][]byte // in ascending order
+}
+
+// commandTarget is the size in bytes at which a chain of national lists is split into several commands.
+const commandTarget = 3 << 20
+
+// SplitChain divides a chain of national lists into requests that each fit one command.
+func SplitChain(chain [][]byte) (all []National) {
+	for _, run := range split(chain, commandTarget) {
+		all = append(all, National{Chain: run})
+	}
+	return all
+}
+
+// List asks to put an own or hosted trust list in force.
+type List struct {
+	_   struct{} `cbor:",toarray"`
+	Raw []byte
+}
+
+// Batch asks to append an authority's signed batch.
+type Batch struct {
+	_   struct{} `cbor:",toarray"`
+	Raw []byte
+
+	parsed *statuslog.SignedBatch // Raw, if this node has parsed it
+}
+
+// BatchOf returns the request for a parsed batch.
+func BatchOf(s *statuslog.SignedBatch) Batch { return Batch{Raw: s.Raw, parsed: s} }
+
+// Parsed returns the argument of BatchOf, or nil for a request of another node.
+func (q Batch) Parsed() *statuslog.SignedBatch { return q.parsed }
+
+// Compaction asks to start the next generation of an own or hosted log.
+type Compaction struct {
+	_   struct{} `cbor:",toarray"`
+	Raw []byte   // the signed statement
+}
+
+// Update asks to adopt the head of another province. It is the wire form of a registry.Update.
+type Update struct {
+	_          struct{} `cbor:",toarray"`
+	Province   trust.Province
+	Head       []byte
+	List       []byte
+	Generation uint64
+	From       uint64
+	Leaves     [][]byte
+	Compaction []byte
+
+	verified *head.Verified // the leader verifies a forwarded head itself
+}
+
+// UpdateOf returns the request for u.
+func UpdateOf(u registry.Update) Update {
+	return Update{
+		Province: u.Province, Head: u.Head, List: u.List, Generation: u.Generation, From: u.From, Leaves: u.Leaves, Compaction: u.Compaction, verified: u.Verified,
+	}
+}
+
+func (u Update) value() registry.Update {
+	return registry.Update{
+		Province: u.Province, Head: u.Head, Verified: u.verified, List: u.List, Generation: u.Generation, From: u.From, Leaves: u.Leaves, Compaction: u.Compaction,
+	}
+}
+
+// Leaves asks to stage the leaves of an update without adopting its head.
+type Leaves Update
+
+// ForeignCompaction asks to follow the compaction in an update without adopting its head.
+type ForeignCompaction Update
+
+// Places asks for slots in the province's public status lists.
+type Places struct {
+	_         struct{} `cbor:",toarray"`
+	Authority string
+	Subjects  []trust.Subject
+}
+
+// StatusList asks to store a copy of a status list.
+type StatusList struct {
+	_        struct{}       `cbor:",toarray"`
+	Province trust.Province // whose trust list names it
+	Raw      []byte
+}

@@ -1,0 +1,73 @@
+package adopt
+
+import (
+	"context"
+	"math"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/transport"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// The requests in this file are commands without a signature. The leader checks their form and sets their time. The state machine
+// decides the rest.
+
+// ClaimNote proposes to store a note.
+func (a *Adopter) ClaimNote(ctx context.Context, c state.ClaimNote) (state.Reply, error) {
+	if err := checkEncoding(c, 2*state.MaxNoteBytes); err != nil {
+		return state.Reply{}, err
+	}
+	c.Now = a.cfg.Now()
+	return a.leader.Proposer.Commit(ctx, &c)
+}
+
+// CountNotes proposes to raise counters.
+func (a *Adopter) CountNotes(ctx context.Context, c state.CountNotes) (state.Reply, error) {
+	if err := checkEncoding(c, 2*state.MaxNoteBytes); err != nil {
+		return state.Reply{}, err
+	}
+	c.Now = a.cfg.Now()
+	return a.leader.Proposer.Commit(ctx, &c)
+}
+
+// PutObjection proposes to store or delete an objection.
+func (a *Adopter) PutObjection(ctx context.Context, c state.PutObjection) (state.Reply, error) {
+	if err := checkEncoding(c, 2*state.MaxObjectionBytes); err != nil {
+		return state.Reply{}, err
+	}
+	return a.leader.Proposer.Commit(ctx, &c)
+}
+
+// OpenProposal proposes to store events for a second officer.
+func (a *Adopter) OpenProposal(ctx context.Context, c state.OpenProposal) (state.Reply, error) {
+	if err := checkProposal(c, c.Authority); err != nil {
+		return state.Reply{}, err
+	}
+	c.Now = a.cfg.Now()
+	return a.leader.Proposer.Commit(ctx, &c)
+}
+
+// DecideProposal proposes an officer's decision.
+func (a *Adopter) DecideProposal(ctx context.Context, c state.DecideProposal) (state.Reply, error) {
+	if err := checkProposal(c, c.Authority); err != nil {
+		return state.Reply{}, err
+	}
+	c.Now = a.cfg.Now()
+	return a.leader.Proposer.Commit(ctx, &c)
+}
+
+func checkProposal[C any](c C, authority string) error {
+	if authority == "" {
+		return trust.Refuse(trust.Malformed, "the request names no authority")
+	}
+	return checkEncoding(c, math.MaxInt) // Propose bounds every command
+}
+
+// checkEncoding rejects a command of more than limit bytes, and one that other nodes could not decode, such as one with invalid UTF-8.
+func checkEncoding[C any](c C, limit int) error {
+	raw, err := transport.Marshal(c)
+	if err != nil || len(raw) > limit || transport.Unmarshal(raw, new(C)) != nil {
+		return trust.Refuse(trust.Malformed, "the request is malformed or too large")
+	}
+	return nil
+}

@@ -1,0 +1,183 @@
+package consensus
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/internal/adopt"
+	"github.com/hutong-project/hutong/consensus/internal/leader"
+	"github.com/hutong-project/hutong/consensus/internal/members"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/transport"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/evidence"
+)
+
+// The access tokens of the tests in this file. Ann and Bob are officers of the police.
+const (
+	noToken, operatorToken          = "", "operator"
+	annToken, bobToken, labourToken = "police/ann", "police/bob", "labour/ann"
+)
+
+var (
+	allTokens    = []string{noToken, operatorToken, annToken, bobToken, labourToken}
+	policeTokens = []string{annToken, bobToken}
+)
+
+func permitTestTokens(cfg *Config) {
+	cfg.OfficerOf = officerOfToken
+	cfg.Permit = func(token, authority string) error {
+		if authority == "" && token == operatorToken || authority != "" && strings.HasPrefix(token, authority+"/") {
+			return nil
+		}
+		return errors.New("unknown")
+	}
+}
+
+func officerOfToken(token string) state.Officer {
+	_, person, _ := strings.Cut(token, "/")
+	return state.Officer{Name: person}
+}
+
+// sampleRequests states a second time, independently of the table, which tokens each request accepts and whether it is sent again.
+var sampleRequests = []struct {
+	q          any
+	tokens     []string
+	idempotent bool
+}{
+	{adopt.National{}, allTokens, true},
+	{adopt.List{}, allTokens, true},
+	{adopt.Batch{}, allTokens, true},
+	{adopt.Compaction{}, allTokens, true},
+	{adopt.Update{}, allTokens, true},
+	{adopt.Leaves{}, allTokens, true},
+	{adopt.ForeignCompaction{}, allTokens, true},
+	{evidence.Proof{}, allTokens, true},
+	{adopt.StatusList{}, allTokens, true},
+	{leader.Events{Authority: "police"}, policeTokens, false},
+	{leader.Events{Authority: "police", Key: "k"}, policeTokens, true},
+	{leader.Events{}, nil, false},
+	{adopt.Places{Authority: "police"}, policeTokens, true},
+	{adopt.Places{}, nil, true},
+	{state.OpenProposal{Authority: "police", Officer: officerOfToken(annToken)}, []string{annToken}, true},
+	{state.OpenProposal{}, nil, true},
+	{state.DecideProposal{Authority: "police", Officer: officerOfToken(bobToken)}, []string{bobToken}, true},
+	{state.DecideProposal{}, nil, true},
+	{state.ClaimNote{}, allTokens, true},
+	{state.CountNotes{}, allTokens, true},
+	{state.PutObjection{}, allTokens, true},
+	{members.Join{}, allTokens, false}, // TestLeaderTrustsNoForwardingNode covers its join token
+	{members.Promote{}, []string{operatorToken}, false},
+	{members.Demote{}, []string{operatorToken}, false},
+	{members.Remove{}, []string{operatorToken}, false},
+	{members.Transfer{}, []string{operatorToken}, false},
+	{members.AddToken{}, []string{operatorToken}, false},
+	{members.Move{}, []string{operatorToken}, false},
+	{members.Finalize{}, []string{operatorToken}, false},
+	{members.GiveUp{}, []string{operatorToken}, false},
+	{members.Register{ID: "n9"}, nil, true}, // no such node confirms it; see TestDirectoryIsConfirmedByItsNode
+	{commitIndex{}, allTokens, true},
+}
+
+// closedRegistry returns a node that authorizes requests and then answers ErrNoLeader, so that no handler runs.
+func closedRegistry(cfg Config) *Registry {
+	cfg.Logger = slog.New(slog.DiscardHandler)
+	core := replica.New(cfg)
+	core.Life().Drain(time.Second)
+	r := &Registry{cfg: cfg, core: core, Source: core.Source(), peers: &members.Peers{}}
+	transport.Handle(core.Calls().Table(), callForward, r.serve)
+	return r
+}
+
+// forwardOnce sends q as a member would, but without its checks and retries.
+func forwardOnce(ctx context.Context, link transport.Link, to string, q any) (state.Reply, error) {
+	return send(ctx, link, to, consensustest.Must(rowOf(q)), q)
+}
+
+// A directLink delivers every call to one node.
+type directLink struct{ to *Registry }
+
+func (l directLink) Call(ctx context.Context, _, kind string, request []byte) ([]byte, error) {
+	return l.to.core.Calls().Table().Serve(ctx, "n2", kind, request)
+}
+
+// A request is the struct that an exported method of the adopter, the manager or the operator takes after its context.
+func TestEveryRequestHasARow(t *testing.T) {
+	unseen := map[reflect.Type]bool{}
+	numbers := map[uint8]bool{0: true} // an empty envelope must select no row
+	for _, row := range requests {
+		if numbers[row.number] || unseen[row.body] {
+			t.Errorf("row %d, %s: the number or the type is taken", row.number, row.body)
+		}
+		numbers[row.number], unseen[row.body] = true, true
+	}
+	delete(unseen, reflect.TypeFor[commitIndex]()) // its handler is in this package
+	for _, part := range []any{&adopt.Adopter{}, &members.Manager{}, &leader.Operator{}} {
+		for m := range reflect.TypeOf(part).Methods() {
+			if m.Type.NumIn() != 3 || m.Type.In(2).Kind() != reflect.Struct {
+				continue
+			}
+			if !unseen[m.Type.In(2)] {
+				t.Errorf("%T.%s takes %s, which has no row or a second handler", part, m.Name, m.Type.In(2))
+			}
+			delete(unseen, m.Type.In(2))
+		}
+	}
+	for body := range unseen {
+		t.Errorf("found no handler of %s: the test looks in the wrong place", body)
+	}
+	if _, err := closedRegistry(Config{}).submit(t.Context(), &state.ResetTime{}); err == nil || !strings.Contains(err.Error(), "no row") {
+		t.Errorf("submit(a command without a row) = %v, want an error about the row", err)
+	}
+}
+
+func TestEveryRowChecksItsSender(t *testing.T) {
+	cfg := Config{Dir: "data", FS: vfs.NewMem(), NodeID: "n1", Own: own, Pin: trust.Digest{1}, Bind: "127.0.0.1:0"}
+	withoutTokens := closedRegistry(cfg)
+	permitTestTokens(&cfg)
+	r := closedRegistry(cfg)
+	r.peers = members.OpenPeers(r.core, members.PeersConfig{Config: r.cfg, Data: consensustest.Must(replica.Claim(r.cfg))})
+	consensustest.Must(r.peers.Listen()) // without a port no data directory is checked
+	defer r.peers.HangUp()
+	withoutTokens.peers = r.peers
+
+	accepts := func(r *Registry, token string, q any) bool {
+		_, err := forwardOnce(WithAccess(t.Context(), token), directLink{r}, "n1", q)
+		_, refused := trust.AsRefusal(err)
+		if !refused && !errors.Is(err, ErrNoLeader) {
+			t.Fatalf("forwarding %T%+[1]v = %v, want a refusal or ErrNoLeader", q, err)
+		}
+		return !refused
+	}
+	tested := map[uint8]bool{}
+	for _, s := range sampleRequests {
+		row := consensustest.Must(rowOf(s.q))
+		tested[row.number] = true
+		for _, token := range allTokens {
+			if got, want := accepts(r, token, s.q), slices.Contains(s.tokens, token); got != want {
+				t.Errorf("%T%+[1]v with the token %q: accepted = %v, want %v", s.q, token, got, want)
+			}
+			if got, want := accepts(withoutTokens, token, s.q), slices.Contains(s.tokens, noToken); got != want {
+				t.Errorf("%T%+[1]v with the token %q, on a leader without tokens: accepted = %v, want %v", s.q, token, got, want)
+			}
+		}
+		if got := row.idempotent(s.q); got != s.idempotent {
+			t.Errorf("%T%+[1]v: idempotent = %v, want %v", s.q, got, s.idempotent)
+		}
+	}
+	for _, row := range requests {
+		if !tested[row.number] {
+			t.Errorf("sampleRequests has no %s", row.body)
+		}
+	}
+}
