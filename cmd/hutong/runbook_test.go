@@ -25,7 +25,7 @@ func TestRunbookCoversAlertsAndExitCodes(t *testing.T) {
 	for _, alert := range foundIn(t, "deploy/prometheus/rules.yml", `alert: (\w+)`) {
 		foundIn(t, "docs/operate/runbook.md", "(`"+alert+"`)")
 	}
-	for _, code := range foundIn(t, "consensus/lifecycle/stop.go", `Exit\w+ += (\d+)`) {
+	for _, code := range foundIn(t, "consensus/internal/replica/stop.go", `Exit\w+ += (\d+)`) {
 		foundIn(t, "docs/operate/runbook.md", `(\| exit code `+code+` \|)`)
 	}
 }

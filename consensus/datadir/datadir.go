@@ -50,7 +50,7 @@ type Identity struct {
 	Begun bool `json:"begun"`
 	// Incarnation distinguishes this directory from all others that the node ever has.
 	Incarnation state.Incarnation `json:"incarnation"`
-	// Founding is set if the directory was created by a bootstrap or a restore. Package peers describes admission.
+	// Founding is set if the directory was created by a bootstrap or a restore. Package members describes admission.
 	Founding bool `json:"founding"`
 	Admitted bool `json:"admitted"`
 	// Met lists the directories of the other founders by id. The map is replaced, never modified.

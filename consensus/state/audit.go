@@ -83,7 +83,7 @@ func CheckStoredNode(v store.Reader, p trust.Province, generation uint64, want s
 
 // Proof returns the heads in a province's stored proofs of equivocation, from all sessions.
 func Proof(v store.Reader, p trust.Province) ([]*head.Document, error) {
-	proofs, err := Proofs(v, p)
+	proofs, err := proofsOf(v, p)
 	if err != nil {
 		return nil, err
 	}

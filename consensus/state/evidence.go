@@ -102,8 +102,8 @@ func (p *province) setEvidence(b *store.Batch, e *registry.Evidence) {
 	b.Set(store.PastEvidenceKey(p.code, e.A.Session), stored)
 }
 
-// Proofs returns a province's proofs of equivocation, at most one per session, oldest first.
-func Proofs(v store.Reader, code trust.Province) ([]*registry.Evidence, error) {
+// proofsOf returns a province's proofs of equivocation, at most one per session, oldest first.
+func proofsOf(v store.Reader, code trust.Province) ([]*registry.Evidence, error) {
 	var all []*registry.Evidence
 	lower, upper := store.PastEvidence(code)
 	err := scan(v, lower, upper, func(_ []byte, stored *proof) error {

@@ -51,8 +51,8 @@ func (n *nationalChain) contested() bool {
 	return slices.ContainsFunc(n.forks, func(f registry.Fork) bool { return f.Contests(n.list) })
 }
 
-// ForkProof returns the two lists of a fork.
-func ForkProof(r store.Reader, f registry.Fork) (proof evidence.Proof, err error) {
+// forkProof returns the two lists of a fork.
+func forkProof(r store.Reader, f registry.Fork) (proof evidence.Proof, err error) {
 	proof.Kind = evidence.NationalLists
 	if proof.A, err = r.Load(store.NationalKey(f.Sequence)); err == nil {
 		proof.B, err = r.Load(store.RivalKey(f.Rival))

@@ -134,8 +134,8 @@ func PublicLists(r store.Reader) (all []NumberedList, err error) {
 	return all, err
 }
 
-// PublicListAt returns the list with a number, or nil.
-func PublicListAt(r store.Reader, number uint64) (*PublicList, error) {
+// publicListAt returns the list with a number, or nil.
+func publicListAt(r store.Reader, number uint64) (*PublicList, error) {
 	var l PublicList
 	found, err := loadOptional(r, store.PublicListKey(number), &l)
 	if err != nil || !found {

@@ -87,8 +87,8 @@ func collect(maxBytes int, each func(f func(value []byte) error) error) (values 
 	return values, err
 }
 
-// NationalChain returns the envelopes of the national lists from a sequence on, up to maxBytes. The first one may exceed the limit.
-func NationalChain(v store.Reader, from uint64, maxBytes int) ([][]byte, error) {
+// readNationalChain returns the envelopes of the national lists from a sequence on, up to maxBytes. The first one may exceed the limit.
+func readNationalChain(v store.Reader, from uint64, maxBytes int) ([][]byte, error) {
 	lists, err := collect(maxBytes, func(f func([]byte) error) error {
 		return v.Scan(store.NationalKey(from), store.NationalEnd(), func(_, value []byte) error { return f(value) })
 	})

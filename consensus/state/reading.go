@@ -169,14 +169,14 @@ func (d *Reading) Evidence() (*evidence.File, error) {
 		return nil, err
 	}
 	for _, fork := range d.View.Forks {
-		proof, err := ForkProof(v, fork)
+		proof, err := forkProof(v, fork)
 		if err != nil {
 			return nil, err
 		}
 		f.Proofs = append(f.Proofs, proof)
 	}
 	for _, code := range d.View.Codes() {
-		proofs, err := Proofs(v, code)
+		proofs, err := proofsOf(v, code)
 		if err != nil {
 			return nil, err
 		}

@@ -17,7 +17,7 @@ func (d *Reading) PlaceOf(authority string, s trust.Subject) (*PublicPlace, erro
 	if err != nil || p == nil {
 		return nil, err
 	}
-	l, err := PublicListAt(d.Store(), p.List)
+	l, err := publicListAt(d.Store(), p.List)
 	if err != nil {
 		return nil, err
 	}
@@ -26,7 +26,7 @@ func (d *Reading) PlaceOf(authority string, s trust.Subject) (*PublicPlace, erro
 
 // PublicList returns the list with a number, or nil.
 func (d *Reading) PublicList(number uint64) (*PublicList, error) {
-	return PublicListAt(d.Store(), number)
+	return publicListAt(d.Store(), number)
 }
 
 // Places calls f for each assigned place of a list, in index order, until f returns an error.

@@ -111,7 +111,7 @@ func (s *Source) Wait(ctx context.Context, done func(*registry.View) bool) error
 func (s *Source) NationalChain(from uint64, maxBytes int) ([][]byte, error) {
 	d := s.Reading()
 	defer d.Close()
-	return NationalChain(d.Store(), from, maxBytes)
+	return readNationalChain(d.Store(), from, maxBytes)
 }
 
 // Rival returns the envelope of the rival of a fork of the national list, or nil if it is not stored.
@@ -157,7 +157,7 @@ func (s *Source) Subtree(p trust.Province, generation, size uint64, level uint, 
 	if province == nil || province.Log.Generation != generation || province.Log.Size < size {
 		return nil, nil
 	}
-	return Subtree(v, p, generation, size, level, index, maxBytes)
+	return readSubtree(v, p, generation, size, level, index, maxBytes)
 }
 
 // Compaction returns the signed statement that started a generation of p's log, or nil. All adopted statements are kept.

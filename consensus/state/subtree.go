@@ -60,9 +60,9 @@ func (s logStore) tree(r store.Reader, size uint64) (*statuslog.Tree, error) {
 	return s.nodes(r).Tree(0, size)
 }
 
-// Subtree returns the subtree at (level, index) with its path in the tree of the first size leaves, which must be stored. It lowers the
+// readSubtree returns the subtree at (level, index) with its path in the tree of the first size leaves, which must be stored. It lowers the
 // level, down to a single leaf, to fit size and maxBytes. The result is nil if the subtree starts beyond size.
-func Subtree(v store.Reader, p trust.Province, generation, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error) {
+func readSubtree(v store.Reader, p trust.Province, generation, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error) {
 	if level > statuslog.MaxLevel || index >= (size+1<<level-1)>>level {
 		return nil, nil
 	}

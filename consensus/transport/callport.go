@@ -234,7 +234,7 @@ func (p *CallPort) serve(control *http.ResponseController, q *http.Request, call
 	defer caller.quota.bytes.Release(q.ContentLength)
 	request := make([]byte, q.ContentLength)
 	for rest := request; len(rest) > 0; {
-		piece := rest[:min(len(rest), PieceBytes)]
+		piece := rest[:min(len(rest), pieceBytes)]
 		if err := control.SetReadDeadline(time.Now().Add(StepTimeout)); err != nil {
 			return nil, err
 		}

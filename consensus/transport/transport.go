@@ -157,7 +157,7 @@ func (c *dialed) Write(b []byte) (sent int, err error) {
 		}
 		if err == nil {
 			var n int
-			n, err = c.Conn.Write(b[sent:min(len(b), sent+PieceBytes)])
+			n, err = c.Conn.Write(b[sent:min(len(b), sent+pieceBytes)])
 			sent += n
 		}
 	}

@@ -10,8 +10,8 @@ const (
 	// StepTimeout bounds each step of an exchange: the handshake, one piece of a request, the response. For snapshots it applies per 256
 	// KiB.
 	StepTimeout = 10 * time.Second
-	// PieceBytes is how much a link must carry within StepTimeout.
-	PieceBytes = 64 << 10
+	// pieceBytes is how much a link must carry within StepTimeout.
+	pieceBytes = 64 << 10
 )
 
 var (

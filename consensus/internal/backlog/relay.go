@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The slots of a Relay. Their sum leaves 40 of calls.MaxConnsPerKind to heads, trust lists and reads.
+// The slots of a Relay. Their sum leaves 40 of transport.MaxConnsPerKind to heads, trust lists and reads.
 const (
 	sharedSlots = 64 // for any write
 	firstSlots  = 16 // for an authority's only write of its rank

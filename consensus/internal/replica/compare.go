@@ -156,7 +156,7 @@ func (a *Agreement) resolve(ctx context.Context, voters []string, index uint64) 
 			len(largest), len(voters), sides[0], a.core.cfg.NodeID, a.firstDifference(ctx, largest[0], own)))
 	case a.Split() == "":
 		a.setSplit(fmt.Sprintf("no majority of the %d voters agrees (%s), %s; an operator must choose: %s",
-			len(voters), strings.Join(sides, " | "), a.firstDifference(ctx, opponent, own), RemedyDiverged))
+			len(voters), strings.Join(sides, " | "), a.firstDifference(ctx, opponent, own), remedyDiverged))
 	}
 }
 

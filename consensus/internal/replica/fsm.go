@@ -65,14 +65,14 @@ func (f *FSM) fail(err error) {
 	if errors.Is(err, state.ErrNewer) {
 		err = WithRemedy(err)
 	}
-	f.core.life.Fail(err)
+	f.core.life.fail(err)
 }
 
 // publish makes the machine's state the latest reading.
 func (f *FSM) publish() {
 	v, err := f.core.store.View()
 	if err != nil {
-		f.core.life.Fail(fmt.Errorf("opening a view of the state: %w", err))
+		f.core.life.fail(fmt.Errorf("opening a view of the state: %w", err))
 		return
 	}
 	f.view = f.machine.View()

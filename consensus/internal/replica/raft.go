@@ -77,7 +77,7 @@ func (r *Replica) await(ctx context.Context, start func(*raft.Raft) raft.Future,
 	case err = <-result:
 	case <-ctx.Done():
 		err = ctx.Err()
-	case <-r.life.Stopped():
+	case <-r.life.whenStopped():
 		return fmt.Errorf("%w: %w", state.ErrUnknownOutcome, state.ErrStopped)
 	}
 	switch {

@@ -19,8 +19,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// RemedyDiverged tells the operator what to do about a node whose state differs from that of the others.
-const RemedyDiverged = "install the version of hutong that the other nodes run, then copy their state with `hutong cluster resync` (docs/operate/cluster.md, \"When nodes disagree\")"
+// remedyDiverged tells the operator what to do about a node whose state differs from that of the others.
+const remedyDiverged = "install the version of hutong that the other nodes run, then copy their state with `hutong cluster resync` (docs/operate/cluster.md, \"When nodes disagree\")"
 
 // A Replica is one node's copy of the registry, with the Raft that keeps it current. Call New, Open, Start and Close in this order from one
 // goroutine. The other methods are safe for concurrent use.
@@ -63,11 +63,11 @@ func (r *Replica) stopDiverged(why string) {
 	if err := r.dir.Change(func(id *datadir.Identity) { id.Diverged = why }); err != nil {
 		r.life.DiskFailed(err)
 	}
-	r.life.Fail(divergedError(why))
+	r.life.fail(divergedError(why))
 }
 
 func divergedError(why string) error {
-	return &StopError{Code: ExitDiverged, Err: errors.New(why), Remedy: RemedyDiverged}
+	return &StopError{Code: ExitDiverged, Err: errors.New(why), Remedy: remedyDiverged}
 }
 
 // Claim opens or creates the data directory of a node that is about to run. It returns a StopError if the node has diverged.

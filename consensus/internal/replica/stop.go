@@ -23,16 +23,16 @@ const (
 
 // Remedies for disk failures. They are logged when the node stops and printed when it cannot start.
 const (
-	RemedyFull = "free space on the disk of the data directory (as a last resort delete DATADIR/records, the records of use, which no " +
+	remedyFull = "free space on the disk of the data directory (as a last resort delete DATADIR/records, the records of use, which no " +
 		"verdict needs), or release the reserve with `hutong node --free-reserve --config FILE` " +
 		"(or rm DATADIR/reserve), then restart the node; no acknowledged write is lost"
-	RemedyHung = "check the disk and its controller (dmesg, smartctl, iostat -x), move the data directory if necessary, and restart " +
+	remedyHung = "check the disk and its controller (dmesg, smartctl, iostat -x), move the data directory if necessary, and restart " +
 		"the node; no acknowledged write is lost"
-	RemedyStorage = "check the disk (dmesg, smartctl) and restart the node; if it then reports a damaged file, replace it by a new node " +
+	remedyStorage = "check the disk (dmesg, smartctl) and restart the node; if it then reports a damaged file, replace it by a new node " +
 		"with an empty directory and a new id"
-	RemedyNoFiles = "the disk is not at fault: restart the node (systemd does so) and raise the limit of open files: LimitNOFILE in the " +
+	remedyNoFiles = "the disk is not at fault: restart the node (systemd does so) and raise the limit of open files: LimitNOFILE in the " +
 		"unit, `ulimit -n` elsewhere, or fs.file-max if the error says \"in system\"; no acknowledged write is lost"
-	RemedyDamaged = "check the disk (dmesg, smartctl), wipe this node and join it under a new id (docs/operate/cluster.md, \"A node whose data is lost\"); " +
+	remedyDamaged = "check the disk (dmesg, smartctl), wipe this node and join it under a new id (docs/operate/cluster.md, \"A node whose data is lost\"); " +
 		"nothing is lost while a majority of the nodes have their data"
 )
 
@@ -55,15 +55,15 @@ func (e *StopError) Unwrap() error { return e.Err }
 func stopFor(err error) *StopError {
 	switch {
 	case disk.IsFull(err):
-		return &StopError{ExitDiskFull, err, RemedyFull}
+		return &StopError{ExitDiskFull, err, remedyFull}
 	case errors.Is(err, disk.ErrHung):
-		return &StopError{ExitDiskHung, err, RemedyHung}
+		return &StopError{ExitDiskHung, err, remedyHung}
 	case disk.IsOutOfFiles(err):
-		return &StopError{ExitNoFiles, err, RemedyNoFiles}
+		return &StopError{ExitNoFiles, err, remedyNoFiles}
 	case disk.IsDamaged(err):
-		return &StopError{ExitState, err, RemedyDamaged}
+		return &StopError{ExitState, err, remedyDamaged}
 	}
-	return &StopError{ExitStorage, err, RemedyStorage}
+	return &StopError{ExitStorage, err, remedyStorage}
 }
 
 // WithRemedy wraps err in a StopError if it reports a full disk, a damaged file, too many open files or newer data. Other errors are

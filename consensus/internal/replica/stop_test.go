@@ -16,12 +16,12 @@ func TestStopFor(t *testing.T) {
 		code   int
 		remedy string
 	}{
-		{syscall.EIO, ExitStorage, RemedyStorage},
-		{syscall.ENOSPC, ExitDiskFull, RemedyFull},
-		{disk.ErrHung, ExitDiskHung, RemedyHung},
-		{disk.Damaged("log.db", io.ErrUnexpectedEOF), ExitState, RemedyDamaged},
-		{syscall.EMFILE, ExitNoFiles, RemedyNoFiles},
-		{disk.Damaged("log.db", syscall.ENFILE), ExitNoFiles, RemedyNoFiles},
+		{syscall.EIO, ExitStorage, remedyStorage},
+		{syscall.ENOSPC, ExitDiskFull, remedyFull},
+		{disk.ErrHung, ExitDiskHung, remedyHung},
+		{disk.Damaged("log.db", io.ErrUnexpectedEOF), ExitState, remedyDamaged},
+		{syscall.EMFILE, ExitNoFiles, remedyNoFiles},
+		{disk.Damaged("log.db", syscall.ENFILE), ExitNoFiles, remedyNoFiles},
 	} {
 		if got := stopFor(fmt.Errorf("opening: %w", test.err)); got.Code != test.code || got.Remedy != test.remedy {
 			t.Errorf("stopFor(%v) = %d, %q, want %d, %q", test.err, got.Code, got.Remedy, test.code, test.remedy)

@@ -36,16 +36,16 @@ func newSupervisor(core *Replica) *Supervisor {
 	return s
 }
 
-// Context returns a context that is canceled by Drain or Fail.
+// Context returns a context that is canceled by Drain or fail.
 func (s *Supervisor) Context() context.Context { return s.running }
 
 // UntilClosed returns a context that is canceled by Drain only.
 func (s *Supervisor) UntilClosed() context.Context { return s.open }
 
-// Stopped returns a channel that Fail closes.
-func (s *Supervisor) Stopped() <-chan struct{} { return s.stopped }
+// whenStopped returns a channel that fail closes.
+func (s *Supervisor) whenStopped() <-chan struct{} { return s.stopped }
 
-// Usable returns state.ErrClosed after Drain, state.ErrStopped after Fail, and nil otherwise.
+// Usable returns state.ErrClosed after Drain, state.ErrStopped after fail, and nil otherwise.
 func (s *Supervisor) Usable() error {
 	switch {
 	case s.running.Err() == nil:
@@ -84,7 +84,7 @@ func (s *Supervisor) Go(f func() error) {
 		go func() {
 			defer leave()
 			if err := f(); err != nil {
-				s.Fail(err)
+				s.fail(err)
 			}
 		}()
 	}
@@ -114,8 +114,8 @@ func done(wg *sync.WaitGroup) <-chan struct{} {
 	return c
 }
 
-// Fail stops the node: it no longer applies entries or acknowledges writes. Only the first call has an effect.
-func (s *Supervisor) Fail(err error) {
+// fail stops the node: it no longer applies entries or acknowledges writes. Only the first call has an effect.
+func (s *Supervisor) fail(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.failure != nil {
@@ -132,7 +132,7 @@ func (s *Supervisor) Fail(err error) {
 	s.core.cfg.Logger.Error("the node stops", "error", err)
 }
 
-// Failure returns the error given to Fail, or nil.
+// Failure returns the error given to fail, or nil.
 func (s *Supervisor) Failure() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -166,7 +166,7 @@ func (s *Supervisor) exit(err error, stepDown func()) {
 	s.exiting.Do(func() {
 		var wg sync.WaitGroup
 		wg.Go(stepDown)
-		wg.Go(func() { s.Fail(stop) })
+		wg.Go(func() { s.fail(stop) })
 		select {
 		case <-done(&wg):
 		case <-time.After(2 * s.core.cfg.ElectionTimeout):
