@@ -8,38 +8,44 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/hutong-project/hutong/trust"
 )
 
-// The compiler does not compare newCache with the function of Pebble that it links to.
+// minShard is the room, in bytes, that a shard of the cache needs for eight filters, a national list or a status list.
+const minShard = 3 << 20
+
+// Pebble derives the number of shards from the number of cores, and does not cache a block that is larger than a shard.
 func TestCacheHasItsShards(t *testing.T) {
-	const mib, gib = 1 << 20, 1 << 30
-	for _, c := range []struct {
-		cache, state int64
-		want         int
-	}{
-		{minCache, gib, 53},
-		{minCache, 2 * gib, fewShards},
-		{defaultCache(20 * gib), 20 * gib, fewShards},
-		{4 * gib, 20 * gib, manyShards},
-		{48 * mib, 0, 5},
-		{8 * mib, gib, 1},
-	} {
-		cache := newCache(c.cache, cacheShards(c.cache, c.state))
-		if got := reflect.ValueOf(cache).Elem().FieldByName("shards").Len(); got != c.want || cache.MaxSize() != c.cache {
-			t.Errorf("for a state of %d bytes: %d bytes in %d shards, want %d in %d", c.state, cache.MaxSize(), got, c.cache, c.want)
+	const gib = 1 << 30
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+	for _, cores := range []int{1, 2, 4, 12, 13, 64} {
+		runtime.GOMAXPROCS(cores)
+		for _, state := range []int64{0, 5 * gib, 20 * gib} {
+			cache := pebble.NewCache(defaultCache(state))
+			shards := int64(reflect.ValueOf(cache).Elem().FieldByName("shards").Len())
+			if room := (cache.MaxSize() - 2*memTableSize) / shards; room < minShard { // Pebble takes the memtables out of the cache
+				t.Errorf("on %d cores with a state of %d bytes: %d shards of %d bytes, want at least %d bytes", cores, state, shards, room, minShard)
+			}
+			cache.Unref()
 		}
-		cache.Unref()
 	}
+}
+
+// openWithSmallShards opens a store as on 12 cores, where the default cache has its smallest shards, of 3.3 MiB.
+func openWithSmallShards(t *testing.T) *Store {
+	t.Helper()
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(12))
+	return openAt(t, vfs.NewMem())
 }
 
 // Tables grow only in a state of several levels, which is too large for a test. So this reads the options of an open database.
 func TestDatabaseHasItsOptions(t *testing.T) {
 	o := reflect.ValueOf(dbOf(openAt(t, vfs.NewMem()).db)).Elem().FieldByName("opts").Elem()
-	if got, want := o.FieldByName("Cache").Elem().FieldByName("shards").Len(), cacheShards(minCache, 0); got != want {
-		t.Errorf("the cache has %d shards, want %d", got, want)
+	if got, want := o.FieldByName("Cache").Elem().FieldByName("maxSize").Int(), int64(minCache); got != want {
+		t.Errorf("the cache has %d bytes, want %d", got, want)
 	}
 	for level, size := range o.FieldByName("TargetFileSizes").Seq2() {
 		if size.Int() > tableSize {
@@ -78,8 +84,8 @@ func settled(t *testing.T, s *Store) *View {
 
 // One filter for this many keys would be larger than a shard, and every look-up would read it again.
 func TestFiltersStayInTheCache(t *testing.T) {
-	const events, asked = 1_600_000, 1000
-	s := openAt(t, vfs.NewMem())
+	const events, asked = 1_800_000, 1000
+	s := openWithSmallShards(t)
 	subject := func(n uint64) (s trust.Subject) {
 		binary.BigEndian.PutUint64(s[:], n*(math.MaxUint64/(2*events)))
 		return s
@@ -131,7 +137,7 @@ func TestPeekReadsOneDataBlock(t *testing.T) {
 
 // A value that is larger than a shard is never cached. The keys before it must not be read with it.
 func TestLargeValuesDoNotSlowOtherKeys(t *testing.T) {
-	s := openAt(t, vfs.NewMem())
+	s := openWithSmallShards(t)
 	large := make([]byte, 2*minShard)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(large)
 	tables := []byte{tableList, tableFacts, tableCompact}

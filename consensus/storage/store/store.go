@@ -287,9 +287,8 @@ func openDB(s *Store, number uint64, sealed bool) (db *pebble.DB, err error) {
 		}
 	}
 	o := optionsOf(s)
-	size := s.size(path)
-	cache := cmp.Or(s.cfg.Cache, defaultCache(size))
-	o.Cache = newCache(cache, cacheShards(cache, size))
+	cache := cmp.Or(s.cfg.Cache, defaultCache(s.size(path)))
+	o.Cache = pebble.NewCache(cache)
 	defer o.Cache.Unref() // the database has its own reference
 	limitGarbage(cache)
 	o.ErrorIfNotExists = true // see create
