@@ -75,7 +75,7 @@ func TestMetrics(t *testing.T) {
 
 // checkMetricsPage compares docs/reference/metrics.md with health/metrics.go.
 func checkMetricsPage(t *testing.T) {
-	code, err := os.ReadFile("health/metrics.go")
+	code, err := os.ReadFile("metrics.go")
 	if err != nil {
 		t.Fatal(err)
 	}
