@@ -29,7 +29,7 @@ type Source struct {
 	lists statusLists
 }
 
-// NewSource returns an empty source and its writer. show derives two views from the applied state: one for this node's verdicts and one for
+// NewSource returns an empty source and its Publisher. show derives two views from the applied state: one for this node's verdicts and one for
 // other provinces. It must be fast and must not call the source.
 func NewSource(own trust.Province, show func(applied *registry.View) (own, published *registry.View)) (*Source, *Publisher) {
 	s := &Source{own: own, show: show, changed: make(chan struct{}), ended: make(chan struct{})}
