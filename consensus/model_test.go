@@ -5,13 +5,13 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/hutong-project/hutong/consensus/adopt"
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/reading"
-	"github.com/hutong-project/hutong/consensus/replica"
+	"github.com/hutong-project/hutong/consensus/internal/adopt"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
@@ -56,9 +56,7 @@ func newModel(t *testing.T) *model {
 	w := consensustest.New()
 	clock := consensustest.Start + 1000
 	m := &model{t: t, lists: map[trust.Digest]bool{}, roots: map[trust.Digest]bool{statuslog.EmptyRoot(): true}}
-	m.adopter = adopt.New(adopt.Config{
-		Own: own, Pin: w.Chain[0].Digest, Now: func() trust.Time { return clock }, Source: replica.New(Config{Own: own}).Source(),
-	})
+	m.adopter = adopt.New(Config{Own: own, Pin: w.Chain[0].Digest, Clock: func() time.Time { return clock.Std() }}, replica.New(Config{Own: own}).Source(), nil, nil)
 	p := w.Provinces[foreign]
 	update := func(name string, h []byte, l *list.Document, size uint64, honest bool) {
 		m.deliveries = append(m.deliveries, delivery{
@@ -189,7 +187,7 @@ func (m *model) step(from *modelState, states map[string]*modelState, refused ma
 	if got := summary(from.view); got != from.key {
 		m.t.Fatalf("the state in memory was %s, the one read back is %s", from.key, got)
 	}
-	d := reading.Of(from.view, v)
+	d := state.ReadingOf(from.view, v)
 	for _, what := range m.deliveries {
 		body, err := m.verify(d, what)
 		to := from

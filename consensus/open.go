@@ -6,21 +6,13 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/hutong-project/hutong/consensus/adopt"
-	"github.com/hutong-project/hutong/consensus/backlog"
-	"github.com/hutong-project/hutong/consensus/clocks"
-	"github.com/hutong-project/hutong/consensus/forward"
-	"github.com/hutong-project/hutong/consensus/generations"
-	"github.com/hutong-project/hutong/consensus/health"
-	"github.com/hutong-project/hutong/consensus/lead"
-	"github.com/hutong-project/hutong/consensus/lifecycle"
-	"github.com/hutong-project/hutong/consensus/members"
-	"github.com/hutong-project/hutong/consensus/peers"
-	"github.com/hutong-project/hutong/consensus/propose"
-	"github.com/hutong-project/hutong/consensus/recovery"
+	"github.com/hutong-project/hutong/consensus/internal/adopt"
+	"github.com/hutong-project/hutong/consensus/internal/backlog"
+	"github.com/hutong-project/hutong/consensus/internal/leader"
+	"github.com/hutong-project/hutong/consensus/internal/members"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/repair"
-	"github.com/hutong-project/hutong/consensus/replica"
-	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/transport"
 )
 
 // Open opens or creates the node's data directory and starts Raft. The node participates in the cluster from then on, but the leader's
@@ -36,7 +28,7 @@ func Open(cfg Config) (*Registry, error) {
 		}
 		r.Close()
 	}
-	return nil, fmt.Errorf("opening the registry of %s: %w", cfg.Own, lifecycle.WithRemedy(err))
+	return nil, fmt.Errorf("opening the registry of %s: %w", cfg.Own, replica.WithRemedy(err))
 }
 
 // assemble opens the files and connects the parts. It starts nothing.
@@ -53,48 +45,25 @@ func assemble(cfg Config) (*Registry, error) {
 		core.Close(nil)
 		return nil, err
 	}
-	r := &Registry{cfg: cfg, core: core, Source: core.Source()}
+	r := &Registry{cfg: cfg, core: core, Source: core.Source(), relay: backlog.NewRelay()}
+	transport.Handle(core.Calls().Table(), callForward, r.serve)
 
-	// Parts that work on every node and submit requests to the leader.
-	r.Client = adopt.NewClient(cfg.Own, cfg.Now, r.Source, func(ctx context.Context, in adopt.Input) (state.Reply, error) {
-		return r.router.Submit(ctx, forward.Request{Input: &in})
-	})
-	r.peers = peers.Open(core, peers.Config{Config: cfg, Data: dir, Register: func(ctx context.Context, id string, i state.Incarnation) error {
-		_, err := r.router.Submit(ctx, forward.Request{Directory: &forward.Directory{ID: id, Incarnation: i}})
-		return err
+	// Parts that work on every node.
+	r.peers = members.OpenPeers(core, members.PeersConfig{Config: cfg, Data: dir, Register: func(ctx context.Context, q members.Register) error {
+		return r.write(ctx, q)
 	}})
-	monitor := members.NewMonitor(cfg, core, r.peers)
-	r.cluster = members.NewCluster(monitor, func(ctx context.Context, c members.Change) error {
-		_, err := r.router.Submit(ctx, forward.Request{Change: &c})
-		return err
-	})
+	r.cluster = &Cluster{Monitor: members.NewMonitor(cfg, core, r.peers), of: r}
 
 	// Parts that work on the leader.
-	clock := clocks.New(cfg, core)
 	r.backlog = backlog.New(r.progress)
-	proposer := propose.New(cfg, core, clock)
-	manager := members.NewManager(cfg, core, proposer, monitor)
-	recoverer := recovery.New(recovery.Config{
-		Source: r.Source, Witnesses: cfg.Witnesses, Now: cfg.Now, Timeout: cfg.Timeout(), Logger: cfg.Logger, Propose: proposer.Commit,
-	})
-	r.adopter = adopt.New(adopt.Config{
-		Own: cfg.Own, Pin: cfg.Pin, PublicLists: cfg.PublicLists, Now: cfg.Now, Source: r.Source, Backlog: r.backlog,
-		Write: proposer.Write, Propose: proposer.Commit, NoticeLost: recoverer.NoticeLost,
-	})
-	executor := forward.NewExecutor(cfg, core, forward.Targets{
-		Clocks: clock, Adopter: r.adopter, Operator: propose.NewOperator(cfg, proposer, r.adopter, r.backlog), Members: manager, Peers: r.peers,
-	})
-	r.router = forward.NewRouter(cfg, core, executor.Execute)
-	r.leader = lead.Config{
-		Settings: cfg, Life: core.Life(), Node: core.Node(), Source: r.Source, Agreement: core.Agreement(), Proposer: proposer,
-		Clocks: clock, Recoverer: recoverer, Barrier: core.Node().Barrier, Autopilot: manager.RunAutopilot, Announce: core.Announce,
-		Delay: r.backlog.Delay, Electable: r.peers.Electable,
-	}
+	r.leader = leader.New(cfg, core, r.backlog)
+	r.manager = members.NewManager(cfg, core, r.leader.Proposer, r.cluster.Monitor)
+	r.adopter = adopt.New(cfg, r.Source, r.leader, r.backlog)
 
 	stopServing := repair.ServeState(core, cfg.Logger)
 	r.close = sync.OnceValue(func() error {
 		core.Life().Drain(cfg.Timeout())
-		core.Node().StepDown()
+		core.StepDown()
 		return core.Close(func() {
 			r.peers.HangUp()
 			stopServing()
@@ -124,13 +93,13 @@ func start(r *Registry) error {
 	if err := r.peers.FollowConfiguration(); err != nil {
 		return err
 	}
-	r.watcher = health.Start(r.cfg, r.core, r.peers, r.leader.Clocks)
+	r.watcher = startWatcher(r)
 	life, ctx := r.core.Life(), r.core.Life().Context()
 	life.Go(func() error { return r.peers.Run(ctx) })
 	life.Go(func() error { return r.leader.Clocks.Run(ctx) })
 	life.Go(func() error { return r.core.Agreement().Run(ctx) })
 	life.Go(func() error {
-		return life.CheckDisk(r.core.Maker().Run(ctx, r.core.Store(), generations.Leader{Propose: r.leader.Proposer.Commit, Lock: r.adopter.Lock}))
+		return r.core.MakeGenerations(ctx, replica.Leader{Propose: r.leader.Proposer.Commit, Lock: r.adopter.Lock})
 	})
 	return nil
 }

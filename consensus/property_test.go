@@ -4,13 +4,14 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 	"pgregory.net/rapid"
 
-	"github.com/hutong-project/hutong/consensus/adopt"
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/internal/adopt"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -317,5 +318,5 @@ func (d *driver) start(t *rapid.T) {
 }
 
 func (d *driver) adopter(pin trust.Digest) *adopt.Adopter {
-	return adopt.New(adopt.Config{Own: own, Pin: pin, Now: func() trust.Time { return d.clock }, Source: d.a.core.Source()})
+	return adopt.New(Config{Own: own, Pin: pin, Clock: func() time.Time { return d.clock.Std() }}, d.a.core.Source(), nil, nil)
 }

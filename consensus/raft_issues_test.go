@@ -12,9 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/lifecycle"
-	"github.com/hutong-project/hutong/consensus/replica"
-	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/state"
 )
 
@@ -50,7 +48,7 @@ func TestRaft697DivergentTail(t *testing.T) {
 		}
 		c.join(old)
 		c.checkEqual()
-		if n, _ := old.core.Snapshots().Stats(); n != 1 || next.core.Node().Raft().LastIndex() >= tail {
+		if n, _ := old.core.Snapshots().Stats(); n != 1 || next.core.Raft().LastIndex() >= tail {
 			t.Errorf("the deposed leader installed %d snapshots, want 1 within its tail", n)
 		}
 		if err := old.logs.GetLog(before+1, new(raft.Log)); err == nil {
@@ -71,7 +69,7 @@ func TestRaft697DivergentTail(t *testing.T) {
 
 // hungLogs is a Raft log whose writes block.
 type hungLogs struct {
-	settings.LogStore
+	replica.LogStore
 	hang    *atomic.Bool
 	release chan struct{}
 }
@@ -121,8 +119,8 @@ func TestRaft503HungLeader(t *testing.T) {
 			}
 		}
 		c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
-		if got := a.exit(m.id); got != lifecycle.ExitDiskHung {
-			t.Errorf("exit code %d, want %d", got, lifecycle.ExitDiskHung)
+		if got := a.exit(m.id); got != ExitDiskHung {
+			t.Errorf("exit code %d, want %d", got, ExitDiskHung)
 		}
 		c.cut(m) // as its process is gone
 		if _, err := c.leader().AppendBatch(t.Context(), signed); err != nil {

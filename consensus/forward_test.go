@@ -1,0 +1,43 @@
+package consensus
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/transport"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// A NotReady refusal does not resolve an earlier attempt with an unknown outcome.
+func TestRefusalAfterAnUnknownOutcome(t *testing.T) {
+	notReady, wrongNumber := state.Reply{Outcome: state.Refused, Code: trust.NotReady}, state.Reply{Outcome: state.Refused, Code: trust.WrongNumber}
+	unknown := fmt.Errorf("%w: a test", state.ErrUnknownOutcome)
+	for _, test := range []struct {
+		reply state.Reply
+		last  error
+		want  bool
+	}{
+		{notReady, nil, true}, {notReady, state.ErrNoLeader, true}, {notReady, unknown, false}, {wrongNumber, unknown, true}, {state.Reply{Index: 7}, unknown, true},
+	} {
+		if got := conclusive(test.reply, test.last); got != test.want {
+			t.Errorf("conclusive(%+v, after %v) = %v, want %v", test.reply, test.last, got, test.want)
+		}
+	}
+}
+
+func FuzzForwarded(f *testing.F) {
+	for _, s := range sampleRequests {
+		row := consensustest.Must(rowOf(s.q))
+		f.Add(consensustest.Must(transport.Marshal(envelope{Number: row.number, Body: consensustest.Must(transport.Marshal(s.q))})))
+	}
+	closed := closedRegistry(Config{})
+	f.Fuzz(func(t *testing.T, b []byte) {
+		reply, err := closed.core.Calls().Table().Serve(context.Background(), "n2", callForward, b)
+		if (reply == nil) == (err == nil) {
+			t.Errorf("answer(%x) = %x, %v, want one of the two", b, reply, err)
+		}
+	})
+}

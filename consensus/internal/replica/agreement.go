@@ -1,0 +1,118 @@
+package replica
+
+import (
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/hutong-project/hutong/consensus/transport"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/head"
+)
+
+// An Agreement compares the state digests of a cluster's nodes, because equal logs give equal states only if all programs apply them
+// alike. A node that diverges from a majority stops. Without a majority no node writes, signs or judges. A head is shown to other
+// provinces only after a majority has computed the same one. See docs/explain/consensus.md, "When nodes disagree".
+//
+// It is safe for concurrent use.
+type Agreement struct {
+	core *Replica
+
+	mu       sync.Mutex
+	voters   []string
+	matched  map[string]uint64                 // by node: the last entry at which its digest matched
+	heads    map[trust.Province]*head.Document // by local province: the last head that a majority confirmed
+	withheld bool                              // a newer head awaits confirmation
+	split    string
+}
+
+// newAgreement returns an Agreement and registers its call.
+func newAgreement(core *Replica) *Agreement {
+	a := &Agreement{core: core, matched: map[string]uint64{core.cfg.NodeID: Latest}, heads: map[trust.Province]*head.Document{}}
+	transport.Handle(core.calls.Table(), callDecided, a.serve)
+	return a
+}
+
+// confirmed returns the last entry at which a majority of the voters matches this node. The caller holds mu.
+func (a *Agreement) confirmed() uint64 {
+	entries := []uint64{0} // the result if there are no voters
+	for _, id := range a.voters {
+		entries = append(entries, a.matched[id])
+	}
+	slices.Sort(entries)
+	return entries[len(entries)-Majority(a.voters)]
+}
+
+func (a *Agreement) recordMatch(id string, index uint64) {
+	a.update(func() { a.matched[id] = max(a.matched[id], index) })
+}
+
+// forget discards all matches. Call it when the state is replaced.
+func (a *Agreement) forget() {
+	a.update(func() { a.matched = map[string]uint64{a.core.cfg.NodeID: Latest} })
+}
+
+func (a *Agreement) setSplit(split string) {
+	was := a.Split()
+	a.update(func() { a.split = split })
+	switch {
+	case was == "" && split != "":
+		a.core.cfg.Logger.Error("the nodes of this cluster disagree: it accepts no writes, signs nothing and judges nothing", "split", split)
+	case was != "" && split == "":
+		a.core.cfg.Logger.Info("a majority of the nodes of this cluster agrees again")
+	}
+}
+
+// Split describes a disagreement that leaves no majority, or returns "".
+func (a *Agreement) Split() string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.split
+}
+
+func (a *Agreement) withholds() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.withheld
+}
+
+// update calls change under the lock and refreshes the views that depend on it.
+func (a *Agreement) update(change func()) {
+	a.mu.Lock()
+	withheld, split := a.withheld, a.split
+	change()
+	a.mu.Unlock()
+	a.core.readings.Show()
+	if withheld && !a.withholds() || split != a.Split() {
+		a.core.readings.Announce()
+	}
+}
+
+// show derives two views from the applied one. own includes the split, if any. published is for other provinces and also omits local
+// heads that no majority has confirmed yet.
+func (a *Agreement) show(applied *registry.View) (own, published *registry.View) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if own = applied; own.Split != a.split {
+		own = new(*applied)
+		own.Split = a.split
+	}
+	published, confirmed := own, a.confirmed()
+	for code, p := range own.Provinces {
+		switch {
+		case !p.Local || p.Head == nil || a.heads[code] == p.Head:
+		case p.HeadEntry <= confirmed && a.split == "":
+			a.heads[code] = p.Head
+		default:
+			if published == own {
+				published = new(*own)
+				published.Provinces = maps.Clone(own.Provinces)
+			}
+			published.Provinces[code] = new(*p)
+			published.Provinces[code].Head = a.heads[code]
+		}
+	}
+	a.withheld = published != own
+	return own, published
+}

@@ -1,0 +1,217 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// The methods in this file wrap Raft with operations that honor a context and return the errors of package state. Only Raft, Servers,
+// Voters and StepDown may be called before Start.
+
+// MaxInFlight bounds the writes that Raft has not completed.
+const MaxInFlight = 256
+
+// Raft returns the library's node, or nil before Start. Use Await to wait for its futures.
+func (r *Replica) Raft() *raft.Raft { return r.running.Load() }
+
+// Leader returns the id and Raft address of the leader, and whether it is this node. Both strings are empty if no leader is known.
+func (r *Replica) Leader() (id, address string, self bool) {
+	role := r.Raft().State()
+	if role == raft.Candidate { // the target of a leadership transfer names the old leader until it is elected
+		return "", "", false
+	}
+	a, i := r.Raft().LeaderWithID()
+	return string(i), string(a), role == raft.Leader
+}
+
+// Leads reports whether this node is the leader.
+func (r *Replica) Leads() bool { return r.Raft().State() == raft.Leader }
+
+// LeadsAfter waits for d and reports whether this node is the leader then. It returns false early if ctx is done or the node ends.
+func (r *Replica) LeadsAfter(ctx context.Context, d time.Duration) bool {
+	return r.life.Sleep(ctx, d) && r.Leads()
+}
+
+// Servers returns the members in Raft's latest configuration, committed or not.
+func (r *Replica) Servers() []raft.Server {
+	if running := r.Raft(); running != nil {
+		return running.GetConfiguration().Configuration().Servers
+	}
+	return nil
+}
+
+// Voters returns the ids of the voters among Servers.
+func (r *Replica) Voters() []string { return Voters(r.Servers()) }
+
+// Server returns one of Servers, or an UnknownMember refusal.
+func (r *Replica) Server(id string) (raft.Server, error) { return Find(r.Servers(), id) }
+
+// Await calls start and waits for its future, for ctx, or for the node to stop. Nothing else may wait for a future: it blocks forever
+// if Raft shuts down while it is queued.
+func (r *Replica) Await(ctx context.Context, start func(*raft.Raft) raft.Future) error {
+	return r.await(ctx, start, func() {})
+}
+
+// await calls completed when Raft is done with the future, which may be after await has returned.
+func (r *Replica) await(ctx context.Context, start func(*raft.Raft) raft.Future, completed func()) error {
+	leave, err := r.life.Enter()
+	if err != nil {
+		completed()
+		return err
+	}
+	future := start(r.Raft())
+	result := make(chan error, 1)
+	go func() {
+		defer leave()
+		result <- future.Error()
+		completed()
+	}()
+	select {
+	case err = <-result:
+	case <-ctx.Done():
+		err = ctx.Err()
+	case <-r.life.whenStopped():
+		return fmt.Errorf("%w: %w", state.ErrUnknownOutcome, state.ErrStopped)
+	}
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
+		return fmt.Errorf("%w: %v", state.ErrNoLeader, err)
+	case errors.Is(err, raft.ErrEnqueueTimeout):
+		return fmt.Errorf("%w: %v", state.ErrBusy, err)
+	}
+	return fmt.Errorf("%w: %v", state.ErrUnknownOutcome, err) // the entry may be in the log
+}
+
+// Apply appends one entry to the leader's log and returns the reply of the state machine.
+func (r *Replica) Apply(ctx context.Context, entry []byte) (state.Reply, error) {
+	if err := r.acquireSlot(ctx); err != nil {
+		return state.Reply{}, err
+	}
+	var future raft.ApplyFuture
+	err := r.await(ctx, func(running *raft.Raft) raft.Future {
+		future = running.Apply(entry, r.cfg.Timeout())
+		return future
+	}, func() { <-r.slots })
+	if err != nil {
+		return state.Reply{}, err
+	}
+	switch response := future.Response().(type) {
+	case state.Reply:
+		return response, nil
+	case error:
+		return state.Reply{}, fmt.Errorf("%w: %w", state.ErrUnknownOutcome, response)
+	}
+	return state.Reply{}, fmt.Errorf("%w: Raft returned a %T", state.ErrUnknownOutcome, future.Response())
+}
+
+// acquireSlot fails immediately if too many writes are waiting.
+func (r *Replica) acquireSlot(ctx context.Context) error {
+	defer r.queued.Add(-1)
+	if r.queued.Add(1) > int64(r.cfg.MaxQueued) {
+		return fmt.Errorf("%w: %d writes are waiting", state.ErrBusy, r.cfg.MaxQueued)
+	}
+	select {
+	case r.slots <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("%w: %d writes are in flight: %v", state.ErrBusy, MaxInFlight, ctx.Err())
+	}
+}
+
+// InFlight returns the number of writes that Raft has not completed.
+func (r *Replica) InFlight() int { return len(r.slots) }
+
+// Barrier waits until the leader has applied all earlier entries. Errors wrap state.ErrNoLeader.
+func (r *Replica) Barrier(ctx context.Context) error {
+	return noLeader(r.Await(ctx, func(running *raft.Raft) raft.Future { return running.Barrier(r.cfg.Timeout()) }))
+}
+
+// VerifyLeader waits until a majority confirms that this node is the leader. Errors wrap state.ErrNoLeader.
+func (r *Replica) VerifyLeader(ctx context.Context) error {
+	return noLeader(r.Await(ctx, (*raft.Raft).VerifyLeader))
+}
+
+func noLeader(err error) error {
+	if err != nil {
+		return fmt.Errorf("%w: %v", state.ErrNoLeader, err)
+	}
+	return nil
+}
+
+// CommitIndex returns, on the leader, an index at or above every write that was acknowledged before the call.
+//
+// The order matters. The index is read before leadership is confirmed. Otherwise this process could pause in between, lose leadership,
+// and return an index that another leader has passed. A new leader does not know the commit index until it has applied an entry of its
+// own term. If the term changed, the confirmation belongs to another term. Raft counts a response that was already in transit as a
+// confirmation, so it may be one round trip old.
+func (r *Replica) CommitIndex(ctx context.Context) (uint64, error) {
+	term := r.Raft().CurrentTerm()
+	if r.readyTerm.Load() != term {
+		if err := r.Barrier(ctx); err != nil {
+			return 0, err
+		}
+	}
+	index := r.Raft().CommitIndex()
+	if err := r.VerifyLeader(ctx); err != nil {
+		return 0, err
+	}
+	if now := r.Raft().CurrentTerm(); now != term {
+		return 0, fmt.Errorf("%w: the term changed from %d to %d", state.ErrNoLeader, term, now)
+	}
+	r.readyTerm.Store(term)
+	return index, nil
+}
+
+// SetServer adds s to Raft's configuration, promotes it or changes its address. It never demotes a voter.
+func (r *Replica) SetServer(ctx context.Context, s raft.Server) error {
+	return r.Await(ctx, func(running *raft.Raft) raft.Future {
+		if s.Suffrage == raft.Voter {
+			return running.AddVoter(s.ID, s.Address, 0, r.cfg.Timeout())
+		}
+		return running.AddNonvoter(s.ID, s.Address, 0, r.cfg.Timeout())
+	})
+}
+
+// Transfer makes the voter id the leader. An empty id selects the most up-to-date one.
+func (r *Replica) Transfer(ctx context.Context, id string) error {
+	switch id {
+	case r.cfg.NodeID:
+		return nil
+	case "":
+		return r.Await(ctx, func(*raft.Raft) raft.Future { return r.beginTransfer().LeadershipTransfer() })
+	}
+	s, err := r.Server(id)
+	if err != nil {
+		return err
+	}
+	if s.Suffrage != raft.Voter {
+		return trust.Refuse(trust.NoQuorum, "%s has no vote and cannot lead", id)
+	}
+	return r.Await(ctx, func(*raft.Raft) raft.Future { return r.beginTransfer().LeadershipTransferToServer(s.ID, s.Address) })
+}
+
+// beginTransfer must precede each leadership transfer.
+func (r *Replica) beginTransfer() *raft.Raft {
+	r.transferTerm.Store(r.Raft().CurrentTerm())
+	return r.Raft()
+}
+
+// StepDown transfers leadership if this node has it, which spares the cluster an election timeout. It also works on a node that is
+// closing or has stopped.
+func (r *Replica) StepDown() {
+	if len(r.Servers()) < 2 || !r.Leads() {
+		return
+	}
+	if err := r.beginTransfer().LeadershipTransfer().Error(); err != nil {
+		r.cfg.Logger.Info("leadership was not transferred", "error", err)
+	}
+}

@@ -1,0 +1,30 @@
+package replica
+
+import (
+	"fmt"
+	"io"
+	"syscall"
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus/storage/disk"
+)
+
+// TestStopFor: each reason to stop has an exit code and a remedy of its own.
+func TestStopFor(t *testing.T) {
+	for _, test := range []struct {
+		err    error
+		code   int
+		remedy string
+	}{
+		{syscall.EIO, ExitStorage, remedyStorage},
+		{syscall.ENOSPC, ExitDiskFull, remedyFull},
+		{disk.ErrHung, ExitDiskHung, remedyHung},
+		{disk.Damaged("log.db", io.ErrUnexpectedEOF), ExitState, remedyDamaged},
+		{syscall.EMFILE, ExitNoFiles, remedyNoFiles},
+		{disk.Damaged("log.db", syscall.ENFILE), ExitNoFiles, remedyNoFiles},
+	} {
+		if got := stopFor(fmt.Errorf("opening: %w", test.err)); got.Code != test.code || got.Remedy != test.remedy {
+			t.Errorf("stopFor(%v) = %d, %q, want %d, %q", test.err, got.Code, got.Remedy, test.code, test.remedy)
+		}
+	}
+}
