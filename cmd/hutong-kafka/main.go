@@ -29,7 +29,7 @@ import (
 func main() {
 	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	if c, err := command().ExecuteContextC(ctx); err != nil {
-		fmt.Fprintln(os.Stderr, "hutong-kafka:", help.Language(c).Say(err.Error()))
+		fmt.Fprintln(os.Stderr, "hutong-kafka:", help.Language(c).Explain(err))
 		os.Exit(1)
 	}
 }

@@ -11,6 +11,6 @@ func translate(w http.ResponseWriter, r *http.Request, texts ...*string) {
 	w.Header().Set("Vary", "Accept-Language")
 	language := words.Accepted(r.Header.Get("Accept-Language"))
 	for _, text := range texts {
-		*text = language.Say(*text)
+		*text = language.Message(*text)
 	}
 }

@@ -125,7 +125,7 @@ func (p pending) verified(what string, data []byte, at int, verify func([]byte) 
 
 func unreadable(err error) bool { return errors.As(err, new(*fs.PathError)) }
 
-func say(err error) string { return words.Chinese(err.Error()) }
+func say(err error) string { return words.ZH.Explain(err) }
 
 func pick[T any](condition bool, yes, no T) T {
 	if condition {

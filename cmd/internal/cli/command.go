@@ -13,10 +13,12 @@ func Group(use, short string, commands ...*cobra.Command) *cobra.Command {
 	for _, c := range commands {
 		names = append(names, c.Name())
 	}
-	g := &cobra.Command{Use: use, Short: short, Args: cobra.ArbitraryArgs, SuggestionsMinimumDistance: 2}
+	g := &cobra.Command{Use: use, Short: short, Args: cobra.ArbitraryArgs}
 	unknown := func(name string) error {
-		if meant := g.SuggestionsFor(name); len(meant) > 0 {
-			return fmt.Errorf("%s has no command %.40q; did you mean %s?", g.CommandPath(), name, strings.Join(meant, " or "))
+		for _, g.SuggestionsMinimumDistance = range []int{1, 2} { // the nearest first
+			if meant := g.SuggestionsFor(name); len(meant) > 0 {
+				return fmt.Errorf("%s has no command %.40q; did you mean %s?", g.CommandPath(), name, strings.Join(meant, ", "))
+			}
 		}
 		return fmt.Errorf("%s has no command %.40q; there are %s", g.CommandPath(), name, strings.Join(names, ", "))
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/hutong-project/hutong/node/keys/keyholder"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 // TokenVariable is the environment variable that supplies the access token by default.
@@ -122,7 +123,7 @@ func AskPassphrase(c *cobra.Command, twice bool) ([]byte, error) {
 	if missing == nil || PassphraseFile(c) != "" || !ok || !term.IsTerminal(int(terminal.Fd())) {
 		return given, missing
 	}
-	return PromptPassphrase(c, terminal, "Passphrase of the keys 密钥口令: ", twice, missing)
+	return PromptPassphrase(c, terminal, "Passphrase of the keys: ", twice, missing)
 }
 
 // PromptPassphrase reads from the terminal without echo. It returns missing for an empty answer.
@@ -134,7 +135,7 @@ func PromptPassphrase(c *cobra.Command, terminal *os.File, prompt string, twice 
 			return nil, err
 		}
 		defer term.Restore(fd, before) // after an interruption, the echo is still off
-		fmt.Fprint(c.ErrOrStderr(), question)
+		Stderr(c).Printf("%s", phrase.Word(question))
 		defer fmt.Fprintln(c.ErrOrStderr())
 		return Interruptible(c.Context(), func() ([]byte, error) { return term.ReadPassword(fd) })
 	}
@@ -143,7 +144,7 @@ func PromptPassphrase(c *cobra.Command, terminal *os.File, prompt string, twice 
 		return nil, errors.Join(missing, err)
 	}
 	if twice {
-		again, err := ask("Once more 再次输入: ")
+		again, err := ask("Once more: ")
 		if err != nil || !bytes.Equal(typed, again) {
 			return nil, errors.Join(errors.New("the two passphrases differ; nothing was created"), err)
 		}
@@ -188,7 +189,7 @@ func Confirm(c *cobra.Command, yes bool, question string) error {
 			return errUnconfirmed
 		}
 	}
-	fmt.Fprintf(c.ErrOrStderr(), "%s [y/N] ", Localize(Stderr(c), question))
+	fmt.Fprintf(c.ErrOrStderr(), "%s [y/N] ", Stderr(c).Text(question))
 	answer, err := Interruptible(c.Context(), func() (string, error) {
 		return bufio.NewReader(io.LimitReader(c.InOrStdin(), 100)).ReadString('\n')
 	})

@@ -1,10 +1,9 @@
 package cli
 
 import (
-	"io"
+	"fmt"
 	"log/slog"
-	"regexp"
-	"time"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -13,48 +12,40 @@ import (
 	"github.com/hutong-project/hutong/node/ops/words"
 )
 
-// localized is a stream for people. It translates text and puts local time beside UTC. A line must not span two writes.
-type localized struct {
-	w        io.Writer
-	language words.Language
-}
-
 // Stdout and Stderr return the streams for text that people read.
-func Stdout(c *cobra.Command) io.Writer { return localized{c.OutOrStdout(), help.Language(c)} }
-func Stderr(c *cobra.Command) io.Writer { return localized{c.ErrOrStderr(), help.Language(c)} }
+func Stdout(c *cobra.Command) words.Printer { return help.Language(c).To(c.OutOrStdout()) }
+func Stderr(c *cobra.Command) words.Printer { return help.Language(c).To(c.ErrOrStderr()) }
 
-// Write implements io.Writer.
-func (l localized) Write(text []byte) (int, error) {
-	_, err := io.WriteString(l.w, Localize(l, string(text)))
-	return len(text), err
-}
-
-// Localize returns text as w would print it, for callers that lay it out and then write to Verbatim(w).
-func Localize(w io.Writer, text string) string {
-	if l, ok := w.(localized); ok {
-		return withLocalTimes(l.language.Say(text))
+// printError prints the error that ended the command line args of c. A translation is followed by its English, which is what logs, pages
+// and other provinces quote.
+func printError(c *cobra.Command, args []string, err error) {
+	english := Message(err)
+	if english == "" {
+		return
 	}
-	return text
-}
-
-// Verbatim returns the stream beneath w, for data that must not change.
-func Verbatim(w io.Writer) io.Writer {
-	if l, ok := w.(localized); ok {
-		return l.w
+	text := help.LanguageOf(args).Message(english, append(typed(c, args), words.Paths(err)...)...)
+	fmt.Fprintln(c.ErrOrStderr(), "hutong:", text)
+	if text != english {
+		fmt.Fprintln(c.ErrOrStderr(), "English:", english)
 	}
-	return w
 }
 
-var utcTime = regexp.MustCompile(`\b[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}Z`)
-
-func withLocalTimes(text string) string {
-	return utcTime.ReplaceAllStringFunc(text, func(utc string) string {
-		t, err := time.Parse(time.RFC3339, utc)
-		if local := t.Local().Format(time.RFC3339); err == nil && local != utc {
-			return local + " (" + utc + ")"
+// typed returns the arguments and the values of flags in the command line args of c.
+func typed(c *cobra.Command, args []string) (values []string) {
+	path := strings.Fields(c.CommandPath())[1:]
+	for _, arg := range args {
+		if len(path) > 0 && arg == path[0] {
+			path = path[1:]
+			continue
 		}
-		return utc
-	})
+		if strings.HasPrefix(arg, "-") {
+			_, arg, _ = strings.Cut(arg, "=")
+		}
+		if arg != "" {
+			values = append(values, arg)
+		}
+	}
+	return values
 }
 
 // ServiceLog returns the JSON log of a command that serves until it is stopped.

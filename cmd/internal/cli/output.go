@@ -2,13 +2,13 @@ package cli
 
 import (
 	"fmt"
-	"io"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -16,7 +16,7 @@ import (
 const Screen = 80
 
 // Emit prints v as one JSON object with -o json. Otherwise it calls table.
-func Emit(c *cobra.Command, v any, table func(w io.Writer)) error {
+func Emit(c *cobra.Command, v any, table func(w words.Printer)) error {
 	if !WantsJSON(c) {
 		table(Stdout(c))
 		return nil
@@ -30,37 +30,40 @@ func Emit(c *cobra.Command, v any, table func(w io.Writer)) error {
 }
 
 // A Table prints rows in columns; the last column is wrapped so that lines fit the screen.
-type Table struct {
-	rows   [][]string
-	asData []int // indexes of the rows that are not translated
-}
+// A cell is printed like an argument of words.Printer.Printf, so a string is data.
+type Table struct{ rows [][]any }
 
 // Row adds a row.
-func (t *Table) Row(cells ...string) { t.rows = append(t.rows, cells) }
+func (t *Table) Row(cells ...any) { t.rows = append(t.rows, cells) }
 
-// Data adds a row that others wrote, such as a claim. It is printed unchanged.
-func (t *Table) Data(cells ...string) {
-	t.asData = append(t.asData, len(t.rows))
+// Header adds a row of labels, which are translated.
+func (t *Table) Header(labels ...string) {
+	cells := make([]any, len(labels))
+	for i, label := range labels {
+		cells[i] = phrase.Word(label)
+	}
 	t.Row(cells...)
 }
 
+// Field adds a row with a label, which is translated, and its value.
+func (t *Table) Field(label string, value any) { t.Row(phrase.Word(label), value) }
+
 // Print writes the rows to w.
-func (t *Table) Print(w io.Writer) {
+func (t *Table) Print(w words.Printer) {
 	var widths []int
-	for n, row := range t.rows {
-		if !slices.Contains(t.asData, n) {
-			for i := range row {
-				row[i] = Localize(w, row[i])
-			}
+	rows := make([][]string, len(t.rows))
+	for n, cells := range t.rows {
+		for _, cell := range cells {
+			rows[n] = append(rows[n], w.Sprintf("%v", cell))
 		}
-		for i, cell := range row[:len(row)-1] {
+		for i, cell := range rows[n][:len(cells)-1] {
 			if i == len(widths) {
 				widths = append(widths, 0)
 			}
 			widths[i] = max(widths[i], Columns(cell))
 		}
 	}
-	for _, row := range t.rows {
+	for _, row := range rows {
 		var line strings.Builder
 		last := len(row) - 1
 		for i, cell := range row[:last] {
@@ -73,29 +76,29 @@ func (t *Table) Print(w io.Writer) {
 			}
 			line.WriteString(part)
 		}
-		fmt.Fprintln(Verbatim(w), strings.TrimRight(line.String(), " "))
+		w.Printf("%s\n", strings.TrimRight(line.String(), " "))
 	}
 }
 
-// Indented wraps text to the screen and indents every line.
-func Indented(w io.Writer, spaces int, text string) {
-	for _, line := range wrap(Localize(w, text), Screen-spaces) {
-		fmt.Fprintln(Verbatim(w), strings.Repeat(" ", spaces)+line)
+// Indented is like Printf. It wraps the text to the screen and indents every line.
+func Indented(w words.Printer, spaces int, format string, args ...any) {
+	for _, line := range wrap(w.Sprintf(format, args...), Screen-spaces) {
+		w.Printf("%s\n", strings.Repeat(" ", spaces)+line)
 	}
 }
 
 // Hanging is like Indented, with a hanging indent.
-func Hanging(w io.Writer, spaces int, text string) {
-	for i, line := range wrap(Localize(w, text), Screen-spaces-4) {
+func Hanging(w words.Printer, spaces int, format string, args ...any) {
+	for i, line := range wrap(w.Sprintf(format, args...), Screen-spaces-4) {
 		if i > 0 {
 			line = "    " + line
 		}
-		fmt.Fprintln(Verbatim(w), strings.Repeat(" ", spaces)+line)
+		w.Printf("%s\n", strings.Repeat(" ", spaces)+line)
 	}
 }
 
 // PreviewWriter returns the stream for previews: standard output, or standard error with -o json.
-func PreviewWriter(c *cobra.Command) io.Writer {
+func PreviewWriter(c *cobra.Command) words.Printer {
 	if WantsJSON(c) {
 		return Stderr(c)
 	}
@@ -107,11 +110,11 @@ func WantsJSON(c *cobra.Command) bool { return c.Flag("output").Value.String() =
 
 // Emitf is Emit for a result whose text is one format string.
 func Emitf(c *cobra.Command, v any, format string, args ...any) error {
-	return Emit(c, v, func(w io.Writer) { fmt.Fprintf(w, format, args...) })
+	return Emit(c, v, func(w words.Printer) { w.Printf(format, args...) })
 }
 
 // ResultWords are the headlines of verdicts.
-var ResultWords = map[verdict.Result]string{
-	verdict.Valid: "VALID 有效", verdict.Invalid: "INVALID 无效", verdict.Indeterminate: "INDETERMINATE 无法判定",
-	verdict.NotRead: "NOT READ 没有读到证照",
+var ResultWords = map[verdict.Result]phrase.Text{
+	verdict.Valid: phrase.New("VALID"), verdict.Invalid: phrase.New("INVALID"), verdict.Indeterminate: phrase.New("INDETERMINATE"),
+	verdict.NotRead: phrase.New("NOT READ"),
 }

@@ -25,10 +25,8 @@ func Run(root *cobra.Command, args []string, in io.Reader, out, errs io.Writer) 
 	root.SetIn(in)
 	root.SetOut(out)
 	root.SetErr(errs)
-	err := root.ExecuteContext(ctx)
-	if text := Message(err); text != "" {
-		fmt.Fprintln(errs, "hutong:", Localize(Stderr(root), text))
-	}
+	c, err := root.ExecuteContextC(ctx)
+	printError(c, args, err)
 	return ExitCode(err)
 }
 

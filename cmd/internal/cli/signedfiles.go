@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"fmt"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -35,7 +34,7 @@ func KeepSigned(c *cobra.Command, p *province.Province, guard func() (keyfile.Gu
 	}
 	signed, err := p.Signatures().Keep(key, action)
 	for _, file := range signed {
-		fmt.Fprintf(Stderr(c), "renewed the signature of %s\n", file)
+		Stderr(c).Printf("renewed the signature of %s\n", file)
 	}
 	return err
 }

@@ -4,14 +4,15 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 // SignFlags are the flags of every command that signs with an offline key.
@@ -42,15 +43,15 @@ func (f *SignFlags) Approve(c *cobra.Command) (keyfile.Guard, error) {
 }
 
 // PrintPreview shows a signer what the next list changes.
-func PrintPreview(w io.Writer, p *signing.Preview) {
-	PrintChanges(w, fmt.Sprintf("%s, valid until %s:", p.Title, p.NextUpdate), p.Changes)
+func PrintPreview(w words.Printer, p *signing.Preview) {
+	PrintChanges(w, phrase.New("%s, valid until %s:", p.Title, p.NextUpdate), p.Changes)
 	for _, line := range p.Warnings {
-		Hanging(w, 2, line)
+		Hanging(w, 2, "%s", line)
 	}
 }
 
 // SignList shows the next list, asks for confirmation and adds one signature. nextStep is printed once the list is complete.
-func SignList[D any](c *cobra.Command, l *signing.Lifecycle[D], f *SignFlags, nextStep string) error {
+func SignList[D any](c *cobra.Command, l *signing.Lifecycle[D], f *SignFlags, nextStep phrase.Text) error {
 	at := Now() // the same for both steps, so that the signer signs exactly what was shown
 	preview, err := l.Preview(at, f.Days)
 	if err != nil {
@@ -70,38 +71,38 @@ func SignList[D any](c *cobra.Command, l *signing.Lifecycle[D], f *SignFlags, ne
 
 type signOutput struct {
 	signing.Progress
-	NextUpdate trust.Time `json:"nextUpdate"`
-	Changes    []string   `json:"changes"`
+	NextUpdate trust.Time    `json:"nextUpdate"`
+	Changes    []phrase.Text `json:"changes"`
 }
 
 // EmitSigned prints the result of a signature on a list.
-func EmitSigned(c *cobra.Command, preview *signing.Preview, p *signing.Progress, nextStep string) error {
-	return Emit(c, signOutput{*p, preview.NextUpdate, preview.Changes}, func(w io.Writer) { PrintProgress(w, p, nextStep) })
+func EmitSigned(c *cobra.Command, preview *signing.Preview, p *signing.Progress, nextStep phrase.Text) error {
+	return Emit(c, signOutput{*p, preview.NextUpdate, preview.Changes}, func(w words.Printer) { PrintProgress(w, p, nextStep) })
 }
 
 // PrintProgress prints the count of signatures, and nextStep once there are enough.
-func PrintProgress(w io.Writer, p *signing.Progress, nextStep string) {
+func PrintProgress(w words.Printer, p *signing.Progress, nextStep phrase.Text) {
 	if p.Again {
-		fmt.Fprintln(w, "this key has already signed and counts once")
+		w.Printf("this key has already signed and counts once\n")
 	}
-	fmt.Fprintf(w, "%d of %d signatures\n", p.Signatures, p.Threshold)
+	w.Printf("%d of %d signatures\n", p.Signatures, p.Threshold)
 	if p.BeforeThreshold > 0 {
-		fmt.Fprintf(w, "%d of %d signatures of the previous list's keys\n", p.Before, p.BeforeThreshold)
+		w.Printf("%d of %d signatures of the previous list's keys\n", p.Before, p.BeforeThreshold)
 	}
-	fmt.Fprintf(w, "digest %s\n", p.Digest)
+	w.Printf("digest %s\n", p.Digest)
 	if p.Complete {
-		fmt.Fprintf(w, "complete: %s\n", nextStep)
+		w.Printf("complete: %s\n", nextStep)
 	}
 }
 
 // PrintChanges prints the changes to a list under a heading.
-func PrintChanges(w io.Writer, heading string, changes []string) {
-	fmt.Fprintln(w, heading)
+func PrintChanges(w words.Printer, heading phrase.Text, changes []phrase.Text) {
+	w.Printf("%s\n", heading)
 	if len(changes) == 0 {
-		fmt.Fprintln(w, "  only the dates change")
+		w.Printf("  only the dates change\n")
 	}
 	for _, line := range changes {
-		Hanging(w, 2, line)
+		Hanging(w, 2, "%s", line)
 	}
 }
 
@@ -138,12 +139,12 @@ func PublishList[D any](c *cobra.Command, l *signing.Lifecycle[D], nodes []strin
 		}
 		out.Nodes = append(out.Nodes, result)
 	}
-	err = Emit(c, out, func(w io.Writer) {
+	err = Emit(c, out, func(w words.Printer) {
 		for _, n := range out.Nodes {
 			if n.Before {
-				fmt.Fprintf(w, "%s already has %s %d\n", n.Node, name, out.Number)
+				w.Printf("%s already has %s %d\n", n.Node, phrase.Word(name), out.Number)
 			} else if n.Taken {
-				fmt.Fprintf(w, "%s accepted %s %d\n", n.Node, name, out.Number)
+				w.Printf("%s accepted %s %d\n", n.Node, phrase.Word(name), out.Number)
 			}
 		}
 	})
@@ -152,13 +153,13 @@ func PublishList[D any](c *cobra.Command, l *signing.Lifecycle[D], nodes []strin
 
 // DiscardCommand returns the discard command of a list. entry is the placeholder for one entry of the draft.
 // revert resets the entry named in args, or the whole draft, and returns the line to print.
-func DiscardCommand[T any](dir KeyDir[T], entry string, discard func(T, bool) error, revert func(T, []string) (string, error)) *cobra.Command {
+func DiscardCommand[T any](dir KeyDir[T], entry string, discard func(T, bool) error, revert func(T, []string) (phrase.Text, error)) *cobra.Command {
 	c := Command("discard --dir DIR [--draft ["+entry+"]]", cobra.MaximumNArgs(1), "Drop the list that is being signed, or revert changes to the draft")
 	never := c.Flags().Bool("never-published", false, "also drop a fully signed list; no node may ever have received it")
 	draft := c.Flags().Bool("draft", false, "reset one entry of the draft, or all, to the last published list")
 	c.MarkFlagsMutuallyExclusive("draft", "never-published")
 	return dir.With(c, func(loaded T, args []string) (err error) {
-		done := "dropped; the draft is unchanged"
+		done := phrase.New("dropped; the draft is unchanged")
 		switch {
 		case *draft:
 			done, err = revert(loaded, args)

@@ -23,6 +23,7 @@ import (
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/keys/keyholder"
 	"github.com/hutong-project/hutong/node/localnet/nodetest/search"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/node/services/licences"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
@@ -91,7 +92,7 @@ type recording struct {
 
 func record(t *testing.T, gm bool) *recording {
 	var out bytes.Buffer
-	o := Options{Binary: tier.Program(t), GM: gm, Out: &out}
+	o := Options{Binary: tier.Program(t), GM: gm, Out: words.EN.To(&out)}
 	r := &recording{story: newStory(o), dir: must(os.MkdirTemp(t.TempDir(), strings.Repeat("x", 100)))} // too long for a socket
 	file := filepath.Join(cmp.Or(*keepCaptures, t.TempDir()), filepath.Base(t.Name())+".pcapng")
 	t.Setenv("TMPDIR", r.dir) // so that the search includes forgotten temporary files

@@ -3,7 +3,6 @@ package demo
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"path/filepath"
 	"strings"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/console"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 // A Console is the last line of --serve --json.
@@ -51,46 +51,44 @@ func (s *story) showSharing(tokens string) error {
 	v := &s.visit
 	url := v.away.cluster.Nodes[0].Client.Base()
 	if s.json {
-		return json.NewEncoder(s.out).Encode(Sharing{
-			Line: Line{Step: "sharing", From: string(v.home.Code), At: string(v.away.Code)}, URL: url, Home: v.home.cluster.Nodes[0].Client.Base(),
+		return json.NewEncoder(s.out.Out).Encode(Sharing{
+			Line: Line{Step: phrase.Word("sharing"), From: string(v.home.Code), At: string(v.away.Code)}, URL: url, Home: v.home.cluster.Nodes[0].Client.Base(),
 			Identifier: v.kept, Revoked: v.revoked, Type: typeTitle, Name: holder, Number: holderNumber,
 		})
 	}
-	_, err := fmt.Fprintf(s.out, `
-在上海查广东的证照 ask 上海 in GB/T 36906 about %s %s from 广东
+	s.out.Printf(`
+Ask Shanghai in GB/T 36906 about %s %s from Guangdong:
   curl -s %s/license/national/queryinfo \
     -H "Authorization: Bearer $(cat %s/officer.token)" \
     -d '{"data":{"certificateIdentifier":"%s"}}'
 `, holder, holderNumber, url, tokens, v.kept)
-	return err
+	return nil
 }
 
 // showConsole prints where m's console is and what to try there. It names localhost, which browsers treat as secure.
 func (s *story) showConsole(m *member, tokens string) error {
 	url := strings.Replace(m.cluster.Nodes[0].Client.Base(), "127.0.0.1", "localhost", 1) + console.Path
 	if s.json {
-		return json.NewEncoder(s.out).Encode(Console{Line: Line{Step: "console", At: string(m.Code)}, URL: url, Documents: s.keep, Tokens: tokens})
+		return json.NewEncoder(s.out.Out).Encode(Console{Line: Line{Step: phrase.Word("console"), At: string(m.Code)}, URL: url, Documents: s.keep, Tokens: tokens})
 	}
+	s.out.Printf("\nConsole:\n  %s\n", url)
 	if !console.HasVerifier() {
-		url += "\n  离线核验页首次打开时要编译一两分钟 the offline page is compiled when first opened, in a minute or two"
+		s.out.Printf("  The offline page is compiled when first opened, in a minute or two.\n")
 	}
-	_, err := fmt.Fprintf(s.out, `
-控制台 console
-  %s
+	s.out.Printf(`
+Drop these files on it: %s
+  sealed.ofd    valid: a licence with an electronic seal
+  photo.jpg     valid: a photo of a code
+  copy.pdf      valid: an annotated copy from Guangdong
+  revoked.jpg   invalid: revoked in another province
+  altered.ofd   invalid: forged after sealing
 
-把这些文件拖到页面上 drop these files on it: %s
-  sealed.ofd    有效 valid: a licence with an electronic seal
-  photo.jpg     有效 valid: a photo of a code
-  copy.pdf      有效 valid: an annotated copy (加注件) from 广东
-  revoked.jpg   无效 invalid: revoked in another province
-  altered.ofd   无效 invalid: forged after sealing
-
-登录令牌 tokens to sign in with: %s
+Tokens to sign in with: %s
   operator.token, officer.token
 
-Ctrl-C 结束 stops the demo.
-`, url, s.keep, tokens)
-	return err
+Ctrl-C stops the demo.
+`, s.keep, tokens)
+	return nil
 }
 
 // showGM prints commands for a node of m, because curl and most browsers do not speak TLCP.
@@ -98,10 +96,10 @@ func (s *story) showGM(m *member) error {
 	n := m.cluster.Nodes[0]
 	url := "https://" + n.Config.API.Console.Listen + console.Path
 	if s.json {
-		return json.NewEncoder(s.out).Encode(Console{Line: Line{Step: "console", At: string(m.Code)}, URL: url, Documents: s.keep})
+		return json.NewEncoder(s.out.Out).Encode(Console{Line: Line{Step: phrase.Word("console"), At: string(m.Code)}, URL: url, Documents: s.keep})
 	}
-	_, err := fmt.Fprintf(s.out, `
-试试 try
+	s.out.Printf(`
+Try:
   export %[1]s
   hutong verify --node %[2]s %[3]s/*
   hutong cluster members --node %[2]s
@@ -109,7 +107,7 @@ func (s *story) showGM(m *member) error {
   hutong audit verify --config %[4]s --trust %[5]s
   hutong keys report --socket %[6]s
 
-Ctrl-C 结束 stops the demo.
+Ctrl-C stops the demo.
 `, strings.Join(m.operatorEnv(n), "\n  export "), n.Client.Base(), s.keep, n.ConfigFile, m.path(province.AuditKeysFile), n.Config.Keys.Holder)
-	return err
+	return nil
 }

@@ -21,6 +21,8 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/storage/osfile"
 	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 // ErrDiffers is returned when a verdict is not the expected one. The output marks the line.
@@ -33,8 +35,8 @@ type Options struct {
 	GM     bool   // use TLCP, key holders, certificates and protected files, and end by tampering with the files
 	Serve  bool   // keep the nodes running until the context is done
 	Keep   string // if set, save the story's documents in this directory
-	Out    io.Writer
-	Errors io.Writer // for errors that do not end the demo; may be nil
+	Out    words.Printer
+	Errors words.Printer // for errors that do not end the demo; may be zero
 }
 
 // Run plays the story. It returns ErrDiffers if a verdict is unexpected, and another error if a step fails. It stops all nodes and removes
@@ -110,7 +112,7 @@ func (s *story) play(ctx context.Context, dir string, o Options) (err error) {
 			err = errors.Join(s.Exited(), s.visit.store.Exited())
 		}
 	} else if !o.GM {
-		s.heading("在浏览器里试用控制台 to try the console in a browser: hutong demo --serve")
+		s.heading("To try the console in a browser: hutong demo --serve")
 	}
 	return errors.Join(s.outcome(), err)
 }
@@ -144,43 +146,46 @@ type Address struct {
 
 func (s *story) summary(took time.Duration) error {
 	sum := Summary{
-		Line:  Line{Step: "summary", MS: ms(took)},
+		Line:  Line{Step: phrase.Word("summary"), MS: ms(took)},
 		Lines: s.lines, Wrong: len(s.wrongs), P50: s.percentile(0.5), Worst: s.percentile(1),
 	}
 	if s.json {
-		return json.NewEncoder(s.out).Encode(sum)
+		return json.NewEncoder(s.out.Out).Encode(sum)
 	}
-	_, err := fmt.Fprintf(s.out, "\n从本省确认到外省判定 from acknowledgement to the verdict elsewhere:\n  p50 %.0f ms, worst %.0f ms, %d changes\n%d 行 lines, %d 与预期不符 differ from the expected, %.1f s\n",
-		sum.P50, sum.Worst, len(s.delays), sum.Lines, sum.Wrong, took.Seconds())
+	_, err := io.WriteString(s.out.Out, s.out.Sprintf(`
+From the acknowledgement to the verdict in another province:
+  p50 %.0f ms, worst %.0f ms, %d changes
+%d lines, %d differ from the expected, %.1f s
+`, sum.P50, sum.Worst, len(s.delays), sum.Lines, sum.Wrong, took.Seconds()))
 	return err
 }
 
 // printNodes prints the running nodes and some commands to try.
 func (s *story) printNodes() {
-	s.heading("节点 nodes")
+	s.heading("Nodes:")
 	for _, m := range s.members {
 		for _, n := range m.cluster.Nodes {
 			switch {
 			case !n.Running():
 			case s.json:
-				a := Address{Line: Line{Step: "serving", At: string(m.Code)}, URL: n.Client.Base()}
+				a := Address{Line: Line{Step: phrase.Word("serving"), At: string(m.Code)}, URL: n.Client.Base()}
 				if s.gm != nil {
 					a.Config, a.Dir, a.Env = n.ConfigFile, m.Dir(), m.operatorEnv(n)
 				}
-				_ = json.NewEncoder(s.out).Encode(a)
+				_ = json.NewEncoder(s.out.Out).Encode(a)
 			default:
-				fmt.Fprintf(s.out, "  %s  %s  %s\n", m.short, n.Name, n.Client.Base())
+				s.out.Printf("  %s  %s  %s\n", m.short, n.Name, n.Client.Base())
 			}
 		}
 	}
 	if s.json || s.gm != nil {
 		return
 	}
-	s.heading("试试 try")
+	s.heading("Try:")
 	at := s.Clusters[2].Nodes[0].Client.Base()
 	if s.keep != "" {
-		fmt.Fprintf(s.out, "  hutong verify --node %s %s/*\n", at, s.keep)
+		s.out.Printf("  hutong verify --node %s %s/*\n", at, s.keep)
 	}
-	fmt.Fprintf(s.out, "  curl -s '%s/readyz?verbose'\n  curl -s %s/v1/node\n", at, at)
-	fmt.Fprintf(s.out, "  curl -s -H 'Content-Type: text/plain' %s/v1/verify --data-raw \\\n    '%s'\n", at, s.valid[s.members[0]].text)
+	s.out.Printf("  curl -s '%s/readyz?verbose'\n  curl -s %s/v1/node\n", at, at)
+	s.out.Printf("  curl -s -H 'Content-Type: text/plain' %s/v1/verify --data-raw \\\n    '%s'\n", at, s.valid[s.members[0]].text)
 }

@@ -7,16 +7,18 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/sdjwt"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 func TestLinesFit80Columns(t *testing.T) {
 	var out bytes.Buffer
-	r := &report{out: &out}
-	r.add(Line{Step: strings.Repeat("证照", 40), Verdict: "indeterminate", Reason: strings.Repeat("x", 60), Expected: "indeterminate", MS: 12345.6})
-	r.add(Line{Step: "kill -9 330000-1"})
+	r := &report{out: words.EN.To(&out)}
+	r.add(Line{Step: phrase.Word(strings.Repeat("证照", 40)), Verdict: "indeterminate", Reason: strings.Repeat("x", 60), Expected: "indeterminate", MS: 12345.6})
+	r.add(Line{Step: phrase.Word("kill -9 330000-1")})
 	for line := range strings.Lines(out.String()) {
 		width := 0
 		for _, c := range strings.TrimRight(line, "\n") {
@@ -24,6 +26,18 @@ func TestLinesFit80Columns(t *testing.T) {
 		}
 		if width != 80 {
 			t.Errorf("a line takes %d columns, want 80: %q", width, line)
+		}
+	}
+}
+
+func TestReportIsInOneLanguage(t *testing.T) {
+	for language, want := range map[words.Language]string{words.EN: "step verdict reason ms ✓ Shanghai revokes invalid expired 1.0", words.ZH: "步骤 判定 原因 毫秒 ✓ 上海吊销 无效 expired 1.0"} {
+		var out strings.Builder
+		r := &report{out: language.To(&out)}
+		r.columnHeadings()
+		r.add(Line{Step: phrase.New("%s revokes", phrase.Word("Shanghai")), Verdict: "invalid", Reason: "expired", Expected: "invalid", MS: 1})
+		if got := words.Key(strings.ReplaceAll(out.String(), "─", "")); got != want {
+			t.Errorf("%s: printed %q, want %q", language, got, want)
 		}
 	}
 }
@@ -50,12 +64,12 @@ func TestWrong(t *testing.T) {
 
 func TestReportCountsWhatDiffers(t *testing.T) {
 	var out bytes.Buffer
-	s := &story{report: &report{out: &out, json: true}}
-	s.delayed(Line{Step: "a", Verdict: "valid", Expected: "valid", MS: 10})
+	s := &story{report: &report{out: words.EN.To(&out), json: true}}
+	s.delayed(Line{Step: phrase.Word("a"), Verdict: "valid", Expected: "valid", MS: 10})
 	if err := s.outcome(); err != nil {
 		t.Errorf("outcome after an expected verdict = %v, want nil", err)
 	}
-	s.delayed(Line{Step: "b", Verdict: "valid", Expected: "invalid", MS: 30})
+	s.delayed(Line{Step: phrase.Word("b"), Verdict: "valid", Expected: "invalid", MS: 30})
 	if err := s.outcome(); err == nil {
 		t.Error("outcome after an unexpected verdict = nil, want an error")
 	}
@@ -64,7 +78,7 @@ func TestReportCountsWhatDiffers(t *testing.T) {
 	}
 	dec := json.NewDecoder(&out)
 	for i := range 2 {
-		var l Line
+		var l struct{ Step string }
 		if err := dec.Decode(&l); err != nil {
 			t.Fatalf("line %d of --json: %v", i, err)
 		}

@@ -17,12 +17,13 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/credential/sdjwt"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // documents verifies a photo, an SD-JWT and an OFD file in another province.
 func (s *story) documents(ctx context.Context) error {
-	s.heading("各种证照文件 · a photo, a selective disclosure, a sealed document")
+	s.heading("A photo, a selective disclosure, a sealed document")
 	from, at := s.members[0], s.members[1]
 	photo, err := photograph(s.valid[from].text)
 	if err != nil {
@@ -31,10 +32,10 @@ func (s *story) documents(ctx context.Context) error {
 	if err := s.keepDocument("photo.jpg", photo); err != nil {
 		return err
 	}
-	if err := s.verify(ctx, "拍照亮证码 photo of a code", from, verdict.Request{Credential: photo}, at, expect{"valid", string(verdict.PartJudged)}); err != nil {
+	if err := s.verify(ctx, phrase.New("photo of a code"), from, verdict.Request{Credential: photo}, at, expect{"valid", string(verdict.PartJudged)}); err != nil {
 		return err
 	}
-	if err := s.verify(ctx, "只拍到网址 only a link", from, verdict.Request{Credential: "https://example.org/licence"}, at, expect{"not-read", ""}); err != nil {
+	if err := s.verify(ctx, phrase.New("only a link"), from, verdict.Request{Credential: "https://example.org/licence"}, at, expect{"not-read", ""}); err != nil {
 		return err
 	}
 	if err := s.presented(ctx, from, at); err != nil {
@@ -47,10 +48,10 @@ func (s *story) documents(ctx context.Context) error {
 	if err := errors.Join(s.awaitSubjectKey(ctx, from, good), s.keepDocument("sealed.ofd", good), s.keepDocument("altered.ofd", altered)); err != nil {
 		return err
 	}
-	if err := s.verify(ctx, "电子印章 OFD sealed OFD", from, verdict.Request{Credential: good}, at, expect{"valid", "coverage-none"}); err != nil {
+	if err := s.verify(ctx, phrase.New("sealed OFD"), from, verdict.Request{Credential: good}, at, expect{"valid", "coverage-none"}); err != nil {
 		return err
 	}
-	return s.verify(ctx, "版面被改 OFD, page altered", from, verdict.Request{Credential: altered}, at, expect{"invalid", "content-altered"})
+	return s.verify(ctx, phrase.New("OFD, page altered"), from, verdict.Request{Credential: altered}, at, expect{"invalid", "content-altered"})
 }
 
 // keepDocument saves a document if Options.Keep is set.
@@ -83,12 +84,13 @@ func (s *story) presented(ctx context.Context, from, at *member) error {
 		return err
 	}
 	for _, c := range []struct {
-		step, text, audience string
-		expected             expect
+		step           phrase.Text
+		text, audience string
+		expected       expect
 	}{
-		{"选择披露 SD-JWT shown in part", string(shown), hall, expect{"valid", ""}},
-		{"转给他人 shown to another", string(shown), other, expect{"invalid", "holder-proof-for-other"}},
-		{"无持有证明 without a proof", p.text, hall, expect{"invalid", "holder-proof-absent"}},
+		{phrase.New("SD-JWT shown in part"), string(shown), hall, expect{"valid", ""}},
+		{phrase.New("shown to another"), string(shown), other, expect{"invalid", "holder-proof-for-other"}},
+		{phrase.New("without a proof"), p.text, hall, expect{"invalid", "holder-proof-absent"}},
 	} {
 		q := verdict.Request{Credential: c.text, Nonce: nonce, Audience: c.audience}
 		if err := s.verify(ctx, c.step, from, q, at, c.expected); err != nil {

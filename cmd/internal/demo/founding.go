@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
@@ -23,9 +24,9 @@ const nationalDays, listDays = 30, 7
 
 // found admits the provinces, starts the nodes, publishes all lists and waits until every node knows every province.
 func (s *story) found(ctx context.Context) (err error) {
-	s.heading("联邦成立 · founding the federation")
+	s.heading("Founding the federation")
 	s.columnHeadings()
-	step := func(name string, at trust.Province, do func() error) { // skipped after the first error
+	step := func(name phrase.Text, at trust.Province, do func() error) { // skipped after the first error
 		if err != nil {
 			return
 		}
@@ -35,17 +36,17 @@ func (s *story) found(ctx context.Context) (err error) {
 		}
 	}
 	for _, m := range s.members {
-		step("接纳 admit "+m.short+" "+string(m.Code), m.Code, func() error { return s.admit(m) })
+		step(phrase.New("admit %s %s", m.short, m.Code), m.Code, func() error { return s.admit(m) })
 	}
-	step("国家清单 national list 2 of 3", "", s.signNational)
-	step("节点启动 the nodes run", "", func() error { return s.launch(ctx) })
-	step("国家清单送达 list adopted", "", func() error {
+	step(phrase.New("national list, 2 of 3 keys"), "", s.signNational)
+	step(phrase.New("the nodes run"), "", func() error { return s.launch(ctx) })
+	step(phrase.New("national list adopted"), "", func() error {
 		return localnet.Parallel(s.Clusters, func(c *localnet.Cluster) error { return c.PublishNational(ctx, s.national) })
 	})
 	for _, m := range s.members {
-		step("信任清单 trust list of "+m.short, m.Code, func() error { return s.publishFirstList(ctx, m) })
+		step(phrase.New("%s signs its trust list", m.short), m.Code, func() error { return s.publishFirstList(ctx, m) })
 	}
-	step("互通 all nodes in sync", "", func() error { return s.Await(ctx, "to know every province", localnet.Timeout, knowsAll) })
+	step(phrase.New("all nodes in sync"), "", func() error { return s.Await(ctx, "to know every province", localnet.Timeout, knowsAll) })
 	return err
 }
 

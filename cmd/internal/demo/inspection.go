@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/channel/tlcp"
 	"github.com/hutong-project/hutong/node/console"
 	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 // An inspection plays an assessor at one node. It uses the real commands.
@@ -39,17 +40,16 @@ func (s *story) inspected(ctx context.Context) error {
 			break
 		}
 	}
-	s.heading("国密登录 · signing in with SM2 certificates over TLCP\n" +
-		"  access.yaml 只签名不加密，故用工号 signed, not secret: it has staff numbers")
+	s.heading("Signing in with SM2 certificates over TLCP\n  access.yaml is signed but not secret, so it has staff numbers")
 	if t.signIn(ctx); t.err != nil {
 		return t.err
 	}
-	s.heading("篡改磁盘文件 · tampering with the files of a node")
-	t.step("停止节点 stop "+t.node.Name, m, expect{}, func() (expect, error) { return expect{}, t.node.Stop() })
+	s.heading("Tampering with the files of a node")
+	t.step(phrase.New("stop node %s", t.node.Name), m, expect{}, func() (expect, error) { return expect{}, t.node.Stop() })
 	t.tamperWithSettings(ctx)
 	t.tamperWithAuditLog(ctx)
 	t.tamperWithData(ctx)
-	t.step("复原后启动 restored, it starts", m, accepted, func() (expect, error) {
+	t.step(phrase.New("restored, it starts"), m, accepted, func() (expect, error) {
 		if err := t.node.Start(); err != nil {
 			return expect{}, err
 		}
@@ -59,15 +59,15 @@ func (s *story) inspected(ctx context.Context) error {
 }
 
 func (t *inspection) signIn(ctx context.Context) {
-	t.accepts(ctx, "证书登录备份 operator's backup", "snapshot", "save", "--node", t.node.Client.Base(), t.backup)
-	t.step("证书未登记 not enrolled", t.at, expect{"refused", "unknown-certificate"}, func() (expect, error) {
+	t.accepts(ctx, phrase.New("operator's backup"), "snapshot", "save", "--node", t.node.Client.Base(), t.backup)
+	t.step(phrase.New("not enrolled"), t.at, expect{"refused", "unknown-certificate"}, func() (expect, error) {
 		_, err := t.node.Client.Snapshot(ctx, client.ByCertificate, io.Discard)
 		if p, ok := errors.AsType[*client.ProblemError](err); ok {
 			return expect{"refused", p.Code}, nil
 		}
 		return accepted, err
 	})
-	t.step("控制台 console, with SM4-CBC", t.at, accepted, func() (expect, error) {
+	t.step(phrase.New("console, with SM4-CBC"), t.at, accepted, func() (expect, error) {
 		older := *t.node.TLCP
 		older.Suites = []tlcp.Suite{tlcp.CBC}
 		browser, err := connect.TLCP("https://"+t.node.Config.API.Console.Listen, &older)
@@ -82,36 +82,36 @@ func (t *inspection) signIn(ctx context.Context) {
 
 func (t *inspection) tamperWithSettings(ctx context.Context) {
 	t.refuses(ctx, []string{"node", "--config", t.node.ConfigFile},
-		tampering{"提权 access.yaml changed", "bad-signature", t.at.TokensFile(), replace("role: holders", "role: operator")},
-		tampering{"改配置 configuration changed", "bad-signature", t.node.ConfigFile, replace("machineTokensOnly: true", "machineTokensOnly: false")},
-		tampering{"去签名 signature removed", "unsigned", t.node.ConfigFile, byLine(func(l [][]byte) [][]byte { return l[1:] })},
+		tampering{phrase.New("access.yaml changed"), "bad-signature", t.at.TokensFile(), replace("role: holders", "role: operator")},
+		tampering{phrase.New("configuration changed"), "bad-signature", t.node.ConfigFile, replace("machineTokensOnly: true", "machineTokensOnly: false")},
+		tampering{phrase.New("signature removed"), "unsigned", t.node.ConfigFile, byLine(func(l [][]byte) [][]byte { return l[1:] })},
 	)
 }
 
 func (t *inspection) tamperWithAuditLog(ctx context.Context) {
 	verify := []string{"audit", "verify", "--config", t.node.ConfigFile, "--trust", t.at.path(province.AuditKeysFile)}
 	segment := largest(t.node.DataDir() + "-audit/*.log")
-	t.accepts(ctx, "审计日志 audit log, untouched", verify...)
+	t.accepts(ctx, phrase.New("audit log, untouched"), verify...)
 	t.refuses(ctx, verify,
-		tampering{"  删一行 a line taken out", "line-removed", segment, byLine(func(l [][]byte) [][]byte { return slices.Delete(l, 1, 2) })},
-		tampering{"  改一行 a line changed", "line-changed", segment, replace(" entry ", " entry AAAA")},
-		tampering{"  截尾 its end cut off", "end-cut-off", segment, byLine(func(l [][]byte) [][]byte { return l[:len(l)/2] })},
+		tampering{phrase.New("  a line taken out"), "line-removed", segment, byLine(func(l [][]byte) [][]byte { return slices.Delete(l, 1, 2) })},
+		tampering{phrase.New("  a line changed"), "line-changed", segment, replace(" entry ", " entry AAAA")},
+		tampering{phrase.New("  its end cut off"), "end-cut-off", segment, byLine(func(l [][]byte) [][]byte { return l[:len(l)/2] })},
 	)
 }
 
 func (t *inspection) tamperWithData(ctx context.Context) {
 	verify := []string{"storage", "verify", "--config", t.node.ConfigFile}
-	t.accepts(ctx, "加密数据 data, untouched", verify...)
+	t.accepts(ctx, phrase.New("data, untouched"), verify...)
 	t.refuses(ctx, verify,
-		tampering{"  改用证记录 records changed", altered, largest(t.node.DataDir() + "/records/0*"), flipBit},
-		tampering{"  改状态快照 state changed", altered, largest(t.node.DataDir() + "/state/*/0*"), flipBit},
+		tampering{phrase.New("  records changed"), altered, largest(t.node.DataDir() + "/records/0*"), flipBit},
+		tampering{phrase.New("  state changed"), altered, largest(t.node.DataDir() + "/state/*/0*"), flipBit},
 	)
 	inspect := []string{"snapshot", "inspect", "--config", t.node.ConfigFile, t.backup}
-	t.accepts(ctx, "加密备份 backup, untouched", inspect...)
-	t.refuses(ctx, inspect, tampering{"  改备份 backup changed", altered, t.backup, flipBit})
+	t.accepts(ctx, phrase.New("backup, untouched"), inspect...)
+	t.refuses(ctx, inspect, tampering{phrase.New("  backup changed"), altered, t.backup, flipBit})
 }
 
-func (t *inspection) accepts(ctx context.Context, step string, command ...string) {
+func (t *inspection) accepts(ctx context.Context, step phrase.Text, command ...string) {
 	t.step(step, t.at, accepted, func() (expect, error) {
 		_, err := t.gm.run(ctx, t.at.operatorEnv(t.node), command...)
 		return accepted, err
@@ -123,8 +123,9 @@ const altered = "data is altered"
 
 // A tampering is a change to one file, and the reason for which a command must refuse it.
 type tampering struct {
-	step, reason, file string
-	change             func([]byte) []byte
+	step         phrase.Text
+	reason, file string
+	change       func([]byte) []byte
 }
 
 // refuses runs command during each tampering, and restores the file.

@@ -2,23 +2,24 @@ package demo
 
 import (
 	"encoding/json"
-	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 // A Line is one step of the story. With --json, it is printed as one object with all fields present.
 type Line struct {
-	Step           string  `json:"step"`
-	From           string  `json:"from"`           // code of the issuing province
-	At             string  `json:"at"`             // code of the province where the step ran
-	Verdict        string  `json:"verdict"`        // valid, invalid, indeterminate or not-read, or a question's result; else empty
-	Reason         string  `json:"reason"`         // code of the first reason
-	Expected       string  `json:"expected"`       // verdict
-	ExpectedReason string  `json:"expectedReason"` // empty accepts any reason
-	MS             float64 `json:"ms"`             // duration; for a status change, measured from its acknowledgement
+	Step           phrase.Text `json:"step"`           // English in JSON
+	From           string      `json:"from"`           // code of the issuing province
+	At             string      `json:"at"`             // code of the province where the step ran
+	Verdict        string      `json:"verdict"`        // valid, invalid, indeterminate or not-read, or a question's result; else empty
+	Reason         string      `json:"reason"`         // code of the first reason
+	Expected       string      `json:"expected"`       // verdict
+	ExpectedReason string      `json:"expectedReason"` // empty accepts any reason
+	MS             float64     `json:"ms"`             // duration; for a status change, measured from its acknowledgement
 }
 
 // expect is an expected verdict with an optional reason.
@@ -31,7 +32,7 @@ func (l Line) wrong() bool {
 
 // A report prints lines immediately and records the wrong ones.
 type report struct {
-	out    io.Writer
+	out    words.Printer
 	json   bool
 	lines  int
 	wrongs []Line
@@ -47,14 +48,14 @@ const (
 
 func (r *report) heading(text string) {
 	if !r.json {
-		fmt.Fprintf(r.out, "\n%s\n", text)
+		r.out.Printf("\n%s\n", r.out.Text(text))
 	}
 }
 
 func (r *report) columnHeadings() {
 	if !r.json {
-		fmt.Fprintf(r.out, "%s %s %s %8s\n", pad("步骤 step", stepWidth+3), pad("判定 verdict", verdictWidth), pad("理由 reason", reasonWidth), "ms")
-		fmt.Fprintln(r.out, strings.Repeat("─", 80))
+		r.out.Printf("%s %s %s %s\n", pad(r.out.Text("step"), stepWidth+3), pad(r.out.Text("verdict"), verdictWidth), pad(r.out.Text("reason"), reasonWidth), r.out.Pick("    毫秒", "      ms"))
+		r.out.Printf("%s\n", strings.Repeat("─", 80))
 	}
 }
 
@@ -64,8 +65,8 @@ func (r *report) add(l Line) {
 		r.wrongs = append(r.wrongs, l)
 	}
 	if r.json {
-		l.Step = strings.TrimSpace(l.Step)
-		_ = json.NewEncoder(r.out).Encode(l) // writing the summary reports a broken pipe
+		l.Step = phrase.Word(strings.TrimSpace(l.Step.String()))
+		_ = json.NewEncoder(r.out.Out).Encode(l) // writing the summary reports a broken pipe
 		return
 	}
 	mark := " "
@@ -74,9 +75,10 @@ func (r *report) add(l Line) {
 	} else if l.Expected != "" {
 		mark = "✓"
 	}
-	fmt.Fprintf(r.out, "%s %s  %s %s %8.1f\n", mark, pad(l.Step, stepWidth), pad(l.Verdict, verdictWidth), pad(l.Reason, reasonWidth), l.MS)
+	step := r.out.Sprintf("%s", l.Step)
+	r.out.Printf("%s %s  %s %s %8.1f\n", mark, pad(step, stepWidth), pad(r.out.Text(l.Verdict), verdictWidth), pad(l.Reason, reasonWidth), l.MS)
 	if l.wrong() {
-		fmt.Fprintf(r.out, "  expected %s %s\n", l.Expected, l.ExpectedReason)
+		r.out.Printf("  expected %s %s\n", phrase.Word(l.Expected), l.ExpectedReason)
 	}
 }
 

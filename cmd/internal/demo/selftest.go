@@ -4,17 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 
 	"github.com/hutong-project/hutong/consensus/storage/osfile"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust/crypto/knownanswers"
 )
 
 // SelfTest checks this build on this processor. It compares SM2, SM3 and SM4 with known answers, and then plays the first chapters of the
 // demo with one node per province. The nodes run in this process, because an emulated program cannot start a copy of itself.
-func SelfTest(ctx context.Context, out io.Writer) (err error) {
+func SelfTest(ctx context.Context, out words.Printer) (err error) {
 	for name, right := range map[string]bool{"SM2": knownanswers.SM2(), "SM3": knownanswers.SM3(), "SM4": knownanswers.SM4()} {
 		if !right {
 			return fmt.Errorf("%s gives a wrong result on this processor; do not run a node here", name)

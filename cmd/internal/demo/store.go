@@ -124,7 +124,7 @@ func (s *story) fillStore(ctx context.Context) (err error) {
 
 // awaitSubjectKey waits until a sealed file of m is valid at every node. A node fetches the subject key after it adopts the trust list.
 func (s *story) awaitSubjectKey(ctx context.Context, m *member, file string) error {
-	return s.Await(ctx, "to receive the subject key of "+m.short, spreadWithin, func(n *localnet.Node, ctx context.Context) error {
+	return s.Await(ctx, "to receive the subject key of "+string(m.Code), spreadWithin, func(n *localnet.Node, ctx context.Context) error {
 		judged, err := n.Client.Verify(ctx, verdict.Request{Credential: file})
 		if err == nil && judged.Result != verdict.Valid {
 			err = fmt.Errorf("the file is %s", judged.Result)

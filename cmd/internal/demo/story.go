@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -58,12 +59,12 @@ func (s *story) issue(m *member, c authority.Claims) (issued, error) {
 }
 
 // judge verifies a credential in a province and reports the verdict.
-func (s *story) judge(ctx context.Context, step string, p issued, at *member, expected expect) error {
+func (s *story) judge(ctx context.Context, step phrase.Text, p issued, at *member, expected expect) error {
 	return s.verify(ctx, step, p.from, verdict.Request{Credential: p.text}, at, expected)
 }
 
 // verify is like judge, but takes a complete request.
-func (s *story) verify(ctx context.Context, step string, from *member, q verdict.Request, at *member, expected expect) error {
+func (s *story) verify(ctx context.Context, step phrase.Text, from *member, q verdict.Request, at *member, expected expect) error {
 	counter := at.counter(ctx)
 	start := time.Now()
 	v, err := counter.Verify(ctx, q)
@@ -85,7 +86,7 @@ func (l *Line) setVerdict(v *verdict.Verdict) {
 
 // judgedEverywhere shows that each province's credential is valid in the other provinces.
 func (s *story) judgedEverywhere(ctx context.Context) error {
-	s.heading("各省证照，外省判定 · every credential judged in every other province")
+	s.heading("Every credential judged in every other province")
 	for _, m := range s.members {
 		p, err := s.issue(m, authority.Claims{})
 		if err != nil {
@@ -93,7 +94,7 @@ func (s *story) judgedEverywhere(ctx context.Context) error {
 		}
 		s.valid[m] = p
 		for _, at := range s.others(m) {
-			if err := s.judge(ctx, m.short+m.kind+" → "+at.short, p, at, expect{"valid", ""}); err != nil {
+			if err := s.judge(ctx, phrase.New("%s %s → %s", m.short, m.title, at.short), p, at, expect{"valid", ""}); err != nil {
 				return err
 			}
 		}
@@ -103,7 +104,7 @@ func (s *story) judgedEverywhere(ctx context.Context) error {
 
 // rejected shows three invalid credentials.
 func (s *story) rejected(ctx context.Context) error {
-	s.heading("不应通过的证照 · credentials that must not pass")
+	s.heading("Credentials that must not pass")
 	shanghai, zhejiang, guangdong := s.members[0], s.members[1], s.members[2]
 	wrongType, err := s.issue(guangdong, authority.Claims{Type: typeIdentity})
 	if err != nil {
@@ -122,14 +123,14 @@ func (s *story) rejected(ctx context.Context) error {
 		return err
 	}
 	for _, c := range []struct {
-		step     string
+		step     phrase.Text
 		p        issued
 		at       *member
 		expected expect
 	}{
-		{"无权签发 type not granted", wrongType, shanghai, expect{"invalid", "type-not-granted"}},
-		{"过期 expired", expired, shanghai, expect{"invalid", "expired"}},
-		{"篡改 tampered with", forged, guangdong, expect{"invalid", "signature-invalid"}},
+		{phrase.New("type not granted"), wrongType, shanghai, expect{"invalid", "type-not-granted"}},
+		{phrase.New("past its date"), expired, shanghai, expect{"invalid", "expired"}},
+		{phrase.New("tampered with"), forged, guangdong, expect{"invalid", "signature-invalid"}},
 	} {
 		if err := s.judge(ctx, c.step, c.p, c.at, c.expected); err != nil {
 			return err
@@ -152,7 +153,7 @@ func prolong(text string, expiry trust.Time) (string, error) {
 
 // change pushes a status change and waits for the expected verdict in every other province. Delays are measured from the
 // acknowledgement.
-func (s *story) change(ctx context.Context, what string, p issued, status statuslog.Status, expected expect) error {
+func (s *story) change(ctx context.Context, step phrase.Text, p issued, status statuslog.Status, expected expect) error {
 	event := statuslog.Event{
 		Kind: statuslog.KindCredential, Subject: statuslog.HandleSubject(p.handle), Status: status, Effective: now(),
 	}
@@ -161,7 +162,7 @@ func (s *story) change(ctx context.Context, what string, p issued, status status
 		return err
 	}
 	acknowledged := time.Now()
-	s.add(Line{Step: p.from.short + what, From: string(p.from.Code), At: string(p.from.Code), MS: ms(acknowledged.Sub(start))})
+	s.add(Line{Step: step, From: string(p.from.Code), At: string(p.from.Code), MS: ms(acknowledged.Sub(start))})
 
 	var reporting sync.Mutex
 	return localnet.Parallel(s.others(p.from), func(at *member) error {
@@ -178,7 +179,7 @@ func (s *story) change(ctx context.Context, what string, p issued, status status
 
 // await polls a province until it returns the expected verdict. A timeout results in a wrong line, not in an error.
 func (s *story) await(ctx context.Context, p issued, at *member, expected expect) (Line, error) {
-	line := Line{Step: "  → " + at.short, From: string(p.from.Code), At: string(at.Code), Expected: expected.verdict, ExpectedReason: expected.reason}
+	line := Line{Step: phrase.New("  → %s", at.short), From: string(p.from.Code), At: string(at.Code), Expected: expected.verdict, ExpectedReason: expected.reason}
 	counter := at.counter(ctx)
 	err := s.retry(ctx, "the verdict at "+string(at.Code), spreadWithin, func(ctx context.Context) error {
 		v, err := counter.Verify(ctx, verdict.Request{Credential: p.text})
@@ -208,7 +209,7 @@ func (s *story) push(ctx context.Context, m *member, event statuslog.Event) erro
 }
 
 func (s *story) revoked(ctx context.Context) error {
-	s.heading("吊销与传播 · revocation and its propagation")
+	s.heading("Revocation and its propagation")
 	for _, m := range s.members {
 		if err := s.revokeNew(ctx, m); err != nil {
 			return err
@@ -231,21 +232,21 @@ func (s *story) revokeNew(ctx context.Context, m *member) error {
 			return err
 		}
 	}
-	return s.change(ctx, "吊销 revoke", p, statuslog.StatusRevoked, expect{"invalid", "credential-revoked"})
+	return s.change(ctx, phrase.New("%s revokes", m.short), p, statuslog.StatusRevoked, expect{"invalid", "credential-revoked"})
 }
 
 func (s *story) suspendedAndReinstated(ctx context.Context) error {
-	s.heading("暂扣与发还 · suspended and reinstated")
+	s.heading("Suspended and reinstated")
 	p := s.valid[s.members[1]]
-	if err := s.change(ctx, "暂扣 suspend", p, statuslog.StatusSuspended, expect{"invalid", "credential-suspended"}); err != nil {
+	if err := s.change(ctx, phrase.New("%s suspends", p.from.short), p, statuslog.StatusSuspended, expect{"invalid", "credential-suspended"}); err != nil {
 		return err
 	}
-	return s.change(ctx, "发还 reinstate", p, statuslog.StatusValid, expect{"valid", ""})
+	return s.change(ctx, phrase.New("%s reinstates", p.from.short), p, statuslog.StatusValid, expect{"valid", ""})
 }
 
 // leaderKilled kills a leader. Verification continues during the election, and a revocation propagates afterwards.
 func (s *story) leaderKilled(ctx context.Context) error {
-	s.heading("领导节点被杀 · a leader is killed")
+	s.heading("A leader is killed")
 	m, other := s.members[1], s.members[0]
 	leader, err := m.cluster.WaitLeader(ctx)
 	if err != nil {
@@ -255,8 +256,8 @@ func (s *story) leaderKilled(ctx context.Context) error {
 		return err
 	}
 	killed := time.Now()
-	s.add(Line{Step: "kill -9 " + leader.Name, At: string(m.Code)})
-	if err := s.judge(ctx, m.short+"窗口照常 still served", s.valid[other], m, expect{"valid", ""}); err != nil {
+	s.add(Line{Step: phrase.New("kill -9 %s", leader.Name), At: string(m.Code)})
+	if err := s.judge(ctx, phrase.New("%s still verifies", m.short), s.valid[other], m, expect{"valid", ""}); err != nil {
 		return err
 	}
 	electing, cancel := context.WithTimeout(ctx, spreadWithin)
@@ -264,7 +265,7 @@ func (s *story) leaderKilled(ctx context.Context) error {
 	if _, err := m.cluster.WaitLeader(electing); err != nil {
 		return err
 	}
-	s.add(Line{Step: m.short + "新领导 new leader", At: string(m.Code), MS: ms(time.Since(killed))})
+	s.add(Line{Step: phrase.New("%s has a new leader", m.short), At: string(m.Code), MS: ms(time.Since(killed))})
 	return s.revokeNew(ctx, m)
 }
 
@@ -275,7 +276,7 @@ func (s *story) others(m *member) []*member {
 
 // issuerWithdrawn withdraws an issuer. Its earlier credentials stay valid, and later ones are invalid.
 func (s *story) issuerWithdrawn(ctx context.Context) error {
-	s.heading("签发机构被撤销授权 · an issuer is withdrawn")
+	s.heading("An issuer is withdrawn")
 	m, at := s.members[2], s.members[0]
 	// Signed times are whole seconds. Wait for the next one, so that the withdrawal is later than the earlier credential.
 	if err := localnet.Sleep(ctx, time.Until((now() + 1).Std())); err != nil {
@@ -291,7 +292,7 @@ func (s *story) issuerWithdrawn(ctx context.Context) error {
 		return err
 	}
 	published := time.Now()
-	s.add(Line{Step: m.short + "撤销授权 withdraw " + m.authority.ID, At: string(m.Code), MS: ms(published.Sub(start))})
+	s.add(Line{Step: phrase.New("%s withdraws %s", m.short, m.authority.ID), At: string(m.Code), MS: ms(published.Sub(start))})
 	later, err := s.issue(m, authority.Claims{})
 	if err != nil {
 		return err
@@ -300,7 +301,7 @@ func (s *story) issuerWithdrawn(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	line.Step, line.MS = "  其后签发 issued after → "+at.short, ms(time.Since(published))
+	line.Step, line.MS = phrase.New("  issued after → %s", at.short), ms(time.Since(published))
 	s.delayed(line)
-	return s.judge(ctx, "  此前签发 issued before → "+at.short, s.valid[m], at, expect{"valid", "anchor-withdrawn-later"})
+	return s.judge(ctx, phrase.New("  issued before → %s", at.short), s.valid[m], at, expect{"valid", "anchor-withdrawn-later"})
 }

@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 // recordsWithin bounds the wait for records of use. They have usually arrived already.
@@ -14,7 +16,7 @@ const recordsWithin = time.Minute
 
 // used shows an authority where its first credential was verified.
 func (s *story) used(ctx context.Context) error {
-	s.heading("用证记录 · the issuer sees where its credential was used")
+	s.heading("The issuer sees where its credential was used")
 	m := s.members[0]
 	p := s.valid[m]
 	verdicts := map[string]string{} // by province
@@ -26,7 +28,7 @@ func (s *story) used(ctx context.Context) error {
 		}
 		for _, at := range s.members[1:] {
 			if err == nil && verdicts[string(at.Code)] == "" {
-				err = errors.New("no record from " + at.short)
+				err = fmt.Errorf("no record from %s", at.short)
 			}
 		}
 		return err
@@ -36,7 +38,7 @@ func (s *story) used(ctx context.Context) error {
 	}
 	for _, at := range s.members[1:] {
 		s.add(Line{
-			Step: "用于" + at.short + " used in " + at.short, From: string(m.Code), At: string(at.Code), Verdict: verdicts[string(at.Code)],
+			Step: phrase.New("used in %s", at.short), From: string(m.Code), At: string(at.Code), Verdict: verdicts[string(at.Code)],
 			Expected: "valid", MS: ms(time.Since(start)),
 		})
 	}

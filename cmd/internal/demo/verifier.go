@@ -1,7 +1,6 @@
 package demo
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/hutong-project/hutong/node/console"
@@ -15,8 +14,8 @@ func (s *story) offerVerifier(o Options) (stop func(), err error) {
 		return func() {}, nil
 	}
 	b, err := builder.Open(func(err error) {
-		if o.Errors != nil {
-			fmt.Fprintln(o.Errors, "hutong:", err)
+		if o.Errors.Out != nil {
+			o.Errors.Printf("hutong: %v\n", err)
 		}
 	})
 	if err != nil {

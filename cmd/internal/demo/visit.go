@@ -9,6 +9,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 const (
@@ -29,37 +30,37 @@ type visitStory struct {
 
 // visited follows a citizen from 广东 to a counter in 上海. 浙江 later judges the archived copies.
 func (s *story) visited(ctx context.Context) error {
-	s.heading("广东人在上海办事 · a citizen from 广东 at a counter in 上海")
+	s.heading("A citizen from Guangdong at a counter in Shanghai")
 	v, t := &s.visit, visitStory{sequence: sequence{story: s}}
-	t.step("广东证照库 licence store runs", v.home, expect{}, func() (expect, error) {
+	t.step(phrase.New("Guangdong's licence store runs"), v.home, expect{}, func() (expect, error) {
 		if err := s.fillStore(ctx); err != nil {
 			return expect{}, err
 		}
 		return expect{}, v.startStore(ctx)
 	})
-	t.checkIdentity(ctx, "身份核验 identity check", holder, ask.Same)
-	t.checkIdentity(ctx, "冒用号码 with another name", impostor, ask.Different)
+	t.checkIdentity(ctx, phrase.New("identity check"), holder, ask.Same)
+	t.checkIdentity(ctx, phrase.New("with another name"), impostor, ask.Different)
 
 	q := api.Question{Operation: ask.Copy, Identifier: v.revoked, Purpose: purpose}
-	t.ask(ctx, "未经授权 copy without consent", q, expect{"not-allowed", "code-needed"})
+	t.ask(ctx, phrase.New("copy without consent"), q, expect{"not-allowed", "code-needed"})
 	archive := map[string]issued{}
 	formats := []string{"ofd", "pdf"}
 	for _, q.Format = range formats {
 		q.HolderCode = t.consent(ctx)
-		a := t.ask(ctx, "加注件归档 copy archived, "+q.Format, q, expect{"answered", ""})
+		a := t.ask(ctx, phrase.New("%s copy archived", q.Format), q, expect{"answered", ""})
 		archive[q.Format] = issued{from: v.home, text: string(a.File)}
 	}
-	t.ask(ctx, "授权码再用 code used again", q, expect{"not-allowed", "code-used"})
+	t.ask(ctx, phrase.New("code used again"), q, expect{"not-allowed", "code-used"})
 	for _, format := range formats {
 		t.do(func() error {
-			return s.judge(ctx, "调阅档案 archived "+format+" → 浙江", archive[format], s.members[1], expect{"valid", "annotated-copy"})
+			return s.judge(ctx, phrase.New("archived %s → Zhejiang", format), archive[format], s.members[1], expect{"valid", "annotated-copy"})
 		})
 		t.do(func() error { return s.keepCopy(ctx, format) })
 	}
-	t.step("本人查看 holder sees the uses", v.home, expect{"complete", ""}, func() (expect, error) {
+	t.step(phrase.New("holder sees the uses"), v.home, expect{"complete", ""}, func() (expect, error) {
 		return expect{"complete", ""}, s.retry(ctx, "the holder's records of use", recordsWithin, t.checkUses)
 	})
-	t.step("广东吊销 revoke the title", v.home, expect{}, func() (expect, error) {
+	t.step(phrase.New("Guangdong revokes the title"), v.home, expect{}, func() (expect, error) {
 		a := v.home.sealer
 		events := api.Events{Authority: a.Request.Authority, Events: []api.Event{{Identifier: v.revoked, Status: "revoked"}}}
 		_, err := v.home.counter(ctx).PushEvents(a.signing(ctx), a.token, events)
@@ -68,7 +69,7 @@ func (s *story) visited(ctx context.Context) error {
 	worthless := expect{"invalid", "credential-revoked"}
 	for _, at := range s.members {
 		for _, format := range formats {
-			t.step("  加注件 "+format+" copy → "+at.short, at, worthless, func() (expect, error) {
+			t.step(phrase.New("  %s copy → %s", format, at.short), at, worthless, func() (expect, error) {
 				line, err := s.await(ctx, archive[format], at, worthless)
 				return expect{line.Verdict, line.Reason}, err
 			})
@@ -84,7 +85,7 @@ func (t *sequence) do(action func() error) {
 }
 
 // step reports the result of action as a line.
-func (t *sequence) step(name string, at *member, want expect, action func() (expect, error)) {
+func (t *sequence) step(name phrase.Text, at *member, want expect, action func() (expect, error)) {
 	t.do(func() error {
 		start := time.Now()
 		got, err := action()
@@ -106,7 +107,7 @@ func resultOf(a api.Answer) expect {
 	return expect{cmp.Or(string(a.Match), string(a.Outcome)), a.Reason}
 }
 
-func (t *visitStory) checkIdentity(ctx context.Context, step, name string, want ask.Match) {
+func (t *visitStory) checkIdentity(ctx context.Context, step phrase.Text, name string, want ask.Match) {
 	v := &t.visit
 	t.step(step, v.away, expect{string(want), ""}, func() (expect, error) {
 		check := api.IdentityCheck{Province: v.home.Code, Name: name, Number: holderNumber, Purpose: purpose}
@@ -115,7 +116,7 @@ func (t *visitStory) checkIdentity(ctx context.Context, step, name string, want 
 	})
 }
 
-func (t *visitStory) ask(ctx context.Context, step string, q api.Question, want expect) (a api.Answer) {
+func (t *visitStory) ask(ctx context.Context, step phrase.Text, q api.Question, want expect) (a api.Answer) {
 	v := &t.visit
 	t.step(step, v.away, want, func() (_ expect, err error) {
 		a, err = v.away.counter(ctx).Ask(v.clerk.signing(ctx), v.clerk.token, q)
@@ -131,7 +132,7 @@ func (t *visitStory) ask(ctx context.Context, step string, q api.Question, want 
 func (t *visitStory) consent(ctx context.Context) (code string) {
 	v := &t.visit
 	q := api.Question{Operation: ask.Consent, Province: v.home.Code, Identifier: v.revoked, Purpose: purpose}
-	begun := t.ask(ctx, "请求授权 ask the holder", q, expect{ask.ConsentPending, ""})
+	begun := t.ask(ctx, phrase.New("ask the holder"), q, expect{ask.ConsentPending, ""})
 	if begun.Consent == nil {
 		return ""
 	}
@@ -139,7 +140,7 @@ func (t *visitStory) consent(ctx context.Context) (code string) {
 	t.do(func() error {
 		return v.home.counter(ctx).DecideConsent(ctx, v.holdersToken, q.Consent.ID, api.ConsentDecision{Granted: true})
 	})
-	t.step("手机确认 confirmed on the phone", v.away, expect{ask.ConsentGranted, ""}, func() (got expect, err error) {
+	t.step(phrase.New("confirmed on the phone"), v.away, expect{ask.ConsentGranted, ""}, func() (got expect, err error) {
 		err = t.retry(ctx, "the holder's code", spreadWithin, func(ctx context.Context) error {
 			a, err := v.away.counter(ctx).Ask(v.clerk.signing(ctx), v.clerk.token, q)
 			if got = resultOf(a); err != nil || a.Consent == nil || len(a.Consent.Grants) == 0 {

@@ -18,6 +18,7 @@ import (
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -32,13 +33,13 @@ const (
 // characters. The type codes contain the real codes of the defining ministries.
 var cast = []struct {
 	code           trust.Province
-	short          string
+	short, title   string // the names of the province and its credential in the story
 	name           string
 	kind, typeCode string
 }{
-	{"310000", "上海", "上海市公安局", "居民身份证", typeIdentity},
-	{"330000", "浙江", "浙江省住房和城乡建设厅", "二级建造师", typeBuilder},
-	{"440000", "广东", "广东省自然资源厅", "不动产权证", typeTitle},
+	{"310000", "Shanghai", "ID card", "上海市公安局", "居民身份证", typeIdentity},
+	{"330000", "Zhejiang", "builder", "浙江省住房和城乡建设厅", "二级建造师", typeBuilder},
+	{"440000", "Guangdong", "title deed", "广东省自然资源厅", "不动产权证", typeTitle},
 }
 
 // Credential types (证照类型代码).
@@ -65,7 +66,7 @@ type member struct {
 	*province.Province
 	cluster           *localnet.Cluster
 	own, users        vault // of the province's keys; of those of its authorities, staff and store
-	short             string
+	short, title      phrase.Text
 	kind, typeCode    string // of its credentials
 	authority         *issuer
 	operated          bool    // the cluster signs the authority's batches, so an officer can change a status in the console
@@ -93,7 +94,7 @@ func (w *world) create(ctx context.Context, dir, binary string, nodes int) (err 
 	}
 	for _, c := range cast {
 		cluster := &localnet.Cluster{Province: c.code, Dir: filepath.Join(dir, string(c.code))}
-		m := &member{cluster: cluster, short: c.short, kind: c.kind, typeCode: c.typeCode}
+		m := &member{cluster: cluster, short: phrase.Word(c.short), title: phrase.Word(c.title), kind: c.kind, typeCode: c.typeCode}
 		w.members, w.Clusters = append(w.members, m), append(w.Clusters, cluster)
 		if m.own, err = w.newVault(ctx, dir, string(c.code)); err != nil {
 			return err

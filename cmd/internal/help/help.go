@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 type languageFlag words.Language
@@ -35,6 +36,19 @@ func Language(c *cobra.Command) words.Language {
 	return words.Choose(os.Getenv)
 }
 
+// LanguageOf is like Language, for a command line that may be faulty. Parsing stops at the first fault, so it can miss --lang.
+func LanguageOf(args []string) words.Language {
+	l := languageFlag(words.Choose(os.Getenv))
+	for i := 0; i < len(args) && args[i] != "--"; i++ {
+		if value, ok := strings.CutPrefix(args[i], "--lang="); ok {
+			_ = l.Set(value) // parsing reports a wrong value
+		} else if args[i] == "--lang" && i+1 < len(args) {
+			_ = l.Set(args[i+1])
+		}
+	}
+	return words.Language(l)
+}
+
 // Install adds --lang to root and translates the help of all its commands.
 func Install(root *cobra.Command) {
 	root.PersistentFlags().Var(new(languageFlag), "lang", "zh or en (default: $HUTONG_LANG, or the locale)")
@@ -48,20 +62,33 @@ func Install(root *cobra.Command) {
 	})
 }
 
-// frame matches what cobra and pflag add to a usage text: unindented lines and default values.
-var frame = regexp.MustCompile(`(?m)^\S.*|\(default .*\)$`)
+// frame matches what cobra and pflag add to a usage text: headings and default values.
+var frame = regexp.MustCompile(`(?m)^[A-Z].*:$|\(default (.*)\)$`)
 
-// chinese returns the help of c. It translates the texts of its flags and subcommands in place.
+// chinese returns the help of c. It translates the texts of its flags and subcommands in place, before cobra lays them out.
 func chinese(c *cobra.Command) string {
+	zh := words.ZH
 	about := c.Short
 	if c.Long != "" {
 		about = strings.Join(words.Paragraphs(c.Long), "\n")
 	}
 	for _, sub := range c.Commands() {
-		sub.Short = words.Chinese(sub.Short)
+		sub.Short = zh.Text(sub.Short)
 	}
-	translate := func(f *pflag.Flag) { f.Usage = words.Chinese(f.Usage) }
+	translate := func(f *pflag.Flag) {
+		f.Usage = zh.Text(f.Usage)
+		if f.Name == "help" {
+			f.Usage = zh.Sprintf("help for %s", c.Name())
+		}
+	}
 	c.LocalFlags().VisitAll(translate)
 	c.InheritedFlags().VisitAll(translate)
-	return words.Chinese(about) + "\n\n" + frame.ReplaceAllStringFunc(c.UsageString(), words.Chinese)
+	usage := frame.ReplaceAllStringFunc(c.UsageString(), func(part string) string {
+		if value := frame.FindStringSubmatch(part)[1]; value != "" {
+			return zh.Sprintf("(default %s)", value)
+		}
+		return zh.Text(part)
+	})
+	more := phrase.New("Use %q for more information about a command.", c.CommandPath()+" [command] --help")
+	return zh.Text(about) + "\n\n" + strings.Replace(usage, more.String(), zh.Sprintf("%s", more), 1)
 }

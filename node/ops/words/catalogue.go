@@ -4,6 +4,7 @@ import (
 	"embed"
 	"fmt"
 	"io/fs"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -14,6 +15,7 @@ import (
 var files embed.FS
 
 // An Entry is one text in both languages. Both are format strings of package fmt with the same arguments.
+// In the Chinese, %w marks an argument that is itself a message. Message leaves every other argument as it is.
 type Entry struct {
 	EN, ZH string
 	Place  string // file:line
@@ -45,13 +47,19 @@ func parse(name, text string) (entries []Entry, faults []error) {
 		}
 		i++
 		e := Entry{Key(en), strings.TrimSpace(zh), place}
-		if e.EN == "" || e.ZH == "" || !slices.Equal(parseFormat(e.EN).arguments(), parseFormat(e.ZH).arguments()) {
+		if e.EN == "" || e.ZH == "" || !sameVerbs(parseFormat(e.EN), parseFormat(e.ZH)) {
 			faults = append(faults, fmt.Errorf("%s: want two texts with the same verbs", place))
 			continue
 		}
 		entries = append(entries, e)
 	}
 	return entries, faults
+}
+
+// sameVerbs reports whether zh has the arguments of en, and keeps each %w.
+func sameVerbs(en, zh format) bool {
+	lost := func(v verb) bool { return v.isMessage() && !zh.isMessage(v.argument) }
+	return maps.Equal(en.arguments(), zh.arguments()) && !slices.ContainsFunc(en.verbs, lost)
 }
 
 // Key returns text as the catalogue spells it: trimmed, with single spaces.
@@ -79,35 +87,52 @@ type format struct {
 }
 
 type verb struct {
-	argument int // from 1
+	argument int    // from 1
+	flags    string // with width and precision
 	letter   byte
 }
 
-var verbSyntax = regexp.MustCompile(`%%|%[-+#0-9.]*(?:\[([0-9]+)\][-+#0-9.]*)?[a-zA-Z]`)
+func (v verb) isMessage() bool { return v.letter == 'w' }
+
+// kind returns the letter, or s for any verb that prints text.
+func (v verb) kind() byte {
+	if v.letter == 'v' || v.letter == 'w' {
+		return 's'
+	}
+	return v.letter
+}
+
+var verbSyntax = regexp.MustCompile(`%%|%([-+#0-9.]*)(?:\[([0-9]+)\])?[a-zA-Z]`)
 
 func parseFormat(text string) (f format) {
 	from, argument := 0, 0
 	literal := func(to int) { f.literals = append(f.literals, strings.ReplaceAll(text[from:to], "%%", "%")) }
 	for _, m := range verbSyntax.FindAllStringSubmatchIndex(text, -1) {
 		letter := text[m[1]-1]
-		switch letter {
-		case '%':
+		if letter == '%' {
 			continue
-		case 'v', 'w':
-			letter = 's'
 		}
 		argument++
-		if m[2] >= 0 {
-			argument, _ = strconv.Atoi(text[m[2]:m[3]]) // an overflow yields a number that no argument has
+		if m[4] >= 0 {
+			argument, _ = strconv.Atoi(text[m[4]:m[5]]) // an overflow yields a number that no argument has
 		}
 		literal(m[0])
-		f.verbs, from = append(f.verbs, verb{argument, letter}), m[1]
+		f.verbs, from = append(f.verbs, verb{argument, text[m[2]:m[3]], letter}), m[1]
 	}
 	literal(len(text))
 	return f
 }
 
-// arguments returns the distinct verbs in the order of their arguments.
-func (f format) arguments() []verb {
-	return slices.Compact(slices.SortedStableFunc(slices.Values(f.verbs), func(a, b verb) int { return a.argument - b.argument }))
+// arguments returns the kind of each argument, by its number.
+func (f format) arguments() map[int]byte {
+	kinds := map[int]byte{}
+	for _, v := range f.verbs {
+		kinds[v.argument] = v.kind()
+	}
+	return kinds
+}
+
+// isMessage reports whether f prints an argument with %w.
+func (f format) isMessage(argument int) bool {
+	return slices.ContainsFunc(f.verbs, func(v verb) bool { return v.argument == argument && v.isMessage() })
 }

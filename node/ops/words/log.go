@@ -21,10 +21,10 @@ type handler struct {
 func (h handler) Handle(ctx context.Context, r slog.Record) error {
 	out := slog.NewRecord(r.Time, r.Level, r.Message, r.PC)
 	if h.language == ZH {
-		zh := Chinese(r.Message)
+		zh := ZH.Message(r.Message)
 		for a := range r.Attrs {
 			if slices.Contains(explanations, a.Key) && a.Value.Any() != nil && a.Value.String() != "" {
-				zh += "：" + Chinese(a.Value.Resolve().String())
+				zh += "：" + ZH.Message(a.Value.Resolve().String())
 			}
 		}
 		out.AddAttrs(slog.String("zh", zh))

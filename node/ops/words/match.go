@@ -1,10 +1,58 @@
 package words
 
 import (
+	"io/fs"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 )
+
+// Message translates the finished text of an error or a warning, line by line. It is safe for concurrent use, and its work is bounded.
+//
+// It recognizes the formats that made the text, and keeps their arguments unless the catalogue marks them as messages. That cannot tell a
+// name from a message in a format without words, such as "%s: %w". A single word stays there. A caller that knows names in the text, such
+// as the files on a command line, passes them, and they stay wherever they are.
+func (l Language) Message(text string, names ...string) string {
+	if l != ZH {
+		return text
+	}
+	if len(names) == 0 || strings.Contains(text, "\x00") {
+		return catalogue().translate(text)
+	}
+	var hide, show []string
+	for i, name := range slices.SortedFunc(slices.Values(names), func(a, b string) int { return len(b) - len(a) }) {
+		mask := "\x00" + strconv.Itoa(i) + "\x00"
+		show = append(show, mask, name)
+		if strings.Contains(strings.TrimSpace(name), " ") {
+			hide = append(hide, name, mask)
+		} else { // elsewhere, the word may belong to a format
+			hide = append(hide, "\n"+name+":", "\n"+mask+":", ": "+name+":", ": "+mask+":")
+		}
+	}
+	hidden := strings.NewReplacer(hide...).Replace("\n" + text)
+	return strings.NewReplacer(show...).Replace(catalogue().translate(hidden))[1:]
+}
+
+// Explain is Message for an error of this process. It adds the paths in the chain of err to names.
+func (l Language) Explain(err error, names ...string) string {
+	return l.Message(err.Error(), append(Paths(err), names...)...)
+}
+
+// Paths returns the files that the chain of err names.
+func Paths(err error) (all []string) {
+	switch err := err.(type) { //nolint:errorlint // this walks the chain
+	case *fs.PathError:
+		return append(Paths(err.Err), err.Path)
+	case interface{ Unwrap() error }:
+		return Paths(err.Unwrap())
+	case interface{ Unwrap() []error }:
+		for _, e := range err.Unwrap() {
+			all = append(all, Paths(e)...)
+		}
+	}
+	return all
+}
 
 // The limits of one translation, since a text may come from a peer. What exceeds them stays English.
 const (
@@ -27,8 +75,9 @@ type pattern struct {
 }
 
 type index struct {
-	fixed    map[string]string
-	patterns []*pattern
+	formats  map[string]format // the Chinese of each entry
+	fixed    map[string]string // the entries without verbs
+	patterns []*pattern        // the others
 }
 
 var catalogue = sync.OnceValue(func() *index {
@@ -37,9 +86,10 @@ var catalogue = sync.OnceValue(func() *index {
 })
 
 func newIndex(entries []Entry) *index {
-	x := &index{fixed: map[string]string{}}
+	x := &index{formats: map[string]format{}, fixed: map[string]string{}}
 	for _, e := range entries {
 		p := &pattern{en: parseFormat(e.EN), zh: parseFormat(e.ZH)}
+		x.formats[e.EN] = p.zh
 		for _, literal := range p.en.literals {
 			p.letters += letters(literal)
 			p.length += len(literal)
@@ -51,7 +101,7 @@ func newIndex(entries []Entry) *index {
 		case e.EN == e.ZH:
 		case len(p.en.verbs) == 0:
 			x.fixed[p.longest] = p.zh.literals[0]
-		case p.longest != "":
+		case p.longest != "" && (p.letters > 0 || slices.ContainsFunc(p.zh.verbs, verb.isMessage)): // punctuation around data says nothing
 			x.patterns = append(x.patterns, p)
 		}
 	}
@@ -185,7 +235,7 @@ func (s *search) match(p *pattern, rest string, args []string, best *reading) {
 
 // fits reports whether verb n can have printed arg.
 func (f format) fits(n int, arg string) bool {
-	switch f.verbs[n].letter {
+	switch f.verbs[n].kind() {
 	case 'd', 'f':
 		return arg != "" && strings.Trim(arg, "0123456789+-. []") == ""
 	case 'q':
@@ -200,26 +250,33 @@ func (f format) isClause(n int) bool {
 	return (before == "" || strings.ContainsAny(before[len(before)-1:], ":;,(]")) && (after == "" || strings.ContainsAny(after[:1], ":;,.()"))
 }
 
+// isObject reports whether verb n stands between the first word and a colon, like the file in "open %s: %w".
+func (f format) isObject(n int) bool {
+	return n == 0 && f.literals[0] != "" && strings.HasPrefix(f.literals[1], ":")
+}
+
 // balanced reports whether text ends outside quotation marks. Quoted text is data.
 func balanced(text string) bool { return (strings.Count(text, `"`)-strings.Count(text, `\"`))%2 == 0 }
 
-// fill returns the Chinese of p with the translated arguments, or the zero reading if the match is accidental.
+// fill returns the Chinese of p with its arguments, or the zero reading if the match is accidental.
 func (s *search) fill(p *pattern, args []string) reading {
-	out, values := reading{p.zh.literals[0], p.letters}, map[verb]string{}
+	out, values := reading{p.zh.literals[0], p.letters}, map[int]string{}
 	for n, v := range p.en.verbs {
 		r := reading{text: args[n]}
-		if v.letter == 's' {
-			r = s.read(args[n])
+		if v.kind() == 's' {
+			if p.zh.isMessage(v.argument) {
+				r = s.read(args[n])
+			}
 			unknownProse := strings.Count(args[n], " ") > 1 && r.letters == 0 && letters(args[n]) > len(args[n])/2
-			if unknownProse && p.letters < distinctive && !p.en.isClause(n) {
+			if unknownProse && p.letters < distinctive && !p.en.isClause(n) && !p.en.isObject(n) {
 				return reading{}
 			}
 		}
-		values[v] = r.text
+		values[v.argument] = r.text
 		out.letters += r.letters
 	}
 	for n, v := range p.zh.verbs {
-		out.text += values[v] + p.zh.literals[n+1]
+		out.text += values[v.argument] + p.zh.literals[n+1]
 	}
 	return out
 }

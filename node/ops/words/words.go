@@ -1,8 +1,10 @@
 // Package words translates the program's English texts into Chinese.
 //
-// The source has English only. The catalogue in zh/ pairs each format string with its Chinese, and finished text is matched against those
-// formats just before a person reads it. That also works for a message from another node, and keeps language out of replicated state.
-// Text without an entry stays English. See docs/reference/languages.md.
+// The source has English only, and the catalogue in zh/ pairs each format string with its Chinese. Help and output look up their format
+// and are formatted afterwards (Printer), so their data is never rewritten.
+//
+// An error is formatted long before its reader is known, often on another node. Message therefore recognizes the formats in its finished
+// text. That keeps language out of replicated state. Text without an entry stays English. See docs/reference/languages.md.
 package words
 
 import (
@@ -42,14 +44,3 @@ func Accepted(header string) Language {
 func primary(locale string) string {
 	return strings.ToLower(locale[:strings.IndexAny(locale+".", "._-@,; ")])
 }
-
-// Say returns English text in language l.
-func (l Language) Say(text string) string {
-	if l != ZH {
-		return text
-	}
-	return Chinese(text)
-}
-
-// Chinese translates text line by line and keeps the space around each line. It is safe for concurrent use, and its work is bounded.
-func Chinese(text string) string { return catalogue().translate(text) }

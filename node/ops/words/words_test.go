@@ -39,6 +39,7 @@ func TestTranslate(t *testing.T) {
 		"reading a: line 3 of b is empty": "读取 a：b 的第 3 行为空",
 		"reading node: some other error":  "读取 node：some other error",
 		"reading a  b: no leader":         "读取 a  b：无领导",
+		"reading no leader: no leader":    "读取 no leader：无领导",
 		"busy: no leader; no leader":      "busy：无领导；无领导",
 		"no leader, head 4":               "无领导，声明 4",
 		"code: a of b":                    "code：b 的 a",
@@ -59,14 +60,14 @@ func TestNestedErrors(t *testing.T) {
 		{"trust list 3 of 310000 (ab12)", "310000 的信任清单 3（ab12）"},
 		{"2 of 3 voters (a b) disagree with c, at or before entry 9", "2/3 个投票节点（a b）与 c 不一致，分歧始于条目 9 或更早"},
 	} {
-		if got := Chinese(c.text); got != c.want {
-			t.Errorf("Chinese(%q) = %q, want %q", c.text, got, c.want)
+		if got := ZH.Message(c.text); got != c.want {
+			t.Errorf("Message(%q) = %q, want %q", c.text, got, c.want)
 		}
 	}
 }
 
 func TestMalformedEntries(t *testing.T) {
-	for _, text := range []string{"en a", "zh 甲", "en a\nzh ", "en a %d\nzh 甲", "en a\nzh %s", "en %s a %d\nzh %d 甲 %s", "en a %s\nzh %[2]s"} {
+	for _, text := range []string{"en a", "zh 甲", "en a\nzh ", "en a %d\nzh 甲", "en a\nzh %s", "en %s a %d\nzh %d 甲 %s", "en a %s\nzh %[2]s", "en a %w\nzh 甲 %s"} {
 		if entries, faults := parse("f", text); len(entries) > 0 || len(faults) == 0 {
 			t.Errorf("parse(%q) = %v, %v, want only faults", text, entries, faults)
 		}
@@ -89,13 +90,13 @@ func TestCatalogue(t *testing.T) {
 			}
 			text, values = text+value+f.literals[n+1], append(values, value)
 		}
-		got := Chinese(text)
+		got := ZH.Message(text)
 		if got == text && e.EN != e.ZH && letters(text) > 0 {
 			t.Errorf("%s: %q stays English", e.Place, text)
 		}
 		for _, value := range values {
 			if !strings.Contains(got, value) {
-				t.Errorf("%s: Chinese(%q) = %q, which lacks %s", e.Place, text, got, value)
+				t.Errorf("%s: Message(%q) = %q, which lacks %s", e.Place, text, got, value)
 			}
 		}
 	}
@@ -118,9 +119,9 @@ func FuzzChinese(f *testing.F) {
 	f.Add("reading a: line 3: the line is empty\n")
 	f.Add(strings.Repeat("reading a of b: line 3, ", 80))
 	f.Fuzz(func(t *testing.T, text string) {
-		got := Chinese(text)
+		got := ZH.Message(text)
 		if strings.Count(got, "\n") != strings.Count(text, "\n") || utf8.ValidString(text) && !utf8.ValidString(got) {
-			t.Errorf("Chinese(%q) = %q", text, got)
+			t.Errorf("Message(%q) = %q", text, got)
 		}
 	})
 }

@@ -4,17 +4,17 @@ import (
 	"cmp"
 	"fmt"
 	"reflect"
-	"slices"
 	"strings"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 // Diff describes the changes from old to new, one per line, for review before signing. old may be nil, and either list may be invalid.
 // Lines about a province start with its code.
-func Diff(old, new *List) []string {
+func Diff(old, new *List) []phrase.Text {
 	if old == nil {
 		old = &List{Provinces: []Province{}}
 	}
@@ -26,7 +26,7 @@ func Diff(old, new *List) []string {
 	c.keys("coordinator key", old.Keys, new.Keys)
 	c.value("threshold", ofKeys(old.Threshold, old.Keys), ofKeys(new.Threshold, new.Keys))
 	c.roots(old.Roots, new.Roots)
-	c.clocks("policy ", &old.Policy.Clocks, &new.Policy.Clocks)
+	c.clocks([...]string{"policy head interval (s)", "policy max head age (s)", "policy grace (s)"}, &old.Policy.Clocks, &new.Policy.Clocks)
 	c.value("policy skew (s)", old.Policy.Skew, new.Policy.Skew)
 	c.value("policy format version", old.Policy.FormatVersion, new.Policy.FormatVersion)
 	c.provinces(old.Provinces, new.Provinces)
@@ -34,12 +34,17 @@ func Diff(old, new *List) []string {
 }
 
 type changes struct {
-	prefix string
-	lines  []string
+	province trust.Province // that the next lines are about, if any
+	lines    []phrase.Text
 }
 
-func (c *changes) add(format string, args ...any) {
-	c.lines = append(c.lines, c.prefix+fmt.Sprintf(format, args...))
+func (c *changes) add(lines ...phrase.Text) {
+	for _, line := range lines {
+		if c.province != "" {
+			line = phrase.New("%s %s", c.province, line)
+		}
+		c.lines = append(c.lines, line)
+	}
 }
 
 // value reports a change if old and new print differently.
@@ -48,44 +53,27 @@ func (c *changes) value(name string, old, new any) {
 	switch {
 	case was == is:
 	case was == "":
-		c.add("%s: %s", name, is)
+		c.add(phrase.New("%s: %v", phrase.Word(name), new))
 	case is == "":
-		c.add("%s: %s → none", name, was)
+		c.add(phrase.New("%s: %v → none", phrase.Word(name), old))
 	default:
-		c.add("%s: %s → %s", name, was, is)
+		c.add(phrase.New("%s: %v → %v", phrase.Word(name), old, new))
 	}
 }
 
 // show formats a value. It returns "" for a zero value.
 func show(v any) string {
-	if words, ok := v.([]string); ok {
-		return strings.Join(words, " ")
-	}
 	if reflect.ValueOf(v).IsZero() {
 		return ""
 	}
 	return fmt.Sprint(v)
 }
 
-func ofKeys(threshold int, keys []Key) string {
+func ofKeys(threshold int, keys []Key) phrase.Text {
 	if len(keys) == 0 {
-		return ""
+		return phrase.Text{}
 	}
-	return fmt.Sprintf("%d of %d", threshold, len(keys))
-}
-
-// set reports added and removed elements.
-func (c *changes) set(name string, old, new []string) {
-	for _, s := range new {
-		if !slices.Contains(old, s) {
-			c.add("+ %s %s", name, s)
-		}
-	}
-	for _, s := range old {
-		if !slices.Contains(new, s) {
-			c.add("− %s %s", name, s)
-		}
-	}
+	return phrase.New("%d of %d", threshold, len(keys))
 }
 
 func (c *changes) keys(name string, old, new []Key) {
@@ -97,14 +85,15 @@ func (c *changes) keys(name string, old, new []Key) {
 		}
 		return ids
 	}
-	c.set(name, ids(old), ids(new))
+	c.add(phrase.SetChanges(name, ids(old), ids(new))...)
 }
 
-func (c *changes) clocks(name string, old, new *Clocks) {
+// clocks compares each clock under its name.
+func (c *changes) clocks(names [3]string, old, new *Clocks) {
 	old, new = cmp.Or(old, &Clocks{}), cmp.Or(new, &Clocks{})
-	c.value(name+"head interval (s)", old.HeadInterval, new.HeadInterval)
-	c.value(name+"max head age (s)", old.MaxHeadAge, new.MaxHeadAge)
-	c.value(name+"grace (s)", old.Grace, new.Grace)
+	c.value(names[0], old.HeadInterval, new.HeadInterval)
+	c.value(names[1], old.MaxHeadAge, new.MaxHeadAge)
+	c.value(names[2], old.Grace, new.Grace)
 }
 
 func (c *changes) provinces(old, new []Province) {
@@ -114,28 +103,28 @@ func (c *changes) provinces(old, new []Province) {
 	}
 	for i := range new {
 		p := &new[i]
-		c.prefix = string(p.Code) + " "
+		c.province = p.Code
 		was, ok := byCode[p.Code]
 		if !ok {
 			was = &Province{}
-			c.add("joins")
+			c.add(phrase.New("joins"))
 		}
 		delete(byCode, p.Code)
-		c.province(was, p)
+		c.entry(was, p)
 	}
 	for i := range old {
 		if _, gone := byCode[old[i].Code]; gone {
-			c.prefix = string(old[i].Code) + " "
-			c.add("is removed, which no node will accept")
+			c.province = old[i].Code
+			c.add(phrase.New("is removed, which no node will accept"))
 		}
 	}
-	c.prefix = ""
+	c.province = ""
 }
 
-func (c *changes) province(old, new *Province) {
+func (c *changes) entry(old, new *Province) {
 	c.value("name", strings.TrimSpace(old.NameZH+" "+old.NameEN), strings.TrimSpace(new.NameZH+" "+new.NameEN))
 	c.value("status", statusLine(old), statusLine(new))
-	c.set("ended status", endedLines(old), endedLines(new))
+	c.add(phrase.SetChanges("ended status", endedLines(old), endedLines(new))...)
 	c.value("last head", headLine(old.LastHead), headLine(new.LastHead))
 	c.value("last that counts after a compromise", compromiseLine(old.Compromised), compromiseLine(new.Compromised))
 	c.keys("list key", old.ListKeys, new.ListKeys)
@@ -145,11 +134,11 @@ func (c *changes) province(old, new *Province) {
 	c.value("log state", logLine(old.LogState), logLine(new.LogState))
 	c.peers(old.Peers, new.Peers)
 	c.value("host", old.Host, new.Host)
-	c.value("anchoring", old.Anchoring, new.Anchoring)
-	c.value("algorithms", old.Algorithms, new.Algorithms)
-	c.set("type", old.Types, new.Types)
-	c.set("authority from elsewhere", old.Authorities, new.Authorities)
-	c.clocks("own ", old.Clocks, new.Clocks)
+	c.value("anchoring", phrase.Word(old.Anchoring), phrase.Word(new.Anchoring))
+	c.value("algorithms", strings.Join(old.Algorithms, " "), strings.Join(new.Algorithms, " "))
+	c.add(phrase.SetChanges("type", old.Types, new.Types)...)
+	c.add(phrase.SetChanges("authority from elsewhere", old.Authorities, new.Authorities)...)
+	c.clocks([...]string{"own head interval (s)", "own max head age (s)", "own grace (s)"}, old.Clocks, new.Clocks)
 }
 
 func (c *changes) peers(old, new []Peer) {
@@ -159,64 +148,56 @@ func (c *changes) peers(old, new []Peer) {
 		}
 		return lines
 	}
-	c.set("peer", lines(old), lines(new))
+	c.add(phrase.SetChanges("peer", lines(old), lines(new))...)
 }
 
-func statusLine(p *Province) string {
+func statusLine(p *Province) phrase.Text {
 	if p.Status == "" {
-		return ""
+		return phrase.Text{}
 	}
-	line := fmt.Sprintf("%s since %s", p.Status, p.Since)
-	if p.Reason != "" {
-		line += fmt.Sprintf(" (%s)", p.Reason)
-	}
-	return line
+	return phrase.New("%s since %s", phrase.Word(p.Status), p.Since).Note(p.Reason)
 }
 
 // endedLines returns a line for each past status. These permanently determine the verdicts on credentials issued at that time.
-func endedLines(p *Province) (lines []string) {
+func endedLines(p *Province) (lines []phrase.Text) {
 	periods := p.periods()
 	for i, ended := range p.History {
-		line := fmt.Sprintf("%s from %s to %s", ended.Status, ended.Since, periods[i+1].Since)
-		if ended.Reason != "" {
-			line += fmt.Sprintf(" (%s)", ended.Reason)
-		}
-		lines = append(lines, line)
+		lines = append(lines, phrase.New("%s from %s to %s", phrase.Word(ended.Status), ended.Since, periods[i+1].Since).Note(ended.Reason))
 	}
 	return lines
 }
 
-func headLine(h *HeadRef) string {
+func headLine(h *HeadRef) phrase.Text {
 	if h == nil {
-		return ""
+		return phrase.Text{}
 	}
-	return fmt.Sprintf("%d of session %d, %s", h.Sequence, h.Session, h.Digest)
+	return phrase.New("%d of session %d, %s", h.Sequence, h.Session, h.Digest)
 }
 
-func compromiseLine(c *Compromise) string {
+func compromiseLine(c *Compromise) phrase.Text {
 	if c == nil {
-		return ""
+		return phrase.Text{}
 	}
-	return fmt.Sprintf("head %d of session %d (%s), trust list %s, %d leaves", c.Head.Sequence, c.Head.Session, c.Head.Digest, c.TrustList, c.Log.Size)
+	return phrase.New("head %d of session %d (%s), trust list %s, %d leaves", c.Head.Sequence, c.Head.Session, c.Head.Digest, c.TrustList, c.Log.Size)
 }
 
-func logLine(s *LogState) string {
+func logLine(s *LogState) phrase.Text {
 	if s == nil {
-		return ""
+		return phrase.Text{}
 	}
-	return fmt.Sprintf("generation %d, size %d, root %s", s.Generation, s.Size, s.Root)
+	return phrase.New("generation %d, size %d, root %s", s.Generation, s.Size, s.Root)
 }
 
 func (c *changes) roots(old, new [][]byte) {
-	lines := func(roots [][]byte) (lines []string) {
+	lines := func(roots [][]byte) (lines []phrase.Text) {
 		for _, der := range roots {
-			name := "(no certificate)"
+			var name any = phrase.New("(no certificate)")
 			if root, err := certs.Parse(der); err == nil {
 				name = root.SubjectText
 			}
-			lines = append(lines, fmt.Sprintf("%s %s", sm3.Sum(der), name))
+			lines = append(lines, phrase.New("%s %s", sm3.Sum(der), name))
 		}
 		return lines
 	}
-	c.set("root", lines(old), lines(new))
+	c.add(phrase.SetChanges("root", lines(old), lines(new))...)
 }

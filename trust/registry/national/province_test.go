@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
@@ -91,7 +92,7 @@ func TestDiff(t *testing.T) {
 	e.HeadKeys = []national.Key{proved(70, national.RoleHead, "310000")}
 	e.Types = []string{"111*"}
 	l.Provinces = append(l.Provinces[:2:2], province("440000", 60), l.Provinces[2])
-	got := national.Diff(&first.List, l)
+	got := phrase.Strings(national.Diff(&first.List, l))
 	for _, want := range []string{
 		"sequence: 1 → 2",
 		"threshold: 2 of 3 → 3 of 3",
@@ -109,10 +110,10 @@ func TestDiff(t *testing.T) {
 			t.Errorf("Diff() lacks %q, got\n%s", want, strings.Join(got, "\n"))
 		}
 	}
-	if lines := national.Diff(nil, &first.List); !slices.Contains(lines, "AT host: 310000") || !slices.Contains(lines, "threshold: 2 of 3") {
+	if lines := phrase.Strings(national.Diff(nil, &first.List)); !slices.Contains(lines, "AT host: 310000") || !slices.Contains(lines, "threshold: 2 of 3") {
 		t.Errorf("Diff(nil, list) = %q, want the whole list", lines)
 	}
-	if lines := national.Diff(&first.List, &national.List{}); !slices.Contains(lines, "AT is removed, which no node will accept") {
+	if lines := phrase.Strings(national.Diff(&first.List, &national.List{})); !slices.Contains(lines, "AT is removed, which no node will accept") {
 		t.Errorf("Diff(list, empty) = %q, want that AT vanishes", lines)
 	}
 }

@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"fmt"
 	"path/filepath"
 	"slices"
 	"time"
@@ -9,6 +8,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
@@ -66,10 +66,10 @@ func review(last, d *national.Document, behind []trust.Province) *signing.Previe
 	if last != nil {
 		old = &last.List
 	}
-	p := &signing.Preview{Title: fmt.Sprintf("national list %d", d.Sequence), NextUpdate: d.NextUpdate, Changes: national.Diff(old, &d.List)}
+	p := &signing.Preview{Title: phrase.New("national list %d", d.Sequence), NextUpdate: d.NextUpdate, Changes: national.Diff(old, &d.List)}
 	if version := d.Policy.FormatVersion; old != nil && version > old.Policy.FormatVersion {
 		for _, code := range behind {
-			p.Changes = append(p.Changes, fmt.Sprintf("%s: NOT ALL OF ITS NODES READ format version %d: its credentials are indeterminate until they are upgraded", code, version))
+			p.Changes = append(p.Changes, phrase.New("%s: NOT ALL OF ITS NODES READ format version %d: its credentials are indeterminate until they are upgraded", code, version))
 		}
 	}
 	return p

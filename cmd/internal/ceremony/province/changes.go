@@ -1,19 +1,19 @@
 package province
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 // Diff describes the changes between two trust lists, one per line.
-func Diff(old, new *list.List) []string {
-	var lines []string
-	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+func Diff(old, new *list.List) []phrase.Text {
+	var lines []phrase.Text
+	add := func(format string, args ...any) { lines = append(lines, phrase.New(format, args...)) }
 	was := map[string]*list.Anchor{}
 	for i := range old.Anchors {
 		was[old.Anchors[i].ID] = &old.Anchors[i]
@@ -33,10 +33,10 @@ func Diff(old, new *list.List) []string {
 			add("− anchor %s, which no node will accept", a.ID)
 		}
 	}
-	lines = append(lines, setChanges("operator status key", keyIDs(old.OperatorStatusKeys), keyIDs(new.OperatorStatusKeys))...)
+	lines = append(lines, phrase.SetChanges("operator status key", keyIDs(old.OperatorStatusKeys), keyIDs(new.OperatorStatusKeys))...)
 	lines = append(lines, subjectKeyChanges(old, new)...)
-	lines = append(lines, setChanges("encryption key", encryptionKeyIDs(old), encryptionKeyIDs(new))...)
-	lines = append(lines, setChanges("supply point", old.SupplyPoints, new.SupplyPoints)...)
+	lines = append(lines, phrase.SetChanges("encryption key", encryptionKeyIDs(old), encryptionKeyIDs(new))...)
+	lines = append(lines, phrase.SetChanges("supply point", old.SupplyPoints, new.SupplyPoints)...)
 	if old.ApprovalAbove != new.ApprovalAbove {
 		add("%s", ApprovalRule(new.ApprovalAbove))
 	}
@@ -46,40 +46,36 @@ func Diff(old, new *list.List) []string {
 		}
 		return ids
 	}
-	return append(lines, setChanges("peer", peers(old), peers(new))...)
+	return append(lines, phrase.SetChanges("peer", peers(old), peers(new))...)
 }
 
 // ApprovalRule describes a value of list.List.ApprovalAbove.
-func ApprovalRule(above uint32) string {
+func ApprovalRule(above uint32) phrase.Text {
 	if above == 0 {
-		return "no status change needs a second officer"
+		return phrase.New("no status change needs a second officer")
 	}
-	return fmt.Sprintf("final changes, certificates and more than %d changes a day need a second officer", above)
+	return phrase.New("final changes, certificates and more than %d changes a day need a second officer", above)
 }
 
 // grants describes the permissions of a new anchor.
-func grants(a *list.Anchor) string {
+func grants(a *list.Anchor) phrase.Text {
 	if len(a.CredentialTypes) == 0 {
-		return "issues nothing itself"
+		return phrase.New("issues nothing itself")
 	}
 	if a.HasRole(list.RoleCopyMaker) {
-		return fmt.Sprintf("only copies of %s", strings.Join(a.CredentialTypes, " "))
+		return phrase.New("only copies of %s", strings.Join(a.CredentialTypes, " "))
 	}
-	return fmt.Sprintf("%s in %s, statuses signed by %s, coverage %s",
+	return phrase.New("%s in %s, statuses signed by %s, coverage %s",
 		strings.Join(a.CredentialTypes, " "), strings.Join(a.Formats, " "), a.StatusSigner, a.StatusCoverage.Kind)
 }
 
-func anchorChanges(old, new *list.Anchor) []string {
-	var lines []string
+func anchorChanges(old, new *list.Anchor) []phrase.Text {
+	var lines []phrase.Text
 	add := func(format string, args ...any) {
-		lines = append(lines, "anchor "+new.ID+" "+fmt.Sprintf(format, args...))
+		lines = append(lines, phrase.New("anchor %s %s", new.ID, phrase.New(format, args...)))
 	}
 	if old.Status != new.Status || !old.Since.IsZero() && old.Since != new.Since {
-		line := fmt.Sprintf("status: %s → %s since %s", old.Status, new.Status, new.Since)
-		if new.Reason != "" {
-			line += fmt.Sprintf(" (%s)", new.Reason)
-		}
-		add("%s", line)
+		add("%s", phrase.New("status: %s → %s since %s", phrase.Word(old.Status), phrase.Word(new.Status), new.Since).Note(new.Reason))
 	}
 	if new.CompromisedSince != old.CompromisedSince && new.LastTrustedIndex != nil {
 		add("key compromised since %s, last trusted log position %d", new.CompromisedSince, *new.LastTrustedIndex)
@@ -93,14 +89,14 @@ func anchorChanges(old, new *list.Anchor) []string {
 	if old.Name != new.Name {
 		add("name: %s → %s", old.Name, new.Name)
 	}
-	for _, set := range [][]string{
-		setChanges("type", old.CredentialTypes, new.CredentialTypes), setChanges("format", old.Formats, new.Formats),
-		setChanges("subject", old.Subjects, new.Subjects), setChanges("status key", keyIDs(old.StatusKeys), keyIDs(new.StatusKeys)),
-		setChanges("status list", listNames(old.StatusLists), listNames(new.StatusLists)),
+	for _, set := range [][]phrase.Text{
+		phrase.SetChanges("type", old.CredentialTypes, new.CredentialTypes), phrase.SetChanges("format", old.Formats, new.Formats),
+		phrase.SetChanges("subject", old.Subjects, new.Subjects), phrase.SetChanges("status key", keyIDs(old.StatusKeys), keyIDs(new.StatusKeys)),
+		phrase.SetChanges("status list", listNames(old.StatusLists), listNames(new.StatusLists)),
 	} {
 		for _, line := range set {
-			if strings.HasPrefix(line, "− type ") || strings.HasPrefix(line, "− format ") {
-				line += ": such credentials that it has already issued become invalid everywhere; to stop only new credentials, suspend or withdraw the anchor instead"
+			if english := line.String(); strings.HasPrefix(english, "− type ") || strings.HasPrefix(english, "− format ") {
+				line = phrase.New("%s: such credentials that it has already issued become invalid everywhere; to stop only new credentials, suspend or withdraw the anchor instead", line)
 			}
 			add("%s", line)
 		}
@@ -117,54 +113,39 @@ func anchorChanges(old, new *list.Anchor) []string {
 	return lines
 }
 
-func setChanges(name string, old, new []string) []string {
-	var lines []string
-	for _, s := range new {
-		if !slices.Contains(old, s) {
-			lines = append(lines, "+ "+name+" "+s)
-		}
-	}
-	for _, s := range old {
-		if !slices.Contains(new, s) {
-			lines = append(lines, "− "+name+" "+s)
-		}
-	}
-	return lines
-}
-
 // keyIDs describes keys with their spans, so that closing a span appears as a change.
-func keyIDs(keys []list.StatusKey) []string {
-	ids := make([]string, len(keys))
+func keyIDs(keys []list.StatusKey) []phrase.Text {
+	ids := make([]phrase.Text, len(keys))
 	for i, k := range keys {
-		ids[i] = fmt.Sprintf("%s from %d", k.Key.ID().Short(), k.From)
+		ids[i] = phrase.New("%s from %d", k.Key.ID().Short(), k.From)
 		if k.Until != nil {
-			ids[i] += fmt.Sprintf(" until %d", *k.Until)
+			ids[i] = phrase.New("%s from %d until %d", k.Key.ID().Short(), k.From, *k.Until)
 		}
 	}
 	return ids
 }
 
-func subjectKeyChanges(old, new *list.List) []string {
+func subjectKeyChanges(old, new *list.List) []phrase.Text {
 	short := func(l *list.List) (digests []string) {
 		for _, d := range l.SubjectKeys() {
 			digests = append(digests, d.Short())
 		}
 		return digests
 	}
-	lines := setChanges("subject key", short(old), short(new))
+	lines := phrase.SetChanges("subject key", short(old), short(new))
 	if len(lines) > 0 && len(new.SubjectKeys()) > 1 {
-		lines = append(lines, "subject key "+old.SubjectKeyDigest.Short()+" becomes an earlier key")
+		lines = append(lines, phrase.New("subject key %s becomes an earlier key", old.SubjectKeyDigest.Short()))
 	}
 	return lines
 }
 
 // listNames describes status lists with their signers, so that a new key appears as a change.
-func listNames(lists []list.StatusList) []string {
-	names := make([]string, len(lists))
+func listNames(lists []list.StatusList) []phrase.Text {
+	names := make([]phrase.Text, len(lists))
 	for i, l := range lists {
-		names[i] = l.URI
+		names[i] = phrase.New("%s", l.URI)
 		for _, key := range l.Keys {
-			names[i] += " signed by " + trust.KeyID(sm3.Sum(key)).Short()
+			names[i] = phrase.New("%s signed by %s", names[i], trust.KeyID(sm3.Sum(key)).Short())
 		}
 	}
 	return names

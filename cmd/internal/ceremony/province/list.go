@@ -2,7 +2,6 @@ package province
 
 import (
 	"cmp"
-	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
@@ -176,13 +176,13 @@ func (l *TrustList) review(d *list.Document, now trust.Time) *signing.Preview {
 	if last := l.Last(); last != nil {
 		old = &last.List
 	}
-	preview := &signing.Preview{Title: fmt.Sprintf("trust list %d of %s", d.Number, d.Province), NextUpdate: d.NextUpdate, Changes: Diff(old, &d.List)}
+	preview := &signing.Preview{Title: phrase.New("trust list %d of %s", d.Number, d.Province), NextUpdate: d.NextUpdate, Changes: Diff(old, &d.List)}
 	warn := func(format string, args ...any) {
-		preview.Warnings = append(preview.Warnings, fmt.Sprintf(format, args...))
+		preview.Warnings = append(preview.Warnings, phrase.New(format, args...))
 	}
 	evaluated := list.Evaluate(d, l.enrollment.Entry(), l.enrollment.National.Roots)
 	for _, r := range evaluated.Refused {
-		warn("every node will reject anchor %s: %s: %s", r.ID, r.Code, r.Detail)
+		warn("every node will reject anchor %s: %s: %s", r.ID, r.Code, phrase.Message(r.Detail))
 	}
 	for _, a := range evaluated.Expiring(max(now.Add(list.ExpiryWarning), d.NextUpdate)) {
 		warn("expires soon, so issue a renewed certificate as a new anchor: %s until %s", a.ID, a.Certificate.NotAfter)

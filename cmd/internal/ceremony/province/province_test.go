@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/channel/clustertls"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -120,7 +121,7 @@ func TestAnAnchorThatCounts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(preview.Warnings) != 0 || !slices.ContainsFunc(preview.Changes, func(s string) bool { return strings.HasPrefix(s, "+ anchor 310000-police-1: 上海市公安局") }) {
+	if len(preview.Warnings) != 0 || !slices.ContainsFunc(phrase.Strings(preview.Changes), func(s string) bool { return strings.HasPrefix(s, "+ anchor 310000-police-1: 上海市公安局") }) {
 		t.Errorf("Preview() = %+v, want the anchor added and nothing refused", preview)
 	}
 	if s, err := w.province.List.Sign(w.province.ListKeyFile(2), guard, now, 7); err != nil || s.Complete {
@@ -184,7 +185,7 @@ func TestAnchorAddWarnsEarly(t *testing.T) {
 		t.Fatalf("AnchorAdd(forced) = %v", err)
 	}
 	preview, err := w.province.List.Preview(now, 7)
-	if err != nil || len(preview.Warnings) != 1 || !strings.Contains(preview.Warnings[0], ": "+string(trust.OverClaim)+": ") {
+	if err != nil || len(preview.Warnings) != 1 || !strings.Contains(preview.Warnings[0].String(), ": "+string(trust.OverClaim)+": ") {
 		t.Errorf("Preview(forced) = %+v, %v, want the anchor among the refused", preview, err)
 	}
 	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, guard, now); err == nil || !strings.Contains(err.Error(), "another id") {
@@ -218,7 +219,7 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 		}
 	}
 	preview, err := w.province.List.Preview(now, 7)
-	if err != nil || !slices.ContainsFunc(preview.Changes, func(s string) bool {
+	if err != nil || !slices.ContainsFunc(phrase.Strings(preview.Changes), func(s string) bool {
 		return strings.Contains(s, "granted → withdrawn") && strings.Contains(s, "机构合并")
 	}) {
 		t.Errorf("Preview() = %+v, %v, want the withdrawal with its reason", preview, err)

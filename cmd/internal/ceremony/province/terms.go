@@ -9,6 +9,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
@@ -26,7 +27,7 @@ type AnchorTerms struct {
 
 // ChangeTerms changes an anchor's grant in the draft. It returns one line per change, with the effect on existing credentials. It fails
 // if nodes would reject the result or if a status would be lost.
-func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list.Anchor, []string, error) {
+func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list.Anchor, []phrase.Text, error) {
 	if err := l.checkGrantable(); err != nil {
 		return nil, nil, err
 	}
@@ -134,7 +135,7 @@ func changedLists(now, add []list.StatusList, drop []string) ([]list.StatusList,
 	for _, address := range drop {
 		at := slices.IndexFunc(now, func(l list.StatusList) bool { return l.URI == address })
 		if at < 0 {
-			return nil, fmt.Errorf("there is no status list %.200q to remove; there are %s", address, strings.Join(listNames(now), ", "))
+			return nil, fmt.Errorf("there is no status list %.200q to remove; there are %s", address, strings.Join(phrase.Strings(listNames(now)), ", "))
 		}
 		now = slices.Delete(now, at, at+1)
 	}

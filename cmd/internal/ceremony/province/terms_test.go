@@ -9,6 +9,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
@@ -23,7 +24,7 @@ func TestAnchorTerms(t *testing.T) {
 	}
 	w.sign(1, now)
 	_, changes, err := w.province.List.ChangeTerms("police", province.AnchorTerms{AddTypes: []string{"other"}, DropTypes: []string{licence}, Coverage: list.CoverageNone}, now+1)
-	if err != nil || len(changes) != 3 || !slices.ContainsFunc(changes, func(s string) bool {
+	if err != nil || len(changes) != 3 || !slices.ContainsFunc(phrase.Strings(changes), func(s string) bool {
 		return strings.Contains(s, "− type "+licence+": such credentials that it has already issued")
 	}) {
 		t.Errorf("AnchorTerms = %q, %v, want three changes, one of them with what becomes of issued credentials", changes, err)
@@ -33,7 +34,7 @@ func TestAnchorTerms(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, changes, err = w.province.List.ChangeTerms("police", province.AnchorTerms{DropLists: []string{address}}, now+1)
-	if err != nil || len(changes) != 2 || !strings.Contains(changes[1], "credentials that name "+address+" are indeterminate") {
+	if err != nil || len(changes) != 2 || !strings.Contains(changes[1].String(), "credentials that name "+address+" are indeterminate") {
 		t.Errorf("AnchorTerms without the status list = %q, %v, want what becomes of credentials that name it", changes, err)
 	}
 	if _, _, err := w.province.List.ChangeTerms("police", province.AnchorTerms{Signer: list.SignerSelf}, now+1); codeOf(err) != trust.WrongSuccession {
@@ -75,7 +76,7 @@ func TestBorrowedNames(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := preview.Warnings; len(got) != want || want > 0 && !strings.Contains(got[0], "police is named 浙江省公安厅, which suggests 浙江省 (330000)") {
+		if got := phrase.Strings(preview.Warnings); len(got) != want || want > 0 && !strings.Contains(got[0], "police is named 浙江省公安厅, which suggests 浙江省 (330000)") {
 			t.Errorf("Preview() with an authority named %s has borrowed names %q, want %d", name, got, want)
 		}
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 // DefaultDays is the default lifetime of a list. The keys are offline, and nobody fetches them during a holiday. Warnings start
@@ -48,10 +49,10 @@ type Header struct {
 
 // A Preview is what a signer reads before signing.
 type Preview struct {
-	Title      string
+	Title      phrase.Text
 	NextUpdate trust.Time
-	Changes    []string // since the last published list
-	Warnings   []string
+	Changes    []phrase.Text // since the last published list
+	Warnings   []phrase.Text
 }
 
 // Rules describe one kind of list. D is its parsed form.

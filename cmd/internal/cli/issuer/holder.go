@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/keys/keyholder"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/sdjwt"
@@ -52,7 +53,7 @@ func holderInit() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, holderInitOutput{file, key.Public()}, func(w io.Writer) { fmt.Fprintf(w, "%s\n", text) })
+		return cli.Emit(c, holderInitOutput{file, key.Public()}, func(w words.Printer) { w.Printf("%s\n", text) })
 	})
 }
 
@@ -94,7 +95,7 @@ func holderPresent() *cobra.Command {
 			return err
 		}
 		out := presentOutput{string(shown), token.Disclosed, token.Withheld}
-		return cli.Emit(c, out, func(w io.Writer) { fmt.Fprintf(w, "%s\n", shown) })
+		return cli.Emit(c, out, func(w words.Printer) { w.Printf("%s\n", shown) })
 	})
 }
 
@@ -134,7 +135,7 @@ func holderCode() *cobra.Command {
 	c := cli.Command("code --node URL --province CODE --authority USCC --purpose TEXT IDENTIFIER", cobra.ExactArgs(1),
 		"As the holders' platform, allow one question about a credential within ten minutes")
 	cli.ParsedFlag(c, &q.Province, trust.ParseProvince, "province", "", "the asker's province")
-	c.Flags().StringVar(&q.Authority, "authority", "", "统一社会信用代码 of the asker")
+	c.Flags().StringVar(&q.Authority, "authority", "", "unified social credit code of the asker")
 	c.Flags().StringVar(&q.Purpose, "purpose", "", "the exact purpose that the asker will state")
 	cli.ParsedFlag(c, &q.Operation, cli.OneOf(ask.Info, ask.Copy), "operation", "", "info or copy (default: either)")
 	c.Flags().IntVar(&q.CopyDays, "copy-days", 30, "the longest life of a copy: 1 to 90")

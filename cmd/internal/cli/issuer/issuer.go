@@ -1,14 +1,13 @@
 package issuer
 
 import (
-	"fmt"
-	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -41,7 +40,7 @@ func issuerInit() *cobra.Command {
 	c := cli.Command("init --dir DIR --authority USCC --name NAME --province 310000 --id ID", cobra.NoArgs,
 		"Create an authority's key directory and its request to be listed")
 	c.Flags().StringVar(&dir, "dir", "", "key directory to create")
-	c.Flags().StringVar(&code, "authority", "", "统一社会信用代码 of the authority")
+	c.Flags().StringVar(&code, "authority", "", "unified social credit code of the authority")
 	c.Flags().StringVar(&name, "name", "", "display name of the authority")
 	c.Flags().StringVar(&province, "province", "", "code of its province, such as 310000")
 	c.Flags().StringVar(&id, "id", "", "requested id in the province's trust list: a-z, 0-9, dot and hyphen")
@@ -56,9 +55,9 @@ func issuerInit() *cobra.Command {
 			return cli.Usage(err, trust.Malformed)
 		}
 		out := issuerInitOutput{dir, made.Province, made.Authority, made.ID, made.Digest}
-		return cli.Emit(c, out, func(w io.Writer) {
-			fmt.Fprintf(w, "%s (%s), request digest\n  %s\n", name, code, out.Request)
-			fmt.Fprintf(w, "Send %s/%s to the operator of province %s.\n", dir, authority.RequestFile, province)
+		return cli.Emit(c, out, func(w words.Printer) {
+			w.Printf("%s (%s), request digest\n  %s\n", name, code, out.Request)
+			w.Printf("Send %s/%s to the operator of province %s.\n", dir, authority.RequestFile, province)
 		})
 	})
 }
@@ -78,10 +77,10 @@ func issuerNewStatusKey() *cobra.Command {
 			return err
 		}
 		out := issuerInitOutput{dir, made.Province, made.Authority, made.ID, made.Digest}
-		return cli.Emit(c, out, func(w io.Writer) {
-			fmt.Fprintf(w, "status key %s, request digest\n  %s\n", made.StatusKey.ID().Short(), out.Request)
-			fmt.Fprintf(w, "Send %s/%s to the operator of province %s, who lists it with `hutong province status-key add`.\n", dir, authority.RequestFile, made.Province)
-			fmt.Fprintln(w, "Status changes are rejected until that trust list is published.")
+		return cli.Emit(c, out, func(w words.Printer) {
+			w.Printf("status key %s, request digest\n  %s\n", made.StatusKey.ID().Short(), out.Request)
+			w.Printf("Send %s/%s to the operator of province %s, who lists it with `hutong province status-key add`.\n", dir, authority.RequestFile, made.Province)
+			w.Printf("Status changes are rejected until that trust list is published.\n")
 		})
 	})
 }

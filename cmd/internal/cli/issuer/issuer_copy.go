@@ -2,8 +2,6 @@ package issuer
 
 import (
 	"errors"
-	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/copies"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -62,7 +61,7 @@ func issuerCopy() *cobra.Command {
 		if err := writePrivate(out, file); err != nil {
 			return err
 		}
-		return cli.Emit(c, copyOutput{out, order.Format, order.Until}, func(w io.Writer) { fmt.Fprintf(w, "wrote %s, valid until %s\n", out, order.Until) })
+		return cli.Emit(c, copyOutput{out, order.Format, order.Until}, func(w words.Printer) { w.Printf("wrote %s, valid until %s\n", out, order.Until) })
 	})
 }
 

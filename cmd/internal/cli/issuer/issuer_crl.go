@@ -10,8 +10,10 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 func issuerImportCRL() *cobra.Command {
@@ -32,12 +34,12 @@ or must have certified one. If the import is interrupted, run the same command a
 			}
 			out[i].File = file
 		}
-		return cli.Emit(c, out, func(w io.Writer) {
+		return cli.Emit(c, out, func(w words.Printer) {
 			for _, o := range out {
-				fmt.Fprintf(w, "%s: CRL %s of %s, valid until %s, %d entries: %d new, %d changed, %d lifted, %d kept, in %d batches\n",
+				w.Printf("%s: CRL %s of %s, valid until %s, %d entries: %d new, %d changed, %d lifted, %d kept, in %d batches\n",
 					o.File, o.Number, o.Issuer, o.NextUpdate, o.Entries, o.New, o.Changed, o.Lifted, o.Kept, o.Batches)
 				for _, d := range o.Defects {
-					fmt.Fprintf(w, "  accepted despite a defect: %s\n", d)
+					w.Printf("  accepted despite a defect: %s\n", phrase.Message(d))
 				}
 			}
 		})

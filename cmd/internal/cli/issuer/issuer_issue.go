@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/consensus/storage/osfile"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
@@ -44,7 +44,7 @@ func issuerIssue() *cobra.Command {
 	var claims authority.Claims
 	c := cli.Command("issue --dir DIR --type CODE", cobra.NoArgs, "Sign a credential and print it as the text of a QR code or as an SD-JWT")
 	c.Flags().StringVar(&dir, "dir", "", "the authority's key directory")
-	c.Flags().StringVar(&claims.Type, "type", "", "证照类型代码")
+	c.Flags().StringVar(&claims.Type, "type", "", "code of the credential type")
 	c.Flags().StringVar(&claims.Format, "format", "qr", "qr (or HT1) for the text of a QR code, or sd-jwt (or dc+sd-jwt) for selective disclosure")
 	c.Flags().StringVar(&holder, "holder", "", "SD-JWT only: the public key from hutong holder init, as text or as a file")
 	c.Flags().StringVar(&statusNode, "status-node", "", "SD-JWT only: a node of your province that assigns a Token Status List slot, for software that cannot read the status log")
@@ -55,7 +55,7 @@ func issuerIssue() *cobra.Command {
 	cli.LoginFlags(c)
 	c.Flags().StringVar(&tokenFile, "token-file", "", "with --node or --status-node: file with the access token (default: $"+cli.TokenVariable+")")
 	c.Flags().StringVar(&image, "png", "", "QR code only: also write the image to this new file")
-	c.Flags().IntVar(&days, "days", 365, "days of validity; 0 means no expiry (长期)")
+	c.Flags().IntVar(&days, "days", 365, "days of validity; 0 means no expiry")
 	c.Flags().DurationVar(&presentation, "presentation", 0, "issue a presentation code with this lifetime, such as 5m, instead of a credential")
 	c.Flags().StringVar(&handle, "handle", "", "32 hexadecimal digits: the status handle of the credential that is presented (default: a new one)")
 	c.Flags().StringArrayVar(&face, "claim", nil, "NAME=VALUE that the code shows; may be repeated")
@@ -123,7 +123,7 @@ func issuerIssue() *cobra.Command {
 			}
 		}
 		out := issueOutput{text, hex.EncodeToString(given[:]), claims.Presentation, claims.Issued, claims.Expires, issuance.Subject, claims.Place}
-		return cli.Emit(c, out, func(w io.Writer) { fmt.Fprintln(cli.Verbatim(w), text) })
+		return cli.Emit(c, out, func(w words.Printer) { w.Printf("%s\n", text) })
 	})
 }
 

@@ -2,7 +2,6 @@ package issuer
 
 import (
 	"fmt"
-	"io"
 
 	"github.com/spf13/cobra"
 
@@ -10,6 +9,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -39,8 +39,8 @@ Register only credentials from the authority's own records: the command does not
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, receipt, func(w io.Writer) {
-			fmt.Fprintf(w, "%d registered: batch %d is at position %d of the status log of %s\n", len(events), receipt.Number, receipt.Position, receipt.Province)
+		return cli.Emit(c, receipt, func(w words.Printer) {
+			w.Printf("%d registered: batch %d is at position %d of the status log of %s\n", len(events), receipt.Number, receipt.Position, receipt.Province)
 		})
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -82,8 +82,8 @@ func (s *sender) prepare(ctx context.Context, which *credentialFlags, e *statusl
 	}
 	for _, st := range current.Statuses {
 		if st.Authority == s.authority.Authority && st.Status.Final() {
-			return fmt.Errorf("the credential is %s %s since %s, which is final; nothing was sent. If that was a mistake: hutong issuer reinstate --corrects %d/%d",
-				st.Status, st.StatusZH, st.Since, st.Position.Position, st.Position.Index)
+			return fmt.Errorf("the credential is %s since %s, which is final; nothing was sent. If that was a mistake: hutong issuer reinstate --corrects %d/%d",
+				st.Status, st.Since, st.Position.Position, st.Position.Index)
 		}
 	}
 	return nil
@@ -141,16 +141,16 @@ func (s *sender) pushUnsigned(c *cobra.Command, e statuslog.Event) (err error) {
 }
 
 func emitReceipt(c *cobra.Command, out pushedOutput, status statuslog.Status) error {
-	return cli.Emit(c, out, func(w io.Writer) {
+	return cli.Emit(c, out, func(w words.Printer) {
 		if out.Resent > 0 {
-			fmt.Fprintf(w, "batch %d had no receipt and was sent again first\n", out.Resent)
+			w.Printf("batch %d had no receipt and was sent again first\n", out.Resent)
 		}
 		if out.ResentEvents {
-			fmt.Fprintln(w, "an earlier request had no receipt and was sent again first; it counts once")
+			w.Printf("an earlier request had no receipt and was sent again first; it counts once\n")
 		}
-		fmt.Fprintf(w, "%s %s: batch %d is at position %d of the status log of %s\n", status, status.Chinese(), out.Number, out.Position, out.Province)
+		w.Printf("%s: batch %d is at position %d of the status log of %s\n", w.Pick(status.Chinese(), status.String()), out.Number, out.Position, out.Province)
 		if out.Published {
-			fmt.Fprintln(w, "replicated: another province has it")
+			w.Printf("replicated: another province has it\n")
 		}
 	})
 }

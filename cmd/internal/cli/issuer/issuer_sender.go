@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 
 	"github.com/spf13/cobra"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/formats"
@@ -29,7 +29,7 @@ const authorityToken = "the authority's access token for its province's nodes"
 type sender struct {
 	authority          *authority.Authority
 	operator           bool // the cluster signs, and the authority's keys stay closed
-	notices            io.Writer
+	notices            words.Printer
 	address, tokenFile string
 
 	node     *client.Client // set by connect
@@ -115,16 +115,16 @@ func (s *sender) keep(ctx context.Context, r *api.Receipt, signed []byte) {
 		err = s.authority.KeepReceipt(r, signed, s.national)
 	}
 	if err != nil {
-		fmt.Fprintf(s.notices, "batch %d was accepted, but there is no proof of that: %v\n", r.Number, err)
+		s.notices.Printf("batch %d was accepted, but there is no proof of that: %v\n", r.Number, err)
 	}
 }
 
 // whileBusy is client.WhileBusy with a notice at the first repetition.
-func whileBusy[T any](ctx context.Context, notices io.Writer, send func() (T, error)) (T, error) {
+func whileBusy[T any](ctx context.Context, notices words.Printer, send func() (T, error)) (T, error) {
 	attempts := 0
 	return client.WhileBusy(ctx, func() (T, error) {
 		if attempts++; attempts == 2 {
-			fmt.Fprintln(notices, "节点繁忙，正在重试 / the node is busy; retrying")
+			notices.Printf("the node is busy; retrying\n")
 		}
 		return send()
 	})
@@ -132,7 +132,7 @@ func whileBusy[T any](ctx context.Context, notices io.Writer, send func() (T, er
 
 func (s *sender) reportRestored(done authority.Pushed) {
 	for _, number := range done.Restored {
-		fmt.Fprintf(s.notices, "the cluster had lost batch %d after accepting it; it was sent again\n", number)
+		s.notices.Printf("the cluster had lost batch %d after accepting it; it was sent again\n", number)
 	}
 }
 
@@ -154,7 +154,7 @@ type credentialFlags struct{ handle, identifier, code string }
 func addCredentialFlags(c *cobra.Command) *credentialFlags {
 	f := new(credentialFlags)
 	c.Flags().StringVar(&f.handle, "handle", "", "the credential's status handle, 32 hexadecimal digits")
-	c.Flags().StringVar(&f.identifier, "identifier", "", "the credential's 证照标识; it is sent only to the node")
+	c.Flags().StringVar(&f.identifier, "identifier", "", "the credential's identifier; it is sent only to the node")
 	c.Flags().StringVar(&f.code, "code", "", "the credential itself, as text or as a file")
 	cli.ExactlyOne(c, "handle", "identifier", "code")
 	return f

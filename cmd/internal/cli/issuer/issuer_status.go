@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"reflect"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -74,13 +74,13 @@ func issuerStatus() *cobra.Command {
 func sendFile(c *cobra.Command, file *bulk.File, receipt *bulk.Receipt, receiptFile string, to pusher) error {
 	out := bulkOutput{Events: receipt.Header.Events, Repeated: file.Repeated, Resumed: receipt.Done, Receipt: receiptFile}
 	if out.Resumed > 0 {
-		fmt.Fprintf(cli.Stderr(c), "%d of %d events already have a receipt\n", out.Resumed, out.Events)
+		cli.Stderr(c).Printf("%d of %d events already have a receipt\n", out.Resumed, out.Events)
 	}
 	err := bulk.Send(c.Context(), file, receipt, to, func(r *bulk.Receipt) {
-		fmt.Fprintf(cli.Stderr(c), "%d of %d events, batch %d at position %d\n", r.Done, r.Header.Events, r.Batches, r.Last.Receipt.Position)
+		cli.Stderr(c).Printf("%d of %d events, batch %d at position %d\n", r.Done, r.Header.Events, r.Batches, r.Last.Receipt.Position)
 	})
 	if err != nil {
-		fmt.Fprintf(cli.Stderr(c), "%d of %d events have a receipt; run the same command to resume\n", receipt.Done, out.Events)
+		cli.Stderr(c).Printf("%d of %d events have a receipt; run the same command to resume\n", receipt.Done, out.Events)
 		return err
 	}
 	out.Batches = receipt.Batches
@@ -95,11 +95,11 @@ func sendFile(c *cobra.Command, file *bulk.File, receipt *bulk.Receipt, receiptF
 		err = errors.Join(err, fmt.Errorf("%d lines were rejected because the credential has %d events, starting with lines %v; the rest was sent. "+
 			"Only a final status is accepted for such a credential", len(out.Omitted), statuslog.MaxHistory, out.Omitted[:min(len(out.Omitted), 20)]))
 	}
-	return errors.Join(err, cli.Emit(c, out, func(w io.Writer) {
+	return errors.Join(err, cli.Emit(c, out, func(w words.Printer) {
 		if out.Repeated > 0 {
-			fmt.Fprintf(w, "%d duplicate lines were skipped\n", out.Repeated)
+			w.Printf("%d duplicate lines were skipped\n", out.Repeated)
 		}
-		fmt.Fprintf(w, "%d events in %d batches, the last at position %d; receipts in %s\n", out.Events, out.Batches, out.Position, out.Receipt)
+		w.Printf("%d events in %d batches, the last at position %d; receipts in %s\n", out.Events, out.Batches, out.Position, out.Receipt)
 	}))
 }
 

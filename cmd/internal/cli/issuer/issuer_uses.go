@@ -1,8 +1,6 @@
 package issuer
 
 import (
-	"fmt"
-	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -10,6 +8,8 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 func issuerUses() *cobra.Command {
@@ -30,31 +30,31 @@ func issuerUses() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, uses, func(w io.Writer) { printUses(w, uses) })
+		return cli.Emit(c, uses, func(w words.Printer) { printUses(w, uses) })
 	})
 }
 
-func printUses(w io.Writer, uses api.Uses) {
+func printUses(w words.Printer, uses api.Uses) {
 	var rows cli.Table
 	for _, u := range uses.Uses {
 		if u.Question != "" {
-			rows.Row(u.Time.String(), string(u.Province), u.Asker, u.Operation+": "+u.Outcome, "question "+u.Question+", ground "+u.Ground)
+			rows.Row(u.Time, u.Province, u.Asker, phrase.New("%s: %s", u.Operation, phrase.Word(u.Outcome)), phrase.New("question %s, ground %s", u.Question, u.Ground))
 			continue
 		}
 		why := make([]string, len(u.Reasons))
 		for i, r := range u.Reasons {
-			why[i] = strings.TrimSpace(r.Code + " " + r.ZH)
+			why[i] = strings.TrimSpace(r.Code + " " + w.Pick(r.ZH, ""))
 		}
-		rows.Row(u.Time.String(), string(u.Province), u.Asker, cli.ResultWords[u.Result], strings.Join(why, ", "))
+		rows.Row(u.Time, u.Province, u.Asker, cli.ResultWords[u.Result], strings.Join(why, ", "))
 	}
 	rows.Print(w)
 	if len(uses.Uses) == 0 {
-		fmt.Fprintf(w, "no uses since %s\n", uses.Since)
+		w.Printf("no uses since %s\n", uses.Since)
 	}
 	if len(uses.Missing) > 0 {
-		fmt.Fprintf(w, "incomplete: %s did not respond; try again later\n", strings.Join(uses.Missing, ", "))
+		w.Printf("incomplete: %s did not respond; try again later\n", strings.Join(uses.Missing, ", "))
 	}
 	if uses.Next != "" {
-		fmt.Fprintf(w, "there may be more: --before %s\n", uses.Next)
+		w.Printf("there may be more: --before %s\n", uses.Next)
 	}
 }

@@ -2,15 +2,15 @@ package issuer
 
 import (
 	"cmp"
-	"fmt"
-	"io"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 // ObjectionCommand returns `hutong objection`.
@@ -61,7 +61,7 @@ func objectionList() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, page, func(w io.Writer) { printObjections(w, page) })
+		return cli.Emit(c, page, func(w words.Printer) { printObjections(w, page) })
 	})
 }
 
@@ -71,41 +71,41 @@ func withObjection(c *cobra.Command, call func(client.Objections, []string) (api
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, o, func(w io.Writer) { printObjection(w, o) })
+		return cli.Emit(c, o, func(w words.Printer) { printObjection(w, o) })
 	})
 }
 
-func printObjections(w io.Writer, page api.ObjectionPage) {
+func printObjections(w words.Printer, page api.ObjectionPage) {
 	for _, o := range page.Objections {
-		fmt.Fprintf(w, "%s\n  %s → %s  %s  %s  %s\n", o.ID, o.From, o.Home, o.State, o.Claim.Item, objectionDeadline(o))
+		w.Printf("%s\n  %s → %s  %s  %s  %s\n", o.ID, o.From, o.Home, phrase.Word(o.State), o.Claim.Item, objectionDeadline(o))
 	}
 	if page.Unreadable > 0 {
-		fmt.Fprintf(w, "incomplete: the node lacks the key of %d objections\n", page.Unreadable)
+		w.Printf("incomplete: the node lacks the key of %d objections\n", page.Unreadable)
 	} else if len(page.Objections) == 0 {
-		fmt.Fprintln(w, "no objections")
+		w.Printf("no objections\n")
 	}
 	if page.Next != (trust.Digest{}) {
-		fmt.Fprintf(w, "there are more: --before %s\n", page.Next)
+		w.Printf("there are more: --before %s\n", page.Next)
 	}
 }
 
-func printObjection(w io.Writer, o api.Objection) {
-	fmt.Fprintf(w, "objection %s\n", o.ID)
-	fmt.Fprintf(cli.Verbatim(w), "%s  %s\n%s\n%s: %s\n", o.ZH, o.EN, o.Claim.Identifier, o.Claim.Item, o.Claim.Ground)
+func printObjection(w words.Printer, o api.Objection) {
+	w.Printf("objection %s\n", o.ID)
+	w.Printf("%s\n%s\n%s: %s\n", w.Pick(o.ZH, o.EN), o.Claim.Identifier, o.Claim.Item, o.Claim.Ground)
 	var rows cli.Table
 	for _, step := range o.Steps {
-		rows.Data(cli.Localize(w, step.Time.String()), string(step.State), step.Note, step.Successor)
+		rows.Row(step.Time, phrase.Word(step.State), step.Note, step.Successor)
 	}
 	rows.Print(w)
-	fmt.Fprintln(w, objectionDeadline(o))
+	w.Printf("%s\n", objectionDeadline(o))
 }
 
-func objectionDeadline(o api.Objection) string {
+func objectionDeadline(o api.Objection) phrase.Text {
 	switch {
 	case o.Overdue:
-		return "已逾期 overdue since " + o.Due.String()
+		return phrase.New("overdue since %s", o.Due)
 	case o.Due.IsZero():
-		return "已办结 closed"
+		return phrase.New("closed")
 	}
-	return "办理期限 due " + o.Due.String()
+	return phrase.New("due %s", o.Due)
 }

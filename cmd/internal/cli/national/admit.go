@@ -1,15 +1,13 @@
 package national
 
 import (
-	"fmt"
-	"io"
-
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -49,27 +47,27 @@ func nationalAdmit() *cobra.Command {
 		}
 		e := &done.Entry
 		out := admitOutput{e.Code, e.NameZH, e.NameEN, done.Digest, done.Replaced, e.Types, len(e.Peers), e.Host, done.CertificateFile}
-		return cli.Emit(c, out, func(w io.Writer) { printAdmitted(w, out) })
+		return cli.Emit(c, out, func(w words.Printer) { printAdmitted(w, out) })
 	})
 }
 
-func printAdmitted(w io.Writer, out admitOutput) {
-	verb := "admitted"
+func printAdmitted(w words.Printer, out admitOutput) {
 	if out.Replaced {
-		verb = "replaced"
+		w.Printf("replaced %s %s in the draft, with %d peers\n", out.Province, out.NameZH, out.Peers)
+	} else {
+		w.Printf("admitted %s %s in the draft, with %d peers\n", out.Province, out.NameZH, out.Peers)
 	}
-	fmt.Fprintf(w, "%s %s %s in the draft, with %d peers\n", verb, out.Province, out.NameZH, out.Peers)
 	var t cli.Table
-	t.Row("request", out.Request.String())
+	t.Field("request", out.Request.String())
 	for _, pattern := range out.Types {
-		t.Row("may grant", pattern)
+		t.Field("may grant", pattern)
 	}
 	if out.Host != "" {
-		t.Row("hosted by", string(out.Host))
+		t.Field("hosted by", string(out.Host))
 	}
 	if out.Certificate != "" {
-		t.Row("certificate", out.Certificate)
+		t.Field("certificate", out.Certificate)
 	}
 	t.Print(w)
-	fmt.Fprintln(w, "Have the province read out its request's digest before anyone signs.")
+	w.Printf("Have the province read out its request's digest before anyone signs.\n")
 }

@@ -3,7 +3,6 @@ package national
 import (
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -14,8 +13,10 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -23,12 +24,12 @@ import (
 
 // A pastHead is one choice of `national compromised`.
 type pastHead struct {
-	Sequence  uint64       `json:"sequence"`
-	Digest    trust.Digest `json:"digest"`
-	Issued    trust.Time   `json:"issued"`
-	Leaves    uint64       `json:"leaves"`
-	TrustList head.ListRef `json:"trustList"`
-	Changes   []string     `json:"changes,omitzero"` // of the trust list since the previous head
+	Sequence  uint64        `json:"sequence"`
+	Digest    trust.Digest  `json:"digest"`
+	Issued    trust.Time    `json:"issued"`
+	Leaves    uint64        `json:"leaves"`
+	TrustList head.ListRef  `json:"trustList"`
+	Changes   []phrase.Text `json:"changes,omitzero"` // of the trust list since the previous head
 }
 
 type compromisedOutput struct {
@@ -118,16 +119,16 @@ func showHistory(c *cobra.Command, node string, heads []*head.Document) error {
 		}
 		history = append(history, row)
 	}
-	return cli.Emit(c, history, func(w io.Writer) {
+	return cli.Emit(c, history, func(w words.Printer) {
 		for i, h := range history {
 			if i == 0 || h.TrustList != history[i-1].TrustList {
-				fmt.Fprintf(w, "trust list %d, digest %s\n", h.TrustList.Number, h.TrustList.Digest)
+				w.Printf("trust list %d, digest %s\n", h.TrustList.Number, h.TrustList.Digest)
 			}
 			for _, line := range h.Changes {
-				cli.Hanging(w, 4, line)
+				cli.Hanging(w, 4, "%s", line)
 			}
-			fmt.Fprintf(w, "  head %d of %s with %d leaves, digest %s\n", h.Sequence, h.Issued, h.Leaves, h.Digest)
+			w.Printf("  head %d of %s with %d leaves, digest %s\n", h.Sequence, h.Issued, h.Leaves, h.Digest)
 		}
-		fmt.Fprintln(w, "Choose the last head that the province confirms as its own, and repeat the command with --head DIGEST.")
+		w.Printf("Choose the last head that the province confirms as its own, and repeat the command with --head DIGEST.\n")
 	})
 }

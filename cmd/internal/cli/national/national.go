@@ -1,8 +1,6 @@
 package national
 
 import (
-	"fmt"
-	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -10,6 +8,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
@@ -71,8 +70,8 @@ func nationalInit() *cobra.Command {
 				out.Keys[i].File = made.KeyFile(i)
 			}
 		}
-		return cli.Emit(c, out, func(w io.Writer) {
-			fmt.Fprintf(w, "national coordinator %s: %d of %d keys sign a list\n", o.Operator, out.Threshold, len(out.Keys))
+		return cli.Emit(c, out, func(w words.Printer) {
+			w.Printf("national coordinator %s: %d of %d keys sign a list\n", o.Operator, out.Threshold, len(out.Keys))
 			if len(o.Signers) > 0 {
 				printSigners(w, o.Signers)
 				return
@@ -82,7 +81,7 @@ func nationalInit() *cobra.Command {
 				t.Row("  "+k.File, k.ID.Short())
 			}
 			t.Print(w)
-			fmt.Fprintln(w, "Give each key file to a different person; they sign in turn.")
+			w.Printf("Give each key file to a different person; they sign in turn.\n")
 		})
 	})
 }
@@ -100,18 +99,18 @@ func nationalRotate() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, out, func(w io.Writer) {
-			fmt.Fprintf(w, "%d of %d keys sign national lists from the next one on\n", out.Threshold, len(out.Keys))
+		return cli.Emit(c, out, func(w words.Printer) {
+			w.Printf("%d of %d keys sign national lists from the next one on\n", out.Threshold, len(out.Keys))
 			var t cli.Table
 			for _, file := range out.Added {
-				t.Row("  new", file)
+				t.Field("  new", file)
 			}
 			for _, id := range out.Dropped {
-				t.Row("  dropped", id.String())
+				t.Field("  dropped", id.String())
 			}
 			t.Print(w)
 			printSigners(w, r.Signers)
-			fmt.Fprintln(w, "The next list must meet both the old and the new threshold. Only the signers need to know.")
+			w.Printf("The next list must meet both the old and the new threshold. Only the signers need to know.\n")
 		})
 	})
 }
@@ -130,9 +129,9 @@ func nationalFederationKey() *cobra.Command {
 		if err := keyfile.NewFederationKey(out.File); err != nil {
 			return err
 		}
-		return cli.Emit(c, out, func(w io.Writer) {
-			fmt.Fprintf(w, "wrote %s; send it to every province over a confidential channel\n", out.File)
-			fmt.Fprintln(w, "and set it as federation.networkKey in the configuration of every node.")
+		return cli.Emit(c, out, func(w words.Printer) {
+			w.Printf("wrote %s; send it to every province over a confidential channel\n", out.File)
+			w.Printf("and set it as federation.networkKey in the configuration of every node.\n")
 		})
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
@@ -63,16 +63,16 @@ func nationalNewSession() *cobra.Command {
 			return err
 		}
 		out := sessionOutput{e.Code, e.Session, *e.LogState, slices.DeleteFunc(held, func(h heldLog) bool { return h.Log == agreed })}
-		return cli.Emit(c, out, func(w io.Writer) {
-			fmt.Fprintf(w, "%s begins session %d in the draft, with the status log of\n", out.Province, out.Session)
-			fmt.Fprintf(w, "  %d leaves in generation %d, root %s\n", out.Log.Size, out.Log.Generation, out.Log.Root)
+		return cli.Emit(c, out, func(w words.Printer) {
+			w.Printf("%s begins session %d in the draft, with the status log of\n", out.Province, out.Session)
+			w.Printf("  %d leaves in generation %d, root %s\n", out.Log.Size, out.Log.Generation, out.Log.Root)
 			for _, h := range out.Differing {
-				fmt.Fprintf(w, "%s has another log, with %d leaves in generation %d. It will cut the leaves that the agreed log lacks.\n", h.Node, h.Log.Size, h.Log.Generation)
+				w.Printf("%s has another log, with %d leaves in generation %d. It will cut the leaves that the agreed log lacks.\n", h.Node, h.Log.Size, h.Log.Generation)
 			}
 			if len(out.Differing) > 0 {
-				fmt.Fprintln(w, "Unless the province publishes those leaves again, their revocations are in doubt there and unknown everywhere else.")
+				w.Printf("Unless the province publishes those leaves again, their revocations are in doubt there and unknown everywhere else.\n")
 			}
-			fmt.Fprintln(w, "Sign and publish it; then the province signs and publishes a trust list of that session.")
+			w.Printf("Sign and publish it; then the province signs and publishes a trust list of that session.\n")
 		})
 	})
 }

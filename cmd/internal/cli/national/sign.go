@@ -3,7 +3,6 @@ package national
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
@@ -34,7 +34,7 @@ For signers on other machines, "hutong national prepare" writes list.json and be
 			return signCopy(c, *file, *before, flags)
 		}
 		return coordinatorDir.Change(*dir, func(f *coordinator.Coordinator) error {
-			nextStep := "give " + f.NewestFile() + " to the provinces and publish it"
+			nextStep := phrase.New("give %s to the provinces and publish it", f.NewestFile())
 			if *signed == "" {
 				return cli.SignList(c, f.Lifecycle, flags, nextStep)
 			}
@@ -137,18 +137,18 @@ func sendNational(ctx context.Context, n *client.Client, f *coordinator.Coordina
 }
 
 func nationalDiscard() *cobra.Command {
-	return cli.DiscardCommand(coordinatorDir, "CODE", (*coordinator.Coordinator).Discard, func(f *coordinator.Coordinator, args []string) (string, error) {
+	return cli.DiscardCommand(coordinatorDir, "CODE", (*coordinator.Coordinator).Discard, func(f *coordinator.Coordinator, args []string) (phrase.Text, error) {
 		if len(args) == 0 {
-			return "every change in the draft is reverted", f.DiscardDraft(cli.Now())
+			return phrase.New("every change in the draft is reverted"), f.DiscardDraft(cli.Now())
 		}
 		code, err := trust.ParseProvince(args[0])
 		if err != nil {
-			return "", err
+			return phrase.Text{}, err
 		}
 		published, err := f.DiscardChanges(code, cli.Now())
 		if published == nil {
-			return fmt.Sprintf("%s was never published and is no longer in the draft", code), err
+			return phrase.New("%s was never published and is no longer in the draft", code), err
 		}
-		return fmt.Sprintf("%s is reset to the last published list: %s since %s", code, published.Status, published.Since), err
+		return phrase.New("%s is reset to the last published list: %s since %s", code, phrase.Word(published.Status), published.Since), err
 	})
 }

@@ -1,15 +1,13 @@
 package national
 
 import (
-	"fmt"
-	"io"
-
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
@@ -40,12 +38,12 @@ func signerFlag(c *cobra.Command, keys *[]national.Key) {
 	})
 }
 
-func printSigners(w io.Writer, keys []national.Key) {
+func printSigners(w words.Printer, keys []national.Key) {
 	for _, k := range keys {
-		fmt.Fprintf(w, "key id %s\n", k.Key.ID())
+		w.Printf("key id %s\n", k.Key.ID())
 	}
 	if len(keys) > 0 {
-		fmt.Fprintln(w, "Compare each id with its signer by telephone.")
+		w.Printf("Compare each id with its signer by telephone.\n")
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
@@ -49,7 +50,7 @@ func nationalChange(verb, short string, status national.Status) *cobra.Command {
 			return err
 		}
 		out := changeOutput{e.Code, e.Status, e.Since, e.Reason, e.LastHead}
-		return cli.Emitf(c, out, "%s is %s since %s in the draft; sign and publish it\n", out.Province, out.Status, out.Since)
+		return cli.Emitf(c, out, "%s is %s since %s in the draft; sign and publish it\n", out.Province, phrase.Word(out.Status), out.Since)
 	})
 }
 

@@ -3,9 +3,7 @@ package operate
 import (
 	"errors"
 	"fmt"
-	"io"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,6 +13,8 @@ import (
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 // ClusterCommand returns `hutong cluster`.
@@ -48,13 +48,13 @@ for so long that it knows no current member, update its configuration with --wri
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, api.Cluster{Nodes: nodes}, func(w io.Writer) { printMembers(w, nodes) })
+		return cli.Emit(c, api.Cluster{Nodes: nodes}, func(w words.Printer) { printMembers(w, nodes) })
 	})
 }
 
-func printMembers(w io.Writer, nodes []api.ClusterNode) {
+func printMembers(w words.Printer, nodes []api.ClusterNode) {
 	var t cli.Table
-	t.Row("node", "role", "applied", "health", "address")
+	t.Header("node", "role", "applied", "health", "address")
 	for _, n := range nodes {
 		role := "no vote"
 		switch {
@@ -65,11 +65,11 @@ func printMembers(w io.Writer, nodes []api.ClusterNode) {
 		case n.ReadOnly:
 			role = "reads only"
 		}
-		applied := "unreachable"
+		var applied any = phrase.New("unreachable")
 		if n.Reachable {
-			applied = strconv.FormatUint(n.Applied, 10)
+			applied = n.Applied
 		}
-		t.Row(n.ID, role, applied, n.Health, n.Address)
+		t.Row(n.ID, phrase.Word(role), applied, phrase.Word(n.Health), n.Address)
 	}
 	t.Print(w)
 }
@@ -83,7 +83,7 @@ func clusterToken() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, out, func(w io.Writer) { fmt.Fprintln(w, out.Token) })
+		return cli.Emit(c, out, func(w words.Printer) { w.Printf("%s\n", out.Token) })
 	})
 }
 
@@ -102,9 +102,9 @@ joined with --read-only or cluster.autopilot is off.`
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, api.Cluster{Nodes: nodes}, func(w io.Writer) {
+		return cli.Emit(c, api.Cluster{Nodes: nodes}, func(w words.Printer) {
 			printMembers(w, nodes)
-			fmt.Fprintf(w, "start it with `hutong node --config %s`; `hutong cluster members` shows its progress\n", file)
+			w.Printf("start it with `hutong node --config %s`; `hutong cluster members` shows its progress\n", file)
 		})
 	})
 }
@@ -123,7 +123,7 @@ func join(c *cobra.Command, n *client.Client, token, file string, readOnly bool)
 		return nil, err
 	}
 	if err = editConfig(c, file, func() error { return writeMembers(file, cfg, nodes) }); errors.Is(err, errSignedElsewhere) {
-		fmt.Fprintln(cli.Stderr(c), err) // the node has joined, and add-node has written the members that it knew
+		cli.Stderr(c).Printf("%s\n", err) // the node has joined, and add-node has written the members that it knew
 		return nodes, nil
 	}
 	return nodes, err
@@ -184,10 +184,10 @@ func clusterChange(change, short string, needsID bool, force string) *cobra.Comm
 		if err := n.ChangeMember(c.Context(), token, change, in); err != nil {
 			return err
 		}
-		return cli.Emit(c, memberChangeOutput{change, in.ID}, func(w io.Writer) {
-			fmt.Fprintf(w, "done: %s %s\n", change, in.ID)
+		return cli.Emit(c, memberChangeOutput{change, in.ID}, func(w words.Printer) {
+			w.Printf("done: %s %s\n", change, in.ID)
 			if change == "remove" {
-				fmt.Fprintf(w, "Other provinces admit the node while the lists name it. Next, run `hutong province remove-node --dir DIR %s`.\n", in.ID)
+				w.Printf("Other provinces admit the node while the lists name it. Next, run `hutong province remove-node --dir DIR %s`.\n", in.ID)
 			}
 		})
 	})

@@ -1,8 +1,6 @@
 package operate
 
 import (
-	"fmt"
-	"io"
 	"log/slog"
 	"strconv"
 
@@ -12,6 +10,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 type recoveredOutput struct {
@@ -42,25 +42,25 @@ signs nothing until it has asked the other provinces what it had published.`
 			if err != nil {
 				return err
 			}
-			return cli.Emit(c, found, func(w io.Writer) { printInspection(w, found) })
+			return cli.Emit(c, found, func(w words.Printer) { printInspection(w, found) })
 		}
 		out := recoveredOutput{Kept: cfg.DataDir + ".before-recover"}
 		if out.Inspection, err = node.Recover(c.Context(), cfg, how, log); err != nil {
 			return err
 		}
-		return cli.Emit(c, out, func(w io.Writer) {
-			fmt.Fprintf(w, "%s continues alone from entry %d of term %d; it is recovering until it has asked the other provinces\n", out.Node, out.LastIndex, out.LastTerm)
-			fmt.Fprintf(w, "start it with `hutong node --config %s`, then add nodes under new ids; the original data directory is %s\n", c.Flag("config").Value, out.Kept)
+		return cli.Emit(c, out, func(w words.Printer) {
+			w.Printf("%s continues alone from entry %d of term %d; it is recovering until it has asked the other provinces\n", out.Node, out.LastIndex, out.LastTerm)
+			w.Printf("start it with `hutong node --config %s`, then add nodes under new ids; the original data directory is %s\n", c.Flag("config").Value, out.Kept)
 		})
 	})
 }
 
-func printInspection(w io.Writer, f repair.Inspection) {
-	fmt.Fprintf(w, "%s: last entry is %d of term %d, newest snapshot %d, in %s\n", f.Node, f.LastIndex, f.LastTerm, f.Snapshot, f.DataDir)
+func printInspection(w words.Printer, f repair.Inspection) {
+	w.Printf("%s: last entry is %d of term %d, newest snapshot %d, in %s\n", f.Node, f.LastIndex, f.LastTerm, f.Snapshot, f.DataDir)
 	var t cli.Table
-	t.Row("node", "vote", "address")
+	t.Header("node", "vote", "address")
 	for _, m := range f.Members {
-		t.Row(m.ID, strconv.FormatBool(m.Voter), m.Address)
+		t.Row(m.ID, phrase.Word(strconv.FormatBool(m.Voter)), m.Address)
 	}
 	t.Print(w)
 }
@@ -83,12 +83,12 @@ node named by --from. The node keeps its Raft log, its vote and its id.`
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, done, func(w io.Writer) {
+		return cli.Emit(c, done, func(w words.Printer) {
 			if done.From == "" {
-				fmt.Fprintf(w, "%s agrees with the majority, nothing was replaced; start it with `hutong node --config %s`\n", done.Node, c.Flag("config").Value)
+				w.Printf("%s agrees with the majority, nothing was replaced; start it with `hutong node --config %s`\n", done.Node, c.Flag("config").Value)
 				return
 			}
-			fmt.Fprintf(w, "%s has the state of %s, at entry %d; start it with `hutong node --config %s`\n", done.Node, done.From, done.Entry, c.Flag("config").Value)
+			w.Printf("%s has the state of %s, at entry %d; start it with `hutong node --config %s`\n", done.Node, done.From, done.Entry, c.Flag("config").Value)
 		})
 	})
 }

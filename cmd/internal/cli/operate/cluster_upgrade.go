@@ -1,15 +1,13 @@
 package operate
 
 import (
-	"fmt"
-	"io"
-
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/consensus/members"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/ops/words"
 )
 
 func clusterUpgrade() *cobra.Command {
@@ -23,21 +21,21 @@ formats, so you can go back, until you run this command with --finalize. Take a 
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, v, func(w io.Writer) { printVersions(w, v) })
+		return cli.Emit(c, v, func(w words.Printer) { printVersions(w, v) })
 	})
 }
 
-func printVersions(w io.Writer, v api.Versions) {
-	fmt.Fprintf(w, "cluster version in force: %d\n", v.InForce)
+func printVersions(w words.Printer, v api.Versions) {
+	w.Printf("cluster version in force: %d\n", v.InForce)
 	for _, n := range v.Nodes {
 		if n.Newest > 0 {
-			fmt.Fprintf(w, "%s supports up to cluster version %d\n", n.ID, n.Newest)
+			w.Printf("%s supports up to cluster version %d\n", n.ID, n.Newest)
 		}
 	}
 	if target, err := upgradeTarget(v); err != nil {
-		fmt.Fprintln(w, err)
+		w.Printf("%s\n", err)
 	} else if target > v.InForce {
-		fmt.Fprintf(w, "all nodes support cluster version %d; take a backup, then repeat this command with --finalize\n", target)
+		w.Printf("all nodes support cluster version %d; take a backup, then repeat this command with --finalize\n", target)
 	}
 }
 

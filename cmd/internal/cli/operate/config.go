@@ -2,8 +2,6 @@ package operate
 
 import (
 	"errors"
-	"fmt"
-	"io"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -15,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/node/config/signedfile"
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/ops/words"
 )
 
 // uncheckedProvinceDir is cli.ProvinceDir for the commands that sign files as they are.
@@ -58,10 +57,10 @@ func emitPins(c *cobra.Command, p *province.Province) error {
 	for _, pin := range pins {
 		texts = append(texts, pin.String())
 	}
-	return cli.Emit(c, map[string][]string{"pins": texts}, func(w io.Writer) {
-		fmt.Fprintln(w, "All signatures are valid. Each node needs its line in the environment of its service:")
+	return cli.Emit(c, map[string][]string{"pins": texts}, func(w words.Printer) {
+		w.Printf("All signatures are valid. Each node needs its line in the environment of its service:\n")
 		for _, text := range texts {
-			fmt.Fprintf(cli.Verbatim(w), "%s=%s\n", signedfile.PinVariable, text)
+			w.Printf("%s=%s\n", signedfile.PinVariable, text)
 		}
 	})
 }
@@ -96,16 +95,16 @@ func configVerify() *cobra.Command {
 			return err
 		}
 		out := configVerifyOutput{cfg.Source.Signed.Key().String(), cfg.Source.Pin != ""}
-		return cli.Emit(c, out, func(w io.Writer) {
-			fmt.Fprintf(w, "the configuration, its CA files and its token file are signed by key %s\n", out.Key)
+		return cli.Emit(c, out, func(w words.Printer) {
+			w.Printf("the configuration, its CA files and its token file are signed by key %s\n", out.Key)
 			notePin(w, cfg)
 		})
 	})
 }
 
-func notePin(w io.Writer, cfg *config.Config) {
+func notePin(w words.Printer, cfg *config.Config) {
 	if cfg.Source.Signed != nil && cfg.Source.Pin == "" {
-		fmt.Fprintf(w, "the signing key was not compared with %s, which the node needs to start\n", signedfile.PinVariable)
+		w.Printf("the signing key was not compared with %s, which the node needs to start\n", signedfile.PinVariable)
 	}
 }
 

@@ -3,8 +3,6 @@ package operate
 import (
 	"cmp"
 	"errors"
-	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"strings"
@@ -14,6 +12,8 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/ops/doctor"
+	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 // DoctorCommand returns `hutong doctor`.
@@ -40,7 +40,7 @@ Without flags it examines $HUTONG_NODE, or else /etc/hutong/node.yaml. The exit 
 		if err := c.Context().Err(); err != nil {
 			return err
 		}
-		err := cli.Emit(c, report, func(w io.Writer) { printFindings(w, report) })
+		err := cli.Emit(c, report, func(w words.Printer) { printFindings(w, report) })
 		if err == nil && report.Problems() > 0 {
 			return cli.ResultError(cli.ExitRefused)
 		}
@@ -48,18 +48,19 @@ Without flags it examines $HUTONG_NODE, or else /etc/hutong/node.yaml. The exit 
 	})
 }
 
-func printFindings(w io.Writer, r *doctor.Report) {
+func printFindings(w words.Printer, r *doctor.Report) {
 	for _, target := range r.Examined {
-		fmt.Fprintf(w, "examined %s\n", target)
+		w.Printf("examined %s\n", target)
 	}
 	for _, f := range r.Findings {
 		if f.Level == doctor.Problem {
-			fmt.Fprintf(w, "\nPROBLEM [%s]\n", f.Check)
+			w.Printf("\nPROBLEM [%s]\n", f.Check)
 		} else {
-			fmt.Fprintf(w, "\nWARNING [%s]\n", f.Check)
+			w.Printf("\nWARNING [%s]\n", f.Check)
 		}
+		symptom := strings.ReplaceAll(w.Message(f.Symptom, r.Examined...), "\n", "\n    ") // an error, or the warning of a node
 		// Lines are not wrapped, so that a command can be copied whole.
-		fmt.Fprintf(w, "  symptom: %s\n  who acts: %s\n  remedy: %s\n", strings.ReplaceAll(f.Symptom, "\n", "\n    "), f.Who, f.Remedy)
+		w.Printf("  symptom: %s\n  who acts: %s\n  remedy: %s\n", symptom, phrase.Message(f.Who), phrase.Word(f.Remedy))
 	}
-	fmt.Fprintf(w, "\nproblems: %d, warnings: %d\n", r.Problems(), len(r.Findings)-r.Problems())
+	w.Printf("\nproblems: %d, warnings: %d\n", r.Problems(), len(r.Findings)-r.Problems())
 }

@@ -3,7 +3,6 @@ package operate
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strconv"
 	"strings"
@@ -14,6 +13,8 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 // FederationCommand returns `hutong federation`.
@@ -41,27 +42,27 @@ func federationStatus() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, state, func(w io.Writer) { printFederation(w, &state) })
+		return cli.Emit(c, state, func(w words.Printer) { printFederation(w, &state) })
 	})
 }
 
-func printFederation(w io.Writer, s *api.FederationState) {
+func printFederation(w words.Printer, s *api.FederationState) {
 	if s.National == nil {
-		fmt.Fprintln(w, "no national list yet")
+		w.Printf("no national list yet\n")
 		return
 	}
-	contested := ""
+	list := phrase.New("national list %d, %s, next update %s", s.National.Sequence, phrase.Word(s.National.Freshness), s.National.NextUpdate)
 	if s.Contested {
-		contested = ", CONTESTED until the keys that signed the fork are dropped"
+		list = phrase.Join(list, phrase.New("CONTESTED until the keys that signed the fork are dropped"))
 	}
-	fmt.Fprintf(w, "national list %d, %s, next update %s%s\n", s.National.Sequence, cli.Localize(w, s.National.Freshness), s.National.NextUpdate, contested)
+	w.Printf("%s\n", list)
 	for _, sequence := range s.Forks {
-		fmt.Fprintf(w, "the national list forked at number %d; `hutong federation evidence` saves the proof\n", sequence)
+		w.Printf("the national list forked at number %d; `hutong federation evidence` saves the proof\n", sequence)
 	}
 	var t cli.Table
-	t.Row("province", "standing", "head", "age", "lag", "generation/size", "from")
+	t.Header("province", "standing", "head", "age", "lag", "generation/size", "from")
 	for _, p := range s.Provinces {
-		t.Row(string(p.Province)+" "+cli.Cut(p.NameZH, 12), string(p.Standing), headOf(p.Session, p.Sequence), ageText(p.Sequence, p.AgeSeconds),
+		t.Row(string(p.Province)+" "+cli.Cut(p.NameZH, 12), phrase.Word(p.Standing), headOf(p.Session, p.Sequence), ageText(p.Sequence, p.AgeSeconds),
 			lagOf(&p), fmt.Sprintf("%d/%d", p.Log.Generation, p.Log.Size), sourceOf(p.Local, p.Source))
 	}
 	t.Print(w)
@@ -71,7 +72,7 @@ func printFederation(w io.Writer, s *api.FederationState) {
 	}
 	for _, p := range s.Provinces {
 		for _, line := range remarks(&p, newest) {
-			cli.Hanging(w, 2, string(p.Province)+": "+line)
+			cli.Hanging(w, 2, "%s: %s", p.Province, line)
 		}
 	}
 }
@@ -84,46 +85,46 @@ func headOf(session, sequence uint64) string {
 	return fmt.Sprintf("%d.%d", session, sequence)
 }
 
-func lagOf(p *api.FederationProvince) string {
+func lagOf(p *api.FederationProvince) phrase.Text {
 	if p.HeadLag == 0 {
-		return "0"
+		return phrase.New("0")
 	}
-	return fmt.Sprintf("%d heads, %d batches", p.HeadLag, p.LogLag)
+	return phrase.New("%d heads, %d batches", p.HeadLag, p.LogLag)
 }
 
 // remarks returns the problems of a province that need an operator's attention.
-func remarks(p *api.FederationProvince, newest uint64) (lines []string) {
+func remarks(p *api.FederationProvince, newest uint64) (lines []phrase.Text) {
 	if p.FormatVersion > 0 && p.FormatVersion < newest {
-		lines = append(lines, fmt.Sprintf("not all of its nodes read format version %d, only up to %d; upgrade them before the national list requires it", newest, p.FormatVersion))
+		lines = append(lines, phrase.New("not all of its nodes read format version %d, only up to %d; upgrade them before the national list requires it", newest, p.FormatVersion))
 	}
 	if p.Equivocation != "" {
-		lines = append(lines, "contradicts itself: "+p.Equivocation+"; `hutong federation evidence` exports the proof")
+		lines = append(lines, phrase.New("contradicts itself: %s; `hutong federation evidence` exports the proof", phrase.Message(p.Equivocation)))
 	}
 	if p.Diverged {
-		lines = append(lines, "its log differs from the one in the national list; the coordinator must start a session from a log that the province has")
+		lines = append(lines, phrase.New("its log differs from the one in the national list; the coordinator must start a session from a log that the province has"))
 	}
 	if p.Shrunk != "" {
-		lines = append(lines, "its trust list dropped earlier content: "+p.Shrunk)
+		lines = append(lines, phrase.New("its trust list dropped earlier content: %s", phrase.Message(p.Shrunk)))
 	}
 	if p.LogShrunk != "" {
-		lines = append(lines, "log-shrunk: "+p.LogShrunk)
+		lines = append(lines, phrase.New("log-shrunk: %s", phrase.Message(p.LogShrunk)))
 	}
 	for _, r := range p.Refused {
-		lines = append(lines, fmt.Sprintf("anchor %s is rejected: %s: %s", r.ID, r.Code, r.Detail))
+		lines = append(lines, phrase.New("anchor %s is rejected: %s: %s", r.ID, r.Code, phrase.Message(r.Detail)))
 	}
 	for _, e := range p.Ending {
-		lines = append(lines, fmt.Sprintf("the certificate of anchor %s expires %s", e.ID, e.NotAfter))
+		lines = append(lines, phrase.New("the certificate of anchor %s expires %s", e.ID, e.NotAfter))
 	}
 	for _, peer := range p.Peers {
 		switch {
 		case peer.Undialable:
-			lines = append(lines, fmt.Sprintf("peer %s has no address that can be dialed", peer.ID))
+			lines = append(lines, phrase.New("peer %s has no address that can be dialed", peer.ID))
 		case !peer.Connected && peer.LastError != "":
-			lines = append(lines, fmt.Sprintf("peer %s is unreachable: %s", peer.ID, peer.LastError))
+			lines = append(lines, phrase.New("peer %s is unreachable: %s", peer.ID, phrase.Message(peer.LastError)))
 		}
 	}
 	if p.LastError != "" {
-		lines = append(lines, fmt.Sprintf("last error (%s): %s", p.LastErrorAt, p.LastError))
+		lines = append(lines, phrase.New("last error (%s): %s", p.LastErrorAt, phrase.Message(p.LastError)))
 	}
 	return lines
 }

@@ -3,7 +3,6 @@ package operate
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -11,7 +10,9 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
 	proof "github.com/hutong-project/hutong/trust/registry/evidence"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
@@ -95,7 +96,7 @@ func federationEvidenceVerify() *cobra.Command {
 			}
 			out.Proofs = append(out.Proofs, v)
 		}
-		err = cli.Emit(c, out, func(w io.Writer) { printProofs(w, &out) })
+		err = cli.Emit(c, out, func(w words.Printer) { printProofs(w, &out) })
 		return cmp.Or(err, failed)
 	})
 }
@@ -115,20 +116,20 @@ func pinnedList(file, pin string) (*national.Document, error) {
 	return n, n.CheckPinned(want)
 }
 
-func printProofs(w io.Writer, out *verifiedEvidence) {
-	fmt.Fprintf(w, "under national list %d, digest\n  %s\n", out.NationalList, out.Digest)
+func printProofs(w words.Printer, out *verifiedEvidence) {
+	w.Printf("under national list %d, digest\n  %s\n", out.NationalList, out.Digest)
 	for i, p := range out.Proofs {
-		who := string(p.Province)
-		if who == "" {
-			who = "the coordinator"
+		var who any = p.Province
+		if p.Province == "" {
+			who = phrase.New("the coordinator")
 		}
 		if p.Proved {
-			cli.Hanging(w, 0, fmt.Sprintf("%d: PROVED, %s: %s", i+1, who, p.Why))
+			cli.Hanging(w, 0, "%d: PROVED, %s: %s", i+1, who, phrase.Message(p.Why))
 		} else {
-			cli.Hanging(w, 0, fmt.Sprintf("%d: NOT PROVED, %s: %s: %s", i+1, who, p.Code, p.Detail))
+			cli.Hanging(w, 0, "%d: NOT PROVED, %s: %s: %s", i+1, who, p.Code, phrase.Message(p.Detail))
 		}
 	}
 	if len(out.Proofs) == 0 {
-		fmt.Fprintln(w, "the file contains no proof")
+		w.Printf("the file contains no proof\n")
 	}
 }

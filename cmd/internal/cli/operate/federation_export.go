@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -12,7 +11,9 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/consensus/storage/osfile"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust/offline/bundle"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 type exportOutput struct {
@@ -83,10 +84,10 @@ func federationImport() *cobra.Command {
 		if err := scan.Err(); err != nil {
 			return fmt.Errorf("reading %s: %w", args[0], err)
 		}
-		err = cli.Emit(c, out, func(w io.Writer) {
-			fmt.Fprintf(w, "%d lines, %d of them new\n", out.Lines, out.Taken)
+		err = cli.Emit(c, out, func(w words.Printer) {
+			w.Printf("%d lines, %d of them new\n", out.Lines, out.Taken)
 			for _, why := range out.Refused {
-				cli.Hanging(w, 2, "rejected: "+why)
+				cli.Hanging(w, 2, "rejected: %s", phrase.Message(why))
 			}
 		})
 		switch {

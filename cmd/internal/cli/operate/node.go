@@ -3,7 +3,6 @@ package operate
 import (
 	"context"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"os/signal"
@@ -17,7 +16,9 @@ import (
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 type nodeCheckOutput struct {
@@ -60,14 +61,14 @@ stopped on a full disk. The node recreates the file once there is space.`
 				return fmt.Errorf("checking the files that %s names: %w", file, err)
 			}
 			warnings := node.SecretWarnings(cfg)
-			return cli.Emit(c, nodeCheckOutput{file, cfg.Node, cfg.Code(), opened, warnings}, func(w io.Writer) {
-				fmt.Fprintf(w, "%s can be used: node %s of %s\n", file, cfg.Node, cfg.Province)
+			return cli.Emit(c, nodeCheckOutput{file, cfg.Node, cfg.Code(), opened, warnings}, func(w words.Printer) {
+				w.Printf("%s can be used: node %s of %s\n", file, cfg.Node, cfg.Province)
 				for _, warning := range warnings {
-					fmt.Fprintf(w, "warning: %s\n", warning)
+					w.Printf("warning: %s\n", phrase.Message(warning))
 				}
 				notePin(w, cfg)
 				if !opened {
-					fmt.Fprintf(w, "the content of the key files was not checked, because neither keys.passphraseFile nor %s gives a passphrase\n", keyfile.PassphraseVariable)
+					w.Printf("the content of the key files was not checked, because neither keys.passphraseFile nor %s gives a passphrase\n", keyfile.PassphraseVariable)
 				}
 			})
 		}
@@ -150,11 +151,11 @@ func freeReserve(c *cobra.Command, cfg *config.Config) error {
 	if err != nil {
 		return err
 	}
-	return cli.Emit(c, freeReserveOutput{cfg.DataDir, freed}, func(w io.Writer) {
+	return cli.Emit(c, freeReserveOutput{cfg.DataDir, freed}, func(w words.Printer) {
 		if freed == 0 {
-			fmt.Fprintf(w, "%s has no reserve; free disk space in another way\n", cfg.DataDir)
+			w.Printf("%s has no reserve; free disk space in another way\n", cfg.DataDir)
 			return
 		}
-		fmt.Fprintf(w, "freed %d MiB in %s\n", freed>>20, cfg.DataDir)
+		w.Printf("freed %d MiB in %s\n", freed>>20, cfg.DataDir)
 	})
 }

@@ -6,7 +6,6 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -19,6 +18,7 @@ import (
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -81,18 +81,17 @@ func snapshotInspect() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, out, func(w io.Writer) {
-			fmt.Fprintf(w, "%s: format %d, undamaged\n", out.File, out.FormatVersion)
+		return cli.Emit(c, out, func(w words.Printer) {
+			w.Printf("%s: format %d, undamaged\n", out.File, out.FormatVersion)
 			if out.StorageKey != "" {
-				fmt.Fprintf(w, "encrypted with SM4-GCM under storage key %s, authentic\n", out.StorageKey)
+				w.Printf("encrypted with SM4-GCM under storage key %s, authentic\n", out.StorageKey)
 			}
-			fmt.Fprintf(w, "cluster %s of province %s, by node %s at %s\n", out.Cluster, out.Province, out.Node, out.Made)
-			fmt.Fprintf(w, "applied entry %d of term %d, national list %d\n", out.Index, out.Term, out.National)
+			w.Printf("cluster %s of province %s, by node %s at %s\n", out.Cluster, out.Province, out.Node, out.Made)
+			w.Printf("applied entry %d of term %d, national list %d\n", out.Index, out.Term, out.National)
 			var t cli.Table
-			t.Row("province", "session", "head", "list", "log")
+			t.Header("province", "session", "head", "list", "log")
 			for _, p := range out.Provinces {
-				t.Row(string(p.Province), strconv.FormatUint(p.Session, 10), strconv.FormatUint(p.Sequence, 10),
-					strconv.FormatUint(p.List, 10), strconv.FormatUint(p.Log, 10))
+				t.Row(p.Province, p.Session, p.Sequence, p.List, p.Log)
 			}
 			t.Print(w)
 		})

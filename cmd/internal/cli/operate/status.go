@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
-	"strconv"
 	"strings"
 	"time"
 
@@ -14,6 +12,8 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
@@ -42,7 +42,7 @@ func StatusCommand() *cobra.Command {
 			return showReady(c, nodes, wait)
 		}
 		all, failed := pollNodes(c.Context(), nodes, wait, askStatus)
-		err := cli.Emit(c, statusOutput{all}, func(w io.Writer) {
+		err := cli.Emit(c, statusOutput{all}, func(w words.Printer) {
 			for _, n := range all {
 				if n.State != nil {
 					printNode(w, n)
@@ -53,69 +53,69 @@ func StatusCommand() *cobra.Command {
 	})
 }
 
-func printNode(w io.Writer, n nodeStatus) {
+func printNode(w words.Printer, n nodeStatus) {
 	s := n.State
-	leader := "no leader"
+	leader := phrase.New("no leader")
 	switch {
 	case s.Leading:
-		leader = cli.Localize(w, "leading")
+		leader = phrase.New("leading")
 	case s.Leader != "":
-		leader = "led by " + s.Leader
+		leader = phrase.New("led by %s", s.Leader)
 	}
-	fmt.Fprintf(w, "%s: node %s of %s, %s, %d peers\n", n.Address, s.Node, s.Province, leader, s.Connected)
+	w.Printf("%s: node %s of %s, %s, %d peers\n", n.Address, s.Node, s.Province, leader, s.Connected)
 	if s.Excluded != "" {
-		cli.Hanging(w, 2, "EXCLUDED by other nodes of its cluster: "+s.Excluded)
+		cli.Hanging(w, 2, "EXCLUDED by other nodes of its cluster: %s", phrase.Message(s.Excluded))
 	}
 	if s.Clock != "" {
-		cli.Hanging(w, 2, "CLOCK: "+s.Clock)
+		cli.Hanging(w, 2, "CLOCK: %s", phrase.Message(s.Clock))
 	}
 	for _, warning := range s.Warnings {
-		cli.Hanging(w, 2, "WARNING: "+warning)
+		cli.Hanging(w, 2, "WARNING: %s", phrase.Message(warning))
 	}
 	for _, m := range s.Missing {
-		cli.Hanging(w, 2, "MISSING: "+m.String())
+		cli.Hanging(w, 2, "MISSING: %s", phrase.Message(m.String()))
 	}
 	if s.Recovering != "" {
-		cli.Hanging(w, 2, "RECOVERING, it accepts no events and signs nothing: "+s.Recovering)
+		cli.Hanging(w, 2, "RECOVERING, it accepts no events and signs nothing: %s", phrase.Message(s.Recovering))
 	}
 	if s.Split != "" {
-		cli.Hanging(w, 2, "SPLIT, it accepts no writes, signs nothing and verifies nothing: "+s.Split)
+		cli.Hanging(w, 2, "SPLIT, it accepts no writes, signs nothing and verifies nothing: %s", phrase.Message(s.Split))
 	}
 	for _, d := range s.Deadlines {
 		if d.Due {
-			cli.Hanging(w, 2, "EXPIRES: "+d.Detail)
+			cli.Hanging(w, 2, "EXPIRES: %s", phrase.Message(d.Detail))
 		}
 	}
 	if s.National == nil {
-		fmt.Fprintln(w, "  no national list yet")
+		w.Printf("  no national list yet\n")
 		return
 	}
-	fmt.Fprintf(w, "  national list %d, %s, next update %s\n", s.National.Sequence, cli.Localize(w, s.National.Freshness), s.National.NextUpdate)
+	w.Printf("  national list %d, %s, next update %s\n", s.National.Sequence, phrase.Word(s.National.Freshness), s.National.NextUpdate)
 	var t cli.Table
-	t.Row("  province", "state", "head", "age", "list", "anch", "log", "from")
+	t.Header("  province", "state", "head", "age", "list", "anch", "log", "from")
 	for _, p := range s.Provinces {
-		t.Row("  "+string(p.Province)+" "+cli.Cut(p.NameZH, 12), stateOf(&p), strconv.FormatUint(p.Sequence, 10), ageText(p.Sequence, p.AgeSeconds),
-			strconv.FormatUint(p.List, 10), strconv.Itoa(p.Anchors), strconv.FormatUint(p.Log.Size, 10), sourceOf(p.Local, p.Source))
+		t.Row("  "+string(p.Province)+" "+cli.Cut(p.NameZH, 12), phrase.Word(stateOf(&p)), p.Sequence, ageText(p.Sequence, p.AgeSeconds),
+			p.List, p.Anchors, p.Log.Size, sourceOf(p.Local, p.Source))
 	}
 	t.Print(w)
 	for _, p := range s.Provinces {
 		for _, r := range p.Refused {
-			cli.Hanging(w, 2, fmt.Sprintf("%s: anchor %s is rejected: %s: %s", p.Province, r.ID, r.Code, r.Detail))
+			cli.Hanging(w, 2, "%s: anchor %s is rejected: %s: %s", p.Province, r.ID, r.Code, phrase.Message(r.Detail))
 		}
 		if p.Evidence != "" {
-			cli.Hanging(w, 2, fmt.Sprintf("%s contradicts itself: %s", p.Province, p.Evidence))
+			cli.Hanging(w, 2, "%s contradicts itself: %s", p.Province, phrase.Message(p.Evidence))
 		}
 		if c := p.CatchUp; c != nil {
-			cli.Hanging(w, 2, fmt.Sprintf("%s: catching up, %d of %d leaves, %d per second from %d peers", p.Province, c.Have, c.Of, c.LeavesPerSecond, len(c.Sources)))
+			cli.Hanging(w, 2, "%s: catching up, %d of %d leaves, %d per second from %d peers", p.Province, c.Have, c.Of, c.LeavesPerSecond, len(c.Sources))
 		}
 		if p.Diverged {
-			cli.Hanging(w, 2, fmt.Sprintf("%s: its log differs from the one in the national list for session %d; the coordinator must start a session from a log that the province has", p.Province, p.Session))
+			cli.Hanging(w, 2, "%s: its log differs from the one in the national list for session %d; the coordinator must start a session from a log that the province has", p.Province, p.Session)
 		}
 		if p.Shrunk != "" {
-			cli.Hanging(w, 2, fmt.Sprintf("%s: its trust list dropped earlier content: %s", p.Province, p.Shrunk))
+			cli.Hanging(w, 2, "%s: its trust list dropped earlier content: %s", p.Province, phrase.Message(p.Shrunk))
 		}
 		if p.LastError != "" {
-			cli.Hanging(w, 2, fmt.Sprintf("%s: last error: %s", p.Province, p.LastError))
+			cli.Hanging(w, 2, "%s: last error: %s", p.Province, phrase.Message(p.LastError))
 		}
 	}
 }
@@ -129,14 +129,14 @@ func stateOf(p *api.ProvinceState) string {
 }
 
 // sourceOf abbreviates the id of the peer that supplied the newest data.
-func sourceOf(local bool, source string) string {
+func sourceOf(local bool, source string) phrase.Text {
 	switch {
 	case local:
-		return "own"
+		return phrase.New("own")
 	case source == "":
-		return "-"
+		return phrase.New("-")
 	}
-	return "…" + source[max(0, len(source)-5):]
+	return phrase.New("…%s", source[max(0, len(source)-5):])
 }
 
 // pollNodes calls ask for each node. It repeats the call every 100 ms until ask reports done or wait has elapsed for all nodes together.
@@ -181,10 +181,10 @@ type nodeReady struct {
 // showReady prints each node's readiness checks. It succeeds only if all nodes are ready, so it can serve as a health check.
 func showReady(c *cobra.Command, nodes []string, wait time.Duration) error {
 	all, failed := pollNodes(c.Context(), nodes, wait, askReady)
-	err := cli.Emit(c, readyOutput{all}, func(w io.Writer) {
+	err := cli.Emit(c, readyOutput{all}, func(w words.Printer) {
 		for _, n := range all {
 			if n.Error == "" {
-				fmt.Fprintf(w, "%s\n  %s\n", n.Address, strings.Join(n.Checks, "\n  "))
+				w.Printf("%s\n  %s\n", n.Address, phrase.Message(strings.Join(n.Checks, "\n  ")))
 			}
 		}
 	})

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 
 	"github.com/spf13/cobra"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/access/login"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 )
@@ -20,7 +20,7 @@ import (
 func principalFlags(c *cobra.Command) func() (access.Principal, error) {
 	var who access.Principal
 	var operator, holders, asker bool
-	c.Flags().StringVar(&who.Authority, "authority", "", "统一社会信用代码 of the authority")
+	c.Flags().StringVar(&who.Authority, "authority", "", "unified social credit code of the authority")
 	c.Flags().BoolVar(&operator, "operator", false, "for a cluster operator, who may take snapshots but not push status changes")
 	c.Flags().StringVar(&who.Name, "name", "", "name of the person or program, for logs and approvals")
 	c.Flags().StringVar(&who.Person, "person", "", "the name of the same person's other token, certificate or account; that person cannot approve this entry's proposals")
@@ -96,11 +96,11 @@ func provinceAccessList() *cobra.Command {
 			}
 			entries = append(entries, e)
 		}
-		return cli.Emit(c, map[string][]accessEntry{"entries": entries}, func(w io.Writer) {
+		return cli.Emit(c, map[string][]accessEntry{"entries": entries}, func(w words.Printer) {
 			for _, e := range entries {
-				fmt.Fprintf(cli.Verbatim(w), "%q  %s  %s  %s\n  %s\n", e.Name, e.Kind, e.Role, e.Authority, e.Digest)
+				w.Printf("%q  %s  %s  %s\n  %s\n", e.Name, e.Kind, e.Role, e.Authority, e.Digest)
 				if !e.Expires.IsZero() {
-					fmt.Fprintf(w, "  can sign in until %s\n", e.Expires)
+					w.Printf("  can sign in until %s\n", e.Expires)
 				}
 			}
 		})
@@ -132,9 +132,9 @@ func provinceSecondOfficer() *cobra.Command {
 		if err := p.List.SetApprovalAbove(*above, cli.Now()); err != nil {
 			return err
 		}
-		return cli.Emit(c, map[string]uint32{"approvalAbove": *above}, func(w io.Writer) {
-			fmt.Fprintln(w, province.ApprovalRule(*above))
-			fmt.Fprintln(w, "The rule applies once the trust list is signed and published.")
+		return cli.Emit(c, map[string]uint32{"approvalAbove": *above}, func(w words.Printer) {
+			w.Printf("%s\n", province.ApprovalRule(*above))
+			w.Printf("The rule applies once the trust list is signed and published.\n")
 		})
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io"
 
 	"github.com/spf13/cobra"
 
@@ -12,8 +11,10 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
@@ -37,15 +38,15 @@ func emitAnchor(c *cobra.Command, x *list.Anchor) error {
 			out.StatusKeys = append(out.StatusKeys, k.Key.ID())
 		}
 	}
-	return cli.Emit(c, out, func(w io.Writer) {
-		fmt.Fprintf(w, "%s %s (%s) is %s since %s in the draft\n", out.ID, out.Name, out.Authority, out.Status, out.Since)
+	return cli.Emit(c, out, func(w words.Printer) {
+		w.Printf("%s %s (%s) is %s since %s in the draft\n", out.ID, out.Name, out.Authority, phrase.Word(out.Status), out.Since)
 		for _, t := range out.Types {
-			fmt.Fprintf(w, "  may issue %s\n", t)
+			w.Printf("  may issue %s\n", t)
 		}
 		for _, id := range out.StatusKeys {
-			fmt.Fprintf(w, "  its status key %s stays valid for revocations; if it was also stolen, close it with `hutong province status-key close`\n", id.Short())
+			w.Printf("  its status key %s stays valid for revocations; if it was also stolen, close it with `hutong province status-key close`\n", id.Short())
 		}
-		fmt.Fprintln(w, "Sign the list and publish it to put this into force.")
+		w.Printf("Sign the list and publish it to put this into force.\n")
 	})
 }
 
@@ -100,7 +101,7 @@ func provinceAnchorChange() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		cli.PrintChanges(cli.PreviewWriter(c), "In the draft:", changes)
+		cli.PrintChanges(cli.PreviewWriter(c), phrase.New("In the draft:"), changes)
 		return emitAnchor(c, x)
 	})
 }
@@ -186,7 +187,7 @@ func provinceAnchorImport() *cobra.Command {
 	cli.ParsedFlag(c, &i.Coverage, coverageKind, "coverage", "none", "log: all its status changes reach the status log; none: they do not")
 	c.Flags().StringVar(&i.ID, "id", "", "id of the anchor, which is never reused: a-z, 0-9, dot and hyphen")
 	c.Flags().StringVar(&i.Name, "name", "", "display name of the issuer")
-	c.Flags().StringVar(&i.Authority, "authority", "", "the issuer's code: 统一社会信用代码, or a partner's own")
+	c.Flags().StringVar(&i.Authority, "authority", "", "the issuer's code: a unified social credit code, or a partner's own")
 	c.Flags().StringArrayVar(&i.Types, "type", nil, "credential type that it may issue; may be repeated (default: those that the certificate itself names)")
 	roleFlag(c, &i.Roles)
 	c.Flags().StringArrayVar(&i.Formats, "format", nil, "format that it may issue in, such as HC1; may be repeated")

@@ -1,15 +1,13 @@
 package province
 
 import (
-	"fmt"
-	"io"
-
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/ops/auditlog"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
@@ -27,11 +25,11 @@ func provinceAuditKeyAdd() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, out, func(w io.Writer) {
-			fmt.Fprintf(w, "Copy %s and the configurations to the nodes, and restart them one by one.\n", out.File)
-			fmt.Fprintf(w, "Give %s to the auditor.\n", out.Trusted)
+		return cli.Emit(c, out, func(w words.Printer) {
+			w.Printf("Copy %s and the configurations to the nodes, and restart them one by one.\n", out.File)
+			w.Printf("Give %s to the auditor.\n", out.Trusted)
 			if out.Auditor != "" {
-				fmt.Fprintf(w, "Only %s decrypts the entries. Back it up, and keep it off the nodes.\n", out.Auditor)
+				w.Printf("Only %s decrypts the entries. Back it up, and keep it off the nodes.\n", out.Auditor)
 			}
 		})
 	})

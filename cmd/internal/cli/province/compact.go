@@ -2,8 +2,6 @@ package province
 
 import (
 	"context"
-	"fmt"
-	"io"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,7 +10,9 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/status/compaction"
 )
 
@@ -37,9 +37,9 @@ func compactOutputOf(d *compaction.Document, s *signing.Progress) compactOutput 
 	}
 }
 
-func printCompaction(w io.Writer, out compactOutput) {
-	fmt.Fprintf(w, "generation %d drops %d of %d batches; statuses before %s become unknown\n", out.Generation, out.Dropped, out.Of, out.HistoryFrom)
-	fmt.Fprintf(w, "digest\n  %s\n%d of %d signatures\n", out.Digest, out.Signatures, out.Threshold)
+func printCompaction(w words.Printer, out compactOutput) {
+	w.Printf("generation %d drops %d of %d batches; statuses before %s become unknown\n", out.Generation, out.Dropped, out.Of, out.HistoryFrom)
+	w.Printf("digest\n  %s\n%d of %d signatures\n", out.Digest, out.Signatures, out.Threshold)
 }
 
 func provinceCompactPlan() *cobra.Command {
@@ -65,9 +65,9 @@ func provinceCompactPlan() *cobra.Command {
 			return err
 		}
 		out := compactOutputOf(d, s)
-		return cli.Emit(c, out, func(w io.Writer) {
+		return cli.Emit(c, out, func(w words.Printer) {
 			printCompaction(w, out)
-			fmt.Fprintln(w, "sign it with `hutong province compact sign`")
+			w.Printf("sign it with `hutong province compact sign`\n")
 		})
 	})
 }
@@ -89,7 +89,9 @@ func provinceCompactSign() *cobra.Command {
 		if s, err = p.Compaction.Sign(flags.Key, guard); err != nil {
 			return err
 		}
-		return cli.Emit(c, compactOutputOf(d, s), func(w io.Writer) { cli.PrintProgress(w, s, "apply it with `hutong province compact apply`") })
+		return cli.Emit(c, compactOutputOf(d, s), func(w words.Printer) {
+			cli.PrintProgress(w, s, phrase.New("apply it with `hutong province compact apply`"))
+		})
 	})
 }
 

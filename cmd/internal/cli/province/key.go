@@ -2,14 +2,15 @@ package province
 
 import (
 	"fmt"
-	"io"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
@@ -42,17 +43,17 @@ func provinceKeyChange(use, short string, add bool) *cobra.Command {
 			return err
 		}
 		out := keyChangeOutput{change.Role, done.ID, done.File, done.Digest}
-		return cli.Emit(c, out, func(w io.Writer) {
+		return cli.Emit(c, out, func(w words.Printer) {
 			if add {
-				fmt.Fprintf(w, "%s key %s in %s\n", out.Role, out.ID.Short(), out.File)
+				w.Printf("%s key %s in %s\n", phrase.Word(out.Role), out.ID.Short(), out.File)
 			} else {
-				fmt.Fprintf(w, "%s key %s is dropped from the request\n", out.Role, out.ID.Short())
+				w.Printf("%s key %s is dropped from the request\n", phrase.Word(out.Role), out.ID.Short())
 			}
-			fmt.Fprintf(w, "request digest\n  %s\n", out.Request)
-			fmt.Fprintf(w, "Send %s to the national coordinator; the change takes effect with a new national list.\n", done.Request)
-			fmt.Fprintln(w, "When that list is published, import it with `hutong province nodes`.")
+			w.Printf("request digest\n  %s\n", out.Request)
+			w.Printf("Send %s to the national coordinator; the change takes effect with a new national list.\n", done.Request)
+			w.Printf("When that list is published, import it with `hutong province nodes`.\n")
 			if add && change.Role == national.RoleHead {
-				fmt.Fprintf(w, "Before that, add %s to keys.head of every node and restart the nodes one by one.\n", out.File)
+				w.Printf("Before that, add %s to keys.head of every node and restart the nodes one by one.\n", out.File)
 			}
 		})
 	})
@@ -66,10 +67,10 @@ func provinceSubjectKeyAdd() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, out, func(w io.Writer) {
-			fmt.Fprintf(w, "subject key %s in %s\n", out.Digest.Short(), out.File)
-			fmt.Fprintf(w, "Add it to keys.subject of every node, keep the earlier keys there, and restart the nodes one by one;\n")
-			fmt.Fprintf(w, "then sign and publish the trust list. Configurations written by `hutong province nodes` from now on name it.\n")
+		return cli.Emit(c, out, func(w words.Printer) {
+			w.Printf("subject key %s in %s\n", out.Digest.Short(), out.File)
+			w.Printf("Add it to keys.subject of every node, keep the earlier keys there, and restart the nodes one by one;\n")
+			w.Printf("then sign and publish the trust list. Configurations written by `hutong province nodes` from now on name it.\n")
 		})
 	})
 }
@@ -81,13 +82,13 @@ func provinceEncryptionKeyAdd() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, out, func(w io.Writer) {
-			fmt.Fprintf(w, "encryption key %s in %s\n", out.ID.Short(), out.File)
+		return cli.Emit(c, out, func(w words.Printer) {
+			w.Printf("encryption key %s in %s\n", out.ID.Short(), out.File)
 			for _, file := range out.Configs {
-				fmt.Fprintf(w, "changed keys.encryption in %s\n", file)
+				w.Printf("changed keys.encryption in %s\n", file)
 			}
-			fmt.Fprintln(w, "Copy the key and the configurations to your own nodes or gateway, never to a host, and restart them one by one;")
-			fmt.Fprintln(w, "then sign and publish the trust list.")
+			w.Printf("Copy the key and the configurations to your own nodes or gateway, never to a host, and restart them one by one;\n")
+			w.Printf("then sign and publish the trust list.\n")
 		})
 	})
 }

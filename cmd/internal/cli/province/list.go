@@ -1,7 +1,6 @@
 package province
 
 import (
-	"cmp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -10,6 +9,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
@@ -18,7 +18,7 @@ func provinceListSign() *cobra.Command {
 	flags := cli.AddSignFlags(c, true)
 	cli.Require(c, "key")
 	return cli.ProvinceDir.With(c, func(p *province.Province, _ []string) error {
-		return cli.SignList(c, p.List.Lifecycle, flags, "publish it")
+		return cli.SignList(c, p.List.Lifecycle, flags, phrase.New("publish it"))
 	})
 }
 
@@ -41,9 +41,13 @@ func provinceListPublish() *cobra.Command {
 
 func provinceListDiscard() *cobra.Command {
 	discard := func(p *province.Province, neverPublished bool) error { return p.List.Discard(neverPublished) }
-	return cli.DiscardCommand(cli.ProvinceDir, "ANCHOR", discard, func(p *province.Province, args []string) (string, error) {
+	return cli.DiscardCommand(cli.ProvinceDir, "ANCHOR", discard, func(p *province.Province, args []string) (phrase.Text, error) {
 		id := strings.Join(args, "")
-		return cmp.Or(id, "every anchor") + " is reset to the last published list", p.List.DiscardAnchors(id, cli.Now())
+		done := phrase.New("%s is reset to the last published list", id)
+		if id == "" {
+			done = phrase.New("every anchor is reset to the last published list")
+		}
+		return done, p.List.DiscardAnchors(id, cli.Now())
 	})
 }
 

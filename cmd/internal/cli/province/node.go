@@ -1,8 +1,6 @@
 package province
 
 import (
-	"fmt"
-	"io"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,6 +9,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -56,19 +55,19 @@ func provinceNodes() *cobra.Command {
 			return err
 		}
 		out := nodesOutput{p.National.Sequence, p.National.Digest, p.Pin, written, repinned, told}
-		return cli.Emit(c, out, func(w io.Writer) {
-			fmt.Fprintf(w, "national list %d, digest\n  %s\n", out.National, out.Digest)
+		return cli.Emit(c, out, func(w words.Printer) {
+			w.Printf("national list %d, digest\n  %s\n", out.National, out.Digest)
 			for _, file := range written {
-				fmt.Fprintf(w, "wrote %s; start it with `hutong node --config %s`\n", file, file)
+				w.Printf("wrote %s; start it with `hutong node --config %s`\n", file, file)
 			}
 			for _, file := range repinned {
-				fmt.Fprintf(w, "%s pins this list now; nothing else in it changed\n", file)
+				w.Printf("%s pins this list now; nothing else in it changed\n", file)
 			}
 			for _, file := range told {
-				fmt.Fprintf(w, "%s has the status list settings; restart the node to apply them\n", file)
+				w.Printf("%s has the status list settings; restart the node to apply them\n", file)
 			}
 			if len(written)+len(repinned)+len(told) == 0 {
-				fmt.Fprintln(w, "the nodes' configurations are unchanged; delete one to regenerate it")
+				w.Printf("the nodes' configurations are unchanged; delete one to regenerate it\n")
 			}
 		})
 	})
@@ -85,9 +84,9 @@ func provinceRenew() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, renewOutput{written}, func(w io.Writer) {
+		return cli.Emit(c, renewOutput{written}, func(w words.Printer) {
 			for _, file := range written {
-				fmt.Fprintf(w, "wrote %s; copy it to its node, which reloads it automatically\n", file)
+				w.Printf("wrote %s; copy it to its node, which reloads it automatically\n", file)
 			}
 		})
 	})
@@ -111,8 +110,8 @@ func provinceRemoveNode() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, removeNodeOutput{args[0], request}, func(w io.Writer) {
-			fmt.Fprintf(w, "node %s is removed; sign and publish a trust list, which no longer names its peer\n", args[0])
+		return cli.Emit(c, removeNodeOutput{args[0], request}, func(w words.Printer) {
+			w.Printf("node %s is removed; sign and publish a trust list, which no longer names its peer\n", args[0])
 			printRequest(w, request)
 		})
 	})
@@ -141,10 +140,10 @@ func provinceAddNode() *cobra.Command {
 			return err
 		}
 		out := addNodeOutput{p.State.Nodes[len(p.State.Nodes)-1], file}
-		return cli.Emit(c, out, func(w io.Writer) {
-			fmt.Fprintf(w, "node %s at %s, peer\n  %s\n", out.Node.ID, out.Node.URL(), out.Node.Peer)
-			fmt.Fprintf(w, "wrote %s; add the node with `hutong cluster join --config %s`\n", file, file)
-			fmt.Fprintln(w, "Other provinces admit it once a published trust list names it.")
+		return cli.Emit(c, out, func(w words.Printer) {
+			w.Printf("node %s at %s, peer\n  %s\n", out.Node.ID, out.Node.URL(), out.Node.Peer)
+			w.Printf("wrote %s; add the node with `hutong cluster join --config %s`\n", file, file)
+			w.Printf("Other provinces admit it once a published trust list names it.\n")
 		})
 	})
 }
@@ -170,11 +169,11 @@ all nodes with the new configurations; the cluster then adopts the addresses aut
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, moveNodeOutput{args[0], written, request}, func(w io.Writer) {
+		return cli.Emit(c, moveNodeOutput{args[0], written, request}, func(w words.Printer) {
 			for _, file := range written {
-				fmt.Fprintf(w, "%s says that %s is at %s\n", file, args[0], host)
+				w.Printf("%s says that %s is at %s\n", file, args[0], host)
 			}
-			fmt.Fprintln(w, "Sign and publish a trust list to inform the other provinces.")
+			w.Printf("Sign and publish a trust list to inform the other provinces.\n")
 			printRequest(w, request)
 		})
 	})
@@ -201,27 +200,27 @@ func provinceRotatePeer() *cobra.Command {
 			return err
 		}
 		out := rotatePeerOutput{r.Node, r.KeyFile, r.Request}
-		return cli.Emit(c, out, func(w io.Writer) { printRotated(w, out, finish) })
+		return cli.Emit(c, out, func(w words.Printer) { printRotated(w, out, finish) })
 	})
 }
 
-func printRotated(w io.Writer, out rotatePeerOutput, finish bool) {
+func printRotated(w words.Printer, out rotatePeerOutput, finish bool) {
 	if finish {
-		fmt.Fprintf(w, "node %s is peer\n  %s\n", out.Node.ID, out.Node.Peer)
-		fmt.Fprintln(w, "Sign and publish a trust list; the old peer is then rejected.")
+		w.Printf("node %s is peer\n  %s\n", out.Node.ID, out.Node.Peer)
+		w.Printf("Sign and publish a trust list; the old peer is then rejected.\n")
 	} else {
-		fmt.Fprintf(w, "node %s gets a second peer\n  %s\nwrote %s\n", out.Node.ID, out.Node.NextPeer, out.Key)
-		fmt.Fprintln(w, "Sign and publish a trust list, which names both. When the other provinces have it, copy the key to the node,")
-		fmt.Fprintln(w, "set it as federation.identity, restart the node, and run this command with --finish.")
+		w.Printf("node %s gets a second peer\n  %s\nwrote %s\n", out.Node.ID, out.Node.NextPeer, out.Key)
+		w.Printf("Sign and publish a trust list, which names both. When the other provinces have it, copy the key to the node,\n")
+		w.Printf("set it as federation.identity, restart the node, and run this command with --finish.\n")
 	}
 	printRequest(w, out.Request)
 }
 
 // printRequest prints the next step after a change of peers.
-func printRequest(w io.Writer, request trust.Digest) {
+func printRequest(w words.Printer, request trust.Digest) {
 	if request.IsZero() {
-		fmt.Fprintln(w, "The national list names the old peer until a new request is admitted; the keys to sign one are not here.")
+		w.Printf("The national list names the old peer until a new request is admitted; the keys to sign one are not here.\n")
 		return
 	}
-	fmt.Fprintf(w, "A new request, digest\n  %s\nnames the current peers; ask the coordinator to admit it with the next national list.\n", request)
+	w.Printf("A new request, digest\n  %s\nnames the current peers; ask the coordinator to admit it with the next national list.\n", request)
 }

@@ -3,8 +3,6 @@ package province
 import (
 	"cmp"
 	"errors"
-	"fmt"
-	"io"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -15,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/ops/words"
 )
 
 var errNoConfigurations = errors.New("the nodes have no configurations yet; run `hutong province nodes`")
@@ -58,12 +57,12 @@ The list keys and CA keys stay behind. No passphrase is written: the nodes need 
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, provincePackOutput{written}, func(w io.Writer) {
+		return cli.Emit(c, provincePackOutput{written}, func(w words.Printer) {
 			for _, path := range written {
-				fmt.Fprintf(w, "wrote %s\n", path)
+				w.Printf("wrote %s\n", path)
 			}
 			if guard.Holder == nil {
-				fmt.Fprintf(w, "Each node needs the output of `hutong province node-passphrase` in %s.\n", cmp.Or(o.PassphraseFile, packing.DefaultPassphraseFile))
+				w.Printf("Each node needs the output of `hutong province node-passphrase` in %s.\n", cmp.Or(o.PassphraseFile, packing.DefaultPassphraseFile))
 			}
 		})
 	})
@@ -122,6 +121,6 @@ func provinceNodePassphrase() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, nodePassphraseOutput{passphrase}, func(io.Writer) { fmt.Fprintln(c.OutOrStdout(), passphrase) })
+		return cli.Emit(c, nodePassphraseOutput{passphrase}, func(w words.Printer) { w.Printf("%s\n", passphrase) })
 	})
 }

@@ -1,8 +1,6 @@
 package province
 
 import (
-	"fmt"
-	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -10,6 +8,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
@@ -70,7 +69,7 @@ func provinceInit() *cobra.Command {
 	c.Flags().IntVar(&base, "base-port", 7100, "node i listens on this + i (cluster), + 100 + i (federation) and + 1000 + i (HTTP)")
 	c.Flags().IntVar(&o.ListKeys, "list-keys", 1, "number of keys for trust lists")
 	c.Flags().IntVar(&o.ListThreshold, "list-threshold", 1, "number of keys that must sign a trust list")
-	c.Flags().StringVar(&o.Authority, "authority", "", "the operator's 统一社会信用代码, under which its CA is listed (default: the province's code)")
+	c.Flags().StringVar(&o.Authority, "authority", "", "the operator's unified social credit code, under which its CA is listed (default: the province's code)")
 	cli.Require(c, "dir", "code")
 	return cli.Does(c, func([]string) error {
 		guard, err := cli.NewGuard(c)
@@ -89,16 +88,16 @@ func provinceInit() *cobra.Command {
 			return cli.Usage(err, trust.UnknownProvince)
 		}
 		out := provinceInitOutput{dir, p.Code, p.NameZH, p.Digest, p.State.Nodes}
-		return cli.Emit(c, out, func(w io.Writer) { printProvince(w, out) })
+		return cli.Emit(c, out, func(w words.Printer) { printProvince(w, out) })
 	})
 }
 
-func printProvince(w io.Writer, out provinceInitOutput) {
-	fmt.Fprintf(w, "%s %s, request digest\n  %s\n", out.Code, out.NameZH, out.Request)
+func printProvince(w words.Printer, out provinceInitOutput) {
+	w.Printf("%s %s, request digest\n  %s\n", out.Code, out.NameZH, out.Request)
 	for _, n := range out.Nodes {
-		fmt.Fprintf(w, "node %s at %s, peer\n  %s\n", n.ID, n.URL(), n.Peer)
+		w.Printf("node %s at %s, peer\n  %s\n", n.ID, n.URL(), n.Peer)
 	}
-	fmt.Fprintf(w, "Send %s/%s to the national coordinator.\n", out.Dir, province.RequestFile)
+	w.Printf("Send %s/%s to the national coordinator.\n", out.Dir, province.RequestFile)
 }
 
 type tokenOutput struct {
@@ -120,6 +119,6 @@ func provinceTokenAdd() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, tokenOutput{who.Name, who.Asker(), token}, func(w io.Writer) { fmt.Fprintln(w, token) })
+		return cli.Emit(c, tokenOutput{who.Name, who.Asker(), token}, func(w words.Printer) { w.Printf("%s\n", token) })
 	})
 }

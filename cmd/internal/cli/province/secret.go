@@ -1,14 +1,12 @@
 package province
 
 import (
-	"fmt"
-	"io"
-
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/ops/words"
 )
 
 func provinceSecretAdd() *cobra.Command {
@@ -18,13 +16,13 @@ func provinceSecretAdd() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, out, func(w io.Writer) {
-			fmt.Fprintf(w, "cluster secret in %s\n", out.File)
+		return cli.Emit(c, out, func(w words.Printer) {
+			w.Printf("cluster secret in %s\n", out.File)
 			for _, file := range out.Configs {
-				fmt.Fprintf(w, "changed keys.secret in %s\n", file)
+				w.Printf("changed keys.secret in %s\n", file)
 			}
-			fmt.Fprintln(w, "Copy the key and the configurations to the nodes, and restart them one by one.")
-			fmt.Fprintln(w, "That ends all console sessions, holders' codes and download links.")
+			w.Printf("Copy the key and the configurations to the nodes, and restart them one by one.\n")
+			w.Printf("That ends all console sessions, holders' codes and download links.\n")
 		})
 	})
 }

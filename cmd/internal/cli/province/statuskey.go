@@ -4,14 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 type statusKeyOutput struct {
@@ -22,11 +23,11 @@ type statusKeyOutput struct {
 	Until  *uint64     `json:"until,omitzero"`
 }
 
-func (o *statusKeyOutput) owner() string {
+func (o *statusKeyOutput) owner() phrase.Text {
 	if o.Anchor == "" {
-		return "the operator"
+		return phrase.New("the operator")
 	}
-	return "anchor " + o.Anchor
+	return phrase.New("anchor %s", o.Anchor)
 }
 
 func statusKeyOutputOf(k *province.StatusKey) statusKeyOutput {
@@ -44,13 +45,13 @@ func provinceStatusKeyList() *cobra.Command {
 		for _, k := range p.List.Draft.StatusKeys() {
 			out.Keys = append(out.Keys, statusKeyOutputOf(&k))
 		}
-		return cli.Emit(c, out, func(w io.Writer) {
+		return cli.Emit(c, out, func(w words.Printer) {
 			for _, k := range out.Keys {
-				until := "open"
+				until := phrase.New("open")
 				if k.Until != nil {
-					until = fmt.Sprintf("until %d", *k.Until)
+					until = phrase.New("until %d", *k.Until)
 				}
-				fmt.Fprintf(w, "%s  from %d, %s  %s\n", k.ID.Short(), k.From, until, k.owner())
+				w.Printf("%s  from %d, %s  %s\n", k.ID.Short(), k.From, until, k.owner())
 			}
 		})
 	})
@@ -78,10 +79,10 @@ func provinceStatusKeyClose() *cobra.Command {
 			return err
 		}
 		out := statusKeyOutputOf(k)
-		return cli.Emit(c, out, func(w io.Writer) {
-			fmt.Fprintf(w, "status key %s of %s counts only below position %d of the status log, in the draft\n", out.ID.Short(), out.owner(), *out.Until)
-			fmt.Fprintln(w, "Sign the list and publish it to put this into force. That reverts all changes that the key signed from that position on.")
-			fmt.Fprintln(w, "Credentials that they revoked or suspended are then in doubt. Their authority settles them with `hutong issuer doubts` and another key.")
+		return cli.Emit(c, out, func(w words.Printer) {
+			w.Printf("status key %s of %s counts only below position %d of the status log, in the draft\n", out.ID.Short(), out.owner(), *out.Until)
+			w.Printf("Sign the list and publish it to put this into force. That reverts all changes that the key signed from that position on.\n")
+			w.Printf("Credentials that they revoked or suspended are then in doubt. Their authority settles them with `hutong issuer doubts` and another key.\n")
 		})
 	})
 }
@@ -114,7 +115,7 @@ func provinceStatusKeyAdd() *cobra.Command {
 			return err
 		}
 		out := statusKeyOutputOf(k)
-		return cli.Emit(c, out, func(w io.Writer) { printStatusKeyAdded(w, out) })
+		return cli.Emit(c, out, func(w words.Printer) { printStatusKeyAdded(w, out) })
 	})
 }
 
@@ -134,11 +135,11 @@ func addStatusKey(c *cobra.Command, p *province.Province, requests []string) (*p
 	return p.AddOperatorKey(guard, cli.Now())
 }
 
-func printStatusKeyAdded(w io.Writer, out statusKeyOutput) {
-	fmt.Fprintf(w, "status key %s of %s is added to the draft\n", out.ID.Short(), out.owner())
-	fmt.Fprintln(w, "Sign the list and publish it to put this into force.")
+func printStatusKeyAdded(w words.Printer, out statusKeyOutput) {
+	w.Printf("status key %s of %s is added to the draft\n", out.ID.Short(), out.owner())
+	w.Printf("Sign the list and publish it to put this into force.\n")
 	if out.File != "" {
-		fmt.Fprintf(w, "Then set %s as keys.operator of every node and restart the nodes one by one.\n", out.File)
+		w.Printf("Then set %s as keys.operator of every node and restart the nodes one by one.\n", out.File)
 	}
-	fmt.Fprintln(w, "Close the old key with `hutong province status-key close` once it is unused, or immediately after a theft.")
+	w.Printf("Close the old key with `hutong province status-key close` once it is unused, or immediately after a theft.\n")
 }

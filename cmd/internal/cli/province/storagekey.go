@@ -1,14 +1,12 @@
 package province
 
 import (
-	"fmt"
-	"io"
-
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/ops/words"
 )
 
 func provinceStorageKeyAdd() *cobra.Command {
@@ -18,15 +16,15 @@ func provinceStorageKeyAdd() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, out, func(w io.Writer) {
-			fmt.Fprintf(w, "storage key %s in %s\n", out.ID.String()[:16], out.File)
+		return cli.Emit(c, out, func(w words.Printer) {
+			w.Printf("storage key %s in %s\n", out.ID.String()[:16], out.File)
 			for _, file := range out.Configs {
-				fmt.Fprintf(w, "changed keys.storage in %s\n", file)
+				w.Printf("changed keys.storage in %s\n", file)
 			}
-			fmt.Fprintln(w, "Keep a copy of the key apart from the backups: they cannot be restored without it.")
-			fmt.Fprintln(w, "Copy the key and the configurations to the nodes, and restart them one by one.")
+			w.Printf("Keep a copy of the key apart from the backups: they cannot be restored without it.\n")
+			w.Printf("Copy the key and the configurations to the nodes, and restart them one by one.\n")
 			if out.First {
-				fmt.Fprintln(w, "If a node already has data, run `hutong storage encrypt --from-plain` while it is stopped.")
+				w.Printf("If a node already has data, run `hutong storage encrypt --from-plain` while it is stopped.\n")
 			}
 		})
 	})

@@ -1,8 +1,6 @@
 package province
 
 import (
-	"fmt"
-	"io"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/node/channel/tlcpcert"
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/ops/words"
 )
 
 func provinceTLCP() *cobra.Command {
@@ -54,11 +53,11 @@ func wiresOf(names []string) (wires []province.Wire) {
 }
 
 func emitSwitched(c *cobra.Command, written []string) error {
-	return cli.Emit(c, renewOutput{written}, func(w io.Writer) {
+	return cli.Emit(c, renewOutput{written}, func(w words.Printer) {
 		for _, file := range written {
-			fmt.Fprintf(w, "wrote %s\n", file)
+			w.Printf("wrote %s\n", file)
 		}
-		fmt.Fprintln(w, "Pack and restart the nodes as docs/secure/tlcp-nodes.md describes. Both ends of a connection must switch.")
+		w.Printf("Pack and restart the nodes as docs/secure/tlcp-nodes.md describes. Both ends of a connection must switch.\n")
 	})
 }
 
@@ -87,8 +86,8 @@ func provinceTLCPIssue() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, renewOutput{[]string{pair.Certificate, pair.SignKey, pair.EncryptKey}}, func(w io.Writer) {
-			fmt.Fprintf(w, "the pair in %s has the keys %s and %s, and the CA %s\n", pair.Certificate, pair.SignKey, pair.EncryptKey, pair.CA)
+		return cli.Emit(c, renewOutput{[]string{pair.Certificate, pair.SignKey, pair.EncryptKey}}, func(w words.Printer) {
+			w.Printf("the pair in %s has the keys %s and %s, and the CA %s\n", pair.Certificate, pair.SignKey, pair.EncryptKey, pair.CA)
 		})
 	})
 }
@@ -141,14 +140,14 @@ func provinceTLCPRevoke() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, r, func(w io.Writer) {
+		return cli.Emit(c, r, func(w words.Printer) {
 			for _, key := range r.Keys {
-				fmt.Fprintf(w, "revoked the key %s\n", key)
+				w.Printf("revoked the key %s\n", key)
 			}
 			for _, name := range r.Removed {
-				fmt.Fprintf(w, "removed the log-in of %q from access.yaml\n", name)
+				w.Printf("removed the log-in of %q from access.yaml\n", name)
 			}
-			fmt.Fprintln(w, "Copy tlcp-ca.pem to every node, server and client. The nodes also need access.yaml, and their configuration if it is signed.")
+			w.Printf("Copy tlcp-ca.pem to every node, server and client. The nodes also need access.yaml, and their configuration if it is signed.\n")
 		})
 	})
 }

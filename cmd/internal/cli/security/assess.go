@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
-	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 
@@ -19,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/ops/auditlog"
 	"github.com/hutong-project/hutong/node/ops/release"
+	"github.com/hutong-project/hutong/node/ops/words"
 )
 
 // AssessCommand returns `hutong assess`.
@@ -53,7 +52,7 @@ The exit code is 1 if it finds a gap, and otherwise 2 if a check could not run. 
 			err = writeAssessment(*out, report)
 		}
 		if err == nil {
-			err = cli.Emit(c, report, func(w io.Writer) { printAssessment(w, *out, report) })
+			err = cli.Emit(c, report, func(w words.Printer) { printAssessment(w, *out, report) })
 		}
 		switch {
 		case err != nil:
@@ -91,20 +90,20 @@ func writeAssessment(dir string, r *assess.Report) error {
 	return cmp.Or(keyfile.Write(filepath.Join(dir, "report.html"), page.Bytes()), keyfile.Write(filepath.Join(dir, "report.json"), append(data, '\n')))
 }
 
-func printAssessment(w io.Writer, dir string, r *assess.Report) {
+func printAssessment(w words.Printer, dir string, r *assess.Report) {
 	gaps, skipped := r.With(assess.Gap), r.With(assess.NotChecked)
 	for _, check := range gaps {
 		if check.HighRisk {
-			fmt.Fprintf(w, "high-risk gap [%s]\n", check.ID)
+			w.Printf("high-risk gap [%s]\n", check.ID)
 		} else {
-			fmt.Fprintf(w, "gap [%s]\n", check.ID)
+			w.Printf("gap [%s]\n", check.ID)
 		}
-		fmt.Fprintf(cli.Verbatim(w), "  %s\n  → %s\n", check.Detail, check.Remedy)
+		w.Printf("  %s\n  → %s\n", check.Detail, check.Remedy)
 	}
 	for _, check := range skipped {
-		fmt.Fprintf(w, "not checked [%s]\n", check.ID)
-		fmt.Fprintf(cli.Verbatim(w), "  %s\n", check.Detail)
+		w.Printf("not checked [%s]\n", check.ID)
+		w.Printf("  %s\n", check.Detail)
 	}
-	fmt.Fprintf(w, "\ngaps: %d, not checked: %d, observed: %d. This is evidence, not a verdict.\n", len(gaps), len(skipped), len(r.With(assess.Observed)))
-	fmt.Fprintf(w, "wrote %s\nwrote %s\n", filepath.Join(dir, "report.html"), filepath.Join(dir, "report.json"))
+	w.Printf("\ngaps: %d, not checked: %d, observed: %d. This is evidence, not a verdict.\n", len(gaps), len(skipped), len(r.With(assess.Observed)))
+	w.Printf("wrote %s\nwrote %s\n", filepath.Join(dir, "report.html"), filepath.Join(dir, "report.json"))
 }

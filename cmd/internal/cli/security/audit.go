@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/ops/auditlog"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
@@ -72,7 +72,7 @@ func auditVerify() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := cli.Emit(c, r, func(w io.Writer) { printAuditReport(w, r) }); err != nil {
+		if err := cli.Emit(c, r, func(w words.Printer) { printAuditReport(w, r) }); err != nil {
 			return err
 		}
 		return auditResult(r)
@@ -86,24 +86,24 @@ func auditResult(r *auditlog.Report) error {
 	return cli.ResultError(cli.ExitIndeterminate)
 }
 
-func printAuditReport(w io.Writer, r *auditlog.Report) {
-	fmt.Fprintf(w, "audit log %s: lines %d to %d, %d entries, %d segments\n", r.Log, r.Lines.From, r.Lines.To, r.Entries, r.Segments)
+func printAuditReport(w words.Printer, r *auditlog.Report) {
+	w.Printf("audit log %s: lines %d to %d, %d entries, %d segments\n", r.Log, r.Lines.From, r.Lines.To, r.Entries, r.Segments)
 	if r.Findings != nil {
 		return
 	}
 	for _, crash := range r.Crashes {
-		fmt.Fprintf(w, "crash: the node did not stop in order before line %d\n", crash.Line)
+		w.Printf("crash: the node did not stop in order before line %d\n", crash.Line)
 	}
 	for _, span := range r.Unsigned {
-		fmt.Fprintf(w, "unsigned: no seal vouches for lines %d to %d\n", span.From, span.To)
+		w.Printf("unsigned: no seal vouches for lines %d to %d\n", span.From, span.To)
 	}
 	if r.Torn > 0 {
-		fmt.Fprintf(w, "unsigned: the last %d bytes are an incomplete write\n", r.Torn)
+		w.Printf("unsigned: the last %d bytes are an incomplete write\n", r.Torn)
 	}
 	if r.Witnessed == 0 {
-		fmt.Fprintln(w, "no witness: a missing end would go unnoticed; give a recent --checkpoint")
+		w.Printf("no witness: a missing end would go unnoticed; give a recent --checkpoint\n")
 	} else if r.Proven() {
-		fmt.Fprintf(w, "intact; a witness confirms it up to line %d\n", r.Witnessed)
+		w.Printf("intact; a witness confirms it up to line %d\n", r.Witnessed)
 	}
 }
 
@@ -194,7 +194,7 @@ func exportAudit(c *cobra.Command, check auditlog.Check, readers []*sm2sig.Priva
 	}
 	printAuditReport(cli.Stderr(c), r)
 	if summaries > 0 {
-		fmt.Fprintf(cli.Stderr(c), "some requests were only counted: see the %d entries with the action omitted\n", summaries)
+		cli.Stderr(c).Printf("some requests were only counted: see the %d entries with the action omitted\n", summaries)
 	}
 	if unreadable > 0 && r.Err() == nil {
 		return fmt.Errorf("no --key decrypts %d of the entries", unreadable)

@@ -176,9 +176,9 @@ func enterHolderPassphrase(c *cobra.Command, fresh bool) ([]byte, error) {
 		return cli.Interruptible(c.Context(), func() ([]byte, error) { return passphraseLine(c.InOrStdin()) })
 	}
 	if fresh {
-		return cli.PromptPassphrase(c, terminal, "New passphrase of the key holder 密钥保管程序的新口令: ", true, errHolderPassphrase)
+		return cli.PromptPassphrase(c, terminal, "New passphrase of the key holder: ", true, errHolderPassphrase)
 	}
-	return cli.PromptPassphrase(c, terminal, "Passphrase or PIN of the key holder 密钥保管程序的口令或 PIN: ", false, errHolderPassphrase)
+	return cli.PromptPassphrase(c, terminal, "Passphrase or PIN of the key holder: ", false, errHolderPassphrase)
 }
 
 // passphraseLine reads byte by byte, so that the next line stays in r.

@@ -3,7 +3,6 @@ package security
 import (
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -11,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/keys/keyholder"
+	"github.com/hutong-project/hutong/node/ops/words"
 )
 
 type keysImportOutput struct {
@@ -46,6 +46,6 @@ the holder first. Older copies of the files still open with the passphrase: dest
 		if err := keydir.Import(moves, guard); err != nil {
 			return err
 		}
-		return cli.Emit(c, keysImportOutput{moves}, func(w io.Writer) { fmt.Fprintf(w, "files moved into the key holder: %d\n", len(moves)) })
+		return cli.Emit(c, keysImportOutput{moves}, func(w words.Printer) { w.Printf("files moved into the key holder: %d\n", len(moves)) })
 	})
 }

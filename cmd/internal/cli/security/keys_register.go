@@ -3,8 +3,6 @@ package security
 import (
 	"cmp"
 	"errors"
-	"fmt"
-	"io"
 	"math"
 	"os"
 	"strings"
@@ -16,7 +14,9 @@ import (
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/keys/keyholder"
 	"github.com/hutong-project/hutong/node/keys/keyholder/holder"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 func keysReport() *cobra.Command {
@@ -25,7 +25,7 @@ func keysReport() *cobra.Command {
 	dir := c.Flags().String("dir", "", "the directory of a stopped key holder")
 	c.MarkFlagsMutuallyExclusive("socket", "dir")
 	show := func(r *keyholder.Report) error {
-		if err := cli.Emit(c, r, func(w io.Writer) { printKeyReport(w, r) }); err != nil || r.Record.Problem == "" {
+		if err := cli.Emit(c, r, func(w words.Printer) { printKeyReport(w, r) }); err != nil || r.Record.Problem == "" {
 			return err
 		}
 		return cli.ResultError(cli.ExitRefused)
@@ -48,36 +48,36 @@ func keysReport() *cobra.Command {
 	})
 }
 
-func printKeyReport(w io.Writer, r *keyholder.Report) {
+func printKeyReport(w words.Printer, r *keyholder.Report) {
 	if r.Device != "" {
-		fmt.Fprintf(w, "Device: %q\n", r.Device)
+		w.Printf("Device: %q\n", r.Device)
 	}
 	for _, k := range r.Keys {
-		fmt.Fprintln(cli.Verbatim(w), k.ID.Short(), k.Role, k.Origin.Label)
+		w.Printf("%s %s %s\n", k.ID.Short(), k.Role, k.Origin.Label)
 		switch o := k.Origin; {
 		case o.Index != 0:
-			fmt.Fprintf(w, "  taken from index %d of the device at %s by %s\n", o.Index, o.Made, o.By)
+			w.Printf("  taken from index %d of the device at %s by %s\n", o.Index, o.Made, o.By)
 		case o.Imported:
-			fmt.Fprintf(w, "  imported at %s by %s; used in software\n", o.Made, o.By)
+			w.Printf("  imported at %s by %s; used in software\n", o.Made, o.By)
 		default:
-			fmt.Fprintf(w, "  generated at %s by %s; used in software\n", o.Made, o.By)
+			w.Printf("  generated at %s by %s; used in software\n", o.Made, o.By)
 		}
-		fmt.Fprintf(w, "  uses: %d, refused or failed: %d\n", k.Uses, k.Failures)
+		w.Printf("  uses: %d, refused or failed: %d\n", k.Uses, k.Failures)
 		if k.LastUsed != 0 {
-			fmt.Fprintf(w, "  last used at %s\n", k.LastUsed)
+			w.Printf("  last used at %s\n", k.LastUsed)
 		}
 		if k.Destroyed != 0 {
-			fmt.Fprintf(w, "  destroyed at %s by %s\n", k.Destroyed, k.DestroyedBy)
+			w.Printf("  destroyed at %s by %s\n", k.Destroyed, k.DestroyedBy)
 		}
 	}
 	for _, m := range r.Marks {
-		fmt.Fprintf(w, "Mark %s: session %d, number %d, payload %s\n", m.Series, m.Session, m.Number, m.Payload.Short())
+		w.Printf("Mark %s: session %d, number %d, payload %s\n", m.Series, m.Session, m.Number, m.Payload.Short())
 	}
 	if r.Record.Problem != "" {
-		fmt.Fprintln(w, r.Record.Problem)
+		w.Printf("%s\n", phrase.Message(r.Record.Problem))
 		return
 	}
-	fmt.Fprintf(w, "The record began at %s. Its %d lines are intact and end with:\n%s\n", r.Record.Since, r.Record.Lines, r.Record.Last)
+	w.Printf("The record began at %s. Its %d lines are intact and end with:\n%s\n", r.Record.Since, r.Record.Lines, r.Record.Last)
 }
 
 // changeRegister opens a stopped holder for a command with one argument.
@@ -152,10 +152,10 @@ func keysDestroy() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, keysDestroyOutput{k.ID, k.Origin.Index}, func(w io.Writer) {
-			fmt.Fprintf(w, "This holder now refuses key %s. Repeat this at the other holders, and delete all copies of the key file.\n", k.ID.Short())
+		return cli.Emit(c, keysDestroyOutput{k.ID, k.Origin.Index}, func(w words.Printer) {
+			w.Printf("This holder now refuses key %s. Repeat this at the other holders, and delete all copies of the key file.\n", k.ID.Short())
 			if k.Origin.Index != 0 {
-				fmt.Fprintf(w, "Erase index %d of the device with the vendor's tool.\n", k.Origin.Index)
+				w.Printf("Erase index %d of the device with the vendor's tool.\n", k.Origin.Index)
 			}
 		})
 	})

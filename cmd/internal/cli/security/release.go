@@ -1,8 +1,6 @@
 package security
 
 import (
-	"fmt"
-	"io"
 	"io/fs"
 	"os"
 
@@ -11,6 +9,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/ops/release"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
@@ -39,10 +38,10 @@ func VerifyReleaseCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, releaseOutput{key.ID(), files}, func(w io.Writer) {
-			fmt.Fprintf(w, "these files are as key %s signed them\n", key.ID())
+		return cli.Emit(c, releaseOutput{key.ID(), files}, func(w words.Printer) {
+			w.Printf("these files are as key %s signed them\n", key.ID())
 			for _, name := range files {
-				fmt.Fprintln(w, " ", name)
+				w.Printf("  %s\n", name)
 			}
 		})
 	})

@@ -2,8 +2,6 @@ package security
 
 import (
 	"cmp"
-	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strconv"
@@ -14,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/cryptfs"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/ops/words"
 )
 
 // StorageCommand returns `hutong storage`.
@@ -38,20 +37,20 @@ func reportsStorage(c *cobra.Command, work func(*config.Config) (node.StorageRep
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, out, func(w io.Writer) {
-			fmt.Fprintf(w, "%s is encrypted with SM4-GCM and authentic\n", cfg.DataDir)
+		return cli.Emit(c, out, func(w words.Printer) {
+			w.Printf("%s is encrypted with SM4-GCM and authentic\n", cfg.DataDir)
 			used := cryptfs.Census{}
 			for _, part := range []cryptfs.Census{out.State, out.RaftLog, out.Records} {
 				maps.Copy(used, part)
 			}
 			var t cli.Table
-			t.Row("storage key", "state files", "Raft entries", "record files")
+			t.Header("storage key", "state files", "Raft entries", "record files")
 			for _, key := range slices.Sorted(maps.Keys(used)) {
 				t.Row(key, strconv.Itoa(out.State[key]), strconv.Itoa(out.RaftLog[key]), strconv.Itoa(out.Records[key]))
 			}
 			t.Print(w)
 			for _, dir := range out.Copies {
-				fmt.Fprintf(w, "%s is an old copy and may be unencrypted; delete it when you no longer need it\n", dir)
+				w.Printf("%s is an old copy and may be unencrypted; delete it when you no longer need it\n", dir)
 			}
 		})
 	})

@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"path/filepath"
@@ -17,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/node/services/licences"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/copies"
@@ -165,9 +165,9 @@ func storeRemove() *cobra.Command {
 }
 
 func emitLicences(c *cobra.Command, all []ask.Found) error {
-	return cli.Emit(c, map[string][]ask.Found{"licences": all}, func(w io.Writer) {
+	return cli.Emit(c, map[string][]ask.Found{"licences": all}, func(w words.Printer) {
 		for _, l := range all {
-			fmt.Fprintf(w, "%s  %q\n", l.Identifier, l.Name)
+			w.Printf("%s  %q\n", l.Identifier, l.Name)
 		}
 	})
 }

@@ -36,10 +36,10 @@ All files are in one temporary directory, which is removed at the end.`
 			serve = !lines && term.IsTerminal(int(os.Stdin.Fd())) && term.IsTerminal(int(os.Stdout.Fd()))
 		}
 		err = demo.Run(c.Context(), demo.Options{
-			Binary: binary, GM: gm, JSON: lines, Serve: serve, Keep: keep, Out: c.OutOrStdout(), Errors: cli.Stderr(c),
+			Binary: binary, GM: gm, JSON: lines, Serve: serve, Keep: keep, Out: cli.Stdout(c), Errors: cli.Stderr(c),
 		})
 		if errors.Is(err, demo.ErrDiffers) {
-			fmt.Fprintln(cli.Stderr(c), "hutong:", err)
+			cli.Stderr(c).Printf("hutong: %v\n", err)
 			return cli.ResultError(cli.ExitRefused)
 		}
 		return err

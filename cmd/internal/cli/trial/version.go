@@ -3,7 +3,6 @@ package trial
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"runtime"
 
 	"github.com/spf13/cobra"
@@ -29,7 +28,7 @@ func VersionCommand() *cobra.Command {
 	c := cli.Command("version", cobra.NoArgs, "Print the version")
 	return cli.Does(c, func([]string) error {
 		v := thisBuild()
-		return cli.Emit(c, v, func(w io.Writer) { fmt.Fprintln(w, "hutong", v.Version, cmp.Or(v.Commit, "(devel)"), v.Go, v.Platform) })
+		return cli.Emitf(c, v, "%s %s %s %s %s\n", c.Root().Name(), v.Version, cmp.Or(v.Commit, "(devel)"), v.Go, v.Platform)
 	})
 }
 

@@ -3,8 +3,6 @@ package verify
 import (
 	"cmp"
 	"errors"
-	"fmt"
-	"io"
 	"maps"
 	"os"
 	"slices"
@@ -15,8 +13,10 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/osfile"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 const askerToken = "the asker's access token"
@@ -84,7 +84,7 @@ func askIdentity() *cobra.Command {
 		"Ask whether a name and a number belong together")
 	cli.ParsedFlag(c, &q.Province, trust.ParseProvince, "province", "", "the province that issued the identity credential")
 	c.Flags().StringVar(&q.Name, "name", "", "the person's name")
-	c.Flags().StringVar(&q.Number, "number", "", "公民身份号码")
+	c.Flags().StringVar(&q.Number, "number", "", "the citizen's identity number")
 	c.Flags().StringVar(&q.Purpose, "purpose", "", "the matter for which you ask")
 	cli.Require(c, "province", "name", "number", "purpose")
 	return cli.WithNode(c, askerToken, func(n *client.Client, token string, _ []string) error {
@@ -98,15 +98,15 @@ func askIdentity() *cobra.Command {
 
 // emitAnswer prints an answer and returns its exit code.
 func emitAnswer(c *cobra.Command, a api.Answer) error {
-	err := cli.Emit(c, a, func(w io.Writer) {
-		fmt.Fprintf(cli.Verbatim(w), "%s: %s\n%s\n", cmp.Or(string(a.Match), a.Reason, string(a.Outcome)), a.ZH, a.EN)
+	err := cli.Emit(c, a, func(w words.Printer) {
+		w.Printf("%s: %s\n", cmp.Or(string(a.Match), a.Reason, string(a.Outcome)), w.Pick(a.ZH, a.EN))
 		if a.Status != "" {
-			fmt.Fprintf(w, "status %s\n", a.Status)
+			w.Printf("status %s\n", phrase.Word(a.Status))
 		}
 		for _, name := range slices.Sorted(maps.Keys(a.Fields)) {
-			fmt.Fprintf(cli.Verbatim(w), "  %q: %q\n", name, a.Fields[name]) // quoted, because another province wrote them
+			w.Printf("  %q: %q\n", name, a.Fields[name]) // quoted, because another province wrote them
 		}
-		fmt.Fprintf(w, "question %s\n", a.ID)
+		w.Printf("question %s\n", a.ID)
 	})
 	switch {
 	case err != nil:

@@ -13,8 +13,10 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config/atomicfile"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/node/status/feed"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 // FeedCommand returns `hutong feed`.
@@ -32,12 +34,12 @@ type feedFile struct {
 	Manifest feed.Manifest `json:"manifest"`
 }
 
-func (out *feedFiles) print(w io.Writer) {
+func (out *feedFiles) print(w words.Printer) {
 	var t cli.Table
-	t.Row("文件 file", "省 province", "变更 changes", "签署 signed", "数据 data", "重置 reset")
+	t.Header("file", "province", "changes", "signed", "data", "reset")
 	for _, f := range out.Files {
 		m := f.Manifest
-		t.Row(f.Path, string(m.Province), fmt.Sprint(m.Count), m.Issued.String(), string(m.Standing), string(m.Reset))
+		t.Row(f.Path, m.Province, m.Count, m.Issued, phrase.Word(m.Standing), m.Reset)
 	}
 	t.Print(w)
 }

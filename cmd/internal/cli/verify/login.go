@@ -1,14 +1,12 @@
 package verify
 
 import (
-	"fmt"
-	"io"
-
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/access/login"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/ops/words"
 )
 
 // LoginCommand returns `hutong login`.
@@ -45,6 +43,6 @@ func loginCode() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, map[string]string{"code": code}, func(w io.Writer) { fmt.Fprintln(w, code) })
+		return cli.Emit(c, map[string]string{"code": code}, func(w words.Printer) { w.Printf("%s\n", code) })
 	})
 }

@@ -2,18 +2,17 @@ package verify
 
 import (
 	"fmt"
-	"io"
 	"os"
 	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/ops/words"
 )
 
 // A progress is a status line that updates in place. It prints only to a terminal.
 type progress struct {
-	out  io.Writer // nil: no terminal
-	size int64     // total bytes; 0: unknown
+	out  words.Printer // zero: no terminal
+	size int64         // total bytes; 0: unknown
 	last time.Time
 }
 
@@ -22,9 +21,9 @@ const (
 	progressEvery = 200 * time.Millisecond
 )
 
-func newProgress(out io.Writer, size int64) *progress {
+func newProgress(out words.Printer, size int64) *progress {
 	p := &progress{size: size}
-	if f, ok := cli.Verbatim(out).(*os.File); ok {
+	if f, ok := out.Out.(*os.File); ok {
 		if info, err := f.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 {
 			p.out = out
 		}
@@ -34,15 +33,15 @@ func newProgress(out io.Writer, size int64) *progress {
 
 // show redraws the line, at most once per progressEvery.
 func (p *progress) show(read int64, sum *batchSummary) {
-	if p.out == nil || time.Since(p.last) < progressEvery {
+	if p.out.Out == nil || time.Since(p.last) < progressEvery {
 		return
 	}
 	p.last = time.Now()
-	fmt.Fprintf(cli.Verbatim(p.out), "\r\x1b[K%s", p.line(read, sum))
+	p.out.Printf("\r\x1b[K%s", p.line(read, sum))
 }
 
 func (p *progress) line(read int64, sum *batchSummary) string {
-	text := cli.Localize(p.out, fmt.Sprintf("%d results, %d not valid", sum.Lines, sum.Lines-sum.Valid))
+	text := p.out.Sprintf("%d results, %d not valid", sum.Lines, sum.Lines-sum.Valid)
 	if p.size <= 0 {
 		return text
 	}
@@ -53,7 +52,7 @@ func (p *progress) line(read int64, sum *batchSummary) string {
 
 // end clears the line.
 func (p *progress) end() {
-	if p.out != nil && !p.last.IsZero() {
-		fmt.Fprint(p.out, "\r\x1b[K")
+	if p.out.Out != nil && !p.last.IsZero() {
+		p.out.Printf("\r\x1b[K")
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,10 +15,12 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/offline"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -133,10 +134,10 @@ func (flags *verifyFlags) openCopy(c *cobra.Command) (*offline.Copy, error) {
 		return nil, fmt.Errorf("reading the registry from %s: %v", flags.registry, err) // not %w: see above
 	}
 	for _, why := range held.Refused {
-		fmt.Fprintf(cli.Stderr(c), "hutong: skipped in %s: %s\n", flags.registry, why)
+		cli.Stderr(c).Printf("hutong: skipped in %s: %s\n", flags.registry, phrase.Message(why))
 	}
 	if !held.Whole {
-		fmt.Fprintf(cli.Stderr(c), "hutong: %s is truncated and may lack provinces; export it again\n", flags.registry)
+		cli.Stderr(c).Printf("hutong: %s is truncated and may lack provinces; export it again\n", flags.registry)
 	}
 	held.SubjectKeys, err = loadSubjectKeys(c, flags.subjectKeys)
 	return held, err
@@ -153,7 +154,7 @@ func (flags *verifyFlags) offlineJudge(c *cobra.Command) (verdictSource, error) 
 			Now:    cli.Now(), Request: in,
 		})
 		if v.Has(verdict.SubjectKeyMissing) {
-			fmt.Fprintln(cli.Stderr(c), "hutong: an exported registry has no subject keys; pass the province's key with --subject-key, or ask a node")
+			cli.Stderr(c).Printf("hutong: an exported registry has no subject keys; pass the province's key with --subject-key, or ask a node\n")
 		}
 		return v, nil
 	}, nil
@@ -189,7 +190,7 @@ func verifyOne(c *cobra.Command, argument string, ask judgeFunc) error {
 	if err != nil {
 		return notVerified(err)
 	}
-	if err := cli.Emit(c, v, func(w io.Writer) { printVerdict(w, v) }); err != nil {
+	if err := cli.Emit(c, v, func(w words.Printer) { printVerdict(w, v) }); err != nil {
 		return err
 	}
 	return cli.ResultOf(v.Result)
@@ -240,15 +241,15 @@ func verifyAll(c *cobra.Command, arguments []string, ask judgeFunc) error {
 		}
 		out.Answers = append(out.Answers, result)
 	}
-	err := cli.Emit(c, out, func(w io.Writer) {
+	err := cli.Emit(c, out, func(w words.Printer) {
 		for i, result := range out.Answers {
 			if i > 0 {
-				fmt.Fprintln(w)
+				w.Printf("\n")
 			}
-			fmt.Fprintf(cli.Verbatim(w), "== %s\n", result.File)
+			w.Printf("== %s\n", result.File)
 			if result.Verdict == nil {
-				fmt.Fprintln(w, "NOT VERIFIED 未能核验")
-				cli.Indented(w, 2, result.Error)
+				w.Printf("NOT VERIFIED\n")
+				cli.Indented(w, 2, "%s", w.Message(result.Error, result.File))
 				continue
 			}
 			printVerdict(w, result.Verdict)

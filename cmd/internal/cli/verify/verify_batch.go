@@ -16,7 +16,9 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -69,7 +71,7 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 		if cli.WantsJSON(c) {
 			_, err = fmt.Fprintf(out, "%s\n", scan.Bytes())
 		} else {
-			err = printLine(out, &response)
+			err = printLine(cli.Stdout(c).To(out), &response)
 		}
 		if err != nil {
 			return err
@@ -80,7 +82,7 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 	if err := errors.Join(out.Flush(), c.Context().Err()); err != nil {
 		return err
 	}
-	fmt.Fprintf(cli.Stderr(c), "%d lines: %d valid, %d invalid, %d indeterminate, %d not read, %d not verified\n", sum.Lines, sum.Valid, sum.Invalid, sum.Indeterminate, sum.NotRead, sum.Errors)
+	cli.Stderr(c).Printf("%d lines: %d valid, %d invalid, %d indeterminate, %d not read, %d not verified\n", sum.Lines, sum.Valid, sum.Invalid, sum.Indeterminate, sum.NotRead, sum.Errors)
 	if err := scan.Err(); err != nil {
 		return fmt.Errorf("the response was interrupted after line %d: %v", sum.Lines, err)
 	}
@@ -133,7 +135,7 @@ func (s *batchSummary) add(response *api.LineResponse) {
 }
 
 // printLine prints a result unless it is valid and has no reasons.
-func printLine(w io.Writer, response *api.LineResponse) error {
+func printLine(w words.Printer, response *api.LineResponse) error {
 	name := fmt.Sprint(response.Line)
 	if response.ID != "" {
 		name += " " + string(response.ID)
@@ -146,7 +148,7 @@ func printLine(w io.Writer, response *api.LineResponse) error {
 				text = p.Code + ": " + p.Detail
 			}
 		}
-		_, err := fmt.Fprintf(w, "%s: NOT VERIFIED 未能核验 %s\n", name, text)
+		_, err := io.WriteString(w.Out, w.Sprintf("%s: NOT VERIFIED %s\n", name, phrase.Message(text)))
 		return err
 	}
 	v := response.Verdict
@@ -157,7 +159,7 @@ func printLine(w io.Writer, response *api.LineResponse) error {
 	for _, r := range v.Reasons {
 		codes = append(codes, string(r.Code))
 	}
-	_, err := fmt.Fprintf(w, "%s: %s %s\n", name, cli.ResultWords[v.Result], strings.Join(codes, ", "))
+	_, err := io.WriteString(w.Out, w.Sprintf("%s: %s %s\n", name, cli.ResultWords[v.Result], strings.Join(codes, ", ")))
 	return err
 }
 

@@ -2,14 +2,15 @@ package verify
 
 import (
 	"fmt"
-	"io"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/verdict"
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
@@ -23,9 +24,9 @@ type receiptCheck struct {
 	Batch   *receipt.Batch   `json:"batch,omitzero"`   // in its place, for the receipt of a status batch
 }
 
-var receiptWords = map[verdict.Result]string{
-	verdict.Valid: "RECEIPT CONFIRMED 回执属实", verdict.Invalid: "RECEIPT REFUSED 回执不属实",
-	verdict.Indeterminate: "RECEIPT UNDECIDED 回执无法判定", verdict.NotRead: "RECEIPT NOT READ 没有读到回执",
+var receiptWords = map[verdict.Result]phrase.Text{
+	verdict.Valid: phrase.New("RECEIPT CONFIRMED"), verdict.Invalid: phrase.New("RECEIPT REFUSED"),
+	verdict.Indeterminate: phrase.New("RECEIPT UNDECIDED"), verdict.NotRead: phrase.New("RECEIPT NOT READ"),
 }
 
 func verifyReceiptCommand() *cobra.Command {
@@ -104,35 +105,35 @@ func (flags *verifyFlags) nationalList(c *cobra.Command, query string) (*nationa
 	return cli.CallNode(flags.node, func(n *client.Client) (*national.List, error) { return cli.NationalListOf(c.Context(), n, query) })
 }
 
-func (out receiptCheck) print(w io.Writer) {
-	fmt.Fprintln(w, receiptWords[out.Result])
+func (out receiptCheck) print(w words.Printer) {
+	w.Printf("%s\n", receiptWords[out.Result])
 	if out.Detail != "" {
-		cli.Indented(w, 2, out.Detail)
+		cli.Indented(w, 2, "%s", phrase.Message(out.Detail))
 	}
 	if b := out.Batch; b != nil {
-		fmt.Fprintf(w, "%s logged batch %d of authority %s at position %d, at %s\n  %s\n", b.Province, b.Number, b.Authority, b.Position, b.Recorded, b.Digest)
+		w.Printf("%s logged batch %d of authority %s at position %d, at %s\n  %s\n", b.Province, b.Number, b.Authority, b.Position, b.Recorded, b.Digest)
 	}
 	r := out.Receipt
 	if r == nil {
 		return
 	}
 	var about cli.Table
-	about.Row("it says", cli.ResultWords[r.Result])
+	about.Field("it says", cli.ResultWords[r.Result])
 	for _, code := range r.Reasons {
-		zh, _, _ := verdict.Message(code)
-		about.Row("  reason", string(code)+": "+zh)
+		zh, en, _ := verdict.Message(code)
+		about.Field("  reason", phrase.New("%s: %s", code, w.Pick(zh, en)))
 	}
-	about.Row("  as of", r.ValidAt.String())
+	about.Field("  as of", r.ValidAt)
 	if r.Credential != (trust.Digest{}) {
-		about.Row("credential", r.Credential.String())
+		about.Field("credential", r.Credential.String())
 	}
 	if r.Type != "" {
-		about.Row("  type", r.Type)
+		about.Field("  type", r.Type)
 	}
 	if r.Issuer != "" {
-		about.Data(cli.Localize(w, "  issuer"), string(r.IssuedIn)+": "+r.Issuer)
+		about.Field("  issuer", string(r.IssuedIn)+": "+r.Issuer)
 	}
-	about.Row("signed", fmt.Sprintf("%s by node %s of %s", r.EvaluatedAt, r.Node, r.Province))
-	about.Row("evidence", evidence(&verdict.Verdict{Evidence: r.Evidence}))
+	about.Field("signed", phrase.New("%s by node %s of %s", r.EvaluatedAt, r.Node, r.Province))
+	about.Field("evidence", evidence(&verdict.Verdict{Evidence: r.Evidence}))
 	about.Print(w)
 }

@@ -50,10 +50,10 @@ func TestVerifyReceipt(t *testing.T) {
 	envelope := trusttest.Must(dsse.Parse(genuine, len(genuine)))
 	envelope.Payload = bytes.Replace(envelope.Payload, []byte("not-read"), []byte("valid"), 1)
 	altered := trusttest.Must(envelope.Marshal())
-	check(genuine, cli.ExitDone, "没有读到证照")
+	check(genuine, cli.ExitDone, "NOT READ")
 	check(signed.PNG, cli.ExitDone, "node-1 of 310000")
 	check(altered, cli.ExitRefused, "bad-signature")
-	check(genuine[:100], cli.ExitNotRead, "没有读到回执")
+	check(genuine[:100], cli.ExitNotRead, "RECEIPT NOT READ")
 
 	var export bytes.Buffer
 	trusttest.Must(f.Nodes()[0].Client.Export(t.Context(), token, &export))
@@ -72,6 +72,6 @@ func TestVerifyReceipt(t *testing.T) {
 	ask(http.StatusServiceUnavailable)
 
 	source = []string{"--registry", file, "--national", f.Chain[0].Digest.String()}
-	check(genuine, cli.ExitDone, "回执属实")
+	check(genuine, cli.ExitDone, "RECEIPT CONFIRMED")
 	check(altered, cli.ExitRefused, "bad-signature")
 }

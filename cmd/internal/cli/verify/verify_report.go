@@ -1,71 +1,70 @@
 package verify
 
 import (
+	"cmp"
 	"fmt"
-	"io"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-func printVerdict(w io.Writer, v *verdict.Verdict) {
-	fmt.Fprintln(w, cli.ResultWords[v.Result])
+func printVerdict(w words.Printer, v *verdict.Verdict) {
+	w.Printf("%s\n", cli.ResultWords[v.Result])
 	for _, r := range v.Reasons {
-		cli.Indented(w, 2, fmt.Sprintf("%s: %s", r.Code, r.ZH))
-		cli.Indented(cli.Verbatim(w), 4, r.EN)
+		cli.Indented(w, 2, "%s: %s", r.Code, w.Pick(r.ZH, r.EN))
 		if r.Detail != "" {
-			cli.Indented(w, 4, r.Detail)
+			cli.Indented(w, 4, "%s", phrase.Message(r.Detail))
 		}
 		if r.Outcome != verdict.Passed {
-			cli.Indented(w, 4, "→ "+r.Advice.ZH)
-			cli.Indented(cli.Verbatim(w), 4, "→ "+r.Advice.EN)
+			cli.Indented(w, 4, "→ %s", w.Pick(r.Advice.ZH, r.Advice.EN))
 		}
 	}
 	if since := v.DisputedSince; !since.IsZero() {
-		cli.Indented(w, 2, fmt.Sprintf("自 %s 起有异议，不影响核验结果", since))
-		cli.Indented(cli.Verbatim(w), 2, fmt.Sprintf("Disputed since %s. This does not change the result.", since))
+		cli.Indented(w, 2, "Disputed since %s. This does not change the result.", since)
 	}
 	var about cli.Table
 	if c := v.Credential; c != nil {
-		kind := c.Format
+		kind := phrase.New("%s", c.Format)
 		if c.Presentation {
-			kind += ", presentation code"
+			kind = phrase.Join(kind, phrase.New("presentation code"))
 		}
-		about.Row("credential", kind)
+		about.Field("credential", kind)
 		if c.Type != "" {
-			about.Row("  type", c.Type)
+			about.Field("  type", c.Type)
 		}
-		about.Row("  validity", validity(c))
+		about.Field("  validity", validity(c))
 		for _, claim := range c.Face {
-			about.Data("  "+claim.Name, claim.Value)
+			about.Row("  "+claim.Name, claim.Value)
 		}
 		for _, d := range c.Defects {
-			about.Row("  note", d.Code+": "+d.Detail)
+			about.Field("  note", phrase.New("%s: %s", d.Code, phrase.Message(d.Detail)))
 		}
 	}
 	if i := v.Issuer; i != nil {
-		about.Data(cli.Localize(w, "issuer"), issuerName(i))
-		about.Row("  authority", fmt.Sprintf("%s, anchor %s of %s, %s", i.Authority, i.Anchor, i.Province, i.Status))
+		about.Field("issuer", issuerName(w.Language, i))
+		about.Field("  authority", phrase.New("%s, anchor %s of %s, %s", i.Authority, i.Anchor, i.Province, phrase.Word(i.Status)))
 	}
 	if s := v.Successor; s != nil {
-		about.Row("successor", fmt.Sprintf("in %s, subject %s", s.Province, s.Subject))
+		about.Field("successor", phrase.New("in %s, subject %s", s.Province, s.Subject))
 	}
-	about.Row("asked for", v.ValidAt.String())
-	about.Row("evidence", evidence(v))
+	about.Field("asked for", v.ValidAt)
+	about.Field("evidence", evidence(v))
 	about.Print(w)
 	var steps cli.Table
 	for _, c := range v.Checks {
-		steps.Data(fmt.Sprintf("  %d %s", c.Step, c.Name), stepWords[c.Step], string(c.Outcome), outcomeWords[c.Outcome], string(c.Code))
+		steps.Row(fmt.Sprintf("  %d %s", c.Step, w.Pick(stepWords[c.Step], c.Name)), w.Pick(outcomeWords[c.Outcome], string(c.Outcome)), c.Code)
 	}
 	steps.Print(w)
 }
 
 // issuerName puts the province first, because the issuer's own name may suggest another province.
-func issuerName(i *verdict.Issuer) string {
+func issuerName(l words.Language, i *verdict.Issuer) string {
 	if i.ProvinceZH == "" { // older nodes omit it
 		return string(i.Province) + ": " + i.Name
 	}
-	return i.ProvinceZH + " " + i.ProvinceEN + ": " + i.Name
+	return l.Pick(i.ProvinceZH, cmp.Or(i.ProvinceEN, i.ProvinceZH)) + ": " + i.Name
 }
 
 // stepWords and outcomeWords are the Chinese labels of the report.
@@ -79,37 +78,37 @@ var outcomeWords = map[verdict.Outcome]string{
 	verdict.Passed: "通过", verdict.Failed: "不通过", verdict.Unknown: "无法判定", verdict.Unread: "没有读到", verdict.Skipped: "无此项",
 }
 
-func validity(c *verdict.Credential) string {
-	text := ""
+func validity(c *verdict.Credential) phrase.Text {
+	var parts []phrase.Text
 	if !c.Issued.IsZero() {
-		text = "issued " + c.Issued.String()
+		parts = append(parts, phrase.New("issued %s", c.Issued))
 	}
 	if !c.NotBefore.IsZero() {
-		text += ", from " + c.NotBefore.String()
+		parts = append(parts, phrase.New("from %s", c.NotBefore))
 	}
 	if c.Expires.IsZero() {
-		return text + ", 长期"
+		return phrase.Join(append(parts, phrase.New("no expiry"))...)
 	}
-	return text + ", until " + c.Expires.String()
+	return phrase.Join(append(parts, phrase.New("until %s", c.Expires))...)
 }
 
-func evidence(v *verdict.Verdict) string {
+func evidence(v *verdict.Verdict) phrase.Text {
 	e := v.Evidence
 	if e.NationalList == 0 {
-		return "none was needed or available"
+		return phrase.New("none was needed or available")
 	}
-	text := fmt.Sprintf("national list %d", e.NationalList)
+	parts := []phrase.Text{phrase.New("national list %d", e.NationalList)}
 	if e.TrustList != nil {
-		text += fmt.Sprintf(", trust list %d", e.TrustList.Version)
+		parts = append(parts, phrase.New("trust list %d", e.TrustList.Version))
 	}
 	if e.Head != nil {
-		text += fmt.Sprintf(", head %d (%d s old)", e.Head.Sequence, e.Head.AgeSeconds)
+		parts = append(parts, phrase.New("head %d (%d s old)", e.Head.Sequence, e.Head.AgeSeconds))
 	}
 	if e.Log != nil {
-		text += fmt.Sprintf(", log of %d", e.Log.Size)
+		parts = append(parts, phrase.New("log of %d", e.Log.Size))
 		if e.Log.Position != nil {
-			text += fmt.Sprintf(", position %d", *e.Log.Position)
+			parts = append(parts, phrase.New("position %d", *e.Log.Position))
 		}
 	}
-	return text
+	return phrase.Join(parts...)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/cli/clitest"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -28,9 +29,9 @@ func TestVerdictFitsTheScreen(t *testing.T) {
 		},
 	}
 	var b bytes.Buffer
-	printVerdict(&b, v)
+	printVerdict(words.EN.To(&b), v)
 	clitest.CheckWidth(t, b.String())
-	for _, want := range []string{"INDETERMINATE 无法判定\n", "certificate-suspended-past-grace", "presentation code", "position"} {
+	for _, want := range []string{"INDETERMINATE\n", "certificate-suspended-past-grace", "presentation code", "position"} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("the table lacks %q:\n%s", want, b.String())
 		}

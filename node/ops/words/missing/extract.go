@@ -23,7 +23,8 @@ var (
 	// forMachines matches functions whose arguments are not shown to people.
 	forMachines = regexp.MustCompile(`^(panic|regexp\.\w+|prometheus\.\w+|(strings|bytes)\.(Has|Cut|Trim|Contains|Index)\w*|\[\]byte|.*\.Header(\(\))?\.\w+)$`)
 	logs        = regexp.MustCompile(`(?i)log(ger)?(\(\))?\.(Debug|Info|Warn|Error|Log)(Context)?$`)
-	prints      = regexp.MustCompile(`^(fmt\.(Errorf|Fprint\w*)|errors\.New|(cli\.)?Emitf|\w+\.Row)$`)
+	prints      = regexp.MustCompile(`^(fmt\.(Errorf|Fprint\w*)|(errors|phrase)\.New|(cli\.)?Emitf|.*\.(Printf|Header|Field))$`)
+	flags       = regexp.MustCompile(`(Flags\(\)|^flags)\.\w+$|[a-z]Flag$`)
 
 	verbs    = regexp.MustCompile(`%[-+#0-9.\[\]]*[a-zA-Z]`)
 	word     = regexp.MustCompile(`(^|[ (])([A-Za-z][a-z']+|[A-Z]{5,}:)($|[ ,:;)]|\.$)`)
@@ -109,6 +110,9 @@ func (x *extractor) call(c *ast.CallExpr) {
 	}
 	if slices.ContainsFunc(args, isMetric) || name == "define" { // a reason is defined in both languages
 		return
+	}
+	if flags.MatchString(name) { // help is looked up whole, so TestHelpInChinese checks a text that is put together
+		args = slices.DeleteFunc(slices.Clone(args), func(arg ast.Expr) bool { _, sum := arg.(*ast.BinaryExpr); return sum })
 	}
 	direct := prints.MatchString(name)
 	for _, arg := range args {

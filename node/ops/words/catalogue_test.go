@@ -1,0 +1,53 @@
+package words
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// properNames are the products, formats and programs that have no Chinese name.
+var properNames = strings.Fields(`Raft Linux Unix Kafka Go OpenID Connect Noise Office Word Excel Pod Service Secret
+	http https zip gzip zlib pcap pcapng systemd root shell bash zsh fish powershell zh en
+	chmod rm dmesg smartctl iostat tcpdump tshark openssl icacls`)
+
+var (
+	// literal matches what a reader types or looks for: quotations, verbs, our commands, and the field that starts a message.
+	literal = regexp.MustCompile("`[^`]*`" + `|“[^”]*”|"[^"]*"|%[-+#0-9.\[\]]*[a-zA-Z]|hutong( [a-z-]+)*|^[A-Za-z]+：`)
+	latin   = regexp.MustCompile(`[A-Za-z0-9_./$:=+\[\]-]+`)
+	// plainWord excludes acronyms such as SM2 and TLCP, flags, files and settings.
+	plainWord = regexp.MustCompile(`^[A-Za-z][a-z]+$`)
+)
+
+func englishIn(zh string) []string {
+	return slices.DeleteFunc(latin.FindAllString(literal.ReplaceAllString(zh, " "), -1), func(w string) bool {
+		return !plainWord.MatchString(w) || slices.Contains(properNames, w)
+	})
+}
+
+func TestChineseHasNoEnglish(t *testing.T) {
+	entries, _ := Entries()
+	for _, e := range entries {
+		if english := englishIn(e.ZH); e.EN != e.ZH && len(english) > 0 {
+			t.Errorf("%s: translate %q, or put a field or a value in “”: %s", e.Place, english, e.ZH)
+		}
+	}
+	if got := englishIn("用 --dir 和 SM2 核对 id，应为“ofd”（Raft crash）"); !slices.Equal(got, []string{"id", "crash"}) {
+		t.Errorf("englishIn() = %q, want id and crash", got)
+	}
+}
+
+// 口令 is a passphrase and nothing else, and a token is 令牌.
+func TestTermsOfTheTrade(t *testing.T) {
+	token := regexp.MustCompile(`(?i)(^| )tokens?($|[ ,;:.'])`)
+	entries, _ := Entries()
+	for _, e := range entries {
+		if token.MatchString(e.EN) && e.EN != e.ZH && !strings.Contains(e.ZH, "令牌") {
+			t.Errorf("%s: want 令牌 for a token: %s", e.Place, e.ZH)
+		}
+		if strings.Contains(e.ZH, "口令") && !strings.Contains(strings.ToLower(e.EN), "passphrase") {
+			t.Errorf("%s: want 口令 only for a passphrase: %s", e.Place, e.ZH)
+		}
+	}
+}

@@ -1,0 +1,100 @@
+package words
+
+import (
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+)
+
+// A Printer writes for a person. It is no io.Writer, so that nothing is printed around the catalogue by accident.
+type Printer struct {
+	Language
+	Out io.Writer
+}
+
+// To returns a Printer in language l.
+func (l Language) To(out io.Writer) Printer { return Printer{l, out} }
+
+// Printf writes the result of Sprintf in one write, and ignores a failure.
+func (p Printer) Printf(format string, args ...any) {
+	_, _ = io.WriteString(p.Out, p.Sprintf(format, args...))
+}
+
+// Sprintf translates each line of format and then fills in args. A line without an entry stays as it is.
+//
+// An argument is data and is printed as fmt prints it, with these exceptions: a phrase.Text is translated in the same way; an error goes
+// through Explain, a phrase.Message through Message; a trust.Time is shown in local time, with UTC in parentheses if that differs.
+func (l Language) Sprintf(format string, args ...any) string {
+	if false {
+		_ = fmt.Sprintf(format, args...) // makes go vet check the callers
+	}
+	shown := make([]any, len(args))
+	for i, arg := range args {
+		shown[i] = l.argument(arg)
+	}
+	if l == ZH {
+		return fmt.Sprintf(catalogue().format(format), shown...)
+	}
+	return fmt.Sprintf(format, shown...)
+}
+
+func (l Language) argument(arg any) any {
+	switch arg := arg.(type) {
+	case phrase.Text:
+		return l.Sprintf(arg.Format, arg.Args...)
+	case phrase.Message:
+		return l.Message(string(arg))
+	case error:
+		return l.Explain(arg)
+	case trust.Time:
+		if local := arg.Std().Local().Format(time.RFC3339); local != arg.String() {
+			return local + " (" + arg.String() + ")"
+		}
+	}
+	return arg
+}
+
+// Text translates a text of the program that has no arguments, such as help.
+func (l Language) Text(text string) string {
+	return l.Sprintf("%s", phrase.Word(text))
+}
+
+// Pick chooses between texts that come in both languages, such as the reasons of a verdict.
+func (l Language) Pick(zh, en string) string {
+	if l == ZH {
+		return zh
+	}
+	return en
+}
+
+// format returns the Chinese of an English format. Its verbs are those of the English, each with the number of its argument.
+func (x *index) format(english string) string {
+	var out strings.Builder
+	verbs := parseFormat(english).verbs // numbered through all lines, whereas an entry counts from its own start
+	for line := range strings.Lines(english) {
+		core := strings.TrimSpace(line)
+		en := parseFormat(core)
+		zh, ok := x.formats[Key(core)]
+		if !ok {
+			zh = en
+		}
+		numbered := map[int]string{}
+		for n, v := range en.verbs {
+			numbered[v.argument] = "%" + v.flags + "[" + strconv.Itoa(verbs[n].argument) + "]" + string(v.letter)
+		}
+		verbs = verbs[len(en.verbs):]
+		text := ""
+		for n, literal := range zh.literals {
+			if text += strings.ReplaceAll(literal, "%", "%%"); n < len(zh.verbs) {
+				text += numbered[zh.verbs[n].argument]
+			}
+		}
+		out.WriteString(strings.Replace(line, core, text, 1))
+	}
+	return out.String()
+}

@@ -1,0 +1,55 @@
+package words
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/phrase"
+)
+
+func TestFormatIsTranslatedLineByLine(t *testing.T) {
+	x := newIndex([]Entry{{EN: "line %d of %.3q", ZH: "%[2]q 的第 %[1]d 行"}, {EN: "%d%% of %v", ZH: "%[2]w 的 %[1]d%%"}, {EN: "done", ZH: "完成"}})
+	got := fmt.Sprintf(x.format("%-3s|\n  line %d of %.3q\n\n%d%% of %v\ndone"), "a", 7, "bcdef", 50, []int{1})
+	if want := "a  |\n  \"bcd\" 的第 7 行\n\n[1] 的 50%\n完成"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestOnlyTextsAndErrorsAreTranslated(t *testing.T) {
+	for language, want := range map[Language]string{
+		ZH: "no leader 2026-01-01T00:00:00Z | 已写入 no leader | 权限不足 | 权限不足\n",
+		EN: "no leader 2026-01-01T00:00:00Z | wrote no leader | permission denied | permission denied\n",
+	} {
+		var out strings.Builder
+		language.To(&out).Printf("%s | %s | %v | %s\n",
+			"no leader 2026-01-01T00:00:00Z", phrase.New("wrote %s", "no leader"), fs.ErrPermission, phrase.Message("permission denied"))
+		if out.String() != want {
+			t.Errorf("%s: printed %q, want %q", language, &out, want)
+		}
+	}
+}
+
+// Each text of the catalogue serves as the name of a file.
+func TestNamesStayUnchanged(t *testing.T) {
+	entries, _ := Entries()
+	for _, e := range entries {
+		name := e.EN
+		if len(name) > 40 || strings.ContainsAny(name, `%:;"`) || name == "file does not exist" || name == "is a directory" {
+			continue
+		}
+		missing := &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
+		for _, c := range []struct{ got, want string }{
+			{ZH.Sprintf("wrote %s", name), "已写入 " + name},
+			{ZH.Explain(missing), "打开 " + name + "：文件不存在"},
+			{ZH.Explain(fmt.Errorf("reading %s: %w", name, missing)), "读取 " + name + "：打开 " + name + "：文件不存在"},
+			{ZH.Explain(fmt.Errorf("%s: %w", name, errors.New("is a directory")), name), name + "：是目录"},
+		} {
+			if c.got != c.want {
+				t.Errorf("%s: got %q, want %q", e.Place, c.got, c.want)
+			}
+		}
+	}
+}
