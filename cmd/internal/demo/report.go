@@ -75,8 +75,11 @@ func (r *report) add(l Line) {
 	} else if l.Expected != "" {
 		mark = "✓"
 	}
-	step := r.out.Sprintf("%s", l.Step)
-	r.out.Printf("%s %s  %s %s %8.1f\n", mark, pad(step, stepWidth), pad(r.out.Text(l.Verdict), verdictWidth), pad(l.Reason, reasonWidth), l.MS)
+	step, reason := r.out.Sprintf("%s", l.Step), l.Reason
+	if reason == altered { // the only reason that is no code
+		reason = r.out.Text(reason)
+	}
+	r.out.Printf("%s %s  %s %s %8.1f\n", mark, pad(step, stepWidth), pad(r.out.Text(l.Verdict), verdictWidth), pad(reason, reasonWidth), l.MS)
 	if l.wrong() {
 		r.out.Printf("  expected %s %s\n", phrase.Word(l.Expected), l.ExpectedReason)
 	}
