@@ -19,7 +19,7 @@ import (
 // onlyParsed names the examples that no story can run, with the reason.
 var onlyParsed = map[string]string{
 	"keys init 2":       "needs a GM/T 0018 device",
-	"cluster upgrade 2": "needs a newer release; .ci/upgrade builds one",
+	"cluster upgrade 2": "needs a newer release; TestRollingUpgrade builds one",
 	"national format":   "needs a release that reads format version 2",
 }
 
