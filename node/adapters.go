@@ -6,13 +6,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hutong-project/hutong/node/httpapi/issuing"
+	"github.com/hutong-project/hutong/node/httpapi/operate"
+
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/federation"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/httpapi"
-	"github.com/hutong-project/hutong/node/status/ownlists"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -65,7 +66,7 @@ func (w *witnesses) QueryHeads(ctx context.Context, connected bool) (all []conse
 	return all
 }
 
-// membership implements httpapi.Members.
+// membership implements operate.Members.
 type membership struct{ *consensus.Cluster }
 
 // Nodes returns the members of the cluster.
@@ -108,18 +109,18 @@ func permit(tokens access.Authenticator) func(token, authority string) error {
 func officerOf(tokens access.Authenticator) func(token string) state.Officer {
 	return func(token string) state.Officer {
 		who, _ := tokens.Principal(token) // permit reports an unknown token
-		return httpapi.OfficerOf(who)
+		return issuing.OfficerOf(who)
 	}
 }
 
-// peerStatus implements httpapi.Peers.
+// peerStatus implements operate.Peers.
 type peerStatus struct{ *federation.Node }
 
 // Provinces returns the state of the exchange with each province.
-func (e peerStatus) Provinces() []httpapi.ProvinceSync {
-	var all []httpapi.ProvinceSync
+func (e peerStatus) Provinces() []operate.ProvinceSync {
+	var all []operate.ProvinceSync
 	for _, s := range e.Status() {
-		sync := httpapi.ProvinceSync{
+		sync := operate.ProvinceSync{
 			Province: s.Province, LastError: s.LastError, LastErrorAt: s.LastErrorAt, HeadLag: s.Lag, LogLag: s.LogLag,
 			Refusals: map[string]uint64{}, LastPush: s.LastPush, LastPushError: s.LastPushError,
 		}
@@ -145,10 +146,4 @@ func (e peerStatus) Provinces() []httpapi.ProvinceSync {
 		all = append(all, sync)
 	}
 	return all
-}
-
-// publicLists implements httpapi.PublicLists: the registry assigns slots and ownlists builds the lists.
-type publicLists struct {
-	*consensus.Registry
-	*ownlists.Lists
 }

@@ -18,12 +18,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/httpapi/operate"
+
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/keys/keyholder"
 	"github.com/hutong-project/hutong/node/keys/keyholder/frame"
@@ -103,7 +104,7 @@ func awaitHolderWarning(t *testing.T, ctx context.Context, n *nodetest.Node, wan
 	t.Helper()
 	if err := nodetest.Until(ctx, "the status tells the holder's state", func() (bool, error) {
 		s, err := n.Client.Node(ctx)
-		return err == nil && slices.Contains(s.Warnings, httpapi.HolderWarning) == want, err
+		return err == nil && slices.Contains(s.Warnings, operate.HolderWarning) == want, err
 	}); err != nil {
 		t.Fatal(err)
 	}

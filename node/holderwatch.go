@@ -7,9 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hutong-project/hutong/node/httpapi/operate"
+
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/keys/keyholder"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
@@ -63,9 +64,9 @@ func (w *holderWatch) warning() string {
 	case !w.failing.Load():
 		return ""
 	case w.marked.Load():
-		return httpapi.MarkWarning
+		return operate.MarkWarning
 	}
-	return httpapi.HolderWarning
+	return operate.HolderWarning
 }
 
 func (w *holderWatch) fail(err error) {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/hutong-project/hutong/node/feature"
+
 	"github.com/hutong-project/hutong/node/access/login"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
@@ -27,7 +29,7 @@ func (c *cluster) spendNonce(ctx context.Context, nonce login.Nonce) error {
 	if !slices.Contains(c.Others(), nonce.Node()) {
 		return c.nonces.Spend(nonce, c.clock())
 	}
-	_, err := call[bool](ctx, c, nonce.Node(), callNonce, nonce)
+	_, err := feature.Ask[bool](ctx, c.Members, nonce.Node(), callNonce, nonce)
 	if r, refused := trust.AsRefusal(err); err == nil || refused && slices.Contains([]trust.RefusalCode{api.Replayed, api.WrongTime, api.LoginLimited}, r.Code) {
 		return err
 	}

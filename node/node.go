@@ -1,9 +1,9 @@
 // Package node assembles a node from one configuration: the cluster's registry (consensus), the exchange with other provinces
 // (federation) and the HTTP interface.
 //
-// Open runs the startup steps in order and undoes them if one fails. Run serves until its context ends or a component fails. It stops
-// HTTP first, so that no new requests arrive. It then stops the federation, which writes to the registry. The registry stops last: it
-// transfers leadership and closes its stores.
+// features.go lists its parts. Open opens them in order and closes them if one fails. Run serves until its context ends or a component
+// fails. It stops HTTP first, so that no new requests arrive. It then stops the federation, which writes to the registry. The registry
+// stops last: it transfers leadership and closes its stores.
 package node
 
 import (
@@ -19,6 +19,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hutong-project/hutong/node/feature"
+
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/federation"
 	"github.com/hutong-project/hutong/node/channel/apitls"
@@ -29,9 +31,6 @@ import (
 	"github.com/hutong-project/hutong/node/ops/auditlog"
 	"github.com/hutong-project/hutong/node/ops/expiry"
 	"github.com/hutong-project/hutong/node/ops/sdnotify"
-	"github.com/hutong-project/hutong/node/services/objections"
-	"github.com/hutong-project/hutong/node/services/records"
-	"github.com/hutong-project/hutong/node/services/upstream"
 	"github.com/hutong-project/hutong/node/status/knownkeys"
 	"github.com/hutong-project/hutong/node/status/statuslists"
 	"github.com/hutong-project/hutong/node/status/subjectkeys"
@@ -48,6 +47,7 @@ const (
 // A Node is a running node.
 type Node struct {
 	cfg         *config.Config
+	features    []feature.Feature // those that are open and on
 	log         *slog.Logger
 	guard       keyfile.Guard
 	holder      *holderWatch
@@ -58,11 +58,7 @@ type Node struct {
 	known       *knownkeys.Keeper
 	lists       *statuslists.Keeper
 	ahead       *readahead
-	services    questionServices
-	upstream    *upstream.Store // nil without store
-	objections  *objections.Service
-	records     *records.Keeper // nil if records are off
-	audit       *auditlog.Log   // nil without keys.audit
+	audit       *auditlog.Log // nil without keys.audit
 	api         *httpapi.Server
 	listener    net.Listener
 	sides       []sideListener
@@ -99,24 +95,11 @@ func (n *Node) Run(ctx context.Context) error {
 	// The components get their own context, so that they stop in order and their exit is not mistaken for a failure.
 	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	parts := []func() error{
-		func() error { return n.registry.Run(work) },
-		func() error { return n.federation.Run(work) },
-		func() error { return n.subjects.Run(work, &n.cluster) },
-		func() error { return n.lists.Run(work, n.federation) },
-		func() error { return n.ahead.run(work) },
-		func() error { return n.known.Run(work) },
-		func() error { return n.holder.run(work) },
-		func() error { return n.objections.Run(work) },
-		func() error { return n.repeatSignOuts(work) },
-		func() error { return n.cluster.operations.history.Run(work) },
-		func() error { return n.cluster.operations.timePublications(work) },
-		func() error { return n.cluster.operations.doubts.run(work) },
-		func() error { return expiry.Watch(work, n.deadlines, n.now, n.log) },
-		func() error { return n.api.Serve(n.listener) },
-	}
-	if n.records != nil {
-		parts = append(parts, func() error { return n.records.Run(work, n.federation) })
+	var parts []func() error
+	for _, f := range n.features {
+		if f.Run != nil {
+			parts = append(parts, func() error { return f.Run(work) })
+		}
 	}
 	for _, side := range n.sides {
 		parts = append(parts, func() error { return side.serve(n.api, side.Listener) })
@@ -188,13 +171,8 @@ func (n *Node) Close() error {
 	if n.federation != nil {
 		errs = append(errs, n.federation.Close())
 	}
-	n.closeAudit() // after the federation, which receives questions
-	if n.upstream != nil {
-		n.upstream.Close()
-	}
-	if n.records != nil {
-		errs = append(errs, n.records.Close()) // after the federation, which writes records
-	}
+	n.closeAudit()                         // after the federation, which receives questions
+	errs = append(errs, n.closeFeatures()) // after the federation, which writes records
 	if n.registry != nil {
 		errs = append(errs, n.registry.Close())
 	}

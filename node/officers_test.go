@@ -14,10 +14,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/httpapi/issuing"
+
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/access/login"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
@@ -135,7 +136,7 @@ func TestOfficers(t *testing.T) {
 	}
 	o.outdatedRevision()
 
-	var progress httpapi.Progress
+	var progress issuing.Progress
 	confirmed := func(at officer, position uint64) bool {
 		return at.call(fmt.Sprint("status-progress/", position), nil, &progress) == "ok" && progress.Provinces[0].Confirmed
 	}

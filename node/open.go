@@ -2,34 +2,30 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"syscall"
 	"time"
 
+	"github.com/hutong-project/hutong/node/feature"
+	"github.com/hutong-project/hutong/node/httpapi/verifying"
+	"github.com/hutong-project/hutong/node/services/objections"
+	"github.com/hutong-project/hutong/node/services/upstream"
+
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/federation"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/access/openid"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/console"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
-	"github.com/hutong-project/hutong/node/ops/expiry"
 	"github.com/hutong-project/hutong/node/services/records"
-	"github.com/hutong-project/hutong/node/services/sharing"
 	"github.com/hutong-project/hutong/node/status/knownkeys"
-	"github.com/hutong-project/hutong/node/status/ownlists"
-	"github.com/hutong-project/hutong/node/status/packs"
 	"github.com/hutong-project/hutong/node/status/statuslists"
 	"github.com/hutong-project/hutong/node/status/subjectkeys"
 )
@@ -52,50 +48,31 @@ func OpenIn(env Environment, cfg *config.Config, log *slog.Logger) (*Node, error
 		env.Clock = time.Now
 	}
 	s := &startup{Node: &Node{cfg: cfg, log: log, clock: env.Clock}, env: env, metrics: prometheus.NewRegistry(), witnesses: new(witnesses)}
-	for _, step := range []struct {
-		name string
-		run  func() error
-	}{
-		{"checking the signed files", s.checkSignature},
-		{"opening the keys", s.openKeys},
-		{"setting up access control", s.openAccess},
-		{"setting up sessions", s.openSessions},
-		{"listening for HTTP on api.listen", s.listen}, // the most common failure; nothing has been written yet
-		{"setting up api.tls", s.openHTTPS},
-		{"setting up cluster.tls or cluster.tlcp", s.openCertificate},
-		{"setting up federation.tlcp", s.openFederationTLCP},
-		{"setting up TLCP for HTTP, api.console and api.monitor", s.openListeners},
-		{"opening the registry", s.openRegistry},
-		{"opening the audit log", s.openAudit},
-		{"setting up the caches", s.openCaches},
-		{"setting up the status lists", s.openStatusLists},
-		{"opening the records of use", s.openRecords},
-		{"setting up the reports", s.openOperations},
-		{"setting up the objections", s.openObjections},
-		{"starting the federation", s.openFederation},
-		{"setting up the licence store", s.openUpstream},
-		{"setting up the services", s.openServices},
-		{"setting up api.sharing", s.openSharing},
-		{"setting up the HTTP interface", s.openAPI},
-	} {
-		if err := step.run(); err != nil {
-			return nil, errors.Join(fmt.Errorf("%s: %w", step.name, err), s.Close())
-		}
+	if err := s.openFeatures(); err != nil {
+		return nil, errors.Join(err, s.Close())
 	}
 	return s.Node, nil
 }
 
-// A startup is a Node under construction, with the values that only the steps of OpenIn share.
+// A startup is a Node under construction, with the values that only its features share.
 type startup struct {
 	*Node
-	env       Environment
-	keys      keys
-	tokens    *access.Tokens
-	gate      *access.Gate
-	oidc      *openid.Client // nil without api.oidc
-	metrics   *prometheus.Registry
-	witnesses *witnesses
-	sharing   *sharing.Handler // nil without api.sharing
+	env        Environment
+	keys       keys
+	tokens     *access.Tokens
+	gate       *access.Gate
+	oidc       *openid.Client // nil without api.oidc
+	metrics    *prometheus.Registry
+	witnesses  *witnesses
+	services   questionServices
+	objections *objections.Service
+	upstream   *upstream.Store // nil without store
+	records    *records.Keeper // nil if records are off
+	verifier   *verifying.Handler
+}
+
+func (s *startup) keysFeature() feature.Feature {
+	return feature.Feature{Step: "opening the keys", Open: opening(s.openKeys), Run: func(ctx context.Context) error { return s.holder.run(ctx) }}
 }
 
 func (s *startup) openKeys() (err error) {
@@ -137,10 +114,15 @@ func (s *startup) openCertificate() (err error) {
 // compactionDelay leaves the cores to the start of the node. See docs/decisions/0057.
 const compactionDelay = time.Second
 
+// registryFeature has no Close: Node.Close closes the registry last.
+func (s *startup) registryFeature() feature.Feature {
+	return feature.Feature{Step: "opening the registry", Open: opening(s.openRegistry), Run: func(ctx context.Context) error { return s.registry.Run(ctx) }}
+}
+
 func (s *startup) openRegistry() (err error) {
 	c := registryConfig(s.cfg, s.keys, s.witnesses, s.log)
 	c.CompactionDelay, c.Network = compactionDelay, s.env.Network
-	c.Clock, c.Permit, c.Calls = s.clock, permit(s.cluster.sessions), s.cluster.table()
+	c.Clock, c.Permit, c.Calls = s.clock, permit(s.cluster.sessions), s.cluster.table
 	c.OfficerOf = officerOf(s.cluster.sessions)
 	if s.certificate != nil {
 		s.certificate.protect(&c)
@@ -148,6 +130,7 @@ func (s *startup) openRegistry() (err error) {
 	if s.registry, err = consensus.Open(c); err != nil {
 		return err
 	}
+	s.cluster.Members = feature.Members{Registry: s.registry}
 	return s.metrics.Register(s.registry.Collector())
 }
 
@@ -171,7 +154,17 @@ func registryConfig(cfg *config.Config, held keys, w *witnesses, log *slog.Logge
 	return c
 }
 
-// openCaches sets up the data that follows the trust lists: their parsed form, tables for their keys, and subject keys.
+// cachesFeature keeps the data that follows the trust lists: their parsed form, tables for their keys, and subject keys.
+func (s *startup) cachesFeature() feature.Feature {
+	return feature.Feature{
+		Step: "setting up the caches", Open: opening(s.openCaches),
+		Calls: []feature.Call{feature.Serve(callSubjectKey, s.cluster.serveSubjectKey)},
+		Run: func(ctx context.Context) error {
+			return together(ctx, s.ahead.run, s.known.Run, func(ctx context.Context) error { return s.subjects.Run(ctx, &s.cluster) })
+		},
+	}
+}
+
 func (s *startup) openCaches() (err error) {
 	registry := registryAdapter{s.registry}
 	s.ahead = &readahead{view: registry.View, changed: registry.Changed}
@@ -186,6 +179,13 @@ func (s *startup) openCaches() (err error) {
 	return errors.Join(s.known.Register(s.metrics), s.metrics.Register(s.subjects.Collector()))
 }
 
+func (s *startup) statusListsFeature() feature.Feature {
+	return feature.Feature{
+		Step: "setting up the status lists", Open: opening(s.openStatusLists),
+		Run: func(ctx context.Context) error { return s.lists.Run(ctx, s.federation) },
+	}
+}
+
 func (s *startup) openStatusLists() (err error) {
 	settings := statuslists.Config{Registry: registryAdapter{s.registry}, Allow: s.cfg.StatusLists.Ranges(), Logger: s.log.With("part", "statuslists")}
 	if settings.Roots, err = readRoots(s.cfg, "statusLists.ca", s.cfg.StatusLists.CA); err != nil {
@@ -196,22 +196,13 @@ func (s *startup) openStatusLists() (err error) {
 	return nil
 }
 
-// recordsDir is the subdirectory of the data directory for records of use.
-const recordsDir = "records"
-
-func (s *startup) openRecords() error {
-	cfg := s.cfg
-	dir, log := filepath.Join(cfg.DataDir, recordsDir), s.log.With("part", "records")
-	if cfg.Records.Off {
-		records.Remove(store.Disk, dir, log) // old records would otherwise never expire
-		return nil
+// federationFeature has no Close: Node.Close closes the federation before the features that it calls.
+func (s *startup) federationFeature() feature.Feature {
+	return feature.Feature{
+		Step: "starting the federation", Open: opening(s.openFederation),
+		Calls: []feature.Call{feature.Serve(callPublished, s.cluster.servePublished), feature.Serve(callConfirmations, s.cluster.serveConfirmations)},
+		Run:   func(ctx context.Context) error { return s.federation.Run(ctx) },
 	}
-	s.records = records.Open(records.Config{
-		Dir: dir, Own: cfg.Code(), Node: cfg.Node, Keep: time.Duration(cfg.Records.Keep), MaxBytes: cfg.Records.Bytes(),
-		SendEvery: time.Duration(cfg.Federation.Exchange), Registry: registryAdapter{s.registry}, Logger: log, Clock: s.clock, FS: store.Disk,
-		Keys: s.keys.storage,
-	})
-	return s.metrics.Register(s.records)
 }
 
 func (s *startup) openFederation() (err error) {
@@ -236,55 +227,6 @@ func (s *startup) openFederation() (err error) {
 		return err
 	}
 	s.witnesses.Store(s.federation)
-	s.cluster.serve(s.registry, s.federation, s.subjects, s.records)
-	return nil
-}
-
-func (s *startup) openAPI() error {
-	s.metrics.MustRegister(expiry.Collector(s.deadlines))
-	s.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	c := httpapi.Config{
-		Node: s.cfg.Node, Province: s.cfg.Code(),
-		Reader: s.registry, Consistency: s.registry, Lists: s.registry, StatusLog: s.registry, Peers: peerStatus{s.federation},
-		Members:  membership{s.registry.Cluster()},
-		Prepared: s.ahead.Done,
-		Asker:    s.services.asker, Home: s.services.home, Sharing: s.sharing,
-		StatusLists: s.lists, Pairs: s.pairDeadlines,
-		Console:     console.NewWithBuilder(os.Getenv(console.BuilderVariable)),
-		HeadKeys:    s.keys.head,
-		Bundles:     s.registry,
-		Packs:       packs.New(packs.Config{Own: s.cfg.Code(), Source: s.registry, HeadKeys: s.keys.head, Clock: s.clock}),
-		Compactor:   s.registry,
-		Objections:  s.objections,
-		LogShrunk:   s.cfg.Federation.LogShrunk,
-		Publication: &s.cluster, Backups: s.cluster.operations.journal, Health: s.registry,
-		Tokens: s.tokens, Sessions: s.cluster.sessions, OIDC: s.oidc, Proxies: s.cfg.API.Proxies(), Gate: s.gate, SubjectKeys: s.subjects,
-		Signatures: s.signedRequests(), Challenge: s.cluster.nonces.Challenge(),
-		Proposals: s.registry, Confirmations: &s.cluster,
-		Metrics: promhttp.HandlerFor(s.metrics, promhttp.HandlerOpts{}),
-		Usage:   httpapi.NewUsage(s.metrics), Operations: &s.cluster.operations,
-		Logger: s.log, Clock: s.clock,
-	}
-	if s.certificate != nil {
-		c.Certificate = s.certificate
-	}
-	if s.records != nil {
-		c.Records = clusterRecords{s.records, &s.cluster}
-	}
-	if s.cfg.API.StatusLists != "" {
-		lists := ownlists.New(ownlists.Config{Own: s.cfg.Code(), Source: s.registry, Signer: s.keys.lists, Clock: s.clock})
-		c.PublicLists = publicLists{s.registry, lists}
-	}
-	c.TLCP = s.httpPairs[config.APITLCP].ServerConfig(s.cfg.API.RequireClientCertificate)
-	if s.https != nil {
-		c.TLS = s.https.ServerConfig()
-	}
-	c.DoubtWarnings = s.cluster.operations.doubts.warnings
-	c.PairWarnings = s.federationTLCP.Warnings
-	c.HolderWarning = s.holder.warning
-	if s.audit != nil {
-		c.Audit = s.audit
-	}
-	s.api = httpapi.New(c)
+	s.cluster.federation, s.cluster.subjects = s.federation, s.subjects
 	return nil
 }

@@ -9,12 +9,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hutong-project/hutong/node/feature"
+	"github.com/hutong-project/hutong/node/httpapi/operate"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/ops/backups"
 	"github.com/hutong-project/hutong/node/ops/release"
 	"github.com/hutong-project/hutong/node/ops/vitals"
@@ -23,7 +25,7 @@ import (
 // publicationLimit is the longest time that hutong_publication_seconds records.
 const publicationLimit = time.Minute
 
-// operations implements httpapi.Operations.
+// operations implements operate.Operations.
 type operations struct {
 	node         *Node
 	history      *vitals.History
@@ -31,6 +33,15 @@ type operations struct {
 	tickets      backups.Tickets
 	publications prometheus.Histogram
 	doubts       *doubtWatch
+}
+
+func (s *startup) operationsFeature() feature.Feature {
+	o := &s.cluster.operations
+	return feature.Feature{
+		Step: "setting up the reports", Open: opening(s.openOperations),
+		Calls: []feature.Call{feature.Serve(callVitals, o.serveReport), feature.Serve(callTicket, o.serveTicket)},
+		Run:   func(ctx context.Context) error { return together(ctx, o.history.Run, o.timePublications, o.doubts.run) },
+	}
 }
 
 func (s *startup) openOperations() error {
@@ -55,17 +66,17 @@ func (o *operations) diskSize() uint64 {
 }
 
 // Reports asks all members at once.
-func (o *operations) Reports(ctx context.Context) httpapi.Reports {
-	all := httpapi.Reports{Now: o.node.now(), Nodes: []httpapi.Report{o.report()}, Missing: []string{}}
+func (o *operations) Reports(ctx context.Context) operate.Reports {
+	all := operate.Reports{Now: o.node.now(), Nodes: []operate.Report{o.report()}, Missing: []string{}}
 	ids := o.node.cluster.Others()
 	reports, errs := make([][]byte, len(ids)), make([]error, len(ids))
 	var group sync.WaitGroup
 	for i, id := range ids {
-		group.Go(func() { reports[i], errs[i] = call[[]byte](ctx, &o.node.cluster, id, callVitals, true) })
+		group.Go(func() { reports[i], errs[i] = feature.Ask[[]byte](ctx, o.node.cluster.Members, id, callVitals, true) })
 	}
 	group.Wait()
 	for i, id := range ids {
-		var r httpapi.Report
+		var r operate.Report
 		if errs[i] == nil && json.Unmarshal(reports[i], &r) == nil {
 			all.Nodes = append(all.Nodes, r)
 		} else {
@@ -80,8 +91,8 @@ func (o *operations) serveReport(context.Context, bool) ([]byte, error) {
 	return json.Marshal(o.report())
 }
 
-func (o *operations) report() httpapi.Report {
-	r := httpapi.Report{ID: o.node.cfg.Node, Version: release.Version, DiskSize: o.diskSize(), Backup: o.journal.State(), Samples: o.history.Samples()}
+func (o *operations) report() operate.Report {
+	r := operate.Report{ID: o.node.cfg.Node, Version: release.Version, DiskSize: o.diskSize(), Backup: o.journal.State(), Samples: o.history.Samples()}
 	now := o.node.now()
 	for _, d := range o.node.deadlines() {
 		r.Deadlines = append(r.Deadlines, api.DeadlineState{
@@ -102,7 +113,7 @@ func (o *operations) RedeemTicket(ctx context.Context, ticket string) bool {
 	if len(secret) > 64 || !slices.Contains(o.node.cluster.Others(), issuer) {
 		return issuer == o.node.cfg.Node && o.tickets.Redeem(secret, o.node.now())
 	}
-	valid, err := call[bool](ctx, &o.node.cluster, issuer, callTicket, secret)
+	valid, err := feature.Ask[bool](ctx, o.node.cluster.Members, issuer, callTicket, secret)
 	return err == nil && valid
 }
 

@@ -2,6 +2,8 @@ package node
 
 import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/node/feature"
+	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/node/services/questions"
 	"github.com/hutong-project/hutong/trust/registry"
 )
@@ -13,7 +15,16 @@ type questionServices struct {
 	home              *questions.Home
 }
 
-// openServices starts to answer questions. It needs the federation.
+// questionsFeature asks and answers questions. It needs the federation.
+func (s *startup) questionsFeature() feature.Feature {
+	return feature.Feature{
+		Step: "setting up the services", Open: opening(s.openServices),
+		Routes: func(shared *route.Shared) []route.Route {
+			return questions.Routes(shared, s.services.asker, s.services.home)
+		},
+	}
+}
+
 func (s *startup) openServices() error {
 	key, err := s.clusterKey("services")
 	if err != nil {

@@ -4,6 +4,9 @@ import (
 	"context"
 	"crypto/rand"
 
+	"github.com/hutong-project/hutong/node/feature"
+	"github.com/hutong-project/hutong/node/httpapi/route"
+
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/services/questions"
@@ -12,9 +15,20 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
+// upstreamFeature connects to the province's licence store. It opens before the questions.
+func (s *startup) upstreamFeature() feature.Feature {
+	return feature.Feature{
+		Step: "setting up the licence store", Open: opening(s.openUpstream),
+		Close: func() error {
+			s.upstream.Close()
+			return nil
+		},
+	}
+}
+
 func (s *startup) openUpstream() (err error) {
 	if s.cfg.Store == nil {
-		return nil
+		return feature.ErrOff
 	}
 	roots, err := readRoots(s.cfg, "store.ca", s.cfg.Store.CA)
 	if err != nil {
@@ -35,17 +49,29 @@ func (s *startup) openUpstream() (err error) {
 	return err
 }
 
-// openSharing needs the services.
-func (s *startup) openSharing() error {
+// sharingFeature needs the questions and the verifier.
+func (s *startup) sharingFeature() feature.Feature {
+	var h *sharing.Handler
+	return feature.Feature{
+		Step: "setting up api.sharing",
+		Open: func(*feature.Host) (err error) {
+			h, err = s.openSharing()
+			return err
+		},
+		Routes: func(*route.Shared) []route.Route { return sharing.Routes(h, s.verifier) },
+	}
+}
+
+func (s *startup) openSharing() (*sharing.Handler, error) {
 	if s.cfg.API.Sharing == nil {
-		return nil
+		return nil, feature.ErrOff
 	}
 	key, err := s.clusterKey("links")
 	if err != nil {
-		return err
+		return nil, err
 	}
 	sessions, ledger := s.cluster.sessions, registryAdapter{s.registry}
-	s.sharing = sharing.New(sharing.Config{
+	h := sharing.New(sharing.Config{
 		Asker: s.services.asker, Settings: *s.cfg.API.Sharing, Now: s.now, Explain: questions.Explain,
 		LinkKey: [16]byte(key[:]), Spend: ledger.spendLink, HomeOf: s.services.asker.Destination,
 		Authenticate: func(token string) (sharing.Client, bool) {
@@ -53,7 +79,7 @@ func (s *startup) openSharing() error {
 			return sharing.Client{Name: p.Name, Authority: p.Asker()}, err == nil && p.Asker() != ""
 		},
 	})
-	return s.sharing.Register(s.metrics)
+	return h, h.Register(s.metrics)
 }
 
 // spendLink returns true once for each link in the whole cluster.

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hutong-project/hutong/node/feature"
+
 	"github.com/hutong-project/hutong/node/access/login"
 	"github.com/hutong-project/hutong/node/access/openid"
 	"github.com/hutong-project/hutong/node/access/session"
@@ -20,6 +22,13 @@ import (
 // clusterKey derives a key from the cluster secret.
 func (s *startup) clusterKey(purpose string) (session.Key, error) {
 	return s.keys.secret.DeriveKey("hutong/v1/" + purpose + "/" + s.cfg.Province)
+}
+
+func (s *startup) sessionsFeature() feature.Feature {
+	return feature.Feature{
+		Step: "setting up sessions", Open: opening(s.openSessions), Run: s.repeatSignOuts,
+		Calls: []feature.Call{feature.Serve(callSignOut, s.cluster.serveSignOut), feature.Serve(callNonce, s.cluster.serveNonce)},
+	}
 }
 
 func (s *startup) openSessions() error {
@@ -59,13 +68,13 @@ func (n *Node) repeatSignOuts(ctx context.Context) error {
 	}
 }
 
-// exchangeSignOuts gives the other members all sign-outs and records theirs. It needs no leader, and waits for at most callTimeout.
+// exchangeSignOuts gives the other members all sign-outs and records theirs. It needs no leader, and waits for at most the time of one call.
 func (n *Node) exchangeSignOuts(ctx context.Context) {
 	var group sync.WaitGroup
 	sessions := n.cluster.sessions
 	for _, id := range n.cluster.Others() {
 		group.Go(func() {
-			theirs, _ := call[session.SignOuts](ctx, &n.cluster, id, callSignOut, sessions.SignOuts()) // the next exchange tries again
+			theirs, _ := feature.Ask[session.SignOuts](ctx, n.cluster.Members, id, callSignOut, sessions.SignOuts()) // the next exchange tries again
 			if err := sessions.Record(theirs); err != nil {
 				n.log.Warn("storing sign-outs", "error", err)
 			}

@@ -7,8 +7,8 @@ import (
 	"net/netip"
 	"sync"
 
-	"github.com/hutong-project/hutong/federation/subscriber"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/access/limit"
 )
 
 // Default limits on open connections.
@@ -64,7 +64,7 @@ func (b limitedListener) Accept() (net.Conn, error) {
 
 // admit registers conn, evicting another connection if necessary. It returns false if conn must be closed.
 func (c *connections) admit(conn net.Conn) bool {
-	from := clientPrefix(conn.RemoteAddr().String())
+	from := limit.Address(conn.RemoteAddr().String())
 	direct := !c.proxies.Contains(conn.RemoteAddr().String())
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -72,7 +72,7 @@ func (c *connections) admit(conn net.Conn) bool {
 		return false
 	}
 	if len(c.open) >= c.limit && !c.evict(c.idle, func(o *connection) bool { return c.counts[o.from]+1 >= c.counts[from] }) {
-		largest, ok := aboveFairShare(from, c.counts)
+		largest, ok := limit.AboveFairShare(from, c.counts)
 		if !ok || !c.evict(c.busy, func(o *connection) bool { return o.from == largest }) {
 			return false
 		}
@@ -135,10 +135,4 @@ func (c *connections) track(conn net.Conn, state http.ConnState) {
 	case http.StateClosed, http.StateHijacked:
 		c.forget(o)
 	}
-}
-
-// clientPrefix returns the network that counts as one address for hostPort, or the zero value if hostPort is invalid.
-func clientPrefix(hostPort string) netip.Prefix {
-	a, _ := netip.ParseAddrPort(hostPort)
-	return subscriber.Of(a.Addr())
 }

@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"bufio"
@@ -15,14 +15,17 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/httpapi/apitest"
+	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // serve runs a server on a loopback port until the test ends, and returns it with its address.
-func serve(t *testing.T, w *world, change func(*Config)) (*front, string) {
+func serve(t *testing.T, w *apitest.World, change func(*apitest.Config)) (*apitest.Front, string) {
 	t.Helper()
-	f := w.frontWith(t, change)
+	f := w.FrontWith(t, change)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -40,12 +43,10 @@ func serve(t *testing.T, w *world, change func(*Config)) (*front, string) {
 }
 
 // awaitIdle waits until the server counts n idle connections, which happens after the client has its response.
-func (f *front) awaitIdle(t *testing.T, n int) {
+func awaitIdle(t *testing.T, f *apitest.Front, n int) {
 	t.Helper()
 	resting := func() int {
-		f.connections.mu.Lock()
-		defer f.connections.mu.Unlock()
-		return f.connections.idle.Len()
+		return f.Connections().Idle()
 	}
 	for deadline := time.Now().Add(10 * time.Second); resting() != n; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
@@ -79,17 +80,17 @@ func TestManyConnections(t *testing.T) {
 	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
 		t.Fatal(err)
 	}
-	if room := int(min(files.Max, 1<<20)) - maxConnections - 500; room < many {
+	if room := int(min(files.Max, 1<<20)) - httpapi.MaxConnections - 500; room < many {
 		many = room
 		t.Logf("scaled down to %d connections: this process may open %d files", many, files.Max)
 	}
-	w := open(t)
-	good, _ := issue(t, w.own)
-	_, at := serve(t, w, func(c *Config) { c.PerAddress = 500 })
+	w := apitest.Open(t)
+	good, _ := apitest.Issue(t, w.Own)
+	_, at := serve(t, w, func(c *apitest.Config) { c.PerAddress = 500 })
 	client := &http.Client{Transport: &http.Transport{}, Timeout: 30 * time.Second}
 	ask := func(when string) {
 		t.Helper()
-		resp, err := client.Post("http://"+at+verify, text, strings.NewReader(good))
+		resp, err := client.Post("http://"+at+apitest.VerifyPath, apitest.TextType, strings.NewReader(good))
 		if err != nil {
 			t.Fatalf("%s: %v", when, err)
 		}
@@ -122,12 +123,12 @@ func TestManyConnections(t *testing.T) {
 	}
 	ask("with all")
 	gone := 0
-	for _, c := range conns[:many-maxConnections] { // all but the last are closed, in the order in which they came
+	for _, c := range conns[:many-httpapi.MaxConnections] { // all but the last are closed, in the order in which they came
 		if closed(c, 10*time.Second) {
 			gone++
 		}
 	}
-	if want := many - maxConnections; gone != want {
+	if want := many - httpapi.MaxConnections; gone != want {
 		t.Errorf("%d of the first %d connections are closed, want all", gone, want)
 	}
 }
@@ -135,7 +136,7 @@ func TestManyConnections(t *testing.T) {
 // TestConnectionsOfOneAddress checks that an address over its limit evicts only its own idle connections, and is rejected if it has
 // none.
 func TestConnectionsOfOneAddress(t *testing.T) {
-	f, at := serve(t, open(t), func(c *Config) { c.Connections, c.PerAddress = 100, 4 })
+	f, at := serve(t, apitest.Open(t), func(c *apitest.Config) { c.Connections, c.PerAddress = 100, 4 })
 	dial := func(address int) net.Conn {
 		t.Helper()
 		c, err := dialFrom(address, at)
@@ -157,7 +158,7 @@ func TestConnectionsOfOneAddress(t *testing.T) {
 		return err
 	}
 	other := dial(1)
-	f.awaitIdle(t, 1)
+	awaitIdle(t, f, 1)
 	var mine []net.Conn
 	for i := range 6 {
 		c := dial(0)
@@ -165,7 +166,7 @@ func TestConnectionsOfOneAddress(t *testing.T) {
 			t.Fatal(err)
 		}
 		mine = append(mine, c)
-		f.awaitIdle(t, 1+min(i+1, 4)) // the other's and mine, in the order in which they came
+		awaitIdle(t, f, 1+min(i+1, 4)) // the other's and mine, in the order in which they came
 	}
 	for i, c := range mine {
 		if err := ping(c); (err != nil) != (i < 2) {
@@ -201,7 +202,7 @@ func (c *caller) RemoteAddr() net.Addr {
 
 // TestConnectionsOfOneNetwork: the addresses of one IPv6 network have one share; a mapped IPv4 address is that address.
 func TestConnectionsOfOneNetwork(t *testing.T) {
-	c := newConnections(100, 2)
+	c := httpapi.NewConnections(100, 2)
 	for _, test := range []struct {
 		from string
 		want bool
@@ -210,24 +211,24 @@ func TestConnectionsOfOneNetwork(t *testing.T) {
 		{"192.0.2.1:1", true}, {"[::ffff:192.0.2.1]:1", true}, {"192.0.2.1:2", false}, {"[::ffff:192.0.2.2]:1", true},
 	} {
 		conn := &caller{from: test.from}
-		if got := c.admit(conn); got != test.want {
+		if got := c.Admit(conn); got != test.want {
 			t.Errorf("admit(%s) = %t, want %t", test.from, got, test.want)
 		}
-		c.track(conn, http.StateActive) // busy connections are not evicted
+		c.Track(conn, http.StateActive) // busy connections are not evicted
 	}
 }
 
 // TestSlowRequestsYield checks that a new address evicts the oldest request of the address with the most connections, and no other.
 func TestSlowRequestsYield(t *testing.T) {
-	c := newConnections(10, 8)
+	c := httpapi.NewConnections(10, 8)
 	come := func(address string) (net.Conn, bool) {
 		here, there := net.Pipe()
 		t.Cleanup(func() { _, _ = here.Close(), there.Close() })
 		conn := &caller{Conn: here, from: address + ":1"}
-		if !c.admit(conn) {
+		if !c.Admit(conn) {
 			return there, false
 		}
-		c.track(conn, http.StateActive)
+		c.Track(conn, http.StateActive)
 		return there, true
 	}
 	few, _ := come("192.0.2.2")
@@ -255,7 +256,7 @@ func TestSlowRequestsYield(t *testing.T) {
 	here, there := net.Pipe()
 	defer here.Close()
 	defer there.Close()
-	if !c.admit(&caller{Conn: here, from: "192.0.2.4:1"}) {
+	if !c.Admit(&caller{Conn: here, from: "192.0.2.4:1"}) {
 		t.Error("a connection of a new address has no place")
 	}
 	if _, got := come("192.0.2.3"); got || closed(there, 0) {
@@ -266,13 +267,13 @@ func TestSlowRequestsYield(t *testing.T) {
 // TestOneByteASecond checks that trickled input times out after ten seconds. A slow header closes the connection; a slow body gets a
 // response.
 func TestOneByteASecond(t *testing.T) {
-	w := open(t)
+	w := apitest.Open(t)
 	for _, c := range []struct{ name, atOnce, slowly, want string }{
 		{"header", "", "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\n\r\n", ""},
 		{"more headers", "POST /v1/verify HTTP/1.1\r\nHost: x\r\n", strings.Repeat("A: b\r\n", 100), ""},
 		{"body", "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nContent-Length: 1000\r\n\r\n", strings.Repeat("0", 1000), "400"},
 		{"body in chunks", "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n", strings.Repeat("1\r\n0\r\n", 200), "400"},
-		{"batch", "POST /v1/status-batches HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + w.ownToken + "\r\nContent-Type: application/cose\r\nContent-Length: 1000\r\n\r\n", strings.Repeat("0", 1000), "400"},
+		{"batch", "POST /v1/status-batches HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + w.OwnToken + "\r\nContent-Type: application/cose\r\nContent-Length: 1000\r\n\r\n", strings.Repeat("0", 1000), "400"},
 		{"list", "POST /v1/trust-lists HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\n", strings.Repeat("0", 1000), "400"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -290,7 +291,7 @@ func TestOneByteASecond(t *testing.T) {
 				}()
 				answer, _ := io.ReadAll(here)
 				if took := time.Since(begun); took < 5*time.Second || took > 15*time.Second {
-					t.Errorf("the connection ended after %s, want about %s", took, readTimeout)
+					t.Errorf("the connection ended after %s, want about %s", took, route.ReadTimeout)
 				}
 				if got := strings.TrimPrefix(string(answer), "HTTP/1.1 "); c.want == "" && len(got) > 0 && got[0] != '4' || !strings.HasPrefix(got, c.want) {
 					t.Errorf("answer %.60q, want status %q", answer, c.want)

@@ -1,21 +1,20 @@
-package httpapi
+package httpapi_test
 
 import (
-	"bufio"
 	"context"
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
-	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/hutong-project/hutong/node/status/feed"
+
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/httpapi/apitest"
+	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/node/localnet/sample"
 	"github.com/hutong-project/hutong/node/status/packs"
-	"github.com/hutong-project/hutong/trust/credential/photo"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -37,156 +36,88 @@ func (a *consistencySpy) WaitApplied(_ context.Context, index uint64) error {
 	return a.err
 }
 
-// never is a Consistency that never catches up.
-type never struct{}
-
-// Linearize implements Consistency.
-func (n never) Linearize(ctx context.Context) error { return n.WaitApplied(ctx, 0) }
-
-// WaitApplied implements Consistency.
-func (never) WaitApplied(ctx context.Context, _ uint64) error {
-	<-ctx.Done()
-	return consensus.ErrBusy
-}
-
-// TestBatchWaitsAlone checks that a batch waiting for consistency does not delay other batches.
-func TestBatchWaitsAlone(t *testing.T) {
-	for _, wish := range []string{"index=9007199254740991", "consistency=linearizable"} {
-		t.Run(wish, func(t *testing.T) {
-			streaming(t, admitAll, func(t *testing.T, s *stream) {
-				begun := time.Now()
-				waiting := s.dial()
-				defer waiting.Close()
-				head := strings.Replace(streamHead, "batch", "batch?"+wish, 1)
-				if _, err := io.WriteString(waiting, head+"2\r\na\n\r\n"); err != nil {
-					t.Fatal(err)
-				}
-				synctest.Wait()
-				s.begin(t, "a\n")
-				s.expect(t, 1, `"result":"not-read"`)
-				if took := time.Since(begun); took > 0 {
-					t.Errorf("beside a batch with %s another one was answered after %s, want at once", wish, took)
-				}
-				resp, err := http.ReadResponse(bufio.NewReader(waiting), nil)
-				if err != nil {
-					t.Fatal(err)
-				}
-				line, err := bufio.NewReader(resp.Body).ReadString('\n')
-				if took := time.Since(begun); err != nil || !strings.Contains(line, `"code":"busy"`) || took != catchUpTimeout {
-					t.Errorf("the batch with %s got %q, %v after %s, want busy after %s", wish, line, err, took, catchUpTimeout)
-				}
-			})
-		})
-	}
-}
-
-// TestFilesWaitAlone checks that files waiting for consistency do not delay other files.
-func TestFilesWaitAlone(t *testing.T) {
-	w := open(t)
-	synctest.Test(t, func(t *testing.T) {
-		f := w.frontWith(t, func(c *Config) { c.Reader, c.Consistency = fixedView{view: registry.New(registry.View{})}, never{} })
-		file := request{method: http.MethodPost, path: verify, kind: photo.PNG, body: "\x89PNG\r\n\x1a\n"}
-		waiting := file
-		waiting.path += "?index=9007199254740991"
-		begun := time.Now()
-		var all sync.WaitGroup
-		for range maxFiles {
-			all.Go(func() {
-				if got := f.send(waiting); got.Code != http.StatusServiceUnavailable {
-					t.Errorf("a file whose wish is not granted got %d, want 503", got.Code)
-				}
-			})
-		}
-		synctest.Wait()
-		if got, took := f.send(file), time.Since(begun); got.Code != http.StatusOK || took > 0 {
-			t.Errorf("beside files that wait another one got %d after %s, want 200 at once", got.Code, took)
-		}
-		all.Wait()
-	})
-}
-
 // Verification and status lookup accept consistency and index in every request form. The response is 503 if they cannot be met.
 func TestConsistency(t *testing.T) {
-	w := open(t)
-	text, handle := issue(t, w.own)
+	w := apitest.Open(t)
+	text, handle := apitest.Issue(t, w.Own)
 	status := fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle)
-	asJSON := func(more string) request {
-		return request{method: http.MethodPost, path: "/v1/verify", kind: "application/json", body: fmt.Sprintf(`{"credential":%q%s}`, text, more)}
+	jsonType := func(more string) apitest.Request {
+		return apitest.Request{Method: http.MethodPost, Path: "/v1/verify", Kind: "application/json", Body: fmt.Sprintf(`{"credential":%q%s}`, text, more)}
 	}
-	asText := func(query string) request {
-		return request{method: http.MethodPost, path: "/v1/verify" + query, kind: "text/plain", body: text}
+	asText := func(query string) apitest.Request {
+		return apitest.Request{Method: http.MethodPost, Path: "/v1/verify" + query, Kind: "text/plain", Body: text}
 	}
 	for _, test := range []struct {
-		request   request
+		request   apitest.Request
 		linearize int
 		index     uint64
 		malformed bool
 	}{
-		{request{path: status}, 0, 0, false},
-		{request{path: status + "&consistency=local"}, 0, 0, false},
-		{request{path: status + "&consistency=linearizable"}, 1, 0, false},
-		{request{path: status + "&index=7"}, 0, 7, false},
-		{request{path: status + "&consistency=linearizable&index=7"}, 1, 7, false},
-		{request{path: status + "&consistency=strong"}, 0, 0, true},
-		{request{path: status + "&index=-1"}, 0, 0, true},
-		{request{path: status + "&index=9007199254740993"}, 0, 0, true},
+		{apitest.Request{Path: status}, 0, 0, false},
+		{apitest.Request{Path: status + "&consistency=local"}, 0, 0, false},
+		{apitest.Request{Path: status + "&consistency=linearizable"}, 1, 0, false},
+		{apitest.Request{Path: status + "&index=7"}, 0, 7, false},
+		{apitest.Request{Path: status + "&consistency=linearizable&index=7"}, 1, 7, false},
+		{apitest.Request{Path: status + "&consistency=strong"}, 0, 0, true},
+		{apitest.Request{Path: status + "&index=-1"}, 0, 0, true},
+		{apitest.Request{Path: status + "&index=9007199254740993"}, 0, 0, true},
 		{asText(""), 0, 0, false},
 		{asText("?consistency=linearizable"), 1, 0, false},
 		{asText("?index=7"), 0, 7, false},
 		{asText("?consistency=Linearizable"), 0, 0, true},
-		{asJSON(""), 0, 0, false},
-		{asJSON(`,"consistency":"linearizable"`), 1, 0, false},
-		{asJSON(`,"index":7`), 0, 7, false},
-		{asJSON(`,"consistency":"x"`), 0, 0, true},
+		{jsonType(""), 0, 0, false},
+		{jsonType(`,"consistency":"linearizable"`), 1, 0, false},
+		{jsonType(`,"index":7`), 0, 7, false},
+		{jsonType(`,"consistency":"x"`), 0, 0, true},
 	} {
 		var seen consistencySpy
-		f := w.frontWith(t, func(cfg *Config) { cfg.Consistency = &seen })
-		got := f.send(test.request)
+		f := w.FrontWith(t, func(cfg *apitest.Config) { cfg.Consistency = &seen })
+		got := f.Send(test.request)
 		if test.malformed {
-			wantProblem(t, got.Result(), http.StatusBadRequest, "malformed")
+			apitest.WantProblem(t, got.Result(), http.StatusBadRequest, "malformed")
 		} else if got.Code != http.StatusOK {
-			t.Errorf("%s %s = %d %s, want 200", test.request.path, test.request.body, got.Code, got.Body)
+			t.Errorf("%s %s = %d %s, want 200", test.request.Path, test.request.Body, got.Code, got.Body)
 		}
 		if seen.linearize != test.linearize || seen.index != test.index {
-			t.Errorf("%s %.0s: asked %d times to linearize and for index %d, want %d and %d", test.request.path, test.request.body, seen.linearize, seen.index, test.linearize, test.index)
+			t.Errorf("%s %.0s: asked %d times to linearize and for index %d, want %d and %d", test.request.Path, test.request.Body, seen.linearize, seen.index, test.linearize, test.index)
 		}
 		if test.linearize > 0 || test.index > 0 {
-			f = w.frontWith(t, func(cfg *Config) { cfg.Consistency = &consistencySpy{err: consensus.ErrBusy} })
-			wantProblem(t, f.send(test.request).Result(), http.StatusServiceUnavailable, "busy")
+			f = w.FrontWith(t, func(cfg *apitest.Config) { cfg.Consistency = &consistencySpy{err: consensus.ErrBusy} })
+			apitest.WantProblem(t, f.Send(test.request).Result(), http.StatusServiceUnavailable, "busy")
 		}
 	}
 	// The real registry grants both.
-	f := w.front(t)
-	if got := f.send(request{path: status + "&consistency=linearizable&index=1"}); got.Code != http.StatusOK || !strings.Contains(got.Body.String(), "standing") {
+	f := w.Front(t)
+	if got := f.Send(apitest.Request{Path: status + "&consistency=linearizable&index=1"}); got.Code != http.StatusOK || !strings.Contains(got.Body.String(), "standing") {
 		t.Errorf("a linearizable status = %d %s, want 200", got.Code, got.Body)
 	}
 }
 
 // lagging is a registry that has not caught up since its node was started.
-type lagging struct{ Reader }
+type lagging struct{ route.Reader }
 
 // CaughtUp implements Reader.
 func (lagging) CaughtUp() bool { return false }
 
 // A node that was down during a revocation would report the credential as valid, so it must consult the leader until it has caught up.
 func TestRequestsBeforeCatchingUp(t *testing.T) {
-	w := open(t)
-	text, handle := issue(t, w.own)
-	for _, ask := range []request{
-		{method: http.MethodPost, path: "/v1/verify", kind: "text/plain", body: text},
-		{method: http.MethodPost, path: "/v1/verify/batch", kind: "text/plain", body: text + "\n"},
-		{path: fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle)},
+	w := apitest.Open(t)
+	text, handle := apitest.Issue(t, w.Own)
+	for _, ask := range []apitest.Request{
+		{Method: http.MethodPost, Path: "/v1/verify", Kind: "text/plain", Body: text},
+		{Method: http.MethodPost, Path: "/v1/verify/batch", Kind: "text/plain", Body: text + "\n"},
+		{Path: fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle)},
 	} {
 		var leader consistencySpy
-		f := w.frontWith(t, func(c *Config) { c.Reader, c.Consistency = lagging{c.Reader}, &leader })
-		if got := f.send(ask); got.Code != http.StatusOK || leader.linearize != 1 {
-			t.Errorf("%s: status %d after asking the leader %d times, want 200 after once", ask.path, got.Code, leader.linearize)
+		f := w.FrontWith(t, func(c *apitest.Config) { c.Reader, c.Consistency = lagging{c.Reader}, &leader })
+		if got := f.Send(ask); got.Code != http.StatusOK || leader.linearize != 1 {
+			t.Errorf("%s: status %d after asking the leader %d times, want 200 after once", ask.Path, got.Code, leader.linearize)
 		}
-		f = w.frontWith(t, func(c *Config) {
+		f = w.FrontWith(t, func(c *apitest.Config) {
 			c.Reader, c.Consistency = lagging{c.Reader}, &consistencySpy{err: consensus.ErrNoLeader}
 		})
-		if got := f.send(ask); strings.Contains(got.Body.String(), `"result":"valid"`) || !strings.Contains(got.Body.String(), "no-leader") {
-			t.Errorf("%s without a leader: %d %s, want no-leader", ask.path, got.Code, got.Body)
+		if got := f.Send(ask); strings.Contains(got.Body.String(), `"result":"valid"`) || !strings.Contains(got.Body.String(), "no-leader") {
+			t.Errorf("%s without a leader: %d %s, want no-leader", ask.Path, got.Code, got.Body)
 		}
 	}
 }
@@ -203,23 +134,26 @@ func (r recovering) Reading() *consensus.Reading {
 }
 
 func TestRecoveringClusterVouchesForNothing(t *testing.T) {
-	w := open(t)
-	f := w.frontWith(t, func(c *Config) {
+	w := apitest.Open(t)
+	f := w.FrontWith(t, func(c *apitest.Config) {
 		c.Reader, c.HeadKeys = recovering{w.Registry}, []*sm2sig.PrivateKey{w.HeadKey()}
-		c.Packs = packs.New(packs.Config{Own: sample.Code, HeadKeys: c.HeadKeys, Clock: time.Now, Source: recovering{w.Registry}})
+		maker := packs.New(packs.Config{Own: sample.Code, HeadKeys: c.HeadKeys, Clock: time.Now, Source: recovering{w.Registry}})
+		c.More = func(f *apitest.Front) []route.Route {
+			return append(packs.Routes(f.Shared, maker.Make), feed.Feature().Routes(f.Shared)...)
+		}
 	})
-	text, handle := w.own.Issue()
-	if v := judged(f, text); v.Result != verdict.Indeterminate {
+	text, handle := w.Own.Issue()
+	if v := apitest.Judged(f, text); v.Result != verdict.Indeterminate {
 		t.Errorf("the verdict = %s, want indeterminate", v.Result)
 	}
-	for _, r := range []request{
-		{method: http.MethodPost, path: "/v1/verify/receipt", kind: "text/plain", body: text},
-		{path: fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle[:])},
-		{path: "/v1/feed/" + string(sample.Code), token: w.ownToken},
-		{method: http.MethodPost, path: "/v1/offline-pack", kind: jsonType, body: `{"provinces":[{"province":"` + string(sample.Code) + `"}]}`},
+	for _, r := range []apitest.Request{
+		{Method: http.MethodPost, Path: "/v1/verify/receipt", Kind: "text/plain", Body: text},
+		{Path: fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle[:])},
+		{Path: "/v1/feed/" + string(sample.Code), Token: w.OwnToken},
+		{Method: http.MethodPost, Path: "/v1/offline-pack", Kind: route.JSONType, Body: `{"provinces":[{"province":"` + string(sample.Code) + `"}]}`},
 	} {
-		if got := f.send(r); got.Code != http.StatusServiceUnavailable || !strings.Contains(got.Body.String(), "recovering") {
-			t.Errorf("%s = %d %.200s, want 503 with the reason", r.path, got.Code, got.Body)
+		if got := f.Send(r); got.Code != http.StatusServiceUnavailable || !strings.Contains(got.Body.String(), "recovering") {
+			t.Errorf("%s = %d %.200s, want 503 with the reason", r.Path, got.Code, got.Body)
 		}
 	}
 }

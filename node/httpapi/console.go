@@ -3,7 +3,11 @@ package httpapi
 import (
 	"net/http"
 	"strings"
+
+	"github.com/hutong-project/hutong/node/httpapi/route"
 )
+
+var errAddressForbidden = route.NewProblem(http.StatusForbidden, "forbidden", "This address is not allowed", "see api.allow in the node's configuration")
 
 // consolePath is where a Server mounts its Console.
 const consolePath = "/console/"
@@ -17,7 +21,7 @@ type Console interface {
 
 // opensConsole reports whether r comes from a browser that navigates to the root or to a page of the console.
 func (s *Server) opensConsole(r *http.Request) bool {
-	return s.console != nil && scopeOf(r) == apiAndPages && r.Method == http.MethodGet && strings.Contains(r.Header.Get("Accept"), "text/html") &&
+	return s.console != nil && route.ScopeOf(r) == route.APIAndPages && r.Method == http.MethodGet && strings.Contains(r.Header.Get("Accept"), "text/html") &&
 		(r.URL.Path == "/" || strings.HasPrefix(r.URL.Path+"/", consolePath))
 }
 
@@ -27,5 +31,5 @@ func (s *Server) forbid(w http.ResponseWriter, r *http.Request) {
 		s.console.Forbidden(w)
 		return
 	}
-	writeProblem(w, r, errAddressForbidden.Problem)
+	route.WriteProblem(w, r, errAddressForbidden.Problem)
 }

@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"net/http"
@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/node/console"
+	"github.com/hutong-project/hutong/node/httpapi/apitest"
 )
 
 func TestConsoleIsForBrowsers(t *testing.T) {
@@ -20,8 +21,8 @@ func TestConsoleIsForBrowsers(t *testing.T) {
 		{"203.0.113.7/32", "/console/", "text/html", http.StatusForbidden, "html"},
 		{"203.0.113.7/32", "/v1/node", "text/html", http.StatusForbidden, "json"},
 	} {
-		f := open(t).frontWith(t, func(c *Config) { c.Console, c.Gate = console.New(), gate(t, []string{row.allow}, 0, 0) })
-		w := f.send(request{method: http.MethodGet, path: row.path, header: http.Header{"Accept": {row.accept}}})
+		f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) { c.Console, c.Gate = console.New(), apitest.Gate(t, []string{row.allow}, 0, 0) })
+		w := f.Send(apitest.Request{Method: http.MethodGet, Path: row.path, Header: http.Header{"Accept": {row.accept}}})
 		if media := w.Header().Get("Content-Type"); w.Code != row.status || !strings.Contains(media, row.media) {
 			t.Errorf("%v: got %d %s", row, w.Code, media)
 		}

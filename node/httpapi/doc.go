@@ -1,6 +1,13 @@
-// Package httpapi implements the HTTP API of a node, as specified in docs/reference/http-api.md. It verifies credentials, accepts status events
-// and lists, and reports the state of the registry. Start with the table in routes.go.
+// Package httpapi is the HTTP server of a node. docs/reference/http-api.md specifies what it serves.
 //
-// Every body has a size limit and a time limit. Errors are problem details (RFC 9457) with a code from a fixed set. Logs and error
-// responses never repeat a value from a credential, an event or a query. All durable state belongs to package consensus.
+// The server limits connections, filters addresses, limits their rate, and turns a session or a certificate into an access token.
+// It then passes the request to a route. It serves only the sessions and openapi.json itself. Its caller supplies all other routes:
+//
+//   - verifying judges credentials,
+//   - issuing changes and looks up their status,
+//   - lists serves and accepts signed lists,
+//   - operate reports on the node and changes its cluster,
+//   - each feature in node/services and node/status brings its own.
+//
+// Package route is what they are written with, and package apitest is what they are tested with. All durable state belongs to package consensus.
 package httpapi

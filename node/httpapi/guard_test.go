@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"bufio"
@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -13,13 +14,14 @@ import (
 	"testing/synctest"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/httpapi/apitest"
+	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 func TestAddresses(t *testing.T) {
-	f := open(t).frontWith(t, func(c *Config) { c.Gate = gate(t, []string{"10.1.0.0/16", "fd00::/8"}, 0, 0) })
+	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) { c.Gate = apitest.Gate(t, []string{"10.1.0.0/16", "fd00::/8"}, 0, 0) })
 	for _, c := range []struct {
 		from string
 		want int
@@ -36,13 +38,13 @@ func TestAddresses(t *testing.T) {
 			t.Errorf("from %q: status %d, want %d", c.from, answer.Code, c.want)
 		}
 		if c.want == http.StatusForbidden {
-			wantProblem(t, answer.Result(), 403, "forbidden")
+			apitest.WantProblem(t, answer.Result(), 403, "forbidden")
 		}
 	}
 }
 
 func TestRateLimit(t *testing.T) {
-	f := open(t).frontWith(t, func(c *Config) { c.Gate = gate(t, []string{"0.0.0.0/0"}, 0.001, 2) })
+	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) { c.Gate = apitest.Gate(t, []string{"0.0.0.0/0"}, 0.001, 2) })
 	from := func(address string) *httptest.ResponseRecorder {
 		r := httptest.NewRequest(http.MethodGet, "/livez", nil)
 		r.RemoteAddr = address
@@ -55,51 +57,27 @@ func TestRateLimit(t *testing.T) {
 			t.Fatalf("request %d: status %d, want 200", i+1, got)
 		}
 	}
-	wantProblem(t, from("10.0.0.1:2").Result(), http.StatusTooManyRequests, "too-many-requests")
+	apitest.WantProblem(t, from("10.0.0.1:2").Result(), http.StatusTooManyRequests, "too-many-requests")
 	if got := from("10.0.0.2:1").Code; got != http.StatusOK {
 		t.Errorf("another address: status %d, want 200", got)
 	}
 }
 
-// fixedView is a Reader with a constant View.
-type fixedView struct {
-	view   *registry.View
-	leader string
-	behind bool
-	panics any
-}
-
-func (p fixedView) Reading() *consensus.Reading {
-	if p.panics != nil {
-		panic(p.panics)
-	}
-	return &consensus.Reading{View: p.view}
-}
-
-func (p fixedView) Leader() (id, address string, self bool) {
-	return p.leader, "", p.leader == "sample"
-}
-
-func (fixedView) Changed() <-chan struct{} { return nil }
-func (p fixedView) CaughtUp() bool         { return !p.behind }
-
-func (p fixedView) NationalChain(uint64, int) ([][]byte, error) { return nil, nil }
-
 // TestPanic checks that a panic causes a plain 500 and a log line, and that the server keeps running.
 func TestPanic(t *testing.T) {
-	f := open(t).frontWith(t, func(c *Config) { c.Reader = fixedView{panics: "index " + secret} })
+	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) { c.Reader = apitest.FixedView{Panics: "index " + apitest.Secret} })
 	for range 2 {
-		answer := f.send(request{method: http.MethodPost, path: verify, kind: text, body: "HT1:"})
-		p := wantProblem(t, answer.Result(), http.StatusInternalServerError, "internal")
-		if p.Detail != "" || strings.Contains(answer.Body.String(), secret) {
+		answer := f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: apitest.TextType, Body: "HT1:"})
+		p := apitest.WantProblem(t, answer.Result(), http.StatusInternalServerError, "internal")
+		if p.Detail != "" || strings.Contains(answer.Body.String(), apitest.Secret) {
 			t.Errorf("problem %+v, want no detail", p)
 		}
 	}
-	if got := strings.Count(f.log.String(), "handling a request: panic"); got != 2 {
-		t.Errorf("%d log lines about a panic, want 2: %s", got, f.log)
+	if got := strings.Count(f.Log.String(), "handling a request: panic"); got != 2 {
+		t.Errorf("%d log lines about a panic, want 2: %s", got, f.Log)
 	}
-	if !strings.Contains(f.log.String(), "POST /v1/verify") || !strings.Contains(f.log.String(), "guard_test.go") {
-		t.Errorf("the log does not say where: %s", f.log)
+	if !strings.Contains(f.Log.String(), "POST /v1/verify") || !strings.Contains(f.Log.String(), "guard_test.go") {
+		t.Errorf("the log does not say where: %s", f.Log)
 	}
 }
 
@@ -120,9 +98,9 @@ func (w writes) AppendOnce(context.Context, string, string, []statuslog.Event) (
 
 // TestErrors checks that cluster errors become the responses listed in docs/reference/http-api.md.
 func TestErrors(t *testing.T) {
-	w := open(t)
+	w := apitest.Open(t)
 	handle := strings.Repeat("ab", 16)
-	body := fmt.Sprintf(`{"authority":%q,"events":[{"handle":%q,"status":"revoked"}]}`, w.operated.Code, handle)
+	body := fmt.Sprintf(`{"authority":%q,"events":[{"handle":%q,"status":"revoked"}]}`, w.Operated.Code, handle)
 	for _, c := range []struct {
 		err      error
 		status   int
@@ -141,18 +119,18 @@ func TestErrors(t *testing.T) {
 		{trust.Refuse(trust.BadSignature, "no"), 403, "bad-signature", 0, false},
 		{trust.Refuse(trust.Rollback, "no"), 409, "rollback", 0, false},
 		{trust.Refuse(trust.OverClaim, "no"), 422, "over-claim", 0, false},
-		{errors.New("reading /var/lib/hutong: " + secret), 500, "internal", 0, true},
+		{errors.New("reading /var/lib/hutong: " + apitest.Secret), 500, "internal", 0, true},
 	} {
-		f := w.frontWith(t, func(cfg *Config) { cfg.StatusLog = writes{c.err} })
-		answer := f.send(request{method: http.MethodPost, path: batches, kind: asJSON, token: w.operatedToken, body: body})
-		p := wantProblem(t, answer.Result(), c.status, c.code)
+		f := w.FrontWith(t, func(cfg *apitest.Config) { cfg.Issuing.StatusLog = writes{c.err} })
+		answer := f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, Kind: route.JSONType, Token: w.OperatedToken, Body: body})
+		p := apitest.WantProblem(t, answer.Result(), c.status, c.code)
 		if p.Expected != c.expected {
 			t.Errorf("%v: expected %d, want %d", c.err, p.Expected, c.expected)
 		}
-		if strings.Contains(answer.Body.String(), secret) {
+		if strings.Contains(answer.Body.String(), apitest.Secret) {
 			t.Errorf("%v: the answer tells what is wrong inside: %s", c.err, answer.Body)
 		}
-		if logged := f.log.Len() > 0; logged != c.logged {
+		if logged := f.Log.Len() > 0; logged != c.logged {
 			t.Errorf("%v: logged %v, want %v", c.err, logged, c.logged)
 		}
 	}
@@ -160,11 +138,11 @@ func TestErrors(t *testing.T) {
 
 // TestSlow checks that at the read timeout a stalled body gets a response and a stalled header is disconnected.
 func TestSlow(t *testing.T) {
-	w := open(t)
+	w := apitest.Open(t)
 	for _, c := range []struct{ name, sent, want string }{
 		{"stops in the middle", "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nContent-Length: 1000\r\n\r\nHT1:", "malformed"},
 		{"stops between chunks", "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n4\r\nHT1:\r\n", "malformed"},
-		{"a batch that stops", "POST /v1/status-batches HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + w.ownToken + "\r\nContent-Type: application/cose\r\nContent-Length: 1000\r\n\r\n\x01", "malformed"},
+		{"a batch that stops", "POST /v1/status-batches HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + w.OwnToken + "\r\nContent-Type: application/cose\r\nContent-Length: 1000\r\n\r\n\x01", "malformed"},
 		{"a header that stops", "POST /v1/verify HTTP/1.1\r\nHost:", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -184,7 +162,7 @@ func TestSlow(t *testing.T) {
 					t.Fatalf("no answer: %v", err)
 				}
 				defer resp.Body.Close()
-				wantProblem(t, resp, http.StatusBadRequest, c.want)
+				apitest.WantProblem(t, resp, http.StatusBadRequest, c.want)
 			})
 		})
 	}
@@ -192,7 +170,7 @@ func TestSlow(t *testing.T) {
 
 // TestEndless checks that an endless body is rejected at its limit, while it is still being sent.
 func TestEndless(t *testing.T) {
-	w := open(t)
+	w := apitest.Open(t)
 	synctest.Test(t, func(t *testing.T) {
 		conn := dialInBubble(t, w)
 		go func() {
@@ -211,4 +189,22 @@ func TestEndless(t *testing.T) {
 			t.Errorf("the answer is %q, %v, want too-large", answer, err)
 		}
 	})
+}
+
+// dialInBubble connects to a new server that stops with the bubble. Time is fake, so a busy machine cannot cause timeouts.
+func dialInBubble(t *testing.T, w *apitest.World) net.Conn {
+	t.Helper()
+	s := apitest.ServerOf(w.Province, w.Tokens)
+	l := &apitest.Pipes{Conns: make(chan net.Conn), Done: make(chan struct{})}
+	ended := make(chan error, 1)
+	go func() { ended <- s.Serve(l) }()
+	here, there := net.Pipe()
+	l.Conns <- there
+	t.Cleanup(func() {
+		_ = here.Close()
+		if err := errors.Join(s.Shutdown(context.Background()), <-ended); err != nil {
+			t.Errorf("ending the server: %v", err)
+		}
+	})
+	return here
 }

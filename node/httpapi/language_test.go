@@ -1,17 +1,19 @@
-package httpapi
+package httpapi_test
 
 import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/hutong-project/hutong/node/httpapi/route"
 )
 
 func TestProblemLanguage(t *testing.T) {
 	for header, want := range map[string]string{"zh-CN,en;q=0.8": "没有领导节点", "": "no leader", "en,zh;q=0.5": "no leader", "tr": "no leader"} {
 		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil)
 		r.Header.Set("Accept-Language", header)
-		writeProblem(w, r, unavailable("no-leader", "no leader").Problem)
+		route.WriteProblem(w, r, route.Unavailable("no-leader", "no leader").Problem)
 		if body := w.Body.String(); !strings.Contains(body, want) || !strings.Contains(body, `"code":"no-leader"`) {
 			t.Errorf("Accept-Language %q: %s, want %q and the code", header, body, want)
 		}

@@ -9,15 +9,7 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/node/channel/tlcp"
-)
-
-// A scope is what a listener serves.
-type scope int
-
-const (
-	apiAndPages scope = iota
-	apiOnly
-	monitorOnly
+	"github.com/hutong-project/hutong/node/httpapi/route"
 )
 
 // monitorPaths need no token and return no personal data.
@@ -25,27 +17,20 @@ var monitorPaths = []string{"/livez", "/readyz", "/metrics", "/v1/node"}
 
 type scopedListener struct {
 	net.Listener
-	scope scope
+	scope route.Scope
 }
-
-type scopeKey struct{}
 
 // baseContext implements http.Server.BaseContext.
 func baseContext(l net.Listener) context.Context {
-	return context.WithValue(context.Background(), scopeKey{}, l.(scopedListener).scope)
-}
-
-func scopeOf(r *http.Request) scope {
-	s, _ := r.Context().Value(scopeKey{}).(scope)
-	return s
+	return route.WithScope(context.Background(), l.(scopedListener).scope)
 }
 
 // inScope reports whether the listener that received r serves its path.
 func inScope(r *http.Request) bool {
-	switch scopeOf(r) {
-	case monitorOnly:
+	switch route.ScopeOf(r) {
+	case route.MonitorOnly:
 		return slices.Contains(monitorPaths, r.URL.EscapedPath())
-	case apiOnly:
+	case route.APIOnly:
 		return !strings.HasPrefix(r.URL.Path+"/", consolePath)
 	}
 	return true
@@ -53,15 +38,15 @@ func inScope(r *http.Request) bool {
 
 // ServeConsole serves the console's pages and the API over TLCP on l. It returns nil after Shutdown.
 func (s *Server) ServeConsole(l net.Listener, config *tlcp.Config) error {
-	return s.serveScope(s.overTLCP(l, config), apiAndPages)
+	return s.serveScope(s.overTLCP(l, config), route.APIAndPages)
 }
 
 // ServeMonitor serves the probes, the metrics and the node's state over plain HTTP on l. It returns nil after Shutdown.
 func (s *Server) ServeMonitor(l net.Listener) error {
-	return s.serveScope(limitedListener{l, s.connections}, monitorOnly)
+	return s.serveScope(limitedListener{l, s.connections}, route.MonitorOnly)
 }
 
-func (s *Server) serveScope(l net.Listener, served scope) error {
+func (s *Server) serveScope(l net.Listener, served route.Scope) error {
 	if err := s.http.Serve(scopedListener{l, served}); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
@@ -86,7 +71,7 @@ func (l filteredListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if from := conn.RemoteAddr().String(); l.server.gate.Allows(from) || l.server.proxies.Contains(from) {
+		if from := conn.RemoteAddr().String(); l.server.shared.Gate.Allows(from) || l.server.proxies.Contains(from) {
 			return conn, nil
 		}
 		_ = conn.Close()

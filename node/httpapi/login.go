@@ -1,30 +1,26 @@
 package httpapi
 
 import (
-	"context"
 	"net/http"
 
+	"github.com/hutong-project/hutong/node/access/limit"
 	"github.com/hutong-project/hutong/node/access/login"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/channel/tlcp"
+	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/trust"
 )
 
-// maxSignedBatch bounds a signed request to POST /v1/verify/batch in bytes. The node must check the whole body before it answers.
-const maxSignedBatch = 16 << 20
-
 var (
-	errNoCertificate = problem(http.StatusUnauthorized, "no-certificate", "The connection has no TLCP client certificate", "")
+	errNoCertificate = route.NewProblem(http.StatusUnauthorized, "no-certificate", "The connection has no TLCP client certificate", "")
 	errTwoLogins     = trust.Refuse(trust.Malformed, "send either a token, a session or a certificate")
 )
 
-func (h *sessionHandler) showChallenge(c *call) error {
-	return c.writePrivateJSON(api.Challenge{Challenge: h.challenge})
+func (h *sessionHandler) showChallenge(c *route.Call) error {
+	return c.WritePrivateJSON(api.Challenge{Challenge: h.challenge})
 }
 
-type loginErrorKey struct{}
-
-// byCertificate turns a signature or a TLCP client certificate into a bearer token, like asBearer. It leaves a failure to loginError, so
+// byCertificate turns a signature or a TLCP client certificate into a bearer token, like asBearer. It leaves a failure to the guard, so
 // that the route counts and records it like a wrong token.
 func (h *sessionHandler) byCertificate(r *http.Request) *http.Request {
 	if h.signatures == nil || !api.Signed(r) && r.Header.Get(api.LoginHeader) != "tlcp" {
@@ -37,15 +33,10 @@ func (h *sessionHandler) byCertificate(r *http.Request) *http.Request {
 		ticket, err = h.sessions.RequestTicket(certificate)
 	}
 	if err != nil {
-		return r.WithContext(context.WithValue(r.Context(), loginErrorKey{}, err))
+		return route.WithFailedLogin(r, err, claimedCertificate(r))
 	}
 	r.Header.Set("Authorization", "Bearer "+ticket)
 	return r
-}
-
-func loginError(r *http.Request) error {
-	err, _ := r.Context().Value(loginErrorKey{}).(error)
-	return err
 }
 
 // provenCertificate returns the digest of a certificate whose key the client has used.
@@ -55,7 +46,7 @@ func (h *sessionHandler) provenCertificate(r *http.Request) (none trust.Digest, 
 	case r.Header.Get("Authorization") != "":
 		return none, errTwoLogins
 	case api.Signed(r):
-		return h.signatures.Verify(r, clientPrefix(r.RemoteAddr))
+		return h.signatures.Verify(r, limit.Address(r.RemoteAddr))
 	case site != "" && site != "same-origin":
 		return none, errCrossOrigin
 	case peer == nil:

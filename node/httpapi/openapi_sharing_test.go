@@ -1,8 +1,9 @@
-package httpapi
+package httpapi_test
 
 import (
 	"strings"
 
+	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/node/services/sharing"
 )
 
@@ -61,7 +62,7 @@ func membersOf(members string) object {
 // sharingPaths returns the OpenAPI paths of GB/T 36906 and CertShare.
 func sharingPaths() object {
 	message := func(head string, data object) object {
-		return object{jsonType: object{"schema": object{
+		return object{route.JSONType: object{"schema": object{
 			"type": "object", "required": []string{"head", "data"}, "properties": object{"head": membersOf(head), "data": data},
 		}}}
 	}

@@ -1,19 +1,26 @@
-package httpapi
+package httpapi_test
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"flag"
-	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/httpapi/apitest"
+	"github.com/hutong-project/hutong/node/httpapi/route"
 
 	"github.com/google/jsonschema-go/jsonschema"
 
@@ -27,101 +34,6 @@ import (
 var writeOpenAPI = flag.Bool("openapi", false, "regenerate openapi.json")
 
 const openAPIFile = "openapi.json"
-
-// A routeDoc describes one route for openapi.json.
-type routeDoc struct {
-	pattern string // as in the table of routes
-	zh, en  string
-	query   string // space-separated parameters
-	header  string // an optional request header
-	media   string // space-separated media types of the body, other than the JSON of in
-	in, out any    // without out and answer, the route redirects
-	answer  string // space-separated media types of a response without a schema
-	token   string // whose access token it needs; empty: none
-}
-
-var verifyParameters = strings.Trim(fmt.Sprint(allParameters), "[]")
-
-var routeDocs = []routeDoc{
-	{pattern: "POST /v1/verify", zh: "核验一份证照", en: "Verify one credential", query: verifyParameters,
-		media: "text/plain application/dc+sd-jwt application/ofd application/pdf image/png image/jpeg image/webp application/zip message/rfc822 multipart/form-data", out: verdict.Verdict{}},
-	{pattern: "POST /v1/verify/batch", zh: "核验多份证照，一行一份", en: "Verify many credentials, one per line", query: verifyParameters, media: "application/x-ndjson", out: api.LineResponse{}},
-	{pattern: "POST /v1/verify/receipt", zh: "核验一份证照并签发回执", en: "Verify one credential and sign a receipt", query: verifyParameters,
-		media: "text/plain application/octet-stream multipart/form-data", out: api.SignedVerdict{}},
-	{pattern: "POST /v1/status-batches", zh: "提交状态变更", en: "Push changes of status", query: "wait", header: "Idempotency-Key", in: api.Events{}, out: api.Receipt{}, token: "authority"},
-	{pattern: "POST /v1/crls", zh: "导入证书吊销列表", en: "Import a CRL of the authority's CA", media: "application/pkix-crl", out: api.CRLImport{}, token: "authority"},
-	{pattern: "GET /v1/credentials/status", zh: "查询证照状态", en: "Look up a credential's status", query: "province handle consistency index", out: api.CredentialStatus{}},
-	{pattern: "POST /v1/credentials/status", zh: "查询证照状态（可用证照标识）", en: "Look up a credential's status, by identifier too", in: api.StatusRequest{}, out: api.CredentialStatus{}, token: "authority or operator, by identifier"},
-	{pattern: "POST /v1/credentials/uses", zh: "查询用证记录", en: "Look up where a credential was verified", in: api.UsesRequest{}, out: api.Uses{}, token: "authority or holder platform"},
-	{pattern: "POST /v1/questions", zh: "向发证省调用证照", en: "Ask a credential's home province", in: api.Question{}, out: api.Answer{}, token: "authority or asker"},
-	{pattern: "POST /v1/identity-checks", zh: "身份核验", en: "Check that a name and a number belong together", in: api.IdentityCheck{}, out: api.Answer{}, token: "authority or asker"},
-	{pattern: "POST /v1/holder-codes", zh: "签发持证人授权码", en: "Issue a holder's code", in: api.HolderCodeRequest{}, out: api.HolderCode{}, token: "holder platform"},
-	{pattern: "GET /v1/consents", zh: "待持证人确认的请求", en: "List the requests that wait for a holder", query: "after", out: api.Consents{}, token: "holder platform"},
-	{pattern: "POST /v1/consents/{id}", zh: "提交持证人的决定", en: "Store a holder's decision", in: api.ConsentDecision{}, out: api.ConsentDecision{}, token: "holder platform"},
-	{pattern: "POST /v1/objections", zh: "提出异议", en: "File an objection", header: "Idempotency-Key", in: api.Complaint{}, out: api.Objection{},
-		token: "authority, asker or holder platform"},
-	{pattern: "GET /v1/objections", zh: "提出和收到的异议", en: "List the objections that the caller filed or received", query: "before", out: api.ObjectionPage{},
-		token: "authority, asker or holder platform"},
-	{pattern: "GET /v1/objections/{id}", zh: "查看异议", en: "Read an objection", out: api.Objection{}, token: "authority, asker or holder platform"},
-	{pattern: "POST /v1/objections/{id}/steps", zh: "处理异议", en: "Accept, refuse or decide an objection", in: api.Decision{}, out: api.Objection{}, token: "authority"},
-	{pattern: "POST /v1/status-places", zh: "申请状态列表中的位置", en: "Assign positions in the status lists that the province publishes", in: api.PlacesRequest{}, out: api.Places{}, token: "authority"},
-	{pattern: "GET /v1/feed/{province}", zh: "订阅状态变更", en: "Read a page of status changes", query: "after limit wait", out: api.Page{}, token: "any"},
-	{pattern: "GET /v1/feed/{province}/file", zh: "下载签名的状态变更文件", en: "Download a signed file of status changes", query: "after", answer: api.LinesType, token: "any"},
-	{pattern: "GET /v1/status-lists/{number}", zh: "读取状态列表（Token Status List）", en: "Read a Token Status List", header: "If-None-Match",
-		answer: "application/statuslist+jwt application/statuslist+cwt"},
-	{pattern: "GET /v1/authority", zh: "本机关的签名与复核方式", en: "How the calling authority changes statuses", out: api.AuthorityProfile{}, token: "authority"},
-	{pattern: "POST /v1/credentials/history", zh: "查询证照的全部状态记录", en: "List all events about a credential", in: api.HistoryRequest{}, out: api.History{}, token: "authority"},
-	{pattern: "POST /v1/status-previews", zh: "预览状态变更", en: "Check events without appending them", in: api.Events{}, out: []api.EventPreview{}, token: "authority"},
-	{pattern: "GET /v1/status-progress/{position}", zh: "各省生效情况", en: "Which provinces have confirmed a log position", out: Progress{}, token: "authority"},
-	{pattern: "POST /v1/status-proposals", zh: "提请复核", en: "Propose changes to a second officer", header: "Idempotency-Key", in: api.Events{}, out: api.Proposal{}, token: "authority"},
-	{pattern: "GET /v1/status-proposals", zh: "复核事项列表", en: "List the authority's proposals, the newest first", out: []api.Proposal{}, token: "authority"},
-	{pattern: "GET /v1/status-proposals/{id}", zh: "读取复核事项", en: "Read a proposal", out: api.Proposal{}, token: "authority"},
-	{pattern: "POST /v1/status-proposals/{id}/approve", zh: "复核同意并声明", en: "Approve a proposal and append its events", out: api.Proposal{}, token: "authority"},
-	{pattern: "POST /v1/status-proposals/{id}/reject", zh: "退回或撤回", en: "Reject or withdraw a proposal", out: api.Proposal{}, token: "authority"},
-	{pattern: "GET /v1/subject-keys", zh: "读取主体密钥", en: "Read the province's subject keys", out: SubjectKeys{}, token: "authority or operator"},
-	{pattern: "GET /v1/national-list", zh: "读取国家信任列表", en: "Read the national list", query: "sequence", header: "If-None-Match", answer: "application/json"},
-	{pattern: "POST /v1/national-list", zh: "发布国家信任列表", en: "Publish a national list", media: "application/json", out: api.Adopted{}},
-	{pattern: "GET /v1/trust-lists", zh: "各省信任列表的状态", en: "State of each province's trust list", out: []api.ProvinceState{}},
-	{pattern: "POST /v1/trust-lists", zh: "发布省级信任列表", en: "Publish a trust list", media: "application/json", out: api.Adopted{}},
-	{pattern: "GET /v1/trust-lists/{province}", zh: "读取某省信任列表", en: "Read a province's trust list", query: "digest", header: "If-None-Match", answer: "application/json"},
-	{pattern: "GET /v1/trust-lists/{province}/history", zh: "某省本会话的历史签名头", en: "Earlier heads of a province's session", query: "skip", out: api.ListHistory{}},
-	{pattern: "GET /v1/heads", zh: "各省最新签名头", en: "Each province's newest head", out: []api.HeadState{}},
-	{pattern: "GET /v1/compaction", zh: "生成压缩声明草稿", en: "Plan a compaction of the province's log", query: "retention", answer: "application/json", token: "operator"},
-	{pattern: "POST /v1/compaction", zh: "压缩状态日志", en: "Compact the province's log", media: "application/json", out: api.Adopted{}},
-	{pattern: "GET /v1/node", zh: "节点状态", en: "State of this node", out: api.NodeState{}},
-	{pattern: "GET /v1/federation", zh: "与各省的互通情况", en: "State of the exchange with each province", out: api.FederationState{}},
-	{pattern: "GET /v1/federation/evidence", zh: "自相矛盾的证据", en: "Proofs of equivocation", answer: "application/json"},
-	{pattern: "POST /v1/offline-pack", zh: "下载离线数据", en: "Download an offline pack", in: api.PackRequest{}, answer: "application/vnd.hutong.offline-pack+cbor"},
-	{pattern: "GET /v1/federation/export", zh: "导出全部签名数据", en: "Export all signed data", answer: "application/jsonl", token: "operator"},
-	{pattern: "POST /v1/federation/import", zh: "导入一行签名数据", en: "Import one line of an export", media: "application/json", out: api.Imported{}, token: "operator"},
-	{pattern: "GET /v1/snapshot", zh: "备份", en: "Take a backup", answer: "application/vnd.hutong.backup", token: "operator"},
-	{pattern: "POST /v1/snapshot-links", zh: "生成一次性备份链接", en: "Create a single-use backup link", out: BackupLink{}, token: "operator"},
-	{pattern: "GET /v1/snapshot-links/{ticket}", zh: "凭链接下载备份", en: "Take a backup through a link", answer: "application/vnd.hutong.backup"},
-	{pattern: "GET /v1/audit/checkpoint", zh: "审计日志的最新检查点", en: "The latest seal of the audit log", answer: "application/json", token: "operator"},
-	{pattern: "GET /v1/cluster/reports", zh: "各节点运行情况", en: "Disk, deadlines, backups and use of each node", out: Reports{}, token: "operator"},
-	{pattern: "GET /v1/cluster/members", zh: "集群成员", en: "The nodes of the cluster", out: api.Cluster{}, token: "operator"},
-	{pattern: "POST /v1/cluster/join-tokens", zh: "签发入群令牌", en: "Create a join token", in: api.TokenRequest{}, out: api.JoinToken{}, token: "operator"},
-	{pattern: "POST /v1/cluster/promote", zh: "授予成员投票权", en: "Make a member a voter", in: api.MemberChange{}, out: api.Done{}, token: "operator"},
-	{pattern: "POST /v1/cluster/demote", zh: "取消成员投票权", en: "Make a member a non-voter", in: api.MemberChange{}, out: api.Done{}, token: "operator"},
-	{pattern: "POST /v1/cluster/remove", zh: "移除成员", en: "Remove a member", in: api.MemberChange{}, out: api.Done{}, token: "operator"},
-	{pattern: "POST /v1/cluster/move", zh: "变更成员地址", en: "Change a member's address", in: api.MemberChange{}, out: api.Done{}, token: "operator"},
-	{pattern: "POST /v1/cluster/transfer-leader", zh: "移交领导权", en: "Transfer leadership", in: api.MemberChange{}, out: api.Done{}, token: "operator"},
-	{pattern: "POST /v1/cluster/give-up", zh: "恢复时不再等待某省", en: "Finish a recovery without a province", in: api.GiveUp{}, out: api.Done{}, token: "operator"},
-	{pattern: "GET /v1/cluster/upgrade", zh: "升级进度", en: "The progress of an upgrade", out: api.Versions{}, token: "operator"},
-	{pattern: "POST /v1/cluster/upgrade", zh: "确认升级", en: "Finalize an upgrade", out: api.Versions{}, token: "operator"},
-	{pattern: "POST /v1/cluster/join", zh: "加入集群", en: "Join the cluster", in: api.Join{}, out: api.Cluster{}, token: "join token"},
-	{pattern: "GET /v1/session", zh: "当前登录状态", en: "Who is signed in", out: api.SessionState{}},
-	{pattern: "POST /v1/session", zh: "用访问令牌或证书登录", en: "Sign in with an access token or a certificate", out: api.SessionState{}, token: "any"},
-	{pattern: "GET /v1/session/challenge", zh: "签名请求的挑战值", en: "The challenge for signed requests", out: api.Challenge{}},
-	{pattern: "POST /v1/session/renew", zh: "延长登录", en: "Renew the session", out: api.SessionState{}, token: "session"},
-	{pattern: "POST /v1/session/end", zh: "退出登录", en: "Sign out", out: api.SessionState{}, token: "session"},
-	{pattern: "GET /v1/session/oidc", zh: "转到统一身份认证", en: "Begin signing in with OpenID Connect", query: "role"},
-	{pattern: "GET /v1/session/oidc/callback", zh: "从统一身份认证返回", en: "Finish signing in with OpenID Connect", query: "code state error"},
-	{pattern: "GET /v1/openapi.json", zh: "本接口文档", en: "This description", answer: "application/json"},
-	{pattern: "GET /livez", zh: "进程存活", en: "Liveness of the process", answer: "text/plain"},
-	{pattern: "GET /readyz", zh: "是否可依赖本节点的结论", en: "Whether this node's verdicts can be relied on", query: "verbose", answer: "text/plain"},
-	{pattern: "GET /metrics", zh: "指标", en: "Prometheus metrics", answer: "text/plain"},
-}
 
 // leaves returns the schemas of the types that encode as text.
 func leaves() map[reflect.Type]*jsonschema.Schema {
@@ -154,7 +66,6 @@ func leaves() map[reflect.Type]*jsonschema.Schema {
 
 // schemas returns the schema of each named type. References have the form #/$defs/NAME.
 func schemas(t *testing.T, roots []reflect.Type) map[string]*jsonschema.Schema {
-	comments := commentsOf(t, ".", "../api", "../status/feed", "../services/questions", "../../trust/verdict")
 	known := leaves()
 	var named []reflect.Type
 	var walk func(reflect.Type)
@@ -180,6 +91,14 @@ func schemas(t *testing.T, roots []reflect.Type) map[string]*jsonschema.Schema {
 	for _, x := range roots {
 		walk(x)
 	}
+	var dirs []string
+	for _, x := range named { // the comments of the other packages are not written for clients
+		if dir, ok := strings.CutPrefix(x.PkgPath(), "github.com/hutong-project/hutong/node/"); ok && !strings.HasPrefix(dir, "ops/") {
+			dirs = append(dirs, "../"+dir)
+		}
+	}
+	slices.Sort(dirs)
+	comments := commentsOf(t, append(slices.Compact(dirs), "../../trust/verdict")...)
 	all := map[string]*jsonschema.Schema{}
 	for _, x := range named {
 		if all[x.Name()] != nil {
@@ -287,58 +206,54 @@ type object = map[string]any
 func openAPI(t *testing.T) []byte {
 	roots := []reflect.Type{reflect.TypeFor[api.Problem]()}
 	paths := sharingPaths()
-	for _, r := range routeDocs {
-		method, path, _ := strings.Cut(r.pattern, " ")
+	for _, r := range node.Routes() {
+		if r.Match != nil { // see sharingPaths
+			continue
+		}
+		method, path, _ := strings.Cut(r.Pattern, " ")
 		id := strings.ToLower(method) + strings.NewReplacer("/v1", "", "/", "-", ".", "-", "{", "", "}", "").Replace(path)
-		operation := object{"operationId": id, "summary": r.en, "x-summary-zh": r.zh, "tags": []string{tagOf(path)}}
+		operation := object{"operationId": id, "summary": r.EN, "x-summary-zh": r.ZH, "tags": []string{tagOf(path)}}
 		var parameters []object
-		for _, name := range strings.Fields(r.query) {
+		for _, name := range strings.Fields(r.Query) {
 			parameters = append(parameters, object{"name": name, "in": "query", "schema": object{"type": "string"}})
 		}
 		for _, m := range regexp.MustCompile(`\{(\w+)\}`).FindAllStringSubmatch(path, -1) {
 			parameters = append(parameters, object{"name": m[1], "in": "path", "required": true, "schema": object{"type": "string"}})
 		}
-		if r.header != "" {
-			parameters = append(parameters, object{"name": r.header, "in": "header", "schema": object{"type": "string"}})
+		if r.Header != "" {
+			parameters = append(parameters, object{"name": r.Header, "in": "header", "schema": object{"type": "string"}})
 		}
 		if parameters != nil {
 			operation["parameters"] = parameters
 		}
 		body := object{}
-		for _, kind := range strings.Fields(r.media) {
+		for _, kind := range strings.Fields(r.Media) {
 			body[kind] = object{}
 		}
-		if r.in != nil {
-			roots = append(roots, reflect.TypeOf(r.in))
-			body["application/json"] = object{"schema": refTo(r.in)}
-		}
-		if r.pattern == "POST /v1/status-batches" {
-			body[api.BatchType] = object{}
+		if r.In != nil {
+			roots = append(roots, reflect.TypeOf(r.In))
+			body["application/json"] = object{"schema": refTo(r.In)}
 		}
 		if len(body) > 0 {
 			operation["requestBody"] = object{"content": body}
 		}
 		content := object{}
 		switch {
-		case r.out != nil:
-			roots = append(roots, reflect.TypeOf(r.out))
-			kind := "application/json"
-			if r.pattern == "POST /v1/verify/batch" {
-				kind = "application/x-ndjson"
-			}
-			content[kind] = object{"schema": refTo(r.out)}
+		case r.Out != nil:
+			roots = append(roots, reflect.TypeOf(r.Out))
+			content[cmp.Or(r.Answer, route.JSONType)] = object{"schema": refTo(r.Out)}
 		default:
-			for _, kind := range strings.Fields(r.answer) {
+			for _, kind := range strings.Fields(r.Answer) {
 				content[kind] = object{}
 			}
 		}
-		operation["responses"] = r.responses(content)
-		if r.token != "" {
-			operation["security"] = r.security()
-			if r.token != "session" && r.token != "join token" {
-				operation["security"] = append(r.security(), object{"signature": []string{}}, object{"tlcp": []string{}})
+		operation["responses"] = responses(r, content)
+		if r.Token != "" {
+			operation["security"] = security(r)
+			if r.Token != "session" && r.Token != "join token" {
+				operation["security"] = append(security(r), object{"signature": []string{}}, object{"tlcp": []string{}})
 			}
-			operation["description"] = "访问令牌 Access token: " + r.token
+			operation["description"] = "访问令牌 Access token: " + r.Token
 		}
 		if paths[path] == nil {
 			paths[path] = object{}
@@ -374,7 +289,7 @@ func openAPI(t *testing.T) []byte {
 	return append(text, '\n')
 }
 
-// TestOpenAPI checks that openapi.json matches the code and describes every route.
+// TestOpenAPI checks that openapi.json matches the routes of a node and their types.
 func TestOpenAPI(t *testing.T) {
 	text := openAPI(t)
 	if *writeOpenAPI {
@@ -384,19 +299,6 @@ func TestOpenAPI(t *testing.T) {
 	}
 	if held, err := os.ReadFile(openAPIFile); err != nil || !bytes.Equal(held, text) {
 		t.Errorf("openapi.json is out of date (%v); regenerate it: go test ./node/httpapi -run TestOpenAPI -openapi", err)
-	}
-	served := map[string]bool{}
-	for _, r := range newHandlers(t.Context(), Config{}).routes() {
-		served[r.pattern] = true
-	}
-	for _, r := range routeDocs {
-		if !served[r.pattern] {
-			t.Errorf("%s is not served", r.pattern)
-		}
-		delete(served, r.pattern)
-	}
-	for pattern := range served {
-		t.Errorf("%s is not described", pattern)
 	}
 }
 
@@ -420,32 +322,44 @@ func tagOf(path string) string {
 }
 
 // security returns the alternative ways to authorize a route that has a token.
-func (r routeDoc) security() []object {
+func security(r route.Route) []object {
 	token, session := object{"token": []string{}}, object{"session": []string{}}
 	switch {
-	case r.token == "session":
+	case r.Token == "session":
 		return []object{session}
-	case r.token == "any" || r.token == "join token":
+	case r.Token == "any" || r.Token == "join token":
 		return []object{token}
-	case strings.HasSuffix(r.token, "by identifier"):
+	case strings.HasSuffix(r.Token, "by identifier"):
 		return []object{{}, token, session}
 	}
 	return []object{token, session}
 }
 
 // responses returns all responses of a route, given the content of a success.
-func (r routeDoc) responses(content object) object {
+func responses(r route.Route, content object) object {
 	all := object{"default": object{"description": "RFC 9457", "content": object{"application/problem+json": object{"schema": refTo(api.Problem{})}}}}
 	if len(content) == 0 {
 		all["303"] = object{"description": "See Other"}
 	} else {
 		all["200"] = object{"description": "OK", "content": content}
 	}
-	if r.header == "If-None-Match" {
+	if r.Header == "If-None-Match" {
 		all["304"] = object{"description": "Not Modified"}
 	}
-	if r.pattern == "GET /readyz" {
+	if r.Pattern == "GET /readyz" {
 		all["503"] = object{"description": "Not ready", "content": content}
 	}
 	return all
+}
+
+// TestTokensAreDescribed checks that a route names a token if its policy rejects a call without one.
+func TestTokensAreDescribed(t *testing.T) {
+	guard := route.NewGuard(new(route.Shared), apitest.Open(t).Tokens, slog.Default())
+	for _, rt := range node.Routes() {
+		rt.Handle = func(*route.Call) error { return nil }
+		out := httptest.NewRecorder()
+		if guard.Handler(rt)(out, httptest.NewRequest(http.MethodGet, "/", nil)); out.Code == http.StatusUnauthorized && rt.Token == "" {
+			t.Errorf("%s needs a token; say whose in Route.Token", rt.Pattern)
+		}
+	}
 }

@@ -1,18 +1,27 @@
-package httpapi
+package httpapi_test
 
 import (
-	"bytes"
-	"errors"
+	"context"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/httpapi/issuing"
+	"github.com/hutong-project/hutong/node/httpapi/lists"
+	"github.com/hutong-project/hutong/node/httpapi/operate"
+	"github.com/hutong-project/hutong/trust"
+
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/httpapi/apitest"
+	"github.com/hutong-project/hutong/node/httpapi/route"
+	"github.com/hutong-project/hutong/node/httpapi/verifying"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -40,7 +49,7 @@ func (s *stalled) Read(b []byte) (int, error) {
 
 // flood starts n requests from one address that announce one length, send fewer bytes and stall until the test ends. It waits until
 // each has stalled or finished, and returns the number rejected as busy.
-func (f *front) flood(t *testing.T, n int, r request, announced, sent int) (busy int) {
+func flood(t *testing.T, f *apitest.Front, n int, r apitest.Request, announced, sent int) (busy int) {
 	t.Helper()
 	end := make(chan struct{})
 	var settled, answered sync.WaitGroup
@@ -48,10 +57,10 @@ func (f *front) flood(t *testing.T, n int, r request, announced, sent int) (busy
 	for range n {
 		settled.Add(1)
 		settle := sync.OnceFunc(settled.Done)
-		in := httptest.NewRequest(http.MethodPost, r.path, &stalled{left: sent, resting: settle, end: end})
+		in := httptest.NewRequest(http.MethodPost, r.Path, &stalled{left: sent, resting: settle, end: end})
 		in.ContentLength, in.RemoteAddr = int64(announced), "198.51.100.7:1"
-		in.Header.Set("Content-Type", r.kind)
-		in.Header.Set("Authorization", "Bearer "+r.token)
+		in.Header.Set("Content-Type", r.Kind)
+		in.Header.Set("Authorization", "Bearer "+r.Token)
 		answered.Go(func() {
 			out := httptest.NewRecorder()
 			f.ServeHTTP(out, in)
@@ -73,121 +82,142 @@ func (f *front) flood(t *testing.T, n int, r request, announced, sent int) (busy
 // TestFloodOfBodies checks that one host with large unfinished bodies cannot stop others from verifying files, revoking credentials or
 // publishing lists. Announced lengths do not even count against that host.
 func TestFloodOfBodies(t *testing.T) {
-	w := open(t)
-	f := w.front(t)
+	w := apitest.Open(t)
+	f := w.Front(t)
 	kinds := []struct {
-		request
+		apitest.Request
 		size int
-		in   *bodyQuota
+		in   *route.BodyQuota
 	}{
-		{request{path: verify, kind: formats.OFDType}, MaxFile, f.handlers.verify.bodies},
-		{request{path: "/v1/trust-lists", kind: asJSON}, list.MaxBytes, f.handlers.lists.bodies},
-		{request{path: batches, kind: api.BatchType, token: w.ownToken}, statuslog.MaxBatchBytes, f.handlers.events.bodies},
+		{apitest.Request{Path: apitest.VerifyPath, Kind: formats.OFDType}, verifying.MaxFile, f.Shared.VerifyBodies},
+		{apitest.Request{Path: "/v1/trust-lists", Kind: route.JSONType}, list.MaxBytes, f.Shared.ListBodies},
+		{apitest.Request{Path: apitest.BatchesPath, Kind: api.BatchType, Token: w.OwnToken}, statuslog.MaxBatchBytes, f.Shared.TokenBodies},
 	}
 	others := func(t *testing.T) {
 		var v verdict.Verdict
-		read(t, f.send(request{method: http.MethodPost, path: verify, kind: formats.OFDType, body: strings.Repeat("x", MaxFile)}), &v)
+		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: formats.OFDType, Body: strings.Repeat("x", verifying.MaxFile)}), &v)
 		var adopted api.Adopted
 		next := w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil)
-		read(t, f.send(request{method: http.MethodPost, path: "/v1/trust-lists", kind: asJSON, body: string(next)}), &adopted)
-		_, handle := issue(t, w.operated)
-		events := fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.operated.Code, handle)
+		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/trust-lists", Kind: route.JSONType, Body: string(next)}), &adopted)
+		_, handle := apitest.Issue(t, w.Operated)
+		events := fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.Operated.Code, handle)
 		var receipt api.Receipt
-		read(t, f.send(request{method: http.MethodPost, path: batches, kind: asJSON, token: w.operatedToken, body: events}), &receipt)
-		huge := request{method: http.MethodPost, path: crls, kind: api.CRLType, token: w.ownToken, body: string(make([]byte, certs.MaxCRLSize))}
-		wantProblem(t, f.send(huge).Result(), http.StatusBadRequest, "malformed")
+		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, Kind: route.JSONType, Token: w.OperatedToken, Body: events}), &receipt)
+		huge := apitest.Request{Method: http.MethodPost, Path: apitest.CRLsPath, Kind: api.CRLType, Token: w.OwnToken, Body: string(make([]byte, certs.MaxCRLSize))}
+		apitest.WantProblem(t, f.Send(huge).Result(), http.StatusBadRequest, "malformed")
 	}
 	t.Run("announced", func(t *testing.T) {
 		for _, k := range kinds {
-			if busy := f.flood(t, 1000, k.request, k.size, 1); busy > 0 {
-				t.Errorf("%s: %d of 1000 bodies of one byte were refused", k.path, busy)
+			if busy := flood(t, f, 1000, k.Request, k.size, 1); busy > 0 {
+				t.Errorf("%s: %d of 1000 bodies of one byte were refused", k.Path, busy)
 			}
 		}
 		others(t)
 	})
 	t.Run("sent", func(t *testing.T) {
 		for _, k := range kinds {
-			n := k.in.limit/k.size + 1
-			if busy := f.flood(t, n, k.request, k.size, k.size-1); busy == 0 || busy == n || k.in.used > k.in.limit/4 {
-				t.Errorf("%s: %d of %d bodies were refused, %d bytes are held; want some, and at most a quarter of %d", k.path, busy, n, k.in.used, k.in.limit)
+			n := k.in.Limit()/k.size + 1
+			busy := flood(t, f, n, k.Request, k.size, k.size-1)
+			if used, _ := k.in.Used(); busy == 0 || busy == n || used > k.in.Limit()/4 {
+				t.Errorf("%s: %d of %d bodies were refused, %d bytes are held; want some, and at most a quarter of %d", k.Path, busy, n, used, k.in.Limit())
 			}
 		}
 		others(t)
 	})
 	for _, k := range kinds {
-		if k.in.used != 0 || len(k.in.shares) != 0 {
-			t.Errorf("%s: %d bytes are held after the answers, of %d addresses", k.path, k.in.used, len(k.in.shares))
+		if used, addresses := k.in.Used(); used != 0 || addresses != 0 {
+			t.Errorf("%s: %d bytes are held after the answers, of %d addresses", k.Path, used, addresses)
 		}
 	}
 }
 
-// A watched body checks on each read that the quota covers the bytes delivered and the buffer.
-type watched struct {
-	t    *testing.T
-	in   *bodyQuota
-	body *bytes.Reader
-	read int
-}
-
-func (w *watched) Read(b []byte) (int, error) {
-	if w.in.used < w.read+len(b) {
-		w.t.Errorf("%d bytes are held for %d and room for %d", w.in.used, w.read, len(b))
-	}
-	n, err := w.body.Read(b)
-	w.read += n
-	return n, err
-}
-
-// TestQuotaCoversBody checks that a body of any length, announced or not, is read within its claim.
-func TestQuotaCoversBody(t *testing.T) {
-	const limit = 1 << 20
-	for _, size := range []int{0, 1, initialCapacity - 1, initialCapacity, initialCapacity + 1, 3 * initialCapacity, limit - 1, limit, limit + 1} {
-		for _, announced := range []bool{true, false} {
-			b := newBodyQuota(4*limit, limit+limit/2+1) // one body and the half that it outgrew
-			want := bytes.Repeat([]byte("x"), size)
-			r := httptest.NewRequest(http.MethodPost, "/", &watched{t: t, in: b, body: bytes.NewReader(want)})
-			if announced {
-				r.ContentLength = int64(size)
-			}
-			claim := b.claim(r)
-			done := claim.release
-			got, err := claim.read(httptest.NewRecorder(), r, limit)
-			var tooLarge *http.MaxBytesError
-			if size > limit {
-				if !errors.As(err, &tooLarge) || tooLarge.Limit != limit {
-					t.Errorf("reading %d bytes (announced: %t) = %v, want too large", size, announced, err)
-				}
-			} else if err != nil || !bytes.Equal(got, want) || b.used != cap(got) {
-				t.Errorf("reading %d bytes (announced: %t) = %d, %v, with %d held for %d", size, announced, len(got), err, b.used, cap(got))
-			}
-			if done(); b.used != 0 || len(b.shares) != 0 {
-				t.Errorf("after %d bytes (announced: %t) %d are held", size, announced, b.used)
-			}
-		}
-	}
-}
-
-// TestQuotaShares checks the limit per address and the total limit.
-func TestQuotaShares(t *testing.T) {
-	b := newBodyQuota(10, 4)
-	claims := map[string]*claim{}
-	for i, c := range []struct {
-		from string
-		n    int
-		want error
+// TestOverload checks that a write gets 503 with Retry-After and has no effect if the cluster is busy or its body quota is exhausted.
+func TestOverload(t *testing.T) {
+	w := apitest.Open(t)
+	path := filepath.Join(t.TempDir(), "access.yaml")
+	operator := apitest.Must[string](t)(access.AddOperatorToken(path, "operator"))
+	authority := apitest.Must[string](t)(access.AddToken(path, "own", w.Own.Code))
+	operated := apitest.Must[string](t)(access.AddToken(path, "operated", w.Operated.Code))
+	busy := fmt.Errorf("%w: 4096 writes are waiting", consensus.ErrBusy)
+	writer := &registryWriter{writes{busy}, writes{busy}}
+	f := w.FrontWith(t, func(cfg *apitest.Config) {
+		cfg.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
+		cfg.Issuing.StatusLog, cfg.Lists.Lists, cfg.Operate.Members = writer, writer, busyCluster{err: busy}
+	})
+	_, handle := apitest.Issue(t, w.Own)
+	signed := string(w.Own.Batch(1, apitest.Revoked(handle)...))
+	events := fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.Operated.Code, handle)
+	national := string(w.NextNational())
+	list := string(w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil))
+	for _, c := range []struct {
+		in    apitest.Request
+		bound *route.BodyQuota
 	}{
-		{"10.0.0.1:1", 3, nil}, {"10.0.0.1:2", 2, consensus.ErrBusy}, {"10.0.0.1:3", 1, nil}, {"10.0.0.2:1", 4, nil},
-		{"10.0.0.3:1", 3, consensus.ErrBusy}, {"10.0.0.3:2", 2, nil},
+		{apitest.Request{Path: apitest.BatchesPath, Kind: api.BatchType, Token: authority, Body: signed}, f.Shared.TokenBodies},
+		{apitest.Request{Path: apitest.BatchesPath, Kind: route.JSONType, Token: operated, Body: events}, f.Shared.TokenBodies},
+		{apitest.Request{Path: "/v1/national-list", Kind: route.JSONType, Body: national}, f.Shared.ListBodies},
+		{apitest.Request{Path: "/v1/trust-lists", Kind: route.JSONType, Body: list}, f.Shared.ListBodies},
+		{apitest.Request{Path: "/v1/cluster/join-tokens", Kind: route.JSONType, Token: operator, Body: `{"seconds":60}`}, nil},
+		{apitest.Request{Path: "/v1/cluster/promote", Kind: route.JSONType, Token: operator, Body: `{"id":"n2"}`}, nil},
+		{apitest.Request{Path: "/v1/cluster/demote", Kind: route.JSONType, Token: operator, Body: `{"id":"n2"}`}, nil},
+		{apitest.Request{Path: "/v1/cluster/remove", Kind: route.JSONType, Token: operator, Body: `{"id":"n2"}`}, nil},
+		{apitest.Request{Path: "/v1/cluster/transfer-leader", Kind: route.JSONType, Token: operator, Body: `{"id":"n2"}`}, nil},
+		{apitest.Request{Path: "/v1/cluster/join", Kind: route.JSONType, Token: "a join token", Body: `{"id":"n2","address":"a:1"}`}, nil},
 	} {
-		claims[c.from] = b.claim(&http.Request{RemoteAddr: c.from})
-		if err := claims[c.from].add(c.n); !errors.Is(err, c.want) {
-			t.Errorf("claim %d = %v, want %v", i, err, c.want)
+		c.in.Method = http.MethodPost
+		apitest.WantProblem(t, f.Send(c.in).Result(), http.StatusServiceUnavailable, "busy")
+		if c.bound == nil {
+			continue
 		}
-	}
-	for _, c := range claims {
-		c.release()
-	}
-	if b.used != 0 || len(b.shares) != 0 {
-		t.Errorf("%d bytes are held of %v after all were released", b.used, b.shares)
+		if held, _ := c.bound.Used(); held != 0 {
+			t.Errorf("%s: %d bytes are held after the answer, want none", c.in.Path, held)
+		}
+		writer.StatusLog, writer.Lists = w.Registry, w.Registry // the real registry is not busy
+		release := fill(t, c.bound, c.bound.Limit()-len(c.in.Body)+1)
+		before := w.Held()
+		apitest.WantProblem(t, f.Send(c.in).Result(), http.StatusServiceUnavailable, "busy")
+		if after := w.Held(); after != before {
+			t.Errorf("%s: the registry holds %+v, want what it held: %+v", c.in.Path, after, before)
+		}
+		release()
+		writer.StatusLog, writer.Lists = writes{busy}, writes{busy}
 	}
 }
+
+// A registryWriter lets a test replace the parts that a running server writes to.
+type registryWriter struct {
+	issuing.StatusLog
+	lists.Lists
+}
+
+// fill claims n bytes of a quota for other addresses.
+func fill(t *testing.T, quota *route.BodyQuota, n int) (release func()) {
+	t.Helper()
+	var claims []*route.Claim
+	for host := 1; n > 0; host++ {
+		share := min(n, quota.Limit()/4)
+		claim := quota.Claim(&http.Request{RemoteAddr: fmt.Sprintf("203.0.113.%d:1", host)})
+		if err := claim.Add(share); err != nil {
+			t.Fatal(err)
+		}
+		claims, n = append(claims, claim), n-share
+	}
+	return func() {
+		for _, claim := range claims {
+			claim.Release()
+		}
+	}
+}
+
+// A busyCluster rejects the changes of its members.
+type busyCluster struct {
+	operate.Members
+	err error
+}
+
+func (c busyCluster) AddJoinToken(context.Context, trust.Digest, trust.Time) error  { return c.err }
+func (c busyCluster) Join(context.Context, trust.Digest, consensus.NewMember) error { return c.err }
+func (c busyCluster) Promote(context.Context, string, bool) error                   { return c.err }
+func (c busyCluster) Demote(context.Context, string, bool) error                    { return c.err }
+func (c busyCluster) Remove(context.Context, string, bool) error                    { return c.err }
+func (c busyCluster) TransferLeader(context.Context, string) error                  { return c.err }

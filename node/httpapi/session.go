@@ -9,28 +9,36 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/access/fairqueue"
+	"github.com/hutong-project/hutong/node/access/limit"
 	"github.com/hutong-project/hutong/node/access/login"
 	"github.com/hutong-project/hutong/node/access/openid"
 	"github.com/hutong-project/hutong/node/access/session"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/trust"
 )
 
 var (
-	errInsecure    = problem(http.StatusForbidden, "insecure", "Signing in requires HTTPS", "see api.tls and api.trustedProxies in the node's configuration")
-	errCrossOrigin = problem(http.StatusForbidden, "cross-origin", "Pages of other origins cannot use a session", "")
+	errInsecure    = route.NewProblem(http.StatusForbidden, "insecure", "Signing in requires HTTPS", "see api.tls and api.trustedProxies in the node's configuration")
+	errCrossOrigin = route.NewProblem(http.StatusForbidden, "cross-origin", "Pages of other origins cannot use a session", "")
 )
 
 // A sessionHandler keeps sessions in cookies.
 type sessionHandler struct {
 	province trust.Province
 	sessions *session.Manager
-	oidc     *openid.Client   // may be nil
-	provider *fairqueue.Queue // for the calls of oidc
+	oidc     *openid.Client // may be nil
+	provider *limit.Queue   // for the calls of oidc
 
 	signatures *login.Verifier // nil disables log-in by certificate
 	challenge  string
+}
+
+func newSessionHandler(cfg Config) *sessionHandler {
+	return &sessionHandler{
+		province: cfg.Shared.Province, sessions: cfg.Sessions, oidc: cfg.OIDC, provider: limit.NewQueue(openid.MaxCalls),
+		signatures: cfg.Signatures, challenge: cfg.Challenge,
+	}
 }
 
 // secureContext reports whether the browser uses HTTPS or addresses its own machine (W3C Secure Contexts, section 3.1). A client that
@@ -42,11 +50,11 @@ func secureContext(r *http.Request) bool {
 }
 
 // ownPages is the policy of the routes that change a session. It rejects plain HTTP, and POST requests from other origins.
-func ownPages(c *call) error {
-	if !secureContext(c.r) {
+func ownPages(c *route.Call) error {
+	if !secureContext(c.R) {
 		return errInsecure
 	}
-	if new(http.CrossOriginProtection).Check(c.r) != nil {
+	if new(http.CrossOriginProtection).Check(c.R) != nil {
 		return errCrossOrigin
 	}
 	return nil
@@ -101,22 +109,22 @@ func (h *sessionHandler) asBearer(r *http.Request) (*http.Request, error) {
 	return r, nil
 }
 
-func (h *sessionHandler) state(c *call) error {
-	s, _ := h.sessions.Open(h.cookieValue(c.r, "session")) // without a session, the response has no user
+func (h *sessionHandler) state(c *route.Call) error {
+	s, _ := h.sessions.Open(h.cookieValue(c.R, "session")) // without a session, the response has no user
 	return h.describe(c, s)
 }
 
-func (h *sessionHandler) signIn(c *call) error {
-	s, err := h.sessions.StartWithToken(bearerToken(c.r))
+func (h *sessionHandler) signIn(c *route.Call) error {
+	s, err := h.sessions.StartWithToken(route.BearerToken(c.R))
 	if err != nil {
 		return err
 	}
-	c.log.Info("signed in", "token", s.Principal.Name)
+	c.Log.Info("signed in", "token", s.Principal.Name)
 	return h.store(c, s)
 }
 
-func (h *sessionHandler) renew(c *call) error {
-	s, err := h.current(c.r)
+func (h *sessionHandler) renew(c *route.Call) error {
+	s, err := h.current(c.R)
 	if err == nil {
 		s, err = h.sessions.Renew(s)
 	}
@@ -126,31 +134,31 @@ func (h *sessionHandler) renew(c *call) error {
 	return h.store(c, s)
 }
 
-func (h *sessionHandler) signOut(c *call) error {
-	s, err := h.current(c.r)
+func (h *sessionHandler) signOut(c *route.Call) error {
+	s, err := h.current(c.R)
 	if err != nil {
 		return err
 	}
-	if err := h.sessions.End(context.WithoutCancel(c.r.Context()), s); err != nil {
+	if err := h.sessions.End(context.WithoutCancel(c.R.Context()), s); err != nil {
 		return err
 	}
 	return h.store(c, session.Session{})
 }
 
 // store sets the cookie and describes s. The zero session deletes the cookie.
-func (h *sessionHandler) store(c *call, s session.Session) error {
-	c.trail.identify(s.Principal)
-	http.SetCookie(c.w, h.cookie(c.r, "session", s.Ticket))
+func (h *sessionHandler) store(c *route.Call, s session.Session) error {
+	c.Trail.Identify(s.Principal)
+	http.SetCookie(c.W, h.cookie(c.R, "session", s.Ticket))
 	return h.describe(c, s)
 }
 
-func (h *sessionHandler) describe(c *call, s session.Session) error {
-	state := api.SessionState{Secure: secureContext(c.r), OIDC: h.oidc != nil, Certificate: clientCertificate(c.r) != nil}
+func (h *sessionHandler) describe(c *route.Call, s session.Session) error {
+	state := api.SessionState{Secure: secureContext(c.R), OIDC: h.oidc != nil, Certificate: clientCertificate(c.R) != nil}
 	if p := s.Principal; s.Ticket != "" {
 		state.User = &api.SessionUser{
 			ID: s.User, Name: p.Name, DisplayName: s.DisplayName, Role: cmp.Or(p.Role, access.RoleAuthority), Authority: p.Asker(),
 			SecondsLeft: int(s.Left.Seconds()),
 		}
 	}
-	return c.writePrivateJSON(state)
+	return c.WritePrivateJSON(state)
 }

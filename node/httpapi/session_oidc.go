@@ -7,15 +7,17 @@ import (
 	"net/http"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/access/limit"
 	"github.com/hutong-project/hutong/node/access/openid"
+	"github.com/hutong-project/hutong/node/httpapi/route"
 )
 
 // inTurn shares the connections to the identity provider among client addresses.
-func (h *sessionHandler) inTurn(handle func(*call) error) func(*call) error {
-	return func(c *call) error {
-		ctx, cancel := context.WithTimeout(c.r.Context(), maxWaiting)
+func (h *sessionHandler) inTurn(handle func(*route.Call) error) func(*route.Call) error {
+	return func(c *route.Call) error {
+		ctx, cancel := context.WithTimeout(c.R.Context(), route.MaxWaiting)
 		defer cancel()
-		if err := h.provider.Acquire(ctx, clientPrefix(c.r.RemoteAddr)); err != nil {
+		if err := h.provider.Acquire(ctx, limit.Address(c.R.RemoteAddr)); err != nil {
 			return reportOIDC(c, fmt.Errorf("%w: %v", openid.ErrUnavailable, err))
 		}
 		defer h.provider.Release()
@@ -23,8 +25,8 @@ func (h *sessionHandler) inTurn(handle func(*call) error) func(*call) error {
 	}
 }
 
-func (h *sessionHandler) beginOIDC(c *call) error {
-	address, attempt, err := h.oidc.Begin(c.r.Context(), fmt.Sprintf("%.20s", c.r.URL.Query().Get("role")))
+func (h *sessionHandler) beginOIDC(c *route.Call) error {
+	address, attempt, err := h.oidc.Begin(c.R.Context(), fmt.Sprintf("%.20s", c.R.URL.Query().Get("role")))
 	if err != nil {
 		return reportOIDC(c, err)
 	}
@@ -32,35 +34,35 @@ func (h *sessionHandler) beginOIDC(c *call) error {
 	return seeOther(c, address)
 }
 
-func (h *sessionHandler) finishOIDC(c *call) error {
+func (h *sessionHandler) finishOIDC(c *route.Call) error {
 	h.storeAttempt(c, "")
-	id, role, err := h.oidc.Finish(c.r.Context(), h.cookieValue(c.r, "oidc"), c.r.URL.Query())
+	id, role, err := h.oidc.Finish(c.R.Context(), h.cookieValue(c.R, "oidc"), c.R.URL.Query())
 	if err != nil {
 		return reportOIDC(c, err)
 	}
 	s, err := h.sessions.StartWithIdentity(id, role)
 	if err == nil {
-		c.log.Info("signed in", "account", s.Principal.Name)
-		c.trail.identify(s.Principal)
-		http.SetCookie(c.w, h.cookie(c.r, "session", s.Ticket))
+		c.Log.Info("signed in", "account", s.Principal.Name)
+		c.Trail.Identify(s.Principal)
+		http.SetCookie(c.W, h.cookie(c.R, "session", s.Ticket))
 	}
 	return reportOIDC(c, err)
 }
 
-func (h *sessionHandler) storeAttempt(c *call, attempt string) {
-	cookie := h.cookie(c.r, "oidc", attempt)
+func (h *sessionHandler) storeAttempt(c *route.Call, attempt string) {
+	cookie := h.cookie(c.R, "oidc", attempt)
 	cookie.SameSite = http.SameSiteLaxMode // the browser comes back from another site
-	http.SetCookie(c.w, cookie)
+	http.SetCookie(c.W, cookie)
 }
 
 // reportOIDC sends the browser to the sign-in page with one word for the outcome. Only the log has the details.
-func reportOIDC(c *call, err error) error {
+func reportOIDC(c *route.Call, err error) error {
 	const page = consolePath + "signin.html#"
 	if err == nil {
 		return seeOther(c, page+"done")
 	}
-	c.log.Warn("signing in with OpenID Connect", "error", err)
-	c.trail.refuse()
+	c.Log.Warn("signing in with OpenID Connect", "error", err)
+	c.Trail.SetRefused(true)
 	switch {
 	case errors.Is(err, access.ErrNoGrant):
 		return seeOther(c, page+"no-role")
@@ -70,9 +72,9 @@ func reportOIDC(c *call, err error) error {
 	return seeOther(c, page+"refused")
 }
 
-func seeOther(c *call, address string) error {
-	c.w.Header().Set("Cache-Control", "no-store")
-	c.w.Header().Set("Location", address)
-	c.w.WriteHeader(http.StatusSeeOther)
+func seeOther(c *route.Call, address string) error {
+	c.W.Header().Set("Cache-Control", "no-store")
+	c.W.Header().Set("Location", address)
+	c.W.WriteHeader(http.StatusSeeOther)
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/hutong-project/hutong/node/access/openid"
+	"github.com/hutong-project/hutong/node/httpapi/route"
 )
 
 func TestCallbacksOfOneAddressCannotStarveSignIn(t *testing.T) {
@@ -15,15 +16,15 @@ func TestCallbacksOfOneAddressCannotStarveSignIn(t *testing.T) {
 		const flooder, person = "192.0.2.1:1", "192.0.2.2:1"
 		arrived, answer := make(chan string, 100), make(chan struct{})
 		defer close(answer)
-		callback := newHandlers(t.Context(), Config{}).session.inTurn(func(c *call) error {
-			arrived <- c.r.RemoteAddr
+		callback := newSessionHandler(Config{Shared: new(route.Shared)}).inTurn(func(c *route.Call) error {
+			arrived <- c.R.RemoteAddr
 			<-answer
 			return nil
 		})
 		for _, from := range append(slices.Repeat([]string{flooder}, 3*openid.MaxCalls), person) {
 			r := httptest.NewRequest(http.MethodGet, "/v1/session/oidc/callback", nil)
 			r.RemoteAddr = from
-			go callback(&call{r: r})
+			go callback(&route.Call{R: r})
 			synctest.Wait()
 		}
 		for range openid.MaxCalls {

@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"crypto/tls"
@@ -12,19 +12,21 @@ import (
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/access/session"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/httpapi/apitest"
+	"github.com/hutong-project/hutong/node/httpapi/route"
 )
 
 // recorderProxy contains the address from which front.send sends.
 var recorderProxy = access.Proxies{netip.MustParsePrefix("192.0.2.1/32")}
 
-func (w *world) sessionFront(t *testing.T, proxies access.Proxies) *front {
-	return w.frontWith(t, func(c *Config) {
-		c.Sessions, c.Proxies = session.New(session.Config{Tokens: w.tokens, Clock: time.Now}), proxies
+func sessionFront(t *testing.T, w *apitest.World, proxies access.Proxies) *apitest.Front {
+	return w.FrontWith(t, func(c *apitest.Config) {
+		c.Sessions, c.Proxies = session.New(session.Config{Tokens: w.Tokens, Clock: time.Now}), proxies
 	})
 }
 
 func TestSignInNeedsASecureContext(t *testing.T) {
-	w := open(t)
+	w := apitest.Open(t)
 	for _, c := range []struct {
 		base, header, value string
 		proxies             access.Proxies
@@ -39,7 +41,7 @@ func TestSignInNeedsASecureContext(t *testing.T) {
 		{"https://node.example", "X-Forwarded-Proto", "https, http", recorderProxy, 403},
 		{"https://node.example", "Origin", "https://evil.example", nil, 403},
 	} {
-		got := w.sessionFront(t, c.proxies).send(request{method: "POST", path: c.base + "/v1/session", token: w.ownToken, header: http.Header{c.header: {c.value}}})
+		got := sessionFront(t, w, c.proxies).Send(apitest.Request{Method: "POST", Path: c.base + "/v1/session", Token: w.OwnToken, Header: http.Header{c.header: {c.value}}})
 		if cookies := got.Result().Cookies(); got.Code != c.want || (len(cookies) > 0) != (c.want == 200) {
 			t.Errorf("%+v: status %d with %d cookies", c, got.Code, len(cookies))
 		}
@@ -48,49 +50,51 @@ func TestSignInNeedsASecureContext(t *testing.T) {
 
 func TestSessionCookie(t *testing.T) {
 	const base = "https://node.example/v1/"
-	w := open(t)
-	f := w.sessionFront(t, nil)
-	got := f.send(request{method: "POST", path: base + "session", token: w.ownToken})
+	w := apitest.Open(t)
+	f := sessionFront(t, w, nil)
+	got := f.Send(apitest.Request{Method: "POST", Path: base + "session", Token: w.OwnToken})
 	var state api.SessionState
-	read(t, got, &state)
+	apitest.Read(t, got, &state)
 	cookie, id := got.Result().Cookies()[0], state.User.ID
 	if !strings.HasPrefix(cookie.Name, "__Host-") || !cookie.Secure || !cookie.HttpOnly || cookie.SameSite != http.SameSiteStrictMode || cookie.MaxAge != 0 {
 		t.Errorf("cookie = %v, want __Host-, Secure, HttpOnly, SameSite=Strict and no lifetime", cookie)
 	}
-	if shown := got.Body.String() + f.log.String(); strings.Contains(shown, w.ownToken) || strings.Contains(shown, cookie.Value) {
+	if shown := got.Body.String() + f.Log.String(); strings.Contains(shown, w.OwnToken) || strings.Contains(shown, cookie.Value) {
 		t.Errorf("the response or the log contains a secret: %s", shown)
 	}
 	for _, c := range []struct {
 		name, method, path, user, site string
 		want                           int
 	}{
-		{"own page, empty body", "POST", "status-places", id, "same-origin", 400},
-		{"form of another page", "POST", "status-places", "", "", 401},
-		{"sibling host", "POST", "status-places", id, "same-site", 403},
-		{"preflight", "OPTIONS", "status-places", "", "cross-site", 405},
-		{"tab of another user", "POST", "status-places", "other", "same-origin", 401},
+		{"own page, empty body", "POST", "status-previews", id, "same-origin", 400},
+		{"form of another page", "POST", "status-previews", "", "", 401},
+		{"sibling host", "POST", "status-previews", id, "same-site", 403},
+		{"preflight", "OPTIONS", "status-previews", "", "cross-site", 405},
+		{"tab of another user", "POST", "status-previews", "other", "same-origin", 401},
 		{"another role's route", "GET", "federation", id, "", 403},
 		{"anonymous", "GET", "federation", "", "", 200},
 		{"new session from an old one", "POST", "session", id, "", 401},
 		{"forged sign-out", "POST", "session/end", "", "", 401},
 		{"renewal", "POST", "session/renew", id, "", 200},
 		{"sign-out", "POST", "session/end", id, "", 200},
-		{"after sign-out", "POST", "status-places", id, "", 401},
+		{"after sign-out", "POST", "status-previews", id, "", 401},
 	} {
 		header := http.Header{"Cookie": {cookie.Name + "=" + cookie.Value}, api.SessionHeader: {c.user}, "Sec-Fetch-Site": {c.site}}
-		if got := f.send(request{method: c.method, path: base + c.path, kind: jsonType, header: header}); got.Code != c.want {
+		if got := f.Send(apitest.Request{Method: c.method, Path: base + c.path, Kind: route.JSONType, Header: header}); got.Code != c.want {
 			t.Errorf("%s: status %d %s, want %d", c.name, got.Code, got.Body, c.want)
 		}
 	}
 }
 
 func TestLimitsCountTheClientBehindAProxy(t *testing.T) {
-	f := open(t).frontWith(t, func(c *Config) { c.Proxies, c.Gate = recorderProxy, gate(t, []string{"10.0.0.0/8"}, 1e-6, 1) })
+	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
+		c.Proxies, c.Gate = recorderProxy, apitest.Gate(t, []string{"10.0.0.0/8"}, 1e-6, 1)
+	})
 	for _, c := range []struct {
 		client string
 		want   int
 	}{{"10.0.0.1", 200}, {"10.0.0.1", 429}, {"10.0.0.9, 10.0.0.1", 429}, {"10.0.0.2", 200}, {"10.0.0.3, 203.0.113.1", 403}, {"unknown", 403}} {
-		if got := f.send(request{path: "/livez", header: http.Header{"X-Forwarded-For": {c.client}}}); got.Code != c.want {
+		if got := f.Send(apitest.Request{Path: "/livez", Header: http.Header{"X-Forwarded-For": {c.client}}}); got.Code != c.want {
 			t.Errorf("X-Forwarded-For %s: status %d, want %d", c.client, got.Code, c.want)
 		}
 	}
@@ -101,12 +105,12 @@ type proxyConn struct{ net.TCPConn }
 func (*proxyConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)} }
 
 func TestTLSConnectionsOfAProxy(t *testing.T) {
-	c := open(t).frontWith(t, func(c *Config) { c.Proxies, c.Connections, c.PerAddress = recorderProxy, 3, 1 }).connections
+	c := apitest.Open(t).FrontWith(t, func(c *apitest.Config) { c.Proxies, c.Connections, c.PerAddress = recorderProxy, 3, 1 }).Connections()
 	for i := range 4 {
 		conn := new(proxyConn)
-		if got := c.admit(conn); got != (i < 3) {
+		if got := c.Admit(conn); got != (i < 3) {
 			t.Errorf("admit(connection %d) = %t, want only the total limit of 3", i+1, got)
 		}
-		c.track(tls.Server(conn, nil), http.StateActive)
+		c.Track(tls.Server(conn, nil), http.StateActive)
 	}
 }

@@ -15,10 +15,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/httpapi/route"
+
 	"github.com/libp2p/go-libp2p/core/metrics"
 	"pgregory.net/rapid"
 
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/node/services/sharing"
 )
@@ -129,7 +131,12 @@ func TestEveryDoorIsAsked(t *testing.T) {
 	for _, d := range doors {
 		asked = append(asked, d.routes...)
 	}
-	declared := append(httpapi.Doors(), sharing.Doors()...)
+	declared := sharing.Doors()
+	for _, rt := range node.Routes() {
+		if rt.Door == route.Door {
+			declared = append(declared, rt.Pattern)
+		}
+	}
 	slices.Sort(asked)
 	if slices.Sort(declared); !slices.Equal(asked, declared) {
 		t.Errorf("TestModel asks\n%q\nand the routes declare these doors:\n%q", asked, declared)

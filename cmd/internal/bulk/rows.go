@@ -15,8 +15,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hutong-project/hutong/node/httpapi/issuing"
+
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -106,7 +107,7 @@ func (f *rowParser) row(text []byte) (row Row, err error) {
 	if f.format == CSV {
 		row.In, err = readCSV(text, f.header)
 	} else {
-		row.In, err = httpapi.ReadEvent(text)
+		row.In, err = issuing.ReadEvent(text)
 	}
 	if err != nil {
 		return Row{}, err
@@ -114,7 +115,7 @@ func (f *rowParser) row(text []byte) (row Row, err error) {
 	if row.In.Effective == nil {
 		row.In.Effective = new(f.at)
 	}
-	if row.Event, err = httpapi.ConvertEvent(&row.In, placeholderSubject); err != nil {
+	if row.Event, err = issuing.ConvertEvent(&row.In, placeholderSubject); err != nil {
 		return Row{}, err
 	}
 	if row.Subject.IsZero() {

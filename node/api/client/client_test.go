@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
@@ -13,10 +12,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/httpapi/apitest"
+
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/localnet/sample"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -160,14 +160,7 @@ func serve(t *testing.T, ctx context.Context) (*sample.Province, *client.Client,
 	if err != nil {
 		t.Fatal(err)
 	}
-	gate, err := access.NewGate([]string{"127.0.0.0/8"}, 0, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	server := httptest.NewServer(httpapi.New(httpapi.Config{
-		Node: "sample", Province: sample.Code, Reader: p.Registry, Consistency: p.Registry, Lists: p.Registry, StatusLog: p.Registry,
-		Tokens: tokens, Gate: gate, Logger: slog.New(slog.DiscardHandler), Clock: time.Now,
-	}))
+	server := httptest.NewServer(apitest.ServerOf(p, tokens))
 	t.Cleanup(server.Close)
 	return p, connect(t, server.URL), issued
 }

@@ -5,17 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"time"
 
+	"github.com/hutong-project/hutong/node/httpapi/apitest"
+
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/localnet/sample"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -102,11 +102,7 @@ func startNode() exampleNode {
 		credential: credential, handle: fmt.Sprintf("%x", handle), authority: issuer.Code,
 		token: trusttest.Must(access.AddToken(tokens, issuer.ID, issuer.Code)), operatorToken: trusttest.Must(access.AddOperatorToken(tokens, "operator")),
 	}
-	server := httptest.NewServer(httpapi.New(httpapi.Config{
-		Node: "sample", Province: sample.Code, Reader: p.Registry, Consistency: p.Registry, Lists: p.Registry, StatusLog: p.Registry, Bundles: p.Registry,
-		Tokens: trusttest.Must(access.OpenTokens(tokens)), Gate: trusttest.Must(access.NewGate([]string{"127.0.0.0/8"}, 0, 0)),
-		Logger: slog.New(slog.DiscardHandler), Clock: time.Now,
-	}))
+	server := httptest.NewServer(apitest.ServerOf(p, trusttest.Must(access.OpenTokens(tokens))))
 	n.address, n.stop = server.URL, func() {
 		server.Close()
 		if err := errors.Join(p.Close(), os.RemoveAll(dir)); err != nil {

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hutong-project/hutong/node/access/fairqueue"
+	"github.com/hutong-project/hutong/node/access/limit"
 	"github.com/hutong-project/hutong/node/channel/tlcp"
 	"github.com/hutong-project/hutong/node/config/reload"
 	"github.com/hutong-project/hutong/node/config/signedfile"
@@ -66,7 +66,7 @@ type Config struct {
 // Files provides the latest usable content of the files. It is safe for concurrent use.
 type Files struct {
 	cfg     Config
-	turns   *fairqueue.Queue
+	turns   *limit.Queue
 	content atomic.Pointer[content]
 	pace    reload.Pace
 	watch   *reload.Watch // owned by the check that pace admits
@@ -86,7 +86,7 @@ func Open(cfg Config) (*Files, error) {
 	for _, path := range cfg.Files() {
 		paths = append(paths, *path)
 	}
-	f := &Files{cfg: cfg, turns: fairqueue.New(maxKeyUses), watch: reload.NewWatch(paths...)}
+	f := &Files{cfg: cfg, turns: limit.NewQueue(maxKeyUses), watch: reload.NewWatch(paths...)}
 	_, _ = f.watch.Changed() // load reports a missing file
 	if err := f.load(); err != nil {
 		return nil, err

@@ -5,8 +5,9 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/hutong-project/hutong/node/httpapi/operate"
+
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/ops/expiry"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -73,11 +74,11 @@ func (r *Report) state(s *api.NodeState, now trust.Time) {
 		r.add(Problem, "member", m.String(), advice{operator, "Run `hutong doctor` on that node. Restart no other node until it is back."})
 	}
 	for _, warning := range s.Warnings { // removed tokens still work, or revocations do not spread
-		if warning == httpapi.MarkWarning {
+		if warning == operate.MarkWarning {
 			r.add(Problem, "key-holder", warning, resetMark)
 			continue
 		}
-		if warning == httpapi.HolderWarning {
+		if warning == operate.HolderWarning {
 			r.add(Problem, "key-holder", warning, startHolder)
 			continue
 		}

@@ -9,6 +9,8 @@ import (
 	"log/slog"
 	"slices"
 
+	"github.com/hutong-project/hutong/node/httpapi/route"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hutong-project/hutong/consensus/state"
@@ -26,7 +28,7 @@ import (
 )
 
 // ErrNotFound is returned when an objection does not exist or is hidden from the caller.
-var ErrNotFound = errors.New("no such objection")
+var ErrNotFound = route.NotFound("This caller has no such objection")
 
 // A Ledger is the replicated storage. After Linearize, ReadNotes sees every acknowledged write.
 type Ledger interface {

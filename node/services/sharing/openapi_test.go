@@ -20,7 +20,7 @@ func TestOpenAPIHasEveryOperation(t *testing.T) {
 	described := strings.ToLower(string(raw))
 	for _, path := range paths {
 		if !strings.Contains(described, path+`": {`) {
-			t.Errorf("%s is not described; add it to sharingDocs in package httpapi", path)
+			t.Errorf("%s is not described; add it to sharingDocs in node/httpapi/openapi_sharing_test.go", path)
 		}
 	}
 }

@@ -16,7 +16,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/node/httpapi/route"
+	"github.com/hutong-project/hutong/node/httpapi/verifying"
+
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/httpapi"
@@ -45,9 +47,11 @@ func (s *fixture) withServer(use func(*server) error) (err error) {
 	})
 	// All credentials are the province's own, so no record is forwarded.
 	stopRecords := sample.Background(func(ctx context.Context) error { return uses.Run(ctx, nil) }, uses.Close)
+	shared := route.NewShared(route.Config{
+		Node: "bench", Province: sample.Code, Reader: s.Registry, Gate: must(access.NewGate([]string{"127.0.0.0/8"}, 0, 0)), Clock: time.Now,
+	})
 	front := httpapi.New(httpapi.Config{
-		Node: "bench", Province: sample.Code, Reader: s.Registry, Lists: s.Registry, StatusLog: s.Registry, Records: ownRecords{uses},
-		Tokens: must(access.OpenTokens("")), Gate: must(access.NewGate([]string{"127.0.0.0/8"}, 0, 0)), Logger: log, Clock: time.Now,
+		Shared: shared, Routes: verifying.New(shared, verifying.Config{Records: uses}).Routes(), Tokens: must(access.OpenTokens("")), Logger: log,
 	})
 	wait := sample.Background(func(context.Context) error { return front.Serve(l) }, stopRecords)
 	defer func() {
@@ -84,14 +88,6 @@ func (h *server) selfTest(s *fixture) error {
 // singles verifies one code per request, on one keep-alive connection per worker.
 func (h *server) singles(codes []*document) *workload {
 	return newWorkload(clients, 1, func(worker int) func() error { return cycle(codes, worker*stride, h.clients[worker].expectValid) })
-}
-
-// ownRecords adapts the records of a single node to the HTTP API.
-type ownRecords struct{ *records.Keeper }
-
-func (r ownRecords) Find(ctx context.Context, q wire.UseQuery) (found []wire.Use, missing []string, err error) {
-	found, err = r.Held(ctx, q)
-	return found, nil, err
 }
 
 // A plainClient is a minimal HTTP client. It shares the cores with the server and should use as little of them as possible.

@@ -10,6 +10,8 @@ import (
 	"os"
 	"reflect"
 
+	"github.com/hutong-project/hutong/node/httpapi/issuing"
+
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/bulk"
@@ -17,7 +19,6 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -157,7 +158,7 @@ func (p pusher) Send(ctx context.Context, s bulk.Sending, rows []bulk.Row) (got 
 
 // tooManyEvents returns the bulk.TooManyEvents for a node's error, or nil.
 func tooManyEvents(err error) error {
-	if problem, ok := errors.AsType[*client.ProblemError](err); ok && problem.Code == httpapi.TooManyEvents {
+	if problem, ok := errors.AsType[*client.ProblemError](err); ok && problem.Code == issuing.TooManyEvents {
 		return bulk.TooManyEvents(problem.Events)
 	}
 	return nil

@@ -9,13 +9,14 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/hutong-project/hutong/node/httpapi/verifying"
+
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -104,7 +105,7 @@ func judgeLines(c *cobra.Command, flags *verifyFlags, lines io.Reader) (io.ReadC
 		return nil, err
 	}
 	responses, out := io.Pipe()
-	verifier := httpapi.Verifier{View: held.View, Status: held, SubjectKeys: held.SubjectKeys, Now: cli.Now} // that of POST /v1/verify/batch
+	verifier := verifying.Verifier{View: held.View, Status: held, SubjectKeys: held.SubjectKeys, Now: cli.Now} // that of POST /v1/verify/batch
 	go func() { _ = out.CloseWithError(verifier.VerifyLines(c.Context(), flags.request, lines, out)) }()
 	return responses, nil
 }

@@ -1,0 +1,24 @@
+package limit
+
+import (
+	"net/netip"
+
+	"github.com/hutong-project/hutong/federation/subscriber"
+)
+
+// Address returns the network that counts as one address for hostPort, or the zero value if hostPort is invalid.
+func Address(hostPort string) netip.Prefix {
+	a, _ := netip.ParseAddrPort(hostPort)
+	return subscriber.Of(a.Addr())
+}
+
+// AboveFairShare returns the address with the highest count, and whether that count exceeds the newcomer's by at least two.
+func AboveFairShare(newcomer netip.Prefix, counts map[netip.Prefix]int) (largest netip.Prefix, ok bool) {
+	largest = newcomer
+	for a, n := range counts {
+		if n > counts[largest] {
+			largest = a
+		}
+	}
+	return largest, counts[largest] > counts[newcomer]+1
+}

@@ -1,0 +1,56 @@
+package feature
+
+import (
+	"context"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/calls"
+)
+
+// callTimeout bounds a call to another node.
+const callTimeout = 4 * time.Second
+
+// A Call is a kind of request that a node answers to the other nodes of its cluster. docs/operate/cluster.md lists all of them.
+type Call struct {
+	register func(t *calls.Table, admit func(from string) error)
+}
+
+// Serve returns the Call that handle answers. Only members reach it. Requests and responses are CBOR; see calls.Handle.
+func Serve[Q, A any](kind string, handle func(context.Context, Q) (A, error)) Call {
+	return Call{func(t *calls.Table, admit func(string) error) {
+		calls.Handle(t, kind, func(ctx context.Context, from string, q Q) (none A, _ error) {
+			if err := admit(from); err != nil {
+				return none, err
+			}
+			return handle(ctx, q)
+		})
+	}}
+}
+
+// Table returns the calls of all features. It asks admit before each call.
+func Table(features []Feature, admit func(from string) error) (t calls.Table) {
+	for _, f := range features {
+		for _, c := range f.Calls {
+			c.register(&t, admit)
+		}
+	}
+	return t
+}
+
+// Members are the other nodes of the cluster.
+type Members struct{ Registry *consensus.Registry }
+
+// Others returns their ids.
+func (m Members) Others() []string {
+	_, ids := m.Registry.Cluster().Others()
+	return ids
+}
+
+// Ask sends a call to one member and returns its response. It waits for at most 4 seconds, and returns the errors of calls.Ask.
+func Ask[A any](ctx context.Context, m Members, to, kind string, request any) (A, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	link, _ := m.Registry.Cluster().Others()
+	return calls.Ask[A](ctx, link, to, kind, request)
+}

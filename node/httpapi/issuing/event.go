@@ -1,0 +1,95 @@
+package issuing
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/httpapi/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// ReadEvent parses one event in the JSON form of a request. Errors do not repeat its content.
+func ReadEvent(line []byte) (in api.Event, err error) {
+	err = strictjson.Unmarshal(line, &in)
+	return in, route.Malformed("", err)
+}
+
+// ConvertEvent converts an event to its form in a batch, and calls subject to convert an identifier. Effective stays zero if it is
+// unset. Errors do not repeat the event's content.
+func ConvertEvent(in *api.Event, subject func(identifier string) (trust.Subject, error)) (statuslog.Event, error) {
+	e, err := convertEvent(in, subject)
+	return e, route.Malformed("", err)
+}
+
+// convertEvents converts the events to their form in the log. subjectOf derives a subject from an identifier.
+func convertEvents(in *api.Events, subjectOf func(string) (trust.Subject, error)) ([]statuslog.Event, error) {
+	if len(in.Events) == 0 || len(in.Events) > statuslog.MaxEvents {
+		return nil, trust.Refuse(trust.Malformed, "events: %d, want 1 to %d", len(in.Events), statuslog.MaxEvents)
+	}
+	events := make([]statuslog.Event, len(in.Events))
+	for i := range in.Events {
+		e, err := convertEvent(&in.Events[i], subjectOf)
+		if errors.Is(err, route.ErrNoSubjectKey) || errors.Is(err, route.ErrSubjectKeyMissing) || errors.Is(err, consensus.ErrClosed) {
+			return nil, err
+		}
+		if err != nil {
+			return nil, route.Malformed(fmt.Sprintf("events[%d]", i), err)
+		}
+		events[i] = e
+	}
+	return events, nil
+}
+
+// eventOf is the inverse of ConvertEvent.
+func eventOf(e *statuslog.Event) api.Event {
+	out := api.Event{
+		Kind: e.Kind.String(), Subject: &e.Subject, Status: e.Status.String(), Reason: e.Reason, SourceCode: e.SourceCode,
+		Expires: e.Expires, Predecessor: (*api.Link)(e.Predecessor), Successor: (*api.Link)(e.Successor),
+	}
+	if !e.Effective.IsZero() {
+		out.Effective = &e.Effective
+	}
+	if e.Corrects != nil {
+		out.Corrects = &api.Position{Position: e.Corrects.Position, Index: e.Corrects.Index}
+	}
+	return out
+}
+
+func convertEvent(in *api.Event, subjectOf func(string) (trust.Subject, error)) (e statuslog.Event, err error) {
+	if in.Kind == "" {
+		in.Kind = statuslog.KindCredential.String()
+	}
+	if e.Kind, err = statuslog.ParseKind(in.Kind); err != nil {
+		return e, err
+	}
+	if e.Subject, err = route.EventSubject(in, e.Kind, subjectOf); err != nil {
+		return e, err
+	}
+	if e.Status, err = statuslog.ParseStatus(in.Status); err != nil {
+		return e, err
+	}
+	e.Reason, e.SourceCode = in.Reason, in.SourceCode
+	e.Expires = in.Expires
+	if in.Effective != nil {
+		// Databases export a null date as the epoch. From here on zero means "now", which would reorder the event.
+		if e.Effective = *in.Effective; e.Effective.IsZero() {
+			return e, errors.New("effective is before 1970-01-02; leave it out where there is no such date")
+		}
+	}
+	e.Predecessor, e.Successor = convertLink(in.Predecessor), convertLink(in.Successor)
+	if in.Corrects != nil {
+		e.Corrects = &statuslog.EventRef{Position: in.Corrects.Position, Index: in.Corrects.Index}
+	}
+	return e, nil
+}
+
+func convertLink(l *api.Link) *statuslog.Link {
+	if l == nil {
+		return nil
+	}
+	return &statuslog.Link{Province: l.Province, Subject: l.Subject}
+}

@@ -1,0 +1,86 @@
+// Package lists serves the routes of signed documents: the national list, trust lists, compaction statements, and the export and import
+// of all signed data for sites without a network link.
+//
+// Lists and compaction statements need no token: their signatures authorize them. The cluster checks those signatures.
+package lists
+
+import (
+	"sync"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/httpapi/route"
+)
+
+// Config holds the dependencies of a Handler.
+type Config struct {
+	Lists     Lists
+	Compactor Compactor // nil disables the compaction routes
+	Bundles   Bundles   // nil disables export and import
+}
+
+// A Handler serves and accepts signed documents.
+type Handler struct {
+	*route.Shared
+	cfg      Config
+	planning sync.Mutex // allows one plan of a compaction at a time, because planning reads the whole log
+}
+
+// New returns a Handler.
+func New(s *route.Shared, cfg Config) *Handler { return &Handler{Shared: s, cfg: cfg} }
+
+// Routes returns the routes of h.
+func (h *Handler) Routes() []route.Route {
+	return route.Noting(noteBody, []route.Route{
+		{
+			Pattern: "GET /v1/national-list", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.nationalList,
+			ZH: "读取国家信任列表", EN: "Read the national list", Query: "sequence", Header: "If-None-Match", Answer: "application/json",
+		},
+		{
+			Pattern: "POST /v1/national-list", Policy: route.Anyone, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.adoptNational,
+			ZH: "发布国家信任列表", EN: "Publish a national list", Media: "application/json", Out: api.Adopted{},
+		},
+		{
+			Pattern: "POST /v1/trust-lists", Policy: route.Anyone, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.publish,
+			ZH: "发布省级信任列表", EN: "Publish a trust list", Media: "application/json", Out: api.Adopted{},
+		},
+		{
+			Pattern: "GET /v1/trust-lists/{province}", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.trustList,
+			ZH: "读取某省信任列表", EN: "Read a province's trust list", Query: "digest", Header: "If-None-Match",
+			Answer: "application/json",
+		},
+		{
+			Pattern: "GET /v1/trust-lists/{province}/history", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor,
+			Handle: h.history,
+			ZH:     "某省本会话的历史签名头", EN: "Earlier heads of a province's session", Query: "skip", Out: api.ListHistory{},
+		},
+		{
+			Pattern: "GET /v1/compaction", Policy: route.OperatorOnly, Audit: route.AuditLookup, Door: route.NoDoor,
+			Handle: h.planCompaction, Off: h.cfg.Compactor == nil,
+			ZH: "生成压缩声明草稿", EN: "Plan a compaction of the province's log", Token: "operator", Query: "retention",
+			Answer: "application/json",
+		},
+		{
+			Pattern: "POST /v1/compaction", Policy: route.Anyone, Audit: route.AuditChange, Door: route.NoDoor,
+			Handle: h.compact, Off: h.cfg.Compactor == nil,
+			ZH: "压缩状态日志", EN: "Compact the province's log", Media: "application/json", Out: api.Adopted{},
+		},
+		{
+			Pattern: "GET /v1/federation/export", Policy: route.OperatorOnly, Audit: route.AuditChange, Door: route.Door,
+			Handle: h.export, Off: h.cfg.Bundles == nil,
+			ZH: "导出全部签名数据", EN: "Export all signed data", Token: "operator", Answer: "application/jsonl",
+		},
+		{
+			Pattern: "POST /v1/federation/import", Policy: route.OperatorOnly, Audit: route.AuditChange, Door: route.NoDoor,
+			Handle: h.importLine, Off: h.cfg.Bundles == nil,
+			ZH: "导入一行签名数据", EN: "Import one line of an export", Token: "operator", Media: "application/json",
+			Out: api.Imported{},
+		},
+	})
+}
+
+// noteBody implements route.Route.Note.
+func noteBody(c *route.Call, body any) {
+	if b, ok := body.(api.Adopted); ok {
+		c.Trail.Note("document", b.Digest.String())
+	}
+}

@@ -1,0 +1,3 @@
+package operate
+
+const MaxMemberBody = maxMemberBody

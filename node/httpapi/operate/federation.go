@@ -1,0 +1,125 @@
+package operate
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/httpapi/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// A ProvinceSync is the state of the exchange with one province.
+type ProvinceSync struct {
+	Province  trust.Province `json:"province"`
+	Source    string         `json:"source,omitzero"` // peer id that the newest data came from
+	LastError string         `json:"lastError,omitzero"`
+	CatchUp   *api.CatchUp   `json:"catchUp,omitzero"`
+
+	LastErrorAt             trust.Time        `json:"lastErrorAt,omitzero"`
+	HeadLag, LogLag         uint64            `json:"-"` // behind the highest validly signed head seen, in heads and leaves
+	Refusals                map[string]uint64 `json:"-"` // since the node started, by reason
+	LastPush, LastPushError string            `json:"-"`
+	Peers                   []api.PeerState   `json:"-"`
+}
+
+func (h *Handler) federation(c *route.Call) error {
+	v, now, sync := h.Source.View(), h.Now(), h.syncStates()
+	state := api.FederationState{
+		Province: h.Province, Reads: cmp.Or(v.Reads, national.NewestFormat), National: nationalState(v, now), Contested: v.Contested,
+		Provinces: []api.FederationProvince{},
+	}
+	for _, fork := range v.Forks {
+		state.Forks = append(state.Forks, fork.Sequence)
+	}
+	for _, code := range v.Codes() {
+		p := v.Provinces[code]
+		if p.Entry == nil {
+			continue
+		}
+		f := federationProvince(v, p, sync[code], sync[p.Entry.Signer()], now, c.Principal.Operator())
+		f.LogShrunk = logShrunk(p, h.cfg.LogShrunk)
+		route.Translate(c.W, c.R, &f.LastError)
+		state.Provinces = append(state.Provinces, f)
+	}
+	return c.WriteJSON(state)
+}
+
+func federationProvince(v *registry.View, p *registry.Province, sync, signer ProvinceSync, now trust.Time, operator bool) api.FederationProvince {
+	known := provinceState(p, v.Age(p.Code, now), now)
+	f := api.FederationProvince{
+		Province: p.Code, NameZH: known.NameZH, Local: p.Local, Status: known.Status, Standing: v.Standing(p.Code, now),
+		Oldest: known.Oldest, Session: known.Session, Sequence: known.Sequence, AgeSeconds: known.AgeSeconds, Log: known.Log,
+		HeadLag: sync.HeadLag, LogLag: sync.LogLag, Equivocation: known.Evidence, Diverged: p.Diverged, Shrunk: p.Shrunk,
+		FormatVersion: formatVersion(v, p, signer.Peers),
+		Refused:       known.Refused, Ending: endingAnchors(p, now),
+		Refusals: sync.Refusals, LastError: sync.LastError, LastErrorAt: sync.LastErrorAt,
+	}
+	if p.List != nil {
+		for _, a := range p.List.Evaluated().Anchors {
+			if a.Status == list.Granted && a.StatusCoverage.Kind == list.CoverageNone {
+				f.NotCovered++
+			}
+		}
+	}
+	if operator {
+		f.Source, f.LastPush, f.LastPushError, f.Peers = sync.Source, sync.LastPush, sync.LastPushError, sync.Peers
+	}
+	return f
+}
+
+// formatVersion returns the lowest format version announced by the peers that sign for a province.
+func formatVersion(v *registry.View, p *registry.Province, peers []api.PeerState) uint64 {
+	lowest := uint64(0)
+	if p.Local {
+		lowest = uint64(cmp.Or(v.Reads, national.NewestFormat))
+	}
+	for _, peer := range peers {
+		if peer.FormatVersion > 0 && (lowest == 0 || peer.FormatVersion < lowest) {
+			lowest = peer.FormatVersion
+		}
+	}
+	return lowest
+}
+
+func endingAnchors(p *registry.Province, now trust.Time) []api.EndingAnchor {
+	ending := []api.EndingAnchor{}
+	if p.List == nil {
+		return ending
+	}
+	for _, a := range p.List.Evaluated().Expiring(now.Add(list.ExpiryWarning)) {
+		first := a.Certificate.NotAfter
+		for _, c := range a.Path {
+			first = min(first, c.NotAfter)
+		}
+		ending = append(ending, api.EndingAnchor{ID: a.ID, NotAfter: first})
+	}
+	return ending
+}
+
+// evidence responds with the stored proofs of equivocation (docs/formats/evidence.md).
+func (h *Handler) evidence(c *route.Call) error {
+	reading := h.Source.Reading()
+	defer reading.Close()
+	f, err := reading.Evidence()
+	if err != nil {
+		return err
+	}
+	return c.WriteJSON(f)
+}
+
+// DefaultLogShrunk is the fraction of a log that a compaction may drop without a warning.
+const DefaultLogShrunk = 0.5
+
+// logShrunk returns a warning if the last compaction dropped more than the fraction limit of a log, which is allowed but suspicious.
+func logShrunk(p *registry.Province, limit float64) string {
+	limit = cmp.Or(limit, DefaultLogShrunk)
+	c := p.Compaction
+	if c == nil || c.Share() <= limit {
+		return ""
+	}
+	return fmt.Sprintf("generation %d dropped %d of %d batches, more than %.0f %%", c.New.Generation, c.Leaves(), c.Old.Size, limit*100)
+}

@@ -1,0 +1,45 @@
+package route
+
+import (
+	"net/http"
+
+	"github.com/hutong-project/hutong/node/access"
+)
+
+// A Policy decides whether a call may proceed. If it checks an access token, it sets c.principal.
+type Policy func(c *Call) error
+
+// The policies that require an access token.
+var (
+	AnyToken            = RequireToken(func(access.Principal) bool { return true }, nil)
+	OperatorOnly        = RequireToken(access.Principal.Operator, errNotOperator)
+	AuthorityOnly       = RequireToken(func(p access.Principal) bool { return p.Authority != "" }, ErrOtherAuthority)
+	AuthorityOrOperator = RequireToken(func(p access.Principal) bool { return p.Authority != "" || p.Operator() }, errOnlyUses)
+	AuthorityOrHolders  = RequireToken(access.Principal.MaySeeUses, errUsesForbidden)
+	AskersOnly          = RequireToken(func(p access.Principal) bool { return p.Asker() != "" }, Forbidden("This requires the access token of an authority or an asker"))
+	HoldersOnly         = RequireToken(access.Principal.Holders, Forbidden("This requires the access token of the holder platform"))
+)
+
+// Anyone accepts every call.
+func Anyone(*Call) error { return nil }
+
+// AnonymousOrOperator accepts calls without a token. It rejects a wrong token, so that the client does not silently get less detail.
+func AnonymousOrOperator(c *Call) error {
+	if c.R.Header.Get("Authorization") == "" {
+		return nil
+	}
+	return OperatorOnly(c)
+}
+
+// RequireToken returns the policy that accepts the tokens of allowed principals, and rejects other valid tokens with forbidden.
+func RequireToken(allowed func(access.Principal) bool, forbidden error) Policy {
+	return func(c *Call) (err error) {
+		if c.Principal, err = c.tokens.Principal(BearerToken(c.R)); err == nil && !allowed(c.Principal) {
+			return forbidden
+		}
+		return err
+	}
+}
+
+// BearerToken returns the access token of r, or "". The server has turned a session or a certificate into one.
+func BearerToken(r *http.Request) string { return access.BearerToken(r.Header.Get("Authorization")) }

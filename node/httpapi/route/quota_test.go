@@ -1,0 +1,82 @@
+package route
+
+import (
+	"bytes"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus"
+)
+
+// A watched body checks on each read that the quota covers the bytes delivered and the buffer.
+type watched struct {
+	t    *testing.T
+	in   *BodyQuota
+	body *bytes.Reader
+	read int
+}
+
+func (w *watched) Read(b []byte) (int, error) {
+	if w.in.used < w.read+len(b) {
+		w.t.Errorf("%d bytes are held for %d and room for %d", w.in.used, w.read, len(b))
+	}
+	n, err := w.body.Read(b)
+	w.read += n
+	return n, err
+}
+
+// TestQuotaCoversBody checks that a body of any length, announced or not, is read within its claim.
+func TestQuotaCoversBody(t *testing.T) {
+	const limit = 1 << 20
+	for _, size := range []int{0, 1, initialCapacity - 1, initialCapacity, initialCapacity + 1, 3 * initialCapacity, limit - 1, limit, limit + 1} {
+		for _, announced := range []bool{true, false} {
+			b := NewBodyQuota(4*limit, limit+limit/2+1) // one body and the half that it outgrew
+			want := bytes.Repeat([]byte("x"), size)
+			r := httptest.NewRequest(http.MethodPost, "/", &watched{t: t, in: b, body: bytes.NewReader(want)})
+			if announced {
+				r.ContentLength = int64(size)
+			}
+			claim := b.Claim(r)
+			done := claim.Release
+			got, err := claim.read(httptest.NewRecorder(), r, limit)
+			var tooLarge *http.MaxBytesError
+			if size > limit {
+				if !errors.As(err, &tooLarge) || tooLarge.Limit != limit {
+					t.Errorf("reading %d bytes (announced: %t) = %v, want too large", size, announced, err)
+				}
+			} else if err != nil || !bytes.Equal(got, want) || b.used != cap(got) {
+				t.Errorf("reading %d bytes (announced: %t) = %d, %v, with %d held for %d", size, announced, len(got), err, b.used, cap(got))
+			}
+			if done(); b.used != 0 || len(b.shares) != 0 {
+				t.Errorf("after %d bytes (announced: %t) %d are held", size, announced, b.used)
+			}
+		}
+	}
+}
+
+// TestQuotaShares checks the limit per address and the total limit.
+func TestQuotaShares(t *testing.T) {
+	b := NewBodyQuota(10, 4)
+	claims := map[string]*Claim{}
+	for i, c := range []struct {
+		from string
+		n    int
+		want error
+	}{
+		{"10.0.0.1:1", 3, nil}, {"10.0.0.1:2", 2, consensus.ErrBusy}, {"10.0.0.1:3", 1, nil}, {"10.0.0.2:1", 4, nil},
+		{"10.0.0.3:1", 3, consensus.ErrBusy}, {"10.0.0.3:2", 2, nil},
+	} {
+		claims[c.from] = b.Claim(&http.Request{RemoteAddr: c.from})
+		if err := claims[c.from].Add(c.n); !errors.Is(err, c.want) {
+			t.Errorf("claim %d = %v, want %v", i, err, c.want)
+		}
+	}
+	for _, c := range claims {
+		c.Release()
+	}
+	if b.used != 0 || len(b.shares) != 0 {
+		t.Errorf("%d bytes are held of %v after all were released", b.used, b.shares)
+	}
+}

@@ -1,0 +1,125 @@
+package route
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+)
+
+// Reader provides read access to the registry.
+type Reader interface {
+	Reading() *consensus.Reading // a consistent pair of view and status events; the caller closes it
+	Changed() <-chan struct{}    // closed at the next change of state
+	Leader() (id, address string, self bool)
+	CaughtUp() bool                                            // whether this node has caught up with the cluster since it started
+	NationalChain(from uint64, maxBytes int) ([][]byte, error) // signed envelopes in ascending order
+}
+
+// Consistency waits until Readings are as recent as a request demands.
+type Consistency interface {
+	// Linearize returns once Readings include every write that any node acknowledged before the call.
+	Linearize(ctx context.Context) error
+	// WaitApplied returns once Readings include the entry at index.
+	WaitApplied(ctx context.Context, index uint64) error
+}
+
+// A Source gives handlers the state of the registry at the consistency that a request demands.
+type Source struct {
+	Reader
+	consistency Consistency
+}
+
+// Linearizable is the value of the consistency parameter that demands every acknowledged write. The other value is "local".
+const Linearizable = "linearizable"
+
+// CatchUpTimeout limits how long a request waits for the consistency that it demands.
+const CatchUpTimeout = 5 * time.Second
+
+// CheckConsistency validates the consistency parameter: local, linearizable or empty.
+func CheckConsistency(level string) error {
+	if level != "" && level != "local" && level != Linearizable {
+		return trust.Refuse(trust.Malformed, "consistency: want local or linearizable")
+	}
+	return nil
+}
+
+// ParseIndex parses the index parameter. An empty one means 0.
+func ParseIndex(text string) (uint64, error) {
+	index, err := strconv.ParseUint(cmp.Or(text, "0"), 10, 53)
+	if err != nil {
+		return 0, trust.Refuse(trust.Malformed, "index: want the index of a receipt")
+	}
+	return index, nil
+}
+
+// Await returns once Readings meet the consistency level and include the entry at index. Until the node has caught up after its start,
+// every request consults the leader, because the local state may lack a revocation. Errors (no leader, too far behind) become 503.
+// Await may take seconds, so callers must not occupy a slot for files or a core.
+func (s Source) Await(ctx context.Context, level string, index uint64) error {
+	askLeader := level == Linearizable || !s.CaughtUp()
+	if !askLeader && index == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, CatchUpTimeout)
+	defer cancel()
+	if askLeader {
+		if err := s.consistency.Linearize(ctx); err != nil {
+			return err
+		}
+	}
+	return s.consistency.WaitApplied(ctx, index)
+}
+
+// ReadingAt calls await and returns a Reading, which the caller must close.
+func (s Source) ReadingAt(ctx context.Context, level string, index uint64) (*consensus.Reading, error) {
+	if err := s.Await(ctx, level, index); err != nil {
+		return nil, err
+	}
+	return s.Reading(), nil
+}
+
+// An OwnLog is the status log of this node's province with the Reading that it belongs to.
+type OwnLog struct {
+	registry.Log
+	View *registry.View
+
+	Reading *consensus.Reading
+}
+
+// Close closes the Reading.
+func (l *OwnLog) Close() { _ = l.Reading.Close() }
+
+// OwnLogAt calls await and opens the own log for one request. The caller must close it.
+func (s Source) OwnLogAt(ctx context.Context, level string, index uint64, now trust.Time) (*OwnLog, error) {
+	reading, err := s.ReadingAt(ctx, level, index)
+	if err != nil {
+		return nil, err
+	}
+	log, err := reading.Log(ctx, reading.View.Own, now)
+	if err != nil {
+		_ = reading.Close()
+		return nil, err
+	}
+	return &OwnLog{Log: log, View: reading.View, Reading: reading}, nil
+}
+
+// View returns the current View. A View is immutable and outlives its Reading.
+func (s Source) View() *registry.View {
+	reading := s.Reading()
+	defer reading.Close()
+	return reading.View
+}
+
+// LogState describes the status log of a province in a response.
+func LogState(p *registry.Province) api.LogState {
+	return api.LogState{
+		Generation: p.Log.Generation, Size: p.Log.Size, Root: p.Log.Root, Next: p.Log.End,
+		NotCounting: len(p.NotCounting), HistoryFrom: p.Log.HistoryFrom,
+	}
+}

@@ -1,0 +1,110 @@
+package route
+
+import (
+	"encoding/hex"
+	"errors"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A Keyring derives subjects from identifiers with the subject keys of this node. held may be nil.
+type Keyring struct{ Held registry.SubjectKeys }
+
+// Of returns the subject keys that a province's trust list names, the current one first.
+func (k Keyring) Of(v *registry.View, code trust.Province) ([]*statuslog.SubjectKey, error) {
+	p := v.Provinces[code]
+	if p == nil || p.List == nil || len(p.List.SubjectKeys()) == 0 {
+		return nil, ErrNoSubjectKey
+	}
+	var keys []*statuslog.SubjectKey
+	for _, digest := range p.List.SubjectKeys() {
+		var key *statuslog.SubjectKey
+		if k.Held != nil {
+			key = k.Held.SubjectKey(digest)
+		}
+		if key == nil {
+			return nil, ErrSubjectKeyMissing
+		}
+		keys = append(keys, key)
+	}
+	return keys, nil
+}
+
+// Subjects returns the possible subjects of an identifier, starting with the one for its first event.
+func (k Keyring) Subjects(v *registry.View, code trust.Province, id string) ([]trust.Subject, error) {
+	if err := identifier.Check(id); err != nil {
+		return nil, err
+	}
+	if _, err := k.Of(v, code); err != nil {
+		return nil, err
+	}
+	subjects, missing := v.Provinces[code].Subjects(k.Held, id)
+	if missing > 0 {
+		return nil, ErrSubjectKeyMissing
+	}
+	return subjects, nil
+}
+
+// SubjectInUse returns the subject that the authority has already used for a credential, so that the subject survives a key rotation.
+// Otherwise it returns the first subject.
+func SubjectInUse(log *registry.Log, authority string, subjects []trust.Subject) (trust.Subject, error) {
+	for _, subject := range subjects {
+		if len(subjects) == 1 {
+			break
+		}
+		entries, err := log.Events(authority, statuslog.KindCredential, subject)
+		if err != nil {
+			return trust.Subject{}, err
+		}
+		if len(entries) > 0 {
+			return subject, nil
+		}
+	}
+	return subjects[0], nil
+}
+
+// ErrOthersIdentifier refuses an event that would get a receipt and change nothing.
+var ErrOthersIdentifier = trust.Refuse(trust.UnknownAuthority, "the identifier names another authority, which alone can state its status")
+
+// Resolver returns a function that converts an identifier to the subject that the authority uses for it.
+func (k Keyring) Resolver(own *OwnLog, authority string) func(string) (trust.Subject, error) {
+	return func(id string) (trust.Subject, error) {
+		if own.Province.NamesOtherAuthority(id, authority) {
+			return trust.Subject{}, ErrOthersIdentifier
+		}
+		subjects, err := k.Subjects(own.View, own.Province.Code, id)
+		if err != nil {
+			return trust.Subject{}, err
+		}
+		return SubjectInUse(&own.Log, authority, subjects)
+	}
+}
+
+// EventSubject returns the subject that an event names in one of three ways. subjectOf derives it from an identifier.
+func EventSubject(in *api.Event, kind statuslog.Kind, subjectOf func(string) (trust.Subject, error)) (s trust.Subject, err error) {
+	switch {
+	case in.Subject != nil && in.Handle == "" && in.Identifier == "":
+		return *in.Subject, nil
+	case in.Subject == nil && in.Handle == "" && in.Identifier != "":
+		if kind != statuslog.KindCredential {
+			return s, errors.New("identifier: only a credential has one")
+		}
+		return subjectOf(in.Identifier)
+	case in.Subject == nil && in.Handle != "" && in.Identifier == "":
+		return HandleSubject(in.Handle)
+	}
+	return s, errors.New("subject: give exactly one of handle, identifier and subject")
+}
+
+// HandleSubject returns the subject for a credential's status handle in hexadecimal. The error does not repeat the handle.
+func HandleSubject(text string) (trust.Subject, error) {
+	handle, err := hex.DecodeString(text)
+	if err != nil || len(handle) != statuslog.HandleSize {
+		return trust.Subject{}, trust.Refuse(trust.Malformed, "handle: want 32 hexadecimal digits")
+	}
+	return statuslog.HandleSubject(handle), nil
+}

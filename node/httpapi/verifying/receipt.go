@@ -1,0 +1,73 @@
+package verifying
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/access/limit"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/httpapi/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/verdict"
+	"github.com/hutong-project/hutong/trust/verdict/receipt"
+)
+
+// A receiptSigner is the identity under which a node signs receipts.
+type receiptSigner struct {
+	province trust.Province
+	node     string
+	keys     []*sm2sig.PrivateKey
+	turns    *limit.Queue // not the files' queue, which a slow key holder would block
+}
+
+// maxSigning bounds the receipts being signed. Anybody can ask for one, and heads need the key holder too.
+const maxSigning = 2
+
+var errNoReceiptKey = route.Unavailable("not-ready", "This node has no key that may sign receipts")
+
+// receipt verifies one credential and signs the verdict.
+func (h *Handler) receipt(c *route.Call) error {
+	v, err := h.answer(c)
+	if err != nil {
+		return err
+	}
+	view := h.Source.View()
+	current := view.National
+	if current == nil {
+		return errNoReceiptKey
+	}
+	if err := view.CheckState(); err != nil {
+		return err
+	}
+	s := h.signer
+	envelope, err := s.sign(c.R, &current.List, v)
+	if errors.Is(err, receipt.ErrNoKey) {
+		return errNoReceiptKey
+	} else if err != nil {
+		return err
+	}
+	// Drawing the code costs far more than judging one, so receipts share the cores that files may use.
+	if err := h.awaitFileSlot(c.R); err != nil {
+		return err
+	}
+	png, err := receipt.PNG(envelope)
+	h.files.Release()
+	if err != nil {
+		return err
+	}
+	return c.WritePrivateJSON(api.SignedVerdict{Verdict: v, Province: s.province, Node: s.node, Envelope: string(envelope), PNG: png})
+}
+
+func (s receiptSigner) sign(r *http.Request, l *national.List, v *verdict.Verdict) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(r.Context(), route.MaxWaiting)
+	defer cancel()
+	if s.turns.Acquire(ctx, limit.Address(r.RemoteAddr)) != nil {
+		return nil, consensus.ErrBusy
+	}
+	defer s.turns.Release()
+	return receipt.New(s.province, s.node, v).Sign(l, s.keys)
+}

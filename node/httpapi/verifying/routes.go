@@ -1,0 +1,76 @@
+// Package verifying serves the routes that judge credentials: one, a stream of many, or one with a signed receipt.
+//
+// Anybody may call them, so each kind of work has its own bound. Text never waits for files, and one address cannot take all slots.
+// Every verdict of the API passes Verifier.Conclude. Package verdict decides it.
+package verifying
+
+import (
+	"fmt"
+	"runtime"
+	"strings"
+
+	"github.com/hutong-project/hutong/node/access/limit"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/httpapi/route"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// Health reports what a verdict must know about the node.
+type Health interface {
+	ClockInDoubt() bool // called for every verdict
+}
+
+// Records keeps records of use.
+type Records interface {
+	// Judged records a verdict. It neither blocks nor fails. asker is the code of the requesting authority, or "".
+	Judged(v *verdict.Verdict, asker string)
+}
+
+// Config holds the dependencies of a Handler. Both may be nil.
+type Config struct {
+	Health  Health
+	Records Records
+}
+
+// A Handler verifies credentials, singly and in batches.
+type Handler struct {
+	*route.Shared
+	base    Verifier // copied and completed for each request
+	signer  receiptSigner
+	files   *limit.Queue // limits the files being judged; text credentials never wait
+	batches *limit.Slots
+	cores   chan struct{} // limits the chunks of batches being judged, so that single requests soon find a free core
+}
+
+// New returns a Handler.
+func New(s *route.Shared, cfg Config) *Handler {
+	return &Handler{
+		Shared: s,
+		base:   Verifier{SubjectKeys: s.Keys.Held, Now: s.Now, health: cfg.Health, records: cfg.Records, usage: s.Usage},
+		signer: receiptSigner{s.Province, s.Node, s.HeadKeys, limit.NewQueue(maxSigning)},
+		files:  limit.NewQueue(maxFiles), batches: limit.NewSlots(maxBatches, maxBatches/4), cores: make(chan struct{}, runtime.GOMAXPROCS(0)),
+	}
+}
+
+// Routes returns the routes of h.
+func (h *Handler) Routes() []route.Route {
+	query := strings.Trim(fmt.Sprint(allParameters), "[]")
+	return []route.Route{
+		{
+			Pattern: "POST /v1/verify", Policy: route.Anyone, Audit: route.AuditVerdicts, Door: route.Door, Handle: h.single,
+			ZH: "核验一份证照", EN: "Verify one credential", Query: query,
+			Media: "text/plain application/dc+sd-jwt application/ofd application/pdf image/png image/jpeg image/webp application/zip message/rfc822 multipart/form-data",
+			Out:   verdict.Verdict{},
+		},
+		{
+			Pattern: "POST /v1/verify/batch", Policy: route.Anyone, Audit: route.AuditVerdicts, Door: route.Door, Handle: h.batch,
+			ZH: "核验多份证照，一行一份", EN: "Verify many credentials, one per line", Query: query,
+			Media: "application/x-ndjson", Out: api.LineResponse{}, Answer: api.LinesType,
+		},
+		{
+			Pattern: "POST /v1/verify/receipt", Policy: route.Anyone, Audit: route.AuditVerdicts, Door: route.Door, Handle: h.receipt,
+			ZH: "核验一份证照并签发回执", EN: "Verify one credential and sign a receipt", Query: query,
+			Media: "text/plain application/octet-stream multipart/form-data", Out: api.SignedVerdict{},
+		},
+	}
+}

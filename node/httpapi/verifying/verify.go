@@ -1,0 +1,164 @@
+package verifying
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/access/limit"
+	"github.com/hutong-project/hutong/node/httpapi/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// A Verifier judges credentials against one state of a registry.
+type Verifier struct {
+	View        *registry.View
+	Status      registry.StatusReader
+	SubjectKeys registry.SubjectKeys // may be nil
+	Now         func() trust.Time
+
+	health    Health  // may be nil
+	records   Records // may be nil
+	requester string  // the authority to name in records of use, if any
+	usage     *route.Usage
+	Trail     *route.Trail // may be nil
+}
+
+// Conclude returns the verdict on c, or on the error from parsing it. Every verdict of the API is made, recorded and counted here.
+func (v *Verifier) Conclude(in verdict.Input, c *credential.Credential, parseErr error) (out *verdict.Verdict) {
+	start, format := time.Now(), "none"
+	in.Now, in.SubjectKeys = v.Now(), v.SubjectKeys
+	in.ClockInDoubt = v.health != nil && v.health.ClockInDoubt()
+	if parseErr != nil {
+		out = verdict.Unreadable(v.View, parseErr, in)
+	} else {
+		out = verdict.Judge(v.View, v.Status, c, in)
+		if c != nil {
+			format = c.Format
+		}
+		if v.records != nil {
+			v.records.Judged(out, v.requester)
+		}
+	}
+	v.Trail.Judged(c, out)
+	v.usage.Judged(out.Result, format, time.Since(start))
+	return out
+}
+
+func (h *Handler) single(c *route.Call) error {
+	v, err := h.answer(c)
+	if err != nil {
+		return err
+	}
+	body, err := marshalVerdict(v)
+	if err != nil {
+		return err
+	}
+	c.W.Header().Set("Content-Length", strconv.Itoa(len(body)))
+	return c.Write(route.JSONType, body)
+}
+
+// answer reads a request about one credential and returns the verdict.
+func (h *Handler) answer(c *route.Call) (*verdict.Verdict, error) {
+	in, err := h.readRequest(c)
+	var parseErr error
+	if large, ok := errors.AsType[*http.MaxBytesError](err); ok { // gets a verdict, because the person at the counter needs its advice
+		parseErr = trust.Refuse(trust.TooLarge, "more than %d bytes", large.Limit)
+	} else if err != nil {
+		return nil, err
+	}
+	return h.judge(c, in, parseErr)
+}
+
+// judge parses the credential, unless parseErr is already set, and returns the verdict. It stops work if the client disconnects.
+func (h *Handler) judge(c *route.Call, in verdict.Request, parseErr error) (*verdict.Verdict, error) {
+	return h.JudgeFor(c.R, c.Trail, requester(c), in, parseErr)
+}
+
+// JudgeFor is the work of POST /v1/verify for a credential that has been read. It waits for the same slots. requester is the authority to
+// name in records of use, or "". t may be nil.
+func (h *Handler) JudgeFor(r *http.Request, t *route.Trail, requester string, in verdict.Request, parseErr error) (*verdict.Verdict, error) {
+	if err := h.Source.Await(r.Context(), in.Consistency, in.Index); err != nil {
+		return nil, err
+	}
+	if formats.IsFile(in.Credential) {
+		if err := h.awaitFileSlot(r); err != nil {
+			return nil, err
+		}
+		defer h.files.Release()
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), maxJudging)
+	defer cancel()
+	work := budget.New(verdict.MaxWork, ctx.Done())
+	var parsed *credential.Credential
+	if parseErr == nil {
+		parsed, parseErr = formats.ReadAs(in.Credential, in.As, work)
+	}
+	reading := h.Source.Reading()
+	defer reading.Close()
+	v := h.verifier(reading, requester, t)
+	return v.Conclude(verdict.Input{Request: in, Budget: work}, parsed, parseErr), nil
+}
+
+func (h *Handler) verifier(reading *consensus.Reading, requester string, t *route.Trail) Verifier {
+	v := h.base
+	v.View, v.Status, v.requester, v.Trail = reading.View, reading, requester, t
+	return v
+}
+
+// requester returns the authority whose token accompanies the call, or "". Verification needs no token, so a wrong one is ignored.
+func requester(c *route.Call) string {
+	if route.BearerToken(c.R) == "" || route.AskersOnly(c) != nil {
+		return ""
+	}
+	return c.Principal.Asker()
+}
+
+func (h *Handler) awaitFileSlot(r *http.Request) error {
+	ctx, cancel := context.WithTimeout(r.Context(), route.MaxWaiting)
+	defer cancel()
+	err := h.files.Acquire(ctx, limit.Address(r.RemoteAddr))
+	if err != nil && r.Context().Err() == nil {
+		return fmt.Errorf("%w: other files are being judged", consensus.ErrBusy)
+	}
+	return err
+}
+
+var smallBodies = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
+// readRequest reads and parses the request. Small bodies use pooled buffers and bypass the quota, so that files cannot crowd them out.
+func (h *Handler) readRequest(c *route.Call) (verdict.Request, error) {
+	contentType, query := c.R.Header.Get("Content-Type"), c.R.URL.RawQuery
+	if c.R.ContentLength >= 0 && c.R.ContentLength <= route.MaxSmallBody {
+		body := smallBodies.Get().(*bytes.Buffer)
+		body.Reset()
+		defer smallBodies.Put(body)
+		if _, err := body.ReadFrom(http.MaxBytesReader(c.W, c.R.Body, route.MaxSmallBody)); err != nil {
+			return verdict.Request{}, route.ReadError(err)
+		}
+		return readVerify(contentType, query, body.Bytes())
+	}
+	body, err := c.ReadBody(h.VerifyBodies, MaxFile+MaxFormFrame)
+	if err == nil {
+		err = c.Claim.Add(len(body)) // the body and the request's copy of it coexist during parsing
+	}
+	if err != nil {
+		return verdict.Request{}, err
+	}
+	defer c.Claim.Drop(len(body))
+	return readVerify(contentType, query, body)
+}
+
+// maxJudging limits one verification, in addition to its work budget: one core-second of work on a busy machine.
+const maxJudging = 5 * time.Second

@@ -1,0 +1,92 @@
+package sharing_test
+
+import (
+	"encoding/base64"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/httpapi/route"
+
+	"github.com/hutong-project/hutong/node/httpapi/apitest"
+	"github.com/hutong-project/hutong/node/services/sharing"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+func TestMain(m *testing.M) { apitest.Main(m) }
+
+func withSharing(c *apitest.Config) {
+	h := sharing.New(sharing.Config{Authenticate: func(token string) (sharing.Client, bool) { return sharing.Client{}, token == "T0" }})
+	c.More = func(f *apitest.Front) []route.Route { return sharing.Routes(h, f.Verifying) }
+}
+
+func TestVerifyFileGivesTheSameVerdict(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.FrontWith(t, withSharing)
+	good, _ := apitest.Issue(t, w.Own)
+	for file, results := range map[string]string{
+		good: "00", "<html>": "24", string(ofdtest.Document().With("large.bin", apitest.Noise(100<<10)).Zip(t)): "24",
+	} {
+		var v verdict.Verdict
+		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: formats.OFDType, Body: file}), &v)
+		want := []string{string(v.Result)}
+		for _, r := range v.Reasons {
+			want = append(want, string(r.Code))
+		}
+		body := fmt.Sprintf(`{"data":{"certificate":%q,"content":%[1]q,"contentType":"base64"}}`, base64.StdEncoding.EncodeToString([]byte(file)))
+		for i, path := range []string{"/license/national/verifyfile", "/CertShare/verifyFile"} {
+			got := f.Send(apitest.Request{Method: http.MethodPost, Path: path, Token: "T0", Body: body}).Body.String()
+			if !strings.Contains(got, fmt.Sprintf(`%v","result":"%c"`, want, results[i])) {
+				t.Errorf("%s: %s, want %v and result %c", path, got, want, results[i])
+			}
+		}
+	}
+}
+
+func TestFileOfTwoFormatsIsNeverPlainlyValid(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.FrontWith(t, withSharing)
+	good, _ := apitest.Issue(t, w.Own)
+	const page = `{"head":"<h1>forged</h1><!--","data":%q}`
+	for file, readAs := range map[string]string{ // the media types under which a part is judged
+		fmt.Sprintf(page, good):                           "application/json",
+		fmt.Sprintf(`["%%PDF-1.7 forged",%q]`, good):      "",
+		string(apitest.Must[[]byte](t)(qrcode.PNG(good))): "text/plain image/png application/ofd application/octet-stream",
+	} {
+		for _, kind := range strings.Fields("text/plain text/html image/png message/rfc822 application/json application/ofd application/pdf application/zip application/octet-stream") {
+			var v verdict.Verdict
+			if answer := f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: kind, Body: file}); answer.Code != http.StatusBadRequest {
+				apitest.Read(t, answer, &v)
+			}
+			if want := strings.Contains(readAs, kind); (v.Result == verdict.Valid) != want || v.Has(verdict.PartJudged) != want {
+				t.Errorf("%.12q as %s = %s %v, want a valid part: %v", file, kind, v.Result, v.Reasons, want)
+			}
+		}
+		body := fmt.Sprintf(`{"data":{"certificate":%q}}`, base64.StdEncoding.EncodeToString([]byte(file)))
+		got := f.Send(apitest.Request{Method: http.MethodPost, Path: "/license/national/verifyfile", Token: "T0", Body: body}).Body.String()
+		if !strings.Contains(got, `[not-read `) && !strings.Contains(got, `[valid part-judged]","result":"4"`) {
+			t.Errorf("verifyfile of %.12q = %s, want that it is not read or undecided", file, got)
+		}
+	}
+}
+
+func TestSharingRefusesInItsDialect(t *testing.T) {
+	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
+		withSharing(c)
+		c.Gate = apitest.Gate(t, []string{"0.0.0.0/0", "::/0"}, 0.001, 3)
+	})
+	for _, c := range []struct {
+		operation string
+		padding   int
+		status    string
+	}{{"query", 64 << 10, "4"}, {"verifyfile", 12<<20 - 2, "1"}, {"verifyfile", 12 << 20, "4"}, {"query", 0, "16"}} {
+		w := f.Send(apitest.Request{Method: http.MethodPost, Path: "/license/national/" + c.operation, Body: "{}" + strings.Repeat(" ", c.padding)})
+		if w.Code != http.StatusOK || !strings.Contains(w.Body.String(), `"status":"`+c.status+`"`) {
+			t.Errorf("%+v: %d %s", c, w.Code, w.Body)
+		}
+	}
+}

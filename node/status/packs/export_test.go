@@ -1,0 +1,3 @@
+package packs
+
+const MaxPacks = maxPacks
