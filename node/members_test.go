@@ -6,6 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/transport"
 	federationwire "github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/node/feature"
 	"github.com/hutong-project/hutong/node/localnet/sample"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -14,11 +15,12 @@ import (
 func TestCallsAreForMembersOnly(t *testing.T) {
 	p := trusttest.Must(sample.Open(t.Context(), sample.Config{Dir: filepath.Join(t.TempDir(), "data"), Issuers: 1}))
 	defer p.Close()
-	c := &cluster{registry: p.Registry}
-	c.serving.Store(true)
-	table := c.table()
+	s := &startup{Node: new(Node)}
+	s.cluster.Registry = p.Registry
+	s.cluster.serving.Store(true)
+	table := feature.Table(s.list(), s.cluster.admit)
 	for kind, request := range map[string]any{
-		callUses: federationwire.UseQuery{}, callSubjectKey: trust.Digest{}, callPublished: publishedRequest{Province: sample.Code},
+		"uses": federationwire.UseQuery{}, callSubjectKey: trust.Digest{}, callPublished: publishedRequest{Province: sample.Code},
 	} {
 		_, err := table.Serve(t.Context(), "outsider", kind, trusttest.Must(transport.Marshal(request)))
 		if refusal, ok := trust.AsRefusal(err); !ok || refusal.Code != trust.UnknownMember {

@@ -37,7 +37,7 @@ type Feature struct {
 
 // ErrOff is returned by Open when the configuration disables the feature. The node then uses only its Calls, so that other nodes get an
 // answer. Clients get 404.
-var ErrOff = errors.New("off")
+var ErrOff = errors.New("the feature is off")
 
 // A Host is what a node offers to a feature. It is complete for the features after the registry.
 type Host struct {
