@@ -23,7 +23,7 @@ func TestFeaturesThatAreOff(t *testing.T) {
 		"/v1/credentials/uses": http.StatusNotFound, "/v1/status-places": http.StatusNotFound, "/license/national/query": http.StatusNotFound,
 		"/v1/objections": http.StatusUnauthorized, "/v1/questions": http.StatusUnauthorized, "/v1/offline-pack": http.StatusBadRequest,
 	} {
-		resp, err := http.Post(f.Clusters[0].Nodes[0].URL+path, "application/json", strings.NewReader("{}"))
+		resp, err := http.Post("http://"+f.Clusters[0].Nodes[0].API()+path, "application/json", strings.NewReader("{}"))
 		if err != nil {
 			t.Fatal(err)
 		}
