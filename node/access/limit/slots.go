@@ -27,7 +27,7 @@ type Slots struct {
 type Slot struct {
 	from      netip.Prefix
 	cancel    func()
-	slowAfter time.Time // guarded by slots.mu
+	slowAfter time.Time // guarded by Slots.mu
 }
 
 // NewSlots returns Slots that are all free.
@@ -97,7 +97,7 @@ func (s *Slots) Release(own *Slot) {
 	s.remove(own)
 }
 
-// remove is release for a caller that holds mu.
+// remove is Release for a caller that holds mu.
 func (s *Slots) remove(o *Slot) {
 	i := slices.Index(s.used, o)
 	if i < 0 {

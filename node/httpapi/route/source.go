@@ -76,7 +76,7 @@ func (s Source) Await(ctx context.Context, level string, index uint64) error {
 	return s.consistency.WaitApplied(ctx, index)
 }
 
-// ReadingAt calls await and returns a Reading, which the caller must close.
+// ReadingAt calls Await and returns a Reading, which the caller must close.
 func (s Source) ReadingAt(ctx context.Context, level string, index uint64) (*consensus.Reading, error) {
 	if err := s.Await(ctx, level, index); err != nil {
 		return nil, err
@@ -95,7 +95,7 @@ type OwnLog struct {
 // Close closes the Reading.
 func (l *OwnLog) Close() { _ = l.Reading.Close() }
 
-// OwnLogAt calls await and opens the own log for one request. The caller must close it.
+// OwnLogAt calls Await and opens the own log for one request. The caller must close it.
 func (s Source) OwnLogAt(ctx context.Context, level string, index uint64, now trust.Time) (*OwnLog, error) {
 	reading, err := s.ReadingAt(ctx, level, index)
 	if err != nil {

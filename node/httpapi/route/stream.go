@@ -9,16 +9,17 @@ import (
 	"time"
 )
 
-// A downloadWriter renews the write deadline for every write, so that a large response may take long but a stalled client may not.
-type downloadWriter struct {
+// A DownloadWriter renews the write deadline for every write, so that a large response may take long but a stalled client may not.
+type DownloadWriter struct {
 	w       http.ResponseWriter
 	Written int64 // bytes written
 }
 
 // Download returns the writer for a large response.
-func (c *Call) Download() *downloadWriter { return &downloadWriter{w: c.W} }
+func (c *Call) Download() *DownloadWriter { return &DownloadWriter{w: c.W} }
 
-func (d *downloadWriter) Write(b []byte) (int, error) {
+// Write implements io.Writer.
+func (d *DownloadWriter) Write(b []byte) (int, error) {
 	if err := IfSupported(http.NewResponseController(d.w).SetWriteDeadline(time.Now().Add(WriteTimeout))); err != nil {
 		return 0, err
 	}
@@ -41,9 +42,9 @@ const DownloadChunk = 64 << 10
 // drainTimeout is the time a client has to read the remaining responses after the node ends its batch.
 const drainTimeout = time.Second
 
-// A duplex reads a request body while it writes the response, with no overall time limit. A line must begin within WriteTimeout and
+// A Duplex reads a request body while it writes the response, with no overall time limit. A line must begin within WriteTimeout and
 // complete within ReadTimeout. Each write must complete within WriteTimeout. Time that the client waits for the node does not count.
-type duplex struct {
+type Duplex struct {
 	w         http.ResponseWriter
 	body      io.Reader
 	control   *http.ResponseController
@@ -57,24 +58,25 @@ type duplex struct {
 
 // Duplex returns a Duplex for the call. A failed write calls cancel, and a successful one calls delivered. The caller must arrange
 // that the end of ctx calls Interrupt.
-func (c *Call) Duplex(ctx context.Context, cancel context.CancelCauseFunc, delivered func(lines int)) *duplex {
-	return &duplex{w: c.W, body: c.R.Body, control: http.NewResponseController(c.W), ctx: ctx, cancel: cancel, delivered: delivered}
+func (c *Call) Duplex(ctx context.Context, cancel context.CancelCauseFunc, delivered func(lines int)) *Duplex {
+	return &Duplex{w: c.W, body: c.R.Body, control: http.NewResponseController(c.W), ctx: ctx, cancel: cancel, delivered: delivered}
 }
 
 // Interrupt stops waiting for the client after a shutdown, an eviction or a failed write.
-func (d *duplex) Interrupt() {
+func (d *Duplex) Interrupt() {
 	_ = d.control.SetReadDeadline(time.Now())
 	_ = d.control.SetWriteDeadline(time.Now().Add(drainTimeout))
 }
 
-func (d *duplex) Read(b []byte) (int, error) {
+// Read implements io.Reader.
+func (d *Duplex) Read(b []byte) (int, error) {
 	left := WriteTimeout
 	if d.midLine {
 		left = ReadTimeout - d.spent
 	}
 	begin := time.Now()
 	_ = d.control.SetReadDeadline(begin.Add(left))
-	if d.ctx.Err() != nil { // checked after setting the deadline, which may have overwritten that of interrupt
+	if d.ctx.Err() != nil { // checked after setting the deadline, which may have overwritten that of Interrupt
 		return 0, context.Cause(d.ctx)
 	}
 	n, err := d.body.Read(b)
@@ -87,12 +89,13 @@ func (d *duplex) Read(b []byte) (int, error) {
 	if err == io.EOF {
 		_ = d.control.SetReadDeadline(time.Time{}) // net/http would mistake a later timeout for a disconnect
 	} else if err != nil && d.ctx.Err() != nil {
-		err = context.Cause(d.ctx) // interrupt ended the read
+		err = context.Cause(d.ctx) // Interrupt ended the read
 	}
 	return n, err
 }
 
-func (d *duplex) Write(b []byte) (int, error) {
+// Write implements io.Writer.
+func (d *Duplex) Write(b []byte) (int, error) {
 	_ = d.control.SetWriteDeadline(time.Now().Add(WriteTimeout))
 	if d.ctx.Err() != nil {
 		_ = d.control.SetWriteDeadline(time.Now().Add(drainTimeout))
