@@ -9,13 +9,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hutong-project/hutong/node/feature"
-
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/federation"
 	"github.com/hutong-project/hutong/node/access/login"
 	"github.com/hutong-project/hutong/node/access/session"
+	"github.com/hutong-project/hutong/node/feature"
 	"github.com/hutong-project/hutong/node/status/subjectkeys"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -39,7 +38,7 @@ const leaderWait = 2 * time.Second
 // provinces, subject keys, sign-outs, nonces, reports and backup tickets.
 type cluster struct {
 	feature.Members
-	serving    atomic.Bool // all features are open; the Raft port opens before that
+	serving    atomic.Bool     // all features are open; the Raft port opens before that
 	table      transport.Table // of all features
 	federation *federation.Node
 	subjects   *subjectkeys.Keeper

@@ -4,10 +4,9 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/feature"
 	"github.com/hutong-project/hutong/node/httpapi/issuing"
-
-	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/trust"
 )
 

@@ -19,13 +19,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hutong-project/hutong/node/feature"
-
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/federation"
 	"github.com/hutong-project/hutong/node/channel/apitls"
 	"github.com/hutong-project/hutong/node/channel/tlcpnodes"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/feature"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/ops/auditlog"

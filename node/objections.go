@@ -5,7 +5,6 @@ import (
 
 	"github.com/hutong-project/hutong/node/feature"
 	"github.com/hutong-project/hutong/node/httpapi/route"
-
 	"github.com/hutong-project/hutong/node/services/objections"
 	"github.com/hutong-project/hutong/trust/ask"
 )

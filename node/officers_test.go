@@ -14,11 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/httpapi/issuing"
-
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/access/login"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/httpapi/issuing"
 	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"

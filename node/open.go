@@ -10,11 +10,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/hutong-project/hutong/node/feature"
-	"github.com/hutong-project/hutong/node/httpapi/verifying"
-	"github.com/hutong-project/hutong/node/services/objections"
-	"github.com/hutong-project/hutong/node/services/upstream"
-
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hutong-project/hutong/consensus"
@@ -23,8 +18,12 @@ import (
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/access/openid"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/feature"
+	"github.com/hutong-project/hutong/node/httpapi/verifying"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/services/objections"
 	"github.com/hutong-project/hutong/node/services/records"
+	"github.com/hutong-project/hutong/node/services/upstream"
 	"github.com/hutong-project/hutong/node/status/knownkeys"
 	"github.com/hutong-project/hutong/node/status/statuslists"
 	"github.com/hutong-project/hutong/node/status/subjectkeys"

@@ -9,14 +9,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hutong-project/hutong/node/feature"
-	"github.com/hutong-project/hutong/node/httpapi/operate"
-
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/feature"
+	"github.com/hutong-project/hutong/node/httpapi/operate"
 	"github.com/hutong-project/hutong/node/ops/backups"
 	"github.com/hutong-project/hutong/node/ops/release"
 	"github.com/hutong-project/hutong/node/ops/vitals"

@@ -4,11 +4,10 @@ import (
 	"context"
 	"crypto/rand"
 
-	"github.com/hutong-project/hutong/node/feature"
-	"github.com/hutong-project/hutong/node/httpapi/route"
-
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/feature"
+	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/node/services/questions"
 	"github.com/hutong-project/hutong/node/services/sharing"
 	"github.com/hutong-project/hutong/node/services/upstream"

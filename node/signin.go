@@ -9,13 +9,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hutong-project/hutong/node/feature"
-
 	"github.com/hutong-project/hutong/node/access/login"
 	"github.com/hutong-project/hutong/node/access/openid"
 	"github.com/hutong-project/hutong/node/access/session"
 	"github.com/hutong-project/hutong/node/channel/apitls"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/feature"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/consensus/calls"
+	"github.com/hutong-project/hutong/consensus/transport"
 )
 
 // callTimeout bounds a call to another node.
@@ -13,13 +13,13 @@ const callTimeout = 4 * time.Second
 
 // A Call is a kind of request that a node answers to the other nodes of its cluster. docs/operate/cluster.md lists all of them.
 type Call struct {
-	register func(t *calls.Table, admit func(from string) error)
+	register func(t *transport.Table, admit func(from string) error)
 }
 
-// Serve returns the Call that handle answers. Only members reach it. Requests and responses are CBOR; see calls.Handle.
+// Serve returns the Call that handle answers. Only members reach it. Requests and responses are CBOR; see transport.Handle.
 func Serve[Q, A any](kind string, handle func(context.Context, Q) (A, error)) Call {
-	return Call{func(t *calls.Table, admit func(string) error) {
-		calls.Handle(t, kind, func(ctx context.Context, from string, q Q) (none A, _ error) {
+	return Call{func(t *transport.Table, admit func(string) error) {
+		transport.Handle(t, kind, func(ctx context.Context, from string, q Q) (none A, _ error) {
 			if err := admit(from); err != nil {
 				return none, err
 			}
@@ -29,7 +29,7 @@ func Serve[Q, A any](kind string, handle func(context.Context, Q) (A, error)) Ca
 }
 
 // Table returns the calls of all features. It asks admit before each call.
-func Table(features []Feature, admit func(from string) error) (t calls.Table) {
+func Table(features []Feature, admit func(from string) error) (t transport.Table) {
 	for _, f := range features {
 		for _, c := range f.Calls {
 			c.register(&t, admit)
@@ -47,10 +47,10 @@ func (m Members) Others() []string {
 	return ids
 }
 
-// Ask sends a call to one member and returns its response. It waits for at most 4 seconds, and returns the errors of calls.Ask.
+// Ask sends a call to one member and returns its response. It waits for at most 4 seconds, and returns the errors of transport.Ask.
 func Ask[A any](ctx context.Context, m Members, to, kind string, request any) (A, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	link, _ := m.Registry.Cluster().Others()
-	return calls.Ask[A](ctx, link, to, kind, request)
+	return transport.Ask[A](ctx, link, to, kind, request)
 }

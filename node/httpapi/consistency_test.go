@@ -8,12 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/status/feed"
-
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/httpapi/apitest"
 	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/node/localnet/sample"
+	"github.com/hutong-project/hutong/node/status/feed"
 	"github.com/hutong-project/hutong/node/status/packs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry"

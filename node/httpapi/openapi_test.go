@@ -18,13 +18,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/node"
-	"github.com/hutong-project/hutong/node/httpapi/apitest"
-	"github.com/hutong-project/hutong/node/httpapi/route"
-
 	"github.com/google/jsonschema-go/jsonschema"
 
+	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/httpapi/apitest"
+	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/status/statuslog"

@@ -15,12 +15,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hutong-project/hutong/node"
-	"github.com/hutong-project/hutong/node/httpapi/route"
-
 	"github.com/libp2p/go-libp2p/core/metrics"
 	"pgregory.net/rapid"
 
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/node/services/sharing"
 )

@@ -15,9 +15,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/node/httpapi/issuing"
-
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/httpapi/issuing"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/status/statuslog"

@@ -5,10 +5,9 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/hutong-project/hutong/trust/credential/formats"
-
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/httpapi/route"
+	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/verdict"
 )

@@ -7,9 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/node/httpapi/route"
-
 	"github.com/hutong-project/hutong/node/httpapi/apitest"
+	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/node/services/sharing"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"

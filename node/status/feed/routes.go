@@ -10,11 +10,10 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/hutong-project/hutong/node/feature"
-
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/access/limit"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/feature"
 	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/trust"
 )

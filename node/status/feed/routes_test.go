@@ -6,12 +6,11 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/hutong-project/hutong/node/status/feed"
-
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/httpapi/apitest"
 	"github.com/hutong-project/hutong/node/httpapi/route"
+	"github.com/hutong-project/hutong/node/status/feed"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 

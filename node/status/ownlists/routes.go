@@ -7,10 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/node/feature"
-
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/feature"
 	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"

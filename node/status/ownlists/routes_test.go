@@ -7,14 +7,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/node/feature"
-	"github.com/hutong-project/hutong/node/status/ownlists"
-	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
-
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/feature"
 	"github.com/hutong-project/hutong/node/httpapi/apitest"
 	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/node/localnet/sample"
+	"github.com/hutong-project/hutong/node/status/ownlists"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )

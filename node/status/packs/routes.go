@@ -6,11 +6,10 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/hutong-project/hutong/node/feature"
-
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/access/limit"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/feature"
 	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/offline/pack"
