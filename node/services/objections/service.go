@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/node/services/questions"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
@@ -26,7 +27,7 @@ import (
 )
 
 // ErrNotFound is returned when an objection does not exist or is hidden from the caller.
-var ErrNotFound = errors.New("no such objection")
+var ErrNotFound = route.NotFound("This caller has no such objection")
 
 // A Ledger is the replicated storage. After Linearize, ReadNotes sees every acknowledged write.
 type Ledger interface {

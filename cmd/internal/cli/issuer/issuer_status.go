@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/httpapi/issuing"
 	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
@@ -157,7 +157,7 @@ func (p pusher) Send(ctx context.Context, s bulk.Sending, rows []bulk.Row) (got 
 
 // tooManyEvents returns the bulk.TooManyEvents for a node's error, or nil.
 func tooManyEvents(err error) error {
-	if problem, ok := errors.AsType[*client.ProblemError](err); ok && problem.Code == httpapi.TooManyEvents {
+	if problem, ok := errors.AsType[*client.ProblemError](err); ok && problem.Code == issuing.TooManyEvents {
 		return bulk.TooManyEvents(problem.Events)
 	}
 	return nil
