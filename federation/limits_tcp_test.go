@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // startTCP starts c's node on a free port of loopback.
@@ -92,6 +93,7 @@ func TestNetworkKey(t *testing.T) {
 
 // Nodes with different network keys cannot connect and keep their data. They reconnect once both have the new key.
 func TestNetworkKeyIsChanged(t *testing.T) {
+	tier.Integration.Require(t)
 	w := newWorld(t, sh, zj)
 	old, new := [32]byte{1}, [32]byte{2}
 	with := func(key *[32]byte) func(*Config) { return func(cfg *Config) { cfg.NetworkKey = key } }

@@ -39,7 +39,10 @@ func TestSubjectKeySpreadsInsideTheCluster(t *testing.T) {
 	check(err)
 	holder, err := node.Open(cfg, slog.New(slog.DiscardHandler))
 	check(err)
-	defer holder.Close()
+	running, stop := context.WithCancel(ctx) // it may win an election, and must then do a leader's work
+	ended := make(chan error, 1)
+	go func() { ended <- holder.Run(running) }()
+	defer func() { stop(); <-ended }()
 
 	member, err := config.Load(nodes[0].ConfigFile)
 	check(err)

@@ -11,11 +11,13 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // With two of three nodes stopped, the third still gives verdicts but rejects writes. Writes succeed once a second node returns.
 func TestWithoutLeader(t *testing.T) {
+	tier.Integration.Require(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()

@@ -21,12 +21,14 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // TestStatusListReachesTheOtherProvince: an issuer keeps statuses in a list on its own server. The province that lists it fetches the list, and the
 // other one, which never calls the server, judges by it.
 func TestStatusListReachesTheOtherProvince(t *testing.T) {
+	tier.Integration.Require(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	p := startPair(t, ctx, 1)

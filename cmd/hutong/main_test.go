@@ -42,6 +42,7 @@ func TestMain(m *testing.M) {
 
 // TestScripts runs testdata/script, which has one file per behaviour.
 func TestScripts(t *testing.T) {
+	tier.Integration.Require(t)
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata/script", RequireExplicitExec: true, RequireUniqueNames: true, Cmds: scriptCommands(), Setup: setup, Condition: condition,
 	})
@@ -65,11 +66,8 @@ func english(env *testscript.Env) error {
 // bouncyCastle is where Debian's libbcprov-java puts the library that docs/examples/java uses.
 const bouncyCastle = "/usr/share/java/bcprov.jar"
 
-// condition implements the script conditions [integration] and [bouncycastle].
+// condition implements the script condition [bouncycastle].
 func condition(name string) (bool, error) {
-	if name == "integration" {
-		return tier.Integration.Enabled(), nil
-	}
 	if name != "bouncycastle" {
 		return false, fmt.Errorf("unknown condition %q", name)
 	}

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 const quickstart = "../../docs/quickstart.md"
@@ -18,6 +20,7 @@ const quickstart = "../../docs/quickstart.md"
 // TestQuickstart runs the commands of docs/quickstart.md, all and exactly those, on free ports, and compares what they
 // print with what the page shows. It continues with the first page of each role, whose examples use that federation.
 func TestQuickstart(t *testing.T) {
+	tier.Integration.Require(t)
 	page, err := os.ReadFile(quickstart)
 	if err != nil {
 		t.Fatal(err)

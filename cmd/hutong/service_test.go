@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // servicePage is the script around the commands of docs/operate/operations.md: what comes before them, and the unit's own command.
@@ -55,6 +57,7 @@ a passphrase of the tests
 
 // TestServicePage follows the systemd section of docs/operate/operations.md in a temporary directory and runs the unit's command.
 func TestServicePage(t *testing.T) {
+	tier.Integration.Require(t)
 	if _, err := exec.LookPath("bash"); err != nil {
 		t.Skip("no bash")
 	}

@@ -20,7 +20,6 @@ import (
 
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/httpapi/route"
-	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/node/services/sharing"
 )
 
@@ -89,7 +88,6 @@ var operations = []operation{
 }
 
 func TestMain(m *testing.M) {
-	nodetest.Guard.Rounds = 1
 	metrics.NewBandwidthCounter().LogSentMessage(1) // starts a goroutine that libp2p never ends, so it must be outside of any bubble
 	debug.SetGCPercent(400)
 	os.Exit(m.Run())

@@ -20,7 +20,7 @@ const (
 	id       = "310000-1"
 )
 
-var guard = keyfile.Under("a passphrase of the tests")
+var guard = keyfile.Guard{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
 
 // files is a node's credentials in a directory.
 type files struct {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"testing"
 	"time"
 
 	"github.com/hutong-project/hutong/node/access"
@@ -26,8 +27,14 @@ import (
 // Passphrase encrypts all key files.
 const Passphrase = "nodetest"
 
-// Guard opens all key files.
-var Guard = keyfile.Under(Passphrase)
+// Guard opens all key files. Tests derive their keys in one round. Benchmarks keep the real cost, which is part of a node's start.
+var Guard = func() keyfile.Guard {
+	g := keyfile.Under(Passphrase)
+	if testing.Testing() {
+		g.Rounds = 1
+	}
+	return g
+}()
 
 // addCluster admits a province with its partners and writes the files of its nodes, except for the configurations.
 func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {

@@ -21,7 +21,7 @@ import (
 )
 
 var (
-	guard = keyfile.Under("a passphrase of the tests")
+	guard = keyfile.Guard{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
 	now   = trust.TimeOf(time.Date(2026, 11, 22, 8, 0, 0, 0, time.UTC))
 )
 

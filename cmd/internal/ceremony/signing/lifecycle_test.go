@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-var guard = keyfile.Under("a passphrase of the tests")
+var guard = keyfile.Guard{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
 
 func must[T any](v T, err error) T {
 	if err != nil {
