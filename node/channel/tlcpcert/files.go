@@ -6,6 +6,7 @@ package tlcpcert
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -71,6 +72,7 @@ type Files struct {
 	pace    reload.Pace
 	watch   *reload.Watch // owned by the check that pace admits
 	waiting bool          // for the signature of the CA file; likewise
+	retry   time.Time     // when to read unchanged files again, because the key holder was unavailable; likewise
 }
 
 type content struct {
@@ -144,14 +146,18 @@ func (f *Files) current() *content {
 	return f.content.Load()
 }
 
-// refresh loads the files if they have changed, or if the signature that the CA file lacked has arrived.
+// refresh loads the files if they have changed, if the signature that the CA file lacked has arrived, or a minute after the key holder failed.
 func (f *Files) refresh() {
 	changed, _ := f.watch.Changed() // a missing key must not keep load from reading revocations
-	if !changed && (!f.waiting || f.unsigned()) {
+	due := !f.retry.IsZero() && !time.Now().Before(f.retry)
+	if !changed && !due && (!f.waiting || f.unsigned()) {
 		return
 	}
-	f.waiting = f.unsigned()
+	f.waiting, f.retry = f.unsigned(), time.Time{}
 	if err := f.load(); err != nil {
+		if errors.Is(err, sm2sig.ErrUnavailable) {
+			f.retry = time.Now().Add(time.Minute)
+		}
 		f.cfg.Logger.Error("the new TLCP certificates cannot be used; the old ones stay in use", "error", err)
 	} else {
 		f.cfg.Logger.Info("loaded new TLCP certificates")

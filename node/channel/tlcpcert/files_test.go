@@ -1,6 +1,7 @@
 package tlcpcert_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/node/channel/tlcpcert/tlcpcerttest"
 	"github.com/hutong-project/hutong/node/config/signedfile"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -71,6 +73,31 @@ func TestCAFileArrivesBeforeItsSignature(t *testing.T) {
 		}
 		if sign(2); f.Authorities() == old {
 			t.Error("the signed CA file is not in use")
+		}
+	})
+}
+
+func TestRenewalWaitsForTheKeyHolder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca, s, away := tlcpcerttest.New(t), tlcpcert.Subject{Name: "server"}, false
+		paths := ca.Issue(t, s)
+		f := trusttest.Must(tlcpcert.Open(tlcpcert.Config{Paths: paths, LoadKey: func(path string) (*sm2sig.PrivateKey, error) {
+			if away {
+				return nil, sm2sig.ErrUnavailable
+			}
+			return tlcpcerttest.LoadKey(path)
+		}}))
+		first := f.Identity()
+		time.Sleep(time.Second) // fake time
+		renewed := trusttest.Must(ca.Authority.Issue(s, first.SignKey.Public(), first.EncryptKey.Public(), time.Now()))
+		trusttest.Must(0, errors.Join(os.WriteFile(paths.Certificate, renewed, 0o600), os.Chtimes(paths.Certificate, time.Now(), time.Now())))
+		if away = true; f.Identity() != first {
+			t.Fatal("the pair changed without its keys")
+		}
+		away = false
+		time.Sleep(time.Minute)
+		if f.Identity() == first {
+			t.Error("the old pair is in use a minute after the key holder returned")
 		}
 	})
 }
