@@ -16,7 +16,6 @@ import (
 	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
-	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 const askerToken = "the asker's access token"
@@ -96,12 +95,17 @@ func askIdentity() *cobra.Command {
 	})
 }
 
+// licenceStatuses has the Chinese for the status in an answer. The catalogue's "suspended" is that of a province or an anchor.
+var licenceStatuses = map[string]string{
+	"active": "有效", "not-yet-valid": "尚未生效", "suspended": "已暂扣", "expired": "已过期", "revoked": "已吊销", "unknown": "未知",
+}
+
 // emitAnswer prints an answer and returns its exit code.
 func emitAnswer(c *cobra.Command, a api.Answer) error {
 	err := cli.Emit(c, a, func(w words.Printer) {
 		w.Printf("%s: %s\n", cmp.Or(string(a.Match), a.Reason, string(a.Outcome)), w.Pick(a.ZH, a.EN))
 		if a.Status != "" {
-			w.Printf("status %s\n", phrase.Word(a.Status))
+			w.Printf("status %s\n", w.Pick(cmp.Or(licenceStatuses[a.Status], a.Status), a.Status))
 		}
 		for _, name := range slices.Sorted(maps.Keys(a.Fields)) {
 			w.Printf("  %q: %q\n", name, a.Fields[name]) // quoted, because another province wrote them

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/cli/clitest"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -47,6 +48,38 @@ func TestClaimsAreNotTranslated(t *testing.T) {
 	for _, want := range []string{"\n证照", "address  no leader"} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("the table lacks %q:\n%s", want, &b)
+		}
+	}
+}
+
+// Chinese is the default language, and a wrong word in the catalogue would be a wrong verdict at the counter.
+func TestResultsInChinese(t *testing.T) {
+	for result, want := range map[verdict.Result][2]string{
+		verdict.Valid: {"有效", "回执属实"}, verdict.Invalid: {"无效", "回执不属实"},
+		verdict.Indeterminate: {"无法判定", "回执无法判定"}, verdict.NotRead: {"没有读到证照", "没有读到回执"},
+	} {
+		reason := verdict.Reason{Code: verdict.CertificateSuspendedPastGrace, ZH: "原因", EN: "reason"}
+		reason.Advice.ZH, reason.Advice.EN = "建议", "advice"
+		var b strings.Builder
+		printVerdict(words.ZH.To(&b), &verdict.Verdict{Result: result, Reasons: []verdict.Reason{reason}})
+		if start := want[0] + "\n  certificate-suspended-past-grace：原因\n    → 建议\n"; !strings.HasPrefix(b.String(), start) {
+			t.Errorf("the verdict %s is\n%s\nwant it to start with\n%s", result, &b, start)
+		}
+		if got := words.ZH.Sprintf("%s", receiptWords[result]); got != want[1] {
+			t.Errorf("a receipt that is %s = %s, want %s", result, got, want[1])
+		}
+	}
+}
+
+func TestAnswerInChinese(t *testing.T) {
+	t.Setenv("HUTONG_LANG", "zh")
+	for status, want := range map[string]string{"active": "有效", "suspended": "已暂扣", "revoked": "已吊销", "not-yet-valid": "尚未生效"} {
+		var b strings.Builder
+		c, a := cli.Root(), api.Answer{}
+		c.SetOut(&b)
+		a.Status = status
+		if _ = emitAnswer(c, a); !strings.Contains(b.String(), "\n状态 "+want+"\n") {
+			t.Errorf("the answer for %s is\n%s\nwant %s", status, &b, want)
 		}
 	}
 }
