@@ -142,6 +142,8 @@ def resolve(link, page):
 
 
 def on_page_content(content, page, config, files):
+    if re.search(r"<p><code>\w*\n|<p>```", content):
+        log.warning("%s: a code block shows as text; indent its fence like the text of its list item", page.file.src_uri)
     base = "../" * page.url.count("/")
     content = re.sub(r'href="source:([^"]*)"', lambda link: f'href="{base}source/{source_page(link[1])}"', content)
     return re.sub(r"<td.*</td>", lambda cell: cell[0].replace("\\|", "|"), content)

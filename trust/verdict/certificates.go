@@ -86,7 +86,7 @@ func (j *judgement) certificateLog(s *signer) certificateLog {
 // judgeCertificateState judges the status of a certificate. A revocation spares earlier signatures, but the signer states the signing
 // time. That time is trusted only if the status rules out key theft, or if a time stamp or an earlier issuance in the log confirms it.
 func (j *judgement) judgeCertificateState(v *Verdict, s *signer, f *statusFacts, b *pathCertificate, state statuslog.State) {
-	detail := fmt.Sprintf("certificate %d of the path: %s since %s", b.at+1, state.Status, state.Since)
+	detail := fmt.Sprintf("certificate %d of the path: %s", b.at+1, fmt.Sprintf("%s since %s", state.Status, state.Since))
 	issued := j.cred.Issued
 	if j.proved { // by a time stamp
 		issued = j.issued

@@ -29,7 +29,7 @@ func algorithms(cfg *config.Config) []Algorithm {
 		either("省际通道外层", cfg.Federation.TLCP != nil, tlcp, none),
 		{"省际通道内层", "Noise：Ed25519、X25519、ChaCha20-Poly1305、SHA-256", false, pick(cfg.Federation.TLCP != nil, "始终存在，位于 TLCP 之内", "节点仅以此保护该通道")},
 		either("获取外部状态列表", cfg.StatusLists.TLCP != nil, tlcp, tls),
-		{"清单、签名头、状态批次、回执", "SM2、SM3", true, ""},
+		{"清单、声明、状态批次、回执", "SM2、SM3", true, ""},
 		{"状态日志及其中的证照标识", "SM3、HMAC-SM3", true, "日志按设计公开"},
 		{"跨省查询及应答", "SM2、SM4-GCM", true, ""},
 		{"登录、会话", "SM2、SM3、SM4-GCM", true, "静态令牌以 SM3 摘要保存，不属于密码鉴别"},

@@ -128,14 +128,14 @@ func (c *collector) ownStatements(d *national.Document, get func(string) ([]byte
 	} else {
 		p.envelope(raw, list.PayloadType, own.ListKeys, own.ListThreshold)
 	}
-	p = c.check("lists/head", "本省签名头的 SM2 签名有效", incident)
+	p = c.check("lists/head", "本省声明的 SM2 签名有效", incident)
 	var heads []api.HeadState
 	raw, err := get("/v1/heads")
 	if err == nil {
 		err = json.Unmarshal(raw, &heads)
 	}
 	if i := slices.IndexFunc(heads, func(h api.HeadState) bool { return h.Province == own.Code }); err != nil || i < 0 {
-		p.skipped("节点未返回本省的签名头")
+		p.skipped("节点未返回本省的声明")
 	} else {
 		p.envelope(heads[i].Envelope, head.PayloadType, own.HeadKeys, 1)
 	}

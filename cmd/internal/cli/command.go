@@ -7,13 +7,18 @@ import (
 	"github.com/spf13/cobra"
 )
 
+const isGroup = "group" // an annotation
+
+// misspelled reports whether the command line names a subcommand that the Group c lacks.
+func misspelled(c *cobra.Command) bool { return c.Annotations[isGroup] != "" && c.Flags().NArg() > 0 }
+
 // Group returns a command that only has subcommands.
 func Group(use, short string, commands ...*cobra.Command) *cobra.Command {
 	var names []string
 	for _, c := range commands {
 		names = append(names, c.Name())
 	}
-	g := &cobra.Command{Use: use, Short: short, Args: cobra.ArbitraryArgs}
+	g := &cobra.Command{Use: use, Short: short, Args: cobra.ArbitraryArgs, Annotations: map[string]string{isGroup: "yes"}}
 	unknown := func(name string) error {
 		for _, g.SuggestionsMinimumDistance = range []int{1, 2} { // the nearest first
 			if meant := g.SuggestionsFor(name); len(meant) > 0 {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 	"time"
 
@@ -21,11 +22,17 @@ import (
 func Run(root *cobra.Command, args []string, in io.Reader, out, errs io.Writer) int {
 	// The handler is installed first and never removed, so that a signal during shutdown cannot change the exit code.
 	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	if len(args) > 0 && args[0] == "help" { // one way to the help, so that it too names a misspelled command
+		args = append(slices.Clone(args[1:]), "--help")
+	}
 	root.SetArgs(args)
 	root.SetIn(in)
 	root.SetOut(out)
 	root.SetErr(errs)
 	c, err := root.ExecuteContextC(ctx)
+	if err == nil && misspelled(c) { // cobra answers --help before it runs anything
+		err = c.RunE(c, c.Flags().Args())
+	}
 	printError(c, args, err)
 	return ExitCode(err)
 }
@@ -36,6 +43,12 @@ func Root(commands ...*cobra.Command) *cobra.Command {
 	root := Group("hutong", "Verify electronic credentials of every province, and run a province's node", commands...)
 	caFlag(root)
 	help.Install(root)
+	show := root.HelpFunc()
+	root.SetHelpFunc(func(c *cobra.Command, args []string) {
+		if !misspelled(c) {
+			show(c, args)
+		}
+	})
 	root.SilenceErrors, root.SilenceUsage = true, true
 	flags := root.PersistentFlags()
 	output := flags.StringP("output", "o", "table", "table or json (one object on standard output)")

@@ -59,9 +59,17 @@
     return link;
   }
 
+  // known divides a Chinese phrase that no section has, such as 如何恢复备份, into the words that some heading has.
+  function known(phrase) {
+    if (!/^\p{Script=Han}+$/u.test(phrase) || !Intl.Segmenter || index.some((section) => score(section, [phrase]))) return [phrase];
+    const parts = [...new Intl.Segmenter("zh", { granularity: "word" }).segment(phrase)].map((part) => part.segment);
+    const words = parts.filter((word) => !/^(如何|怎么|怎样|什么|的)$/.test(word) && index.some((section) => section.title.includes(word)));
+    return words.length ? words : [phrase];
+  }
+
   function search() {
     if (!index) return;
-    const words = query.value.toLowerCase().split(/\s+/).filter(Boolean);
+    const words = query.value.toLowerCase().split(/\s+/).filter(Boolean).flatMap(known);
     const hits = index.map((section) => [score(section, words), section]).filter(([points]) => points > 0);
     hits.sort((a, b) => b[0] - a[0]);
     found.replaceChildren(...hits.slice(0, shown).map(([, section]) => result(section, words[0])));

@@ -52,11 +52,11 @@ func (h *Handler) Routes() []route.Route {
 	return route.Noting(noteBody, []route.Route{
 		{
 			Pattern: "GET /v1/trust-lists", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.provinces,
-			ZH: "各省信任列表的状态", EN: "State of each province's trust list", Out: []api.ProvinceState{},
+			ZH: "各省信任清单的状态", EN: "State of each province's trust list", Out: []api.ProvinceState{},
 		},
 		{
 			Pattern: "GET /v1/heads", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.heads,
-			ZH: "各省最新签名头", EN: "Each province's newest head", Out: []api.HeadState{},
+			ZH: "各省最新声明", EN: "Each province's newest head", Out: []api.HeadState{},
 		},
 		{
 			Pattern: "GET /v1/federation", Policy: route.AnonymousOrOperator, Audit: route.AuditLookup, Door: route.NoDoor,

@@ -32,7 +32,7 @@ var messages = map[string]message{
 	// Reasons of package courier that need more than the sentence of their outcome.
 	"no-encryption-key":          {"本省尚未配置加密密钥，无法跨省调用", "This province has no encryption key, so it cannot ask others"},
 	"home-has-no-encryption-key": {"发证省尚未开通跨省调用", "The home province has not published an encryption key"},
-	"trust-list-unusable":        {"信任列表当前不可用，请联系运维人员", "A trust list is unusable; contact the operator"},
+	"trust-list-unusable":        {"信任清单当前不可用，请联系运维人员", "A trust list is unusable; contact the operator"},
 	"home-unreachable":           {"暂时无法连接发证省，请稍后再试", "The home province is unreachable; try later"},
 	"answer-unusable":            {"发证省的答复未通过校验", "The home province's answer failed its checks"},
 

@@ -17,9 +17,9 @@ func DemoCommand() *cobra.Command {
 	var serve, lines, gm bool
 	var keep string
 	c := cli.Command("demo", cobra.NoArgs, "Run three provinces of three nodes each, and issue, verify and revoke credentials")
-	c.Long = `Starts a national coordinator (2 of 3 keys) and three provinces: 上海 310000, 浙江 330000 and 广东 440000.
+	c.Long = `Starts a national coordinator (2 of 3 keys) and three provinces: Shanghai 310000, Zhejiang 330000 and Guangdong 440000.
 Each province is a cluster of three processes with separate data directories, connected by TCP on loopback.
-广东 also runs a licence store, for a citizen who needs a copy at a counter in 上海.
+Guangdong also runs a licence store, for a citizen who needs a copy at a counter in Shanghai.
 Each step prints a verdict, its reason and the measured delay. The exit code is 1 if a verdict is unexpected.
 All files are in one temporary directory, which is removed at the end.`
 	c.Flags().BoolVar(&serve, "serve", false, "keep the provinces up until Ctrl-C to try the console (default on a terminal)")
