@@ -53,7 +53,7 @@ func TestPaceAdmitsOneCheckPerInterval(t *testing.T) {
 		p.Start()
 		time.Sleep(Interval - 1) // fake time
 		expect("within the interval", false)
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		p.Do(func() {
 			time.Sleep(2 * Interval)
 			expect("during a slow check", false)
