@@ -34,7 +34,7 @@ const (
 	asking, host, home, hosted trust.Province = "310000", "330000", "440000", "HK"
 
 	name    = "欧阳示例甲"
-	number  = "990000199001010017"
+	number  = "990000198711230466" // not that of the examples, which are part of the program
 	purpose = "申请某种疾病的医疗救助"
 	clerk   = "三号窗口的司马示例"
 	ground  = "姓名中有一个错别字"
