@@ -39,7 +39,7 @@ func checkRoles(at string, roles []Role) error {
 	if len(roles) == 0 {
 		return trust.BadField(at, "is empty")
 	}
-	if slices.Equal(roles, []Role{RoleCopyMaker}) { // it combines with no other role
+	if len(roles) == 1 && (roles[0] == RoleCopyMaker || roles[0] == RoleCA) { // they combine with no other role
 		return nil
 	}
 	return checkSet(at, roles, 3, func(r Role) bool { return r == RoleIssuer || r == RoleSealMaker || r == RoleTimeStamp })

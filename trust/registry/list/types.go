@@ -43,6 +43,7 @@ type Role string
 
 // The roles of an anchor.
 const (
+	RoleCA        Role = "ca" // an intermediate CA: it links other anchors to a national root, and vouches for nobody
 	RoleIssuer    Role = "issuer"
 	RoleCopyMaker Role = "copyMaker" // seals annotated copies of its authority's credentials, and nothing else
 	RoleSealMaker Role = "sealMaker"
@@ -72,6 +73,8 @@ const (
 type Coverage struct {
 	Kind  CoverageKind `json:"kind"`
 	Since trust.Time   `json:"since,omitzero"` // with CoverageLog: complete from then on
+	// Interval is the authority's promise, in seconds: it gives a sign of life at least this often. Zero promises nothing.
+	Interval uint32 `json:"interval,omitzero"`
 }
 
 // CoverageKind is log or none.
@@ -116,5 +119,6 @@ type Anchor struct {
 	StatusSigner     SignerKind   `json:"statusSigner"`
 	StatusCoverage   Coverage     `json:"statusCoverage"`
 	StatusLists      []StatusList `json:"statusLists,omitzero"` // status lists that its credentials may refer to
+	CRLs             []string     `json:"crls,omitzero"`        // addresses from which the province fetches the CRLs of the certificate's CA
 	History          []Period     `json:"history"`              // past statuses, oldest first
 }
