@@ -55,6 +55,7 @@ func setup(env *testscript.Env) error {
 	env.Setenv("BOUNCYCASTLE", bouncyCastle)
 	examples, err := filepath.Abs("../../docs/examples")
 	env.Setenv("EXAMPLES", examples)
+	env.Setenv("PKI", filepath.Join(examples, "../../cmd/hutong/testdata/pki.sh"))
 	return errors.Join(err, english(env))
 }
 

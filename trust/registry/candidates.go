@@ -65,7 +65,7 @@ func (x *index) fill() {
 		x.byID[a.ID] = a
 		x.byKey[hint(key[:hintSize])] = append(x.byKey[hint(key[:hintSize])], a)
 		x.bySHA256[hint(sum[:hintSize])] = append(x.bySHA256[hint(sum[:hintSize])], a)
-		x.authorities[a.Authority] = true
+		x.authorities[a.Authority] = x.authorities[a.Authority] || !a.HasRole(list.RoleCA)
 		x.addStatusLists(a)
 		x.direct[a] = a.SpeaksFor(a.Certificate)
 		if vouches(a) {
@@ -186,7 +186,7 @@ func (p *Province) PathSubjects(a *list.Anchored) []trust.Subject { return p.sea
 // CRLs returns the status subjects of the CRLs of the CA with this name, one for each of its keys. The caller must not change them.
 func (p *Province) CRLs(ca certs.Name) []trust.Subject { return p.search().crls[ca] }
 
-// HasAuthority reports whether an anchor of p's trust list has this authority.
+// HasAuthority reports whether an anchor of p's trust list has this authority. An anchor with the role ca does not count.
 func (p *Province) HasAuthority(code string) bool { return p.search().authorities[code] }
 
 // Refused returns the first rejected anchor of p's list that c refers to. If c names no anchor, the anchor's certificate must match c's

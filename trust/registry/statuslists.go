@@ -35,6 +35,20 @@ func (p *Province) ReadStatusList(raw []byte) *tokenstatus.Token {
 	return token
 }
 
+// CheckStatusListSigners returns an error if l may be signed with the certificate key of an anchor whose path the national list revokes.
+// Keys that the trust list names for the address do not depend on a CA.
+func (v *View) CheckStatusListSigners(p *Province, address string, l *tokenstatus.List) error {
+	for _, a := range p.search().byStatusList[address] {
+		if len(a.StatusListAt(address).Keys) > 0 {
+			continue
+		}
+		if err := v.National.CheckNotRevoked(a.PathAt(v.National, l.Issued, a.Certificate.CA), l.Issued); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // noTTL is the ttl of a status list that states none.
 const noTTL = time.Hour
 

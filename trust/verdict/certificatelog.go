@@ -18,7 +18,7 @@ type certificateLog struct {
 	log          registry.Log
 	incomplete   error // why log is not open
 	province     *registry.Province
-	policy       *national.Policy
+	national     *national.Document
 	now, validAt trust.Time
 }
 
@@ -29,12 +29,13 @@ var (
 	errCRLLapsed  = errors.New("the last CRL of the certificate's CA is past its period of grace")
 )
 
-// revoked returns the earliest time at which a CRL or one of the authorities gave c a final status, or 0 if none did.
+// revoked returns the earliest time at which the national list, a CRL or one of the authorities gave c a final status, or 0 if none did.
 // It returns an error if the status is unknown, for example because the CA's last CRL has lapsed.
 func (l certificateLog) revoked(c *certs.Certificate, authorities ...string) (since trust.Time, err error) {
 	if l.incomplete != nil {
 		return 0, l.incomplete
 	}
+	since, err = l.revokedNationally(c)
 	subject := statuslog.CertificateSubject(c.Issuer(), c.SerialDER)
 	for _, authority := range slices.Concat(authorities, []string{statuslog.CRLAuthority}) {
 		entries, e := l.log.Events(authority, statuslog.KindCertificate, subject)
@@ -89,7 +90,7 @@ func (l certificateLog) crlAge(newest *statuslog.Entry, notAfter trust.Time) (st
 	if l.province.Entry.Status == national.Withdrawn {
 		return false, false
 	}
-	grace := time.Duration(l.province.Entry.ClocksOf(*l.policy).Grace) * time.Second
+	grace := time.Duration(l.province.Entry.ClocksOf(l.national.Policy).Grace) * time.Second
 	moment := min(l.validAt, notAfter)
 	return moment > newest.Expires, moment > newest.Expires.Add(grace)
 }
@@ -104,7 +105,7 @@ func (l certificateLog) timeStamper(at trust.Time, named func(*certs.Certificate
 		if then, _, _ := a.StatusAt(at); then != list.Granted || !named(a.Certificate) {
 			continue
 		}
-		path := a.PathAt(at, false)
+		path := a.PathAt(l.national, at, false)
 		if certs.CheckPath(path, certs.PathOptions{At: at, Use: certs.StampTime}) != nil || a.Certificate.CanSign(certs.StampTime) != nil {
 			continue
 		}

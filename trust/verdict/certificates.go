@@ -14,6 +14,7 @@ type pathCertificate struct {
 	subject  trust.Subject
 	notAfter trust.Time
 	issuer   *certs.Certificate // nil at the end of the path
+	national bool               // the status being judged is from the national list
 }
 
 // judgeCertificates checks the status of every certificate in the path except a national root, which the national list governs.
@@ -32,6 +33,9 @@ func (j *judgement) judgeCertificates(v *Verdict, s *signer, f *statusFacts) {
 			b.subject = statuslog.CertificateSubject(c.Issuer(), c.SerialDER)
 		default:
 			b.subject = subjects[i]
+		}
+		if state := nationalState(j.view.National, c, j.validAt); state.Status != 0 {
+			j.judgeCertificateState(v, s, f, &pathCertificate{at: at, national: true}, state)
 		}
 		j.judgeCertificate(v, s, f, &b)
 	}
@@ -78,7 +82,7 @@ func (j *judgement) judgeCertificate(v *Verdict, s *signer, f *statusFacts, b *p
 }
 
 func (j *judgement) certificateLog(s *signer) certificateLog {
-	l := certificateLog{province: s.province, policy: &j.view.National.Policy, now: j.in.Now, validAt: j.validAt}
+	l := certificateLog{province: s.province, national: j.view.National, now: j.in.Now, validAt: j.validAt}
 	l.log, l.incomplete = j.log(s.anchor.Province)
 	return l
 }
@@ -87,6 +91,9 @@ func (j *judgement) certificateLog(s *signer) certificateLog {
 // time. That time is trusted only if the status rules out key theft, or if a time stamp or an earlier issuance in the log confirms it.
 func (j *judgement) judgeCertificateState(v *Verdict, s *signer, f *statusFacts, b *pathCertificate, state statuslog.State) {
 	detail := fmt.Sprintf("certificate %d of the path: %s", b.at+1, fmt.Sprintf("%s since %s", state.Status, state.Since))
+	if b.national {
+		detail = fmt.Sprintf("certificate %d of the path: %s since %s, says the national list", b.at+1, state.Status, state.Since)
+	}
 	issued := j.cred.Issued
 	if j.proved { // by a time stamp
 		issued = j.issued

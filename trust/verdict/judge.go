@@ -110,7 +110,7 @@ func (j *judgement) withoutSigner(why Code, detail string) *Verdict {
 // assess runs steps 3 to 9 for one signer.
 func (j *judgement) assess(s *signer) *Verdict {
 	j = j.stamped(s)
-	s = s.at(j.issued)
+	s = s.at(j.view.National, j.issued)
 	v := newVerdict(j.in)
 	v.Credential = describe(j.cred)
 	if j.in.Disclose {

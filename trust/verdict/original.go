@@ -48,7 +48,7 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 		signers = granted
 	}
 	for i := range signers {
-		s := signers[i].at(o.Issued)
+		s := signers[i].at(j.view.National, o.Issued)
 		status := own.readStatus(s)
 		own.judgeChain(found, s)
 		own.judgeStanding(found, s, status)

@@ -56,6 +56,7 @@ func (j *judgement) sealTrust(s *signer) credential.SealTrust {
 		}
 		return log.revoked(c, s.anchor.Authority)
 	}
+	t.Revoked = log.withCAs(t.Revoked, j.issued, issuers, makers)
 	t.TimeStamper = log.timeStamper
 	return t
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // maxCandidates limits the anchors tried for one credential to about 10 ms of SM2. Only a credential without a key hint, or CAs that
@@ -33,8 +34,8 @@ type signer struct {
 }
 
 // at returns the signer with the path in force at t, if there is one. Paths change when CAs renew their certificates.
-func (s *signer) at(t trust.Time) *signer {
-	above := s.anchor.PathAt(t, s.carried > 0)
+func (s *signer) at(n *national.Document, t trust.Time) *signer {
+	above := s.anchor.PathAt(n, t, s.carried > 0)
 	if slices.Equal(above, s.path[s.carried:]) {
 		return s
 	}

@@ -34,6 +34,10 @@ func (j *judgement) judgeStatusList(v *Verdict, s *signer, log *registry.Log) {
 		v.report(StatusListMissing, place.Address)
 		return
 	}
+	if err := j.view.CheckStatusListSigners(s.province, place.Address, held); err != nil {
+		v.report(StatusListMissing, place.Address+": "+err.Error())
+		return
+	}
 	status, err := held.At(place.Index)
 	if err != nil {
 		v.report(StatusListTooShort, fmt.Sprintf("%s has %d entries", place.Address, held.Len()))

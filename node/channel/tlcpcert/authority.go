@@ -28,6 +28,7 @@ const (
 type Authority struct {
 	Key         *sm2sig.PrivateKey
 	Certificate *certs.Certificate
+	Send        bool // pairs include Certificate even if it is a root, for peers that know only its key
 }
 
 // NewAuthority certifies key as a root CA for 20 years.
@@ -71,7 +72,7 @@ func (a *Authority) Issue(s Subject, sign, encrypt *sm2sig.PublicKey, now time.T
 		return nil, err
 	}
 	text := slices.Concat(encode(first), encode(second))
-	if a.Certificate.Subject() != a.Certificate.Issuer() {
+	if a.Send || a.Certificate.Subject() != a.Certificate.Issuer() {
 		text = append(text, a.PEM()...)
 	}
 	return text, nil

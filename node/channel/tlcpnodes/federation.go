@@ -99,6 +99,15 @@ func (f *Federation) verify(p *tlcp.Peer, server bool, now time.Time) (trust.Pro
 	if owner, private := strings.CutPrefix(issuer, PrivateCAPrefix); private && owner != strings.ToLower(string(code)) {
 		return "", fmt.Errorf("the private CA of %.20q cannot certify a node of %s", owner, code)
 	}
+	if entry.CAKey != nil {
+		pinned := slices.DeleteFunc(slices.Clone(p.Chain), func(ca *certs.Certificate) bool { return ca.SigningKey() != entry.CAKey.ID() })
+		if tlcp.NewAuthorities(pinned).Verify(&tlcp.Peer{Sign: p.Sign, Encrypt: p.Encrypt}, server, now) == nil {
+			return code, nil
+		}
+	}
+	if err := list.CheckNotRevoked(slices.Concat(p.Leaves(), p.Chain), trust.TimeOf(now)); err != nil {
+		return "", err
+	}
 	// The CAs of all provinces lead to the same roots. The coordinator writes the province's name into each.
 	own := *p
 	own.Chain = slices.DeleteFunc(slices.Clone(p.Chain), func(ca *certs.Certificate) bool { return attribute(ca.RawSubject, organization) != entry.NameZH })

@@ -67,7 +67,7 @@ func (h *Handler) planCRL(reading *route.OwnLog, crl *certs.CRL, authority strin
 	}
 	own, log := whole.Province, importLog{reading.Reading, &whole}
 	skew := time.Duration(reading.View.National.Policy.Skew) * time.Second
-	in, err := revocation.Check(crl, own.List.Evaluated().Anchors, authority, log, h.Now(), skew)
+	in, err := revocation.Check(crl, reading.View.National, own.List.Evaluated().Anchors, authority, log, h.Now(), skew)
 	if err != nil {
 		return nil, nil, err
 	}

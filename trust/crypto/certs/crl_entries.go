@@ -132,6 +132,23 @@ func (c *CRL) checkEntries() error {
 	return c.mergeRepeated(seed, sums)
 }
 
+// MarshalText returns the standard's name.
+func (r Reason) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
+
+// UnmarshalText accepts only the standard's names.
+func (r *Reason) UnmarshalText(text []byte) error {
+	for reason, name := range reasonNames {
+		if name == string(text) {
+			*r = reason
+			return nil
+		}
+	}
+	return fmt.Errorf("%.30q is not a reason of RFC 5280", text)
+}
+
+// MayBeTheft reports whether the reason is final and does not rule out a stolen key.
+func (r Reason) MayBeTheft() bool { return r.Severity() >= Unspecified.Severity() }
+
 // maxRepeated limits the duplicate serial numbers in a CRL. Some CAs add an entry for each status change, but such changes are rare.
 const maxRepeated = 1000
 
@@ -177,13 +194,13 @@ func (e *RevokedEntry) merge(other *RevokedEntry) {
 	if e.Invalid.IsZero() || !other.Invalid.IsZero() && other.Invalid < e.Invalid {
 		e.Invalid = other.Invalid
 	}
-	if other.Reason.severity() > e.Reason.severity() {
+	if other.Reason.Severity() > e.Reason.Severity() {
 		e.Reason = other.Reason
 	}
 }
 
-// severity ranks reasons by their risk to a relying party.
-func (r Reason) severity() int {
+// Severity ranks reasons by their risk to a relying party.
+func (r Reason) Severity() int {
 	switch r {
 	case RemoveFromCRL:
 		return 0

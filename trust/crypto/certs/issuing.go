@@ -23,6 +23,9 @@ func (c *Certificate) allows(a PathOptions) error {
 	if !a.At.IsZero() && !c.InForce(a.At) {
 		return fmt.Errorf("%w at %s: it is valid from %s to %s", ErrNotInForce, a.At, c.NotBefore, c.NotAfter)
 	}
+	if a.Avoid != nil && a.Avoid(c) {
+		return ErrNotInForce
+	}
 	if err := c.checkCritical(); err != nil {
 		return err
 	}

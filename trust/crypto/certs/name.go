@@ -29,6 +29,12 @@ var attributeNames = map[string]string{
 	"0.9.2342.19200300.100.1.25": "DC", "1.2.840.113549.1.9.1": "EMAIL",
 }
 
+// NameText formats the DER of a name like Certificate.SubjectText. It returns "" if the name is unreadable.
+func NameText(raw []byte) string {
+	text, _ := nameText(raw)
+	return text
+}
+
 // nameText formats a name for display in RFC 4514 order. It replaces unprintable characters and skips empty RDNs.
 func nameText(raw []byte) (string, error) {
 	parts, err := nameParts(raw)

@@ -26,6 +26,7 @@ type PathOptions struct {
 	Issuer bool       // the first certificate acts as an issuer: if it is a CA, it counts against path lengths
 	// Renewed allows the path to start at any certificate with the same name and key.
 	Renewed bool
+	Avoid   func(*Certificate) bool // if not nil, the path has no certificate for which it returns true
 }
 
 // Path returns a shortest path from c to a root, starting with c, by the rules of docs/formats/certificates.md. If c is a root, the

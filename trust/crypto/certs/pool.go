@@ -79,6 +79,24 @@ func (p *Pool) Renewals(ca *Certificate) []*Certificate {
 	return nil
 }
 
+// Top follows the signatures that Path has verified, upwards from c. It returns the certificate at which they end because the pool has
+// no issuer of that name, or because it is self-signed and not a root. It returns nil if they end otherwise.
+func (p *Pool) Top(c *Certificate) *Certificate {
+	for range MaxPathLength {
+		by := p.issuers[issuerID{c.issuer, p.signer[c.digest]}]
+		switch {
+		case p.roots[c.digest]:
+			return nil
+		case len(p.byName[c.issuer]) == 0, by != nil && by.certificates[0].digest == c.digest:
+			return c
+		case by == nil:
+			return nil
+		}
+		c = by.certificates[0]
+	}
+	return nil
+}
+
 // A Link records which key signed a certificate. It never becomes stale.
 type Link struct {
 	Certificate trust.Digest

@@ -32,6 +32,7 @@ func (a *Anchor) check() error {
 		a.checkStatus(),
 		a.checkStatusLists(),
 		a.checkSigner(),
+		a.checkCA(),
 	)
 }
 

@@ -54,7 +54,7 @@ const maxRenewals = 64
 //
 // An anchor is rejected as
 //   - Malformed if its certificate cannot be parsed;
-//   - Contradiction if it is an end entity with subjects;
+//   - Contradiction if it is an end entity with subjects or with the role ca;
 //   - OverClaim if it claims an issuer, credential type, key algorithm or format that the province may not grant;
 //   - NotChained if the province is chained and no path leads through the list's CA certificates to a national root;
 //   - TooCostly if the list's work budget is exhausted before a path is found.
@@ -96,7 +96,7 @@ func evaluate(d *Document, entry *national.Province, roots []*certs.Certificate,
 				if errors.Is(err, budget.ErrSpent) {
 					code = trust.TooCostly
 				}
-				e.refuse(a, parsed[i], code, err.Error())
+				e.refuse(a, parsed[i], code, whyNotChained(pool, parsed[i], err))
 				continue
 			}
 		}
@@ -123,6 +123,9 @@ func anchored(a *Anchor, province trust.Province, path []*certs.Certificate, pin
 func (a *Anchor) checkClaims(c *certs.Certificate, entry *national.Province) error {
 	if len(a.Subjects) > 0 && !c.CA {
 		return trust.Inconsistent("subjects", "%d, but the certificate is not a CA certificate", len(a.Subjects))
+	}
+	if a.HasRole(RoleCA) && !c.CA {
+		return trust.Inconsistent("roles", "ca, but the certificate is not a CA certificate")
 	}
 	if !mayUse(entry, c) {
 		algorithm, ok := c.Algorithm()
@@ -157,8 +160,11 @@ func mayUse(entry *national.Province, c *certs.Certificate) bool {
 // whose subjects contain the leaf's organization code or the SM3 of its subject name. SpeaksFor does not check that the CA issued the
 // leaf.
 //
-// A CA covers its own certificate only if it is pinned or named in subjects. It never covers another CA.
+// A CA covers its own certificate only if it is pinned or named in subjects. It never covers another CA. RoleCA covers nothing.
 func (a *Anchored) SpeaksFor(leaf *certs.Certificate) bool {
+	if a.HasRole(RoleCA) {
+		return false
+	}
 	itself := leaf.Digest() == a.Certificate.Digest()
 	if itself && (a.pinned || !leaf.CA) {
 		return true

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // buildPool lets chained anchors find alternative paths through each other's certificates. It trusts their existing paths and verifies
@@ -41,16 +42,17 @@ func (e *Evaluated) buildPool(roots []*certs.Certificate) {
 
 // PathAt returns a path whose certificates were all in force at t, or Path if there is none. It may replace a CA certificate by a
 // renewal with the same key. If above is set, it may also replace the anchor's own certificate; use this for certificates that the
-// anchor issued.
-func (a *Anchored) PathAt(t trust.Time, above bool) []*certs.Certificate {
-	if _, ok := certs.AllInForce(a.Path, t); ok || a.pool == nil {
+// anchor issued. It prefers a path without a certificate that n has as replaced.
+func (a *Anchored) PathAt(n *national.Document, t trust.Time, above bool) []*certs.Certificate {
+	if _, ok := certs.AllInForce(a.Path, t); ok && !slices.ContainsFunc(a.Path, n.Replaced) || a.pool == nil {
 		return a.Path
 	}
-	path, err := a.pool.Path(a.Certificate, certs.PathOptions{At: t, Issuer: true, Renewed: above}, nil)
-	if err != nil {
-		return a.Path
+	for _, avoid := range []func(*certs.Certificate) bool{n.Replaced, nil} {
+		if path, err := a.pool.Path(a.Certificate, certs.PathOptions{At: t, Issuer: true, Renewed: above, Avoid: avoid}, nil); err == nil {
+			return path
+		}
 	}
-	return path
+	return a.Path
 }
 
 // Renewals returns ca, a CA of the anchor's path, followed by the listed certificates and national roots with the same name and key.

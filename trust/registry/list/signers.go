@@ -37,6 +37,9 @@ func (l *List) Signers() *Signers {
 	at := make(map[string]int, len(l.Anchors))
 	for i := range l.Anchors {
 		a := &l.Anchors[i]
+		if a.HasRole(RoleCA) { // its authority only says who listed it
+			continue
+		}
 		n, known := at[a.Authority]
 		if !known {
 			n = len(s.Authorities)

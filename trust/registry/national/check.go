@@ -59,6 +59,9 @@ func (l *List) check() ([]*certs.Certificate, error) {
 	if err := l.checkPeersOnce(); err != nil {
 		return nil, err
 	}
+	if err := l.checkRevoked(); err != nil {
+		return nil, err
+	}
 	roots, err := l.parseRoots()
 	if err != nil {
 		return nil, err

@@ -22,6 +22,7 @@ type Document struct {
 
 	envelope  *dsse.Envelope
 	provinces map[trust.Province]*Province
+	revoked   revocations
 }
 
 // Read parses and validates an enveloped list, including its key proofs. It copies raw. It does not verify the envelope's signatures,
@@ -66,7 +67,7 @@ func readPayload(payload []byte) (*Document, error) {
 	if err != nil {
 		return nil, checked(err, d)
 	}
-	d.Roots = roots
+	d.Roots, d.revoked = roots, indexRevocations(d.RevokedCertificates)
 	d.provinces = make(map[trust.Province]*Province, len(d.Provinces))
 	for i := range d.Provinces {
 		d.provinces[d.Provinces[i].Code] = &d.Provinces[i]

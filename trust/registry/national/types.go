@@ -27,6 +27,8 @@ type List struct {
 	Roots      [][]byte     `json:"roots"`             // DER of the national root CA certificates
 	Provinces  []Province   `json:"provinces"`         // in ascending order of Code
 	Policy     Policy       `json:"policy"`
+
+	RevokedCertificates []RootCRL `json:"revokedCertificates,omitzero"` // what the roots have revoked
 }
 
 // Role determines which documents a key may sign.
@@ -94,6 +96,8 @@ type Province struct {
 	Types         []string       `json:"types"`                // patterns of credential types: exact, or a prefix ending in *
 	Authorities   []string       `json:"authorities,omitzero"` // outside issuers that it may list: exact codes, or prefixes ending in *
 	Clocks        *Clocks        `json:"clocks,omitzero"`      // instead of the policy's
+	// CAKey certifies the TLCP pairs of its nodes, and nothing else, if the coordinator has no root under which to certify that key.
+	CAKey *sm2sig.PublicKey `json:"caKey,omitzero"`
 }
 
 // A HeadRef names one head of a province.

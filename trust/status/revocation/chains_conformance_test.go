@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/revocation"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"
@@ -86,7 +87,7 @@ func (c *chainCase) answer() error {
 }
 
 func takeIn(crl *certs.CRL, anchors []*list.Anchored, log *memory, at trust.Time) error {
-	in, err := revocation.Check(crl, anchors, police, log, at, time.Minute)
+	in, err := revocation.Check(crl, &national.Document{}, anchors, police, log, at, time.Minute)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -33,14 +34,14 @@ type Intake struct {
 	at      trust.Time // time at which the log is evaluated; late enough for all its events
 }
 
-// Check verifies that an authority may import crl. A CA in the path of one of its anchors must have signed it. It must be current at
-// now and at least as new as the last import from that CA by any authority. Refusals: UnknownAuthority, BadSignature, FromFuture, Expired, Rollback,
-// Equivocation. Other errors come from log.
-func Check(crl *certs.CRL, anchors []*list.Anchored, authority string, log Log, now trust.Time, skew time.Duration) (*Intake, error) {
+// Check verifies that an authority may import crl. A CA in the path of one of its anchors must have signed it, and n must not revoke
+// that CA or one above it. It must be current at now and at least as new as the last import from that CA by any authority.
+// Refusals: UnknownAuthority, BadSignature, FromFuture, Expired, Rollback, Equivocation. Other errors come from log.
+func Check(crl *certs.CRL, n *national.Document, anchors []*list.Anchored, authority string, log Log, now trust.Time, skew time.Duration) (*Intake, error) {
 	if limit := now.Add(skew); crl.ThisUpdate > limit {
 		return nil, trust.Refuse(trust.FromFuture, "CRL: thisUpdate %s is later than %s, want at most %s ahead", crl.ThisUpdate, now, skew)
 	}
-	ca, err := signer(crl, anchors, authority)
+	ca, err := signer(crl, n, anchors, authority)
 	switch {
 	case err != nil:
 		return nil, err
@@ -108,14 +109,15 @@ func checkCAStatus(crl *certs.CRL, state statuslog.State) error {
 
 // signer finds the CA certificate that signed crl and was in force then. It searches the paths of the authority's anchors and their
 // renewals.
-func signer(crl *certs.CRL, anchors []*list.Anchored, authority string) (*certs.Certificate, error) {
+func signer(crl *certs.CRL, n *national.Document, anchors []*list.Anchored, authority string) (*certs.Certificate, error) {
 	known, why := false, error(nil)
 	tried := map[trust.Digest]bool{}
 	for _, a := range anchors {
 		if a.Authority != authority {
 			continue
 		}
-		for _, above := range a.Path {
+		path := a.PathAt(n, crl.ThisUpdate, a.Path[0].CA)
+		for i, above := range path {
 			if tried[above.Digest()] || above.Subject() != crl.Issuer() {
 				continue
 			}
@@ -125,6 +127,9 @@ func signer(crl *certs.CRL, anchors []*list.Anchored, authority string) (*certs.
 				}
 				tried[ca.Digest()] = true
 				err := crl.CheckSignatureFrom(ca)
+				if err == nil {
+					err = n.CheckNotRevoked(slices.Concat([]*certs.Certificate{above, ca}, path[i+1:]), crl.ThisUpdate)
+				}
 				if err == nil && ca.InForce(crl.ThisUpdate) {
 					return ca, nil
 				}

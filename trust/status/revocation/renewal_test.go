@@ -8,6 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/revocation"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -87,7 +88,7 @@ func TestRenewedCA(t *testing.T) {
 		"ended only":          {[]*list.Anchored{anchor(ended)}, false},
 		"ended, then renewed": {[]*list.Anchored{anchor(ended), anchor(current)}, true},
 	} {
-		if _, err := revocation.Check(crl, c.anchors, police, w.log, now, skew); (err == nil) != c.good {
+		if _, err := revocation.Check(crl, &national.Document{}, c.anchors, police, w.log, now, skew); (err == nil) != c.good {
 			t.Errorf("%s: Check = %v, want it taken: %v", name, err, c.good)
 		}
 	}
@@ -123,7 +124,7 @@ func TestAuthorityCannotBlockTheImportsOfAnother(t *testing.T) {
 	w.log.appendAs(other, statuslog.Event{Kind: statuslog.KindCertificate, Subject: subject, Status: statuslog.StatusRevoked, Effective: now - 2*hour})
 	crl := w.make(w.template(now))
 	for authority, accepted := range map[string]bool{police: true, other: false} {
-		if _, err := revocation.Check(crl, w.anchors, authority, w.log, now, skew); (err == nil) != accepted {
+		if _, err := revocation.Check(crl, &national.Document{}, w.anchors, authority, w.log, now, skew); (err == nil) != accepted {
 			t.Errorf("Check(as %s) = %v, want it accepted: %v", authority, err, accepted)
 		}
 	}
@@ -135,7 +136,7 @@ func TestNamesakeOfAHigherCA(t *testing.T) {
 	between, _ := newCA(t, "Subordinate CA")
 	w.anchors[0].Path = []*certs.Certificate{namesake.ca, between, w.ca}
 	forged := namesake.make(namesake.template(now, entry(1, certs.KeyCompromise, now-hour)))
-	_, err := revocation.Check(forged, w.anchors, other, w.log, now, skew)
+	_, err := revocation.Check(forged, &national.Document{}, w.anchors, other, w.log, now, skew)
 	if r, refused := trust.AsRefusal(err); !refused || r.Code != trust.UnknownAuthority {
 		t.Errorf("Check(the namesake's CRL) = %v, want %s", err, trust.UnknownAuthority)
 	}
@@ -143,7 +144,7 @@ func TestNamesakeOfAHigherCA(t *testing.T) {
 		t.Errorf("Check(the real CA's CRL) = %v, want nil", err)
 	}
 	w.anchors[0].Path = []*certs.Certificate{namesake.ca, w.ca}
-	if _, err := revocation.Check(forged, w.anchors, other, w.log, now, skew); err != nil {
+	if _, err := revocation.Check(forged, &national.Document{}, w.anchors, other, w.log, now, skew); err != nil {
 		t.Errorf("Check(a CRL under a new key that the CA has certified itself) = %v, want nil", err)
 	}
 }

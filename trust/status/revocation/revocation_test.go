@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/revocation"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -126,7 +127,7 @@ func (w *world) make(t certs.CRLTemplate) *certs.CRL {
 }
 
 func (w *world) check(c *certs.CRL) (*revocation.Intake, error) {
-	return revocation.Check(c, w.anchors, police, w.log, now, skew)
+	return revocation.Check(c, &national.Document{}, w.anchors, police, w.log, now, skew)
 }
 
 // take imports a CRL in pages of the given size and returns the counts.
@@ -296,7 +297,7 @@ func TestCheckRefuses(t *testing.T) {
 			return w.make(c)
 		}, police, trust.Equivocation},
 	} {
-		_, err := revocation.Check(c.crl(), w.anchors, c.caller, w.log, now, skew)
+		_, err := revocation.Check(c.crl(), &national.Document{}, w.anchors, c.caller, w.log, now, skew)
 		r, refused := trust.AsRefusal(err)
 		if c.code == "" && err != nil || c.code != "" && (!refused || r.Code != c.code) {
 			t.Errorf("%s: Check = %v, want code %q", c.name, err, c.code)

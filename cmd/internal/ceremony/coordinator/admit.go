@@ -38,14 +38,14 @@ type Terms struct {
 type Admission struct {
 	Entry           national.Province
 	Digest          trust.Digest // of the request; compare it with the province over a separate channel
-	Certificate     []byte       // DER of the province's CA certificate
+	Certificate     []byte       // DER of the province's CA certificate, or nil
 	CertificateFile string
 	Replaced        bool // the province was already in the draft
 }
 
 // Admit adds the requesting province to the draft. For a listed province it replaces the keys, peers and names, and keeps the status,
-// session and history. It issues the CA certificate under the national root, unless the province is a partner or already has a
-// certificate for that key.
+// session and history. It issues the CA certificate under the coordinator's own root, unless the province is a partner or already
+// has a certificate for that key. Without such a root, the entry names the CA key instead.
 //
 // Refusals: UnknownProvince (neither in GB/T 2260 nor a partner), Malformed (undialable peers), Contradiction (a partner without
 // types), WrongSuccession (no key remains and Replacing is not set).
@@ -65,11 +65,14 @@ func (c *Coordinator) Admit(request []byte, t Terms, guard keyfile.Guard, now tr
 	old := c.entry(r.Code)
 	a.Replaced = old != nil
 	a.Entry = entryOf(r, old, t)
+	if a.Entry.CAKey = nil; !c.HasOwnRoot() {
+		a.Entry.CAKey = r.CAKey
+	}
 	draft := c.Draft.with(a.Entry)
 	if _, err := c.next(draft, now, signing.DefaultDays); err != nil {
 		return nil, err
 	}
-	if r.CAKey == nil {
+	if r.CAKey == nil || !c.HasOwnRoot() {
 		a.CertificateFile = ""
 		return a, c.saveDraft(draft, now)
 	}

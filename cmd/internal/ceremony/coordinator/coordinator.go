@@ -1,12 +1,12 @@
 // Package coordinator manages the key directory of the national coordinator.
 //
 //	keys/national-1.pem …       sign national lists; each belongs to a different person, who may keep it elsewhere
-//	keys/root.pem, root.pem     the key and certificate of the national root
+//	keys/root.pem, root.pem     the key and certificate of the coordinator's own root, unless it was founded on existing roots
 //	draft.json                  the content of the next national list
 //	pending.json                the list that is being signed
 //	national.json               the newest fully signed list, for the provinces
 //	published/                  the published lists
-//	certificates/310000-ca.pem  the CA certificate of each admitted province
+//	certificates/310000-ca.pem  the CA certificate of each admitted province, under that root
 //
 // Keys are never overwritten, and every completed list follows the last published one. Changes to the draft fail with
 // signing.ErrPending while a list is being signed. The package prints nothing and does not use the network.
@@ -49,7 +49,9 @@ type Options struct {
 	Signers   []national.Key // keys that stay with their signers
 	Threshold int
 	Policy    national.Policy
-	Since     trust.Time // start of the root's validity; default: now
+	Since     trust.Time // start of the own root's validity; default: now
+	// Roots are results of ReadRoots. With any, the coordinator gets no root of its own.
+	Roots []*certs.Certificate
 }
 
 // A Draft holds the parts of the national list that the coordinator chooses.
@@ -60,6 +62,8 @@ type Draft struct {
 	Roots     [][]byte            `json:"roots"`
 	Provinces []national.Province `json:"provinces"` // in ascending order of Code
 	Policy    national.Policy     `json:"policy"`
+
+	RevokedCertificates []national.RootCRL `json:"revokedCertificates,omitzero"`
 	// Behind lists the provinces that could not read Policy.FormatVersion when it was raised. The preview shows them.
 	Behind []trust.Province `json:"behind,omitzero"`
 }
@@ -70,10 +74,10 @@ type Coordinator struct {
 	Draft Draft
 
 	dir  string
-	root *certs.Certificate
+	root *certs.Certificate // its own, or nil
 }
 
-// Create creates dir with a national root and new keys, protected by guard.
+// Create creates dir with new keys, protected by guard. Without o.Roots it also creates a root.
 func Create(dir string, guard keyfile.Guard, o Options, now trust.Time) (*Coordinator, error) {
 	if o.Keys == 0 && len(o.Signers) == 0 && o.Threshold == 0 {
 		o.Keys, o.Threshold = 3, 2
@@ -106,6 +110,9 @@ func populate(dir string, guard keyfile.Guard, o Options) error {
 		}
 	}
 	draft.Keys = append(draft.Keys, o.Signers...)
+	if len(o.Roots) > 0 {
+		return keydir.WriteJSON(filepath.Join(dir, draftFile), draft.withRoots(o.Roots))
+	}
 	root, err := keydir.NewKey(filepath.Join(dir, rootKey), keyholder.RoleRoot, guard)
 	if err != nil {
 		return err
@@ -144,12 +151,14 @@ func Load(dir string) (*Coordinator, error) {
 	return c, nil
 }
 
-func (c *Coordinator) load() error {
-	chain, err := keydir.Parse(filepath.Join(c.dir, rootCertificate), certs.ParsePEM)
-	if err != nil {
-		return err
+func (c *Coordinator) load() (err error) {
+	if path := filepath.Join(c.dir, rootCertificate); keydir.Exists(path) || keydir.Exists(filepath.Join(c.dir, rootKey)) {
+		chain, err := keydir.Parse(path, certs.ParsePEM)
+		if err != nil {
+			return err
+		}
+		c.root = chain[0]
 	}
-	c.root = chain[0]
 	c.Lifecycle, err = signing.Load(c.dir, signing.Rules[national.Document]{
 		Name: "national list", Command: "hutong national", Export: c.NewestFile(),
 		Read: national.Read, Header: header, Quorum: c.quorum,

@@ -13,7 +13,7 @@ import (
 )
 
 // DiscardDraft resets the draft to the last published list. If there is none, it removes all provinces and keeps the coordinator's
-// keys. It deletes no key files or certificates.
+// keys, roots and CRLs. It deletes no key files or certificates.
 func (c *Coordinator) DiscardDraft(now trust.Time) error {
 	if err := c.CheckEditable(); err != nil {
 		return err
@@ -22,6 +22,7 @@ func (c *Coordinator) DiscardDraft(now trust.Time) error {
 	draft.Provinces = []national.Province{}
 	if l := c.Last(); l != nil {
 		draft = Draft{Operator: l.Operator, Keys: l.Keys, Threshold: l.Threshold, Roots: l.List.Roots, Provinces: l.Provinces, Policy: l.Policy}
+		draft.RevokedCertificates = l.RevokedCertificates
 	}
 	return c.saveDraft(draft, now)
 }

@@ -16,7 +16,7 @@ import (
 func (c *Coordinator) next(d Draft, now trust.Time, days int) (*national.Document, error) {
 	l := &national.List{
 		Version: national.FormatVersion, Sequence: 1, Issued: now, Operator: d.Operator, Keys: d.Keys, Threshold: d.Threshold,
-		Roots: d.Roots, Provinces: d.Provinces, Policy: d.Policy,
+		Roots: d.Roots, Provinces: d.Provinces, Policy: d.Policy, RevokedCertificates: d.RevokedCertificates,
 	}
 	if last := c.Last(); last != nil {
 		l.Sequence, l.Previous = last.Sequence+1, last.Digest
@@ -67,6 +67,7 @@ func review(last, d *national.Document, behind []trust.Province) *signing.Previe
 		old = &last.List
 	}
 	p := &signing.Preview{Title: phrase.New("national list %d", d.Sequence), NextUpdate: d.NextUpdate, Changes: national.Diff(old, &d.List)}
+	p.Warnings = national.Dangers(last, d)
 	if version := d.Policy.FormatVersion; old != nil && version > old.Policy.FormatVersion {
 		for _, code := range behind {
 			p.Changes = append(p.Changes, phrase.New("%s: NOT ALL OF ITS NODES READ format version %d: its credentials are indeterminate until they are upgraded", code, version))

@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
@@ -74,6 +75,9 @@ func (l *TrustList) AddAnchor(request []byte, g AnchorGrant, guard keyfile.Guard
 	if g.Formats, err = formatNames(g.Formats); err != nil {
 		return nil, err
 	}
+	if err := l.enrollment.National.CheckNotRevoked([]*certs.Certificate{l.enrollment.ca}, now); err != nil {
+		return nil, err
+	}
 	since := cmp.Or(g.Since, now)
 	der, err := l.enrollment.issueCertificate(r, g.Roles, guard, min(now, since))
 	if err != nil {
@@ -109,6 +113,10 @@ func (l *TrustList) mayAdd(r *authority.Request, g AnchorGrant) error {
 	switch err := l.checkGrantable(); {
 	case err != nil:
 		return err
+	case l.enrollment.ca == nil:
+		return errNoCA
+	case slices.Contains(g.Roles, list.RoleCA):
+		return errors.New("adding an anchor: a CA has its certificate already; list it with `hutong province anchor import`")
 	case r.Province != l.enrollment.Request.Code:
 		return trust.Refuse(trust.ForeignProvince, "the request is for province %s, but the key directory belongs to %s", r.Province, l.enrollment.Request.Code)
 	case l.Draft.find(r.ID) != nil:
@@ -123,7 +131,7 @@ func (l *TrustList) mayAdd(r *authority.Request, g AnchorGrant) error {
 	return l.enrollment.checkTypes(g.Types, g.Force)
 }
 
-// addCA adds the province's CA certificate to the draft, once. It has no subjects, so it serves only to build chains.
+// addCA adds the province's CA certificate to the draft, once.
 func (l *TrustList) addCA(d *Draft, since trust.Time) {
 	if slices.ContainsFunc(d.Anchors, func(a list.Anchor) bool { return bytes.Equal(a.Certificate, l.enrollment.ca.Raw) }) {
 		return
@@ -133,7 +141,7 @@ func (l *TrustList) addCA(d *Draft, since trust.Time) {
 		id = fmt.Sprintf("%s-ca-%d", l.enrollment.Request.Code, n)
 	}
 	d.insert(list.Anchor{
-		ID: id, Name: l.enrollment.Request.NameZH + "证照签发机构认证中心", Authority: l.enrollment.Request.Authority, Roles: []list.Role{list.RoleIssuer}, Certificate: l.enrollment.ca.Raw,
+		ID: id, Name: l.enrollment.Request.NameZH + "证照签发机构认证中心", Authority: l.enrollment.Request.Authority, Roles: []list.Role{list.RoleCA}, Certificate: l.enrollment.ca.Raw,
 		Status: list.Granted, Since: since, StatusSigner: list.SignerSelf, StatusCoverage: list.Coverage{Kind: list.CoverageNone},
 	})
 }
@@ -160,6 +168,11 @@ func (l *TrustList) ChangeAnchor(id string, c AnchorChange, now trust.Time) (*li
 		return nil, fmt.Errorf("changing an anchor: unknown id %.70q; the draft has %s", id, strings.Join(draft.ids(), " "))
 	case a.Status == c.Status && c.CompromisedSince.IsZero():
 		return nil, fmt.Errorf("changing anchor %s: it is already %s, since %s", id, a.Status, a.Since)
+	}
+	if a.HasRole(list.RoleCA) && c.Status != list.Granted {
+		if err := l.checkUnneeded(a, now); err != nil {
+			return nil, err
+		}
 	}
 	if a.Status != c.Status {
 		since := cmp.Or(c.Since, max(now, a.Since+1)) // two changes within one second

@@ -1,7 +1,6 @@
 package province
 
 import (
-	"bytes"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -29,7 +28,7 @@ type Enrollment struct {
 	National *national.Document // nil before ImportNational
 
 	dir string
-	ca  *certs.Certificate // nil before ImportNational, and for a partner
+	ca  *certs.Certificate // nil unless the province has a CA under a national root
 }
 
 // ErrNoNational is returned when an operation needs the national list before ImportNational.
@@ -60,10 +59,7 @@ func (e *Enrollment) loadNational(v *signedfile.Verifier) (err error) {
 	if e.National, err = parseCovered(v, path, e.readNational); err != nil {
 		return err
 	}
-	if e.Request.CAKey != nil { // a partner has no CA
-		e.ca, err = keydir.Parse(filepath.Join(e.dir, caCertificate), e.readCA)
-	}
-	return err
+	return e.loadCA()
 }
 
 // readNational reads a national list and checks that it is complete and has this province.
@@ -184,37 +180,11 @@ func (e *Enrollment) signRequest(r Request, guard keyfile.Guard) (headFiles []st
 	return headFiles, keydir.Write(filepath.Join(e.dir, RequestFile), raw)
 }
 
-// readCA parses the CA certificate and checks that it certifies the province's CA key under a national root.
-func (e *Enrollment) readCA(caPEM []byte) (*certs.Certificate, error) {
-	if len(caPEM) == 0 {
-		return nil, errors.New("the CA certificate is missing; pass the one from the coordinator with --ca")
-	}
-	chain, err := certs.ParsePEM(caPEM)
-	if err != nil {
-		return nil, fmt.Errorf("reading the CA certificate: %w", err)
-	}
-	c := chain[0]
-	if !bytes.Equal(c.RawSPKI, e.Request.CAKey.Bytes()) {
-		return nil, fmt.Errorf("the CA certificate is for key %s, want %s of %s", c.KeyID().Short(), e.Request.CAKey.ID().Short(), caKey)
-	}
-	if _, err := certs.NewPool(e.National.Roots, nil).Path(c, certs.PathOptions{Issuer: true}, nil); err != nil {
-		return nil, trust.Refuse(trust.NotChained, "checking the CA certificate against the national list: %v", err)
-	}
-	return c, nil
-}
-
-// saveNational stores the national list and, unless the province is a partner, its CA certificate.
+// saveNational stores the national list and the CA certificate, if the province has one.
 func (e *Enrollment) saveNational(d *national.Document, caPEM []byte) error {
 	e.National = d
-	if e.Request.CAKey != nil {
-		ca, err := e.readCA(caPEM)
-		if err != nil {
-			return err
-		}
-		e.ca = ca
-		if err := keydir.Write(filepath.Join(e.dir, caCertificate), caPEM); err != nil {
-			return err
-		}
+	if err := e.saveCA(caPEM); err != nil {
+		return err
 	}
 	return keydir.Write(filepath.Join(e.dir, NationalFile), d.Raw)
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
-	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -62,6 +61,10 @@ func (i *ImportedAnchor) typesOf(c *certs.Certificate) ([]string, error) {
 // reject, with the same code.
 func (l *TrustList) ImportAnchor(certificate []byte, i ImportedAnchor, now trust.Time) (*list.Anchor, error) {
 	keys, err := i.statusKeys(l.enrollment.Request.Code)
+	isCA := slices.Contains(i.Roles, list.RoleCA)
+	if isCA { // a CA's certificate rarely has a code, and the role grants its authority nothing
+		i.Authority = cmp.Or(i.Authority, l.enrollment.Request.Authority)
+	}
 	switch err := cmp.Or(err, l.checkGrantable()); {
 	case err != nil:
 		return nil, err
@@ -71,7 +74,7 @@ func (l *TrustList) ImportAnchor(certificate []byte, i ImportedAnchor, now trust
 		return nil, errors.New("importing an anchor: coverage log requires a status key in the authority's request, or the operator as signer")
 	case l.Draft.find(i.ID) != nil:
 		return nil, fmt.Errorf("importing an anchor: id %s is in use; a renewed certificate is a new anchor", i.ID)
-	case len(i.Formats) == 0:
+	case len(i.Formats) == 0 && !isCA:
 		return nil, errors.New("importing an anchor: name at least one format")
 	}
 	chain, err := certs.ParseFile(certificate)
@@ -98,11 +101,11 @@ func (l *TrustList) ImportAnchor(certificate []byte, i ImportedAnchor, now trust
 	draft := l.Draft.clone()
 	draft.insert(a)
 	if !i.Force {
-		d, err := l.build(draft, now, signing.DefaultDays)
+		e, err := l.evaluate(draft, now)
 		if err != nil {
 			return nil, err
 		}
-		for _, r := range list.Evaluate(d, l.enrollment.Entry(), l.enrollment.National.Roots).Refused {
+		for _, r := range slices.Concat(e.Refused, e.Revoked(l.enrollment.National, now)) {
 			if r.ID == i.ID {
 				return nil, trust.Refuse(r.Code, "%s", r.Detail)
 			}

@@ -184,6 +184,11 @@ func (l *TrustList) review(d *list.Document, now trust.Time) *signing.Preview {
 	for _, r := range evaluated.Refused {
 		warn("every node will reject anchor %s: %s: %s", r.ID, r.Code, phrase.Message(r.Detail))
 	}
+	for _, r := range evaluated.Revoked(l.enrollment.National, now) {
+		if a := l.Draft.find(r.ID); a != nil && a.Status == list.Granted {
+			warn("anchor %s can sign nothing new: %s", r.ID, phrase.Message(r.Detail))
+		}
+	}
 	for _, a := range evaluated.Expiring(max(now.Add(list.ExpiryWarning), d.NextUpdate)) {
 		warn("expires soon, so issue a renewed certificate as a new anchor: %s until %s", a.ID, a.Certificate.NotAfter)
 	}

@@ -118,9 +118,8 @@ func (t TLCP) issuer(wires []Wire, guard keyfile.Guard, now time.Time) (p *pairI
 	p = &pairIssuer{t.cluster.dir, map[Wire]*tlcpcert.Authority{}, guard, now}
 	for _, w := range wires {
 		// A partner has no CA under the national roots. The other provinces add its private CA to federation.tlcp.ca.
-		if ca := t.cluster.enrollment.ca; w == FederationWire && ca != nil {
-			p.cas[w] = &tlcpcert.Authority{Certificate: ca}
-			p.cas[w].Key, err = keyfile.LoadSM2(filepath.Join(p.dir, caKey), guard)
+		if e := t.cluster.enrollment; w == FederationWire && e.Request.CAKey != nil {
+			p.cas[w], err = e.nodesCA(guard, now)
 		} else {
 			p.cas[w], err = t.privateCA(guard, now)
 		}

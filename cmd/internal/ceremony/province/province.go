@@ -6,7 +6,7 @@
 //	keys/subject-1.pem …   derive subjects from identifiers; every node has them
 //	keys/encryption-1.pem  decrypts questions and answers; every node has it
 //	keys/operator.pem      signs status batches for authorities that cannot; every node has it
-//	keys/ca.pem            signs the certificates of the issuing authorities
+//	keys/ca.pem            signs the nodes' TLCP pairs for the federation and, with ca.pem, the certificates of the authorities
 //	node-1/peer.pem …      each node's identity in the federation
 //	keys/cluster-ca.pem    signs the nodes' TLS certificates; can be kept offline
 //	cluster-ca.pem         its certificate; the nodes have node-1/cluster.pem and cluster-key.pem …
@@ -15,7 +15,7 @@
 //	access.yaml            digests of the access tokens
 //	province.json          the State: code, nodes, addresses
 //	request.json           the request to the coordinator, signed by all its keys
-//	national.json, ca.pem  the coordinator's response
+//	national.json, ca.pem  the coordinator's response; ca.pem only if it has a root of its own
 //	node-1.yaml …          the configuration of each node
 //	draft.json             the content of the next trust list
 //	pending.json           the list that is being signed

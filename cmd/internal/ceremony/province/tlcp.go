@@ -152,7 +152,7 @@ func (t TLCP) configure(cfg *config.Config, i int) {
 			cfg.Cluster.TLCP, cfg.Cluster.TLS = &pair, nil
 		case FederationWire:
 			cfg.Federation.TLCP = &pair
-			if t.cluster.enrollment.ca != nil { // only a partner uses its private CA here
+			if t.cluster.enrollment.Request.CAKey != nil { // only a partner uses its private CA here
 				pair.CA = ""
 			}
 		case APIWire:

@@ -15,7 +15,7 @@ import (
 // Command returns `hutong issuer`.
 func Command() *cobra.Command {
 	return cli.Group("issuer", "For an issuing authority: credentials and their statuses", slices.Concat(
-		cli.Section("To keep the authority's keys:", issuerInit(), issuerNewStatusKey()),
+		cli.Section("To keep the authority's keys:", issuerInit(), issuerRequestCertificate(), issuerNewStatusKey()),
 		cli.Section("To issue credentials:", issuerIssue(), issuerRegister(), issuerCopy()),
 		cli.Section("To change statuses:",
 			issuerChange("revoke", "Revoke a credential permanently (吊销), or give it another final --status", statuslog.StatusRevoked,

@@ -20,14 +20,14 @@ type admitOutput struct {
 	Types       []string       `json:"types"`
 	Peers       int            `json:"peers"`
 	Host        trust.Province `json:"host,omitzero"`
-	Certificate string         `json:"certificate,omitzero"` // a partner has none
+	Certificate string         `json:"certificate,omitzero"` // absent for a partner, and without a root of the coordinator's own
 }
 
 func nationalAdmit() *cobra.Command {
 	var terms coordinator.Terms
 	var host trust.Province
 	c := cli.Command("admit --dir DIR REQUEST.json", cobra.ExactArgs(1),
-		"Add a province to the draft or replace its keys, and issue its CA certificate")
+		"Add a province to the draft or replace its keys; with a root of your own, also issue its CA certificate")
 	c.Flags().StringArrayVar(&terms.Types, "type", nil, "credential type that the province may grant, or a prefix followed by * (default: all); may be repeated")
 	c.Flags().StringArrayVar(&terms.Authorities, "authority", nil, "code of an outside issuer or ministry that the province may list, or a prefix of at least 8 characters followed by *; may be repeated")
 	c.Flags().StringArrayVar(&terms.Partner, "partner", nil, "admit a partner jurisdiction, whose anchors are pinned, with this key algorithm: SM2, ES256 or PS256; may be repeated")

@@ -24,6 +24,7 @@ func Command() *cobra.Command {
 			nationalChange("readmit", "End the suspension of a province", national.Admitted),
 			nationalChange("withdraw", "Permanently withdraw a suspended province; the status of its credentials stays unknown", national.Withdrawn),
 			nationalCompromised(), nationalNewSession(), nationalRotate(), nationalFormat()),
+		cli.Section("To say which CAs count:", nationalRoot(), nationalImportCRL()),
 		cli.Section("To sign and publish:", nationalPrepare(), nationalSign(), nationalPublish(), nationalDiscard()),
 	)...)
 }
@@ -34,16 +35,18 @@ type keyOutput struct {
 }
 
 type nationalInitOutput struct {
-	Dir       string      `json:"dir"`
-	Operator  string      `json:"operator"`
-	Threshold int         `json:"threshold"`
-	Keys      []keyOutput `json:"keys"`
+	Dir       string       `json:"dir"`
+	Operator  string       `json:"operator"`
+	Threshold int          `json:"threshold"`
+	Keys      []keyOutput  `json:"keys"`
+	Roots     []rootOutput `json:"roots,omitzero"` // those of --root
 }
 
 func nationalInit() *cobra.Command {
 	var dir string
 	var o coordinator.Options
-	c := cli.Command("init --dir DIR --operator NAME", cobra.NoArgs, "Create the coordinator's key directory and the national root")
+	c := cli.Command("init --dir DIR --operator NAME [--root FILE]", cobra.NoArgs, "Create the coordinator's key directory, on existing roots or with a root of its own")
+	roots := c.Flags().StringArray("root", nil, "file with an existing root certificate; the federation then has no root key of its own; may be repeated")
 	c.Flags().StringVar(&dir, "dir", "", "key directory to create")
 	c.Flags().StringVar(&o.Operator, "operator", "", "display name of the coordinator")
 	c.Flags().IntVar(&o.Keys, "keys", 3, "number of keys")
@@ -51,9 +54,12 @@ func nationalInit() *cobra.Command {
 	signerFlag(c, &o.Signers)
 	c.MarkFlagsMutuallyExclusive("keys", "signer")
 	cli.Require(c, "dir", "operator")
-	return cli.Does(c, func([]string) error {
+	return cli.Does(c, func([]string) (err error) {
 		if len(o.Signers) > 0 {
 			o.Keys = 0
+		}
+		if o.Roots, err = readRoots(*roots); err != nil {
+			return err
 		}
 		guard, err := cli.NewGuard(c)
 		if err != nil {
@@ -64,6 +70,9 @@ func nationalInit() *cobra.Command {
 			return err
 		}
 		out := nationalInitOutput{Dir: dir, Operator: o.Operator, Threshold: made.Draft.Threshold}
+		if len(o.Roots) > 0 {
+			out.Roots = describeRoots(o.Roots, &made.Draft)
+		}
 		for i, k := range made.Draft.Keys {
 			out.Keys = append(out.Keys, keyOutput{ID: k.Key.ID()})
 			if i < o.Keys {
@@ -71,6 +80,7 @@ func nationalInit() *cobra.Command {
 			}
 		}
 		return cli.Emit(c, out, func(w words.Printer) {
+			printRoots(w, out.Roots)
 			w.Printf("national coordinator %s: %d of %d keys sign a list\n", o.Operator, out.Threshold, len(out.Keys))
 			if len(o.Signers) > 0 {
 				printSigners(w, o.Signers)

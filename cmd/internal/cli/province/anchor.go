@@ -170,8 +170,8 @@ var (
 )
 
 func roleFlag(c *cobra.Command, roles *[]list.Role) {
-	c.Flags().Func("role", "role of the authority: issuer (default), sealMaker (of electronic seals) or timeStamp, which may be combined; or copyMaker (seals only copies, in OFD)", func(text string) error {
-		role, err := cli.OneOf(list.RoleIssuer, list.RoleCopyMaker, list.RoleSealMaker, list.RoleTimeStamp)(text)
+	c.Flags().Func("role", "role of the authority: issuer (default), sealMaker (of electronic seals) or timeStamp, which may be combined; or copyMaker (seals only copies, in OFD); or ca (an intermediate CA, which only links paths)", func(text string) error {
+		role, err := cli.OneOf(list.RoleIssuer, list.RoleCA, list.RoleCopyMaker, list.RoleSealMaker, list.RoleTimeStamp)(text)
 		*roles = append(*roles, role)
 		return err
 	})
@@ -196,7 +196,7 @@ func provinceAnchorImport() *cobra.Command {
 	c.Flags().StringArrayVar(&listKeys, "status-list-key", nil, "file with a public key or certificate that signs these lists (default: the certificate itself); may be repeated")
 	cli.TimeFlag(c, &i.Since, "since", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
 	c.Flags().BoolVar(&i.Force, "force", false, "list it even if every node will reject it")
-	cli.Require(c, "format")
+	c.MarkFlagsOneRequired("format", "role")
 	return cli.ProvinceDir.With(c, func(p *province.Province, args []string) error {
 		certificate, err := keydir.Read(args[0])
 		if err != nil {

@@ -27,10 +27,10 @@ func provinceNodes() *cobra.Command {
 	var ca []byte
 	var listsFrom []string
 	var repin bool
-	c := cli.Command("nodes --dir DIR --national LIST.json --ca CERT.pem", cobra.NoArgs,
+	c := cli.Command("nodes --dir DIR --national LIST.json [--ca CERT.pem]", cobra.NoArgs,
 		"Import the national list and the CA certificate, and write the nodes' configurations")
 	c.Flags().StringVar(&nationalFile, "national", "", "the signed national list")
-	cli.ParsedFlag(c, &ca, keydir.Read, "ca", "", "the province's CA certificate, from the coordinator; a partner has none")
+	cli.ParsedFlag(c, &ca, keydir.Read, "ca", "", "the province's CA certificate, if the coordinator has issued one")
 	c.Flags().BoolVar(&repin, "repin", false, "pin this list, because the coordinator dropped the pinned one before any node had it")
 	c.Flags().StringVar(&lists, "status-lists", "", "also publish the status log as status lists, at this public https address of GET /v1/status-lists")
 	c.Flags().StringSliceVar(&listsFrom, "status-lists-from", nil, "non-public address range, such as 10.0.0.0/8, from which nodes may fetch issuers' status lists")

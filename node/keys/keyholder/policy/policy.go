@@ -22,7 +22,7 @@ var kinds = map[keyholder.Role][]string{
 	keyholder.RoleHead:        {"head", "receipt", "feed", "offline-pack", "province-request", "key-proof-head"},
 	keyholder.RoleOperator:    {"status-batch", "sealed-message", "status-list"},
 	keyholder.RoleStatusLists: {"status-list"},
-	keyholder.RoleCredential:  {"code", "sd-jwt", "seal", "sealed-file", "issuer-request"},
+	keyholder.RoleCredential:  {"code", "sd-jwt", "seal", "sealed-file", "issuer-request", "certificate-request"},
 	keyholder.RoleStatus:      {"status-batch", "issuer-request"},
 	keyholder.RoleWallet:      {"key-binding"},
 	keyholder.RoleTLCPSign:    {"tlcp-server", "tlcp-client", "certificate-request"},

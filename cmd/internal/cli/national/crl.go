@@ -1,0 +1,76 @@
+package national
+
+import (
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+type importCRLOutput struct {
+	Issuer     string     `json:"issuer"`
+	ThisUpdate trust.Time `json:"thisUpdate"`
+	NextUpdate trust.Time `json:"nextUpdate"`
+	Entries    int        `json:"entries"`
+	coordinator.CRLImport
+	impact // of all revocations in the draft; empty without --node
+}
+
+func nationalImportCRL() *cobra.Command {
+	c := cli.Command("import-crl --dir DIR FILE", cobra.ExactArgs(1), "Put a root's CRL into the draft; a CA that it revokes ends in every province")
+	node := c.Flags().String("node", "", "address of a node, whose trust lists show the anchors that are affected")
+	return coordinatorDir.With(c, func(f *coordinator.Coordinator, args []string) error {
+		crl, err := keydir.Parse(args[0], parseCRL)
+		if err != nil {
+			return err
+		}
+		now := cli.Now()
+		done, err := f.ImportCRL(crl, now)
+		if err != nil {
+			return err
+		}
+		out := importCRLOutput{Issuer: crl.IssuerText, ThisUpdate: crl.ThisUpdate, NextUpdate: crl.NextUpdate, Entries: crl.Len, CRLImport: *done}
+		if *node != "" {
+			n, err := f.Drafted(now)
+			if err != nil {
+				return err
+			}
+			out.impact = impactAt(c.Context(), f, *node, func(d *list.Document) []*list.Anchored { return underRevoked(d, n, now) })
+		}
+		return cli.Emit(c, out, func(w words.Printer) {
+			w.Printf("CRL of %s, made %s, with %d entries\n", out.Issuer, out.ThisUpdate, out.Entries)
+			w.Printf("in the draft: %d new, %d made worse, %d holds lifted, %d kept against this CRL\n", out.New, out.Changed, out.Lifted, out.Kept)
+			out.print(w)
+			if out.NextUpdate <= now {
+				w.Printf("Its next update was due %s. Its revocations count, but the root may have made more: get the newest CRL.\n", out.NextUpdate)
+			}
+			w.Printf("Sign the list and publish it to put this into force.\n")
+		})
+	})
+}
+
+func parseCRL(file []byte) (*certs.CRL, error) {
+	der, err := certs.CRLFromFile(file)
+	if err != nil {
+		return nil, err
+	}
+	return certs.ParseCRL(der)
+}
+
+// underRevoked returns the anchors of d with a certificate in their path that n revokes. n must have the province.
+func underRevoked(d *list.Document, n *national.Document, now trust.Time) []*list.Anchored {
+	entry, _ := n.Province(d.Province)
+	e := list.Evaluate(d, entry, n.Roots)
+	revoked := e.Revoked(n, now)
+	return slices.DeleteFunc(e.Anchors, func(a *list.Anchored) bool {
+		return !slices.ContainsFunc(revoked, func(r list.RefusedAnchor) bool { return r.ID == a.ID })
+	})
+}

@@ -1,0 +1,80 @@
+package national
+
+import (
+	"context"
+	"errors"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// An impact is the effect of a change of the draft on the provinces' published anchors.
+type impact struct {
+	Anchors []affectedAnchor  `json:"anchors"`
+	Unknown []unknownProvince `json:"unknown"`
+}
+
+type affectedAnchor struct {
+	Province trust.Province `json:"province"`
+	ID       string         `json:"id"`
+	Name     string         `json:"name"`
+}
+
+// An unknownProvince is one whose trust list could not be read.
+type unknownProvince struct {
+	Province trust.Province `json:"province"`
+	Why      string         `json:"why"`
+}
+
+// impactAt applies affected to the trust list that a node has of each published province with chained anchors. node may be empty.
+func impactAt(ctx context.Context, f *coordinator.Coordinator, node string, affected func(*list.Document) []*list.Anchored) (m impact) {
+	if f.Last() == nil {
+		return m
+	}
+	for _, p := range f.Last().Provinces {
+		if p.Anchoring != national.Chained {
+			continue
+		}
+		d, err := currentList(ctx, f, node, p.Code)
+		if err != nil {
+			m.Unknown = append(m.Unknown, unknownProvince{p.Code, err.Error()})
+			continue
+		}
+		for _, a := range affected(d) {
+			m.Anchors = append(m.Anchors, affectedAnchor{p.Code, a.ID, a.Name})
+		}
+	}
+	return m
+}
+
+// currentList fetches the trust list that a province's newest head at node pins, and verifies both.
+func currentList(ctx context.Context, f *coordinator.Coordinator, node string, code trust.Province) (*list.Document, error) {
+	if node == "" {
+		return nil, errNoNode
+	}
+	h, err := headAt(ctx, f.CheckHead, node, code)
+	if err != nil {
+		return nil, err
+	}
+	d, err := cli.TrustListAt(ctx, node, code, h.TrustList.Digest)
+	if err == nil && d.Province != code {
+		return nil, trust.Refuse(trust.ForeignProvince, "trust list of %s, want of %s", d.Province, code)
+	}
+	return d, err
+}
+
+var errNoNode = errors.New("no --node was given")
+
+func (m impact) print(w words.Printer) {
+	for _, a := range m.Anchors {
+		w.Printf("%s: this affects anchor %s (%s)\n", a.Province, a.ID, a.Name)
+	}
+	for _, p := range m.Unknown {
+		w.Printf("%s: the effect on its anchors is unknown: %s\n", p.Province, phrase.Message(p.Why))
+	}
+}

@@ -1,0 +1,48 @@
+package list
+
+import (
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// checkCA rejects any grant to an anchor with RoleCA.
+func (a *Anchor) checkCA() error {
+	grants := len(a.Subjects) + len(a.CredentialTypes) + len(a.Formats) + len(a.StatusKeys) + len(a.StatusLists)
+	switch {
+	case !a.HasRole(RoleCA):
+	case grants > 0 || a.StatusSigner != SignerSelf || a.StatusCoverage.Kind != CoverageNone:
+		return trust.Inconsistent(a.at(), "the role ca only links paths: want no subjects, types, formats, status keys or status lists, the signer self and the coverage none")
+	case !a.CompromisedSince.IsZero():
+		return trust.Inconsistent(a.at(), "the role ca has no compromisedSince, which would stop nothing: mark the anchors below it, or import the CRL that revokes it")
+	}
+	return nil
+}
+
+// whyNotChained explains the error of a search for a path from c. It names the certificate that is missing, if one is.
+func whyNotChained(pool *certs.Pool, c *certs.Certificate, err error) string {
+	top := pool.Top(c)
+	switch {
+	case !errors.Is(err, certs.ErrNoPath) || top == nil:
+		return err.Error()
+	case top.Issuer() == top.Subject():
+		return fmt.Sprintf("%q is not a national root; the coordinator adds one with `hutong national root add`", top.SubjectText)
+	}
+	return fmt.Sprintf("the issuer %q is missing; list it with the role ca, or have the coordinator add it with `hutong national root add`", top.IssuerText)
+}
+
+// Revoked returns the anchors that count but have a certificate in their path that n revokes or holds, with the code NotChained. They
+// can sign nothing new. Evaluate keeps them, because a revocation may spare earlier signatures. Whoever adds anchors to a list should
+// treat them like e.Refused.
+func (e *Evaluated) Revoked(n *national.Document, now trust.Time) (revoked []RefusedAnchor) {
+	for _, a := range e.Anchors {
+		if r, ok := trust.AsRefusal(n.CheckNotRevoked(a.PathAt(n, min(now, a.Certificate.NotAfter), false), math.MaxInt64)); ok {
+			revoked = append(revoked, RefusedAnchor{ID: a.ID, Code: r.Code, Detail: r.Detail, Certificate: a.Certificate})
+		}
+	}
+	return revoked
+}

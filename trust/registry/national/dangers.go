@@ -1,0 +1,59 @@
+package national
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/phrase"
+)
+
+// Dangers describes the changes from old, which may be nil, to new that decide whose certificates count in all provinces: roots, and
+// revocations that vanish or become milder. Diff has them too, among all others.
+func Dangers(old, new *Document) (lines []phrase.Text) {
+	if old == nil {
+		old = &Document{}
+	}
+	for _, root := range without(new.Roots, old.Roots) {
+		lines = append(lines, phrase.New("DANGEROUS: every province will trust the new root %s, valid from %s to %s. Compare its SM3 fingerprint with the owner's: %s",
+			root.SubjectText, root.NotBefore, root.NotAfter, root.Digest()))
+	}
+	for _, root := range without(old.Roots, new.Roots) {
+		lines = append(lines, phrase.New("DANGEROUS: the root %s is removed. No credential that depends on it stays valid, in any province", root.SubjectText))
+	}
+	for _, crl := range old.RevokedCertificates {
+		for _, was := range crl.Entries {
+			if is, listed := new.revoked[certs.NameOf(crl.Issuer)][was.Serial]; !listed || is.Worse(was) != is {
+				lines = append(lines, phrase.New("DANGEROUS: this revocation ends or becomes milder: %s", revocationLine(crl.Issuer, was)))
+			}
+		}
+	}
+	return lines
+}
+
+func without(these, others []*certs.Certificate) []*certs.Certificate {
+	return slices.DeleteFunc(slices.Clone(these), func(c *certs.Certificate) bool {
+		return slices.ContainsFunc(others, func(other *certs.Certificate) bool { return bytes.Equal(c.Raw, other.Raw) })
+	})
+}
+
+func revocationLine(issuer []byte, r Revocation) phrase.Text {
+	return phrase.New("serial %s of %s since %s: %s", r.Serial, certs.NameText(issuer), r.Since, r.Reason)
+}
+
+// revoked reports the entries and the CRLs that differ.
+func (c *changes) revoked(old, new []RootCRL) {
+	lines := func(all []RootCRL) (crls, entries []phrase.Text) {
+		for _, crl := range all {
+			crls = append(crls, phrase.New("%s, series %s, of %s", certs.NameText(crl.Issuer), crl.Series.Short(), crl.ThisUpdate))
+			for _, r := range crl.Entries {
+				entries = append(entries, revocationLine(crl.Issuer, r))
+			}
+		}
+		return crls, entries
+	}
+	oldCRLs, oldEntries := lines(old)
+	newCRLs, newEntries := lines(new)
+	c.add(phrase.SetChanges("CRL of the root", oldCRLs, newCRLs)...)
+	c.add(phrase.SetChanges("revoked certificate", oldEntries, newEntries)...)
+}

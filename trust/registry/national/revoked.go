@@ -1,0 +1,144 @@
+package national
+
+import (
+	"encoding/hex"
+	"fmt"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+)
+
+// Limits of revokedCertificates. With serial numbers of 20 bytes they take about a third of MaxBytes. The state's three SM2 roots
+// revoked 20 certificates in their first ten years.
+const (
+	MaxRevocations = 4096 // entries of all CRLs
+	MaxRootCRLs    = 128
+	maxIssuerBytes = 1024
+	maxSerialBytes = 64
+)
+
+// A RootCRL is what the coordinator has imported from one series of CRLs of a root. It stays when the root is removed.
+type RootCRL struct {
+	Issuer     []byte       `json:"issuer"`     // DER of the root's name
+	Series     trust.Digest `json:"series"`     // of the root's key and the partition, as statuslog.CRLSubject
+	ThisUpdate trust.Time   `json:"thisUpdate"` // of the newest imported CRL
+	Entries    []Revocation `json:"entries"`    // in ascending order of Serial, as text
+}
+
+// A Revocation ends a certificate that a root has issued, or puts it on hold.
+type Revocation struct {
+	Serial string       `json:"serial"` // see SerialOf
+	Since  trust.Time   `json:"since"`
+	Reason certs.Reason `json:"reason"`
+}
+
+// SerialOf returns the content octets of a serialDER of package certs, in lower-case hexadecimal.
+func SerialOf(serialDER []byte) string { return hex.EncodeToString(serialDER[2:]) }
+
+// Worse combines two statements about one certificate. A final one replaces a hold. Otherwise the earlier time and the more severe
+// reason apply.
+func (r Revocation) Worse(other Revocation) Revocation {
+	if other.Reason.Severity() > r.Reason.Severity() {
+		r, other = other, r
+	}
+	if other.Reason != certs.CertificateHold || r.Reason == certs.CertificateHold {
+		r.Since = min(r.Since, other.Since)
+	}
+	return r
+}
+
+// revocations indexes entries by the canonical name of the issuer, then by serial.
+type revocations map[certs.Name]map[string]Revocation
+
+func indexRevocations(crls []RootCRL) revocations {
+	index := revocations{}
+	for _, crl := range crls {
+		name := certs.NameOf(crl.Issuer)
+		if index[name] == nil {
+			index[name] = make(map[string]Revocation, len(crl.Entries))
+		}
+		for _, r := range crl.Entries {
+			if other, twice := index[name][r.Serial]; twice {
+				r = r.Worse(other)
+			}
+			index[name][r.Serial] = r
+		}
+	}
+	return index
+}
+
+// Revocation returns what the list says about c. Like a CRL, it finds c by the name of its issuer and its serial number.
+func (d *Document) Revocation(c *certs.Certificate) (r Revocation, listed bool) {
+	if ofIssuer := d.revoked[c.Issuer()]; len(ofIssuer) > 0 {
+		r, listed = ofIssuer[SerialOf(c.SerialDER)]
+	}
+	return r, listed
+}
+
+// Replaced reports whether c was revoked for a reason that rules out a stolen key. Another certificate of its key may then take its
+// place in a path.
+func (d *Document) Replaced(c *certs.Certificate) bool {
+	r, listed := d.Revocation(c)
+	return listed && r.Reason != certs.CertificateHold && !r.Reason.MayBeTheft()
+}
+
+// CheckNotRevoked returns a NotChained refusal if a certificate of path was revoked or on hold at a time that its key's holder states.
+// A thief can state any time, so a revocation that may be a theft applies to all.
+func (d *Document) CheckNotRevoked(path []*certs.Certificate, at trust.Time) error {
+	for _, c := range path {
+		if r, listed := d.Revocation(c); listed && (r.Since <= at || r.Reason.MayBeTheft()) {
+			return trust.Refuse(trust.NotChained, "the national list revokes %q since %s: %s", c.SubjectText, r.Since, r.Reason)
+		}
+	}
+	return nil
+}
+
+func (l *List) checkRevoked() error {
+	if len(l.RevokedCertificates) > MaxRootCRLs {
+		return trust.BadField("revokedCertificates", "%d entries, want at most %d", len(l.RevokedCertificates), MaxRootCRLs)
+	}
+	total, seen := 0, map[trust.Digest]bool{}
+	for i, crl := range l.RevokedCertificates {
+		at := fmt.Sprintf("revokedCertificates[%d]", i)
+		switch total += len(crl.Entries); {
+		case total > MaxRevocations:
+			return trust.BadField("revokedCertificates", "more than %d certificates", MaxRevocations)
+		case len(crl.Issuer) == 0 || len(crl.Issuer) > maxIssuerBytes:
+			return trust.BadField(at+".issuer", "%d bytes, want 1 to %d", len(crl.Issuer), maxIssuerBytes)
+		case seen[crl.Series]:
+			return trust.BadField(at+".series", "%q appears twice", crl.Series)
+		case crl.ThisUpdate <= 0:
+			return trust.BadField(at+".thisUpdate", "%s, want a time after 1970", crl.ThisUpdate)
+		}
+		seen[crl.Series] = true
+		if err := crl.checkEntries(at + ".entries"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (crl *RootCRL) checkEntries(at string) error {
+	for i, r := range crl.Entries {
+		switch {
+		case !validSerial(r.Serial):
+			return trust.BadField(at, "serial %.70q, want the shortest form of an INTEGER of at most %d bytes, in lower-case hexadecimal", r.Serial, maxSerialBytes)
+		case i > 0 && crl.Entries[i-1].Serial >= r.Serial:
+			return trust.BadField(at, "serial %s follows %s, want unique ascending serials", r.Serial, crl.Entries[i-1].Serial)
+		case r.Since <= 0 || r.Since > crl.ThisUpdate:
+			return trust.Inconsistent(at, "serial %s since %s, want after 1970 and not after thisUpdate", r.Serial, r.Since)
+		case r.Reason == certs.RemoveFromCRL:
+			return trust.BadField(at, "%.70q is not allowed", r.Reason)
+		}
+	}
+	return nil
+}
+
+// validSerial accepts only what SerialOf returns. Another spelling would match no certificate.
+func validSerial(text string) bool {
+	b, err := hex.DecodeString(text)
+	if err != nil || len(b) == 0 || len(b) > maxSerialBytes || hex.EncodeToString(b) != text {
+		return false
+	}
+	return len(b) == 1 || (b[0] != 0 || b[1] >= 0x80) && (b[0] != 0xff || b[1] < 0x80)
+}
