@@ -58,6 +58,7 @@ const (
 	Grant                   // an authority; granted, or refused because its anchors claim too much
 	Membership              // a province; admitted, suspended or withdrawn
 	Pin                     // a province whose keys were stolen
+	RootCRL                 // a province; such a status of the CA above all its anchors, from the coordinator
 	kinds
 )
 
@@ -129,6 +130,7 @@ func judge(c Credential, s Scope, facts []*Fact, now int64) Answer {
 	}
 	for _, step := range []Answer{
 		judgeCertificate(c, of[Certificate]), judgeCertificate(c, of[CRL]),
+		judgeCertificate(c, of[RootCRL]),
 		judgeAnchor(c, of[Standing], of[Compromise]), judgeProvince(c, of[Membership]),
 	} {
 		a = worst(a, step)

@@ -42,7 +42,7 @@ func (v *View) CheckStatusListSigners(p *Province, address string, l *tokenstatu
 		if len(a.StatusListAt(address).Keys) > 0 {
 			continue
 		}
-		if err := v.National.CheckNotRevoked(a.PathAt(v.National, l.Issued, a.Certificate.CA), l.Issued); err != nil {
+		if err := v.National.CheckNotRevoked(a.PathAt(v.National, l.Issued, true), l.Issued); err != nil {
 			return err
 		}
 	}

@@ -115,7 +115,8 @@ var about = map[verdict.Step]string{
 		"- A credential that states an identifier is looked up under each subject key in the province's list. If one key is unavailable, absence proves nothing.\n" +
 		"- If the data is past grace, a suspension (暂扣) is unknown. A final status still applies.\n\n" +
 		"For the certificates in its chain:\n\n" +
-		"- Only imported CRLs and the events of the anchor's own authority count. The national list alone governs national roots.\n" +
+		"- Only the [national list's revocations](../formats/national-list.md#revoked-certificates), imported CRLs and the events of the anchor's own authority count. " +
+		"None of them lifts another. The national list alone governs national roots.\n" +
 		"- Certificates are judged at `validAt`. A revocation (吊销) applies to every requested time, because a thief of the key can backdate signatures.\n" +
 		"- A final status at or before the time of issue fails.\n" +
 		"- A later final status passes with a note if it rules out key theft (all but 吊销), or if a time stamp or an earlier issuance in the log proves the credential older. Otherwise the step is unknown.\n" +

@@ -45,7 +45,7 @@ func (l certificateLog) withCAs(revoked func(*certs.Certificate) (trust.Time, er
 		var above []*certs.Certificate
 		for _, a := range slices.Concat(anchors...) {
 			if a.SpeaksFor(c) && l.issuedOrIs(a, c) {
-				above = append(above, a.PathAt(l.national, at, a.Certificate.CA)...)
+				above = append(above, a.PathAt(l.national, at, true)...)
 			}
 		}
 		ended, held := l.revokedNationally(above...)

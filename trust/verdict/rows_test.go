@@ -34,6 +34,7 @@ var tables = map[string][]row{
 	"status":             statusRows,
 	"certificate status": certificateStatusRows,
 	"paths":              pathRows,
+	"revoked CAs":        revokedCARows,
 	"transfer":           transferRows,
 	"coverage":           coverageRows,
 	"freshness":          freshnessRows,

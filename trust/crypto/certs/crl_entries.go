@@ -137,8 +137,8 @@ func (r Reason) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
 // UnmarshalText accepts only the standard's names.
 func (r *Reason) UnmarshalText(text []byte) error {
-	for reason, name := range reasonNames {
-		if name == string(text) {
+	for reason := range AACompromise + 1 {
+		if name, known := reasonNames[reason]; known && name == string(text) {
 			*r = reason
 			return nil
 		}

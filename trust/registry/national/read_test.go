@@ -193,6 +193,7 @@ func FuzzRead(f *testing.F) {
 // FuzzPayload fuzzes the payload directly, so that the fuzzer need not produce base64.
 func FuzzPayload(f *testing.F) {
 	f.Add([]byte(payloadOf(list1())))
+	f.Add([]byte(payloadOf(revoking())))
 	f.Fuzz(func(t *testing.T, payload []byte) {
 		if len(payload) == 0 {
 			return

@@ -116,7 +116,7 @@ func signer(crl *certs.CRL, n *national.Document, anchors []*list.Anchored, auth
 		if a.Authority != authority {
 			continue
 		}
-		path := a.PathAt(n, crl.ThisUpdate, a.Path[0].CA)
+		path := a.PathAt(n, crl.ThisUpdate, true)
 		for i, above := range path {
 			if tried[above.Digest()] || above.Subject() != crl.Issuer() {
 				continue

@@ -1,0 +1,25 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/hutong-project/hutong/trust/trusttest/conformance"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
+)
+
+// TestConformanceRoots founds a federation on the state's real roots, which lie beside the conformance data.
+func TestConformanceRoots(t *testing.T) {
+	tier.Integration.Require(t)
+	pki := filepath.Join(conformance.Dir(t), "..", "cases", "real", "pki")
+	if _, err := os.Stat(pki); err != nil {
+		t.Skip(err)
+	}
+	testscript.Run(t, testscript.Params{Dir: "testdata/conformance", RequireExplicitExec: true, Cmds: scriptCommands(), Setup: func(env *testscript.Env) error {
+		env.Setenv("REAL", pki)
+		return setup(env)
+	}})
+}

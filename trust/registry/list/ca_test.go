@@ -1,0 +1,65 @@
+package list_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+func caAnchor(id string, certificate []byte) list.Anchor {
+	a := anchor(id, certificate)
+	a.Authority, a.Roles, a.CredentialTypes, a.Formats = "somebody", []list.Role{list.RoleCA}, nil, nil
+	a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
+	return a
+}
+
+func TestRoleCAGrantsNothing(t *testing.T) {
+	l := list1()
+	for name, change := range map[string]func(*list.Anchor){
+		"subject":      func(a *list.Anchor) { a.Subjects = []string{"91310000XX"} },
+		"type":         func(a *list.Anchor) { a.CredentialTypes = []string{"seal"} },
+		"format":       func(a *list.Anchor) { a.Formats = []string{"OFD"} },
+		"status key":   func(a *list.Anchor) { a.StatusKeys = []list.StatusKey{{Key: key(23).Public()}} },
+		"status list":  func(a *list.Anchor) { a.StatusLists = []list.StatusList{{URI: "https://status.example/1"}} },
+		"operator":     func(a *list.Anchor) { a.StatusSigner = list.SignerOperator },
+		"coverage":     func(a *list.Anchor) { a.StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: start} },
+		"compromise":   func(a *list.Anchor) { a.CompromisedSince, a.LastTrustedIndex = start, new(uint64(0)) },
+		"another role": func(a *list.Anchor) { a.Roles = []list.Role{list.RoleCA, list.RoleIssuer} },
+	} {
+		l.Anchors[0] = caAnchor("ca", pkiOnce().ca)
+		change(&l.Anchors[0])
+		if _, err := l.Sign(); err == nil {
+			t.Errorf("Sign(a ca with a %s) = nil, want a refusal", name)
+		}
+	}
+
+	l.Anchors[0] = caAnchor("ca", pkiOnce().ca)
+	l.Anchors = append(l.Anchors, caAnchor("not-a-ca", pkiOnce().leaf))
+	if signers := l.Signers().Authorities; len(signers) != 1 || signers[0].Code == "somebody" {
+		t.Errorf("Signers() = %v, want none for the authority of a ca", signers)
+	}
+	e := list.Evaluate(signed(t, l), entry(), []*certs.Certificate{root()})
+	if len(e.Anchors) != 3 || len(e.Refused) != 1 || e.Refused[0].Code != trust.Contradiction {
+		t.Errorf("Evaluate() refuses %+v, want only the end entity with the role ca", e.Refused)
+	}
+	pinned := entry()
+	pinned.Anchoring = "pinned"
+	if a := list.Evaluate(signed(t, l), pinned, nil).Anchors[0]; a.SpeaksFor(a.Certificate) {
+		t.Error("a pinned ca covers its own certificate")
+	}
+}
+
+func TestNotChainedNamesTheMissingIssuer(t *testing.T) {
+	l := list1()
+	l.Anchors = append(l.Anchors[1:], caAnchor("stranger", pkiOnce().stranger))
+	want := []string{`the issuer "CN=provincial CA,C=CN" is missing`, `the issuer "CN=provincial CA,C=CN" is missing`, `"CN=another root,C=CN" is not a national root`}
+	refused := list.Evaluate(signed(t, l), entry(), []*certs.Certificate{root()}).Refused
+	for i := range want {
+		if i >= len(refused) || refused[i].Code != trust.NotChained || !strings.HasPrefix(refused[i].Detail, want[i]) {
+			t.Fatalf("Evaluate() refuses %+v, want %q", refused, want)
+		}
+	}
+}

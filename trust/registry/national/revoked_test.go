@@ -1,0 +1,83 @@
+package national_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// revoking returns list1 with two revocations.
+func revoking() *national.List {
+	l := list1()
+	l.RevokedCertificates = []national.RootCRL{{
+		Issuer: must(certs.Parse(rootDER())).RawSubject, Series: trust.Digest{1}, ThisUpdate: start,
+		Entries: []national.Revocation{{Serial: "0080", Since: start - day, Reason: certs.CACompromise}, {Serial: "7f", Since: start, Reason: certs.CertificateHold}},
+	}}
+	return l
+}
+
+func TestRevokedCertificatesAreStrict(t *testing.T) {
+	payload := payloadOf(revoking())
+	read := func(payload string) error {
+		_, err := national.Read(must(dsse.New(national.PayloadType, []byte(payload)).Marshal()))
+		return err
+	}
+	if err := read(payload); err != nil {
+		t.Fatalf("Read() = %v, want nil", err)
+	}
+	for _, change := range [][2]string{
+		{`"7f"`, `"7F"`}, {`"7f"`, `"007f"`}, {`"7f"`, `"ff80"`}, {`"7f"`, `"7"`}, {`"0080"`, `""`}, {`"7f"`, `"0080"`}, {`"0080"`, `"80"`},
+		{`"certificateHold"`, `"removeFromCRL"`}, {`"certificateHold"`, `"hold"`}, {`"certificateHold"`, `6`}, {`,"reason":"certificateHold"`, ``},
+		{`"thisUpdate":"2026-11-22`, `"thisUpdate":"2026-11-21`},
+	} {
+		if code := codeOf(read(strings.Replace(payload, change[0], change[1], 1))); code != trust.Malformed && code != trust.Contradiction {
+			t.Errorf("Read(%s in place of %s) = %q, want a refusal", change[1], change[0], code)
+		}
+	}
+}
+
+func TestMostRevocationsLeaveRoom(t *testing.T) {
+	l := revoking()
+	crl := &l.RevokedCertificates[0]
+	crl.Entries = nil
+	for i := range national.MaxRevocations + 1 {
+		crl.Entries = append(crl.Entries, national.Revocation{Serial: fmt.Sprintf("7f%038x", i), Since: start, Reason: certs.CessationOfOperation})
+	}
+	if _, err := l.Sign(); codeOf(err) != trust.Malformed {
+		t.Errorf("Sign(one too many) = %v, want %s", err, trust.Malformed)
+	}
+	crl.Entries = crl.Entries[1:]
+	if raw, err := l.Sign(); err != nil || len(raw) > national.MaxBytes/3 {
+		t.Errorf("Sign() = %d bytes, %v, want at most a third of %d", len(raw), err, national.MaxBytes)
+	}
+}
+
+func TestDangers(t *testing.T) {
+	old := signed(t, revoking())
+	for name, c := range map[string]struct {
+		change func(*national.Revocation)
+		want   int
+	}{
+		"unchanged":      {func(*national.Revocation) {}, 0},
+		"earlier":        {func(r *national.Revocation) { r.Since-- }, 0},
+		"later":          {func(r *national.Revocation) { r.Since++ }, 1},
+		"milder":         {func(r *national.Revocation) { r.Reason = certs.Superseded }, 1},
+		"a hold":         {func(r *national.Revocation) { r.Reason = certs.CertificateHold }, 1},
+		"another serial": {func(r *national.Revocation) { r.Serial = "01" }, 1},
+	} {
+		l := revoking()
+		c.change(&l.RevokedCertificates[0].Entries[0])
+		if got := phrase.Strings(national.Dangers(old, signed(t, l))); len(got) != c.want {
+			t.Errorf("Dangers(%s) = %q, want %d lines", name, got, c.want)
+		}
+	}
+	if got := national.Dangers(old, signed(t, list1())); len(got) != 2 {
+		t.Errorf("Dangers(no revocations) = %q, want 2 lines", phrase.Strings(got))
+	}
+}
