@@ -63,7 +63,7 @@ var operations = []operation{
 	{"anchor-theft", 4, (*world).anchorTheft},
 	{"compaction", 9, (*world).compact},
 	{"grant", 12, (*world).grant},
-	{"root-crl", 6, (*world).rootCRL},
+	{"root-crl", 10, (*world).rootCRL},
 	{"membership", 10, (*world).membership},
 	{"withdrawal", 3, (*world).withdrawal},
 	{"province-theft", 3, (*world).provinceTheft},

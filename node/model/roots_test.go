@@ -14,7 +14,11 @@ import (
 // rootCRL has the coordinator list the CA of a province, make its entry worse, or lift its hold. A final entry ends all new licences of
 // the province, so holds are more frequent.
 func (w *world) rootCRL() bool {
-	p := w.someProvince()
+	a := w.usedAnchor()
+	if a == nil {
+		return false
+	}
+	p := a.authority.home
 	time.Sleep(time.Second) // CRLs differ in their dates
 	var entries []national.Revocation
 	for _, crl := range w.National().RevokedCertificates {
@@ -41,6 +45,6 @@ func (w *world) rootCRL() bool {
 	})
 	w.notef("the root states of the CA of %s", describe(w.state(p, model.RootCRL, p.name(), crlStatuses[next.Reason], next.Since)))
 	w.announce()
-	w.touchProvince(p)
+	w.affected = p
 	return true
 }
