@@ -51,7 +51,7 @@ func algorithms(cfg *config.Config) []Algorithm {
 		return slices.ContainsFunc(files, func(f node.SecretFile) bool { return f.Protection == p })
 	}
 	add(protects(keyfile.ByHolder), Algorithm{"密钥保管程序的文件", "SM4-GCM、HMAC-SM3；PBKDF2-HMAC-SM3 或设备的 SM2", true, "派生密钥和非 SM2 密钥会进入节点内存"})
-	add(protects(keyfile.ByPassphrase), Algorithm{"口令加密的密钥文件", "PBKDF2-HMAC-SHA256、SM4-CBC", false, ""})
+	add(protects(keyfile.ByPassphrase), Algorithm{"口令加密的密钥文件", "PBKDF2-HMAC-SHA256、AES-256-CBC、SM4-GCM", false, ""})
 	add(cfg.Federation.NetworkKey != "", Algorithm{"省际网络密钥", "XSalsa20", false, "位于 Noise 之外"})
 	add(cfg.Keys.StatusLists != "", Algorithm{"公开状态列表", "SM2 或 ECDSA P-256、SHA-256", false, "取决于 keys.statusLists"})
 	add(cfg.API.OIDC != nil, Algorithm{"统一身份认证", tls, false, "令牌的签名算法由身份提供方决定"})

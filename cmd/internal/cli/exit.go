@@ -100,6 +100,8 @@ func Message(err error) string {
 		return text + "; name the node's certificate or its CA in --cacert or HUTONG_CACERT"
 	case errors.As(err, &alert) && alert.Internal():
 		return text + "; the server cannot use its keys: try another node, and check its key holder"
+	case errors.Is(err, tlcp.ErrTwoOwners):
+		return text + "; docs/secure/peers.md says which certificates form a pair"
 	case errors.Is(err, tlcp.ErrHandshake):
 		return text + "; check --cacert, --tlcp-cert and the node's api.allow"
 	case strings.Contains(text, "tls: protocol version not supported"), strings.Contains(text, `malformed HTTP response "\x15\x01\x01`):

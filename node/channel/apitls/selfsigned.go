@@ -62,7 +62,7 @@ func selfSign(hosts []string, now time.Time) (certificatePEM, keyPEM []byte, err
 	}
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: "Hutong node " + rand.Text()[:8]}, NotBefore: now.Add(-time.Hour), NotAfter: now.Add(selfSignedLifetime),
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, BasicConstraintsValid: true,
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
 	for _, host := range hosts {
 		if ip := net.ParseIP(host); ip != nil {

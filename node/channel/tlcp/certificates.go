@@ -79,8 +79,8 @@ func checkPair(sign, encrypt *certs.Certificate) error {
 		return errors.New("the second TLCP certificate is not for encryption")
 	case sign.SM2Key().Equal(encrypt.SM2Key()):
 		return errors.New("the two TLCP certificates have the same key")
-	case sign.Subject() != encrypt.Subject():
-		return errors.New("the two TLCP certificates have different subjects")
+	case !oneOwner(sign, encrypt):
+		return ErrTwoOwners
 	}
 	return nil
 }

@@ -64,7 +64,7 @@ func TestPeerCertificates(t *testing.T) {
 		"swapped":            {&Identity{Sign: good.Encrypt, SignKey: good.EncryptKey, Encrypt: good.Sign, EncryptKey: good.SignKey}, "swapped"},
 		"one and its CA":     {with(func(id *Identity) { id.Encrypt = root.cert }), "needs a signing and an encryption"},
 		"one twice":          {with(func(id *Identity) { id.Encrypt = id.Sign }), "not for encryption"},
-		"two subjects":       {with(func(id *Identity) { id.Encrypt = clientID.Encrypt }), "different subjects"},
+		"two subjects":       {with(func(id *Identity) { id.Encrypt = clientID.Encrypt }), "different owners"},
 		"forged encryption":  {with(func(id *Identity) { id.Encrypt = impostor.Encrypt }), "no path"},
 		"forged signing":     {with(func(id *Identity) { id.Sign, id.SignKey = impostor.Sign, impostor.SignKey }), "no path"},
 		"without the key":    {with(func(id *Identity) { id.SignKey = impostor.SignKey }), "signature of the TLCP handshake"},

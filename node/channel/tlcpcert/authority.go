@@ -3,6 +3,7 @@ package tlcpcert
 import (
 	"crypto/rand"
 	"encoding/pem"
+	"fmt"
 	"slices"
 	"time"
 
@@ -12,8 +13,7 @@ import (
 )
 
 const (
-	authorityYears = 20
-	pairDays       = 730
+	pairDays = 730
 	// slack backdates certificates for clocks that are behind.
 	slack = time.Hour
 )
@@ -30,11 +30,10 @@ type Authority struct {
 	Certificate *certs.Certificate
 }
 
-// NewAuthority certifies key as a root CA for 20 years.
+// NewAuthority certifies key as a root CA for ten years.
 func NewAuthority(name string, key *sm2sig.PrivateKey, now time.Time) (*Authority, error) {
-	der, err := certs.SelfSigned(rand.Reader, certs.Template{
-		CommonName: name, CA: true, NotBefore: trust.TimeOf(now.Add(-slack)), NotAfter: trust.TimeOf(now.AddDate(authorityYears, 0, 0)),
-	}, key)
+	from := trust.TimeOf(now.Add(-slack))
+	der, err := certs.SelfSigned(rand.Reader, certs.Template{CommonName: name, CA: true, NotBefore: from, NotAfter: from.Add(certs.MaxValidity)}, key)
 	if err != nil {
 		return nil, err
 	}
@@ -47,13 +46,16 @@ func (a *Authority) PEM() []byte { return encode(a.Certificate.Raw) }
 
 // A Subject is the owner of a pair.
 type Subject struct {
-	Name   string   // common name
+	Name   string   // common name, of at most certs.MaxName bytes
 	Hosts  []string // DNS names and IP addresses of a server
 	Client bool     // the pair cannot serve; otherwise it fits both sides
 }
 
 // Issue certifies two keys for 730 days and returns the content of Paths.Certificate. It includes the CA unless that is a root.
 func (a *Authority) Issue(s Subject, sign, encrypt *sm2sig.PublicKey, now time.Time) ([]byte, error) {
+	if len(s.Name) > certs.MaxName { // it identifies the owner, so it must not be shortened
+		return nil, fmt.Errorf("the name of a TLCP pair has %d bytes, want at most %d", len(s.Name), certs.MaxName)
+	}
 	t := certs.Template{
 		CommonName: s.Name, Hosts: s.Hosts, KeyUsage: certs.DigitalSignature, ExtendedKeyUsage: []string{ServerAuth, ClientAuth},
 		NotBefore: trust.TimeOf(now.Add(-slack)), NotAfter: trust.TimeOf(now.AddDate(0, 0, pairDays)),

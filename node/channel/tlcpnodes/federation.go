@@ -101,7 +101,8 @@ func (f *Federation) verify(p *tlcp.Peer, server bool, now time.Time) (trust.Pro
 	}
 	// The CAs of all provinces lead to the same roots. The coordinator writes the province's name into each.
 	own := *p
-	own.Chain = slices.DeleteFunc(slices.Clone(p.Chain), func(ca *certs.Certificate) bool { return attribute(ca.RawSubject, organization) != entry.NameZH })
+	name := certs.ShortName(entry.NameZH)
+	own.Chain = slices.DeleteFunc(slices.Clone(p.Chain), func(ca *certs.Certificate) bool { return attribute(ca.RawSubject, organization) != name })
 	err = f.rootsOf(list).Verify(&own, server, now)
 	if outside := f.Authorities(); outside != nil && err != nil && outside.Verify(p, server, now) == nil {
 		return code, nil

@@ -40,6 +40,9 @@ func nodeOf(p *tlcp.Peer) (trust.Province, string, error) {
 			c.CanSign(certs.SignDocuments) == nil || c.CanSign(certs.StampTime) == nil {
 			return "", "", errPurpose
 		}
+		if c.Subject() != p.Sign.Subject() { // nodes are known by their names, so shared hosts do not make a pair
+			return "", "", errName
+		}
 	}
 	rest, ok := strings.CutPrefix(NameOf(p.Sign), Prefix)
 	code, id, _ := strings.Cut(rest, "/")

@@ -56,6 +56,9 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 	check("a pair below another province's CA", disguised, now, "no path")
 	check("an unlisted province", issue(outside.Authority, Subject("340000", "n1")), now, "does not admit")
 	check("a web server", issue(shanghai, tlcpcert.Subject{Name: "310000/n1"}), now, "common name")
+	mixed := *good
+	mixed.Encrypt = issue(shanghai, Subject(sh, "another")).Encrypt
+	check("another node's encryption certificate", &mixed, now, "common name")
 	for _, purposes := range [][]string{nil, {tlcpcert.ClientAuth}, {tlcpcert.ServerAuth, tlcpcert.ClientAuth, certs.DocumentSigning}} {
 		authority := *good
 		authority.Sign = asCA(shanghai).Certify(certs.Template{CommonName: node.Name, ExtendedKeyUsage: purposes}, trusttest.NewKey().Public())

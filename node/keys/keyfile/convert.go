@@ -3,6 +3,7 @@ package keyfile
 import (
 	"bytes"
 	"encoding/pem"
+	"fmt"
 	"slices"
 
 	"github.com/emmansun/gmsm/sm2"
@@ -68,4 +69,17 @@ func Convert(path string, role keyholder.Role, from, to Guard) ([]byte, error) {
 		sealed, err := to.sealPKCS8(path, wrapAs, key)
 		return slices.Concat(owner, sealed), err
 	})
+}
+
+// CopyForGmSSL writes the SM2 key at path to a new file that GmSSL can read, under the same passphrase. It refuses a key in a holder.
+func CopyForGmSSL(path, out string, passphrase []byte) error {
+	if file, err := Read(path); err == nil && keyholder.IsFile(file) {
+		return fmt.Errorf("%s is in a key holder, which hands out no key", path)
+	}
+	key, err := LoadSM2(path, Guard{Passphrase: passphrase})
+	if err != nil {
+		return err
+	}
+	data, err := key.EncryptPEMForGmSSL(passphrase)
+	return save(out, data, err)
 }

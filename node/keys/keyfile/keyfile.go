@@ -1,5 +1,5 @@
-// Package keyfile stores private keys as encrypted PEM that OpenSSL can read: PKCS#8 with PBES2, 100,000 rounds of PBKDF2-HMAC-SHA256
-// and SM4-CBC. With a key holder, the files have the format of package keyholder instead.
+// Package keyfile stores private keys as encrypted PEM that OpenSSL and BouncyCastle can read: PKCS#8 with PBES2, 100,000 rounds of
+// PBKDF2-HMAC-SHA256 and AES-256-CBC. With a key holder, the files have the format of package keyholder instead.
 //
 // A file that other users can read is rejected. Existing files are never overwritten. Errors contain no keys or passphrases.
 package keyfile

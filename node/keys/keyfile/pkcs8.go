@@ -38,7 +38,7 @@ func (g Guard) sealPKCS8(path string, role keyholder.Role, key any) ([]byte, err
 	if len(g.Passphrase) == 0 {
 		return nil, ErrNoPassphrase
 	}
-	encrypter := pkcs.NewPBESEncrypter(pkcs.SM4CBC, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, g.rounds()))
+	encrypter := pkcs.NewPBESEncrypter(pkcs.AES256CBC, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, g.rounds()))
 	der, err := pkcs8.MarshalPrivateKey(key, g.Passphrase, encrypter)
 	return pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: der}), err
 }

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
+	"time"
 
 	"crypto/x509/pkix"
 	stdasn1 "encoding/asn1"
@@ -17,12 +18,31 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
+
+// GmSSL 3.1 to 3.3 refuses a path if any of its certificates, the root included, exceeds one of these limits.
+const (
+	// MaxValidity is the longest time from NotBefore to NotAfter. Template does not enforce it, because tests imitate other CAs.
+	MaxValidity = 3653 * 24 * time.Hour
+	// MaxName is the length of a common name or an organization in bytes. RFC 5280 counts characters.
+	MaxName = 64
+)
+
+// ShortName returns a name as Template writes it. One of more than MaxName bytes is cut, and ends in "…" and eight hexadecimal digits of
+// its SM3, so that names with the same beginning stay distinct.
+func ShortName(name string) string {
+	if len(name) <= MaxName {
+		return name
+	}
+	end := "…" + sm3.Sum([]byte(name)).String()[:8]
+	return strings.ToValidUTF8(name[:MaxName-len(end)], "") + end
+}
 
 // A Template describes a certificate to create.
 type Template struct {
-	CommonName   string
-	Organization string
+	CommonName   string // see ShortName
+	Organization string // likewise
 	Country      string // empty means CN
 
 	// OrganizationCode is an optional 统一社会信用代码 for extension 1.2.156.10260.4.1.4.
@@ -94,19 +114,19 @@ func (t Template) fill(rand io.Reader, public *sm2sig.PublicKey) (*smx509.Certif
 	if err != nil {
 		return nil, err
 	}
-	name := pkix.Name{CommonName: t.CommonName, Country: []string{"CN"}}
+	name := pkix.Name{CommonName: ShortName(t.CommonName), Country: []string{"CN"}}
 	if t.Country != "" {
 		name.Country = []string{t.Country}
 	}
 	if t.Organization != "" {
-		name.Organization = []string{t.Organization}
+		name.Organization = []string{ShortName(t.Organization)}
 	}
 	keyID := public.ID()
 	c := &smx509.Certificate{SerialNumber: serial, Subject: name, NotBefore: t.NotBefore.Std(), NotAfter: t.NotAfter.Std(),
-		BasicConstraintsValid: true, MaxPathLen: -1, SubjectKeyId: keyID[:20], SignatureAlgorithm: smx509.SM2WithSM3,
+		MaxPathLen: -1, SubjectKeyId: keyID[:20], SignatureAlgorithm: smx509.SM2WithSM3,
 		KeyUsage: smx509.KeyUsageDigitalSignature | smx509.KeyUsageContentCommitment}
-	if t.CA {
-		c.IsCA = true
+	if t.CA { // In an end entity, basicConstraints would be an empty sequence, which GmSSL refuses. RFC 5280 lets it be absent.
+		c.BasicConstraintsValid, c.IsCA = true, true
 		c.KeyUsage = smx509.KeyUsageCertSign | smx509.KeyUsageCRLSign
 		if t.PathLen >= 0 {
 			c.MaxPathLen, c.MaxPathLenZero = t.PathLen, t.PathLen == 0

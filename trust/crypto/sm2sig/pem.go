@@ -7,6 +7,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/emmansun/gmsm/pkcs"
 	"github.com/emmansun/gmsm/pkcs8"
@@ -16,7 +17,7 @@ import (
 var ErrPassphrase = errors.New("wrong passphrase or damaged file")
 
 // ErrNotEncrypted is returned for an unencrypted private key.
-var ErrNotEncrypted = errors.New("private key is not encrypted")
+var ErrNotEncrypted = errors.New("private key is not encrypted; `openssl pkcs8 -topk8 -iter 100000` encrypts it")
 
 const (
 	encryptedType = "ENCRYPTED PRIVATE KEY"
@@ -34,24 +35,45 @@ const (
 var (
 	oidPBES2  = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 5, 13}
 	oidPBKDF2 = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 5, 12}
+
+	oidHMACSM3 = asn1.ObjectIdentifier{1, 2, 156, 10197, 1, 401, 2}
+	// knownPRFs are HMAC with SM3, SHA-1, SHA-224, SHA-256, SHA-384 and SHA-512.
+	knownPRFs = []asn1.ObjectIdentifier{
+		oidHMACSM3, {1, 2, 840, 113549, 2, 7}, {1, 2, 840, 113549, 2, 8}, {1, 2, 840, 113549, 2, 9}, {1, 2, 840, 113549, 2, 10}, {1, 2, 840, 113549, 2, 11},
+	}
+	// cbcBlockSizes has the bytes in a block of SM4, AES-128, AES-192, AES-256, and Triple DES, which `openssl req` 3.0 uses.
+	cbcBlockSizes = map[string]int{
+		"1.2.156.10197.1.104.2": 16, "2.16.840.1.101.3.4.1.2": 16, "2.16.840.1.101.3.4.1.22": 16, "2.16.840.1.101.3.4.1.42": 16, "1.2.840.113549.3.7": 8,
+	}
 )
 
-// EncryptPEM returns k as PEM-encoded PKCS#8, using PBES2 with PBKDF2-HMAC-SHA256 and SM4-CBC. OpenSSL 3 can read it. The passphrase
-// must not be empty.
+// pbkdf2Params is PBKDF2-params of RFC 8018, A.2.
+type pbkdf2Params struct {
+	Salt    []byte
+	Rounds  int
+	KeySize int                      `asn1:"optional"` // bytes
+	PRF     pkix.AlgorithmIdentifier `asn1:"optional"` // absent means HMAC-SHA1
+}
+
+// encryptedKeyInfo is EncryptedPrivateKeyInfo of RFC 5958.
+type encryptedKeyInfo struct {
+	Algorithm pkix.AlgorithmIdentifier
+	Data      []byte
+}
+
+// EncryptPEM returns k as PEM-encoded PKCS#8, using PBES2 with PBKDF2-HMAC-SHA256 and AES-256-CBC. OpenSSL and BouncyCastle can read it;
+// see EncryptPEMForGmSSL. The passphrase must not be empty.
 func (k *PrivateKey) EncryptPEM(passphrase []byte) ([]byte, error) {
 	return k.EncryptPEMRounds(passphrase, Rounds)
 }
 
 // EncryptPEMRounds is EncryptPEM with another number of rounds, for tests.
 func (k *PrivateKey) EncryptPEMRounds(passphrase []byte, rounds int) ([]byte, error) {
-	if k == nil || k.key == nil {
-		return nil, errors.New("encrypting a private key: no key was set")
+	if err := k.checkExport(passphrase); err != nil {
+		return nil, err
 	}
-	if len(passphrase) == 0 {
-		return nil, errors.New("encrypting a private key: the passphrase is empty")
-	}
-	// The default encrypter would use AES-256 with 2,048 rounds. OpenSSL 3.0 does not support HMAC-SM3 here, so use SHA-256.
-	encrypter := pkcs.NewPBESEncrypter(pkcs.SM4CBC, pkcs.NewPBKDF2Opts(pkcs.SHA256, saltSize, rounds))
+	// OpenSSL 3.0 has no HMAC-SM3 here, and BouncyCastle 1.72 no SM4.
+	encrypter := pkcs.NewPBESEncrypter(pkcs.AES256CBC, pkcs.NewPBKDF2Opts(pkcs.SHA256, saltSize, rounds))
 	der, err := pkcs8.MarshalPrivateKey(k.key, passphrase, encrypter)
 	if err != nil {
 		return nil, fmt.Errorf("encrypting a private key: %w", err)
@@ -59,7 +81,17 @@ func (k *PrivateKey) EncryptPEMRounds(passphrase []byte, rounds int) ([]byte, er
 	return pem.EncodeToMemory(&pem.Block{Type: encryptedType, Bytes: der}), nil
 }
 
-// DecryptPEM parses one PEM block from EncryptPEM or `openssl pkcs8 -topk8`: PBES2 with at most two million PBKDF2 rounds. It returns
+func (k *PrivateKey) checkExport(passphrase []byte) error {
+	if k == nil || k.key == nil {
+		return errors.New("encrypting a private key: no key was set")
+	}
+	if len(passphrase) == 0 {
+		return errors.New("encrypting a private key: the passphrase is empty")
+	}
+	return nil
+}
+
+// DecryptPEM parses one PEM block from this package, OpenSSL, BouncyCastle or GmSSL: PBES2 with at most two million PBKDF2 rounds. It returns
 // ErrNotEncrypted for an unencrypted key, and ErrPassphrase if decryption fails or the passphrase is empty.
 func DecryptPEM(data, passphrase []byte) (*PrivateKey, error) {
 	if len(data) > maxPEMSize {
@@ -97,10 +129,7 @@ func DecryptPEM(data, passphrase []byte) (*PrivateKey, error) {
 
 // checkEncryption validates the algorithm and round count before the key derivation runs.
 func checkEncryption(der []byte) error {
-	var info struct {
-		Algorithm pkix.AlgorithmIdentifier
-		Data      []byte
-	}
+	var info encryptedKeyInfo
 	if rest, err := asn1.Unmarshal(der, &info); err != nil || len(rest) != 0 {
 		return ErrPassphrase
 	}
@@ -114,17 +143,25 @@ func checkEncryption(der []byte) error {
 	if !scheme.KeyDerivationFunc.Algorithm.Equal(oidPBKDF2) {
 		return fmt.Errorf("key derivation %s, want PBKDF2 (%s)", scheme.KeyDerivationFunc.Algorithm, oidPBKDF2)
 	}
-	var derivation struct {
-		Salt   []byte
-		Rounds int
-		Rest   asn1.RawValue `asn1:"optional"`
-		PRF    asn1.RawValue `asn1:"optional"`
-	}
+	var derivation pbkdf2Params
 	if _, err := asn1.Unmarshal(scheme.KeyDerivationFunc.Parameters.FullBytes, &derivation); err != nil {
 		return ErrPassphrase
 	}
 	if derivation.Rounds < 1 || derivation.Rounds > maxRounds {
 		return fmt.Errorf("%d rounds of PBKDF2, want 1 to %d", derivation.Rounds, maxRounds)
+	}
+	// Without these checks, an unknown algorithm would be reported as a wrong passphrase.
+	if prf := derivation.PRF.Algorithm; prf != nil && !slices.ContainsFunc(knownPRFs, prf.Equal) {
+		return fmt.Errorf("the key file uses the unsupported algorithm %s", prf)
+	}
+	cipher := scheme.EncryptionScheme
+	block, known := cbcBlockSizes[cipher.Algorithm.String()]
+	if !known {
+		return fmt.Errorf("the key file uses the unsupported algorithm %s", cipher.Algorithm)
+	}
+	var iv []byte
+	if _, err := asn1.Unmarshal(cipher.Parameters.FullBytes, &iv); err != nil || len(iv) != block || len(info.Data) == 0 || len(info.Data)%block != 0 {
+		return ErrPassphrase // the library assumes whole blocks
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"encoding/asn1"
 	"encoding/pem"
 	"errors"
 	"os"
@@ -67,6 +68,9 @@ func TestDecryptPEMRejects(t *testing.T) {
 	}
 	badPadding := bytes.Clone(block.Bytes)
 	badPadding[len(badPadding)-17] ^= 0xff // in CBC, this inverts the last byte of the plaintext
+	var info encryptedKeyInfo
+	_, _ = asn1.Unmarshal(block.Bytes, &info)
+	halfBlock, _ := asn1.Marshal(encryptedKeyInfo{info.Algorithm, info.Data[:24]})
 	fast := pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, 1)
 	for _, c := range []struct {
 		name       string
@@ -88,6 +92,8 @@ func TestDecryptPEMRejects(t *testing.T) {
 		{"P-256 inside", encrypted(p256, fast), passphrase, nil, "not an SM2 key"},
 		{"too many rounds", encrypted(k.key, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, maxRounds+1)), passphrase, nil, "2000001 rounds"},
 		{"scrypt", encrypted(k.key, pkcs.NewScryptOpts(16, 2, 1, 1)), passphrase, nil, "want PBKDF2"},
+		{"HMAC-SHA-512/256", encrypted(k.key, pkcs.NewPBKDF2Opts(pkcs.SHA512_256, 16, 1)), passphrase, nil, "unsupported algorithm 1.2.840.113549.2.13"},
+		{"half a block", pemOf(encryptedType, halfBlock), passphrase, ErrPassphrase, ""},
 		{"two blocks", append(bytes.Clone(good), good...), passphrase, nil, "nothing after it"},
 		{"text after", append(bytes.Clone(good), "more"...), passphrase, nil, "nothing after it"},
 		{"no PEM", block.Bytes, passphrase, nil, "no PEM block"},
@@ -163,6 +169,12 @@ func TestOpenSSL(t *testing.T) {
 	theirs, err := DecryptPEM(read("theirs.enc"), []byte("secret"))
 	if err != nil {
 		t.Fatalf("DecryptPEM(OpenSSL's key) = %v", err)
+	}
+	for _, cipher := range []string{"sm4-cbc", "aes-128-cbc", "des3"} {
+		must("pkcs8", "-topk8", "-in", file("theirs.pem"), "-out", file(cipher), "-passout", pass, "-v2", cipher)
+		if _, err := DecryptPEM(read(cipher), []byte("secret")); err != nil {
+			t.Errorf("DecryptPEM(OpenSSL's key under %s) = %v", cipher, err)
+		}
 	}
 	if _, err := DecryptPEM(read("theirs.pem"), []byte("secret")); !errors.Is(err, ErrNotEncrypted) {
 		t.Errorf("DecryptPEM(OpenSSL's key in the clear) = %v, want %v", err, ErrNotEncrypted)

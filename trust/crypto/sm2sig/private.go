@@ -11,8 +11,8 @@ import (
 	"github.com/emmansun/gmsm/sm2"
 )
 
-// A PrivateKey is an SM2 key for signing or decryption. It is safe for concurrent use. Printing it shows only the public key ID, and only EncryptPEM
-// and Scalar export it. The zero value cannot sign. Each use of a key from Held may take seconds or fail with ErrUnavailable.
+// A PrivateKey is an SM2 key for signing or decryption. It is safe for concurrent use. Printing it shows only the public key ID, and only the EncryptPEM
+// methods and Scalar export it. The zero value cannot sign. Each use of a key from Held may take seconds or fail with ErrUnavailable.
 type PrivateKey struct {
 	key    *sm2.PrivateKey
 	holder Holder // set in place of key

@@ -45,7 +45,7 @@ type Admission struct {
 
 // Admit adds the requesting province to the draft. For a listed province it replaces the keys, peers and names, and keeps the status,
 // session and history. It issues the CA certificate under the national root, unless the province is a partner or already has a
-// certificate for that key.
+// certificate for that key that is not due. It also renews a root that is due.
 //
 // Refusals: UnknownProvince (neither in GB/T 2260 nor a partner), Malformed (undialable peers), Contradiction (a partner without
 // types), WrongSuccession (no key remains and Replacing is not set).
@@ -73,10 +73,13 @@ func (c *Coordinator) Admit(request []byte, t Terms, guard keyfile.Guard, now tr
 		a.CertificateFile = ""
 		return a, c.saveDraft(draft, now)
 	}
-	if a.Certificate, err = c.caCertificate(r, guard, min(now, t.Since)); err != nil {
+	if a.Certificate, err = c.caCertificate(r, guard, t.Since, now); err != nil {
 		return nil, err
 	}
-	return a, c.saveDraft(draft, now)
+	if err := c.saveDraft(draft, now); err != nil {
+		return nil, err
+	}
+	return a, c.renewRoot(guard, now)
 }
 
 // admissible applies the checks that go beyond the rules of the list. old is the current entry, or nil.
@@ -134,17 +137,17 @@ func entryOf(r *province.Request, old *national.Province, t Terms) national.Prov
 }
 
 // caCertificate returns the certificate of the province's CA key and issues it if necessary.
-func (c *Coordinator) caCertificate(r *province.Request, guard keyfile.Guard, from trust.Time) ([]byte, error) {
+func (c *Coordinator) caCertificate(r *province.Request, guard keyfile.Guard, since, now trust.Time) ([]byte, error) {
 	path := c.CertificateFile(r.Code)
 	if keydir.Exists(path) {
 		held, err := keydir.Parse(path, certs.ParsePEM)
 		if err != nil {
 			return nil, err
 		}
-		if bytes.Equal(held[0].RawSPKI, r.CAKey.Bytes()) {
+		if bytes.Equal(held[0].RawSPKI, r.CAKey.Bytes()) && !due(held[0], now) {
 			return held[0].Raw, nil
 		}
-		// The key has changed. Keep the old certificate, because past lists need it.
+		// The key has changed, or the certificate is due. Keep the old certificate, because past lists need it.
 		aside := filepath.Join(c.dir, "certificates", fmt.Sprintf("%s-ca.%s.pem", r.Code, held[0].SerialText))
 		if err := os.Rename(path, aside); err != nil {
 			return nil, err
@@ -154,9 +157,10 @@ func (c *Coordinator) caCertificate(r *province.Request, guard keyfile.Guard, fr
 	if err != nil {
 		return nil, err
 	}
+	from := start(since, now)
 	der, err := certs.Issue(rand.Reader, certs.Template{
 		CommonName: r.NameZH + "证照签发机构认证中心", Organization: r.NameZH, CA: true, PathLen: 0,
-		NotBefore: from.Add(-backdating), NotAfter: from.Add(caYears * year),
+		NotBefore: from, NotAfter: from.Add(certs.MaxValidity),
 	}, r.CAKey, c.root, key)
 	if err != nil {
 		return nil, err

@@ -14,11 +14,9 @@ package coordinator
 
 import (
 	"cmp"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"path/filepath"
-	"time"
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
 	"github.com/hutong-project/hutong/node/keys/keydir"
@@ -35,11 +33,6 @@ const (
 	rootCertificate = "root.pem"
 	keyFile         = "keys/national-%d.pem"
 	rootKey         = "keys/root.pem"
-
-	year       = 365 * 24 * time.Hour
-	rootYears  = 30
-	caYears    = 20
-	backdating = time.Hour // of certificates, for machines whose clock is behind
 )
 
 // Options configure a new coordinator. Zero Keys and Threshold mean 2 of 3. A zero Policy means the default policy.
@@ -49,7 +42,7 @@ type Options struct {
 	Signers   []national.Key // keys that stay with their signers
 	Threshold int
 	Policy    national.Policy
-	Since     trust.Time // start of the root's validity; default: now
+	Since     trust.Time // start of the root's validity, at most a year ago; default: now
 }
 
 // A Draft holds the parts of the national list that the coordinator chooses.
@@ -88,7 +81,7 @@ func Create(dir string, guard keyfile.Guard, o Options, now trust.Time) (*Coordi
 		return nil, err
 	}
 	o.Policy = cmp.Or(o.Policy, national.DefaultPolicy())
-	o.Since = cmp.Or(o.Since, now)
+	o.Since = start(cmp.Or(o.Since, now), now)
 	if err := keydir.Create(dir, "keys", "published", "certificates"); err != nil {
 		return nil, err
 	}
@@ -110,10 +103,7 @@ func populate(dir string, guard keyfile.Guard, o Options) error {
 	if err != nil {
 		return err
 	}
-	der, err := certs.SelfSigned(rand.Reader, certs.Template{
-		CommonName: o.Operator + "根证书", Organization: o.Operator, CA: true, PathLen: -1,
-		NotBefore: o.Since.Add(-backdating), NotAfter: o.Since.Add(rootYears * year),
-	}, root)
+	der, err := rootFor(o.Operator, root, o.Since)
 	if err != nil {
 		return err
 	}

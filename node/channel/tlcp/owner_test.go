@@ -1,0 +1,76 @@
+package tlcp
+
+import (
+	"crypto/x509/pkix"
+	"encoding/asn1"
+	"errors"
+	"net"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/emmansun/gmsm/smx509"
+
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/trusttest/conformance"
+)
+
+func TestPairWithTwoNames(t *testing.T) {
+	named := func(organization, name string, hosts ...string) edit {
+		return func(c *smx509.Certificate) {
+			c.Subject, c.DNSNames = pkix.Name{Organization: []string{organization}, CommonName: name}, nil
+			for _, host := range hosts {
+				if ip := net.ParseIP(host); ip != nil {
+					c.IPAddresses = append(c.IPAddresses, ip)
+				} else {
+					c.DNSNames = append(c.DNSNames, host)
+				}
+			}
+		}
+	}
+	twoNames := func(c *smx509.Certificate) {
+		cn := asn1.ObjectIdentifier{2, 5, 4, 3}
+		named("O", "")(c)
+		c.Subject.ExtraNames = []pkix.AttributeTypeAndValue{{Type: cn, Value: "thief"}, {Type: cn, Value: "a enc"}}
+	}
+	other := root.issue("sub", smx509.KeyUsageCertSign)
+	for name, c := range map[string]struct {
+		sign, encrypt edit
+		issuer        keyPair // of the encryption certificate
+		want          error
+	}{
+		"Tongsuo's recipe":      {named("O", "server sign"), named("O", "server enc"), root, nil},
+		"the role inside":       {named("O", "Design Sign SM2"), named("O", "design Encrypt SM2"), root, nil},
+		"the role in Chinese":   {named("O", "窗口签名证书"), named("O", "窗口加密证书"), root, nil},
+		"the same hosts":        {named("O", "A", "10.0.0.1", "a", "b"), named("O", "B", "b", "a", "10.0.0.1"), root, nil},
+		"no hosts":              {named("O", "A"), named("O", "B"), root, ErrTwoOwners},
+		"only a shared host":    {named("O", "A", "front", "10.0.0.1"), named("O", "B", "front", "10.0.0.2"), root, ErrTwoOwners},
+		"another server":        {named("O", "a sign"), named("O", "b enc"), root, ErrTwoOwners},
+		"another number":        {named("O", "sign 1"), named("O", "enc 2"), root, ErrTwoOwners},
+		"the roles swapped":     {named("O", "a enc"), named("O", "a sign"), root, ErrTwoOwners},
+		"another organization":  {named("O", "a sign", "a"), named("P", "a enc", "a"), root, ErrTwoOwners},
+		"another issuer":        {named("O", "a sign", "a"), named("O", "a enc", "a"), other, ErrTwoOwners},
+		"a further common name": {named("O", "a sign"), twoNames, root, ErrTwoOwners},
+	} {
+		s, e := root.issue("", smx509.KeyUsageDigitalSignature, c.sign), c.issuer.issue("", smx509.KeyUsageKeyEncipherment, c.encrypt)
+		cc, sc := configs()
+		cc.ServerName, sc.Identity = "", always(&Identity{Sign: s.cert, SignKey: s.key, Encrypt: e.cert, EncryptKey: e.key})
+		a, b := sockets(t)
+		if err, _ := shake(Client(a, cc), Server(b, sc)); !errors.Is(err, c.want) {
+			t.Errorf("%s: Handshake() = %v, want %v", name, err, c.want)
+		}
+	}
+}
+
+func TestConformanceTongsuosPairs(t *testing.T) {
+	read := func(name string) *certs.Certificate {
+		return must(certs.ParsePEM(must(os.ReadFile(filepath.Join(conformance.Dir(t), "certs", "tongsuo", name+".crt")))))[0]
+	}
+	for _, sign := range []string{"server", "client"} {
+		for _, encrypt := range []string{"server", "client"} {
+			if err := checkPair(read(sign+"_sign"), read(encrypt+"_enc")); (err == nil) != (sign == encrypt) {
+				t.Errorf("checkPair(%s_sign, %s_enc) = %v, want success only for one owner", sign, encrypt, err)
+			}
+		}
+	}
+}
