@@ -129,6 +129,9 @@ func TestSignInWithOIDC(t *testing.T) {
 
 	p := browsertest.Open(t, base+"/console/signin.html")
 	p.Press("统一身份认证")
+	p.WaitText(".notice", "没有提供这个账号所属的组")
+	provider.SetClaims(openidtest.Claims{"groups": []string{"canteen"}})
+	p.Press("统一身份认证")
 	p.WaitText(".notice", "没有本平台的权限")
 	p.Audit("signin-oidc-no-role")
 	provider.SetClaims(openidtest.Claims{"name": "王芳", "groups": []string{"ops"}})

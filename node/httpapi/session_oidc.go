@@ -18,7 +18,7 @@ func (h *sessionHandler) inTurn(handle func(*route.Call) error) func(*route.Call
 		ctx, cancel := context.WithTimeout(c.R.Context(), route.MaxWaiting)
 		defer cancel()
 		if err := h.provider.Acquire(ctx, limit.Address(c.R.RemoteAddr)); err != nil {
-			return reportOIDC(c, fmt.Errorf("%w: %v", openid.ErrUnavailable, err))
+			return reportOIDC(c, openid.Busy.Wrap(fmt.Errorf("waiting for a connection to the identity provider: %w", err)))
 		}
 		defer h.provider.Release()
 		return handle(c)
@@ -41,6 +41,9 @@ func (h *sessionHandler) finishOIDC(c *route.Call) error {
 		return reportOIDC(c, err)
 	}
 	s, err := h.sessions.StartWithIdentity(id, role)
+	if errors.Is(err, access.ErrNoGrant) {
+		err = h.oidc.ExplainNoRole(id, err)
+	}
 	if err == nil {
 		c.Log.Info("signed in", "account", s.Principal.Name)
 		c.Trail.Identify(s.Principal)
@@ -61,15 +64,10 @@ func reportOIDC(c *route.Call, err error) error {
 	if err == nil {
 		return seeOther(c, page+"done")
 	}
-	c.Log.Warn("signing in with OpenID Connect", "error", err)
+	cause := string(openid.CauseOf(err))
+	c.Log.Warn("signing in with OpenID Connect", "cause", cause, "error", err) // the log's limiter tells causes apart, but not errors
 	c.Trail.SetRefused(true)
-	switch {
-	case errors.Is(err, access.ErrNoGrant):
-		return seeOther(c, page+"no-role")
-	case errors.Is(err, openid.ErrUnavailable):
-		return seeOther(c, page+"unavailable")
-	}
-	return seeOther(c, page+"refused")
+	return seeOther(c, page+cause)
 }
 
 func seeOther(c *route.Call, address string) error {

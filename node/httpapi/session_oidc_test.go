@@ -1,15 +1,31 @@
 package httpapi
 
 import (
+	"errors"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/hutong-project/hutong/node/access/openid"
 	"github.com/hutong-project/hutong/node/httpapi/route"
+	"github.com/hutong-project/hutong/node/ops/loglimit"
 )
+
+func TestOneCauseDoesNotHideAnotherInTheLog(t *testing.T) {
+	var log strings.Builder
+	logger := slog.New(loglimit.New(slog.NewTextHandler(&log, nil)))
+	for _, cause := range []openid.Cause{openid.NoGroups, openid.Algorithm, openid.NoGroups} {
+		w := httptest.NewRecorder()
+		_ = reportOIDC(&route.Call{W: w, Log: logger}, cause.Wrap(errors.New("details")))
+		if got := w.Header().Get("Location"); !strings.HasSuffix(got, "#"+string(cause)) || strings.Count(log.String(), "cause="+string(cause)) != 1 {
+			t.Errorf("%s leads to %s and the log %q, want its own page and one line", cause, got, &log)
+		}
+	}
+}
 
 func TestCallbacksOfOneAddressCannotStarveSignIn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

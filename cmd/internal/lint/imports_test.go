@@ -44,6 +44,7 @@ var importers = map[string][]string{
 	"github.com/prometheus/client_golang": {"consensus", "federation", "node"},
 	"github.com/chromedp":                 {"node/console"},
 	"github.com/coreos/go-oidc":           {"node/access/openid"},
+	"github.com/go-jose/go-jose":          {"node/access/openid"},
 	"golang.org/x/oauth2":                 {"node/access/openid"},
 	"github.com/ebitengine/purego":        {"cmd/hutong-sdf"},
 	"github.com/twmb/franz-go":            {"cmd/hutong-kafka"},

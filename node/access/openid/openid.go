@@ -27,9 +27,6 @@ import (
 // attemptTimeout is how long a person may take at the provider.
 const attemptTimeout = 10 * time.Minute
 
-// ErrUnavailable is returned when the provider cannot be reached or its discovery document is unusable.
-var ErrUnavailable = errors.New("the identity provider is unavailable")
-
 // Config describes the provider and the cluster's registration there.
 type Config struct {
 	Issuer       string
@@ -44,7 +41,7 @@ type Config struct {
 	Clock        func() time.Time
 }
 
-// A Client is a relying party. It is safe for concurrent use. Its errors contain no tokens and no personal data.
+// A Client is a relying party. It is safe for concurrent use. Its errors have a Cause, and contain no tokens and no personal data.
 type Client struct {
 	cfg      Config
 	http     *http.Client
@@ -82,37 +79,51 @@ func (c *Client) Finish(ctx context.Context, sealed string, query url.Values) (i
 	var a attempt
 	switch {
 	case !c.cfg.Key.Open(sealed, &a) || subtle.ConstantTimeCompare([]byte(a.State), []byte(query.Get("state"))) != 1:
-		return id, "", errors.New("the browser did not begin this attempt, or not at the host of api.oidc.redirectURL")
+		return id, "", OtherBrowser.Wrap(errors.New("the browser did not begin this attempt, or not at the host of api.oidc.redirectURL"))
 	case c.cfg.Clock().After(a.Expires):
-		return id, "", errors.New("the attempt has expired")
+		return id, "", Late.Wrap(errors.New("the attempt has expired"))
 	case query.Get("code") == "":
-		return id, "", fmt.Errorf("the provider sent no code: error %.40q", query.Get("error"))
+		return id, "", Denied.Wrap(fmt.Errorf("the provider sent no code: error %q", errorCode(query.Get("error"))))
 	}
-	token, err := c.redeem(ctx, query.Get("code"), a.Verifier)
+	provider, err := c.discover(ctx)
 	if err != nil {
 		return id, "", err
 	}
-	if token.Nonce != a.Nonce {
-		return id, "", errors.New("the ID token belongs to another attempt")
+	raw, err := c.redeem(ctx, provider, query.Get("code"), a.Verifier)
+	if err != nil {
+		return id, "", err
 	}
-	id, err = c.identityOf(token)
+	payload, err := c.verifySignature(ctx, provider, raw)
+	if err != nil {
+		return id, "", err
+	}
+	id, err = c.identityOf(ctx, raw, payload, a.Nonce)
 	return id, a.Role, err
 }
 
-func (c *Client) redeem(ctx context.Context, code, verifier string) (*oidc.IDToken, error) {
-	provider, err := c.discover(ctx)
-	if err != nil {
-		return nil, err
-	}
+// redeem exchanges a code for an ID token. It repeats no text of the response, which may contain the request or a token.
+func (c *Client) redeem(ctx context.Context, provider *oidc.Provider, code, verifier string) (raw string, _ error) {
 	tokens, err := c.oauth(provider).Exchange(oidc.ClientContext(ctx, c.http), code, oauth2.VerifierOption(verifier))
-	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // its text may repeat the request
-		return nil, fmt.Errorf("redeeming the code: status %d, error %.40q", refusal.Response.StatusCode, refusal.ErrorCode)
+	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
+		cause, status := CodeRefused, refusal.Response.StatusCode
+		switch {
+		case status >= http.StatusInternalServerError:
+			cause = Unavailable
+		case status == http.StatusUnauthorized, refusal.ErrorCode == "invalid_client", refusal.ErrorCode == "unauthorized_client":
+			cause = ClientRefused
+		}
+		return "", cause.Wrap(fmt.Errorf("redeeming the code: status %d, error %q", status, errorCode(refusal.ErrorCode)))
 	}
-	if err != nil {
-		return nil, fmt.Errorf("%w: %.300v", ErrUnavailable, err)
+	if errors.As(err, new(*url.Error)) {
+		return "", unreachable(err)
 	}
-	raw, _ := tokens.Extra("id_token").(string)
-	return provider.Verifier(&oidc.Config{ClientID: c.cfg.ClientID, Now: c.cfg.Clock}).Verify(ctx, raw)
+	if err == nil {
+		raw, _ = tokens.Extra("id_token").(string)
+	}
+	if raw == "" {
+		return "", NoIDToken.Wrap(errors.New("the provider's response lacks an ID token or cannot be read; register the client for OpenID Connect"))
+	}
+	return raw, nil
 }
 
 func (c *Client) discover(ctx context.Context) (*oidc.Provider, error) {
@@ -120,8 +131,11 @@ func (c *Client) discover(ctx context.Context) (*oidc.Provider, error) {
 		return provider, nil
 	}
 	provider, err := oidc.NewProvider(oidc.ClientContext(ctx, c.http), c.cfg.Issuer)
+	if errors.As(err, new(*url.Error)) {
+		return nil, unreachable(err)
+	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %.300v", ErrUnavailable, err)
+		return nil, Discovery.Wrap(fmt.Errorf("reading the discovery document of api.oidc.issuer: %.300v", err))
 	}
 	c.provider.Store(provider)
 	return provider, nil
@@ -132,33 +146,4 @@ func (c *Client) oauth(provider *oidc.Provider) *oauth2.Config {
 		ClientID: c.cfg.ClientID, ClientSecret: c.cfg.ClientSecret, RedirectURL: c.cfg.RedirectURL, Endpoint: provider.Endpoint(),
 		Scopes: append([]string{oidc.ScopeOpenID}, c.cfg.Scopes...),
 	}
-}
-
-// maxName is the length limit of a name in bytes, as for sub in OpenID Connect Core, section 2.
-const maxName = 255
-
-func (c *Client) identityOf(token *oidc.IDToken) (id session.Identity, err error) {
-	var claims map[string]any
-	if err := token.Claims(&claims); err != nil {
-		return id, err
-	}
-	if party, named := claims["azp"]; (named || len(token.Audience) > 1) && party != c.cfg.ClientID {
-		return id, errors.New("the ID token was issued to another client")
-	}
-	if id.Name, _ = claims[c.cfg.NameClaim].(string); id.Name == "" || len(id.Name) > maxName {
-		return session.Identity{}, fmt.Errorf("the claim %q of the ID token is not a text of 1 to %d bytes", c.cfg.NameClaim, maxName)
-	}
-	if name, ok := claims["name"].(string); ok {
-		id.DisplayName = fmt.Sprintf("%.40s", name)
-	}
-	groups, ok := claims[c.cfg.GroupsClaim].([]any)
-	if !ok {
-		groups = []any{claims[c.cfg.GroupsClaim]} // some providers send a single group as a string
-	}
-	for _, group := range groups {
-		if name, ok := group.(string); ok {
-			id.Groups = append(id.Groups, name)
-		}
-	}
-	return id, nil
 }

@@ -26,13 +26,15 @@ func newHTTPClient(roots *x509.CertPool) *http.Client {
 	}
 }
 
+var errPlainHTTP = errors.New("the address does not use https")
+
 // A strictTransport allows only HTTPS and limits the size of responses.
 type strictTransport struct{ base http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
 func (t strictTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Scheme != "https" {
-		return nil, errors.New("the address does not use https")
+		return nil, errPlainHTTP
 	}
 	resp, err := t.base.RoundTrip(r)
 	if err == nil {

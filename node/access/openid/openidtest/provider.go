@@ -31,6 +31,7 @@ type Claims map[string]any
 // A Provider is an HTTPS server whose URL is the issuer. It is safe for concurrent use.
 type Provider struct {
 	*httptest.Server
+	changes sync.Map // path → Change
 
 	mu     sync.Mutex
 	key    ed25519.PrivateKey
@@ -47,7 +48,19 @@ func Start(t testing.TB) *Provider {
 	mux.Handle("/", discovery)
 	mux.HandleFunc("/auth", p.authorize)
 	mux.HandleFunc("/token", p.redeem)
-	p.Server = httptest.NewUnstartedServer(mux)
+	p.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		change, found := p.changes.Load(r.URL.Path)
+		if !found {
+			mux.ServeHTTP(w, r)
+			return
+		}
+		usual, body := httptest.NewRecorder(), map[string]any{}
+		mux.ServeHTTP(usual, r)
+		_ = json.Unmarshal(usual.Body.Bytes(), &body) // an error has no JSON
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(change.(Change)(body))
+		_ = json.NewEncoder(w).Encode(body)
+	}))
 	discovery.SetIssuer("https://" + p.Listener.Addr().String())
 	p.StartTLS()
 	t.Cleanup(p.Close)
@@ -60,6 +73,12 @@ func (p *Provider) SetClaims(claims Claims) {
 	defer p.mu.Unlock()
 	p.claims = claims
 }
+
+// A Change edits a JSON response and returns its HTTP status.
+type Change func(body map[string]any) (status int)
+
+// Change alters all later responses at a path, such as /keys or /token.
+func (p *Provider) Change(path string, change Change) { p.changes.Store(path, change) }
 
 // Forge makes the provider sign with a key that it has not published.
 func (p *Provider) Forge() {

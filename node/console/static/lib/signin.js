@@ -7,6 +7,8 @@ import { t } from "./text.js";
 /** The BroadcastChannel on which the identity provider's window reports its outcome: "done" or a key of failures. */
 export const outcomeChannel = "signin";
 
+const forPlatform = (zh, en) => t(`${zh}请告知省平台，在此之前可用访问令牌登录。`, `${en} Tell the provincial platform, and use an access token meanwhile.`);
+
 /** Why signing in can fail. */
 export const failures = {
   token: t("令牌不对，或已停用。", "The token is wrong or no longer in use."),
@@ -16,9 +18,29 @@ export const failures = {
   file: t("这个文件里应当有且只有一个访问令牌。", "The file must contain exactly one access token."),
   node: t("节点没有应答，请稍后再试。", "The node did not respond. Try again shortly."),
   cookie: t("浏览器没有保存登录状态，请允许本站使用 Cookie。", "The browser did not keep the session. Allow cookies for this site."),
+  // The rest are the causes in node/access/openid/cause.go.
   refused: t("统一身份认证没有完成，请再试一次。", "Single sign-on did not complete. Try again."),
   "no-role": t("这个账号没有本平台的权限，请联系省平台开通。", "This account has no role here. Ask the provincial platform for one."),
   unavailable: t("统一身份认证现在连不上，请稍后再试，或用访问令牌登录。", "Single sign-on is unreachable. Try later, or use an access token."),
+  busy: t("现在登录的人太多，请稍后再试。", "Too many people are signing in. Try again shortly."),
+  "other-browser": t("这次登录不是从本页的地址开始的。请允许 Cookie，从省平台给的地址打开本页再试。", "This sign-in did not start at this address. Allow cookies, and try again from the address that the provincial platform gave you."),
+  late: t("登录用时超过了 10 分钟，请再试一次。", "Signing in took more than 10 minutes. Try again."),
+  denied: t("登录已取消，或统一身份认证不允许这个账号进入本平台。", "The sign-in was cancelled, or single sign-on does not let this account in."),
+  "code-refused": t("统一身份认证不认可这次登录，请再试一次。", "Single sign-on did not recognize this attempt. Try again."),
+  "other-attempt": t("统一身份认证的答复不属于这次登录，请再试一次。", "The answer of single sign-on belongs to another attempt. Try again."),
+  "no-groups": forPlatform("统一身份认证没有提供这个账号所属的组。", "Single sign-on did not say which groups this account is in."),
+  untrusted: forPlatform("节点不信任统一身份认证的证书。", "The node does not trust the certificate of single sign-on."),
+  discovery: forPlatform("节点读不懂统一身份认证的配置。", "The node cannot read the configuration of single sign-on."),
+  "client-refused": forPlatform("统一身份认证不接受本平台的客户端编号或密钥。", "Single sign-on does not accept this platform's client ID or secret."),
+  "no-id-token": forPlatform("统一身份认证没有发来身份令牌。", "Single sign-on sent no ID token."),
+  algorithm: forPlatform("统一身份认证使用了不支持的签名算法。", "Single sign-on signs with an unsupported algorithm."),
+  "key-set": forPlatform("节点读不到统一身份认证的公钥。", "The node cannot read the public keys of single sign-on."),
+  signature: forPlatform("身份令牌的签名没有通过验证。", "The signature of the ID token does not verify."),
+  "other-issuer": forPlatform("身份令牌来自另一个认证服务。", "The ID token comes from another provider."),
+  "other-client": forPlatform("身份令牌是发给另一个系统的。", "The ID token is meant for another system."),
+  clock: forPlatform("节点与统一身份认证的时钟不一致。", "The clocks of the node and of single sign-on disagree."),
+  malformed: forPlatform("身份令牌的格式不对。", "The ID token is malformed."),
+  "no-name": forPlatform("身份令牌里没有可用的账号名。", "The ID token has no usable account name."),
 };
 
 const maxFileSize = 16 << 10;
