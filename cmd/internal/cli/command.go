@@ -14,11 +14,34 @@ func misspelled(c *cobra.Command) bool { return c.Annotations[isGroup] != "" && 
 
 // Group returns a command that only has subcommands.
 func Group(use, short string, commands ...*cobra.Command) *cobra.Command {
+	g := &cobra.Command{Use: use, Short: short}
+	for _, c := range commands {
+		if title := c.GroupID; title != "" && !g.ContainsGroup(title) {
+			g.AddGroup(&cobra.Group{ID: title, Title: title})
+		}
+	}
+	g.AddCommand(commands...)
+	makeGroup(g, commands)
+	return g
+}
+
+// groupCompletion adds cobra's command completion as a Group. The output of root must be set, because cobra keeps it.
+func groupCompletion(root *cobra.Command) {
+	root.InitDefaultCompletionCmd()
+	for _, c := range root.Commands() {
+		if c.Name() == "completion" {
+			makeGroup(c, c.Commands())
+		}
+	}
+}
+
+// makeGroup lets g show its help, or name the commands if it is given another.
+func makeGroup(g *cobra.Command, commands []*cobra.Command) {
 	var names []string
 	for _, c := range commands {
 		names = append(names, c.Name())
 	}
-	g := &cobra.Command{Use: use, Short: short, Args: cobra.ArbitraryArgs, Annotations: map[string]string{isGroup: "yes"}}
+	g.Args, g.Annotations = cobra.ArbitraryArgs, map[string]string{isGroup: "yes"}
 	unknown := func(name string) error {
 		for _, g.SuggestionsMinimumDistance = range []int{1, 2} { // the nearest first
 			if meant := g.SuggestionsFor(name); len(meant) > 0 {
@@ -40,13 +63,6 @@ func Group(use, short string, commands ...*cobra.Command) *cobra.Command {
 		}
 		return err
 	})
-	for _, c := range commands {
-		if title := c.GroupID; title != "" && !g.ContainsGroup(title) {
-			g.AddGroup(&cobra.Group{ID: title, Title: title})
-		}
-	}
-	g.AddCommand(commands...)
-	return g
 }
 
 // Section puts commands under a title in the help of their Group.

@@ -29,6 +29,7 @@ func Run(root *cobra.Command, args []string, in io.Reader, out, errs io.Writer) 
 	root.SetIn(in)
 	root.SetOut(out)
 	root.SetErr(errs)
+	groupCompletion(root)
 	c, err := root.ExecuteContextC(ctx)
 	if err == nil && misspelled(c) { // cobra answers --help before it runs anything
 		err = c.RunE(c, c.Flags().Args())

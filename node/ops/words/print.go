@@ -29,6 +29,7 @@ func (p Printer) Printf(format string, args ...any) {
 //
 // An argument is data and is printed as fmt prints it, with these exceptions: a phrase.Text is translated in the same way; an error goes
 // through Explain, a phrase.Message through Message; a trust.Time is shown in local time, with UTC in parentheses if that differs.
+// In English, "%d peers" becomes "1 peer": see singulars.
 func (l Language) Sprintf(format string, args ...any) string {
 	if false {
 		_ = fmt.Sprintf(format, args...) // makes go vet check the callers
@@ -40,7 +41,7 @@ func (l Language) Sprintf(format string, args ...any) string {
 	if l == ZH {
 		return fmt.Sprintf(catalogue().format(format), shown...)
 	}
-	return fmt.Sprintf(format, shown...)
+	return fmt.Sprintf(singulars(format, args), shown...)
 }
 
 func (l Language) argument(arg any) any {
