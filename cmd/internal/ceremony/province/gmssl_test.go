@@ -1,6 +1,9 @@
 package province_test
 
 import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/asn1"
 	"encoding/pem"
@@ -74,6 +77,19 @@ func TestCertificatesByGmSSLsRules(t *testing.T) {
 	}
 	if _, err := new(tlcpcert.Authority).Issue(tlcpcert.Subject{Name: longName}, nil, nil, now.Std()); err == nil {
 		t.Error("Issue(a pair with a name of 84 bytes) = no error, want one")
+	}
+}
+
+func TestGmSSLsRulesRefuse(t *testing.T) {
+	public, key, _ := ed25519.GenerateKey(nil)
+	c := &x509.Certificate{
+		Subject: pkix.Name{CommonName: strings.Repeat("局", 22)}, NotBefore: now.Std(), NotAfter: now.Std().AddDate(0, 0, 3654), BasicConstraintsValid: true,
+	}
+	err := gmsslRules(trusttest.Must(x509.CreateCertificate(rand.Reader, c, c, public, key)), false)
+	for _, want := range []string{"SM2", "empty sequence", "3,653 days", "66 bytes", "key usage"} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("gmsslRules() = %v, want an error with %q", err, want)
+		}
 	}
 }
 
