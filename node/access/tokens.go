@@ -14,6 +14,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -282,22 +283,37 @@ func AddAskerToken(path, name, office string) (string, error) {
 }
 
 // Add is AddToken for any role. It sets who.Digest.
-func Add(path string, who Principal) (string, error) {
+func Add(path string, who Principal) (token string, err error) {
+	err = AddAll(path, []Principal{who}, func(_ Principal, made string) error {
+		token = made
+		return nil
+	})
+	return token, err
+}
+
+// AddAll adds a token for each principal to the file at path, in one write. It first passes each token to deliver, so no token counts
+// that was not stored. If a name is in use, it does nothing.
+func AddAll(path string, all []Principal, deliver func(who Principal, token string) error) error {
 	file := &tokenFile{}
 	if _, err := os.Stat(path); err == nil {
 		if file, err = readTokens(path, nil); err != nil {
-			return "", err
+			return err
 		}
 	}
-	for _, p := range file.Tokens {
-		if p.Name == who.Name {
-			return "", fmt.Errorf("adding a token: there is one named %q; choose another name", who.Name)
+	for _, who := range all {
+		if slices.ContainsFunc(file.Tokens, func(p Principal) bool { return p.Name == who.Name }) {
+			return fmt.Errorf("adding a token: there is one named %q; choose another name", who.Name)
 		}
 	}
-	token, digest := NewToken()
-	who.Digest = digest.String()
-	file.Tokens = append(file.Tokens, who)
-	return token, writeTokens(path, file)
+	for _, who := range all {
+		token, digest := NewToken()
+		who.Digest = digest.String()
+		if err := deliver(who, token); err != nil {
+			return err
+		}
+		file.Tokens = append(file.Tokens, who)
+	}
+	return writeTokens(path, file)
 }
 
 func writeTokens(path string, file *tokenFile) error {

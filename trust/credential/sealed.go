@@ -14,9 +14,31 @@ type Sealed interface {
 	// Stamped returns the time of a trusted time stamp on the issuer's signature, or 0. It calls its argument only if there is a stamp.
 	Stamped(func() SealTrust) trust.Time
 
+	// Parties returns the other certificates whose signatures in the document verify. It consults no trust list. A time stamp may lack its
+	// certificate, which is then sought in known. intact is false if the issuer's signature or seal does not verify, if content was
+	// altered, or if the signature does not cover the claims.
+	Parties(known []*certs.Certificate) (parties []Party, intact bool)
+
 	// CacheSharedParts is called after a valid verdict. It may speed up documents that share parts with this one, and has no other effect.
 	CacheSharedParts()
 }
+
+// A Party is a certificate that took part in a sealed document beside the issuer's.
+type Party struct {
+	Part        Part
+	Certificate *certs.Certificate
+	Covered     bool // the issuer's signature covers this part; anybody can add the others to a file
+}
+
+// A Part is what a Party did.
+type Part int
+
+// The parts.
+const (
+	SignedToo Part = iota
+	MadeSeal
+	StampedTime
+)
 
 // SealTrust is the trusted input for checking a sealed document.
 type SealTrust struct {

@@ -161,7 +161,7 @@ func (j *judgement) amongSigners(signers []signer) *Verdict {
 	for i := range signers {
 		verdicts[i] = j.assess(&signers[i])
 	}
-	verdicts = preferGoodStanding(verdicts)
+	verdicts = preferGoodStanding(withoutRenewed(signers, verdicts))
 	first := verdicts[0]
 	agree, oneIssuer := true, true
 	var summary strings.Builder

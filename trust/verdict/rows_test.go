@@ -23,6 +23,7 @@ var tables = map[string][]row{
 	"signature":          signatureRows,
 	"issuers":            severalIssuersRows,
 	"chain":              chainRows,
+	"renewal":            renewalRows,
 	"standing":           standingRows,
 	"compromise":         compromiseRows,
 	"grant":              grantRows,

@@ -70,11 +70,6 @@ func (w *world) configure(m *member) error {
 	if _, err := m.AddEncryptionKey(m.own.guard, now()); err != nil {
 		return err
 	}
-	if m == w.visit.home || m == w.visit.away {
-		if _, err := m.AddSubjectKey(m.own.guard, now()); err != nil {
-			return err
-		}
-	}
 	if w.gm != nil {
 		if err := w.gm.addKeys(m); err != nil {
 			return err

@@ -64,6 +64,8 @@ type Certificate struct {
 	// Defects describes, for operators, deviations from the standards that do not affect the signed content.
 	Defects []string
 
+	otherCodes []string // see codeExtensions
+
 	envelope
 	key      publicKey
 	orgCode  string

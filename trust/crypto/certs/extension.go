@@ -98,6 +98,7 @@ func (c *Certificate) readExtension(id string, critical bool, value cryptobyte.S
 			c.Defects = append(c.Defects, "malformed organization code extension")
 		}
 	}
+	c.readOtherCode(id, value)
 	if critical && !harmlessCritical[id] || id == oidNameConstraints {
 		c.critical = append(c.critical, id)
 	}

@@ -35,18 +35,17 @@ func fileContent(data []byte) ([]byte, fileForm) {
 	return data, formUnknown
 }
 
-// ParseFile reads every certificate of a file, in order: PEM, or one certificate as DER or its base64.
+// ParseFile reads every certificate of a file, in order: PEM, a PKCS #7 bundle, or one certificate as DER or its base64.
 func ParseFile(data []byte) ([]*Certificate, error) {
 	if len(data) > MaxPEMSize {
 		return nil, fmt.Errorf("parsing a file with certificates: %d bytes, want at most %d", len(data), MaxPEMSize)
 	}
 	content, form := fileContent(data)
-	switch {
+	switch bundle := bundleIn(content, form); {
 	case form == formUnknown:
 		return nil, errors.New("parsing a file with certificates: it is neither PEM, DER nor base64 of DER")
-	case isBundle(content, form):
-		return nil, errors.New("parsing a file with certificates: it is a PKCS #7 bundle (.p7b); extract the certificates first: " +
-			"openssl pkcs7 -print_certs -in FILE -out certificates.pem (add -inform DER for a binary file)")
+	case bundle != nil:
+		return parseBundle(bundle)
 	case form == formPEM:
 		return ParsePEM(content)
 	}
@@ -55,16 +54,6 @@ func ParseFile(data []byte) ([]*Certificate, error) {
 		return nil, err
 	}
 	return []*Certificate{c}, nil
-}
-
-// isBundle reports whether content is a PKCS #7 message, such as a .p7b file.
-func isBundle(content []byte, form fileForm) bool {
-	if form == formPEM {
-		block, _ := pem.Decode(content)
-		return block != nil && (block.Type == "PKCS7" || block.Type == "CMS")
-	}
-	signedData := []byte("\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x02") // 1.2.840.113549.1.7.2
-	return bytes.Contains(content[:min(len(content), 32)], signedData)
 }
 
 // CRLFromFile returns the DER of the single CRL in a PEM, DER or base64 file. It returns other data unchanged, for ParseCRL to reject.

@@ -72,13 +72,29 @@ func (a *Anchored) Renewals(ca *certs.Certificate) []*certs.Certificate {
 const ExpiryWarning = 30 * 24 * time.Hour
 
 // Expiring returns, in list order, the granted anchors with a certificate in their path that expires before by. Signatures made before
-// the expiry remain valid.
+// the expiry remain valid. It omits anchors that were renewed, and those that are listed only for old credentials: their own certificate
+// had expired ExpiryWarning before the list was issued.
 func (e *Evaluated) Expiring(by trust.Time) []*Anchored {
 	var ending []*Anchored
+	lasting := map[string][]*Anchored{} // by authority
 	for _, a := range e.Anchors {
-		if a.Status == Granted && slices.ContainsFunc(a.Path, func(c *certs.Certificate) bool { return c.NotAfter < by }) {
+		switch {
+		case a.Status != Granted || a.Certificate.NotAfter.Add(ExpiryWarning) < e.Issued:
+		case slices.ContainsFunc(a.Path, func(c *certs.Certificate) bool { return c.NotAfter < by }):
 			ending = append(ending, a)
+		default:
+			lasting[a.Authority] = append(lasting[a.Authority], a)
 		}
 	}
-	return ending
+	return slices.DeleteFunc(ending, func(a *Anchored) bool { return slices.ContainsFunc(lasting[a.Authority], a.renewedBy) })
+}
+
+// renewedBy reports whether next has a later certificate for the same subject, and every grant of a.
+func (a *Anchored) renewedBy(next *Anchored) bool {
+	return next.Certificate.NotAfter > a.Certificate.NotAfter && next.Certificate.Subject() == a.Certificate.Subject() &&
+		subset(a.Roles, next.Roles) && subset(a.CredentialTypes, next.CredentialTypes) && subset(a.Formats, next.Formats)
+}
+
+func subset[T comparable](some, all []T) bool {
+	return !slices.ContainsFunc(some, func(x T) bool { return !slices.Contains(all, x) })
 }

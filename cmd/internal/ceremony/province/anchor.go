@@ -75,7 +75,7 @@ func (l *TrustList) AddAnchor(request []byte, g AnchorGrant, guard keyfile.Guard
 		return nil, err
 	}
 	since := cmp.Or(g.Since, now)
-	der, err := l.enrollment.issueCertificate(r, g.Roles, guard, min(now, since))
+	der, err := l.enrollment.issueCertificate(r, g.Roles, guard, min(now, since), now)
 	if err != nil {
 		return nil, err
 	}

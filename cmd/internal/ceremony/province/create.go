@@ -139,6 +139,15 @@ func populate(dir string, guard keyfile.Guard, s *State, o Options) error {
 			return err
 		}
 	}
+	draft := s.firstDraft()
+	if !s.Code.Partner() { // without a subject key, no status by identifier can be stated
+		s.SubjectFiles = []string{"keys/subject-1.pem"}
+		subject, err := keyfile.NewSubjectKey(filepath.Join(dir, s.SubjectFiles[0]), guard)
+		if err != nil {
+			return err
+		}
+		draft.SubjectKeyDigest = subject.Digest()
+	}
 	r.Peers = s.peers()
 	raw, err := keydir.SignRequest(RequestType, r, signers...)
 	if err != nil {
@@ -147,7 +156,7 @@ func populate(dir string, guard keyfile.Guard, s *State, o Options) error {
 	return errors.Join(
 		keydir.Write(filepath.Join(dir, RequestFile), raw),
 		access.Create(filepath.Join(dir, TokensFile)),
-		keydir.WriteJSON(filepath.Join(dir, draftFile), s.firstDraft()),
+		keydir.WriteJSON(filepath.Join(dir, draftFile), draft),
 		s.save(dir), // last, because it marks the directory as complete
 	)
 }

@@ -232,14 +232,15 @@ func (e *Enrollment) quorum() (signing.Quorum, error) {
 	}, nil
 }
 
-// issueCertificate issues an authority's end-entity certificate under the province's CA.
-func (e *Enrollment) issueCertificate(r *authority.Request, roles []list.Role, guard keyfile.Guard, from trust.Time) ([]byte, error) {
+// issueCertificate issues an authority's end-entity certificate under the province's CA. Its lifetime counts from now, even if
+// it starts earlier.
+func (e *Enrollment) issueCertificate(r *authority.Request, roles []list.Role, guard keyfile.Guard, from, now trust.Time) ([]byte, error) {
 	key, err := keyfile.LoadSM2(filepath.Join(e.dir, caKey), guard)
 	if err != nil {
 		return nil, err
 	}
 	t := certs.Template{
-		CommonName: r.Name, Organization: r.Name, NotBefore: from.Add(-backdating), NotAfter: from.Add(certificateYears * year),
+		CommonName: r.Name, Organization: r.Name, NotBefore: from.Add(-backdating), NotAfter: now.Add(certificateYears * year),
 	}
 	if !r.Province.Partner() {
 		t.OrganizationCode = r.Authority

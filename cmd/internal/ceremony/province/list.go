@@ -185,7 +185,7 @@ func (l *TrustList) review(d *list.Document, now trust.Time) *signing.Preview {
 		warn("every node will reject anchor %s: %s: %s", r.ID, r.Code, phrase.Message(r.Detail))
 	}
 	for _, a := range evaluated.Expiring(max(now.Add(list.ExpiryWarning), d.NextUpdate)) {
-		warn("expires soon, so issue a renewed certificate as a new anchor: %s until %s", a.ID, a.Certificate.NotAfter)
+		warn("expires soon, so list a renewed certificate with `hutong province anchor renew`: %s until %s", a.ID, a.Certificate.NotAfter)
 	}
 	for _, a := range d.Anchors {
 		for _, other := range l.enrollment.National.Provinces {

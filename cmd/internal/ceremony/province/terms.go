@@ -18,6 +18,7 @@ type AnchorTerms struct {
 	AddTypes, DropTypes     []string
 	AddFormats, DropFormats []string
 	Name                    string
+	Since                   trust.Time // the corrected start of the current status
 	Signer                  list.SignerKind
 	Coverage                list.CoverageKind
 	AddLists                []list.StatusList // each replaces a list with the same address
@@ -56,7 +57,7 @@ func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list
 	if a.Formats, err = changedSet("format", a.Formats, added, dropped); err != nil {
 		return nil, nil, err
 	}
-	a.Name = cmp.Or(t.Name, a.Name)
+	a.Name, a.Since = cmp.Or(t.Name, a.Name), cmp.Or(t.Since, a.Since)
 	a.StatusSigner = cmp.Or(t.Signer, a.StatusSigner)
 	if t.Coverage != "" && t.Coverage != a.StatusCoverage.Kind {
 		a.StatusCoverage = list.Coverage{Kind: t.Coverage}

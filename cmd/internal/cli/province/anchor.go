@@ -85,13 +85,14 @@ func provinceAnchorChange() *cobra.Command {
 	c.Flags().StringArrayVar(&t.AddFormats, "add-format", nil, "format to grant: HT1, HC1, OFD or sd-jwt; may be repeated")
 	c.Flags().StringArrayVar(&t.DropFormats, "drop-format", nil, "format that was listed by mistake; may be repeated")
 	c.Flags().StringVar(&t.Name, "name", "", "display name")
+	cli.TimeFlag(c, &t.Since, "since", "corrected start of its grant, or of its current suspension or withdrawal")
 	cli.ParsedFlag(c, &t.Signer, signerKind, "signer", "", "operator: the cluster may sign its status changes, too")
 	cli.ParsedFlag(c, &t.Coverage, coverageKind, "coverage", "", "log: from now on all its status changes reach the status log; none: they do not")
 	c.Flags().BoolVar(&t.Force, "force", false, "add types that nodes will reject or that look misspelt")
 	c.Flags().StringArrayVar(&lists, "add-status-list", nil, "https address of a Token Status List that its credentials name; may be repeated")
 	c.Flags().StringArrayVar(&listKeys, "status-list-key", nil, "file with a public key or certificate that signs the added lists (default: the anchor's own); may be repeated")
 	c.Flags().StringArrayVar(&t.DropLists, "drop-status-list", nil, "address of a status list that the credentials no longer name; may be repeated")
-	c.MarkFlagsOneRequired("add-type", "drop-type", "add-format", "drop-format", "name", "signer", "coverage", "add-status-list", "drop-status-list")
+	c.MarkFlagsOneRequired("add-type", "drop-type", "add-format", "drop-format", "name", "since", "signer", "coverage", "add-status-list", "drop-status-list")
 	return cli.ProvinceDir.With(c, func(p *province.Province, args []string) error {
 		var err error
 		if t.AddLists, err = readStatusLists(lists, listKeys); err != nil {
@@ -174,41 +175,5 @@ func roleFlag(c *cobra.Command, roles *[]list.Role) {
 		role, err := cli.OneOf(list.RoleIssuer, list.RoleCopyMaker, list.RoleSealMaker, list.RoleTimeStamp)(text)
 		*roles = append(*roles, role)
 		return err
-	})
-}
-
-func provinceAnchorImport() *cobra.Command {
-	var lists, listKeys []string
-	var i province.ImportedAnchor
-	c := cli.Command("import --dir DIR CERT.pem (--request ISSUER.json | --id ID --name NAME --authority CODE) [--type TYPE | --role ROLE] --format FORMAT", cobra.ExactArgs(1),
-		"Add an existing certificate from a licensed CA or a partner to the draft")
-	cli.ParsedFlag(c, &i.Request, keydir.Read, "request", "", "the authority's issuer.json, with its id, name, code and status key")
-	cli.ParsedFlag(c, &i.Signer, signerKind, "signer", "self", "signer of its status batches: self (the key in --request) or operator")
-	cli.ParsedFlag(c, &i.Coverage, coverageKind, "coverage", "none", "log: all its status changes reach the status log; none: they do not")
-	c.Flags().StringVar(&i.ID, "id", "", "id of the anchor, which is never reused: a-z, 0-9, dot and hyphen")
-	c.Flags().StringVar(&i.Name, "name", "", "display name of the issuer")
-	c.Flags().StringVar(&i.Authority, "authority", "", "the issuer's code: a unified social credit code, or a partner's own")
-	c.Flags().StringArrayVar(&i.Types, "type", nil, "credential type that it may issue; may be repeated (default: those that the certificate itself names)")
-	roleFlag(c, &i.Roles)
-	c.Flags().StringArrayVar(&i.Formats, "format", nil, "format that it may issue in, such as HC1; may be repeated")
-	c.Flags().StringArrayVar(&i.Subjects, "subject", nil, "CA only: organisation code, or SM3 of the subject name, of an end entity that it vouches for; may be repeated")
-	c.Flags().StringArrayVar(&lists, "status-list", nil, "https address of a Token Status List that its credentials name; may be repeated")
-	c.Flags().StringArrayVar(&listKeys, "status-list-key", nil, "file with a public key or certificate that signs these lists (default: the certificate itself); may be repeated")
-	cli.TimeFlag(c, &i.Since, "since", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
-	c.Flags().BoolVar(&i.Force, "force", false, "list it even if every node will reject it")
-	cli.Require(c, "format")
-	return cli.ProvinceDir.With(c, func(p *province.Province, args []string) error {
-		certificate, err := keydir.Read(args[0])
-		if err != nil {
-			return err
-		}
-		if i.Lists, err = readStatusLists(lists, listKeys); err != nil {
-			return err
-		}
-		x, err := p.List.ImportAnchor(certificate, i, cli.Now())
-		if err != nil {
-			return err
-		}
-		return emitAnchor(c, x)
 	})
 }

@@ -18,7 +18,8 @@ func Command() *cobra.Command {
 	return cli.Group("province", "For a province's operator: its nodes, its trust list, its access tokens", slices.Concat(
 		cli.Section("To found a province:", provinceInit(), provinceNodes(), provincePack(), provinceNodePassphrase(), provinceJoin()),
 		cli.Section("To keep the trust list:",
-			cli.Group("anchor", "The listed authorities and their grants", provinceAnchorAdd(), provinceAnchorImport(), provinceAnchorChange(),
+			cli.Group("anchor", "The listed authorities and their grants", provinceAnchorList(), provinceAnchorDiscover(), provinceAnchorImport(),
+				provinceAnchorAdd(), provinceAnchorRenew(), provinceAnchorChange(),
 				provinceAnchorStatus("withdraw", "Withdraw an anchor; earlier credentials keep their verdicts", list.Withdrawn),
 				provinceAnchorStatus("suspend", "Suspend an anchor; credentials that it issues from then on are indeterminate", list.Suspended),
 				provinceAnchorStatus("grant", "End the suspension or withdrawal of an anchor", list.Granted)),

@@ -81,6 +81,16 @@ func (s *TimeStamp) Covers(value []byte) bool {
 // IsSigner reports whether the token names c as its signer.
 func (s *TimeStamp) IsSigner(c *certs.Certificate) bool { return s.token.IsSigner(c) }
 
+// Certificates returns the readable certificates that the token carries.
+func (s *TimeStamp) Certificates() (all []*certs.Certificate) {
+	for _, der := range s.token.Certificates {
+		if c, err := certs.Parse(der); err == nil {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
 // Verify checks the token's signature under the key of authority. The caller must check that the certificate allows time stamping. The
 // errors are ErrSignature and ErrAlgorithm.
 func (s *TimeStamp) Verify(authority *certs.Certificate) error {

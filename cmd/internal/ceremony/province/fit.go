@@ -1,0 +1,102 @@
+package province
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+// An Owner is the organization that a certificate names.
+type Owner struct {
+	Code string // a 统一社会信用代码, an older 组织机构代码 of 9 characters, or ""
+	// Certified reports that Code is in an extension for it. Otherwise it is part of the subject name, which the applicant may have chosen.
+	Certified bool
+}
+
+// OwnerOf returns the organization that c names. An extension takes precedence over the subject name.
+func OwnerOf(c *certs.Certificate) Owner {
+	inExtensions, inName := c.PossibleCodes()
+	if i := slices.IndexFunc(inExtensions, IsCreditCode); i >= 0 {
+		return Owner{inExtensions[i], true}
+	}
+	for _, code := range inExtensions {
+		if code = strings.ReplaceAll(code, "-", ""); isOrganizationCode(code) {
+			return Owner{code, true}
+		}
+	}
+	for _, code := range inName {
+		if IsCreditCode(code) && !identifier.CheckCitizen(code).OK() { // one citizen number in 31 passes as a credit code
+			return Owner{Code: code}
+		}
+	}
+	return Owner{}
+}
+
+// IsCreditCode reports whether code is a 统一社会信用代码. Some CAs write zeros for none.
+func IsCreditCode(code string) bool {
+	_, err := identifier.ParseUSCC(code)
+	return err == nil && strings.Trim(code, "0") != ""
+}
+
+func isOrganizationCode(code string) bool {
+	if len(code) != 9 || code == "000000000" {
+		return false
+	}
+	whole, err := identifier.MakeUSCC("11", "000000", code[:8])
+	return err == nil && whole.OrganizationCode() == code
+}
+
+// Is reports whether the owner is the authority with this code.
+func (o Owner) Is(authority string) bool {
+	return IsCreditCode(authority) && (o.Code == authority || o.Code == identifier.USCC(authority).OrganizationCode())
+}
+
+// checkFit checks what nodes do not: that the certificate of a is its authority's, and can pass in its roles.
+func (l *TrustList) checkFit(r *Imported, a *list.Anchored) {
+	if err := a.CheckRoles(); err != nil {
+		r.object(trust.Refuse(trust.Contradiction, "%v", err))
+	}
+	if l.enrollment.Request.Code.Partner() || a.Certificate.CA {
+		return
+	}
+	issues := a.HasRole(list.RoleIssuer) || a.HasRole(list.RoleCopyMaker)
+	warn := func(format string, args ...any) { r.Warnings = append(r.Warnings, phrase.New(format, args...)) }
+	switch owner := OwnerOf(a.Certificate); {
+	case !IsCreditCode(a.Authority) && (issues || a.Authority != l.enrollment.Request.Authority):
+		r.object(trust.Refuse(trust.Malformed, "authority %.40q is not a 统一社会信用代码", a.Authority))
+	case owner.Code != "" && !owner.Is(a.Authority):
+		r.object(trust.Refuse(trust.Contradiction, "the certificate names the authority %s, not %s", owner.Code, a.Authority))
+	case !issues:
+	case owner.Code == "":
+		warn("the certificate names no authority code; check that %s is the authority's own", a.Certificate.SubjectText)
+	case !owner.Certified:
+		warn("the code is only in the certificate's name; check that %s is the authority's own", a.Certificate.SubjectText)
+	case !strings.HasPrefix(a.Authority, "11"): // GB 32100: registered by the 机构编制 department, as a 机关
+		warn("%s is not the code of a state organ; check that this body may issue licences", a.Authority)
+	}
+	if issues && len(a.CredentialTypes) == 0 {
+		warn("it has no type, so it counts only as a further signer of others' credentials")
+	}
+}
+
+// checkAgainstDraft compares a new anchor with those that have the same key.
+func (l *TrustList) checkAgainstDraft(r *Imported, c *certs.Certificate) {
+	for i := range l.Draft.Anchors {
+		switch a := &l.Draft.Anchors[i]; {
+		case !a.CompromisedSince.IsZero() && bytes.Contains(a.Certificate, c.RawSPKI):
+			r.object(errCompromised(a))
+		case bytes.Equal(a.Certificate, c.Raw) && slices.ContainsFunc(a.Roles, r.Anchor.HasRole):
+			r.Warnings = append(r.Warnings, phrase.New("the certificate is also listed as %s", a.ID))
+		}
+	}
+}
+
+func errCompromised(a *list.Anchor) error {
+	return trust.Refuse(trust.Contradiction, "the key is that of anchor %s, which is compromised since %s", a.ID, a.CompromisedSince)
+}

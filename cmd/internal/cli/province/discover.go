@@ -1,0 +1,155 @@
+package province
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/enrol"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+type discoverOutput struct {
+	File      string           `json:"file"`
+	Earlier   string           `json:"earlier,omitzero"` // where the file's earlier content is now
+	Files     int              `json:"files"`
+	Licences  int              `json:"licences"`
+	Skipped   []*enrol.Skipped `json:"skipped"`
+	Rows      int              `json:"rows"`
+	Proposed  int              `json:"proposed"`  // rows with consent
+	Undecided int              `json:"undecided"` // chained rows without consent
+	Unchained int              `json:"unchained"`
+}
+
+// progressEvery is the time between two lines of progress.
+const progressEvery = 2 * time.Second
+
+func provinceAnchorDiscover() *cobra.Command {
+	c := cli.Command("discover --dir DIR PATH... --out ANCHORS.csv", cobra.MinimumNArgs(1),
+		"Read existing licences and CA certificates, and write a spreadsheet of the anchors that they need")
+	dir := cli.RequiredFlag(c, "dir", cli.ProvinceDir.Usage)
+	file := cli.RequiredFlag(c, "out", "spreadsheet to write; an earlier one is kept under another name")
+	return cli.Does(c, func(paths []string) error {
+		p, err := province.Load(*dir) // without the lock: this may take hours, and changes nothing there
+		if err == nil && p.National == nil {
+			err = province.ErrNoNational
+		}
+		if err == nil {
+			err = p.List.CheckEditable()
+		}
+		if err == nil {
+			_, err = os.Stat(filepath.Dir(*file))
+		}
+		if err != nil {
+			return err
+		}
+		shown := time.Now()
+		survey, err := enrol.Read(c.Context(), paths, func(files int) {
+			if time.Since(shown) >= progressEvery {
+				cli.Stderr(c).Printf("files read so far: %d\n", files)
+				shown = time.Now()
+			}
+		})
+		if err != nil {
+			return err
+		}
+		rows, err := survey.Rows(p, cli.Now())
+		if err != nil {
+			return err
+		}
+		out := discoverOutput{File: *file, Files: survey.Files, Licences: survey.Licences, Skipped: survey.Skipped, Rows: len(rows)}
+		for _, r := range rows {
+			switch {
+			case r.Consent:
+				out.Proposed++
+			case r.Chained:
+				out.Undecided++
+			default:
+				out.Unchained++
+			}
+		}
+		if out.Earlier, err = writeKeeping(*file, enrol.WriteSheet(rows, cli.Stdout(c).Language)); err != nil {
+			return err
+		}
+		return cli.Emit(c, out, out.print)
+	})
+}
+
+// writeKeeping writes a file. If it replaces other content, which a person may have edited, it returns its new name.
+func writeKeeping(path string, content []byte) (earlier string, err error) {
+	if old, err := keydir.Read(path); err == nil && !bytes.Equal(old, content) {
+		dir, name := filepath.Split(path)
+		earlier = filepath.Join(dir, keydir.UnusedName(dir, "earlier-%d-"+strings.ReplaceAll(name, "%", "%%"), 1))
+		if err := os.Rename(path, earlier); err != nil {
+			return "", err
+		}
+	}
+	return earlier, keydir.Write(path, content)
+}
+
+func (out discoverOutput) print(w words.Printer) {
+	w.Printf("files: %d, of which licences that verify: %d\n", out.Files, out.Licences)
+	for _, s := range out.Skipped {
+		cli.Hanging(w, 2, "%d skipped, such as %q: %s", s.Files, s.Example, s.Reason)
+	}
+	w.Printf("rows in %s: %d\n", out.File, out.Rows)
+	w.Printf("  %d with proposed consent\n", out.Proposed)
+	w.Printf("  %d for you to decide; see their remarks\n", out.Undecided)
+	w.Printf("  %d without a chain to a national root\n", out.Unchained)
+	if out.Earlier != "" {
+		w.Printf("the earlier spreadsheet is now %s\n", out.Earlier)
+	}
+	w.Printf("Check every row, then run `hutong province anchor import`.\n")
+}
+
+func provinceAnchorList() *cobra.Command {
+	c := cli.Command("list --dir DIR", cobra.NoArgs, "List the anchors of the draft, with their expiry and whether they are published")
+	return cli.ProvinceDir.With(c, func(p *province.Province, _ []string) error {
+		now := cli.Now()
+		anchors, err := p.List.Anchors(now)
+		if err != nil {
+			return err
+		}
+		return cli.Emit(c, map[string][]province.ListedAnchor{"anchors": anchors}, func(w words.Printer) {
+			var t cli.Table
+			t.Header("id", "stage", "expires", "name")
+			for _, a := range anchors {
+				t.Row(a.ID, phrase.Word(a.Stage), a.NotAfter.Std().In(trust.China).Format(time.DateOnly), describeAnchor(&a, now))
+			}
+			t.Print(w)
+		})
+	})
+}
+
+// describeAnchor returns the name of an anchor, and whatever distinguishes it from an issuer in good order.
+func describeAnchor(a *province.ListedAnchor, now trust.Time) phrase.Text {
+	parts := []phrase.Text{phrase.New("%s", a.Name)}
+	for _, role := range a.Roles {
+		if role != list.RoleIssuer {
+			parts = append(parts, phrase.New("%s", string(role)))
+		}
+	}
+	if a.Status != list.Granted {
+		parts = append(parts, phrase.Word(a.Status))
+	}
+	if a.NotAfter < now {
+		parts = append(parts, phrase.New("certificate expired"))
+	}
+	if a.NeedsRenewal {
+		parts = append(parts, phrase.New("needs renewal"))
+	}
+	if a.Problem != "" {
+		parts = append(parts, phrase.New("%s", phrase.Message(a.Problem)))
+	}
+	return phrase.Join(parts...)
+}

@@ -1,0 +1,158 @@
+package province
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/enrol"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/crladdress"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+type sheetOutput struct {
+	Added     []string `json:"added"`     // ids of anchors
+	Extended  []string `json:"extended"`  // ids of listed anchors that gained types or formats
+	Unchanged int      `json:"unchanged"` // rows
+	Declined  int      `json:"declined"`  // rows without consent
+	Tokens    []string `json:"tokens"`    // codes of authorities
+}
+
+// importSheet imports all rows with consent or none, and then creates the tokens. A second run completes one that was interrupted.
+func importSheet(c *cobra.Command, p *province.Province, file []byte, tokenDir string, yes bool) error {
+	rows, declined, err := enrol.ReadSheet(file)
+	if err != nil {
+		return err
+	}
+	if len(rows) == 0 {
+		return errors.New("no row has consent; write yes into the column consent of each row to import")
+	}
+	now := cli.Now()
+	plan, err := enrol.Plan(p.List, rows, now)
+	if err != nil {
+		return err
+	}
+	if err := reportBadRows(cli.Stderr(c), rows); err != nil {
+		return err
+	}
+	out := sheetOutput{Declined: declined}
+	for _, r := range plan.Results {
+		switch {
+		case r.New:
+			out.Added = append(out.Added, r.Anchor.ID)
+		case r.Changes():
+			out.Extended = append(out.Extended, r.Anchor.ID)
+		default:
+			out.Unchanged++
+		}
+	}
+	if tokenDir != "" {
+		if out.Tokens, err = p.WithoutToken(plan); err != nil {
+			return err
+		}
+	}
+	printPlan(cli.PreviewWriter(c), plan, &out)
+	if out.Unchanged == len(rows) && len(out.Tokens) == 0 {
+		return cli.Emitf(c, out, "nothing changes\n")
+	}
+	if err := cli.Confirm(c, yes, "Import this?"); err != nil {
+		return err
+	}
+	if err := plan.Save(now); err != nil {
+		return err
+	}
+	if err := p.AddTokens(tokenDir, out.Tokens); err != nil {
+		return err
+	}
+	return cli.Emit(c, out, func(w words.Printer) {
+		if len(out.Tokens) > 0 {
+			w.Printf("Give each authority its file in %s. Nodes on other machines need a copy of %s, but no restart.\n", tokenDir, p.TokensFile())
+		}
+		w.Printf("Sign the list and publish it to put this into force.\n")
+	})
+}
+
+// reportBadRows prints every row that has an Err, and fails if there is one.
+func reportBadRows(w words.Printer, rows []*enrol.Row) error {
+	bad := 0
+	for _, r := range rows {
+		if r.Err != nil {
+			bad++
+			w.Printf("row %d %.40q: %s\n", r.Number, r.Name, phrase.Message(r.Err.Error()))
+		}
+	}
+	if bad > 0 {
+		return trust.Refuse(trust.Malformed, "rows with faults: %d of %d; nothing was imported; correct them, or remove their consent", bad, len(rows))
+	}
+	return nil
+}
+
+// printPlan summarizes an import in a few lines, and then prints what needs attention: wider grants and warnings.
+func printPlan(w words.Printer, plan *province.Import, out *sheetOutput) {
+	roles, types, hosts := tally{}, tally{}, tally{}
+	unpromised := 0
+	for _, r := range plan.Results {
+		if !r.New {
+			continue
+		}
+		for _, role := range r.Anchor.Roles {
+			roles[string(role)]++
+		}
+		for _, t := range r.Anchor.CredentialTypes {
+			types[t]++
+		}
+		for _, text := range r.Anchor.CRLs {
+			address, _ := crladdress.Parse(text) // the plan has checked it
+			hosts[address.Host]++
+		}
+		if r.Anchor.HasRole(list.RoleIssuer) && r.Anchor.StatusCoverage.Interval == 0 {
+			unpromised++
+		}
+	}
+	var t cli.Table
+	t.Field("new anchors", roles.text())
+	t.Field("their types", types.text())
+	t.Field("their CRL servers", hosts.text())
+	t.Field("already listed", len(out.Extended)+out.Unchanged)
+	t.Field("rows without consent", out.Declined)
+	t.Field("new tokens", len(out.Tokens))
+	t.Print(w)
+	for _, r := range plan.Results {
+		if len(r.Gains) > 0 {
+			cli.Hanging(w, 0, "%s %s gains %s", r.Anchor.ID, r.Anchor.Name, strings.Join(r.Gains, " "))
+		}
+		printWarnings(w, &r)
+	}
+	if unpromised > 0 {
+		cli.Hanging(w, 0, "warning: new issuers that promise no interval: %d; their licences are valid even if no revocation has arrived", unpromised)
+	}
+}
+
+// A tally counts anchors by some property.
+type tally map[string]int
+
+// text lists the rarest values first, because a mistake is more likely there.
+func (t tally) text() phrase.Text {
+	const shown = 12
+	values := slices.SortedFunc(maps.Keys(t), func(a, b string) int { return cmp.Or(t[a]-t[b], strings.Compare(a, b)) })
+	if len(values) == 0 {
+		return phrase.New("%d", 0)
+	}
+	var parts []phrase.Text
+	for _, value := range values[:min(len(values), shown)] {
+		parts = append(parts, phrase.New("%s (%d)", value, t[value]))
+	}
+	if len(values) > shown {
+		parts = append(parts, phrase.New("and %d more", len(values)-shown))
+	}
+	return phrase.Join(parts...)
+}

@@ -1,0 +1,60 @@
+package list
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+)
+
+// sm2Formats are the formats whose signatures are always SM2.
+var sm2Formats = []string{"HT1", "OFD"}
+
+// GrantedSince returns the start of the anchor's first status.
+func (a *Anchor) GrantedSince() trust.Time { return a.periods()[0].Since }
+
+// CheckRoles returns an error if, in one of the anchor's roles, no signature under its certificate can ever pass a verdict. Nodes do not
+// reject such an anchor, so a province checks this before it lists one.
+func (a *Anchored) CheckRoles() error {
+	for _, role := range a.Roles {
+		if err := a.checkRole(role); err != nil {
+			return fmt.Errorf("the certificate can never pass as %s: %w", role, err)
+		}
+	}
+	return nil
+}
+
+func (a *Anchored) checkRole(role Role) error {
+	c, use := a.Certificate, certs.SignDocuments
+	switch {
+	case role == RoleCA:
+		return nil
+	case role == RoleTimeStamp && c.CA:
+		return errors.New("it is a CA's")
+	case role == RoleTimeStamp:
+		use = certs.StampTime
+	case c.CA && len(a.Subjects) > 0: // it does not sign itself
+		return certs.CheckPath(a.Path, certs.PathOptions{Use: use})
+	case !a.SpeaksFor(c):
+		return errors.New("it is a CA's, and the anchor names no subject")
+	}
+	if first := a.GrantedSince(); first > c.NotAfter {
+		return fmt.Errorf("it ended %s, before its grant starts %s", c.NotAfter, first)
+	}
+	needsSM2 := role != RoleIssuer
+	for _, format := range sm2Formats {
+		needsSM2 = needsSM2 || a.AllowsFormat(format)
+	}
+	if needsSM2 && c.SM2Key() == nil {
+		return errors.New("seals, time stamps and the formats HT1 and OFD need an SM2 key")
+	}
+	err := c.CanSign(use)
+	if err == nil {
+		err = certs.CheckPath(a.Path, certs.PathOptions{Use: use})
+	}
+	if role == RoleIssuer && a.pinned && (errors.Is(err, certs.ErrKeyUsage) || errors.Is(err, certs.ErrExtendedUsage)) {
+		return nil // a verdict only notes this
+	}
+	return err
+}

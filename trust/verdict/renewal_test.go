@@ -1,0 +1,41 @@
+package verdict_test
+
+import (
+	"crypto/rand"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// sameKey lists another certificate for the key of the police, and makes the credential name no anchor, as a sealed file does.
+func sameKey(w *world, from, until trust.Time) *list.Anchor {
+	k := keys()
+	a := double(w, "twice", police)
+	a.Certificate = must(certs.Issue(rand.Reader, certs.Template{CommonName: "police", NotBefore: from, NotAfter: until}, k.policeKey.Public(), k.root, k.rootKey))
+	a.Since, w.c.Anchor = from, ""
+	return a
+}
+
+func endCertificate(w *world, der []byte, s statuslog.Status, at trust.Time) {
+	w.say(shanghai, police, 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: certificateSubject(der), Status: s, Effective: at})
+}
+
+var renewalRows = []row{
+	{"renewed after the issue", func(w *world) { sameKey(w, issued+day, end+day) }, verdict.Valid, nil},
+	{"an earlier certificate had expired", func(w *world) { sameKey(w, begin, issued-day) }, verdict.Valid, nil},
+	{"an earlier certificate was superseded", func(w *world) {
+		endCertificate(w, sameKey(w, begin, issued+day).Certificate, statuslog.StatusSuperseded, issued-day)
+	}, verdict.Valid, nil},
+	{"the renewal is revoked, so a thief may have chosen the time", func(w *world) {
+		endCertificate(w, sameKey(w, issued+day, end+day).Certificate, statuslog.StatusRevoked, issued+2*day)
+	}, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
+	{"the key of an earlier certificate is compromised", func(w *world) {
+		a := sameKey(w, begin, issued-day)
+		a.CompromisedSince, a.LastTrustedIndex = issued-2*day, new(uint64)
+	}, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
+	{"the renewal is of another authority", func(w *world) { sameKey(w, issued+day, end+day).Authority, w.c.Authority = cityHall, "" },
+		verdict.Indeterminate, codes{verdict.IssuersDisagree}},
+}
