@@ -89,8 +89,6 @@ func (x *proposal) sighted(key sightingKey, seen *sighting) *Row {
 		x.proposeStatusTerms(r)
 	case key.authority == "":
 		r.Authority = x.p.Request.Authority
-	case key.role == list.RoleSealMaker: // it may end its seals
-		r.Signer = list.SignerOperator
 	}
 	path := x.add(r, key.authority == "")
 	for n := 1; n < len(path)-1; n++ {
@@ -107,8 +105,7 @@ func (x *proposal) sighted(key sightingKey, seen *sighting) *Row {
 func (x *proposal) proposeStatusTerms(r *Row) {
 	r.Signer, r.Coverage, r.Interval = list.SignerOperator, list.CoverageLog, DefaultInterval
 	for _, a := range x.p.List.Draft.Anchors {
-		sameTypes := !slices.ContainsFunc(r.Types, func(t string) bool { return !a.IssuesType(t) })
-		if a.Authority == r.Authority && a.Status == list.Granted && a.StatusCoverage.Kind == list.CoverageLog && sameTypes {
+		if a.Authority == r.Authority && a.Status == list.Granted && a.StatusCoverage.Kind == list.CoverageLog {
 			r.Signer, r.Interval = a.StatusSigner, a.StatusCoverage.Interval
 		}
 	}

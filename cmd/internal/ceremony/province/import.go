@@ -79,12 +79,11 @@ func (l *TrustList) PlanImport(anchors []ImportedAnchor, now trust.Time) (*Impor
 			p.place(r, i.Certificate)
 		}
 	}
-	d, err := l.build(p.draft, now, signing.DefaultDays)
+	evaluated, err := l.evaluate(p.draft, now)
 	if err != nil {
 		return nil, err
 	}
-	evaluated := list.Evaluate(d, l.enrollment.Entry(), l.enrollment.National.Roots)
-	for _, refused := range evaluated.Refused {
+	for _, refused := range slices.Concat(evaluated.Refused, evaluated.Revoked(l.enrollment.National, now)) {
 		if r := byID[refused.ID]; r != nil && r.Changes() {
 			r.object(trust.Refuse(refused.Code, "%s", refused.Detail))
 		}
@@ -176,6 +175,9 @@ func (i *ImportedAnchor) checkTypes(e *Enrollment) error {
 // anchorOf returns the well-formed anchor that i describes.
 func (l *TrustList) anchorOf(i ImportedAnchor, now trust.Time) (a list.Anchor, err error) {
 	keys, err := i.statusKeys(l.enrollment.Request.Code)
+	if slices.Contains(i.Roles, list.RoleCA) { // a CA's certificate rarely has a code, and the role grants its authority nothing
+		i.Authority = cmp.Or(i.Authority, l.enrollment.Request.Authority)
+	}
 	hasKey := keys != nil || slices.ContainsFunc(l.Draft.Anchors, func(x list.Anchor) bool { return x.Authority == i.Authority && len(x.StatusKeys) > 0 })
 	switch err := cmp.Or(err, i.checkTypes(l.enrollment)); {
 	case err != nil:

@@ -2,8 +2,8 @@ package province
 
 import (
 	"cmp"
+	"slices"
 
-	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
@@ -48,13 +48,13 @@ func (l *TrustList) Anchors(now trust.Time) ([]ListedAnchor, error) {
 	if l.enrollment.National == nil {
 		return nil, ErrNoNational
 	}
-	d, err := l.build(l.Draft, now, signing.DefaultDays)
+	evaluated, err := l.evaluate(l.Draft, now)
 	if err != nil {
 		return nil, err
 	}
-	evaluated := list.Evaluate(d, l.enrollment.Entry(), l.enrollment.National.Roots)
+	d := evaluated.Document
 	problems, expiring := map[string]string{}, map[string]bool{}
-	for _, r := range evaluated.Refused {
+	for _, r := range slices.Concat(evaluated.Refused, evaluated.Revoked(l.enrollment.National, now)) {
 		problems[r.ID] = trust.Refuse(r.Code, "%s", r.Detail).Error()
 	}
 	for _, a := range evaluated.Anchors {
