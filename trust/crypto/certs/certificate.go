@@ -65,14 +65,15 @@ type Certificate struct {
 	Defects []string
 
 	envelope
-	key      publicKey
-	orgCode  string
-	critical []string // critical extensions that this package does not understand
-	digest   trust.Digest
-	sha256   [sha256.Size]byte
-	keyID    trust.KeyID
-	issuer   Name
-	subject  Name
+	key       publicKey
+	orgCode   string
+	critical  []string // critical extensions that this package does not understand
+	crlPoints []byte   // the value of cRLDistributionPoints
+	digest    trust.Digest
+	sha256    [sha256.Size]byte
+	keyID     trust.KeyID
+	issuer    Name
+	subject   Name
 }
 
 // Digest returns the SM3 of the certificate's DER.

@@ -23,8 +23,9 @@ type CRL struct {
 	// IssuerText is for display: RFC 4514 order, printable characters only.
 	IssuerText string
 
-	// Part is the raw issuingDistributionPoint of a partitioned CRL. It is nil if the CRL covers all of the CA's certificates.
-	Part []byte
+	// Part is the raw issuingDistributionPoint of a partitioned CRL. It is nil if the CRL has none. Scope is its meaning.
+	Part  []byte
+	Scope Scope
 
 	// Number is the decimal CRL number without leading zeros, or "" if absent.
 	Number string

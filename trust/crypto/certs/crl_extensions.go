@@ -97,6 +97,16 @@ func (c *CRL) readPart(value cryptobyte.String) error {
 			return errors.New("malformed issuingDistributionPoint")
 		}
 		switch set := present && !bytes.Equal(content, []byte{0}); {
+		case present && tag == 0:
+			var names pointNames
+			names.read(content, c.RawIssuer)
+			c.Scope.Named, c.Scope.Points = true, names.points()
+		case set && tag == 1:
+			c.Scope.OnlyUsers = true
+		case set && tag == 2:
+			c.Scope.OnlyCAs = true
+		case present && tag == 3:
+			c.Scope.SomeReasons = true
 		case set && tag == 4:
 			return errors.New("an indirect CRL (indirectCRL), want one of the CA's own certificates")
 		case set && tag == 5:

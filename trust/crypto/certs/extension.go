@@ -18,6 +18,7 @@ const (
 	oidSubjectAltName    = "2.5.29.17"
 	oidNameConstraints   = "2.5.29.30" // always treated as critical
 	oidBasicConstraints  = "2.5.29.19"
+	oidCRLPoints         = "2.5.29.31"
 	oidCertPolicies      = "2.5.29.32"
 	oidAuthorityKeyID    = "2.5.29.35"
 	oidExtendedKeyUsage  = "2.5.29.37"
@@ -90,6 +91,8 @@ func (c *Certificate) readExtension(id string, critical bool, value cryptobyte.S
 			c.Defects = append(c.Defects, "malformed authority key identifier")
 		}
 		c.AuthorityKeyID = keyID
+	case oidCRLPoints:
+		c.crlPoints = value
 	case oidExtendedKeyUsage:
 		c.readExtendedKeyUsage(value)
 	case oidOrganizationCode:

@@ -36,6 +36,7 @@ type Template struct {
 	ExtendedKeyUsage []string // object identifiers, dotted, such as TimeStamping; nil: no such extension
 	KeyUsage         KeyUsage // zero: signing, or for a CA signing certificates and CRLs
 	Hosts            []string // DNS names and IP addresses, as alternative names
+	CRLs             []string // URIs of the distribution point
 
 	Serial []byte // big-endian, positive, at most 20 bytes; nil for 16 random bytes
 }
@@ -103,7 +104,7 @@ func (t Template) fill(rand io.Reader, public *sm2sig.PublicKey) (*smx509.Certif
 	}
 	keyID := public.ID()
 	c := &smx509.Certificate{SerialNumber: serial, Subject: name, NotBefore: t.NotBefore.Std(), NotAfter: t.NotAfter.Std(),
-		BasicConstraintsValid: true, MaxPathLen: -1, SubjectKeyId: keyID[:20], SignatureAlgorithm: smx509.SM2WithSM3,
+		BasicConstraintsValid: true, MaxPathLen: -1, CRLDistributionPoints: t.CRLs, SubjectKeyId: keyID[:20], SignatureAlgorithm: smx509.SM2WithSM3,
 		KeyUsage: smx509.KeyUsageDigitalSignature | smx509.KeyUsageContentCommitment}
 	if t.CA {
 		c.IsCA = true

@@ -34,7 +34,7 @@ func (l *List) check() error {
 	if len(l.Anchors) > MaxAnchors {
 		return trust.BadField("anchors", "%d, want at most %d", len(l.Anchors), MaxAnchors)
 	}
-	keys, lists := make(map[trust.KeyID]string), 0
+	keys, lists, crls := make(map[trust.KeyID]string), 0, map[string]bool{}
 	if err := checkStatusKeys("operatorStatusKeys", l.OperatorStatusKeys, keys); err != nil {
 		return err
 	}
@@ -47,6 +47,9 @@ func (l *List) check() error {
 			return err
 		}
 		if err := checkStatusKeys(a.at()+".statusKeys", a.StatusKeys, keys); err != nil {
+			return err
+		}
+		if err := a.checkCRLs(crls); err != nil {
 			return err
 		}
 		if lists += len(a.StatusLists); lists > MaxStatusLists {

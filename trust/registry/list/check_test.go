@@ -123,6 +123,13 @@ func TestListsThatAreRefused(t *testing.T) {
 		{"index without a compromise", contradiction, "compromisedSince", func(l *list.List) { l.Anchors[0].LastTrustedIndex = new(uint64(1)) }},
 		{"unknown signer", malformed, "statusSigner", func(l *list.List) { l.Anchors[0].StatusSigner = "" }},
 		{"unknown coverage", malformed, "statusCoverage", func(l *list.List) { l.Anchors[0].StatusCoverage.Kind = "" }},
+		{"CRL over ftp", malformed, "crls[0]", func(l *list.List) { l.Anchors[0].CRLs = []string{"ftp://a.example/1"} }},
+		{"CRL twice", malformed, "crls[1]", func(l *list.List) { l.Anchors[0].CRLs = []string{"ldap://a.example", "ldap://a.example"} }},
+		{"many CRLs", malformed, "crls", func(l *list.List) {
+			for i := range list.MaxCRLs + 1 {
+				l.Anchors[0].CRLs = append(l.Anchors[0].CRLs, fmt.Sprintf("http://a.example/%d", i))
+			}
+		}},
 		{"status list over http", malformed, "statusLists[0]", func(l *list.List) { l.Anchors[0].StatusLists = []list.StatusList{{URI: "http://a.example/1"}} }},
 		{"status list twice", malformed, "statusLists[1]", func(l *list.List) {
 			l.Anchors[0].StatusLists = []list.StatusList{{URI: "https://a.example/1"}, {URI: "https://a.example/1"}}

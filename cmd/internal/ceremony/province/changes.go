@@ -93,6 +93,7 @@ func anchorChanges(old, new *list.Anchor) []phrase.Text {
 		phrase.SetChanges("type", old.CredentialTypes, new.CredentialTypes), phrase.SetChanges("format", old.Formats, new.Formats),
 		phrase.SetChanges("subject", old.Subjects, new.Subjects), phrase.SetChanges("status key", keyIDs(old.StatusKeys), keyIDs(new.StatusKeys)),
 		phrase.SetChanges("status list", listNames(old.StatusLists), listNames(new.StatusLists)),
+		phrase.SetChanges("CRL address", old.CRLs, new.CRLs),
 	} {
 		for _, line := range set {
 			if english := line.String(); strings.HasPrefix(english, "− type ") || strings.HasPrefix(english, "− format ") {

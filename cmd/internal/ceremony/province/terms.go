@@ -22,6 +22,7 @@ type AnchorTerms struct {
 	Coverage                list.CoverageKind
 	AddLists                []list.StatusList // each replaces a list with the same address
 	DropLists               []string          // addresses
+	AddCRLs, DropCRLs       []string          // addresses
 	Force                   bool              // add types that the national list does not grant, or that look misspelt
 }
 
@@ -66,6 +67,12 @@ func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list
 	}
 	if a.StatusLists, err = changedLists(a.StatusLists, t.AddLists, t.DropLists); err != nil {
 		return nil, nil, err
+	}
+	if a.CRLs, err = changedSet("CRL", a.CRLs, t.AddCRLs, t.DropCRLs); err != nil {
+		return nil, nil, err
+	}
+	if len(a.CRLs) == 0 {
+		a.CRLs = nil // the list omits the member
 	}
 	changes := anchorChanges(&before, a)
 	if len(changes) == 0 {

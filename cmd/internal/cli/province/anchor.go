@@ -91,7 +91,9 @@ func provinceAnchorChange() *cobra.Command {
 	c.Flags().StringArrayVar(&lists, "add-status-list", nil, "https address of a Token Status List that its credentials name; may be repeated")
 	c.Flags().StringArrayVar(&listKeys, "status-list-key", nil, "file with a public key or certificate that signs the added lists (default: the anchor's own); may be repeated")
 	c.Flags().StringArrayVar(&t.DropLists, "drop-status-list", nil, "address of a status list that the credentials no longer name; may be repeated")
-	c.MarkFlagsOneRequired("add-type", "drop-type", "add-format", "drop-format", "name", "signer", "coverage", "add-status-list", "drop-status-list")
+	c.Flags().StringArrayVar(&t.AddCRLs, "add-crl", nil, "ldap or http address of the CRL that covers its certificate; may be repeated for other addresses of the same CRL")
+	c.Flags().StringArrayVar(&t.DropCRLs, "drop-crl", nil, "address from which the CRL is no longer fetched; may be repeated")
+	c.MarkFlagsOneRequired("add-crl", "drop-crl", "add-type", "drop-type", "add-format", "drop-format", "name", "signer", "coverage", "add-status-list", "drop-status-list")
 	return cli.ProvinceDir.With(c, func(p *province.Province, args []string) error {
 		var err error
 		if t.AddLists, err = readStatusLists(lists, listKeys); err != nil {

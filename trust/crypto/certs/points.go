@@ -1,0 +1,123 @@
+package certs
+
+import (
+	"slices"
+	"strings"
+
+	"golang.org/x/crypto/cryptobyte"
+	"golang.org/x/crypto/cryptobyte/asn1"
+
+	"github.com/hutong-project/hutong/trust/encoding/charset"
+	"github.com/hutong-project/hutong/trust/encoding/crladdress"
+	"github.com/hutong-project/hutong/trust/encoding/der"
+)
+
+// maxPointNames limits the names of each kind that are read from one extension. Real certificates have up to four.
+const maxPointNames = 16
+
+// pointNames are the names of distribution points (RFC 5280, 4.2.1.13).
+type pointNames struct{ uris, dns []string }
+
+// CRLAddresses returns the distinct URIs of cRLDistributionPoints, in order and as written, but in UTF-8. They may be unusable; see
+// crladdress.Parse. It omits points that serve only some reasons or another issuer's CRL.
+//
+// A directoryName has no server, so it is no address by itself. But if an LDAP URI names only a server and a base, such as
+// ldap://host/c=cn, and a directoryName lies below that base, the result has the address of that entry instead.
+func (c *Certificate) CRLAddresses() (addresses []string) {
+	names := c.pointNames()
+	for _, uri := range names.uris {
+		if a, err := crladdress.Parse(uri); err == nil {
+			for _, dn := range names.dns {
+				if entry, ok := a.Below(dn); ok {
+					uri = entry
+					break
+				}
+			}
+		}
+		if !slices.Contains(addresses, uri) {
+			addresses = append(addresses, uri)
+		}
+	}
+	return addresses
+}
+
+// CRLPoints returns the distribution points that the certificate names, by URI or by directoryName.
+func (c *Certificate) CRLPoints() []crladdress.Point {
+	return pointNames{c.CRLAddresses(), c.pointNames().dns}.points()
+}
+
+// pointNames reads cRLDistributionPoints up to the first malformed part.
+func (c *Certificate) pointNames() (names pointNames) {
+	var list, point, name cryptobyte.String
+	value := cryptobyte.String(c.crlPoints)
+	if !value.ReadASN1(&list, asn1.SEQUENCE) {
+		return names
+	}
+	for list.ReadASN1(&point, asn1.SEQUENCE) {
+		if point.ReadASN1(&name, asn1.Tag(0).Constructed().ContextSpecific()) && point.Empty() { // no reasons and no cRLIssuer
+			names.read(name, c.RawIssuer)
+		}
+	}
+	return names
+}
+
+// read adds the names of a DistributionPointName. issuer is the DER of the name to which a relative name is appended.
+func (n *pointNames) read(choice cryptobyte.String, issuer cryptobyte.String) {
+	var names, name cryptobyte.String
+	var tag asn1.Tag
+	if !choice.ReadAnyASN1(&names, &tag) {
+		return
+	}
+	if tag == asn1.Tag(1).Constructed().ContextSpecific() && issuer.ReadASN1(&name, asn1.SEQUENCE) { // nameRelativeToCRLIssuer
+		n.addDN(der.Sequence(name, der.Set(names)))
+		return
+	}
+	for names.ReadAnyASN1(&name, &tag) {
+		switch tag {
+		case asn1.Tag(4).Constructed().ContextSpecific():
+			n.addDN(name)
+		case asn1.Tag(6).ContextSpecific():
+			if uri, ok := charset.Decode(name); ok && len(n.uris) < maxPointNames {
+				n.uris = append(n.uris, uri)
+			}
+		}
+	}
+}
+
+func (n *pointNames) addDN(raw []byte) {
+	if parts, err := nameParts(raw); err == nil && len(parts) > 0 && len(n.dns) < maxPointNames {
+		slices.Reverse(parts)
+		n.dns = append(n.dns, strings.Join(parts, ","))
+	}
+}
+
+func (n pointNames) points() (points []crladdress.Point) {
+	for _, uri := range n.uris {
+		if a, err := crladdress.Parse(uri); err == nil {
+			points = append(points, a.Point())
+		} else {
+			points = append(points, crladdress.Point(uri))
+		}
+	}
+	for _, dn := range n.dns {
+		points = append(points, crladdress.PointOfDN(dn))
+	}
+	return points
+}
+
+// A Scope is what the issuingDistributionPoint of a CRL says about the certificates that it covers. The zero value excludes none.
+type Scope struct {
+	Named       bool               // the CRL names its distribution point
+	Points      []crladdress.Point // those of its names that can be read
+	OnlyUsers   bool
+	OnlyCAs     bool
+	SomeReasons bool
+}
+
+// Covers reports whether the CRL is complete for c, given that c's distribution point has these names.
+func (s *Scope) Covers(c *Certificate, points []crladdress.Point) bool {
+	if s.SomeReasons || s.OnlyUsers && c.CA || s.OnlyCAs && !c.CA {
+		return false
+	}
+	return !s.Named || slices.ContainsFunc(s.Points, func(p crladdress.Point) bool { return slices.Contains(points, p) })
+}

@@ -1,0 +1,162 @@
+// Package crladdress reads the addresses at which CAs publish their CRLs: LDAP URLs (RFC 4516) and HTTP URLs.
+//
+// Real certificates bend both syntaxes, so it accepts any letter case, unescaped blanks and Chinese, and HTTP URLs in LDAP's syntax
+// (docs/formats/crl.md). It does no I/O.
+package crladdress
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/hutong-project/hutong/trust/encoding/characters"
+	"github.com/hutong-project/hutong/trust/encoding/charset"
+)
+
+// MaxBytes is the length limit of an address.
+const MaxBytes = 512
+
+// An Address says where a CRL is. At least one of URL and LDAP is set. With both, the server may speak either protocol.
+type Address struct {
+	Host string // HOST:PORT in lower case, with the scheme's default port if the address has none
+	URL  string // for an HTTP request, escaped as RFC 3986 demands
+	LDAP bool
+	DN   string // the LDAP entry (RFC 4514), in UTF-8; empty for the root of the directory
+}
+
+var defaultPorts = map[string]string{"ldap": "389", "http": "80", "https": "443"}
+
+// Parse reads an ldap, http or https address. It ignores the attributes, scope and filter of an LDAP URL, because the entry decides.
+func Parse(s string) (Address, error) {
+	if len(s) > MaxBytes {
+		return Address{}, fmt.Errorf("an address of %d bytes, want at most %d", len(s), MaxBytes)
+	}
+	if _, found := characters.Unprintable(s); found || !utf8.ValidString(s) {
+		return Address{}, errors.New("the address has unprintable characters")
+	}
+	scheme, rest, _ := strings.Cut(strings.Trim(s, " "), "://")
+	if scheme = lower(scheme); defaultPorts[scheme] == "" {
+		return Address{}, errors.New("want an address that starts with ldap://, http:// or https://")
+	}
+	end := strings.IndexAny(rest+"/", "/?")
+	host, rest := lower(rest[:end]), strings.TrimPrefix(rest[end:], "/")
+	if !characters.ValidHTTPS("https://" + host) {
+		return Address{}, errors.New("want a host name or an IP address, with an optional port and without a user")
+	}
+	a := Address{Host: host}
+	if strings.LastIndexByte(host, ':') <= strings.LastIndexByte(host, ']') {
+		a.Host += ":" + defaultPorts[scheme]
+	}
+	path, _, _ := strings.Cut(rest, "?")
+	dn, ok := charset.Decode(unescape(path, '%'))
+	_, unprintable := characters.Unprintable(dn)
+	rdns := split(dn)
+	isDN := ok && !unprintable && rdns != nil
+	if scheme != "ldap" {
+		a.URL = scheme + "://" + host + "/" + escape(rest)
+		isDN = isDN && scheme == "http" && len(rdns) > 1
+	} else if !isDN && path != "" {
+		return Address{}, errors.New("want the name of an LDAP entry after the host, such as cn=crl1,o=CA,c=CN")
+	}
+	if a.LDAP = isDN || scheme == "ldap"; a.LDAP {
+		a.DN = dn
+	}
+	return a, nil
+}
+
+// A Point identifies a distribution point, however an address or a certificate spells it. docs/formats/crl.md specifies it.
+type Point string
+
+// Point returns the distribution point that a names. That of an LDAP entry is the same on every server.
+func (a Address) Point() Point {
+	if a.DN != "" {
+		return PointOfDN(a.DN)
+	}
+	_, rest, _ := strings.Cut(a.URL, "://")
+	_, rest, _ = strings.Cut(rest, "/")
+	return Point("//" + a.Host + "/" + string(unescape(rest, '%')))
+}
+
+// PointOfDN returns the distribution point with a distinguished name. CAs write the parts of a name in either order, so it sorts them.
+func PointOfDN(dn string) Point {
+	rdns := split(dn)
+	slices.Sort(rdns)
+	return Point(strings.Join(rdns, "\x00"))
+}
+
+// Below returns the address of the entry dn on a's server. It reports false unless a is an LDAP address of an entry above dn.
+func (a Address) Below(dn string) (string, bool) {
+	base, entry := split(a.DN), split(dn)
+	if a.URL != "" || len(entry) <= len(base) || !slices.Equal(base, entry[len(entry)-len(base):]) {
+		return "", false
+	}
+	return "ldap://" + a.Host + "/" + strings.NewReplacer("%", "%25", "?", "%3F").Replace(dn), true
+}
+
+// split returns the parts of a distinguished name as type=value: unescaped, in lower case, with single blanks between words. It returns
+// nil if dn is not such a name.
+func split(dn string) (rdns []string) {
+	for start, i := 0, 0; i <= len(dn); i++ {
+		switch {
+		case i+1 < len(dn) && dn[i] == '\\':
+			i++
+		case i == len(dn) || dn[i] == ',':
+			kind, value, ok := strings.Cut(dn[start:i], "=")
+			if kind = strings.Trim(kind, " "); !ok || !characters.Only(kind, characters.Alphanumeric+".-", MaxBytes) {
+				return nil
+			}
+			words := strings.FieldsFunc(string(unescape(value, '\\')), func(r rune) bool { return r == ' ' })
+			rdns, start = append(rdns, lower(kind+"="+strings.Join(words, " "))), i+1
+		}
+	}
+	return rdns
+}
+
+// unescape replaces mark and two hexadecimal digits by that byte. Otherwise a backslash quotes the next byte, and a percent sign stays.
+func unescape(s string, mark byte) []byte {
+	var out []byte
+	for i := 0; i < len(s); i++ {
+		c := s[i]
+		if c == mark && i+1 < len(s) {
+			if n, ok := hexByte(s[i+1:]); ok {
+				c, i = n, i+2
+			} else if mark == '\\' {
+				c, i = s[i+1], i+1
+			}
+		}
+		out = append(out, c)
+	}
+	return out
+}
+
+func hexByte(s string) (byte, bool) {
+	n, err := strconv.ParseUint(s[:min(2, len(s))], 16, 8)
+	return byte(n), err == nil && len(s) >= 2
+}
+
+// escape percent-encodes the bytes that a path and a query must not contain. It keeps existing escapes.
+func escape(s string) string {
+	var b strings.Builder
+	for i := range len(s) {
+		if _, escaped := hexByte(s[i+1:]); s[i] == '%' && escaped || strings.IndexByte(characters.Alphanumeric+"/?:@!$&'()*+,;=-._~", s[i]) >= 0 {
+			b.WriteByte(s[i])
+		} else {
+			fmt.Fprintf(&b, "%%%02X", s[i])
+		}
+	}
+	return b.String()
+}
+
+// lower changes only ASCII letters, so all builds agree.
+func lower(s string) string {
+	b := []byte(s)
+	for i, c := range b {
+		if 'A' <= c && c <= 'Z' {
+			b[i] += 'a' - 'A'
+		}
+	}
+	return string(b)
+}

@@ -1,0 +1,82 @@
+package crladdress_test
+
+import (
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/encoding/crladdress"
+)
+
+var accepted = map[string]crladdress.Address{
+	"ldap://ldap.ca.example:2389/cn=crl1603,ou=crl16,ou=crl,c=cn?certificateRevocationList,*?base?cn=crl1603": {
+		Host: "ldap.ca.example:2389", LDAP: true, DN: "cn=crl1603,ou=crl16,ou=crl,c=cn"},
+	"ldap://192.0.2.1/CN=crl 7, O=某省 数字认证,C=CN?certificateRevocationList;binary": {
+		Host: "192.0.2.1:389", LDAP: true, DN: "CN=crl 7, O=某省 数字认证,C=CN"},
+	"ldap://[2001:db8::1]/o=%D6%D0%B9%FA%20CA,c=cn": {Host: "[2001:db8::1]:389", LDAP: true, DN: "o=中国 CA,c=cn"},
+	"Ldap://CA.example:3890/c=cn":                   {Host: "ca.example:3890", LDAP: true, DN: "c=cn"},
+	"ldap://ca.example":                             {Host: "ca.example:389", LDAP: true},
+	"http://ca.example:2389/cn=crl1,c=cn?certificateRevocationList,*?base?cn=crl1": {
+		Host: "ca.example:2389", URL: "http://ca.example:2389/cn=crl1,c=cn?certificateRevocationList,*?base?cn=crl1", LDAP: true, DN: "cn=crl1,c=cn"},
+	"HTTP://ca.example/SM2 CA/证%20100%.crl ": {Host: "ca.example:80", URL: "http://ca.example/SM2%20CA/%E8%AF%81%20100%25.crl"},
+	"https://ca.example?id=1":                {Host: "ca.example:443", URL: "https://ca.example/?id=1"},
+}
+
+func TestParse(t *testing.T) {
+	for text, want := range accepted {
+		if got, err := crladdress.Parse(text); got != want || err != nil {
+			t.Errorf("Parse(%q) = %+v, %v, want %+v", text, got, err, want)
+		}
+	}
+	for _, text := range []string{
+		"", "ca.example/ca.crl", "ftp://ca.example/ca.crl", "file:///etc/passwd", "ldap:///cn=crl1,c=cn", "http://user:word@ca.example/",
+		"ldap://ca.example:99999/c=cn", "ldap://ca.example/ca.crl", "ldap://ca.example/cn=%00", "http://ca.example/\r\nHost: x",
+		"http://127.1/", "http://ca.example/\xff", "http://ca.example/" + strings.Repeat("a", crladdress.MaxBytes),
+	} {
+		if got, err := crladdress.Parse(text); err == nil {
+			t.Errorf("Parse(%q) = %+v, want an error", text, got)
+		}
+	}
+}
+
+func TestPoint(t *testing.T) {
+	groups := [][]string{ // the addresses of each group name one point
+		{"ldap://a.example/cn=crl1,o=My CA,c=cn", "LDAP://b.example:2389/CN = CRL1, O=my%20%20ca, C=CN?x", `http://c.example/c=cn,o=My\20CA,cn=crl1`},
+		{"ldap://a.example/cn=crl10,o=My CA,c=cn"},
+		{`ldap://a.example/cn=crl1\,o=My CA,c=cn`},
+		{"http://a.example/a b.crl", "http://A.example:80/a%20b.crl"},
+		{"http://b.example/a b.crl"},
+		{"http://a.example/a b.crl?part=2"},
+	}
+	seen := map[crladdress.Point]int{}
+	for i, group := range groups {
+		for _, text := range group {
+			a, err := crladdress.Parse(text)
+			if err != nil {
+				t.Fatal(err)
+			}
+			seen[a.Point()] = i
+			if len(seen) != i+1 {
+				t.Fatalf("Point of %q = %q, want that of its group alone", text, a.Point())
+			}
+		}
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	for text := range accepted {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		a, err := crladdress.Parse(text)
+		if err != nil {
+			return
+		}
+		if a.Point() == "" || a.URL == "" && !a.LDAP {
+			t.Errorf("Parse(%q) = %+v, which names nothing", text, a)
+		}
+		if u, err := url.Parse(a.URL); a.URL != "" && (err != nil || !strings.HasPrefix(a.Host, u.Host)) {
+			t.Errorf("Parse(%q) = %+v, but net/url reads %v, %v", text, a, u, err)
+		}
+	})
+}
