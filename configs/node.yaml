@@ -104,7 +104,7 @@ keys:
   head: [keys/head.pem]              # shared by the cluster
   secret: keys/secret-1.pem          # protects sessions, holders' codes, links and objections; the same on all nodes (docs/secure/keys.md)
   # earlierSecrets: [keys/secret-0.pem]   # still decrypt stored objections after `hutong province secret add`
-  # subject: [keys/subject-1.pem]    # derive subjects from identifiers; `hutong province subject-key add` creates them
+  # subject: [keys/subject-1.pem]    # derive subjects from identifiers; `hutong province init` creates the first
   # storage: [keys/storage-1.pem]    # encrypt data and backups, newest first; `hutong province storage-key add` creates them
   # encryption: [keys/encryption-1.pem]   # decrypt questions and answers; `hutong province encryption-key add` creates them
   # audit: keys/audit-1.pem          # signs the audit log and switches it on; `hutong province audit-key add` creates it

@@ -126,6 +126,8 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		"hc1": hc1,
 		// stops CONFIG DATADIR
 		"stops": stops,
+		// existing N
+		"existing": existing,
 		// seal OUT PROVINCE SIGNER MAKER IDENTIFIER
 		"seal": sealDocument,
 		// leaves FILE PROVINCE OUT, without BEFORE AFTER N, follows NODE HOME

@@ -49,6 +49,7 @@ nav:
       - start/operator.md
       - Run a province | 运行:
           - operate/operations.md
+          - operate/enrolment.md
           - operate/runbook.md
           - operate/doctor.md
           - operate/cluster.md

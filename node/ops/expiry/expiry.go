@@ -112,7 +112,7 @@ func firstAnchor(l *list.Evaluated, now trust.Time) *Deadline {
 		}
 		d := &Deadline{
 			Kind: Anchor, Province: a.Province, Name: fmt.Sprintf("certificate of anchor %s of %s", a.ID, a.Province),
-			Remedy: "the authority asks for a new anchor (`hutong issuer init`, `hutong province anchor add`)",
+			Remedy: "list the renewed certificate (`hutong province anchor renew`), or the authority asks for a new anchor (`hutong issuer init`, `hutong province anchor add`)",
 		}
 		for _, c := range a.Path {
 			if d.Until == 0 || c.NotAfter < d.Until {
