@@ -69,3 +69,14 @@ func (r *Registry) OpenProposal(ctx context.Context, q *state.OpenProposal) erro
 func (r *Registry) DecideProposal(ctx context.Context, q *state.DecideProposal) error {
 	return r.write(ctx, *q)
 }
+
+// RecordLife records the sign of life of an authority for which the operator signs. The call is idempotent.
+// Refusals: Malformed, NotReady, ForeignProvince, UnknownKey, FromFuture, state.Conflict.
+func (r *Registry) RecordLife(ctx context.Context, s statuslog.SignOfLife) error {
+	return r.write(ctx, s)
+}
+
+// RecordSignedLife is RecordLife for a sign that the authority has signed. Further refusals: TooLarge, BadSignature.
+func (r *Registry) RecordSignedLife(ctx context.Context, envelope []byte) error {
+	return r.write(ctx, adopt.SignedLife{Raw: envelope})
+}

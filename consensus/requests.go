@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/evidence"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // requests lists everything that a node may ask of its leader. A row has:
@@ -30,12 +31,14 @@ var requests = []request{
 	define[adopt.ForeignCompaction](7, anyMember, idempotent, onAdopter((*adopt.Adopter).AdoptCompaction)),
 	define[evidence.Proof](8, anyMember, idempotent, onAdopter((*adopt.Adopter).AdoptProof)),
 	define[adopt.StatusList](9, anyMember, idempotent, onAdopter((*adopt.Adopter).AdoptStatusList)),
+	define[adopt.SignedLife](15, anyMember, idempotent, onAdopter((*adopt.Adopter).RecordSignedLife)),
 
 	// Unsigned requests in the name of an authority.
 	define[leader.Events](20, authorityOfEvents, idempotentWithKey, signEvents),
 	define[adopt.Places](21, authorityOfPlaces, idempotent, onAdopter((*adopt.Adopter).GivePlaces)),
 	define[state.OpenProposal](22, proposingOfficer, idempotent, onAdopter((*adopt.Adopter).OpenProposal)),
 	define[state.DecideProposal](23, decidingOfficer, idempotent, onAdopter((*adopt.Adopter).DecideProposal)),
+	define[statuslog.SignOfLife](25, authorityOfLife, idempotent, onAdopter((*adopt.Adopter).RecordLife)),
 
 	// Questions of other provinces cause these, so there is no access token. A repeated CountNotes counts twice, which is accepted.
 	define[state.ClaimNote](30, anyMember, idempotent, onAdopter((*adopt.Adopter).ClaimNote)),

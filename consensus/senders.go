@@ -8,6 +8,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/internal/members"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // A sender is the rule for who may send a request. It returns nil if the leader r may execute q, which a member forwarded with its
@@ -25,6 +26,10 @@ func authorityOfEvents(r *Registry, token string, q leader.Events) error {
 }
 
 func authorityOfPlaces(r *Registry, token string, q adopt.Places) error {
+	return r.permitAuthority(token, q.Authority)
+}
+
+func authorityOfLife(r *Registry, token string, q statuslog.SignOfLife) error {
 	return r.permitAuthority(token, q.Authority)
 }
 

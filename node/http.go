@@ -33,7 +33,7 @@ func (s *startup) verifyingFeature() feature.Feature {
 
 func (s *startup) issuingFeature() feature.Feature {
 	return feature.Feature{Routes: func(shared *route.Shared) []route.Route {
-		return issuing.New(shared, issuing.Config{StatusLog: s.registry, Publication: &s.cluster, Proposals: s.registry, Confirmations: &s.cluster}).Routes()
+		return issuing.New(shared, issuing.Config{StatusLog: s.registry, Publication: &s.cluster, Proposals: s.registry, Lives: s.registry, Confirmations: &s.cluster}).Routes()
 	}}
 }
 

@@ -31,6 +31,7 @@ func (m *Machine) cutHead(b *store.Batch, c *CutHead) error {
 	if p.head != nil && p.head.Session == p.entry.Session {
 		h.Sequence = p.head.Sequence + 1
 	}
+	h.SignsOfLife = p.signsOfLife(h.Issued)
 	payload, err := h.Payload()
 	if err != nil {
 		return err

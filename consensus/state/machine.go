@@ -70,6 +70,11 @@ func Load(own trust.Province, v *store.View) (*Machine, error) {
 		if err := p.load(v, r, m.national.list); err != nil {
 			return fmt.Errorf("loading province %s: %w", p.code, err)
 		}
+		if p.code == own {
+			if err := p.loadLives(v); err != nil {
+				return err
+			}
+		}
 		if m.national.list != nil {
 			p.setEntry(m.national.list, own)
 		}
@@ -131,6 +136,11 @@ func (m *Machine) Skip(b *store.Batch, index, term uint64, data []byte) error {
 }
 
 func (m *Machine) finish(b *store.Batch, index, term uint64, kind Kind, data []byte, reply *Reply) error {
+	if p := m.provinces[m.own]; p != nil {
+		if err := p.followLives(b, m.newest); err != nil {
+			return fmt.Errorf("applying entry %d: %w", index, err)
+		}
+	}
 	for _, p := range m.order {
 		if p.dirty || p.log.dirty {
 			p.save(b)
@@ -181,6 +191,9 @@ func (m *Machine) setTime(b *store.Batch, t trust.Time) {
 
 func (m *Machine) resetTime(b *store.Batch, c *ResetTime) error {
 	m.setTime(b, min(m.newest, c.Now))
+	if p := m.provinces[m.own]; p != nil {
+		p.forgetSignsAfter(b, m.newest)
+	}
 	return nil
 }
 

@@ -44,6 +44,7 @@ type province struct {
 	local   bool               // this cluster signs its heads
 	session uint64
 	log     statusLog
+	lives   lives // used only in the own province
 
 	list       *storedList  // in force; nil: none yet
 	keyDropped bool         // list omits a subject key of keeper

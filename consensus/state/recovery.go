@@ -187,6 +187,7 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 		if !p.local {
 			continue
 		}
+		p.lives.lost = true
 		if err := p.log.dropCompactedAside(b); err != nil {
 			return err
 		}

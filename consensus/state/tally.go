@@ -115,13 +115,22 @@ func Count(v store.Reader, p *registry.Province, f *Facts, verified []uint64) (*
 	return t.export(p.Log.Size, p.Log.Root), nil
 }
 
-// export serializes a tally that covers size leaves. It returns nil if too many do not count.
-func (t *tally) export(size uint64, root trust.Digest) *Counted {
-	c := &Counted{Size: size, Root: root, Sum: t.sum, Count: uint64(len(t.notCounting))}
+// lastNumbers returns the number of each authority's last counting batch, or nil if there is none. The caller must not modify it.
+func (t *tally) lastNumbers() map[string]uint64 {
 	numbers := t.last
 	if t.counter != nil {
 		numbers = t.counter.Last()
 	}
+	if len(numbers) == 0 {
+		return nil
+	}
+	return numbers
+}
+
+// export serializes a tally that covers size leaves. It returns nil if too many do not count.
+func (t *tally) export(size uint64, root trust.Digest) *Counted {
+	c := &Counted{Size: size, Root: root, Sum: t.sum, Count: uint64(len(t.notCounting))}
+	numbers := t.lastNumbers()
 	for _, authority := range slices.Sorted(maps.Keys(numbers)) {
 		c.Last = append(c.Last, lastNumber{Authority: authority, Number: numbers[authority]})
 	}

@@ -43,7 +43,10 @@ func (p *province) view(before *registry.Province) *registry.Province {
 	if p.list != nil {
 		q.List, q.ListKeysRevoked = p.list.Held, p.list.ListKeysRevoked
 	}
-	q.Local = p.local
+	q.Local, q.OwnSigns, q.LastBatches = p.local, p.lives.signs, nil
+	if p.local {
+		q.LastBatches = p.log.tally.lastNumbers()
+	}
 	q.Log = registry.LogInfo{Generation: state.Generation, Size: state.Size, Root: state.Root, End: p.log.nextPosition()}
 	q.Staged = registry.LogInfo{}
 	if p.log.staged != nil {

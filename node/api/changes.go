@@ -11,7 +11,20 @@ type AuthorityProfile struct {
 	Name          string `json:"name,omitzero"` // of its last anchor; absent if the trust list has none
 	Operated      bool   `json:"operated"`      // the cluster signs its events
 	SecondOfficer bool   `json:"secondOfficer"` // the trust list requires approval of final and of many changes
+	LastBatch     uint64 `json:"lastBatch"`     // number of its last batch that counts; 0: none
+
+	// The other fields are absent unless the trust list has its promise of signs of life.
+	Interval uint32     `json:"interval,omitzero"` // seconds that its latest sign may be old; send one at least three times as often
+	Epoch    uint64     `json:"epoch,omitzero"`    // for the next sign; if it changes, the log may have lost changes of the authority
+	AsOf     trust.Time `json:"asOf,omitzero"`     // time of its latest sign that counts
+	Silent   bool       `json:"silent,omitzero"`   // no credential of the authority is valid until its next sign
 }
+
+// A SignOfLife states that the log has every change that the authority's source had at some time.
+type SignOfLife = statuslog.SignOfLife
+
+// EnvelopeType is the media type of a signed SignOfLife.
+const EnvelopeType = "application/vnd.dsse.envelope.v1+json"
 
 // An EventPreview tells what one event would do if it were appended now, alone.
 type EventPreview struct {

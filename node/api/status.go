@@ -21,7 +21,8 @@ type StatusRequest struct {
 // covers the issuer; a verdict checks that.
 type CredentialStatus struct {
 	Province trust.Province    `json:"province"`
-	Standing registry.Standing `json:"standing"` // unless it is fresh, a revocation may be missing
+	Standing registry.Standing `json:"standing"`        // unless it is fresh, a revocation may be missing
+	Silent   []string          `json:"silent,omitzero"` // authorities that owe a sign of life; their revocations may be missing
 	Log      LogState          `json:"log"`
 	Statuses []AuthorityStatus `json:"statuses"`
 	// DisputedSince is present while the province examines an objection. It does not affect the statuses.

@@ -17,6 +17,7 @@ type Log struct {
 	// Now is the time at which to fold the events. It includes every committed event, even if this node's clock lags.
 	Now trust.Time
 
+	view   *View
 	store  StatusReader
 	budget *budget.Budget
 }
@@ -27,7 +28,7 @@ func (v *View) Log(store StatusReader, code trust.Province, now trust.Time, b *b
 	if err := v.CheckLog(code, now); err != nil {
 		return Log{}, err
 	}
-	return Log{Province: v.Provinces[code], Standing: v.Standing(code, now), Now: max(now, v.Newest), store: store, budget: b}, nil
+	return Log{Province: v.Provinces[code], Standing: v.Standing(code, now), Now: max(now, v.Newest), view: v, store: store, budget: b}, nil
 }
 
 // CheckLog returns nil if this node has a province's log completely, up to the head that it shows. A complete log may still be old: see
@@ -83,8 +84,11 @@ func (v *View) fetchedAgain(p *Province) bool {
 	return p != nil && !p.Local && p.Head != nil && p.Head.Issued > v.Recovering.Since+trust.Time(v.National.Policy.Skew)
 }
 
-// Current reports whether the absence of an event excludes a revocation: the province is admitted and its data is fresh.
-func (l *Log) Current() bool { return l.Standing == StandingFresh }
+// Current reports whether the absence of an event excludes a revocation by an authority: the province is admitted, its data is fresh,
+// and the authority is not silent.
+func (l *Log) Current(authority string) bool {
+	return l.Standing == StandingFresh && !l.Life(authority).Silent
+}
 
 // Events returns the events about the subjects of one credential or certificate, in log order. An empty authority selects all
 // authorities. After an error the status is unknown; it may wrap budget.ErrSpent. The caller must not modify the result.

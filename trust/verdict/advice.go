@@ -52,6 +52,10 @@ var (
 		"请稍后再试。急需办理时，请向发证机关核实。",
 		"Try again later. If it is urgent, ask the authority that issued the credential.",
 	}
+	authorityBehind = Advice{
+		"问题在发证机关的数据报送，不在证照，请勿因此拒绝持证人。请向发证机关核实，或稍后再试。",
+		"This is about the authority's data, not about the credential: do not turn the holder away for it. Ask the authority that issued it, or try again later.",
+	}
 	askIssuer = Advice{
 		"请向发证机关核实后再办理。",
 		"Ask the authority that issued the credential before you proceed.",

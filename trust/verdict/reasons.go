@@ -179,6 +179,8 @@ var (
 	CoverageNone         = define("coverage-none", StepStatus, Passed, "该机构不提供证照状态", "The issuer does not publish the status of its credentials.", statusByOtherMeans)
 	StatusInDoubt        = define("status-in-doubt", StepStatus, Unknown, "曾有对该证照或其证书不利的状态记录，现已不被采信，颁发机构尚未重新确认", "An event against the credential or its certificate no longer counts, and the issuer has not stated the status again.", askIssuer)
 	StatusNotCovered     = define("status-not-covered", StepStatus, Unknown, "状态日志不涵盖所查询的时间", "The status log does not cover the requested time.", askIssuer)
+	AuthorityNotLoaded   = define("authority-not-loaded", StepStatus, Unknown, "发证机关的证照状态尚未全部载入", "The issuing authority has not finished loading the statuses of its credentials.", authorityBehind)
+	AuthoritySilent      = define("authority-silent", StepStatus, Unknown, "发证机关未按承诺的间隔报送状态，证照现状不明", "The issuing authority has not reported within the interval that it promised; the current status is unknown.", authorityBehind)
 	StatusNotLookedUp    = define("status-not-looked-up", StepStatus, Unknown, "证照载明了状态的查询方式，本节点不支持", "The credential names a status mechanism that this node does not support.", askIssuer)
 	StatusListUnlisted   = define("status-list-unlisted", StepStatus, Unknown, "证照载明的状态列表未在信任清单中登记", "The status list that the credential names is not in its issuer's entry of the trust list.", askIssuer)
 	StatusListMissing    = define("status-list-missing", StepStatus, Unknown, "尚未取得证照载明的状态列表", "The status list that the credential names has not been fetched yet.", askAgainLater)

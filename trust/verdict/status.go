@@ -72,6 +72,7 @@ func (j *judgement) judgeStatus(v *Verdict, s *signer, f *statusFacts) {
 		return
 	}
 	j.judgeCertificates(v, s, f)
+	j.judgeLife(v, &f.log, f.log.Life(s.anchor.Authority))
 	if f.err != nil {
 		v.report(statusErrorCode(f.err), "")
 		return
@@ -140,7 +141,7 @@ func (j *judgement) judgeState(v *Verdict, s *signer, f *statusFacts, state stat
 	case statuslog.StatusValid:
 	case statuslog.StatusSuspended:
 		code := CredentialSuspended
-		if j.pastGrace(s) {
+		if j.pastGrace(s) || j.silentPastGrace(s, f.log.Life(s.anchor.Authority)) {
 			code = CredentialSuspendedPastGrace
 		}
 		v.report(code, detail)

@@ -201,10 +201,11 @@ type Successor struct {
 
 // Evidence identifies the data that the verdict used.
 type Evidence struct {
-	NationalList uint64       `json:"nationalList,omitzero"` // sequence
-	TrustList    *ListVersion `json:"trustList,omitzero"`
-	Head         *HeadVersion `json:"head,omitzero"`
-	Log          *LogVersion  `json:"log,omitzero"`
+	NationalList uint64         `json:"nationalList,omitzero"` // sequence
+	TrustList    *ListVersion   `json:"trustList,omitzero"`
+	Head         *HeadVersion   `json:"head,omitzero"`
+	Log          *LogVersion    `json:"log,omitzero"`
+	Authority    *AuthorityData `json:"authority,omitzero"` // present if the issuing authority promises signs of life
 }
 
 // A ListVersion names a trust list of the issuer's province.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math"
 	"sync"
 	"time"
 
@@ -158,7 +159,28 @@ func (s *signer) due(d *state.Reading, p *registry.Province, c *pace) (*sm2sig.P
 	}
 	interval := time.Duration(p.Entry.ClocksOf(d.View.National.Policy).HeadInterval) * time.Second
 	age := s.cfg.Clock().Sub(p.Head.Issued.Std())
-	return key, max(soonest, interval-age)
+	return key, max(soonest, min(interval-age, untilSilenceChanges(p, s.cfg.Clock())))
+}
+
+// untilSilenceChanges returns how long p's head stays right about which authorities are silent, if no sign of life arrives. Other
+// signs of life wait for the next regular head.
+func untilSilenceChanges(p *registry.Province, now time.Time) time.Duration {
+	wait, published := time.Duration(math.MaxInt64), p.HeadSigns()
+	if len(published) != len(p.OwnSigns) {
+		return wait
+	}
+	at := max(trust.TimeOf(now), p.Head.Issued)
+	for i, s := range p.OwnSigns {
+		interval := p.List.Promises[i].Interval
+		late := s.Late(interval, at)
+		if late != published[i].Late(interval, p.Head.Issued) || s.Latest.IsZero() != published[i].Latest.IsZero() {
+			return 0
+		}
+		if !late {
+			wait = min(wait, (s.Latest + trust.Time(interval) + 1).Std().Sub(now))
+		}
+	}
+	return wait
 }
 
 // obstacle returns why no head of p may be signed, or "".

@@ -28,6 +28,11 @@ func (h *Handler) profileOf(v *registry.View, authority string) api.AuthorityPro
 				out.Name, out.Operated = a.Name, out.Operated || a.StatusSigner == list.SignerOperator
 			}
 		}
+		life := v.Life(own, authority)
+		out.LastBatch, out.Interval, out.AsOf, out.Silent = own.LastBatches[authority], life.Interval, life.Latest, life.Silent
+		if i, promised := own.List.PromiseOf(authority); promised {
+			out.Epoch = own.OwnSigns[i].Epoch
+		}
 	}
 	return out
 }

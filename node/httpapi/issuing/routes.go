@@ -22,6 +22,7 @@ type Config struct {
 	Publication   Publication   // if nil, no batch is ever confirmed as published
 	Proposals     Proposals     // nil disables the routes of proposals
 	Confirmations Confirmations // nil disables the progress route
+	Lives         Lives         // nil disables the route of signs of life
 }
 
 // A Handler appends the status events of authorities to the log, and looks them up.
@@ -69,6 +70,12 @@ func (h *Handler) Routes() []route.Route {
 		{
 			Pattern: "GET /v1/authority", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.profile,
 			ZH: "本机关的签名与复核方式", EN: "How the calling authority changes statuses", Token: "authority",
+			Out: api.AuthorityProfile{},
+		},
+		{ // not AuditChange: a sign changes no status, and two durable entries for each would bury all others
+			Pattern: "POST /v1/signs-of-life", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Door: route.NoDoor,
+			Handle: h.signOfLife, Off: h.cfg.Lives == nil,
+			ZH: "报送在线信号", EN: "Send a sign of life", Token: "authority", In: api.SignOfLife{}, Media: api.EnvelopeType,
 			Out: api.AuthorityProfile{},
 		},
 		{

@@ -104,7 +104,7 @@ func (h *Handler) lookUp(c *route.Call, in api.StatusRequest, unknownProvince er
 
 func statusOf(log *registry.Log, entries []statuslog.Entry) api.CredentialStatus {
 	resp := api.CredentialStatus{
-		Province: log.Province.Code, Standing: log.Standing,
+		Province: log.Province.Code, Standing: log.Standing, Silent: log.Silent(),
 		Log:      route.LogState(log.Province),
 		Statuses: []api.AuthorityStatus{},
 	}

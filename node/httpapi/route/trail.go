@@ -45,6 +45,13 @@ func (t *Trail) Identify(p access.Principal) {
 	}
 }
 
+// Routine leaves a successful call out of the audit log. It is for calls that a program repeats all day without any effect on a verdict.
+func (t *Trail) Routine() {
+	if t != nil {
+		t.class = AuditNone
+	}
+}
+
 // begin runs between the policy and the handler. The handler must not run if it fails.
 func (t *Trail) begin() error {
 	if t == nil {

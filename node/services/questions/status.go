@@ -8,6 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -83,11 +84,21 @@ func (c *Config) lookUp(ctx context.Context, v *registry.View, store registry.St
 		return found, err
 	}
 	entries, err := log.Events(authority, statuslog.KindCredential, subjects...)
-	found.subject, found.status, found.fresh = subjects[0], statusOf(statuslog.Fold(entries, log.Now), log.Now), log.Current()
+	found.subject, found.status, found.fresh = subjects[0], statusOf(statuslog.Fold(entries, log.Now), log.Now), log.Current(authority)
+	if authority == "" && silentIssuer(&log, found.Type) {
+		found.fresh = false
+	}
 	if authority == "" && len(entries) > 0 && !fromSoleIssuer(p, found.Type, entries) {
 		found.status = unknown
 	}
 	return found, err
+}
+
+// silentIssuer reports whether an authority that may issue the type is silent.
+func silentIssuer(log *registry.Log, credentialType string) bool {
+	return slices.ContainsFunc(log.Province.List.Evaluated().Anchors, func(a *list.Anchored) bool {
+		return a.IssuesType(credentialType) && log.Life(a.Authority).Silent
+	})
 }
 
 // fromSoleIssuer reports whether all entries are from the only authority that may issue the type. Any authority can log any subject.

@@ -20,7 +20,7 @@ const (
 	MaxFileBytes   = 64 << 20
 )
 
-var format = dsse.Format{Name: "feed file", PayloadType: "application/vnd.hutong.feed+json", MaxBytes: 4 << 10}
+var format = dsse.Format{Name: "feed file", PayloadType: "application/vnd.hutong.feed+json", MaxBytes: 1 << 20}
 
 // A Manifest is the signed first line of a file (docs/formats/feed-file.md).
 type Manifest struct {
@@ -29,6 +29,7 @@ type Manifest struct {
 	Issued   trust.Time        `json:"issued"`
 	Province trust.Province    `json:"province"`
 	Standing registry.Standing `json:"standing"`
+	Silent   []string          `json:"silent,omitzero"`
 	After    string            `json:"after,omitzero"`
 	Reset    api.Reset         `json:"reset,omitzero"`
 	Next     string            `json:"next"`
@@ -55,7 +56,7 @@ func (s Signer) File(p *api.Page, after string, now trust.Time) ([]byte, error) 
 		body = append(append(body, line...), '\n')
 	}
 	payload, err := strictjson.Marshal(Manifest{
-		Version: 1, Signer: s.Province, Issued: now, Province: p.Province, Standing: p.Standing,
+		Version: 1, Signer: s.Province, Issued: now, Province: p.Province, Standing: p.Standing, Silent: p.Silent,
 		After: after, Reset: p.Reset, Next: p.Next, More: p.More, Count: len(p.Changes), Digest: sm3.Sum(body),
 	})
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 type Log struct {
 	province    *registry.Province
 	standing    registry.Standing
+	silent      []string
 	subjectKeys int // how many the trust list names; it never removes one
 	leaves      leaves
 }
@@ -32,7 +33,7 @@ func Of(ctx context.Context, r *state.Reading, code trust.Province, now trust.Ti
 	if err != nil {
 		return nil, err
 	}
-	return &Log{province: log.Province, standing: log.Standing, subjectKeys: len(log.Province.List.SubjectKeys()), leaves: stored{r, log.Province, &log}}, nil
+	return &Log{province: log.Province, standing: log.Standing, silent: log.Silent(), subjectKeys: len(log.Province.List.SubjectKeys()), leaves: stored{r, log.Province, &log}}, nil
 }
 
 type stored struct {

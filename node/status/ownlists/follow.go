@@ -15,7 +15,8 @@ import (
 type logCursor struct {
 	generation uint64
 	uncounted  registry.Uncounted
-	cut        uint64 // registry.Province.Cut
+	cut        uint64   // registry.Province.Cut
+	silent     []string // registry.Log.Silent
 	size       uint64
 	last       trust.Digest // digest of leaf size-1; detects a replaced log
 }
@@ -24,11 +25,11 @@ type logCursor struct {
 const followBytes = 1 << 20
 
 // follow applies new leaves of d to all pages. If leaves may have been removed, or have started or stopped counting, it drops the pages
-// instead. They are rebuilt on demand.
+// instead, and also if an authority's silence has begun or ended. They are rebuilt on demand.
 func (l *Lists) follow(d source, own *registry.Province) error {
-	next := logCursor{generation: own.Log.Generation, uncounted: own.NotCounting, cut: own.Cut, size: own.Log.Size}
+	next := logCursor{generation: own.Log.Generation, uncounted: own.NotCounting, cut: own.Cut, silent: d.log.Silent(), size: own.Log.Size}
 	same := slices.Equal(next.uncounted, l.log.uncounted) && next.cut == l.log.cut && next.generation == l.log.generation && next.size >= l.log.size && len(l.pages) > 0
-	if same {
+	if same = same && slices.Equal(next.silent, l.log.silent); same {
 		last, err := l.leafBefore(own, l.log.size)
 		if err != nil {
 			return err

@@ -6,8 +6,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
 
-// unknown marks a status in doubt, and slots that may have been assigned without the cluster's knowledge. Status 3 is
-// application-specific, so no verifier treats it as valid.
+// unknown marks a status in doubt, the credentials of a silent authority, and slots that may have been assigned without the cluster's
+// knowledge. Status 3 is application-specific, so no verifier treats it as valid.
 const unknown tokenstatus.Status = 3
 
 const statusBits = 2
@@ -80,7 +80,11 @@ func (l *Lists) setStatus(d source, p *page, at slot, of consensus.Placed) error
 			l.later[at] = of
 		}
 	}
-	p.set(at.index, publicStatus(statuslog.Fold(entries, now).Status))
+	status := publicStatus(statuslog.Fold(entries, now).Status)
+	if status == tokenstatus.Valid && d.log.Life(of.Authority).Silent {
+		status = unknown
+	}
+	p.set(at.index, status)
 	return nil
 }
 

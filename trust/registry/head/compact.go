@@ -26,6 +26,7 @@ type compact struct {
 	Root             trust.Digest
 	NationalSequence uint64
 	NationalDigest   trust.Digest
+	SignsOfLife      []byte
 	Signatures       []compactSignature
 }
 
@@ -58,7 +59,7 @@ func (d *Document) Compact() []byte {
 		Version: d.Version, Province: d.Province, Session: d.Session, Sequence: d.Sequence, Issued: int64(d.Issued),
 		ListNumber: d.TrustList.Number, ListDigest: d.TrustList.Digest,
 		Generation: d.Log.Generation, Size: d.Log.Size, Root: d.Log.Root,
-		NationalSequence: d.NationalList.Sequence, NationalDigest: d.NationalList.Digest,
+		NationalSequence: d.NationalList.Sequence, NationalDigest: d.NationalList.Digest, SignsOfLife: d.SignsOfLife,
 	}
 	for _, s := range d.envelope.Signatures {
 		var id trust.KeyID
@@ -80,8 +81,8 @@ func (d *Document) Compact() []byte {
 
 // ReadCompact is like Read but also accepts the compact form. A compact form that is not deterministically encoded is Malformed.
 func ReadCompact(carried []byte) (*Document, error) {
-	const array13 = 0x80 | 13 // an envelope begins with a brace
-	if len(carried) == 0 || carried[0] != array13 {
+	const array14 = 0x80 | 14 // an envelope begins with a brace
+	if len(carried) == 0 || carried[0] != array14 {
 		return Read(carried)
 	}
 	if len(carried) > MaxBytes {
@@ -109,6 +110,9 @@ func (c *compact) envelope() ([]byte, error) {
 		TrustList:    ListRef{Number: c.ListNumber, Digest: c.ListDigest},
 		Log:          national.LogState{Generation: c.Generation, Size: c.Size, Root: c.Root},
 		NationalList: NationalRef{Sequence: c.NationalSequence, Digest: c.NationalDigest},
+	}
+	if len(c.SignsOfLife) > 0 {
+		h.SignsOfLife = c.SignsOfLife
 	}
 	payload, err := strictjson.Marshal(&h) // Read validates it
 	if err != nil {

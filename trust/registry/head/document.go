@@ -19,6 +19,7 @@ type Document struct {
 	Head
 	Digest trust.Digest // SM3 of the payload as carried
 	Raw    []byte       // the envelope as carried
+	Signs  []Signs      // SignsOfLife, decoded
 
 	envelope dsse.Envelope
 }
@@ -30,7 +31,8 @@ func Read(raw []byte) (*Document, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Document{Head: *h, Digest: envelope.Digest(), Raw: bytes.Clone(raw), envelope: *envelope}, nil
+	signs, _ := h.readSigns() // ReadPayload has checked them
+	return &Document{Head: *h, Signs: signs, Digest: envelope.Digest(), Raw: bytes.Clone(raw), envelope: *envelope}, nil
 }
 
 // ReadPayload is Read for a bare payload. A cluster agrees on the payload before it signs it.
@@ -82,6 +84,9 @@ func (h *Head) check() error {
 		return trust.BadField("trustList", "version %d with digest %s names no list", h.TrustList.Number, h.TrustList.Digest.Short())
 	case h.NationalList.Sequence < 1 || h.NationalList.Digest.IsZero():
 		return trust.BadField("nationalList", "sequence %d with digest %s names no list", h.NationalList.Sequence, h.NationalList.Digest.Short())
+	}
+	if _, err := h.readSigns(); err != nil {
+		return err
 	}
 	return h.Log.Check("log")
 }

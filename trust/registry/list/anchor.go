@@ -103,6 +103,10 @@ func (a *Anchor) checkSigner() error {
 		return trust.Inconsistent(a.at()+".statusCoverage", "log without a since after 1970")
 	case c.Kind == CoverageNone && !c.Since.IsZero():
 		return trust.Inconsistent(a.at()+".statusCoverage", "none with a since")
+	case c.Kind == CoverageNone && c.Interval != 0:
+		return trust.Inconsistent(a.at()+".statusCoverage", "none with an interval")
+	case c.Interval != 0 && (c.Interval < MinInterval || c.Interval > MaxInterval):
+		return trust.BadField(a.at()+".statusCoverage.interval", "%d s, want %d to %d", c.Interval, MinInterval, MaxInterval)
 	}
 	if a.HasRole(RoleCopyMaker) && (len(a.StatusKeys)+len(a.StatusLists) > 0 || a.StatusSigner != SignerSelf || a.StatusCoverage.Kind != CoverageNone) {
 		return trust.Inconsistent(a.at(), "a copyMaker states no status: want no status keys or lists, the signer self and the coverage none")

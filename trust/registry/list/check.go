@@ -56,7 +56,7 @@ func (l *List) check() error {
 	if k := l.EncryptionKey; k != nil && keys[k.ID()] != "" {
 		return trust.Inconsistent("encryptionKey", "also appears in %s", keys[k.ID()])
 	}
-	return nil
+	return l.checkPromises()
 }
 
 func (l *List) checkHead() error {

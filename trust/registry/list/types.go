@@ -73,7 +73,7 @@ const (
 type Coverage struct {
 	Kind  CoverageKind `json:"kind"`
 	Since trust.Time   `json:"since,omitzero"` // with CoverageLog: complete from then on
-	// Interval is the authority's promise, in seconds: it gives a sign of life at least this often. Zero promises nothing.
+	// Interval is the authority's promise, in seconds: its latest sign of life is never older. Zero promises nothing.
 	Interval uint32 `json:"interval,omitzero"`
 }
 

@@ -208,3 +208,6 @@ func (c *Counter) Expected(authority string) uint64 { return c.last[authority] +
 
 // Gaps returns the gaps found since the counter was created, in log order.
 func (c *Counter) Gaps() []Gap { return append([]Gap(nil), c.gaps...) }
+
+// Operated reports whether the operator may sign for an authority.
+func (c *Counter) Operated(authority string) bool { return c.operated[authority] }

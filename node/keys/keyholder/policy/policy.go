@@ -23,7 +23,7 @@ var kinds = map[keyholder.Role][]string{
 	keyholder.RoleOperator:    {"status-batch", "sealed-message", "status-list"},
 	keyholder.RoleStatusLists: {"status-list"},
 	keyholder.RoleCredential:  {"code", "sd-jwt", "seal", "sealed-file", "issuer-request"},
-	keyholder.RoleStatus:      {"status-batch", "issuer-request"},
+	keyholder.RoleStatus:      {"status-batch", "sign-of-life", "issuer-request"},
 	keyholder.RoleWallet:      {"key-binding"},
 	keyholder.RoleTLCPSign:    {"tlcp-server", "tlcp-client", "certificate-request"},
 	keyholder.RoleLogin:       {"http-request", "certificate"}, // its own certificate is self-signed
