@@ -64,6 +64,8 @@ var metrics = []struct{ name, label, help string }{
 	{"list_shrunk", "province", "1 while the trust list lacks entries of an earlier one."},
 	{"log_dropped_share", "province", "Share of the leaves that the last compaction of the log dropped."},
 	{"log_not_counting", "province", "Leaves of the province's status log that have no effect."},
+	{"authorities_silent", "province", "Authorities of the province that owe a sign of life."},
+	{"authority_silent", "authority", "1 while an authority of the own province owes a sign of life."},
 	{"equivocation", "province", "1 while the province has contradicted itself in its session."},
 }
 
@@ -108,12 +110,25 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	emit("national_contested", bit(view.Contested))
 	for _, p := range view.Provinces {
 		collectProvince(emit, p, w.cfg.Clock())
+		collectLives(emit, view, p)
 	}
 	if s := c.of.cluster.AutopilotState(); s != nil {
 		emit("cluster_healthy", bit(s.Healthy))
 		emit("cluster_failure_tolerance", float64(s.FailureTolerance))
 		for id, server := range s.Servers {
 			emit("cluster_node_healthy", bit(server.Health.Healthy), string(id))
+		}
+	}
+}
+
+func collectLives(emit emitFunc, v *registry.View, p *registry.Province) {
+	if p.List == nil {
+		return
+	}
+	emit("authorities_silent", float64(len(v.Silent(p))), string(p.Code))
+	if p.Code == v.Own {
+		for _, promise := range p.List.Promises {
+			emit("authority_silent", bit(v.Life(p, promise.Authority).Silent), promise.Authority)
 		}
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/evidence"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // The access tokens of the tests in this file. Ann and Bob are officers of the police.
@@ -64,6 +65,9 @@ var sampleRequests = []struct {
 	{adopt.ForeignCompaction{}, allTokens, true},
 	{evidence.Proof{}, allTokens, true},
 	{adopt.StatusList{}, allTokens, true},
+	{adopt.SignedLife{}, allTokens, true},
+	{statuslog.SignOfLife{Authority: "police"}, policeTokens, true},
+	{statuslog.SignOfLife{}, nil, true},
 	{leader.Events{Authority: "police"}, policeTokens, false},
 	{leader.Events{Authority: "police", Key: "k"}, policeTokens, true},
 	{leader.Events{}, nil, false},

@@ -41,6 +41,7 @@ type message struct {
 	Reset    api.Reset         `json:"reset,omitzero"`
 	Change   *api.Change       `json:"change,omitzero"`
 	Standing registry.Standing `json:"standing,omitzero"` // marks the current end of the log
+	Silent   []string          `json:"silent,omitzero"`   // with Standing
 }
 
 // run follows the provinces until ctx ends or the node rejects a request. It closes the Kafka client.
@@ -117,7 +118,7 @@ func (b *bridge) copyPage(ctx context.Context, code trust.Province) error {
 	if err != nil || page.More {
 		return err
 	}
-	return b.produce(ctx, code, message{Standing: page.Standing})
+	return b.produce(ctx, code, message{Standing: page.Standing, Silent: page.Silent})
 }
 
 // resume returns the stored cursor. While a page is unacknowledged, the file also has a space and that page's end. Consumers may have

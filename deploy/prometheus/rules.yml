@@ -49,6 +49,12 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "A province's data is over 15 minutes old.", summary_zh: "某省数据滞后超过 15 分钟。"}
 
+      - alert: HutongAuthoritySilent
+        expr: min by (job, authority) (hutong_authority_silent) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "An authority has stopped reporting. Its credentials are undecided.", summary_zh: "某签发机关停止报送，其证照无法判定。"}
+
       - alert: HutongProvinceDisputed
         expr: hutong_equivocation == 1 or hutong_log_diverged == 1 or hutong_list_shrunk == 1 or hutong_log_dropped_share > 0.5
         labels: {severity: critical}

@@ -54,6 +54,17 @@ tests:
             exp_annotations: {summary: "A province's data is over 15 minutes old.", summary_zh: "某省数据滞后超过 15 分钟。"}
   - interval: 1m
     input_series:
+      - {series: 'hutong_authority_silent{job="hutong", instance="a", authority="11310000MB0000000A"}', values: 0x59 1x60}
+      - {series: 'hutong_authority_silent{job="hutong", instance="cut-off", authority="11310000MB0000000A"}', values: 1x120}
+    alert_rule_test:
+      - {alertname: HutongAuthoritySilent, eval_time: 59m}
+      - alertname: HutongAuthoritySilent
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, authority: 11310000MB0000000A, severity: critical}
+            exp_annotations: {summary: "An authority has stopped reporting. Its credentials are undecided.", summary_zh: "某签发机关停止报送，其证照无法判定。"}
+  - interval: 1m
+    input_series:
       - {series: 'hutong_national_contested{job="hutong"}', values: 0x59 1x60}
     alert_rule_test:
       - {alertname: HutongNationalListForked, eval_time: 59m}

@@ -43,6 +43,7 @@ nav:
   - Authority | 签发机关:
       - start/authority.md
       - console/issue.md
+      - integrate/signs-of-life.md
       - integrate/objections.md
       - integrate/records.md
   - Operator | 省级运维:

@@ -42,6 +42,7 @@ type feedChange struct {
 
 type feedPage struct {
 	Standing, Reset, Next string
+	Silent                []string
 	More                  bool
 	Changes               []feedChange
 }
@@ -89,7 +90,7 @@ func askFeed(v *visit) {
 		}
 	}
 	v.detail += page.Standing
-	v.hearStatus(last.Status, page.Standing == "fresh")
+	v.hearStatus(last.Status, page.Standing == "fresh" && !slices.Contains(page.Silent, l.authority().Code))
 }
 
 // A reading is a pack or an export that has been verified. Nodes that agree hand out the same content, so they share the reading.

@@ -276,7 +276,7 @@ func askQuestion(v *visit) {
 	v.detail += " " + string(a.Outcome) + " " + a.Reason
 	switch {
 	case a.File != nil:
-		v.Says = model.Valid // claims only that the log has nothing against the licence, however old it is
+		v.Says, v.EventsOnly = model.Valid, true // claims only that the log has nothing against the licence, however old it is
 	case a.Status != "":
 		v.hearStatus(a.Status, true)
 	case a.Reason == "not-in-force":
@@ -318,6 +318,7 @@ func askStatus(v *visit) {
 	}
 	var out struct {
 		Standing string
+		Silent   []string
 		Statuses []struct{ Authority, Status string }
 	}
 	if !v.send(q, &out).ok() {
@@ -330,7 +331,7 @@ func askStatus(v *visit) {
 		}
 	}
 	v.detail += out.Standing
-	v.hearStatus(status, out.Standing == "fresh")
+	v.hearStatus(status, out.Standing == "fresh" && !slices.Contains(out.Silent, l.authority().Code))
 }
 
 func askHistory(v *visit) {
@@ -353,6 +354,7 @@ func askHistory(v *visit) {
 	if v.excused && (status == "" || status == "valid") {
 		status = "in-doubt" // the officer sees the void event
 	}
+	v.EventsOnly = true // the authority reads what it has reported itself
 	v.hearStatus(status, true)
 }
 

@@ -191,8 +191,14 @@ func (w *world) expect(l *licence) {
 		return
 	}
 	w.await(func() string {
+		if a := l.authority(); a.promises && a.reporting {
+			w.signOfLife(a)
+		}
 		for _, h := range w.ask(l, doors) {
 			want := w.truth.Healed(h.node.truth, l.truth, h.Scope, int64(now()))
+			if !h.EventsOnly {
+				want = w.truth.UnderSilence(l.truth, want, int64(now()))
+			}
 			refused := h.door.source == homeState && !w.entry(l.home()).MayGrant(l.authority().ownType) // its events no longer bind the store
 			if h.door.neverInvalid && want&model.Invalid != 0 || refused || h.excused {
 				want |= model.Unknown

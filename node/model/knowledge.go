@@ -39,7 +39,8 @@ type World struct {
 	facts []*Fact // in the order in which they were stated
 	nodes []*Node
 
-	doubted []*Fact // events that have left the log; a node may remember them as void
+	doubted []*Fact          // events that have left the log; a node may remember them as void
+	signs   map[string]int64 // when each authority last sent a sign of life
 }
 
 // AddNode adds a node to the cluster of a province.
@@ -163,6 +164,8 @@ type Statement struct {
 	// Live is true if the door reads the node's current state. It must then know what the node must know. The other doors hand out dated
 	// documents, or relay the answer of another cluster.
 	Live bool
+	// EventsOnly is true if valid means only that the log has nothing against the credential, whatever its authority has yet to report.
+	EventsOnly bool
 }
 
 // split returns the facts that bear on a statement, and those of them that the door may lack.
@@ -213,6 +216,9 @@ func (w *World) Check(n *Node, c Credential, statements []Statement, now int64) 
 	for _, s := range statements {
 		if s.Says == Unknown {
 			continue
+		}
+		if w.hidesSilence(n, c, s) {
+			return fmt.Errorf("%s says valid; it must know that the authority is silent", s.Door)
 		}
 		needed, explained := w.explain(n, c, s, now)
 		if !explained {

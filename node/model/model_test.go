@@ -57,6 +57,8 @@ var operations = []operation{
 	{"own-certificate", 8, (*world).ownCertificateEvent},
 	{"foreign-certificate", 8, (*world).foreignCertificateEvent},
 	{"crl", 15, (*world).crl},
+	{"promise", 14, (*world).promise},
+	{"silence", 14, (*world).silence},
 
 	{"add-anchor", 8, (*world).addAnchor},
 	{"anchor-standing", 10, (*world).anchorStanding},

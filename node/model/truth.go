@@ -55,6 +55,7 @@ const (
 	CRL                     // an anchor; such a status, from its CA
 	Standing                // an anchor; granted, suspended or withdrawn
 	Compromise              // an anchor
+	Promise                 // an authority; made or dropped
 	Grant                   // an authority; granted, or refused because its anchors claim too much
 	Membership              // a province; admitted, suspended or withdrawn
 	Pin                     // a province whose keys were stolen
@@ -77,7 +78,7 @@ func (k Kind) Record() Record {
 	switch {
 	case k <= CRL:
 		return StatusLog
-	case k <= Compromise:
+	case k <= Promise:
 		return TrustList
 	}
 	return NationalList

@@ -100,6 +100,8 @@ type authority struct {
 	secondToken string // of another officer
 	ownType     string // a type that only its anchors claim
 	covered     bool   // the log covers its credentials
+	promises    bool   // the latest trust list has an interval for it
+	reporting   bool   // it sends signs of life while the test waits for the doors
 }
 
 type anchor struct {

@@ -35,6 +35,7 @@ var tables = map[string][]row{
 	"certificate status": certificateStatusRows,
 	"paths":              pathRows,
 	"transfer":           transferRows,
+	"signs of life":      lifeRows,
 	"coverage":           coverageRows,
 	"freshness":          freshnessRows,
 	"clock":              clockRows,

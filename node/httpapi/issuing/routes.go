@@ -75,7 +75,7 @@ func (h *Handler) Routes() []route.Route {
 		{ // not AuditChange: a sign changes no status, and two durable entries for each would bury all others
 			Pattern: "POST /v1/signs-of-life", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Door: route.NoDoor,
 			Handle: h.signOfLife, Off: h.cfg.Lives == nil,
-			ZH: "报送在线信号", EN: "Send a sign of life", Token: "authority", In: api.SignOfLife{}, Media: api.EnvelopeType,
+			ZH: "报送存活信号", EN: "Send a sign of life", Token: "authority", In: api.SignOfLife{}, Media: api.EnvelopeType,
 			Out: api.AuthorityProfile{},
 		},
 		{

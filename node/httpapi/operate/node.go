@@ -97,7 +97,7 @@ func (h *Handler) provinceStates(v *registry.View) []api.ProvinceState {
 			continue
 		}
 		state := provinceState(p, v.Age(code, now), now)
-		state.LogShrunk = logShrunk(p, h.cfg.LogShrunk)
+		state.LogShrunk, state.Silent = logShrunk(p, h.cfg.LogShrunk), silentOf(v, p)
 		state.Source, state.LastError, state.CatchUp = sync[code].Source, sync[code].LastError, sync[code].CatchUp
 		states = append(states, state)
 	}
@@ -173,6 +173,22 @@ func provinceState(p *registry.Province, age registry.Age, now trust.Time) api.P
 		state.Evidence = p.Equivocation.Why
 	}
 	return state
+}
+
+// silentOf returns the silent authorities of a local province. Those of other provinces are their operators' concern.
+func silentOf(v *registry.View, p *registry.Province) (silent []api.SilentAuthority) {
+	lives := v.Silent(p)
+	if !p.Local || len(lives) == 0 {
+		return nil
+	}
+	names := map[string]string{}
+	for _, a := range p.List.Evaluated().List.Anchors {
+		names[a.Authority] = a.Name
+	}
+	for _, l := range lives {
+		silent = append(silent, api.SilentAuthority{Authority: l.Authority, Name: names[l.Authority], Interval: l.Interval, AsOf: l.Latest})
+	}
+	return silent
 }
 
 // refusedOf evaluates the list, which is slow, only if it has rejected anchors.

@@ -226,5 +226,15 @@ func (w *writer) evidence(e *verdict.Evidence) {
 		}
 		w.raw(`}`)
 	}
+	if a := e.Authority; a != nil {
+		part()
+		w.number(`"authority":{"intervalSeconds":`, uint64(a.IntervalSeconds))
+		w.timeUnlessZero(`,"asOf":`, a.AsOf)
+		if a.AgeSeconds != nil {
+			w.raw(`,"ageSeconds":`)
+			w.b = strconv.AppendInt(w.b, *a.AgeSeconds, 10)
+		}
+		w.raw(`}`)
+	}
 	w.raw(`}`)
 }

@@ -62,7 +62,7 @@ func fillFrom(random *rand.Rand, v reflect.Value, texts []string) {
 		}
 	case reflect.Uint64:
 		v.SetUint(random.Uint64N(1 << 53))
-	case reflect.Uint8:
+	case reflect.Uint8, reflect.Uint32:
 		v.SetUint(random.Uint64N(256))
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))

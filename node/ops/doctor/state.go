@@ -117,6 +117,21 @@ func (r *Report) province(p *api.ProvinceState) {
 				advice{listSigners, "Correct the entry with `hutong province anchor`, sign and publish."})
 		}
 	}
+	r.silent(p.Silent)
+}
+
+// silent reports all silent authorities in one finding, because one cause often silences hundreds.
+func (r *Report) silent(all []api.SilentAuthority) {
+	if len(all) == 0 {
+		return
+	}
+	const named = 10
+	var names []string
+	for _, a := range all[:min(len(all), named)] {
+		names = append(names, a.Name+" ("+a.Authority+")")
+	}
+	r.add(Problem, "silent", fmt.Sprintf("authorities that owe a sign of life: %d, among them %s; their credentials are indeterminate", len(all), strings.Join(names, ", ")),
+		advice{authority, "Start the program that reports the statuses, and read its log. `hutong status -o json` lists all silent authorities."})
 }
 
 // stale attributes old data to the people who renew its oldest part.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"sync"
 	"testing"
@@ -229,7 +230,7 @@ func FuzzRead(f *testing.F) {
 				continue
 			}
 			again, err := head.ReadPayload(must(d.Payload()))
-			if err != nil || *again != d.Head {
+			if err != nil || !reflect.DeepEqual(*again, d.Head) {
 				t.Errorf("reading what Payload wrote = %v, %v, want the same head", again, err)
 			}
 		}

@@ -37,6 +37,7 @@ type AnchorGrant struct {
 	Formats  []string          // empty: HT1
 	Signer   list.SignerKind   // empty: self
 	Coverage list.CoverageKind // empty: log
+	Interval uint32            // seconds within which it promises a sign of life; 0: no promise
 	Since    trust.Time        // zero: now
 	Force    bool              // list the anchor even if nodes will reject it
 }
@@ -90,6 +91,7 @@ func (l *TrustList) AddAnchor(request []byte, g AnchorGrant, guard keyfile.Guard
 	if g.Coverage == list.CoverageNone {
 		a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 	}
+	a.StatusCoverage.Interval = g.Interval
 	if g.Signer == list.SignerOperator {
 		a.StatusSigner = list.SignerOperator
 	} else {

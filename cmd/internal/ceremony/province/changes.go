@@ -83,8 +83,11 @@ func anchorChanges(old, new *list.Anchor) []phrase.Text {
 	if old.StatusSigner != new.StatusSigner {
 		add("status signer: %s → %s", old.StatusSigner, new.StatusSigner)
 	}
-	if old.StatusCoverage.Kind != "" && old.StatusCoverage != new.StatusCoverage {
+	if old.StatusCoverage.Kind != "" && (old.StatusCoverage.Kind != new.StatusCoverage.Kind || old.StatusCoverage.Since != new.StatusCoverage.Since) {
 		add("status coverage: %s → %s", old.StatusCoverage.Kind, new.StatusCoverage.Kind)
+	}
+	if old.StatusCoverage.Interval != new.StatusCoverage.Interval {
+		add("%s", promiseChange(new.StatusCoverage.Interval))
 	}
 	if old.Name != new.Name {
 		add("name: %s → %s", old.Name, new.Name)

@@ -89,7 +89,7 @@ func (l *TrustList) ImportAnchor(certificate []byte, i ImportedAnchor, now trust
 		ID: i.ID, Name: i.Name, Authority: i.Authority, Roles: rolesOrIssuer(i.Roles), Certificate: chain[0].Raw,
 		Subjects: i.Subjects, CredentialTypes: slices.Clone(i.Types), Formats: i.Formats,
 		Status: list.Granted, Since: since, StatusKeys: keys, StatusSigner: cmp.Or(i.Signer, list.SignerSelf),
-		StatusCoverage: list.Coverage{Kind: cmp.Or(i.Coverage, list.CoverageNone)}, StatusLists: i.Lists,
+		StatusCoverage: list.Coverage{Kind: cmp.Or(i.Coverage, list.CoverageNone), Interval: i.Interval}, StatusLists: i.Lists,
 	}
 	if i.Coverage == list.CoverageLog {
 		a.StatusCoverage.Since = since

@@ -20,6 +20,7 @@ type AnchorTerms struct {
 	Name                    string
 	Signer                  list.SignerKind
 	Coverage                list.CoverageKind
+	Interval                *uint32           // seconds between signs of life, for the whole authority; 0 drops the promise
 	AddLists                []list.StatusList // each replaces a list with the same address
 	DropLists               []string          // addresses
 	Force                   bool              // add types that the national list does not grant, or that look misspelt
@@ -67,7 +68,11 @@ func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list
 	if a.StatusLists, err = changedLists(a.StatusLists, t.AddLists, t.DropLists); err != nil {
 		return nil, nil, err
 	}
-	changes := anchorChanges(&before, a)
+	var others []phrase.Text
+	if t.Interval != nil {
+		others = setPromise(draft.Anchors, a, *t.Interval)
+	}
+	changes := append(anchorChanges(&before, a), others...)
 	if len(changes) == 0 {
 		return nil, nil, fmt.Errorf("changing anchor %s: nothing changes", id)
 	}

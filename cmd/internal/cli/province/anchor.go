@@ -59,6 +59,7 @@ func provinceAnchorAdd() *cobra.Command {
 	roleFlag(c, &g.Roles)
 	cli.ParsedFlag(c, &g.Signer, signerKind, "signer", "self", "signer of its status batches: self, or operator if it cannot sign")
 	cli.ParsedFlag(c, &g.Coverage, coverageKind, "coverage", "log", "log: all its status changes reach the status log; none: they do not")
+	intervalFlag(c, &g.Interval)
 	cli.TimeFlag(c, &g.Since, "since", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
 	c.Flags().BoolVar(&g.Force, "force", false, "list it even if the national list does not grant the types; nodes will reject it")
 	c.MarkFlagsOneRequired("type", "role")
@@ -87,12 +88,17 @@ func provinceAnchorChange() *cobra.Command {
 	c.Flags().StringVar(&t.Name, "name", "", "display name")
 	cli.ParsedFlag(c, &t.Signer, signerKind, "signer", "", "operator: the cluster may sign its status changes, too")
 	cli.ParsedFlag(c, &t.Coverage, coverageKind, "coverage", "", "log: from now on all its status changes reach the status log; none: they do not")
+	var interval uint32
+	intervalFlag(c, &interval)
 	c.Flags().BoolVar(&t.Force, "force", false, "add types that nodes will reject or that look misspelt")
 	c.Flags().StringArrayVar(&lists, "add-status-list", nil, "https address of a Token Status List that its credentials name; may be repeated")
 	c.Flags().StringArrayVar(&listKeys, "status-list-key", nil, "file with a public key or certificate that signs the added lists (default: the anchor's own); may be repeated")
 	c.Flags().StringArrayVar(&t.DropLists, "drop-status-list", nil, "address of a status list that the credentials no longer name; may be repeated")
-	c.MarkFlagsOneRequired("add-type", "drop-type", "add-format", "drop-format", "name", "signer", "coverage", "add-status-list", "drop-status-list")
+	c.MarkFlagsOneRequired("add-type", "drop-type", "add-format", "drop-format", "name", "signer", "coverage", "interval", "add-status-list", "drop-status-list")
 	return cli.ProvinceDir.With(c, func(p *province.Province, args []string) error {
+		if c.Flags().Changed("interval") {
+			t.Interval = &interval
+		}
 		var err error
 		if t.AddLists, err = readStatusLists(lists, listKeys); err != nil {
 			return err
@@ -185,6 +191,7 @@ func provinceAnchorImport() *cobra.Command {
 	cli.ParsedFlag(c, &i.Request, keydir.Read, "request", "", "the authority's issuer.json, with its id, name, code and status key")
 	cli.ParsedFlag(c, &i.Signer, signerKind, "signer", "self", "signer of its status batches: self (the key in --request) or operator")
 	cli.ParsedFlag(c, &i.Coverage, coverageKind, "coverage", "none", "log: all its status changes reach the status log; none: they do not")
+	intervalFlag(c, &i.Interval)
 	c.Flags().StringVar(&i.ID, "id", "", "id of the anchor, which is never reused: a-z, 0-9, dot and hyphen")
 	c.Flags().StringVar(&i.Name, "name", "", "display name of the issuer")
 	c.Flags().StringVar(&i.Authority, "authority", "", "the issuer's code: a unified social credit code, or a partner's own")

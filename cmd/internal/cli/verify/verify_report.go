@@ -46,6 +46,9 @@ func printVerdict(w words.Printer, v *verdict.Verdict) {
 		about.Field("issuer", issuerName(w.Language, i))
 		about.Field("  authority", phrase.New("%s, anchor %s of %s, %s", i.Authority, i.Anchor, i.Province, phrase.Word(i.Status)))
 	}
+	if a := v.Evidence.Authority; a != nil {
+		about.Field("  status data", authorityData(a))
+	}
 	if s := v.Successor; s != nil {
 		about.Field("successor", phrase.New("in %s, subject %s", s.Province, s.Subject))
 	}
@@ -90,6 +93,17 @@ func validity(c *verdict.Credential) phrase.Text {
 		return phrase.Join(append(parts, phrase.New("no expiry"))...)
 	}
 	return phrase.Join(append(parts, phrase.New("until %s", c.Expires))...)
+}
+
+func authorityData(a *verdict.AuthorityData) phrase.Text {
+	promised := phrase.New("promised every %d s", a.IntervalSeconds)
+	switch {
+	case a.AsOf.IsZero():
+		return phrase.Join(phrase.New("no sign of life"), promised)
+	case a.AgeSeconds == nil:
+		return phrase.Join(phrase.New("as of %s", a.AsOf), promised)
+	}
+	return phrase.Join(phrase.New("as of %s (%d s old)", a.AsOf, *a.AgeSeconds), promised)
 }
 
 func evidence(v *verdict.Verdict) phrase.Text {

@@ -40,6 +40,10 @@ export function explain(v) {
     const age = duration(v.evidence.head.ageSeconds);
     return t(`${provinceOf(v)}的数据 ${age}没有更新，证照现状不明。`, `The data of ${provinceOf(v)} is ${age} old, so the status is unknown.`);
   }
+  if (code === "authority-silent" && v.evidence.authority.ageSeconds >= 0) {
+    const age = duration(v.evidence.authority.ageSeconds);
+    return t(`${v.issuer.name}的数据 ${age}没有更新，证照现状不明。`, `The data of ${v.issuer.name} is ${age} old, so the status is unknown.`);
+  }
   if (v.result !== "valid") return v.reasons.length > 0 ? sentenceOf(v.reasons[0]) : "";
   const { name } = v.issuer;
   if (findings(v).length > 0) return t(`证照真实，由${name}签发。`, `Genuine, issued by ${name}.`);
@@ -109,12 +113,14 @@ function dateFact({ credential: c, statusSince, evaluatedAt }) {
 
 function facts(v) {
   const province = provinceOf(v);
-  const age = v.evidence.head && !v.reasons.some((r) => r.code === "coverage-none") && ago(v.evidence.head.ageSeconds);
+  const { authority, head } = v.evidence;
+  const [data, source] = authority ? [authority, v.issuer.name] : [head, province];
+  const age = data?.ageSeconds >= 0 && !v.reasons.some((r) => r.code === "coverage-none") && ago(data.ageSeconds);
   return h("dl.facts",
     fact(t("证照类型", "Type"), typeOf(v) || "–"),
     fact(t("签发机关", "Issued by"), v.issuer.name, province),
     dateFact(v),
-    fact(t("状态数据", "Status data"), age || t("没有", "none"), age && t(`${province}提供`, `from ${province}`)));
+    fact(t("状态数据", "Status data"), age || t("没有", "none"), age && t(`${source}提供`, `from ${source}`)));
 }
 
 const stepNames = t(
