@@ -95,6 +95,7 @@ func (l *TrustList) AddAnchor(request []byte, g AnchorGrant, guard keyfile.Guard
 	if g.Coverage == list.CoverageNone {
 		a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 	}
+	a.StatusCoverage.Interval = g.Interval
 	if g.Signer == list.SignerOperator {
 		a.StatusSigner = list.SignerOperator
 	} else {

@@ -21,6 +21,7 @@ type AnchorTerms struct {
 	Since                   trust.Time // the corrected start of the current status
 	Signer                  list.SignerKind
 	Coverage                list.CoverageKind
+	Interval                *uint32           // seconds between signs of life, for the whole authority; 0 drops the promise
 	AddLists                []list.StatusList // each replaces a list with the same address
 	DropLists               []string          // addresses
 	AddCRLs, DropCRLs       []string          // addresses
@@ -75,7 +76,11 @@ func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list
 	if len(a.CRLs) == 0 {
 		a.CRLs = nil // the list omits the member
 	}
-	changes := anchorChanges(&before, a)
+	var others []phrase.Text
+	if t.Interval != nil {
+		others = setPromise(draft.Anchors, a, *t.Interval)
+	}
+	changes := append(anchorChanges(&before, a), others...)
 	if len(changes) == 0 {
 		return nil, nil, fmt.Errorf("changing anchor %s: nothing changes", id)
 	}
