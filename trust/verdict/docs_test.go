@@ -100,6 +100,7 @@ var about = map[verdict.Step]string{
 		"- Suspended since T: before T passes. During the suspension is unknown, even if it was lifted later.\n" +
 		"- Compromised since T: at or after T fails. Before T passes only with a time stamp from before T, or if its own authority logged the [issuance](../formats/status-batch.md#issuances) of this very content at or before the last trusted log position.\n" +
 		"- If entries of several provinces match, those in good standing take precedence, because any province can list a public certificate as withdrawn.\n" +
+		"- If an authority has several certificates for one key, the one that ends last decides, of those in force at the time of issue. An anchor with a compromised key, or a later one with a revoked certificate, is still consulted.\n" +
 		"- With a time stamp, anchor and province must also have been in good standing at the time that the signer stated.",
 	verdict.StepGrant: "The anchor must be allowed to issue this credential and must be the authority that the credential names.\n" +
 		"A `copyMaker` anchor may seal only [copies](../formats/copy.md#copy-makers) of what an issuer of its authority may issue.",

@@ -66,9 +66,13 @@ func (r record) text(column string) string {
 // codes returns the codes in a cell, and fails if the program has turned one into a number.
 func (r record) codes(column string) ([]string, error) {
 	if cell := r.cells[column]; rounded.MatchString(cell) {
-		return nil, fmt.Errorf("column %s: the spreadsheet program has rounded the code to %s; type it again with ' in front", column, cell)
+		return nil, fmt.Errorf("column %s (%s): the spreadsheet program has rounded the code to %s; type it again with ' in front", column, chineseName(column), cell)
 	}
 	return strings.FieldsFunc(r.text(column), func(c rune) bool { return strings.ContainsRune(" \t\r\n,;|，；、\u3000", c) }), nil
+}
+
+func chineseName(en string) string {
+	return columns[slices.IndexFunc(columns, func(c column) bool { return c.en == en })].zh
 }
 
 // isWorkbook reports whether file is in a spreadsheet program's own format: .xlsx, .xls or .et.
