@@ -28,6 +28,7 @@ type Party struct {
 	Part        Part
 	Certificate *certs.Certificate
 	Covered     bool // the issuer's signature covers this part; anybody can add the others to a file
+	Late        bool // it made the seal after its certificate had expired
 }
 
 // A Part is what a Party did.

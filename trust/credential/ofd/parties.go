@@ -23,7 +23,8 @@ func (x *sealed) Parties(known []*certs.Certificate) (parties []credential.Party
 			continue
 		}
 		add := func(part credential.Part, c *certs.Certificate) {
-			parties = append(parties, credential.Party{Part: part, Certificate: c, Covered: j == own && part == credential.MadeSeal})
+			made := part == credential.MadeSeal
+			parties = append(parties, credential.Party{Part: part, Certificate: c, Covered: made && j == own, Late: made && j.Seal.Created > c.NotAfter})
 		}
 		if j.Signer.Digest() != own.Signer.Digest() {
 			add(credential.SignedToo, j.Signer)

@@ -89,7 +89,7 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	named := w.Issue(pkitest.Profile{Name: victim.Code})
 	stamper := w.Issue(pkitest.Profile{Name: "时间戳", Extensions: []string{"extendedKeyUsage=critical,timeStamping"}})
 	plainStamper := w.Issue(pkitest.Profile{Name: "无用途的时间戳"})
-	ownMaker := w.Issue(pkitest.Profile{Name: "伪造者的制章系统"})
+	ownMaker := w.Issue(pkitest.Profile{Name: "伪造者的制章系统", Until: time.Now().AddDate(0, -18, 0)})
 	w.seal("1", pkitest.Licence{Signer: fake})
 	w.seal("2", pkitest.Licence{Signer: company, Authority: victim.Code, Maker: ownMaker, Stamper: stamper})
 	w.seal("3", pkitest.Licence{Signer: company, Stamper: plainStamper})
@@ -122,7 +122,8 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 		{fake, "", "no chain"}, {fakeCA.CA, "", "no chain"}, {fakeCA.Root, "", "no chain"},
 		{company, victim.Code, "names the authority " + company.Code}, {company, company.Code, "not the code of a state organ"},
 		{person, "", "names no authority"}, {named, "", "only in the certificate's name"}, {w.Authorities[1], victim.Code, "names the authority"},
-		{ownMaker, "", "no signer with consent"}, {stamper, "", "anybody can add"}, {plainStamper, "", "lacks time stamping"},
+		{ownMaker, "", "no signer with consent"}, {ownMaker, "", "after its certificate had expired"},
+		{stamper, "", "anybody can add"}, {plainStamper, "", "lacks time stamping"},
 	} {
 		if r := w.rowOf(rows, c.party, c.code); r.Consent || !strings.Contains(remarks(r), c.says) {
 			t.Errorf("row of %s: consent %v, remarks %q, want none and %q", c.party.Name, r.Consent, remarks(r), c.says)

@@ -57,6 +57,9 @@ func (s *Survey) Rows(p *province.Province, now trust.Time) ([]*Row, error) {
 			r.Consent = false
 			r.remark("no signer with consent has used its seals")
 		}
+		if s.seen[key].late {
+			r.remark("it made a seal after its certificate had expired; licences with that seal will not be valid")
+		}
 	}
 	slices.SortStableFunc(x.rows, func(a, b *Row) int { return cmp.Compare(min(len(b.Remarks), 1), min(len(a.Remarks), 1)) })
 	return x.rows, nil

@@ -54,6 +54,7 @@ type sighting struct {
 	samples        int
 	first, last    trust.Time
 	types, formats map[string]bool
+	late           bool                 // of a seal maker: it made a seal after its certificate had expired
 	vouchers       map[sightingKey]bool // of a seal maker: the signers whose signatures cover its seals
 }
 
@@ -200,7 +201,8 @@ func (s *Survey) add(x *sample) {
 	for _, p := range x.parties {
 		switch {
 		case p.Part == credential.MadeSeal:
-			if _, maker := s.sight(x, p.Certificate, list.RoleSealMaker, ""); p.Covered {
+			_, maker := s.sight(x, p.Certificate, list.RoleSealMaker, "")
+			if maker.late = maker.late || p.Late; p.Covered {
 				maker.vouchers[issuerKey] = true
 			}
 		case p.Part == credential.StampedTime:
