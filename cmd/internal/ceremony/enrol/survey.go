@@ -160,7 +160,7 @@ func readSample(path string, known []*certs.Certificate, work *budget.Budget) (*
 	}
 	switch {
 	case !intact:
-		return nil, phrase.New("forged or altered: a signature does not verify, or does not cover the data")
+		return nil, phrase.New("a signature does not verify, or does not cover the data")
 	case c.IsCopy():
 		return nil, phrase.New("an annotated copy, which its issuer may not have sealed")
 	case !c.Issued.IsZero() && !x.chain[0].InForce(c.Issued):
