@@ -35,6 +35,7 @@ var tables = map[string][]row{
 	"status":             statusRows,
 	"certificate status": certificateStatusRows,
 	"paths":              pathRows,
+	"revoked CAs":        revokedCARows,
 	"transfer":           transferRows,
 	"signs of life":      lifeRows,
 	"coverage":           coverageRows,
