@@ -43,12 +43,14 @@ nav:
   - Authority | 签发机关:
       - start/authority.md
       - console/issue.md
+      - integrate/signs-of-life.md
       - integrate/objections.md
       - integrate/records.md
   - Operator | 省级运维:
       - start/operator.md
       - Run a province | 运行:
           - operate/operations.md
+          - operate/enrolment.md
           - operate/runbook.md
           - operate/doctor.md
           - operate/cluster.md

@@ -56,6 +56,7 @@ type Template struct {
 	ExtendedKeyUsage []string // object identifiers, dotted, such as TimeStamping; nil: no such extension
 	KeyUsage         KeyUsage // zero: signing, or for a CA signing certificates and CRLs
 	Hosts            []string // DNS names and IP addresses, as alternative names
+	CRLs             []string // URIs of the distribution point
 
 	Serial []byte // big-endian, positive, at most 20 bytes; nil for 16 random bytes
 }
@@ -123,7 +124,7 @@ func (t Template) fill(rand io.Reader, public *sm2sig.PublicKey) (*smx509.Certif
 	}
 	keyID := public.ID()
 	c := &smx509.Certificate{SerialNumber: serial, Subject: name, NotBefore: t.NotBefore.Std(), NotAfter: t.NotAfter.Std(),
-		MaxPathLen: -1, SubjectKeyId: keyID[:20], SignatureAlgorithm: smx509.SM2WithSM3,
+		MaxPathLen: -1, CRLDistributionPoints: t.CRLs, SubjectKeyId: keyID[:20], SignatureAlgorithm: smx509.SM2WithSM3,
 		KeyUsage: smx509.KeyUsageDigitalSignature | smx509.KeyUsageContentCommitment}
 	if t.CA { // In an end entity, basicConstraints would be an empty sequence, which GmSSL refuses. RFC 5280 lets it be absent.
 		c.BasicConstraintsValid, c.IsCA = true, true

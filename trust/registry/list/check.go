@@ -34,7 +34,7 @@ func (l *List) check() error {
 	if len(l.Anchors) > MaxAnchors {
 		return trust.BadField("anchors", "%d, want at most %d", len(l.Anchors), MaxAnchors)
 	}
-	keys, lists := make(map[trust.KeyID]string), 0
+	keys, lists, crls := make(map[trust.KeyID]string), 0, map[string]bool{}
 	if err := checkStatusKeys("operatorStatusKeys", l.OperatorStatusKeys, keys); err != nil {
 		return err
 	}
@@ -49,6 +49,9 @@ func (l *List) check() error {
 		if err := checkStatusKeys(a.at()+".statusKeys", a.StatusKeys, keys); err != nil {
 			return err
 		}
+		if err := a.checkCRLs(crls); err != nil {
+			return err
+		}
 		if lists += len(a.StatusLists); lists > MaxStatusLists {
 			return trust.BadField(a.at()+".statusLists", "%d including those of earlier anchors, want at most %d", lists, MaxStatusLists)
 		}
@@ -56,7 +59,7 @@ func (l *List) check() error {
 	if k := l.EncryptionKey; k != nil && keys[k.ID()] != "" {
 		return trust.Inconsistent("encryptionKey", "also appears in %s", keys[k.ID()])
 	}
-	return nil
+	return l.checkPromises()
 }
 
 func (l *List) checkHead() error {

@@ -38,6 +38,7 @@ type AnchorGrant struct {
 	Formats  []string          // empty: HT1
 	Signer   list.SignerKind   // empty: self
 	Coverage list.CoverageKind // empty: log
+	Interval uint32            // seconds within which it promises a sign of life; 0: no promise
 	Since    trust.Time        // zero: now
 	Force    bool              // list the anchor even if nodes will reject it
 }
@@ -79,7 +80,7 @@ func (l *TrustList) AddAnchor(request []byte, g AnchorGrant, guard keyfile.Guard
 		return nil, err
 	}
 	since := cmp.Or(g.Since, now)
-	der, err := l.enrollment.issueCertificate(r, g.Roles, guard, min(now, since))
+	der, err := l.enrollment.issueCertificate(r, g.Roles, guard, min(now, since), now)
 	if err != nil {
 		return nil, err
 	}
@@ -94,6 +95,7 @@ func (l *TrustList) AddAnchor(request []byte, g AnchorGrant, guard keyfile.Guard
 	if g.Coverage == list.CoverageNone {
 		a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 	}
+	a.StatusCoverage.Interval = g.Interval
 	if g.Signer == list.SignerOperator {
 		a.StatusSigner = list.SignerOperator
 	} else {

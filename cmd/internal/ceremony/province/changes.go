@@ -83,8 +83,11 @@ func anchorChanges(old, new *list.Anchor) []phrase.Text {
 	if old.StatusSigner != new.StatusSigner {
 		add("status signer: %s → %s", old.StatusSigner, new.StatusSigner)
 	}
-	if old.StatusCoverage.Kind != "" && old.StatusCoverage != new.StatusCoverage {
+	if old.StatusCoverage.Kind != "" && (old.StatusCoverage.Kind != new.StatusCoverage.Kind || old.StatusCoverage.Since != new.StatusCoverage.Since) {
 		add("status coverage: %s → %s", old.StatusCoverage.Kind, new.StatusCoverage.Kind)
+	}
+	if old.StatusCoverage.Interval != new.StatusCoverage.Interval {
+		add("%s", promiseChange(new.StatusCoverage.Interval))
 	}
 	if old.Name != new.Name {
 		add("name: %s → %s", old.Name, new.Name)
@@ -93,6 +96,7 @@ func anchorChanges(old, new *list.Anchor) []phrase.Text {
 		phrase.SetChanges("type", old.CredentialTypes, new.CredentialTypes), phrase.SetChanges("format", old.Formats, new.Formats),
 		phrase.SetChanges("subject", old.Subjects, new.Subjects), phrase.SetChanges("status key", keyIDs(old.StatusKeys), keyIDs(new.StatusKeys)),
 		phrase.SetChanges("status list", listNames(old.StatusLists), listNames(new.StatusLists)),
+		phrase.SetChanges("CRL address", old.CRLs, new.CRLs),
 	} {
 		for _, line := range set {
 			if english := line.String(); strings.HasPrefix(english, "− type ") || strings.HasPrefix(english, "− format ") {

@@ -18,10 +18,13 @@ type AnchorTerms struct {
 	AddTypes, DropTypes     []string
 	AddFormats, DropFormats []string
 	Name                    string
+	Since                   trust.Time // the corrected start of the current status
 	Signer                  list.SignerKind
 	Coverage                list.CoverageKind
+	Interval                *uint32           // seconds between signs of life, for the whole authority; 0 drops the promise
 	AddLists                []list.StatusList // each replaces a list with the same address
 	DropLists               []string          // addresses
+	AddCRLs, DropCRLs       []string          // addresses
 	Force                   bool              // add types that the national list does not grant, or that look misspelt
 }
 
@@ -56,7 +59,7 @@ func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list
 	if a.Formats, err = changedSet("format", a.Formats, added, dropped); err != nil {
 		return nil, nil, err
 	}
-	a.Name = cmp.Or(t.Name, a.Name)
+	a.Name, a.Since = cmp.Or(t.Name, a.Name), cmp.Or(t.Since, a.Since)
 	a.StatusSigner = cmp.Or(t.Signer, a.StatusSigner)
 	if t.Coverage != "" && t.Coverage != a.StatusCoverage.Kind {
 		a.StatusCoverage = list.Coverage{Kind: t.Coverage}
@@ -67,7 +70,17 @@ func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list
 	if a.StatusLists, err = changedLists(a.StatusLists, t.AddLists, t.DropLists); err != nil {
 		return nil, nil, err
 	}
-	changes := anchorChanges(&before, a)
+	if a.CRLs, err = changedSet("CRL", a.CRLs, t.AddCRLs, t.DropCRLs); err != nil {
+		return nil, nil, err
+	}
+	if len(a.CRLs) == 0 {
+		a.CRLs = nil // the list omits the member
+	}
+	var others []phrase.Text
+	if t.Interval != nil {
+		others = setPromise(draft.Anchors, a, *t.Interval)
+	}
+	changes := append(anchorChanges(&before, a), others...)
 	if len(changes) == 0 {
 		return nil, nil, fmt.Errorf("changing anchor %s: nothing changes", id)
 	}
