@@ -29,9 +29,10 @@ func (w *World) brokenPromise(c Credential, t int64) *Fact {
 }
 
 // hidesSilence reports whether s says valid, although its door must know of a promise that was broken at the time that it claims.
+// A document that is older than c cannot have missed its revocation.
 func (w *World) hidesSilence(n *Node, c Credential, s Statement) bool {
 	f := w.brokenPromise(c, s.AsOf)
-	return f != nil && s.Says == Valid && !s.EventsOnly && (s.Live && n.knows[f] || f.AcknowledgedBefore(s.AsOf))
+	return f != nil && s.Says == Valid && !s.EventsOnly && (s.Live && n.knows[f] || f.AcknowledgedBefore(s.AsOf) && c.Issued < s.AsOf)
 }
 
 // UnderSilence returns what becomes of the answers that Healed gives about c if its authority is silent now. Nothing is valid, and a

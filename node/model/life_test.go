@@ -10,39 +10,56 @@ import (
 
 // The operations of authorities that promise signs of life.
 
-// promise has the province list or drop the promise of an authority. Only one of its anchors has it.
-func (w *world) promise() bool {
-	l := w.someLicence(func(l *licence) bool { return l.authority().covered })
+// coveredAuthority returns the authority of some licence that the log covers, or nil.
+func (w *world) coveredAuthority() *authority {
+	l := w.someLicence(func(l *licence) bool { return l.authority().covered && w.inForce(l) })
 	if l == nil {
-		return false
+		return nil
 	}
-	a := l.authority()
+	w.touch(l)
+	return l.authority()
+}
+
+// togglePromise has the province list or drop the promise of an authority. Only one of its anchors has it.
+func (w *world) togglePromise(a *authority) {
 	interval, status := uint32(model.Interval), "made"
 	if a.promises = !a.promises; !a.promises {
 		interval, status = 0, "dropped"
 	}
-	a.reporting = w.chance("reporting", 50)
+	a.reporting = true
 	w.notef("%s", describe(w.state(a.home, model.Promise, a.Code, status, now())))
 	w.publishList(a.home, func(l *list.List) { entryIn(l, a.ID).StatusCoverage.Interval = interval })
-	w.touch(l)
-	return true
 }
 
-// silence has an authority give a last sign of life, or start again. Then all doors must follow.
+func (w *world) promise() bool {
+	a := w.coveredAuthority()
+	if a != nil {
+		w.togglePromise(a)
+	}
+	return a != nil
+}
+
+// silence has an authority report, fall silent and report again. All doors must follow each time.
 func (w *world) silence() bool {
-	l := w.someLicence(func(l *licence) bool { return l.authority().promises })
-	if l == nil {
+	a := w.coveredAuthority()
+	if a == nil {
 		return false
 	}
-	a := l.authority()
-	w.signOfLife(a)
-	if a.reporting = !a.reporting; !a.reporting {
-		w.notef("%s falls silent", a.ID)
-		time.Sleep((model.Interval + 1) * time.Second)
+	if !a.promises {
+		w.togglePromise(a)
+		w.calm = false
 	}
-	w.touch(l)
-	w.calm = false
-	return w.healAndExpect()
+	w.healAndExpect()
+	w.notef("%s falls silent", a.ID)
+	a.reporting = false
+	time.Sleep((model.Interval + 1) * time.Second)
+	w.expect(w.recent[0])
+	a.reporting = true
+	w.expect(w.recent[0])
+	if w.chance("drops its promise", 50) { // or most of its licences would be unknown from now on
+		w.togglePromise(a)
+	}
+	return true
 }
 
 // signOfLife sends a sign of life under the epoch that the authority's profile shows.

@@ -41,7 +41,7 @@ type operation struct {
 }
 
 // The first basicOperations operations are in every history. Each history omits a third of the others, so that the rest meet more often.
-const basicOperations = 6
+const basicOperations = 7
 
 var operations = []operation{
 	{"issue-codes", 15, (*world).issueCodes},
@@ -49,7 +49,8 @@ var operations = []operation{
 	{"issue-all-forms", 30, (*world).issueAllForms},
 	{"event", 180, (*world).statusEvent},
 	{"wait", 50, (*world).wait},
-	{"heal", 25, (*world).healAndExpect},
+	{"silence", 10, (*world).silence},
+	{"heal", 20, (*world).healAndExpect},
 
 	{"correction", 40, (*world).correction},
 	{"proposal", 20, (*world).proposal},
@@ -57,8 +58,7 @@ var operations = []operation{
 	{"own-certificate", 8, (*world).ownCertificateEvent},
 	{"foreign-certificate", 8, (*world).foreignCertificateEvent},
 	{"crl", 15, (*world).crl},
-	{"promise", 14, (*world).promise},
-	{"silence", 14, (*world).silence},
+	{"promise", 10, (*world).promise},
 
 	{"add-anchor", 8, (*world).addAnchor},
 	{"anchor-standing", 10, (*world).anchorStanding},

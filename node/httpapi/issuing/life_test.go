@@ -19,13 +19,15 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// countingAudit counts the entries that are queued. Any other call panics.
+// countingAudit counts the entries that are queued. A durable one panics.
 type countingAudit struct {
 	route.Audit
 	entries int
 }
 
 func (a *countingAudit) Add(auditlog.Entry) { a.entries++ }
+
+func (a *countingAudit) Warnings() []string { return nil }
 
 func TestSignsOfLife(t *testing.T) {
 	w, audit := newKeyed(t), new(countingAudit)
