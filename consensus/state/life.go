@@ -184,7 +184,7 @@ func (p *province) forgetSignsAfter(b *store.Batch, now trust.Time) {
 	}
 }
 
-// changedSigners returns the authorities whose batches may count differently under two trust lists.
+// changedSigners returns the promising authorities whose batches may count differently under two trust lists.
 func changedSigners(old, next *Facts) (map[string]bool, error) {
 	var keys [2]map[string][]byte
 	for i, f := range []*Facts{old, next} {
@@ -201,8 +201,9 @@ func changedSigners(old, next *Facts) (map[string]bool, error) {
 		}
 	}
 	changed := map[string]bool{}
-	for code, now := range keys[1] {
-		changed[code] = !bytes.Equal(now, keys[0][code])
+	for _, promise := range next.Summary.Promises {
+		code := promise.Authority
+		changed[code] = !bytes.Equal(keys[0][code], keys[1][code])
 	}
 	return changed, nil
 }

@@ -3,6 +3,7 @@ package console_test
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"image"
 	"image/png"
@@ -64,6 +65,12 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 		}
 		p.Audit("check-" + row.state)
 	}
+	promising := trusttest.Must(c.node.Client.Verify(t.Context(), verdict.Request{Credential: c.valid}))
+	promising.Evidence.Authority = &verdict.AuthorityData{IntervalSeconds: 3600, AgeSeconds: new(int64(2820))}
+	restore := p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(promising))))
+	counterPaste(p, c.warned+"\r\n")
+	p.WaitText(".facts", "47 分钟") // the authority's age, not the head's
+	restore()
 	counterPaste(p, c.revoked)
 	p.Press("核验过程与依据")
 	p.WaitText("ol.steps", "证照已被吊销")

@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -335,6 +336,19 @@ func TestBothNodesCheckACopy(t *testing.T) {
 	}
 }
 
+func (f *fixture) silencePolice() {
+	f.view.Provinces[guangdong].List.Promises = []list.Promise{{Authority: f.police.Code, Interval: 60}}
+}
+
+// An identifier with a region code does not name its authority, so any issuer of the type may be the one.
+func TestSilenceOfAPossibleIssuer(t *testing.T) {
+	f := newFixture(t)
+	f.id = trusttest.Must(identifier.NewLicence(cardType, "440100", "1", 1)).Text()
+	f.want(f.question(ask.Status), "answered active")
+	f.silencePolice()
+	f.want(f.question(ask.Status), "answered unknown")
+}
+
 // A node that may have missed a revocation gives no status and no field. Old clients take fields for a licence in force.
 func TestIncompleteOrOldLogVouchesForNothing(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -344,6 +358,7 @@ func TestIncompleteOrOldLogVouchesForNothing(t *testing.T) {
 		"restarted":  {func(f *fixture) { f.view.CatchingUp = true }, ask.TryLater, ask.TryLater},
 		"recovering": {func(f *fixture) { f.view.Recovering = &registry.Recovering{Since: f.now} }, ask.TryLater, ask.TryLater},
 		"stale":      {func(f *fixture) { f.now += 400 }, ask.Answered, errUnclear.outcome},
+		"silent":     {(*fixture).silencePolice, ask.Answered, errUnclear.outcome},
 	} {
 		f := newFixture(t)
 		c.change(f)

@@ -29,7 +29,7 @@ func (l *List) Promises() (all []Promise) {
 			all = append(all, Promise{Authority: a.Authority, Interval: a.StatusCoverage.Interval})
 		}
 	}
-	slices.SortFunc(all, func(a, b Promise) int {
+	slices.SortStableFunc(all, func(a, b Promise) int {
 		return cmp.Or(cmp.Compare(a.Authority, b.Authority), cmp.Compare(a.Interval, b.Interval))
 	})
 	return slices.CompactFunc(all, func(a, b Promise) bool { return a.Authority == b.Authority })
