@@ -58,6 +58,16 @@ func (r *Registry) AppendOnce(ctx context.Context, authority, key string, events
 	return reply.Receipt()
 }
 
+// AppendAs is AppendEvents on the condition that number, which is not 0, is the authority's next batch number. Otherwise it returns a
+// *NumberError. So a writer that decided on an older log changes nothing, and a repeated call never logs the events twice.
+func (r *Registry) AppendAs(ctx context.Context, authority string, number uint64, events []statuslog.Event) (Receipt, error) {
+	reply, err := r.submit(ctx, leader.Events{Authority: authority, Events: events, Number: number})
+	if err != nil {
+		return Receipt{}, fmt.Errorf("appending %d events of %s: %w", len(events), authority, err)
+	}
+	return reply.Receipt()
+}
+
 // OpenProposal stores events until a second officer decides on them. The leader sets q.Now. The call is idempotent.
 // Refusals: Malformed, TooLarge, NotReady, state.Conflict.
 func (r *Registry) OpenProposal(ctx context.Context, q *state.OpenProposal) error {

@@ -208,6 +208,11 @@ func (s logStore) checkSame(r store.Reader, from uint64, raws [][]byte) error {
 	return nil
 }
 
+// EachAuthor calls f with the authority of each leaf of p's log at the indexes [from, to), until f returns an error. It reads no leaf.
+func EachAuthor(r store.Reader, p *registry.Province, from, to uint64, f func(index uint64, authority string) error) error {
+	return logStore{p.Code, p.Log.Generation}.eachMark(r, from, to, func(index uint64, k *mark) error { return f(index, k.Authority) })
+}
+
 // LeafAt returns the leaf with a position in p's log, and its index. The leaf is nil if the log has no such position.
 func LeafAt(r store.Reader, p *registry.Province, position uint64) (index uint64, _ *statuslog.Leaf, _ error) {
 	s := logStore{p.Code, p.Log.Generation}

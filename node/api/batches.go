@@ -33,6 +33,9 @@ type Events struct {
 	// Revision makes a single event conditional: it is appended only if the credential's history still has this revision. It also
 	// serves as the idempotency key.
 	Revision trust.Digest `json:"revision,omitzero"`
+	// Number makes the request conditional: the events are appended only as the authority's batch with this number. It excludes Revision,
+	// an idempotency key and a proposal.
+	Number uint64 `json:"number,omitzero"`
 }
 
 // An Event is one change of status. Exactly one of Handle, Identifier and Subject must be set.

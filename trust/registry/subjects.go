@@ -47,12 +47,16 @@ func (p *Province) Handle(held SubjectKeys, id string) (handle [statuslog.Handle
 	return handle, false
 }
 
-// grantsCodes reports whether the list has an anchor for the identifier's type in a format with a handle. Withdrawn and refused anchors
-// count, because their codes exist.
 func (p *Province) grantsCodes(id string) bool {
 	licence, _, err := identifier.ParseLicence(identifier.Canonical(id))
-	return err == nil && slices.ContainsFunc(p.List.Evaluated().List.Anchors, func(a list.Anchor) bool {
-		return a.IssuesType(licence.Type) && (a.AllowsFormat(qrcode.FormatHT1) || a.AllowsFormat(sdjwt.Format))
+	return err == nil && GrantsCodes(p.List.Evaluated().List.Anchors, licence.Type)
+}
+
+// GrantsCodes reports whether an anchor may issue a credential type in a format with a handle. Withdrawn and refused anchors count,
+// because their codes exist.
+func GrantsCodes(anchors []list.Anchor, credentialType string) bool {
+	return slices.ContainsFunc(anchors, func(a list.Anchor) bool {
+		return a.IssuesType(credentialType) && (a.AllowsFormat(qrcode.FormatHT1) || a.AllowsFormat(sdjwt.Format))
 	})
 }
 

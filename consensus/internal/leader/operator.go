@@ -57,6 +57,7 @@ type Events struct {
 	Authority string
 	Key       string // optional idempotency key
 	Events    []statuslog.Event
+	Number    uint64 // if not 0, the events get a batch of their own with this number, or are refused
 }
 
 // Append signs and appends events under an optional idempotency key. Concurrent calls for one authority share a batch with one number
@@ -79,6 +80,9 @@ func (o *Operator) Append(ctx context.Context, q Events) (state.Reply, error) {
 	l := lane{
 		name: "operator " + authority, width: 1, maxItems: statuslog.MaxEvents, maxBytes: maxMergedBytes / 2,
 		flush: func(all []*write) { o.flush(authority, partsOf(all)) },
+	}
+	if q.Number != 0 {
+		l.name, l.flush = fmt.Sprint(l.name, " ", q.Number), func(all []*write) { o.flushAs(authority, partsOf(all), q.Number) }
 	}
 	return o.backlog.Do(ctx, backlog.Unsigned(authority, events), func(ctx context.Context) (state.Reply, error) { return o.proposer.queue.do(ctx, l, w) })
 }
@@ -152,6 +156,19 @@ func (o *Operator) flush(authority string, parts []*part) {
 		return
 	}
 	failParts(parts, state.Reply{}, fmt.Errorf("%w: the number of %s changed %d times", state.ErrBusy, authority, maxAttempts))
+}
+
+// flushAs tries each part alone as the batch with a number, so at most one succeeds.
+func (o *Operator) flushAs(authority string, parts []*part, number uint64) {
+	for _, p := range parts {
+		reply, err := o.appendNumbered(authority, []*part{p}, number)
+		if err != nil || len(reply.Receipts) != 1 {
+			failParts([]*part{p}, reply, err)
+			continue
+		}
+		o.usedNumber(authority, number)
+		finish(p.writes, receiptOf(reply, 0), nil)
+	}
 }
 
 func failParts(parts []*part, reply state.Reply, err error) {

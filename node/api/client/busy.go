@@ -10,10 +10,10 @@ import (
 // busyPatience is how long WhileBusy repeats one request.
 const busyPatience = 5 * time.Minute
 
-// IsBusy reports whether the node responded with busy. The request may be repeated unchanged.
+// IsBusy reports whether the node responded with busy or with its rate limit. The request may be repeated unchanged.
 func IsBusy(err error) bool {
 	p, ok := errors.AsType[*ProblemError](err)
-	return ok && p.Code == "busy"
+	return ok && (p.Code == "busy" || p.Code == "too-many-requests")
 }
 
 // WhileBusy repeats send while the node is busy, for at most five minutes or until ctx ends, and returns the last results. It pauses

@@ -25,6 +25,7 @@ var errMediaType = route.Unsupported("Unsupported media type")
 type StatusLog interface {
 	AppendSigned(ctx context.Context, batch *statuslog.SignedBatch) (consensus.Receipt, error)
 	AppendOnce(ctx context.Context, authority, key string, events []statuslog.Event) (consensus.Receipt, error) // key is optional
+	AppendAs(ctx context.Context, authority string, number uint64, events []statuslog.Event) (consensus.Receipt, error)
 }
 
 // Publication reports when a status batch would survive the loss of the whole cluster.
@@ -148,12 +149,20 @@ func (h *Handler) appendBatch(c *route.Call) (none consensus.Receipt, _ []status
 		receipt, err := h.cfg.StatusLog.AppendSigned(ctx, batch)
 		return receipt, batch.Events, err
 	case route.JSONType:
-		events, key, err := h.readEvents(c, body, key, true)
+		in, err := readRequest(c, body)
+		if err != nil {
+			return none, nil, err
+		}
+		events, key, err := h.readEvents(c, in, key, true)
 		if err != nil {
 			return none, nil, err
 		}
 		if err := h.checkRoom(ctx, c.Principal.Authority, events, trust.Digest{}, key); err != nil {
 			return none, nil, err
+		}
+		if in.Number != 0 {
+			receipt, err := h.cfg.StatusLog.AppendAs(ctx, c.Principal.Authority, in.Number, events)
+			return receipt, events, err
 		}
 		receipt, err := h.cfg.StatusLog.AppendOnce(ctx, c.Principal.Authority, key, events)
 		return receipt, events, err

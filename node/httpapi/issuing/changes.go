@@ -40,23 +40,31 @@ func (h *Handler) approvalAbove(v *registry.View) int {
 	return 0
 }
 
-// readEvents parses a body of type Events. It returns the events and their idempotency key, which is key unless they have a revision.
-// direct is false for a proposal.
-func (h *Handler) readEvents(c *route.Call, body []byte, key string, direct bool) ([]statuslog.Event, string, error) {
-	var in api.Events
-	if err := strictjson.Unmarshal(body, &in); err != nil {
-		return nil, "", route.Malformed("", err)
+// readRequest parses a body of type Events.
+func readRequest(c *route.Call, body []byte) (*api.Events, error) {
+	in := new(api.Events)
+	if err := strictjson.Unmarshal(body, in); err != nil {
+		return nil, route.Malformed("", err)
 	}
-	noteBody(c, &in)
+	noteBody(c, in)
 	if in.Authority != c.Principal.Authority {
-		return nil, "", route.ErrOtherAuthority
+		return nil, route.ErrOtherAuthority
+	}
+	return in, nil
+}
+
+// readEvents returns the events of a request and their idempotency key, which is key unless they have a revision. direct is false for a
+// proposal.
+func (h *Handler) readEvents(c *route.Call, in *api.Events, key string, direct bool) ([]statuslog.Event, string, error) {
+	if in.Number != 0 && (!direct || key != "" || in.Revision != trust.Digest{}) {
+		return nil, "", trust.Refuse(trust.Malformed, "number: not allowed in a proposal, with a revision or with an %s", api.IdempotencyKey)
 	}
 	log, err := h.Source.OwnLogAt(c.R.Context(), "", 0, h.Now())
 	if err != nil {
 		return nil, "", err
 	}
 	defer log.Close()
-	events, err := convertEvents(&in, h.Keys.Resolver(log, in.Authority))
+	events, err := convertEvents(in, h.Keys.Resolver(log, in.Authority))
 	for i := range events {
 		if in.Events[i].Identifier != "" { // the others have their subject in the entry
 			c.Trail.NoteSubjects(events[i].Subject)

@@ -8,22 +8,8 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
-
-// ReadEvent parses one event in the JSON form of a request. Errors do not repeat its content.
-func ReadEvent(line []byte) (in api.Event, err error) {
-	err = strictjson.Unmarshal(line, &in)
-	return in, route.Malformed("", err)
-}
-
-// ConvertEvent converts an event to its form in a batch, and calls subject to convert an identifier. Effective stays zero if it is
-// unset. Errors do not repeat the event's content.
-func ConvertEvent(in *api.Event, subject func(identifier string) (trust.Subject, error)) (statuslog.Event, error) {
-	e, err := convertEvent(in, subject)
-	return e, route.Malformed("", err)
-}
 
 // convertEvents converts the events to their form in the log. subjectOf derives a subject from an identifier.
 func convertEvents(in *api.Events, subjectOf func(string) (trust.Subject, error)) ([]statuslog.Event, error) {
@@ -42,21 +28,6 @@ func convertEvents(in *api.Events, subjectOf func(string) (trust.Subject, error)
 		events[i] = e
 	}
 	return events, nil
-}
-
-// eventOf is the inverse of ConvertEvent.
-func eventOf(e *statuslog.Event) api.Event {
-	out := api.Event{
-		Kind: e.Kind.String(), Subject: &e.Subject, Status: e.Status.String(), Reason: e.Reason, SourceCode: e.SourceCode,
-		Expires: e.Expires, Predecessor: (*api.Link)(e.Predecessor), Successor: (*api.Link)(e.Successor),
-	}
-	if !e.Effective.IsZero() {
-		out.Effective = &e.Effective
-	}
-	if e.Corrects != nil {
-		out.Corrects = &api.Position{Position: e.Corrects.Position, Index: e.Corrects.Index}
-	}
-	return out
 }
 
 func convertEvent(in *api.Event, subjectOf func(string) (trust.Subject, error)) (e statuslog.Event, err error) {

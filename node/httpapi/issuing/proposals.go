@@ -33,7 +33,11 @@ func (h *Handler) propose(c *route.Call) error {
 	if q.Key, err = route.IdempotencyKey(c.R); err != nil {
 		return err
 	}
-	if q.Events, q.Key, err = h.readEvents(c, body, q.Key, false); err != nil {
+	in, err := readRequest(c, body)
+	if err != nil {
+		return err
+	}
+	if q.Events, q.Key, err = h.readEvents(c, in, q.Key, false); err != nil {
 		return err
 	}
 	if q.Key == "" {
@@ -147,10 +151,10 @@ func (h *Handler) writeProposal(c *route.Call, id trust.Digest) error {
 func (h *Handler) proposalOf(c *route.Call, p *state.Proposal, events []statuslog.Event) api.Proposal {
 	out := api.Proposal{
 		ID: p.ID, Stage: string(p.StageAt(h.Now())), Proposer: p.Proposer.Name, Proposed: p.Proposed, Own: p.Proposer.Is(OfficerOf(c.Principal)),
-		Decider: p.Decider, Decided: p.Decided, Count: p.Count, Events: []api.Event{eventOf(&p.First)},
+		Decider: p.Decider, Decided: p.Decided, Count: p.Count, Events: []api.Event{api.EventOf(&p.First)},
 	}
 	for i := 1; i < len(events); i++ {
-		out.Events = append(out.Events, eventOf(&events[i]))
+		out.Events = append(out.Events, api.EventOf(&events[i]))
 	}
 	if p.Stage == state.StageRecorded {
 		out.Position = &p.Position

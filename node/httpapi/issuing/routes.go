@@ -54,7 +54,7 @@ func (h *Handler) Routes() []route.Route {
 		{
 			Pattern: "GET /v1/subject-keys", Policy: route.AuthorityOrOperator, Audit: route.AuditChange, Door: route.NoDoor,
 			Handle: h.subjectKeys,
-			ZH:     "读取主体密钥", EN: "Read the province's subject keys", Token: "authority or operator", Out: SubjectKeys{},
+			ZH:     "读取主体密钥", EN: "Read the province's subject keys", Token: "authority or operator", Out: api.SubjectKeys{},
 		},
 		{
 			Pattern: "POST /v1/status-batches", Policy: route.AuthorityOnly, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.push,

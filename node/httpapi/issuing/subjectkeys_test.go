@@ -235,7 +235,7 @@ func TestSubjectKeysForAuthorities(t *testing.T) {
 	k := newKeyed(t)
 	k.name(k.two, k.one)
 	out := k.holding(k.one, k.two).Send(apitest.Request{Path: "/v1/subject-keys", Token: k.OwnToken})
-	var answer issuing.SubjectKeys
+	var answer api.SubjectKeys
 	apitest.Read(t, out, &answer)
 	if len(answer.Keys) != 2 || answer.Keys[0].Key != hex.EncodeToString(k.two.Bytes()) || answer.Keys[1].Digest != k.one.Digest() {
 		t.Errorf("keys = %+v, want the present one and the earlier one", answer)

@@ -35,6 +35,10 @@ func routes(s *route.Shared) []route.Route {
 			ZH: "下载签名的状态变更文件", EN: "Download a signed file of status changes", Token: "any", Query: "after",
 			Answer: api.LinesType,
 		},
+		{
+			Pattern: "GET /v1/authority/batches", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Door: route.Door, Handle: h.own,
+			ZH: "读取本机关的状态批次", EN: "Read a page of the calling authority's batches", Token: "authority", Query: "after", Out: api.OwnBatches{},
+		},
 	}
 }
 
