@@ -11,8 +11,9 @@ import (
 type OwnBatches struct {
 	Province  trust.Province    `json:"province"`
 	Standing  registry.Standing `json:"standing"`
-	TrustList trust.Digest      `json:"trustList"`      // the list under which the batches count
-	Reset     Reset             `json:"reset,omitzero"` // if present, discard all earlier pages first
+	Silent    bool              `json:"silent,omitzero"` // the authority owes a sign of life
+	TrustList trust.Digest      `json:"trustList"`       // the list under which the batches count
+	Reset     Reset             `json:"reset,omitzero"`  // if present, discard all earlier pages first
 	Batches   []OwnBatch        `json:"batches"`
 	Next      string            `json:"next"` // the cursor for the next request
 	More      bool              `json:"more"` // the node already has a further page

@@ -224,7 +224,7 @@ func (o *issueOffice) ownKey(foreign string) {
 	code, _ := o.signer.Issue()
 	issueScan(p, code)
 	p.Press("Revoke")
-	issueSee(p, "hutong issuer status", "own-key-en")
+	issueSee(p, "hutong issuer sync", "own-key-en")
 }
 
 func (o *issueOffice) file(text string) string {

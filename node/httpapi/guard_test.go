@@ -96,6 +96,10 @@ func (w writes) AppendOnce(context.Context, string, string, []statuslog.Event) (
 	return consensus.Receipt{}, w.err
 }
 
+func (w writes) AppendAs(context.Context, string, uint64, []statuslog.Event) (consensus.Receipt, error) {
+	return consensus.Receipt{}, w.err
+}
+
 // TestErrors checks that cluster errors become the responses listed in docs/reference/http-api.md.
 func TestErrors(t *testing.T) {
 	w := apitest.Open(t)

@@ -71,6 +71,12 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 			return err
 		}
 	}
+	if cp.SubjectKey {
+		shared.Keys.Subject = []string{filepath.Join(c.Dir, "subject.pem")}
+		if f.SubjectKeys[p.Code], err = keyfile.NewSubjectKey(shared.Keys.Subject[0], Guard); err != nil {
+			return err
+		}
+	}
 	if plan.Questions {
 		asker := Asker{Code: trusttest.AuthorityCode(p.Code, 9000)}
 		if asker.Token, err = access.AddAskerToken(shared.API.Tokens, "test-asker", asker.Code); err != nil {

@@ -21,6 +21,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -49,6 +50,7 @@ type ClusterPlan struct {
 	Authorities []trusttest.Grant    // requires Plan.Roots to be nil
 	Hosts       []Partner            // hosted jurisdictions
 	Store       string               // dialect of its licence store: gbt36906, certshare, or empty for none
+	SubjectKey  bool                 // give it a subject key, which Publish names in its trust lists; a Store has its own
 	Configure   func(*config.Config) // edits each node's configuration; may be nil
 }
 
@@ -75,6 +77,8 @@ type Federation struct {
 	Stores map[trust.Province]*Store
 	Askers map[trust.Province]Asker // with Plan.Questions
 
+	SubjectKeys map[trust.Province]*statuslog.SubjectKey // with ClusterPlan.SubjectKey
+
 	questions bool
 }
 
@@ -92,6 +96,7 @@ func New(plan Plan) (*Federation, error) {
 	}
 	f := &Federation{questions: plan.Questions, World: trusttest.NewWorld(trusttest.Config{Policy: plan.Policy, Roots: plan.Roots})}
 	f.Stores, f.Askers = map[trust.Province]*Store{}, map[trust.Province]Asker{}
+	f.SubjectKeys = map[trust.Province]*statuslog.SubjectKey{}
 	for _, c := range plan.Clusters {
 		if err := f.addCluster(plan, c); err != nil {
 			return nil, fmt.Errorf("building the cluster of %s: %w", c.Province, errors.Join(err, f.Close()))
@@ -133,6 +138,9 @@ func (f *Federation) Publish(ctx context.Context, l *list.List) error {
 	}
 	if s := f.Stores[p.Code]; s != nil && l.SubjectKeyDigest.IsZero() {
 		l.SubjectKeyDigest = s.subjectKey
+	}
+	if key := f.SubjectKeys[p.Code]; key != nil && l.SubjectKeyDigest.IsZero() {
+		l.SubjectKeyDigest = key.Digest()
 	}
 	raw, err := l.Sign(p.ListKey())
 	if err != nil {

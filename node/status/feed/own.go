@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/state"
@@ -62,6 +63,7 @@ func (l *Log) batchesOf(r *state.Reading, authority string, at cursor) (*api.Own
 	}
 	p, size := l.province, 0
 	page := &api.OwnBatches{Province: p.Code, Standing: l.standing, TrustList: p.List.Digest, Reset: reset, Batches: []api.OwnBatch{}, Next: at.String()}
+	page.Silent = slices.Contains(l.silent, authority)
 	if reset == "" && next == p.Log.Size && at.generation == p.Log.Generation {
 		return page, nil
 	}

@@ -154,20 +154,18 @@ func TestContinueWithoutLostBatches(t *testing.T) {
 	}
 }
 
-func TestRepeat(t *testing.T) {
+// A connector that has decided on a restored cluster's log must not take the number of a lost batch.
+func TestPushAs(t *testing.T) {
 	a, _, c := pushed(t)
-	third := c.taken[2]
 	c.taken = c.taken[:1:1]
-	var last []byte
-	send := func(signed []byte) error {
-		last = signed
-		return c.send(signed)
+	done, err := a.PushAs(2, revocation(4, now), now, c.send)
+	if err == nil || !reflect.DeepEqual(done.Restored, []uint64{2, 3}) || len(c.taken) != 3 {
+		t.Fatalf("PushAs(2) = %+v, %v with %d taken, want the lost batches restored and a refusal", done, err, len(c.taken))
 	}
-	done, err := a.Repeat(1, revocation(3, now), now, send)
-	if err != nil || done.Number != 3 || !reflect.DeepEqual(done.Restored, []uint64{2, 3}) || len(c.taken) != 3 || !bytes.Equal(last, third) {
-		t.Errorf("Repeat(what batch 3 said) = %+v, %v with %d taken, want what was lost, and batch 3 as the last that was sent", done, err, len(c.taken))
+	if _, err := a.PushAs(4, revocation(4, now), now, c.send); err != nil || len(c.taken) != 4 {
+		t.Errorf("PushAs(4) = %v with %d taken, want 4", err, len(c.taken))
 	}
-	if done, err := a.Repeat(3, revocation(3, now), now, send); err != nil || done.Number != 0 {
-		t.Errorf("Repeat above 3 = %+v, %v, want that there is none", done, err)
+	if done, err := a.Push(revocation(5, now), now, c.send); err != nil || done.Number != 5 || done.Resent != 0 {
+		t.Errorf("Push after PushAs = %+v, %v, want number 5 and an empty outbox", done, err)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"reflect"
 
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
@@ -58,25 +57,33 @@ func (a *Authority) Push(events []statuslog.Event, now trust.Time, send func(sig
 	return done, err
 }
 
-// Repeat flushes the outbox like Push. It then resends the first accepted batch after number above that has exactly these events.
-// Number is 0 if there is no such batch.
-func (a *Authority) Repeat(above uint64, events []statuslog.Event, now trust.Time, send func(signed []byte) error) (done Pushed, err error) {
+// PushAs is Push for a caller that has decided on the log, and will decide again after any failure. The batch gets exactly this number
+// and never enters the outbox. Batches from the outbox and batches that the cluster has lost go first, and may use up the number.
+//
+// Number is set once the batch was passed to send.
+func (a *Authority) PushAs(number uint64, events []statuslog.Event, now trust.Time, send func(signed []byte) error) (done Pushed, err error) {
 	unlock, err := a.lock()
 	if err != nil {
 		return done, err
 	}
 	defer unlock()
-	send = a.restoring(now, send, &done.Restored)
-	if done.Resent, err = a.resend(now, send); err != nil {
+	restoring := a.restoring(now, send, &done.Restored)
+	if done.Resent, err = a.resend(now, restoring); err != nil {
 		return done, err
 	}
-	number, signed, err := a.findAccepted(above, events)
-	if err != nil || signed == nil {
+	last, err := a.Last()
+	if err == nil && last >= number { // the caller is behind, or the cluster is
+		_, err = a.hasReceipt(last, restoring)
+	}
+	if err != nil {
+		return done, err
+	}
+	signed, err := a.Batch(events, number, now)
+	if err != nil {
 		return done, err
 	}
 	done.Number = number
-	err = send(signed)
-	return done, err
+	return done, a.record(number, signed, send(signed))
 }
 
 // lock excludes other goroutines and other processes.
@@ -88,27 +95,6 @@ func (a *Authority) lock() (unlock func(), err error) {
 		return nil, err
 	}
 	return func() { release(); a.pushing.Unlock() }, nil
-}
-
-// findAccepted returns the first accepted batch after number above that has exactly these events, or nil.
-func (a *Authority) findAccepted(above uint64, events []statuslog.Event) (number uint64, signed []byte, err error) {
-	last, err := a.Last()
-	if err != nil {
-		return 0, nil, err
-	}
-	for number := above + 1; number <= last; number++ {
-		if !keydir.Exists(batchFile(a.dir, number)) {
-			continue // the cluster expected another number
-		}
-		signed, batch, err := readBatch(batchFile(a.dir, number))
-		if err != nil {
-			return 0, nil, err
-		}
-		if reflect.DeepEqual(batch.Events, events) {
-			return number, signed, nil
-		}
-	}
-	return 0, nil, nil
 }
 
 func readBatch(path string) (signed []byte, batch *statuslog.SignedBatch, err error) {

@@ -16,7 +16,7 @@ import (
 )
 
 func issuerDoubts() *cobra.Command {
-	c := cli.Command("doubts --dir DIR --node URL", cobra.NoArgs, "Print the authority's statuses that are in doubt, as a CSV file for `hutong issuer status`")
+	c := cli.Command("doubts --dir DIR --node URL", cobra.NoArgs, "Print the authority's statuses that are in doubt, as a CSV file for `hutong issuer sync`")
 	c.Long = `A status is in doubt after a trust list or a new session took back an event against it. Each row repeats that event. Keep the
 genuine rows, change the others to valid, and send the file. After a new session, also ask the nodes of other provinces.`
 	dir := cli.RequiredFlag(c, "dir", "the authority's key directory")
@@ -50,7 +50,7 @@ genuine rows, change the others to valid, and send the file. After a new session
 			d := doubts[key]
 			row := []string{d.Kind, d.Subject.String(), d.Event.String(), d.Effective.String()}
 			if *disown {
-				row[2], row[3] = statuslog.StatusValid.String(), ""
+				row[2], row[3] = statuslog.StatusValid.String(), max(d.Effective, cli.Now()).String()
 			}
 			rows = append(rows, row)
 		}

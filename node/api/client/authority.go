@@ -1,0 +1,44 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net/url"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// OwnBatches returns the next page of the batches of the token's authority. after is Next of the previous page; empty means the start.
+func (c *Client) OwnBatches(ctx context.Context, token, after string) (api.OwnBatches, error) {
+	return call[api.OwnBatches](ctx, c, request{path: "/v1/authority/batches?after=" + url.QueryEscape(after), token: token})
+}
+
+// SubjectKeys returns the province's subject keys, which are secrets. It needs the token of an authority or an operator.
+func (c *Client) SubjectKeys(ctx context.Context, token string) (api.SubjectKeys, error) {
+	return call[api.SubjectKeys](ctx, c, request{path: "/v1/subject-keys", token: token})
+}
+
+// PushNumbered pushes changes for the cluster to sign as the batch with the number in.Number. If that is not the authority's next number,
+// the error is a *ProblemError with the code wrong-number. A retry therefore never logs the changes twice.
+func (c *Client) PushNumbered(ctx context.Context, token string, in api.Events) (api.Receipt, error) {
+	if in.Number == 0 {
+		return api.Receipt{}, errors.New("pushing events: the batch number is 0")
+	}
+	return call[api.Receipt](ctx, c, request{path: "/v1/status-batches", token: token, json: in})
+}
+
+// Propose stores changes until a second officer decides on them. The same key and changes give the same proposal.
+func (c *Client) Propose(ctx context.Context, token, key string, in api.Events) (api.Proposal, error) {
+	return call[api.Proposal](ctx, c, request{path: "/v1/status-proposals", token: token, key: key, json: in})
+}
+
+// Proposals returns the proposals of the token's authority, the newest first, each with only its first event.
+func (c *Client) Proposals(ctx context.Context, token string) ([]api.Proposal, error) {
+	return call[[]api.Proposal](ctx, c, request{path: "/v1/status-proposals", token: token})
+}
+
+// Proposal returns one proposal. It has all its events while it is open.
+func (c *Client) Proposal(ctx context.Context, token string, id trust.Digest) (api.Proposal, error) {
+	return call[api.Proposal](ctx, c, request{path: "/v1/status-proposals/" + id.String(), token: token})
+}

@@ -1,0 +1,28 @@
+package servers
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+)
+
+// DatabasePassword is the password in the Address of every Database.
+const DatabasePassword = "s3cret-of-the-database"
+
+// A Database is a running SQL server with one empty database, in UTF-8 and in the zone +08:00.
+type Database struct {
+	Address string  // for `hutong issuer sync`: a URL with the user, the password and the database
+	DB      *sql.DB // has all rights
+	Port    int
+
+	server *process
+}
+
+// Exec runs SQL statements, separated by semicolons.
+func (d *Database) Exec(ctx context.Context, statements string) error {
+	_, err := d.DB.ExecContext(ctx, statements)
+	return err
+}
+
+// Close stops the server and removes its files.
+func (d *Database) Close() error { return errors.Join(d.DB.Close(), d.server.Close()) }

@@ -1,0 +1,53 @@
+package servers
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+
+	_ "github.com/go-sql-driver/mysql" // the driver "mysql"
+
+	"github.com/hutong-project/hutong/consensus/transport/freeports"
+)
+
+const mariaDBUser = "CREATE DATABASE hutong;\nCREATE USER hutong@'127.0.0.1' IDENTIFIED BY '" + DatabasePassword + "';\nGRANT ALL ON *.* TO hutong@'127.0.0.1';\n"
+
+// StartMariaDB starts MariaDB. It does not sync its files at a commit.
+func StartMariaDB(ctx context.Context) (*Database, error) {
+	install, errInstall := find("mariadb-install-db")
+	program, err := find("mariadbd")
+	if err = errors.Join(errInstall, err); err != nil {
+		return nil, err
+	}
+	ports, err := freeports.Take(1)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := os.MkdirTemp("", "hutong-mariadb-")
+	if err != nil {
+		return nil, err
+	}
+	first := filepath.Join(dir, "first.sql")
+	common := []string{"--no-defaults", "--datadir=" + filepath.Join(dir, "data"), "--tmpdir=" + dir, "--innodb-log-file-size=8M", "--innodb-flush-log-at-trx-commit=0", "--skip-name-resolve"}
+	create := exec.CommandContext(ctx, install, append(common, "--skip-test-db", "--auth-root-authentication-method=normal")...)
+	server := exec.Command(program, append(common, "--bind-address=127.0.0.1", fmt.Sprint("--port=", ports[0]), "--socket="+filepath.Join(dir, "socket"),
+		"--character-set-server=utf8mb4", "--default-time-zone=+08:00", "--init-file="+first)...)
+	if err = errors.Join(os.WriteFile(first, []byte(mariaDBUser), 0o644), withoutRoot(dir, create, server)); err == nil {
+		err = prepare(create)
+	}
+	if err != nil {
+		return nil, errors.Join(err, os.RemoveAll(dir))
+	}
+	d := &Database{Port: ports[0], Address: fmt.Sprintf("mysql://hutong:%s@127.0.0.1:%d/hutong", DatabasePassword, ports[0])}
+	if d.DB, err = sql.Open("mysql", fmt.Sprintf("hutong:%s@tcp(127.0.0.1:%d)/hutong?multiStatements=true", DatabasePassword, ports[0])); err != nil {
+		return nil, errors.Join(err, os.RemoveAll(dir))
+	}
+	if d.server, err = run(ctx, dir, server, os.Kill, d.DB.PingContext); err != nil {
+		return nil, errors.Join(err, d.DB.Close())
+	}
+	return d, nil
+}

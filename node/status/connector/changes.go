@@ -1,0 +1,189 @@
+package connector
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// Apply treats the source as a list of changes that a person states. It sends those that the log lacks, so it may be repeated. It leaves
+// other licences alone, and sends no sign of life.
+func (c *Connector) Apply(ctx context.Context) (out Outcome, _ error) {
+	err := again(func() error {
+		if _, err := c.catchUp(ctx); err != nil {
+			return err
+		}
+		in, err := c.read(ctx, c.authority, time.Time{}, false)
+		if err != nil {
+			return err
+		}
+		defer in.rows.close()
+		out, err = c.apply(ctx, in)
+		return err
+	})
+	out.Sent = c.total
+	return out, err
+}
+
+func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err error) {
+	o, err := c.newOutbox(ctx)
+	if err != nil {
+		return out, err
+	}
+	o.view, out.Rows = c.store.view(), in.count
+	defer func() { err = errors.Join(err, o.view.close()) }()
+	now := trust.TimeOf(time.Now())
+	each := func(f func(r *row, e *statuslog.Event, p Problem) error) error {
+		for group, err := range in.rows.groups(ctx) {
+			if err != nil {
+				return err
+			}
+			h := o.view.history(&group[0])
+			for _, r := range statements(group) {
+				e, problem := decideChange(&r, &h, min(now, trust.TimeOf(in.AsOf)), now)
+				if err := cmp.Or(o.view.err, f(&r, e, problem)); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	}
+	if out.Hold, err = c.guardChanges(in, each); err != nil {
+		return out, err
+	}
+	out.Reported, err = writeReport(c.cfg.Dir, func(report reporter) error {
+		o.done = func(it *item, held Problem) error {
+			if held != 0 {
+				out.Waiting++
+			}
+			if p := cmp.Or(held, it.problem); p != 0 {
+				report(it.row, p)
+			}
+			return nil
+		}
+		err := each(func(r *row, e *statuslog.Event, p Problem) error {
+			if e != nil && out.Hold == nil {
+				r.since = math.MaxUint64 // a person may propose again what was rejected
+				return o.add(ctx, item{*e, r, p})
+			} else if e != nil {
+				p = cmp.Or(p, Unconfirmed)
+			}
+			return o.done(&item{row: r, problem: p}, 0)
+		})
+		if err != nil {
+			return err
+		}
+		return o.flush(ctx)
+	})
+	if err == nil && out.Hold == nil {
+		err = c.release()
+	}
+	return out, err
+}
+
+// guardChanges returns the change that must wait for a person, or nil. Its code depends only on the rows, so it outlasts an interruption.
+func (c *Connector) guardChanges(in *reading, each func(func(*row, *statuslog.Event, Problem) error) error) (*Hold, error) {
+	var t tally
+	var encoded []byte
+	sum := sm3.New()
+	err := each(func(r *row, e *statuslog.Event, p Problem) error {
+		encoded = r.appendTo(encoded[:0])
+		sum.Write(encoded)
+		if r.since = 1; r.key.kind() != statuslog.KindIssuance && (e != nil || r.key.kind() == 0) {
+			t.add(r, e, p, &Allowance{})
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	hold := &Hold{Code: c.code(string(sum.Sum(nil))), Rows: in.count, Counts: t.Counts}
+	code, err := c.confirmed()
+	if err != nil || code == hold.Code {
+		return nil, err
+	}
+	limits := c.limits(100 * maxLimit) // the size of the table is not known
+	if limits.Flawed = c.limits(in.count).Flawed; c.store.exceeds(t.Counts, limits, time.Now()) {
+		return hold, errors.Join(c.store.change().commit(true), c.publish(hold))
+	}
+	c.store.use(t.Counts)
+	return nil, c.store.change().commit(true)
+}
+
+// statements returns the rows about one subject that matter: each with a link or a correction, and of the others the one that the fold
+// would let decide. Two of those that differ in status and not in time leave the status unknown.
+func statements(group []row) []row {
+	when := func(r row) int64 { return cmp.Or(int64(r.effective)*1e6, r.at, math.MaxInt64) }
+	slices.SortStableFunc(group, func(a, b row) int { return cmp.Compare(when(a), when(b)) })
+	var all, plain []row
+	for _, r := range group {
+		if r.links != "" {
+			all = append(all, r)
+		} else {
+			plain = append(plain, r)
+		}
+	}
+	if len(plain) == 0 {
+		return all
+	}
+	r := plain[len(plain)-1]
+	if i := slices.IndexFunc(plain, func(r row) bool { return r.status.Final() }); i >= 0 {
+		r = plain[i]
+	}
+	if r.key.kind() != 0 && slices.ContainsFunc(plain, func(o row) bool { return when(o) == when(r) && o.status != r.status }) {
+		r = row{key: r.key, subjects: r.subjects, name: r.name, status: statuslog.StatusOther, flaw: Twice}
+	}
+	i, _ := slices.BinarySearchFunc(all, r, func(a, b row) int { return cmp.Compare(when(a), when(b)) })
+	return slices.Insert(all, i, r)
+}
+
+// decideChange is decide for a row of a list of changes, which was written at some time. It adds the event to h.
+func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event, Problem) {
+	s, want := h.state(), *r
+	stated := cmp.Or(r.effective, trust.Time(r.at/1e6)) // zero if the row has no time
+	e, _ := r.event(h.subject, stated)
+	logged := slices.ContainsFunc(h.entries, func(l statuslog.Entry) bool {
+		return !l.Void && l.Status == e.Status && (l.Effective == stated || stated.IsZero() && r.links != "" || e.Kind == statuslog.KindIssuance) &&
+			reflect.DeepEqual([]any{l.Predecessor, l.Successor, l.Corrects}, []any{e.Predecessor, e.Successor, e.Corrects})
+	})
+	// A row about a subject may settle a doubt that only other provinces have, so its time matters even if its status is in force here.
+	news := r.links != "" || e.Kind == statuslog.KindIssuance || r.bySubject && stated > s.Since ||
+		r.status == statuslog.StatusValid && !e.Expires.IsZero() && e.Expires != s.Expires
+	adverse := s.Status != statuslog.StatusValid && s.Status != statuslog.StatusInDoubt
+	switch {
+	case r.key.kind() == 0, r.flaw.hidesStatus() && (s.Status != statuslog.StatusValid || e.Kind == statuslog.KindIssuance):
+		return nil, r.flaw
+	case r.flaw.hidesStatus():
+		want = row{key: r.key, status: statuslog.StatusOther, word: mark + ":" + r.flaw.String()}
+	case r.effective > now.Add(clockSlack):
+		return nil, NotYet
+	case adverse && s.Status == statuslog.StatusOther && marked(s.Entry): // it stood for a bad row, which this one corrects
+	case logged, !news && (r.status == s.Status || s.Final && r.status.Final()):
+		return nil, r.flaw
+	case e.Corrects != nil, r.status.Final():
+	case s.Final:
+		return nil, Final
+	case adverse && cmp.Or(stated, written) < s.Since:
+		return nil, Older
+	}
+	if e.Corrects != nil { // the event that it reverses must not delay it
+		s = statuslog.State{Status: statuslog.StatusValid}
+	}
+	next, full := eventFor(&want, *h, s, now)
+	if next == nil {
+		return nil, full
+	}
+	if n := len(h.entries); n > 0 && h.entries[n-1].Ref.Position == math.MaxUint64 && h.entries[n-1].Effective == next.Effective {
+		return nil, Twice // a batch cannot have both
+	}
+	h.entries = append(h.entries, statuslog.Entry{Ref: statuslog.EventRef{Position: math.MaxUint64}, Recorded: now, Event: *next})
+	return next, cmp.Or(full, r.flaw)
+}

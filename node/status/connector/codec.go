@@ -1,0 +1,68 @@
+package connector
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A comparison encodes and decodes each row several times, so rows have an encoding without reflection: the key, then varints, then texts
+// with their lengths.
+
+var errDamaged = errors.New("the state directory is damaged; remove it, and the next run reads the log and the table again")
+
+func (r *row) flags() [4]*bool   { return [...]*bool{&r.undated, &r.bySubject, &r.missing, &r.turned} }
+func (r *row) texts() [4]*string { return [...]*string{&r.name, &r.reason, &r.word, &r.links} }
+
+func (r *row) appendTo(b []byte) []byte {
+	b = append(b, r.key[:]...)
+	flags := int64(0)
+	for i, set := range r.flags() {
+		if *set {
+			flags |= 1 << i
+		}
+	}
+	for _, n := range [...]int64{flags, int64(r.status), int64(r.flaw), int64(r.effective), int64(r.expires), r.at, r.before, int64(r.since)} {
+		b = binary.AppendVarint(b, n)
+	}
+	for _, text := range r.texts() {
+		b = append(binary.AppendVarint(b, int64(len(*text))), *text...)
+	}
+	for _, s := range r.subjects {
+		b = append(b, s[:]...)
+	}
+	return b
+}
+
+// readRow is the inverse of appendTo. The result does not refer to b.
+func readRow(b []byte) (r row, err error) {
+	b = b[copy(r.key[:], b):]
+	number := func() int64 {
+		n, size := binary.Varint(b)
+		if size <= 0 {
+			err = errDamaged
+			return 0
+		}
+		b = b[size:]
+		return n
+	}
+	flags := number()
+	for i, set := range r.flags() {
+		*set = flags&(1<<i) != 0
+	}
+	r.status, r.flaw, r.effective, r.expires = statuslog.Status(number()), Problem(number()), trust.Time(number()), trust.Time(number())
+	r.at, r.before, r.since = number(), number(), uint64(number())
+	for _, text := range r.texts() {
+		size := number()
+		if size < 0 || size > int64(len(b)) {
+			return r, errDamaged
+		}
+		*text, b = string(b[:size]), b[size:]
+	}
+	for size := len(trust.Subject{}); len(b) >= size; b = b[size:] {
+		r.subjects = append(r.subjects, trust.Subject(b))
+	}
+	return r, err
+}

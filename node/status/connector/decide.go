@@ -1,0 +1,154 @@
+package connector
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// mark starts the source code of the events that follow from a table. Every other event is a person's statement.
+const mark = "sync"
+
+func marked(e *statuslog.Entry) bool {
+	return e.SourceCode == mark || strings.HasPrefix(e.SourceCode, mark+":")
+}
+
+// merge returns the one row that a table has about a licence. Rows that differ in their status leave it unknown.
+func merge(group []row) row {
+	r := slices.MaxFunc(group, func(a, b row) int { // any rule will do that ignores the order of the table
+		return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.effective, b.effective), cmp.Compare(a.expires, b.expires), cmp.Compare(a.reason, b.reason))
+	})
+	if r.key.kind() != 0 && slices.ContainsFunc(group, func(other row) bool { return other.status != r.status }) {
+		r.status, r.flaw, r.at = statuslog.StatusOther, Twice, longAgo
+	}
+	return r
+}
+
+// after returns r as the successor of the connector's last row about the licence, and whether it says something new. last and settled may
+// be nil.
+//
+// While the status stays, so does its time. A change of address therefore does not make an old "valid" look new. A missing, doubled or
+// malformed row keeps the last status and its time for the same reason.
+func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
+	r.since = pass
+	switch {
+	case last == nil:
+		return r, true
+	case r.missing:
+		r = *last
+		r.missing, r.since = true, pass
+		return r, !last.missing
+	case r.flaw == Twice || r.flaw == Malformed || r.status == last.status:
+		r.status, r.at, r.undated, r.before, r.turned = last.status, last.at, last.undated, last.before, last.turned
+	default:
+		r.before = max(last.before, last.at)
+		r.turned = settled != nil && settled.status != statuslog.StatusValid && settled.status != statuslog.StatusOther
+		return r, true
+	}
+	if last.missing || r.flaw != last.flaw {
+		return r, true
+	}
+	r.since = last.since
+	return r, r.effective != last.effective || r.expires != last.expires || r.reason != last.reason || !slices.Equal(r.subjects, last.subjects)
+}
+
+// forgotten reports whether a missing row concerns no licence that could still pass.
+func (r *row) forgotten(now trust.Time) bool {
+	return r.missing && (r.key.kind() == 0 || !r.expires.IsZero() && r.expires < now)
+}
+
+// state ignores the clock, because an event may take effect a few seconds from now.
+func (h *history) state() statuslog.State {
+	entries := h.entries
+	if n := len(entries); statuslog.HistoryLength(entries) > statuslog.MaxHistory {
+		entries = statuslog.Overflow("", entries[0].Kind, h.subject, entries[0].Ref, &entries[n-1])
+	}
+	s := statuslog.Fold(entries, math.MaxInt64)
+	s.Status = cmp.Or(s.Status, statuslog.StatusValid)
+	return s
+}
+
+// decide returns the event that brings the log into line with a row of a table, or nil, and the row's line in the report, or 0.
+func decide(r *row, h history, now trust.Time) (*statuslog.Event, Problem) {
+	if r.forgotten(now) {
+		return nil, 0
+	}
+	s, want, problem := h.state(), *r, r.flaw
+	if r.missing {
+		problem = Missing
+	}
+	if problem.hidesStatus() {
+		want = row{key: r.key, status: statuslog.StatusOther, word: problem.String()}
+	}
+	open := s.Status == statuslog.StatusValid || s.Status == statuslog.StatusInDoubt // any adverse event applies
+	switch {
+	case r.key.kind() == 0, want.status == s.Status:
+		return nil, problem
+	case s.Final && r.missing:
+		return nil, 0
+	case s.Final && !want.status.Final() && !problem.hidesStatus():
+		return nil, Final
+	case s.Final, problem.hidesStatus() && s.Status != statuslog.StatusValid: // "other" must not replace what a person has to lift
+		return nil, problem
+	case s.Status == statuslog.StatusInDoubt && want.status == statuslog.StatusValid:
+		return nil, InDoubt
+	case !open && !want.status.Final():
+		if why := mayReplace(r, s.Entry, now); why != 0 {
+			return nil, why
+		}
+	}
+	if !want.status.Final() { // the log would end a valid licence at this date, although the table may renew it
+		want.expires = 0
+	}
+	if want.word = mark + ":" + want.word; len(want.word) > statuslog.MaxSourceCodeBytes || want.word == mark+":" {
+		want.word = mark
+	}
+	e, full := eventFor(&want, h, s, now)
+	return e, cmp.Or(full, problem)
+}
+
+// mayReplace returns why a row may not replace the adverse event in force, or 0.
+func mayReplace(r *row, e *statuslog.Entry, now trust.Time) Problem {
+	at := trust.Time(r.at / 1e6)
+	switch {
+	case marked(e) && e.Status == statuslog.StatusOther && r.status != statuslog.StatusValid:
+	case r.at < r.before: // the database was restored
+		return Older
+	case r.effective > now.Add(clockSlack):
+		return NotYet
+	case !marked(e) && (!r.turned || at < e.Recorded):
+		return ByPerson
+	case marked(e) && e.Status != statuslog.StatusOther && at < e.Effective:
+		return Older
+	}
+	return 0
+}
+
+// eventFor returns the event that gives a licence in state s the status of r. It returns nil if the history has no room.
+func eventFor(r *row, h history, s statuslog.State, now trust.Time) (*statuslog.Event, Problem) {
+	var earliest trust.Time // by rule 4 of the fold, an earlier event would not replace an adverse one
+	if s.Status != statuslog.StatusValid && !r.status.Final() {
+		earliest = s.Since
+	}
+	effective := r.effective
+	if effective.IsZero() || effective < earliest {
+		effective = cmp.Or(trust.Time(r.at/1e6), now)
+	}
+	e, _ := r.event(h.subject, max(min(effective, now), earliest)) // the parser has checked the links
+	switch length := statuslog.HistoryLength(h.entries); {
+	case e.Status.Final() || e.Corrects != nil || length < statuslog.MaxHistory-1:
+	case e.Status == statuslog.StatusValid: // the last place is kept for an adverse event
+		return nil, HistoryFull
+	case length < statuslog.MaxHistory:
+	case s.Status == statuslog.StatusValid: // only a correction is still accepted, and it makes the status "other"
+		e.Corrects = &s.Entry.Ref
+		return &e, HistoryFull
+	default:
+		return nil, HistoryFull
+	}
+	return &e, 0
+}

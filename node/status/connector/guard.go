@@ -1,0 +1,134 @@
+package connector
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+// Files in the state directory.
+const (
+	heldFile      = "held"      // the codes of the change that is held, one per line, the newest last
+	confirmedFile = "confirmed" // the code that a person has confirmed
+)
+
+// Counts are the numbers of licences in a change.
+type Counts struct {
+	Adverse int `json:"adverse"` // get a status other than valid
+	Lifted  int `json:"lifted"`  // become valid again
+	Missing int `json:"missing"` // have left the table
+	Flawed  int `json:"flawed"`  // have a bad row
+}
+
+func (c *Counts) all() [4]*int { return [...]*int{&c.Adverse, &c.Lifted, &c.Missing, &c.Flawed} }
+
+// A Hold is a mass change that waits for a person.
+type Hold struct {
+	Code string `json:"code"` // for Confirm
+	Rows int    `json:"rows"` // that the source has now
+	Counts
+}
+
+// An Allowance is the state of the guard against mass changes.
+type Allowance struct {
+	Used    [4]float64 // like Counts.all: recent changes that nobody confirmed. Each falls by its limit in a day
+	At      int64      // of Used, in Unix seconds
+	Cleared uint64     // the rows of this and earlier passes may go ahead
+	Adverse uint64     // the same for adverse statuses, which go ahead while other changes are held
+}
+
+// maxLimit is the largest number of changes of one kind in a day that need no confirmation by default.
+const maxLimit = 10_000
+
+// limits returns the changes of each kind that a table of some size may have in a day: one in a hundred rows, and at least a hundred. A
+// small table may have a quarter of its rows, or a handful.
+func (c *Connector) limits(rows int) Counts {
+	limit := func(handful int) int {
+		return cmp.Or(c.cfg.Limit, min(max(rows/100, 100), maxLimit, max(rows/4, handful)))
+	}
+	return Counts{Adverse: limit(20), Lifted: limit(20), Missing: limit(2), Flawed: limit(20)}
+}
+
+// exceeds reports whether a change and the recent ones are above any limit. So a mass change cannot pass in slices.
+func (a *Allowance) exceeds(change, limits Counts, now time.Time) (above bool) {
+	days := max(0, float64(now.Unix()-a.At)/(24*3600))
+	a.At = now.Unix()
+	for i, n := range change.all() {
+		limit := float64(*limits.all()[i])
+		a.Used[i] = max(0, a.Used[i]-days*limit)
+		above = above || *n > 0 && a.Used[i]+float64(*n) > limit
+	}
+	return above
+}
+
+func (a *Allowance) use(change Counts) {
+	for i, n := range change.all() {
+		a.Used[i] += float64(*n)
+	}
+}
+
+// code returns the code of a change in this state directory.
+func (c *Connector) code(change string) string {
+	sum := sm3.Sum([]byte(c.store.Salt), []byte(change))
+	return fmt.Sprintf("%x", sum[:5])
+}
+
+// publish lets Confirm accept a code. Earlier codes stay good: each covers only the rows that were held when it was shown.
+func (c *Connector) publish(hold *Hold) error {
+	path := filepath.Join(c.cfg.Dir, heldFile)
+	codes, err := readCodes(path)
+	if err != nil || slices.Contains(codes, hold.Code) {
+		return err
+	}
+	c.cfg.Log.Warn("a mass change is held until a person confirms it", "code", hold.Code, "rows", hold.Rows,
+		"adverse", hold.Adverse, "lifted", hold.Lifted, "missing", hold.Missing, "flawed", hold.Flawed)
+	codes = append(codes[max(0, len(codes)-maxCodes):], hold.Code)
+	return replace(path, func(f *os.File) error {
+		_, err := f.WriteString(strings.Join(codes, "\n") + "\n")
+		return err
+	})
+}
+
+const maxCodes = 10_000
+
+// confirmed returns the code that a person has confirmed, or "".
+func (c *Connector) confirmed() (string, error) {
+	codes, err := readCodes(filepath.Join(c.cfg.Dir, confirmedFile))
+	return strings.Join(codes, ""), err
+}
+
+// release forgets the codes.
+func (c *Connector) release() error {
+	return errors.Join(os.RemoveAll(filepath.Join(c.cfg.Dir, heldFile)), os.RemoveAll(filepath.Join(c.cfg.Dir, confirmedFile)))
+}
+
+func readCodes(path string) ([]string, error) {
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return strings.Fields(string(text)), err
+}
+
+// Confirm lets the change with a code go ahead, at the next pass of the connector that uses dir. That connector may be running.
+func Confirm(dir, code string) error {
+	codes, err := readCodes(filepath.Join(dir, heldFile))
+	if err != nil {
+		return err
+	}
+	if !slices.Contains(codes, code) {
+		return fmt.Errorf("no change with the code %.40q is held in %s", code, dir)
+	}
+	return replace(filepath.Join(dir, confirmedFile), func(f *os.File) error {
+		_, err := f.WriteString(code + "\n")
+		return errors.Join(err, f.Chmod(0o644)) // the connector may run as another user
+	})
+}

@@ -1,0 +1,200 @@
+package connector
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A Signer is an authority that signs for itself.
+type Signer interface {
+	// Append signs events as the batch with exactly this number, and sends it. Its error wraps the node's *client.ProblemError, if any.
+	Append(ctx context.Context, number uint64, events []statuslog.Event) error
+	// SignLife returns a sign of life in its envelope.
+	SignLife(statuslog.SignOfLife) ([]byte, error)
+}
+
+// errMoved is returned when the log is not the one that a pass decided on. The next pass decides again.
+var errMoved = errors.New("the authority's log changed while the connector was sending; another connector may be running")
+
+// An item is an event that waits in an outbox, with its row.
+type item struct {
+	event   statuslog.Event
+	row     *row
+	problem Problem
+}
+
+// An outbox sends the events of one pass in batches.
+type outbox struct {
+	*Connector
+	view   *view
+	number uint64                     // of the authority's last batch
+	done   func(*item, Problem) error // called for each item: with 0 once it is in the log, or else with what holds it back
+
+	stages map[trust.Digest]state.Stage // of the authority's proposals; nil if it needs none
+	queues [2]queue                     // of events to append, and of events to propose
+	sent   int
+	shown  time.Time // when progress was last logged
+}
+
+type queue struct {
+	items []item
+	bytes int // at least the size of their request
+}
+
+// newOutbox must precede the view of the pass, which has to include the proposals.
+func (c *Connector) newOutbox(ctx context.Context) (*outbox, error) {
+	o := &outbox{Connector: c, number: c.store.Number, shown: time.Now()}
+	if c.cfg.Signer != nil || !c.authority.SecondOfficer {
+		return o, nil
+	}
+	all, err := ask(ctx, c, func() ([]api.Proposal, error) { return c.cfg.Node.Proposals(ctx, c.cfg.Token) })
+	if err != nil {
+		return nil, err
+	}
+	o.stages = map[trust.Digest]state.Stage{}
+	for _, p := range all {
+		if o.stages[p.ID] = state.Stage(p.Stage); isOpen(o.stages[p.ID]) && !c.noted[p.ID] { // from before a crash, or from a person
+			if p, err = ask(ctx, c, func() (api.Proposal, error) { return c.cfg.Node.Proposal(ctx, c.cfg.Token, p.ID) }); err == nil {
+				err = c.note(&p)
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	for id := range c.noted {
+		if !isOpen(o.stages[id]) {
+			delete(c.noted, id)
+		}
+	}
+	return o, nil
+}
+
+func isOpen(s state.Stage) bool { return s == state.StagePending || s == state.StageApproved }
+
+// note stores under each subject of a proposal its ID, the status and the pass. The node forgets the events of a rejected proposal.
+func (c *Connector) note(p *api.Proposal) error {
+	w := c.store.change()
+	for _, e := range p.Events {
+		kind, errKind := statuslog.ParseKind(e.Kind)
+		status, err := statuslog.ParseStatus(e.Status)
+		if errKind == nil && err == nil && e.Subject != nil {
+			k := keyOf(kind, *e.Subject)
+			w.set(tableProposed, k[:], binary.BigEndian.AppendUint64(append(p.ID[:], byte(status)), c.store.Pass))
+		}
+	}
+	c.noted[p.ID] = true
+	return w.commit(false)
+}
+
+// proposed returns what an earlier proposal of the same change means for it, or 0. A rejection holds until the row changes.
+func (o *outbox) proposed(it *item) (p Problem) {
+	o.view.each(tableProposed, keyOf(it.event.Kind, it.event.Subject), func(_, value []byte) {
+		switch stage, rest := o.stages[trust.Digest(value)], value[len(trust.Digest{}):]; {
+		case statuslog.Status(rest[0]) != it.event.Status:
+		case isOpen(stage):
+			p = Unapproved
+		case stage == state.StageRejected && it.row.since <= binary.BigEndian.Uint64(rest[1:]):
+			p = Rejected
+		}
+	})
+	return p
+}
+
+func (o *outbox) add(ctx context.Context, it item) error {
+	q := &o.queues[0]
+	if o.stages != nil {
+		if held := o.proposed(&it); held != 0 {
+			return o.done(&it, held)
+		}
+		if it.event.Kind != statuslog.KindIssuance && state.NeedsApproval(it.event) {
+			q = &o.queues[1]
+		}
+	}
+	q.items, q.bytes = append(q.items, it), q.bytes+220+2*(len(it.event.Reason)+len(it.event.SourceCode)+len(it.row.links))
+	if len(q.items) < statuslog.MaxEvents && q.bytes < statuslog.MaxBatchBytes-16<<10 {
+		return nil
+	}
+	return o.send(ctx, q)
+}
+
+func (o *outbox) flush(ctx context.Context) error {
+	if err := o.send(ctx, &o.queues[0]); err != nil {
+		return err
+	}
+	return o.send(ctx, &o.queues[1])
+}
+
+func (o *outbox) send(ctx context.Context, q *queue) (err error) {
+	if len(q.items) == 0 || o.view.err != nil { // after an error, a history may be incomplete
+		return o.view.err
+	}
+	events := make([]statuslog.Event, len(q.items))
+	for i := range q.items {
+		events[i] = q.items[i].event
+	}
+	var held Problem
+	if q == &o.queues[0] {
+		err = o.append(ctx, events)
+	}
+	if q == &o.queues[1] || hasCode(err, state.ApprovalRequired) {
+		held, err = Unapproved, o.propose(ctx, events)
+	}
+	for i := 0; i < len(q.items) && err == nil; i++ {
+		err = o.done(&q.items[i], held)
+	}
+	*q = queue{items: q.items[:0]}
+	return err
+}
+
+func (o *outbox) request(events []statuslog.Event) api.Events {
+	in := api.Events{Authority: o.authority.Authority, Events: make([]api.Event, len(events))}
+	for i := range events {
+		in.Events[i] = api.EventOf(&events[i])
+	}
+	return in
+}
+
+func (o *outbox) append(ctx context.Context, events []statuslog.Event) error {
+	_, err := ask(ctx, o.Connector, func() (none api.Receipt, _ error) {
+		if o.cfg.Signer != nil {
+			return none, o.cfg.Signer.Append(ctx, o.number+1, events)
+		}
+		in := o.request(events)
+		in.Number = o.number + 1
+		return o.cfg.Node.PushNumbered(ctx, o.cfg.Token, in)
+	})
+	if hasCode(err, trust.WrongNumber) {
+		return errMoved
+	} else if err != nil {
+		return fmt.Errorf("sending batch %d: %w", o.number+1, err)
+	}
+	o.number, o.sent, o.total = o.number+1, o.sent+len(events), o.total+len(events)
+	if time.Since(o.shown) > progressEvery {
+		o.shown = time.Now()
+		o.cfg.Log.Info("sending statuses", "sent", o.sent)
+	}
+	return nil
+}
+
+// propose also succeeds if the cluster has no room for the proposal now. A later pass tries again.
+func (o *outbox) propose(ctx context.Context, events []statuslog.Event) error {
+	key := fmt.Sprint(mark, "-", o.number) // the same events may be needed again after a later batch
+	p, err := ask(ctx, o.Connector, func() (api.Proposal, error) { return o.cfg.Node.Propose(ctx, o.cfg.Token, key, o.request(events)) })
+	switch {
+	case hasCode(err, state.Conflict) || hasCode(err, trust.TooLarge):
+		return nil
+	case err != nil:
+		return fmt.Errorf("proposing %d changes: %w", len(events), err)
+	}
+	o.cfg.Log.Info("changes wait for a second officer", "changes", len(events), "proposal", p.ID.Short())
+	return o.note(&p)
+}

@@ -1,0 +1,184 @@
+package connector
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A tally counts the pending rows that the guard has not cleared.
+type tally struct {
+	Counts
+	latest    uint64 // pass of the newest row that counts
+	undated   bool   // a row without a time lifts a status
+	backwards bool   // a row has lost its final status, as after a restore
+}
+
+// isAdverse reports whether the event of a row is the row's own adverse status.
+func isAdverse(r *row, e *statuslog.Event) bool {
+	return e != nil && e.Status != statuslog.StatusValid && !r.missing && !r.flaw.hidesStatus()
+}
+
+func (t *tally) add(r *row, e *statuslog.Event, problem Problem, a *Allowance) {
+	before := *t
+	if isAdverse(r, e) && r.since > a.Adverse {
+		t.Adverse++
+	}
+	if r.since > a.Cleared {
+		if r.missing {
+			t.Missing++
+		} else if r.flaw != 0 {
+			t.Flawed++
+		}
+		if e != nil && e.Status == statuslog.StatusValid {
+			t.Lifted, t.undated = t.Lifted+1, t.undated || r.undated
+		}
+		t.backwards = t.backwards || problem == Final && r.turned
+	}
+	if t.Counts != before.Counts || problem == Final {
+		t.latest = max(t.latest, r.since)
+	}
+}
+
+// guard clears the pending rows that may go ahead, durably. It returns the change that must wait for a person, or nil.
+func (c *Connector) guard(ctx context.Context, v *view, now time.Time) (*Hold, error) {
+	s, rows := c.store, c.compared.count
+	code, err := c.confirmed()
+	if err != nil {
+		return nil, err
+	}
+	// A row that changes gets a later pass. So the rows up to a pass are among those that the person saw.
+	number, _, _ := strings.Cut(code, "-")
+	if pass, _ := strconv.ParseUint(number, 10, 64); code == c.passCode(pass) && pass > s.Cleared {
+		s.Allowance, s.Rows = Allowance{Cleared: pass, Adverse: max(pass, s.Adverse)}, rows
+	}
+	var t tally
+	for r := range v.rows(tablePending) {
+		if r.since > s.Cleared && !r.forgotten(trust.TimeOf(now)) {
+			e, problem := decide(r, v.history(r), trust.TimeOf(now))
+			t.add(r, e, problem, &s.Allowance)
+		}
+	}
+	if err := cmp.Or(v.err, ctx.Err()); err != nil {
+		return nil, err
+	}
+	held, limits := s.Emptied > s.Cleared, c.limits(cmp.Or(s.Rows, rows))
+	if s.Rows == 0 { // the first load has years of changes, but few tables have mostly adverse rows or only bad ones
+		held = held || t.Adverse > max(rows/2, limits.Adverse) || t.Lifted > limits.Lifted || t.Flawed > min(limits.Flawed, max(rows-1, 0))
+	} else {
+		held = held || s.exceeds(t.Counts, limits, now) || t.undated && (t.backwards || t.Missing > 0)
+		if adverse := (Counts{Adverse: t.Adverse}); !held {
+			s.use(t.Counts)
+		} else if !s.exceeds(adverse, limits, now) {
+			s.use(adverse)
+			s.Adverse, t.Adverse = s.Pass, 0
+		}
+	}
+	if !held {
+		s.Cleared, s.Adverse, s.Rows = s.Pass, s.Pass, rows
+		return nil, errors.Join(s.change().commit(true), c.release())
+	}
+	hold := &Hold{Code: c.passCode(max(t.latest, s.Emptied, s.Cleared+1)), Rows: rows, Counts: t.Counts}
+	if err := s.change().commit(true); err != nil {
+		return nil, err
+	}
+	return hold, c.publish(hold)
+}
+
+func (c *Connector) passCode(pass uint64) string {
+	return fmt.Sprint(pass, "-", c.code(strconv.FormatUint(pass, 10)))
+}
+
+// settle sends the events of the pending rows that may go ahead, and writes the report. The copy of the log must be older than the rows.
+func (c *Connector) settle(ctx context.Context) (err error) {
+	o, err := c.newOutbox(ctx)
+	if err != nil {
+		return err
+	}
+	now, out := time.Now(), Outcome{}
+	o.view = c.store.view()
+	defer func() { err = errors.Join(err, o.view.close()) }()
+	if out.Hold, err = c.guard(ctx, o.view, now); err != nil {
+		return err
+	}
+	out.Reported, err = writeReport(c.cfg.Dir, func(report reporter) error {
+		if out.Waiting, err = c.sendPending(ctx, o, trust.TimeOf(now), report); err != nil {
+			return err
+		}
+		after := c.store.view()
+		for r := range after.rows(tableProblems) {
+			report(r, r.flaw)
+		}
+		return after.close()
+	})
+	if err != nil {
+		return err
+	}
+	if o.sent > 0 {
+		c.cfg.Log.Info("statuses are in the log", "sent", o.sent, "batch", o.number)
+	}
+	if out.Reported != c.outcome.Reported && out.Reported > 0 {
+		c.cfg.Log.Warn("the report lists rows that need a person", "rows", out.Reported, "file", c.ReportPath())
+	}
+	c.outcome, c.unsettled = out, out.Hold != nil || out.Waiting > 0
+	return nil
+}
+
+// sendPending settles each pending row, or reports why it stays. It returns the number of changes that need a second officer.
+func (c *Connector) sendPending(ctx context.Context, o *outbox, now trust.Time, report reporter) (waiting int, err error) {
+	s, v, w := c.store, o.view, c.store.change()
+	var encoded []byte
+	count, kept := 0, false
+	o.done = func(it *item, held Problem) error {
+		r := it.row
+		if held != 0 {
+			report(r, held)
+			waiting, kept = waiting+1, true
+			return nil
+		}
+		count++
+		if w.delete(tablePending, r.key); r.forgotten(now) {
+			w.delete(tableSettled, r.key)
+		} else {
+			encoded = r.appendTo(encoded[:0])
+			w.set(tableSettled, r.key[:], encoded)
+		}
+		if it.problem != 0 {
+			w.set(tableProblems, r.key[:], (&row{key: r.key, name: r.name, status: r.status, flaw: it.problem}).appendTo(nil))
+		} else if v.row(tableProblems, r.key) != nil {
+			w.delete(tableProblems, r.key)
+		}
+		return cmp.Or(v.err, ctx.Err(), w.commitIfLarge())
+	}
+	for r := range v.rows(tablePending) {
+		e, problem := decide(r, v.history(r), now)
+		switch cleared := r.since <= s.Cleared || isAdverse(r, e) && r.since <= s.Adverse; {
+		case v.err != nil:
+		case !cleared:
+			if kept = true; e != nil || problem != 0 {
+				report(r, cmp.Or(problem, Unconfirmed))
+			}
+		case e == nil:
+			err = o.done(&item{row: r, problem: problem}, 0)
+		default:
+			err = o.add(ctx, item{*e, r, problem})
+		}
+		if err != nil {
+			return 0, err
+		}
+	}
+	if err := o.flush(ctx); err != nil {
+		return 0, err
+	}
+	if count > statuslog.MaxEvents && !kept { // or each later pass would step over all the deleted keys
+		w.clear(tablePending)
+	}
+	return waiting, cmp.Or(v.err, w.commit(false))
+}

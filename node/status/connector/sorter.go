@@ -1,0 +1,112 @@
+package connector
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"iter"
+	"os"
+	"slices"
+
+	"github.com/hutong-project/hutong/consensus/storage/osfile"
+)
+
+// A sorter sorts rows by key in little memory. Keys are digests, so their first bits spread the rows evenly over buckets, and one bucket
+// fits into memory: 2 MB for ten million rows. A full buffer goes to a temporary file.
+type sorter struct {
+	dir     string
+	buckets [1 << bucketBits]bucket
+	file    *os.File // nil until a buffer is full
+	size    int64    // of file
+	rows    int
+}
+
+const (
+	bucketBits  = 9
+	bufferBytes = 16 << 10
+)
+
+type bucket struct {
+	buffer []byte     // rows, each after its length in four bytes
+	chunks [][2]int64 // the offsets and lengths of earlier buffers
+}
+
+func (s *sorter) add(r *row) (err error) {
+	b := &s.buckets[binary.BigEndian.Uint16(r.key[:])>>(16-bucketBits)]
+	start := len(b.buffer)
+	b.buffer = r.appendTo(append(b.buffer, 0, 0, 0, 0))
+	binary.BigEndian.PutUint32(b.buffer[start:], uint32(len(b.buffer)-start-4))
+	if s.rows++; len(b.buffer) < bufferBytes {
+		return nil
+	}
+	if s.file == nil {
+		if s.file, err = osfile.CreateTemp(s.dir, Temporary); err != nil {
+			return err
+		}
+	}
+	n, err := s.file.Write(b.buffer)
+	b.buffer, b.chunks, s.size = b.buffer[:0], append(b.chunks, [2]int64{s.size, int64(n)}), s.size+int64(n)
+	return err
+}
+
+// groups yields the rows of each key, in the order of the keys and then of add. The slice is reused. An error ends the sequence.
+func (s *sorter) groups(ctx context.Context) iter.Seq2[[]row, error] {
+	return func(yield func([]row, error) bool) {
+		var data []byte
+		var group []row
+		for i := range s.buckets {
+			encoded, err := s.sorted(&s.buckets[i], &data)
+			if err == nil {
+				err = ctx.Err()
+			}
+			for j := 0; j < len(encoded) && err == nil; j++ {
+				var r row
+				if r, err = readRow(encoded[j]); err != nil {
+					break
+				}
+				if group = append(group, r); j+1 == len(encoded) || key(encoded[j+1]) != r.key {
+					if !yield(group, nil) {
+						return
+					}
+					group = group[:0]
+				}
+			}
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+		}
+	}
+}
+
+// sorted returns the encoded rows of a bucket. They refer to *memory, which it reuses.
+func (s *sorter) sorted(b *bucket, memory *[]byte) (encoded [][]byte, _ error) {
+	data := (*memory)[:0]
+	for _, chunk := range b.chunks {
+		start, size := len(data), int(chunk[1])
+		data = slices.Grow(data, size)[:start+size]
+		if _, err := s.file.ReadAt(data[start:], chunk[0]); err != nil {
+			return nil, err
+		}
+	}
+	data = append(data, b.buffer...)
+	for *memory = data; len(data) > 0; {
+		end := 4 + binary.BigEndian.Uint32(data)
+		encoded, data = append(encoded, data[4:end]), data[end:]
+	}
+	slices.SortFunc(encoded, func(a, b []byte) int {
+		if order := bytes.Compare(a[:len(key{})], b[:len(key{})]); order != 0 {
+			return order
+		}
+		return cap(b) - cap(a) // an earlier row has more of the array after it
+	})
+	return encoded, nil
+}
+
+// close removes the file. If that fails, the next start does it.
+func (s *sorter) close() {
+	if s.file != nil {
+		_ = s.file.Close()
+		_ = os.Remove(s.file.Name())
+	}
+}

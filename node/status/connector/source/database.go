@@ -1,0 +1,180 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// Config describes a query to a database.
+type Config struct {
+	// Address is postgres://USER:PASSWORD@HOST:PORT/DATABASE, or the same with mysql. Its parameter sslmode defaults to verify-full, or to
+	// disable on loopback. sslrootcert names a file with the server's CA.
+	Address string
+	Query   string         // one SELECT statement
+	Zone    *time.Location // of the times that have none; may be nil
+	Timeout time.Duration  // the longest wait for a connection or for the next row; default: a minute
+}
+
+// A Database runs one query, each time in a read-only transaction with one snapshot. It is safe for concurrent use.
+type Database struct {
+	cfg     Config
+	connect func(context.Context) (connection, error)
+	idle    chan connection
+	changes atomic.Pointer[func(since time.Time) string] // the statement that follows changes; set by a whole read
+}
+
+// A connection is a session with one kind of database.
+type connection interface {
+	// query calls header once, and then row with the text of each row's values, which it must not keep. NULL is empty.
+	query(ctx context.Context, statement string, header func([]field) error, row func([][]byte) error) error
+	close()
+}
+
+// A field describes one column of a result.
+type field struct {
+	name, quoted string
+	layout       string // of a literal to compare it with; empty unless its type is a time
+	suffix       string // the zone that its values omit
+}
+
+var errAddress = errors.New("the database address: want postgres://USER:PASSWORD@HOST:PORT/DATABASE or mysql://…, with special characters percent-encoded")
+
+// NewDatabase checks the address. It opens no connection.
+func NewDatabase(cfg Config) (_ *Database, err error) {
+	u, err := url.Parse(strings.TrimSpace(cfg.Address))
+	if err != nil || strings.Contains(u.Path+u.Fragment, "@") { // the text of err has the password, and so has a misread address
+		return nil, errAddress
+	}
+	options := u.Query()
+	if !options.Has("sslmode") {
+		options.Set("sslmode", "verify-full")
+		if isLocal(cmp.Or(options.Get("host"), u.Hostname())) {
+			options.Set("sslmode", "disable")
+		}
+	}
+	u.RawQuery = strings.ReplaceAll(options.Encode(), "+", "%20")
+	cfg.Query, cfg.Timeout = strings.TrimRight(strings.TrimPrefix(cfg.Query, byteOrderMark), "; \t\r\n"), cmp.Or(cfg.Timeout, time.Minute)
+	d := &Database{cfg: cfg, idle: make(chan connection, 1)}
+	switch u.Scheme {
+	case "postgres", "postgresql":
+		d.connect, err = postgreSQL(u)
+	case "mysql", "mariadb":
+		d.connect, err = mySQL(u, zoneOrUTC(cfg.Zone))
+	default:
+		err = errAddress
+	}
+	return d, err
+}
+
+// isLocal reports whether a host is on loopback, or is the directory of a socket.
+func isLocal(host string) bool {
+	ip, _ := netip.ParseAddr(host) // the zero address is not on loopback
+	return host == "localhost" || strings.HasPrefix(host, "/") || ip.IsLoopback()
+}
+
+// Close closes the idle connection. No Read may be running.
+func (d *Database) Close() {
+	select {
+	case c := <-d.idle:
+		c.close()
+	default:
+	}
+}
+
+// Read calls each with the rows of the query. If since is not zero and an earlier Result had Follows, it reads only the licences with a
+// row that has changed since then.
+func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) error) (Result, error) {
+	result := Result{AsOf: time.Now()}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	watchdog := time.AfterFunc(d.cfg.Timeout, func() { cancel(fmt.Errorf("the database has sent nothing for %s", d.cfg.Timeout)) })
+	defer watchdog.Stop()
+
+	statement := "SELECT * FROM " + d.table("q")
+	if changes := d.changes.Load(); changes != nil && !since.IsZero() {
+		statement = (*changes)(since)
+	}
+	var fields []field
+	var order []Column
+	var row Row
+	err := d.query(ctx, statement, func(all []field) (err error) {
+		header := make([]string, len(all))
+		for i, f := range all {
+			header[i] = f.name
+		}
+		if order, err = readHeader(header); err == nil {
+			fields, row.Dated, result.Follows = all, slices.Contains(order, Changed), d.prepareChanges(all, order)
+		}
+		return err
+	}, func(values [][]byte) error {
+		watchdog.Reset(d.cfg.Timeout)
+		for i, v := range values {
+			if row.Fields[order[i]] = strings.TrimSpace(string(v)); len(v) > 0 {
+				row.Fields[order[i]] += fields[i].suffix
+			}
+		}
+		return each(&row)
+	})
+	if err != nil {
+		return result, fmt.Errorf("reading the database: %w", cmp.Or(context.Cause(ctx), err))
+	}
+	return result, nil
+}
+
+// table returns the query as a table. That admits only one statement that reads. The line break ends a comment.
+func (d *Database) table(alias string) string { return "(" + d.cfg.Query + "\n) " + alias }
+
+// prepareChanges reports whether the query has a time of change to select by.
+func (d *Database) prepareChanges(fields []field, order []Column) bool {
+	i := slices.Index(order, Changed)
+	if i < 0 || fields[i].layout == "" {
+		return false
+	}
+	changed, start, end := fields[i], "SELECT * FROM "+d.table("q"), ""
+	// A new row must not hide an older one about the same licence.
+	if naming := slices.DeleteFunc(slices.Clone(order), func(c Column) bool { return c > Subject }); len(naming) == 1 {
+		name := fields[slices.Index(order, naming[0])].quoted
+		start, end = fmt.Sprintf("SELECT * FROM %s WHERE a.%s IN (SELECT q.%[2]s FROM %s", d.table("a"), name, d.table("q")), ")"
+	}
+	d.changes.Store(new(func(since time.Time) string {
+		return fmt.Sprintf("%s WHERE q.%s >= '%s'%s", start, changed.quoted, since.In(zoneOrUTC(d.cfg.Zone)).Format(changed.layout), end)
+	}))
+	return true
+}
+
+// query runs a statement on the idle connection or a new one. It keeps no connection that has failed.
+func (d *Database) query(ctx context.Context, statement string, header func([]field) error, row func([][]byte) error) (err error) {
+	var c connection
+	select {
+	case c = <-d.idle:
+	default:
+		if c, err = d.connect(ctx); err != nil {
+			return err
+		}
+	}
+	if err = c.query(ctx, statement, header, row); err == nil {
+		select {
+		case d.idle <- c:
+			return nil
+		default:
+		}
+	}
+	c.close()
+	return err
+}
+
+// withoutValues replaces the message of an error in the data (class 22 of SQL), which quotes a value.
+func withoutValues(state string, err error) error {
+	if strings.HasPrefix(state, "22") {
+		return fmt.Errorf("the query fails on a value (SQLSTATE %s); run it by hand to see which", state)
+	}
+	return err
+}

@@ -1,0 +1,136 @@
+package source
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/hutong-project/hutong/trust/encoding/charset"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+)
+
+// MaxLineBytes is the size limit of a line.
+const MaxLineBytes = 8 << 10
+
+// A File is CSV with a header line and no line breaks in fields, or one JSON object per line. It is in UTF-8 or GB 18030.
+type File struct {
+	Content io.ReaderAt
+	Written time.Time // when the file was exported
+}
+
+// Read calls each with every row that is not blank. It ignores since.
+func (f File) Read(ctx context.Context, _ time.Time, each func(*Row) error) (Result, error) {
+	// One encoding holds for the whole file, because a line of GB 18030 can be valid UTF-8.
+	isUTF8 := true
+	err := eachLine(f.whole(), func(_ int, text []byte) error {
+		isUTF8 = isUTF8 && utf8.Valid(text)
+		return ctx.Err()
+	})
+	if err != nil {
+		return Result{}, err
+	}
+	r := f.whole()
+	if start := make([]byte, len(byteOrderMark)); !isUTF8 {
+		if _, _ = f.Content.ReadAt(start, 0); string(start) != byteOrderMark { // a shorter file has none
+			r, _ = charset.Reader("gb18030", r)
+		}
+	}
+	var parse func(text []byte, row *Row) // set by the first line
+	var row Row
+	err = eachLine(r, func(line int, text []byte) (err error) {
+		switch text = bytes.TrimPrefix(text, []byte(byteOrderMark)); {
+		case len(bytes.Trim(text, ", \t")) == 0: // spreadsheets append such rows
+			return nil
+		case parse == nil && bytes.TrimSpace(text)[0] == '{':
+			parse = parseJSON
+		case parse == nil:
+			parse, err = csvParser(text)
+			return err
+		}
+		row = Row{Line: line}
+		parse(text, &row)
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		return each(&row)
+	})
+	return Result{AsOf: f.Written}, err
+}
+
+const byteOrderMark = "\ufeff"
+
+func (f File) whole() io.Reader { return io.NewSectionReader(f.Content, 0, math.MaxInt64) }
+
+func eachLine(r io.Reader, each func(line int, text []byte) error) error {
+	scan := bufio.NewScanner(r)
+	scan.Buffer(nil, MaxLineBytes+len("\r\n"))
+	line := 1
+	for ; scan.Scan(); line++ {
+		if err := each(line, scan.Bytes()); err != nil {
+			return fmt.Errorf("line %d: %w", line, err)
+		}
+	}
+	if errors.Is(scan.Err(), bufio.ErrTooLong) {
+		return fmt.Errorf("line %d has more than %d bytes", line, MaxLineBytes)
+	}
+	return scan.Err()
+}
+
+// csvParser returns the parser of the lines under a header line.
+func csvParser(header []byte) (func([]byte, *Row), error) {
+	buffer := bufio.NewReader(nil) // csv.NewReader would allocate one for each line
+	split := func(text []byte) ([]string, error) {
+		buffer.Reset(bytes.NewReader(text))
+		return csv.NewReader(buffer).Read()
+	}
+	fields, _ := split(header) // without fields, readHeader fails
+	order, err := readHeader(fields)
+	return func(text []byte, row *Row) {
+		fields, err := split(text)
+		row.Dated, row.Malformed = slices.Contains(order, Changed), err != nil || len(fields) != len(order)
+		for i := range min(len(fields), len(order)) {
+			row.Fields[order[i]] = strings.TrimSpace(fields[i])
+		}
+	}, err
+}
+
+func parseJSON(text []byte, row *Row) {
+	members, err := strictjson.ReadFlat(text, nil)
+	row.Malformed = err != nil
+	for _, m := range members {
+		c, known := columnOf(m.Name)
+		if !known || row.Fields[c] != "" {
+			row.Malformed = true
+			continue
+		}
+		row.Dated = row.Dated || c == Changed
+		switch v := m.Value; {
+		case v.Kind == strictjson.Object && c == Corrects:
+			row.Fields[c] = member(v, "position") + "/" + member(v, "index")
+		case v.Kind == strictjson.Object && (c == Predecessor || c == Successor):
+			row.Fields[c] = member(v, "province") + "/" + member(v, "subject")
+		case v.Kind == strictjson.Object || v.Kind == strictjson.Array:
+			row.Malformed = true
+		case v.Kind != strictjson.Null:
+			row.Fields[c] = strings.TrimSpace(v.Text)
+		}
+	}
+}
+
+func member(object strictjson.Value, name string) string {
+	for _, m := range object.Members {
+		if m.Name == name {
+			return m.Value.Text
+		}
+	}
+	return ""
+}

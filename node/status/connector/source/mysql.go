@@ -1,0 +1,119 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"database/sql"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/go-sql-driver/mysql"
+)
+
+// A mysqlSession has the source's zone. The server converts a TIMESTAMP to it, and leaves a DATETIME as it is.
+type mysqlSession struct {
+	db   *sql.DB
+	zone *time.Location
+}
+
+func mySQL(u *url.URL, zone *time.Location) (func(context.Context) (connection, error), error) {
+	cfg := mysql.NewConfig()
+	cfg.Net, cfg.Addr, cfg.DBName = "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "3306")), strings.TrimPrefix(u.Path, "/")
+	cfg.User, cfg.Logger = u.User.Username(), &mysql.NopLogger{}
+	cfg.Passwd, _ = u.User.Password()
+	var err error
+	if cfg.TLS, err = mysqlTLS(u); err != nil {
+		return nil, err
+	}
+	connector, err := mysql.NewConnector(cfg)
+	return func(context.Context) (connection, error) { return mysqlSession{sql.OpenDB(connector), zone}, nil }, err
+}
+
+// mysqlTLS gives sslmode and sslrootcert the meaning that they have for PostgreSQL.
+func mysqlTLS(u *url.URL) (*tls.Config, error) {
+	options := u.Query()
+	mode, file := options.Get("sslmode"), options.Get("sslrootcert")
+	options.Del("sslmode")
+	options.Del("sslrootcert")
+	switch {
+	case len(options) > 0 || mode != "disable" && mode != "verify-full":
+		return nil, errors.New("the database address: MySQL takes only sslmode=verify-full or disable, and sslrootcert")
+	case mode == "disable":
+		return nil, nil
+	case file == "":
+		return &tls.Config{ServerName: u.Hostname()}, nil
+	}
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("%s has no certificate in PEM", file)
+	}
+	return &tls.Config{ServerName: u.Hostname(), RootCAs: roots}, nil
+}
+
+func (m mysqlSession) query(ctx context.Context, statement string, header func([]field) error, row func([][]byte) error) error {
+	err := m.read(ctx, statement, header, row)
+	if refused, ok := errors.AsType[*mysql.MySQLError](err); ok {
+		return withoutValues(string(refused.SQLState[:]), err)
+	}
+	return err
+}
+
+func (m mysqlSession) read(ctx context.Context, statement string, header func([]field) error, row func([][]byte) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // after a failure, this ends the transaction without reading the rest
+	tx, err := m.db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelRepeatableRead, ReadOnly: true})
+	if err != nil {
+		return err
+	}
+	offset := time.Now().In(m.zone).Format("-07:00")
+	if _, err := tx.ExecContext(ctx, "SET time_zone='"+offset+"'"); err != nil {
+		return err
+	}
+	rows, err := tx.QueryContext(ctx, statement)
+	if err != nil {
+		return err
+	}
+	types, err := rows.ColumnTypes()
+	if err != nil {
+		return err
+	}
+	fields, values, targets := make([]field, len(types)), make([][]byte, len(types)), make([]any, len(types))
+	for i, t := range types {
+		fields[i], targets[i] = mysqlField(t, offset), &values[i]
+	}
+	for err = header(fields); err == nil && rows.Next(); {
+		if err = rows.Scan(targets...); err == nil {
+			err = row(values)
+		}
+	}
+	if err = cmp.Or(err, rows.Err()); err != nil {
+		return err
+	}
+	return tx.Rollback()
+}
+
+func mysqlField(t *sql.ColumnType, offset string) field {
+	f := field{name: t.Name(), quoted: "`" + strings.ReplaceAll(t.Name(), "`", "``") + "`"}
+	switch t.DatabaseTypeName() {
+	case "TIMESTAMP":
+		f.layout, f.suffix = time.DateTime, offset
+	case "DATETIME":
+		f.layout = time.DateTime
+	case "DATE":
+		f.layout = time.DateOnly
+	}
+	return f
+}
+
+func (m mysqlSession) close() { _ = m.db.Close() } // nothing was written

@@ -1,0 +1,67 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgtype"
+)
+
+// A postgres uses only simple queries with results as text, which the relatives of PostgreSQL and its poolers all support.
+type postgres struct{ conn *pgconn.PgConn }
+
+func postgreSQL(u *url.URL) (func(context.Context) (connection, error), error) {
+	cfg, err := pgconn.ParseConfig(u.String())
+	if err != nil { // its text may have the password
+		return nil, errors.New("the database address has a wrong parameter, or names a file that cannot be read")
+	}
+	cfg.RuntimeParams["client_encoding"], cfg.RuntimeParams["application_name"] = "UTF8", "hutong"
+	return func(ctx context.Context) (connection, error) {
+		conn, err := pgconn.ConnectConfig(ctx, cfg)
+		return postgres{conn}, err
+	}, nil
+}
+
+const beginPostgres = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL DateStyle = ISO"
+
+func (p postgres) query(ctx context.Context, statement string, header func([]field) error, row func([][]byte) error) error {
+	if err := p.conn.Exec(ctx, beginPostgres).Close(); err != nil {
+		return err
+	}
+	results := p.conn.Exec(ctx, statement)
+	if results.NextResult() {
+		r := results.ResultReader()
+		var fields []field
+		for _, d := range r.FieldDescriptions() {
+			f := field{name: d.Name, quoted: pgx.Identifier{d.Name}.Sanitize()}
+			if t := d.DataTypeOID; t == pgtype.TimestamptzOID || t == pgtype.TimestampOID || t == pgtype.DateOID {
+				f.layout = "2006-01-02 15:04:05.999999-07:00" // a type without a zone ignores the offset
+			}
+			fields = append(fields, f)
+		}
+		err := header(fields)
+		for err == nil && r.NextRow() {
+			err = row(r.Values())
+		}
+		if err != nil {
+			return err // the caller closes the connection, which is faster than reading the rest
+		}
+	}
+	err := results.Close()
+	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return withoutValues(refused.Code, err)
+	} else if err != nil {
+		return err
+	}
+	return p.conn.Exec(ctx, "ROLLBACK").Close()
+}
+
+func (p postgres) close() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	_ = p.conn.Close(ctx) // nothing was written
+}

@@ -1,0 +1,83 @@
+// Package source reads an authority's statuses from PostgreSQL, MySQL or a file, as rows of text under common column names.
+//
+// It changes nothing at the source, and leaves the meaning of a row to package connector. Its errors contain neither a password nor a
+// value of a row. docs/integrate/sync.md describes the columns.
+package source
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// A Column is one meaning that a column of a source can have.
+type Column int
+
+// The columns. Kind and those after it occur only in files of changes.
+const (
+	Identifier Column = iota
+	Handle
+	Subject
+	Status
+	Effective
+	Expires
+	Reason
+	SourceCode
+	Changed
+	Kind
+	Predecessor
+	Successor
+	Corrects
+	columns
+)
+
+// names has the names of each column, the English one first.
+var names = [columns][]string{
+	{"identifier", "证照标识"}, {"handle", "状态句柄"}, {"subject", "主体"}, {"status", "状态", "证照状态"},
+	{"effective", "生效时间", "生效日期"}, {"expires", "有效期截止日期", "证照有效期截止日期", "有效期至"}, {"reason", "原因"},
+	{"sourceCode", "源状态码"}, {"changed", "更新时间", "修改时间"}, {"kind", "类别"}, {"predecessor"}, {"successor"}, {"corrects"},
+}
+
+// A Row is one row of a source. An empty field is NULL or absent. A source reuses the Row for the next one.
+type Row struct {
+	Fields    [columns]string // without surrounding white space
+	Line      int             // in a file, from 1; 0 in a database
+	Dated     bool            // the source has the column Changed
+	Malformed bool            // the line could not be read; Fields has what was found
+}
+
+// A Result describes a complete read.
+type Result struct {
+	AsOf    time.Time // the rows have every change that the source had at this time
+	Follows bool      // the source can select the rows that have changed since some time
+}
+
+// columnOf ignores letter case, because databases fold the names of columns.
+func columnOf(name string) (Column, bool) {
+	name = strings.TrimSpace(name)
+	i := slices.IndexFunc(names[:], func(all []string) bool {
+		return slices.ContainsFunc(all, func(n string) bool { return strings.EqualFold(n, name) })
+	})
+	return Column(i), i >= 0
+}
+
+// readHeader returns the meaning of each column. It refuses an unknown name, which is a typing mistake or data that is not needed. The
+// error does not quote it, because a file may lack its header line.
+func readHeader(header []string) (order []Column, _ error) {
+	for i, name := range header {
+		c, known := columnOf(name)
+		if !known {
+			return nil, fmt.Errorf("column %d has an unknown name; want identifier or handle, status, effective, expires, reason or changed", i+1)
+		}
+		if slices.Contains(order, c) {
+			return nil, fmt.Errorf("column %s appears twice", names[c][0])
+		}
+		order = append(order, c)
+	}
+	if !slices.Contains(order, Status) || slices.Min(order) > Subject {
+		return nil, errors.New("a column is missing: want status, and handle, identifier or subject")
+	}
+	return order, nil
+}

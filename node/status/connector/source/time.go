@@ -1,0 +1,66 @@
+package source
+
+import (
+	"errors"
+	"strings"
+	"time"
+	_ "time/tzdata" // an authority's machine may lack the database of zones
+)
+
+// The errors of ParseTime.
+var (
+	ErrNoZone = errors.New("a time has no zone; name the zone of the source, such as --zone Asia/Shanghai")
+	ErrNoTime = errors.New("not a time")
+)
+
+// The layouts of times, as databases and spreadsheets write them. time.Parse also accepts a fraction after the seconds.
+var (
+	withZone    = []string{"2006-01-02 15:04:05Z07", "2006-01-02 15:04:05Z07:00", "2006-01-02 15:04:05Z0700", "2006-01-02 15:04:05Z07:00:00"}
+	withoutZone = []string{"2006-1-2 15:04:05", "2006-1-2", "2006-1-2 15:04", "20060102", "20060102150405"}
+)
+
+// ParseTime parses a time or a date, which stands for its midnight. zone applies to a text without one, and may be nil. The result is zero
+// for an empty text and for what databases write in place of a date: up to 1970-01-02 in any zone, or in the year 9999.
+func ParseTime(text string, zone *time.Location) (time.Time, error) {
+	if text == "" || text == "infinity" || text == "-infinity" || text == "长期" || strings.HasPrefix(text, "0000") {
+		return time.Time{}, nil
+	}
+	text = strings.ReplaceAll(strings.Replace(text, "T", " ", 1), "/", "-")
+	layouts, zoned := withoutZone, strings.ContainsAny(text[min(len(text), len(time.DateOnly)):], "Z+-")
+	if zoned {
+		layouts = withZone
+	}
+	for _, layout := range layouts {
+		t, err := time.ParseInLocation(layout, text, zoneOrUTC(zone))
+		switch {
+		case err != nil:
+			continue
+		case t.Unix() <= 24*3600 || t.Year() == 9999:
+			return time.Time{}, nil
+		case !zoned && zone == nil:
+			return time.Time{}, ErrNoZone
+		}
+		return t, nil
+	}
+	return time.Time{}, ErrNoTime
+}
+
+// ParseZone parses the name of a zone, such as Asia/Shanghai, or an offset such as +08:00.
+func ParseZone(text string) (*time.Location, error) {
+	if t, err := time.Parse("-07:00", text); err == nil {
+		_, offset := t.Zone()
+		return time.FixedZone(text, offset), nil
+	}
+	zone, err := time.LoadLocation(text)
+	if err != nil {
+		return nil, errors.New("want a zone such as Asia/Shanghai or +08:00")
+	}
+	return zone, nil
+}
+
+func zoneOrUTC(zone *time.Location) *time.Location {
+	if zone == nil {
+		return time.UTC
+	}
+	return zone
+}
