@@ -190,15 +190,6 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 				ts.Fatalf("%s is not %s after a minute:\n%s", args[1], args[2], got)
 			}
 		},
-		// truncate FILE TEXT: cuts the last line off, which must hold the text.
-		"truncate": func(ts *testscript.TestScript, _ bool, args []string) {
-			text := strings.TrimSuffix(ts.ReadFile(args[0]), "\n")
-			cut := strings.LastIndex(text, "\n") + 1
-			if !strings.Contains(text[cut:], args[1]) {
-				ts.Fatalf("the last line of %s does not hold %q", args[0], args[1])
-			}
-			ts.Check(os.WriteFile(ts.MkAbs(args[0]), []byte(text[:cut]), 0o600))
-		},
 		// replace FILE TEXT OTHER: replaces the first TEXT in a file; \n in OTHER begins a line.
 		"replace": func(ts *testscript.TestScript, _ bool, args []string) {
 			path := ts.MkAbs(args[0])

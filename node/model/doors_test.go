@@ -52,6 +52,7 @@ var doors = []*door{
 	{name: "questions", routes: []string{"POST /v1/questions"}, source: homeState, serves: stored, ask: askQuestion},
 	{name: "identity check", routes: []string{"POST /v1/identity-checks"}, source: homeState, neverInvalid: true, serves: stored, ask: askIdentity},
 	{name: "history", routes: []string{"POST /v1/credentials/history"}, serves: atHome, ask: askHistory},
+	{name: "own batches", routes: []string{"GET /v1/authority/batches"}, serves: atHome, ask: askOwnBatches},
 	{name: "Token Status List", routes: []string{"GET /v1/status-lists/{number}"}, source: dated, serves: placed, ask: askStatusList},
 	{name: "feed", routes: []string{"GET /v1/feed/{province}", "GET /v1/feed/{province}/file"}, ask: askFeed},
 	{name: "offline pack", routes: []string{"POST /v1/offline-pack"}, scope: model.Verdict, source: dated, neverInvalid: true, ask: askPack},

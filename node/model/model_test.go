@@ -55,6 +55,7 @@ var operations = []operation{
 	{"correction", 40, (*world).correction},
 	{"proposal", 20, (*world).proposal},
 	{"approval", 30, (*world).approval},
+	{"connector", 30, (*world).synchronize},
 	{"own-certificate", 8, (*world).ownCertificateEvent},
 	{"foreign-certificate", 8, (*world).foreignCertificateEvent},
 	{"crl", 15, (*world).crl},

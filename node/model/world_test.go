@@ -98,6 +98,7 @@ type authority struct {
 	*trusttest.Authority
 	home        *province
 	secondToken string // of another officer
+	table       *table // of its connector; may be nil
 	ownType     string // a type that only its anchors claim
 	covered     bool   // the log covers its credentials
 	promises    bool   // the latest trust list has an interval for it

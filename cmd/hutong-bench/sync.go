@@ -1,0 +1,40 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/hutong-bench/internal/bench"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/cli/issuer"
+)
+
+func syncCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "sync",
+		Short: "The first load from PostgreSQL, the way of one change to another province, and the memory of a comparison",
+		Long: `Starts PostgreSQL, a province of three nodes with the rate limit of configs/node.yaml, and a second province.
+"hutong issuer sync" runs as a process of its own. Every row of the first load is adverse, so each needs an event.
+10,000,000 rows need about 6 GB in the temporary directory (TMPDIR). The files are removed at the end.`,
+	}
+	o := bench.SyncOptions{Progress: progress}
+	c.Flags().IntVar(&o.Rows, "rows", 1_000_000, "number of rows of the first load")
+	c.Flags().IntVar(&o.CompareRows, "compare-rows", 10_000_000, "number of rows of the comparison")
+	c.Flags().IntVar(&o.Samples, "samples", 10, "number of changes to time")
+	return measuring(c, func(ctx context.Context) (_ report, err error) {
+		if o.Binary, err = os.Executable(); err != nil {
+			return nil, fmt.Errorf("finding this program: %w", err)
+		}
+		return bench.Sync(ctx, o)
+	})
+}
+
+// issuerProcess runs a child process of sync. It is `hutong issuer`.
+func issuerProcess() *cobra.Command {
+	return &cobra.Command{Use: "issuer", Hidden: true, DisableFlagParsing: true, Run: func(_ *cobra.Command, args []string) {
+		os.Exit(cli.Run(cli.Root(issuer.Command()), append([]string{"issuer"}, args...), os.Stdin, os.Stdout, os.Stderr))
+	}}
+}

@@ -1,0 +1,39 @@
+package model
+
+import (
+	"errors"
+	"slices"
+)
+
+// A Row is what an authority's own table says about a licence: see docs/integrate/sync.md.
+type Row struct {
+	Status  string // a status, another word, or empty if the row was deleted
+	Changed int64
+}
+
+// FromTable returns an error if a connector must not append the event f, given the licence's row. Call it before f is stated. It judges
+// against the log only if no event about the licence is open or may have been compacted away.
+func (w *World) FromTable(f Fact, row Row, now int64) error {
+	if f.Status != row.Status && f.Status != "other" {
+		return errors.New("the row has another status")
+	}
+	events := slices.DeleteFunc(w.Facts(), func(e *Fact) bool { return e.Kind != Event || e.About != f.About })
+	if slices.ContainsFunc(events, func(e *Fact) bool { return e.Open() || e.VoidedBy != nil || e.Expires != 0 && e.Expires < now }) {
+		return nil
+	}
+	switch e := fold(events); {
+	case e == nil && f.Status == "valid", e != nil && e.Status == f.Status:
+		return errors.New("that status is in force already")
+	case e == nil || e.Status == "valid":
+	case Final(e.Status):
+		return errors.New("the licence has a final status")
+	case f.Status == "valid" && e.Status != "other" && row.Changed < e.Since:
+		return errors.New("the row is older than the status that it lifts")
+	}
+	return nil
+}
+
+// Reflects reports whether the log has what a row says against a licence, as it must after a connector's complete pass.
+func (w *World) Reflects(n *Node, c Credential, row Row, now int64) bool {
+	return row.Status == "valid" || w.Healed(n, c, Status, now) != Valid
+}
