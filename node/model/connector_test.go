@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/model"
 	"github.com/hutong-project/hutong/node/status/connector"
-	"github.com/hutong-project/hutong/node/status/connector/source"
+	rows "github.com/hutong-project/hutong/node/status/connector/source"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -29,16 +29,16 @@ type table struct {
 	seen         map[*licence]bool // by a complete pass with the present state directory
 }
 
-func (t *table) Read(_ context.Context, _ time.Time, each func(*source.Row) error) (source.Result, error) {
+func (t *table) Read(_ context.Context, _ time.Time, each func(*rows.Row) error) (rows.Result, error) {
 	for l, row := range t.rows {
-		r := source.Row{Dated: true}
-		r.Fields[source.Identifier], r.Fields[source.Handle] = l.identifier, l.handleText()
-		r.Fields[source.Status], r.Fields[source.Changed] = row.Status, time.Unix(row.Changed, 0).Format(time.RFC3339)
+		r := rows.Row{Dated: true}
+		r.Fields[rows.Identifier], r.Fields[rows.Handle] = l.identifier, l.handleText()
+		r.Fields[rows.Status], r.Fields[rows.Changed] = row.Status, time.Unix(row.Changed, 0).Format(time.RFC3339)
 		if err := each(&r); err != nil {
-			return source.Result{}, err
+			return rows.Result{}, err
 		}
 	}
-	return source.Result{AsOf: time.Now()}, nil
+	return rows.Result{AsOf: time.Now()}, nil
 }
 
 // synchronize changes a table a few times. The connector starts anew after each change, and sometimes crashes.

@@ -34,9 +34,9 @@ func TestDatabases(t *testing.T) {
 			}
 			t.Run("second officer", func(t *testing.T) { secondOfficer(newWorld(t, config.Rate{}, 3).office(t, db, 100)) })
 			t.Run("rate limit", func(t *testing.T) {
-				o := newWorld(t, config.Rate{PerSecond: 4, Burst: 3}, 0).office(t, db, 100)
+				o := newWorld(t, config.Rate{PerSecond: 2, Burst: 2}, 0).office(t, db, 100)
 				o.set("吊销", "n < 40")
-				o.once(40, false)
+				o.once(40, false) // a pass has more requests than the burst
 			})
 		})
 	}

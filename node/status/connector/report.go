@@ -39,8 +39,12 @@ const (
 	Rejected
 )
 
-var problemNames = strings.Fields(`- bad-reason bad-time odd-identifier future unknown-status malformed twice other-authority no-licence
-	missing final in-doubt older by-person not-yet history-full unconfirmed unapproved rejected`)
+var problemNames = [...]string{
+	0: "-", BadReason: "bad-reason", BadTime: "bad-time", OddIdentifier: "odd-identifier", Future: "future", UnknownStatus: "unknown-status",
+	Malformed: "malformed", Twice: "twice", OtherAuthority: "other-authority", NoLicence: "no-licence", Missing: "missing", Final: "final",
+	InDoubt: "in-doubt", Older: "older", ByPerson: "by-person", NotYet: "not-yet", HistoryFull: "history-full",
+	Unconfirmed: "unconfirmed", Unapproved: "unapproved", Rejected: "rejected",
+}
 
 // String returns the code in the report.
 func (p Problem) String() string { return problemNames[p] }

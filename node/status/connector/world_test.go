@@ -49,8 +49,10 @@ func newWorld(t *testing.T, rate config.Rate, approvalAbove uint32) *world {
 	for i := range 24 {
 		plan.Authorities = append(plan.Authorities, trusttest.Grant{ID: fmt.Sprint("office-", i), Types: []string{licenceType}, Operated: true})
 	}
-	f := must(nodetest.Start(t.Context(), nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{plan}}))
+	f := must(nodetest.New(nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{plan}}))
 	t.Cleanup(func() { must(0, f.Close()) })
+	must(0, f.Start())
+	must(client.WhileBusy(t.Context(), func() (int, error) { return 0, f.PublishNational(t.Context()) }))
 	l := f.Provinces[province].DraftList()
 	l.ApprovalAbove = approvalAbove
 	for i := range l.Anchors {
@@ -58,7 +60,7 @@ func newWorld(t *testing.T, rate config.Rate, approvalAbove uint32) *world {
 			l.Anchors[i].StatusCoverage.Interval = 3600
 		}
 	}
-	must(0, f.Publish(t.Context(), l))
+	must(client.WhileBusy(t.Context(), func() (int, error) { return 0, f.Publish(t.Context(), l) }))
 	return &world{Federation: f, node: f.Nodes()[0].Client, tokens: f.Nodes()[0].Config.API.Tokens}
 }
 
@@ -74,13 +76,15 @@ type office struct {
 	log      bytes.Buffer
 }
 
+var tables atomic.Int32
+
 // longAgo is when the first rows were written.
 const longAgo = "'2024-01-01 08:00:00'"
 
 // office creates a table with the licences 0 to n-1, which are valid.
 func (w *world) office(t *testing.T, db *servers.Database, n int) *office {
 	i := w.taken.Add(1)
-	o := &office{T: t, world: w, Authority: w.Provinces[province].Authorities[i], db: db, table: fmt.Sprint("licences", i)}
+	o := &office{T: t, world: w, Authority: w.Provinces[province].Authorities[i], db: db, table: fmt.Sprint("licences", tables.Add(1))}
 	zone := must(source.ParseZone("+08:00"))
 	o.database = source.Config{Address: db.Address, Zone: zone, Query: "SELECT id AS 证照标识, zt AS status, changed FROM " + o.table + "; "}
 	o.cfg = connector.Config{
