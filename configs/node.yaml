@@ -77,6 +77,10 @@ records:                             # records of use (docs/integrate/records.md
 #   ca: keys/intranet-ca.pem         # trusted server CAs; default: the system's
 #   tlcp: {ca: intranet-sm2-ca.pem}  # instead of ca: fetch all lists over TLCP only
 
+# crls:                              # that the trust list names, fetched by the leader from public and private addresses: docs/operate/crls.md
+#   interval: 1m                     # between two fetches of an address; 1s to 24h
+#   allow: [100.64.0.0/10]           # further ranges
+
 api:
   listen: 10.31.0.1:8100
   allow: [127.0.0.0/8, 10.31.0.0/16] # allowed clients; default: loopback only

@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/node/feature"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/httpapi/route"
+	"github.com/hutong-project/hutong/node/status/crls"
 	"github.com/hutong-project/hutong/node/status/feed"
 	"github.com/hutong-project/hutong/node/status/ownlists"
 	"github.com/hutong-project/hutong/node/status/packs"
@@ -42,6 +43,7 @@ func (s *startup) list() []feature.Feature {
 		s.issuingFeature(),
 		s.listsFeature(),
 		s.operateFeature(),
+		crls.Feature(),
 		feed.Feature(),
 		packs.Feature(),
 		ownlists.Feature(),

@@ -60,6 +60,8 @@ func (c *Config) check() error {
 	within(p, "records.keep", time.Duration(c.Records.Keep), 24*time.Hour, 10*366*24*time.Hour, "24h to 87840h (ten years)")
 	within(p, "records.maxMiB", c.Records.MaxMiB, 64, 1<<20, "64 to 1048576; records.off: true keeps none")
 	p.ranges("statusLists.allow", c.StatusLists.Allow)
+	p.ranges("crls.allow", c.CRLs.Allow)
+	within(p, "crls.interval", time.Duration(c.CRLs.Interval), time.Second, 24*time.Hour, "1s to 24h")
 	c.checkAPI(p)
 	c.checkHTTPOverTLCP(p)
 	if len(c.Keys.Head) == 0 {

@@ -43,6 +43,7 @@ type Config struct {
 	Records     Records     `yaml:"records,omitempty"`
 	Audit       Audit       `yaml:"audit,omitempty"`
 	StatusLists StatusLists `yaml:"statusLists,omitempty"`
+	CRLs        CRLs        `yaml:"crls,omitempty"`
 	Keys        Keys        `yaml:"keys"`
 	Log         Log         `yaml:"log"`
 
@@ -203,6 +204,15 @@ type StatusLists struct {
 // Ranges returns Allow in parsed form.
 func (s StatusLists) Ranges() []netip.Prefix { return ranges(s.Allow) }
 
+// CRLs configures fetching the CRLs that the own trust list names; see docs/operate/crls.md.
+type CRLs struct {
+	Interval Duration `yaml:"interval,omitempty"` // between two fetches of an address; default 1m
+	Allow    []string `yaml:"allow,omitempty"`    // address ranges beside the public and the private ones
+}
+
+// Ranges returns Allow in parsed form.
+func (c CRLs) Ranges() []netip.Prefix { return ranges(c.Allow) }
+
 // Keys names the files of the signing keys that the cluster holds online.
 type Keys struct {
 	Head     []string `yaml:"head"`              // head keys of the province and of those that it hosts
@@ -349,6 +359,7 @@ func (c *Config) fill() {
 	setDefault(&c.Federation.Exchange, Duration(10*time.Second))
 	setDefault(&c.Records.Keep, Duration(180*24*time.Hour))
 	setDefault(&c.Records.MaxMiB, 4096)
+	setDefault(&c.CRLs.Interval, Duration(time.Minute))
 	setDefault(&c.Log.Level, "info")
 	if c.API.Allow == nil {
 		c.API.Allow = []string{"127.0.0.0/8", "::1/128"}

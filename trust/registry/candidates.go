@@ -28,9 +28,11 @@ type index struct {
 	direct      map[*list.Anchored]bool   // anchors whose own key may sign credentials
 	cas         []*list.Anchored          // CA anchors that cover end entities
 	authorities map[string]bool
-	paths       map[*list.Anchored][]trust.Subject // status subjects of the certificates of each path
-	checks      certs.SignatureCache               // signatures verified under this list
-	crls        map[certs.Name][]trust.Subject     // status subjects of the CRLs of a CA, by its name: one for each of its keys
+	paths       map[*list.Anchored][]trust.Subject  // status subjects of the certificates of each path
+	checks      certs.SignatureCache                // signatures verified under this list
+	crls        map[certs.Name][]trust.Subject      // status subjects of the CRLs of a CA, by its name: one for each of its keys
+	crlSigners  map[certs.Name][]*certs.Certificate // a certificate of each of those keys
+	partitions  partitionIndex
 
 	statusLists  []string                    // addresses, each once
 	byStatusList map[string][]*list.Anchored // anchors that name an address
@@ -59,6 +61,7 @@ func (x *index) fill() {
 	x.authorities = make(map[string]bool)
 	x.paths = make(map[*list.Anchored][]trust.Subject, len(x.anchors))
 	x.crls = make(map[certs.Name][]trust.Subject)
+	x.crlSigners = make(map[certs.Name][]*certs.Certificate)
 	x.byStatusList = make(map[string][]*list.Anchored)
 	for _, a := range x.anchors {
 		key, sum := a.Certificate.KeyID(), a.Certificate.SHA256()
@@ -83,6 +86,7 @@ func (x *index) fill() {
 			x.addCRLs(r.Certificate)
 		}
 	}
+	x.addPartitions()
 }
 
 // maxKeys limits the keys per CA whose CRLs are indexed. Real CAs have one, or two after a key change.
@@ -92,6 +96,7 @@ func (x *index) addCRLs(ca *certs.Certificate) {
 	known := x.crls[ca.Subject()]
 	if subject := statuslog.CRLSubject(ca, nil); len(known) < maxKeys && !slices.Contains(known, subject) {
 		x.crls[ca.Subject()] = append(known, subject)
+		x.crlSigners[ca.Subject()] = append(x.crlSigners[ca.Subject()], ca)
 	}
 }
 

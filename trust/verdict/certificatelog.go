@@ -56,7 +56,7 @@ func (l certificateLog) revoked(c *certs.Certificate, authorities ...string) (si
 	if since != 0 || err != nil {
 		return since, err
 	}
-	newest, err := l.newestCRL(c.Issuer())
+	newest, err := l.log.CRLOf(l.province.PartitionOf(c, subject), c.Issuer())
 	if err != nil {
 		return 0, errUnreadable
 	}
@@ -66,21 +66,6 @@ func (l certificateLog) revoked(c *certs.Certificate, authorities ...string) (si
 		}
 	}
 	return 0, nil
-}
-
-// newestCRL returns the event of the newest CRL of a CA, or nil. Any key of the CA counts, because many CAs sign all CRLs with the new
-// key after a rotation.
-func (l certificateLog) newestCRL(ca certs.Name) (newest *statuslog.Entry, err error) {
-	for _, crl := range l.province.CRLs(ca) {
-		entries, err := l.log.Events(statuslog.CRLAuthority, statuslog.KindCRL, crl)
-		if err != nil {
-			return nil, err
-		}
-		if n := len(entries); n > 0 && (newest == nil || entries[n-1].Effective >= newest.Effective) {
-			newest = &entries[n-1]
-		}
-	}
-	return newest, nil
 }
 
 // crlAge reports whether a CRL is past its next update (stale) and past the grace period (lapsed). A certificate needs no CRL after

@@ -10,17 +10,17 @@ import (
 
 // A pathCertificate is one certificate of the signer's path, with its subject in the status log.
 type pathCertificate struct {
-	at       int // index in the path; 0 is the signer
-	subject  trust.Subject
-	notAfter trust.Time
-	issuer   *certs.Certificate // nil at the end of the path
+	at      int // index in the path; 0 is the signer
+	subject trust.Subject
+	cert    *certs.Certificate
+	issuer  *certs.Certificate // nil at the end of the path
 }
 
 // judgeCertificates checks the status of every certificate in the path except a national root, which the national list governs.
 func (j *judgement) judgeCertificates(v *Verdict, s *signer, f *statusFacts) {
 	subjects := s.province.PathSubjects(s.anchor)
 	for at, c := range s.path {
-		b := pathCertificate{at: at, notAfter: c.NotAfter}
+		b := pathCertificate{at: at, cert: c}
 		if at+1 < len(s.path) {
 			b.issuer = s.path[at+1]
 		}
@@ -58,9 +58,9 @@ func (j *judgement) judgeCertificate(v *Verdict, s *signer, f *statusFacts, b *p
 	if b.issuer == nil {
 		return
 	}
-	// Once a CRL of a CA has been imported, each further one must arrive in time. Without any, only the authority's events count.
+	// Once a CRL of a CA has been imported or is awaited, each further one must arrive in time. Without any, only the authority's events count.
 	log := j.certificateLog(s)
-	newest, err := log.newestCRL(b.issuer.Subject())
+	newest, err := log.log.CRLOf(s.province.PartitionOf(b.cert, b.subject), b.cert.Issuer())
 	if err != nil {
 		v.report(StatusUnavailable, "")
 		return
@@ -69,7 +69,10 @@ func (j *judgement) judgeCertificate(v *Verdict, s *signer, f *statusFacts, b *p
 		return
 	}
 	detail := fmt.Sprintf("certificate %d of the path: the last CRL of its CA was valid until %s", b.at+1, newest.Expires)
-	switch stale, lapsed := log.crlAge(newest, b.notAfter); {
+	if newest.Awaited() {
+		detail = fmt.Sprintf("certificate %d of the path: its province has tried in vain to fetch the CRL of its CA since %s", b.at+1, newest.Expires)
+	}
+	switch stale, lapsed := log.crlAge(newest, b.cert.NotAfter); {
 	case lapsed:
 		v.report(CRLPastGrace, detail)
 	case stale:

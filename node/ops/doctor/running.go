@@ -52,6 +52,11 @@ func (r *Report) running(ctx context.Context, cfg *config.Config, o Options) (re
 		r.members(ctx, cfg)
 	}
 	r.state(&state, o.Now)
+	if crls, err := n.CRLs(limited); err == nil {
+		r.crls(crls)
+	} else if ready {
+		r.unreachable(err)
+	}
 	r.metrics(string(metrics), o.Now)
 	return true
 }

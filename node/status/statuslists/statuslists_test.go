@@ -10,21 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/status/download"
 	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
-
-// TestPublic: addresses that stay within a network, or lead back into it by another name.
-func TestPublic(t *testing.T) {
-	for text, want := range map[string]bool{
-		"8.8.8.8": true, "2606:4700::1111": true,
-		"127.0.0.1": false, "::1": false, "10.1.2.3": false, "172.16.0.1": false, "192.168.1.1": false, "169.254.169.254": false, "fe80::1": false, "fd00::1": false,
-		"0.0.0.0": false, "::": false, "100.64.0.1": false, "224.0.0.1": false, "255.255.255.255": false, "64:ff9b::a00:1": false, "2002:a00:1::": false, "::7f00:1": false,
-	} {
-		if got := public(netip.MustParseAddr(text)); got != want {
-			t.Errorf("public(%s) = %v, want %v", text, got, want)
-		}
-	}
-}
 
 // served starts a server and returns its address and the CA that vouches for it.
 func served(t *testing.T, answer http.HandlerFunc) (address string, roots *x509.CertPool) {
@@ -78,8 +66,8 @@ func TestFetch(t *testing.T) {
 	guarded := newClient(nil, roots)
 	port := address[strings.LastIndex(address, ":"):]
 	for _, inside := range []string{address, "https://localhost" + port, "https://[::1]" + port, "https://169.254.169.254"} {
-		if got, err := fetch(t.Context(), guarded, inside+"/list"); !errors.Is(err, errNotPublic) {
-			t.Errorf("fetch(%s) without leave = %q, %v, want %v", inside, got, err, errNotPublic)
+		if got, err := fetch(t.Context(), guarded, inside+"/list"); !errors.Is(err, download.ErrNotPublic) {
+			t.Errorf("fetch(%s) without leave = %q, %v, want %v", inside, got, err, download.ErrNotPublic)
 		}
 	}
 	if got, err := fetch(t.Context(), newClient(loopback, x509.NewCertPool()), address+"/list"); err == nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/node/channel/tlcp"
 	"github.com/hutong-project/hutong/node/channel/tlcpcert"
 	"github.com/hutong-project/hutong/node/channel/tlcpcert/tlcpcerttest"
+	"github.com/hutong-project/hutong/node/status/download"
 )
 
 func TestFetchOverTLCP(t *testing.T) {
@@ -27,7 +28,7 @@ func TestFetchOverTLCP(t *testing.T) {
 	if _, err := fetch(t.Context(), client, overTLS); !errors.Is(err, tlcp.ErrHandshake) {
 		t.Errorf("fetch() from a TLS server = %v, want %v", err, tlcp.ErrHandshake)
 	}
-	if _, err := fetch(t.Context(), New(Config{TLCP: files.ClientConfig()}).client, address); !errors.Is(err, errNotPublic) {
-		t.Errorf("fetch() from a private address = %v, want %v", err, errNotPublic)
+	if _, err := fetch(t.Context(), New(Config{TLCP: files.ClientConfig()}).client, address); !errors.Is(err, download.ErrNotPublic) {
+		t.Errorf("fetch() from a private address = %v, want %v", err, download.ErrNotPublic)
 	}
 }

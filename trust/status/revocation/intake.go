@@ -9,6 +9,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -28,15 +29,25 @@ type Intake struct {
 	// Again is true if the log shows that this CRL was already imported.
 	Again bool
 
+	series  trust.Subject
 	tag     string
 	anchors []*list.Anchored
 	at      trust.Time // time at which the log is evaluated; late enough for all its events
+
+	partition *registry.Partition   // nil if the trust list does not name the CRL
+	listed    []*registry.Partition // all of the trust list
 }
 
 // Check verifies that an authority may import crl. A CA in the path of one of its anchors must have signed it. It must be current at
 // now and at least as new as the last import from that CA by any authority. Refusals: UnknownAuthority, BadSignature, FromFuture, Expired, Rollback,
 // Equivocation. Other errors come from log.
 func Check(crl *certs.CRL, anchors []*list.Anchored, authority string, log Log, now trust.Time, skew time.Duration) (*Intake, error) {
+	return (&Intake{CRL: crl, anchors: anchors}).check(authority, log, now, skew)
+}
+
+// check completes in and returns it. The authority statuslog.CRLAuthority is the province itself.
+func (in *Intake) check(authority string, log Log, now trust.Time, skew time.Duration) (*Intake, error) {
+	crl, anchors := in.CRL, in.anchors
 	if limit := now.Add(skew); crl.ThisUpdate > limit {
 		return nil, trust.Refuse(trust.FromFuture, "CRL: thisUpdate %s is later than %s, want at most %s ahead", crl.ThisUpdate, now, skew)
 	}
@@ -59,8 +70,12 @@ func Check(crl *certs.CRL, anchors []*list.Anchored, authority string, log Log, 
 			return nil, err
 		}
 	}
-	in := &Intake{CRL: crl, CA: ca, tag: tagOf(crl, ca), anchors: anchors, at: now.Add(skew)}
-	taken, err := log.Events(statuslog.CRLAuthority, statuslog.KindCRL, subjectOf(crl, ca))
+	in.series = statuslog.CRLSubject(ca, crl.Part) // each key and each partition of a CA has its own numbers and holds
+	if in.partition != nil {
+		in.series = statuslog.PartitionSubject(ca, in.partition.Point)
+	}
+	in.CA, in.tag, in.at = ca, tagOf(in.series), now.Add(skew)
+	taken, err := log.Events(statuslog.CRLAuthority, statuslog.KindCRL, in.series)
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +127,7 @@ func signer(crl *certs.CRL, anchors []*list.Anchored, authority string) (*certs.
 	known, why := false, error(nil)
 	tried := map[trust.Digest]bool{}
 	for _, a := range anchors {
-		if a.Authority != authority {
+		if a.Authority != authority && authority != statuslog.CRLAuthority {
 			continue
 		}
 		for _, above := range a.Path {
@@ -141,25 +156,23 @@ func signer(crl *certs.CRL, anchors []*list.Anchored, authority string) (*certs.
 	if known {
 		return nil, trust.Refuse(trust.BadSignature, "CRL: under the certificate of its CA: %v", why)
 	}
+	if authority == statuslog.CRLAuthority {
+		return nil, trust.Refuse(trust.UnknownAuthority, "CRL: the trust list lacks the certificate of its issuer")
+	}
 	return nil, trust.Refuse(trust.UnknownAuthority, "CRL: its issuer is not a CA in the path of an anchor of authority %.40q", authority)
 }
 
 // Event returns the event that records the import.
 func (in *Intake) Event() statuslog.Event {
-	crl := in.CRL
+	crl, number := in.CRL, in.CRL.Number
+	if in.partition != nil && !crl.Scope.Named {
+		number = "" // it may be another partition, whose higher number would exclude the right one forever
+	}
 	return statuslog.Event{
-		Kind: statuslog.KindCRL, Subject: subjectOf(crl, in.CA), Status: statuslog.StatusValid,
-		Effective: crl.ThisUpdate, Expires: crl.NextUpdate, SourceCode: crl.Number, Reason: "SM3 " + crl.Content().String(),
+		Kind: statuslog.KindCRL, Subject: in.series, Status: statuslog.StatusValid,
+		Effective: crl.ThisUpdate, Expires: crl.NextUpdate, SourceCode: number, Reason: "SM3 " + crl.Content().String(),
 	}
 }
 
-// subjectOf returns the log subject of the CRL's series. Each key and each partition of a CA has its own series and numbers.
-func subjectOf(crl *certs.CRL, ca *certs.Certificate) trust.Subject {
-	return statuslog.CRLSubject(ca, crl.Part)
-}
-
-// tagOf returns the reason text of all certificate events from the CRL's series. A later CRL may lift only holds with its own tag.
-func tagOf(crl *certs.CRL, ca *certs.Certificate) string {
-	s := subjectOf(crl, ca)
-	return fmt.Sprintf("CRL %x", s[:8])
-}
+// tagOf returns the reason text of all certificate events from a series. A later CRL may lift only holds with its own tag.
+func tagOf(series trust.Subject) string { return fmt.Sprintf("CRL %x", series[:8]) }

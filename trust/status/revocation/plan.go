@@ -2,11 +2,9 @@ package revocation
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
-	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -185,22 +183,18 @@ func (in *Intake) compare(event statuslog.Event, entries []statuslog.Entry) (sta
 	return event, changed
 }
 
-// onHold reports whether a CRL of this series put the certificate on hold.
+// onHold reports whether a CRL of this series put the certificate on hold, or the series inherits the hold.
 func (in *Intake) onHold(entries []statuslog.Entry) bool {
 	have := statuslog.Fold(entries, in.at)
-	return have.Status == statuslog.StatusSuspended && have.Entry.Event.Reason == in.tag
+	return have.Status == statuslog.StatusSuspended && (have.Entry.Reason == in.tag || in.inherits(have.Entry))
 }
 
 // liftable reports whether the CRL makes the certificate valid by omitting it: it is on hold, or in doubt and covered by this CRL. A
-// thief of the operator's key chooses the tag, so a complete CRL also covers the listed certificates of its CA under any tag.
+// thief of the operator's key chooses the tag, so a CRL also settles doubts about the listed certificates that it covers, under any tag.
 func (in *Intake) liftable(s trust.Subject, entries []statuslog.Entry) bool {
 	have := statuslog.Fold(entries, in.at)
 	if have.Status != statuslog.StatusInDoubt || max(have.Since, have.Entry.Recorded) >= in.CRL.ThisUpdate { // an older CRL cannot know of it
 		return in.onHold(entries)
 	}
-	issued := func(c *certs.Certificate) bool {
-		return statuslog.CertificateSubject(in.CRL.Issuer(), c.SerialDER) == s
-	}
-	return have.Entry.Reason == in.tag ||
-		in.CRL.Part == nil && slices.ContainsFunc(in.anchors, func(a *list.Anchored) bool { return slices.ContainsFunc(a.Path, issued) })
+	return have.Entry.Reason == in.tag || in.covers(s)
 }

@@ -5,6 +5,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/encoding/crladdress"
 )
 
 // HandleSize is the length in bytes of a credential's status handle.
@@ -49,6 +50,11 @@ func CertificateSubject(issuer certs.Name, serialDER []byte) trust.Subject {
 func CRLSubject(ca *certs.Certificate, part []byte) trust.Subject {
 	key := ca.SigningKey()
 	return trust.Subject(sm3.Sum([]byte(crlPrefix), []byte(ca.Subject()), key[:], part))
+}
+
+// PartitionSubject returns the subject of the series of CRLs that are signed with the key of ca and that a trust list names by point.
+func PartitionSubject(ca *certs.Certificate, point crladdress.Point) trust.Subject {
+	return CRLSubject(ca, append([]byte{0}, point...)) // no DER element starts with 00
 }
 
 // IssuanceSubject returns the subject of a credential's signed bytes and their raw signature. The signature makes it impossible to guess

@@ -105,6 +105,7 @@ func (c *Cluster) inheritSettings(cfg *config.Config) error {
 	inherit(cfg, others, func(cfg *config.Config) *string { return &cfg.API.StatusLists })
 	inherit(cfg, others, func(cfg *config.Config) *string { return &cfg.Keys.StatusLists })
 	inherit(cfg, others, func(cfg *config.Config) *config.StatusLists { return &cfg.StatusLists })
+	inherit(cfg, others, func(cfg *config.Config) *config.CRLs { return &cfg.CRLs })
 	inherit(cfg, others, func(cfg *config.Config) *string { return &cfg.Federation.NetworkKey })
 	inherit(cfg, others, func(cfg *config.Config) *map[string]string { return &cfg.Federation.Guests })
 	inherit(cfg, others, func(cfg *config.Config) *bool { return &cfg.API.MachineTokensOnly })

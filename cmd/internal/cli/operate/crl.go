@@ -1,0 +1,120 @@
+package operate
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+)
+
+// CRLCommand returns `hutong crl`.
+func CRLCommand() *cobra.Command {
+	return cli.Group("crl", "Show the CRLs that the province fetches from its CAs, or fetch them now", crlStatus(), crlFetch())
+}
+
+func crlStatus() *cobra.Command {
+	c := cli.Command("status --node URL", cobra.NoArgs, "Show the last success, the last error and the next update of each CRL address")
+	node := cli.NodeFlag(c)
+	return cli.Does(c, func([]string) error {
+		state, err := cli.CallNode(*node, func(n *client.Client) (api.CRLs, error) { return n.CRLs(c.Context()) })
+		if err != nil {
+			return err
+		}
+		return cli.Emit(c, state, func(w words.Printer) { printCRLs(w, state) })
+	})
+}
+
+func crlFetch() *cobra.Command {
+	c := cli.Command("fetch --node URL", cobra.NoArgs, "Fetch all CRLs now and wait for the results; fail if a CRL arrives from none of its addresses")
+	return cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
+		state, err := n.FetchCRLs(c.Context(), token)
+		for pause := 50 * time.Millisecond; err == nil && pendingCRLs(state) > 0; pause = min(2*pause, 5*time.Second) {
+			if pause > time.Second {
+				cli.Stderr(c).Printf("waiting for %d addresses\n", pendingCRLs(state))
+			}
+			select {
+			case <-c.Context().Done():
+				return c.Context().Err()
+			case <-time.After(pause):
+			}
+			state, err = n.CRLs(c.Context())
+		}
+		if err != nil {
+			return err
+		}
+		if err := cli.Emit(c, state, func(w words.Printer) { printCRLs(w, state) }); err != nil {
+			return err
+		}
+		return crlsFetched(state)
+	})
+}
+
+func pendingCRLs(state api.CRLs) (n int) {
+	for _, p := range state.Partitions {
+		for _, a := range p.Addresses {
+			if a.Pending {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+func crlsFetched(state api.CRLs) error {
+	troubled := 0
+	for _, p := range state.Partitions {
+		if p.Standing.Troubled() {
+			troubled++
+		}
+	}
+	switch {
+	case troubled > 0:
+		return fmt.Errorf("%d of %d CRLs could not be fetched", troubled, len(state.Partitions))
+	case state.Leader == "":
+		return errors.New("the leader no longer responds; run the command again")
+	}
+	return nil
+}
+
+func printCRLs(w words.Printer, state api.CRLs) {
+	if len(state.Partitions) == 0 {
+		w.Printf("The trust list names no address of a CRL.\n")
+		return
+	}
+	if state.Leader == "" {
+		w.Printf("The leader does not respond, so the results of the fetches are unknown.\n")
+	}
+	var t cli.Table
+	t.Header("standing", "last success", "next update", "address")
+	for _, p := range state.Partitions {
+		if p.ThisUpdate.IsZero() {
+			p.NextUpdate = 0
+		}
+		for _, a := range p.Addresses {
+			t.Row(phrase.Word(p.Standing), timeOrDash(a.LastSuccess), timeOrDash(p.NextUpdate), a.Address)
+		}
+	}
+	t.Print(w)
+	for _, p := range state.Partitions {
+		for _, a := range p.Addresses {
+			if a.Error != "" {
+				w.Printf("%s (anchor %s): %s\n", a.Address, p.Anchors[0], phrase.Message(a.Error))
+			}
+		}
+	}
+}
+
+func timeOrDash(t trust.Time) any {
+	if t.IsZero() {
+		return "-"
+	}
+	return t
+}

@@ -1,0 +1,122 @@
+package servers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/go-ldap/ldap/v3"
+)
+
+// The directory's one tree and its administrator. Anybody may read.
+const (
+	ldapSuffix   = "c=cn"
+	ldapAdmin    = "cn=admin," + ldapSuffix
+	ldapPassword = "test"
+)
+
+const slapdConf = `include /etc/ldap/schema/core.schema
+modulepath /usr/lib/ldap
+moduleload back_mdb
+sockbuf_max_incoming_auth 67108864
+database mdb
+maxsize 1073741824
+dbnosync
+suffix "` + ldapSuffix + `"
+rootdn "` + ldapAdmin + `"
+rootpw ` + ldapPassword + `
+directory %q
+`
+
+// LDAP is an OpenLDAP server with the tree c=cn, like the directory of a CA.
+type LDAP struct {
+	*process
+	Address string // HOST:PORT
+}
+
+// StartLDAP starts slapd with an empty tree.
+func StartLDAP(ctx context.Context) (*LDAP, error) {
+	program, err := find("slapd")
+	if err != nil {
+		return nil, err
+	}
+	free, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
+	s := &LDAP{Address: free.Addr().String()}
+	if err := free.Close(); err != nil {
+		return nil, err
+	}
+	dir, err := os.MkdirTemp("", "slapd")
+	if err != nil {
+		return nil, err
+	}
+	conf := filepath.Join(dir, "slapd.conf")
+	if err := os.WriteFile(conf, fmt.Appendf(nil, slapdConf, dir), 0o600); err != nil {
+		return nil, errors.Join(err, os.RemoveAll(dir))
+	}
+	cmd := exec.Command(program, "-d", "0", "-f", conf, "-h", "ldap://"+s.Address) // -d keeps it in the foreground
+	s.process, err = run(ctx, dir, cmd, syscall.SIGTERM, func(context.Context) error { return s.put(ldapSuffix, "", nil) })
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// URL returns the address of the CRL at an entry, as a certificate names it.
+func (s *LDAP) URL(dn string) string {
+	return "ldap://" + s.Address + "/" + dn + "?certificateRevocationList;binary"
+}
+
+// PutCRL publishes a CRL (DER) at an entry such as cn=crl1,ou=crl,o=Some CA,c=cn, in place of the last one. It creates the entry and
+// those above it. Their names may have the types cn, ou, o, l and st, and no commas in their values.
+func (s *LDAP) PutCRL(dn string, der []byte) error {
+	return s.put(dn, "certificateRevocationList;binary", []string{string(der)})
+}
+
+// PutReferral makes a new entry refer to the LDAP URL of another server.
+func (s *LDAP) PutReferral(dn, url string) error { return s.put(dn, "ref", []string{url}) }
+
+var ldapClasses = map[string]string{"c": "country", "o": "organization", "ou": "organizationalUnit", "l": "locality", "st": "locality", "cn": "device"}
+
+// put creates the missing entries down to dn, and sets an attribute of the last unless it is empty.
+func (s *LDAP) put(dn, attribute string, values []string) error {
+	conn, err := ldap.DialURL("ldap://" + s.Address)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	if err := conn.Bind(ldapAdmin, ldapPassword); err != nil {
+		return err
+	}
+	parts := strings.Split(dn, ",")
+	for i, part := range slices.Backward(parts) {
+		kind, _, _ := strings.Cut(part, "=")
+		add := ldap.NewAddRequest(strings.Join(parts[i:], ","), nil)
+		class := ldapClasses[strings.ToLower(strings.TrimSpace(kind))]
+		if i == 0 && attribute == "ref" {
+			class = "referral"
+		}
+		add.Attribute("objectClass", []string{class, "extensibleObject"})
+		if i == 0 && attribute != "" {
+			add.Attribute(attribute, values)
+		}
+		if err = conn.Add(add); err != nil && !ldap.IsErrorWithCode(err, ldap.LDAPResultEntryAlreadyExists) {
+			return fmt.Errorf("adding %s: %w", add.DN, err)
+		}
+	}
+	if err == nil || attribute == "" {
+		return nil
+	}
+	change := ldap.NewModifyRequest(dn, nil)
+	change.Replace(attribute, values)
+	return conn.Modify(change)
+}

@@ -1,0 +1,47 @@
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/hutong-project/hutong/node/api"
+)
+
+// maxCRLFindings limits the addresses in a report. One server that is down can have hundreds.
+const maxCRLFindings = 5
+
+var mendCRL = advice{operator, "Check the network from the leader to the CA's server, then run `hutong crl fetch`. If the address is wrong, correct it with `hutong province anchor change` (docs/operate/crls.md)."}
+
+// crls reports the addresses that fail or whose CRL is overdue, the worst first.
+func (r *Report) crls(all api.CRLs) {
+	n := 0
+	for _, p := range all.Partitions {
+		overdue := p.Standing == api.CRLStale || p.Standing == api.CRLPastGrace
+		for _, a := range p.Addresses {
+			if !overdue && a.Error == "" || p.Standing == api.CRLUnneeded {
+				continue
+			}
+			if n++; n <= maxCRLFindings {
+				r.add(problemIf(overdue), "crl", crlSymptom(&p, &a), mendCRL)
+			}
+		}
+	}
+	if n > maxCRLFindings {
+		r.add(Warning, "crl", fmt.Sprintf("%d more addresses of CRLs fail", n-maxCRLFindings), advice{operator, "`hutong crl status` lists them all."})
+	}
+}
+
+func crlSymptom(p *api.CRLPartition, a *api.CRLAddress) string {
+	success, next := "-", "-"
+	if !a.LastSuccess.IsZero() {
+		success = a.LastSuccess.String()
+	}
+	if !p.ThisUpdate.IsZero() {
+		next = p.NextUpdate.String()
+	}
+	why := cmp.Or(a.Error, "the CRL is overdue")
+	if p.GraceEnds.IsZero() {
+		return fmt.Sprintf("no CRL has arrived from %s: %s", a.Address, why)
+	}
+	return fmt.Sprintf("the CRL at %s (last success %s, next update %s, grace until %s): %s", a.Address, success, next, p.GraceEnds, why)
+}

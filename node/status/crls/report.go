@@ -1,0 +1,159 @@
+package crls
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+)
+
+// leaderResults is the response to callResults.
+type leaderResults struct {
+	Applied uint64 // index of an entry by which all successes are in the log
+	Results map[target]result
+}
+
+// A result is what an attempt tells others.
+type result struct {
+	At, Success int64 // Unix times
+	Fault       string
+	Pending     bool // an operator has asked for another
+}
+
+func (k *keeper) serveResults(_ context.Context, fetchNow bool) (leaderResults, error) {
+	if !k.leading() {
+		return leaderResults{}, consensus.ErrNoLeader
+	}
+	results := map[target]result{}
+	k.mu.Lock()
+	if fetchNow {
+		k.round++
+		k.wakeUp()
+	}
+	for t, a := range k.attempts {
+		results[t] = result{At: int64(a.at), Success: int64(a.success), Fault: a.fault, Pending: a.round < k.round}
+	}
+	k.mu.Unlock()
+	return leaderResults{Applied: k.host.Registry.View().Applied, Results: results}, nil
+}
+
+// partitions describes the own province's partitions, the worst first. results is nil if the leader is unknown.
+func (k *keeper) partitions(results map[target]result) ([]api.CRLPartition, error) {
+	reading := k.host.Registry.Reading()
+	defer reading.Close()
+	all, view := []api.CRLPartition{}, reading.View
+	own := view.Provinces[view.Own]
+	if own == nil || len(own.Partitions()) == 0 {
+		return all, nil
+	}
+	now := k.now()
+	log, err := view.Log(reading, view.Own, now, nil)
+	if err != nil {
+		return nil, err
+	}
+	grace := time.Duration(own.Entry.ClocksOf(view.National.Policy).Grace) * time.Second
+	for _, p := range own.Partitions() {
+		newest, err := log.CRLOf(p, p.CA)
+		if err != nil {
+			return nil, err
+		}
+		state := describe(p, results)
+		if newest != nil {
+			state.NextUpdate, state.GraceEnds = newest.Expires, newest.Expires.Add(grace)
+			if !newest.Awaited() {
+				state.ThisUpdate = newest.Effective
+			}
+		}
+		state.Standing = standing(p, &state, now)
+		all = append(all, state)
+	}
+	slices.SortStableFunc(all, func(a, b api.CRLPartition) int {
+		return slices.Index(api.CRLStandings, a.Standing) - slices.Index(api.CRLStandings, b.Standing)
+	})
+	return all, nil
+}
+
+func describe(p *registry.Partition, results map[target]result) api.CRLPartition {
+	state := api.CRLPartition{Issuer: p.Anchors[0].Certificate.IssuerText}
+	for _, a := range p.Anchors {
+		state.Anchors = append(state.Anchors, a.ID)
+	}
+	for _, address := range p.Addresses {
+		r, tried := results[targetOf(p, address)]
+		state.Addresses = append(state.Addresses, api.CRLAddress{
+			Address: address, LastSuccess: trust.Time(r.Success), LastAttempt: trust.Time(r.At), Error: r.Fault,
+			Pending: r.Pending || !tried && results != nil,
+		})
+	}
+	return state
+}
+
+// standing follows the rule of verdicts: a certificate needs no CRL after it has expired.
+func standing(p *registry.Partition, state *api.CRLPartition, now trust.Time) api.CRLStanding {
+	var needed trust.Time
+	for _, a := range p.Anchors {
+		needed = max(needed, min(now, a.Certificate.NotAfter))
+	}
+	logged := !state.NextUpdate.IsZero()
+	switch {
+	case logged && needed > state.GraceEnds:
+		return api.CRLPastGrace
+	case logged && needed > state.NextUpdate:
+		return api.CRLStale
+	case logged && needed < now:
+		return api.CRLUnneeded
+	case !slices.ContainsFunc(state.Addresses, func(a api.CRLAddress) bool { return a.Error == "" }):
+		return api.CRLFailing
+	case state.ThisUpdate.IsZero():
+		return api.CRLWaiting
+	}
+	return api.CRLFresh
+}
+
+// maxLabelled limits the addresses that appear as labels.
+const maxLabelled = 20
+
+var (
+	partitionsMetric = prometheus.NewDesc("hutong_crl_partitions", "CRLs that the trust list names, by standing. Only the leader reports.", []string{"standing"}, nil)
+	successMetric    = prometheus.NewDesc("hutong_crl_last_success_timestamp_seconds", "Last success at an address of a CRL in trouble, or 0. At most 20 addresses.", []string{"address"}, nil)
+	nextMetric       = prometheus.NewDesc("hutong_crl_next_update_timestamp_seconds", "Next update of the CRL at such an address, or 0.", []string{"address"}, nil)
+)
+
+type collector struct{ *keeper }
+
+func (collector) Describe(out chan<- *prometheus.Desc) {
+	out <- partitionsMetric
+	out <- successMetric
+	out <- nextMetric
+}
+
+func (c collector) Collect(out chan<- prometheus.Metric) {
+	results, err := c.serveResults(context.Background(), false)
+	if err != nil {
+		return
+	}
+	all, err := c.partitions(results.Results)
+	if err != nil {
+		return // a node without its log is not ready, which has its own alert
+	}
+	count, labelled := map[api.CRLStanding]int{}, map[string]bool{}
+	for _, p := range all {
+		count[p.Standing]++
+		for _, a := range p.Addresses {
+			if p.Standing.Troubled() && !labelled[a.Address] && len(labelled) < maxLabelled {
+				labelled[a.Address] = true
+				out <- prometheus.MustNewConstMetric(successMetric, prometheus.GaugeValue, float64(a.LastSuccess), a.Address)
+				out <- prometheus.MustNewConstMetric(nextMetric, prometheus.GaugeValue, float64(p.NextUpdate), a.Address)
+			}
+		}
+	}
+	for _, s := range api.CRLStandings {
+		out <- prometheus.MustNewConstMetric(partitionsMetric, prometheus.GaugeValue, float64(count[s]), string(s))
+	}
+}

@@ -1,0 +1,100 @@
+package revocation
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// CheckDelivered is Check for a CRL that an authority of p delivers. A CRL that names a partition of p's trust list joins the series of
+// the fetched ones. One that names nothing might be any partition, so an authority whose CRLs are fetched may not deliver it
+// (Contradiction).
+func CheckDelivered(crl *certs.CRL, p *registry.Province, authority string, log Log, now trust.Time, skew time.Duration) (*Intake, error) {
+	in := &Intake{CRL: crl, anchors: p.List.Evaluated().Anchors, listed: p.Partitions()}
+	for _, part := range in.listed {
+		own := slices.ContainsFunc(part.Anchors, func(a *list.Anchored) bool { return a.Authority == authority })
+		switch {
+		case part.CA != crl.Issuer():
+		case !crl.Scope.Named && own:
+			return nil, trust.Refuse(trust.Contradiction, "CRL: it names no distribution point, and the trust list has addresses for this authority's CRL; let the province fetch it")
+		case crl.Scope.Named && (own || in.partition == nil) && part.Covers(crl):
+			in.partition = part
+		}
+	}
+	return in.check(authority, log, now, skew)
+}
+
+// CheckFetched is Check for a CRL from an address of a partition of p. Any listed key of the CA may have signed it. A CRL that
+// evidently is not that of the partition is a Contradiction.
+func CheckFetched(crl *certs.CRL, p *registry.Province, part *registry.Partition, log Log, now trust.Time, skew time.Duration) (*Intake, error) {
+	switch {
+	case crl.Issuer() != part.CA:
+		return nil, trust.Refuse(trust.UnknownAuthority, "CRL: its issuer did not issue the certificate of anchor %s", part.Anchors[0].ID)
+	case !part.Covers(crl):
+		return nil, trust.Refuse(trust.Contradiction, "CRL: its issuingDistributionPoint is that of another partition")
+	}
+	in := &Intake{CRL: crl, anchors: p.List.Evaluated().Anchors, listed: p.Partitions(), partition: part}
+	if _, err := in.check(statuslog.CRLAuthority, log, now, skew); err != nil {
+		return nil, err
+	}
+	if err := in.checkKeepsRevoked(log); err != nil {
+		return nil, err
+	}
+	return in, nil
+}
+
+// checkKeepsRevoked recognizes another partition that has no name: it lacks an anchor that this series has revoked. A CA must keep the
+// entry until the certificate expires (RFC 5280, 3.3).
+func (in *Intake) checkKeepsRevoked(log Log) error {
+	if in.Again || in.CRL.Scope.Named {
+		return nil
+	}
+	for _, a := range in.partition.Anchors {
+		c := a.Certificate
+		entries, err := log.Events(statuslog.CRLAuthority, statuslog.KindCertificate, statuslog.CertificateSubject(c.Issuer(), c.SerialDER))
+		if err != nil {
+			return err
+		}
+		if have := statuslog.Fold(entries, in.at); have.Final && have.Entry.Reason == in.tag && c.InForce(in.CRL.ThisUpdate) && !lists(in.CRL, c) {
+			return trust.Refuse(trust.Contradiction, "CRL: it lacks the revoked certificate of anchor %s, so it is that of another partition", a.ID)
+		}
+	}
+	return nil
+}
+
+func lists(crl *certs.CRL, c *certs.Certificate) bool {
+	for e := range crl.Entries() {
+		if bytes.Equal(e.SerialDER, c.SerialDER) {
+			return true
+		}
+	}
+	return false
+}
+
+// covers reports whether the CRL is known to be complete for the certificate with subject s.
+func (in *Intake) covers(s trust.Subject) bool {
+	issued := func(c *certs.Certificate) bool {
+		return statuslog.CertificateSubject(in.CRL.Issuer(), c.SerialDER) == s
+	}
+	if in.partition != nil {
+		return slices.ContainsFunc(in.partition.Anchors, func(a *list.Anchored) bool { return issued(a.Certificate) })
+	}
+	return in.CRL.Part == nil && slices.ContainsFunc(in.anchors, func(a *list.Anchored) bool { return slices.ContainsFunc(a.Path, issued) })
+}
+
+// inherits reports whether the CRL's partition takes over an earlier hold on one of its anchors from a series that is not fetched.
+// Otherwise a change of address would make the hold last forever.
+func (in *Intake) inherits(hold *statuslog.Entry) bool {
+	if in.partition == nil || hold.Recorded >= in.CRL.ThisUpdate || !in.covers(hold.Subject) {
+		return false
+	}
+	return !slices.ContainsFunc(in.listed, func(p *registry.Partition) bool {
+		return slices.ContainsFunc(p.Series, func(s trust.Subject) bool { return tagOf(s) == hold.Reason })
+	})
+}
