@@ -89,6 +89,23 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "A backup, head or status list is overdue.", summary_zh: "备份、声明或状态列表已逾期。"}
 
+      # The value is the last success. hutong_crl_next_update_timestamp_seconds has the next update of the same address.
+      - alert: HutongCRLFailing
+        expr: max without (instance) (hutong_crl_last_success_timestamp_seconds)
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "A CRL cannot be fetched from any of its addresses."
+          summary_zh: "某份证书吊销列表的所有地址都获取不到。"
+          last_success: "{{ if $value }}{{ $value | humanizeTimestamp }}{{ else }}-{{ end }}"
+          next_update: '{{ with printf "hutong_crl_next_update_timestamp_seconds{job=%q,address=%q}" $labels.job $labels.address | query }}{{ . | first | value | humanizeTimestamp }}{{ end }}'
+
+      - alert: HutongCRLOverdue
+        expr: sum without (instance, standing) (hutong_crl_partitions{standing=~"stale|past-grace"}) > 0
+        for: 30m
+        labels: {severity: critical}
+        annotations: {summary: "A CRL is overdue. After the grace period, credentials are undecided.", summary_zh: "证书吊销列表已逾期，宽限期过后证照将无法判定。"}
+
       - alert: HutongDiskFilling
         expr: hutong_disk_free_bytes / hutong_disk_size_bytes < 0.2
         for: 5m

@@ -74,6 +74,32 @@ tests:
             exp_annotations: {summary: "The national list has forked. Call the coordinator.", summary_zh: "国家清单出现分叉，请联系国家协调方。"}
   - interval: 1m
     input_series:
+      - {series: 'hutong_crl_last_success_timestamp_seconds{job="hutong",instance="a",address="ldap://ca.example/cn=crl1"}', values: _x59 1800x60}
+      - {series: 'hutong_crl_next_update_timestamp_seconds{job="hutong",instance="a",address="ldap://ca.example/cn=crl1"}', values: _x59 86400x60}
+    alert_rule_test:
+      - {alertname: HutongCRLFailing, eval_time: 80m}
+      - alertname: HutongCRLFailing
+        eval_time: 100m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: warning, address: "ldap://ca.example/cn=crl1"}
+            exp_annotations:
+              summary: "A CRL cannot be fetched from any of its addresses."
+              summary_zh: "某份证书吊销列表的所有地址都获取不到。"
+              last_success: "1970-01-01 00:30:00 +0000 UTC"
+              next_update: "1970-01-02 00:00:00 +0000 UTC"
+  - interval: 1m
+    input_series:
+      - {series: 'hutong_crl_partitions{job="hutong",instance="a",standing="fresh"}', values: 3x59 2x60}
+      - {series: 'hutong_crl_partitions{job="hutong",instance="a",standing="stale"}', values: 0x59 1x60}
+    alert_rule_test:
+      - {alertname: HutongCRLOverdue, eval_time: 59m}
+      - alertname: HutongCRLOverdue
+        eval_time: 100m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: critical}
+            exp_annotations: {summary: "A CRL is overdue. After the grace period, credentials are undecided.", summary_zh: "证书吊销列表已逾期，宽限期过后证照将无法判定。"}
+  - interval: 1m
+    input_series:
       - {series: 'hutong_statuses_in_doubt{job="hutong"}', values: 0x59 1x60}
     alert_rule_test:
       - {alertname: HutongStatusInDoubt, eval_time: 59m}

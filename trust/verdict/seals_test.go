@@ -293,6 +293,10 @@ var sealRows = []row{
 	{"maker suspended", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusSuspended, issued) }, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
 	{"CRL of the maker's CA, past its next update", func(w *world) { makerUnderCA(w); w.crl(keys().ca, now-1) }, verdict.Valid, codes{verdict.CoverageNone}},
 	{"CRL of the maker's CA, past grace", func(w *world) { makerUnderCA(w); w.crl(keys().ca, now-86401) }, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
+	{"partition of the maker, past grace", func(w *world) {
+		makerUnderCA(w)
+		w.partition(w.anchor(shanghai, "second"), keys().ca, now-86401)
+	}, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
 	{"maker revoked before the seal, CRL past grace", func(w *world) {
 		makerUnderCA(w)
 		w.crl(keys().ca, now-86401)

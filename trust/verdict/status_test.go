@@ -131,6 +131,22 @@ func (w *world) crl(ca *certs.Certificate, nextUpdate trust.Time) {
 	})
 }
 
+const crlAddress, crlPoint = "ldap://ca.example/cn=crl1", "cn=crl1"
+
+// partition gives an anchor an address, and logs a CRL from there.
+func (w *world) partition(a *list.Anchor, ca *certs.Certificate, nextUpdate trust.Time) {
+	a.CRLs = []string{crlAddress}
+	w.say(shanghai, statuslog.CRLAuthority, 0, statuslog.Event{
+		Kind: statuslog.KindCRL, Subject: statuslog.PartitionSubject(ca, crlPoint), Status: statuslog.StatusValid, Effective: nextUpdate - day, Expires: nextUpdate,
+	})
+}
+
+// await gives the police an address that has never worked.
+func (w *world) await(since trust.Time) {
+	w.police().CRLs = []string{crlAddress}
+	w.say(shanghai, statuslog.CRLAuthority, 0, statuslog.AwaitedCRL(statuslog.PartitionSubject(keys().root, crlPoint), since))
+}
+
 // listRefused lists a CA for the city hall with a type that Shanghai may not grant.
 func (w *world) listRefused(ca []byte) {
 	a := anchor("their-ca", cityHall, ca)
@@ -257,6 +273,23 @@ var certificateStatusRows = []row{
 		w.carry(keys().shortLeaf)
 		w.crl(keys().ca, now-10*day)
 	}, verdict.Valid, nil},
+	{"partition current, the complete CRL past grace", func(w *world) { w.partition(w.police(), keys().root, now); w.crl(keys().root, now-2*day) }, verdict.Valid, nil},
+	{"partition past its next update", func(w *world) { w.partition(w.police(), keys().root, now-1) }, verdict.Valid, codes{verdict.CRLStale}},
+	{"partition past grace, a CRL without a name current", func(w *world) {
+		w.partition(w.police(), keys().root, now-86401)
+		w.crl(keys().root, now+day)
+	}, verdict.Indeterminate, codes{verdict.CRLPastGrace}},
+	{"another anchor's partition past grace", func(w *world) {
+		other := *w.police()
+		other.ID, other.Certificate = "zz", keys().ca.Raw
+		w.partition(&other, keys().root, now-2*day)
+		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, other)
+	}, verdict.Valid, nil},
+	{"partition not tried yet", func(w *world) { w.police().CRLs = []string{crlAddress} }, verdict.Valid, nil},
+	{"partition awaited", func(w *world) { w.await(now - 1) }, verdict.Valid, codes{verdict.CRLStale}},
+	{"partition awaited past grace", func(w *world) { w.await(now - 86401) }, verdict.Indeterminate, codes{verdict.CRLPastGrace}},
+	{"partition awaited, the complete CRL current", func(w *world) { w.await(now - 86401); w.crl(keys().root, now) }, verdict.Valid, nil},
+	{"partition awaited, its address dropped", func(w *world) { w.await(now - 86401); w.police().CRLs = nil }, verdict.Valid, nil},
 	{"CRL past grace, and revoked", func(w *world) {
 		w.crl(keys().root, now-2*day)
 		w.say(shanghai, police, 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: certificateSubject(keys().police), Status: statuslog.StatusRevoked, Effective: issued})

@@ -27,6 +27,11 @@ func TestFindings(t *testing.T) {
 	}
 	metrics := func(text string) func(*Report) { return func(r *Report) { r.metrics(text, now) } }
 	checks := func(text string) func(*Report) { return func(r *Report) { r.notReady(text) } }
+	crl := func(standing api.CRLStanding, fault string) func(*Report) {
+		return func(r *Report) {
+			r.crls(api.CRLs{Partitions: []api.CRLPartition{{Standing: standing, Addresses: []api.CRLAddress{{Error: fault}}}}})
+		}
+	}
 	for name, c := range map[string]struct {
 		examine func(*Report)
 		want    string
@@ -45,6 +50,10 @@ func TestFindings(t *testing.T) {
 		"not due":          {deadline("trust-list", 30, false), ""},
 		"due":              {deadline("trust-list", 10, true), "warning trust-list " + listSigners},
 		"nearly expired":   {deadline("national-list", 2, true), "problem national-list " + coordinator},
+		"fresh CRL":        {crl(api.CRLFresh, ""), ""},
+		"failing CRL":      {crl(api.CRLFailing, "refused"), "warning crl " + operator},
+		"overdue CRL":      {crl(api.CRLStale, ""), "problem crl " + operator},
+		"unneeded CRL":     {crl(api.CRLUnneeded, "refused"), ""},
 		"no metrics":       {metrics(""), ""},
 		"disk filling":     {metrics("hutong_disk_free_bytes 1e10\nhutong_disk_size_bytes 1e11"), "warning disk-space " + administrator},
 		"disk full":        {metrics("hutong_disk_free_bytes 0\nhutong_disk_size_bytes 1e11"), "problem disk-space " + administrator},

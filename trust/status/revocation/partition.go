@@ -61,7 +61,7 @@ func (in *Intake) checkKeepsRevoked(log Log) error {
 		if err != nil {
 			return err
 		}
-		if have := statuslog.Fold(entries, in.at); have.Final && have.Entry.Reason == in.tag && c.InForce(in.CRL.ThisUpdate) && !lists(in.CRL, c) {
+		if have := statuslog.Fold(entries, in.at); have.Final && have.Entry.Reason == in.tag && in.CRL.ThisUpdate <= c.NotAfter && !lists(in.CRL, c) {
 			return trust.Refuse(trust.Contradiction, "CRL: it lacks the revoked certificate of anchor %s, so it is that of another partition", a.ID)
 		}
 	}

@@ -22,13 +22,14 @@ async function failedChecks() {
 
 /** Returns what the screens show. age(time) counts seconds by the node's clock; spare is the number of voters that may fail. */
 export async function load() {
-  const [node, failed, federation, { nodes: members }, reports] =
-    await Promise.all([api("/v1/node"), failedChecks(), ask("federation"), ask("cluster/members"), ask("cluster/reports")]);
+  const [node, failed, federation, { nodes: members }, reports, crls] =
+    await Promise.all([api("/v1/node"), failedChecks(), ask("federation"), ask("cluster/members"), ask("cluster/reports"),
+      api("/v1/crls").catch(() => ({ partitions: [] }))]); // it fails without a log, which the checks report
   const now = Date.parse(reports.now);
   const voters = members.filter((m) => m.voter);
   const healthy = voters.filter((m) => m.reachable && m.health !== "unhealthy").length;
   return {
-    node, failed, members, now, healthy, voters: voters.length, spare: healthy - Math.floor(voters.length / 2) - 1,
+    node, failed, members, crls, now, healthy, voters: voters.length, spare: healthy - Math.floor(voters.length / 2) - 1,
     contested: federation.contested, reports: reports.nodes, missing: reports.missing,
     provinces: federation.provinces.map((p) => ({ ...node.provinces.find((q) => q.province === p.province), ...p })),
     backup: reports.nodes.map((r) => r.backup).filter((b) => b.last).sort((a, b) => b.last.localeCompare(a.last))[0],

@@ -4,6 +4,7 @@ import { $, fill, h, notice } from "../lib/dom.js";
 import { requireSession } from "../lib/session.js";
 import { startShell } from "../lib/shell.js";
 import { clock, t } from "../lib/text.js";
+import { crlScreen } from "./crls.js";
 import { load } from "./data.js";
 import { membersScreen } from "./members.js";
 import { overviewScreen } from "./overview.js";
@@ -42,6 +43,7 @@ function showScreen() {
 function route() {
   const code = /^#province=(\w+)$/.exec(location.hash)?.[1];
   if (code) screen = provinceScreen(code);
+  else if (location.hash === "#crls") screen = crlScreen(refresh);
   else screen = location.hash === "#members" ? membersScreen(refresh) : overviewScreen();
   if (data) screen.update(data);
   showScreen();

@@ -3,6 +3,7 @@
 import { h } from "../lib/dom.js";
 import { provinceGrid } from "../lib/provinces.js";
 import { clock, date, duration, t } from "../lib/text.js";
+import { crlSheet } from "./crls.js";
 import { memberTable } from "./members.js";
 import { count, headline, redraw, sheet } from "./parts.js";
 import { plots } from "./plots.js";
@@ -66,7 +67,8 @@ export function overviewScreen() {
     redraw(element, sentence(data, all), h("div.ops",
       h("div",
         all.length > 0 && sheet(t("要处理的事", "To do"), h("span.muted", t("最急的在上面", "most urgent first")), h("ol.todo", all.map((task) => taskRow(data, task)))),
-        sheet(t("各省数据", "Provinces"), h("span.muted", t("数据多久前更新，收到不全时显示落后条数", "age of the data, or entries behind")), grid(data))),
+        sheet(t("各省数据", "Provinces"), h("span.muted", t("数据多久前更新，收到不全时显示落后条数", "age of the data, or entries behind")), grid(data)),
+        crlSheet(data)),
       h("div", sheet(t("本省节点", "Nodes"), h("a", { href: "#members" }, t("管理节点和备份", "Nodes and backup")), memberTable(data)), plots(data))));
   }
   return { element, update };

@@ -2,6 +2,7 @@
 
 import { provinceName } from "../lib/shell.js";
 import { t } from "../lib/text.js";
+import { crlTasks } from "./crls.js";
 import { size } from "./parts.js";
 import { standing } from "./standing.js";
 
@@ -86,7 +87,7 @@ function* storageTasks(data) {
 /** Returns all tasks, the most urgent first. */
 export const tasks = (data) => [
   ...data.failed.map((check) => ({ title: checkName(check), text: check.detail, urgent: true })),
-  ...memberTasks(data), ...provinceTasks(data),
+  ...memberTasks(data), ...provinceTasks(data), ...crlTasks(data),
   ...(data.node.warnings ?? []).map((text) => ({ title: t("本节点有警告", "This node has a warning"), text })),
   ...storageTasks(data), ...renewalTasks(data),
 ];

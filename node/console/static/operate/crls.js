@@ -1,0 +1,53 @@
+// The CRLs that the province fetches: a task, a sheet of the overview, and a screen with every address.
+
+import { h, notice } from "../lib/dom.js";
+import { clock, date, t } from "../lib/text.js";
+import { ask } from "./data.js";
+import { columns, crumb, headline, redraw, scrolling, sheet } from "./parts.js";
+
+const title = t("证书吊销列表", "CRLs");
+const standings = {
+  "past-grace": t("已过宽限期", "past grace"), stale: t("已逾期", "overdue"), failing: t("获取失败", "failing"),
+  waiting: t("等待首次获取", "waiting"), fresh: t("及时", "fresh"), unneeded: t("证书已过期", "not needed"),
+};
+const troubled = (p) => ["past-grace", "stale", "failing"].includes(p.standing);
+const moment = (time) => (time ? `${date(time)} ${clock(time)}` : "—");
+
+function summary(all) {
+  const bad = all.filter(troubled).length;
+  return bad ? t(`${all.length} 份吊销列表中有 ${bad} 份获取不到`, `${bad} of ${all.length} CRLs cannot be fetched`) : t(`本省获取 ${all.length} 份吊销列表`, `CRLs that the province fetches: ${all.length}`);
+}
+
+/** Returns one task if any CRL is in trouble. The node lists the worst first. */
+export function crlTasks({ crls: { partitions } }) {
+  if (!partitions.some(troubled)) return [];
+  const urgent = partitions[0].standing === "past-grace";
+  const text = urgent ? t("依赖它们的证照“无法判定”。", "Credentials that depend on them are undecided.") : t("新的吊销不会生效；宽限期过后证照“无法判定”。", "New revocations are missed. After the grace period, credentials are undecided.");
+  return [{ title: summary(partitions), text, urgent, href: "#crls" }];
+}
+
+export const crlSheet = ({ crls: { partitions } }) =>
+  partitions.length > 0 && sheet(title, h("a", { href: "#crls" }, t("查看各地址", "See addresses")), h("p", summary(partitions)));
+
+const row = (p, a) => h("tr", h("td", standings[p.standing]), h("td", a.address, a.error && h("p.muted", a.error)),
+  h("td", a.pending ? t("正在获取", "fetching") : moment(a.lastSuccess)), h("td", moment(p.thisUpdate && p.nextUpdate)));
+
+export function crlScreen(refresh) {
+  const element = h("div.page");
+  let refusal;
+  const button = h("button", { type: "button", "data-key": "fetch" }, t("立即获取", "Fetch now"));
+  button.addEventListener("click", async () => {
+    refusal = await ask("crls/fetch", { method: "POST" }).then(() => null, (error) => notice("no", error.message));
+    refresh();
+  });
+  function update({ crls: { leader, partitions } }) {
+    redraw(element, crumb(),
+      headline(partitions.some(troubled) ? "open" : "ok", summary(partitions),
+        leader ? t(`由领导节点 ${leader} 获取。`, `The leader, ${leader}, fetches them.`) : t("领导节点没有响应，获取结果不明。", "The leader is silent, so the results are unknown.")),
+      refusal,
+      sheet(title, button, scrolling(title, h("table",
+        columns(t("状态", "Standing"), t("地址", "Address"), t("上次成功", "Last success"), t("下次更新", "Next update")),
+        h("tbody", partitions.flatMap((p) => p.addresses.map((a) => row(p, a))))))));
+  }
+  return { element, update };
+}

@@ -1,0 +1,99 @@
+package crls_test
+
+import (
+	"encoding/pem"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// An opensslCA is an SM2 CA whose certificates and CRLs OpenSSL makes.
+type opensslCA struct {
+	t           *testing.T
+	dir         string
+	certificate *certs.Certificate
+	issued      int       // CRLs
+	start       time.Time // each CRL is a second younger than the one before
+}
+
+func newOpenSSLCA(t *testing.T, above *trusttest.CA) *opensslCA {
+	if _, err := exec.LookPath("openssl"); err != nil {
+		t.Skip(err)
+	}
+	ca := &opensslCA{t: t, dir: t.TempDir(), start: time.Now().Add(-time.Hour)}
+	ca.run("genpkey", "-algorithm", "SM2", "-out", "key.pem")
+	public := trusttest.Must(sm2sig.ParsePublicKey(ca.run("pkey", "-in", "key.pem", "-pubout", "-outform", "DER")))
+	ca.certificate = above.Certify(certs.Template{CommonName: "Licensed CA", CA: true}, public)
+	ca.write("ca.pem", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: ca.certificate.Raw})))
+	return ca
+}
+
+func (ca *opensslCA) run(args ...string) []byte {
+	ca.t.Helper()
+	var complaints strings.Builder
+	cmd := exec.Command("openssl", args...)
+	cmd.Dir, cmd.Stderr = ca.dir, &complaints
+	out, err := cmd.Output()
+	if err != nil {
+		ca.t.Fatalf("openssl %s: %v\n%s", strings.Join(args, " "), err, &complaints)
+	}
+	return out
+}
+
+func (ca *opensslCA) write(name, text string) {
+	if err := os.WriteFile(filepath.Join(ca.dir, name), []byte(text), 0o600); err != nil {
+		ca.t.Fatal(err)
+	}
+}
+
+// pointSection returns the section "point" for names that are URIs or, as a directoryName, distinguished names.
+func pointSection(names []string) string {
+	text, directory := "[point]\nfullname = @names\n[names]\n", ""
+	for i, name := range names {
+		if strings.Contains(name, "://") {
+			text += fmt.Sprintf("URI.%d = %s\n", i, name)
+			continue
+		}
+		text += "dirName = directory\n"
+		for n, part := range strings.Split(name, ",") {
+			kind, value, _ := strings.Cut(part, "=")
+			directory = fmt.Sprintf("%d.%s = %s\n", n, strings.ToUpper(kind), value) + directory
+		}
+	}
+	return text + "[directory]\n" + directory
+}
+
+// certify issues a certificate that names one distribution point.
+func (ca *opensslCA) certify(name string, key *sm2sig.PublicKey, point ...string) *certs.Certificate {
+	ca.write("leaf.pub", string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: key.Bytes()})))
+	ca.write("leaf.cnf", "[leaf]\nkeyUsage = digitalSignature\ncrlDistributionPoints = point\n"+pointSection(point))
+	return trusttest.Must(certs.Parse(ca.run("x509", "-new", "-subj", "/C=CN/CN="+name, "-force_pubkey", "leaf.pub", "-CA", "ca.pem", "-CAkey", "key.pem",
+		"-sm3", "-sigopt", "distid:1234567812345678", "-extfile", "leaf.cnf", "-extensions", "leaf", "-outform", "DER")))
+}
+
+// crl issues the next CRL. It has an issuingDistributionPoint unless point is empty. revoked gives OpenSSL's name of each reason.
+func (ca *opensslCA) crl(point string, number int, revoked map[*certs.Certificate]string) []byte {
+	ca.issued++
+	index := ""
+	for c, reason := range revoked {
+		index += fmt.Sprintf("R\t491231000000Z\t%s,%s\t%s\tunknown\t/CN=%[3]s\n", ca.start.UTC().Format("060102150405Z"), reason, strings.ToUpper(strings.TrimPrefix(c.SerialText, "00")))
+	}
+	ca.write("index.txt", index)
+	ca.write("number", fmt.Sprintf("%04X\n", number))
+	config := "[ca]\ndefault_ca = c\n[c]\ndatabase = index.txt\ncrlnumber = number\ncrl_extensions = e\n[e]\nauthorityKeyIdentifier = keyid\n"
+	if point != "" {
+		config += "issuingDistributionPoint = critical,@point\n" + pointSection([]string{point})
+	}
+	ca.write("ca.cnf", config)
+	made := ca.start.Add(time.Duration(ca.issued) * time.Second).UTC().Format("20060102150405Z")
+	return trusttest.Must(certs.CRLFromFile(ca.run("ca", "-gencrl", "-config", "ca.cnf", "-cert", "ca.pem", "-keyfile", "key.pem", "-md", "sm3",
+		"-sigopt", "distid:1234567812345678", "-crl_lastupdate", made, "-crlhours", "2")))
+}

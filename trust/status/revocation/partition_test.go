@@ -1,0 +1,125 @@
+package revocation_test
+
+import (
+	"crypto/x509/pkix"
+	"math/big"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/encoding/der"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/revocation"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+const first, second, mirror = "ldap://ca.example/cn=crl1,c=cn", "ldap://ca.example/cn=crl2,c=cn", "http://mirror.example/1.crl"
+
+// listing returns a province with an anchor of the police and one of another authority. Their certificates name first and second.
+func (w *world) listing(ofPolice, ofOther []string) *registry.Province {
+	var l list.List
+	for i, authority := range []string{police, other} {
+		t := certs.Template{CommonName: authority, Serial: serial(i)[2:], CRLs: []string{first, second}[i : i+1]}
+		a := trusttest.BareAnchor(authority, (&trusttest.CA{Certificate: w.ca, Key: w.key}).Certify(t, trusttest.NewKey().Public()).Raw)
+		a.CRLs = [][]string{ofPolice, ofOther}[i]
+		l.Anchors = append(l.Anchors, a)
+	}
+	entry := &national.Province{Code: "310000", Anchoring: national.Chained, Algorithms: []string{"SM2"}}
+	p := &registry.Province{List: list.Evaluate(&list.Document{List: l}, entry, []*certs.Certificate{w.ca}).Held()}
+	registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{entry.Code: p}})
+	return p
+}
+
+// named returns a CRL whose issuingDistributionPoint has a URI and further members.
+func (w *world) named(uri string, more []byte, entries ...certs.RevokedEntry) *certs.CRL {
+	t := w.template(now-hour+trust.Time(w.number), entries...)
+	point := der.Sequence(der.Tagged(0, der.Tagged(0, der.Element(0x86, []byte(uri)))), more)
+	t.Extra = []pkix.Extension{{Id: []int{2, 5, 29, 28}, Critical: true, Value: point}}
+	return w.make(t)
+}
+
+func (w *world) apply(in *revocation.Intake, err error) *revocation.Plan {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	plan := trusttest.Must(in.Plan(w.log, 100))
+	w.log.append(plan.Events...)
+	return plan
+}
+
+func TestFetchedCRLMustFit(t *testing.T) {
+	w := newWorld(t)
+	p := w.listing([]string{mirror}, []string{mirror})
+	apart := w.listing([]string{mirror}, []string{second})
+	for _, c := range []struct {
+		name string
+		of   *registry.Province
+		crl  *certs.CRL
+		good bool
+	}{
+		{"the address", apart, w.named(mirror, nil), true},
+		{"the certificate's point", apart, w.named("LDAP://other.example/C=CN, CN=CRL1", nil), true},
+		{"only users", apart, w.named(first, []byte{0x81, 1, 0xff}), true},
+		{"only CAs", apart, w.named(first, []byte{0x82, 1, 0xff}), false},
+		{"only some reasons", apart, w.named(first, []byte{0x83, 2, 6, 0x40}), false},
+		{"another partition", apart, w.named(second, nil), false},
+		{"the point of only one of two anchors", p, w.named(first, nil), false},
+	} {
+		if _, err := revocation.CheckFetched(c.crl, c.of, c.of.Partitions()[0], w.log, now, skew); (err == nil) != c.good {
+			t.Errorf("%s: CheckFetched = %v, want accepted: %v", c.name, err, c.good)
+		}
+	}
+}
+
+func TestDeliveredCRLJoinsItsPartition(t *testing.T) {
+	w := newWorld(t)
+	p := w.listing([]string{first}, nil)
+	plan := w.apply(revocation.CheckDelivered(w.named(first, nil), p, other, w.log, now, skew))
+	if got, want := plan.Events[0].Subject, p.Partitions()[0].Series[0]; got != want {
+		t.Errorf("series = %s, want that of the partition, %s", got, want)
+	}
+	unnamed := w.make(w.template(now))
+	if _, err := revocation.CheckDelivered(unnamed, p, police, w.log, now, skew); err == nil {
+		t.Error("CheckDelivered accepts a CRL without a name from an authority whose CRL is fetched")
+	}
+	if plan = w.apply(revocation.CheckDelivered(unnamed, p, other, w.log, now, skew)); plan.Events[0].Subject != statuslog.CRLSubject(w.ca, nil) {
+		t.Error("the CRL of an authority without addresses is not the complete one")
+	}
+}
+
+func TestHoldsOfPartitions(t *testing.T) {
+	w := newWorld(t)
+	fetch := func(p *registry.Province, part int, entries ...certs.RevokedEntry) (lifted int) {
+		t.Helper()
+		crl := w.make(w.template(now-hour+trust.Time(w.number), entries...))
+		return w.apply(revocation.CheckFetched(crl, p, p.Partitions()[part], w.log, now, skew)).Lifted
+	}
+	p := w.listing([]string{first}, []string{second})
+	fetch(p, 0, entry(0, certs.CertificateHold, now-2*hour))
+	if fetch(p, 1) != 0 {
+		t.Error("another partition has lifted the hold")
+	}
+	if fetch(w.listing([]string{mirror}, []string{first}), 0) != 0 {
+		t.Error("a new address has lifted the hold of a partition that is still fetched")
+	}
+	moved := w.listing([]string{mirror}, []string{second})
+	if fetch(moved, 1) != 0 || fetch(moved, 0, entry(0, certs.CertificateHold, now-2*hour)) != 0 || fetch(moved, 0) != 1 {
+		t.Error("after a change of address, the hold did not end exactly when the anchor's CRL omitted it")
+	}
+}
+
+// The CRLs of the national roots all have the number 0.
+func TestNumberStaysZero(t *testing.T) {
+	w := newWorld(t)
+	older, newer := w.template(now-2*hour), w.template(now-hour)
+	older.Number, newer.Number = new(big.Int), new(big.Int)
+	w.take(w.make(older), 10)
+	w.take(w.make(newer), 10)
+	if _, err := w.check(w.make(older)); err == nil {
+		t.Error("Check accepts the older CRL again")
+	}
+}
