@@ -13,7 +13,7 @@ import (
 )
 
 // monitorPaths need no token and return no personal data.
-var monitorPaths = []string{"/livez", "/readyz", "/metrics", "/v1/node"}
+var monitorPaths = []string{"/livez", "/readyz", "/metrics", "/v1/node", "/v1/crls"}
 
 type scopedListener struct {
 	net.Listener
@@ -29,7 +29,7 @@ func baseContext(l net.Listener) context.Context {
 func inScope(r *http.Request) bool {
 	switch route.ScopeOf(r) {
 	case route.MonitorOnly:
-		return slices.Contains(monitorPaths, r.URL.EscapedPath())
+		return r.Method != http.MethodPost && slices.Contains(monitorPaths, r.URL.EscapedPath())
 	case route.APIOnly:
 		return !strings.HasPrefix(r.URL.Path+"/", consolePath)
 	}

@@ -15,7 +15,7 @@ var rawReaders = map[string][]string{
 	"(*trust/offline.Copy).Events":             nil,
 	"consensus/state.Events":                   {"state/reading.go", "state/doubts.go"}, // the latter finds only doubts, never a valid status
 	// These scan a whole log. Their callers have checked it first.
-	"(*consensus/state.Reading).Subjects": {"packs/scan.go", "issuing/crls.go"},
+	"(*consensus/state.Reading).Subjects": {"packs/scan.go", "crlimport/crlimport.go"},
 	"consensus/state.Subjects":            {"state/reading.go"},
 	"consensus/state.NewSurvey":           {"packs/scan.go"},
 }
