@@ -10,10 +10,11 @@ import (
 
 // A pathCertificate is one certificate of the signer's path, with its subject in the status log.
 type pathCertificate struct {
-	at      int // index in the path; 0 is the signer
-	subject trust.Subject
-	cert    *certs.Certificate
-	issuer  *certs.Certificate // nil at the end of the path
+	at       int // index in the path; 0 is the signer
+	subject  trust.Subject
+	cert     *certs.Certificate
+	issuer   *certs.Certificate // nil at the end of the path
+	national bool               // the status being judged is from the national list
 }
 
 // judgeCertificates checks the status of every certificate in the path except a national root, which the national list governs.
@@ -32,6 +33,9 @@ func (j *judgement) judgeCertificates(v *Verdict, s *signer, f *statusFacts) {
 			b.subject = statuslog.CertificateSubject(c.Issuer(), c.SerialDER)
 		default:
 			b.subject = subjects[i]
+		}
+		if state := nationalState(j.view.National, c, j.validAt); state.Status != 0 {
+			j.judgeCertificateState(v, s, f, &pathCertificate{at: at, national: true}, state)
 		}
 		j.judgeCertificate(v, s, f, &b)
 	}
@@ -81,7 +85,7 @@ func (j *judgement) judgeCertificate(v *Verdict, s *signer, f *statusFacts, b *p
 }
 
 func (j *judgement) certificateLog(s *signer) certificateLog {
-	l := certificateLog{province: s.province, policy: &j.view.National.Policy, now: j.in.Now, validAt: j.validAt}
+	l := certificateLog{province: s.province, national: j.view.National, now: j.in.Now, validAt: j.validAt}
 	l.log, l.incomplete = j.log(s.anchor.Province)
 	return l
 }
@@ -90,6 +94,9 @@ func (j *judgement) certificateLog(s *signer) certificateLog {
 // time. That time is trusted only if the status rules out key theft, or if a time stamp or an earlier issuance in the log confirms it.
 func (j *judgement) judgeCertificateState(v *Verdict, s *signer, f *statusFacts, b *pathCertificate, state statuslog.State) {
 	detail := fmt.Sprintf("certificate %d of the path: %s", b.at+1, fmt.Sprintf("%s since %s", state.Status, state.Since))
+	if b.national {
+		detail = fmt.Sprintf("certificate %d of the path: %s since %s, says the national list", b.at+1, state.Status, state.Since)
+	}
 	issued := j.cred.Issued
 	if j.proved { // by a time stamp
 		issued = j.issued

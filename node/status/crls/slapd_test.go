@@ -36,6 +36,7 @@ const (
 	otherDN   = "cn=crl1604,ou=crl16,ou=crl,c=cn"
 	chineseDN = "CN=crl 7, O=某省 数字认证,C=CN"
 	sealDN    = "cn=crl2,o=Seal CA,c=cn"
+	rootDN    = "CN=arl,OU=ARL,O=Root,C=CN"
 	aloneDN   = "cn=only,o=Small CA,c=cn"
 )
 
@@ -259,13 +260,21 @@ func TestNewCRLCountsWhileAServerHangs(t *testing.T) {
 		w.enrol(fmt.Sprint("hangs-", i), fmt.Sprintf("ldap://%s/cn=crl%d,c=cn", silent.Addr(), i))
 	}
 	tax := w.enrol("tax", w.slapd.URL(taxDN))
-	w.must(w.slapd.PutCRL(taxDN, w.ca.crl(taxDN, 1, nil)))
+	w.enrol("other", w.slapd.URL(taxDN))
+	w.f.Provinces[home].NewAnchors[0].CRLs = []string{w.slapd.URL(rootDN)} // of the role ca
+	rootCRL := func(made trust.Time, entries ...certs.RevokedEntry) []byte {
+		return w.f.Root.CRL(certs.CRLTemplate{ThisUpdate: made, NextUpdate: made + trusttest.Day, Entries: entries})
+	}
+	w.must(errors.Join(w.slapd.PutCRL(taxDN, w.ca.crl(taxDN, 1, nil)), w.slapd.PutCRL(rootDN, rootCRL(w.f.Now()-10))))
 	w.publish()
 	w.wantVerdict("tax", verdict.Valid, "")
 	w.must(w.slapd.PutCRL(taxDN, w.ca.crl(taxDN, 2, reasons{tax: "keyCompromise"})))
 	w.wantVerdict("tax", verdict.Invalid, verdict.CertificateRevoked)
+	w.wantVerdict("other", verdict.Valid, "")
+	w.must(w.slapd.PutCRL(rootDN, rootCRL(w.f.Now(), certs.RevokedEntry{SerialDER: w.ca.certificate.SerialDER, Revoked: w.f.Now() - trusttest.Day})))
+	w.wantVerdict("other", verdict.Invalid, verdict.CertificateRevoked)
 	for _, p := range trusttest.Must(w.f.Nodes()[0].Client.CRLs(w.ctx)).Partitions {
-		if p.Anchors[0] != "tax" && p.Standing != api.CRLWaiting {
+		if strings.HasPrefix(p.Anchors[0], "hangs") && p.Standing != api.CRLWaiting {
 			t.Errorf("the CRL of %s = %+v, want that its first fetch still hangs", p.Anchors[0], p)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -38,20 +39,20 @@ type Intake struct {
 	listed    []*registry.Partition // all of the trust list
 }
 
-// Check verifies that an authority may import crl. A CA in the path of one of its anchors must have signed it. It must be current at
-// now and at least as new as the last import from that CA by any authority. Refusals: UnknownAuthority, BadSignature, FromFuture, Expired, Rollback,
-// Equivocation. Other errors come from log.
-func Check(crl *certs.CRL, anchors []*list.Anchored, authority string, log Log, now trust.Time, skew time.Duration) (*Intake, error) {
-	return (&Intake{CRL: crl, anchors: anchors}).check(authority, log, now, skew)
+// Check verifies that an authority may import crl. A CA in the path of one of its anchors must have signed it, and n must not revoke
+// that CA or one above it. It must be current at now and at least as new as the last import from that CA by any authority.
+// Refusals: UnknownAuthority, BadSignature, FromFuture, Expired, Rollback, Equivocation. Other errors come from log.
+func Check(crl *certs.CRL, n *national.Document, anchors []*list.Anchored, authority string, log Log, now trust.Time, skew time.Duration) (*Intake, error) {
+	return (&Intake{CRL: crl, anchors: anchors}).check(n, authority, log, now, skew)
 }
 
 // check completes in and returns it. The authority statuslog.CRLAuthority is the province itself.
-func (in *Intake) check(authority string, log Log, now trust.Time, skew time.Duration) (*Intake, error) {
+func (in *Intake) check(n *national.Document, authority string, log Log, now trust.Time, skew time.Duration) (*Intake, error) {
 	crl, anchors := in.CRL, in.anchors
 	if limit := now.Add(skew); crl.ThisUpdate > limit {
 		return nil, trust.Refuse(trust.FromFuture, "CRL: thisUpdate %s is later than %s, want at most %s ahead", crl.ThisUpdate, now, skew)
 	}
-	ca, err := signer(crl, anchors, authority)
+	ca, err := signer(crl, n, anchors, authority)
 	switch {
 	case err != nil:
 		return nil, err
@@ -123,14 +124,15 @@ func checkCAStatus(crl *certs.CRL, state statuslog.State) error {
 
 // signer finds the CA certificate that signed crl and was in force then. It searches the paths of the authority's anchors and their
 // renewals.
-func signer(crl *certs.CRL, anchors []*list.Anchored, authority string) (*certs.Certificate, error) {
+func signer(crl *certs.CRL, n *national.Document, anchors []*list.Anchored, authority string) (*certs.Certificate, error) {
 	known, why := false, error(nil)
 	tried := map[trust.Digest]bool{}
 	for _, a := range anchors {
 		if a.Authority != authority && authority != statuslog.CRLAuthority {
 			continue
 		}
-		for _, above := range a.Path {
+		path := a.PathAt(n, crl.ThisUpdate, true)
+		for i, above := range path {
 			if tried[above.Digest()] || above.Subject() != crl.Issuer() {
 				continue
 			}
@@ -140,6 +142,9 @@ func signer(crl *certs.CRL, anchors []*list.Anchored, authority string) (*certs.
 				}
 				tried[ca.Digest()] = true
 				err := crl.CheckSignatureFrom(ca)
+				if err == nil {
+					err = n.CheckNotRevoked(slices.Concat([]*certs.Certificate{above, ca}, path[i+1:]), crl.ThisUpdate)
+				}
 				if err == nil && ca.InForce(crl.ThisUpdate) {
 					return ca, nil
 				}

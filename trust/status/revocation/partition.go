@@ -9,13 +9,14 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // CheckDelivered is Check for a CRL that an authority of p delivers. A CRL that names a partition of p's trust list joins the series of
 // the fetched ones. One that names nothing might be any partition, so an authority whose CRLs are fetched may not deliver it
 // (Contradiction).
-func CheckDelivered(crl *certs.CRL, p *registry.Province, authority string, log Log, now trust.Time, skew time.Duration) (*Intake, error) {
+func CheckDelivered(crl *certs.CRL, n *national.Document, p *registry.Province, authority string, log Log, now trust.Time, skew time.Duration) (*Intake, error) {
 	in := &Intake{CRL: crl, anchors: p.List.Evaluated().Anchors, listed: p.Partitions()}
 	for _, part := range in.listed {
 		own := slices.ContainsFunc(part.Anchors, func(a *list.Anchored) bool { return a.Authority == authority })
@@ -27,12 +28,12 @@ func CheckDelivered(crl *certs.CRL, p *registry.Province, authority string, log 
 			in.partition = part
 		}
 	}
-	return in.check(authority, log, now, skew)
+	return in.check(n, authority, log, now, skew)
 }
 
 // CheckFetched is Check for a CRL from an address of a partition of p. Any listed key of the CA may have signed it. A CRL that
 // evidently is not that of the partition is a Contradiction.
-func CheckFetched(crl *certs.CRL, p *registry.Province, part *registry.Partition, log Log, now trust.Time, skew time.Duration) (*Intake, error) {
+func CheckFetched(crl *certs.CRL, n *national.Document, p *registry.Province, part *registry.Partition, log Log, now trust.Time, skew time.Duration) (*Intake, error) {
 	switch {
 	case crl.Issuer() != part.CA:
 		return nil, trust.Refuse(trust.UnknownAuthority, "CRL: its issuer did not issue the certificate of anchor %s", part.Anchors[0].ID)
@@ -40,7 +41,7 @@ func CheckFetched(crl *certs.CRL, p *registry.Province, part *registry.Partition
 		return nil, trust.Refuse(trust.Contradiction, "CRL: its issuingDistributionPoint is that of another partition")
 	}
 	in := &Intake{CRL: crl, anchors: p.List.Evaluated().Anchors, listed: p.Partitions(), partition: part}
-	if _, err := in.check(statuslog.CRLAuthority, log, now, skew); err != nil {
+	if _, err := in.check(n, statuslog.CRLAuthority, log, now, skew); err != nil {
 		return nil, err
 	}
 	if err := in.checkKeepsRevoked(log); err != nil {

@@ -69,7 +69,7 @@ func TestFetchedCRLMustFit(t *testing.T) {
 		{"another partition", apart, w.named(second, nil), false},
 		{"the point of only one of two anchors", p, w.named(first, nil), false},
 	} {
-		if _, err := revocation.CheckFetched(c.crl, c.of, c.of.Partitions()[0], w.log, now, skew); (err == nil) != c.good {
+		if _, err := revocation.CheckFetched(c.crl, &national.Document{}, c.of, c.of.Partitions()[0], w.log, now, skew); (err == nil) != c.good {
 			t.Errorf("%s: CheckFetched = %v, want accepted: %v", c.name, err, c.good)
 		}
 	}
@@ -78,15 +78,15 @@ func TestFetchedCRLMustFit(t *testing.T) {
 func TestDeliveredCRLJoinsItsPartition(t *testing.T) {
 	w := newWorld(t)
 	p := w.listing([]string{first}, nil)
-	plan := w.apply(revocation.CheckDelivered(w.named(first, nil), p, other, w.log, now, skew))
+	plan := w.apply(revocation.CheckDelivered(w.named(first, nil), &national.Document{}, p, other, w.log, now, skew))
 	if got, want := plan.Events[0].Subject, p.Partitions()[0].Series[0]; got != want {
 		t.Errorf("series = %s, want that of the partition, %s", got, want)
 	}
 	unnamed := w.make(w.template(now))
-	if _, err := revocation.CheckDelivered(unnamed, p, police, w.log, now, skew); err == nil {
+	if _, err := revocation.CheckDelivered(unnamed, &national.Document{}, p, police, w.log, now, skew); err == nil {
 		t.Error("CheckDelivered accepts a CRL without a name from an authority whose CRL is fetched")
 	}
-	if plan = w.apply(revocation.CheckDelivered(unnamed, p, other, w.log, now, skew)); plan.Events[0].Subject != statuslog.CRLSubject(w.ca, nil) {
+	if plan = w.apply(revocation.CheckDelivered(unnamed, &national.Document{}, p, other, w.log, now, skew)); plan.Events[0].Subject != statuslog.CRLSubject(w.ca, nil) {
 		t.Error("the CRL of an authority without addresses is not the complete one")
 	}
 }
@@ -96,7 +96,7 @@ func TestHoldsOfPartitions(t *testing.T) {
 	fetch := func(p *registry.Province, part int, entries ...certs.RevokedEntry) (lifted int) {
 		t.Helper()
 		crl := w.make(w.template(now-hour+trust.Time(w.number), entries...))
-		return w.apply(revocation.CheckFetched(crl, p, p.Partitions()[part], w.log, now, skew)).Lifted
+		return w.apply(revocation.CheckFetched(crl, &national.Document{}, p, p.Partitions()[part], w.log, now, skew)).Lifted
 	}
 	p := w.listing([]string{first}, []string{second})
 	fetch(p, 0, entry(0, certs.CertificateHold, now-2*hour))

@@ -45,12 +45,12 @@ func Open(r *consensus.Reading, now trust.Time) (*Log, error) {
 
 // Delivered verifies a CRL from an authority: see revocation.CheckDelivered.
 func (l *Log) Delivered(crl *certs.CRL, authority string) (*revocation.Intake, error) {
-	return revocation.CheckDelivered(crl, l.Province, authority, l, l.now, l.skew)
+	return revocation.CheckDelivered(crl, l.reading.View.National, l.Province, authority, l, l.now, l.skew)
 }
 
 // Fetched verifies a CRL from an address of a partition: see revocation.CheckFetched.
 func (l *Log) Fetched(crl *certs.CRL, part *registry.Partition) (*revocation.Intake, error) {
-	return revocation.CheckFetched(crl, l.Province, part, l, l.now, l.skew)
+	return revocation.CheckFetched(crl, l.reading.View.National, l.Province, part, l, l.now, l.skew)
 }
 
 // Import appends at most limit events that the log lacks, and returns them as a plan. Repeat it with a new Log until the plan is
