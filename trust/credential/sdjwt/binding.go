@@ -30,7 +30,7 @@ func readBinding(text, before []byte, hash HashName) (*Binding, error) {
 	if err != nil {
 		return nil, err
 	}
-	typ, err := j.Text("typ")
+	typ, err := j.Type()
 	if err != nil {
 		return nil, err
 	}

@@ -12,7 +12,7 @@ import (
 
 // A Token is a parsed SD-JWT presentation. It is immutable.
 type Token struct {
-	Typ       string   // the header's typ, or ""
+	Typ       string   // the header's typ in its short form, or ""
 	Algorithm string   // the claimed algorithm: "SM2", "ES256" or "PS256"
 	KeyID     string   // the header's kid, or ""
 	Chain     [][]byte // x5c: certificates in DER, the signer's first; the signature covers them
@@ -73,7 +73,7 @@ func (t *Token) readIssuerPart(jwt []byte) (*strictjson.Value, error) {
 		return nil, err
 	}
 	t.Message, t.Signature, t.Algorithm = j.Message, j.Signature, j.Algorithm
-	if t.Typ, err = j.Text("typ"); err != nil {
+	if t.Typ, err = j.Type(); err != nil {
 		return nil, err
 	}
 	if t.KeyID, err = j.Text("kid"); err != nil {

@@ -6,6 +6,7 @@ package jws
 
 import (
 	"bytes"
+	"strings"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
@@ -69,6 +70,24 @@ func (t *Token) Text(name string) (string, error) {
 		return "", trust.Refuse(trust.Malformed, "header parameter %s is not text of 1 to 256 bytes", name)
 	}
 	return v.Text, nil
+}
+
+// Type returns the header's typ in its short form, or "" if it is absent. A typ is a media type, so its case and the prefix
+// "application/" do not matter (RFC 7515, section 4.1.9).
+func (t *Token) Type() (string, error) {
+	typ, err := t.Text("typ")
+	return ShortType(typ), err
+}
+
+// ShortType returns a media type in lower case and without the prefix "application/".
+func ShortType(mediaType string) string {
+	lower := strings.Map(func(r rune) rune {
+		if 'A' <= r && r <= 'Z' { // Unicode's rules would also turn the Kelvin sign into a k
+			r += 'a' - 'A'
+		}
+		return r
+	}, mediaType)
+	return strings.TrimPrefix(lower, "application/")
 }
 
 // Sign returns the compact JWS of the objects header and payload. sign must return a raw signature.

@@ -1,6 +1,7 @@
 package tokenstatus
 
 import (
+	"bytes"
 	"math"
 	"strconv"
 	"time"
@@ -12,13 +13,14 @@ import (
 
 const typJWT = "statuslist+jwt"
 
-// readJWT parses the form of section 5.1 of the draft. It ignores unknown claims and header parameters.
+// readJWT parses the form of section 5.1 of the draft. It ignores unknown claims and header parameters, and white space around the token,
+// such as the line feed at the end of a file.
 func readJWT(token []byte) (*Token, error) {
-	j, err := jws.Read(token, MaxSize, "a status list")
+	j, err := jws.Read(bytes.Trim(token, " \t\r\n"), MaxSize, "a status list")
 	if err != nil {
 		return nil, err
 	}
-	typ, err := j.Text("typ")
+	typ, err := j.Type()
 	if err != nil {
 		return nil, err
 	}
