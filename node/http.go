@@ -62,7 +62,8 @@ func (s *startup) operateConfig() operate.Config {
 		Members: membership{s.registry.Cluster()}, Backups: s.cluster.operations.journal, Operations: &s.cluster.operations,
 		Metrics: promhttp.HandlerFor(s.metrics, promhttp.HandlerOpts{}),
 		Peers:   peerStatus{s.federation}, Health: s.registry, Pairs: s.pairDeadlines, StatusLists: s.lists,
-		Tokens: s.tokens, TLCP: s.apiTLCP(), Prepared: s.ahead.Done, LogShrunk: s.cfg.Federation.LogShrunk,
+		Holidays: s.cfg.HolidayDeadlines,
+		Tokens:   s.tokens, TLCP: s.apiTLCP(), Prepared: s.ahead.Done, LogShrunk: s.cfg.Federation.LogShrunk,
 		DoubtWarnings: s.cluster.operations.doubts.warnings, PairWarnings: s.federationTLCP.Warnings, HolderWarning: s.holder.warning,
 	}
 	if s.certificate != nil {

@@ -86,6 +86,7 @@ func (n *Node) deadlines() []expiry.Deadline {
 		all = append(all, n.certificate.Deadlines()...)
 	}
 	all = append(all, n.pairDeadlines()...)
+	all = append(all, n.cfg.HolidayDeadlines(n.now())...)
 	return append(all, n.lists.Deadlines()...)
 }
 

@@ -83,6 +83,11 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "A certificate expires within 30 days.", summary_zh: "证书将在 30 天内到期。"}
 
+      - alert: HutongHolidaysEnd
+        expr: hutong:due:days{what="holidays"} < 17
+        labels: {severity: warning}
+        annotations: {summary: "The holiday calendar ends. Add the next year.", summary_zh: "节假日表即将用完，请补充下一年。"}
+
       - alert: HutongOverdue
         expr: hutong:due:days{what=~"backup|head|status-list"} < 0
         for: 5m

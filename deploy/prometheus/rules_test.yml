@@ -125,6 +125,16 @@ tests:
             exp_annotations: {summary: "A certificate expires within 30 days.", summary_zh: "证书将在 30 天内到期。"}
   - interval: 1m
     input_series:
+      - {series: 'hutong_runs_out_timestamp_seconds{job="hutong",what="holidays"}', values: 1555200x59 1468800x60}
+    alert_rule_test:
+      - {alertname: HutongHolidaysEnd, eval_time: 59m}
+      - alertname: HutongHolidaysEnd
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: warning, what: holidays}
+            exp_annotations: {summary: "The holiday calendar ends. Add the next year.", summary_zh: "节假日表即将用完，请补充下一年。"}
+  - interval: 1m
+    input_series:
       - {series: 'hutong_backup_due_timestamp_seconds{job="hutong",instance="a"}', values: 4000x59 4000x60}
       - {series: 'hutong_backup_due_timestamp_seconds{job="hutong",instance="b"}', values: 0x59 0x60}
     alert_rule_test:

@@ -32,6 +32,9 @@ type Certificate interface {
 	Deadlines() []expiry.Deadline
 }
 
+// Holidays returns the end of the holiday calendar, if there is one.
+type Holidays func(now trust.Time) []expiry.Deadline
+
 // Pairs returns the expiry of the TLCP certificates other than the cluster's.
 type Pairs func() []expiry.Deadline
 
@@ -113,6 +116,9 @@ func (h *Handler) deadlines(v *registry.View) []api.DeadlineState {
 	}
 	if h.cfg.Pairs != nil {
 		all = append(all, h.cfg.Pairs()...)
+	}
+	if h.cfg.Holidays != nil {
+		all = append(all, h.cfg.Holidays(now)...)
 	}
 	if l := h.cfg.StatusLists; l != nil {
 		all = append(all, l.Deadlines()...)

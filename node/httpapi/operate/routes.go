@@ -25,6 +25,7 @@ type Config struct {
 	Health      Health
 	Certificate Certificate
 	Pairs       Pairs
+	Holidays    Holidays
 	StatusLists StatusLists
 	Tokens      *access.Tokens
 	TLCP        *tlcp.Config // of the API

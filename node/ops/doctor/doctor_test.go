@@ -45,6 +45,7 @@ func TestFindings(t *testing.T) {
 		"not due":          {deadline("trust-list", 30, false), ""},
 		"due":              {deadline("trust-list", 10, true), "warning trust-list " + listSigners},
 		"nearly expired":   {deadline("national-list", 2, true), "problem national-list " + coordinator},
+		"holidays ended":   {deadline("holidays", -30, true), "warning holidays " + operator},
 		"no metrics":       {metrics(""), ""},
 		"disk filling":     {metrics("hutong_disk_free_bytes 1e10\nhutong_disk_size_bytes 1e11"), "warning disk-space " + administrator},
 		"disk full":        {metrics("hutong_disk_free_bytes 0\nhutong_disk_size_bytes 1e11"), "problem disk-space " + administrator},

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/ops/expiry"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
@@ -59,6 +61,11 @@ func (r *Report) configuration(o Options) *config.Config {
 			advice{operator, "Install the release that the other nodes run. Do not restart a running node before that."})
 	}
 	r.access(cfg)
+	for _, d := range cfg.HolidayDeadlines(o.Now) {
+		if d.Due(o.Now) {
+			r.holidays(d.Text(o.Now))
+		}
+	}
 	if len(cfg.Cluster.Members) < 3 {
 		r.add(Warning, "cluster-size", "cluster.members has fewer than three nodes, so one failure stops the province",
 			advice{operator, "Add nodes with `hutong province add-node` and `hutong cluster join`."})
@@ -69,6 +76,14 @@ func (r *Report) configuration(o Options) *config.Config {
 			advice{operator, "Set api.tls, or name an HTTPS front end in api.trustedProxies. Then restart the node."})
 	}
 	return cfg
+}
+
+// holidays warns of the calendar's end once, although both the file and the running node may show it.
+func (r *Report) holidays(symptom string) {
+	if !slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Check == string(expiry.Holidays) }) {
+		r.add(Warning, string(expiry.Holidays), symptom,
+			advice{operator, "Copy the State Council's notice into objections.holidays and objections.workdays on every node, and restart them in turn."})
+	}
 }
 
 // machine looks for reasons why a node does not run. It never binds the node's ports, because the node may be starting.

@@ -84,7 +84,9 @@ func (r *Report) state(s *api.NodeState, now trust.Time) {
 		r.add(Problem, "node", warning, readLog)
 	}
 	for _, d := range s.Deadlines {
-		if d.Due {
+		if d.Due && d.What == string(expiry.Holidays) {
+			r.holidays(d.Detail)
+		} else if d.Due {
 			const weekend = 3 * 24 * 60 * 60
 			r.add(problemIf(d.Until < now+weekend), d.What, d.Detail, cmp.Or(forDeadline[expiry.Kind(d.What)], readLog))
 		}

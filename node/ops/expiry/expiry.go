@@ -28,6 +28,7 @@ const (
 	APICertificate     Kind = "api-certificate"
 	TLCPCertificate    Kind = "tlcp-certificate"
 	StatusList         Kind = "status-list"
+	Holidays           Kind = "holidays"
 )
 
 // A Deadline is the expiry of one item.

@@ -25,8 +25,9 @@ type filing struct {
 
 // A progress is the body of an answer.
 type progress struct {
-	Steps []api.ObjectionStep `json:"steps"`
-	Due   trust.Time          `json:"due,omitzero"`
+	Steps           []api.ObjectionStep `json:"steps"`
+	Due             trust.Time          `json:"due,omitzero"`
+	HolidaysUnknown bool                `json:"holidaysUnknown,omitzero"`
 }
 
 // readProgress accepts only a history that the states allow.
@@ -84,7 +85,7 @@ func (s *Service) Ask(ctx context.Context, q ask.Question) ask.Answer {
 	case r.Filing != f:
 		return ask.Answer{Outcome: ask.Malformed}
 	}
-	body, err := strictjson.Marshal(progress{r.Steps, s.due(r)})
+	body, err := strictjson.Marshal(progress{r.Steps, s.due(r), s.holidaysUnknown(r)})
 	if err != nil {
 		return ask.Answer{Outcome: ask.TryLater}
 	}
@@ -119,17 +120,17 @@ func (s *Service) exchange(ctx context.Context, r *record) ask.Outcome {
 	p, a := s.send(ctx, r)
 	var reason string
 	if a.Outcome != ask.Answered {
-		p, reason = progress{r.Steps, r.Due}, cmp.Or(a.Reason, string(a.Outcome))
+		p, reason = progress{r.Steps, r.Due, r.HolidaysUnknown}, cmp.Or(a.Reason, string(a.Outcome))
 		if r.state() == api.ObjectionSending && (a.Outcome == ask.NotFound || a.Outcome == ask.Malformed || reason == "not-offered" || reason == "wrong-home") {
 			p.Steps = []api.ObjectionStep{r.Steps[0], {State: api.ObjectionRefused, Time: s.cfg.Now()}}
 		}
 	}
 	if !slices.Equal(p.Steps, r.Steps) {
 		r.Changed = s.cfg.Now()
-	} else if p.Due == r.Due && reason == r.Reason {
+	} else if p.Due == r.Due && p.HolidaysUnknown == r.HolidaysUnknown && reason == r.Reason {
 		return a.Outcome
 	}
-	r.Steps, r.Due, r.Reason = p.Steps, p.Due, reason
+	r.Steps, r.Due, r.HolidaysUnknown, r.Reason = p.Steps, p.Due, p.HolidaysUnknown, reason
 	s.report("storing the progress of an objection", s.storage.save(ctx, r))
 	return a.Outcome
 }

@@ -209,6 +209,14 @@ func (s *Service) due(r *record) trust.Time {
 	return cmp.Or(r.Due, calendar(s.cfg.Settings).due(r.Steps))
 }
 
+// holidaysUnknown reports whether due counts days of a year whose holidays are not configured.
+func (s *Service) holidaysUnknown(r *record) bool {
+	if !r.Due.IsZero() {
+		return r.HolidaysUnknown
+	}
+	return calendar(s.cfg.Settings).incomplete(r.Steps)
+}
+
 func (s *Service) overdue(r *record) bool { return isOpen(r.state()) && s.cfg.Now() > s.due(r) }
 
 func (s *Service) show(who Caller, r *record) api.Objection {
@@ -216,6 +224,7 @@ func (s *Service) show(who Caller, r *record) api.Objection {
 	o := api.Objection{
 		ID: r.id, From: r.from, Filer: r.filer, Home: r.Home, Issuer: r.Issuer, Claim: r.Filing.Claim, State: r.state(), ZH: current.zh, EN: current.en,
 		Steps: r.Steps, Due: s.due(r), Overdue: s.overdue(r), Reason: r.Reason, MarkPending: r.MarkPending,
+		HolidaysUnknown: s.holidaysUnknown(r),
 	}
 	if zh, en := questions.Explain(ask.Answer{Reason: r.Reason}); zh != "" {
 		o.ZH, o.EN = o.ZH+"（"+zh+"）", o.EN+" ("+en+")"

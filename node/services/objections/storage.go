@@ -41,11 +41,12 @@ type envelope struct {
 }
 
 type content struct {
-	Filing      filing              `json:"filing"`
-	Steps       []api.ObjectionStep `json:"steps"`        // never empty
-	Due         trust.Time          `json:"due,omitzero"` // of a copy: as the home province stated it
-	Reason      string              `json:"reason,omitzero"`
-	MarkPending bool                `json:"markPending,omitzero"`
+	Filing          filing              `json:"filing"`
+	Steps           []api.ObjectionStep `json:"steps"`                    // never empty
+	Due             trust.Time          `json:"due,omitzero"`             // of a copy: as the home province stated it
+	HolidaysUnknown bool                `json:"holidaysUnknown,omitzero"` // likewise
+	Reason          string              `json:"reason,omitzero"`
+	MarkPending     bool                `json:"markPending,omitzero"`
 }
 
 func (c *content) state() api.ObjectionState { return c.Steps[len(c.Steps)-1].State }

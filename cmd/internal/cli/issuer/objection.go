@@ -102,6 +102,10 @@ func printObjection(w words.Printer, o api.Objection) {
 
 func objectionDeadline(o api.Objection) phrase.Text {
 	switch {
+	case o.Overdue && o.HolidaysUnknown:
+		return phrase.New("overdue since %s, unless holidays intervened; the calendar lacks that year", o.Due)
+	case o.HolidaysUnknown:
+		return phrase.New("due %s, unless holidays intervene; the calendar lacks that year", o.Due)
 	case o.Overdue:
 		return phrase.New("overdue since %s", o.Due)
 	case o.Due.IsZero():

@@ -26,7 +26,8 @@ const states = {
 };
 
 const itemOf = (o) => items.get(o.claim.item) ?? o.claim.item;
-const dueOf = (o) => o.due && [t(`${when(o.due)} 前`, `by ${when(o.due)}`), o.overdue && h("b.nowrap", " ", sign("no"), t(" 已逾期", " overdue"))];
+const dueOf = (o) => o.due && [t(`${when(o.due)} 前`, `by ${when(o.due)}`), o.overdue && h("b.nowrap", " ", sign("no"), t(" 已逾期", " overdue")),
+  o.holidaysUnknown && h("small.muted", t("（未配置该年节假日，期限可能偏早）", " (holidays of that year are not configured; it may be later)"))];
 
 /** Returns the list without an id, the form for the id "new", and otherwise one objection. */
 export async function objectionsScreen(id) {

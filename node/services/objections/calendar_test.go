@@ -1,0 +1,35 @@
+package objections
+
+import (
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func TestIncompleteCalendar(t *testing.T) {
+	c := calendar{Holidays: []string{"2026-10-01"}}
+	for start, want := range map[string]bool{
+		"2025-12-30T02:00:00Z": true,
+		"2025-12-31T02:00:00Z": false, // the day of the start does not count
+		"2026-12-29T02:00:00Z": false,
+		"2026-12-30T02:00:00Z": true,
+	} {
+		if got := c.incomplete([]api.ObjectionStep{{State: api.ObjectionFiled, Time: trusttest.Must(trust.ParseTime(start))}}); got != want {
+			t.Errorf("incomplete(filed at %s) = %v, want %v", start, got, want)
+		}
+	}
+}
+
+// The filer learns of the home province's calendar, whatever its own has.
+func TestUnknownHolidaysReachTheFiler(t *testing.T) {
+	for _, unknown := range []bool{true, false} {
+		w := newWorld(t)
+		keeper := map[bool]*province{true: w.away, false: w.home}[unknown]
+		keeper.cfg.Settings.Holidays = []string{"2027-10-01"}
+		if o := w.file(); o.HolidaysUnknown != unknown {
+			t.Errorf("HolidaysUnknown = %v, want %v", o.HolidaysUnknown, unknown)
+		}
+	}
+}
