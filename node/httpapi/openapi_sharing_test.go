@@ -50,7 +50,11 @@ func membersOf(members string) object {
 		name, needed := strings.CutSuffix(member, "!")
 		properties[name] = object{"type": "string"}
 		if other[name] != "" {
-			properties[name] = object{"type": []string{"string", other[name]}}
+			second := object{"type": other[name]}
+			if other[name] == "array" {
+				second["items"] = object{}
+			}
+			properties[name] = object{"oneOf": []any{properties[name], second}}
 		}
 		if needed {
 			required = append(required, name)
@@ -74,7 +78,7 @@ func sharingPaths() object {
 	for _, d := range sharingDocs {
 		add("post", d.path, d.zh, d.en, object{
 			"description": "需要 Needs api.sharing (docs/integrate/sharing.md). 访问令牌 Access token: authority or asker, in head.accessToken",
-			"requestBody": object{"content": message("accessToken! accessId", membersOf(d.members))},
+			"requestBody": object{"required": true, "content": message("accessToken! accessId", membersOf(d.members))},
 			"responses": object{"200": object{
 				"description": "Success if head.status is 0, otherwise a refusal",
 				"content":     message("status! message!", object{"description": "Unless refused or sealed: " + d.returns}),
@@ -84,7 +88,7 @@ func sharingPaths() object {
 	add("get", "/CertShare/zzgxpt/download", "凭链接下载加注件", "Fetch a copy through a single-use link", object{
 		"parameters": []object{{"name": "id", "in": "query", "required": true, "schema": object{"type": "string"}}},
 		"responses": object{
-			"200":     object{"description": "OK", "content": object{"application/ofd": object{}, "application/pdf": object{}}},
+			"200":     object{"description": "OK", "content": contentOf("application/ofd application/pdf", nil, nil)},
 			"default": object{"description": "The link is unusable, or the copy was refused"},
 		},
 	})

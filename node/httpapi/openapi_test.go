@@ -2,7 +2,6 @@ package httpapi_test
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"flag"
 	"go/ast"
@@ -48,7 +47,7 @@ func leaves() map[reflect.Type]*jsonschema.Schema {
 		}
 	}
 	return map[reflect.Type]*jsonschema.Schema{
-		reflect.TypeFor[trust.Time]():       {Type: "string", Format: "date-time", Description: "RFC 3339 in UTC, whole seconds"},
+		reflect.TypeFor[trust.Time]():       {Type: "string", Format: "date-time", Description: "RFC 3339 in UTC, whole seconds", Examples: []any{trust.Time(1795334400)}},
 		reflect.TypeFor[trust.Province]():   text("^([1-9][0-9]{5}|[A-Z]{2,3})$", "six digits such as 310000, or a partner's letters"),
 		reflect.TypeFor[trust.Digest]():     hash,
 		reflect.TypeFor[trust.KeyID]():      hash,
@@ -63,10 +62,9 @@ func leaves() map[reflect.Type]*jsonschema.Schema {
 	}
 }
 
-// schemas returns the schema of each named type. References have the form #/$defs/NAME.
-func schemas(t *testing.T, roots []reflect.Type) map[string]*jsonschema.Schema {
+// namedTypes returns the structs that the roots are made of.
+func namedTypes(roots []reflect.Type) (named []reflect.Type) {
 	known := leaves()
-	var named []reflect.Type
 	var walk func(reflect.Type)
 	walk = func(x reflect.Type) {
 		if known[x] != nil {
@@ -90,6 +88,12 @@ func schemas(t *testing.T, roots []reflect.Type) map[string]*jsonschema.Schema {
 	for _, x := range roots {
 		walk(x)
 	}
+	return named
+}
+
+// schemas returns the schema of each named type. References have the form #/$defs/NAME.
+func schemas(t *testing.T, roots []reflect.Type) map[string]*jsonschema.Schema {
+	named := namedTypes(roots)
 	var dirs []string
 	for _, x := range named { // the comments of the other packages are not written for clients
 		if dir, ok := strings.CutPrefix(x.PkgPath(), "github.com/hutong-project/hutong/node/"); ok && !strings.HasPrefix(dir, "ops/") {
@@ -126,10 +130,14 @@ func schemas(t *testing.T, roots []reflect.Type) map[string]*jsonschema.Schema {
 	return all
 }
 
-// neverNull removes null from all types, because absent values are omitted.
+// neverNull removes null from all types, because absent values are omitted. It also spells out what generators of clients cannot read: a
+// list of types, and the schema true.
 func neverNull(s *jsonschema.Schema) {
 	if s == nil {
 		return
+	}
+	if reflect.ValueOf(*s).IsZero() {
+		s.Description = "any JSON value"
 	}
 	s.Types = slices.DeleteFunc(s.Types, func(x string) bool { return x == "null" })
 	switch len(s.Types) {
@@ -137,10 +145,15 @@ func neverNull(s *jsonschema.Schema) {
 		s.Types = nil
 	case 1:
 		s.Type, s.Types = s.Types[0], nil
+	default:
+		for _, x := range s.Types {
+			s.OneOf = append(s.OneOf, &jsonschema.Schema{Type: x})
+		}
+		s.Types = nil
 	}
 	neverNull(s.Items)
-	if s.AdditionalProperties != nil {
-		neverNull(s.AdditionalProperties)
+	if a := s.AdditionalProperties; a != nil && a.Not == nil {
+		neverNull(a)
 	}
 	for _, p := range s.Properties {
 		neverNull(p)
@@ -202,8 +215,8 @@ func refTo(v any) map[string]any {
 type object = map[string]any
 
 // openAPI returns the description of all routes, in OpenAPI 3.1.
-func openAPI(t *testing.T) []byte {
-	roots := []reflect.Type{reflect.TypeFor[api.Problem]()}
+func openAPI(t *testing.T, shown exchanges) []byte {
+	requests, answers := []reflect.Type{}, []reflect.Type{reflect.TypeFor[api.Problem]()}
 	paths := sharingPaths()
 	for _, r := range node.Routes() {
 		if r.Match != nil { // see sharingPaths
@@ -225,28 +238,16 @@ func openAPI(t *testing.T) []byte {
 		if parameters != nil {
 			operation["parameters"] = parameters
 		}
-		body := object{}
-		for _, kind := range strings.Fields(r.Media) {
-			body[kind] = object{}
-		}
 		if r.In != nil {
-			roots = append(roots, reflect.TypeOf(r.In))
-			body["application/json"] = object{"schema": refTo(r.In)}
+			requests = append(requests, reflect.TypeOf(r.In))
 		}
-		if len(body) > 0 {
-			operation["requestBody"] = object{"content": body}
+		if r.Out != nil {
+			answers = append(answers, reflect.TypeOf(r.Out))
 		}
-		content := object{}
-		switch {
-		case r.Out != nil:
-			roots = append(roots, reflect.TypeOf(r.Out))
-			content[cmp.Or(r.Answer, route.JSONType)] = object{"schema": refTo(r.Out)}
-		default:
-			for _, kind := range strings.Fields(r.Answer) {
-				content[kind] = object{}
-			}
+		if body := contentOf(r.Media, r.In, shown[r.Pattern].Request); len(body) > 0 {
+			operation["requestBody"] = object{"required": true, "content": body}
 		}
-		operation["responses"] = responses(r, content)
+		operation["responses"] = responses(r, answerOf(r, shown[r.Pattern].Response))
 		if r.Token != "" {
 			operation["security"] = security(r)
 			if r.Token != "session" && r.Token != "join token" {
@@ -259,7 +260,12 @@ func openAPI(t *testing.T) []byte {
 		}
 		paths[path].(object)[strings.ToLower(method)] = operation
 	}
-	components, err := json.Marshal(schemas(t, roots))
+	all := schemas(t, append(requests, answers...))
+	allowNewMembers(all, answers)
+	if x, found := shown[refusal]; found {
+		all["Problem"].Examples = []any{x.Response}
+	}
+	components, err := json.Marshal(all)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -290,7 +296,7 @@ func openAPI(t *testing.T) []byte {
 
 // TestOpenAPI checks that openapi.json matches the routes of a node and their types.
 func TestOpenAPI(t *testing.T) {
-	text := openAPI(t)
+	text := openAPI(t, examples(t))
 	if *writeOpenAPI {
 		if err := os.WriteFile(openAPIFile, text, 0o644); err != nil {
 			t.Fatal(err)
@@ -336,7 +342,7 @@ func security(r route.Route) []object {
 
 // responses returns all responses of a route, given the content of a success.
 func responses(r route.Route, content object) object {
-	all := object{"default": object{"description": "RFC 9457", "content": object{"application/problem+json": object{"schema": refTo(api.Problem{})}}}}
+	all := object{"default": object{"description": "RFC 9457", "content": object{problemType: object{"schema": refTo(api.Problem{})}}}}
 	if len(content) == 0 {
 		all["303"] = object{"description": "See Other"}
 	} else {

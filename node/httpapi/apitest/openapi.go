@@ -2,7 +2,9 @@ package apitest
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"mime"
 	"net/http"
@@ -14,65 +16,91 @@ import (
 
 	"github.com/google/jsonschema-go/jsonschema"
 
-	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/httpapi/route"
 )
 
-// A description is the part of the served OpenAPI document that describes responses.
-type description struct {
+// A Description is the part of an OpenAPI document that describes bodies. The document lets responses gain members. A Description does
+// not, so that tests notice a member that is not described.
+type Description struct {
 	Paths map[string]map[string]struct {
-		Responses map[string]struct{ Content map[string]*bodySchema }
+		RequestBody struct{ Content map[string]*bodySchema }
+		Responses   map[string]struct{ Content map[string]*bodySchema }
 	}
 	Components struct{ Schemas map[string]*jsonschema.Schema }
 }
 
 type bodySchema struct {
 	Schema *jsonschema.Schema
+	Line   *jsonschema.Schema `json:"x-itemSchema"` // of each line of a stream
 
 	once     sync.Once
 	resolved *jsonschema.Resolved
 	err      error
 }
 
-var servedDescription = sync.OnceValues(func() (*description, error) {
-	d := new(description)
-	return d, json.Unmarshal(bytes.ReplaceAll(httpapi.OpenAPI(), []byte("#/components/schemas/"), []byte("#/$defs/")), d)
-})
+// Describe parses an OpenAPI document.
+func Describe(document []byte) (*Description, error) {
+	d := new(Description)
+	err := json.Unmarshal(bytes.ReplaceAll(document, []byte("#/components/schemas/"), []byte("#/$defs/")), d)
+	for _, s := range d.Components.Schemas {
+		if s.AdditionalProperties == nil {
+			s.AdditionalProperties = &jsonschema.Schema{Not: new(jsonschema.Schema)}
+		}
+	}
+	return d, err
+}
+
+var servedDescription = sync.OnceValues(func() (*Description, error) { return Describe(httpapi.OpenAPI()) })
 
 // fitsOpenAPI checks the status, media type and body of a route's response. Front.Send calls it for every response.
 func fitsOpenAPI(pattern string, got *httptest.ResponseRecorder) error {
 	d, err := servedDescription()
-	method, path, isRoute := strings.Cut(pattern, " ")
-	if err != nil || !isRoute || path == "/console/" {
+	if _, path, isRoute := strings.Cut(pattern, " "); err != nil || !isRoute || path == "/console/" {
 		return err
 	}
-	status := strconv.Itoa(got.Code)
-	responses := d.Paths[path][strings.ToLower(method)].Responses
-	response, ok := responses[status]
-	if !ok && got.Code >= http.StatusBadRequest {
-		response, ok = responses["default"]
-	}
-	if ok && response.Content == nil && got.Body.Len() == 0 {
-		return nil
-	}
 	kind, _, _ := mime.ParseMediaType(got.Header().Get("Content-Type"))
-	schema := response.Content[kind]
-	if schema == nil {
-		return fmt.Errorf("status %s with media type %q is not described", status, kind)
-	}
-	if kind == api.LinesType {
-		return schema.validate(d, slices.Collect(bytes.Lines(got.Body.Bytes()))...)
-	}
-	return schema.validate(d, got.Body.Bytes())
+	return d.FitsResponse(pattern, got.Code, kind, got.Body.Bytes())
 }
 
-func (b *bodySchema) validate(d *description, texts ...[]byte) error {
-	if b.Schema == nil {
+// FitsRequest checks the JSON body of a request to a route.
+func (d *Description) FitsRequest(pattern string, body []byte) error {
+	method, path, _ := strings.Cut(pattern, " ")
+	schema := d.Paths[path][strings.ToLower(method)].RequestBody.Content[route.JSONType]
+	if schema == nil {
+		return errors.New("no JSON request is described")
+	}
+	return schema.validate(d, body)
+}
+
+// FitsResponse checks the status, media type and body of a route's response.
+func (d *Description) FitsResponse(pattern string, code int, kind string, body []byte) error {
+	method, path, _ := strings.Cut(pattern, " ")
+	responses := d.Paths[path][strings.ToLower(method)].Responses
+	response, ok := responses[strconv.Itoa(code)]
+	if !ok && code >= http.StatusBadRequest {
+		response, ok = responses["default"]
+	}
+	if ok && response.Content == nil && len(body) == 0 {
 		return nil
 	}
+	switch schema := response.Content[kind]; {
+	case schema == nil:
+		return fmt.Errorf("status %d with media type %q is not described", code, kind)
+	case schema.Line != nil:
+		return schema.validate(d, slices.Collect(bytes.Lines(body))...)
+	case schema.Schema.Type == "string": // text or bytes
+		return nil
+	default:
+		return schema.validate(d, body)
+	}
+}
+
+func (b *bodySchema) validate(d *Description, texts ...[]byte) error {
 	b.once.Do(func() {
-		b.Schema.Defs = d.Components.Schemas
-		b.resolved, b.err = b.Schema.CloneSchemas().Resolve(nil)
+		schema := *cmp.Or(b.Line, b.Schema)
+		schema.Defs = d.Components.Schemas
+		b.resolved, b.err = schema.CloneSchemas().Resolve(nil)
 	})
 	if b.err != nil {
 		return b.err

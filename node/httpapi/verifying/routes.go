@@ -60,7 +60,7 @@ func (h *Handler) Routes() []route.Route {
 			Pattern: "POST /v1/verify", Policy: route.Anyone, Audit: route.AuditVerdicts, Door: route.Door, Handle: h.single,
 			ZH: "核验一份证照", EN: "Verify one credential", Query: query,
 			Media: "text/plain application/dc+sd-jwt application/ofd application/pdf image/png image/jpeg image/webp application/zip message/rfc822 multipart/form-data",
-			Out:   verdict.Verdict{},
+			In:    verdict.Request{}, Out: verdict.Verdict{},
 		},
 		{
 			Pattern: "POST /v1/verify/batch", Policy: route.Anyone, Audit: route.AuditVerdicts, Door: route.Door, Handle: h.batch,
@@ -70,7 +70,7 @@ func (h *Handler) Routes() []route.Route {
 		{
 			Pattern: "POST /v1/verify/receipt", Policy: route.Anyone, Audit: route.AuditVerdicts, Door: route.Door, Handle: h.receipt,
 			ZH: "核验一份证照并签发回执", EN: "Verify one credential and sign a receipt", Query: query,
-			Media: "text/plain application/octet-stream multipart/form-data", Out: api.SignedVerdict{},
+			Media: "text/plain application/octet-stream multipart/form-data", In: verdict.Request{}, Out: api.SignedVerdict{},
 		},
 	}
 }

@@ -11,6 +11,7 @@ const title = t("接口文档", "API reference");
 function typeOf(schema) {
   const name = schema.$ref?.split("/").pop();
   if (name) return h("a", { href: `#${name}`, onclick: () => reveal(name) }, name);
+  if (schema.oneOf) return schema.oneOf.map(typeOf).join(" | ");
   if (schema.enum) return schema.enum.join(" | ");
   if (schema.items) return [typeOf(schema.items), "[]"];
   if (schema.additionalProperties) return ["{string: ", typeOf(schema.additionalProperties), "}"];
@@ -23,7 +24,7 @@ const optional = (required) => !required && h("small.muted", t("（可选）", "
 const part = (heading, content) => content && [h("h3", heading), content];
 const entry = (id, summary, ...body) => h("details", { id }, h("summary", summary), h("div.pad", body));
 const section = (heading, entries) => h("section.sheet", h("div.head", h("h2", heading)), entries);
-const bodies = (content) => Object.entries(content).map(([type, { schema }]) => h("p", h("code", type, " ", schema && typeOf(schema))));
+const bodies = (content) => Object.entries(content).map(([type, body]) => h("p", h("code", type, " ", typeOf(body["x-itemSchema"] ?? body.schema))));
 
 function renderOperation({ method, path, operationId, description, parameters, requestBody, responses, ...names }) {
   const parameter = (p) => row(p.name, { query: t("查询参数", "query"), path: t("路径", "path"), header: t("请求头", "header") }[p.in], optional(p.required));
