@@ -16,7 +16,7 @@ import (
 const ApprovalRequired trust.RefusalCode = "approval-required"
 
 // NeedsApproval reports whether e needs a second officer even as the day's only change, in a province that has this rule. A certificate
-// reaches all credentials under it. A correction undoes a final status, and an expiry date lets a compaction drop one.
+// or a seal reaches all credentials under it. A correction undoes a final status, and an expiry date lets a compaction drop one.
 func NeedsApproval(e statuslog.Event) bool {
 	return e.Kind != statuslog.KindCredential || e.Status.Final() || e.Corrects != nil || !e.Expires.IsZero()
 }
@@ -66,7 +66,7 @@ func (p *province) checkOfficers(b *store.Batch, s *statuslog.SignedBatch, parts
 	}
 	changes := slices.DeleteFunc(slices.Clone(s.Events), func(e statuslog.Event) bool { return e.Kind == statuslog.KindIssuance })
 	if slices.ContainsFunc(changes, NeedsApproval) {
-		return nil, trust.Refuse(ApprovalRequired, "a final status, a correction, an expiry date or a certificate needs a second officer; propose the change in the console")
+		return nil, trust.Refuse(ApprovalRequired, "a final status, a correction, an expiry date, a certificate or a seal needs a second officer; propose the change in the console")
 	}
 	if err := p.checkNoVoidFinal(b, s.Authority, changes); err != nil {
 		return nil, err

@@ -103,7 +103,7 @@ func (d *Reading) Events(p trust.Province, authority string, kind statuslog.Kind
 	if err != nil {
 		return nil, err
 	}
-	if kind == statuslog.KindCertificate || kind == statuslog.KindCRL {
+	if kind == statuslog.KindCertificate || kind == statuslog.KindSeal || kind == statuslog.KindCRL {
 		return d.snapshot.certificateEvents(v, province, authority, kind, s)
 	}
 	return Events(v, province, authority, kind, s)

@@ -35,13 +35,14 @@ type Events struct {
 	Revision trust.Digest `json:"revision,omitzero"`
 }
 
-// An Event is one change of status. Exactly one of Handle, Identifier and Subject must be set.
+// An Event is one change of status. Exactly one of Handle, Identifier, Seal and Subject must be set.
 type Event struct {
-	Kind        string         `json:"kind,omitzero"`       // credential (default), certificate or issuance
+	Kind        string         `json:"kind,omitzero"`       // credential, certificate, seal or issuance; default: seal with Seal, otherwise credential
 	Handle      string         `json:"handle,omitzero"`     // 32 hexadecimal digits: the credential's status handle
 	Identifier  string         `json:"identifier,omitzero"` // 证照标识; converted to a subject and never stored
+	Seal        *SealName      `json:"seal,omitzero"`       // converted to a subject
 	Subject     *trust.Subject `json:"subject,omitzero"`    // 64 hexadecimal digits
-	Status      string         `json:"status"`              // English word, Chinese word or certState code
+	Status      string         `json:"status"`              // English word, Chinese word or certState code; of a seal also lost, 挂失, 停用 or ended
 	Reason      string         `json:"reason,omitzero"`
 	SourceCode  string         `json:"sourceCode,omitzero"`
 	Effective   *trust.Time    `json:"effective,omitzero"` // default: when the cluster signs it
@@ -49,6 +50,12 @@ type Event struct {
 	Predecessor *Link          `json:"predecessor,omitzero"`
 	Successor   *Link          `json:"successor,omitzero"`
 	Corrects    *Position      `json:"corrects,omitzero"`
+}
+
+// A SealName names an electronic seal (电子印章).
+type SealName struct {
+	ID   string `json:"id"`            // the esID
+	Name string `json:"name,omitzero"` // as in the seal; needed unless the esID is a seal code of 14 digits
 }
 
 // A Link is the other end of a transfer or of a re-issue.

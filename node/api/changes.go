@@ -18,6 +18,7 @@ type EventPreview struct {
 	Fault    string           `json:"fault,omitzero"` // why it would be rejected; the other fields are then absent
 	Subject  trust.Subject    `json:"subject,omitzero"`
 	Status   statuslog.Status `json:"status,omitzero"`   // in force afterwards; not the event's if another event prevails
+	Logged   bool             `json:"logged,omitzero"`   // the authority has already stated this status with this effective time
 	Approval bool             `json:"approval,omitzero"` // it must be sent as a proposal, by its kind or by the number of events
 }
 

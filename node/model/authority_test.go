@@ -64,7 +64,7 @@ func describe(f *model.Fact) string {
 // A draft is an event that has not been sent.
 type draft struct {
 	by      *authority
-	licence *licence // nil if the event is about a certificate
+	licence *licence // nil if the event is about a certificate or a seal
 	fact    model.Fact
 	name    object // how the request names the subject
 	target  *api.Position
@@ -159,6 +159,8 @@ func (d *draft) event(reason string) statuslog.Event {
 		e.Corrects = &statuslog.EventRef{Position: d.target.Position, Index: d.target.Index}
 	}
 	switch l := d.licence; {
+	case d.name["seal"] != nil:
+		e.Kind, e.Subject = statuslog.KindSeal, statuslog.SealSubject(sealID, d.name["seal"].(object)["name"].(string))
 	case l == nil:
 		e.Kind, e.Subject = statuslog.KindCertificate, d.name["subject"].(trust.Subject)
 	case d.name["identifier"] != nil:

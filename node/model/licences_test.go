@@ -121,7 +121,7 @@ func (l *licence) signCodes() {
 
 func (l *licence) sealFile() {
 	a, p, issued := l.anchor, l.home(), trust.Time(l.truth.Issued)
-	info := ofdbuild.SealInfo{Version: 4, Name: "测试专用章", Signers: [][]byte{a.certificate.Raw}, Created: issued, From: issued, Until: issued + year}
+	info := ofdbuild.SealInfo{Version: 4, ID: sealID, Name: a.id, Signers: [][]byte{a.certificate.Raw}, Created: issued, From: issued, Until: issued + year}
 	seal := must(ofdbuild.Sign(info.DER(), p.sealMaker.Key, p.sealMaker.Certificate.Raw))
 	document := ofdbuild.Document("证照标识", l.identifier, "证照名称", "居民身份证", "持证主体", l.holder, "持证主体代码", l.number)
 	l.forms = append(l.forms, form{ofd.Format, must(must(document.Seal(seal, a.key, a.certificate.Raw, issued)).Zip())})

@@ -56,6 +56,7 @@ var operations = []operation{
 	{"approval", 30, (*world).approval},
 	{"own-certificate", 8, (*world).ownCertificateEvent},
 	{"foreign-certificate", 8, (*world).foreignCertificateEvent},
+	{"seal", 30, (*world).sealEvent},
 	{"crl", 15, (*world).crl},
 
 	{"add-anchor", 8, (*world).addAnchor},

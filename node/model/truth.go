@@ -52,6 +52,8 @@ type Kind int
 const (
 	Event       Kind = iota // a licence; a status of docs/formats/status-batch.md
 	Certificate             // an anchor; such a status, from the anchor's own authority
+	Seal                    // see SealOf; such a status, from the anchor's own authority
+	SealByMaker             // the same, from the authority of the seal's maker
 	CRL                     // an anchor; such a status, from its CA
 	Standing                // an anchor; granted, suspended or withdrawn
 	Compromise              // an anchor
@@ -103,11 +105,15 @@ type Scope int
 const (
 	Status  Scope = iota // the events about the licence
 	Verdict              // also its signer, certificate and province
+	Sealed               // also the seal: the verdict on a sealed file
 )
 
 func (f *Fact) concerns(c Credential, s Scope) bool {
 	if s == Status {
 		return f.About == c.Licence || f.About == c.Province && f.Kind == Pin
+	}
+	if f.About == SealOf(c.Anchor) {
+		return s == Sealed
 	}
 	return f.About == c.Licence || f.About == c.Anchor || f.About == c.Authority || f.About == c.Province
 }
@@ -129,6 +135,7 @@ func judge(c Credential, s Scope, facts []*Fact, now int64) Answer {
 	}
 	for _, step := range []Answer{
 		judgeCertificate(c, of[Certificate]), judgeCertificate(c, of[CRL]),
+		judgeSeal(c, of[Seal]), judgeSeal(c, of[SealByMaker]),
 		judgeAnchor(c, of[Standing], of[Compromise]), judgeProvince(c, of[Membership]),
 	} {
 		a = worst(a, step)

@@ -103,6 +103,8 @@ type authority struct {
 }
 
 type anchor struct {
+	sealDrafts int // events about its seal, logged or not
+
 	id          string
 	authority   *authority
 	key         *sm2sig.PrivateKey
@@ -176,6 +178,7 @@ func (w *world) addProvince(c *localnet.Cluster, askerToken string) {
 	ca, maker := p.NewAnchors[0], p.NewAnchors[len(p.NewAnchors)-1]
 	ca.Authority, ca.CredentialTypes = p.authorities[0].Code, []string{p.authorities[0].ownType}
 	maker.Roles, maker.Formats = []list.Role{list.RoleSealMaker}, formats
+	maker.Authority, maker.StatusKeys, maker.StatusSigner = ca.Authority, ca.StatusKeys, ca.StatusSigner
 	p.NewAnchors = []list.Anchor{ca, maker}
 	for _, a := range p.anchors {
 		entry := w.entryOf(a, a.certificate.NotBefore)

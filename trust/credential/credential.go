@@ -100,6 +100,8 @@ type Credential struct {
 
 	// Sealed performs the additional checks of a sealed document. It is nil for other formats.
 	Sealed Sealed
+	// Seals are the electronic seals of a sealed document, starting with that of the issuer's signature if it has one.
+	Seals []Seal
 
 	// PartOf names the input around the credential, such as "an image", if it can display content that no signature covers. Otherwise
 	// it is "".
@@ -117,6 +119,7 @@ type Original struct {
 	Signer   *certs.Certificate
 	Issued   trust.Time
 	Issuance trust.Subject // see statuslog.IssuanceSubject
+	Seals    []Seal        // that of the signature, if it had one, with Subject, Maker and Time
 }
 
 // IsCopy reports whether c is an annotated copy (加注件).

@@ -18,6 +18,25 @@ type Sealed interface {
 	CacheSharedParts()
 }
 
+// A Seal is one use of an electronic seal (电子印章). The verdict looks up its status. CheckSeals verifies it.
+type Seal struct {
+	Subject  trust.Subject      // see statuslog.SealSubject
+	ID, Name string             // the esID and the seal's name
+	Signers  [][]byte           // the DER certificates that may use it; nil if it lists digests
+	Maker    *certs.Certificate // nil if unreadable
+	Time     trust.Time         // of the sealing, as its signer states it; 0 if absent
+
+	Additional *AdditionalSeal // nil for the seal of the issuer's signature
+}
+
+// An AdditionalSeal describes a sealing other than the issuer's signature.
+type AdditionalSeal struct {
+	Signer  *certs.Certificate // nil if unreadable
+	Covered bool               // the issuer's signature covers this one, so this one is older
+	// Stamped is Sealed.Stamped for this signature.
+	Stamped func(func() SealTrust) trust.Time
+}
+
 // SealTrust is the trusted input for checking a sealed document.
 type SealTrust struct {
 	Now  trust.Time

@@ -48,12 +48,8 @@ func (j *judgement) judgeCertificate(v *Verdict, s *signer, f *statusFacts, b *p
 		if len(entries) == 0 {
 			continue
 		}
-		state := statuslog.Fold(entries, j.validAt)
-		now := statuslog.Fold(entries, j.in.Now)
-		if (now.Status == statuslog.StatusRevoked || now.Status == statuslog.StatusInDoubt) && (state.Status == 0 || state.Status == statuslog.StatusValid) {
-			state = now // a thief of the key can backdate signatures, so this applies to any requested time
-		}
-		j.judgeCertificateState(v, s, f, b, state)
+		use := j.issuersSigning(&certificateCodes, func(status string) string { return fmt.Sprintf("certificate %d of the path: %s", b.at+1, status) })
+		j.judgeSigning(v, s, f, use, entries, j.signingState(entries, f.log.Now))
 	}
 	if b.issuer == nil {
 		return
@@ -83,36 +79,9 @@ func (j *judgement) certificateLog(s *signer) certificateLog {
 	return l
 }
 
-// judgeCertificateState judges the status of a certificate. A revocation spares earlier signatures, but the signer states the signing
-// time. That time is trusted only if the status rules out key theft, or if a time stamp or an earlier issuance in the log confirms it.
-func (j *judgement) judgeCertificateState(v *Verdict, s *signer, f *statusFacts, b *pathCertificate, state statuslog.State) {
-	detail := fmt.Sprintf("certificate %d of the path: %s", b.at+1, fmt.Sprintf("%s since %s", state.Status, state.Since))
-	issued := j.cred.Issued
-	if j.proved { // by a time stamp
-		issued = j.issued
-	}
-	later := !issued.IsZero() && issued < state.Since
-	switch {
-	case state.Status == 0 || state.Status == statuslog.StatusValid:
-	case state.Status == statuslog.StatusInDoubt:
-		v.report(StatusInDoubt, detail)
-	case state.Status == statuslog.StatusSuspended && j.pastGrace(s):
-		v.report(CertificateSuspendedPastGrace, detail)
-	case state.Status == statuslog.StatusSuspended && later:
-		v.report(CertificateSuspendedLater, detail)
-	case state.Status == statuslog.StatusSuspended:
-		v.report(CertificateSuspended, detail)
-	case !state.Status.Final():
-		v.report(CertificateStatusOther, detail)
-	case !later:
-		v.report(CertificateRevoked, detail)
-	case state.Status != statuslog.StatusRevoked:
-		v.report(CertificateRevokedLater, detail)
-	case j.proved:
-		v.report(CertificateRevokedLater, detail+"; a time stamp proves that the signature is older")
-	case j.registered(s.anchor, f, func(e statuslog.Entry) bool { return e.Recorded < state.Since }):
-		v.report(CertificateRevokedLater, detail+"; the log has an earlier issuance of this content")
-	default:
-		v.report(CertificateRevokedUnproven, detail)
-	}
+var certificateCodes = signingCodes{
+	stolenBefore: CertificateRevoked, stolenLaterProven: CertificateRevokedLater, stolenLaterUnproven: CertificateRevokedUnproven,
+	suspendedBefore: CertificateSuspended, suspendedLaterProven: CertificateSuspendedLater, suspendedLaterUnproven: CertificateSuspendedLater,
+	endedBefore: CertificateRevoked, endedLater: CertificateRevokedLater,
+	suspendedPastGrace: CertificateSuspendedPastGrace, other: CertificateStatusOther,
 }

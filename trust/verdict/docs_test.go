@@ -119,7 +119,12 @@ var about = map[verdict.Step]string{
 		"- Certificates are judged at `validAt`. A revocation (吊销) applies to every requested time, because a thief of the key can backdate signatures.\n" +
 		"- A final status at or before the time of issue fails.\n" +
 		"- A later final status passes with a note if it rules out key theft (all but 吊销), or if a time stamp or an earlier issuance in the log proves the credential older. Otherwise the step is unknown.\n" +
-		"- Once a [CRL](../formats/crl.md) of a CA has been imported, the next must arrive in time. Past its next update passes with a note; past grace is unknown. An expired certificate needs no further CRL.",
+		"- Once a [CRL](../formats/crl.md) of a CA has been imported, the next must arrive in time. Past its next update passes with a note; past grace is unknown. An expired certificate needs no further CRL.\n\n" +
+		"For each [seal](../operate/seals.md) of a sealed document, and that of a copy's original:\n\n" +
+		"- Only the events of the issuer's authority, of the seal maker's, and of the authority that signed with an additional seal count. Each is judged alone.\n" +
+		"- A sealing fails if the seal was lost, ended or suspended at that time. A later reinstatement does not change that; a correction does.\n" +
+		"- After a later loss (status 吊销), and during a later suspension, it passes only if a time stamp or an earlier issuance in the log proves it older. A loss applies to every requested time, and outweighs an orderly end.\n" +
+		"- Any other later final status passes with a note.",
 	verdict.StepFreshness: "The worst of national list, trust list (by `nextUpdate`) and head (by age) decides. Stale data is overdue by at most `grace`, and passes only with `acceptStale`.\n" +
 		"The data of a withdrawn province does not age, but its credentials are never valid. A province that equivocated is at best stale. A trust list is no longer in force once the coordinator drops the keys that signed it.",
 }

@@ -143,7 +143,7 @@ func (j *judgement) assess(s *signer) *Verdict {
 	if !a.HasRole(list.RoleCopyMaker) {
 		j.judgeStatus(v, s, status)
 	} else if status.incomplete == nil {
-		j.judgeCertificates(v, s, status) // judgeOriginal adds the credential's status
+		j.judgeSigningMeans(v, s, status) // judgeOriginal adds the credential's status
 	}
 	j.judgeOriginal(v, s)
 	j.judgeFreshness(v, a.Province)

@@ -20,7 +20,7 @@ func (j *judgement) fitsRole(a *list.Anchored) bool {
 	return !j.ofOriginal && c.Original != nil && c.Identifier != "" && !c.CopyUntil.IsZero() && c.CopyUntil <= j.issued+maxCopyLife
 }
 
-// judgeOriginal repeats steps 3 to 5 and the status of certificates for the signature that a copy replaces. Otherwise a new seal would
+// judgeOriginal repeats steps 3 to 5 and the status of certificates and seal for the signature that a copy replaces. Otherwise a new seal would
 // validate a document that was sealed during a suspension or with a stolen key. It can only worsen v.
 //
 // If the sealer is a copy maker, the original must be of the same authority, and its anchor decides step 8.
@@ -30,7 +30,7 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 		return
 	}
 	cred, own, keyID := *j.cred, *j, o.Signer.KeyID()
-	cred.Province, cred.Issued = sealer.anchor.Province, o.Issued
+	cred.Province, cred.Issued, cred.Seals = sealer.anchor.Province, o.Issued, o.Seals
 	cred.Signer, cred.Chain, cred.KID = o.Signer, [][]byte{o.Signer.Raw}, keyID[:]
 	own.cred, own.issued, own.proved, own.ofOriginal = &cred, o.Issued, false, true
 
@@ -56,7 +56,7 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 		if copyMaker && i == 0 {
 			own.judgeStatus(v, s, status)
 		} else if status.incomplete == nil {
-			own.judgeCertificates(found, s, status)
+			own.judgeSigningMeans(found, s, status)
 		}
 	}
 	for _, r := range found.Reasons {

@@ -30,6 +30,7 @@ var tables = map[string][]row{
 	"holder":             holderRows,
 	"status list":        statusListRows,
 	"seals":              sealRows,
+	"seal status":        sealStatusRows,
 	"identifiers":        identifierRows,
 	"status":             statusRows,
 	"certificate status": certificateStatusRows,

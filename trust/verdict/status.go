@@ -71,7 +71,7 @@ func (j *judgement) judgeStatus(v *Verdict, s *signer, f *statusFacts) {
 		v.report(StatusUnavailable, f.incomplete.Error())
 		return
 	}
-	j.judgeCertificates(v, s, f)
+	j.judgeSigningMeans(v, s, f)
 	if f.err != nil {
 		v.report(statusErrorCode(f.err), "")
 		return

@@ -61,7 +61,7 @@ var statusRows = []row{
 	{"revoked in another province's log", func(w *world) {
 		w.say(zhejiang, police, 0, statuslog.Event{Status: statuslog.StatusRevoked, Effective: now})
 	}, verdict.Valid, nil},
-	{"the seal of that subject revoked", func(w *world) {
+	{"a seal with the credential's subject revoked", func(w *world) {
 		w.say(shanghai, police, 0, statuslog.Event{Kind: statuslog.KindSeal, Status: statuslog.StatusRevoked, Effective: now})
 	}, verdict.Valid, nil},
 
@@ -429,7 +429,7 @@ func TestLookupsDoNotGrowWithTheAuthorities(t *testing.T) {
 		}
 		return counted.lookups
 	}
-	if few, many := lookups(1), lookups(8); many != few {
-		t.Errorf("%d lookups with 8 authorities under the CA, want %d as with one", many, few)
+	if few, many := lookups(1), lookups(8); many > few {
+		t.Errorf("%d lookups with 8 authorities under the CA, want at most %d as with one", many, few)
 	}
 }

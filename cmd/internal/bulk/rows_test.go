@@ -102,7 +102,7 @@ func TestReadRefuses(t *testing.T) {
 		{"a quote that does not end", head + handle + ",revoked,\"a,\n", "line 2: column"},
 		{"another encoding", head + handle + ",revoked,\xff\xff,\n", "line 2: this is neither UTF-8 nor GB 18030"},
 		{"an unknown status", head + handle + ",gone,,\n", "line 2: "},
-		{"about a seal", "handle,kind,status\n" + handle + ",seal,revoked\n", "kind seal is not accepted"},
+		{"about a seal", "handle,kind,status\n" + handle + ",seal,revoked\n", "exactly one of seal and subject"},
 		{"a short handle", head + "0011,revoked,,\n", "line 2: "},
 		{"no handle", head + ",revoked,,\n", "line 2: "},
 		{"no time", head + handle + ",revoked,,yesterday\n", "line 2: effective: want a time"},

@@ -59,7 +59,9 @@ func (h *Handler) push(c *route.Call) error {
 // overruled returns the indexes of the appended events that tried to replace a final status with one that is not final. It ignores later
 // batches, so a repeated request gets the same result.
 func (h *Handler) overruled(ctx context.Context, receipt consensus.Receipt, events []statuslog.Event) (indexes []int, err error) {
-	reversible := func(e statuslog.Event) bool { return e.Kind == statuslog.KindCredential && !e.Status.Final() }
+	reversible := func(e statuslog.Event) bool {
+		return (e.Kind == statuslog.KindCredential || e.Kind == statuslog.KindSeal) && !e.Status.Final()
+	}
 	if !slices.ContainsFunc(events, reversible) {
 		return nil, nil
 	}

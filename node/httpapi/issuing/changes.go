@@ -153,5 +153,8 @@ func (h *Handler) previewOne(log *route.OwnLog, in *api.Events) (none api.EventP
 	e.Effective = cmp.Or(e.Effective, now)
 	next := statuslog.Entry{Ref: statuslog.EventRef{Position: statuslog.MaxNumber}, Authority: in.Authority, Recorded: now, Event: e}
 	after := statuslog.Fold(append(slices.Clip(entries), next), max(now, e.Effective))
-	return api.EventPreview{Subject: e.Subject, Status: after.Status, Approval: state.NeedsApproval(e) || slices.ContainsFunc(entries, state.VoidFinal)}, err
+	return api.EventPreview{
+		Subject: e.Subject, Status: after.Status, Approval: state.NeedsApproval(e) || slices.ContainsFunc(entries, state.VoidFinal),
+		Logged: slices.ContainsFunc(entries, func(l statuslog.Entry) bool { return !l.Void && l.Status == e.Status && l.Effective == e.Effective }),
+	}, err
 }

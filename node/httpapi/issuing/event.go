@@ -44,8 +44,8 @@ func convertEvents(in *api.Events, subjectOf func(string) (trust.Subject, error)
 	return events, nil
 }
 
-// eventOf is the inverse of ConvertEvent.
-func eventOf(e *statuslog.Event) api.Event {
+// EventOf is the inverse of ConvertEvent.
+func EventOf(e *statuslog.Event) api.Event {
 	out := api.Event{
 		Kind: e.Kind.String(), Subject: &e.Subject, Status: e.Status.String(), Reason: e.Reason, SourceCode: e.SourceCode,
 		Expires: e.Expires, Predecessor: (*api.Link)(e.Predecessor), Successor: (*api.Link)(e.Successor),
@@ -60,7 +60,9 @@ func eventOf(e *statuslog.Event) api.Event {
 }
 
 func convertEvent(in *api.Event, subjectOf func(string) (trust.Subject, error)) (e statuslog.Event, err error) {
-	if in.Kind == "" {
+	if in.Kind == "" && in.Seal != nil {
+		in.Kind = statuslog.KindSeal.String()
+	} else if in.Kind == "" {
 		in.Kind = statuslog.KindCredential.String()
 	}
 	if e.Kind, err = statuslog.ParseKind(in.Kind); err != nil {
@@ -69,7 +71,11 @@ func convertEvent(in *api.Event, subjectOf func(string) (trust.Subject, error)) 
 	if e.Subject, err = route.EventSubject(in, e.Kind, subjectOf); err != nil {
 		return e, err
 	}
-	if e.Status, err = statuslog.ParseStatus(in.Status); err != nil {
+	parse := statuslog.ParseStatus
+	if e.Kind == statuslog.KindSeal {
+		parse = statuslog.ParseSealStatus
+	}
+	if e.Status, err = parse(in.Status); err != nil {
 		return e, err
 	}
 	e.Reason, e.SourceCode = in.Reason, in.SourceCode

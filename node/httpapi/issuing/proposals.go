@@ -147,10 +147,10 @@ func (h *Handler) writeProposal(c *route.Call, id trust.Digest) error {
 func (h *Handler) proposalOf(c *route.Call, p *state.Proposal, events []statuslog.Event) api.Proposal {
 	out := api.Proposal{
 		ID: p.ID, Stage: string(p.StageAt(h.Now())), Proposer: p.Proposer.Name, Proposed: p.Proposed, Own: p.Proposer.Is(OfficerOf(c.Principal)),
-		Decider: p.Decider, Decided: p.Decided, Count: p.Count, Events: []api.Event{eventOf(&p.First)},
+		Decider: p.Decider, Decided: p.Decided, Count: p.Count, Events: []api.Event{EventOf(&p.First)},
 	}
 	for i := 1; i < len(events); i++ {
-		out.Events = append(out.Events, eventOf(&events[i]))
+		out.Events = append(out.Events, EventOf(&events[i]))
 	}
 	if p.Stage == state.StageRecorded {
 		out.Position = &p.Position

@@ -84,9 +84,13 @@ func (k Keyring) Resolver(own *OwnLog, authority string) func(string) (trust.Sub
 	}
 }
 
-// EventSubject returns the subject that an event names in one of three ways. subjectOf derives it from an identifier.
+// EventSubject returns the subject that an event names in one of four ways. subjectOf derives it from an identifier.
 func EventSubject(in *api.Event, kind statuslog.Kind, subjectOf func(string) (trust.Subject, error)) (s trust.Subject, err error) {
 	switch {
+	case in.Seal != nil && kind == statuslog.KindSeal && in.Subject == nil && in.Handle == "" && in.Identifier == "":
+		return statuslog.NamedSeal(in.Seal.ID, in.Seal.Name)
+	case in.Seal != nil, kind == statuslog.KindSeal && in.Subject == nil:
+		return s, errors.New("seal: only an event of kind seal has one, and it has exactly one of seal and subject")
 	case in.Subject != nil && in.Handle == "" && in.Identifier == "":
 		return *in.Subject, nil
 	case in.Subject == nil && in.Handle == "" && in.Identifier != "":

@@ -118,7 +118,7 @@ func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
 		return 0, err
 	}
 	for i, e := range batch.Entries(leaf.Position, leaf.Recorded) {
-		if i < skip || e.Kind == statuslog.KindCRL || e.Kind == statuslog.KindIssuance || e.Kind == statuslog.KindSeal || void && !e.Adverse() {
+		if i < skip || e.Kind == statuslog.KindCRL || e.Kind == statuslog.KindIssuance || void && !e.Adverse() {
 			continue
 		}
 		if w.full() {

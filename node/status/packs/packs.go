@@ -163,7 +163,7 @@ func (m *Maker) province(r *state.Reading, code trust.Province, authorities []st
 	part := &pack.Province{Code: code, Head: s.head, List: p.List.Raw(), Equivocating: p.Equivocation != nil, Authorities: authorities, CRLs: s.crls}
 	wanted := func(authority string) bool { return len(authorities) == 0 || slices.Contains(authorities, authority) }
 	for _, set := range s.sets {
-		if set.Kind == statuslog.KindCertificate || wanted(set.Authority) { // CRLs and seal makers concern all authorities
+		if set.Kind != statuslog.KindCredential || wanted(set.Authority) { // CRLs and seal makers concern all authorities
 			part.Sets = append(part.Sets, set)
 		}
 	}

@@ -85,6 +85,14 @@ func TestPacksFollowTheLog(t *testing.T) {
 	push(trade, statuslog.Event{Kind: statuslog.KindCertificate, Subject: subject, Status: statuslog.StatusRevoked, Effective: f.Now()})
 	expect("certificate revoked", 2, permit, verdict.AskOnline)
 
+	// A sealing during a suspension fails for good, so a reinstated seal stays in its set. Other authorities' licences may bear it.
+	seal := func(id string, s statuslog.Status, at trust.Time) statuslog.Event {
+		return statuslog.Event{Kind: statuslog.KindSeal, Subject: statuslog.SealSubject(id, "章"), Status: s, Effective: at}
+	}
+	push(police, seal("1", statuslog.StatusSuspended, f.Now()-9), seal("1", statuslog.StatusValid, f.Now()),
+		seal("2", statuslog.StatusRevoked, f.Now()), seal("3", statuslog.StatusValid, f.Now()))
+	expect("seals", 4, permit, verdict.AskOnline)
+
 	for chosen, provinces := range map[string]int{`"made up"`: 0, `"made up","` + trade.Code + `"`: 1} {
 		_, raw := download(n, `{"provinces":[{"province":"310000","authorities":[`+chosen+`]}]}`)
 		if s := trusttest.Must(pack.Verify(raw)).Summary(pack.Clock{}); len(s.Provinces) != provinces || strings.Contains(string(raw), "made up") {

@@ -64,7 +64,7 @@ func (m *Maker) scanned(r *state.Reading, published *registry.Province, now trus
 	if s == nil || s.lists != lists || s.log.Generation != p.Log.Generation || m.cfg.Clock().Sub(s.advanced) > maxRest {
 		s = &scan{
 			lists: lists, log: p.Log, head: published.Head.Raw, builders: map[string]*golomb.Builder{}, credentials: state.NewSurvey(p),
-			kinds: []statuslog.Kind{statuslog.KindCredential, statuslog.KindCertificate, statuslog.KindCRL},
+			kinds: append(slices.Clone(pack.SetKinds), statuslog.KindCRL),
 		}
 	}
 	for s.advanced = m.cfg.Clock(); len(s.kinds) > 0; {
@@ -104,7 +104,7 @@ func (s *scan) read(r *state.Reading, code trust.Province, now trust.Time, b *bu
 			case kind == statuslog.KindCRL:
 				last := &entries[len(entries)-1]
 				s.crls = append(s.crls, pack.CRL{Subject: last.Subject, ThisUpdate: last.Effective, NextUpdate: last.Expires})
-			case !staysValid(entries, now):
+			case !staysValid(entries, now), kind == statuslog.KindSeal && everOutOfUse(entries, now):
 				if sets[authority] == nil {
 					sets[authority] = new(golomb.Builder)
 				}
@@ -144,4 +144,9 @@ func staysValid(entries []statuslog.Entry, now trust.Time) bool {
 		return status == 0 || status == statuslog.StatusValid
 	}
 	return valid(now) && !slices.ContainsFunc(entries, func(e statuslog.Entry) bool { return e.Effective > now && !valid(e.Effective) })
+}
+
+// everOutOfUse reports whether a seal has had an adverse status that was no mistake. Sealings of that time fail after a reinstatement too.
+func everOutOfUse(entries []statuslog.Entry, now trust.Time) bool {
+	return slices.ContainsFunc(statuslog.Uncorrected(entries, now), func(e statuslog.Entry) bool { return !e.Void && e.Adverse() })
 }

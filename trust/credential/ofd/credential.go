@@ -44,7 +44,7 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	c := &credential.Credential{
 		Format: Format, Algorithm: string(certs.SM2), Chain: [][]byte{s.Signer.Raw}, Signer: s.Signer, KID: keyID[:], KIDRule: credential.KIDKey,
 		Message: s.Message, Signature: s.Value, Issued: s.SigningTime, Digest: r.digest(p),
-		Sealed: &sealed{p, chosen, s.sealed, r.metadata.holder()},
+		Sealed: &sealed{p, chosen, s.sealed, r.metadata.holder()}, Seals: r.seals(p, chosen),
 	}
 	for _, d := range slices.Concat(p.defects, s.Defects) {
 		c.Defects = append(c.Defects, credential.Defect{Code: "ofd", Detail: d})
@@ -140,13 +140,7 @@ func trustOf(t credential.SealTrust) Trust {
 
 // Stamped implements credential.Sealed.
 func (x *sealed) Stamped(by func() credential.SealTrust) trust.Time {
-	if x.value == nil || x.value.TimeStamp == nil {
-		return 0
-	}
-	t := trustOf(by())
-	t.budget = x.p.budget
-	at, _, _ := t.stamp(x.value)
-	return at
+	return x.p.stamped(x.value, by)
 }
 
 // checkedByVerdict lists the steps that package verdict performs itself for the issuer's signature.

@@ -17,25 +17,44 @@ const originalField = "HutongOriginal"
 // OriginalItem returns the metadata field in which a copy names its original's signature (docs/formats/copy.md).
 func OriginalItem(s *Signature) Item {
 	issuance := statuslog.IssuanceSubject(s.Message, s.Value)
-	return Item{originalField, fmt.Sprintf("%d %x %s", int64(s.SigningTime), issuance[:], base64.StdEncoding.EncodeToString(s.Signer.Raw))}
+	value := fmt.Sprintf("%d %x %s", int64(s.SigningTime), issuance[:], base64.StdEncoding.EncodeToString(s.Signer.Raw))
+	if s.Seal != nil {
+		seal := statuslog.SealSubject(s.Seal.ID, s.Seal.Name)
+		value += fmt.Sprintf(" %x %s", seal[:], base64.StdEncoding.EncodeToString(s.Seal.Maker))
+	}
+	return Item{originalField, value}
 }
 
 // parseOriginal reverses OriginalItem. It returns nil for a malformed value.
 func parseOriginal(value string) *credential.Original {
-	seconds, rest, _ := strings.Cut(value, " ")
-	subject, encoded, _ := strings.Cut(rest, " ")
-	var issuance trust.Subject
-	issued, err := strconv.ParseUint(seconds, 10, 37) // ends before the year 9999
-	if err != nil || issued == 0 || issuance.UnmarshalText([]byte(subject)) != nil {
+	fields := strings.SplitN(value, " ", 6)
+	issued, err := strconv.ParseUint(fields[0], 10, 37) // ends before the year 9999
+	if err != nil || issued == 0 || len(fields) != 3 && len(fields) != 5 {
 		return nil
 	}
+	o := &credential.Original{Issued: trust.Time(issued)}
+	if o.Issuance, o.Signer = parsePair(fields[1], fields[2]); o.Signer == nil {
+		return nil
+	}
+	if len(fields) == 5 {
+		seal := credential.Seal{Time: o.Issued}
+		if seal.Subject, seal.Maker = parsePair(fields[3], fields[4]); seal.Maker == nil {
+			return nil
+		}
+		o.Seals = []credential.Seal{seal}
+	}
+	return o
+}
+
+// parsePair parses a subject in hexadecimal and a certificate in base64. The certificate is nil if either is malformed.
+func parsePair(subject, encoded string) (s trust.Subject, _ *certs.Certificate) {
 	der, err := base64.StdEncoding.DecodeString(encoded)
-	if err != nil {
-		return nil
+	if err != nil || s.UnmarshalText([]byte(subject)) != nil {
+		return s, nil
 	}
-	signer, err := certs.Parse(der)
+	c, err := certs.Parse(der)
 	if err != nil {
-		return nil
+		return s, nil
 	}
-	return &credential.Original{Signer: signer, Issued: trust.Time(issued), Issuance: issuance}
+	return s, c
 }

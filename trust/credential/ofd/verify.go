@@ -52,11 +52,12 @@ type verification struct {
 	p      *Package
 	listed listEntry
 
-	xml      *signatureXML
-	value    *signedValue
-	files    []string // the signature's own files that are well-formed
-	sealFile string   // the seal file among them, or ""
-	readable bool
+	xml       *signatureXML
+	value     *signedValue
+	files     []string // the signature's own files that are well-formed
+	valueFile string   // that of the signed value
+	sealFile  string   // the seal file among them, or ""
+	readable  bool
 }
 
 // read performs step a: it parses the signature.
@@ -75,7 +76,7 @@ func (j *verification) read(of *parts) {
 		j.record(StepStructure, Failed, CodeMalformed, j.value.err.Error())
 		return
 	}
-	j.files = append(j.files, j.File, file)
+	j.files, j.valueFile = append(j.files, j.File, file), file
 	j.readable = true
 	for _, d := range j.value.Defects() {
 		j.defect(string(d))

@@ -11,6 +11,9 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
+// SetKinds are the kinds of subjects that a pack has sets of.
+var SetKinds = []statuslog.Kind{statuslog.KindCredential, statuslog.KindCertificate, statuslog.KindSeal}
+
 // statuses implements registry.StatusReader with the sets of a pack.
 type statuses map[trust.Province]*status
 
@@ -32,7 +35,7 @@ func readStatus(p *Province, held *registry.Province) (_ *status, err error) {
 	s := &status{authorities: p.Authorities, crls: p.CRLs, sets: map[setKey]golomb.Set{}, lists: map[string]*tokenstatus.List{}}
 	for _, set := range p.Sets {
 		key := setKey{set.Authority, set.Kind}
-		if _, twice := s.sets[key]; twice || set.Kind != statuslog.KindCredential && set.Kind != statuslog.KindCertificate {
+		if _, twice := s.sets[key]; twice || !slices.Contains(SetKinds, set.Kind) {
 			return nil, trust.Refuse(trust.Malformed, "offline pack: a set appears twice or has the wrong kind")
 		}
 		if s.sets[key], err = golomb.Decode(set.Count, set.Code); err != nil {

@@ -50,7 +50,7 @@ func Fold(entries []Entry, at trust.Time) State {
 			if final == nil || e.Effective < final.Effective {
 				final = e
 			}
-			if e.Kind == KindCertificate && e.Status == StatusRevoked { // only this status stops backdated signatures
+			if (e.Kind == KindCertificate || e.Kind == KindSeal) && e.Status == StatusRevoked { // only this status stops backdated signatures
 				theft = e
 			}
 		case standing == nil || e.Effective >= standing.Effective || standing.Status == StatusValid && e.Status != StatusValid:
@@ -98,6 +98,22 @@ func unsettled(entries []Entry, valid *Entry, at trust.Time) *Entry {
 		}
 	}
 	return nil
+}
+
+// Uncorrected returns the entries that no correction has reversed by time at. Folded at an earlier time, they give the status as it should
+// have been. The result may be entries itself.
+func Uncorrected(entries []Entry, at trust.Time) []Entry {
+	withdrawn := corrected(entries, at)
+	if withdrawn == nil {
+		return entries
+	}
+	var kept []Entry
+	for i := range entries {
+		if !withdrawn[i] {
+			kept = append(kept, entries[i])
+		}
+	}
+	return kept
 }
 
 // corrected marks the entries that are reversed by a correction effective at time at. A correction reverses only an earlier entry with

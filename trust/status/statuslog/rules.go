@@ -179,7 +179,7 @@ func (b *Batch) CheckNew() error {
 	return nil
 }
 
-// CheckNew rejects events about seals, and the placeholders that databases use for "no date" (0001-01-01, 1900-01-01, 1970-01-01 in any
+// CheckNew rejects the placeholders that databases use for "no date" (0001-01-01, 1900-01-01, 1970-01-01 in any
 // zone). As expires, a placeholder would end the credential before the event. As effective, it would let an older reinstatement lift a
 // suspension.
 func (e *Event) CheckNew() error {
@@ -193,11 +193,9 @@ const firstEffective trust.Time = 86400 // 1970-01-02T00:00:00Z
 
 func (e *Event) whyRejected() string {
 	switch {
-	case e.Kind == KindSeal:
-		return sealsRejected
 	case !e.Expires.IsZero() && e.Expires <= e.Effective:
 		return "expires is not after effective; leave it out where there is no such date"
-	case e.Kind == KindCredential && e.Effective < firstEffective: // CAs may use any revocation date
+	case (e.Kind == KindCredential || e.Kind == KindSeal) && e.Effective < firstEffective: // CAs may use any revocation date
 		return "effective is before 1970-01-02; leave it out where there is no such date"
 	}
 	return ""

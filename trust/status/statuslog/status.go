@@ -13,7 +13,7 @@ type Kind uint8
 const (
 	KindCredential  Kind = 1
 	KindCertificate Kind = 2
-	KindSeal        Kind = 3 // occurs only in old logs; see Event.CheckNew
+	KindSeal        Kind = 3 // an electronic seal (电子印章); see SealSubject
 	KindCRL         Kind = 4 // an imported CRL of a CA; see CRLAuthority
 	KindDispute     Kind = 5 // an objection (异议) to a credential; it never affects the status
 	KindIssuance    Kind = 6 // the signed content of a credential; it proves the age of that content and never affects the status
@@ -39,16 +39,10 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind %d", uint8(k))
 }
 
-// sealsRejected explains why new events about seals are rejected: a receipt would suggest an effect that they do not have.
-const sealsRejected = "kind seal is not accepted: verdicts check the status of the signer's certificate, not of the seal"
-
-// ParseKind parses the kind of an authority's new event. Like Event.CheckNew, it rejects seals.
+// ParseKind parses the kind of an authority's new event.
 func ParseKind(s string) (k Kind, err error) {
 	if k.UnmarshalText([]byte(s)) != nil || k == KindCRL || k == KindDispute {
-		return 0, trust.Refuse(trust.Malformed, "kind %.40q, want credential, certificate or issuance", s)
-	}
-	if k == KindSeal {
-		return 0, trust.Refuse(trust.Malformed, sealsRejected)
+		return 0, trust.Refuse(trust.Malformed, "kind %.40q, want credential, certificate, seal or issuance", s)
 	}
 	return k, nil
 }

@@ -81,14 +81,12 @@ func TestKindWords(t *testing.T) {
 		if err := read.UnmarshalText(text); read != k || err != nil {
 			t.Errorf("UnmarshalText(%q) = %v, %v, want %v", text, read, err, k)
 		}
-		if got, err := ParseKind(string(text)); (got == k && err == nil) == (k == KindSeal || k == KindCRL || k == KindDispute) {
+		if got, err := ParseKind(string(text)); (got == k && err == nil) == (k == KindCRL || k == KindDispute) {
 			t.Errorf("ParseKind(%q) = %v, %v, want only the kinds that an authority states", text, got, err)
 		}
 	}
 	_, err := ParseKind("Credential")
 	checkRefusal(t, "ParseKind(Credential)", err, trust.Malformed, "kind")
-	_, err = ParseKind("seal")
-	checkRefusal(t, "ParseKind(seal)", err, trust.Malformed, "not accepted")
 }
 
 func TestStatusInJSON(t *testing.T) {

@@ -1,6 +1,8 @@
 package ofdbuild
 
 import (
+	"cmp"
+
 	"golang.org/x/crypto/cryptobyte/asn1"
 
 	"github.com/hutong-project/hutong/trust"
@@ -14,7 +16,8 @@ var SM2WithSM3 = []int{1, 2, 156, 10197, 1, 501}
 
 // SealInfo describes eSealInfo, the part of a seal that its maker signs.
 type SealInfo struct {
-	Version              int // 1, 4 or 5
+	Version              int    // 1, 4 or 5
+	ID                   string // the esID; default: seal-1
 	Name                 string
 	Signers              [][]byte // certificates that may use the seal, in DER
 	Digests              bool     // list SM3 digests instead of the certificates (v4, v5)
@@ -44,7 +47,7 @@ func (s SealInfo) DER() []byte {
 	property := der.Sequence(der.Int(organization), der.Element(asn1.UTF8String, []byte(s.Name)),
 		der.If(s.Version != 1, der.Int(listType)), der.Sequence(signers...), moment(s.Created), moment(s.From), moment(s.Until))
 	picture := der.Sequence(der.IA5("PNG"), der.Octets([]byte("picture")), der.Int(millimetres), der.Int(millimetres))
-	return der.Sequence(header, der.IA5("seal-1"), property, picture, der.If(len(s.Extensions) > 0, der.Sequence(s.Extensions...)))
+	return der.Sequence(header, der.IA5(cmp.Or(s.ID, "seal-1")), property, picture, der.If(len(s.Extensions) > 0, der.Sequence(s.Extensions...)))
 }
 
 // Sign returns content followed by the signer's certificate and signature. GB/T 38540 uses this form for seals and for signed values.

@@ -11,10 +11,11 @@ import (
 
 // A Seal describes a seal to build. Setting only Version, Maker and Signers gives a valid seal.
 type Seal struct {
-	Version int // 1, 4 or 5
-	Maker   Holder
-	Signers [][]byte // DER
-	Digests bool     // list the signers' digests in place of their certificates (v4, v5)
+	Version  int    // 1, 4 or 5
+	ID, Name string // default: seal-1, 测试专用章
+	Maker    Holder
+	Signers  [][]byte // DER
+	Digests  bool     // list the signers' digests in place of their certificates (v4, v5)
 
 	Created, From, Until trust.Time // zero: Begin, Begin, End
 	Raw                  bool       // maker's signature as r ‖ s
@@ -33,7 +34,7 @@ func (s Seal) Make(t T) []byte {
 	if s.Info == nil {
 		extension := der.Sequence(der.OID(1, 2, 3), der.If(s.Critical, der.True()), der.Octets([]byte{1}))
 		s.Info = ofdbuild.SealInfo{
-			Version: s.Version, Name: "测试专用章", Signers: s.Signers, Digests: s.Digests,
+			Version: s.Version, ID: s.ID, Name: cmp.Or(s.Name, "测试专用章"), Signers: s.Signers, Digests: s.Digests,
 			Created: cmp.Or(s.Created, Begin), From: cmp.Or(s.From, Begin), Until: cmp.Or(s.Until, End),
 			Extensions: slices.Repeat([][]byte{extension}, s.Extensions),
 		}.DER()

@@ -1,0 +1,117 @@
+package issuer
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/httpapi/issuing"
+	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A sealSender submits events about seals. It needs no outbox without a key directory, because repeating such an event is harmless.
+type sealSender struct {
+	*sender
+	code string // of the authority
+}
+
+// withSealSender adds --dir and the flags of cli.WithNode, and connects. Without --dir the cluster signs for the token's authority.
+func withSealSender(c *cobra.Command, action func(s *sealSender, args []string) error) *cobra.Command {
+	dir := c.Flags().String("dir", "", "the authority's key directory (default: the cluster signs for the token's authority)")
+	address, tokenFile := cli.NodeFlag(c), cli.TokenFlag(c, authorityToken)
+	return cli.Does(c, func(args []string) error {
+		s := &sealSender{sender: &sender{operator: *dir == "", notices: cli.Stderr(c), address: *address, tokenFile: *tokenFile}}
+		defer s.close()
+		if err := s.connect(); err != nil {
+			return err
+		}
+		if s.operator {
+			profile, err := s.node.Profile(c.Context(), s.token)
+			if err != nil {
+				return err
+			}
+			if s.code = profile.Authority; !profile.Operated {
+				return fmt.Errorf("the cluster does not sign for authority %s; give its key directory with --dir", s.code)
+			}
+			return action(s, args)
+		}
+		guard, err := cli.ReadGuard(c)
+		if err != nil {
+			return err
+		}
+		if s.authority, err = authority.Load(*dir, guard); err != nil {
+			return err
+		}
+		s.code = s.authority.Authority
+		return action(s, args)
+	})
+}
+
+func (s *sealSender) request(events []statuslog.Event) api.Events {
+	in := api.Events{Authority: s.code}
+	for i := range events {
+		in.Events = append(in.Events, issuing.EventOf(&events[i]))
+	}
+	return in
+}
+
+// preview returns what each of at most statuslog.MaxEvents events would do.
+func (s *sealSender) preview(ctx context.Context, events []statuslog.Event) ([]api.EventPreview, error) {
+	previews, err := whileBusy(ctx, s.notices, func() ([]api.EventPreview, error) { return s.node.Preview(ctx, s.token, s.request(events)) })
+	if err == nil && len(previews) != len(events) {
+		err = fmt.Errorf("the node previewed %d of %d events", len(previews), len(events))
+	}
+	return previews, err
+}
+
+// submit sends events as one batch, or proposes them if they need a second officer. It adds the result to out.
+func (s *sealSender) submit(ctx context.Context, events []statuslog.Event, previews []api.EventPreview, out *sealOutput) (err error) {
+	var receipt api.Receipt
+	switch key := client.NewKey(); {
+	case !s.operator:
+		now := cli.Now()
+		for i := range events {
+			events[i].Effective = cmp.Or(events[i].Effective, now)
+		}
+		_, err = s.push(events, s.post(ctx, &receipt))
+	case slices.ContainsFunc(previews, func(p api.EventPreview) bool { return p.Approval }):
+		proposal, err := whileBusy(ctx, s.notices, func() (api.Proposal, error) { return s.node.Propose(ctx, s.token, key, s.request(events)) })
+		out.Proposals = append(out.Proposals, proposal.ID)
+		return err
+	default:
+		receipt, err = whileBusy(ctx, s.notices, func() (api.Receipt, error) { return s.node.PushEventsOnce(ctx, s.token, key, s.request(events)) })
+	}
+	out.Receipts = append(out.Receipts, receipt)
+	return err
+}
+
+type sealOutput struct {
+	Events    int            `json:"events"`             // sent or proposed
+	Known     int            `json:"known,omitzero"`     // rows that the log already had
+	BadRows   []int          `json:"badRows,omitzero"`   // not sent
+	Receipts  []api.Receipt  `json:"receipts,omitzero"`  // one for each batch
+	Proposals []trust.Digest `json:"proposals,omitzero"` // instead of receipts, if a second officer must approve
+}
+
+func (out *sealOutput) emit(c *cobra.Command) error {
+	return cli.Emit(c, out, func(w words.Printer) {
+		for _, r := range out.Receipts {
+			w.Printf("%d events: batch %d is at position %d of the status log of %s\n", r.Count, r.Number, r.Position, r.Province)
+		}
+		for _, id := range out.Proposals {
+			w.Printf("NOT YET IN FORCE: a second officer must approve proposal %s in the console\n", id.Short())
+		}
+		if out.Known > 0 || out.Events == 0 {
+			w.Printf("%d rows were already in the log\n", out.Known)
+		}
+	})
+}

@@ -1,0 +1,61 @@
+package statuslog
+
+import (
+	"strings"
+	"unicode"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+const sealPrefix = "hutong/seal/v1\x00"
+
+// IsSealCode reports whether an esID is a national seal code (印章编码): a region code and 8 digits. Only such an esID is unique. Other
+// vendors write free text, some of them the same text in every seal.
+func IsSealCode(id string) bool { return len(id) == 14 && strings.Trim(id, "0123456789") == "" }
+
+// SealSubject returns the subject of the seal with this esID and name. The name counts only if the esID is no seal code. Its white space
+// and the width of its parentheses never count, because people retype it. The seal's maker signs both values, so a thief cannot change them.
+func SealSubject(id, name string) trust.Subject {
+	if id = strings.TrimSpace(id); IsSealCode(id) {
+		name = ""
+	}
+	name = strings.Map(func(r rune) rune {
+		switch {
+		case unicode.IsSpace(r):
+			return -1
+		case r == '（':
+			return '('
+		case r == '）':
+			return ')'
+		}
+		return r
+	}, name)
+	digest := sm3.Sum([]byte(id))
+	return trust.Subject(sm3.Sum([]byte(sealPrefix), digest[:], []byte(name)))
+}
+
+// NamedSeal is SealSubject for what a person has typed. It refuses values that cannot name one seal (Malformed).
+func NamedSeal(id, name string) (trust.Subject, error) {
+	switch id = strings.TrimSpace(id); {
+	case id == "":
+		return trust.Subject{}, trust.Refuse(trust.Malformed, "the seal's esID is missing")
+	case !IsSealCode(id) && strings.TrimSpace(name) == "":
+		return trust.Subject{}, trust.Refuse(trust.Malformed, "the esID is not a seal code of 14 digits, so the seal's name is needed too")
+	}
+	return SealSubject(id, name), nil
+}
+
+// ParseSealStatus is ParseStatus with the words that are used of seals. A lost seal is revoked: only that status distrusts the signing
+// times that its user states.
+func ParseSealStatus(s string) (Status, error) {
+	switch s {
+	case "lost", "挂失":
+		return StatusRevoked, nil
+	case "停用":
+		return StatusSuspended, nil
+	case "ended":
+		return StatusCancelled, nil
+	}
+	return ParseStatus(s)
+}

@@ -1,0 +1,28 @@
+package statuslog
+
+import "testing"
+
+func TestSealSubject(t *testing.T) {
+	const code = "31010100000001"
+	// Computed with OpenSSL, as docs/formats/status-batch.md describes.
+	if got, want := SealSubject(code, "").String(), "6b11620b4873d9d8da637c1ff6820d87d0d6927701b16392288672dbebc707b5"; got != want {
+		t.Errorf("SealSubject(%s) = %s, want %s", code, got, want)
+	}
+	if got, want := SealSubject("esID", "证照专用章（1）").String(), "a897b5f8aaf7c150e82400c1ca8a86f94535822d19a56b6b68520e9af5bc72bf"; got != want {
+		t.Errorf("SealSubject(esID) = %s, want %s", got, want)
+	}
+	for _, c := range []struct {
+		a, b [2]string
+		same bool
+	}{
+		{[2]string{code, "甲"}, [2]string{code + " ", "乙"}, true},
+		{[2]string{code + "1", "甲"}, [2]string{code + "1", "乙"}, false},
+		{[2]string{"esID", "甲"}, [2]string{"esID", "乙"}, false},
+		{[2]string{"esID", "甲 （1）"}, [2]string{"esID", "甲(1)"}, true},
+		{[2]string{"ab", "c"}, [2]string{"a", "bc"}, false},
+	} {
+		if same := SealSubject(c.a[0], c.a[1]) == SealSubject(c.b[0], c.b[1]); same != c.same {
+			t.Errorf("%q and %q are one seal: %v, want %v", c.a, c.b, same, c.same)
+		}
+	}
+}

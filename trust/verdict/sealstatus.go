@@ -1,0 +1,126 @@
+package verdict
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// The codes of step 8 about seals. A holder cannot know what became of a seal, so none of them suspects the holder.
+var (
+	SealLost               = define("seal-lost", StepStatus, Failed, "签章时该印章已挂失或被吊销", "The seal had been reported lost or revoked by the time of sealing.", sealNotUsable)
+	SealEnded              = define("seal-ended", StepStatus, Failed, "签章时该印章已注销或撤销", "The seal had been taken out of use by the time of sealing.", sealNotUsable)
+	SealSuspended          = define("seal-suspended", StepStatus, Failed, "签章时该印章处于停用", "The seal was suspended at the time of sealing.", sealNotUsable)
+	SealLostUnproven       = define("seal-lost-unproven", StepStatus, Unknown, "该印章其后挂失或被吊销，无法证明签章在先", "The seal was reported lost or revoked later, and nothing proves that the sealing was earlier.", askAboutSeal)
+	SealSuspendedUnproven  = define("seal-suspended-unproven", StepStatus, Unknown, "该印章其后停用，无法证明签章在先", "The seal was suspended later, and nothing proves that the sealing was earlier.", askAboutSeal)
+	SealSuspendedPastGrace = define("seal-suspended-past-grace", StepStatus, Unknown, "该印章曾被停用，数据过旧，现状不明", "The seal was suspended; the data is too old to tell whether it still is.", askAgainLater)
+	SealStatusOther        = define("seal-status-other", StepStatus, Unknown, "该印章的状态无法判断", "The status of the seal cannot be judged.", askAboutSeal)
+	SealLostLater          = define("seal-lost-later", StepStatus, Passed, "该印章其后挂失或被吊销，已证明签章在先", "The seal was reported lost or revoked later; the sealing is proven to be earlier.", nothing)
+	SealSuspendedLater     = define("seal-suspended-later", StepStatus, Passed, "该印章其后停用，已证明签章在先", "The seal was suspended later; the sealing is proven to be earlier.", nothing)
+	SealRetiredLater       = define("seal-retired-later", StepStatus, Passed, "该印章在签章之后注销或撤销", "The seal was taken out of use after the sealing.", nothing)
+)
+
+var (
+	sealNotUsable = Advice{
+		"不予接受。问题在印章，持证人未必知情。请持证人联系发证机关核实并重新签发。",
+		"Do not accept it. This is about the seal, and the holder may know nothing of it. The issuing authority can check the credential and reissue it.",
+	}
+	askAboutSeal = Advice{
+		"问题在发证机关的印章，不说明持证人有过错。请向发证机关核实后再办理。",
+		"This is about the authority's seal and is no evidence against the holder. Ask the authority that issued the credential before you proceed.",
+	}
+)
+
+var sealCodes = signingCodes{
+	stolenBefore: SealLost, stolenLaterProven: SealLostLater, stolenLaterUnproven: SealLostUnproven,
+	suspendedBefore: SealSuspended, suspendedLaterProven: SealSuspendedLater, suspendedLaterUnproven: SealSuspendedUnproven,
+	endedBefore: SealEnded, endedLater: SealRetiredLater,
+	suspendedPastGrace: SealSuspendedPastGrace, other: SealStatusOther,
+}
+
+// judgeSealStatuses checks the status of each seal of the document. Each authority's events are folded alone, so none can lift another's.
+func (j *judgement) judgeSealStatuses(v *Verdict, s *signer, f *statusFacts) {
+	for i := range j.cred.Seals {
+		seal := &j.cred.Seals[i]
+		for _, authority := range j.sealAuthorities(s, seal) {
+			entries, err := f.log.Events(authority, statuslog.KindSeal, seal.Subject)
+			if err != nil {
+				if code := statusErrorCode(err); !v.Has(code) {
+					v.report(code, "")
+				}
+				continue
+			}
+			if len(entries) > 0 {
+				use := j.sealing(s, seal, func(status string) string { return fmt.Sprintf("seal %d, according to %s: %s", i+1, authority, status) })
+				j.judgeSigning(v, s, f, use, entries, j.sealState(entries, f.log.Now, seal.Time, use.at))
+			}
+		}
+	}
+}
+
+// sealAuthorities returns the authorities whose events about a seal count: the issuer's, the seal maker's and, for an additional seal,
+// its signer's. A signer chooses the time of issue, so the anchors of today count as well as those of that time.
+func (j *judgement) sealAuthorities(s *signer, seal *credential.Seal) []string {
+	authorities := []string{s.anchor.Authority}
+	add := func(c *certs.Certificate, role list.Role) {
+		for _, at := range [...]trust.Time{j.issued, j.in.Now} {
+			var granted []*list.Anchored
+			for _, a := range s.province.List.Evaluated().Anchors {
+				if !a.HasRole(role) {
+					continue
+				}
+				if then, _, _ := a.StatusAt(at); then == list.Granted {
+					granted = append(granted, a)
+				}
+			}
+			if owner := ownerOf(c, granted); owner != "" && !slices.Contains(authorities, owner) {
+				authorities = append(authorities, owner)
+			}
+		}
+	}
+	if seal.Maker != nil {
+		add(seal.Maker, list.RoleSealMaker)
+	}
+	if a := seal.Additional; a != nil && a.Signer != nil {
+		add(a.Signer, list.RoleIssuer)
+	}
+	return authorities
+}
+
+// sealing returns the use of a seal. What proves the age of the issuer's signature proves that of an additional seal only if it covers it.
+func (j *judgement) sealing(s *signer, seal *credential.Seal, detail func(string) string) signing {
+	use := j.issuersSigning(&sealCodes, detail)
+	a := seal.Additional
+	if a == nil {
+		return use
+	}
+	if use.at, use.covered = seal.Time, a.Covered; !a.Covered {
+		use.stamped = 0
+	}
+	if own := a.Stamped(func() credential.SealTrust { return j.sealTrust(s) }); own != 0 {
+		use.at, use.stamped = own, own
+	}
+	return use
+}
+
+// sealState returns the state by which to judge a sealing. A seal must have been in force when it was used (电子印章管理办法, article 23), so
+// a reinstatement does not heal a sealing during the suspension; only a correction does. A time stamp is only an upper bound, so both the
+// stated and the stamped time count.
+func (j *judgement) sealState(entries []statuslog.Entry, now, stated, stamped trust.Time) statuslog.State {
+	uncorrected := statuslog.Uncorrected(entries, now)
+	state := j.signingState(uncorrected, now)
+	if statuslog.HistoryLength(entries) > statuslog.MaxHistory || state.Final && state.Since <= stamped {
+		return state
+	}
+	for _, at := range [...]trust.Time{stamped, stated} {
+		if then := statuslog.Fold(uncorrected, at); then.Final || then.Status == statuslog.StatusSuspended {
+			return then
+		}
+	}
+	return state
+}
