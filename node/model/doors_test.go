@@ -53,6 +53,7 @@ var doors = []*door{
 	{name: "questions", routes: []string{"POST /v1/questions"}, source: homeState, serves: stored, ask: askQuestion},
 	{name: "identity check", routes: []string{"POST /v1/identity-checks"}, source: homeState, neverInvalid: true, serves: stored, ask: askIdentity},
 	{name: "history", routes: []string{"POST /v1/credentials/history"}, serves: atHome, ask: askHistory},
+	{name: "own batches", routes: []string{"GET /v1/authority/batches"}, serves: atHome, ask: askOwnBatches},
 	{name: "Token Status List", routes: []string{"GET /v1/status-lists/{number}"}, source: dated, serves: placed, ask: askStatusList},
 	{name: "feed", routes: []string{"GET /v1/feed/{province}", "GET /v1/feed/{province}/file"}, ask: askFeed},
 	{name: "offline pack", routes: []string{"POST /v1/offline-pack"}, scope: model.Verdict, source: dated, neverInvalid: true, ask: askPack},
@@ -279,7 +280,7 @@ func askQuestion(v *visit) {
 	v.detail += " " + string(a.Outcome) + " " + a.Reason
 	switch {
 	case a.File != nil:
-		v.Says = model.Valid // claims only that the log has nothing against the licence, however old it is
+		v.Says, v.EventsOnly = model.Valid, true // claims only that the log has nothing against the licence, however old it is
 	case a.Status != "":
 		v.hearStatus(a.Status, true)
 	case a.Reason == "not-in-force":
@@ -321,6 +322,7 @@ func askStatus(v *visit) {
 	}
 	var out struct {
 		Standing string
+		Silent   []string
 		Statuses []struct{ Authority, Status string }
 	}
 	if !v.send(q, &out).ok() {
@@ -333,7 +335,7 @@ func askStatus(v *visit) {
 		}
 	}
 	v.detail += out.Standing
-	v.hearStatus(status, out.Standing == "fresh")
+	v.hearStatus(status, out.Standing == "fresh" && !slices.Contains(out.Silent, l.authority().Code))
 }
 
 func askHistory(v *visit) {
@@ -356,6 +358,7 @@ func askHistory(v *visit) {
 	if v.excused && (status == "" || status == "valid") {
 		status = "in-doubt" // the officer sees the void event
 	}
+	v.EventsOnly = true // the authority reads what it has reported itself
 	v.hearStatus(status, true)
 }
 

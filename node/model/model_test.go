@@ -41,7 +41,7 @@ type operation struct {
 }
 
 // The first basicOperations operations are in every history. Each history omits a third of the others, so that the rest meet more often.
-const basicOperations = 6
+const basicOperations = 7
 
 var operations = []operation{
 	{"issue-codes", 15, (*world).issueCodes},
@@ -49,15 +49,18 @@ var operations = []operation{
 	{"issue-all-forms", 30, (*world).issueAllForms},
 	{"event", 180, (*world).statusEvent},
 	{"wait", 50, (*world).wait},
-	{"heal", 25, (*world).healAndExpect},
+	{"silence", 10, (*world).silence},
+	{"heal", 20, (*world).healAndExpect},
 
 	{"correction", 40, (*world).correction},
 	{"proposal", 20, (*world).proposal},
 	{"approval", 30, (*world).approval},
+	{"connector", 30, (*world).synchronize},
 	{"own-certificate", 8, (*world).ownCertificateEvent},
 	{"foreign-certificate", 8, (*world).foreignCertificateEvent},
 	{"seal", 30, (*world).sealEvent},
 	{"crl", 15, (*world).crl},
+	{"promise", 10, (*world).promise},
 
 	{"add-anchor", 8, (*world).addAnchor},
 	{"anchor-standing", 10, (*world).anchorStanding},

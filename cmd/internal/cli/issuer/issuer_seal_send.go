@@ -12,7 +12,6 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/httpapi/issuing"
 	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -59,7 +58,7 @@ func withSealSender(c *cobra.Command, action func(s *sealSender, args []string) 
 func (s *sealSender) request(events []statuslog.Event) api.Events {
 	in := api.Events{Authority: s.code}
 	for i := range events {
-		in.Events = append(in.Events, issuing.EventOf(&events[i]))
+		in.Events = append(in.Events, api.EventOf(&events[i]))
 	}
 	return in
 }
