@@ -129,7 +129,7 @@ func (p *parser) name(in *source.Row, r *row) error {
 		return route.ErrNoSubjectKey
 	case f[source.Identifier] != "" && kind == statuslog.KindCredential:
 		subject = p.identify(r)
-	case f[source.Handle] != "":
+	case f[source.Handle] != "" && kind != statuslog.KindSeal:
 		subject, _ = route.HandleSubject(r.name) // zero after an error
 	case subject.UnmarshalText([]byte(strings.ToLower(f[source.Subject]))) != nil:
 		subject = trust.Subject{}
