@@ -58,6 +58,7 @@ var operations = []operation{
 	{"connector", 30, (*world).synchronize},
 	{"own-certificate", 8, (*world).ownCertificateEvent},
 	{"foreign-certificate", 8, (*world).foreignCertificateEvent},
+	{"seal", 30, (*world).sealEvent},
 	{"crl", 15, (*world).crl},
 	{"promise", 10, (*world).promise},
 

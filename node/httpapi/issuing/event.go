@@ -31,7 +31,9 @@ func convertEvents(in *api.Events, subjectOf func(string) (trust.Subject, error)
 }
 
 func convertEvent(in *api.Event, subjectOf func(string) (trust.Subject, error)) (e statuslog.Event, err error) {
-	if in.Kind == "" {
+	if in.Kind == "" && in.Seal != nil {
+		in.Kind = statuslog.KindSeal.String()
+	} else if in.Kind == "" {
 		in.Kind = statuslog.KindCredential.String()
 	}
 	if e.Kind, err = statuslog.ParseKind(in.Kind); err != nil {
@@ -40,7 +42,11 @@ func convertEvent(in *api.Event, subjectOf func(string) (trust.Subject, error)) 
 	if e.Subject, err = route.EventSubject(in, e.Kind, subjectOf); err != nil {
 		return e, err
 	}
-	if e.Status, err = statuslog.ParseStatus(in.Status); err != nil {
+	parse := statuslog.ParseStatus
+	if e.Kind == statuslog.KindSeal {
+		parse = statuslog.ParseSealStatus
+	}
+	if e.Status, err = parse(in.Status); err != nil {
 		return e, err
 	}
 	e.Reason, e.SourceCode = in.Reason, in.SourceCode
