@@ -41,6 +41,7 @@ func (b build) pack(format nfpm.Packager, units string, depends ...string) error
 		{Destination: "/usr/share/hutong", Type: files.TypeDir},
 		{Source: "deploy/prometheus/rules.yml", Destination: "/usr/share/hutong/rules.yml"},
 		{Source: "deploy/grafana/hutong.json", Destination: "/usr/share/hutong/grafana.json"},
+		{Source: "deploy/nginx/hutong.conf", Destination: "/usr/share/hutong/nginx.conf"},
 		{Source: "deploy/hutong-verify.conf", Destination: "/usr/share/hutong/hutong-verify.conf"},
 		{Source: "deploy/hutong-feed.*", Destination: "/usr/share/hutong/"},
 		{Destination: doc, Type: files.TypeDir},

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"net/url"
 	"regexp"
+	"strings"
 
 	"github.com/hutong-project/hutong/node/access"
 )
@@ -69,7 +70,7 @@ func (o *OIDC) check(p *problems) {
 		p.add("api.oidc.clientID", "missing")
 	}
 	u, err := url.Parse(o.RedirectURL)
-	if err != nil || u.Host == "" || u.Path != callback || u.Scheme != "https" && (u.Scheme != "http" || u.Hostname() != "localhost") {
+	if err != nil || u.Host == "" || !strings.HasSuffix(u.Path, callback) || u.Scheme != "https" && (u.Scheme != "http" || u.Hostname() != "localhost") {
 		p.add("api.oidc.redirectURL", "%.60q, want https://HOST%s", o.RedirectURL, callback)
 	}
 	if len(o.Roles) == 0 {

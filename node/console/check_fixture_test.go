@@ -86,7 +86,7 @@ const counterScript = `{
 	};
 	window.hold = () => void (gate = new Promise((resolve) => (window.release = resolve)));
 	window.pass = () => (gate = null);
-	window.fetch = async (path, init) => (await Promise.all([realFetch(path, init), path.startsWith("/v1/verify") && gate]))[0];
+	window.fetch = async (path, init) => (await Promise.all([realFetch(path, init), path.startsWith("../v1/verify") && gate]))[0];
 	const realURL = URL.createObjectURL;
 	URL.createObjectURL = (blob) => realURL((window.lastBlob = blob));
 	HTMLAnchorElement.prototype.click = () => {}; // saves no downloads

@@ -27,7 +27,7 @@ const issueNetwork = `{
 	window.batches = { pass: Infinity, hold: null };
 	window.fetch = async (path, init) => {
 		const response = await real(path, init);
-		if (path !== "/v1/status-batches" || !response.ok) return response;
+		if (path !== "../v1/status-batches" || !response.ok) return response;
 		await batches.hold;
 		if (batches.pass-- <= 0) throw new TypeError("lost");
 		return response;

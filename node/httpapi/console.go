@@ -25,6 +25,18 @@ func (s *Server) opensConsole(r *http.Request) bool {
 		(r.URL.Path == "/" || strings.HasPrefix(r.URL.Path+"/", consolePath))
 }
 
+// relative returns the reference from r to a path of this node. Unlike the path, it is also right if a proxy serves the node under a prefix.
+func relative(r *http.Request, path string) string {
+	return strings.Repeat("../", strings.Count(r.URL.EscapedPath(), "/")-1) + path[1:]
+}
+
+// toConsole redirects to the console. http.Redirect would make the reference absolute.
+func toConsole(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Location", relative(r, consolePath))
+	w.Header().Set("Content-Type", "text/html")
+	w.WriteHeader(http.StatusFound)
+}
+
 // forbid refuses a client whose address is not allowed.
 func (s *Server) forbid(w http.ResponseWriter, r *http.Request) {
 	if s.opensConsole(r) {

@@ -91,6 +91,7 @@ func New(cfg Config) *Server {
 	s.mux.Handle("/", s.guard.Handler(route.Route{Pattern: "/", Policy: route.Anyone, Audit: route.AuditNone, Handle: s.noRoute}))
 	if s.console = cfg.Console; s.console != nil {
 		s.mux.Handle("GET "+consolePath, s.console)
+		s.mux.HandleFunc("GET "+strings.TrimSuffix(consolePath, "/"), toConsole) // the mux's own redirect is not relative
 	}
 	s.http = &http.Server{
 		Handler:           s,
@@ -198,7 +199,7 @@ func (s *Server) noRoute(c *route.Call) error {
 		return s.guard.Pass(c, rt)
 	}
 	if s.opensConsole(c.R) {
-		http.Redirect(c.W, c.R, consolePath, http.StatusFound)
+		toConsole(c.W, c.R)
 		return nil
 	}
 	var allowed []string

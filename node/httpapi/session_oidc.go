@@ -57,7 +57,7 @@ func (h *sessionHandler) storeAttempt(c *route.Call, attempt string) {
 
 // reportOIDC sends the browser to the sign-in page with one word for the outcome. Only the log has the details.
 func reportOIDC(c *route.Call, err error) error {
-	const page = consolePath + "signin.html#"
+	page := relative(c.R, consolePath+"signin.html#")
 	if err == nil {
 		return seeOther(c, page+"done")
 	}

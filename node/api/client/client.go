@@ -59,8 +59,8 @@ type Client struct {
 	challenge atomic.Pointer[string] // for signed requests; nil until it is needed
 }
 
-// New returns a client of the node at base, such as http://127.0.0.1:8101. It opens no connection, and fails only if base is not an
-// http or https address with a host.
+// New returns a client of the node at base, such as http://127.0.0.1:8101 or, behind a proxy, https://portal.example/hutong. It opens
+// no connection, and fails only if base is not an http or https address with a host.
 func New(base string, cfg Config) (*Client, error) {
 	u, err := url.Parse(base)
 	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
@@ -97,14 +97,6 @@ func (c *Client) Verify(ctx context.Context, in verdict.Request) (*verdict.Verdi
 	}
 	out, err := call[verdict.Verdict](ctx, c, r)
 	return &out, err
-}
-
-// VerifyBatch sends one credential per line and returns a stream with one api.LineResponse per line. defaults applies to all lines.
-// The caller must read the stream while lines is being sent, or the node stops reading, and must close it. A read error means that the
-// stream is incomplete.
-func (c *Client) VerifyBatch(ctx context.Context, defaults verdict.Request, lines io.Reader) (io.ReadCloser, error) {
-	path := "/v1/verify/batch?" + api.VerifyQuery(defaults)
-	return c.open(ctx, request{path: path, contentType: api.LinesType, body: io.NopCloser(lines), timeout: noTimeout})
 }
 
 // PushBatch pushes a status batch that the authority signed.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -74,7 +75,13 @@ func authorize(c *Client, req *http.Request, r request) error {
 			challenge = &out.Challenge
 			c.challenge.Store(challenge)
 		}
-		return signer.Sign(req, r.content, *challenge, time.Now())
+		// The signature covers the path that the node sees, without the prefix that a proxy removes. The copy shares the headers.
+		atNode := *req
+		var err error
+		if atNode.URL, err = url.ParseRequestURI(r.path); err != nil {
+			return err
+		}
+		return signer.Sign(&atNode, r.content, *challenge, time.Now())
 	}
 	return nil
 }
@@ -90,7 +97,7 @@ func ConsoleCode(ctx context.Context, c *Client) (string, error) {
 		return "", err
 	}
 	c.challenge.Store(nil)
-	if err := authorize(c, req, request{token: ByCertificate}); err != nil {
+	if err := authorize(c, req, request{path: "/v1/session", token: ByCertificate}); err != nil {
 		return "", err
 	}
 	lines := []string{req.Header.Get(api.DigestHeader), req.Header.Get(api.InputHeader), req.Header.Get(api.SignatureHeader)}

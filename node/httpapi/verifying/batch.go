@@ -2,6 +2,7 @@ package verifying
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -20,6 +21,13 @@ var errFileInBatch = route.Unsupported("A batch has one credential per line, as 
 // maxBatches limits concurrent batches, each of which uses up to 2 MB. One address may have a quarter of them.
 const maxBatches = 64
 
+// Limits, in bytes, of batches that are read whole before they are answered: signed ones, and those from a proxy. Such a body stays in
+// memory while it waits for the rate limit, so it does not share the quota of files.
+const (
+	maxWholeBatch  = 16 << 20
+	maxBatchBodies = 128 << 20 // one address may use a quarter
+)
+
 // batch verifies one credential per line and streams the responses in order.
 func (h *Handler) batch(c *route.Call) error {
 	switch c.MediaType() {
@@ -31,12 +39,13 @@ func (h *Handler) batch(c *route.Call) error {
 	if err != nil {
 		return err
 	}
-	if api.Signed(c.R) {
-		body, err := c.ReadBody(h.VerifyBodies, maxSignedBatch)
+	var whole io.Reader
+	if api.Signed(c.R) || proxied(c.R) {
+		body, err := c.ReadBody(h.batchBodies, maxWholeBatch)
 		if err != nil {
 			return err
 		}
-		c.R.Body = io.NopCloser(bytes.NewReader(body))
+		whole = bytes.NewReader(body)
 	}
 	ctx, cancel := context.WithCancelCause(c.R.Context())
 	defer cancel(nil)
@@ -54,7 +63,7 @@ func (h *Handler) batch(c *route.Call) error {
 	_ = http.NewResponseController(c.W).EnableFullDuplex() // fails only without a real connection
 
 	c.W.Header().Set("Content-Type", api.LinesType)
-	if err := ndjson.Process(ctx, d, d, h.lineHandler(c, defaults)); err != nil {
+	if err := ndjson.Process(ctx, cmp.Or(whole, io.Reader(d)), d, h.lineHandler(c, defaults)); err != nil {
 		c.Log.Debug("a batch was interrupted", "route", c.R.Pattern, "error", err)
 	}
 	return nil
@@ -77,5 +86,8 @@ func (h *Handler) lineHandler(c *route.Call, defaults verdict.Request) *lineHand
 	}
 }
 
-// maxSignedBatch bounds a signed request to POST /v1/verify/batch in bytes. The node must check the whole body before it answers.
-const maxSignedBatch = 16 << 20
+// proxied reports whether r seems to come through a reverse proxy, trusted or not. nginx stops sending the body of a request when the
+// response begins, whatever its buffering, so the node must not answer before it has the whole body. By default nginx speaks HTTP/1.0.
+func proxied(r *http.Request) bool {
+	return r.Header.Get("X-Forwarded-For") != "" || !r.ProtoAtLeast(1, 1)
+}

@@ -9,6 +9,7 @@ import (
 	"runtime/debug"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/node/httpapi/verifying/ndjson"
 	"github.com/hutong-project/hutong/trust"
@@ -49,7 +50,9 @@ func (h *lineHandler) End(number uint64, err error, out []byte) []byte {
 	default:
 		err = trust.Refuse(trust.Malformed, "the body was truncated or paused for too long")
 	}
-	return appendResponse(out, number, &strictjson.Value{}, nil, route.LoggedProblem(h.log, h.route, err))
+	cause := route.LoggedProblem(h.log, h.route, err)
+	text, _ := strictjson.Marshal(api.LineResponse{Line: number, Error: &cause, CutOff: true}) // a Problem always encodes
+	return append(append(out, text...), '\n')
 }
 
 // Handle judges a chunk of lines against one state of the registry and verifies their signatures together.

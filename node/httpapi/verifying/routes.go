@@ -35,11 +35,12 @@ type Config struct {
 // A Handler verifies credentials, singly and in batches.
 type Handler struct {
 	*route.Shared
-	base    Verifier // copied and completed for each request
-	signer  receiptSigner
-	files   *limit.Queue // limits the files being judged; text credentials never wait
-	batches *limit.Slots
-	cores   chan struct{} // limits the chunks of batches being judged, so that single requests soon find a free core
+	base        Verifier // copied and completed for each request
+	signer      receiptSigner
+	files       *limit.Queue // limits the files being judged; text credentials never wait
+	batches     *limit.Slots
+	batchBodies *route.BodyQuota
+	cores       chan struct{} // limits the chunks of batches being judged, so that single requests soon find a free core
 }
 
 // New returns a Handler.
@@ -49,6 +50,7 @@ func New(s *route.Shared, cfg Config) *Handler {
 		base:   Verifier{SubjectKeys: s.Keys.Held, Now: s.Now, health: cfg.Health, records: cfg.Records, usage: s.Usage},
 		signer: receiptSigner{s.Province, s.Node, s.HeadKeys, limit.NewQueue(maxSigning)},
 		files:  limit.NewQueue(maxFiles), batches: limit.NewSlots(maxBatches, maxBatches/4), cores: make(chan struct{}, runtime.GOMAXPROCS(0)),
+		batchBodies: route.NewBodyQuota(maxBatchBodies, maxBatchBodies/4),
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hutong-project/hutong/node/channel/tlcp"
+	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/services/sharing/dialect"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
@@ -53,7 +53,7 @@ func (x *exchange) link(q ask.Question) (any, error) {
 		Purpose: q.Purpose, Clerk: q.Clerk, HolderCode: q.HolderCode, Format: q.Format, Until: q.Until,
 	})
 	base := "http://" + x.r.Host
-	if _, overTLCP := tlcp.FromContext(x.r.Context()); overTLCP || x.r.TLS != nil {
+	if access.HTTPS(x.r) {
 		base = "https://" + x.r.Host
 	}
 	base = cmp.Or(strings.TrimSuffix(x.cfg.Settings.PublicURL, "/"), base)

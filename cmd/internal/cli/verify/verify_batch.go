@@ -2,6 +2,7 @@ package verify
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -62,15 +63,20 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 	out := bufio.NewWriter(c.OutOrStdout())
 	scan := bufio.NewScanner(responses)
 	scan.Buffer(make([]byte, 64<<10), maxResponseLine)
+	var cutOff error
 	for scan.Scan() {
 		var response api.LineResponse
 		if err := strictjson.Unmarshal(scan.Bytes(), &response); err != nil {
 			return fmt.Errorf("reading response %d: %w: %v", sum.Lines+1, client.ErrResponse, err)
 		}
-		sum.add(&response)
+		if response.CutOff && response.Error != nil {
+			cutOff = &client.ProblemError{Problem: *response.Error}
+		} else {
+			sum.add(&response)
+		}
 		if cli.WantsJSON(c) {
 			_, err = fmt.Fprintf(out, "%s\n", scan.Bytes())
-		} else {
+		} else if cutOff == nil {
 			err = printLine(cli.Stdout(c).To(out), &response)
 		}
 		if err != nil {
@@ -82,10 +88,10 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 	if err := errors.Join(out.Flush(), c.Context().Err()); err != nil {
 		return err
 	}
-	cli.Stderr(c).Printf("%d lines: %d valid, %d invalid, %d indeterminate, %d not read, %d not verified\n", sum.Lines, sum.Valid, sum.Invalid, sum.Indeterminate, sum.NotRead, sum.Errors)
-	if err := scan.Err(); err != nil {
-		return fmt.Errorf("the response was interrupted after line %d: %v", sum.Lines, err)
+	if err := cmp.Or(cutOff, scan.Err()); err != nil { // no summary: it would look like that of a whole batch
+		return fmt.Errorf("the batch was cut off; line %d and all later lines were not verified: %v", sum.Lines+1, err) // not %w: it is no verdict
 	}
+	cli.Stderr(c).Printf("%d lines: %d valid, %d invalid, %d indeterminate, %d not read, %d not verified\n", sum.Lines, sum.Valid, sum.Invalid, sum.Indeterminate, sum.NotRead, sum.Errors)
 	if sum.worst == cli.ExitDone {
 		return nil
 	}

@@ -5,7 +5,7 @@ import { $, fill, h, notice } from "../lib/dom.js";
 import { startShell } from "../lib/shell.js";
 import { t } from "../lib/text.js";
 
-const source = "/v1/openapi.json";
+const source = "../v1/openapi.json";
 const title = t("接口文档", "API reference");
 
 function typeOf(schema) {

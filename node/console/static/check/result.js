@@ -70,7 +70,7 @@ export class Result {
     if ($(".receipt", this.element)) return window.print();
     if (this.#verdict.local) return;
     try {
-      const signed = await post(`/v1/verify/receipt?validAt=${this.#verdict.validAt}`, this.#credential);
+      const signed = await post(`../v1/verify/receipt?validAt=${this.#verdict.validAt}`, this.#credential);
       this.#verdict = signed.verdict;
       this.#hideName();
       fill(this.element, renderReceipt(signed, () => this.closeReceipt()));

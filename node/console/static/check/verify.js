@@ -57,7 +57,7 @@ export const pending = new Set();
 /** Returns the verdict on a credential. */
 export async function verify(credential, query = "") {
   if (credential.size === 0 || credential.size > maxFile) return unusableFile();
-  const request = post(`/v1/verify${query}`, credential);
+  const request = post(`../v1/verify${query}`, credential);
   pending.add(request);
   try {
     const v = await request;
@@ -75,11 +75,11 @@ export async function verifyLines(texts) {
   try {
     const lines = await patiently(async () => {
       const init = { method: "POST", headers: { "Content-Type": "application/x-ndjson" }, body, signal: AbortSignal.timeout(timeout) };
-      const response = await fetch("/v1/verify/batch", init);
+      const response = await fetch("../v1/verify/batch", init);
       if (!response.ok) throw new APIError(response.status);
       return (await response.text()).trim().split("\n").map((line) => JSON.parse(line));
     });
-    const answers = new Map(lines.map((answer) => [answer.line, answer]));
+    const answers = new Map(lines.filter((answer) => !answer.cutOff).map((answer) => [answer.line, answer]));
     return texts.map((_, i) => {
       const { verdict, error } = answers.get(i + 1) ?? {};
       return verdict ?? ([400, 413].includes(error?.status) ? unusableLine() : unanswered(error?.status));

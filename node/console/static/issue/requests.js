@@ -8,7 +8,7 @@ import { authorized } from "../lib/session.js";
 export const profile = {};
 
 /** Calls the API below /v1/. It posts json, if given. If the session has ended, it waits for the user to sign in again. */
-export const ask = (path, json, headers) => api(`/v1/${path}`, { json, headers, send: authorized });
+export const ask = (path, json, headers) => api(`../v1/${path}`, { json, headers, send: authorized });
 
 /** Returns for each event what it would do. */
 export const preview = (events) => ask("status-previews", { authority: profile.authority, events });

@@ -1,6 +1,9 @@
-// Calls the node's HTTP API (docs/reference/http-api.md).
+// Calls the node's HTTP API (docs/reference/http-api.md). A proxy may serve the node under a path, so addresses are relative to the page.
 
 import { language } from "./text.js";
+
+/** The address of the node for a command's --node. */
+export const nodeAddress = new URL("..", location).href.slice(0, -1);
 
 /** A failed request. status is 0 if no complete response came. problem is the RFC 9457 body, or {}. */
 export class APIError extends Error {

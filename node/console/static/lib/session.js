@@ -67,20 +67,20 @@ export async function keepAlive() {
   if (resuming || Math.abs(Date.now() - renewedAt) < renewEvery) return;
   renewedAt = Date.now();
   // After a failure, the next request or the timer locks the page.
-  await post("/v1/session/renew").then(adopt, () => {});
+  await post("../v1/session/renew").then(adopt, () => {});
 }
 
 /** Ends the session. It throws an APIError if the node cannot be reached. */
 export async function signOut() {
   try {
-    await post("/v1/session/end");
+    await post("../v1/session/end");
   } catch (error) {
     if (error.status !== 401) throw error;
   }
 }
 
 const post = (path) => api(path, { method: "POST", headers: { [header]: state.user.id }, timeout: 10_000 });
-const fetchState = () => api("/v1/session", { timeout: 10_000 }).catch(() => null);
+const fetchState = () => api("../v1/session", { timeout: 10_000 }).catch(() => null);
 
 async function loadState() {
   for (;;) {

@@ -40,7 +40,7 @@ export async function startShell({ page, title, watch = true }) {
   document.body.prepend(skip, h("header.bar", h("a.name", { href: "./" }, t("互通", "Hutong")), menu, side));
   showUser(null);
   if (!watch) return;
-  const session = api("/v1/session", { timeout: 5000 }).then(({ user }) => user && showUser(user), () => {});
+  const session = api("../v1/session", { timeout: 5000 }).then(({ user }) => user && showUser(user), () => {});
   await Promise.all([watchNode(), session]);
 }
 
@@ -88,8 +88,8 @@ let timer;
 export async function watchNode() {
   const timeout = 5000;
   try {
-    const readiness = fetch("/readyz", { signal: AbortSignal.timeout(timeout) }).then((response) => response.text());
-    const [state, text] = await Promise.all([api("/v1/node", { timeout }), readiness]);
+    const readiness = fetch("../readyz", { signal: AbortSignal.timeout(timeout) }).then((response) => response.text());
+    const [state, text] = await Promise.all([api("../v1/node", { timeout }), readiness]);
     Object.assign(node, { state, ready: !text.startsWith("not ready"), lostAt: null });
   } catch (error) {
     if (error.status !== 429) Object.assign(node, { ready: false, lostAt: node.lostAt ?? new Date() });

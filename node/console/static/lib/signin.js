@@ -42,7 +42,7 @@ export function signInForm(state, { role, objection, onDone }) {
 
   // Reads the session back, which proves that the browser kept the cookie.
   async function finish() {
-    const next = await api("/v1/session", { timeout: 10_000 }).catch(() => null);
+    const next = await api("../v1/session", { timeout: 10_000 }).catch(() => null);
     if (!next?.user) return fail(next ? failures.cookie : failures.node);
     if (objection(next.user)) return fail(objection(next.user));
     channel.close();
@@ -68,7 +68,7 @@ export function signInForm(state, { role, objection, onDone }) {
   }
 
   async function start(headers, refused) {
-    const request = api("/v1/session", { method: "POST", headers, timeout: 10_000 });
+    const request = api("../v1/session", { method: "POST", headers, timeout: 10_000 });
     await request.then(finish, (error) => {
       if (["certificate-required", "machine"].includes(error.problem.code)) return fail(failures[error.problem.code]);
       fail([400, 401, 403].includes(error.status) ? refused : failures.node);
@@ -90,7 +90,7 @@ export function signInForm(state, { role, objection, onDone }) {
   }
 
   // The provider gets a window of its own, so that this page keeps what was typed.
-  const openProvider = () => open(`/v1/session/oidc?role=${role ?? ""}`, "_blank", "noopener");
+  const openProvider = () => open(`../v1/session/oidc?role=${role ?? ""}`, "_blank", "noopener");
   const hint = t("由省平台发放，本页不保存。关闭浏览器或 15 分钟不用即退出。",
     "The provincial platform issues it; this page does not store it. Closing the browser or 15 idle minutes sign you out.");
   if (state.user && objection(state.user)) fill(message, notice("open", objection(state.user)));

@@ -5,16 +5,16 @@ import { authorized } from "../lib/session.js";
 import { language } from "../lib/text.js";
 
 /** Calls the API as the signed-in operator. */
-export const ask = (path, options) => api(`/v1/${path}`, { send: authorized, ...options });
+export const ask = (path, options) => api(`../v1/${path}`, { send: authorized, ...options });
 
 /** Returns the payload of a signed list, which the node has verified. */
 export async function signedList(path) {
-  const { payload } = await api(`/v1/${path}`, { timeout: 30_000 });
+  const { payload } = await api(`../v1/${path}`, { timeout: 30_000 });
   return JSON.parse(new TextDecoder().decode(Uint8Array.from(atob(payload), (c) => c.charCodeAt(0))));
 }
 
 async function failedChecks() {
-  const response = await fetch("/readyz?verbose", { headers: { "Accept-Language": language }, signal: AbortSignal.timeout(10_000) });
+  const response = await fetch("../readyz?verbose", { headers: { "Accept-Language": language }, signal: AbortSignal.timeout(10_000) });
   const text = await response.text();
   if (!text.endsWith("ready\n")) throw new Error(`HTTP ${response.status}`);
   return [...text.matchAll(/^\[-\] ([\w-]+): (.*)$/gm)].map(([, name, detail]) => ({ name, detail }));
@@ -23,7 +23,7 @@ async function failedChecks() {
 /** Returns what the screens show. age(time) counts seconds by the node's clock; spare is the number of voters that may fail. */
 export async function load() {
   const [node, failed, federation, { nodes: members }, reports] =
-    await Promise.all([api("/v1/node"), failedChecks(), ask("federation"), ask("cluster/members"), ask("cluster/reports")]);
+    await Promise.all([api("../v1/node"), failedChecks(), ask("federation"), ask("cluster/members"), ask("cluster/reports")]);
   const now = Date.parse(reports.now);
   const voters = members.filter((m) => m.voter);
   const healthy = voters.filter((m) => m.reachable && m.health !== "unhealthy").length;

@@ -1,5 +1,6 @@
 // Nodes and backup: the members of the cluster, and changes to them.
 
+import { nodeAddress } from "../lib/api.js";
 import { button, fill, h, notice, sign } from "../lib/dom.js";
 import { duration, t, when } from "../lib/text.js";
 import { ask } from "./data.js";
@@ -118,7 +119,7 @@ export function membersScreen(refresh) {
     h("section.sheet", scrolling(names[0], h("table.stack", columns(...names, t("地址", "Address"), t("版本", "Version"), t("操作", "Actions")), rows))),
     message, h("div.two", question, h("div",
       h("section.sheet.pad", h("h2", t("加入节点", "Add a node")), h("p", t("生成一次性令牌，1 小时内在新机器上运行：", "Create a single-use token, and run this on the new machine within an hour:")),
-        secret, h("p.code", `hutong cluster join --config node.yaml --node ${location.origin}`),
+        secret, h("p.code", `hutong cluster join --config node.yaml --node ${nodeAddress}`),
         h("div.buttons", h("button.button.first", { type: "button", onclick: newToken }, t("生成令牌", "Create a token")))),
       h("section.sheet.pad", h("h2", t("备份", "Backup")), facts, h("div.buttons", button(t("下载备份", "Download a backup"), download))))));
   return { element, update };

@@ -13,7 +13,7 @@ function checkbox(id, text, checked, onchange) {
 
 // Returns the names of a province's issuers by authority code. They only label the form, so the signature is not checked here.
 async function authoritiesOf(province) {
-  const { payload } = await api(`/v1/trust-lists/${province}`, { timeout });
+  const { payload } = await api(`../v1/trust-lists/${province}`, { timeout });
   const { anchors } = JSON.parse(new TextDecoder().decode(Uint8Array.from(atob(payload), (c) => c.charCodeAt(0))));
   return new Map(anchors.filter((a) => a.credentialTypes.length > 0).map((a) => [a.authority, a.name]));
 }
@@ -41,7 +41,7 @@ function authorityList(province, picked) {
 
 /** Returns the form, preset to choice or else to the node's province. It throws an APIError if the node is unreachable. */
 export async function choiceForm(choice, { onChoose, onCancel }) {
-  const node = await api("/v1/node", { timeout });
+  const node = await api("../v1/node", { timeout });
   const rows = node.provinces.map(({ province, nameZh, nameEn }) => {
     const before = (choice ?? [{ province: node.province }]).find((c) => c.province === province);
     const picked = new Set(before?.authorities);

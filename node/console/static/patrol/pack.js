@@ -58,7 +58,7 @@ export async function restore() {
 
 // A node reads a long log in parts, and answers "busy" until the last one.
 async function download(request, signal = AbortSignal.timeout(downloadTimeout)) {
-  const response = await fetch("/v1/offline-pack", {
+  const response = await fetch("../v1/offline-pack", {
     method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(request), credentials: "omit", signal,
   }).catch(() => Promise.reject(new Failure("network")));
   if (!response.ok && (await response.json().catch(() => null))?.code === "busy") {

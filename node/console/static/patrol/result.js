@@ -71,7 +71,7 @@ function onlineButton(blob) {
   const control = button(t("联网核验", "Ask online"), async () => {
     $("#result .notice")?.remove();
     const headers = { "Content-Type": "application/octet-stream" };
-    const v = await api("/v1/verify", { method: "POST", body: blob, headers, credentials: "omit", timeout: 20_000 }).catch(() => null);
+    const v = await api("../v1/verify", { method: "POST", body: blob, headers, credentials: "omit", timeout: 20_000 }).catch(() => null);
     if (!control.isConnected) return;
     if (v) showVerdict(v, [h("span.muted", t("这是节点的联网结果。", "This is the node's answer."))]);
     else if (!$("#result .notice")) control.after(notice("open", describe({ code: "network" })));

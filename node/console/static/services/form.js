@@ -7,7 +7,7 @@ import { authorized } from "../lib/session.js";
 import { t } from "../lib/text.js";
 
 /** Calls the API below /v1/. It posts json, if given. It never retries, because a question can spend a code or a quota. */
-export const ask = (path, json, headers) => api(`/v1/${path}`, { json, headers, send: authorized, timeout: 30_000 });
+export const ask = (path, json, headers) => api(`../v1/${path}`, { json, headers, send: authorized, timeout: 30_000 });
 
 /** Removes spaces and full-width forms from a typed number. */
 export const plain = (text) => text.normalize("NFKC").replace(/\s/g, "");

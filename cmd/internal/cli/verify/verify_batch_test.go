@@ -1,0 +1,33 @@
+package verify
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+)
+
+// A batch that ends early gets no summary, which would count the lost lines as one.
+func TestBatchCutOff(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		const problem = `{"type":"about:blank","title":"x","status":400,"code":"malformed"}`
+		fmt.Fprintf(w, `{"line":1,"error":%s}`+"\n"+`{"line":2,"error":%[1]s,"cutOff":true}`+"\n", problem)
+	}))
+	defer node.Close()
+	var out strings.Builder
+	c := Command()
+	c.Flags().String("output", "", "")
+	c.Flags().String("lang", "en", "")
+	c.SilenceErrors, c.SilenceUsage = true, true
+	c.SetArgs([]string{"--batch", "-", "--node", node.URL})
+	c.SetIn(strings.NewReader("a\nb\nc\n"))
+	c.SetOut(&out)
+	c.SetErr(&out)
+	err := c.ExecuteContext(t.Context())
+	if cli.ExitCode(err) != cli.ExitCouldNotRun || !strings.Contains(cli.Message(err), "line 2 and all later lines") || strings.Count(out.String(), "\n") != 1 {
+		t.Errorf("verify --batch = %v and\n%s\nwant only line 1, and that the batch was cut off at line 2", err, &out)
+	}
+}

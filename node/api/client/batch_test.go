@@ -1,0 +1,83 @@
+package client
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/iotest"
+	"testing/synctest"
+
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// A fakeNode answers in memory. It gets the number of lines in the request.
+type fakeNode func(w http.ResponseWriter, lines int)
+
+func (f fakeNode) RoundTrip(r *http.Request) (*http.Response, error) {
+	body, err := io.ReadAll(r.Body)
+	w := httptest.NewRecorder()
+	f(w, len(bytes.Split(bytes.TrimSuffix(body, []byte("\n")), []byte("\n"))))
+	return w.Result(), err
+}
+
+func answers(lines int) string {
+	var all strings.Builder
+	for n := range lines {
+		fmt.Fprintf(&all, `{"line":%d,"verdict":{}}`+"\n", n+1)
+	}
+	return all.String()
+}
+
+func verifyBatch(t *testing.T, node fakeNode, lines io.Reader) (string, error) {
+	c, _ := New("http://node", Config{HTTP: &http.Client{Transport: node}})
+	stream, err := c.VerifyBatch(t.Context(), verdict.Request{}, lines)
+	if err != nil {
+		return "", err
+	}
+	defer stream.Close()
+	all, err := io.ReadAll(stream)
+	return string(all), err
+}
+
+func TestBatchInParts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		requests := 0
+		got, err := verifyBatch(t, func(w http.ResponseWriter, lines int) {
+			if requests++; requests == 2 {
+				w.WriteHeader(http.StatusTooManyRequests)
+				fmt.Fprint(w, `{"type":"about:blank","title":"x","status":429,"code":"too-many-requests"}`)
+				return
+			}
+			fmt.Fprint(w, answers(lines))
+		}, strings.NewReader(strings.Repeat(strings.Repeat("x", 999)+"\n", 1200)+"\nlast"))
+		if err != nil || got != answers(1202) || requests < 4 {
+			t.Errorf("VerifyBatch() = %d bytes in %d requests, %v, want 1202 numbered lines in at least 4", len(got), requests, err)
+		}
+	})
+}
+
+// However a batch ends early, the caller gets the whole responses and then an error.
+func TestBatchCutOff(t *testing.T) {
+	for name, end := range map[string]string{
+		"by the node":     `{"line":3,"error":{"type":"about:blank","title":"x","status":400,"code":"malformed"},"cutOff":true}` + "\n",
+		"between lines":   "",
+		"within a line":   `{"line":3,"verd`,
+		"a line is lost":  `{"line":4,"verdict":{}}` + "\n",
+		"by another page": "<html>\n",
+	} {
+		got, err := verifyBatch(t, func(w http.ResponseWriter, _ int) { fmt.Fprint(w, answers(2)+end) }, strings.NewReader("a\nb\nc\n"))
+		if _, explained := errors.AsType[*ProblemError](err); got != answers(2) || err == nil || explained != (name == "by the node") {
+			t.Errorf("%s: VerifyBatch() = %q, %v, want two responses and an error", name, got, err)
+		}
+	}
+	broken := io.MultiReader(strings.NewReader("a\nb\nhalf"), iotest.ErrReader(io.ErrClosedPipe))
+	got, err := verifyBatch(t, func(w http.ResponseWriter, lines int) { fmt.Fprint(w, answers(lines)) }, broken)
+	if got != answers(2) || !errors.Is(err, io.ErrClosedPipe) {
+		t.Errorf("VerifyBatch(a broken input) = %q, %v, want two responses and its error", got, err)
+	}
+}
