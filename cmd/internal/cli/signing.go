@@ -19,7 +19,8 @@ import (
 type SignFlags struct {
 	Key  string
 	yes  bool
-	Days int // lists only
+	Days int  // lists only
+	All  bool // show every change instead of a summary
 }
 
 // AddSignFlags adds --key and --yes, and --days for a list.
@@ -42,14 +43,6 @@ func (f *SignFlags) Approve(c *cobra.Command) (keyfile.Guard, error) {
 	return guard, Confirm(c, f.yes, "Sign this?")
 }
 
-// PrintPreview shows a signer what the next list changes.
-func PrintPreview(w words.Printer, p *signing.Preview) {
-	PrintChanges(w, phrase.New("%s, valid until %s:", p.Title, p.NextUpdate), p.Changes)
-	for _, line := range p.Warnings {
-		Hanging(w, 2, "%s", line)
-	}
-}
-
 // SignList shows the next list, asks for confirmation and adds one signature. nextStep is printed once the list is complete.
 func SignList[D any](c *cobra.Command, l *signing.Lifecycle[D], f *SignFlags, nextStep phrase.Text) error {
 	at := Now() // the same for both steps, so that the signer signs exactly what was shown
@@ -57,7 +50,12 @@ func SignList[D any](c *cobra.Command, l *signing.Lifecycle[D], f *SignFlags, ne
 	if err != nil {
 		return err
 	}
-	PrintPreview(PreviewWriter(c), preview)
+	if f.All {
+		preview.Summary = nil
+	}
+	if err := f.page(c, func(w words.Printer) { PrintPreview(w, preview) }); err != nil {
+		return err
+	}
 	guard, err := f.Approve(c)
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package province
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -10,35 +11,106 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// Diff describes the changes between two trust lists, one per line.
-func Diff(old, new *list.List) []phrase.Text {
-	var lines []phrase.Text
-	add := func(format string, args ...any) { lines = append(lines, phrase.New(format, args...)) }
-	was := map[string]*list.Anchor{}
-	for i := range old.Anchors {
-		was[old.Anchors[i].ID] = &old.Anchors[i]
+// A risk is a kind of change that can let a forgery pass, hide a revocation, or turn holders away. The worst is first.
+type risk int
+
+const (
+	riskIdentity risk = iota
+	riskOtherAuthority
+	riskVouching
+	riskRegrant
+	riskCompromise
+	riskDates
+	riskStatusSigner
+	riskCoverage
+	riskCRL
+	riskOfficer
+	riskFurtherCertificate
+	riskTimeStamp
+	riskKeys
+	riskHolders
+	routine // no risk
+)
+
+// riskHeadings tell the signer why a change is dangerous.
+var riskHeadings = [routine]phrase.Text{
+	riskIdentity:           phrase.New("An anchor is removed or becomes another one"),
+	riskOtherAuthority:     phrase.New("A certificate names another authority than its anchor"),
+	riskVouching:           phrase.New("A CA can make certificates that sign for these subjects"),
+	riskRegrant:            phrase.New("A suspended, withdrawn or compromised key is granted again"),
+	riskCompromise:         phrase.New("The record of a stolen key changes"),
+	riskDates:              phrase.New("A date moves, which changes verdicts on past credentials"),
+	riskStatusSigner:       phrase.New("Other keys can revoke and reinstate credentials"),
+	riskCoverage:           phrase.New("Status coverage changes, so a revocation may go unnoticed"),
+	riskCRL:                phrase.New("CRLs no longer come from where the certificate says"),
+	riskOfficer:            phrase.New("Fewer status changes need a second officer"),
+	riskFurtherCertificate: phrase.New("A further certificate signs for a listed authority"),
+	riskTimeStamp:          phrase.New("A time stamper can prove any time for every authority"),
+	riskKeys:               phrase.New("A key of the province changes"),
+	riskHolders:            phrase.New("Credentials stop being valid"),
+}
+
+// A change is one difference between two trust lists.
+type change struct {
+	risk   risk
+	anchor string // ID; empty for a change of the list itself
+	what   phrase.Text
+}
+
+func (c change) text() phrase.Text {
+	if c.anchor == "" {
+		return c.what
 	}
+	return phrase.New("anchor %s %s", c.anchor, c.what)
+}
+
+// A difference is everything that one trust list changes in another, except its number and dates.
+type difference struct {
+	changes []change // by risk
+	added   []addition
+}
+
+func (d *difference) note(r risk, anchor string, lines ...phrase.Text) {
+	for _, line := range lines {
+		d.changes = append(d.changes, change{r, anchor, line})
+	}
+}
+
+// Diff describes every change between two trust lists, the dangerous ones first.
+func Diff(old, new *list.List) []phrase.Text { return compare(old, new).lines() }
+
+func (d *difference) lines() (lines []phrase.Text) {
+	for _, c := range d.changes {
+		lines = append(lines, c.text())
+	}
+	for _, a := range d.added {
+		lines = append(lines, a.describe()...)
+	}
+	return lines
+}
+
+// compare takes an empty old list for the time before the first one.
+func compare(old, new *list.List) *difference {
+	d, listed := &difference{}, indexAnchors(old.Anchors)
+	kept := map[string]bool{}
 	for i := range new.Anchors {
 		a := &new.Anchors[i]
-		before, known := was[a.ID]
-		delete(was, a.ID)
-		if !known {
-			add("+ anchor %s: %s (%s), %s", a.ID, a.Name, a.Authority, grants(a))
-			before = &list.Anchor{Name: a.Name, Status: list.Granted, StatusSigner: a.StatusSigner, CredentialTypes: a.CredentialTypes, Formats: a.Formats, Subjects: a.Subjects, StatusKeys: a.StatusKeys}
+		if kept[a.ID] = true; listed.byID[a.ID] != nil {
+			d.compareAnchor(listed.byID[a.ID], a)
+		} else {
+			d.add(a, listed)
 		}
-		lines = append(lines, anchorChanges(before, a)...)
 	}
 	for _, a := range old.Anchors {
-		if was[a.ID] != nil {
-			add("− anchor %s, which no node will accept", a.ID)
+		if !kept[a.ID] {
+			d.note(riskIdentity, "", phrase.New("− anchor %s, which no node will accept", a.ID))
 		}
 	}
-	lines = append(lines, phrase.SetChanges("operator status key", keyIDs(old.OperatorStatusKeys), keyIDs(new.OperatorStatusKeys))...)
-	lines = append(lines, subjectKeyChanges(old, new)...)
-	lines = append(lines, phrase.SetChanges("encryption key", encryptionKeyIDs(old), encryptionKeyIDs(new))...)
-	lines = append(lines, phrase.SetChanges("supply point", old.SupplyPoints, new.SupplyPoints)...)
-	if old.ApprovalAbove != new.ApprovalAbove {
-		add("%s", ApprovalRule(new.ApprovalAbove))
+	d.compareKeys(old, new)
+	if was, is := old.ApprovalAbove, new.ApprovalAbove; was != 0 && (is == 0 || is > was) {
+		d.note(riskOfficer, "", phrase.New("%s; the limit was %d", ApprovalRule(is), was))
+	} else if is != was {
+		d.note(routine, "", ApprovalRule(is))
 	}
 	peers := func(l *list.List) (ids []string) {
 		for _, p := range l.Peers {
@@ -46,7 +118,33 @@ func Diff(old, new *list.List) []phrase.Text {
 		}
 		return ids
 	}
-	return append(lines, phrase.SetChanges("peer", peers(old), peers(new))...)
+	d.note(routine, "", phrase.SetChanges("supply point", old.SupplyPoints, new.SupplyPoints)...)
+	d.note(routine, "", phrase.SetChanges("peer", peers(old), peers(new))...)
+	slices.SortStableFunc(d.changes, func(a, b change) int { return cmp.Compare(a.risk, b.risk) })
+	return d
+}
+
+// compareKeys notes the keys of the province. Those of the first list replace none.
+func (d *difference) compareKeys(old, new *list.List) {
+	operator, other := riskStatusSigner, riskKeys
+	if old.Number == 0 {
+		operator, other = routine, routine
+	}
+	d.note(operator, "", phrase.SetChanges("operator status key", keyIDs(old.OperatorStatusKeys), keyIDs(new.OperatorStatusKeys))...)
+	d.note(other, "", phrase.SetChanges("encryption key", encryptionKeyIDs(old), encryptionKeyIDs(new))...)
+	short := func(l *list.List) (digests []string) {
+		for _, d := range l.SubjectKeys() {
+			digests = append(digests, d.Short())
+		}
+		return digests
+	}
+	lines := phrase.SetChanges("subject key", short(old), short(new))
+	if len(lines) == 0 && !slices.Equal(old.SubjectKeys(), new.SubjectKeys()) {
+		lines = append(lines, phrase.New("subject keys, newest first: %s", strings.Join(short(new), " ")))
+	} else if slices.Contains(new.EarlierSubjectKeys, old.SubjectKeyDigest) {
+		lines = append(lines, phrase.New("subject key %s becomes an earlier key", old.SubjectKeyDigest.Short()))
+	}
+	d.note(other, "", lines...)
 }
 
 // ApprovalRule describes a value of list.List.ApprovalAbove.
@@ -55,63 +153,6 @@ func ApprovalRule(above uint32) phrase.Text {
 		return phrase.New("no status change needs a second officer")
 	}
 	return phrase.New("final changes, certificates and more than %d changes a day need a second officer", above)
-}
-
-// grants describes the permissions of a new anchor.
-func grants(a *list.Anchor) phrase.Text {
-	if len(a.CredentialTypes) == 0 {
-		return phrase.New("issues nothing itself")
-	}
-	if a.HasRole(list.RoleCopyMaker) {
-		return phrase.New("only copies of %s", strings.Join(a.CredentialTypes, " "))
-	}
-	return phrase.New("%s in %s, statuses signed by %s, coverage %s",
-		strings.Join(a.CredentialTypes, " "), strings.Join(a.Formats, " "), a.StatusSigner, a.StatusCoverage.Kind)
-}
-
-func anchorChanges(old, new *list.Anchor) []phrase.Text {
-	var lines []phrase.Text
-	add := func(format string, args ...any) {
-		lines = append(lines, phrase.New("anchor %s %s", new.ID, phrase.New(format, args...)))
-	}
-	if old.Status != new.Status || !old.Since.IsZero() && old.Since != new.Since {
-		add("%s", phrase.New("status: %s → %s since %s", phrase.Word(old.Status), phrase.Word(new.Status), new.Since).Note(new.Reason))
-	}
-	if new.CompromisedSince != old.CompromisedSince && new.LastTrustedIndex != nil {
-		add("key compromised since %s, last trusted log position %d", new.CompromisedSince, *new.LastTrustedIndex)
-	}
-	if old.StatusSigner != new.StatusSigner {
-		add("status signer: %s → %s", old.StatusSigner, new.StatusSigner)
-	}
-	if old.StatusCoverage.Kind != "" && old.StatusCoverage != new.StatusCoverage {
-		add("status coverage: %s → %s", old.StatusCoverage.Kind, new.StatusCoverage.Kind)
-	}
-	if old.Name != new.Name {
-		add("name: %s → %s", old.Name, new.Name)
-	}
-	for _, set := range [][]phrase.Text{
-		phrase.SetChanges("type", old.CredentialTypes, new.CredentialTypes), phrase.SetChanges("format", old.Formats, new.Formats),
-		phrase.SetChanges("subject", old.Subjects, new.Subjects), phrase.SetChanges("status key", keyIDs(old.StatusKeys), keyIDs(new.StatusKeys)),
-		phrase.SetChanges("status list", listNames(old.StatusLists), listNames(new.StatusLists)),
-		phrase.SetChanges("CRL address", old.CRLs, new.CRLs),
-	} {
-		for _, line := range set {
-			if english := line.String(); strings.HasPrefix(english, "− type ") || strings.HasPrefix(english, "− format ") {
-				line = phrase.New("%s: such credentials that it has already issued become invalid everywhere; to stop only new credentials, suspend or withdraw the anchor instead", line)
-			}
-			add("%s", line)
-		}
-	}
-	for _, l := range old.StatusLists {
-		if !slices.ContainsFunc(new.StatusLists, func(n list.StatusList) bool { return n.URI == l.URI }) {
-			if new.StatusCoverage.Kind == list.CoverageLog {
-				add("credentials that name %s are judged by the status log alone from now on, everywhere", l.URI)
-			} else {
-				add("credentials that name %s are indeterminate from now on, everywhere", l.URI)
-			}
-		}
-	}
-	return lines
 }
 
 // keyIDs describes keys with their spans, so that closing a span appears as a change.
@@ -124,20 +165,6 @@ func keyIDs(keys []list.StatusKey) []phrase.Text {
 		}
 	}
 	return ids
-}
-
-func subjectKeyChanges(old, new *list.List) []phrase.Text {
-	short := func(l *list.List) (digests []string) {
-		for _, d := range l.SubjectKeys() {
-			digests = append(digests, d.Short())
-		}
-		return digests
-	}
-	lines := phrase.SetChanges("subject key", short(old), short(new))
-	if len(lines) > 0 && len(new.SubjectKeys()) > 1 {
-		lines = append(lines, phrase.New("subject key %s becomes an earlier key", old.SubjectKeyDigest.Short()))
-	}
-	return lines
 }
 
 // listNames describes status lists with their signers, so that a new key appears as a change.

@@ -176,7 +176,9 @@ func (l *TrustList) review(d *list.Document, now trust.Time) *signing.Preview {
 	if last := l.Last(); last != nil {
 		old = &last.List
 	}
-	preview := &signing.Preview{Title: phrase.New("trust list %d of %s", d.Number, d.Province), NextUpdate: d.NextUpdate, Changes: Diff(old, &d.List)}
+	preview := &signing.Preview{Title: phrase.New("trust list %d of %s", d.Number, d.Province), NextUpdate: d.NextUpdate}
+	changes := compare(old, &d.List)
+	preview.Changes, preview.Summary = changes.lines(), changes.summarize()
 	warn := func(format string, args ...any) {
 		preview.Warnings = append(preview.Warnings, phrase.New(format, args...))
 	}
@@ -184,7 +186,13 @@ func (l *TrustList) review(d *list.Document, now trust.Time) *signing.Preview {
 	for _, r := range evaluated.Refused {
 		warn("every node will reject anchor %s: %s: %s", r.ID, r.Code, phrase.Message(r.Detail))
 	}
-	for _, a := range evaluated.Expiring(max(now.Add(list.ExpiryWarning), d.NextUpdate)) {
+	expiring := evaluated.Expiring(max(now.Add(list.ExpiryWarning), d.NextUpdate))
+	slices.SortStableFunc(expiring, func(a, b *list.Anchored) int { return cmp.Compare(a.Certificate.NotAfter, b.Certificate.NotAfter) })
+	for i, a := range expiring {
+		if i == fewAnchors {
+			warn("%d more certificates expire soon", len(expiring)-i)
+			break
+		}
 		warn("expires soon, so issue a renewed certificate as a new anchor: %s until %s", a.ID, a.Certificate.NotAfter)
 	}
 	for _, a := range d.Anchors {

@@ -52,7 +52,16 @@ type Preview struct {
 	Title      phrase.Text
 	NextUpdate trust.Time
 	Changes    []phrase.Text // since the last published list
+	Summary    []Section     // the same changes in groups, the dangerous ones first; nil if Changes is short enough
 	Warnings   []phrase.Text
+}
+
+// A Section is a group of changes in a Preview.
+type Section struct {
+	Heading   phrase.Text
+	Lines     []phrase.Text
+	Dangerous int  // number of changes, if they are dangerous
+	Shortened bool // some changes are only counted; never with Dangerous
 }
 
 // Rules describe one kind of list. D is its parsed form.
@@ -157,6 +166,12 @@ func (l *Lifecycle[D]) toSign(now trust.Time, days int) (d *D, q Quorum, err err
 	}
 	q, err = l.rules.Quorum(d)
 	return d, q, err
+}
+
+// Next returns the list that Sign would sign: the pending one, or else the draft.
+func (l *Lifecycle[D]) Next(now trust.Time) (*D, error) {
+	d, _, err := l.toSign(now, DefaultDays)
+	return d, err
 }
 
 // Preview describes the list that Sign would sign.

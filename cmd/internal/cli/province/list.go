@@ -16,6 +16,7 @@ import (
 func provinceListSign() *cobra.Command {
 	c := cli.Command("sign --dir DIR --key FILE", cobra.NoArgs, "Show the changes and add one signature; the first signature freezes the list")
 	flags := cli.AddSignFlags(c, true)
+	c.Flags().BoolVar(&flags.All, "all", false, "show every change, with each new certificate, instead of a summary")
 	cli.Require(c, "key")
 	return cli.ProvinceDir.With(c, func(p *province.Province, _ []string) error {
 		return cli.SignList(c, p.List.Lifecycle, flags, phrase.New("publish it"))

@@ -25,7 +25,7 @@ func Command() *cobra.Command {
 			cli.Group("status-key", "The keys with which authorities and the operator sign status changes",
 				provinceStatusKeyList(), provinceStatusKeyAdd(), provinceStatusKeyClose()),
 			provinceSecondOfficer(),
-			cli.Group("list", "The trust list", provinceListSign(), provinceListPublish(), provinceListDiscard(), provinceListRestore()),
+			cli.Group("list", "The trust list", provinceListTry(), provinceListSign(), provinceListPublish(), provinceListDiscard(), provinceListRestore()),
 			cli.Group("compact", "Shorten the status log", provinceCompactPlan(), provinceCompactSign(), provinceCompactApply())),
 		cli.Section("To grant access:",
 			cli.Group("token", "Access tokens for the HTTP interface", provinceTokenAdd()),

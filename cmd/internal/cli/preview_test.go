@@ -1,0 +1,83 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
+	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// A province's first list, with 200 authorities under two CAs, fits on a screen.
+func TestFirstListFitsAScreen(t *testing.T) {
+	dir, now := t.TempDir(), Now()
+	guard := keyfile.Guard{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
+	c := trusttest.Must(coordinator.Create(filepath.Join(dir, "national"), guard, coordinator.Options{Operator: "国家政务服务平台"}, now))
+	nodes := trusttest.Must(province.Layout([]string{"127.0.0.1"}, 7100, 3))
+	p := trusttest.Must(province.Create(filepath.Join(dir, "p"), guard, province.Options{Code: "310000", Nodes: nodes}))
+	trusttest.Must(c.Admit(trusttest.Must(keydir.Read(filepath.Join(p.Dir(), province.RequestFile))), coordinator.Terms{}, guard, now))
+	for i := range 2 {
+		trusttest.Must(c.Sign(c.KeyFile(i), guard, now, 30))
+	}
+	trusttest.Must(p.ImportNational(trusttest.Must(c.ToPublish()).Raw, trusttest.Must(keydir.Read(c.CertificateFile("310000")))))
+
+	root, key := trusttest.NewWorld(trusttest.Config{}).Root, trusttest.NewKey().Public()
+	p.National.Roots = append(p.National.Roots, root.Certificate)
+	add := func(id string, n int, role list.Role, c *certs.Certificate) *list.Anchor {
+		a := trusttest.Anchor(id, trusttest.AuthorityCode("310000", n), c)
+		a.Roles, a.CredentialTypes = []list.Role{role}, nil
+		p.List.Draft.Anchors = append(p.List.Draft.Anchors, a)
+		return &p.List.Draft.Anchors[len(p.List.Draft.Anchors)-1]
+	}
+	cas := []*trusttest.CA{root.Subordinate("上海市数字证书认证中心"), root.Subordinate("北京数字认证")}
+	for i := range 200 {
+		a := add(fmt.Sprintf("a-%03d", i), i, list.RoleIssuer, cas[i%2].Certify(certs.Template{CommonName: fmt.Sprint("第", i, "局")}, key))
+		a.CredentialTypes, a.StatusSigner, a.StatusCoverage.Interval = []string{fmt.Sprint("type-", i%40)}, list.SignerOperator, 600
+	}
+	add("ca-1", 900, list.RoleCA, cas[0].Certificate)
+	add("ca-2", 900, list.RoleCA, cas[1].Certificate)
+	add("maker", 900, list.RoleSealMaker, cas[0].Certify(certs.Template{CommonName: "上海市电子印章系统"}, key))
+	add("stamper", 900, list.RoleTimeStamp, cas[0].Certify(certs.Template{CommonName: "时间戳", ExtendedKeyUsage: []string{certs.TimeStamping}}, key))
+
+	preview := trusttest.Must(p.List.Preview(now, signing.DefaultDays))
+	for _, language := range []words.Language{words.EN, words.ZH} {
+		var screen strings.Builder
+		PrintPreview(language.To(&screen), preview)
+		t.Logf("\n%s", &screen)
+		if lines := strings.Count(screen.String(), "\n"); lines > 30 {
+			t.Errorf("the summary has %d lines", lines)
+		}
+	}
+	var all strings.Builder
+	preview.Summary = nil
+	PrintPreview(words.EN.To(&all), preview)
+	if got := strings.Count(all.String(), "SM3 "); got != 204 || !strings.Contains(all.String(), "第199局") {
+		t.Errorf("the whole preview has %d fingerprints, want 204 with their subjects", got)
+	}
+}
+
+// The signer cannot reach the question without passing every screen.
+func TestInScreens(t *testing.T) {
+	for keys, want := range map[string]int{"": 4, "\n": 8, "\n\n": 10} {
+		var out strings.Builder
+		c := &cobra.Command{}
+		c.SetContext(t.Context())
+		c.SetIn(strings.NewReader(keys))
+		err := inScreens(c, words.EN.To(&out), strings.Repeat("change\n", 10), 6)
+		if got := strings.Count(out.String(), "change"); got != want || (err == io.EOF) != (want < 10) {
+			t.Errorf("inScreens(%q) shows %d lines and returns %v, want %d", keys, got, err, want)
+		}
+	}
+}

@@ -1,0 +1,55 @@
+package dryrun
+
+import (
+	"time"
+
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// advise sets what the operator can correct.
+func (g *Group) advise() {
+	if g.Change != StopsPassing && g.Change != StillNot {
+		return
+	}
+	for _, code := range g.Reasons {
+		if text := g.correction(code); text.Format != "" {
+			g.Correct = append(g.Correct, text)
+		}
+	}
+}
+
+// correction returns nothing for a reason that no trust list can remove, such as an expired licence.
+func (g *Group) correction(code verdict.Code) phrase.Text {
+	switch code {
+	case verdict.IssuerUnknown, verdict.ChainNotAnchored, verdict.SubjectNotListed:
+		return phrase.New("if the authority confirms the sample, list its signer and the CAs above it")
+	case verdict.AnchorRefused:
+		return phrase.New("correct the anchor that nodes would reject")
+	case verdict.AnchorNotYetGranted:
+		return phrase.New("the grant must start no later than %s", g.earliest.Std().UTC().Format(time.DateOnly))
+	case verdict.AnchorSuspended, verdict.AnchorWithdrawn, verdict.KeyCompromised:
+		return phrase.New("check the date from which the anchor is suspended, withdrawn or compromised")
+	case verdict.KeyCompromisedUnproven:
+		return phrase.New("only a node can tell whether the status log proves an earlier issue")
+	case verdict.TypeNotGranted:
+		return phrase.New("if the authority may issue them, add the types %.40q with `hutong province anchor change`", g.kinds)
+	case verdict.FormatNotGranted:
+		return phrase.New("if the authority may use them, add the formats %q with `hutong province anchor change`", g.formats)
+	case verdict.RoleNotGranted, verdict.AuthorityMismatch, verdict.IssuersDisagree:
+		return phrase.New("check the role and the authority under which the signer is listed")
+	case verdict.SealInvalid, verdict.SealUndecided:
+		return phrase.New("check that the seal's maker is listed, from before the sealing")
+	case verdict.OtherSignatureBad, verdict.OtherSignatureOpen:
+		return phrase.New("check that the other signers of the file are listed")
+	case verdict.SubjectKeyMissing:
+		return phrase.New("add a subject key with `hutong province subject-key add`")
+	case verdict.StatusNotCovered:
+		return phrase.New("the anchor's status coverage has not started yet")
+	case verdict.StatusListUnlisted:
+		return phrase.New("add the status list that the samples name with `hutong province anchor change`")
+	case verdict.SignatureInvalid, verdict.ContentAltered:
+		return phrase.New("do not change the list for this: the sample may be forged")
+	}
+	return phrase.Text{}
+}

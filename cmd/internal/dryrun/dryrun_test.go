@@ -1,0 +1,197 @@
+package dryrun_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/dryrun"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+const (
+	licence = "11100000000013338W011"
+	holder  = "张三"
+	number  = "20260001"
+)
+
+// A world has a published list with the issuers police and trade, and a folder of samples.
+type world struct {
+	t *testing.T
+	*trusttest.World
+	home, other *trusttest.Province
+	inForce     *list.Document
+	dir         string
+}
+
+func newWorld(t *testing.T) *world {
+	w := &world{t: t, World: trusttest.NewWorld(trusttest.Config{Time: ofdtest.Now}), dir: t.TempDir()}
+	w.home, w.other = w.Admit("310000"), w.Admit("330000")
+	w.home.CA = w.Root.Subordinate("CA")
+	w.home.NewAnchors = append(w.home.NewAnchors, w.anchor("ca", list.RoleCA, w.home.CA.Certificate))
+	for _, id := range []string{"police", "trade"} {
+		code, _ := w.home.AddAuthority(trusttest.Grant{ID: id, Types: []string{licence}}).Issue()
+		w.sample(id+"/1.txt", code)
+	}
+	w.NextNational(nil)
+	w.inForce = w.home.NextList(nil)
+	return w
+}
+
+func (w *world) anchor(id string, role list.Role, c *certs.Certificate) list.Anchor {
+	a := trusttest.Anchor(id, trusttest.AuthorityCode("310000", 77), c)
+	a.Roles, a.CredentialTypes = []list.Role{role}, nil
+	return a
+}
+
+func (w *world) sample(name, content string) {
+	path := filepath.Join(w.dir, name)
+	_ = os.MkdirAll(filepath.Dir(path), 0o700)
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// try runs the samples against an unsigned draft, long after every list has expired.
+func (w *world) try(change func(*list.List)) *dryrun.Report {
+	w.t.Helper()
+	draft := w.home.DraftList()
+	change(draft)
+	slices.SortFunc(draft.Anchors, func(a, b list.Anchor) int { return strings.Compare(a.ID, b.ID) })
+	done := 0
+	r, err := dryrun.Run(w.t.Context(), dryrun.Config{
+		National: w.National(), InForce: w.inForce, Draft: trusttest.Must(list.Read(trusttest.Must(draft.Sign()))), Now: w.Now() + 200*trusttest.Day,
+		Read: func(file string) (string, error) {
+			content, err := os.ReadFile(file)
+			return string(content), err
+		},
+		Progress: func(n, _ int) { done = n },
+	}, []string{w.dir, filepath.Join(w.dir, "police")})
+	if err != nil || done != r.Samples {
+		w.t.Fatalf("Run() = %+v, %v, with progress %d", r, err, done)
+	}
+	return r
+}
+
+func (w *world) want(r *dryrun.Report, groups ...string) {
+	w.t.Helper()
+	var got []string
+	for _, g := range r.Groups {
+		got = append(got, fmt.Sprintf("%s %s %v %s %d %s", g.Change, g.After, g.Reasons, g.Anchor, g.Count, filepath.ToSlash(g.Example[len(w.dir)+1:])))
+	}
+	if !slices.Equal(got, groups) {
+		w.t.Errorf("the groups are\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(groups, "\n"))
+	}
+}
+
+func find(l *list.List, id string) *list.Anchor {
+	return &l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == id })]
+}
+
+func TestWorstFirst(t *testing.T) {
+	w := newWorld(t)
+	police := w.home.Authorities[0]
+	code, _ := police.Issue()
+	w.sample("police/2.png", string(trusttest.Must(qrcode.PNG(code))))
+	w.sample("forged.txt", trusttest.Must(qrcode.Encode(police.Claims(), trusttest.NewKey(), nil)))
+	code, _ = w.home.AddAuthority(trusttest.Grant{ID: "new", Types: []string{licence}}).Issue()
+	w.sample("new.txt", code)
+	w.home.AddAuthority(trusttest.Grant{ID: "untried", Types: []string{licence}})
+	code, _ = w.other.AddAuthority(trusttest.Grant{ID: "police", Types: []string{licence}}).Issue()
+	w.sample("zhejiang.txt", code)
+	w.sample("notes.md", "# Notes")
+
+	r := w.try(func(l *list.List) {
+		find(l, "police").CredentialTypes = []string{"other"}
+		find(l, "trade").StatusCoverage.Interval = 60
+	})
+	w.want(r,
+		"stops-passing fails [type-not-granted] police 2 police/1.txt",
+		"starts-passing passes [issuer-unknown] new 1 new.txt",
+		"still-not-passing fails [issuer-unknown]  1 forged.txt",
+		"still-passes passes [] trade 1 trade/1.txt",
+		"not-judged other-province []  1 zhejiang.txt",
+		"not-judged unread [not-a-qr-payload]  1 notes.md")
+	if !r.Harms() || !slices.Equal(r.Untried, []string{"untried"}) || !strings.Contains(fmt.Sprint(r.Groups[0].Correct), licence) {
+		t.Errorf("Run() = %+v, want harm, one untried anchor, and the type to add", r)
+	}
+}
+
+func TestWithoutAListInForce(t *testing.T) {
+	for name, inForce := range map[string]func(*world) *list.Document{
+		"none":     func(*world) *list.Document { return nil },
+		"unsigned": func(w *world) *list.Document { return trusttest.Must(list.Read(trusttest.Must(w.inForce.List.Sign()))) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.inForce = inForce(w)
+			r := w.try(func(l *list.List) { find(l, "trade").Since = w.Now() })
+			w.want(r,
+				"starts-passing passes [trust-list-unavailable] police 1 police/1.txt",
+				"still-not-passing fails [anchor-not-yet-granted] trade 1 trade/1.txt")
+			if r.InForce != nil || r.Harms() || len(r.Untried) > 0 || !strings.Contains(fmt.Sprint(r.Groups[1].Correct), "2025-12-31") {
+				t.Errorf("Run() = %+v, want no list in force, no harm, the CA tried, and the date to correct", r)
+			}
+		})
+	}
+}
+
+func TestRejectedAnchor(t *testing.T) {
+	w := newWorld(t)
+	r := w.try(func(l *list.List) {
+		l.Anchors = append(l.Anchors, w.anchor("stray", list.RoleSealMaker, ofdtest.NewAuthority(t, "").Maker.Certificate))
+	})
+	if len(r.Rejected) != 1 || r.Rejected[0].Code != trust.NotChained || !r.Harms() || len(r.Untried) > 0 {
+		t.Errorf("Run() = %+v, want one rejected anchor", r)
+	}
+}
+
+func TestSealedLicence(t *testing.T) {
+	w := newWorld(t)
+	ca, authority := ofdtest.Holder(*w.home.CA), trusttest.AuthorityCode("310000", 77)
+	issue := func(name string, usage ...string) ofdtest.Holder {
+		return ca.Issue(t, certs.Template{CommonName: name, NotBefore: ofdtest.Now - 9000, NotAfter: ofdtest.End, ExtendedKeyUsage: usage})
+	}
+	signer, maker, stamper, at := issue("signer"), issue("maker"), issue("stamper", certs.TimeStamping), ofdtest.Now-3600
+	seal := ofdtest.Seal{Version: 4, Created: at, From: at, Until: ofdtest.End, Maker: maker, Signers: [][]byte{signer.Certificate.Raw}}
+	id := trusttest.Must(identifier.NewLicence(licence, authority, number, 1)).Text()
+	w.sample("licence.ofd", string(ofdtest.Document("ZZBS", id, "持证主体", holder).Sign(t, ofdtest.Signing{Value: ofdtest.Value{
+		Form: ofdtest.V4, Signer: signer, Seal: seal.Make(t), Time: at, Stamp: &ofdtest.Stamp{By: stamper, Time: at},
+	}}).Zip(t)))
+	issuer := w.anchor("signer", list.RoleIssuer, signer.Certificate)
+	issuer.CredentialTypes, issuer.Formats = []string{licence}, []string{ofd.Format}
+	helpers := []list.Anchor{
+		w.anchor("maker", list.RoleSealMaker, maker.Certificate), w.anchor("stamper", list.RoleTimeStamp, stamper.Certificate),
+		w.anchor("other-maker", list.RoleSealMaker, issue("other").Certificate),
+	}
+	unchanged := []string{"still-passes passes [] police 1 police/1.txt", "still-passes passes [] trade 1 trade/1.txt"}
+
+	r := w.try(func(l *list.List) { l.Anchors, l.SubjectKeyDigest = append(l.Anchors, issuer), trust.Digest{} })
+	w.want(r, append([]string{"still-not-passing undecided [seal-undecided subject-key-missing] signer 1 licence.ofd"}, unchanged...)...)
+	text := string(trusttest.Must(strictjson.Marshal(r)))
+
+	r = w.try(func(l *list.List) {
+		l.Anchors, l.SubjectKeyDigest = append(append(l.Anchors, issuer), helpers...), trust.Digest{1}
+	})
+	w.want(r, append([]string{"starts-passing passes [issuer-unknown] signer 1 licence.ofd"}, unchanged...)...)
+	if !slices.Equal(r.Untried, []string{"other-maker"}) {
+		t.Errorf("Untried = %q, want only the other seal maker", r.Untried)
+	}
+	text = strings.ReplaceAll(text+string(trusttest.Must(strictjson.Marshal(r))), w.dir, "")
+	for _, secret := range []string{holder, number, `"valid"`, `"result"`} {
+		if strings.Contains(text, secret) {
+			t.Errorf("a report has %s: %s", secret, text)
+		}
+	}
+}
