@@ -128,8 +128,11 @@ func (a addition) describe() []phrase.Text {
 // grants describes the roles, and what the anchor may issue and say about statuses.
 func (a addition) grants() phrase.Text {
 	parts := []phrase.Text{phrase.New("with role %s", rolesText(a.Anchor))}
-	if len(a.CredentialTypes) > 0 {
-		parts = append(parts, phrase.New("types %s, formats %s", strings.Join(a.CredentialTypes, " "), strings.Join(a.Formats, " ")))
+	types := strings.Join(a.CredentialTypes, " ")
+	if a.HasRole(list.RoleCopyMaker) {
+		parts = append(parts, phrase.New("only copies of %s", types))
+	} else if types != "" {
+		parts = append(parts, phrase.New("types %s, formats %s", types, strings.Join(a.Formats, " ")))
 	}
 	if a.statesStatuses() {
 		parts = append(parts, phrase.New("statuses signed by %s, coverage %s", a.StatusSigner, coverageText(a.StatusCoverage)))

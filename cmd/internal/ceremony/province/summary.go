@@ -13,7 +13,7 @@ import (
 
 // Up to these numbers, routine changes are shown one by one. With more they are counted, so that they stay within a screen.
 const (
-	fewAnchors = 3 // new anchors; each takes five lines
+	fewAnchors = 4 // new anchors; each takes five lines
 	fewValues  = 2 // CAs or kinds of terms, in a group of new anchors
 	fewChanges = 6
 )
@@ -45,7 +45,7 @@ func (d *difference) summarize() (sections []signing.Section) {
 	}
 	if len(other) > 0 {
 		most := fewChanges
-		if len(plain) > 1 { // they have taken most of the screen
+		if len(plain) > 2 { // they have taken most of the screen
 			most = 0
 		}
 		sections = append(sections, summarizeRoutine(other, most))
@@ -149,7 +149,7 @@ func describeGroup(group []addition) []phrase.Text {
 		}
 		traits = append(traits, a.traits()...)
 	}
-	head := phrase.New("+ %d with role %s: %s", len(group), rolesText(group[0].Anchor), someOf(ids, fewAnchors))
+	head := phrase.New("+ %d with role %s: %s", len(group), rolesText(group[0].Anchor), someOf(ids, 3))
 	if c := group[0].certificate; len(group) == 1 && c != nil {
 		head = phrase.New("%s, %s, SM3 %s", head, c.SubjectText, c.Digest().Short())
 	} else if len(types) > 0 {
