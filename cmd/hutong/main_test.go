@@ -55,6 +55,7 @@ func setup(env *testscript.Env) error {
 	env.Setenv("BOUNCYCASTLE", bouncyCastle)
 	examples, err := filepath.Abs("../../docs/examples")
 	env.Setenv("EXAMPLES", examples)
+	env.Setenv("PKI", filepath.Join(examples, "../../cmd/hutong/testdata/pki.sh"))
 	return errors.Join(err, english(env))
 }
 
@@ -125,6 +126,8 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		"hc1": hc1,
 		// stops CONFIG DATADIR
 		"stops": stops,
+		// existing N
+		"existing": existing,
 		// seal OUT PROVINCE SIGNER MAKER IDENTIFIER
 		"seal": sealDocument,
 		// leaves FILE PROVINCE OUT, without BEFORE AFTER N, follows NODE HOME

@@ -88,7 +88,6 @@ func TestUnderAPath(t *testing.T) {
 	p.WaitText("#main", "异议")
 
 	open("patrol.html")
-	p.tick("#province-310000")
 	p.save("下载到本机")
 	p.WaitText("#installed", "没有网络也能打开")
 	log := string(trusttest.Must(os.ReadFile(nginx.AccessLog)))

@@ -100,6 +100,7 @@ var about = map[verdict.Step]string{
 		"- Suspended since T: before T passes. During the suspension is unknown, even if it was lifted later.\n" +
 		"- Compromised since T: at or after T fails. Before T passes only with a time stamp from before T, or if its own authority logged the [issuance](../formats/status-batch.md#issuances) of this very content at or before the last trusted log position.\n" +
 		"- If entries of several provinces match, those in good standing take precedence, because any province can list a public certificate as withdrawn.\n" +
+		"- If an authority has several certificates for one key, the one that ends last decides, of those in force at the time of issue. An anchor with a compromised key, or a later one with a revoked certificate, is still consulted.\n" +
 		"- With a time stamp, anchor and province must also have been in good standing at the time that the signer stated.",
 	verdict.StepGrant: "The anchor must be allowed to issue this credential and must be the authority that the credential names.\n" +
 		"A `copyMaker` anchor may seal only [copies](../formats/copy.md#copy-makers) of what an issuer of its authority may issue.",
@@ -113,7 +114,8 @@ var about = map[verdict.Step]string{
 		"- Only events of the anchor's own authority count. They count even outside the log's coverage.\n" +
 		"- The absence of events passes from the coverage's `since` on. A province therefore declares `since` only if the log includes all earlier revocations.\n" +
 		"- A credential that states an identifier is looked up under each subject key in the province's list. If one key is unavailable, absence proves nothing.\n" +
-		"- If the data is past grace, a suspension (暂扣) is unknown. A final status still applies.\n\n" +
+		"- If the data is past grace, a suspension (暂扣) is unknown. A final status still applies.\n" +
+		"- An authority that promises [signs of life](../integrate/signs-of-life.md) is covered from its first one on. While it is silent, neither the absence of events nor the status valid passes, even with `acceptStale`. A final status still applies, and a suspension until the silence has lasted for `grace`. `evidence.authority` has the age of its data.\n\n" +
 		"For the certificates in its chain:\n\n" +
 		"- Only imported CRLs and the events of the anchor's own authority count. The national list alone governs national roots.\n" +
 		"- Certificates are judged at `validAt`. A revocation (吊销) applies to every requested time, because a thief of the key can backdate signatures.\n" +

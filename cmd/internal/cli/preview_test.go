@@ -38,6 +38,9 @@ func TestFirstListFitsAScreen(t *testing.T) {
 	add := func(id string, n int, role list.Role, c *certs.Certificate) *list.Anchor {
 		a := trusttest.Anchor(id, trusttest.AuthorityCode("310000", n), c)
 		a.Roles, a.CredentialTypes = []list.Role{role}, nil
+		if role != list.RoleIssuer {
+			a.Formats, a.StatusCoverage = nil, list.Coverage{Kind: list.CoverageNone}
+		}
 		p.List.Draft.Anchors = append(p.List.Draft.Anchors, a)
 		return &p.List.Draft.Anchors[len(p.List.Draft.Anchors)-1]
 	}

@@ -23,11 +23,11 @@ func (g *Group) advise() {
 func (g *Group) correction(code verdict.Code) phrase.Text {
 	switch code {
 	case verdict.IssuerUnknown, verdict.ChainNotAnchored, verdict.SubjectNotListed:
-		return phrase.New("if the authority confirms the sample, list its signer and the CAs above it")
+		return phrase.New("if the authority confirms the sample, list its signer and the CAs above it; `hutong province anchor discover` finds them")
 	case verdict.AnchorRefused:
 		return phrase.New("correct the anchor that nodes would reject")
 	case verdict.AnchorNotYetGranted:
-		return phrase.New("the grant must start no later than %s", g.earliest.Std().UTC().Format(time.DateOnly))
+		return phrase.New("the grant must start no later than %s; correct it with `hutong province anchor change --since`", g.earliest.Std().UTC().Format(time.DateOnly))
 	case verdict.AnchorSuspended, verdict.AnchorWithdrawn, verdict.KeyCompromised:
 		return phrase.New("check the date from which the anchor is suspended, withdrawn or compromised")
 	case verdict.KeyCompromisedUnproven:

@@ -52,6 +52,9 @@ func newWorld(t *testing.T) *world {
 func (w *world) anchor(id string, role list.Role, c *certs.Certificate) list.Anchor {
 	a := trusttest.Anchor(id, trusttest.AuthorityCode("310000", 77), c)
 	a.Roles, a.CredentialTypes = []list.Role{role}, nil
+	if role != list.RoleIssuer {
+		a.Formats, a.StatusCoverage = nil, list.Coverage{Kind: list.CoverageNone}
+	}
 	return a
 }
 

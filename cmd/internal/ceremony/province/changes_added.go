@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -46,8 +45,8 @@ func (d *difference) add(a *list.Anchor, listed anchorIndex) {
 	before := len(d.changes)
 	c, _ := certs.Parse(a.Certificate) // the review warns that nodes reject an anchor without one
 	if c != nil {
-		if other := otherAuthority(c, a); other != "" {
-			d.note(riskOtherAuthority, a.ID, phrase.New("is listed as %s, but its certificate names %s", a.Authority, other))
+		if owner := OwnerOf(c); !c.CA && owner.Code != "" && !owner.Is(a.Authority) { // a CA is listed for the authority that relies on it
+			d.note(riskOtherAuthority, a.ID, phrase.New("is listed as %s, but its certificate names %s", a.Authority, owner.Code))
 		}
 		if id := listed.stopped[c.SigningKey()]; id != "" {
 			d.note(riskRegrant, a.ID, phrase.New("has the key of anchor %s", id))
@@ -83,27 +82,6 @@ func (d *difference) compareSiblings(a *list.Anchor, siblings []*list.Anchor) {
 	if i := slices.IndexFunc(siblings, weaker); i >= 0 && a.HasRole(list.RoleIssuer) {
 		d.compareCoverage(a.ID, siblings[i].StatusCoverage, a.StatusCoverage)
 	}
-}
-
-// otherAuthority returns a code by which an end entity's certificate names its owner, unless one of them is that of the anchor's authority.
-func otherAuthority(c *certs.Certificate, a *list.Anchor) string {
-	own, err := identifier.ParseUSCC(a.Authority)
-	if c.CA || err != nil { // a CA is listed for the authority that relies on it, and a partner has its own codes
-		return ""
-	}
-	named := strings.Fields(c.OrganizationCode())
-	for _, run := range strings.FieldsFunc(c.SubjectText, func(r rune) bool { return (r < '0' || r > '9') && (r < 'A' || r > 'Z') }) {
-		if _, err := identifier.ParseUSCC(run); err == nil {
-			named = append(named, run)
-		}
-	}
-	isOwn := func(code string) bool {
-		return code == a.Authority || strings.ReplaceAll(code, "-", "") == own.OrganizationCode()
-	}
-	if len(named) == 0 || slices.ContainsFunc(named, isOwn) {
-		return ""
-	}
-	return named[0]
 }
 
 // describe returns everything about the anchor.

@@ -115,11 +115,11 @@ func (d *difference) compareCoverage(id string, old, new list.Coverage) {
 		d.note(riskCoverage, id, phrase.New("status coverage: %s → %s", coverageText(old), coverageText(new)))
 	}
 	if old.Interval != new.Interval {
-		r := routine
 		if weakerPromise(old, new) {
-			r = riskCoverage
+			d.note(riskCoverage, id, phrase.New("%s; it was: %s", promiseChange(new.Interval), intervalText(old)))
+		} else {
+			d.note(routine, id, promiseChange(new.Interval))
 		}
-		d.note(r, id, phrase.New("%s → %s", intervalText(old), intervalText(new)))
 	}
 }
 

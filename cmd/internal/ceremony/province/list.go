@@ -186,6 +186,11 @@ func (l *TrustList) review(d *list.Document, now trust.Time) *signing.Preview {
 	for _, r := range evaluated.Refused {
 		warn("every node will reject anchor %s: %s: %s", r.ID, r.Code, phrase.Message(r.Detail))
 	}
+	for _, r := range evaluated.Revoked(l.enrollment.National, now) {
+		if a := l.Draft.find(r.ID); a != nil && a.Status == list.Granted {
+			warn("anchor %s can sign nothing new: %s", r.ID, phrase.Message(r.Detail))
+		}
+	}
 	expiring := evaluated.Expiring(max(now.Add(list.ExpiryWarning), d.NextUpdate))
 	slices.SortStableFunc(expiring, func(a, b *list.Anchored) int { return cmp.Compare(a.Certificate.NotAfter, b.Certificate.NotAfter) })
 	for i, a := range expiring {
@@ -193,7 +198,7 @@ func (l *TrustList) review(d *list.Document, now trust.Time) *signing.Preview {
 			warn("%d more certificates expire soon", len(expiring)-i)
 			break
 		}
-		warn("expires soon, so issue a renewed certificate as a new anchor: %s until %s", a.ID, a.Certificate.NotAfter)
+		warn("expires soon, so list a renewed certificate with `hutong province anchor renew`: %s until %s", a.ID, a.Certificate.NotAfter)
 	}
 	for _, a := range d.Anchors {
 		for _, other := range l.enrollment.National.Provinces {

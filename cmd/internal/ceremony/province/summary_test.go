@@ -160,15 +160,15 @@ func TestDangerousChanges(t *testing.T) {
 		"the same by a sibling":  {add(1, own, func(a *list.Anchor) { a.StatusSigner = list.SignerOperator }), riskStatusSigner, "self → operator"},
 		"a sibling's status key": {add(1, own, func(a *list.Anchor) { a.StatusKeys = []list.StatusKey{{Key: summaryKeys()[4]}} }), riskStatusSigner, "+ status key"},
 		"a sibling":              {add(1, own, asItIs), riskFurtherCertificate, own.Digest().String()},
-		"a sibling's silence":    {add(1, own, func(a *list.Anchor) { a.StatusCoverage.Interval = 0 }), riskCoverage, "no sign of life"},
+		"a sibling's silence":    {add(1, own, func(a *list.Anchor) { a.StatusCoverage.Interval = 0 }), riskCoverage, "no longer promises"},
 		"no coverage":            {edit(func(a *list.Anchor) { a.StatusCoverage = list.Coverage{Kind: list.CoverageNone} }), riskCoverage, "→ none"},
-		"a longer interval":      {edit(func(a *list.Anchor) { a.StatusCoverage.Interval = 3600 }), riskCoverage, "3600 s"},
+		"a longer interval":      {edit(func(a *list.Anchor) { a.StatusCoverage.Interval = 3600 }), riskCoverage, "1h"},
 		"no CRL":                 {edit(func(a *list.Anchor) { a.CRLs = nil }), riskCRL, "− CRL address " + ownCRL},
 		"a foreign CRL":          {add(2, foreign, func(a *list.Anchor) { a.CRLs = []string{"http://x.example"} }), riskCRL, "http://x.example"},
 		"no second officer":      {func(l *list.List) { l.ApprovalAbove = 0 }, riskOfficer, "was 50"},
 		"a higher limit":         {func(l *list.List) { l.ApprovalAbove = 51 }, riskOfficer, "was 50"},
 		"a lower limit":          {func(l *list.List) { l.ApprovalAbove = 49 }, routine, "49"},
-		"a shorter interval":     {edit(func(a *list.Anchor) { a.StatusCoverage.Interval = 60 }), routine, "every 60 s"},
+		"a shorter interval":     {edit(func(a *list.Anchor) { a.StatusCoverage.Interval = 60 }), routine, "every 1m"},
 		"a new authority":        {add(2, foreign, func(a *list.Anchor) { a.CRLs = []string{ownCRL} }), routine, "201"},
 	} {
 		next := fullList()

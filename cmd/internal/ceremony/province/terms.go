@@ -18,8 +18,10 @@ type AnchorTerms struct {
 	AddTypes, DropTypes     []string
 	AddFormats, DropFormats []string
 	Name                    string
+	Since                   trust.Time // the corrected start of the current status
 	Signer                  list.SignerKind
 	Coverage                list.CoverageKind
+	Interval                *uint32           // seconds between signs of life, for the whole authority; 0 drops the promise
 	AddLists                []list.StatusList // each replaces a list with the same address
 	DropLists               []string          // addresses
 	AddCRLs, DropCRLs       []string          // addresses
@@ -57,7 +59,7 @@ func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list
 	if a.Formats, err = changedSet("format", a.Formats, added, dropped); err != nil {
 		return nil, nil, err
 	}
-	a.Name = cmp.Or(t.Name, a.Name)
+	a.Name, a.Since = cmp.Or(t.Name, a.Name), cmp.Or(t.Since, a.Since)
 	a.StatusSigner = cmp.Or(t.Signer, a.StatusSigner)
 	if t.Coverage != "" && t.Coverage != a.StatusCoverage.Kind {
 		a.StatusCoverage = list.Coverage{Kind: t.Coverage}
@@ -74,7 +76,11 @@ func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list
 	if len(a.CRLs) == 0 {
 		a.CRLs = nil // the list omits the member
 	}
-	changes := anchorChanges(&before, a)
+	var others []phrase.Text
+	if t.Interval != nil {
+		others = setPromise(draft.Anchors, a, *t.Interval)
+	}
+	changes := append(anchorChanges(&before, a), others...)
 	if len(changes) == 0 {
 		return nil, nil, fmt.Errorf("changing anchor %s: nothing changes", id)
 	}

@@ -97,11 +97,11 @@ func confirmInForce(ctx context.Context, node string, cfg dryrun.Config) error {
 	return nil
 }
 
-// sampleProgress prints a line every two seconds.
+// sampleProgress prints a line now and then.
 func sampleProgress(c *cobra.Command) func(done, total int) {
 	last := time.Now()
 	return func(done, total int) {
-		if time.Since(last) >= 2*time.Second {
+		if time.Since(last) >= progressEvery {
 			last = time.Now()
 			cli.Stderr(c).Printf("tried %d of %d samples\n", done, total)
 		}
