@@ -86,7 +86,7 @@ func samples() (all []sample) {
 	add("root ca login", "", certificate)
 	add("root ca", "", must(certs.MakeCRL(certs.CRLTemplate{ThisUpdate: now, NextUpdate: now + 1}, must(certs.Parse(certificate)), key)))
 	add("tlcp-sign", "", must(key.Sign(make([]byte, 32))))
-	add("tlcp-sign", "", must(certs.MakeRequest(rand.Reader, "a", key)))
+	add("tlcp-sign credential", "", must(certs.MakeRequest(rand.Reader, "a", key)))
 	add("tlcp-sign", "", must(key.Sign(slices.Concat(make([]byte, 65), []byte{byte(len(certificate) >> 8), byte(len(certificate))}, certificate))))
 
 	add("credential", "", must(qrcode.Encode(c, key, nil)))
