@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -32,18 +33,20 @@ func TestQuickstart(t *testing.T) {
 		}
 		page = append(page, more...)
 	}
-	script, shown, err := scriptOf(string(page))
+	playPage(t, string(page), english, nil)
+}
+
+// playPage runs the commands of a page on free ports, and compares their output with the page's. A comment of the form <!-- then: NAME -->
+// calls a step, for what the page tells a person or another system to do. A block of SQL calls the step "sql".
+func playPage(t *testing.T, page string, setup func(*testscript.Env) error, steps map[string]func(*testscript.TestScript, string)) {
+	script, shown, err := scriptOf(onFreePorts(t, page))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if commands := strings.Count(script, "hutong "); commands < 15 || len(shown) < 5 {
 		t.Fatalf("%d commands with %d outputs on the page: the test reads the wrong blocks", commands, len(shown))
 	}
-	script = onFreePorts(t, script)
-	for i := range shown {
-		shown[i] = onFreePorts(t, shown[i])
-	}
-	file := filepath.Join(t.TempDir(), "quickstart.txtar")
+	file := filepath.Join(t.TempDir(), "page.txtar")
 	if err := os.WriteFile(file, []byte(script), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -71,14 +74,18 @@ func TestQuickstart(t *testing.T) {
 			ts.Fatalf("the page shows\n%s\nthe command printed\n%s", want, got)
 		}
 	}
-	testscript.Run(t, testscript.Params{Files: []string{file}, RequireExplicitExec: true, Cmds: commands, Setup: english})
+	commands["step"] = func(ts *testscript.TestScript, _ bool, args []string) {
+		steps[args[0]](ts, strings.Join(args[1:], " "))
+	}
+	testscript.Run(t, testscript.Params{Files: []string{file}, RequireExplicitExec: true, Cmds: commands, Setup: setup})
 }
 
 var (
-	pageBlock  = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```$")
+	pageBlock  = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```$|^<!-- then: (\\w+) -->$")
 	exitNote   = regexp.MustCompile(`^(.*?) +# exit code (\d)$`)
 	intoFile   = regexp.MustCompile(`^(hutong .*) > (\S+)$`)
 	background = regexp.MustCompile(`^(hutong .*) &$`)
+	readOnly   = regexp.MustCompile(`^hutong (verify|status|crl status) `)
 	assignment = regexp.MustCompile(`^export (\w+)=('[^']*'|[^$' ]\S*)$`)
 	captured   = regexp.MustCompile(`^export (\w+)=\$\((hutong .*)\)$`)
 )
@@ -87,29 +94,37 @@ var (
 // command in a form that it does not know is an error, so that nothing on the page goes untested.
 func scriptOf(page string) (script string, shown []string, err error) {
 	var b strings.Builder
-	nodes := 0
+	var jobs []bool // of the background: whether each still runs
 	for _, block := range pageBlock.FindAllStringSubmatch(page, -1) {
+		if step := block[3]; step != "" {
+			fmt.Fprintf(&b, "step %s\n", step)
+			continue
+		}
 		switch language, text := block[1], block[2]; language {
+		case "sql":
+			fmt.Fprintf(&b, "step sql '%s'\n", strings.ReplaceAll(strings.TrimSpace(text), "'", "''"))
 		case "text":
 			fmt.Fprintf(&b, "shows %d\n", len(shown))
 			shown = append(shown, text)
 		case "sh":
 			for line := range strings.Lines(text) {
-				if err := scriptLine(&b, strings.TrimSpace(line), &nodes); err != nil {
+				if err := scriptLine(&b, strings.TrimSpace(line), &jobs); err != nil {
 					return "", nil, err
 				}
 			}
 		default:
-			return "", nil, fmt.Errorf("a block in language %q, want sh or text", language)
+			return "", nil, fmt.Errorf("a block in language %q, want sh, sql or text", language)
 		}
 	}
-	for n := range nodes {
-		fmt.Fprintf(&b, "kill -INT node%d\n", n+1)
+	for n, runs := range slices.Backward(jobs) {
+		if runs {
+			fmt.Fprintf(&b, "kill -INT job%d\n", n+1)
+		}
 	}
 	return b.String() + "wait\n", shown, nil
 }
 
-func scriptLine(b *strings.Builder, line string, nodes *int) error {
+func scriptLine(b *strings.Builder, line string, jobs *[]bool) error {
 	code := "0"
 	if m := exitNote.FindStringSubmatch(line); m != nil {
 		line, code = m[1], m[2]
@@ -123,9 +138,16 @@ func scriptLine(b *strings.Builder, line string, nodes *int) error {
 		return nil
 	}
 	if m := background.FindStringSubmatch(line); m != nil {
-		*nodes++
-		fmt.Fprintf(b, "exec %s &node%d&\n", m[1], *nodes)
+		*jobs = append(*jobs, true)
+		fmt.Fprintf(b, "exec %s &job%d&\n", m[1], len(*jobs))
 		return nil
+	}
+	if job, found := strings.CutPrefix(line, "kill %"); found {
+		if n, _ := strconv.Atoi(job); n >= 1 && n <= len(*jobs) {
+			(*jobs)[n-1] = false
+			fmt.Fprintf(b, "kill -INT job%d\nwait job%[1]d\n", n)
+			return nil
+		}
 	}
 	if m := intoFile.FindStringSubmatch(line); m != nil {
 		fmt.Fprintf(b, "exec %s\ncp stdout %s\n", m[1], m[2])
@@ -134,7 +156,7 @@ func scriptLine(b *strings.Builder, line string, nodes *int) error {
 	if !strings.HasPrefix(line, "hutong ") || strings.ContainsAny(line, "$&|;<>\"\\`") {
 		return fmt.Errorf("the page has the command %q, which this test cannot run", line)
 	}
-	if strings.HasPrefix(line, "hutong verify ") || strings.HasPrefix(line, "hutong status ") {
+	if readOnly.MatchString(line) {
 		// Changes from another province take a moment to arrive.
 		fmt.Fprintf(b, "eventually %s %s\n", code, line)
 		return nil
@@ -162,23 +184,15 @@ func matches(shown, printed string) bool {
 	return regexp.MustCompile(pattern.String()).MatchString(printed)
 }
 
-var bases = map[string]int{}
-
 // onFreePorts replaces the page's ports by free ones.
 func onFreePorts(t *testing.T, text string) string {
 	t.Helper()
-	for _, base := range []string{"7100", "7300"} {
-		if bases[base] == 0 {
-			bases[base] = freeBase(t.Fatalf, 1)
-		}
-		fixed, err := strconv.Atoi(base)
-		if err != nil {
-			t.Fatal(err)
-		}
-		text = strings.ReplaceAll(text, base, strconv.Itoa(bases[base]))
-		text = strings.ReplaceAll(text, strconv.Itoa(fixed+1001), strconv.Itoa(bases[base]+1001))
+	var pairs []string
+	for _, fixed := range []int{7100, 7300} {
+		free := freeBase(t.Fatalf, 3)
+		pairs = append(pairs, strconv.Itoa(fixed), strconv.Itoa(free), strconv.Itoa(fixed+1001), strconv.Itoa(free+1001))
 	}
-	return text
+	return strings.NewReplacer(pairs...).Replace(text)
 }
 
 func TestQuickstartPageIsRead(t *testing.T) {
