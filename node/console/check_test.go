@@ -82,7 +82,7 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 	p.Audit("check-large")
 	p.Press("标准版")
 	p.Press("English")
-	p.WaitText(".log", "7 today")
+	p.WaitText(".log", "8 today")
 	counterPaste(p, c.undecided)
 	p.WaitText(".word", "Undecided")
 	p.Audit("check-undecided-en")
