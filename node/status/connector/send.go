@@ -1,6 +1,7 @@
 package connector
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -74,6 +75,9 @@ func (c *Connector) newOutbox(ctx context.Context) (*outbox, error) {
 		if !isOpen(o.stages[id]) {
 			delete(c.noted, id)
 		}
+	}
+	if news, err := c.catchUp(ctx); err != nil || news { // a proposal that was just approved is neither open nor in the copy of the log
+		return nil, cmp.Or(err, errMoved)
 	}
 	return o, nil
 }

@@ -23,7 +23,7 @@ type sorter struct {
 
 const (
 	bucketBits  = 9
-	bufferBytes = 16 << 10
+	bufferBytes = 8 << 10
 )
 
 type bucket struct {

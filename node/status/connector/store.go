@@ -59,7 +59,7 @@ func openStore(dir string) (*store, error) {
 	if err := os.MkdirAll(filepath.Join(dir, "db"), 0o700); err != nil {
 		return nil, err
 	}
-	options := &pebble.Options{Logger: quiet{pebble.DefaultLogger}, CacheSize: 32 << 20, MemTableSize: 8 << 20}
+	options := &pebble.Options{Logger: quiet{pebble.DefaultLogger}, CacheSize: 24 << 20, MemTableSize: 8 << 20}
 	db, err := pebble.Open(filepath.Join(dir, "db"), options)
 	if err != nil {
 		return nil, fmt.Errorf("opening %s, which only one connector may use at a time: %w", dir, err)
