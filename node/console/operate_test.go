@@ -148,5 +148,5 @@ func TestOperateCRLs(t *testing.T) {
 	operateShows(p, "crls", "no such entry")
 	p.Eval(`edits["/v1/crls/fetch"] = (body) => (window.fetchedBy = body.leader); 0`, nil)
 	p.Press("立即获取")
-	p.Wait(`window.fetchedBy === "440000-1"`)
+	p.Wait(`window.fetchedBy === "node-1"`)
 }
