@@ -52,6 +52,9 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 		if name == "hutong_log_dropped_share" || name == "hutong_services_answers_total" { // absent until a compaction or a question
 			continue
 		}
+		if strings.HasPrefix(name, "hutong_crl_") && strings.HasSuffix(name, "_seconds") { // absent until a fetch fails; TestSlapd sees them
+			continue
+		}
 		if err := nodetest.Until(ctx, name, func() (bool, error) {
 			return strings.Contains(read(http.Get("http://"+n.API()+"/metrics")), "\n"+name), nil
 		}); err != nil {

@@ -96,6 +96,11 @@ func (k *keeper) report(c *route.Call, fetchNow bool) error {
 	if err != nil {
 		return err
 	}
+	for _, p := range partitions {
+		for i := range p.Addresses {
+			route.Translate(c.W, c.R, &p.Addresses[i].Error)
+		}
+	}
 	return c.WriteJSON(api.CRLs{Leader: leader, Partitions: partitions})
 }
 

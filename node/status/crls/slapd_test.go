@@ -225,6 +225,7 @@ func TestSlapd(t *testing.T) {
 
 	w.wantPack("other", 3*time.Hour, verdict.CRLStale)
 	w.wantMetrics(fmt.Sprintf(`hutong_crl_last_success_timestamp_seconds{address=%q} 0`, w.slapd.URL("cn=moved,c=cn")))
+	w.wantMetrics(fmt.Sprintf(`hutong_crl_next_update_timestamp_seconds{address=%q}`, w.slapd.URL(chineseDN)))
 }
 
 // wantPack judges a licence by an offline pack, some time after its download.

@@ -35,7 +35,7 @@ const row = (p, a) => h("tr", h("td", standings[p.standing]), h("td", a.address,
 export function crlScreen(refresh) {
   const element = h("div.page");
   let refusal;
-  const button = h("button", { type: "button", "data-key": "fetch" }, t("立即获取", "Fetch now"));
+  const button = h("button.button", { type: "button", "data-key": "fetch" }, t("立即获取", "Fetch now"));
   button.addEventListener("click", async () => {
     refusal = await ask("crls/fetch", { method: "POST" }).then(() => null, (error) => notice("no", error.message));
     refresh();
