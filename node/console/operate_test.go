@@ -92,7 +92,9 @@ func TestOperateCluster(t *testing.T) {
 func TestOperateStates(t *testing.T) {
 	p, _ := operateOpen(t, nodetest.ClusterPlan{Province: "440000", Nodes: 1},
 		nodetest.ClusterPlan{Province: "520000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}})
-	edit := func(path, script string) { p.Eval(fmt.Sprintf(`void (edits[".." + %q] = (b) => { %s })`, path, script), nil) }
+	edit := func(path, script string) {
+		p.Eval(fmt.Sprintf(`void (edits[".." + %q] = (b) => { %s })`, path, script), nil)
+	}
 	province := func(fields string) { edit("/v1/federation", `Object.assign(b.provinces[1], {`+fields+`})`) }
 
 	p.Wait(`(await fetch("/v1/verify", { method: "POST", body: "HT1:X" })).ok`)
