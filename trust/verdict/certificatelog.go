@@ -35,8 +35,8 @@ func (l certificateLog) revoked(c *certs.Certificate, authorities ...string) (si
 	if l.incomplete != nil {
 		return 0, l.incomplete
 	}
-	since, err = l.revokedNationally(c)
 	subject := statuslog.CertificateSubject(c.Issuer(), c.SerialDER)
+	states := []statuslog.State{nationalState(l.national, c, l.validAt)}
 	for _, authority := range slices.Concat(authorities, []string{statuslog.CRLAuthority}) {
 		entries, e := l.log.Events(authority, statuslog.KindCertificate, subject)
 		if e != nil {
@@ -46,6 +46,9 @@ func (l certificateLog) revoked(c *certs.Certificate, authorities ...string) (si
 		if now := statuslog.Fold(entries, l.now); (now.Status.Final() || now.Status == statuslog.StatusInDoubt) && !state.Status.Final() {
 			state = now // a thief of the key can backdate signatures, so this applies to any requested time
 		}
+		states = append(states, state)
+	}
+	for _, state := range states {
 		switch {
 		case state.Status == 0 || state.Status == statuslog.StatusValid:
 		case !state.Status.Final():

@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
@@ -21,40 +22,28 @@ func nationalState(n *national.Document, c *certs.Certificate, validAt trust.Tim
 	return statuslog.State{Status: revocation.StatusOf(r.Reason), Since: r.Since}
 }
 
-// revokedNationally is like revoked, for what the national list says about any certificate of path.
-func (l certificateLog) revokedNationally(path ...*certs.Certificate) (since trust.Time, err error) {
-	for _, c := range path {
-		switch state := nationalState(l.national, c, l.validAt); {
-		case state.Status == 0:
-		case !state.Status.Final():
-			err = errSuspended
-		case since == 0 || state.Since < since:
-			since = state.Since
-		}
-	}
-	return since, err
-}
-
-// withCAs extends revoked to the CAs above the anchors that cover a certificate, as the national list has them. The paths that a sealed
-// document's check builds end at those anchors. at selects among renewed CA certificates.
+// withCAs extends revoked to the CAs above the anchors that cover a certificate, as CRLs and the national list have them. The paths that
+// a sealed document's check builds end at those anchors. at selects among renewed CA certificates.
 func (l certificateLog) withCAs(revoked func(*certs.Certificate) (trust.Time, error), at trust.Time, anchors ...[]*list.Anchored) func(*certs.Certificate) (trust.Time, error) {
-	if len(l.national.RevokedCertificates) == 0 {
-		return revoked
-	}
 	return func(c *certs.Certificate) (trust.Time, error) {
-		var above []*certs.Certificate
-		for _, a := range slices.Concat(anchors...) {
-			if a.SpeaksFor(c) && l.issuedOrIs(a, c) {
-				above = append(above, a.PathAt(l.national, at, true)...)
-			}
-		}
-		ended, held := l.revokedNationally(above...)
 		since, err := revoked(c)
-		if since == 0 || ended != 0 && ended < since {
-			since = ended
-		}
-		if err == nil {
-			err = held
+		seen := map[trust.Digest]bool{c.Digest(): true}
+		for _, a := range slices.Concat(anchors...) {
+			if !a.SpeaksFor(c) || !l.issuedOrIs(a, c) {
+				continue
+			}
+			path := a.PathAt(l.national, at, true)
+			for _, ca := range path[:max(len(path)-1, 0)] { // the last is the national root
+				if seen[ca.Digest()] {
+					continue
+				}
+				seen[ca.Digest()] = true
+				ended, unknown := l.revoked(ca)
+				if since == 0 || ended != 0 && ended < since {
+					since = ended
+				}
+				err = cmp.Or(err, unknown)
+			}
 		}
 		return since, err
 	}
@@ -62,6 +51,9 @@ func (l certificateLog) withCAs(revoked func(*certs.Certificate) (trust.Time, er
 
 // issuedOrIs reports whether c is a's certificate or has its signature. A CA's new key has the name of the revoked one.
 func (l certificateLog) issuedOrIs(a *list.Anchored, c *certs.Certificate) bool {
+	if a.Certificate.Digest() == c.Digest() {
+		return true
+	}
 	_, err := l.province.Checks().Pool([]*certs.Certificate{a.Certificate}, nil).Path(c, certs.PathOptions{}, nil)
-	return a.Certificate.Digest() == c.Digest() || err == nil
+	return err == nil
 }
