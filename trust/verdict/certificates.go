@@ -55,7 +55,9 @@ func (j *judgement) judgeCertificate(v *Verdict, s *signer, f *statusFacts, b *p
 			continue
 		}
 		use := j.issuersSigning(&certificateCodes, func(status string) string { return fmt.Sprintf("certificate %d of the path: %s", b.at+1, status) })
-		j.judgeSigning(v, s, f, use, entries, j.signingState(entries, f.log.Now))
+		state := j.signingState(entries, f.log.Now)
+		j.judgeSigning(v, s, f, use, entries, state)
+		v.keySuspect = v.keySuspect || b.at == 0 && mayBeStolen(state.Status)
 	}
 	if b.issuer == nil {
 		return

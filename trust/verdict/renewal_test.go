@@ -29,6 +29,9 @@ var renewalRows = []row{
 	{"an earlier certificate was superseded", func(w *world) {
 		endCertificate(w, sameKey(w, begin, issued+day).Certificate, statuslog.StatusSuperseded, issued-day)
 	}, verdict.Valid, nil},
+	{"an earlier certificate is revoked, so its key may be stolen", func(w *world) {
+		endCertificate(w, sameKey(w, begin, issued+day).Certificate, statuslog.StatusRevoked, issued-day)
+	}, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
 	{"the renewal is revoked, so a thief may have chosen the time", func(w *world) {
 		endCertificate(w, sameKey(w, issued+day, end+day).Certificate, statuslog.StatusRevoked, issued+2*day)
 	}, verdict.Indeterminate, codes{verdict.IssuersDisagree}},

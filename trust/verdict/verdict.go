@@ -126,6 +126,8 @@ type Verdict struct {
 	// Subject is the credential's subject in the status log, or zero if unknown. It serves records of use and is never sent to clients,
 	// because it would make uses of a credential linkable.
 	Subject trust.Subject `json:"-"`
+
+	keySuspect bool // the status of the signer's certificate does not rule out a stolen key
 }
 
 // A Reason is one finding: why a step failed, was undecided, or passed with a note.
