@@ -33,6 +33,8 @@ type Replica struct {
 	agreement *Agreement
 	maker     *maker
 
+	heartbeats sync.RWMutex // see awaitedTransport
+
 	// Set by Open.
 	dir       *datadir.Dir
 	store     *store.Store
@@ -149,7 +151,7 @@ func (r *Replica) Start(traffic raft.Transport) error {
 		return err
 	}
 	r.fsm.retention = &retention{log: log, limit: r.cfg.LogBytes, sync: r.snapshots.sync}
-	running, err := raft.NewRaft(r.cfg.Raft(), r.fsm, log, log, r.snapshots, patientTransport{boundedTransport{full}, r})
+	running, err := raft.NewRaft(r.cfg.Raft(), r.fsm, log, log, r.snapshots, patientTransport{boundedTransport{awaitedTransport{full, &r.heartbeats}}, r})
 	if err != nil {
 		return fmt.Errorf("starting Raft: %w", err)
 	}
@@ -173,7 +175,9 @@ func (r *Replica) Close(hangUp func()) (err error) {
 	r.life.disarm()
 	err = errors.Join(err, r.readings.Close())
 	if r.log != nil {
+		r.heartbeats.Lock() // Raft ignores those that start after its shutdown
 		err = errors.Join(err, r.log.Close())
+		r.heartbeats.Unlock()
 	}
 	if r.store != nil {
 		r.snapshots.replace(nil)
