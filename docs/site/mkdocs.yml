@@ -43,11 +43,14 @@ nav:
   - Authority | 签发机关:
       - start/authority.md
       - console/issue.md
+      - integrate/sync.md
       - integrate/signs-of-life.md
+      - operate/seals.md
       - integrate/objections.md
       - integrate/records.md
   - Operator | 省级运维:
       - start/operator.md
+      - start/first-day.md
       - Run a province | 运行:
           - operate/operations.md
           - operate/enrolment.md
