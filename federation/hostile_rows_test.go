@@ -180,8 +180,8 @@ func shapeRows() []hostileRow {
 				_, _ = s.Write(framed([]byte{0x85, 0x40, 0x40, 0x00, 0x00, 0x80}))
 			})
 		})(turnedWith(admission.ReasonOversize)),
-		row("a head of 592 KiB", func(x *hostile) {
-			_, _ = x.c.try(x.w.at[sh], wire.HeadProtocol, func(s network.Stream) { _, _ = s.Write([]byte{0, 9, 64, 1}) })
+		row("a head of 624 KiB", func(x *hostile) {
+			_, _ = x.c.try(x.w.at[sh], wire.HeadProtocol, func(s network.Stream) { _, _ = s.Write([]byte{0, 9, 192, 1}) })
 		})(turnedWith(admission.ReasonOversize)),
 		row("half-open streams, as many as one may", func(x *hostile) {
 			for range 20 {

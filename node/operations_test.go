@@ -49,7 +49,7 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 		want = append(want, regexp.MustCompile(`hutong_\w+`).FindAllString(string(text), -1)...)
 	}
 	for _, name := range want {
-		if name == "hutong_log_dropped_share" || name == "hutong_services_answers_total" { // absent until a compaction or a question
+		if name == "hutong_log_dropped_share" || name == "hutong_services_answers_total" || name == "hutong_authority_silent" { // absent until a compaction, a question or a promise
 			continue
 		}
 		if strings.HasPrefix(name, "hutong_crl_") && strings.HasSuffix(name, "_seconds") { // absent until a fetch fails; TestSlapd sees them

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/csv"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -48,6 +50,7 @@ func TestFirstDay(t *testing.T) {
 	d.pki = pkitest.New(t, t.TempDir(), pkitest.Options{Authorities: 200, Partitions: 4, LDAP: "ldap://" + d.directory.Address})
 	playPage(t, string(page), d.setUp, map[string]func(*testscript.TestScript, string){
 		"excel": d.editInExcel, "others": d.connectOthers,
+		"alert": seeSilence,
 		"sql": func(ts *testscript.TestScript, statement string) {
 			for _, db := range d.databases {
 				ts.Check(db.Exec(t.Context(), statement))
@@ -148,6 +151,18 @@ func (d *dayOne) connectOthers(ts *testscript.TestScript, _ string) {
 		for serial, code := range []string{"0", "0", "1"} {
 			eventually(ts, false, []string{code, "hutong", "verify", fmt.Sprintf("licences/%s-%d.ofd", a.Code, serial+1), "--node", zhejiang})
 		}
+	}
+}
+
+// seeSilence checks the metric on which the alert rests.
+func seeSilence(ts *testscript.TestScript, _ string) {
+	response, err := http.Get(apiOf(ts, "shanghai") + "/metrics")
+	ts.Check(err)
+	defer response.Body.Close()
+	metrics, err := io.ReadAll(response.Body)
+	ts.Check(err)
+	if silent := regexp.MustCompile(`(?m)^hutong_authority_silent.* 1$`).FindAll(metrics, -1); len(silent) != 1 {
+		ts.Fatalf("the metrics name %d silent authorities, want 1", len(silent))
 	}
 }
 

@@ -24,7 +24,7 @@ async function failedChecks() {
 export async function load() {
   const [node, failed, federation, { nodes: members }, reports, crls] =
     await Promise.all([api("../v1/node"), failedChecks(), ask("federation"), ask("cluster/members"), ask("cluster/reports"),
-      api("/v1/crls").catch(() => ({ partitions: [] }))]); // it fails without a log, which the checks report
+      api("../v1/crls").catch(() => ({ partitions: [] }))]); // it fails without a log, which the checks report
   const now = Date.parse(reports.now);
   const voters = members.filter((m) => m.voter);
   const healthy = voters.filter((m) => m.reachable && m.health !== "unhealthy").length;
