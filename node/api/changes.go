@@ -11,6 +11,7 @@ type AuthorityProfile struct {
 	Name          string `json:"name,omitzero"` // of its last anchor; absent if the trust list has none
 	Operated      bool   `json:"operated"`      // the cluster signs its events
 	SecondOfficer bool   `json:"secondOfficer"` // the trust list requires approval of final and of many changes
+	SealMaker     bool   `json:"sealMaker"`     // it has an anchor with that role, so its events about seals reach the licences of others
 	LastBatch     uint64 `json:"lastBatch"`     // number of its last batch that counts; 0: none
 
 	// The other fields are absent unless the trust list has its promise of signs of life.

@@ -1,6 +1,9 @@
 package verdict
 
-import "github.com/hutong-project/hutong/trust/status/statuslog"
+import (
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
 
 // withoutRenewed drops the verdicts under anchors that yield to another certificate for the same key. verdicts[i] belongs to signers[i].
 //
@@ -20,13 +23,13 @@ func withoutRenewed(signers []signer, verdicts []*Verdict) (kept []*Verdict) {
 }
 
 // yieldsTo reports whether the verdict under other replaces the verdict under s. The newest certificate that covers the time of issue
-// decides. A thief of the key can state any time, so an anchor never yields if its key is marked as compromised or its certificate may be
+// decides. A thief of the key can state any time, so an anchor never yields if it is suspended or its key may be
 // stolen, and a newer one does not yield if the status of its certificate is worse.
 func yieldsTo(s *signer, v *Verdict, other *signer, others *Verdict) bool {
 	a, b := s.anchor, other.anchor
 	renewal := s.carried+other.carried == 0 && a.Province == b.Province && a.Authority == b.Authority &&
 		a.Certificate.SigningKey() == b.Certificate.SigningKey() && a.Certificate.NotAfter != b.Certificate.NotAfter
-	if !renewal || !a.CompromisedSince.IsZero() || v.keySuspect || !coversIssue(others) {
+	if !renewal || !a.CompromisedSince.IsZero() || v.keySuspect || a.Status == list.Suspended || !coversIssue(others) {
 		return false
 	}
 	if a.Certificate.NotAfter < b.Certificate.NotAfter {

@@ -32,6 +32,10 @@ var renewalRows = []row{
 	{"an earlier certificate is revoked, so its key may be stolen", func(w *world) {
 		endCertificate(w, sameKey(w, begin, issued+day).Certificate, statuslog.StatusRevoked, issued-day)
 	}, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
+	{"the anchor of an earlier certificate is suspended", func(w *world) {
+		a := sameKey(w, begin, issued+day)
+		a.History, a.Status, a.Since = []list.Period{{Status: list.Granted, Since: begin}}, list.Suspended, issued-day
+	}, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
 	{"the renewal is revoked, so a thief may have chosen the time", func(w *world) {
 		endCertificate(w, sameKey(w, issued+day, end+day).Certificate, statuslog.StatusRevoked, issued+2*day)
 	}, verdict.Indeterminate, codes{verdict.IssuersDisagree}},

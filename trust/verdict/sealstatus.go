@@ -48,6 +48,9 @@ func (j *judgement) judgeSealStatuses(v *Verdict, s *signer, f *statusFacts) {
 	for i := range j.cred.Seals {
 		seal := &j.cred.Seals[i]
 		for _, authority := range j.sealAuthorities(s, seal) {
+			if authority != s.anchor.Authority && f.log.Life(authority).Silent { // the log may lack its report of a loss
+				v.report(SealStatusOther, fmt.Sprintf("seal %d: the authority %s owes a sign of life", i+1, authority))
+			}
 			entries, err := f.log.Events(authority, statuslog.KindSeal, seal.Subject)
 			if err != nil {
 				if code := statusErrorCode(err); !v.Has(code) {

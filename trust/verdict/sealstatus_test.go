@@ -122,6 +122,10 @@ func sealRow(name string, want verdict.Result, found codes, changes ...change) r
 
 var sealStatusRows = []row{
 	sealRow("lost before the sealing", verdict.Invalid, codes{verdict.SealLost}, sealedPlainly, sealIs(sealLost, issued)),
+	sealRow("the maker's authority is silent", verdict.Indeterminate, codes{verdict.SealStatusOther}, sealedPlainly, func(w *world) {
+		a := w.anchor(shanghai, "second")
+		a.StatusCoverage, a.StatusSigner, a.StatusKeys = list.Coverage{Kind: list.CoverageLog, Since: begin, Interval: 60}, list.SignerOperator, nil
+	}),
 	sealRow("lost later", verdict.Indeterminate, codes{verdict.SealLostUnproven}, sealedPlainly, sealIs(sealLost, moment)),
 	sealRow("lost later, asked about an earlier time", verdict.Indeterminate, codes{verdict.SealLostUnproven},
 		sealedPlainly, sealIs(sealLost, moment), askedAt(moment-1)),

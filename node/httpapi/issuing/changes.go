@@ -26,6 +26,7 @@ func (h *Handler) profileOf(v *registry.View, authority string) api.AuthorityPro
 		for _, a := range own.List.Evaluated().List.Anchors {
 			if a.Authority == authority {
 				out.Name, out.Operated = a.Name, out.Operated || a.StatusSigner == list.SignerOperator
+				out.SealMaker = out.SealMaker || a.HasRole(list.RoleSealMaker)
 			}
 		}
 		life := v.Life(own, authority)

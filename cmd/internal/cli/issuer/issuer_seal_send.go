@@ -33,11 +33,14 @@ func withSealSender(c *cobra.Command, action func(s *sealSender, args []string) 
 		if err := s.connect(); err != nil {
 			return err
 		}
+		profile, err := s.node.Profile(c.Context(), s.token)
+		if err != nil {
+			return err
+		}
+		if !profile.SealMaker {
+			s.notices.Printf("warning: this authority has no anchor with the role sealMaker, so its word reaches only the seals that it has used itself\n")
+		}
 		if s.operator {
-			profile, err := s.node.Profile(c.Context(), s.token)
-			if err != nil {
-				return err
-			}
 			if s.code = profile.Authority; !profile.Operated {
 				return fmt.Errorf("the cluster does not sign for authority %s; give its key directory with --dir", s.code)
 			}
