@@ -112,10 +112,10 @@ groups:
           next_update: '{{ with printf "hutong_crl_next_update_timestamp_seconds{job=%q,address=%q}" $labels.job $labels.address | query }}{{ . | first | value | humanizeTimestamp }}{{ end }}'
 
       - alert: HutongCRLOverdue
-        expr: sum without (instance, standing) (hutong_crl_partitions{standing=~"stale|past-grace"}) > 0
+        expr: sum without (instance, standing) (hutong_crl_partitions{standing=~"stale|past-grace|not-loaded"}) > 0
         for: 30m
         labels: {severity: critical}
-        annotations: {summary: "A CRL is overdue. After the grace period, credentials are undecided.", summary_zh: "证书吊销列表已逾期，宽限期过后证照将无法判定。"}
+        annotations: {summary: "A CRL has never arrived or is overdue. Credentials are undecided, or soon will be.", summary_zh: "证书吊销列表从未取得或已逾期，证照已经或即将无法判定。"}
 
       - alert: HutongDiskFilling
         expr: hutong_disk_free_bytes / hutong_disk_size_bytes < 0.2

@@ -101,14 +101,14 @@ tests:
   - interval: 1m
     input_series:
       - {series: 'hutong_crl_partitions{job="hutong",instance="a",standing="fresh"}', values: 3x59 2x60}
-      - {series: 'hutong_crl_partitions{job="hutong",instance="a",standing="stale"}', values: 0x59 1x60}
+      - {series: 'hutong_crl_partitions{job="hutong",instance="a",standing="not-loaded"}', values: 0x59 1x60}
     alert_rule_test:
       - {alertname: HutongCRLOverdue, eval_time: 59m}
       - alertname: HutongCRLOverdue
         eval_time: 100m
         exp_alerts:
           - exp_labels: {job: hutong, severity: critical}
-            exp_annotations: {summary: "A CRL is overdue. After the grace period, credentials are undecided.", summary_zh: "证书吊销列表已逾期，宽限期过后证照将无法判定。"}
+            exp_annotations: {summary: "A CRL has never arrived or is overdue. Credentials are undecided, or soon will be.", summary_zh: "证书吊销列表从未取得或已逾期，证照已经或即将无法判定。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_statuses_in_doubt{job="hutong"}', values: 0x59 1x60}

@@ -15,8 +15,8 @@ type CRLPartition struct {
 	Anchors    []string     `json:"anchors"` // ids of those that it covers
 	Standing   CRLStanding  `json:"standing"`
 	ThisUpdate trust.Time   `json:"thisUpdate,omitzero"` // of the CRL in the log; absent if none has arrived
-	NextUpdate trust.Time   `json:"nextUpdate,omitzero"` // without ThisUpdate: when the first fetch failed
-	GraceEnds  trust.Time   `json:"graceEnds,omitzero"`  // verdicts are indeterminate afterwards
+	NextUpdate trust.Time   `json:"nextUpdate,omitzero"`
+	GraceEnds  trust.Time   `json:"graceEnds,omitzero"` // verdicts are indeterminate afterwards
 	Addresses  []CRLAddress `json:"addresses"`
 }
 
@@ -34,16 +34,19 @@ type CRLStanding string
 
 // The standings of a partition.
 const (
+	CRLNotLoaded CRLStanding = "not-loaded" // no CRL has ever arrived; verdicts are indeterminate
 	CRLPastGrace CRLStanding = "past-grace" // verdicts are indeterminate
 	CRLStale     CRLStanding = "stale"      // overdue; verdicts pass with a warning
 	CRLFailing   CRLStanding = "failing"    // not overdue yet, but no address works
-	CRLWaiting   CRLStanding = "waiting"    // for its first fetch
+	CRLWaiting   CRLStanding = "waiting"    // for its first fetch; verdicts are indeterminate
 	CRLFresh     CRLStanding = "fresh"
 	CRLUnneeded  CRLStanding = "unneeded" // its certificates had expired when it was due
 )
 
 // CRLStandings lists all standings, the worst first.
-var CRLStandings = []CRLStanding{CRLPastGrace, CRLStale, CRLFailing, CRLWaiting, CRLFresh, CRLUnneeded}
+var CRLStandings = []CRLStanding{CRLNotLoaded, CRLPastGrace, CRLStale, CRLFailing, CRLWaiting, CRLFresh, CRLUnneeded}
 
 // Troubled reports whether an operator must act.
-func (s CRLStanding) Troubled() bool { return s == CRLPastGrace || s == CRLStale || s == CRLFailing }
+func (s CRLStanding) Troubled() bool {
+	return s == CRLNotLoaded || s == CRLPastGrace || s == CRLStale || s == CRLFailing
+}

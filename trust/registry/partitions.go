@@ -1,8 +1,8 @@
 package registry
 
 import (
-	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -12,24 +12,49 @@ import (
 )
 
 // A Partition is a CRL whose addresses a trust list names (docs/formats/crl.md). Nobody can tell whether such a CRL is complete, so it
-// speaks only for the certificates that name it. It is read-only.
+// speaks only for the certificates that name it. The certificates identify it, and the addresses only say where to look. It is read-only.
 type Partition struct {
 	CA        certs.Name
-	Point     crladdress.Point // of the first address of each of its anchors
+	Point     crladdress.Point // all its points, joined
 	Anchors   []*list.Anchored // at least one
 	Addresses []string         // all that its anchors name, each once
+	Foreign   []string         // those of Addresses that look like another partition's
 	Series    []trust.Subject  // status subjects of its CRLs, one for each listed key of the CA
+
+	points []crladdress.Point
 }
 
-// Covers reports whether the issuingDistributionPoint of a CRL allows it to be the CRL of every anchor of p.
+// Covers reports whether the issuingDistributionPoint of a CRL allows it to be the CRL of every anchor of p (RFC 5280, 6.3.3).
 func (p *Partition) Covers(crl *certs.CRL) bool {
-	return crl.Issuer() == p.CA && !slices.ContainsFunc(p.Anchors, func(a *list.Anchored) bool {
-		points := a.Certificate.CRLPoints()
+	return crl.Issuer() == p.CA && !slices.ContainsFunc(p.Anchors, func(a *list.Anchored) bool { return !crl.Scope.Covers(a.Certificate, p.points) })
+}
+
+// pointsOf returns the distribution points of an anchor with addresses: those that its certificate names. An address decides only what
+// the certificate leaves open, by naming no point or only a base above the address.
+func pointsOf(a *list.Anchored) []crladdress.Point {
+	points := a.Certificate.CRLPoints()
+	if len(points) == 0 {
+		return []crladdress.Point{pointOf(a.CRLs[0])}
+	}
+	for _, named := range a.Certificate.CRLAddresses() {
+		base, err := crladdress.Parse(named)
 		for _, address := range a.CRLs {
-			points = append(points, pointOf(address))
+			entry, _ := crladdress.Parse(address)
+			if _, below := base.Below(entry.DN); err == nil && below {
+				return []crladdress.Point{entry.Point()}
+			}
 		}
-		return !crl.Scope.Covers(a.Certificate, points)
-	})
+	}
+	return points
+}
+
+// joined returns one name for a set of points.
+func joined(points []crladdress.Point) crladdress.Point {
+	var names []string
+	for _, p := range slices.Compact(slices.Sorted(slices.Values(points))) {
+		names = append(names, string(p))
+	}
+	return crladdress.Point(strings.Join(names, "\x00\x00"))
 }
 
 // pointOf returns the point of an address that a trust list names. Reading the list has validated it.
@@ -42,7 +67,7 @@ func pointOf(address string) crladdress.Point {
 type partitionIndex struct {
 	all           []*Partition
 	byCertificate map[trust.Subject]*Partition                   // of each anchor's certificate; nil if the anchor names no address
-	byPoint       map[certs.Name]map[crladdress.Point]*Partition // by the CA and the point of any address
+	byPoint       map[certs.Name]map[crladdress.Point]*Partition // by the CA, and Point or one point that has an address
 }
 
 // addPartitions needs the paths and the keys of all CAs.
@@ -56,7 +81,7 @@ func (x *index) addPartitions() {
 	for _, a := range x.anchors {
 		var p *Partition
 		if len(a.CRLs) > 0 {
-			p = x.partition(a.Certificate.Issuer(), pointOf(a.CRLs[0]))
+			p = x.partition(a.Certificate.Issuer(), pointsOf(a))
 			if p.Anchors = append(p.Anchors, a); named[p] == nil {
 				named[p] = map[string]bool{}
 			}
@@ -72,20 +97,29 @@ func (x *index) addPartitions() {
 	}
 	for _, p := range in.all {
 		for _, address := range p.Addresses {
-			if point := pointOf(address); in.byPoint[p.CA][point] == nil {
+			if point := pointOf(address); in.byPoint[p.CA][point] == nil && slices.Contains(p.points, point) {
 				in.byPoint[p.CA][point] = p
+			}
+		}
+	}
+	for _, p := range in.all {
+		for _, address := range p.Addresses {
+			point := pointOf(address)
+			otherEntry := point.IsEntry() && slices.ContainsFunc(p.points, crladdress.Point.IsEntry)
+			if !slices.Contains(p.points, point) && (otherEntry || in.byPoint[p.CA][point] != nil) {
+				p.Foreign = append(p.Foreign, address)
 			}
 		}
 	}
 }
 
-// partition returns the partition of a CA with this point, which it adds if necessary.
-func (x *index) partition(ca certs.Name, point crladdress.Point) *Partition {
-	in := &x.partitions
+// partition returns the partition of a CA with these points, which it adds if necessary.
+func (x *index) partition(ca certs.Name, points []crladdress.Point) *Partition {
+	in, point := &x.partitions, joined(points)
 	if p := in.byPoint[ca][point]; p != nil {
 		return p
 	}
-	p := &Partition{CA: ca, Point: point}
+	p := &Partition{CA: ca, Point: point, points: points}
 	for _, key := range x.crlSigners[ca] {
 		p.Series = append(p.Series, statuslog.PartitionSubject(key, point))
 	}
@@ -100,14 +134,15 @@ func (x *index) partition(ca certs.Name, point crladdress.Point) *Partition {
 func (p *Province) Partitions() []*Partition { return p.search().partitions.all }
 
 // PartitionOf returns the partition that covers c, whose status subject is s, or nil. For an anchor's certificate, the anchor decides.
-// Any other certificate is covered if it names the point of a listed address.
+// Any other certificate is covered if it names the same points as a partition, or one of them that has an address.
 func (p *Province) PartitionOf(c *certs.Certificate, s trust.Subject) *Partition {
 	in := &p.search().partitions
 	byPoint := in.byPoint[c.Issuer()]
 	if found, listed := in.byCertificate[s]; listed || byPoint == nil {
 		return found
 	}
-	for _, point := range c.CRLPoints() {
+	points := c.CRLPoints()
+	for _, point := range slices.Insert(points, 0, joined(points)) {
 		if found := byPoint[point]; found != nil {
 			return found
 		}
@@ -116,15 +151,14 @@ func (p *Province) PartitionOf(c *certs.Certificate, s trust.Subject) *Partition
 }
 
 // CRLOf returns the event of the CRL by whose age a certificate of a CA is judged, or nil. That is the CRL of its partition p, which
-// may be nil. Until one has arrived, it is the CA's complete CRL. With neither, it is the event that says since when p is awaited.
+// may be nil. Until one has arrived, it is the CA's complete CRL.
 func (l *Log) CRLOf(p *Partition, ca certs.Name) (own *statuslog.Entry, err error) {
 	if p != nil {
-		if own, err = l.NewestCRL(p.Series); err != nil || own != nil && !own.Awaited() {
+		if own, err = l.NewestCRL(p.Series); err != nil || own != nil {
 			return own, err
 		}
 	}
-	complete, err := l.NewestCRL(l.Province.CRLs(ca))
-	return cmp.Or(complete, own), err
+	return l.NewestCRL(l.Province.CRLs(ca))
 }
 
 // NewestCRL returns the newest crl event of several series, or nil. A CA has a series for each key, and any counts, because many CAs

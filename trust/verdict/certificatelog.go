@@ -27,6 +27,7 @@ var (
 	errUnreadable = errors.New("the status log cannot be read")
 	errSuspended  = errors.New("the certificate is suspended, or of another status")
 	errCRLLapsed  = errors.New("the last CRL of the certificate's CA is past its period of grace")
+	errCRLMissing = errors.New("the listed CRL of the certificate's CA has never arrived")
 )
 
 // revoked returns the earliest time at which the national list, a CRL or one of the authorities gave c a final status, or 0 if none did.
@@ -60,9 +61,13 @@ func (l certificateLog) revoked(c *certs.Certificate, authorities ...string) (si
 	if since != 0 || err != nil {
 		return since, err
 	}
-	newest, err := l.log.CRLOf(l.province.PartitionOf(c, subject), c.Issuer())
+	partition := l.province.PartitionOf(c, subject)
+	newest, err := l.log.CRLOf(partition, c.Issuer())
 	if err != nil {
 		return 0, errUnreadable
+	}
+	if newest == nil && partition != nil {
+		return 0, errCRLMissing
 	}
 	if newest != nil {
 		if _, lapsed := l.crlAge(newest, c.NotAfter); lapsed {

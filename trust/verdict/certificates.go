@@ -62,20 +62,21 @@ func (j *judgement) judgeCertificate(v *Verdict, s *signer, f *statusFacts, b *p
 	if b.issuer == nil {
 		return
 	}
-	// Once a CRL of a CA has been imported or is awaited, each further one must arrive in time. Without any, only the authority's events count.
+	// A listed CRL must have arrived, and each further one must arrive in time. Without any, only the authority's events count.
 	log := j.certificateLog(s)
-	newest, err := log.log.CRLOf(s.province.PartitionOf(b.cert, b.subject), b.cert.Issuer())
+	partition := s.province.PartitionOf(b.cert, b.subject)
+	newest, err := log.log.CRLOf(partition, b.cert.Issuer())
 	if err != nil {
 		v.report(StatusUnavailable, "")
 		return
 	}
 	if newest == nil {
+		if partition != nil {
+			v.report(CRLNotLoaded, fmt.Sprintf("certificate %d of the path: no CRL of its CA has arrived", b.at+1))
+		}
 		return
 	}
 	detail := fmt.Sprintf("certificate %d of the path: the last CRL of its CA was valid until %s", b.at+1, newest.Expires)
-	if newest.Awaited() {
-		detail = fmt.Sprintf("certificate %d of the path: its province has tried in vain to fetch the CRL of its CA since %s", b.at+1, newest.Expires)
-	}
 	switch stale, lapsed := log.crlAge(newest, b.cert.NotAfter); {
 	case lapsed:
 		v.report(CRLPastGrace, detail)

@@ -171,6 +171,7 @@ var (
 	CertificateRevokedUnproven    = define("certificate-revoked-unproven", StepStatus, Unknown, "签发所用证书其后被吊销，无法证明证照签发在先", "A certificate in the signer's chain was revoked later, and nothing proves that the credential is older.", askIssuer)
 	CertificateSuspendedLater     = define("certificate-suspended-later", StepStatus, Unknown, "签发所用证书在签发之后被冻结", "A certificate in the signer's chain was suspended after the time of issue.", askIssuer)
 	CRLStale                      = define("crl-stale", StepStatus, Passed, "证书机构的吊销列表已过更新时间，仍在宽限期内", "The CA's last revocation list is past its next update, within grace.", nothing)
+	CRLNotLoaded                  = define("crl-not-loaded", StepStatus, Unknown, "发证省份尚未取得证书机构的吊销列表，与持证人无关", "The issuing province has not yet obtained the CA's revocation list. This is not the holder's fault.", askAgainLater)
 	CRLPastGrace                  = define("crl-past-grace", StepStatus, Unknown, "证书机构的吊销列表已超过宽限期，证书现状不明", "The CA's last revocation list is past its grace period; the certificate's status is unknown.", askAgainLater)
 
 	ProvinceWithdrawnLater = define("province-withdrawn-later", StepStatus, Unknown, "该省份或地区已退出：签名无误，证照状态不明", "The province has been withdrawn. The signature is good, and the status is unknown.", askIssuer)

@@ -292,6 +292,14 @@ var sealRows = []row{
 	}, verdict.Valid, codes{verdict.TimeStampIgnored, verdict.CoverageNone}},
 	{"maker suspended", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusSuspended, issued) }, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
 	{"CRL of the maker's CA, past its next update", func(w *world) { makerUnderCA(w); w.crl(keys().ca, now-1) }, verdict.Valid, codes{verdict.CoverageNone}},
+	{"CRL of the maker never fetched", func(w *world) {
+		makerUnderCA(w)
+		for i, a := range w.lists[shanghai].Anchors {
+			if a.HasRole(list.RoleSealMaker) {
+				w.lists[shanghai].Anchors[i].CRLs = []string{crlAddress}
+			}
+		}
+	}, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
 	{"CRL of the maker's CA, past grace", func(w *world) { makerUnderCA(w); w.crl(keys().ca, now-86401) }, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
 	{"partition of the maker, past grace", func(w *world) {
 		makerUnderCA(w)

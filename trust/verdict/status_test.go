@@ -141,12 +141,6 @@ func (w *world) partition(a *list.Anchor, ca *certs.Certificate, nextUpdate trus
 	})
 }
 
-// await gives the police an address that has never worked.
-func (w *world) await(since trust.Time) {
-	w.police().CRLs = []string{crlAddress}
-	w.say(shanghai, statuslog.CRLAuthority, 0, statuslog.AwaitedCRL(statuslog.PartitionSubject(keys().root, crlPoint), since))
-}
-
 // listRefused lists a CA for the city hall with a type that Shanghai may not grant.
 func (w *world) listRefused(ca []byte) {
 	a := anchor("their-ca", cityHall, ca)
@@ -285,11 +279,8 @@ var certificateStatusRows = []row{
 		w.partition(&other, keys().root, now-2*day)
 		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, other)
 	}, verdict.Valid, nil},
-	{"partition not tried yet", func(w *world) { w.police().CRLs = []string{crlAddress} }, verdict.Valid, nil},
-	{"partition awaited", func(w *world) { w.await(now - 1) }, verdict.Valid, codes{verdict.CRLStale}},
-	{"partition awaited past grace", func(w *world) { w.await(now - 86401) }, verdict.Indeterminate, codes{verdict.CRLPastGrace}},
-	{"partition awaited, the complete CRL current", func(w *world) { w.await(now - 86401); w.crl(keys().root, now) }, verdict.Valid, nil},
-	{"partition awaited, its address dropped", func(w *world) { w.await(now - 86401); w.police().CRLs = nil }, verdict.Valid, nil},
+	{"partition never fetched", func(w *world) { w.police().CRLs = []string{crlAddress} }, verdict.Indeterminate, codes{verdict.CRLNotLoaded}},
+	{"partition never fetched, the complete CRL current", func(w *world) { w.police().CRLs = []string{crlAddress}; w.crl(keys().root, now) }, verdict.Valid, nil},
 	{"CRL past grace, and revoked", func(w *world) {
 		w.crl(keys().root, now-2*day)
 		w.say(shanghai, police, 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: certificateSubject(keys().police), Status: statuslog.StatusRevoked, Effective: issued})

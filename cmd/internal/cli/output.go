@@ -31,7 +31,10 @@ func Emit(c *cobra.Command, v any, table func(w words.Printer)) error {
 
 // A Table prints rows in columns; the last column is wrapped so that lines fit the screen.
 // A cell is printed like an argument of words.Printer.Printf, so a string is data.
-type Table struct{ rows [][]any }
+type Table struct {
+	Unwrapped bool // the last column stays on one line, so that it can be copied
+	rows      [][]any
+}
 
 // Row adds a row.
 func (t *Table) Row(cells ...any) { t.rows = append(t.rows, cells) }
@@ -70,7 +73,11 @@ func (t *Table) Print(w words.Printer) {
 			line.WriteString(pad(cell, widths[i]) + "  ")
 		}
 		indent := Columns(line.String())
-		for i, part := range wrap(row[last], max(Screen-indent, 20)) {
+		parts := row[last:]
+		if !t.Unwrapped {
+			parts = wrap(row[last], max(Screen-indent, 20))
+		}
+		for i, part := range parts {
 			if i > 0 {
 				line.WriteString("\n" + strings.Repeat(" ", indent))
 			}

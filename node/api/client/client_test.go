@@ -185,7 +185,7 @@ func TestForeignServers(t *testing.T) {
 		{"an object of something else", `{"result":"valid"}`, 200},
 		{"a verdict with an unknown field", verdictWith(`,"extra":1`), 200},
 		{"a verdict twice", verdictWith("") + verdictWith(""), 200},
-		{"an error page", "<html>bad gateway</html>", 502},
+		{"an error page", "<html>not found</html>", 404},
 		{"an error of something else", `{"error":"no"}`, 500},
 		{"no content", "", 204},
 	} {

@@ -83,6 +83,9 @@ func openOnce(ctx context.Context, c *Client, r request) (io.ReadCloser, error) 
 	}
 	var p api.Problem
 	if err := strictjson.Unmarshal(body, &p); err != nil {
+		if resp.StatusCode >= http.StatusBadGateway && resp.StatusCode <= http.StatusGatewayTimeout {
+			return nil, fmt.Errorf("calling %s: a proxy responds, but cannot reach the node: status %d", c.base, resp.StatusCode)
+		}
 		return nil, fmt.Errorf("calling %s: %w: status %s", c.base, ErrResponse, resp.Status)
 	}
 	return nil, &ProblemError{p}

@@ -16,7 +16,7 @@ var mendCRL = advice{operator, "Check the network from the leader to the CA's se
 func (r *Report) crls(all api.CRLs) {
 	n := 0
 	for _, p := range all.Partitions {
-		overdue := p.Standing == api.CRLStale || p.Standing == api.CRLPastGrace
+		overdue := p.Standing == api.CRLStale || p.Standing == api.CRLPastGrace || p.Standing == api.CRLNotLoaded
 		for _, a := range p.Addresses {
 			if !overdue && a.Error == "" || p.Standing == api.CRLUnneeded {
 				continue
@@ -32,16 +32,13 @@ func (r *Report) crls(all api.CRLs) {
 }
 
 func crlSymptom(p *api.CRLPartition, a *api.CRLAddress) string {
-	success, next := "-", "-"
+	why := cmp.Or(a.Error, "the CRL is overdue")
+	if p.ThisUpdate.IsZero() {
+		return fmt.Sprintf("no CRL has arrived from %s, so credentials that depend on it are undecided: %s", a.Address, why)
+	}
+	success := "-"
 	if !a.LastSuccess.IsZero() {
 		success = a.LastSuccess.String()
 	}
-	if !p.ThisUpdate.IsZero() {
-		next = p.NextUpdate.String()
-	}
-	why := cmp.Or(a.Error, "the CRL is overdue")
-	if p.GraceEnds.IsZero() {
-		return fmt.Sprintf("no CRL has arrived from %s: %s", a.Address, why)
-	}
-	return fmt.Sprintf("the CRL at %s (last success %s, next update %s, grace until %s): %s", a.Address, success, next, p.GraceEnds, why)
+	return fmt.Sprintf("the CRL at %s (last success %s, next update %s, grace until %s): %s", a.Address, success, p.NextUpdate, p.GraceEnds, why)
 }

@@ -2,10 +2,13 @@ package doctor
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/channel/connect"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -54,6 +57,7 @@ func TestFindings(t *testing.T) {
 		"fresh CRL":          {crl(api.CRLFresh, ""), ""},
 		"failing CRL":        {crl(api.CRLFailing, "refused"), "warning crl " + operator},
 		"overdue CRL":        {crl(api.CRLStale, ""), "problem crl " + operator},
+		"CRL never fetched":  {crl(api.CRLNotLoaded, "refused"), "problem crl " + operator},
 		"unneeded CRL":       {crl(api.CRLUnneeded, "refused"), ""},
 		"holidays ended":     {deadline("holidays", -30, true), "warning holidays " + operator},
 		"no metrics":         {metrics(""), ""},
@@ -75,5 +79,20 @@ func TestFindings(t *testing.T) {
 		if strings.Join(got, "\n") != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
+	}
+}
+
+func TestNodeDownBehindProxy(t *testing.T) {
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "<html>", http.StatusBadGateway) }))
+	defer proxy.Close()
+	n, err := connect.Open(proxy.URL, connect.Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	_, err = n.Node(t.Context())
+	var r Report
+	if r.unreachable(err) || r.Findings[0].Check != "down" {
+		t.Errorf("findings for %v = %+v, want that the node is down", err, r.Findings)
 	}
 }

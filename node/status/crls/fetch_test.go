@@ -76,6 +76,10 @@ func TestHostileServers(t *testing.T) {
 			gigabyte(nil, []byte{0})(w)
 		case "/metadata":
 			http.Redirect(w, r, "http://169.254.169.254/", http.StatusFound)
+		case "/port":
+			http.Redirect(w, r, "http://127.0.0.1:1/SECRET", http.StatusFound)
+		case "/pem":
+			_, _ = io.WriteString(w, "-----BEGIN SECRET-----\nAAAA\n-----END SECRET-----\n")
 		default:
 			_, _ = io.WriteString(w, "<html>")
 		}
@@ -94,14 +98,18 @@ func TestHostileServers(t *testing.T) {
 		{"a large entry, then too much", serve(t, gigabyte(large, []byte{0x30, 0x84, 0x01, 0xff, 0xff, 0xff})), "more than", 64},
 		{"another protocol", serve(t, once([]byte("SSH-2.0\r\n"))), "not LDAP", 8},
 		{"a gigabyte over HTTP", web.URL + "/gigabyte", "more than", 256},
-		{"a redirect inwards", web.URL + "/metadata", "crls.allow", 8},
+		{"a redirect inwards", web.URL + "/metadata", "another server", 8},
+		{"a redirect to another port", web.URL + "/port", "another server", 8},
+		{"a banner", strings.NewReplacer("ldap", "http", ",", "").Replace(serve(t, once([]byte("SECRET\r\n")))), "not in the protocol", 8},
+		{"a diagnostic message", serve(t, once(der.Sequence(der.Int(1), der.Element(0x65, der.Element(0x0a, []byte{50}), der.Octets(nil), der.Octets([]byte("SECRET")))))), "result 50", 8},
+		{"another PEM block", web.URL + "/pem", "CRL", 8},
 		{"a web page", web.URL, "CRL", 8},
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		err := fetchFrom(t, download.Guard{Allow: loopback, Setting: "crls.allow"}, time.Minute, c.address)
 		runtime.ReadMemStats(&after)
-		if mib := (after.TotalAlloc - before.TotalAlloc) >> 20; err == nil || !strings.Contains(err.Error(), c.want) || mib > c.mib {
+		if mib := (after.TotalAlloc - before.TotalAlloc) >> 20; err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "SECRET") || mib > c.mib {
 			t.Errorf("%s: fetch() = %v with %d MiB, want %q with at most %d", c.name, err, mib, c.want, c.mib)
 		}
 	}

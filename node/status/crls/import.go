@@ -20,6 +20,7 @@ const maxEvents = 64 * statuslog.MaxEvents
 var (
 	errOnlyCAs   = errors.New("the entry has only a CRL of CAs (authorityRevocationList)")
 	errAmbiguous = errors.New("several entries below the address have a CRL of the CA; list the address of the right entry")
+	errForeign   = errors.New("the address is that of another partition than the certificate names, and the CRL has no name")
 )
 
 // choose returns the CRLs of a partition among those that an address has. A CA with two keys may have two. If none fits, it returns
@@ -51,10 +52,12 @@ func prefer(all []found, good func(found) bool) []found {
 }
 
 // importFor imports the partition's CRLs and returns the newest that was accepted. It fails if none was.
-func (k *keeper) importFor(ctx context.Context, p *registry.Partition, all []found) (newest *certs.CRL, _ error) {
-	chosen, first := choose(p, all)
+func (k *keeper) importFor(ctx context.Context, u use, all []found) (newest *certs.CRL, _ error) {
+	chosen, first := choose(u.partition, all)
 	for _, f := range chosen {
-		if err := k.importOne(ctx, p, f.crl); err != nil {
+		if !f.crl.Scope.Named && slices.Contains(u.partition.Foreign, u.address) {
+			first = cmp.Or(first, errForeign)
+		} else if err := k.importOne(ctx, u.partition, f.crl); err != nil {
 			first = cmp.Or(first, err)
 		} else if newest == nil || f.crl.ThisUpdate > newest.ThisUpdate {
 			newest = f.crl
@@ -83,13 +86,6 @@ func (k *keeper) importOne(ctx context.Context, p *registry.Partition, crl *cert
 		})
 	}
 	return err
-}
-
-// await starts the grace period of a partition that has never delivered.
-func (k *keeper) await(ctx context.Context, p *registry.Partition) {
-	if err := k.withLog(ctx, func(log *crlimport.Log) error { return log.Await(ctx, k.host.Registry, p) }); err != nil {
-		k.host.Log.Debug("a missing CRL could not be logged yet", "error", err) // the next failure tries again
-	}
 }
 
 // withLog calls change with a log that includes all earlier changes.

@@ -207,13 +207,10 @@ func (k *keeper) do(ctx context.Context, j *job) {
 	for _, u := range j.uses {
 		crl, err := (*certs.CRL)(nil), fetchErr
 		if err == nil {
-			crl, err = k.importFor(ctx, u.partition, found)
+			crl, err = k.importFor(ctx, u, found)
 		}
 		if ctx.Err() != nil || !k.leading() {
 			return
-		}
-		if err != nil {
-			k.await(ctx, u.partition)
 		}
 		k.record(u, round, crl, err)
 	}
@@ -252,7 +249,7 @@ func retryAfter(failures int, interval time.Duration) time.Duration {
 	return min(firstRetry<<min(failures-1, 10), maxRetry, interval)
 }
 
-// faultText makes an error fit for display. A server may have written part of it.
+// faultText makes an error fit for display. It may quote a name from a certificate.
 func faultText(err error) string {
 	return strings.Map(func(r rune) rune {
 		if characters.Printable(r) {

@@ -55,6 +55,7 @@ func read(conn *ldap.Conn, dn string, scope int, filter string) ([]found, error)
 	result, err := conn.Search(&ldap.SearchRequest{
 		BaseDN: dn, Scope: scope, Filter: filter, Attributes: attributes, SizeLimit: maxEntries, EnforceSizeLimit: true,
 	})
+	var refusal *ldap.Error
 	switch {
 	case ldap.IsErrorWithCode(err, ldap.LDAPResultReferral):
 		return nil, errReferral
@@ -62,8 +63,10 @@ func read(conn *ldap.Conn, dn string, scope int, filter string) ([]found, error)
 		return nil, errNoEntry
 	case ldap.IsErrorWithCode(err, ldap.LDAPResultSizeLimitExceeded), errors.Is(err, ldap.ErrSizeLimitExceeded):
 		return nil, errAmbiguous
+	case errors.As(err, &refusal): // its text quotes the server
+		return nil, fmt.Errorf("searching the directory: LDAP result %d (%s)", refusal.ResultCode, ldap.LDAPResultCodeMap[refusal.ResultCode])
 	case err != nil:
-		return nil, fmt.Errorf("searching the directory: %w", err)
+		return nil, errMalformed
 	}
 	var h haul
 	for _, entry := range result.Entries {

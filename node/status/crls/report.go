@@ -65,10 +65,7 @@ func (k *keeper) partitions(results map[target]result) ([]api.CRLPartition, erro
 		}
 		state := describe(p, results)
 		if newest != nil {
-			state.NextUpdate, state.GraceEnds = newest.Expires, newest.Expires.Add(grace)
-			if !newest.Awaited() {
-				state.ThisUpdate = newest.Effective
-			}
+			state.ThisUpdate, state.NextUpdate, state.GraceEnds = newest.Effective, newest.Expires, newest.Expires.Add(grace)
 		}
 		state.Standing = standing(p, &state, now)
 		all = append(all, state)
@@ -94,24 +91,26 @@ func describe(p *registry.Partition, results map[target]result) api.CRLPartition
 	return state
 }
 
-// standing follows the rule of verdicts: a certificate needs no CRL after it has expired.
+// standing follows the rule of verdicts: a certificate needs a first CRL, but no further one after it has expired.
 func standing(p *registry.Partition, state *api.CRLPartition, now trust.Time) api.CRLStanding {
 	var needed trust.Time
 	for _, a := range p.Anchors {
 		needed = max(needed, min(now, a.Certificate.NotAfter))
 	}
-	logged := !state.NextUpdate.IsZero()
+	failing := !slices.ContainsFunc(state.Addresses, func(a api.CRLAddress) bool { return a.Error == "" })
 	switch {
-	case logged && needed > state.GraceEnds:
-		return api.CRLPastGrace
-	case logged && needed > state.NextUpdate:
-		return api.CRLStale
-	case logged && needed < now:
-		return api.CRLUnneeded
-	case !slices.ContainsFunc(state.Addresses, func(a api.CRLAddress) bool { return a.Error == "" }):
-		return api.CRLFailing
-	case state.ThisUpdate.IsZero():
+	case state.ThisUpdate.IsZero() && slices.ContainsFunc(state.Addresses, func(a api.CRLAddress) bool { return a.Pending && a.Error == "" }):
 		return api.CRLWaiting
+	case state.ThisUpdate.IsZero():
+		return api.CRLNotLoaded
+	case needed > state.GraceEnds:
+		return api.CRLPastGrace
+	case needed > state.NextUpdate:
+		return api.CRLStale
+	case needed < now:
+		return api.CRLUnneeded
+	case failing:
+		return api.CRLFailing
 	}
 	return api.CRLFresh
 }

@@ -160,6 +160,16 @@ func TestSlapd(t *testing.T) {
 	w.enrol("web-2", web.URL+"/SM2%20CA.crl")
 	w.enrol("alternatives", w.slapd.URL("cn=none,c=cn"), web.URL+"/SM2 CA.crl")
 	w.enrol("referral", w.slapd.URL("cn=moved,c=cn"))
+	listAt := func(address string) {
+		anchors := w.f.Provinces[home].NewAnchors
+		anchors[len(anchors)-1].CRLs = []string{address}
+	}
+	w.enrol("wrong-address", w.slapd.URL("cn=crl8,c=cn"))
+	listAt(w.slapd.URL(otherDN))
+	w.enrol("wrong-address-no-name", w.slapd.URL("cn=crl9,c=cn"))
+	listAt(w.slapd.URL(chineseDN))
+	w.enrol("entry-below-base", "ldap://"+server+"/o=Seal CA,c=cn")
+	listAt(w.slapd.URL(sealDN))
 	old := w.ca.crl(taxDN, 5, nil)
 	w.must(errors.Join(
 		w.slapd.PutCRL(taxDN, old), w.slapd.PutCRL(otherDN, w.ca.crl(w.slapd.URL(otherDN), 900, nil)), w.slapd.PutCRL(chineseDN, w.ca.crl("", 3, nil)),
@@ -167,10 +177,10 @@ func TestSlapd(t *testing.T) {
 	))
 	w.publish()
 
-	const partitions = 9
+	const partitions = 11
 	n := w.follower()
 	all := w.settled(n, partitions)
-	for _, id := range []string{"tax", "other", "chinese", "directory-name", "base", "web-1"} {
+	for _, id := range []string{"tax", "other", "chinese", "directory-name", "base", "entry-below-base", "web-1"} {
 		w.wantStanding(all, id, api.CRLFresh, "")
 		w.wantVerdict(id, verdict.Valid, "")
 	}
@@ -181,8 +191,12 @@ func TestSlapd(t *testing.T) {
 	if got := all["referral"]; got.ThisUpdate != 0 || !strings.Contains(got.Addresses[0].Error, "refers") {
 		t.Errorf("a referral = %+v, want no CRL", got)
 	}
-	w.wantVerdict("referral", verdict.Valid, verdict.CRLStale)
-	w.wantStanding(w.settled(n, partitions), "wide-base", api.CRLStale, "several entries")
+	w.wantVerdict("referral", verdict.Indeterminate, verdict.CRLNotLoaded)
+	w.wantStanding(w.settled(n, partitions), "wide-base", api.CRLNotLoaded, "several entries")
+	for _, id := range []string{"wrong-address", "wrong-address-no-name"} {
+		w.wantStanding(all, id, api.CRLNotLoaded, "another partition")
+		w.wantVerdict(id, verdict.Indeterminate, verdict.CRLNotLoaded)
+	}
 
 	operator := trusttest.Must(access.AddOperatorToken(n.Config.API.Tokens, "operator"))
 	w.must(nodetest.Until(w.ctx, "the node knows the token", func() (bool, error) {

@@ -3,6 +3,7 @@
 package download
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -12,10 +13,13 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
+	"github.com/hutong-project/hutong/node/channel/tlcp"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -28,6 +32,19 @@ const (
 
 // ErrNotPublic is returned for an address that a Guard does not allow.
 var ErrNotPublic = errors.New("the address is not public")
+
+// These errors replace those of libraries, which quote the server. Anyone may read the error of a download.
+var (
+	errName        = errors.New("the name of the server cannot be resolved")
+	errRedirect    = errors.New("the server redirects too often, or to another server")
+	errCertificate = errors.New("the TLS certificate of the server is not trusted, has expired or has another name")
+	errResponse    = errors.New("the server's response is cut off, or is not in the protocol of the address")
+)
+
+// A dialError says why there is no connection. It omits the addresses of the server and of the name server.
+type dialError struct{ error }
+
+func (e dialError) Unwrap() error { return e.error }
 
 // notPublic lists IANA special-purpose ranges that net/netip treats as public, but that are internal or can map to internal addresses.
 var notPublic = []netip.Prefix{
@@ -60,10 +77,18 @@ func (g Guard) Dial(ctx context.Context, network, address string) (net.Conn, err
 		}
 		return nil
 	}}
-	return dialer.DialContext(ctx, network, address)
+	conn, err := dialer.DialContext(ctx, network, address)
+	var failed *net.OpError
+	switch {
+	case errors.As(err, new(*net.DNSError)):
+		return nil, dialError{errName}
+	case errors.As(err, &failed):
+		return nil, dialError{failed.Err}
+	}
+	return conn, err
 }
 
-// Client returns an HTTP client without a proxy that dials through g. It follows no redirect from https to http. With nil roots, it
+// Client returns an HTTP client without a proxy that dials through g. It follows redirects only within the server. With nil roots, it
 // trusts those of the system.
 func (g Guard) Client(roots *x509.CertPool) *http.Client {
 	return &http.Client{
@@ -71,15 +96,41 @@ func (g Guard) Client(roots *x509.CertPool) *http.Client {
 			DialContext: g.Dial, TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeader,
 		},
 		CheckRedirect: func(r *http.Request, via []*http.Request) error {
-			if len(via) > maxRedirects || r.URL.User != nil || r.URL.Scheme != "https" && r.URL.Scheme != via[0].URL.Scheme {
-				return fmt.Errorf("redirected %d times, or to an address that is not https", len(via))
+			if len(via) > maxRedirects || r.URL.User != nil || !sameServer(via[len(via)-1].URL, r.URL) {
+				return errRedirect
 			}
 			return nil
 		},
 	}
 }
 
-// Get downloads at most limit bytes. accept lists media types. ctx must have a deadline.
+// sameServer reports whether a redirect keeps the host, the scheme and the port, or goes from http to the host's standard https port.
+func sameServer(from, to *url.URL) bool {
+	port := func(u *url.URL) string {
+		return u.Scheme + ":" + cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
+	}
+	return strings.EqualFold(from.Hostname(), to.Hostname()) && (port(from) == port(to) || from.Scheme == "http" && port(to) == "https:443")
+}
+
+// ownWords returns an error for err that repeats nothing from the server.
+func ownWords(ctx context.Context, err error) error {
+	var dial dialError
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case errors.As(err, &dial):
+		return dial
+	case errors.Is(err, tlcp.ErrHandshake):
+		return tlcp.ErrHandshake
+	case errors.Is(err, errRedirect):
+		return errRedirect
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		return errCertificate
+	}
+	return errResponse
+}
+
+// Get downloads at most limit bytes. accept lists media types. ctx must have a deadline. No error quotes the server.
 func Get(ctx context.Context, client *http.Client, address, accept string, limit int) ([]byte, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
@@ -88,15 +139,18 @@ func Get(ctx context.Context, client *http.Client, address, accept string, limit
 	r.Header.Set("Accept", accept)
 	resp, err := client.Do(r)
 	if err != nil {
-		return nil, err
+		return nil, ownWords(ctx, err)
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("fetching %s: status %d, want 200", address, resp.StatusCode)
 	}
 	raw, err := io.ReadAll(io.LimitReader(resp.Body, int64(limit)+1))
-	if err == nil && len(raw) > limit {
+	if err != nil {
+		return nil, ownWords(ctx, err)
+	}
+	if len(raw) > limit {
 		return nil, trust.Refuse(trust.TooLarge, "%s has more than %d bytes", address, limit)
 	}
-	return raw, err
+	return raw, nil
 }

@@ -2,6 +2,7 @@ package download
 
 import (
 	"net/netip"
+	"net/url"
 	"testing"
 )
 
@@ -14,6 +15,18 @@ func TestPublic(t *testing.T) {
 	} {
 		if got := public(netip.MustParseAddr(text)); got != want {
 			t.Errorf("public(%s) = %v, want %v", text, got, want)
+		}
+	}
+}
+
+func TestSameServer(t *testing.T) {
+	from := &url.URL{Scheme: "http", Host: "ca.example"}
+	for address, want := range map[string]bool{
+		"http://CA.example:80/b": true, "https://ca.example/b": true,
+		"http://ca.example:22/": false, "https://ca.example:8443/": false, "http://10.0.0.1/": false, "https://other.example/": false,
+	} {
+		if to, _ := url.Parse(address); sameServer(from, to) != want {
+			t.Errorf("sameServer(%s, %s) = %v, want %v", from, address, !want, want)
 		}
 	}
 }

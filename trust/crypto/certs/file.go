@@ -67,7 +67,7 @@ func CRLFromFile(data []byte) ([]byte, error) {
 	case block == nil:
 		return nil, trust.Refuse(trust.Malformed, "CRL: the PEM block is incomplete")
 	case block.Type != "X509 CRL":
-		return nil, trust.Refuse(trust.Malformed, "CRL: the PEM block is %.40q, want X509 CRL", block.Type)
+		return nil, trust.Refuse(trust.Malformed, "CRL: the PEM block has another type, want X509 CRL")
 	case bytes.Contains(rest, []byte("-----BEGIN ")):
 		return nil, trust.Refuse(trust.Malformed, "CRL: a second PEM block after the first, want one CRL per file")
 	case bytes.Count(content, []byte("-----BEGIN ")) > 1:

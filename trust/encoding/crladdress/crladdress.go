@@ -70,6 +70,9 @@ func Parse(s string) (Address, error) {
 // A Point identifies a distribution point, however an address or a certificate spells it. docs/formats/crl.md specifies it.
 type Point string
 
+// IsEntry reports whether p is an entry of a directory, and not a file on a server.
+func (p Point) IsEntry() bool { return !strings.Contains(string(p), "//") }
+
 // Point returns the distribution point that a names. That of an LDAP entry is the same on every server.
 func (a Address) Point() Point {
 	if a.DN != "" {

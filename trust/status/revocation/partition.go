@@ -38,7 +38,7 @@ func CheckFetched(crl *certs.CRL, n *national.Document, p *registry.Province, pa
 	case crl.Issuer() != part.CA:
 		return nil, trust.Refuse(trust.UnknownAuthority, "CRL: its issuer did not issue the certificate of anchor %s", part.Anchors[0].ID)
 	case !part.Covers(crl):
-		return nil, trust.Refuse(trust.Contradiction, "CRL: its issuingDistributionPoint is that of another partition")
+		return nil, trust.Refuse(trust.Contradiction, "CRL: its issuingDistributionPoint is that of another partition than the certificate of anchor %s names", part.Anchors[0].ID)
 	}
 	in := &Intake{CRL: crl, anchors: p.List.Evaluated().Anchors, listed: p.Partitions(), partition: part}
 	if _, err := in.check(n, statuslog.CRLAuthority, log, now, skew); err != nil {
@@ -90,7 +90,7 @@ func (in *Intake) covers(s trust.Subject) bool {
 }
 
 // inherits reports whether the CRL's partition takes over an earlier hold on one of its anchors from a series that is not fetched.
-// Otherwise a change of address would make the hold last forever.
+// Otherwise the first address of an anchor would make the hold last forever.
 func (in *Intake) inherits(hold *statuslog.Entry) bool {
 	if in.partition == nil || hold.Recorded >= in.CRL.ThisUpdate || !in.covers(hold.Subject) {
 		return false

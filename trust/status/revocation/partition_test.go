@@ -53,7 +53,7 @@ func (w *world) apply(in *revocation.Intake, err error) *revocation.Plan {
 
 func TestFetchedCRLMustFit(t *testing.T) {
 	w := newWorld(t)
-	p := w.listing([]string{mirror}, []string{mirror})
+	wrong := w.listing([]string{second}, []string{second})
 	apart := w.listing([]string{mirror}, []string{second})
 	for _, c := range []struct {
 		name string
@@ -61,16 +61,27 @@ func TestFetchedCRLMustFit(t *testing.T) {
 		crl  *certs.CRL
 		good bool
 	}{
-		{"the address", apart, w.named(mirror, nil), true},
+		{"the address, which the certificate does not name", apart, w.named(mirror, nil), false},
 		{"the certificate's point", apart, w.named("LDAP://other.example/C=CN, CN=CRL1", nil), true},
 		{"only users", apart, w.named(first, []byte{0x81, 1, 0xff}), true},
 		{"only CAs", apart, w.named(first, []byte{0x82, 1, 0xff}), false},
 		{"only some reasons", apart, w.named(first, []byte{0x83, 2, 6, 0x40}), false},
 		{"another partition", apart, w.named(second, nil), false},
-		{"the point of only one of two anchors", p, w.named(first, nil), false},
+		{"another partition, whose address is listed", wrong, w.named(second, nil), false},
 	} {
 		if _, err := revocation.CheckFetched(c.crl, &national.Document{}, c.of, c.of.Partitions()[0], w.log, now, skew); (err == nil) != c.good {
 			t.Errorf("%s: CheckFetched = %v, want accepted: %v", c.name, err, c.good)
+		}
+	}
+}
+
+func TestCertificatesIdentifyPartitions(t *testing.T) {
+	w := newWorld(t)
+	want := w.listing([]string{first}, []string{second}).Partitions()
+	for address, foreign := range map[string]bool{mirror: false, second: true, "ldap://ca.example/cn=crl3,c=cn": true} {
+		got := w.listing([]string{address}, []string{second}).Partitions()
+		if len(got) != 2 || got[0].Series[0] != want[0].Series[0] || got[1].Series[0] != want[1].Series[0] || (got[0].Foreign != nil) != foreign {
+			t.Errorf("with the address %s: partitions = %+v, want the same series as before, and foreign: %v", address, got, foreign)
 		}
 	}
 }
@@ -102,9 +113,6 @@ func TestHoldsOfPartitions(t *testing.T) {
 	fetch(p, 0, entry(0, certs.CertificateHold, now-2*hour))
 	if fetch(p, 1) != 0 {
 		t.Error("another partition has lifted the hold")
-	}
-	if fetch(w.listing([]string{mirror}, []string{first}), 0) != 0 {
-		t.Error("a new address has lifted the hold of a partition that is still fetched")
 	}
 	moved := w.listing([]string{mirror}, []string{second})
 	if fetch(moved, 1) != 0 || fetch(moved, 0, entry(0, certs.CertificateHold, now-2*hour)) != 0 || fetch(moved, 0) != 1 {

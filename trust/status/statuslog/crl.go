@@ -11,17 +11,6 @@ import (
 // do not depend on the authority that delivered it. The leading space keeps the name out of trust lists.
 const CRLAuthority = " crls"
 
-// awaitedTime is the effective time of AwaitedCRL. It is earlier than every real CRL, so any may follow.
-const awaitedTime trust.Time = 1
-
-// AwaitedCRL returns the event that starts a series whose first CRL could not be fetched. Verdicts treat it as a CRL that was due at since.
-func AwaitedCRL(series trust.Subject, since trust.Time) Event {
-	return Event{Kind: KindCRL, Subject: series, Status: StatusValid, Effective: awaitedTime, Expires: since}
-}
-
-// Awaited reports whether a crl event is one of AwaitedCRL.
-func (e *Event) Awaited() bool { return e.Effective == awaitedTime }
-
 // checkCRLAuthority keeps the events from CRLs apart from those of authorities. It validates the event with index i.
 func (b *Batch) checkCRLAuthority(i int) error {
 	switch kind := b.Events[i].Kind; {

@@ -3,6 +3,7 @@ package operate
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -92,12 +93,9 @@ func printCRLs(w words.Printer, state api.CRLs) {
 	if state.Leader == "" {
 		w.Printf("The leader does not respond, so the results of the fetches are unknown.\n")
 	}
-	var t cli.Table
+	t := cli.Table{Unwrapped: true}
 	t.Header("standing", "last success", "next update", "address")
 	for _, p := range state.Partitions {
-		if p.ThisUpdate.IsZero() {
-			p.NextUpdate = 0
-		}
 		for _, a := range p.Addresses {
 			t.Row(phrase.Word(p.Standing), timeOrDash(a.LastSuccess), timeOrDash(p.NextUpdate), a.Address)
 		}
@@ -109,6 +107,9 @@ func printCRLs(w words.Printer, state api.CRLs) {
 				w.Printf("%s (anchor %s): %s\n", a.Address, p.Anchors[0], phrase.Message(a.Error))
 			}
 		}
+	}
+	if slices.ContainsFunc(state.Partitions, func(p api.CRLPartition) bool { return p.ThisUpdate.IsZero() }) {
+		w.Printf("Credentials are undecided until their CRL has arrived once (docs/operate/crls.md).\n")
 	}
 }
 

@@ -7,10 +7,10 @@ import { columns, crumb, headline, redraw, scrolling, sheet } from "./parts.js";
 
 const title = t("证书吊销列表", "CRLs");
 const standings = {
-  "past-grace": t("已过宽限期", "past grace"), stale: t("已逾期", "overdue"), failing: t("获取失败", "failing"),
+  "not-loaded": t("从未取得", "never fetched"), "past-grace": t("已过宽限期", "past grace"), stale: t("已逾期", "overdue"), failing: t("获取失败", "failing"),
   waiting: t("等待首次获取", "waiting"), fresh: t("及时", "fresh"), unneeded: t("证书已过期", "not needed"),
 };
-const troubled = (p) => ["past-grace", "stale", "failing"].includes(p.standing);
+const troubled = (p) => ["not-loaded", "past-grace", "stale", "failing"].includes(p.standing);
 const moment = (time) => (time ? `${date(time)} ${clock(time)}` : "—");
 
 function summary(all) {
@@ -21,7 +21,7 @@ function summary(all) {
 /** Returns one task if any CRL is in trouble. The node lists the worst first. */
 export function crlTasks({ crls: { partitions } }) {
   if (!partitions.some(troubled)) return [];
-  const urgent = partitions[0].standing === "past-grace";
+  const urgent = ["not-loaded", "past-grace"].includes(partitions[0].standing);
   const text = urgent ? t("依赖它们的证照“无法判定”。", "Credentials that depend on them are undecided.") : t("新的吊销不会生效；宽限期过后证照“无法判定”。", "New revocations are missed. After the grace period, credentials are undecided.");
   return [{ title: summary(partitions), text, urgent, href: "#crls" }];
 }
@@ -30,7 +30,7 @@ export const crlSheet = ({ crls: { partitions } }) =>
   partitions.length > 0 && sheet(title, h("a", { href: "#crls" }, t("查看各地址", "See addresses")), h("p", summary(partitions)));
 
 const row = (p, a) => h("tr", h("td", standings[p.standing]), h("td", a.address, a.error && h("p.muted", a.error)),
-  h("td", a.pending ? t("正在获取", "fetching") : moment(a.lastSuccess)), h("td", moment(p.thisUpdate && p.nextUpdate)));
+  h("td", a.pending ? t("正在获取", "fetching") : moment(a.lastSuccess)), h("td", moment(p.nextUpdate)));
 
 export function crlScreen(refresh) {
   const element = h("div.page");

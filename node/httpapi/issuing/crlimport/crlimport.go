@@ -67,16 +67,6 @@ func (l *Log) Import(ctx context.Context, to Appender, in *revocation.Intake, li
 	return p, receipts, err
 }
 
-// Await logs that the first CRL of a partition is due, unless the log already has an event of the partition.
-func (l *Log) Await(ctx context.Context, to Appender, part *registry.Partition) error {
-	newest, err := l.log.NewestCRL(part.Series)
-	if err != nil || newest != nil || len(part.Series) == 0 {
-		return err
-	}
-	_, err = appendEvents(ctx, to, []statuslog.Event{statuslog.AwaitedCRL(part.Series[0], l.now)})
-	return err
-}
-
 // appendEvents appends in order. Idempotency keys prevent duplicates after an unknown outcome. An error comes with the earlier receipts.
 func appendEvents(ctx context.Context, to Appender, events []statuslog.Event) (receipts []consensus.Receipt, _ error) {
 	for batch := range slices.Chunk(events, statuslog.MaxEvents) {
