@@ -29,7 +29,7 @@ func (c *Connector) Apply(ctx context.Context) (out Outcome, _ error) {
 		out, err = c.apply(ctx, in)
 		return err
 	})
-	out.Sent = c.total
+	out.Sent, out.Silent = c.total, c.authority != nil && c.authority.Silent
 	return out, err
 }
 

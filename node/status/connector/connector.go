@@ -52,7 +52,9 @@ type Outcome struct {
 	Sent     int   `json:"sent"`          // events that this Connector has appended since it was opened
 	Waiting  int   `json:"waiting"`       // changes that a second officer has not approved
 	Reported int   `json:"reported"`      // lines of the report
-	Hold     *Hold `json:"held,omitzero"` // a mass change that waits for Confirm
+	Hold     *Hold `json:"held,omitzero"` // what waits for Confirm
+
+	Silent bool `json:"silent,omitzero"` // set by Apply: the authority owes a sign of life, which Apply does not send
 }
 
 // A Connector brings one source into the log. It is not safe for concurrent use.
@@ -65,6 +67,7 @@ type Connector struct {
 	compared  *reading    // the last comparison, without its rows; nil: the next pass must start with one
 	running   *comparison // may be nil
 	failed    bool        // the last comparison in the background
+	slow      bool        // the last comparison took too long for the promise
 	since     time.Time   // where the next read follows changes
 	newest    int64       // see reading.newest
 	unsettled bool        // the store may have pending rows
@@ -120,14 +123,22 @@ func (c *Connector) Run(ctx context.Context) error {
 			failure = ""
 			c.cfg.Log.Info("following the source", "rows", c.compared.count)
 		}
-		rest := c.cfg.Poll
+		rest := c.within(c.cfg.Poll, 10)
 		if c.compared == nil || !c.compared.Follows || c.unsettled && !first { // the next pass will be as long, and must not keep the source busy
-			rest = max(rest, min(time.Since(start), c.cfg.Compare))
+			rest = max(rest, min(time.Since(start), c.within(c.cfg.Compare, 4)))
 		}
 		if pause(ctx, rest) != nil {
 			return nil
 		}
 	}
+}
+
+// within shortens d to a part of the interval that the authority has promised, if any.
+func (c *Connector) within(d, parts time.Duration) time.Duration {
+	if c.authority == nil || c.authority.Interval == 0 {
+		return d
+	}
+	return min(d, time.Duration(c.authority.Interval)*time.Second/parts)
 }
 
 // Pass treats the source as the whole table. It reads it, sends what the log lacks, and sends a sign of life if one is due and nothing is
@@ -158,8 +169,7 @@ func (c *Connector) pass(ctx context.Context) error {
 			return err
 		}
 	}
-	asOf, err := c.refresh(ctx)
-	if err != nil {
+	if err := c.refresh(ctx); err != nil {
 		return err
 	}
 	if c.unsettled && c.caughtUp.Before(start) {
@@ -183,15 +193,15 @@ func (c *Connector) pass(ctx context.Context) error {
 	if c.compared == nil { // the log has lost its past meanwhile
 		return errMoved
 	}
-	interval := time.Duration(c.authority.Interval) * time.Second
-	if c.unsettled || c.failed || interval == 0 || asOf.Sub(c.signed) < min(interval/4, time.Minute) {
+	asOf := c.compared.AsOf // a later read of changes misses deleted rows, late commits and updates that leave the time alone
+	if c.unsettled || c.failed || c.authority.Interval == 0 || asOf.Sub(c.signed) < c.within(time.Minute, 4) {
 		return nil
 	}
 	return c.signOfLife(ctx, asOf)
 }
 
-// refresh brings the copy of the table up to date, and returns the time at which the last read began.
-func (c *Connector) refresh(ctx context.Context) (time.Time, error) {
+// refresh brings the copy of the table up to date.
+func (c *Connector) refresh(ctx context.Context) error {
 	if c.compared == nil || !c.compared.Follows {
 		c.abandon()
 		whole, err := c.compare(ctx, c.authority)
@@ -199,23 +209,23 @@ func (c *Connector) refresh(ctx context.Context) (time.Time, error) {
 			err = c.adopt(ctx, whole)
 		}
 		if err != nil {
-			return time.Time{}, err
+			return err
 		}
 		c.since = whole.since(0)
-		return whole.AsOf, nil
+		return nil
 	}
 	if err := c.tend(ctx); err != nil {
-		return time.Time{}, err
+		return err
 	}
 	changes, err := c.read(ctx, c.authority, c.since, true)
 	if err == nil {
 		err = c.absorb(ctx, changes, false)
 	}
 	if err != nil {
-		return time.Time{}, err
+		return err
 	}
 	c.since, c.newest = changes.since(c.newest), max(c.newest, changes.newest)
-	return changes.AsOf, nil
+	return nil
 }
 
 // adopt makes the result of a comparison the connector's.
@@ -230,7 +240,12 @@ func (c *Connector) adopt(ctx context.Context, whole *reading) error {
 		s.Pass++
 		s.Emptied, c.unsettled = s.Pass, true
 	}
-	whole.rows = nil
+	slow := c.within(whole.took, 4) < whole.took // a sign must last for two comparisons and the rest between them
+	if slow && !c.slow {
+		c.cfg.Log.Warn("the table is too large for the promised interval, so the authority may fall silent; promise at least four times what a comparison takes",
+			"comparison", whole.took.Round(time.Millisecond), "interval", time.Duration(c.authority.Interval)*time.Second)
+	}
+	whole.rows, c.slow = nil, slow
 	c.compared, c.newest, c.failed = whole, whole.newest, false
 	return nil
 }
@@ -267,12 +282,14 @@ func (c *Connector) tend(ctx context.Context) error {
 	return c.adopt(ctx, r.result)
 }
 
-// betweenComparisons lets comparisons take a hundredth of the time, or a fifth while a held table waits to be repaired.
+// betweenComparisons lets comparisons take a hundredth of the time, or a fifth while a held table waits to be repaired. A promise may
+// need more, because each sign of life needs a comparison.
 func (c *Connector) betweenComparisons() time.Duration {
-	if c.outcome.Hold != nil {
-		return min(4*c.compared.took, c.cfg.Compare)
+	longest := c.within(c.cfg.Compare, 4)
+	if h := c.outcome.Hold; h != nil && h.Unnamed == 0 {
+		return min(4*c.compared.took, longest)
 	}
-	return min(max(100*c.compared.took, 10*c.cfg.Poll), c.cfg.Compare)
+	return min(max(100*c.compared.took, 10*c.cfg.Poll), longest)
 }
 
 // abandon ends the comparison in the background, if there is one.

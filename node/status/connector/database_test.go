@@ -28,10 +28,12 @@ func TestDatabases(t *testing.T) {
 			for name, test := range map[string]func(*office){
 				"following": following, "bad rows": badRows, "first load": firstLoad, "mass changes": massChanges, "restored": restored,
 				"restored without times": restoredWithoutTimes, "zones": zones, "bad queries": badQueries, "two at once": twoAtOnce,
+				"spellings": spellings, "unnamed": unnamed, "time of a sign": timeOfSign, "restored in place": restoredInPlace,
 				"killed": func(o *office) { killed(o, program) },
 			} {
 				t.Run(name, func(t *testing.T) { test(w.office(t, db, 100)) })
 			}
+			t.Run("TLS", func(t *testing.T) { ownCA(w.office(t, db, 100)) }) // last, because it changes the server
 			t.Run("second officer", func(t *testing.T) { secondOfficer(newWorld(t, config.Rate{}, 3).office(t, db, 100)) })
 			t.Run("rate limit", func(t *testing.T) {
 				o := newWorld(t, config.Rate{PerSecond: 2, Burst: 2}, 0).office(t, db, 100)
@@ -83,7 +85,8 @@ func badRows(o *office) {
 	o.sql("UPDATE $T SET zt = NULL WHERE n = 1; INSERT INTO $T VALUES (2, '%s', '吊销', NULL), (3, '%s', '吊销', NULL)", strings.ToLower(o.id(2)+"x"), o.id(3))
 	other := &office{Authority: o.Provinces[province].Authorities[0]}
 	o.sql("INSERT INTO $T VALUES (102, '%s', '吊销', NULL), (-1, NULL, '吊销', NULL), (-2, '%s', '吊销', NULL)", o.id(2), other.id(1))
-	o.once(5, false)
+	must(0, connector.Confirm(o.cfg.Dir, o.once(5, true).Hold.Code))
+	o.once(0, false)
 	o.want("other other other revoked -")
 	if got := o.status("verbatim:" + o.id(2) + "X"); got != "revoked" || o.profile().Silent {
 		o.Errorf("the odd identifier is %s, and the authority is silent: %v", got, o.profile().Silent)
@@ -230,7 +233,7 @@ func badQueries(o *office) {
 		}
 	}
 	queries := map[string]string{
-		"DELETE FROM $T": "syntax", start + "; DELETE FROM $T": "syntax", start + " WHERE " + write: "only transaction", "SELECT * FROM $T": "unknown name",
+		"DELETE FROM $T": "syntax", start + "; DELETE FROM $T": "syntax", start + " WHERE " + write: "only transaction", "SELECT * FROM $T": `unknown name "n"`,
 	}
 	if strings.HasPrefix(o.db.Address, "postgres") {
 		queries[start+" WHERE id::int > 0"] = "fails on a value"

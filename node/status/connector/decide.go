@@ -22,10 +22,31 @@ func merge(group []row) row {
 	r := slices.MaxFunc(group, func(a, b row) int { // any rule will do that ignores the order of the table
 		return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.effective, b.effective), cmp.Compare(a.expires, b.expires), cmp.Compare(a.reason, b.reason))
 	})
+	r.spelling = 0
+	for i := range group {
+		r.spelling += group[i].spelling
+	}
 	if r.key.kind() != 0 && slices.ContainsFunc(group, func(other row) bool { return other.status != r.status }) {
 		r.status, r.flaw, r.at = statuslog.StatusOther, Twice, longAgo
 	}
 	return r
+}
+
+// partial prepares a row from a read of changes, and reports whether it may follow last. Such a read finds the other rows about a licence
+// only if they spell its name alike. So unless it has found exactly the known ones, only a comparison may make the licence valid.
+func (r *row) partial(last *row) bool {
+	switch {
+	case last == nil || last.missing:
+		return true
+	case r.key.kind() == 0:
+		return r.spelling > last.spelling
+	case last.flaw == Twice:
+		return false
+	case r.spelling != 0 && r.spelling == last.spelling:
+		return true
+	}
+	r.spelling = 0
+	return r.status != statuslog.StatusValid || last.status == statuslog.StatusValid && !last.flaw.hidesStatus()
 }
 
 // after returns r as the successor of the connector's last row about the licence, and whether it says something new. last and settled may
@@ -46,14 +67,19 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 		r.status, r.at, r.undated, r.before, r.turned = last.status, last.at, last.undated, last.before, last.turned
 	default:
 		r.before = max(last.before, last.at)
+		// The same time may return if a word gets mapped, or if r is from a comparison that began before the licence became valid.
+		if last.flaw.hidesStatus() || last.status == statuslog.StatusValid && longAgo < r.at && r.at < last.at {
+			r.before = max(last.before, last.at-1)
+		}
 		r.turned = settled != nil && settled.status != statuslog.StatusValid && settled.status != statuslog.StatusOther
 		return r, true
 	}
-	if last.missing || r.flaw != last.flaw {
+	if last.missing || r.flaw != last.flaw || r.key.kind() == 0 && r.spelling > last.spelling {
 		return r, true
 	}
 	r.since = last.since
-	return r, r.effective != last.effective || r.expires != last.expires || r.reason != last.reason || !slices.Equal(r.subjects, last.subjects)
+	return r, r.effective != last.effective || r.expires != last.expires || r.reason != last.reason || r.spelling != last.spelling ||
+		!slices.Equal(r.subjects, last.subjects)
 }
 
 // forgotten reports whether a missing row concerns no licence that could still pass.
@@ -116,13 +142,13 @@ func mayReplace(r *row, e *statuslog.Entry, now trust.Time) Problem {
 	at := trust.Time(r.at / 1e6)
 	switch {
 	case marked(e) && e.Status == statuslog.StatusOther && r.status != statuslog.StatusValid:
-	case r.at < r.before: // the database was restored
+	case r.at <= r.before: // the database was restored, or its times are too coarse to show that it was not
 		return Older
 	case r.effective > now.Add(clockSlack):
 		return NotYet
 	case !marked(e) && (!r.turned || at < e.Recorded):
 		return ByPerson
-	case marked(e) && e.Status != statuslog.StatusOther && at < e.Effective:
+	case marked(e) && e.Status != statuslog.StatusOther && (at < e.Effective || at == e.Effective && !r.turned):
 		return Older
 	}
 	return 0

@@ -3,6 +3,7 @@ package connector
 import (
 	"cmp"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"reflect"
 	"strings"
@@ -61,7 +62,10 @@ func play(t *testing.T, story string) string {
 }
 
 func TestDecide(t *testing.T) {
-	flapping := strings.Repeat("suspended@1 valid@1 ", 31)
+	var flapping string
+	for day := range 31 {
+		flapping += fmt.Sprintf("suspended@%d valid@%d ", 2*day-70, 2*day-69)
+	}
 	for story, want := range map[string]string{
 		"valid@1 suspended@2 valid@3":                          "valid -",
 		"suspended@2 not-active@3":                             "not-active -",
@@ -69,6 +73,10 @@ func TestDecide(t *testing.T) {
 		"revoked@2 cancelled@3":                                "revoked -",
 		"valid@1 suspended@2 valid@1":                          "suspended older", // a restore
 		"valid@1 suspended@2 valid@1 valid@9":                  "suspended older", // and then a change of address
+		"valid@1 suspended@1 valid@1":                          "suspended older", // the suspension left the time alone
+		"suspended@1 valid@1":                                  "suspended older",
+		"valid@1 gibberish@1 valid@1":                          "other older",
+		"suspended@2 valid@3 suspended@2 valid@3":              "valid -", // a slow comparison
 		"valid@1 suspended@2 valid@1 missing valid@9":          "suspended older",
 		"valid@1 suspended@2 valid@1 twice valid@9":            "suspended older",
 		"valid@1 suspended@2 valid@1 suspended@4 valid@5":      "valid -",
@@ -129,6 +137,9 @@ func TestParse(t *testing.T) {
 		{fields{source.Status: ""}, "other unknown-status"},
 		{fields{source.Identifier: "沪字第1号"}, "revoked no-licence"},
 		{fields{source.Identifier: "", source.Handle: "12"}, "revoked no-licence"},
+		{fields{source.Identifier: "A 1"}, "revoked no-licence"},
+		{fields{source.Identifier: "A 1", source.Status: "正常"}, "valid no-licence"},
+		{fields{source.Identifier: "", source.Handle: "００0102030405060708090a0b0c0d0e0f\u200b"}, "revoked -"},
 		{fields{source.Identifier: "A-1"}, "revoked odd-identifier"},
 		{fields{source.Identifier: "verbatim:A-1"}, "revoked -"},
 		{fields{source.Identifier: licenceOf(neighbour)}, "revoked other-authority"},
@@ -146,11 +157,24 @@ func TestParse(t *testing.T) {
 			in.Fields[column] = text
 		}
 		r, err := testParser(1).parse(&in)
-		if r.key.kind() == 0 {
-			r.status = statuslog.StatusRevoked // it has no meaning
-		}
 		if got := fmt.Sprint(r.status, " ", r.flaw); err != nil || got != c.want {
 			t.Errorf("parse(%v) = %s, %v, want %s", c.with, got, err, c.want)
+		}
+	}
+}
+
+func TestComparisonsFollowThePromise(t *testing.T) {
+	var log strings.Builder
+	c := trusttest.Must(Open(Config{Dir: t.TempDir(), Log: slog.New(slog.NewTextHandler(&log, nil))}))
+	defer c.Close()
+	c.authority = &authority{}
+	c.authority.Interval = 60
+	for i, took := range []time.Duration{10 * time.Second, 20 * time.Second} {
+		if err := c.adopt(t.Context(), &reading{rows: &sorter{}, count: 1, took: took}); err != nil {
+			t.Fatal(err)
+		}
+		if rest := c.betweenComparisons(); rest != 15*time.Second || strings.Count(log.String(), "too large") != i {
+			t.Errorf("after a comparison of %s the rest is %s, want 15s and %d warnings in %q", took, rest, i, &log)
 		}
 	}
 }

@@ -30,11 +30,14 @@ type Counts struct {
 
 func (c *Counts) all() [4]*int { return [...]*int{&c.Adverse, &c.Lifted, &c.Missing, &c.Flawed} }
 
-// A Hold is a mass change that waits for a person.
+// A Hold waits for a person, and no sign of life is sent meanwhile. It is a mass change, unless Unnamed is set.
 type Hold struct {
 	Code string `json:"code"` // for Confirm
 	Rows int    `json:"rows"` // that the source has now
 	Counts
+
+	// Unnamed counts the rows that are not valid and name no licence of the authority. They hold back only the signs of life.
+	Unnamed int `json:"unnamed,omitzero"`
 }
 
 // An Allowance is the state of the guard against mass changes.
@@ -88,8 +91,13 @@ func (c *Connector) publish(hold *Hold) error {
 	if err != nil || slices.Contains(codes, hold.Code) {
 		return err
 	}
-	c.cfg.Log.Warn("a mass change is held until a person confirms it", "code", hold.Code, "rows", hold.Rows,
-		"adverse", hold.Adverse, "lifted", hold.Lifted, "missing", hold.Missing, "flawed", hold.Flawed)
+	if hold.Unnamed > 0 {
+		c.cfg.Log.Warn("rows that are not valid name no licence of this authority; no sign of life is sent until a person mends or confirms them",
+			"code", hold.Code, "rows", hold.Unnamed, "file", c.ReportPath())
+	} else {
+		c.cfg.Log.Warn("a mass change is held until a person confirms it", "code", hold.Code, "rows", hold.Rows,
+			"adverse", hold.Adverse, "lifted", hold.Lifted, "missing", hold.Missing, "flawed", hold.Flawed)
+	}
 	codes = append(codes[max(0, len(codes)-maxCodes):], hold.Code)
 	return replace(path, func(f *os.File) error {
 		_, err := f.WriteString(strings.Join(codes, "\n") + "\n")

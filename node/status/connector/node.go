@@ -188,7 +188,7 @@ func (c *Connector) signOfLife(ctx context.Context, asOf time.Time) error {
 		return c.cfg.Node.PushSignedLife(ctx, c.cfg.Token, envelope)
 	})
 	if hasCode(err, "conflict") { // the log may have lost changes
-		c.authority, c.compared = nil, nil
+		c.authority, c.compared, c.signed = nil, nil, time.Time{}
 		return errMoved
 	}
 	if err != nil {

@@ -2,9 +2,12 @@ package connector
 
 import (
 	"encoding/csv"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // ReportFile is the file in the state directory that lists the rows with a Problem. It has identifiers.
@@ -54,18 +57,22 @@ func (p Problem) hidesStatus() bool { return p >= Future }
 // A reporter adds one line to the report.
 type reporter func(r *row, p Problem)
 
+func (r *row) line(p Problem) []string {
+	name := r.name
+	if name != "" && strings.ContainsAny(name[:1], "=+-@") { // a spreadsheet would run it
+		name = "'" + name
+	}
+	return []string{name, r.status.String(), p.String()}
+}
+
 // writeReport replaces the report with the lines that fill adds, and returns their number.
 func writeReport(dir string, fill func(reporter) error) (lines int, _ error) {
 	err := replace(filepath.Join(dir, ReportFile), func(f *os.File) error {
 		w := csv.NewWriter(f) // it keeps its first error
 		_ = w.Write([]string{"licence", "status", "problem"})
 		err := fill(func(r *row, p Problem) {
-			name := r.name
-			if name != "" && strings.ContainsAny(name[:1], "=+-@") { // a spreadsheet would run it
-				name = "'" + name
-			}
 			lines++
-			_ = w.Write([]string{name, r.status.String(), p.String()})
+			_ = w.Write(r.line(p))
 		})
 		if w.Flush(); err != nil {
 			return err
@@ -73,4 +80,32 @@ func writeReport(dir string, fill func(reporter) error) (lines int, _ error) {
 		return w.Error()
 	})
 	return lines, err
+}
+
+// DroppedFile is the file in the state directory that lists the adverse statuses which left the table while they were held. It has lines
+// like those of the report, and only grows.
+const DroppedFile = "dropped.csv"
+
+// drops reports whether r takes back an adverse status that the guard has not cleared. pending and settled may be nil.
+func (a *Allowance) drops(r, pending, settled *row) bool {
+	return pending != nil && pending.since > a.Adverse && !pending.missing && !pending.flaw.hidesStatus() &&
+		pending.status != statuslog.StatusValid && (settled == nil || settled.status != pending.status) &&
+		(r.missing || r.status == statuslog.StatusValid)
+}
+
+// noteDropped adds lines to DroppedFile if a change is held. A mended table and a restored one look alike, so a person must judge.
+func (c *Connector) noteDropped(lines [][]string) error {
+	if len(lines) == 0 {
+		return nil
+	}
+	if codes, err := readCodes(filepath.Join(c.cfg.Dir, heldFile)); len(codes) == 0 {
+		return err
+	}
+	path := filepath.Join(c.cfg.Dir, DroppedFile)
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	if err != nil {
+		return err
+	}
+	c.cfg.Log.Warn("held adverse statuses have left the table and are not sent; if it was restored, state them again", "rows", len(lines), "file", path)
+	return errors.Join(csv.NewWriter(f).WriteAll(lines), f.Sync(), f.Close())
 }

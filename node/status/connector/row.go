@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/node/status/connector/source"
@@ -20,7 +21,7 @@ import (
 )
 
 // A key names what a row is about: a subject and then its kind. A licence with an identifier has its subject under the oldest subject key,
-// which never changes. A row that names nothing has the kind 0 and a digest of its text.
+// which never changes. A row that names nothing has the kind 0 and a digest of its status and its text.
 type key [33]byte
 
 func keyOf(kind statuslog.Kind, s trust.Subject) (k key) {
@@ -43,11 +44,12 @@ type row struct {
 	links              string     // predecessor, successor and corrects, separated by spaces; empty: none
 	at                 int64      // when the row got this status, in Unix microseconds
 	undated            bool       // the source does not say when, so at is the time of a read
+	spelling           int64      // the sum of source.Row.Spelling over the licence's rows; 0: unknown. For the kind 0, their number
 	bySubject          bool
 	flaw               Problem
 
 	missing bool   // the table has lost the row; the other fields are the last that it had
-	before  int64  // the latest value of at under an earlier status
+	before  int64  // the latest value of at under an earlier status; only a later row lifts anything
 	turned  bool   // the status that was settled before this one was against the licence
 	since   uint64 // the pass that first saw this status
 }
@@ -73,11 +75,15 @@ type parser struct {
 func (p *parser) parse(in *source.Row) (r row, err error) {
 	f := &in.Fields
 	r.reason, r.word = f[source.Reason], cmp.Or(f[source.SourceCode], f[source.Status])
+	status, known := p.status(f[source.Status])
+	if !known || in.Malformed {
+		status = statuslog.StatusOther
+	}
+	r.status, r.spelling = status, int64(in.Spelling)
 	if err := p.name(in, &r); err != nil {
 		return r, err
 	}
-	var known bool
-	if r.status, known = p.status(f[source.Status]); !known {
+	if !known {
 		r.flaw = max(r.flaw, UnknownStatus)
 	}
 	if in.Malformed {
@@ -96,6 +102,9 @@ func (p *parser) parse(in *source.Row) (r row, err error) {
 	}
 	if r.flaw.hidesStatus() { // the word may be from the wrong column, and so be personal data
 		r.status, r.effective, r.reason, r.word, r.links = statuslog.StatusOther, 0, "", "", ""
+	}
+	if r.key.kind() == 0 { // the status decides whether the row holds back signs of life
+		r.status, r.spelling = status, 1
 	}
 	return r, nil
 }
@@ -130,8 +139,8 @@ func (p *parser) name(in *source.Row, r *row) error {
 	case f[source.Identifier] != "" && kind == statuslog.KindCredential:
 		subject = p.identify(r)
 	case f[source.Handle] != "" && kind != statuslog.KindSeal:
-		subject, _ = route.HandleSubject(r.name) // zero after an error
-	case subject.UnmarshalText([]byte(strings.ToLower(f[source.Subject]))) != nil:
+		subject, _ = route.HandleSubject(plain(r.name)) // zero after an error
+	case subject.UnmarshalText([]byte(strings.ToLower(plain(f[source.Subject])))) != nil:
 		subject = trust.Subject{}
 	default:
 		r.bySubject = true
@@ -140,14 +149,33 @@ func (p *parser) name(in *source.Row, r *row) error {
 		if r.name = fmt.Sprintf("%.256s", r.name); r.name == "" && in.Line > 0 {
 			r.name = "#" + strconv.Itoa(in.Line)
 		}
-		r.key, r.flaw = keyOf(0, trust.Subject(sm3.Sum([]byte(r.name)))), cmp.Or(r.flaw, NoLicence)
+		r.key, r.flaw = keyOf(0, trust.Subject(sm3.Sum([]byte{byte(r.status)}, []byte(r.name)))), cmp.Or(r.flaw, NoLicence)
 	}
 	return nil
+}
+
+// plain removes white space and invisible characters, and replaces full-width forms by ASCII. No identifier or handle has any of them.
+func plain(text string) string {
+	return strings.Map(func(r rune) rune {
+		switch {
+		case ' ' < r && r <= '~':
+		case '！' <= r && r <= '～':
+			return r - '！' + '!'
+		case unicode.IsSpace(r) || unicode.Is(unicode.Cf, r):
+			return -1
+		}
+		return r
+	}, text)
 }
 
 // identify returns the subject of an identifier under the oldest key, or zero. It follows "Several keys" in docs/formats/status-batch.md.
 func (p *parser) identify(r *row) trust.Subject {
 	licence, _, err := identifier.ParseLicence(identifier.Canonical(r.name))
+	if err != nil {
+		if meant, _, fault := identifier.ParseLicence(identifier.Canonical(plain(r.name))); fault == nil {
+			licence, r.name, err = meant, plain(r.name), nil
+		}
+	}
 	bare, marked := strings.CutPrefix(r.name, identifier.Verbatim)
 	switch foreign := err == nil && licence.Issuer != p.Authority; {
 	case foreign && p.listed[licence.Issuer]:

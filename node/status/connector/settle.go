@@ -58,6 +58,8 @@ func (c *Connector) guard(ctx context.Context, v *view, now time.Time) (*Hold, e
 	number, _, _ := strings.Cut(code, "-")
 	if pass, _ := strconv.ParseUint(number, 10, 64); code == c.passCode(pass) && pass > s.Cleared {
 		s.Allowance, s.Rows = Allowance{Cleared: pass, Adverse: max(pass, s.Adverse)}, rows
+	} else if code == c.unnamedCode(pass) {
+		s.Excused = max(s.Excused, pass)
 	}
 	var t tally
 	for r := range v.rows(tablePending) {
@@ -83,7 +85,7 @@ func (c *Connector) guard(ctx context.Context, v *view, now time.Time) (*Hold, e
 	}
 	if !held {
 		s.Cleared, s.Adverse, s.Rows = s.Pass, s.Pass, rows
-		return nil, errors.Join(s.change().commit(true), c.release())
+		return nil, s.change().commit(true)
 	}
 	hold := &Hold{Code: c.passCode(max(t.latest, s.Emptied, s.Cleared+1)), Rows: rows, Counts: t.Counts}
 	if err := s.change().commit(true); err != nil {
@@ -94,6 +96,11 @@ func (c *Connector) guard(ctx context.Context, v *view, now time.Time) (*Hold, e
 
 func (c *Connector) passCode(pass uint64) string {
 	return fmt.Sprint(pass, "-", c.code(strconv.FormatUint(pass, 10)))
+}
+
+// unnamedCode differs from passCode, so that confirming a mass change excuses no row that names no licence.
+func (c *Connector) unnamedCode(pass uint64) string {
+	return fmt.Sprint(pass, "-", c.code(fmt.Sprint("unnamed ", pass)))
 }
 
 // settle sends the events of the pending rows that may go ahead, and writes the report. The copy of the log must be older than the rows.
@@ -108,16 +115,27 @@ func (c *Connector) settle(ctx context.Context) (err error) {
 	if out.Hold, err = c.guard(ctx, o.view, now); err != nil {
 		return err
 	}
+	unnamed, latest := 0, uint64(0)
 	out.Reported, err = writeReport(c.cfg.Dir, func(report reporter) error {
 		if out.Waiting, err = c.sendPending(ctx, o, trust.TimeOf(now), report); err != nil {
 			return err
 		}
 		after := c.store.view()
 		for r := range after.rows(tableProblems) {
-			report(r, r.flaw)
+			if report(r, r.flaw); r.key.kind() == 0 && r.status != statuslog.StatusValid && r.since > c.store.Excused {
+				unnamed, latest = unnamed+int(r.spelling), max(latest, r.since)
+			}
 		}
 		return after.close()
 	})
+	switch {
+	case err != nil || out.Hold != nil:
+	case unnamed > 0: // the log may lack a revocation
+		out.Hold = &Hold{Code: c.unnamedCode(latest), Rows: c.compared.count, Unnamed: unnamed}
+		err = c.publish(out.Hold)
+	default:
+		err = c.release()
+	}
 	if err != nil {
 		return err
 	}
@@ -151,7 +169,8 @@ func (c *Connector) sendPending(ctx context.Context, o *outbox, now trust.Time, 
 			w.set(tableSettled, r.key[:], encoded)
 		}
 		if it.problem != 0 {
-			w.set(tableProblems, r.key[:], (&row{key: r.key, name: r.name, status: r.status, flaw: it.problem}).appendTo(nil))
+			line := row{key: r.key, name: r.name, status: r.status, flaw: it.problem, since: r.since, spelling: r.spelling}
+			w.set(tableProblems, r.key[:], line.appendTo(nil))
 		} else if v.row(tableProblems, r.key) != nil {
 			w.delete(tableProblems, r.key)
 		}

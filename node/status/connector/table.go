@@ -149,6 +149,7 @@ func (c *Connector) absorb(ctx context.Context, in *reading, comparison bool) (e
 	v, w, pass := c.store.view(), c.store.change(), c.store.Pass+1
 	defer func() { err = errors.Join(err, v.close()) }()
 	var encoded []byte
+	var dropped [][]string
 	for group, err := range in.rows.groups(ctx) {
 		if err != nil {
 			return err
@@ -157,8 +158,15 @@ func (c *Connector) absorb(ctx context.Context, in *reading, comparison bool) (e
 		if r.at == 0 {
 			r.at, r.undated = in.AsOf.UnixMicro(), true
 		}
-		settled := v.row(tableSettled, r.key)
-		next, changed := r.after(cmp.Or(v.row(tablePending, r.key), settled), settled, pass)
+		pending, settled := v.row(tablePending, r.key), v.row(tableSettled, r.key)
+		last := cmp.Or(pending, settled)
+		if !comparison && !r.partial(last) {
+			continue
+		}
+		if c.store.drops(&r, pending, settled) {
+			dropped = append(dropped, pending.line(Unconfirmed))
+		}
+		next, changed := r.after(last, settled, pass)
 		switch {
 		case v.err != nil:
 			return nil // close reports it
@@ -171,12 +179,15 @@ func (c *Connector) absorb(ctx context.Context, in *reading, comparison bool) (e
 			continue
 		}
 		c.store.Pass, c.unsettled = pass, true
-		if err := w.commitIfLarge(); err != nil {
+		if len(dropped) == maxLimit {
+			err, dropped = c.noteDropped(dropped), nil
+		}
+		if err := cmp.Or(err, w.commitIfLarge()); err != nil {
 			return err
 		}
 	}
-	if c.store.Pass != pass {
-		return nil
+	if err := c.noteDropped(dropped); err != nil || c.store.Pass != pass {
+		return err
 	}
 	return w.commit(false)
 }

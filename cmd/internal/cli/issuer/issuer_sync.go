@@ -178,12 +178,18 @@ func (f *syncFlags) run(c *cobra.Command, con *connector.Connector) error {
 		if out.Waiting > 0 {
 			w.Printf("changes that a second officer has not approved: %d\n", out.Waiting)
 		}
-		if h := out.Hold; h != nil {
+		if h := out.Hold; h != nil && h.Unnamed > 0 {
+			w.Printf("No sign of life is sent. Rows that are not valid and name no licence of this authority: %d.\n", h.Unnamed)
+			w.Printf("Mend them. If they mean no licence, run `hutong issuer confirm --state %s %s`, and then this command again.\n", f.Dir, h.Code)
+		} else if h != nil {
 			w.Printf("A mass change is held. No longer valid: %d; valid again: %d; missing: %d; bad rows: %d.\n", h.Adverse, h.Lifted, h.Missing, h.Flawed)
 			w.Printf("If it is right, run `hutong issuer confirm --state %s %s`, and then this command again.\n", f.Dir, h.Code)
 		}
 		if out.Reported > 0 {
 			w.Printf("rows that need a person: %d, in %s\n", out.Reported, con.ReportPath())
+		}
+		if out.Silent {
+			w.Printf("No licence of this authority is valid until it sends a sign of life. If the file has every licence, add --whole, which sends one.\n")
 		}
 	})
 	switch {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -16,7 +17,7 @@ import (
 // Config describes a query to a database.
 type Config struct {
 	// Address is postgres://USER:PASSWORD@HOST:PORT/DATABASE, or the same with mysql. Its parameter sslmode defaults to verify-full, or to
-	// disable on loopback. sslrootcert names a file with the server's CA.
+	// disable on loopback without sslrootcert, which names a file with the server's CA.
 	Address string
 	Query   string         // one SELECT statement
 	Zone    *time.Location // of the times that have none; may be nil
@@ -50,15 +51,18 @@ var errAddress = errors.New("the database address: want postgres://USER:PASSWORD
 // NewDatabase checks the address. It opens no connection.
 func NewDatabase(cfg Config) (_ *Database, err error) {
 	u, err := url.Parse(strings.TrimSpace(cfg.Address))
-	if err != nil || strings.Contains(u.Path+u.Fragment, "@") { // the text of err has the password, and so has a misread address
+	if err != nil || strings.Contains(u.Opaque+u.Path+u.RawQuery+u.Fragment, "@") { // the text of err has the password, and so has a misread address
 		return nil, errAddress
 	}
 	options := u.Query()
 	if !options.Has("sslmode") {
 		options.Set("sslmode", "verify-full")
-		if isLocal(cmp.Or(options.Get("host"), u.Hostname())) {
+		if isLocal(cmp.Or(options.Get("host"), u.Hostname())) && !options.Has("sslrootcert") {
 			options.Set("sslmode", "disable")
 		}
+	}
+	if options.Has("sslrootcert") && !slices.Contains([]string{"verify-full", "verify-ca", "require"}, options.Get("sslmode")) {
+		return nil, errors.New("the database address: this sslmode would ignore sslrootcert; use sslmode=verify-full")
 	}
 	u.RawQuery = strings.ReplaceAll(options.Encode(), "+", "%20")
 	cfg.Query, cfg.Timeout = strings.TrimRight(strings.TrimPrefix(cfg.Query, byteOrderMark), "; \t\r\n"), cmp.Or(cfg.Timeout, time.Minute)
@@ -105,12 +109,14 @@ func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) er
 	var fields []field
 	var order []Column
 	var row Row
+	var naming int
 	err := d.query(ctx, statement, func(all []field) (err error) {
 		header := make([]string, len(all))
 		for i, f := range all {
 			header[i] = f.name
 		}
-		if order, err = readHeader(header); err == nil {
+		if order, err = readHeader(header, true); err == nil {
+			naming = namingColumn(order)
 			fields, row.Dated, result.Follows = all, slices.Contains(order, Changed), d.prepareChanges(all, order)
 		}
 		return err
@@ -120,6 +126,9 @@ func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) er
 			if row.Fields[order[i]] = strings.TrimSpace(string(v)); len(v) > 0 {
 				row.Fields[order[i]] += fields[i].suffix
 			}
+		}
+		if naming >= 0 {
+			row.Spelling = max(crc32.ChecksumIEEE(values[naming]), 1)
 		}
 		return each(&row)
 	})
@@ -132,6 +141,15 @@ func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) er
 // table returns the query as a table. That admits only one statement that reads. The line break ends a comment.
 func (d *Database) table(alias string) string { return "(" + d.cfg.Query + "\n) " + alias }
 
+// namingColumn returns the index of the column that names the licences, or -1 if several do.
+func namingColumn(order []Column) int {
+	naming := slices.DeleteFunc(slices.Clone(order), func(c Column) bool { return c > Subject })
+	if len(naming) != 1 {
+		return -1
+	}
+	return slices.Index(order, naming[0])
+}
+
 // prepareChanges reports whether the query has a time of change to select by.
 func (d *Database) prepareChanges(fields []field, order []Column) bool {
 	i := slices.Index(order, Changed)
@@ -140,8 +158,8 @@ func (d *Database) prepareChanges(fields []field, order []Column) bool {
 	}
 	changed, start, end := fields[i], "SELECT * FROM "+d.table("q"), ""
 	// A new row must not hide an older one about the same licence.
-	if naming := slices.DeleteFunc(slices.Clone(order), func(c Column) bool { return c > Subject }); len(naming) == 1 {
-		name := fields[slices.Index(order, naming[0])].quoted
+	if naming := namingColumn(order); naming >= 0 {
+		name := fields[naming].quoted
 		start, end = fmt.Sprintf("SELECT * FROM %s WHERE a.%s IN (SELECT q.%[2]s FROM %s", d.table("a"), name, d.table("q")), ")"
 	}
 	d.changes.Store(new(func(since time.Time) string {

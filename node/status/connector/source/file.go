@@ -93,7 +93,7 @@ func csvParser(header []byte) (func([]byte, *Row), error) {
 		return csv.NewReader(buffer).Read()
 	}
 	fields, _ := split(header) // without fields, readHeader fails
-	order, err := readHeader(fields)
+	order, err := readHeader(fields, false)
 	return func(text []byte, row *Row) {
 		fields, err := split(text)
 		row.Dated, row.Malformed = slices.Contains(order, Changed), err != nil || len(fields) != len(order)

@@ -44,6 +44,7 @@ var names = [columns][]string{
 type Row struct {
 	Fields    [columns]string // without surrounding white space
 	Line      int             // in a file, from 1; 0 in a database
+	Spelling  uint32          // a checksum of the name as stored, by which a read of changes finds the licence's other rows; 0 if it does not
 	Dated     bool            // the source has the column Changed
 	Malformed bool            // the line could not be read; Fields has what was found
 }
@@ -63,13 +64,25 @@ func columnOf(name string) (Column, bool) {
 	return Column(i), i >= 0
 }
 
+// knownNames lists the columns that every source may have.
+func knownNames() string {
+	var all []string
+	for _, n := range names[:Kind] {
+		all = append(all, n[0]+" ("+n[1]+")")
+	}
+	return strings.Join(all, ", ")
+}
+
 // readHeader returns the meaning of each column. It refuses an unknown name, which is a typing mistake or data that is not needed. The
-// error does not quote it, because a file may lack its header line.
-func readHeader(header []string) (order []Column, _ error) {
+// error quotes it only if the header is certain to be one, because a file may start with a row of personal data.
+func readHeader(header []string, certain bool) (order []Column, _ error) {
+	certain = certain || slices.ContainsFunc(header, func(name string) bool { _, known := columnOf(name); return known })
 	for i, name := range header {
 		c, known := columnOf(name)
-		if !known {
-			return nil, fmt.Errorf("column %d has an unknown name; want identifier or handle, status, effective, expires, reason or changed", i+1)
+		if !known && certain {
+			return nil, fmt.Errorf("column %d has the unknown name %.64q; drop it, or rename it (in a query with AS) to one of: %s", i+1, name, knownNames())
+		} else if !known {
+			return nil, fmt.Errorf("column %d has an unknown name; the first line must name the columns, from: %s", i+1, knownNames())
 		}
 		if slices.Contains(order, c) {
 			return nil, fmt.Errorf("column %s appears twice", names[c][0])

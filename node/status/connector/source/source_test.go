@@ -48,13 +48,17 @@ func readFile(text string) (rows []string, _ error) {
 	return rows, err
 }
 
+const known = "identifier (证照标识), handle (状态句柄), subject (主体), status (状态), effective (生效时间), expires (有效期截止日期), reason (原因), " +
+	"sourceCode (源状态码), changed (更新时间)"
+
 var files = []struct{ name, text, want string }{
 	{"nothing", "", ""},
 	{"a spreadsheet", "\ufeff状态,证照标识\r\n吊销, A \r\n,\r\n\"a,b\",B\r\n", "2 [A 吊销] false|4 [B a,b] false"},
 	{"GB 18030", "handle,\xd7\xb4\xcc\xac\nA,\xb5\xf5\xcf\xfa\n", "2 [A 吊销] false"},
 	{"a line that is cut", "HANDLE,status,reason\nA,valid\n", "2 [A valid] true"},
 	{"JSON", `{"handle":"A","状态":7,"reason":null,"corrects":{"position":3,"index":1}}` + "\n" + `{"handle":"B","statu":"x"}` + "\n{", "1 [A 7 3/1] false|2 [B] true|3 [] true"},
-	{"no header", "SECRET,valid\n", "line 1: column 1 has an unknown name; want identifier or handle, status, effective, expires, reason or changed"},
+	{"no header", "SECRET,valid\n", "line 1: column 1 has an unknown name; the first line must name the columns, from: " + known},
+	{"a wrong name", "handle,zt\n", `line 1: column 2 has the unknown name "zt"; drop it, or rename it (in a query with AS) to one of: ` + known},
 	{"no status", "handle,reason\n", "line 1: a column is missing: want status, and handle, identifier or subject"},
 	{"a column twice", "handle,status,状态\n", "line 1: column status appears twice"},
 	{"a long line", "handle,status\n" + strings.Repeat("x", 9000), "line 2 has more than 8192 bytes"},
@@ -87,6 +91,8 @@ func FuzzFile(f *testing.F) {
 func TestWrongAddressesHideThePassword(t *testing.T) {
 	for _, address := range []string{
 		"host=db password=SECRET", "oracle://u:SECRET@db/x", "postgres://u:SECRET%zz@db/x", "postgres://u:12/SECRET@db/x", "postgres://u:SECRET@db/x?sslmode=maybe",
+		"postgres://u:12?SECRET@db/x", "postgres://u:12#SECRET@db/x", "postgres://u:SECRET@db/x?sslmode=disable&sslrootcert=/missing",
+		"postgres://u:SECRET@localhost/x?sslrootcert=/missing", "mysql://u:SECRET@localhost/x?sslrootcert=/missing",
 		"mysql://u:SECRET@db/x?sslmode=prefer", "mysql://u:SECRET@db/x?allowAllFiles=true", "mysql://u:SECRET@db/x?sslrootcert=/missing",
 	} {
 		if _, err := source.NewDatabase(source.Config{Address: address}); err == nil || strings.Contains(err.Error(), "SECRET") {
