@@ -12,7 +12,9 @@ import (
 	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/storage/raftlog"
 	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // metrics lists the metrics of the registry; docs/reference/metrics.md describes them. Names that end in _total are counters.
@@ -58,7 +60,7 @@ var metrics = []struct{ name, label, help string }{
 	{"head_sequence", "province", "Number of the province's head in its session."},
 	{"list_number", "province", "Number of the province's trust list."},
 	{"anchors", "province", "Accepted anchors of the province's trust list."},
-	{"anchors_refused", "province", "Rejected anchors of the province's trust list."},
+	{"anchors_refused", "province", "Anchors of a local province that are rejected or below a revoked CA, and not withdrawn."},
 	{"log_size", "province", "Leaves of the province's status log."},
 	{"log_diverged", "province", "1 while the local log differs from the one that the national list names."},
 	{"list_shrunk", "province", "1 while the trust list lacks entries of an earlier one."},
@@ -109,7 +111,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	emit("national_forks", float64(len(view.Forks)))
 	emit("national_contested", bit(view.Contested))
 	for _, p := range view.Provinces {
-		collectProvince(emit, p, w.cfg.Clock())
+		collectProvince(emit, view.National, p, w.cfg.Clock())
 		collectLives(emit, view, p)
 	}
 	if s := c.of.cluster.AutopilotState(); s != nil {
@@ -199,7 +201,7 @@ func collectBacklog(emit emitFunc, s backlog.Status) {
 	emit("backlog_refused_total", float64(s.Refused))
 }
 
-func collectProvince(emit emitFunc, p *registry.Province, now time.Time) {
+func collectProvince(emit emitFunc, n *national.Document, p *registry.Province, now time.Time) {
 	code := string(p.Code)
 	if p.Head != nil {
 		emit("head_age_seconds", max(0, now.Sub(p.Head.Issued.Std()).Seconds()), code)
@@ -208,7 +210,9 @@ func collectProvince(emit emitFunc, p *registry.Province, now time.Time) {
 	if p.List != nil {
 		emit("list_number", float64(p.List.Number), code)
 		emit("anchors", float64(p.List.Counting), code)
-		emit("anchors_refused", float64(p.List.Refused), code)
+		if p.Local { // only its own operator can mend a list
+			emit("anchors_refused", float64(len(p.List.ToMend(n, trust.TimeOf(now)))), code)
+		}
 	}
 	emit("log_size", float64(p.Log.Size), code)
 	if p.Compaction != nil {

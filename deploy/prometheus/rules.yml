@@ -55,6 +55,12 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "An authority has stopped reporting. Its credentials are undecided.", summary_zh: "某签发机关停止报送，其证照无法判定。"}
 
+      - alert: HutongAnchorsRefused
+        expr: min by (job, province) (hutong_anchors_refused) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "An anchor is rejected, or its CA is revoked. Its credentials fail.", summary_zh: "某信任锚被拒绝或其 CA 已被吊销，其证照无法通过核验。"}
+
       - alert: HutongProvinceDisputed
         expr: hutong_equivocation == 1 or hutong_log_diverged == 1 or hutong_list_shrunk == 1 or hutong_log_dropped_share > 0.5
         labels: {severity: critical}

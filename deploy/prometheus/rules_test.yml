@@ -65,6 +65,16 @@ tests:
             exp_annotations: {summary: "An authority has stopped reporting. Its credentials are undecided.", summary_zh: "某签发机关停止报送，其证照无法判定。"}
   - interval: 1m
     input_series:
+      - {series: 'hutong_anchors_refused{job="hutong", instance="a", province="310000"}', values: 0x59 2x60}
+    alert_rule_test:
+      - {alertname: HutongAnchorsRefused, eval_time: 59m}
+      - alertname: HutongAnchorsRefused
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, province: "310000", severity: critical}
+            exp_annotations: {summary: "An anchor is rejected, or its CA is revoked. Its credentials fail.", summary_zh: "某信任锚被拒绝或其 CA 已被吊销，其证照无法通过核验。"}
+  - interval: 1m
+    input_series:
       - {series: 'hutong_national_contested{job="hutong"}', values: 0x59 1x60}
     alert_rule_test:
       - {alertname: HutongNationalListForked, eval_time: 59m}

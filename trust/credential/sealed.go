@@ -85,21 +85,23 @@ type SealCode string
 
 // Seal findings. Each has a fixed effect on the verdict.
 const (
-	SealInvalid        SealCode = "seal-invalid"         // fails: the seal, or its maker's certificate
-	SealNotInForce     SealCode = "seal-not-in-force"    // fails: the seal was not in force at the signing time
-	SealEndedLater     SealCode = "seal-ended-later"     // passes with a note
-	SealOfOthers       SealCode = "seal-of-others"       // fails: the seal does not list the signer
-	SealFileDiffers    SealCode = "seal-file-differs"    // fails
-	ContentAltered     SealCode = "content-altered"      // fails: a referenced file is changed or missing
-	ContentAppended    SealCode = "content-appended"     // undecided: a later signature changed a covered file
-	ContentNotCovered  SealCode = "content-not-covered"  // undecided: a displayed file or the metadata is unsigned
-	ContentUndecided   SealCode = "content-undecided"    // undecided: unsupported digests or features
-	SealUndecided      SealCode = "seal-undecided"       // undecided: the seal maker cannot be checked
-	TimeStamped        SealCode = "time-stamped"         // passes with a note: the time stamp sets the signing time
-	TimeStampIgnored   SealCode = "time-stamp-ignored"   // passes with a note: the time stamp is malformed or untrusted
-	TimeStampInvalid   SealCode = "time-stamp-invalid"   // fails: wrong imprint or invalid signature
-	OtherSignatureBad  SealCode = "other-signature-bad"  // fails: another signature of the document
-	OtherSignatureOpen SealCode = "other-signature-open" // undecided: another signature of the document
+	SealInvalid           SealCode = "seal-invalid"            // fails: the seal, or its maker's certificate
+	SealMakerRevoked      SealCode = "seal-maker-revoked"      // fails: the maker's certificate, or a CA above it, was revoked when it made the seal
+	SealNotInForce        SealCode = "seal-not-in-force"       // fails: the seal was not in force at the signing time
+	SealEndedLater        SealCode = "seal-ended-later"        // passes with a note
+	SealOfOthers          SealCode = "seal-of-others"          // fails: the seal does not list the signer
+	SealFileDiffers       SealCode = "seal-file-differs"       // fails
+	ContentAltered        SealCode = "content-altered"         // fails: a referenced file is changed or missing
+	ContentAppended       SealCode = "content-appended"        // undecided: a later signature changed a covered file
+	ContentNotCovered     SealCode = "content-not-covered"     // undecided: a displayed file or the metadata is unsigned
+	ContentUndecided      SealCode = "content-undecided"       // undecided: unsupported digests or features
+	SealUndecided         SealCode = "seal-undecided"          // undecided: the seal maker cannot be checked
+	TimeStamped           SealCode = "time-stamped"            // passes with a note: the time stamp sets the signing time
+	TimeStampIgnored      SealCode = "time-stamp-ignored"      // passes with a note: the time stamp is malformed or untrusted
+	TimeStampInvalid      SealCode = "time-stamp-invalid"      // fails: wrong imprint or invalid signature
+	OtherSignatureBad     SealCode = "other-signature-bad"     // fails: another signature of the document
+	OtherSignatureRevoked SealCode = "other-signature-revoked" // fails: a revoked certificate is its only fault
+	OtherSignatureOpen    SealCode = "other-signature-open"    // undecided: another signature of the document
 )
 
 // A SealFinding is a result of CheckSeals.

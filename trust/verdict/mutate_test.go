@@ -146,7 +146,7 @@ func TestCaches(t *testing.T) {
 			e := certificateEvent(keys().second)
 			e.Effective = grant - day
 			w.say(shanghai, cityHall, 0, e)
-		}, true, verdict.SealInvalid},
+		}, true, verdict.SealMakerRevoked},
 		{"the trust list lists the signer no more", func(w *world) { w.anchor(shanghai, "ca").Subjects = []string{stranger} }, false, verdict.SubjectNotListed},
 		{"the trust list drops the CA", func(w *world) { drop(w, &column{province: shanghai, anchor: "ca"}) }, false, verdict.IssuerUnknown},
 		{"the trust list drops the maker", func(w *world) {

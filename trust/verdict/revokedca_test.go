@@ -91,16 +91,16 @@ var revokedCARows = []row{
 	{"superseded by a certificate for the same key", replacedCA(certs.Superseded), verdict.Valid, nil},
 	{"stolen, with another certificate for the same key", replacedCA(certs.CACompromise), verdict.Invalid, codes{verdict.CertificateRevoked}},
 
-	{"above the seal maker", makerUnderRevokedCA(certs.Superseded, grant), verdict.Invalid, codes{verdict.SealInvalid, verdict.CoverageNone}},
+	{"above the seal maker", makerUnderRevokedCA(certs.Superseded, grant), verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.CoverageNone}},
 	{"above the seal maker, by a CRL in the province's log", func(w *world) {
 		makerUnderCA(w)
 		revocation := certificateEvent(keys().ca.Raw)
 		revocation.Status, revocation.Effective = statuslog.StatusRevoked, grant
 		w.say(shanghai, statuslog.CRLAuthority, 0, revocation)
-	}, verdict.Invalid, codes{verdict.SealInvalid, verdict.CoverageNone}},
+	}, verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.CoverageNone}},
 	{"above the seal maker, on hold", makerUnderRevokedCA(certs.CertificateHold, issued), verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
 	{"above the seal maker, after the seal was made", makerUnderRevokedCA(certs.Superseded, grant+1), verdict.Valid, codes{verdict.CoverageNone}},
-	{"the CA that is listed for seal makers", makerCAs(false), verdict.Invalid, codes{verdict.SealInvalid, verdict.CoverageNone}},
+	{"the CA that is listed for seal makers", makerCAs(false), verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.CoverageNone}},
 	{"a namesake of that CA", makerCAs(true), verdict.Valid, codes{verdict.CoverageNone}},
 	{"above the time stamper", func(w *world) {
 		k := keys()

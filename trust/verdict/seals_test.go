@@ -266,10 +266,18 @@ var sealRows = []row{
 			x.again = func(s *ofdtest.Signing) { s.Value = sealedValue(w, holderOf(keys().leaf), keys().leafKey, x.seal) }
 		})
 	}, verdict.Indeterminate, codes{verdict.ContentAppended, verdict.CoverageNone}},
-	{"maker revoked before the seal", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusRevoked, grant-day) }, verdict.Invalid, codes{verdict.SealInvalid, verdict.CoverageNone}},
+	{"maker revoked before the seal", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusRevoked, grant-day) }, verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.CoverageNone}},
+	{"maker revoked before two seals", func(w *world) {
+		w.sealed(func(x *sealing) { x.again = func(*ofdtest.Signing) {} })
+		w.aboutMaker(statuslog.StatusRevoked, grant-day)
+	}, verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.OtherSignatureRevoked, verdict.CoverageNone}},
+	{"maker revoked before a forged seal", func(w *world) {
+		w.sealed(func(x *sealing) { x.seal.Forge = true })
+		w.aboutMaker(statuslog.StatusRevoked, grant-day)
+	}, verdict.Invalid, codes{verdict.SealInvalid, verdict.SealMakerRevoked, verdict.CoverageNone}},
 	{"maker revoked after the seal", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusRevoked, issued) }, verdict.Valid, codes{verdict.CoverageNone}},
-	{"maker revoked by the document's issuer", sharedMaker(police), verdict.Invalid, codes{verdict.SealInvalid, verdict.CoverageNone}},
-	{"maker revoked by a CRL", sharedMaker(statuslog.CRLAuthority), verdict.Invalid, codes{verdict.SealInvalid, verdict.CoverageNone}},
+	{"maker revoked by the document's issuer", sharedMaker(police), verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.CoverageNone}},
+	{"maker revoked by a CRL", sharedMaker(statuslog.CRLAuthority), verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.CoverageNone}},
 	{"maker revoked by one of two authorities that list it", sharedMaker(cityHall), verdict.Valid, codes{verdict.CoverageNone}},
 	{"maker revoked by the authority that its certificate names", func(w *world) {
 		k := keys()
@@ -278,7 +286,7 @@ var sealRows = []row{
 		w.anchor(shanghai, "second").Certificate = own
 		w.shareMaker()
 		w.say(shanghai, library, 0, revokedLongAgo(own))
-	}, verdict.Invalid, codes{verdict.SealInvalid, verdict.CoverageNone}},
+	}, verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.CoverageNone}},
 	{"maker revoked by another authority that lists its CA", func(w *world) {
 		k := keys()
 		makerUnderCA(w)
@@ -301,7 +309,7 @@ var sealRows = []row{
 		makerUnderCA(w)
 		w.crl(keys().ca, now-86401)
 		w.say(shanghai, cityHall, 0, revokedLongAgo(keys().unlisted))
-	}, verdict.Invalid, codes{verdict.SealInvalid, verdict.CoverageNone}},
+	}, verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.CoverageNone}},
 	{"signed by a clock that is as far ahead as clocks may be", func(w *world) { w.sealed(func(x *sealing) { x.at = now + skew }) }, verdict.Valid, codes{verdict.CoverageNone}},
 	{"signed a second further ahead", func(w *world) { w.sealed(func(x *sealing) { x.at = now + skew + 1 }) }, verdict.Invalid, codes{verdict.NotYetValid, verdict.ContentUndecided, verdict.CoverageNone}},
 	{"time stamp", stampedAt(issued+3600, plainStamp), verdict.Valid, codes{verdict.TimeStamped, verdict.CoverageNone}},

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/enrol"
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -73,14 +74,14 @@ func ParsedFlag[T any](c *cobra.Command, p *T, parse func(string) (T, error), na
 	c.Flag(name).DefValue = defaultText
 }
 
-// TimeFlag adds a flag for an RFC 3339 time in any zone, in whole seconds.
+// TimeFlag adds a flag for a time in a form that enrol.ParseTime reads.
 func TimeFlag(c *cobra.Command, p *trust.Time, name, usage string) {
 	ParsedFlag(c, p, func(text string) (trust.Time, error) {
-		t, err := time.Parse(time.RFC3339, text)
-		if err != nil || t.Nanosecond() != 0 {
-			return 0, errors.New("want a time such as 2026-11-22T08:00:00Z or 2026-11-22T16:00:00+08:00")
+		t, ok := enrol.ParseTime(text)
+		if !ok {
+			return 0, errors.New("want a time such as 2026-11-22T08:00:00Z or 2026-11-22T16:00:00+08:00, or 2026-11-22 or 2026-11-22 16:00 in China")
 		}
-		if trust.TimeOf(t).IsZero() { // indistinguishable from an absent flag
+		if trust.TimeOf(t).IsZero() || t.Format(time.DateTime) == "1970-01-01 00:00:00" { // zero would be an absent flag
 			return 0, errors.New("this is a null date; give the real time or omit the flag")
 		}
 		return trust.TimeOf(t), nil

@@ -1,8 +1,10 @@
 package dryrun
 
 import (
+	"slices"
 	"time"
 
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -13,7 +15,7 @@ func (g *Group) advise() {
 		return
 	}
 	for _, code := range g.Reasons {
-		if text := g.correction(code); text.Format != "" {
+		if text := g.correction(code); text.Format != "" && !slices.ContainsFunc(g.Correct, func(t phrase.Text) bool { return t.Format == text.Format }) {
 			g.Correct = append(g.Correct, text)
 		}
 	}
@@ -27,7 +29,7 @@ func (g *Group) correction(code verdict.Code) phrase.Text {
 	case verdict.AnchorRefused:
 		return phrase.New("correct the anchor that nodes would reject")
 	case verdict.AnchorNotYetGranted:
-		return phrase.New("the grant must start no later than %s; correct it with `hutong province anchor change --since`", g.earliest.Std().UTC().Format(time.DateOnly))
+		return phrase.New("the grant must start no later than %s; correct it with `hutong province anchor change --since`", g.earliest.Std().In(trust.China).Format(time.DateOnly))
 	case verdict.AnchorSuspended, verdict.AnchorWithdrawn, verdict.KeyCompromised:
 		return phrase.New("check the date from which the anchor is suspended, withdrawn or compromised")
 	case verdict.KeyCompromisedUnproven:
@@ -38,6 +40,8 @@ func (g *Group) correction(code verdict.Code) phrase.Text {
 		return phrase.New("if the authority may use them, add the formats %q with `hutong province anchor change`", g.formats)
 	case verdict.RoleNotGranted, verdict.AuthorityMismatch, verdict.IssuersDisagree:
 		return phrase.New("check the role and the authority under which the signer is listed")
+	case verdict.CertificateRevoked, verdict.SealMakerRevoked, verdict.OtherSignatureRevoked:
+		return phrase.New("the national list revokes a CA that the samples rely on; the owners need new certificates, and the licences must be reissued")
 	case verdict.SealInvalid, verdict.SealUndecided:
 		return phrase.New("check that the seal's maker is listed, from before the sealing")
 	case verdict.OtherSignatureBad, verdict.OtherSignatureOpen:

@@ -45,6 +45,7 @@ type Report struct {
 	Province trust.Province `json:"province"`
 	Draft    uint64         `json:"draft"`            // its number
 	InForce  *ListName      `json:"inForce,omitzero"` // absent if no list counts
+	National NationalName   `json:"national"`
 	Samples  int            `json:"samples"`
 	Groups   []Group        `json:"groups"` // by Changes, then by reasons, then the largest first
 
@@ -56,6 +57,12 @@ type Report struct {
 type ListName struct {
 	Number uint64       `json:"number"`
 	Digest trust.Digest `json:"digest"`
+}
+
+// A NationalName identifies the national list that a dry run used. The key directory may have an older one than the nodes.
+type NationalName struct {
+	Sequence uint64     `json:"sequence"`
+	Issued   trust.Time `json:"issued"`
 }
 
 // A Rejected is an anchor that every node would reject.
@@ -99,6 +106,7 @@ func (r *Report) Harms() bool {
 // report takes a nil inForce if no list counts.
 func report(cfg Config, inForce, draft *supposition, samples []sample) *Report {
 	r := &Report{DryRun: true, Province: cfg.Draft.Province, Draft: cfg.Draft.Number, Samples: len(samples), Groups: groups(samples)}
+	r.National = NationalName{cfg.National.Sequence, cfg.National.Issued}
 	var before, after []finding
 	for _, s := range samples {
 		before, after = append(before, s.before), append(after, s.after)

@@ -49,7 +49,7 @@ func (h *Handler) federation(c *route.Call) error {
 }
 
 func federationProvince(v *registry.View, p *registry.Province, sync, signer ProvinceSync, now trust.Time, operator bool) api.FederationProvince {
-	known := provinceState(p, v.Age(p.Code, now), now)
+	known := provinceState(v, p, now)
 	f := api.FederationProvince{
 		Province: p.Code, NameZH: known.NameZH, Local: p.Local, Status: known.Status, Standing: v.Standing(p.Code, now),
 		Oldest: known.Oldest, Session: known.Session, Sequence: known.Sequence, AgeSeconds: known.AgeSeconds, Log: known.Log,

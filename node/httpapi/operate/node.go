@@ -99,7 +99,7 @@ func (h *Handler) provinceStates(v *registry.View) []api.ProvinceState {
 		if p.Entry == nil {
 			continue
 		}
-		state := provinceState(p, v.Age(code, now), now)
+		state := provinceState(v, p, now)
 		state.LogShrunk, state.Silent = logShrunk(p, h.cfg.LogShrunk), silentOf(v, p)
 		state.Source, state.LastError, state.CatchUp = sync[code].Source, sync[code].LastError, sync[code].CatchUp
 		states = append(states, state)
@@ -157,7 +157,8 @@ func (h *Handler) missing(ctx context.Context) []api.MissingNode {
 	return all
 }
 
-func provinceState(p *registry.Province, age registry.Age, now trust.Time) api.ProvinceState {
+func provinceState(v *registry.View, p *registry.Province, now trust.Time) api.ProvinceState {
+	age := v.Age(p.Code, now)
 	state := api.ProvinceState{
 		Province: p.Code, NameZH: p.Entry.NameZH, NameEN: p.Entry.NameEN, Status: string(p.Entry.Status),
 		Local: p.Local, Freshness: age.Freshness.String(), Session: p.Entry.Session,
@@ -172,7 +173,7 @@ func provinceState(p *registry.Province, age registry.Age, now trust.Time) api.P
 	}
 	if l := p.List; l != nil {
 		state.List, state.ListDigest, state.Anchors = l.Number, l.Digest, int(l.Counting)
-		state.Refused = refusedOf(l)
+		state.Refused = refusedOf(v, p, now)
 	}
 	state.Diverged, state.Shrunk = p.Diverged, p.Shrunk
 	if p.Equivocation != nil {
@@ -197,12 +198,16 @@ func silentOf(v *registry.View, p *registry.Province) (silent []api.SilentAuthor
 	return silent
 }
 
-// refusedOf evaluates the list, which is slow, only if it has rejected anchors.
-func refusedOf(l *list.Held) (refused []api.RefusedAnchor) {
-	if l.Refused == 0 {
-		return nil
+// refusedOf returns what the operator of a local province must mend. It loads another province's list, which is slow, only if that has
+// rejected anchors.
+func refusedOf(v *registry.View, p *registry.Province, now trust.Time) (refused []api.RefusedAnchor) {
+	var anchors []list.RefusedAnchor
+	if p.Local {
+		anchors = p.List.ToMend(v.National, now)
+	} else if p.List.Refused > 0 {
+		anchors = p.List.Evaluated().Refused
 	}
-	for _, a := range l.Evaluated().Refused {
+	for _, a := range anchors {
 		refused = append(refused, api.RefusedAnchor{ID: a.ID, Code: string(a.Code), Detail: a.Detail})
 	}
 	return refused

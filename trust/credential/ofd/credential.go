@@ -168,6 +168,8 @@ func (x *sealed) CheckSeals(t credential.SealTrust) (found []credential.SealFind
 		s := &r.Signatures[i]
 		if i != x.issuer {
 			switch outcome := s.Outcome(); {
+			case outcome == Failed && !slices.ContainsFunc(s.Checks, func(c Check) bool { return c.Outcome == Failed && c.Code != CodeRevokedBefore }):
+				note(credential.OtherSignatureRevoked, "signature "+quote(s.ID))
 			case outcome == Failed:
 				note(credential.OtherSignatureBad, "signature "+quote(s.ID))
 			case outcome == Unknown && i < x.issuer && whole && s.appendedTo():
@@ -235,6 +237,8 @@ func sealCode(c Check) credential.SealCode {
 		return credential.OtherSignatureOpen
 	case c.Outcome == Unknown:
 		return credential.ContentUndecided
+	case c.Step == StepSealMaker && c.Code == CodeRevokedBefore:
+		return credential.SealMakerRevoked
 	case c.Step == StepSealMaker:
 		return credential.SealInvalid
 	case c.Step == StepSealTime:

@@ -143,7 +143,7 @@ func (t *Trust) checkRevocation(s *Signature, step Step, path []*certs.Certifica
 			s.record(step, Unknown, CodeRevocationUnknown, err.Error())
 		case r.Since == 0:
 		case r.Since <= at:
-			s.record(step, Failed, CodeRevokedBefore, fmt.Sprintf("since %s, checked at %s", r.Since, at))
+			s.record(step, Failed, CodeRevokedBefore, fmt.Sprintf("the certificate or a CA above it is revoked since %s, and was used at %s", r.Since, at))
 		case r.Compromised && (s.Stamped == 0 || s.Stamped >= r.Since):
 			s.record(step, Unknown, CodeCompromisedUnproven, fmt.Sprintf("since %s, claimed signing time %s", r.Since, at))
 		case s.Stamped != 0 && s.Stamped < r.Since:

@@ -7,6 +7,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 func caAnchor(id string, certificate []byte) list.Anchor {
@@ -61,5 +62,21 @@ func TestNotChainedNamesTheMissingIssuer(t *testing.T) {
 		if i >= len(refused) || refused[i].Code != trust.NotChained || !strings.HasPrefix(refused[i].Detail, want[i]) {
 			t.Fatalf("Evaluate() refuses %+v, want %q", refused, want)
 		}
+	}
+}
+
+func TestToMendOmitsWithdrawnAnchorsAndIsCached(t *testing.T) {
+	l := list1()
+	l.Anchors = l.Anchors[1:] // without their CA
+	a := &l.Anchors[0]
+	a.History = append(a.History, list.Period{Status: a.Status, Since: a.Since, Reason: a.Reason})
+	a.Status, a.Since = list.Withdrawn, start
+	held, n := list.Evaluate(signed(t, l), entry(), []*certs.Certificate{root()}).Held(), &national.Document{}
+	got := held.ToMend(n, start)
+	if len(got) != 1 || got[0].ID != l.Anchors[1].ID {
+		t.Fatalf("ToMend() = %+v, want only anchor %s", got, l.Anchors[1].ID)
+	}
+	if again := held.ToMend(n, start); &again[0] != &got[0] {
+		t.Error("ToMend() examined the list again")
 	}
 }

@@ -2,10 +2,13 @@ package list
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // A Held is an adopted trust list with its summary and findings. The list itself is loaded on first use. It is safe for concurrent use.
@@ -18,6 +21,14 @@ type Held struct {
 	once      sync.Once
 	evaluated *Evaluated
 	damage    atomic.Pointer[error]
+	toMend    atomic.Pointer[mending]
+}
+
+// A mending is the result of ToMend under one national list in one hour. Time matters only when a CA's renewal starts or ends.
+type mending struct {
+	national trust.Digest
+	hour     trust.Time
+	anchors  []RefusedAnchor
 }
 
 // Hold returns a Held for a list that was evaluated earlier. read loads the list on demand and is called at most once. roots are the
@@ -52,6 +63,27 @@ func (h *Held) Evaluated() *Evaluated {
 		}
 	})
 	return h.evaluated
+}
+
+// ToMend returns the anchors that the province's operator must correct or withdraw: those that are refused, and those that
+// Evaluated.Revoked names under n, which may be nil. It omits withdrawn anchors, because no list can remove them. The result is cached
+// and must not be modified.
+func (h *Held) ToMend(n *national.Document, now trust.Time) []RefusedAnchor {
+	if n == nil || h.Refused == 0 && len(n.RevokedCertificates) == 0 {
+		return nil
+	}
+	hour := now / 3600
+	if m := h.toMend.Load(); m != nil && m.national == n.Digest && m.hour == hour {
+		return m.anchors
+	}
+	e := h.Evaluated()
+	withdrawn := map[string]bool{}
+	for _, a := range e.List.Anchors {
+		withdrawn[a.ID] = a.Status == Withdrawn
+	}
+	anchors := slices.DeleteFunc(slices.Concat(e.Refused, e.Revoked(n, now)), func(r RefusedAnchor) bool { return withdrawn[r.ID] })
+	h.toMend.Store(&mending{n.Digest, hour, anchors})
+	return anchors
 }
 
 // Raw returns the envelope as transmitted, or nil if the list cannot be loaded.

@@ -9,17 +9,10 @@ import (
 )
 
 // Dangers describes the changes from old, which may be nil, to new that decide whose certificates count in all provinces: roots, and
-// revocations that vanish or become milder. Diff has them too, among all others.
+// revocations that appear, change or vanish. Diff has them too, among all others. The roots come last, next to the signer's prompt.
 func Dangers(old, new *Document) (lines []phrase.Text) {
 	if old == nil {
 		old = &Document{}
-	}
-	for _, root := range without(new.Roots, old.Roots) {
-		lines = append(lines, phrase.New("DANGEROUS: every province will trust the new root %s, valid from %s to %s. Compare its SM3 fingerprint with the owner's: %s",
-			root.SubjectText, root.NotBefore, root.NotAfter, root.Digest()))
-	}
-	for _, root := range without(old.Roots, new.Roots) {
-		lines = append(lines, phrase.New("DANGEROUS: the root %s is removed. No credential that depends on it stays valid, in any province", root.SubjectText))
 	}
 	for _, crl := range old.RevokedCertificates {
 		for _, was := range crl.Entries {
@@ -27,6 +20,25 @@ func Dangers(old, new *Document) (lines []phrase.Text) {
 				lines = append(lines, phrase.New("DANGEROUS: this revocation ends or becomes milder: %s", revocationLine(crl.Issuer, was)))
 			}
 		}
+	}
+	for _, crl := range new.RevokedCertificates {
+		harsher := 0
+		for _, is := range crl.Entries {
+			if was, listed := old.revoked[certs.NameOf(crl.Issuer)][is.Serial]; !listed || was.Worse(is) != was {
+				harsher++
+			}
+		}
+		if harsher > 0 {
+			lines = append(lines, phrase.New("DANGEROUS: new or stricter revocations by the root %s: %d. Credentials below these certificates can become invalid in every province",
+				certs.NameText(crl.Issuer), harsher))
+		}
+	}
+	for _, root := range without(new.Roots, old.Roots) {
+		lines = append(lines, phrase.New("DANGEROUS: every province will trust the new root %s, valid from %s to %s. Compare its SM3 fingerprint with the owner's: %s",
+			root.SubjectText, root.NotBefore, root.NotAfter, root.Digest()))
+	}
+	for _, root := range without(old.Roots, new.Roots) {
+		lines = append(lines, phrase.New("DANGEROUS: the root %s is removed. No credential that depends on it stays valid, in any province", root.SubjectText))
 	}
 	return lines
 }

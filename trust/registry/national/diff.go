@@ -22,7 +22,7 @@ func Diff(old, new *List) []phrase.Text {
 	c.value("sequence", old.Sequence, new.Sequence)
 	c.value("issued", old.Issued, new.Issued)
 	c.value("next update", old.NextUpdate, new.NextUpdate)
-	c.value("operator", old.Operator, new.Operator)
+	c.value("coordinator", old.Operator, new.Operator)
 	c.keys("coordinator key", old.Keys, new.Keys)
 	c.value("threshold", ofKeys(old.Threshold, old.Keys), ofKeys(new.Threshold, new.Keys))
 	c.roots(old.Roots, new.Roots)

@@ -65,17 +65,20 @@ func TestDangers(t *testing.T) {
 		want   int
 	}{
 		"unchanged":      {func(*national.Revocation) {}, 0},
-		"earlier":        {func(r *national.Revocation) { r.Since-- }, 0},
+		"earlier":        {func(r *national.Revocation) { r.Since-- }, 1},
 		"later":          {func(r *national.Revocation) { r.Since++ }, 1},
 		"milder":         {func(r *national.Revocation) { r.Reason = certs.Superseded }, 1},
 		"a hold":         {func(r *national.Revocation) { r.Reason = certs.CertificateHold }, 1},
-		"another serial": {func(r *national.Revocation) { r.Serial = "01" }, 1},
+		"another serial": {func(r *national.Revocation) { r.Serial = "01" }, 2},
 	} {
 		l := revoking()
 		c.change(&l.RevokedCertificates[0].Entries[0])
 		if got := phrase.Strings(national.Dangers(old, signed(t, l))); len(got) != c.want {
 			t.Errorf("Dangers(%s) = %q, want %d lines", name, got, c.want)
 		}
+	}
+	if got := national.Dangers(signed(t, list1()), old); len(got) != 1 {
+		t.Errorf("Dangers(two new revocations) = %q, want 1 line", phrase.Strings(got))
 	}
 	if got := national.Dangers(old, signed(t, list1())); len(got) != 2 {
 		t.Errorf("Dangers(no revocations) = %q, want 2 lines", phrase.Strings(got))

@@ -135,6 +135,7 @@ func ReadSheet(file []byte) (rows []*Row, declined int, err error) {
 	}
 	for _, record := range records {
 		r := &Row{Number: record.number}
+		r.ID, r.Name = record.text("id"), record.text("name") // every fault is reported with the name
 		consent, known := consents[strings.ToLower(record.text("consent"))]
 		switch {
 		case !known:
@@ -158,7 +159,7 @@ func (r *Row) read(from record) error {
 	if err != nil {
 		return fmt.Errorf("column certificate: %w", err)
 	}
-	r.Certificate, r.ID, r.Name = all[0], from.text("id"), from.text("name")
+	r.Certificate = all[0]
 	if !strings.EqualFold(from.text("fingerprint"), fingerprint(r.Certificate)) {
 		return errors.New("the fingerprint is not that of the certificate; was only a part of the columns sorted?")
 	}
@@ -171,7 +172,7 @@ func (r *Row) read(from record) error {
 	roles, faults[1] = from.codes("roles")
 	r.Types, faults[2] = from.codes("types")
 	r.Formats, faults[3] = from.codes("formats")
-	r.Since, faults[4] = parseTime(from.text("since"))
+	r.Since, faults[4] = parseSince(from.text("since"))
 	r.Authority = strings.Join(authority, " ")
 	for _, role := range roles {
 		r.Roles = append(r.Roles, list.Role(role))
@@ -204,16 +205,25 @@ func (r *Row) readStatusTerms(from record) error {
 // dateMarks reduces the forms in which spreadsheet programs save a date to one.
 var dateMarks = strings.NewReplacer("/", "-", "年", "-", "月", "-", "日", " ")
 
-// parseTime reads a time in China, or one in RFC 3339. The year must come first, because 3/1/2025 has two readings. "" is zero.
-func parseTime(text string) (trust.Time, error) {
+// ParseTime reads a date, or a date and time, in China, or a time in RFC 3339, in whole seconds. A date means its first second. The
+// year must come first, because 3/1/2025 has two readings.
+func ParseTime(text string) (_ time.Time, ok bool) {
+	plain := strings.Join(strings.Fields(dateMarks.Replace(text)), " ")
+	for _, layout := range []string{"2006-1-2 15:04:05", "2006-1-2 15:04", "2006-1-2", time.RFC3339} {
+		if t, err := time.ParseInLocation(layout, plain, trust.China); err == nil && t.Nanosecond() == 0 {
+			return t, true
+		}
+	}
+	return time.Time{}, false
+}
+
+// parseSince reads the column since. "" is zero.
+func parseSince(text string) (trust.Time, error) {
 	if text == "" {
 		return 0, nil
 	}
-	plain := strings.Join(strings.Fields(dateMarks.Replace(text)), " ")
-	for _, layout := range []string{"2006-1-2 15:04:05", "2006-1-2 15:04", "2006-1-2", time.RFC3339} {
-		if t, err := time.ParseInLocation(layout, plain, trust.China); err == nil && t.Unix() > 0 {
-			return trust.TimeOf(t), nil
-		}
+	if t, ok := ParseTime(text); ok && t.Unix() > 0 {
+		return trust.TimeOf(t), nil
 	}
 	return 0, fmt.Errorf("column since: %.30q, want a time such as 2025-03-01 08:00, or nothing for the start of the certificate", text)
 }

@@ -101,7 +101,7 @@ func TestDamagedCellsAreReportedByRow(t *testing.T) {
 		bad := slices.Clone(cells[1])
 		bad[slices.Index(cells[0], c.column)] = c.cell
 		rows, _, err := ReadSheet(save([][]string{cells[0], cells[1], bad}, ','))
-		if err != nil || len(rows) != 2 || rows[0].Err != nil || rows[1].Number != 3 || rows[1].Err == nil || !strings.Contains(rows[1].Err.Error(), c.says) {
+		if err != nil || len(rows) != 2 || rows[0].Err != nil || rows[1].Number != 3 || rows[1].Name == "" || rows[1].Err == nil || !strings.Contains(rows[1].Err.Error(), c.says) {
 			t.Errorf("ReadSheet(%s = %.20s) = %+v, %v, want a fault with %q in row 3", c.column, c.cell, rows, err, c.says)
 		}
 	}

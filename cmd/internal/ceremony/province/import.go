@@ -178,14 +178,14 @@ func (l *TrustList) anchorOf(i ImportedAnchor, now trust.Time) (a list.Anchor, e
 	if slices.Contains(i.Roles, list.RoleCA) { // a CA's certificate rarely has a code, and the role grants its authority nothing
 		i.Authority = cmp.Or(i.Authority, l.enrollment.Request.Authority)
 	}
-	hasKey := keys != nil || slices.ContainsFunc(l.Draft.Anchors, func(x list.Anchor) bool { return x.Authority == i.Authority && len(x.StatusKeys) > 0 })
+	hasKey := keys != nil || l.Draft.hasStatusKey(i.Authority)
 	switch err := cmp.Or(err, i.checkTypes(l.enrollment)); {
 	case err != nil:
 		return a, err
 	case i.ID == "" || i.Name == "" || i.Authority == "":
 		return a, errors.New("importing an anchor: name its id, name and authority, or the request that has them")
 	case i.Coverage == list.CoverageLog && !hasKey && i.Signer != list.SignerOperator:
-		return a, errors.New("importing an anchor: coverage log requires a status key in the authority's request, or the operator as signer")
+		return a, errNoStatusKey
 	case len(i.Formats) == 0 && i.needsTypes():
 		return a, errors.New("importing an anchor: name at least one format")
 	}

@@ -2,6 +2,8 @@ package province
 
 import (
 	"bytes"
+	"errors"
+	"slices"
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
 	"github.com/hutong-project/hutong/trust"
@@ -30,6 +32,12 @@ func (d *Draft) StatusKeys() (keys []StatusKey) {
 	return keys
 }
 
+var errNoStatusKey = errors.New("coverage log requires a status key, or the operator as signer. List the anchor with the signer operator, add the authority's issuer.json with `hutong province status-key add`, and only then change the signer to self")
+
+func (d *Draft) hasStatusKey(authority string) bool {
+	return slices.ContainsFunc(d.Anchors, func(a list.Anchor) bool { return a.Authority == authority && len(a.StatusKeys) > 0 })
+}
+
 // CloseStatusKey ends the span of an authority's or the operator's status key in the draft. The key's batches stop counting from log
 // position until on, including batches that are already logged. Call it again to correct the position.
 func (l *TrustList) CloseStatusKey(id string, until uint64, now trust.Time) (*StatusKey, error) {
@@ -51,11 +59,14 @@ func (l *TrustList) CloseStatusKey(id string, until uint64, now trust.Time) (*St
 }
 
 // AddStatusKey adds the status key in an authority's request to its anchor. The anchor's credential key must have signed the request.
-// An authority that has also lost that key needs a new anchor.
-func (l *TrustList) AddStatusKey(request []byte, now trust.Time) (*StatusKey, error) {
-	r, _, err := authority.ReadRequest(request)
+// A key in a seal device cannot do that. Then confirmed must be the request's digest, as the authority told it over another channel.
+func (l *TrustList) AddStatusKey(request []byte, confirmed string, now trust.Time) (*StatusKey, error) {
+	r, digest, err := authority.ReadRequest(request)
 	if err != nil {
 		return nil, err
+	}
+	if confirmed != "" && confirmed != digest.String() {
+		return nil, trust.Refuse(trust.UnknownKey, "the request has another digest; ask the authority to send it again")
 	}
 	if err := l.CheckEditable(); err != nil {
 		return nil, err
@@ -69,8 +80,11 @@ func (l *TrustList) AddStatusKey(request []byte, now trust.Time) (*StatusKey, er
 	if err != nil {
 		return nil, err
 	}
-	if a.Authority != r.Authority || !bytes.Equal(c.RawSPKI, r.CredentialKey.Bytes()) {
-		return nil, trust.Refuse(trust.UnknownKey, "the request is not signed with the credential key of anchor %s; a new credential key needs a new anchor", r.ID)
+	if a.Authority != r.Authority {
+		return nil, trust.Refuse(trust.UnknownKey, "the request is from authority %s, want %s", r.Authority, a.Authority)
+	}
+	if confirmed == "" && !bytes.Equal(c.RawSPKI, r.CredentialKey.Bytes()) {
+		return nil, trust.Refuse(trust.UnknownKey, "the request is not signed with the credential key of anchor %s; a new credential key needs a new anchor. If the authority seals with a key of its own, ask it for the request's digest by telephone, and pass --digest", r.ID)
 	}
 	key := list.StatusKey{Key: r.StatusKey}
 	a.StatusKeys = append(a.StatusKeys, key)

@@ -37,7 +37,7 @@ func TestAddStatusKeyRefuses(t *testing.T) {
 		{"another credential key", other, trust.UnknownKey},
 		{"the key that is listed", listed, trust.Contradiction},
 	} {
-		if _, err := w.province.List.AddStatusKey(test.request, now); codeOf(err) != test.want {
+		if _, err := w.province.List.AddStatusKey(test.request, "", now); codeOf(err) != test.want {
 			t.Errorf("%s: AddStatusKey = %v, want %s", test.name, err, test.want)
 		}
 	}

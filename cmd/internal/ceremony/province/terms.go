@@ -91,6 +91,9 @@ func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list
 	if err != nil {
 		return nil, nil, err
 	}
+	if (t.Signer != "" || t.Coverage != "") && a.StatusSigner == list.SignerSelf && a.StatusCoverage.Kind == list.CoverageLog && !draft.hasStatusKey(a.Authority) {
+		return nil, nil, errNoStatusKey
+	}
 	return a, changes, l.saveDraft(draft, now)
 }
 

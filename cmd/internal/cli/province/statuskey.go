@@ -103,14 +103,16 @@ func nextPosition(ctx context.Context, node string, code trust.Province) (uint64
 
 func provinceStatusKeyAdd() *cobra.Command {
 	var operator bool
-	c := cli.Command("add --dir DIR (ISSUER.json | --operator)", cobra.MaximumNArgs(1),
+	c := cli.Command("add --dir DIR (ISSUER.json [--digest DIGEST] | --operator)", cobra.MaximumNArgs(1),
 		"Add an authority's next status key to the draft, or generate the operator's")
 	c.Flags().BoolVar(&operator, "operator", false, "generate a key with which the cluster signs for authorities that cannot")
+	digest := c.Flags().String("digest", "", "the request's digest as the authority confirms it, if the anchor's key did not sign the request")
+	c.MarkFlagsMutuallyExclusive("operator", "digest")
 	return cli.ProvinceDir.With(c, func(p *province.Province, args []string) error {
 		if operator == (len(args) == 1) {
 			return errors.New("status-key add: pass either an authority's request or --operator")
 		}
-		k, err := addStatusKey(c, p, args)
+		k, err := addStatusKey(c, p, args, *digest)
 		if err != nil {
 			return err
 		}
@@ -120,13 +122,13 @@ func provinceStatusKeyAdd() *cobra.Command {
 }
 
 // addStatusKey adds the key in the request file or, without one, a new operator key.
-func addStatusKey(c *cobra.Command, p *province.Province, requests []string) (*province.StatusKey, error) {
+func addStatusKey(c *cobra.Command, p *province.Province, requests []string, digest string) (*province.StatusKey, error) {
 	if len(requests) == 1 {
 		request, err := keydir.Read(requests[0])
 		if err != nil {
 			return nil, err
 		}
-		return p.List.AddStatusKey(request, cli.Now())
+		return p.List.AddStatusKey(request, digest, cli.Now())
 	}
 	guard, err := cli.ReadGuard(c)
 	if err != nil {
