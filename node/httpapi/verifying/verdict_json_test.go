@@ -79,7 +79,9 @@ func fillFrom(random *rand.Rand, v reflect.Value, texts []string) {
 		}
 	case reflect.Struct:
 		for i := range v.NumField() {
-			fillFrom(random, v.Field(i), texts)
+			if v.Type().Field(i).IsExported() { // JSON has no others
+				fillFrom(random, v.Field(i), texts)
+			}
 		}
 	default:
 		panic("a kind that no verdict had so far: " + v.Kind().String())
