@@ -104,6 +104,11 @@ func badRows(o *office) {
 
 func firstLoad(o *office) {
 	right := o.database.Query
+	c, done := o.open()
+	if out := must(c.Apply(o.Context())); !out.Silent {
+		o.Error("a list of changes does not say that the authority owes a sign of life")
+	}
+	done()
 	for _, wrong := range []string{
 		"SELECT id AS identifier, zt AS status FROM $T WHERE n < 0",
 		"SELECT n AS identifier, zt AS status FROM $T",
