@@ -145,12 +145,12 @@ func TestOperateStates(t *testing.T) {
 
 func TestOperateCRLs(t *testing.T) {
 	p, _ := operateOpen(t, nodetest.ClusterPlan{Province: "440000", Nodes: 1})
-	p.Eval(`edits["/v1/crls"] = (body) => body.partitions.push({ standing: "stale", thisUpdate: "2026-01-01T00:00:00Z", nextUpdate: "2026-01-02T00:00:00Z",
+	p.Eval(`edits["../v1/crls"] = (body) => body.partitions.push({ standing: "stale", thisUpdate: "2026-01-01T00:00:00Z", nextUpdate: "2026-01-02T00:00:00Z",
 		addresses: [{ address: "ldap://ca.example/cn=crl1,c=cn", error: "the server has no such entry" }] }); 0`, nil)
 	operateShows(p, "operate-crl-task", "1 份获取不到")
 	p.Press("查看各地址")
 	operateShows(p, "crls", "no such entry")
-	p.Eval(`edits["/v1/crls/fetch"] = (body) => (window.fetchedBy = body.leader); 0`, nil)
+	p.Eval(`edits["../v1/crls/fetch"] = (body) => (window.fetchedBy = body.leader); 0`, nil)
 	p.Press("立即获取")
 	p.Wait(`window.fetchedBy === "node-1"`)
 }
