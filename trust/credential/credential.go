@@ -102,6 +102,8 @@ type Credential struct {
 	Sealed Sealed
 	// Seals are the electronic seals of a sealed document, starting with that of the issuer's signature if it has one.
 	Seals []Seal
+	// File describes the signed ranges of a sealed PDF. It is nil for other formats.
+	File *File
 
 	// PartOf names the input around the credential, such as "an image", if it can display content that no signature covers. Otherwise
 	// it is "".

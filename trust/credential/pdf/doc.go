@@ -1,0 +1,9 @@
+// Package pdf reads a sealed PDF as a credential (docs/formats/pdf.md).
+//
+// It finds the signatures, decides which one is the issuer's, and says which bytes each one covers. Package objects reads the file's
+// objects, package eseal the signature values, and package sealcheck applies the rules that PDF shares with OFD. Nothing is read from
+// the pages, so the credential has no type, identifier or dates of validity.
+package pdf
+
+// Format is the name of this format in an anchor's formats[].
+const Format = "PDF"
