@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/eseal"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
-	"github.com/hutong-project/hutong/trust/credential/ofd/eseal"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"

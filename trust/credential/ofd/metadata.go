@@ -11,8 +11,8 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/eseal"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
-	"github.com/hutong-project/hutong/trust/credential/ofd/eseal"
 )
 
 // An Item is a raw metadata field. It is personal data and must not appear in logs, metrics or errors.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust/credential"
-	"github.com/hutong-project/hutong/trust/credential/ofd/eseal"
+	"github.com/hutong-project/hutong/trust/credential/eseal"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
-	"github.com/hutong-project/hutong/trust/credential/ofd/eseal"
+	"github.com/hutong-project/hutong/trust/credential/eseal"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 

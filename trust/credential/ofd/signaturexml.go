@@ -7,7 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
-	"github.com/hutong-project/hutong/trust/credential/ofd/eseal"
+	"github.com/hutong-project/hutong/trust/credential/eseal"
 )
 
 // A listEntry is an entry of a signature list.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/credential/ofd/eseal"
+	"github.com/hutong-project/hutong/trust/credential/eseal"
 )
 
 // checkStamp replaces the claimed signing time with the time of a trusted time stamp. An untrusted stamp has no effect, because anyone

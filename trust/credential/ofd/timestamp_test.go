@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/eseal"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
-	"github.com/hutong-project/hutong/trust/credential/ofd/eseal"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
-	"github.com/hutong-project/hutong/trust/credential/ofd/eseal"
+	"github.com/hutong-project/hutong/trust/credential/eseal"
 )
 
 // Verify checks each signature and reads the metadata. Problems with a signature appear in the report. The error is a budget error, or

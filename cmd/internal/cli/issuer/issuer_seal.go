@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/eseal"
 	"github.com/hutong-project/hutong/trust/credential/formats"
-	"github.com/hutong-project/hutong/trust/credential/ofd/eseal"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )

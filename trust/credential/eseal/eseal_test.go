@@ -10,7 +10,7 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 	"golang.org/x/crypto/cryptobyte/asn1"
 
-	"github.com/hutong-project/hutong/trust/credential/ofd/eseal"
+	"github.com/hutong-project/hutong/trust/credential/eseal"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
