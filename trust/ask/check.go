@@ -39,7 +39,7 @@ func (q *Question) Check() error {
 		require(len(q.ID) == idDigits && characters.Only(q.ID, characters.Digits+"abcdef", idDigits), "id", "32 lowercase hex digits"),
 		require(q.Time > 0 && q.Until >= 0, "time, until", "a time after 1970"),
 		require(q.From.Valid() && q.Home.Valid(), "from, home", "a province code"),
-		require(slices.Contains([]Operation{Search, Info, Compare, Copy, Status, Identity, Consent, Objection}, q.Operation), "operation", "a known one"),
+		require(slices.Contains([]Operation{Search, Info, Compare, Copy, Status, Identity, Consent, Objection, Code}, q.Operation), "operation", "a known one"),
 		checkText("authority", MaxText, string(q.Authority)),
 		checkText("purpose", MaxPurpose, q.Purpose),
 		checkText("clerk", MaxText, q.Clerk),

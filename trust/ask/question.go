@@ -22,6 +22,7 @@ const (
 	Identity  Operation = "identity"  // compares a name with a holder's number
 	Consent   Operation = "consent"   // requests the holder's confirmation, or polls for it
 	Objection Operation = "objection" // files an objection, or reads its state
+	Code      Operation = "code"      // resolves a province's own code
 )
 
 // A Question contains personal data. It must never be logged or stored.
@@ -42,7 +43,7 @@ type Question struct {
 	Fields     map[string]string `json:"fields,omitempty"` // Compare
 	Format     string            `json:"format,omitempty"` // Copy: "ofd" or "pdf"
 	Until      trust.Time        `json:"until,omitempty"`  // Copy: the requested expiry
-	Body       json.RawMessage   `json:"body,omitzero"`    // Consent and Objection
+	Body       json.RawMessage   `json:"body,omitzero"`    // Consent, Objection and Code
 }
 
 // A Holder identifies a person or an organisation.
@@ -66,7 +67,7 @@ const (
 	TryLater    Outcome = "try-later"
 )
 
-// A Match is the result of Compare and Identity.
+// A Match is the result of Compare, Identity and Code.
 type Match string
 
 // The results of a comparison.

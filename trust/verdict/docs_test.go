@@ -62,7 +62,8 @@ refuse the licence, and refer a holder who objects to the issuing authority.
 
 A verification has nine steps. Each ends as passed, failed, unknown, not-read or skipped. If any step fails, the credential is invalid,
 however old or disputed the data. Otherwise, if any step is unknown, the result is indeterminate. A valid verdict may skip only step 6,
-for a format without rules of its own.
+for a format without rules of its own. That is the ` + "`basis` `signature`" + `. A [province's own code](../integrate/codes.md) has the basis ` + "`home`" + `: its home
+province has answered, so steps 2 and 3 are skipped too.
 
 | result | 中文 | meaning | accept it? |
 |---|---|---|---|

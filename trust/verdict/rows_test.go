@@ -113,6 +113,11 @@ func TestEveryCodeHasARow(t *testing.T) {
 			}
 		}
 	}
+	for _, r := range homeRows {
+		for _, code := range r.codes {
+			seen[code] = true
+		}
+	}
 	for _, r := range unreadableRows {
 		seen[r.code] = true
 	}

@@ -93,6 +93,16 @@ type Request struct {
 	Nonce       string     `json:"nonce,omitzero"`       // demands a holder's proof that names this nonce
 	Audience    string     `json:"audience,omitzero"`    // demands a holder's proof that names this verifier
 
+	// These go with a province's own code to its home. That needs an asker's token and Purpose, and never happens in a batch.
+	Purpose      string `json:"purpose,omitzero" batch:"shared"`      // at most 200 characters
+	Province     string `json:"province,omitzero" batch:"shared"`     // chooses among the code's candidates
+	Pattern      string `json:"pattern,omitzero" batch:"shared"`      // chooses among the candidates of one province
+	Clerk        string `json:"clerk,omitzero" batch:"shared"`        // the asker's reference to its clerk
+	Type         string `json:"type,omitzero" batch:"shared"`         // demands a credential of this type (GB/T 36902)
+	HolderName   string `json:"holderName,omitzero" batch:"shared"`   // demands this holder; send it in a body, not in a URL
+	HolderNumber string `json:"holderNumber,omitzero" batch:"shared"` // likewise
+	NumberType   string `json:"numberType,omitzero" batch:"shared"`   // of HolderNumber; needed unless that has 18 characters
+
 	// These select the View that the caller passes to Judge. All lines of a batch share them.
 	Consistency string `json:"consistency,omitzero" batch:"shared"` // local (default) or linearizable
 	Index       uint64 `json:"index,omitzero" batch:"shared"`       // of a receipt whose write the View must include
@@ -112,10 +122,12 @@ type Input struct {
 // A Verdict is the result of a verification. Its JSON form is part of the HTTP API.
 type Verdict struct {
 	Result        Result      `json:"result"`
-	Reasons       []Reason    `json:"reasons"` // worst outcome first, notes last; empty if there are no findings
-	Checks        []Check     `json:"checks"`  // all steps, in order
+	Reasons       []Reason    `json:"reasons"`        // worst outcome first, notes last; empty if there are no findings
+	Checks        []Check     `json:"checks"`         // all steps, in order
+	Basis         Basis       `json:"basis,omitzero"` // signature, or home for the answer about a province's own code
 	Credential    *Credential `json:"credential,omitzero"`
 	Issuer        *Issuer     `json:"issuer,omitzero"`        // present if the signature identified the issuer
+	Home          *HomeAnswer `json:"home,omitzero"`          // present if the basis is home
 	Successor     *Successor  `json:"successor,omitzero"`     // the credential that replaced this one
 	StatusSince   trust.Time  `json:"statusSince,omitzero"`   // when a logged status other than valid took effect
 	DisputedSince trust.Time  `json:"disputedSince,omitzero"` // since when the home province examines an objection; never affects the result
@@ -231,7 +243,7 @@ type LogVersion struct {
 
 // newVerdict returns a verdict with all steps skipped.
 func newVerdict(in Input) *Verdict {
-	return &Verdict{EvaluatedAt: in.Now, ValidAt: in.validAt(), Reasons: []Reason{}, Checks: slices.Clone(skipped[:])}
+	return &Verdict{Basis: BySignature, EvaluatedAt: in.Now, ValidAt: in.validAt(), Reasons: []Reason{}, Checks: slices.Clone(skipped[:])}
 }
 
 var skipped = func() (checks [steps]Check) {
@@ -278,7 +290,7 @@ func (v *Verdict) conclude() *Verdict {
 			v.Result = NotRead
 		case c.Outcome == Failed:
 			v.Result = Invalid
-		case v.Result == Valid && c.Outcome != Passed && !(c.Outcome == Skipped && c.Step == StepFormat):
+		case v.Result == Valid && c.Outcome != Passed && !(c.Outcome == Skipped && v.maySkip(c.Step)):
 			v.Result = Indeterminate
 		}
 	}

@@ -18,6 +18,9 @@ func TestMarshalVerdict(t *testing.T) {
 	for range 3000 {
 		var v verdict.Verdict
 		fill(random, reflect.ValueOf(&v).Elem())
+		if random.IntN(10) > 0 {
+			v.Home = nil // it takes the long way
+		}
 		want, wantErr := strictjson.Marshal(&v)
 		got, err := marshalVerdict(&v)
 		if (err != nil) != (wantErr != nil) || !bytes.Equal(got, want) {
@@ -73,6 +76,7 @@ func fillFrom(random *rand.Rand, v reflect.Value, texts []string) {
 		for i := range n {
 			fillFrom(random, v.Index(i), texts)
 		}
+	case reflect.Map: // only in Home
 	case reflect.Array:
 		for i := range v.Len() {
 			fillFrom(random, v.Index(i), texts)
