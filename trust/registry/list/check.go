@@ -9,6 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/characters"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
 // Limits of a list. Its size is limited first, by MaxBytes.
@@ -27,7 +28,8 @@ const (
 )
 
 func (l *List) check() error {
-	err := cmp.Or(l.checkHead(), l.checkSubjectKeys(), checkSupplyPoints(l.SupplyPoints), national.CheckPeers("peers", l.Peers))
+	err := cmp.Or(l.checkHead(), l.checkSubjectKeys(), checkSupplyPoints(l.SupplyPoints), national.CheckPeers("peers", l.Peers),
+		pattern.CheckPatterns("codes", l.Codes))
 	if err != nil {
 		return err
 	}

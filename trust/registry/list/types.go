@@ -4,6 +4,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
 // PayloadType is the envelope's payload type of a trust list.
@@ -36,6 +37,8 @@ type List struct {
 	// ApprovalAbove is the number of reversible changes a day that the cluster signs for one authority without a second officer. All other
 	// changes need one. Zero means that none does.
 	ApprovalAbove uint32 `json:"approvalAbove,omitzero"`
+	// Codes are the shapes of the province's own codes, in ascending order of id. One whose start is not granted does not count.
+	Codes []pattern.Pattern `json:"codes,omitzero"`
 }
 
 // Role is a purpose of an anchor's certificate.

@@ -8,6 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
 // Limits of a list.
@@ -60,6 +61,9 @@ func (l *List) check() ([]*certs.Certificate, error) {
 		return nil, err
 	}
 	if err := l.checkRevoked(); err != nil {
+		return nil, err
+	}
+	if err := pattern.CheckOutside("outsideCodes", l.OutsideCodes); err != nil {
 		return nil, err
 	}
 	roots, err := l.parseRoots()

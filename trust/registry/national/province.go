@@ -7,6 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
 // at names the entry in a refusal.
@@ -24,6 +25,7 @@ func (p *Province) check(l *List) error {
 		p.checkSession(),
 		p.checkCompromise(),
 		CheckPeers(p.at()+".peers", p.Peers),
+		pattern.CheckGrants(p.at()+".codeStarts", p.CodeStarts),
 	)
 	if err != nil {
 		return err

@@ -3,6 +3,7 @@ package national
 import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
 // PayloadType is the envelope's payload type of a national list.
@@ -29,6 +30,8 @@ type List struct {
 	Policy     Policy       `json:"policy"`
 
 	RevokedCertificates []RootCRL `json:"revokedCertificates,omitzero"` // what the roots have revoked
+
+	OutsideCodes []pattern.Outside `json:"outsideCodes,omitzero"` // codes of ministries that have not joined, in ascending order of id
 }
 
 // Role determines which documents a key may sign.
@@ -98,6 +101,8 @@ type Province struct {
 	Clocks        *Clocks        `json:"clocks,omitzero"`      // instead of the policy's
 	// CAKey certifies the TLCP pairs of its nodes, and nothing else, if the coordinator has no root under which to certify that key.
 	CAKey *sm2sig.PublicKey `json:"caKey,omitzero"`
+	// CodeStarts are the starts of the codes for which its trust list may have patterns, in ascending order.
+	CodeStarts []pattern.Grant `json:"codeStarts,omitzero"`
 }
 
 // A HeadRef names one head of a province.
