@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -83,12 +84,12 @@ func intact(file []byte) bool {
 	if err != nil {
 		return false
 	}
-	report, err := p.Verify(ofd.Trust{Now: now(), Skew: 300})
+	report, err := p.Verify(sealcheck.Trust{Now: now(), Skew: 300})
 	if err != nil {
 		return false
 	}
 	for i := range report.Signatures {
-		if report.Signatures[i].Outcome() == ofd.Failed {
+		if report.Signatures[i].Outcome() == sealcheck.Failed {
 			return false
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -132,7 +133,7 @@ func inspect(file []byte, now trust.Time) (*ofd.Package, *ofd.Report, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	report, err := p.Verify(ofd.Trust{Now: now})
+	report, err := p.Verify(sealcheck.Trust{Now: now})
 	return p, report, err
 }
 
@@ -150,7 +151,7 @@ func (s Sealer) accept(r *ofd.Report, issuer []byte) (lock *ofd.Signature, err e
 	}
 	for i := range r.Signatures {
 		signature := &r.Signatures[i]
-		if !passes(signature, ofd.StepSignature, ofd.StepContent) {
+		if !passes(signature, sealcheck.StepSignature, sealcheck.StepContent) {
 			return nil, fmt.Errorf("%w: it was altered, or a seal is invalid", ErrOriginal)
 		}
 		if !s.knows(signature.Signer) {
@@ -177,15 +178,15 @@ func (s Sealer) Copies(signer trust.KeyID) bool {
 
 // locks reports whether s verifies and covers all displayed files.
 func locks(s *ofd.Signature) bool {
-	return passes(s, ofd.StepSignature, ofd.StepContent, ofd.StepReferences, ofd.StepCoverage)
+	return passes(s, sealcheck.StepSignature, sealcheck.StepContent, sealcheck.StepReferences, sealcheck.StepCoverage)
 }
 
 // passes reports whether s passed these steps and failed no other.
-func passes(s *ofd.Signature, steps ...ofd.Step) bool {
+func passes(s *ofd.Signature, steps ...sealcheck.Step) bool {
 	for _, step := range steps {
-		if outcome, checked := s.Step(step); !checked || outcome != ofd.Passed {
+		if outcome, checked := s.Step(step); !checked || outcome != sealcheck.Passed {
 			return false
 		}
 	}
-	return s.Outcome() != ofd.Failed
+	return s.Outcome() != sealcheck.Failed
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/pdfcopy"
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
@@ -192,7 +193,7 @@ func TestCosignerCannotAddContent(t *testing.T) {
 
 func FuzzOriginalField(f *testing.F) {
 	s := newSealer(f, 4)
-	item := ofd.OriginalItem(&ofd.Signature{Signer: must(certs.Parse(s.Certificate)), SigningTime: 1})
+	item := ofd.OriginalItem(&ofd.Signature{Signature: sealcheck.Signature{Signer: must(certs.Parse(s.Certificate)), SigningTime: 1}})
 	for _, value := range []string{item.Value, "0" + item.Value[1:], "1 AAAA", ""} {
 		f.Add(value)
 	}

@@ -2,7 +2,7 @@
 // against a single certificate.
 //
 // Every structure keeps the signed bytes exactly as received. Lengths must be definite and minimal. Memory use is proportional to the
-// input. Package ofd checks chains, times, revocation and document digests.
+// input. Package sealcheck checks chains, times and revocation.
 //
 // The package implements GM/T 0031-2014 ("v1"), GB/T 38540-2020 ("v4"), GM/T 0031-2025 ("v5", as one library writes it), GB/T
 // 35275-2017, and the bare SM2Signature of GB/T 35276. docs/formats/ofd.md lists the accepted variants.

@@ -147,7 +147,7 @@ func TestParseValueRejects(t *testing.T) {
 			}
 		}
 		for n := range good {
-			if v, err := eseal.ParseValue(good[:n]); err == nil && v.Verify(a.Signer.Certificate, []byte("data")) == nil {
+			if v, err := eseal.ParseValue(good[:n]); err == nil && verify(v, a.Signer.Certificate, []byte("data")) == nil {
 				t.Errorf("%d of %d bytes of a %s value verify", n, len(good), form)
 			}
 		}
@@ -169,7 +169,7 @@ func TestSignatureValues(t *testing.T) {
 	der := ofdtest.Value{Form: ofdtest.Bare, Signer: a.Signer}.Make(t, data)
 	good := func(value []byte) bool {
 		v, err := eseal.ParseValue(value)
-		return err == nil && v.Verify(a.Signer.Certificate, data) == nil
+		return err == nil && verify(v, a.Signer.Certificate, data) == nil
 	}
 	integers := func(before ...byte) []byte {
 		var b cryptobyte.Builder
@@ -200,7 +200,7 @@ func TestSignatureValues(t *testing.T) {
 			t.Errorf("a value with %s verifies", name)
 		}
 	}
-	if v, err := eseal.ParseValue(raw); err != nil || v.Verify(a.Maker.Certificate, data) == nil {
+	if v, err := eseal.ParseValue(raw); err != nil || verify(v, a.Maker.Certificate, data) == nil {
 		t.Errorf("another key verifies it (%v)", err)
 	}
 }
@@ -271,7 +271,7 @@ func FuzzParseValue(f *testing.F) {
 			return
 		}
 		for _, c := range []*certs.Certificate{a.Signer.Certificate, stranger.Signer.Certificate} {
-			verified := v.Verify(c, []byte("data")) == nil
+			verified := verify(v, c, []byte("data")) == nil
 			if c == stranger.Signer.Certificate && verified {
 				t.Error("verifies under a key that signed nothing")
 			}
@@ -305,7 +305,7 @@ func FuzzParseMessage(f *testing.F) {
 			return
 		}
 		m.IsSigner(a.Signer.Certificate)
-		if m.CheckContent([]byte("data")) == nil && m.CheckContent([]byte("other")) == nil && m.Content != nil {
+		if (&eseal.Value{Message: m}).CheckContent(eseal.NewContent(nil, []byte("data")), nil) == nil && (&eseal.Value{Message: m}).CheckContent(eseal.NewContent(nil, []byte("other")), nil) == nil && m.Content != nil {
 			t.Error("one content is two")
 		}
 	})
@@ -358,4 +358,10 @@ func TestMessageIssuerReencoded(t *testing.T) {
 	if m, err := eseal.ParseMessage(der); err != nil || m.IsSigner(a.Signer.Certificate) {
 		t.Errorf("another name is taken for the issuer's (%v)", err)
 	}
+}
+
+// verify checks the signature of v, without comparing any digest with data.
+func verify(v *eseal.Value, signer *certs.Certificate, data []byte) error {
+	signed := v.Signed(eseal.NewContent(nil, data))
+	return signed.Verify(signer)
 }

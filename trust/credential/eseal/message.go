@@ -8,7 +8,6 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
-	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
 const (
@@ -75,12 +74,10 @@ func readMessage(r reader) *Message {
 		r.malformed("signerInfos: %d signers, want 1", n)
 	}
 	m.readSigner(signers.sequence("SignerInfo"))
-	signed := m.signedBytes(nil)
+	signed := m.signed(NewContent(nil))
 	m.Defects = append(r.defects, signed.defects()...)
 	return m
 }
-
-func isSM3(oid string) bool { return oid == "1.2.156.10197.1.401" || oid == "1.2.156.10197.1.401.1" }
 
 // readContent reads contentInfo. It returns nil for a detached message.
 func readContent(r reader) []byte {
@@ -173,35 +170,32 @@ func (m *Message) NamesExactly(c *certs.Certificate) bool {
 	return bytes.Equal(m.Issuer, c.RawIssuer) && bytes.Equal(m.Serial, c.SerialDER[2:])
 }
 
-// CheckContent returns ErrContent unless the message is about data. The message must be detached, contain data, or contain the SM3 of
-// data, as one government authority's messages do. If it has attributes, their messageDigest must match.
-func (m *Message) CheckContent(data []byte) error {
-	sum := sm3.Sum(data)
-	if m.Content != nil && !bytes.Equal(m.Content, data) && !bytes.Equal(m.Content, sum[:]) {
-		return ErrContent
-	}
-	if m.attributes == nil {
-		return nil
-	}
-	want := sum
+// checkContent returns ErrContent unless the message is about c. The message must be detached, contain c, or contain the SM3 of c, as
+// one government authority's messages do. If it has attributes, their messageDigest must match.
+func (m *Message) checkContent(c *Content) error {
 	if m.Content != nil {
-		want = sm3.Sum(m.Content)
+		if !c.equals(m.Content) && !c.hasSum(oidSM3, m.Content) {
+			return ErrContent
+		}
+		c = NewContent(c.budget, m.Content)
 	}
-	if !bytes.Equal(m.digest, want[:]) {
+	if m.attributes != nil && !c.hasSum(oidSM3, m.digest) {
 		return ErrContent
 	}
 	return nil
 }
 
-// signedBytes returns the signed bytes: the attributes if present, otherwise the content, otherwise data. The signature only vouches
-// for data if CheckContent accepts data.
-func (m *Message) signedBytes(data []byte) signedBytes {
-	b := signedBytes{message: data, algorithm: m.algorithm, value: m.value}
+// signed returns the signed bytes: the attributes if present, otherwise the message's content, otherwise c. The signature only vouches
+// for c if checkContent accepts it.
+func (m *Message) signed(c *Content) Signed {
+	b := Signed{algorithm: m.algorithm, value: m.value}
 	switch {
 	case m.attributes != nil:
-		b.message = m.attributes
+		b.Message = m.attributes
 	case m.Content != nil:
-		b.message = m.Content
+		b.Message = m.Content
+	default:
+		b.Message = c.joined()
 	}
 	return b
 }

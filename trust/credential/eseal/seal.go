@@ -44,7 +44,7 @@ type Seal struct {
 	TimeStamp []byte // V5 only; not verified; nil if absent
 	Defects   []Defect
 
-	signed signedBytes
+	signed Signed
 }
 
 // A SignerDigest names a signer's certificate.
@@ -149,9 +149,9 @@ func (s *Seal) readMaker(r *reader, info []byte) {
 	before := r.rest
 	s.Maker = r.octets("maker's certificate")
 	s.signed.algorithm = r.oid("maker's signature algorithm")
-	s.signed.message = info
+	s.signed.Message = info
 	if s.Version == V1 && r.err == nil {
-		s.signed.message = der.Sequence(info, before[:len(before)-len(r.rest)])
+		s.signed.Message = der.Sequence(info, before[:len(before)-len(r.rest)])
 	}
 	s.signed.value = r.signatureValue("maker's signature")
 }

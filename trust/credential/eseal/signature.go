@@ -20,7 +20,7 @@ type Signature struct {
 	Extensions []Extension
 	Defects    []Defect // excluding the seal's defects
 
-	signed signedBytes
+	signed Signed
 }
 
 // Value returns the encoded signature value, which is the input of a time stamp. The caller must not modify it.
@@ -40,7 +40,7 @@ func readSignature(r reader) *Signature {
 		r.fail(fmt.Errorf("reading the embedded seal: %w", err))
 		return nil
 	}
-	g := &Signature{Version: V1, Seal: seal, signed: signedBytes{message: message}}
+	g := &Signature{Version: V1, Seal: seal, signed: Signed{Message: message}}
 	g.Time = toSign.timeInfo()
 	g.DataHash = r.restore(toSign.bits("dataHash"), trust.HashSize) // a hash of any other length never matches
 	g.Property = toSign.text("propertyInfo")

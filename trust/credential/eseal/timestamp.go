@@ -27,7 +27,7 @@ func ParseTimeStamp(der []byte) (*TimeStamp, error) {
 		return nil, r.err
 	case m.attributes == nil || m.contentType != oidTSTInfo:
 		r.malformed("time stamp: the signed content type is not TSTInfo")
-	case m.CheckContent(m.Content) != nil:
+	case m.checkContent(NewContent(nil, m.Content)) != nil:
 		r.malformed("time stamp: messageDigest does not match the content")
 	case len(r.defects) != 0:
 		r.malformed("genTime, want a GeneralizedTime with a zone")
@@ -94,6 +94,6 @@ func (s *TimeStamp) Certificates() (all []*certs.Certificate) {
 // Verify checks the token's signature under the key of authority. The caller must check that the certificate allows time stamping. The
 // errors are ErrSignature and ErrAlgorithm.
 func (s *TimeStamp) Verify(authority *certs.Certificate) error {
-	b := s.token.signedBytes(s.token.Content)
-	return b.verify(authority)
+	b := s.token.signed(NewContent(nil))
+	return b.Verify(authority)
 }

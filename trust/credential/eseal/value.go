@@ -37,33 +37,45 @@ func ParseValue(data []byte) (*Value, error) {
 	return result(v, r)
 }
 
-// Verify checks the signature under the key of signer. data is the signed file. A sealed signature contains only its digest, which the
-// caller must compare. The errors are ErrSignature and ErrAlgorithm.
-func (v *Value) Verify(signer *certs.Certificate, data []byte) error {
-	b := v.signedBytes(data)
-	return b.verify(signer)
-}
-
-// CheckAlgorithm is Verify for callers that have already verified the signature value. It returns nil or ErrAlgorithm.
-func (v *Value) CheckAlgorithm(signer *certs.Certificate, data []byte) error {
-	b := v.signedBytes(data)
-	return b.checkAlgorithm(signer)
-}
-
-// Signed returns the exact signed bytes and the signature as r ‖ s. rs is nil if the value is not an SM2 signature.
-func (v *Value) Signed(data []byte) (message, rs []byte) {
-	b := v.signedBytes(data)
-	return b.message, b.raw()
-}
-
-func (v *Value) signedBytes(data []byte) signedBytes {
+// Signed returns the signature with the exact bytes that it signs. It vouches for c only if CheckContent accepts c.
+func (v *Value) Signed(c *Content) Signed {
 	switch {
 	case v.Sealed != nil:
 		return v.Sealed.signed
 	case v.Message != nil:
-		return v.Message.signedBytes(data)
+		return v.Message.signed(c)
 	}
-	return signedBytes{message: data, value: v.Bare}
+	return Signed{Message: c.joined(), value: v.Bare}
+}
+
+// CheckContent returns ErrContent unless the value is about c. A sealed signature's dataHash is the SM3 of c, or SM3(Z ‖ c) with the Z of
+// signer, which may be nil. A signature that is directly over c passes: Signed.Verify decides.
+func (v *Value) CheckContent(c *Content, signer *certs.Certificate) error {
+	switch {
+	case v.Message != nil:
+		return v.Message.checkContent(c)
+	case v.Sealed == nil:
+		return nil
+	}
+	first := func() bool { return c.hasSum(oidSM3, v.Sealed.DataHash) }
+	second := func() bool {
+		return signer != nil && signer.SM2Key() != nil && c.hasSumAfter(signer.SM2Key().Z(), v.Sealed.DataHash)
+	}
+	if c.ZFirst && c.sums[oidSM3] == nil {
+		first, second = second, first
+	}
+	if !first() && !second() {
+		return ErrContent
+	}
+	return nil
+}
+
+// Stamp returns the unparsed time stamp on the signature (see ParseTimeStamp) and the bytes that it must cover. token is nil if there is none.
+func (v *Value) Stamp() (token, over []byte) {
+	if v.Sealed != nil {
+		return v.Sealed.TimeStamp, v.Sealed.Value()
+	}
+	return nil, nil
 }
 
 // Defects returns the value's defects, excluding those of the embedded seal.
@@ -74,6 +86,6 @@ func (v *Value) Defects() []Defect {
 	case v.Message != nil:
 		return v.Message.Defects
 	}
-	b := signedBytes{value: v.Bare}
+	b := Signed{value: v.Bare}
 	return b.defects()
 }

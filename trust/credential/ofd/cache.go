@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 )
 
 // Credentials of one type share most of their bytes: fonts, backgrounds, templates and the seal. The cache stores such files with their
@@ -40,7 +41,7 @@ type cache struct {
 	size       int                 // bytes of young
 	sighted    map[uint64][]uint64 // hash of a candidate → hashes of its holders
 
-	certificates map[string]*certificate // by their DER
+	certificates map[string]*sealcheck.Certificate // by their DER
 }
 
 // A fileKey is only a lookup hint. Callers must compare the bytes.
@@ -54,7 +55,7 @@ type cachedFile struct {
 }
 
 func newCache(limit int) *cache {
-	return &cache{limit: limit, seed: maphash.MakeSeed(), young: map[fileKey]*cachedFile{}, sighted: map[uint64][]uint64{}, certificates: map[string]*certificate{}}
+	return &cache{limit: limit, seed: maphash.MakeSeed(), young: map[fileKey]*cachedFile{}, sighted: map[uint64][]uint64{}, certificates: map[string]*sealcheck.Certificate{}}
 }
 
 // find returns the cached file for key if match accepts it, or nil.
@@ -121,14 +122,14 @@ func (m *cache) isShared(digest []byte, holder string) bool {
 }
 
 // certificate returns the cached certificate with this DER, or nil.
-func (m *cache) certificate(der []byte) *certificate {
+func (m *cache) certificate(der []byte) *sealcheck.Certificate {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.certificates[string(der)]
 }
 
 // observeCertificate records that a valid document of holder contains c.
-func (m *cache) observeCertificate(c *certificate, holder string) {
+func (m *cache) observeCertificate(c *sealcheck.Certificate, holder string) {
 	if c == nil || len(c.Raw) > maxCertificate || m.certificate(c.Raw) != nil {
 		return
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 )
 
 const fontFile, photoFile = "Doc_0/Res/font.ttf", "Doc_0/Res/photo.jpg"
@@ -131,7 +132,7 @@ func TestCacheIsBounded(t *testing.T) {
 	right := func(*cachedFile) bool { return true }
 	for n := range maxCertificates + 10 {
 		for holder := range holdersNeeded {
-			m.observeCertificate(&certificate{Certificate: &certs.Certificate{Raw: fmt.Append(nil, n)}}, fmt.Sprint(holder))
+			m.observeCertificate(&sealcheck.Certificate{Certificate: &certs.Certificate{Raw: fmt.Append(nil, n)}}, fmt.Sprint(holder))
 		}
 	}
 	if n := len(m.certificates); n == 0 || n > maxCertificates {

@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/eseal"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"
@@ -127,7 +128,7 @@ func TestConformanceOFDFiles(t *testing.T) {
 			p, err := ofd.Open(data, nil)
 			if f.Verdict == "malformed" {
 				if err == nil {
-					_, err = p.Verify(ofd.Trust{})
+					_, err = p.Verify(sealcheck.Trust{})
 				}
 				if err == nil {
 					t.Error("Open, Verify passed, want a refusal")
@@ -137,8 +138,8 @@ func TestConformanceOFDFiles(t *testing.T) {
 			var r *ofd.Report
 			if err == nil {
 				checkStreamed(t, data, p)
-				r, err = p.Verify(ofd.Trust{Now: longAfter, Issuers: pinned, Makers: pinned, Signers: pinned,
-					Status: func(*certs.Certificate) (ofd.Revocation, error) { return ofd.Revocation{}, nil }})
+				r, err = p.Verify(sealcheck.Trust{Now: longAfter, Issuers: pinned, Makers: pinned, Signers: pinned,
+					Status: func(*certs.Certificate) (sealcheck.Revocation, error) { return sealcheck.Revocation{}, nil }})
 			}
 			if err != nil && (f.Verdict == "unsigned" || f.Verdict == "tampered") {
 				t.Logf("rejected, which is no pass: %v", err)
@@ -153,7 +154,7 @@ func TestConformanceOFDFiles(t *testing.T) {
 			for i := range f.Signatures {
 				compare(t, &r.Signatures[i], &f.Signatures[i])
 			}
-			if f.Verdict == "unsigned" && r.Outcome() == ofd.Passed || f.Verdict == "tampered" && r.Outcome() == ofd.Passed {
+			if f.Verdict == "unsigned" && r.Outcome() == sealcheck.Passed || f.Verdict == "tampered" && r.Outcome() == sealcheck.Passed {
 				t.Errorf("Outcome() = %v for a file that is %s", r.Outcome(), f.Verdict)
 			}
 		})
@@ -175,7 +176,7 @@ func judgeUnknown(t *testing.T, file string) {
 		t.Logf("%s: %v", filepath.Base(file), err)
 		return
 	}
-	if r, err := p.Verify(ofd.Trust{Now: longAfter}); err == nil && r.Outcome() == ofd.Passed {
+	if r, err := p.Verify(sealcheck.Trust{Now: longAfter}); err == nil && r.Outcome() == sealcheck.Passed {
 		t.Errorf("%s: passed, although nobody is trusted", filepath.Base(file))
 	}
 }
@@ -204,12 +205,12 @@ func compare(t *testing.T, got *ofd.Signature, want *sampleSignature) {
 			t.Errorf("a signature's %s = %v, want %v", what, got, want)
 		}
 	}
-	step := func(step ofd.Step, want *bool) {
+	step := func(step sealcheck.Step, want *bool) {
 		t.Helper()
 		if want == nil {
 			return // no expected result
 		}
-		if outcome, checked := got.Step(step); (checked && outcome == ofd.Passed) != *want {
+		if outcome, checked := got.Step(step); (checked && outcome == sealcheck.Passed) != *want {
 			t.Errorf("signature %s: step %s = %v (checked %v), want passed %v; checks %v", got.ID, step, outcome, checked, *want, got.Checks)
 		}
 	}
@@ -219,27 +220,27 @@ func compare(t *testing.T, got *ofd.Signature, want *sampleSignature) {
 	if (got.Seal != nil || want.Seal != nil) && got.Form != want.Form {
 		t.Errorf("signature %s: form %s, want %s", got.ID, got.Form, want.Form)
 	}
-	step(ofd.StepSignature, &want.Valid)
+	step(sealcheck.StepSignature, &want.Valid)
 	if want.Signer.SM3 != "" && (got.Signer == nil || got.Signer.Digest().String() != want.Signer.SM3) {
 		t.Errorf("signature %s: another signer", got.ID)
 	}
-	if !got.Has(ofd.CodeCheckMethod) { // otherwise the references were not compared
+	if !got.Has(sealcheck.CodeCheckMethod) { // otherwise the references were not compared
 		compareReferences(t, got, want)
 	}
-	step(ofd.StepTime, want.InSignerWindow)
-	step(ofd.StepContent, want.DataHash)
-	step(ofd.StepSealSigner, want.InList)
-	step(ofd.StepSealFile, want.SealFile)
-	step(ofd.StepSealTime, want.InSealWindow)
+	step(sealcheck.StepTime, want.InSignerWindow)
+	step(sealcheck.StepContent, want.DataHash)
+	step(sealcheck.StepSealSigner, want.InList)
+	step(sealcheck.StepSealFile, want.SealFile)
+	step(sealcheck.StepSealTime, want.InSealWindow)
 	if want.Seal != nil {
 		compareSeal(t, got.Seal, want.Seal)
-		is("maker's signature", !got.Has(ofd.CodeMakerInvalid), want.Seal.Valid)
+		is("maker's signature", !got.Has(sealcheck.CodeMakerInvalid), want.Seal.Valid)
 	}
 	pinned := want.Signer.PEM != "" && (want.Seal == nil || want.Seal.Maker.PEM != "")
-	if want.Verdict == "intact" && pinned && len(got.Uncovered) == 0 && got.Outcome() != ofd.Passed {
+	if want.Verdict == "intact" && pinned && len(got.Uncovered) == 0 && got.Outcome() != sealcheck.Passed {
 		t.Errorf("signature %s: Outcome() = %v, want passed; checks %v", got.ID, got.Outcome(), got.Checks)
 	}
-	if want.Verdict != "intact" && got.Outcome() == ofd.Passed {
+	if want.Verdict != "intact" && got.Outcome() == sealcheck.Passed {
 		t.Errorf("signature %s: Outcome() = passed for one that is %s", got.ID, want.Verdict)
 	}
 }
@@ -254,8 +255,8 @@ func compareReferences(t *testing.T, got *ofd.Signature, want *sampleSignature) 
 	if !slices.Equal(got.Altered, want.References.Mismatched) {
 		t.Errorf("signature %s: altered %v, want %v", got.ID, got.Altered, want.References.Mismatched)
 	}
-	outcome, _ := got.Step(ofd.StepReferences)
-	if intact := len(want.References.Mismatched)+len(want.References.Missing) == 0; intact != (outcome == ofd.Passed) {
+	outcome, _ := got.Step(sealcheck.StepReferences)
+	if intact := len(want.References.Mismatched)+len(want.References.Missing) == 0; intact != (outcome == sealcheck.Passed) {
 		t.Errorf("signature %s: step references = %v, want passed %v", got.ID, outcome, intact)
 	}
 	uncovered := slices.Concat(got.Uncovered, got.Unshown)
@@ -361,14 +362,14 @@ func TestConformanceOFDStrictChain(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := p.Verify(ofd.Trust{Now: longAfter, Issuers: []*certs.Certificate{root}, Makers: []*certs.Certificate{root}})
+		r, err := p.Verify(sealcheck.Trust{Now: longAfter, Issuers: []*certs.Certificate{root}, Makers: []*certs.Certificate{root}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		for i := range r.Signatures {
 			s := &r.Signatures[i]
 			checked++
-			if outcome, _ := s.Step(ofd.StepSigner); outcome != ofd.Failed || !s.Has(ofd.CodeNotAnchored) || !s.Signer.VerifiesUnder(root) {
+			if outcome, _ := s.Step(sealcheck.StepSigner); outcome != sealcheck.Failed || !s.Has(sealcheck.CodeNotAnchored) || !s.Signer.VerifiesUnder(root) {
 				t.Errorf("%s, signature %s: step signer = %v, want failed under a CA without keyCertSign whose key fits", f.File, s.ID, outcome)
 			}
 		}

@@ -65,16 +65,11 @@ func (p *Package) readAll() (*contents, error) {
 			r.structural[file] = true
 		}
 		if j.readable {
-			j.Message, j.Value = j.value.Signed(j.xml.data)
-			j.checkContent()
-			j.setCertificates()
 			j.setReferences()
 		}
 		if err := p.budget.Err(); err != nil {
 			return nil, err
 		}
-		// Clip the slices so that each call of Verify appends to its own copy.
-		j.Checks, j.Defects = slices.Clip(j.Checks), slices.Clip(j.Defects)
 	}
 	for file := range r.structural {
 		if file != entryFile {

@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 	"github.com/hutong-project/hutong/trust/trusttest/costly"
 )
 
@@ -21,7 +22,7 @@ func cost(t *testing.T, file []byte) budget.Work {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := p.Verify(ofd.Trust{}); err != nil {
+	if _, err := p.Verify(sealcheck.Trust{}); err != nil {
 		t.Fatal(err)
 	}
 	return 10*budget.Second - b.Left()

@@ -7,8 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential"
-	"github.com/hutong-project/hutong/trust/credential/eseal"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
@@ -37,15 +37,11 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	}
 	chosen := r.issuer(p)
 	if chosen < 0 {
-		return nil, malformed("the file has no readable signature with a signer's certificate")
+		return nil, malformed("the file has no readable signature: %v", r.signatures[0].Unusable())
 	}
 	s := &r.signatures[chosen].Signature
-	keyID := s.Signer.KeyID()
-	c := &credential.Credential{
-		Format: Format, Algorithm: string(certs.SM2), Chain: [][]byte{s.Signer.Raw}, Signer: s.Signer, KID: keyID[:], KIDRule: credential.KIDKey,
-		Message: s.Message, Signature: s.Value, Issued: s.SigningTime, Digest: r.digest(p),
-		Sealed: &sealed{p, chosen, s.sealed, r.metadata.holder()}, Seals: r.seals(p, chosen),
-	}
+	c := s.Credential(Format)
+	c.Digest, c.Sealed, c.Seals = r.digest(p), &sealed{p, chosen, r.metadata.holder()}, r.seals(chosen)
 	for _, d := range slices.Concat(p.defects, s.Defects) {
 		c.Defects = append(c.Defects, credential.Defect{Code: "ofd", Detail: d})
 	}
@@ -83,7 +79,7 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 // issuer returns the index of the issuer's signature as described at Read, or −1. Preferring a later signature that covers everything
 // ensures that all content depends on the signature that the verdict checks in full.
 func (r *contents) issuer(p *Package) int {
-	signed := func(s *verification) bool { return s.Signer != nil && s.Value != nil }
+	signed := func(s *verification) bool { return s.Unusable() == nil }
 	first := slices.IndexFunc(r.signatures, func(s *verification) bool {
 		return signed(s) && s.Seal != nil && r.metadata != nil && slices.Contains(s.Covered, r.metadata.File)
 	})
@@ -119,38 +115,31 @@ func (r *contents) coversAll(p *Package, s *verification) bool {
 	return !slices.ContainsFunc(p.entries, func(e entry) bool { return !covered[e.path] && !r.unshown(e.path) })
 }
 
+// seals returns the seals of all signatures. issuer is the index of the issuer's signature.
+func (r *contents) seals(issuer int) []credential.Seal {
+	all := make([]*sealcheck.Signature, len(r.signatures))
+	for i, j := range r.signatures {
+		all[i] = &j.Signature.Signature
+	}
+	return sealcheck.Seals(all, issuer, func(i int) bool { return r.signatures[issuer].xml.references.covered[r.signatures[i].valueFile] })
+}
+
 // sealed implements credential.Sealed.
 type sealed struct {
 	p      *Package
-	issuer int // index of the signature that verdict steps 2 to 4 check
-	value  *eseal.Signature
+	issuer int    // index of the signature that verdict steps 2 to 4 check
 	holder string // identifies the holder for the cache
-}
-
-func trustOf(t credential.SealTrust) Trust {
-	return Trust{
-		Now: t.Now, Skew: t.Skew, Issuers: t.Issuers, Makers: t.Makers, Intermediates: t.Intermediates, TimeStamper: t.TimeStamper,
-		MaySign: t.MaySign, MayMake: t.MayMake, Checks: t.Checks,
-		Status: func(c *certs.Certificate) (Revocation, error) {
-			since, err := t.Revoked(c)
-			return Revocation{Since: since}, err
-		},
-	}
 }
 
 // Stamped implements credential.Sealed.
 func (x *sealed) Stamped(by func() credential.SealTrust) trust.Time {
-	return x.p.stamped(x.value, by)
+	return x.p.contents.signatures[x.issuer].StampedBy(by)
 }
-
-// checkedByVerdict lists the steps that package verdict performs itself for the issuer's signature.
-var checkedByVerdict = []Step{StepSignature, StepSigner, StepTime, StepRevocation}
 
 // CheckSeals implements credential.Sealed.
 func (x *sealed) CheckSeals(t credential.SealTrust) (found []credential.SealFinding) {
-	by := trustOf(t)
-	by.proved = x.issuer + 1
-	r, err := x.p.Verify(by)
+	by := sealcheck.TrustOf(t)
+	r, err := x.p.verify(by, x.issuer)
 	if errors.Is(err, budget.ErrSpent) {
 		return []credential.SealFinding{{Code: credential.ContentUndecided, Detail: err.Error()}}
 	}
@@ -167,36 +156,16 @@ func (x *sealed) CheckSeals(t credential.SealTrust) (found []credential.SealFind
 	for i := range r.Signatures {
 		s := &r.Signatures[i]
 		if i != x.issuer {
-			switch outcome := s.Outcome(); {
-			case outcome == Failed && !slices.ContainsFunc(s.Checks, func(c Check) bool { return c.Outcome == Failed && c.Code != CodeRevokedBefore }):
-				note(credential.OtherSignatureRevoked, "signature "+quote(s.ID))
-			case outcome == Failed:
-				note(credential.OtherSignatureBad, "signature "+quote(s.ID))
-			case outcome == Unknown && i < x.issuer && whole && s.appendedTo():
-				// The document was extended, and the issuer signed the result.
-			case outcome == Unknown:
-				note(credential.OtherSignatureOpen, "signature "+quote(s.ID))
+			extended := i < x.issuer && whole && s.appendedTo() // and the issuer signed the result
+			if code := s.Other(); code != "" && !extended {
+				note(code, "signature "+quote(s.ID))
 			}
 			continue
-		}
-		if s.SigningTime == 0 {
-			note(credential.ContentUndecided, "no signing time")
-		}
-		if s.SigningTime > t.Now+t.Skew {
-			note(credential.ContentUndecided, "the signing time is in the future")
 		}
 		if r.Metadata != nil && !slices.Contains(s.Covered, r.Metadata.File) {
 			note(credential.ContentNotCovered, "the metadata")
 		}
-		if s.Has(CodeAlgorithm) {
-			// The signature verifies as SM2-with-SM3 but declares a different algorithm.
-			note(credential.ContentUndecided, "the signature or its seal names another algorithm")
-		}
-		for _, c := range s.Checks {
-			if code := sealCode(c); code != "" && !slices.Contains(checkedByVerdict, c.Step) {
-				note(code, c.Detail)
-			}
-		}
+		found = append(found, s.Findings(by)...)
 	}
 	return found
 }
@@ -209,46 +178,15 @@ func (x *sealed) CacheSharedParts() {
 			sharedCache.observe(e, x.holder)
 		}
 	}
-	sharedCache.observeCertificate(j.value.signer, x.holder)
-	sharedCache.observeCertificate(j.value.maker, x.holder)
+	sharedCache.observeCertificate(j.value.Signer, x.holder)
+	sharedCache.observeCertificate(j.value.Maker, x.holder)
 }
 
-// sealCode maps a check of the issuer's signature to a finding for the verdict, or to "" if there is nothing to report.
-func sealCode(c Check) credential.SealCode {
-	maker := c.Step == StepSealMaker || c.Step == StepSealSigner || c.Step == StepSealTime
-	switch {
-	case c.Code == CodeStamped:
-		return credential.TimeStamped
-	case c.Code == CodeStampNotCounted:
-		return credential.TimeStampIgnored
-	case c.Code == CodeStampInvalid:
-		return credential.TimeStampInvalid
-	case c.Code == CodeSealExpiredSince:
-		return credential.SealEndedLater
-	case c.Outcome == Passed:
-		return ""
-	case c.Outcome == Unknown && maker:
-		return credential.SealUndecided
-	case c.Code == CodeAppended:
-		return credential.ContentAppended
-	case c.Code == CodePartiallyCovered:
-		return credential.ContentNotCovered
-	case c.Outcome == Unknown && c.Step == StepBase:
-		return credential.OtherSignatureOpen
-	case c.Outcome == Unknown:
-		return credential.ContentUndecided
-	case c.Step == StepSealMaker && c.Code == CodeRevokedBefore:
-		return credential.SealMakerRevoked
-	case c.Step == StepSealMaker:
-		return credential.SealInvalid
-	case c.Step == StepSealTime:
-		return credential.SealNotInForce
-	case c.Step == StepSealSigner:
-		return credential.SealOfOthers
-	case c.Step == StepSealFile:
-		return credential.SealFileDiffers
-	case c.Step == StepBase:
-		return credential.OtherSignatureBad
+// Parties implements credential.Sealed.
+func (x *sealed) Parties(known []*certs.Certificate) (parties []credential.Party, intact bool) {
+	r, err := x.p.Verify(sealcheck.Untrusted())
+	if err != nil || r.Metadata != nil && !slices.Contains(r.Signatures[x.issuer].Covered, r.Metadata.File) {
+		return nil, false
 	}
-	return credential.ContentAltered
+	return sealcheck.Parties(r.common(), x.issuer, known)
 }

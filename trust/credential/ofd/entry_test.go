@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 )
 
 // Real signatures omit the entry file, so an attacker can rewrite it. It must not be able to turn the unsigned files next to a
@@ -26,21 +26,21 @@ func TestEntryFileNotCovered(t *testing.T) {
 	for _, c := range []struct {
 		name      string
 		change    func(ofdtest.Files) ofdtest.Files
-		want      ofd.Outcome
+		want      sealcheck.Outcome
 		uncovered string
 	}{
-		{"as it was signed", func(f ofdtest.Files) ofdtest.Files { return f.Without(other) }, ofd.Passed, ""},
-		{"another root", inText("OFD.xml", root, other), ofd.Unknown, "/" + other},
-		{"another version", inText("OFD.xml", "</ofd:DocRoot>", version), ofd.Unknown, "/" + other},
-		{"the list as the root", inText("OFD.xml", root, listFile), ofd.Unknown, "/" + listFile},
-		{"the entry file as the root", inText("OFD.xml", root, "OFD.xml"), ofd.Unknown, "/OFD.xml"},
+		{"as it was signed", func(f ofdtest.Files) ofdtest.Files { return f.Without(other) }, sealcheck.Passed, ""},
+		{"another root", inText("OFD.xml", root, other), sealcheck.Unknown, "/" + other},
+		{"another version", inText("OFD.xml", "</ofd:DocRoot>", version), sealcheck.Unknown, "/" + other},
+		{"the list as the root", inText("OFD.xml", root, listFile), sealcheck.Unknown, "/" + listFile},
+		{"the entry file as the root", inText("OFD.xml", root, "OFD.xml"), sealcheck.Unknown, "/OFD.xml"},
 	} {
 		r := verify(t, c.change(files).Zip(t), trusting(a))
-		if !r.MetadataCovered && c.want == ofd.Passed {
+		if !r.MetadataCovered && c.want == sealcheck.Passed {
 			t.Errorf("%s: the metadata is not covered", c.name)
 		}
 		s := &r.Signatures[0]
-		if got, _ := s.Step(ofd.StepCoverage); got != c.want || r.Outcome() != c.want || c.uncovered != "" && !slices.Contains(s.Uncovered, c.uncovered) {
+		if got, _ := s.Step(sealcheck.StepCoverage); got != c.want || r.Outcome() != c.want || c.uncovered != "" && !slices.Contains(s.Uncovered, c.uncovered) {
 			t.Errorf("%s: coverage %v, uncovered %v, outcome %v, want %v with %q", c.name, got, s.Uncovered, r.Outcome(), c.want, c.uncovered)
 		}
 	}

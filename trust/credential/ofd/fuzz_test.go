@@ -5,6 +5,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 )
 
 // Open never panics, agrees with a streaming reader, and nothing passes under an unrelated authority.
@@ -22,7 +23,7 @@ func FuzzOpen(f *testing.F) {
 		}
 		checkStreamed(t, file, p)
 		r, err := p.Verify(trusting(stranger))
-		if err == nil && r.Outcome() == ofd.Passed {
+		if err == nil && r.Outcome() == sealcheck.Passed {
 			t.Error("passed under an authority that signed nothing")
 		}
 	})
@@ -42,7 +43,7 @@ func FuzzXML(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r, err := p.Verify(tr); err == nil && r.Outcome() == ofd.Passed {
+		if r, err := p.Verify(tr); err == nil && r.Outcome() == sealcheck.Passed {
 			t.Error("passed under an authority that signed nothing")
 		}
 	})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 )
 
 func crc(data []byte) uint32 { return crc32.ChecksumIEEE(data) }
@@ -25,7 +26,7 @@ func TestMutations(t *testing.T) {
 				tr.Signers = nil // a supplied certificate would replace a damaged one
 			}
 			good := verify(t, files.Zip(t), tr)
-			if good.Outcome() != ofd.Passed {
+			if good.Outcome() != sealcheck.Passed {
 				t.Fatalf("the file itself is %v: %v", good.Outcome(), good.Signatures[0].Checks)
 			}
 			for _, file := range files {
@@ -44,7 +45,7 @@ func TestMutations(t *testing.T) {
 						t.Fatal(err)
 					}
 					r, err := p.Verify(tr)
-					if err == nil && r.Outcome() == ofd.Passed && len(r.Signatures[0].Defects) <= len(good.Signatures[0].Defects) {
+					if err == nil && r.Outcome() == sealcheck.Passed && len(r.Signatures[0].Defects) <= len(good.Signatures[0].Defects) {
 						t.Fatalf("%s, byte %d flipped: passed", file.Name, at)
 					}
 				}
@@ -62,7 +63,7 @@ func TestTruncations(t *testing.T) {
 		whole := files.Data(name)
 		for n := range whole {
 			r := verify(t, stored(files.With(name, whole[:n])), trusting(a))
-			if r.Outcome() == ofd.Passed {
+			if r.Outcome() == sealcheck.Passed {
 				t.Fatalf("%s, %d of %d bytes: passed", form, n, len(whole))
 			}
 		}

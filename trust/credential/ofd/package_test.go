@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 )
 
 // patch modifies the first local header and the first directory entry.
@@ -156,7 +157,7 @@ func TestWhitePage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r, err := p.Verify(trusting(a)); err != nil || r.Outcome() != ofd.Passed {
+	if r, err := p.Verify(trusting(a)); err != nil || r.Outcome() != sealcheck.Passed {
 		t.Errorf("Verify = %+v, %v, want passed", r, err)
 	}
 }
@@ -197,7 +198,7 @@ func TestOpenMemory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := p.Verify(ofd.Trust{}); err != nil {
+	if _, err := p.Verify(sealcheck.Trust{}); err != nil {
 		t.Fatal(err)
 	}
 	runtime.ReadMemStats(&after)
@@ -238,7 +239,7 @@ func TestXMLRejects(t *testing.T) {
 	} {
 		p, err := ofd.Open(ofdtest.Document().With("OFD.xml", []byte(c.xml)).Zip(t), nil)
 		if err == nil {
-			_, err = p.Verify(ofd.Trust{})
+			_, err = p.Verify(sealcheck.Trust{})
 		}
 		if _, ok := trust.AsRefusal(err); !ok || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: Verify = %v, want a refusal with %q", c.name, err, c.says)
@@ -267,7 +268,7 @@ func TestListRejects(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := p.Verify(ofd.Trust{}); err == nil || !strings.Contains(err.Error(), c.says) {
+		if _, err := p.Verify(sealcheck.Trust{}); err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: Verify = %v, want a refusal with %q", c.name, err, c.says)
 		}
 	}

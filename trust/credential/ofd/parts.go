@@ -7,8 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
-	"github.com/hutong-project/hutong/trust/credential/eseal"
-	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
@@ -36,25 +35,8 @@ type references struct {
 
 // A signedValue is a parsed SignedValue file with its embedded certificates.
 type signedValue struct {
-	*eseal.Value
-	err        error        // set if Value is nil
-	signer     *certificate // nil if absent or malformed
-	unreadable bool         // a candidate for the signer's certificate is malformed
-	maker      *certificate // nil if absent or malformed
-}
-
-// A certificate is a parsed certificate with all defects to report. It is immutable.
-type certificate struct {
-	*certs.Certificate
-	defects []string
-}
-
-func newCertificate(c *certs.Certificate) *certificate {
-	defects := slices.Clone(c.Defects)
-	if err := c.CheckConformity(); err != nil {
-		defects = append(defects, err.Error())
-	}
-	return &certificate{c, defects}
+	*sealcheck.Value
+	err error // set if Value is nil
 }
 
 func (p *Package) signatureXML(of *parts, file string) *signatureXML {
@@ -78,45 +60,8 @@ func (p *Package) signedValue(of *parts, file string) *signedValue {
 	v := new(signedValue)
 	of.values[file] = v
 	data, _ := p.File(file)
-	if v.err = p.budget.Take(len(data), budget.Byte); v.err != nil {
-		return v
-	}
-	if v.Value, v.err = eseal.ParseValue(data); v.err != nil {
-		return v
-	}
-	var carried [][]byte
-	switch {
-	case v.Sealed != nil:
-		carried = [][]byte{v.Sealed.Signer}
-		v.maker = p.certificate(v.Sealed.Seal.Maker)
-	case v.Message != nil:
-		carried = v.Message.Certificates
-	}
-	for _, der := range carried {
-		c := p.certificate(der)
-		if c == nil {
-			v.unreadable = true
-		} else if v.Message == nil || v.Message.IsSigner(c.Certificate) {
-			v.signer = c
-			break
-		}
-	}
+	v.Value, v.err = sealcheck.Parse(data, p.budget, sharedCache.certificate)
 	return v
-}
-
-// certificate parses a certificate and returns nil on failure. Parsing takes half as long as verifying a signature.
-func (p *Package) certificate(der []byte) *certificate {
-	if p.budget.Take(1, budget.Signature) != nil {
-		return nil
-	}
-	if c := sharedCache.certificate(der); c != nil {
-		return c
-	}
-	c, err := certs.Parse(der)
-	if err != nil {
-		return nil
-	}
-	return newCertificate(c)
 }
 
 // digest returns the SM3 of a file and stores it for later calls. It may only be called from within read.

@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
@@ -39,7 +40,7 @@ func TestBitStrings(t *testing.T) {
 				file := ofdtest.Document().Sign(t, ofdtest.Signing{Value: v, XML: endingInZero}).Zip(t)
 				r := verify(t, file, trusting(a))
 				s := &r.Signatures[0]
-				if r.Outcome() != ofd.Passed || !slices.Contains(s.Defects, defect) || !slices.Contains(s.Defects, "seal: "+defect) {
+				if r.Outcome() != sealcheck.Passed || !slices.Contains(s.Defects, defect) || !slices.Contains(s.Defects, "seal: "+defect) {
 					t.Errorf("%s, raw %v: Verify = %v with %v, want passed with %s; checks %v", form, raw, r.Outcome(), s.Defects, defect, s.Checks)
 				}
 			}
@@ -52,7 +53,7 @@ func TestChecksums(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	files := ofdtest.Document("ZZBH", "1").Sign(t, ofdtest.Signing{Value: value(t, a, ofdtest.V4)})
 	good := files.ZipWithChecksums(t)
-	if r := verify(t, good, trusting(a)); r.Outcome() != ofd.Passed {
+	if r := verify(t, good, trusting(a)); r.Outcome() != sealcheck.Passed {
 		t.Errorf("Verify = %v, want passed: %+v", r.Outcome(), r.Signatures)
 	}
 	c, err := ofd.Read(good, nil)

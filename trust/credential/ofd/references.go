@@ -3,6 +3,8 @@ package ofd
 import (
 	"fmt"
 	"slices"
+
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 )
 
 // laterSignatures summarizes the intact signatures that follow the current one in the lists.
@@ -27,7 +29,7 @@ func (j *verification) setReferences() {
 	r := &j.xml.references
 	if !r.compared {
 		// The method is missing, broken (MD5, SHA-1) or needs an unknown key (HMAC).
-		j.record(StepReferences, Unknown, CodeCheckMethod, "check method "+quote(j.xml.info.checkMethod)+", want SM3")
+		j.Record(sealcheck.StepReferences, sealcheck.Unknown, sealcheck.CodeCheckMethod, "check method "+quote(j.xml.info.checkMethod)+", want SM3")
 		return
 	}
 	j.Missing = r.missing
@@ -42,7 +44,7 @@ func (j *verification) setReferences() {
 }
 
 // hashed reports whether the reference digests were compared.
-func (j *verification) hashed() bool { return j.readable && !j.Has(CodeCheckMethod) }
+func (j *verification) hashed() bool { return j.readable && !j.Has(sealcheck.CodeCheckMethod) }
 
 // checkReferences classifies digest mismatches. A later signature changes the signature list and possibly the entry file, which breaks
 // an earlier signature over the whole document. That case is reported separately from tampering. It still does not pass, because the
@@ -54,24 +56,24 @@ func (j *verification) checkReferences(later *laterSignatures, lists map[string]
 	references := len(j.xml.info.references)
 	switch {
 	case references == 0:
-		j.record(StepReferences, Failed, CodeNoReferences, "the signature references nothing")
+		j.Record(sealcheck.StepReferences, sealcheck.Failed, sealcheck.CodeNoReferences, "the signature references nothing")
 	case j.Missing > 0:
-		j.record(StepReferences, Failed, CodeReferenceMissing, fmt.Sprintf("%d of %d referenced files are missing", j.Missing, references))
+		j.Record(sealcheck.StepReferences, sealcheck.Failed, sealcheck.CodeReferenceMissing, fmt.Sprintf("%d of %d referenced files are missing", j.Missing, references))
 	case len(j.Altered) == 0:
-		j.pass(StepReferences)
+		j.Pass(sealcheck.StepReferences)
 	case later.found && !slices.ContainsFunc(j.Altered, func(file string) bool { return file != entryFile && !lists[file] }):
-		j.record(StepReferences, Unknown, CodeAppended, "a later signature changed the list of signatures or the entry file, which this one covers")
+		j.Record(sealcheck.StepReferences, sealcheck.Unknown, sealcheck.CodeAppended, "a later signature changed the list of signatures or the entry file, which this one covers")
 	default:
-		j.record(StepReferences, Failed, CodeAltered, fmt.Sprintf("%d of %d files differ from the signed ones", len(j.Altered), references))
+		j.Record(sealcheck.StepReferences, sealcheck.Failed, sealcheck.CodeAltered, fmt.Sprintf("%d of %d files differ from the signed ones", len(j.Altered), references))
 	}
 }
 
 // intact reports whether the signature verifies and all referenced files are unchanged.
 func (j *verification) intact() bool {
-	signed, checked := j.Step(StepSignature)
-	referenced, compared := j.Step(StepReferences)
-	content, _ := j.Step(StepContent)
-	return checked && compared && signed == Passed && referenced == Passed && content == Passed
+	signed, checked := j.Step(sealcheck.StepSignature)
+	referenced, compared := j.Step(sealcheck.StepReferences)
+	content, _ := j.Step(sealcheck.StepContent)
+	return checked && compared && signed == sealcheck.Passed && referenced == sealcheck.Passed && content == sealcheck.Passed
 }
 
 // checkCoverage finds the files that the signature does not reference.
@@ -94,10 +96,10 @@ func (j *verification) checkCoverage(later *laterSignatures, unshown func(file s
 	}
 	switch {
 	case len(j.Uncovered) == 0:
-		j.pass(StepCoverage)
+		j.Pass(sealcheck.StepCoverage)
 	case appended:
-		j.record(StepCoverage, Unknown, CodeAppended, fmt.Sprintf("%d files were added with later signatures", len(j.Uncovered)))
+		j.Record(sealcheck.StepCoverage, sealcheck.Unknown, sealcheck.CodeAppended, fmt.Sprintf("%d files were added with later signatures", len(j.Uncovered)))
 	default:
-		j.record(StepCoverage, Unknown, CodePartiallyCovered, fmt.Sprintf("%d files are not covered by any reference", len(j.Uncovered)))
+		j.Record(sealcheck.StepCoverage, sealcheck.Unknown, sealcheck.CodePartiallyCovered, fmt.Sprintf("%d files are not covered by any reference", len(j.Uncovered)))
 	}
 }

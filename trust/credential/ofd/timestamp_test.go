@@ -5,8 +5,8 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/eseal"
-	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
@@ -18,36 +18,36 @@ func TestTimeStamp(t *testing.T) {
 	forger := tsa
 	forger.Key = stranger.Key
 	const at = ofdtest.Signed + 3600
-	compromised := func(tr *ofd.Trust) {
-		tr.Status = func(c *certs.Certificate) (ofd.Revocation, error) {
+	compromised := func(tr *sealcheck.Trust) {
+		tr.Status = func(c *certs.Certificate) (sealcheck.Revocation, error) {
 			if c == nil || c.Digest() != a.Signer.Certificate.Digest() {
-				return ofd.Revocation{}, nil
+				return sealcheck.Revocation{}, nil
 			}
-			return ofd.Revocation{Since: at + 1, Compromised: true}, nil
+			return sealcheck.Revocation{Since: at + 1, Compromised: true}, nil
 		}
 	}
 	for _, c := range []struct {
 		name  string
 		stamp ofdtest.Stamp
-		trust func(*ofd.Trust)
-		want  ofd.Outcome // overall
-		code  ofd.Code
+		trust func(*sealcheck.Trust)
+		want  sealcheck.Outcome // overall
+		code  sealcheck.Code
 	}{
-		{name: "good", stamp: ofdtest.Stamp{By: tsa}, code: ofd.CodeStamped},
-		{name: "in a response", stamp: ofdtest.Stamp{By: tsa, Response: true}, code: ofd.CodeStamped},
-		{name: "with an accuracy", stamp: ofdtest.Stamp{By: tsa, AfterTime: []byte{0x30, 3, 2, 1, 1}}, code: ofd.CodeStamped},
-		{name: "the signer's key lost later", stamp: ofdtest.Stamp{By: tsa}, trust: compromised, code: ofd.CodeStamped},
-		{name: "a stranger's", stamp: ofdtest.Stamp{By: stranger}, code: ofd.CodeStampNotCounted},
-		{name: "nobody is trusted", stamp: ofdtest.Stamp{By: tsa}, trust: func(tr *ofd.Trust) { tr.TimeStamper = nil }, code: ofd.CodeStampNotCounted},
-		{name: "not trusted then", stamp: ofdtest.Stamp{By: tsa, Time: at + 10}, code: ofd.CodeStampNotCounted},
-		{name: "from the future", stamp: ofdtest.Stamp{By: tsa, Time: ofdtest.Now + day}, code: ofd.CodeStampNotCounted},
-		{name: "a refusal", stamp: ofdtest.Stamp{By: tsa, Response: true, Status: 2}, code: ofd.CodeStampNotCounted},
-		{name: "attributes of another kind of message", stamp: ofdtest.Stamp{By: tsa, NoType: true}, code: ofd.CodeStampNotCounted},
-		{name: "attributes of another content", stamp: ofdtest.Stamp{By: tsa, OtherDigest: true}, code: ofd.CodeStampNotCounted},
-		{name: "time without a zone", stamp: ofdtest.Stamp{By: tsa, Local: true}, code: ofd.CodeStampNotCounted},
-		{name: "something after it", stamp: ofdtest.Stamp{By: tsa, AfterTime: []byte{4, 1, 1}}, code: ofd.CodeStampNotCounted},
-		{name: "another key", stamp: ofdtest.Stamp{By: forger}, want: ofd.Failed, code: ofd.CodeStampInvalid},
-		{name: "over another signature", stamp: ofdtest.Stamp{By: tsa, Of: []byte("another")}, want: ofd.Failed, code: ofd.CodeStampInvalid},
+		{name: "good", stamp: ofdtest.Stamp{By: tsa}, code: sealcheck.CodeStamped},
+		{name: "in a response", stamp: ofdtest.Stamp{By: tsa, Response: true}, code: sealcheck.CodeStamped},
+		{name: "with an accuracy", stamp: ofdtest.Stamp{By: tsa, AfterTime: []byte{0x30, 3, 2, 1, 1}}, code: sealcheck.CodeStamped},
+		{name: "the signer's key lost later", stamp: ofdtest.Stamp{By: tsa}, trust: compromised, code: sealcheck.CodeStamped},
+		{name: "a stranger's", stamp: ofdtest.Stamp{By: stranger}, code: sealcheck.CodeStampNotCounted},
+		{name: "nobody is trusted", stamp: ofdtest.Stamp{By: tsa}, trust: func(tr *sealcheck.Trust) { tr.TimeStamper = nil }, code: sealcheck.CodeStampNotCounted},
+		{name: "not trusted then", stamp: ofdtest.Stamp{By: tsa, Time: at + 10}, code: sealcheck.CodeStampNotCounted},
+		{name: "from the future", stamp: ofdtest.Stamp{By: tsa, Time: ofdtest.Now + day}, code: sealcheck.CodeStampNotCounted},
+		{name: "a refusal", stamp: ofdtest.Stamp{By: tsa, Response: true, Status: 2}, code: sealcheck.CodeStampNotCounted},
+		{name: "attributes of another kind of message", stamp: ofdtest.Stamp{By: tsa, NoType: true}, code: sealcheck.CodeStampNotCounted},
+		{name: "attributes of another content", stamp: ofdtest.Stamp{By: tsa, OtherDigest: true}, code: sealcheck.CodeStampNotCounted},
+		{name: "time without a zone", stamp: ofdtest.Stamp{By: tsa, Local: true}, code: sealcheck.CodeStampNotCounted},
+		{name: "something after it", stamp: ofdtest.Stamp{By: tsa, AfterTime: []byte{4, 1, 1}}, code: sealcheck.CodeStampNotCounted},
+		{name: "another key", stamp: ofdtest.Stamp{By: forger}, want: sealcheck.Failed, code: sealcheck.CodeStampInvalid},
+		{name: "over another signature", stamp: ofdtest.Stamp{By: tsa, Of: []byte("another")}, want: sealcheck.Failed, code: sealcheck.CodeStampInvalid},
 	} {
 		tr := trusting(a)
 		tr.TimeStamper = func(moment trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
@@ -68,7 +68,7 @@ func TestTimeStamp(t *testing.T) {
 		v.Stamp = &c.stamp
 		s := &verify(t, ofdtest.Document().Sign(t, ofdtest.Signing{Value: v}).Zip(t), tr).Signatures[0]
 		want, source := trust.Time(ofdtest.Signed), "signature"
-		if c.code == ofd.CodeStamped {
+		if c.code == sealcheck.CodeStamped {
 			want, source = at, "time-stamp"
 		}
 		if s.Outcome() != c.want || !s.Has(c.code) || s.SigningTime != want || s.TimeSource != source {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 )
 
 const listFile = "Doc_0/Signs/Signatures.xml"
@@ -108,7 +109,7 @@ func TestVariants(t *testing.T) {
 				files = c.after(files)
 			}
 			r := verify(t, files.Zip(t), trusting(a))
-			if len(r.Signatures) != 1 || r.Outcome() != ofd.Passed || !r.MetadataCovered {
+			if len(r.Signatures) != 1 || r.Outcome() != sealcheck.Passed || !r.MetadataCovered {
 				t.Fatalf("Verify = %d signatures, %v, metadata covered %v, want one that passes: %+v", len(r.Signatures), r.Outcome(), r.MetadataCovered, r.Signatures)
 			}
 			if got := r.Metadata.Items[0]; got.Name != "证照名称" || got.Value != "证照" {
@@ -142,7 +143,7 @@ func TestZipVariants(t *testing.T) {
 			t.Errorf("%s: Open = %v", name, err)
 			continue
 		}
-		if r, err := p.Verify(trusting(a)); err != nil || r.Outcome() != ofd.Passed || !slices.Contains(r.Signatures[0].Covered, "/"+attachment) {
+		if r, err := p.Verify(trusting(a)); err != nil || r.Outcome() != sealcheck.Passed || !slices.Contains(r.Signatures[0].Covered, "/"+attachment) {
 			t.Errorf("%s: Verify = %+v, %v, want passed with %s covered", name, r, err, attachment)
 		}
 	}

@@ -2,12 +2,11 @@ package ofd_test
 
 import (
 	"bytes"
+	stdasn1 "encoding/asn1"
 	"errors"
 	"slices"
 	"strings"
 	"testing"
-
-	stdasn1 "encoding/asn1"
 
 	"golang.org/x/crypto/cryptobyte"
 	"golang.org/x/crypto/cryptobyte/asn1"
@@ -15,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
@@ -36,13 +36,13 @@ func value(t testing.TB, a *ofdtest.Authority, form string) ofdtest.Value {
 	return v
 }
 
-func trusting(a *ofdtest.Authority) ofd.Trust {
+func trusting(a *ofdtest.Authority) sealcheck.Trust {
 	cas := []*certs.Certificate{a.CA.Certificate}
-	return ofd.Trust{Now: ofdtest.Now, Skew: 60, Issuers: cas, Makers: cas, Signers: []*certs.Certificate{a.Signer.Certificate},
-		Status: func(*certs.Certificate) (ofd.Revocation, error) { return ofd.Revocation{}, nil }}
+	return sealcheck.Trust{Now: ofdtest.Now, Skew: 60, Issuers: cas, Makers: cas, Signers: []*certs.Certificate{a.Signer.Certificate},
+		Status: func(*certs.Certificate) (sealcheck.Revocation, error) { return sealcheck.Revocation{}, nil }}
 }
 
-func verify(t testing.TB, file []byte, trust ofd.Trust) *ofd.Report {
+func verify(t testing.TB, file []byte, trust sealcheck.Trust) *ofd.Report {
 	t.Helper()
 	p, err := ofd.Open(file, nil)
 	if err != nil {
@@ -93,7 +93,7 @@ func TestFormsPass(t *testing.T) {
 		{name: "relative references", form: "v4", s: ofdtest.Signing{Value: value(t, a, ofdtest.V4), Reference: func(n string) string { return n }}},
 		{name: "local time", form: "v4", s: ofdtest.Signing{Value: value(t, a, ofdtest.V4), DateTime: "2025-01-01 00:00:07"}},
 		{name: "local time labelled Z", form: "v4", s: ofdtest.Signing{Value: value(t, a, ofdtest.V4), DateTime: "20250101000001.763Z"}},
-		{name: "another time", form: "v4", defect: "SignatureDateTime and the signed time differ", s: ofdtest.Signing{Value: value(t, a, ofdtest.V4), DateTime: "2025-01-03 00:00:07"}},
+		{name: "another time", form: "v4", defect: "the document's signing time and the signed time differ", s: ofdtest.Signing{Value: value(t, a, ofdtest.V4), DateTime: "2025-01-03 00:00:07"}},
 		{name: "another property", form: "v4", defect: "propertyInfo does not name the Signature.xml", s: ofdtest.Signing{Value: sealed(ofdtest.Seal{}, ofdtest.Value{Form: ofdtest.V4, Property: "/elsewhere"})}},
 		{name: "message detached", form: "message", s: ofdtest.Signing{Value: message(ofdtest.Value{})}},
 		{name: "message attributes", form: "message", s: ofdtest.Signing{Value: message(ofdtest.Value{Attributes: true})}},
@@ -107,7 +107,7 @@ func TestFormsPass(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := verify(t, ofdtest.Document("ZZBH", "1").Sign(t, c.s).Zip(t), trusting(a))
 			s := &r.Signatures[0]
-			if r.Outcome() != ofd.Passed || s.Form != c.form || !r.MetadataCovered || len(s.Uncovered) > 0 {
+			if r.Outcome() != sealcheck.Passed || s.Form != c.form || !r.MetadataCovered || len(s.Uncovered) > 0 {
 				t.Errorf("Verify = %v, form %s, metadata covered %v, uncovered %v; want passed, %s; checks %v", r.Outcome(), s.Form, r.MetadataCovered, s.Uncovered, c.form, s.Checks)
 			}
 			if c.defect != "" && !slices.Contains(s.Defects, c.defect) || c.defect == "" && len(s.Defects) > 0 {
@@ -155,13 +155,13 @@ func TestFlow(t *testing.T) {
 	}
 	deep := chain.Issue(t, certs.Template{CommonName: "deep leaf", NotBefore: ofdtest.Begin, NotAfter: ofdtest.End})
 
-	revoked := func(name string, since trust.Time, compromised bool) func(*ofd.Trust) {
-		return func(tr *ofd.Trust) {
-			tr.Status = func(c *certs.Certificate) (ofd.Revocation, error) {
+	revoked := func(name string, since trust.Time, compromised bool) func(*sealcheck.Trust) {
+		return func(tr *sealcheck.Trust) {
+			tr.Status = func(c *certs.Certificate) (sealcheck.Revocation, error) {
 				if strings.Contains(c.SubjectText, name) {
-					return ofd.Revocation{Since: since, Compromised: compromised}, nil
+					return sealcheck.Revocation{Since: since, Compromised: compromised}, nil
 				}
-				return ofd.Revocation{}, nil
+				return sealcheck.Revocation{}, nil
 			}
 		}
 	}
@@ -169,66 +169,68 @@ func TestFlow(t *testing.T) {
 		name  string
 		s     ofdtest.Signing
 		after func(ofdtest.Files) ofdtest.Files
-		trust func(*ofd.Trust)
-		step  ofd.Step
-		want  ofd.Outcome
-		code  ofd.Code
+		trust func(*sealcheck.Trust)
+		step  sealcheck.Step
+		want  sealcheck.Outcome
+		code  sealcheck.Code
 	}{
-		{name: "page altered", s: with(nothing), after: edit("Doc_0/Pages/Page_0/Content.xml"), step: ofd.StepReferences, want: ofd.Failed, code: ofd.CodeAltered},
-		{name: "entry file altered", s: with(nothing), after: edit("OFD.xml"), step: ofd.StepReferences, want: ofd.Failed, code: ofd.CodeAltered},
-		{name: "Signature.xml altered", s: with(nothing), after: edit("Doc_0/Signs/Sign_0/Signature.xml"), step: ofd.StepContent, want: ofd.Failed, code: ofd.CodeContentDiffers},
-		{name: "reference to nothing", s: ofdtest.Signing{Value: v4, Extra: []string{"/Doc_0/nothing.xml"}}, step: ofd.StepReferences, want: ofd.Failed, code: ofd.CodeReferenceMissing},
-		{name: "reference out of the package", s: ofdtest.Signing{Value: v4, Extra: []string{"../../../../etc/passwd"}}, step: ofd.StepReferences, want: ofd.Failed, code: ofd.CodeReferenceMissing},
-		{name: "no reference", s: ofdtest.Signing{Value: v4, Cover: func(string) bool { return false }}, step: ofd.StepReferences, want: ofd.Failed, code: ofd.CodeNoReferences},
-		{name: "page not covered", s: ofdtest.Signing{Value: v4, Cover: func(n string) bool { return n == "OFD.xml" }}, step: ofd.StepCoverage, want: ofd.Unknown, code: ofd.CodePartiallyCovered},
-		{name: "file added", s: with(nothing), after: func(f ofdtest.Files) ofdtest.Files { return f.With("Doc_0/Res/new.png", []byte("x")) }, step: ofd.StepCoverage, want: ofd.Unknown, code: ofd.CodePartiallyCovered},
+		{name: "page altered", s: with(nothing), after: edit("Doc_0/Pages/Page_0/Content.xml"), step: sealcheck.StepReferences, want: sealcheck.Failed, code: sealcheck.CodeAltered},
+		{name: "entry file altered", s: with(nothing), after: edit("OFD.xml"), step: sealcheck.StepReferences, want: sealcheck.Failed, code: sealcheck.CodeAltered},
+		{name: "Signature.xml altered", s: with(nothing), after: edit("Doc_0/Signs/Sign_0/Signature.xml"), step: sealcheck.StepContent, want: sealcheck.Failed, code: sealcheck.CodeContentDiffers},
+		{name: "reference to nothing", s: ofdtest.Signing{Value: v4, Extra: []string{"/Doc_0/nothing.xml"}}, step: sealcheck.StepReferences, want: sealcheck.Failed, code: sealcheck.CodeReferenceMissing},
+		{name: "reference out of the package", s: ofdtest.Signing{Value: v4, Extra: []string{"../../../../etc/passwd"}}, step: sealcheck.StepReferences, want: sealcheck.Failed, code: sealcheck.CodeReferenceMissing},
+		{name: "no reference", s: ofdtest.Signing{Value: v4, Cover: func(string) bool { return false }}, step: sealcheck.StepReferences, want: sealcheck.Failed, code: sealcheck.CodeNoReferences},
+		{name: "page not covered", s: ofdtest.Signing{Value: v4, Cover: func(n string) bool { return n == "OFD.xml" }}, step: sealcheck.StepCoverage, want: sealcheck.Unknown, code: sealcheck.CodePartiallyCovered},
+		{name: "file added", s: with(nothing), after: func(f ofdtest.Files) ofdtest.Files { return f.With("Doc_0/Res/new.png", []byte("x")) }, step: sealcheck.StepCoverage, want: sealcheck.Unknown, code: sealcheck.CodePartiallyCovered},
 		{name: "vendor file beside the signature", s: with(nothing), after: func(f ofdtest.Files) ofdtest.Files {
 			return f.With("Doc_0/Signs/Sign_0/signFilePaths.dat", []byte("x"))
-		}, step: ofd.StepCoverage, want: ofd.Passed},
-		{name: "HMAC check method", s: ofdtest.Signing{Value: v4, CheckMethod: "1.2.156.10197.1.401.2"}, step: ofd.StepReferences, want: ofd.Unknown, code: ofd.CodeCheckMethod},
-		{name: "MD5 check method", s: ofdtest.Signing{Value: v4, CheckMethod: "MD5"}, step: ofd.StepReferences, want: ofd.Unknown, code: ofd.CodeCheckMethod},
-		{name: "other data hash", s: with(func(v *ofdtest.Value) { v.DataHash = make([]byte, 32) }), step: ofd.StepContent, want: ofd.Failed, code: ofd.CodeContentDiffers},
-		{name: "short data hash", s: with(func(v *ofdtest.Value) { v.DataHash = []byte{} }), step: ofd.StepContent, want: ofd.Failed, code: ofd.CodeContentDiffers},
-		{name: "RSA algorithm named", s: with(func(v *ofdtest.Value) { v.Algorithm = stdasn1.ObjectIdentifier{1, 2, 840, 113549, 1, 1, 11} }), step: ofd.StepSignature, want: ofd.Unknown, code: ofd.CodeAlgorithm},
-		{name: "another key signed", s: with(func(v *ofdtest.Value) { v.Signer.Key = stranger.Signer.Key }), step: ofd.StepSignature, want: ofd.Failed, code: ofd.CodeSignatureInvalid},
-		{name: "signer of another CA", s: by(stranger.Signer), step: ofd.StepSigner, want: ofd.Failed, code: ofd.CodeNotAnchored},
-		{name: "signer is its own issuer", s: by(own), step: ofd.StepSigner, want: ofd.Failed, code: ofd.CodeNotAnchored},
-		{name: "signer may only sign certificates", s: by(caAsSigner), step: ofd.StepSigner, want: ofd.Failed, code: ofd.CodeMayNotSign},
-		{name: "a chain of 50", s: by(deep), step: ofd.StepSigner, want: ofd.Failed, code: ofd.CodeNotAnchored},
-		{name: "nothing to chain to", s: with(nothing), trust: func(tr *ofd.Trust) { tr.Issuers = nil }, step: ofd.StepSigner, want: ofd.Unknown, code: ofd.CodeNoAnchors},
-		{name: "signer pinned", s: by(own), trust: func(tr *ofd.Trust) { tr.Issuers = []*certs.Certificate{own.Certificate} }, step: ofd.StepTime, want: ofd.Passed},
-		{name: "signed before the certificate", s: by(late), step: ofd.StepTime, want: ofd.Failed, code: ofd.CodeNotInForce},
-		{name: "signed after the certificate", s: by(early), step: ofd.StepTime, want: ofd.Failed, code: ofd.CodeNotInForce},
-		{name: "certificate ended since", s: by(ended), step: ofd.StepTime, want: ofd.Passed, code: ofd.CodeCertificateEnded},
-		{name: "signed in the future", s: with(func(v *ofdtest.Value) { v.Time = ofdtest.Now + day }), step: ofd.StepTime, want: ofd.Failed, code: ofd.CodeTimeFuture},
-		{name: "revoked before signing", s: with(nothing), trust: revoked("Test Signer", ofdtest.Signed, false), step: ofd.StepRevocation, want: ofd.Failed, code: ofd.CodeRevokedBefore},
-		{name: "revoked after signing", s: with(nothing), trust: revoked("Test Signer", ofdtest.Signed+1, false), step: ofd.StepRevocation, want: ofd.Passed, code: ofd.CodeRevokedAfter},
-		{name: "compromised after signing", s: with(nothing), trust: revoked("Test Signer", ofdtest.Signed+1, true), step: ofd.StepRevocation, want: ofd.Unknown, code: ofd.CodeCompromisedUnproven},
-		{name: "status not known", s: with(nothing), trust: func(tr *ofd.Trust) {
-			tr.Status = func(*certs.Certificate) (ofd.Revocation, error) { return ofd.Revocation{}, errors.New("no CRL") }
-		}, step: ofd.StepRevocation, want: ofd.Unknown, code: ofd.CodeRevocationUnknown},
-		{name: "no status given", s: with(nothing), trust: func(tr *ofd.Trust) { tr.Status = nil }, step: ofd.StepRevocation, want: ofd.Unknown, code: ofd.CodeRevocationUnknown},
-		{name: "seal forged", s: seal(ofdtest.Seal{Forge: true}), step: ofd.StepSealMaker, want: ofd.Failed, code: ofd.CodeMakerInvalid},
-		{name: "seal of a stranger", s: seal(ofdtest.Seal{Maker: stranger.Maker}), step: ofd.StepSealMaker, want: ofd.Failed, code: ofd.CodeNotAnchored},
-		{name: "maker revoked before", s: with(nothing), trust: revoked("Test Seal Maker", ofdtest.Begin, false), step: ofd.StepSealMaker, want: ofd.Failed, code: ofd.CodeRevokedBefore},
-		{name: "no makers given", s: with(nothing), trust: func(tr *ofd.Trust) { tr.Makers = nil }, step: ofd.StepSealMaker, want: ofd.Unknown, code: ofd.CodeNoAnchors},
-		{name: "seal dated before its maker", s: seal(ofdtest.Seal{Created: ofdtest.Begin - day}), step: ofd.StepSealMaker, want: ofd.Passed},
-		{name: "seal made after its maker", s: seal(ofdtest.Seal{Created: ofdtest.End + day}), step: ofd.StepSealMaker, want: ofd.Failed, code: ofd.CodeNotInForce},
-		{name: "seal not yet valid", s: seal(ofdtest.Seal{From: ofdtest.Signed + 1}), step: ofd.StepSealTime, want: ofd.Failed, code: ofd.CodeSealNotInForce},
-		{name: "seal ended before", s: seal(ofdtest.Seal{Until: ofdtest.Signed - 1}), step: ofd.StepSealTime, want: ofd.Failed, code: ofd.CodeSealNotInForce},
-		{name: "seal ended since", s: seal(ofdtest.Seal{Until: ofdtest.Signed}), step: ofd.StepSealTime, want: ofd.Passed, code: ofd.CodeSealExpiredSince},
-		{name: "signer not in the seal", s: seal(ofdtest.Seal{Signers: [][]byte{stranger.Signer.Certificate.Raw}}), step: ofd.StepSealSigner, want: ofd.Failed, code: ofd.CodeSignerNotListed},
-		{name: "critical extension", s: seal(ofdtest.Seal{Extensions: 1, Critical: true}), step: ofd.StepStructure, want: ofd.Unknown, code: ofd.CodeUnsupported},
-		{name: "seal lists nobody", s: seal(ofdtest.Seal{Signers: [][]byte{}}), step: ofd.StepSealSigner, want: ofd.Failed, code: ofd.CodeSignerNotListed},
-		{name: "other seal file", s: ofdtest.Signing{Value: v4, SealFile: func(s []byte) []byte { return s[1:] }}, step: ofd.StepSealFile, want: ofd.Failed, code: ofd.CodeSealDiffers},
-		{name: "bare by nobody known", s: ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Bare, Signer: stranger.Signer}}, step: ofd.StepSigner, want: ofd.Unknown, code: ofd.CodeSignerUnknown},
-		{name: "message over other content", s: ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: a.Signer, Attributes: true}}, after: edit("Doc_0/Signs/Sign_0/Signature.xml"), step: ofd.StepContent, want: ofd.Failed, code: ofd.CodeContentDiffers},
-		{name: "builds on nothing", s: ofdtest.Signing{Value: v4, Relative: "s9"}, step: ofd.StepBase, want: ofd.Failed, code: ofd.CodeBaseNotGood},
-		{name: "value truncated", s: ofdtest.Signing{Value: v4, ValueBytes: func(v []byte) []byte { return v[:len(v)-1] }}, step: ofd.StepStructure, want: ofd.Failed, code: ofd.CodeMalformed},
-		{name: "value longer", s: ofdtest.Signing{Value: v4, ValueBytes: func(v []byte) []byte { return append(v, 0) }}, step: ofd.StepStructure, want: ofd.Failed, code: ofd.CodeMalformed},
-		{name: "value empty", s: ofdtest.Signing{Value: v4, ValueBytes: func([]byte) []byte { return nil }}, step: ofd.StepStructure, want: ofd.Failed, code: ofd.CodeMalformed},
-		{name: "two lists of references", s: ofdtest.Signing{Value: v4, XML: replace("</ofd:References>", `</ofd:References><ofd:References CheckMethod="SM3"/>`)}, step: ofd.StepStructure, want: ofd.Failed, code: ofd.CodeMalformed},
-		{name: "two signed values", s: ofdtest.Signing{Value: v4, XML: replace("</ofd:Signature>", `<ofd:SignedValue>x</ofd:SignedValue></ofd:Signature>`)}, step: ofd.StepStructure, want: ofd.Failed, code: ofd.CodeMalformed},
+		}, step: sealcheck.StepCoverage, want: sealcheck.Passed},
+		{name: "HMAC check method", s: ofdtest.Signing{Value: v4, CheckMethod: "1.2.156.10197.1.401.2"}, step: sealcheck.StepReferences, want: sealcheck.Unknown, code: sealcheck.CodeCheckMethod},
+		{name: "MD5 check method", s: ofdtest.Signing{Value: v4, CheckMethod: "MD5"}, step: sealcheck.StepReferences, want: sealcheck.Unknown, code: sealcheck.CodeCheckMethod},
+		{name: "other data hash", s: with(func(v *ofdtest.Value) { v.DataHash = make([]byte, 32) }), step: sealcheck.StepContent, want: sealcheck.Failed, code: sealcheck.CodeContentDiffers},
+		{name: "short data hash", s: with(func(v *ofdtest.Value) { v.DataHash = []byte{} }), step: sealcheck.StepContent, want: sealcheck.Failed, code: sealcheck.CodeContentDiffers},
+		{name: "RSA algorithm named", s: with(func(v *ofdtest.Value) { v.Algorithm = stdasn1.ObjectIdentifier{1, 2, 840, 113549, 1, 1, 11} }), step: sealcheck.StepSignature, want: sealcheck.Unknown, code: sealcheck.CodeAlgorithm},
+		{name: "another key signed", s: with(func(v *ofdtest.Value) { v.Signer.Key = stranger.Signer.Key }), step: sealcheck.StepSignature, want: sealcheck.Failed, code: sealcheck.CodeSignatureInvalid},
+		{name: "signer of another CA", s: by(stranger.Signer), step: sealcheck.StepSigner, want: sealcheck.Failed, code: sealcheck.CodeNotAnchored},
+		{name: "signer is its own issuer", s: by(own), step: sealcheck.StepSigner, want: sealcheck.Failed, code: sealcheck.CodeNotAnchored},
+		{name: "signer may only sign certificates", s: by(caAsSigner), step: sealcheck.StepSigner, want: sealcheck.Failed, code: sealcheck.CodeMayNotSign},
+		{name: "a chain of 50", s: by(deep), step: sealcheck.StepSigner, want: sealcheck.Failed, code: sealcheck.CodeNotAnchored},
+		{name: "nothing to chain to", s: with(nothing), trust: func(tr *sealcheck.Trust) { tr.Issuers = nil }, step: sealcheck.StepSigner, want: sealcheck.Unknown, code: sealcheck.CodeNoAnchors},
+		{name: "signer pinned", s: by(own), trust: func(tr *sealcheck.Trust) { tr.Issuers = []*certs.Certificate{own.Certificate} }, step: sealcheck.StepTime, want: sealcheck.Passed},
+		{name: "signed before the certificate", s: by(late), step: sealcheck.StepTime, want: sealcheck.Failed, code: sealcheck.CodeNotInForce},
+		{name: "signed after the certificate", s: by(early), step: sealcheck.StepTime, want: sealcheck.Failed, code: sealcheck.CodeNotInForce},
+		{name: "certificate ended since", s: by(ended), step: sealcheck.StepTime, want: sealcheck.Passed, code: sealcheck.CodeCertificateEnded},
+		{name: "signed in the future", s: with(func(v *ofdtest.Value) { v.Time = ofdtest.Now + day }), step: sealcheck.StepTime, want: sealcheck.Failed, code: sealcheck.CodeTimeFuture},
+		{name: "revoked before signing", s: with(nothing), trust: revoked("Test Signer", ofdtest.Signed, false), step: sealcheck.StepRevocation, want: sealcheck.Failed, code: sealcheck.CodeRevokedBefore},
+		{name: "revoked after signing", s: with(nothing), trust: revoked("Test Signer", ofdtest.Signed+1, false), step: sealcheck.StepRevocation, want: sealcheck.Passed, code: sealcheck.CodeRevokedAfter},
+		{name: "compromised after signing", s: with(nothing), trust: revoked("Test Signer", ofdtest.Signed+1, true), step: sealcheck.StepRevocation, want: sealcheck.Unknown, code: sealcheck.CodeCompromisedUnproven},
+		{name: "status not known", s: with(nothing), trust: func(tr *sealcheck.Trust) {
+			tr.Status = func(*certs.Certificate) (sealcheck.Revocation, error) {
+				return sealcheck.Revocation{}, errors.New("no CRL")
+			}
+		}, step: sealcheck.StepRevocation, want: sealcheck.Unknown, code: sealcheck.CodeRevocationUnknown},
+		{name: "no status given", s: with(nothing), trust: func(tr *sealcheck.Trust) { tr.Status = nil }, step: sealcheck.StepRevocation, want: sealcheck.Unknown, code: sealcheck.CodeRevocationUnknown},
+		{name: "seal forged", s: seal(ofdtest.Seal{Forge: true}), step: sealcheck.StepSealMaker, want: sealcheck.Failed, code: sealcheck.CodeMakerInvalid},
+		{name: "seal of a stranger", s: seal(ofdtest.Seal{Maker: stranger.Maker}), step: sealcheck.StepSealMaker, want: sealcheck.Failed, code: sealcheck.CodeNotAnchored},
+		{name: "maker revoked before", s: with(nothing), trust: revoked("Test Seal Maker", ofdtest.Begin, false), step: sealcheck.StepSealMaker, want: sealcheck.Failed, code: sealcheck.CodeRevokedBefore},
+		{name: "no makers given", s: with(nothing), trust: func(tr *sealcheck.Trust) { tr.Makers = nil }, step: sealcheck.StepSealMaker, want: sealcheck.Unknown, code: sealcheck.CodeNoAnchors},
+		{name: "seal dated before its maker", s: seal(ofdtest.Seal{Created: ofdtest.Begin - day}), step: sealcheck.StepSealMaker, want: sealcheck.Passed},
+		{name: "seal made after its maker", s: seal(ofdtest.Seal{Created: ofdtest.End + day}), step: sealcheck.StepSealMaker, want: sealcheck.Failed, code: sealcheck.CodeNotInForce},
+		{name: "seal not yet valid", s: seal(ofdtest.Seal{From: ofdtest.Signed + 1}), step: sealcheck.StepSealTime, want: sealcheck.Failed, code: sealcheck.CodeSealNotInForce},
+		{name: "seal ended before", s: seal(ofdtest.Seal{Until: ofdtest.Signed - 1}), step: sealcheck.StepSealTime, want: sealcheck.Failed, code: sealcheck.CodeSealNotInForce},
+		{name: "seal ended since", s: seal(ofdtest.Seal{Until: ofdtest.Signed}), step: sealcheck.StepSealTime, want: sealcheck.Passed, code: sealcheck.CodeSealExpiredSince},
+		{name: "signer not in the seal", s: seal(ofdtest.Seal{Signers: [][]byte{stranger.Signer.Certificate.Raw}}), step: sealcheck.StepSealSigner, want: sealcheck.Failed, code: sealcheck.CodeSignerNotListed},
+		{name: "critical extension", s: seal(ofdtest.Seal{Extensions: 1, Critical: true}), step: sealcheck.StepStructure, want: sealcheck.Unknown, code: sealcheck.CodeUnsupported},
+		{name: "seal lists nobody", s: seal(ofdtest.Seal{Signers: [][]byte{}}), step: sealcheck.StepSealSigner, want: sealcheck.Failed, code: sealcheck.CodeSignerNotListed},
+		{name: "other seal file", s: ofdtest.Signing{Value: v4, SealFile: func(s []byte) []byte { return s[1:] }}, step: sealcheck.StepSealFile, want: sealcheck.Failed, code: sealcheck.CodeSealDiffers},
+		{name: "bare by nobody known", s: ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Bare, Signer: stranger.Signer}}, step: sealcheck.StepSigner, want: sealcheck.Unknown, code: sealcheck.CodeSignerUnknown},
+		{name: "message over other content", s: ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: a.Signer, Attributes: true}}, after: edit("Doc_0/Signs/Sign_0/Signature.xml"), step: sealcheck.StepContent, want: sealcheck.Failed, code: sealcheck.CodeContentDiffers},
+		{name: "builds on nothing", s: ofdtest.Signing{Value: v4, Relative: "s9"}, step: sealcheck.StepBase, want: sealcheck.Failed, code: sealcheck.CodeBaseNotGood},
+		{name: "value truncated", s: ofdtest.Signing{Value: v4, ValueBytes: func(v []byte) []byte { return v[:len(v)-1] }}, step: sealcheck.StepStructure, want: sealcheck.Failed, code: sealcheck.CodeMalformed},
+		{name: "value longer", s: ofdtest.Signing{Value: v4, ValueBytes: func(v []byte) []byte { return append(v, 0) }}, step: sealcheck.StepStructure, want: sealcheck.Failed, code: sealcheck.CodeMalformed},
+		{name: "value empty", s: ofdtest.Signing{Value: v4, ValueBytes: func([]byte) []byte { return nil }}, step: sealcheck.StepStructure, want: sealcheck.Failed, code: sealcheck.CodeMalformed},
+		{name: "two lists of references", s: ofdtest.Signing{Value: v4, XML: replace("</ofd:References>", `</ofd:References><ofd:References CheckMethod="SM3"/>`)}, step: sealcheck.StepStructure, want: sealcheck.Failed, code: sealcheck.CodeMalformed},
+		{name: "two signed values", s: ofdtest.Signing{Value: v4, XML: replace("</ofd:Signature>", `<ofd:SignedValue>x</ofd:SignedValue></ofd:Signature>`)}, step: sealcheck.StepStructure, want: sealcheck.Failed, code: sealcheck.CodeMalformed},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			files := ofdtest.Document().Sign(t, c.s)
@@ -245,7 +247,7 @@ func TestFlow(t *testing.T) {
 			if !checked || got != c.want || c.code != "" && !s.Has(c.code) {
 				t.Errorf("step %s = %v (checked %v), want %v with %q; checks %v", c.step, got, checked, c.want, c.code, s.Checks)
 			}
-			if c.want != ofd.Passed && r.Outcome() == ofd.Passed {
+			if c.want != sealcheck.Passed && r.Outcome() == sealcheck.Passed {
 				t.Error("Outcome() = passed")
 			}
 		})
@@ -279,12 +281,12 @@ func TestTimeStampInV1(t *testing.T) {
 		source string
 	}{
 		"a token": {token, ofdtest.Signed + 7, "signature"}, "a response": {response.BytesOrPanic(), ofdtest.Signed + 7, "signature"},
-		"another SEQUENCE": {[]byte{0x30, 3, 2, 1, 1}, ofdtest.Signed, "xml"},
+		"another SEQUENCE": {[]byte{0x30, 3, 2, 1, 1}, ofdtest.Signed, "document"},
 	} {
 		v := value(t, a, ofdtest.V1)
 		v.TimeText = string(c.token)
 		s := &verify(t, ofdtest.Document().Sign(t, ofdtest.Signing{Value: v}).Zip(t), trusting(a)).Signatures[0]
-		if s.SigningTime != c.want || s.TimeSource != c.source || !slices.Contains(s.Defects, "time-stamp-unproved") || s.Outcome() != ofd.Passed {
+		if s.SigningTime != c.want || s.TimeSource != c.source || !slices.Contains(s.Defects, "time-stamp-unproved") || s.Outcome() != sealcheck.Passed {
 			t.Errorf("%s: signing time %v from %q, defects %v, %v; want %v from %q, unproved, passed", name, s.SigningTime, s.TimeSource, s.Defects, s.Outcome(), c.want, c.source)
 		}
 	}
@@ -308,46 +310,46 @@ func TestSeveralSignatures(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	s := ofdtest.Signing{Value: value(t, a, ofdtest.V4)}
 	all := ofdtest.Signing{Value: s.Value, Cover: func(string) bool { return true }} // the list of signatures too
-	outcomes := func(f ofdtest.Files) (r *ofd.Report, got []ofd.Outcome) {
+	outcomes := func(f ofdtest.Files) (r *ofd.Report, got []sealcheck.Outcome) {
 		r = verify(t, f.Zip(t), trusting(a))
 		for i := range r.Signatures {
 			got = append(got, r.Signatures[i].Outcome())
 		}
 		return r, got
 	}
-	if _, got := outcomes(ofdtest.Document().Sign(t, s).Sign(t, s)); !slices.Equal(got, []ofd.Outcome{ofd.Passed, ofd.Passed}) {
+	if _, got := outcomes(ofdtest.Document().Sign(t, s).Sign(t, s)); !slices.Equal(got, []sealcheck.Outcome{sealcheck.Passed, sealcheck.Passed}) {
 		t.Errorf("two signatures: %v, want both passed", got)
 	}
 	r, got := outcomes(ofdtest.Document().Sign(t, all).Sign(t, s))
-	if !slices.Equal(got, []ofd.Outcome{ofd.Unknown, ofd.Passed}) || !r.Signatures[0].Has(ofd.CodeAppended) {
+	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Unknown, sealcheck.Passed}) || !r.Signatures[0].Has(sealcheck.CodeAppended) {
 		t.Errorf("the first over the list of signatures: %v %v, want unknown as appended, passed", got, r.Signatures[0].Checks)
 	}
 	r, got = outcomes(edit("Doc_0/Signs/Signatures.xml")(ofdtest.Document().Sign(t, all)))
-	if !slices.Equal(got, []ofd.Outcome{ofd.Failed}) || !r.Signatures[0].Has(ofd.CodeAltered) {
+	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Failed}) || !r.Signatures[0].Has(sealcheck.CodeAltered) {
 		t.Errorf("the list changed without a later signature: %v, want failed as altered", got)
 	}
 	r, got = outcomes(edit("Doc_0/Pages/Page_0/Content.xml")(ofdtest.Document().Sign(t, all)).Sign(t, s))
-	if !slices.Equal(got, []ofd.Outcome{ofd.Failed, ofd.Passed}) || !r.Signatures[0].Has(ofd.CodeAltered) {
+	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Failed, sealcheck.Passed}) || !r.Signatures[0].Has(sealcheck.CodeAltered) {
 		t.Errorf("a page changed between: %v, want failed as altered, passed", got)
 	}
 	r, got = outcomes(ofdtest.Document().Sign(t, s).With("Doc_0/Annots/a.xml", []byte("<a/>")).Sign(t, s))
-	if !slices.Equal(got, []ofd.Outcome{ofd.Unknown, ofd.Passed}) || !r.Signatures[0].Has(ofd.CodeAppended) {
+	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Unknown, sealcheck.Passed}) || !r.Signatures[0].Has(sealcheck.CodeAppended) {
 		t.Errorf("a file added between: %v, want unknown as appended, passed", got)
 	}
 	based := s
 	based.Relative = "s1"
-	if _, got = outcomes(ofdtest.Document().Sign(t, s).Sign(t, based)); !slices.Equal(got, []ofd.Outcome{ofd.Passed, ofd.Passed}) {
+	if _, got = outcomes(ofdtest.Document().Sign(t, s).Sign(t, based)); !slices.Equal(got, []sealcheck.Outcome{sealcheck.Passed, sealcheck.Passed}) {
 		t.Errorf("one that builds on the first: %v, want both passed", got)
 	}
 }
 
 // A package without signatures does not pass.
 func TestUnsigned(t *testing.T) {
-	r := verify(t, ofdtest.Document().Zip(t), ofd.Trust{})
-	if len(r.Signatures) != 0 || r.Outcome() == ofd.Passed {
+	r := verify(t, ofdtest.Document().Zip(t), sealcheck.Trust{})
+	if len(r.Signatures) != 0 || r.Outcome() == sealcheck.Passed {
 		t.Errorf("Verify = %d signatures, %v; want none, not passed", len(r.Signatures), r.Outcome())
 	}
-	r = verify(t, ofdtest.Document().With("OFDEntries.xml", []byte("<a/>")).Zip(t), ofd.Trust{})
+	r = verify(t, ofdtest.Document().With("OFDEntries.xml", []byte("<a/>")).Zip(t), sealcheck.Trust{})
 	if r.Unsupported == "" {
 		t.Error("the integrity protocol of GM/T 0099 is not reported")
 	}
@@ -356,7 +358,7 @@ func TestUnsigned(t *testing.T) {
 func TestMetadata(t *testing.T) {
 	const id = "1.2.156.3005.2.11100000000013338W011.11430000006122244L.20230000403.001.U"
 	read := func(pairs ...string) *ofd.Metadata {
-		return verify(t, ofdtest.Document(pairs...).Zip(t), ofd.Trust{}).Metadata
+		return verify(t, ofdtest.Document(pairs...).Zip(t), sealcheck.Trust{}).Metadata
 	}
 	for _, names := range [][]string{
 		{"证照标识", "证照颁发日期", "有效期截止日期"},
@@ -425,7 +427,7 @@ func TestMetadata(t *testing.T) {
 		t.Errorf("an expiry 长期 = %+v, want none", m)
 	}
 	side := ofdtest.Document().With("Doc_0/CuslomDatas.xml", []byte(`<CuslomDatas><CuslomData Name="ZZBS">`+id+`</CuslomData></CuslomDatas>`))
-	if m := verify(t, side.Zip(t), ofd.Trust{}).Metadata; m == nil || m.File != "/Doc_0/CuslomDatas.xml" || m.Identifier != id {
+	if m := verify(t, side.Zip(t), sealcheck.Trust{}).Metadata; m == nil || m.File != "/Doc_0/CuslomDatas.xml" || m.Identifier != id {
 		t.Errorf("metadata in a file of its own, with the misspelt names = %+v", m)
 	}
 	if m := read(); m != nil {

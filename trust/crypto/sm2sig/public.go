@@ -146,3 +146,6 @@ func FromPoint(point []byte) (*PublicKey, error) {
 
 // Point returns the uncompressed point, as FromPoint expects it.
 func (k *PublicKey) Point() []byte { return append([]byte(nil), k.spki[len(spkiPrefix):]...) }
+
+// Z returns the digest of the default user ID, the curve and the key (ZA of GB/T 32918.2), which precedes every message that k signs.
+func (k *PublicKey) Z() trust.Digest { return k.za }

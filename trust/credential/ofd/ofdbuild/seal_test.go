@@ -6,6 +6,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
@@ -22,13 +23,13 @@ func TestSealedDocumentVerifies(t *testing.T) {
 		t.Fatal(err)
 	}
 	roots := []*certs.Certificate{a.CA.Certificate}
-	notRevoked := func(*certs.Certificate) (ofd.Revocation, error) { return ofd.Revocation{}, nil }
-	for want, files := range map[ofd.Outcome]ofdbuild.Files{ofd.Passed: files, ofd.Failed: files.With(ofdbuild.PageFile, []byte("<a/>"))} {
+	notRevoked := func(*certs.Certificate) (sealcheck.Revocation, error) { return sealcheck.Revocation{}, nil }
+	for want, files := range map[sealcheck.Outcome]ofdbuild.Files{sealcheck.Passed: files, sealcheck.Failed: files.With(ofdbuild.PageFile, []byte("<a/>"))} {
 		p, err := ofd.Open(ofdtest.Files(files).Zip(t), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := p.Verify(ofd.Trust{Now: ofdtest.Now, Issuers: roots, Makers: roots, Status: notRevoked})
+		r, err := p.Verify(sealcheck.Trust{Now: ofdtest.Now, Issuers: roots, Makers: roots, Status: notRevoked})
 		if err != nil || r.Outcome() != want || len(r.Signatures[0].Defects) > 0 {
 			t.Errorf("Verify = %+v, %v, want %v without defects", r, err, want)
 		}

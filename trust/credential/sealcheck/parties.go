@@ -1,4 +1,4 @@
-package ofd
+package sealcheck
 
 import (
 	"slices"
@@ -8,39 +8,35 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// Parties implements credential.Sealed.
-func (x *sealed) Parties(known []*certs.Certificate) (parties []credential.Party, intact bool) {
-	r, err := x.p.Verify(Trust{Now: endOfTime})
-	if err != nil {
+// Untrusted returns the input under which Verify consults no list and no clock. Its date, 9999-12-31, is after every signing time.
+func Untrusted() Trust { return Trust{Now: 253402214400} }
+
+// Parties implements credential.Sealed.Parties. all are the results of Verify under Untrusted, and issuer is an index into them.
+func Parties(all []*Signature, issuer int, known []*certs.Certificate) (parties []credential.Party, intact bool) {
+	own := all[issuer]
+	if !own.verifies() {
 		return nil, false
 	}
-	own := x.p.contents.signatures[x.issuer]
-	if !r.Signatures[x.issuer].verifies() || r.Metadata != nil && !slices.Contains(r.Signatures[x.issuer].Covered, r.Metadata.File) {
-		return nil, false
-	}
-	for i, j := range x.p.contents.signatures {
-		if !r.Signatures[i].verifies() {
+	for _, s := range all {
+		if !s.verifies() {
 			continue
 		}
 		add := func(part credential.Part, c *certs.Certificate) {
 			made := part == credential.MadeSeal
-			parties = append(parties, credential.Party{Part: part, Certificate: c, Covered: made && j == own, Late: made && j.Seal.Created > c.NotAfter})
+			parties = append(parties, credential.Party{Part: part, Certificate: c, Covered: made && s == own, Late: made && s.Seal.Created > c.NotAfter})
 		}
-		if j.Signer.Digest() != own.Signer.Digest() {
-			add(credential.SignedToo, j.Signer)
+		if s.Signer.Digest() != own.Signer.Digest() {
+			add(credential.SignedToo, s.Signer)
 		}
-		if j.Seal != nil {
-			add(credential.MadeSeal, j.value.maker.Certificate)
+		if s.Seal != nil {
+			add(credential.MadeSeal, s.Parsed.Maker.Certificate)
 		}
-		if c := x.stamper(j.sealed, known); c != nil {
+		if c := s.stamper(known); c != nil {
 			add(credential.StampedTime, c)
 		}
 	}
 	return parties, true
 }
-
-// endOfTime is after every signing time: 9999-12-31.
-const endOfTime = 253402214400
 
 // verifies reports whether the signature and its seal verify under the certificates that they carry, and no covered file was altered.
 func (s *Signature) verifies() bool {
@@ -61,12 +57,13 @@ func (s *Signature) verifies() bool {
 }
 
 // stamper returns the certificate under which the time stamp on s verifies, or nil. It is the stamp's own or one of known.
-func (x *sealed) stamper(s *eseal.Signature, known []*certs.Certificate) *certs.Certificate {
-	if s == nil || s.TimeStamp == nil || x.p.budget.Verify(len(s.TimeStamp)) != nil {
+func (s *Signature) stamper(known []*certs.Certificate) *certs.Certificate {
+	token, over := s.Parsed.Stamp()
+	if token == nil || s.Parsed.budget.Verify(len(token)) != nil {
 		return nil
 	}
-	stamp, err := eseal.ParseTimeStamp(s.TimeStamp)
-	if err != nil || !stamp.Covers(s.Value()) {
+	stamp, err := eseal.ParseTimeStamp(token)
+	if err != nil || !stamp.Covers(over) {
 		return nil
 	}
 	candidates := slices.Concat(known, stamp.Certificates())

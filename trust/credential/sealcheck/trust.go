@@ -1,4 +1,4 @@
-package ofd
+package sealcheck
 
 import (
 	"errors"
@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// Trust is the trusted input of a verification. Everything in the package is untrusted.
+// Trust is the trusted input of a verification. Everything in the document is untrusted.
 type Trust struct {
 	Now  trust.Time
 	Skew trust.Time // how many seconds a signing time may be ahead of Now
@@ -35,8 +35,7 @@ type Trust struct {
 	// Checks optionally caches valid signatures on certificates and seals.
 	Checks *certs.SignatureCache
 
-	budget *budget.Budget // the package's
-	proved int            // 1-based index of a signature that the caller already verified; 0 if none
+	budget *budget.Budget // the document's
 }
 
 // A Revocation is a certificate's revocation status.
@@ -51,11 +50,11 @@ const maxSigners = 128
 func (t *Trust) checkSigner(s *Signature) {
 	path := t.checkPath(s, StepSigner, s.Signer, s.SigningTime, t.Issuers, t.MaySign)
 	if s.SigningTime == 0 {
-		s.record(StepTime, Unknown, CodeTimeAbsent, "neither the signature nor its XML states a time")
+		s.Record(StepTime, Unknown, CodeTimeAbsent, "neither the signature nor the document states a time")
 		return
 	}
 	if s.SigningTime > t.Now+t.Skew {
-		s.record(StepTime, Failed, CodeTimeFuture, fmt.Sprintf("signed %s, now %s", s.SigningTime, t.Now))
+		s.Record(StepTime, Failed, CodeTimeFuture, fmt.Sprintf("signed %s, now %s", s.SigningTime, t.Now))
 	}
 	if path == nil {
 		path = []*certs.Certificate{s.Signer}
@@ -88,10 +87,10 @@ func datedBefore(seal *eseal.Seal, maker *certs.Certificate) bool {
 // checkPath returns a path from c to an anchor, or nil. It prefers a path that was in force at the given time.
 func (t *Trust) checkPath(s *Signature, step Step, c *certs.Certificate, at trust.Time, anchors []*certs.Certificate, may func(*certs.Certificate) bool) []*certs.Certificate {
 	if err := c.CanSign(certs.SignDocuments); err != nil {
-		s.record(step, Failed, CodeMayNotSign, err.Error())
+		s.Record(step, Failed, CodeMayNotSign, err.Error())
 	}
 	if len(anchors) == 0 {
-		s.record(step, Unknown, CodeNoAnchors, "no trust anchors are given")
+		s.Record(step, Unknown, CodeNoAnchors, "no trust anchors are given")
 		return nil
 	}
 	pool := t.Checks.Pool(anchors, t.Intermediates)
@@ -101,36 +100,36 @@ func (t *Trust) checkPath(s *Signature, step Step, c *certs.Certificate, at trus
 	}
 	switch {
 	case errors.Is(err, budget.ErrSpent):
-		s.record(step, Unknown, CodeNotAnchored, err.Error())
+		s.Record(step, Unknown, CodeNotAnchored, err.Error())
 		return nil
 	case err != nil:
-		s.record(step, Failed, CodeNotAnchored, err.Error())
+		s.Record(step, Failed, CodeNotAnchored, err.Error())
 		return nil
 	case may != nil && !may(c):
-		s.record(step, Failed, CodeNotListed, "no listed authority covers the certificate's subject")
+		s.Record(step, Failed, CodeNotListed, "no listed authority covers the certificate's subject")
 		return path
 	}
-	s.pass(step)
+	s.Pass(step)
 	return path
 }
 
 func (t *Trust) checkValidity(s *Signature, step Step, path []*certs.Certificate, at trust.Time) {
 	if bad, ok := certs.AllInForce(path, at); !ok {
-		s.record(step, Failed, CodeNotInForce, fmt.Sprintf("a certificate of the chain is valid from %s to %s, not at %s", bad.NotBefore, bad.NotAfter, at))
+		s.Record(step, Failed, CodeNotInForce, fmt.Sprintf("a certificate of the chain is valid from %s to %s, not at %s", bad.NotBefore, bad.NotAfter, at))
 		return
 	}
 	if bad, ok := certs.AllInForce(path, t.Now); !ok {
-		s.record(step, Passed, CodeCertificateEnded, fmt.Sprintf("a certificate of the chain expired %s, after %s", bad.NotAfter, at))
+		s.Record(step, Passed, CodeCertificateEnded, fmt.Sprintf("a certificate of the chain expired %s, after %s", bad.NotAfter, at))
 		return
 	}
-	s.pass(step)
+	s.Pass(step)
 }
 
 // checkRevocation performs steps d (3) and (4). A revocation up to the given time fails, and a later one passes. After a key
 // compromise, a time stamp must prove the signing time.
 func (t *Trust) checkRevocation(s *Signature, step Step, path []*certs.Certificate, at trust.Time) {
 	if t.Status == nil {
-		s.record(step, Unknown, CodeRevocationUnknown, "no certificate status is available")
+		s.Record(step, Unknown, CodeRevocationUnknown, "no certificate status is available")
 		return
 	}
 	for i, c := range path {
@@ -140,19 +139,19 @@ func (t *Trust) checkRevocation(s *Signature, step Step, path []*certs.Certifica
 		r, err := t.Status(c)
 		switch {
 		case err != nil:
-			s.record(step, Unknown, CodeRevocationUnknown, err.Error())
+			s.Record(step, Unknown, CodeRevocationUnknown, err.Error())
 		case r.Since == 0:
 		case r.Since <= at:
-			s.record(step, Failed, CodeRevokedBefore, fmt.Sprintf("the certificate or a CA above it is revoked since %s, and was used at %s", r.Since, at))
+			s.Record(step, Failed, CodeRevokedBefore, fmt.Sprintf("the certificate or a CA above it is revoked since %s, and was used at %s", r.Since, at))
 		case r.Compromised && (s.Stamped == 0 || s.Stamped >= r.Since):
-			s.record(step, Unknown, CodeCompromisedUnproven, fmt.Sprintf("since %s, claimed signing time %s", r.Since, at))
+			s.Record(step, Unknown, CodeCompromisedUnproven, fmt.Sprintf("since %s, claimed signing time %s", r.Since, at))
 		case s.Stamped != 0 && s.Stamped < r.Since:
-			s.record(step, Passed, CodeRevokedAfter, fmt.Sprintf("since %s, stamped %s", r.Since, s.Stamped))
+			s.Record(step, Passed, CodeRevokedAfter, fmt.Sprintf("since %s, stamped %s", r.Since, s.Stamped))
 		default:
-			s.record(step, Passed, CodeRevokedAfter, fmt.Sprintf("since %s, claimed signing time %s", r.Since, at))
+			s.Record(step, Passed, CodeRevokedAfter, fmt.Sprintf("since %s, claimed signing time %s", r.Since, at))
 		}
 	}
 	if _, checked := s.Step(step); !checked {
-		s.pass(step)
+		s.Pass(step)
 	}
 }

@@ -1,41 +1,43 @@
-package ofd
+package sealcheck
 
 import (
 	"fmt"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/eseal"
 )
 
 // checkStamp replaces the claimed signing time with the time of a trusted time stamp. An untrusted stamp has no effect, because anyone
 // could remove it from the file. A stamp that names a trusted authority fails if its signature or imprint is wrong.
-func (j *verification) checkStamp(t *Trust) {
-	if j.sealed == nil || j.sealed.TimeStamp == nil {
+func (s *Signature) checkStamp(t *Trust) {
+	token, over := s.Parsed.Stamp()
+	if token == nil {
 		return
 	}
-	at, code, detail := t.stamp(j.sealed)
+	at, code, detail := t.stamp(token, over)
 	switch code {
 	case CodeStampNotCounted:
-		j.record(StepTimeStamp, Passed, code, detail)
+		s.Record(StepTimeStamp, Passed, code, detail)
 		return
 	case CodeStampInvalid:
-		j.record(StepTimeStamp, Failed, code, detail)
+		s.Record(StepTimeStamp, Failed, code, detail)
 		return
 	}
-	if j.SigningTime > at+t.Skew+timeSlack {
-		j.defect("the claimed signing time is after the time stamp")
+	if s.SigningTime > at+t.Skew+timeSlack {
+		s.Defect("the claimed signing time is after the time stamp")
 	}
-	j.record(StepTimeStamp, Passed, code, detail)
-	j.Stamped, j.SigningTime, j.TimeSource = at, at, "time-stamp"
+	s.Record(StepTimeStamp, Passed, code, detail)
+	s.Stamped, s.SigningTime, s.TimeSource = at, at, "time-stamp"
 }
 
 // stamp verifies the time stamp over the encoded signature value (GB/T 38540). It returns CodeStamped, CodeStampNotCounted or
 // CodeStampInvalid.
-func (t *Trust) stamp(s *eseal.Signature) (at trust.Time, code Code, detail string) {
-	if err := t.budget.Verify(len(s.TimeStamp)); err != nil {
+func (t *Trust) stamp(token, over []byte) (at trust.Time, code Code, detail string) {
+	if err := t.budget.Verify(len(token)); err != nil {
 		return 0, CodeStampNotCounted, err.Error()
 	}
-	stamp, err := eseal.ParseTimeStamp(s.TimeStamp)
+	stamp, err := eseal.ParseTimeStamp(token)
 	switch {
 	case err != nil:
 		return 0, CodeStampNotCounted, err.Error()
@@ -53,8 +55,20 @@ func (t *Trust) stamp(s *eseal.Signature) (at trust.Time, code Code, detail stri
 		return 0, CodeStampNotCounted, err.Error()
 	case err != nil:
 		return 0, CodeStampInvalid, err.Error()
-	case !stamp.Covers(s.Value()):
+	case !stamp.Covers(over):
 		return 0, CodeStampInvalid, "the time stamp covers a different signature"
 	}
 	return stamp.Time, CodeStamped, fmt.Sprintf("stamped %s", stamp.Time)
+}
+
+// StampedBy implements credential.Sealed.Stamped for one signature.
+func (s *Signature) StampedBy(by func() credential.SealTrust) trust.Time {
+	token, over := s.Parsed.Stamp()
+	if token == nil {
+		return 0
+	}
+	t := TrustOf(by())
+	t.budget = s.Parsed.budget
+	at, _, _ := t.stamp(token, over)
+	return at
 }

@@ -1,0 +1,92 @@
+package eseal
+
+import (
+	"bytes"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+// Content is the bytes that a signed value is about. It computes each digest at most once. It is not safe for concurrent use.
+type Content struct {
+	// ZFirst tries SM3(Z ‖ content) as a dataHash before the plain SM3. Both are accepted, so it affects only speed.
+	ZFirst bool
+
+	parts  [][]byte
+	size   int
+	budget *budget.Budget
+	sums   map[string][]byte // by the OID of the algorithm
+}
+
+// NewContent returns the concatenation of parts without copying them. Hashing is charged to b. Once b is exhausted no digest matches,
+// so callers must check b before they believe a mismatch.
+func NewContent(b *budget.Budget, parts ...[]byte) *Content {
+	c := &Content{parts: parts, budget: b, sums: make(map[string][]byte, 1)}
+	for _, part := range parts {
+		c.size += len(part)
+	}
+	return c
+}
+
+// SetSM3 supplies the SM3 of the content, if the caller has it already.
+func (c *Content) SetSM3(sum trust.Digest) { c.sums[oidSM3] = sum[:] }
+
+// SM3 returns the SM3 of the content, or zero if the budget is exhausted.
+func (c *Content) SM3() (sum trust.Digest) {
+	copy(sum[:], c.sum(oidSM3))
+	return sum
+}
+
+// sum returns the digest under the algorithm with this OID. It is nil for an unknown algorithm or an exhausted budget.
+func (c *Content) sum(oid string) []byte {
+	if isSM3(oid) {
+		oid = oidSM3
+	}
+	if c.sums[oid] == nil && digests[oid] != nil && c.budget.Take(c.size, budget.Byte) == nil {
+		h := digests[oid]()
+		for _, part := range c.parts {
+			h.Write(part)
+		}
+		c.sums[oid] = h.Sum(nil)
+	}
+	return c.sums[oid]
+}
+
+func (c *Content) hasSum(oid string, want []byte) bool {
+	sum := c.sum(oid)
+	return sum != nil && bytes.Equal(sum, want)
+}
+
+// hasSumAfter reports whether want is SM3(z ‖ content).
+func (c *Content) hasSumAfter(z trust.Digest, want []byte) bool {
+	if c.budget.Take(c.size, budget.Byte) != nil {
+		return false
+	}
+	sum := sm3.Sum(append([][]byte{z[:]}, c.parts...)...)
+	return bytes.Equal(sum[:], want)
+}
+
+func (c *Content) equals(other []byte) bool {
+	if len(other) != c.size || c.budget.Take(c.size, budget.Look) != nil {
+		return false
+	}
+	for _, part := range c.parts {
+		if !bytes.HasPrefix(other, part) {
+			return false
+		}
+		other = other[len(part):]
+	}
+	return true
+}
+
+// joined returns the content as one slice, or nil if the budget is exhausted. Only a signature directly over the content needs it.
+func (c *Content) joined() []byte {
+	if len(c.parts) != 1 {
+		if c.budget.Take(c.size, budget.Byte) != nil {
+			return nil
+		}
+		c.parts = [][]byte{bytes.Join(c.parts, nil)}
+	}
+	return c.parts[0]
+}

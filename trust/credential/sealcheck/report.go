@@ -1,0 +1,151 @@
+package sealcheck
+
+import (
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/eseal"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+)
+
+// An Outcome is the result of a check.
+type Outcome int
+
+// Outcomes, from best to worst.
+const (
+	Passed  Outcome = iota
+	Unknown         // could not be decided
+	Failed
+)
+
+// String returns the outcome in lower case.
+func (o Outcome) String() string {
+	return [...]string{"passed", "unknown", "failed"}[o]
+}
+
+// A Step is a check on a signature. Steps follow GM/T 0031-2014, 6.2.3, with additions that the formats record.
+type Step string
+
+// Steps. The letters refer to the items of 6.2.3.
+const (
+	StepStructure  Step = "structure"   // a: the signature and its seal have a known form
+	StepSignature  Step = "signature"   // b: the value verifies under the signer's certificate
+	StepSigner     Step = "signer"      // c: the signer's certificate chains to an anchor and may sign
+	StepTime       Step = "time"        // d: it was in force at the signing time
+	StepRevocation Step = "revocation"  // d: it was not revoked before the signing time
+	StepContent    Step = "content"     // e: the signature covers these bytes
+	StepReferences Step = "references"  // e: all referenced files are unchanged
+	StepCoverage   Step = "coverage"    // the references cover all displayed files
+	StepSealMaker  Step = "seal-maker"  // f: the maker's signature, and the maker's certificate
+	StepSealTime   Step = "seal-time"   // f: the seal was in force at the signing time
+	StepSealSigner Step = "seal-signer" // 6.2.2 c: the seal lists the signer
+	StepSealFile   Step = "seal-file"   // the seal file equals the embedded seal
+	StepTimeStamp  Step = "time-stamp"  // d: the optional time stamp over the signature value
+	StepBase       Step = "base"        // the signature that this one builds on is good
+)
+
+// A Code identifies a finding.
+type Code string
+
+// Finding codes.
+const (
+	CodeMalformed            Code = "malformed"
+	CodeUnsupported          Code = "unsupported"
+	CodeSignatureInvalid     Code = "signature-invalid"
+	CodeAlgorithm            Code = "algorithm-unsupported"
+	CodeSignerUnknown        Code = "signer-unknown"        // no embedded certificate, and none of Trust.Signers matches
+	CodeCertificate          Code = "certificate-malformed" // a certificate cannot be read
+	CodeNotAnchored          Code = "not-anchored"
+	CodeNotListed            Code = "not-listed" // the chain is valid, but MaySign or MayMake rejects the certificate
+	CodeNoAnchors            Code = "no-anchors" // the caller supplied no anchors
+	CodeMayNotSign           Code = "may-not-sign"
+	CodeNotInForce           Code = "not-in-force"
+	CodeTimeAbsent           Code = "time-absent"
+	CodeTimeFuture           Code = "time-future"
+	CodeRevokedBefore        Code = "revoked-before-signing"
+	CodeRevokedAfter         Code = "revoked-after-signing"
+	CodeCompromisedUnproven  Code = "compromised-unproven" // the key was compromised later, and the signing time is unproven
+	CodeRevocationUnknown    Code = "revocation-unknown"
+	CodeContentDiffers       Code = "content-differs"
+	CodeCheckMethod          Code = "check-method-unsupported"
+	CodeNoReferences         Code = "no-references"
+	CodeReferenceMissing     Code = "reference-missing"
+	CodeAltered              Code = "altered"
+	CodeAppended             Code = "appended-after-signing"
+	CodePartiallyCovered     Code = "partially-covered"
+	CodeMakerInvalid         Code = "maker-signature-invalid"
+	CodeSealNotInForce       Code = "seal-not-in-force"
+	CodeSealExpiredSince     Code = "seal-expired-since"
+	CodeCertificateEnded     Code = "certificate-expired-since"
+	CodeSignerNotListed      Code = "signer-not-in-seal"
+	CodeSignerListUnreadable Code = "signer-list-unreadable"
+	CodeSealDiffers          Code = "seal-file-differs"
+	CodeSealMissing          Code = "seal-file-missing"
+	CodeStamped              Code = "stamped"
+	CodeStampNotCounted      Code = "stamp-not-counted" // malformed, or from an untrusted authority
+	CodeStampInvalid         Code = "stamp-invalid"     // wrong imprint or invalid signature
+	CodeBaseNotGood          Code = "base-not-good"
+)
+
+// A Check is a finding about a step. If a step has several, the worst applies. A passed check may have an informational code.
+type Check struct {
+	Step    Step
+	Outcome Outcome
+	Code    Code
+	Detail  string // one English clause; no personal data, no text of the file
+}
+
+// A Signature is the report on one signature.
+type Signature struct {
+	Form string // "v1", "v4", "v5", "message" (GB/T 35275) or "bare"; "" if malformed
+
+	Signer      *certs.Certificate // nil if absent or malformed
+	Seal        *eseal.Seal        // nil if the form has no seal
+	SigningTime trust.Time         // from a trusted time stamp, otherwise as claimed by the signer; 0 if unknown
+	TimeSource  string             // "time-stamp", "signature", "document", or ""
+	Stamped     trust.Time         // time of a trusted time stamp; 0 if none
+
+	Checks  []Check
+	Defects []string
+
+	Parsed *Value // nil if the value is malformed; the only check then says why
+	signed eseal.Signed
+
+	// Message is the exact signed bytes, and Value is the signature as r ‖ s.
+	Message, Value []byte
+}
+
+// Outcome returns the worst outcome of the signature's checks.
+func (s *Signature) Outcome() Outcome {
+	worst := Passed
+	for i := range s.Checks {
+		worst = max(worst, s.Checks[i].Outcome)
+	}
+	return worst
+}
+
+// Step returns the worst outcome of one step, and whether the step was checked at all.
+func (s *Signature) Step(step Step) (worst Outcome, checked bool) {
+	for i := range s.Checks {
+		if s.Checks[i].Step == step {
+			worst, checked = max(worst, s.Checks[i].Outcome), true
+		}
+	}
+	return worst, checked
+}
+
+// Has reports whether any check has this code.
+func (s *Signature) Has(code Code) bool {
+	return slices.ContainsFunc(s.Checks, func(c Check) bool { return c.Code == code })
+}
+
+// Record adds a finding.
+func (s *Signature) Record(step Step, o Outcome, code Code, detail string) {
+	s.Checks = append(s.Checks, Check{step, o, code, detail})
+}
+
+// Pass records that a step passed.
+func (s *Signature) Pass(step Step) { s.Record(step, Passed, "", "") }
+
+// Defect records a tolerated deviation.
+func (s *Signature) Defect(text string) { s.Defects = append(s.Defects, text) }

@@ -1,0 +1,168 @@
+package sealcheck
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// maxChain is the most certificates that a credential carries.
+const maxChain = 3
+
+// Unusable returns why s cannot be the issuer's signature, or nil if it can. The error has no text of the file.
+func (s *Signature) Unusable() error {
+	switch {
+	case s.Parsed == nil:
+		return errors.New(s.Checks[0].Detail)
+	case s.Signer == nil && s.Parsed.unreadable != nil:
+		return fmt.Errorf("the signer's certificate cannot be read: %w", s.Parsed.unreadable)
+	case s.Signer == nil:
+		return errors.New("the signature lacks its signer's certificate")
+	case s.Value == nil:
+		return errors.New("the signature value is malformed")
+	}
+	return nil
+}
+
+// Credential returns a credential whose issuer's signature is s, which must not be Unusable. It has the signer, the signed bytes and the
+// stated time. The format adds Sealed, Seals, Digest, Defects and the claims.
+func (s *Signature) Credential(format string) *credential.Credential {
+	keyID := s.Signer.KeyID()
+	return &credential.Credential{
+		Format: format, Algorithm: string(certs.SM2), Chain: s.chain(), Signer: s.Signer, KID: keyID[:], KIDRule: credential.KIDKey,
+		Message: s.Message, Signature: s.Value, Issued: s.SigningTime,
+	}
+}
+
+// chain returns the signer's certificate and the carried ones above it.
+func (s *Signature) chain() [][]byte {
+	chain := [][]byte{s.Signer.Raw}
+	for last := s.Signer; len(chain) < maxChain && last.Issuer() != last.Subject(); {
+		i := slices.IndexFunc(s.Parsed.others, func(c *Certificate) bool { return c.CA && c.Subject() == last.Issuer() })
+		if i < 0 {
+			break
+		}
+		last = s.Parsed.others[i].Certificate
+		chain = append(chain, last.Raw)
+	}
+	return chain
+}
+
+// Seals returns the seals of a document's signatures for credential.Credential.Seals. issuer is the index of the issuer's signature.
+// covered reports whether that signature covers the one with index i.
+func Seals(all []*Signature, issuer int, covered func(i int) bool) (seals []credential.Seal) {
+	for i, s := range all {
+		if s.Seal == nil {
+			continue
+		}
+		seal := credential.Seal{
+			Subject: statuslog.SealSubject(s.Seal.ID, s.Seal.Name), ID: s.Seal.ID, Name: s.Seal.Name, Signers: s.Seal.Signers, Time: s.SigningTime,
+		}
+		if s.Parsed.Maker != nil {
+			seal.Maker = s.Parsed.Maker.Certificate
+		}
+		if i == issuer {
+			seals = slices.Insert(seals, 0, seal)
+			continue
+		}
+		seal.Additional = &credential.AdditionalSeal{Signer: s.Signer, Covered: covered(i), Stamped: s.StampedBy}
+		seals = append(seals, seal)
+	}
+	return seals
+}
+
+// TrustOf converts the trusted input of a verdict.
+func TrustOf(t credential.SealTrust) Trust {
+	return Trust{
+		Now: t.Now, Skew: t.Skew, Issuers: t.Issuers, Makers: t.Makers, Intermediates: t.Intermediates, TimeStamper: t.TimeStamper,
+		MaySign: t.MaySign, MayMake: t.MayMake, Checks: t.Checks,
+		Status: func(c *certs.Certificate) (Revocation, error) {
+			since, err := t.Revoked(c)
+			return Revocation{Since: since}, err
+		},
+	}
+}
+
+// checkedByVerdict lists the steps that package verdict performs itself for the issuer's signature.
+var checkedByVerdict = []Step{StepSignature, StepSigner, StepTime, StepRevocation}
+
+// Findings returns what credential.Sealed.CheckSeals reports about the issuer's signature. s is the result of Verify under t.
+func (s *Signature) Findings(t Trust) (found []credential.SealFinding) {
+	note := func(code credential.SealCode, detail string) {
+		found = append(found, credential.SealFinding{Code: code, Detail: detail})
+	}
+	if s.SigningTime == 0 {
+		note(credential.ContentUndecided, "no signing time")
+	}
+	if s.SigningTime > t.Now+t.Skew {
+		note(credential.ContentUndecided, "the signing time is in the future")
+	}
+	if s.Has(CodeAlgorithm) {
+		// The signature verifies as SM2-with-SM3 but declares a different algorithm.
+		note(credential.ContentUndecided, "the signature or its seal names another algorithm")
+	}
+	for _, c := range s.Checks {
+		if code := sealCode(c); code != "" && !slices.Contains(checkedByVerdict, c.Step) {
+			note(code, c.Detail)
+		}
+	}
+	return found
+}
+
+// Other returns what credential.Sealed.CheckSeals reports about a signature beside the issuer's, or "" if it passed. s is the result of
+// Verify.
+func (s *Signature) Other() credential.SealCode {
+	switch outcome := s.Outcome(); {
+	case outcome == Passed:
+		return ""
+	case outcome == Unknown:
+		return credential.OtherSignatureOpen
+	case slices.ContainsFunc(s.Checks, func(c Check) bool { return c.Outcome == Failed && c.Code != CodeRevokedBefore }):
+		return credential.OtherSignatureBad
+	}
+	return credential.OtherSignatureRevoked
+}
+
+// sealCode maps a check of the issuer's signature to a finding for the verdict, or to "" if there is nothing to report.
+func sealCode(c Check) credential.SealCode {
+	maker := c.Step == StepSealMaker || c.Step == StepSealSigner || c.Step == StepSealTime
+	switch {
+	case c.Code == CodeStamped:
+		return credential.TimeStamped
+	case c.Code == CodeStampNotCounted:
+		return credential.TimeStampIgnored
+	case c.Code == CodeStampInvalid:
+		return credential.TimeStampInvalid
+	case c.Code == CodeSealExpiredSince:
+		return credential.SealEndedLater
+	case c.Outcome == Passed:
+		return ""
+	case c.Outcome == Unknown && maker:
+		return credential.SealUndecided
+	case c.Code == CodeAppended:
+		return credential.ContentAppended
+	case c.Code == CodePartiallyCovered:
+		return credential.ContentNotCovered
+	case c.Outcome == Unknown && c.Step == StepBase:
+		return credential.OtherSignatureOpen
+	case c.Outcome == Unknown:
+		return credential.ContentUndecided
+	case c.Step == StepSealMaker && c.Code == CodeRevokedBefore:
+		return credential.SealMakerRevoked
+	case c.Step == StepSealMaker:
+		return credential.SealInvalid
+	case c.Step == StepSealTime:
+		return credential.SealNotInForce
+	case c.Step == StepSealSigner:
+		return credential.SealOfOthers
+	case c.Step == StepSealFile:
+		return credential.SealFileDiffers
+	case c.Step == StepBase:
+		return credential.OtherSignatureBad
+	}
+	return credential.ContentAltered
+}

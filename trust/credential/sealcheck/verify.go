@@ -1,0 +1,119 @@
+package sealcheck
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust/credential/eseal"
+)
+
+// Verify returns a copy of s with the parts of steps b to f that depend on trust. If proved is set, the caller has verified the
+// signature value and performs steps c and d itself. The findings mean nothing if the budget is exhausted afterwards. Verify is safe for
+// concurrent use.
+func (s *Signature) Verify(t Trust, proved bool) *Signature {
+	own := *s
+	own.Checks, own.Defects = slices.Clip(s.Checks), slices.Clip(s.Defects) // so that appending copies them
+	if s.Parsed != nil && s.Parsed.budget.Err() == nil {
+		t.budget = s.Parsed.budget
+		own.verify(&t, proved)
+	}
+	return &own
+}
+
+func (s *Signature) verify(t *Trust, proved bool) {
+	s.checkStamp(t)
+	if s.Signer == nil {
+		s.findSigner(t)
+	}
+	if s.Signer != nil {
+		verify := s.signed.Verify
+		if proved {
+			verify = s.signed.CheckAlgorithm
+		} else if t.budget.Verify(len(s.Message)) != nil {
+			return
+		}
+		switch err := verify(s.Signer); err {
+		case nil:
+			s.Pass(StepSignature)
+		case eseal.ErrAlgorithm:
+			s.Record(StepSignature, Unknown, CodeAlgorithm, err.Error())
+		default:
+			s.Record(StepSignature, Failed, CodeSignatureInvalid, err.Error())
+		}
+		if !proved {
+			t.checkSigner(s)
+		}
+	}
+	if s.Seal != nil {
+		s.checkSeal(t)
+	}
+}
+
+// findSigner searches t.Signers for the signer of a signature without an embedded certificate.
+func (s *Signature) findSigner(t *Trust) {
+	if s.Parsed.unreadable != nil {
+		s.Record(StepSigner, Failed, CodeCertificate, "the signer's certificate cannot be read")
+		return
+	}
+	for i, c := range t.Signers {
+		if i == maxSigners {
+			break
+		}
+		if s.Parsed.Message != nil && !s.Parsed.Message.IsSigner(c) {
+			continue
+		}
+		if t.budget.Verify(len(s.Message)) != nil {
+			return
+		}
+		if s.signed.Verify(c) == nil {
+			s.setSigner(newCertificate(c))
+			return
+		}
+	}
+	s.Record(StepSigner, Unknown, CodeSignerUnknown, "the signature has no certificate, and no given certificate matches")
+}
+
+// checkSeal performs step f and 6.2.2 c.
+func (s *Signature) checkSeal(t *Trust) {
+	maker := s.Parsed.Maker
+	if t.budget.Verify(2*len(s.Seal.Raw)) != nil { // hashed for the cache key and again for the signature
+		return
+	}
+	if maker == nil {
+		s.Record(StepSealMaker, Failed, CodeCertificate, "the certificate of the seal's maker cannot be read")
+	} else {
+		var err error
+		t.Checks.Seal(sha256.Sum256(s.Seal.Raw), maker.Certificate, func() bool {
+			err = s.Seal.VerifyMaker(maker.Certificate)
+			return err == nil
+		})
+		switch err {
+		case nil:
+			s.Pass(StepSealMaker)
+		case eseal.ErrAlgorithm:
+			s.Record(StepSealMaker, Unknown, CodeAlgorithm, err.Error())
+		default:
+			s.Record(StepSealMaker, Failed, CodeMakerInvalid, "the seal's own signature does not verify")
+		}
+		t.checkMaker(s, maker.Certificate)
+	}
+	switch at := s.SigningTime; {
+	case at == 0:
+		s.Record(StepSealTime, Unknown, CodeTimeAbsent, "neither the signature nor the document states a time")
+	case at < s.Seal.From || at > s.Seal.Until:
+		s.Record(StepSealTime, Failed, CodeSealNotInForce, fmt.Sprintf("the seal is valid from %s to %s, signed %s", s.Seal.From, s.Seal.Until, at))
+	case t.Now > s.Seal.Until:
+		s.Record(StepSealTime, Passed, CodeSealExpiredSince, fmt.Sprintf("the seal expired %s, signed %s", s.Seal.Until, at))
+	default:
+		s.Pass(StepSealTime)
+	}
+	switch allowed, known := s.Seal.Allows(s.Parsed.Sealed.Signer); {
+	case allowed:
+		s.Pass(StepSealSigner)
+	case !known:
+		s.Record(StepSealSigner, Unknown, CodeSignerListUnreadable, "the seal lists its signers by digests other than SM3")
+	default:
+		s.Record(StepSealSigner, Failed, CodeSignerNotListed, "the seal does not list the signer's certificate")
+	}
+}
