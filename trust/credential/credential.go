@@ -112,7 +112,8 @@ type Credential struct {
 	Face    []Claim  // displayed claims, in the issuer's order
 	Defects []Defect // tolerated deviations from the format
 
-	// Digest identifies the token in caches and records. It is an SM3 over the COSE_Sign1, the SD-JWT text or the files of the OFD package.
+	// Digest identifies the token in caches and records. It is an SM3 over the COSE_Sign1, the SD-JWT text, the files of the OFD package,
+	// or the range, value and later bytes of a PDF.
 	Digest trust.Digest
 }
 

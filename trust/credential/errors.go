@@ -26,6 +26,12 @@ var (
 // Errors for input that does not contain exactly one signed credential.
 var (
 	ErrUnsigned = errors.New("the file has no signature")
-	ErrUnknown  = errors.New("not an OFD file, an SD-JWT, or the text or image of a QR code")
+	ErrUnknown  = errors.New("not an OFD or PDF file, an SD-JWT, or the text or image of a QR code")
 	ErrSeveral  = errors.New("the input contains more than one credential")
+)
+
+// Errors for a PDF whose signature cannot be checked. They imply nothing about its content.
+var (
+	ErrRewritten = errors.New("the PDF was saved anew, so its signature no longer fits it")
+	ErrEncrypted = errors.New("the PDF is encrypted")
 )

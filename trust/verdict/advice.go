@@ -38,6 +38,22 @@ var (
 	}
 )
 
+// Advice for a PDF that is not as it was issued. A third of real files are such, so nobody is suspected.
+var (
+	sealedVersion = Advice{
+		"不要采信文件现在显示的内容。请出示者提供下载时的原文件，或只核验并阅读签章时的版本。阅读软件保存文件也会造成这种改动。",
+		"Do not rely on what the file shows now. Ask for the file as it was downloaded, or check and read only its sealed version. Saving it in a viewer can cause this.",
+	}
+	asIssued = Advice{
+		"请出示者提供签发时的原文件：重新下载，不要另存、压缩、合并或打印成 PDF。这种情况很常见，不说明内容有假。",
+		"Ask for the file as it was issued: downloaded again, and not saved anew, compressed, merged or printed to PDF. This is common, and does not show that the content is false.",
+	}
+	unencrypted = Advice{
+		"请出示者提供签发时未加密的原文件。签发时即已加密的，请向签发机关核实。",
+		"Ask for the file as it was issued, without encryption. If it was issued encrypted, ask the authority that issued it.",
+	}
+)
+
 // Advice for undecided findings, which justify neither accepting nor rejecting the credential.
 var (
 	otherForm = Advice{

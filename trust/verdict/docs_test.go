@@ -90,7 +90,8 @@ a time up to the policy's ` + "`skew`" + ` (60 s) before nbf and iat passes. A c
 `
 
 var about = map[verdict.Step]string{
-	verdict.StepStructure: "The strict parser of the format reads the input. If it cannot, the result is `not-read`, never `invalid`, and no other step runs.",
+	verdict.StepStructure: "The strict parser of the format reads the input. If it cannot, the result is `not-read`, never `invalid`, and no other step runs.\n" +
+		"In a [sealed PDF](../formats/pdf.md), the issuer's signature must reach the last byte. Otherwise this step is unknown, and the others judge the sealed version.",
 	verdict.StepSignature: "A key hint only narrows the search. Every matching anchor is tried, and the signature decides. The anchor's key determines the algorithm.\n" +
 		"An issuer is proven absent only if the national list, the trust list and the head are all fresh.",
 	verdict.StepChain: "Every certificate from the signer's up to the national root or pinned certificate must have been in force at the time of issue. A later expiry has no effect.\n" +

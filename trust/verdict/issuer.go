@@ -160,7 +160,7 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 	switch {
 	case !j.fitsRole(a):
 		v.report(RoleNotGranted, "")
-	case !slices.Contains(a.CredentialTypes, j.cred.Type):
+	case !j.typeGranted(a):
 		v.report(TypeNotGranted, "type "+quote(j.cred.Type))
 	}
 	if !a.AllowsFormat(j.cred.Format) {

@@ -33,6 +33,9 @@ type judgement struct {
 // Judge is safe for concurrent use. Its only side effects are reading s, spending the budget, and caching parts of valid documents.
 func Judge(v *registry.View, s registry.StatusReader, c *credential.Credential, in Input) *Verdict {
 	found := judge(v, s, c, in)
+	if c != nil {
+		found.judgeEnd(c.File)
+	}
 	if err := in.Budget.Err(); err != nil {
 		return Unreadable(v, err, in)
 	}
@@ -55,6 +58,9 @@ func judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 	}
 	if in.ValidAt.IsZero() && v != nil {
 		in.ValidAt = max(in.Now, v.Newest) // committed events count even if this node's clock lags
+	}
+	if c.File != nil && c.File.Flaw != nil {
+		return Unreadable(v, c.File.Flaw, in)
 	}
 	j := &judgement{view: v, status: s, cred: c, in: in, validAt: in.validAt()}
 	j.readTimes()
@@ -206,7 +212,7 @@ func preferGoodStanding(verdicts []*Verdict) []*Verdict {
 func (j *judgement) granting(signers []signer) []signer {
 	var granted []signer
 	for _, s := range signers {
-		if j.fitsRole(s.anchor) && slices.Contains(s.anchor.CredentialTypes, j.cred.Type) && s.anchor.AllowsFormat(j.cred.Format) &&
+		if j.fitsRole(s.anchor) && j.typeGranted(s.anchor) && s.anchor.AllowsFormat(j.cred.Format) &&
 			(j.cred.Authority == "" || j.cred.Authority == s.anchor.Authority) {
 			granted = append(granted, s)
 		}

@@ -50,7 +50,7 @@ var (
 	BadClaims          = define("bad-claims", StepStructure, Unread, "证照声明不符合格式", "The signed claims break the rules of the format.", scanAgain)
 	Malformed          = define("malformed", StepStructure, Unread, "内容不符合格式", "The content breaks the rules of its format.", scanAgain)
 	Unsigned           = define("unsigned", StepStructure, Unread, "文件没有签名或电子签章", "The file has no signature and no electronic seal.", sealedOriginal)
-	NotACredential     = define("not-a-credential", StepStructure, Unread, "不是可核验的证照文件、证照码或其图片", "This is not an OFD file, an SD-JWT, the text of a code, or an image of a code.", showCredential)
+	NotACredential     = define("not-a-credential", StepStructure, Unread, "不是可核验的证照文件、证照码或其图片", "This is not an OFD or PDF file, an SD-JWT, the text of a code, or an image of a code.", showCredential)
 	NoCode             = define("no-code", StepStructure, Unread, "图片中没有能识读的二维码", "No QR code can be read in the image.", photographAgain)
 	SeveralCodes       = define("several-codes", StepStructure, Unread, "图片中有多个二维码", "The image shows more than one QR code.", oneCode)
 	SeveralCredentials = define("several-credentials", StepStructure, Unread, "内容中有多份证照", "The input contains more than one credential.", oneCode)
@@ -58,6 +58,13 @@ var (
 	TooCostly          = define("too-costly", StepStructure, Unknown, "核验所需计算量过大或时间过长，未能完成", "Verification exceeded the work or time limit of one request; nothing was decided.", otherForm)
 	PartJudged         = define("part-judged", StepStructure, Passed, "仅核验了其中的证照码或证照文件，未核验其余内容", "Only the code or file inside was judged, not the content around it.", ignoreTheRest)
 	ReadingFailed      = define("reading-failed", StepStructure, Unknown, "读取未能完成", "Reading could not be completed.", otherForm)
+)
+
+// The codes of step 1 for a PDF.
+var (
+	ChangedAfterSealing = define("changed-after-sealing", StepStructure, Unknown, "文件在签章之后有改动，签章不涵盖改动的部分", "The file was changed after it was sealed; the seal does not cover the change.", sealedVersion)
+	FileRewritten       = define("file-rewritten", StepStructure, Unknown, "文件经软件另存，签章已无法核验", "The file was saved anew by some program, so its seal can no longer be checked.", asIssued)
+	FileEncrypted       = define("file-encrypted", StepStructure, Unread, "文件已加密，无法读取", "The file is encrypted and cannot be read.", unencrypted)
 )
 
 // The codes of step 2, signature.

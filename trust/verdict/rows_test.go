@@ -31,6 +31,7 @@ var tables = map[string][]row{
 	"holder":             holderRows,
 	"status list":        statusListRows,
 	"seals":              sealRows,
+	"PDF":                pdfRows,
 	"seal status":        sealStatusRows,
 	"identifiers":        identifierRows,
 	"status":             statusRows,

@@ -57,6 +57,10 @@ func structureCode(err error) (code Code, detail string) {
 		return SeveralCodes, ""
 	case errors.Is(err, credential.ErrUnsigned):
 		return Unsigned, ""
+	case errors.Is(err, credential.ErrRewritten):
+		return FileRewritten, ""
+	case errors.Is(err, credential.ErrEncrypted):
+		return FileEncrypted, ""
 	case errors.Is(err, credential.ErrUnknown):
 		return NotACredential, ""
 	}

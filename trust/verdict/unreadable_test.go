@@ -39,6 +39,8 @@ var unreadableRows = []struct {
 	{"a picture without a code", fmt.Errorf("looking: %w", credential.ErrNoCode), verdict.NotRead, verdict.NoCode},
 	{"a picture of two codes", credential.ErrManyCodes, verdict.NotRead, verdict.SeveralCodes},
 	{"a file without a signature", fmt.Errorf("reading: %w", credential.ErrUnsigned), verdict.NotRead, verdict.Unsigned},
+	{"a PDF that was saved anew", credential.ErrRewritten, verdict.Indeterminate, verdict.FileRewritten},
+	{"an encrypted PDF", credential.ErrEncrypted, verdict.NotRead, verdict.FileEncrypted},
 	{"a file of another kind", credential.ErrUnknown, verdict.NotRead, verdict.NotACredential},
 	{"a PDF", fmt.Errorf("reading: %w", credential.NotCredential("a PDF document")), verdict.NotRead, verdict.NotACredential},
 	{"a picture that no reader reads", credential.UnsupportedImage("HEIC"), verdict.NotRead, verdict.PictureFormat},

@@ -173,7 +173,8 @@ type Credential struct {
 	NotBefore    trust.Time     `json:"notBefore,omitzero"`
 	Expires      trust.Time     `json:"expires,omitzero"`
 	Presentation bool           `json:"presentation"`
-	Copy         *Copy          `json:"copy,omitzero"` // present for an annotated copy
+	Copy         *Copy          `json:"copy,omitzero"`        // present for an annotated copy
+	SealedBytes  uint64         `json:"sealedBytes,omitzero"` // of a PDF that was changed after sealing: its first so many bytes are the sealed version
 	Defects      []Defect       `json:"defects,omitzero"`
 	Face         []Claim        `json:"face,omitzero"` // only with disclose
 }

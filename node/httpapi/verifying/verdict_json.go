@@ -175,6 +175,9 @@ func (w *writer) credential(c *verdict.Credential) {
 		}
 		w.raw(`}`)
 	}
+	if c.SealedBytes != 0 {
+		w.number(`,"sealedBytes":`, c.SealedBytes)
+	}
 	if c.Defects != nil {
 		w.raw(`,"defects":[`)
 		for i, d := range c.Defects {

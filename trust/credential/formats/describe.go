@@ -9,7 +9,7 @@ import (
 
 // otherFiles lists the magic numbers of files that users submit by mistake.
 var otherFiles = []struct{ begin, what string }{
-	{pdfMagic, "a PDF document (PDF 文档)"},
+	{pdfMagic, "a PDF document with other bytes before it (前面带有其他内容的 PDF 文档)"},
 	{"\xd0\xcf\x11\xe0", "an Office document (Office 文档)"},
 	{"Rar!", "a RAR archive (RAR 压缩包)"},
 	{"7z\xbc\xaf", "a 7z archive (7z 压缩包)"},

@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/credential/pdfcopy"
 	"github.com/hutong-project/hutong/trust/credential/photo"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
@@ -27,7 +28,7 @@ const MaxFile = ofd.MaxPackage
 // Media types of the input to Read. Package photo defines the image types.
 const (
 	OFDType   = "application/ofd"
-	PDFType   = "application/pdf" // only an annotated copy
+	PDFType   = "application/pdf"
 	SDJWTType = "application/" + sdjwt.Format
 	TextType  = "text/plain" // the text of a QR code
 
@@ -43,7 +44,7 @@ func MediaType(text string) string {
 	if strings.HasPrefix(text, zipMagic) {
 		return OFDType
 	}
-	if pdfcopy.Is(bytesOf(text)) {
+	if strings.HasPrefix(text, pdfMagic) {
 		return PDFType
 	}
 	if kind := photo.Kind(text); kind != "" {
@@ -63,18 +64,18 @@ func MediaType(text string) string {
 // IsFile reports whether text is a file or may wrap one. Such input can be large and needs memory in proportion. IsFile is false for QR
 // texts and SD-JWTs.
 func IsFile(text string) bool {
-	return strings.HasPrefix(text, zipMagic) || pdfcopy.Is(bytesOf(text)) || photo.Kind(text) != "" || wrapped(strings.TrimFunc(text, blank))
+	return strings.HasPrefix(text, zipMagic) || strings.HasPrefix(text, pdfMagic) || photo.Kind(text) != "" || wrapped(strings.TrimFunc(text, blank))
 }
 
 // Read is ReadAs without a declared kind of file.
 func Read(text string, b *budget.Budget) (*credential.Credential, error) { return ReadAs(text, "", b) }
 
-// ReadAs parses an SD-JWT, an OFD file, a PDF copy, or the text or image of a QR code. as is the kind of file that the caller takes text
+// ReadAs parses an SD-JWT, an OFD file, a sealed PDF, a PDF copy, or the text or image of a QR code. as is the kind of file that the caller takes text
 // for, as a file name's extension without the dot. It permits the wrappers AsZip, AsMail and AsJSON. Input that is not of a declared
 // kind is rejected, because a viewer for that kind would display something else. Other values of as have no effect.
 //
 // ReadAs charges b for files, including the later checks of a sealed document. Texts are too short to need a budget. Errors come from b,
-// the format's parser or package credential, and contain no personal data.
+// the format's parser or package credential, and contain no personal data. A PDF may come back with a File.Flaw in place of an error.
 func ReadAs(text, as string, b *budget.Budget) (*credential.Credential, error) {
 	c, err := reader{b: b, as: strings.ToLower(as)}.read(text)
 	if spent := b.Err(); spent != nil { // overrides the result of an interrupted parser
@@ -104,11 +105,11 @@ func (r reader) read(text string) (*credential.Credential, error) {
 	if strings.HasPrefix(text, zipMagic) {
 		return r.readArchive(text)
 	}
-	if containsZip(text) {
-		return nil, fmt.Errorf("%w: it is both an archive and another kind of file", credential.ErrSeveral)
+	if strings.HasPrefix(text, pdfMagic) {
+		return r.readPDF(text)
 	}
-	if pdfcopy.Is(bytesOf(text)) {
-		return pdfcopy.Read(bytesOf(text), r.b)
+	if containsZip(text) {
+		return nil, errArchiveToo
 	}
 	if photo.Kind(text) != "" {
 		shown, err := photo.Read([]byte(text), func(shown string) bool { return isCredential(normalize(shown)) }, r.b)
@@ -126,6 +127,25 @@ func (r reader) read(text string) (*credential.Credential, error) {
 		return r.readWrapped(text)
 	}
 	return readText(text)
+}
+
+var errArchiveToo = fmt.Errorf("%w: it is both an archive and another kind of file", credential.ErrSeveral)
+
+// readPDF parses a sealed PDF or a PDF copy. Neither a copy's marker nor an archive among the unsigned bytes of a sealed PDF changes its
+// format, or they would hide a revocation. An archive among its signed bytes is the issuer's attachment.
+func (r reader) readPDF(text string) (c *credential.Credential, err error) {
+	file := bytesOf(text)
+	isCopy := pdfcopy.Is(file) && pdfcopy.Is(pdf.Head(file, r.b))
+	if !isCopy {
+		c, err = pdf.Read(file, r.b)
+	}
+	switch {
+	case c == nil && containsZip(text):
+		return nil, errArchiveToo
+	case isCopy:
+		return pdfcopy.Read(file, r.b)
+	}
+	return c, err
 }
 
 // containsZip reports whether file has the three records of a zip archive (APPNOTE.TXT, 4.3.6). Other programs open an archive despite

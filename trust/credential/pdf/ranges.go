@@ -3,6 +3,7 @@ package pdf
 import (
 	"bytes"
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
@@ -10,6 +11,14 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
+
+// The limits of one file. The most that a real one had are 12 signatures.
+const (
+	maxRanges = 64       // declarations, and signatures
+	maxHashed = 48 << 20 // bytes of all ranges together: half the budget of a request
+)
+
+var errTooManyRanges = trust.Refuse(trust.TooLarge, "the PDF has more than %d byte ranges, or more than %d MiB in them", maxRanges, maxHashed>>20)
 
 // A span is the byte range [0 from to end−to]: all bytes before end, except for the gap from from to to.
 type span struct{ from, to, end int }
@@ -37,11 +46,6 @@ func (s span) delimited(file []byte) bool {
 	return s.to <= len(file) && file[s.from] == '<' && file[s.to-1] == '>'
 }
 
-// endsRevision reports whether the span ends where the file or one of its revisions ends.
-func (s span) endsRevision(file []byte) bool {
-	return s.end == len(file) || s.end < len(file) && endsWithMarker(file[:s.end])
-}
-
 const whitespace = "\x00\t\n\f\r "
 
 func endsWithMarker(file []byte) bool {
@@ -60,10 +64,11 @@ func (d declaration) covered(file []byte) bool {
 	return d.end <= len(file) && d.at < d.end && (d.at < d.from || d.at >= d.to)
 }
 
-// declarations searches the raw bytes. It does not depend on the cross-reference data, which appended bytes can replace or break.
+// declarations searches the raw bytes. It does not depend on the cross-references, which appended bytes can replace or break. With
+// errTooManyRanges it returns the first ones.
 func declarations(file []byte, b *budget.Budget) (found []declaration, err error) {
 	const key = "/ByteRange"
-	if err := b.Take(len(file), 1); err != nil { // a search for a constant takes a fraction of a nanosecond a byte
+	if err := b.Take(len(file), budget.Look); err != nil {
 		return nil, err
 	}
 	for at := 0; ; {
@@ -72,10 +77,13 @@ func declarations(file []byte, b *budget.Budget) (found []declaration, err error
 			return found, nil
 		}
 		at += skip + len(key)
-		if err := b.Take(4, budget.Element); err != nil {
+		if err := b.Take(1, budget.Element); err != nil {
 			return nil, err
 		}
 		if s, ok := spanOf(fourNumbers(file[at:min(len(file), at+256)])); ok {
+			if len(found) == maxRanges {
+				return found, errTooManyRanges
+			}
 			found = append(found, declaration{s, at})
 		}
 	}
@@ -96,17 +104,29 @@ func fourNumbers(text []byte) (n [4]int64) {
 	return n
 }
 
-// digests returns the ranges of the spans, which it sorts, without repetitions.
-func digests(file []byte, spans []span, b *budget.Budget) (map[span]trust.Digest, []credential.Range, error) {
+// hash adds the ranges of those spans that it does not have yet. It takes short revisions first, so that appended ranges cannot displace
+// the issuer's before the limit is reached.
+func (r *reader) hash(spans []span) error {
 	slices.SortFunc(spans, span.compare)
-	by := make(map[span]trust.Digest, len(spans))
-	var all []credential.Range
-	for _, s := range slices.Compact(spans) {
-		if err := b.Take(s.size(), budget.Byte); err != nil {
-			return nil, nil, err
+	for _, s := range spans {
+		if _, done := r.sums[s]; done {
+			continue
 		}
-		by[s] = sm3.Sum(s.parts(file)...)
-		all = append(all, credential.Range{Digest: by[s], End: s.end})
+		if r.hashed += s.size(); r.hashed > maxHashed {
+			return errTooManyRanges
+		}
+		if err := r.budget.Take(s.size(), budget.Byte); err != nil {
+			return err
+		}
+		r.sums[s] = sm3.Sum(s.parts(r.file)...)
 	}
-	return by, all, nil
+	return nil
+}
+
+// ranges returns all that were hashed, shortest revision first.
+func (r *reader) ranges() (all []credential.Range) {
+	for _, s := range slices.SortedFunc(maps.Keys(r.sums), span.compare) {
+		all = append(all, credential.Range{Digest: r.sums[s], End: s.end})
+	}
+	return all
 }

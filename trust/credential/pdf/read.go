@@ -1,0 +1,151 @@
+package pdf
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/eseal"
+	"github.com/hutong-project/hutong/trust/credential/pdf/objects"
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+// MaxFile is the size of the largest PDF, in bytes.
+const MaxFile = 32 << 20
+
+// A reader is the working state of Read.
+type reader struct {
+	file   []byte
+	budget *budget.Budget
+	sums   map[span]trust.Digest
+	hashed int // bytes
+}
+
+// Read parses a PDF as a credential. The issuer is whoever signed first, and the issuer's signature is the last one with that key. If
+// File.Sealed is less than File.Size, bytes follow that signature's revision; they are not examined.
+//
+// All work on the file, including CheckSeals, is charged to b. The error is a budget error, a trust.Refusal, or one of
+// credential.ErrUnsigned, ErrRewritten and ErrEncrypted. But if the file contains a byte range, Read returns any such error other than
+// the budget's as the credential's File.Flaw, so that a revocation can still be found. The credential shares memory with file.
+func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
+	if len(file) > MaxFile {
+		return nil, trust.Refuse(trust.TooLarge, "file of %d bytes, want at most %d", len(file), MaxFile)
+	}
+	r := &reader{file: file, budget: b, sums: map[span]trust.Digest{}}
+	c, err := r.read()
+	if err != nil && len(r.sums) > 0 && b.Take(len(file), budget.Byte) == nil {
+		c, err = &credential.Credential{Format: Format, Digest: sm3.Sum(file), File: &credential.File{Flaw: err}}, nil
+	}
+	if err := cmp.Or(b.Err(), err); err != nil {
+		return nil, err
+	}
+	c.File.Ranges, c.File.Size = r.ranges(), len(file)
+	return c, nil
+}
+
+// Head returns the start of file that lies before the gaps of all its byte ranges: nobody can change it without breaking them.
+func Head(file []byte, b *budget.Budget) []byte {
+	head := file
+	declared, _ := declarations(file, b) // Read reports too many
+	for _, d := range declared {
+		if d.covered(file) {
+			head = head[:min(len(head), d.from)]
+		}
+	}
+	return head
+}
+
+func (r *reader) read() (*credential.Credential, error) {
+	declared, tooMany := declarations(r.file, r.budget)
+	var spans []span
+	for _, d := range declared {
+		if d.covered(r.file) {
+			spans = append(spans, d.span)
+		}
+	}
+	if err := cmp.Or(r.hash(spans), tooMany); err != nil {
+		return nil, err
+	}
+	w := find(r.file, r.budget)
+	for _, s := range slices.Backward(spans) { // an update can drop a signature from the form, or break the cross-references
+		if s.end < len(r.file) && s.delimited(r.file) && !w.has(s) {
+			earlier := find(r.file[:s.end], r.budget)
+			w.framed = append(w.framed, slices.DeleteFunc(earlier.framed, func(e signature) bool { return w.has(e.span) })...)
+		}
+	}
+	slices.SortFunc(w.framed, func(a, b signature) int { return a.compare(b.span) })
+	spans = spans[:0]
+	for _, s := range w.framed {
+		spans = append(spans, s.span)
+	}
+	if err := cmp.Or(r.hash(spans), w.fault); err != nil {
+		return nil, err
+	}
+	if len(w.framed) == 0 {
+		return nil, r.whyNone(w, declared)
+	}
+	c, err := r.credential(w.framed)
+	if err == nil && w.unframed > 0 && c.File.Sealed == len(r.file) {
+		return nil, credential.ErrRewritten // somebody signed a file whose earlier signature was broken already
+	}
+	return c, err
+}
+
+// whyNone returns why a file has no signature that frames its value.
+func (r *reader) whyNone(w *walk, declared []declaration) error {
+	beyond := func(d declaration) bool { return d.end > len(r.file) && d.from < len(r.file) && r.file[d.from] == '<' }
+	displaced := func(d declaration) bool { return !d.delimited(r.file) || d.end != len(r.file) }
+	switch {
+	case errors.Is(w.damage, objects.ErrEncrypted):
+		return credential.ErrEncrypted
+	case !endsWithMarker(r.file) && slices.ContainsFunc(declared, beyond):
+		return trust.Refuse(trust.Malformed, "the PDF is cut short: its signature covers more bytes than it has")
+	case w.unframed > 0, w.damage != nil && slices.ContainsFunc(declared, displaced):
+		return credential.ErrRewritten
+	}
+	return cmp.Or(w.damage, credential.ErrUnsigned)
+}
+
+// credential reads the values of the signatures, which are in the order of signing.
+func (r *reader) credential(framed []signature) (*credential.Credential, error) {
+	var all sealed
+	issuer := 0
+	for i, s := range framed {
+		content := eseal.NewContent(r.budget, s.parts(r.file)...)
+		content.SetSM3(r.sums[s.span])
+		read, err := sealcheck.Read(s.value, content, s.stated, r.budget)
+		if err == nil {
+			err = read.Unusable()
+		}
+		switch {
+		case err != nil && i == 0:
+			return nil, trust.Refuse(trust.Malformed, "the signature of the PDF: %v", err)
+		case err != nil:
+			read = new(sealcheck.Signature)
+			read.Record(sealcheck.StepStructure, sealcheck.Unknown, sealcheck.CodeMalformed, err.Error())
+		case i > 0 && read.Signer.KeyID() == all[0].Signer.KeyID():
+			issuer = i
+		}
+		all = append(all, read)
+	}
+	all = all[:issuer+1] // anybody can add the later ones, so they neither help nor harm
+	own, c := framed[issuer], all[issuer].Credential(Format)
+	c.Sealed, c.Seals = all, sealcheck.Seals(all, issuer, func(int) bool { return true })
+	c.File = &credential.File{Own: r.sums[own.span], Sealed: own.end}
+	for _, d := range all[issuer].Defects {
+		c.Defects = append(c.Defects, credential.Defect{Code: "pdf", Detail: d})
+	}
+	value, later := bytes.TrimRight(own.value, "\x00"), r.file[own.end:]
+	if err := r.budget.Take(len(value)+len(later), budget.Byte); err != nil {
+		return nil, err
+	}
+	// The range's digest stands for its bytes, which saves a pass over the file.
+	c.Digest = sm3.Sum(c.File.Own[:], binary.BigEndian.AppendUint32(nil, uint32(len(value))), value, later)
+	return c, nil
+}
