@@ -26,7 +26,7 @@ func (j *judgement) judgeChain(v *Verdict, s *signer) {
 	}
 	usage := errors.Is(err, certs.ErrKeyUsage) || errors.Is(err, certs.ErrExtendedUsage)
 	switch other := s.path[0].CanIssueType(j.cred.Type); {
-	case other != nil:
+	case other != nil && j.cred.File == nil: // a PDF claims no type
 		v.report(CertificateMayNotSign, other.Error())
 	case err == nil:
 	case usage && s.carried == 0 && s.province.Entry.Anchoring == national.Pinned:

@@ -1,0 +1,54 @@
+package pdf_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
+	"github.com/hutong-project/hutong/trust/trusttest/conformance"
+)
+
+// Files that other programs made are read, and their signatures verify under the certificates that they carry.
+func TestConformanceSignaturesVerify(t *testing.T) {
+	for name, want := range map[string]struct {
+		err             error
+		altered, longer bool
+	}{
+		"real/sm2sign":                                   {},
+		"files/sealed-pdf/seal-z-digest-no-form":         {},
+		"files/sealed-pdf/seal-plain-digest":             {},
+		"files/sealed-pdf/cms-sm2":                       {},
+		"files/sealed-pdf/cms-sm2-digest-inside":         {},
+		"files/sealed-pdf/cms-sm2-altered":               {altered: true},
+		"files/sealed-pdf/seal-z-digest-saved-by-viewer": {longer: true},
+		"files/sealed-pdf/seal-z-digest-rewritten":       {err: credential.ErrRewritten},
+		"files/sealed-pdf/unsigned":                      {err: credential.ErrUnsigned},
+	} {
+		file, err := os.ReadFile(filepath.Join(conformance.Dir(t), "..", "cases", name+".pdf"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		c, err := read(file)
+		if !errors.Is(err, want.err) {
+			t.Errorf("Read(%s) = %v, want %v", name, err, want.err)
+		}
+		if err != nil {
+			continue
+		}
+		if _, intact := c.Sealed.Parties(nil); intact == want.altered || (c.File.Sealed < len(file)) != want.longer || c.Issued == 0 {
+			t.Errorf("Read(%s): intact %v, %d of %d bytes sealed at %s, want %+v", name, intact, c.File.Sealed, len(file), c.Issued, want)
+		}
+	}
+}
+
+// read is Read with a flaw as its error.
+func read(file []byte) (*credential.Credential, error) {
+	c, err := pdf.Read(file, nil)
+	if err == nil {
+		err = c.File.Flaw
+	}
+	return c, err
+}
