@@ -29,3 +29,22 @@ var (
 	ErrUnknown  = errors.New("not an OFD file, an SD-JWT, or the text or image of a QR code")
 	ErrSeveral  = errors.New("the input contains more than one credential")
 )
+
+// Foreign is the error for a scanned text of none of Hutong's formats. It may be a province's own code, which is a bearer secret, so no
+// way of printing or encoding a Foreign shows the text.
+type Foreign struct {
+	text func() string
+	err  error
+}
+
+// NewForeign returns the error for text. err says why it is no credential.
+func NewForeign(text string, err error) Foreign { return Foreign{func() string { return text }, err} }
+
+// Text returns the text as it was scanned, without blanks around it and without a scanner's symbology identifier.
+func (f Foreign) Text() string { return f.text() }
+
+// Error implements error.
+func (f Foreign) Error() string { return f.err.Error() }
+
+// Unwrap returns why the text is no credential.
+func (f Foreign) Unwrap() error { return f.err }

@@ -13,9 +13,12 @@ import (
 
 // Unreadable returns the verdict for err, an error of a format's parser or of the budget. Only step 1 is reported. A defect of the
 // input yields NotRead, never Invalid; any other error yields Indeterminate. view may be nil. If it requires a newer format version,
-// the verdict reports that instead, because the input may be valid in that version.
+// the verdict reports that instead, because the input may be valid in that version. A province's own code is recognized, and Indeterminate.
 func Unreadable(view *registry.View, err error, in Input) *Verdict {
 	if v := outdated(view, in); v != nil {
+		return v
+	}
+	if v := recognized(view, err, in); v != nil {
 		return v
 	}
 	v := newVerdict(in)

@@ -128,6 +128,7 @@ type Verdict struct {
 	Credential    *Credential `json:"credential,omitzero"`
 	Issuer        *Issuer     `json:"issuer,omitzero"`        // present if the signature identified the issuer
 	Home          *HomeAnswer `json:"home,omitzero"`          // present if the basis is home
+	Candidates    []Candidate `json:"candidates,omitzero"`    // whose own code the input may be, if no home was asked
 	Successor     *Successor  `json:"successor,omitzero"`     // the credential that replaced this one
 	StatusSince   trust.Time  `json:"statusSince,omitzero"`   // when a logged status other than valid took effect
 	DisputedSince trust.Time  `json:"disputedSince,omitzero"` // since when the home province examines an objection; never affects the result

@@ -74,7 +74,8 @@ func Read(text string, b *budget.Budget) (*credential.Credential, error) { retur
 // kind is rejected, because a viewer for that kind would display something else. Other values of as have no effect.
 //
 // ReadAs charges b for files, including the later checks of a sealed document. Texts are too short to need a budget. Errors come from b,
-// the format's parser or package credential, and contain no personal data.
+// the format's parser or package credential, and contain no personal data. A text that may be a province's own code gives a
+// credential.Foreign.
 func ReadAs(text, as string, b *budget.Budget) (*credential.Credential, error) {
 	c, err := reader{b: b, as: strings.ToLower(as)}.read(text)
 	if spent := b.Err(); spent != nil { // overrides the result of an interrupted parser
@@ -115,17 +116,19 @@ func (r reader) read(text string) (*credential.Credential, error) {
 		if err != nil {
 			return nil, err
 		}
-		c, err := readText(normalize(shown))
+		c, err := readScan(shown)
 		if err == nil {
 			c.PartOf = "an image"
 		}
 		return c, err
 	}
-	text = normalize(text)
-	if wrapped(text) {
-		return r.readWrapped(text)
+	switch normal := normalize(text); {
+	case wrapped(normal):
+		return r.readWrapped(normal)
+	case r.depth > 0:
+		return readText(normal)
 	}
-	return readText(text)
+	return readScan(text)
 }
 
 // containsZip reports whether file has the three records of a zip archive (APPNOTE.TXT, 4.3.6). Other programs open an archive despite

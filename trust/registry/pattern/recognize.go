@@ -33,19 +33,22 @@ type Candidate struct {
 
 // A Recognition says whose code a text may be. It has no candidates if the text is no known code, or Several.
 type Recognition struct {
-	Candidates []Candidate // one for each member, in ascending order
+	Candidates []Candidate // in ascending order of members
 	Several    bool        // the text is two scans run together, or a code after other text
 }
 
-// Home returns the code's one home: the only candidate, or the one that the clerk has named. named may be empty. The code may be sent only
-// if ok and home.Served.
-func (r Recognition) Home(named trust.Province) (home Candidate, ok bool) {
+// Home returns the code's one home: the only candidate that is left after the clerk's choice of a province and a pattern, which may be
+// empty. The code may be sent only if ok and home.Served.
+func (r Recognition) Home(province trust.Province, id string) (home Candidate, ok bool) {
 	for _, c := range r.Candidates {
-		if c.Province == named || named == "" && len(r.Candidates) == 1 {
-			return c, true
+		if (province == "" || c.Province == province) && (id == "" || c.Pattern.ID == id) {
+			if ok {
+				return Candidate{}, false
+			}
+			home, ok = c, true
 		}
 	}
-	return Candidate{}, false
+	return home, ok
 }
 
 // Recognize returns the candidates for a code, which must not be a credential of a signed format.
@@ -80,6 +83,11 @@ func (s Set) Recognize(code string) Recognition {
 		r.addOwnersOfHalves(all, code)
 	}
 	r.preferPrinted(all, code)
+	found := r.Candidates
+	r.Candidates = nil
+	for _, c := range found { // a printed pattern may have replaced several
+		r.add(c)
+	}
 	slices.SortStableFunc(r.Candidates, func(a, b Candidate) int { return strings.Compare(string(a.Province), string(b.Province)) })
 	return r
 }
@@ -93,7 +101,7 @@ type claim struct {
 
 func (c *claim) fits(code string) bool { return c.shaped && c.Pattern.Fits(code) }
 
-// claims returns the members' claims before those of Outside, so that a ministry that joins replaces what was said for it.
+// claims returns the members' claims before those of Outside, so that a ministry that joins replaces the pattern with the same id.
 func (s Set) claims() []claim {
 	var all []claim
 	for _, m := range s.Members {
@@ -144,9 +152,11 @@ func runTogether(all []claim, code, start string) bool {
 	})
 }
 
-// add adds c unless its member is a candidate already.
+// add adds c unless it is a candidate already. A grant adds only a member that is none yet.
 func (r *Recognition) add(c Candidate) {
-	if !slices.ContainsFunc(r.Candidates, func(have Candidate) bool { return have.Province == c.Province }) {
+	if !slices.ContainsFunc(r.Candidates, func(have Candidate) bool {
+		return have.Province == c.Province && (c.Pattern.ID == "" || c.Pattern.ID == have.Pattern.ID)
+	}) {
 		r.Candidates = append(r.Candidates, c)
 	}
 }

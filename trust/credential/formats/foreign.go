@@ -1,0 +1,31 @@
+package formats
+
+import (
+	"strings"
+
+	"github.com/hutong-project/hutong/trust/credential"
+)
+
+// maxForeign limits the texts that may be a province's own code, or two of them.
+const maxForeign = 8 << 10
+
+// readScan parses the text of a QR code. If it is of none of Hutong's formats, the error is a credential.Foreign with the text as it was
+// scanned, because such codes are case-sensitive.
+func readScan(scanned string) (*credential.Credential, error) {
+	text := normalize(scanned)
+	c, err := readText(text)
+	if err == nil || text == "" || len(scanned) > maxForeign || wrapped(text) || isJSON(text) || containsCredential(text) || describeFile(text) != nil {
+		return c, err
+	}
+	if MediaType(text) != UnknownType { // any byte of a binary code may count
+		scanned = withoutSymbology(strings.TrimFunc(scanned, blank))
+	}
+	return nil, credential.NewForeign(scanned, err)
+}
+
+// containsCredential reports whether text is a credential, however damaged, or has one after other text. It must not be sent to anybody as
+// a code.
+func containsCredential(text string) bool {
+	typed := strings.Map(toBase45, text)
+	return strings.Contains(typed, "HT1:") || strings.Contains(typed, "HC1:") || strings.Contains(text, "eyJ") && strings.Contains(text, "~")
+}
