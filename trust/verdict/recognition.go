@@ -96,7 +96,7 @@ func recognized(view *registry.View, err error, in Input) *Verdict {
 	}
 	code := CodeAmbiguous
 	if home, ok := found.Home(trust.Province(in.Province), in.Pattern); ok {
-		code, found.Candidates = codeOf(home), []pattern.Candidate{home}
+		code, found.Candidates = whyUnsent(home), []pattern.Candidate{home}
 		v.pass(StepStructure)
 	}
 	var names []string
@@ -115,7 +115,7 @@ func recognized(view *registry.View, err error, in Input) *Verdict {
 	return v.conclude()
 }
 
-func codeOf(home pattern.Candidate) Code {
+func whyUnsent(home pattern.Candidate) Code {
 	switch {
 	case home.App != "":
 		return CodeNeedsApp

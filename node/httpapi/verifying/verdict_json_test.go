@@ -19,7 +19,7 @@ func TestMarshalVerdict(t *testing.T) {
 		var v verdict.Verdict
 		fill(random, reflect.ValueOf(&v).Elem())
 		if random.IntN(10) > 0 {
-			v.Home = nil // it takes the long way
+			v.Home, v.Candidates = nil, nil // they take the long way
 		}
 		want, wantErr := strictjson.Marshal(&v)
 		got, err := marshalVerdict(&v)
