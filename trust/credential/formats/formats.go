@@ -75,7 +75,8 @@ func Read(text string, b *budget.Budget) (*credential.Credential, error) { retur
 // kind is rejected, because a viewer for that kind would display something else. Other values of as have no effect.
 //
 // ReadAs charges b for files, including the later checks of a sealed document. Texts are too short to need a budget. Errors come from b,
-// the format's parser or package credential, and contain no personal data. A PDF may come back with a File.Flaw in place of an error.
+// the format's parser or package credential, and contain no personal data. A text that may be a province's own code gives a
+// credential.Foreign. A PDF may come back with a File.Flaw in place of an error.
 func ReadAs(text, as string, b *budget.Budget) (*credential.Credential, error) {
 	c, err := reader{b: b, as: strings.ToLower(as)}.read(text)
 	if spent := b.Err(); spent != nil { // overrides the result of an interrupted parser
@@ -116,17 +117,19 @@ func (r reader) read(text string) (*credential.Credential, error) {
 		if err != nil {
 			return nil, err
 		}
-		c, err := readText(normalize(shown))
+		c, err := readScan(shown)
 		if err == nil {
 			c.PartOf = "an image"
 		}
 		return c, err
 	}
-	text = normalize(text)
-	if wrapped(text) {
-		return r.readWrapped(text)
+	switch normal := normalize(text); {
+	case wrapped(normal):
+		return r.readWrapped(normal)
+	case r.depth > 0:
+		return readText(normal)
 	}
-	return readText(text)
+	return readScan(text)
 }
 
 var errArchiveToo = fmt.Errorf("%w: it is both an archive and another kind of file", credential.ErrSeveral)
