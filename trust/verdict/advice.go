@@ -60,6 +60,18 @@ var (
 		"请向发证机关核实后再办理。",
 		"Ask the authority that issued the credential before you proceed.",
 	}
+	notEnrolled = Advice{
+		"不要仅凭此结果接受或拒绝。请按原有办法核实：通过发证机关的官方网站或公开电话查询，不要使用证照上给出的联系方式。",
+		"Neither accept nor refuse it on this result alone. Check it as you did before: on the issuing authority's official site or public number, not through contact details on the credential.",
+	}
+	askWithCare = Advice{
+		"发证机关确认之前不要接受。请通过其官方网站或公开电话核实，不要使用证照上给出的联系方式。持证人未必有过错。",
+		"Do not accept it until the issuing authority confirms it. Use its official site or public number, not contact details on the credential. The holder may not be at fault.",
+	}
+	issuersLapse = Advice{
+		"问题在发证机关的登记或证书，不说明持证人有过错。请向发证机关核实后再办理。",
+		"This is about the authority's entry or certificates and is no evidence against the holder. Ask the authority that issued the credential before you proceed.",
+	}
 	checkOnline = Advice{
 		"请联网核验，或请能联网的同事代查。不要仅凭这个结果认定证照无效。",
 		"Check it online, or ask a colleague who has a network. This result alone does not make it invalid.",

@@ -370,7 +370,7 @@ var sealRows = []row{
 	{"of an unlisted signer", func(w *world) {
 		w.sealed(func(x *sealing) { x.carried = true })
 		w.anchor(shanghai, "ca").Subjects = []string{stranger}
-	}, verdict.Invalid, codes{verdict.SubjectNotListed}},
+	}, verdict.Invalid, codes{verdict.IssuerNotEnrolled}},
 	{"a copy for one purpose that has ended", func(w *world) {
 		w.sealed(func(x *sealing) { x.metadata = append(x.metadata, "加注件有效期截止日期", "20260101") })
 	}, verdict.Invalid, codes{verdict.CopyEnded, verdict.CoverageNone}},

@@ -128,6 +128,7 @@ type Verdict struct {
 	Credential    *Credential `json:"credential,omitzero"`
 	Issuer        *Issuer     `json:"issuer,omitzero"`        // present if the signature identified the issuer
 	Home          *HomeAnswer `json:"home,omitzero"`          // present if the basis is home
+	Claimed       *Claimed    `json:"claimed,omitzero"`       // present instead of Issuer if no trust list covers the signer
 	Successor     *Successor  `json:"successor,omitzero"`     // the credential that replaced this one
 	StatusSince   trust.Time  `json:"statusSince,omitzero"`   // when a logged status other than valid took effect
 	DisputedSince trust.Time  `json:"disputedSince,omitzero"` // since when the home province examines an objection; never affects the result
