@@ -96,6 +96,10 @@ var (
 		"不予接受。请持证人重新出示原始证照码或原始文件；结果仍相同时，按本单位关于涉嫌伪造的规定处理。",
 		"Do not accept it. Ask once more for the original code or file; if the answer is the same, follow your office's rules for suspected forgeries.",
 	}
+	askTheNamed = Advice{
+		"不予接受。请通过官方渠道向证照所称的机关核实；该机关否认签发时，按本单位关于涉嫌伪造的规定处理。",
+		"Do not accept it. Ask the authority that it names, through its official channels; if that denies it, follow your office's rules for suspected forgeries.",
+	}
 	issuerToCorrect = Advice{
 		"不予接受。持证人有异议时，请其联系发证机关：只有发证机关能更正自己的登记或重新签发。",
 		"Do not accept it. If the holder objects, refer them to the issuing authority: only it can correct its entry or reissue the credential.",

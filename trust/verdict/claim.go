@@ -17,13 +17,14 @@ import (
 // A Claimed is who a credential says that it is from, if no trust list covers its signer. Nobody vouches for it: the signer chose the
 // texts. They have at most 64 printable characters and may name a person, so they must not be logged.
 type Claimed struct {
+	Signed bool `json:"signed"` // the signature verifies under the carried certificate
+	// ChainsToRoot reports that a CA under a national root issued the certificate. Such CAs also certify companies and persons.
+	ChainsToRoot bool `json:"chainsToRoot"`
+
 	Name        string `json:"name,omitzero"`        // the common name of the carried certificate; absent without one
 	Authority   string `json:"authority,omitzero"`   // the code that the credential names, or else its certificate
 	Seal        string `json:"seal,omitzero"`        // the name of the electronic seal
 	CertifiedBy string `json:"certifiedBy,omitzero"` // the issuer that the certificate names
-	Signed      bool   `json:"signed"`               // the signature verifies under the carried certificate
-	// ChainsToRoot reports that a CA under a national root issued the certificate. Such CAs also certify companies and persons.
-	ChainsToRoot bool `json:"chainsToRoot"`
 }
 
 // A claim is where a credential that no anchor covers says that it is from.
@@ -33,7 +34,7 @@ type claim struct {
 	signed       error                // from verifying the signature under leaf; nil without one
 	path         []*certs.Certificate // from leaf to below a national root, or leaf alone
 	rooted       bool                 // path leads to a national root
-	miscertified bool                 // leaf names a known CA, and none of its keys signed it
+	miscertified bool                 // path names a known CA, which did not or may not certify it
 
 	code    string           // the credit code in leaf, or ""
 	codes   []string         // the authorities that the credential, its identifier and leaf name
@@ -41,6 +42,7 @@ type claim struct {
 	homes   []trust.Province // the province that the credential names, and the homes of codes
 	owners  []trust.Province // those of homes that may speak about codes[0], the authority in whose name it was issued
 	anchors []*list.Anchored // the named anchor, and those that have one of codes in its home
+	named   []*list.Anchored // those of anchors in whose name it was issued: the named one, and those of codes[0]
 }
 
 func (j *judgement) readClaim() claim {
@@ -66,6 +68,7 @@ func (j *judgement) readClaim() claim {
 		}
 		if a := p.Anchor(j.cred.Anchor); a != nil && p.Counts() {
 			c.anchors = append(c.anchors, a)
+			c.named = append(c.named, a)
 		}
 	}
 	for i, code := range c.codes {
@@ -82,6 +85,9 @@ func (j *judgement) readClaim() claim {
 			if p := listedProvince(j.view, home); p.Counts() {
 				c.anchors = append(c.anchors, p.Known(code)...)
 			}
+		}
+		if i == 0 {
+			c.named = slices.Clone(c.anchors)
 		}
 	}
 	return c
@@ -118,14 +124,13 @@ func (j *judgement) findRoot(c *claim, carried []*certs.Certificate) {
 		return
 	}
 	c.path = carried[:1]
-	named := func(ca *certs.Certificate) bool { return ca.Subject() == c.leaf.Issuer() }
-	c.miscertified = pool.Top(c.leaf) == c.leaf && (slices.ContainsFunc(between[len(carried):], named) || slices.ContainsFunc(j.view.National.Roots, named))
+	c.miscertified = pool.Top(c.leaf) == nil
 }
 
 // creditCode returns the unified social credit code of a certificate's owner, or "".
 func creditCode(c *certs.Certificate) string {
 	for _, code := range slices.Concat(c.PossibleCodes()) {
-		// A citizen number can pass as a credit code, but an authority's organization code is rarely all that is wrong with one.
+		// Outside its own extension, a code needs both check characters: a citizen number may pass one by chance.
 		if u, err := identifier.ParseUSCC(code); err == nil && (code == c.OrganizationCode() || u.OrganizationCodeOK()) {
 			return string(u)
 		}
@@ -135,13 +140,10 @@ func creditCode(c *certs.Certificate) string {
 
 // belongsTo reports whether the carried certificate has the owner of a's, or one that a covers.
 func (c *claim) belongsTo(a *list.Anchored) bool {
-	switch {
-	case a.SpeaksFor(c.leaf), a.Certificate.Subject() == c.leaf.Subject():
+	if a.SpeaksFor(c.leaf) || c.code == a.Authority {
 		return true
-	case c.code == "":
-		return false
 	}
-	return c.code == a.Authority && c.code == c.codes[0] || !a.Certificate.CA && c.code == creditCode(a.Certificate)
+	return !a.Certificate.CA && (a.Certificate.Subject() == c.leaf.Subject() || c.code != "" && c.code == creditCode(a.Certificate))
 }
 
 // authoritiesIn returns the claimed authorities that a province lists.
@@ -187,7 +189,7 @@ func (j *judgement) speaksAbout(p *registry.Province, signer *certs.Certificate)
 	elsewhere := false
 	for _, code := range []string{j.cred.Authority, creditCode(signer)} {
 		homes := j.view.Homes(code)
-		if slices.Contains(homes, p.Code) {
+		if slices.Contains(homes, p.Code) || code != "" && p.Entry.Granted(code) {
 			return true
 		}
 		_, placed := identifier.Home(code)

@@ -67,7 +67,7 @@ var (
 	TrustListUnavailable   = define("trust-list-unavailable", StepSignature, Unknown, "没有该省份有效的信任清单", "No trust list of the province is in force.", askAgainLater)
 	IssuerNotEnrolled      = define("issuer-not-enrolled", StepSignature, Unknown, "签发者尚未登记，无人为其身份担保；这不说明证照是伪造的", "The issuer is not enrolled, so nobody vouches for who it is. This does not mean that the credential is forged.", notEnrolled)
 	IssuerInDoubt          = define("issuer-in-doubt", StepSignature, Unknown, "签发者未登记，且其自述的身份有疑点", "The signer is not enrolled, and there is cause to doubt who it claims to be.", askWithCare)
-	IssuerImpersonated     = define("issuer-impersonated", StepSignature, Failed, "自称由已登记的机关签发，所用密钥却不是该机关的", "It claims to be from a listed authority, but the key is not that authority's.", suspectForgery)
+	IssuerImpersonated     = define("issuer-impersonated", StepSignature, Failed, "自称由已登记的机关签发，所用密钥却不是该机关的", "It claims to be from a listed authority, but the key is not that authority's.", askTheNamed)
 	IssuerRuledOut         = define("issuer-ruled-out", StepSignature, Failed, "该省份已声明登记了此类证照的全部签发机构，其中没有该签发者", "The province states that it has listed all issuers of this type, and this signer is not among them.", issuerToCorrect)
 	IssuerUnknownInOldList = define("issuer-unknown-in-old-list", StepSignature, Unknown, "信任清单不是最新，未见该签发机构", "No entry matches the issuer, but the trust list is not current.", askAgainLater)
 	AnchorRefused          = define("anchor-refused", StepSignature, Unknown, "签发机构的登记未被接受", "The issuer's entry in the trust list was rejected.", issuersLapse)

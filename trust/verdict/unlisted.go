@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -19,7 +20,8 @@ import (
 type outsider struct {
 	*judgement
 	claim
-	v *Verdict
+	v       *Verdict
+	doubted string // the first cause for doubt
 }
 
 // unlisted returns the verdict on an outsider. detail says why no anchor covers it.
@@ -41,7 +43,11 @@ func (j *judgement) unlisted(detail string) *Verdict {
 	if o.unreadable != nil {
 		v.report(ChainUnreadable, o.unreadable.Error())
 	}
-	if !v.Has(AnchorRefused) && !slices.ContainsFunc(v.Reasons, func(r Reason) bool { return r.Outcome == Failed }) {
+	failed := slices.ContainsFunc(v.Reasons, func(r Reason) bool { return r.Outcome == Failed })
+	if !failed && o.doubted != "" {
+		v.report(IssuerInDoubt, o.doubted)
+	}
+	if !failed && !v.Has(AnchorRefused) {
 		v.report(IssuerNotEnrolled, detail)
 		if !o.current() {
 			v.report(IssuerUnknownInOldList, "")
@@ -62,7 +68,7 @@ func (o *outsider) once(code Code, detail string) {
 }
 
 func (o *outsider) doubt(format string, args ...any) {
-	o.once(IssuerInDoubt, fmt.Sprintf(format, args...))
+	o.doubted = cmp.Or(o.doubted, fmt.Sprintf(format, args...))
 }
 
 // judgeContent reports what is wrong with a sealed document whoever sealed it. Findings that need a list are left out.
@@ -209,7 +215,7 @@ func (o *outsider) refusedCA(p *registry.Province) (list.RefusedAnchor, bool) {
 
 // judgeClaim compares who the credential says that it is from with the lists.
 func (o *outsider) judgeClaim() {
-	renewed := o.rooted && slices.ContainsFunc(o.anchors, o.belongsTo)
+	renewed := o.rooted && slices.ContainsFunc(o.named, o.belongsTo)
 	for _, a := range o.anchors {
 		if why := o.impersonates(a); why != "" && !renewed {
 			o.once(IssuerImpersonated, fmt.Sprintf("%s of %s: %s", a.ID, a.Province, why))
@@ -218,7 +224,7 @@ func (o *outsider) judgeClaim() {
 	}
 	for _, code := range o.owners {
 		p := listedProvince(o.view, code)
-		listed := renewed && slices.ContainsFunc(o.anchors, func(a *list.Anchored) bool { return a.IssuesType(o.cred.Type) })
+		listed := renewed && slices.ContainsFunc(o.named, func(a *list.Anchored) bool { return a.IssuesType(o.cred.Type) })
 		if !listed && o.rulesOut(p) {
 			o.once(IssuerRuledOut, fmt.Sprintf("%s has listed all its issuers of the type %s", code, quote(o.cred.Type)))
 			return
@@ -246,13 +252,13 @@ func (o *outsider) judgeClaim() {
 func (o *outsider) impersonates(a *list.Anchored) string {
 	p := o.view.Provinces[a.Province]
 	switch {
-	case o.leaf == nil && a.ID == o.cred.Anchor && !a.Certificate.CA:
+	case o.leaf == nil && a.Province == o.cred.Province && a.ID == o.cred.Anchor && !a.Certificate.CA:
 		return "it names the anchor and has another key" // an anchor never changes its key, so no newer list can help
 	case o.leaf == nil || !o.fresh(a.Province) || p.Entry.Anchoring == national.Pinned:
 		return ""
 	case !o.rooted:
 		return "it claims to be from that authority, under a certificate that leads to no national root"
-	case o.code != "":
+	case o.code != "" && !o.belongsTo(a):
 		return "it claims to be from that authority, under a certificate of " + o.code
 	}
 	return ""
@@ -261,7 +267,7 @@ func (o *outsider) impersonates(a *list.Anchored) string {
 // judgeLikeness casts doubt on a certificate that resembles a listed one. Anybody can choose a name, and so can any province.
 func (o *outsider) judgeLikeness() {
 	if o.miscertified {
-		o.doubt("its certificate names a known CA, whose keys did not sign it")
+		o.doubt("its certificate names a known CA, but no path leads through it")
 	}
 	for _, code := range o.view.Codes() {
 		p := o.view.Provinces[code]

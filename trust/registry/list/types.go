@@ -4,6 +4,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
 // PayloadType is the envelope's payload type of a trust list.
@@ -39,6 +40,8 @@ type List struct {
 	// CompleteTypes are the credential types of which the province has listed all issuers among its own authorities. A credential of such
 	// a type from an unlisted one is invalid (docs/explain/unlisted.md).
 	CompleteTypes []string `json:"completeTypes,omitzero"`
+	// Codes are the shapes of the province's own codes, in ascending order of id. One whose start is not granted does not count.
+	Codes []pattern.Pattern `json:"codes,omitzero"`
 }
 
 // Role is a purpose of an anchor's certificate.
