@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/httpapi/apitest"
 	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/node/localnet/sample"
@@ -153,6 +155,35 @@ func TestRecoveringClusterVouchesForNothing(t *testing.T) {
 	} {
 		if got := f.Send(r); got.Code != http.StatusServiceUnavailable || !strings.Contains(got.Body.String(), "recovering") {
 			t.Errorf("%s = %d %.200s, want 503 with the reason", r.Path, got.Code, got.Body)
+		}
+	}
+}
+
+// A follower can lag behind a write that the leader has acknowledged, so a backup catches up first. Without a leader, only a node that
+// has caught up since its start serves one: the state of any other may be empty.
+func TestBackupCatchesUp(t *testing.T) {
+	w := apitest.Open(t)
+	path := filepath.Join(t.TempDir(), "access.yaml")
+	operator := apitest.Must[string](t)(access.AddOperatorToken(path, "operator"))
+	for _, test := range []struct {
+		leader   error
+		caughtUp bool
+		want     int
+	}{
+		{nil, true, http.StatusOK},
+		{consensus.ErrNoLeader, true, http.StatusOK},
+		{consensus.ErrNoLeader, false, http.StatusServiceUnavailable},
+	} {
+		seen := consistencySpy{err: test.leader}
+		f := w.FrontWith(t, func(cfg *apitest.Config) {
+			cfg.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
+			cfg.Operate.Backups, cfg.Consistency = w.Registry, &seen
+			if !test.caughtUp {
+				cfg.Reader = lagging{cfg.Reader}
+			}
+		})
+		if got := f.Send(apitest.Request{Path: "/v1/snapshot", Token: operator}).Code; got != test.want || seen.linearize != 1 {
+			t.Errorf("%+v: status %d after %d calls of Linearize, want %d after one", test, got, seen.linearize, test.want)
 		}
 	}
 }

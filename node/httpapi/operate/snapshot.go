@@ -28,6 +28,13 @@ func (h *Handler) snapshot(c *route.Call) error {
 		return fmt.Errorf("%w: another snapshot is being written", consensus.ErrBusy)
 	}
 	defer h.saving.Unlock()
+	// A follower may lack acknowledged writes. A cluster that has lost its majority needs a backup most, so a leader is not required.
+	if err := h.Source.Await(c.R.Context(), route.Linearizable, 0); err != nil {
+		if !h.Source.CaughtUp() {
+			return err
+		}
+		c.Log.Warn("a snapshot may lack the newest writes", "error", err)
+	}
 	c.W.Header().Set("Content-Type", SnapshotType)
 	out := c.Download()
 	label, err := h.cfg.Backups.WriteBackup(out)

@@ -47,7 +47,7 @@ func (b *bed) try(host int, args ...string) (string, error) {
 	var stdout, stderr strings.Builder
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	if err := b.lab.Host(host).Do(cmd.Run); err != nil {
-		return "", fmt.Errorf("hutong %s on host %d: %w: %s", strings.Join(args, " "), host, err, &stderr)
+		return "", fmt.Errorf("hutong %s on host %d: %w: %s%s", strings.Join(args, " "), host, err, &stderr, &stdout)
 	}
 	return strings.TrimSpace(stdout.String()), nil
 }
