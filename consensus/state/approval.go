@@ -17,8 +17,9 @@ const ApprovalRequired trust.RefusalCode = "approval-required"
 
 // NeedsApproval reports whether e needs a second officer even as the day's only change, in a province that has this rule. A certificate
 // or a seal reaches all credentials under it. A correction undoes a final status, and an expiry date lets a compaction drop one.
+// Events about files are never dropped.
 func NeedsApproval(e statuslog.Event) bool {
-	return e.Kind != statuslog.KindCredential || e.Status.Final() || e.Corrects != nil || !e.Expires.IsZero()
+	return e.Status.Final() || e.Corrects != nil || !e.Kind.OfFile() && (e.Kind != statuslog.KindCredential || !e.Expires.IsZero())
 }
 
 // A dayCount counts the events of one authority that had no second officer.

@@ -65,7 +65,7 @@ func (l *statusLog) dropCompactedAside(b *store.Batch) error {
 		return nil
 	}
 	lasts := func(e statuslog.Event) bool {
-		return e.Kind == statuslog.KindCertificate || e.Kind == statuslog.KindSeal ||
+		return e.Kind == statuslog.KindCertificate || e.Kind == statuslog.KindSeal || e.Kind.OfFile() ||
 			e.Kind == statuslog.KindCredential && e.Status.Final() && (e.Expires == 0 || e.Expires >= l.compaction.HistoryFrom)
 	}
 	counter, err := l.tally.counting()

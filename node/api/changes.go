@@ -7,12 +7,13 @@ import (
 
 // An AuthorityProfile tells how the calling authority changes statuses.
 type AuthorityProfile struct {
-	Authority     string `json:"authority"`
-	Name          string `json:"name,omitzero"` // of its last anchor; absent if the trust list has none
-	Operated      bool   `json:"operated"`      // the cluster signs its events
-	SecondOfficer bool   `json:"secondOfficer"` // the trust list requires approval of final and of many changes
-	SealMaker     bool   `json:"sealMaker"`     // it has an anchor with that role, so its events about seals reach the licences of others
-	LastBatch     uint64 `json:"lastBatch"`     // number of its last batch that counts; 0: none
+	Province      trust.Province `json:"province"`
+	Authority     string         `json:"authority"`
+	Name          string         `json:"name,omitzero"` // of its last anchor; absent if the trust list has none
+	Operated      bool           `json:"operated"`      // the cluster signs its events
+	SecondOfficer bool           `json:"secondOfficer"` // the trust list requires approval of final and of many changes
+	SealMaker     bool           `json:"sealMaker"`     // it has an anchor with that role, so its events about seals reach the licences of others
+	LastBatch     uint64         `json:"lastBatch"`     // number of its last batch that counts; 0: none
 
 	// The other fields are absent unless the trust list has its promise of signs of life.
 	Interval uint32     `json:"interval,omitzero"` // seconds that its latest sign may be old; send one at least three times as often

@@ -13,6 +13,7 @@ type StatusRequest struct {
 	Province    trust.Province `json:"province"`
 	Handle      string         `json:"handle,omitzero"`      // 32 hexadecimal digits
 	Identifier  string         `json:"identifier,omitzero"`  // 证照标识, with its check character; needs an access token
+	File        trust.Digest   `json:"file,omitzero"`        // SM3 of a signed range of a sealed PDF; needs an access token
 	Consistency string         `json:"consistency,omitzero"` // local (default) or linearizable
 	Index       uint64         `json:"index,omitzero"`       // index of a receipt whose write the response must reflect
 }
@@ -25,9 +26,11 @@ type CredentialStatus struct {
 	Silent   []string          `json:"silent,omitzero"` // authorities that owe a sign of life; their revocations may be missing
 	Log      LogState          `json:"log"`
 	Statuses []AuthorityStatus `json:"statuses"`
+	// Affirmations is present in a lookup by file. A file is in force only if its issuer has affirmed it and Statuses has nothing against it.
+	Affirmations []AuthorityStatus `json:"affirmations,omitzero"`
 	// DisputedSince is present while the province examines an objection. It does not affect the statuses.
 	DisputedSince trust.Time `json:"disputedSince,omitzero"`
-	// Subject is the subject to use in events about the credential. Only an authority gets it, in a lookup by identifier, with only its own status.
+	// Subject is the subject to use in events about the credential. Only an authority gets it, in a lookup by identifier or file, with only its own status.
 	Subject trust.Subject `json:"subject,omitzero"`
 	// Handle is the handle for all codes and SD-JWTs of the credential. It accompanies the subject, unless no anchor may issue the type in
 	// these formats, or the credential has events that such a code would miss.
@@ -39,7 +42,8 @@ type AuthorityStatus struct {
 	Authority string           `json:"authority"`
 	Status    statuslog.Status `json:"status"`
 	StatusZH  string           `json:"statusZh"`
-	Since     trust.Time       `json:"since"` // effective time
+	Since     trust.Time       `json:"since"`            // effective time
+	Expires   trust.Time       `json:"expires,omitzero"` // of an affirmation
 	Recorded  trust.Time       `json:"recorded"`
 	Position  Position         `json:"position"`
 	Reason    string           `json:"reason,omitzero"`

@@ -19,9 +19,18 @@ func (p *Province) Subjects(held SubjectKeys, id string) (subjects []trust.Subje
 	if len(digests) > 1 && p.grantsCodes(id) {
 		slices.Reverse(digests) // a code keeps its handle across a rotation, so the oldest key stays in use
 	}
+	return p.derive(held, digests, func(k *statuslog.SubjectKey) trust.Subject { return k.Subject(id) })
+}
+
+// FileSubjects is Subjects for the SM3 of a signed range of a sealed PDF. The current key comes first.
+func (p *Province) FileSubjects(held SubjectKeys, signedRange trust.Digest) (subjects []trust.Subject, missing int) {
+	return p.derive(held, p.List.SubjectKeys(), func(k *statuslog.SubjectKey) trust.Subject { return k.File(signedRange) })
+}
+
+func (p *Province) derive(held SubjectKeys, digests []trust.Digest, under func(*statuslog.SubjectKey) trust.Subject) (subjects []trust.Subject, missing int) {
 	for _, digest := range digests {
 		if key := subjectKey(held, digest); key != nil {
-			subjects = append(subjects, key.Subject(id))
+			subjects = append(subjects, under(key))
 		}
 	}
 	if p.KeyDropped {

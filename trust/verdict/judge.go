@@ -33,6 +33,9 @@ type judgement struct {
 // Judge is safe for concurrent use. Its only side effects are reading s, spending the budget, and caching parts of valid documents.
 func Judge(v *registry.View, s registry.StatusReader, c *credential.Credential, in Input) *Verdict {
 	found := judge(v, s, c, in)
+	if c != nil && c.File != nil {
+		(&judgement{view: v, status: s, cred: c, in: in, validAt: found.ValidAt}).concludeFile(found)
+	}
 	if err := in.Budget.Err(); err != nil {
 		return Unreadable(v, err, in)
 	}

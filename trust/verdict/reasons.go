@@ -180,6 +180,9 @@ var (
 	ProvinceWithdrawnLater = define("province-withdrawn-later", StepStatus, Unknown, "该省份或地区已退出：签名无误，证照状态不明", "The province has been withdrawn. The signature is good, and the status is unknown.", askIssuer)
 	ProvinceSuspendedLater = define("province-suspended-later", StepStatus, Unknown, "该省份或地区现已暂停：签名无误，证照状态不明", "The province is suspended now. The signature is good, and the status is unknown.", askIssuer)
 
+	FileStatusNotStated = define("file-status-not-stated", StepStatus, Unknown, "文件真实且未被改动，状态不明", "The file is genuine and unchanged; its status is not known.", askWhetherInForce)
+	FileRevokedByOther  = define("file-revoked-by-other", StepStatus, Unknown, "已有机构吊销、暂扣或停用了内容完全相同的文件，而本文件未能证实由该机构签章", "An authority has revoked, suspended or ended a file with exactly this content, and this file is not shown to bear its seal.", askBoth)
+
 	CoverageNone         = define("coverage-none", StepStatus, Passed, "该机构不提供证照状态", "The issuer does not publish the status of its credentials.", statusByOtherMeans)
 	StatusInDoubt        = define("status-in-doubt", StepStatus, Unknown, "曾有对该证照或其证书不利的状态记录，现已不被采信，颁发机构尚未重新确认", "An event against the credential or its certificate no longer counts, and the issuer has not stated the status again.", askIssuer)
 	StatusNotCovered     = define("status-not-covered", StepStatus, Unknown, "状态日志不涵盖所查询的时间", "The status log does not cover the requested time.", askIssuer)
@@ -191,7 +194,7 @@ var (
 	StatusListOld        = define("status-list-old", StepStatus, Unknown, "证照载明的状态列表已过期，尚无新的", "The status list that the credential names is out of date, and no newer one is available.", askAgainLater)
 	StatusListTooShort   = define("status-list-too-short", StepStatus, Unknown, "状态列表中没有该证照的条目", "The status list that the credential names has no entry at the credential's index.", askIssuer)
 	StatusSubjectMissing = define("status-subject-missing", StepStatus, Unknown, "证照没有可查询状态的标识", "The credential has no handle or identifier for looking up its status.", askIssuer)
-	SubjectKeyMissing    = define("subject-key-missing", StepStatus, Unknown, "证照状态不明：本处没有按标识查询所需的主体密钥", "The status is unknown: the credential has an identifier, and the province's subject key is not available here.", askOperator)
+	SubjectKeyMissing    = define("subject-key-missing", StepStatus, Unknown, "证照状态不明：本处没有查询所需的主体密钥", "The status is unknown: it is found with the province's subject key, which is not available here.", askOperator)
 	HandleMismatch       = define("handle-mismatch", StepStatus, Unknown, "证照的状态编号与其证照标识不符", "The credential's status handle does not belong to the identifier that it states.", askIssuer)
 	StatusNotConfigured  = define("status-not-configured", StepStatus, Unknown, "本节点没有状态日志", "This node has no status log to look in.", askOperator)
 	StatusUnavailable    = define("status-unavailable", StepStatus, Unknown, "状态日志无法读取", "The status log could not be read.", askOperator)

@@ -28,7 +28,7 @@ type statusFacts struct {
 func (j *judgement) readStatus(s *signer) *statusFacts {
 	f := new(statusFacts)
 	j.deriveSubjects(s.province, f)
-	if f.log, f.incomplete = j.log(s.anchor.Province); f.incomplete == nil {
+	if f.log, f.incomplete = j.log(s.anchor.Province); f.incomplete == nil && j.cred.File == nil { // judgeFileStatus reads its own events
 		f.entries, f.err = f.log.Events(s.anchor.Authority, statuslog.KindCredential, f.subjects...)
 	}
 	return f
@@ -37,6 +37,9 @@ func (j *judgement) readStatus(s *signer) *statusFacts {
 // deriveSubjects finds the subjects of the credential's identifier and handle.
 func (j *judgement) deriveSubjects(p *registry.Province, f *statusFacts) {
 	f.subjects = f.buf[:0]
+	if file := j.cred.File; file != nil {
+		f.subjects, f.missingKeys = p.FileSubjects(j.in.SubjectKeys, file.Own)
+	}
 	if j.cred.Identifier != "" {
 		f.subjects, f.missingKeys = p.Subjects(j.in.SubjectKeys, j.cred.Identifier)
 		f.keyless = len(f.subjects)+f.missingKeys == 0
@@ -91,9 +94,13 @@ func (j *judgement) judgeStatus(v *Verdict, s *signer, f *statusFacts) {
 		v.report(HistoryNotHeld, fmt.Sprintf("requested time %s, history starts at %s", j.validAt, s.province.Log.HistoryFrom))
 	}
 	if f.missingKeys > 0 && j.in.Offline {
-		v.report(NotKnownOffline, "the credential has an identifier, and subject keys stay on the nodes")
+		v.report(NotKnownOffline, "the status is found with a subject key, and those stay on the nodes")
 	} else if f.missingKeys > 0 { // whatever the coverage, the log may have a revocation under that key
 		v.report(SubjectKeyMissing, fmt.Sprintf("%d subject keys of %s are not available here", f.missingKeys, s.anchor.Province))
+	}
+	if j.cred.File != nil {
+		j.judgeFileStatus(v, s, f)
+		return
 	}
 	if f.strayHandle {
 		v.report(HandleMismatch, "")

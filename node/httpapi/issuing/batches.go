@@ -61,7 +61,7 @@ func (h *Handler) push(c *route.Call) error {
 // batches, so a repeated request gets the same result.
 func (h *Handler) overruled(ctx context.Context, receipt consensus.Receipt, events []statuslog.Event) (indexes []int, err error) {
 	reversible := func(e statuslog.Event) bool {
-		return (e.Kind == statuslog.KindCredential || e.Kind == statuslog.KindSeal) && !e.Status.Final()
+		return (e.Kind == statuslog.KindCredential || e.Kind == statuslog.KindFile || e.Kind == statuslog.KindSeal) && !e.Status.Final()
 	}
 	if !slices.ContainsFunc(events, reversible) {
 		return nil, nil

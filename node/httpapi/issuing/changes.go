@@ -21,7 +21,7 @@ func (h *Handler) profile(c *route.Call) error {
 }
 
 func (h *Handler) profileOf(v *registry.View, authority string) api.AuthorityProfile {
-	out := api.AuthorityProfile{Authority: authority, SecondOfficer: h.approvalAbove(v) > 0}
+	out := api.AuthorityProfile{Province: h.Province, Authority: authority, SecondOfficer: h.approvalAbove(v) > 0}
 	if own := v.Provinces[h.Province]; own != nil && own.List != nil {
 		for _, a := range own.List.Evaluated().List.Anchors {
 			if a.Authority == authority {
@@ -72,7 +72,7 @@ func (h *Handler) readEvents(c *route.Call, in *api.Events, key string, direct b
 	defer log.Close()
 	events, err := convertEvents(in, h.Keys.Resolver(log, in.Authority))
 	for i := range events {
-		if in.Events[i].Identifier != "" { // the others have their subject in the entry
+		if in.Events[i].Identifier != "" || in.Events[i].File != (trust.Digest{}) { // the others have their subject in the entry
 			c.Trail.NoteSubjects(events[i].Subject)
 		}
 	}

@@ -11,14 +11,14 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// convertEvents converts the events to their form in the log. subjectOf derives a subject from an identifier.
-func convertEvents(in *api.Events, subjectOf func(string) (trust.Subject, error)) ([]statuslog.Event, error) {
+// convertEvents converts the events to their form in the log.
+func convertEvents(in *api.Events, names *route.Resolver) ([]statuslog.Event, error) {
 	if len(in.Events) == 0 || len(in.Events) > statuslog.MaxEvents {
 		return nil, trust.Refuse(trust.Malformed, "events: %d, want 1 to %d", len(in.Events), statuslog.MaxEvents)
 	}
 	events := make([]statuslog.Event, len(in.Events))
 	for i := range in.Events {
-		e, err := convertEvent(&in.Events[i], subjectOf)
+		e, err := convertEvent(&in.Events[i], names)
 		if errors.Is(err, route.ErrNoSubjectKey) || errors.Is(err, route.ErrSubjectKeyMissing) || errors.Is(err, consensus.ErrClosed) {
 			return nil, err
 		}
@@ -30,16 +30,18 @@ func convertEvents(in *api.Events, subjectOf func(string) (trust.Subject, error)
 	return events, nil
 }
 
-func convertEvent(in *api.Event, subjectOf func(string) (trust.Subject, error)) (e statuslog.Event, err error) {
+func convertEvent(in *api.Event, names *route.Resolver) (e statuslog.Event, err error) {
 	if in.Kind == "" && in.Seal != nil {
 		in.Kind = statuslog.KindSeal.String()
+	} else if in.Kind == "" && in.File != (trust.Digest{}) {
+		in.Kind = statuslog.KindFile.String()
 	} else if in.Kind == "" {
 		in.Kind = statuslog.KindCredential.String()
 	}
 	if e.Kind, err = statuslog.ParseKind(in.Kind); err != nil {
 		return e, err
 	}
-	if e.Subject, err = route.EventSubject(in, e.Kind, subjectOf); err != nil {
+	if e.Subject, err = route.EventSubject(in, e.Kind, names); err != nil {
 		return e, err
 	}
 	parse := statuslog.ParseStatus

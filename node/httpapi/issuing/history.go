@@ -90,7 +90,7 @@ func (h *Handler) identify(c *route.Call, log *route.OwnLog, in api.HistoryReque
 		}
 	}
 	if !resp.Subject.IsZero() && parsed.Identifier != "" { // its events may be under an earlier subject key
-		resp.Subject, err = h.Keys.Resolver(log, c.Principal.Authority)(identifier.Verbatim + parsed.Identifier)
+		resp.Subject, err = h.Keys.Resolver(log, c.Principal.Authority).Identifier(identifier.Verbatim + parsed.Identifier)
 	}
 	return err
 }

@@ -3,7 +3,6 @@ package issuing
 import (
 	"cmp"
 	"encoding/hex"
-	"slices"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/httpapi/route"
@@ -33,11 +32,11 @@ func (h *Handler) statusByBody(c *route.Call) error {
 	if err := c.ReadJSON(h.VerifyBodies, route.MaxSmallBody, &in); err != nil {
 		return err
 	}
-	if (in.Handle == "") == (in.Identifier == "") {
-		return trust.Refuse(trust.Malformed, "give exactly one of handle and identifier")
+	if file := in.File != (trust.Digest{}); in.Handle != "" && in.Identifier != "" || file == (in.Handle != "" || in.Identifier != "") {
+		return trust.Refuse(trust.Malformed, "give exactly one of handle, identifier and file")
 	}
-	// Without a token any client could enumerate identifiers, which subject keys exist to prevent.
-	if in.Identifier != "" {
+	// Without a token any client could enumerate identifiers or files, which subject keys exist to prevent.
+	if in.Handle == "" {
 		if err := route.AuthorityOrOperator(c); err != nil {
 			return err
 		}
@@ -48,8 +47,13 @@ func (h *Handler) statusByBody(c *route.Call) error {
 
 // lookUp responds with the status of a credential. It returns unknownProvince if the national list lacks the province.
 func (h *Handler) lookUp(c *route.Call, in api.StatusRequest, unknownProvince error) (err error) {
-	subjects := make([]trust.Subject, 1)
-	if in.Identifier == "" {
+	subjects, kind := make([]trust.Subject, 1), statuslog.KindCredential
+	if in.File != (trust.Digest{}) {
+		kind = statuslog.KindFile
+	}
+	keyed := in.Identifier != "" || kind == statuslog.KindFile
+	own := keyed && c.Principal.Authority != "" // such a caller sees only its own statements
+	if !keyed {
 		subjects[0], err = route.HandleSubject(in.Handle)
 	}
 	if err := cmp.Or(err, route.CheckConsistency(in.Consistency)); err != nil {
@@ -64,35 +68,42 @@ func (h *Handler) lookUp(c *route.Call, in api.StatusRequest, unknownProvince er
 	if p == nil || p.Entry == nil {
 		return unknownProvince
 	}
-	if in.Identifier != "" && c.Principal.Authority != "" && in.Province != h.Province {
+	if own && in.Province != h.Province {
 		return errAskHome
 	}
-	if in.Identifier != "" && c.Principal.Authority != "" && p.NamesOtherAuthority(in.Identifier, c.Principal.Authority) {
+	if own && p.NamesOtherAuthority(in.Identifier, c.Principal.Authority) {
 		return route.ErrOthersIdentifier
 	}
 	log, err := reading.Log(c.R.Context(), in.Province, h.Now())
 	if err != nil {
 		return err
 	}
-	if in.Identifier != "" {
-		if subjects, err = h.Keys.Subjects(reading.View, in.Province, in.Identifier); err != nil {
-			return err
-		}
+	if kind == statuslog.KindFile {
+		subjects, err = h.Keys.FileSubjects(reading.View, in.Province, in.File)
+	} else if keyed {
+		subjects, err = h.Keys.Subjects(reading.View, in.Province, in.Identifier)
 	}
-	if in.Identifier != "" {
-		c.Trail.NoteSubjects(subjects...)
-	}
-	entries, err := log.Events("", statuslog.KindCredential, subjects...)
 	if err != nil {
 		return err
 	}
-	out := statusOf(&log, entries)
+	if keyed {
+		c.Trail.NoteSubjects(subjects...)
+	}
+	out, authority := api.CredentialStatus{Province: in.Province, Standing: log.Standing, Silent: log.Silent(), Log: route.LogState(log.Province)}, ""
+	if own {
+		authority = c.Principal.Authority
+	}
+	if out.Statuses, err = statusesOf(&log, authority, kind, subjects); err == nil && kind == statuslog.KindFile {
+		out.Affirmations, err = statusesOf(&log, authority, statuslog.KindAffirmation, subjects)
+	}
+	if err != nil {
+		return err
+	}
 	if out.DisputedSince, err = log.DisputedSince(subjects, log.Now); err != nil {
 		return err
 	}
-	if in.Identifier != "" && c.Principal.Authority != "" {
-		out.Statuses = slices.DeleteFunc(out.Statuses, func(s api.AuthorityStatus) bool { return s.Authority != c.Principal.Authority })
-		if out.Subject, err = route.SubjectInUse(&log, c.Principal.Authority, subjects); err != nil {
+	if own {
+		if out.Subject, err = route.SubjectInUse(&log, authority, kind, subjects); err != nil {
 			return err
 		}
 		if handle, ok := p.Handle(h.Keys.Held, in.Identifier); ok && statuslog.HandleSubject(handle[:]) == out.Subject {
@@ -102,12 +113,10 @@ func (h *Handler) lookUp(c *route.Call, in api.StatusRequest, unknownProvince er
 	return c.WriteJSON(out)
 }
 
-func statusOf(log *registry.Log, entries []statuslog.Entry) api.CredentialStatus {
-	resp := api.CredentialStatus{
-		Province: log.Province.Code, Standing: log.Standing, Silent: log.Silent(),
-		Log:      route.LogState(log.Province),
-		Statuses: []api.AuthorityStatus{},
-	}
+// statusesOf folds the events of each authority, or only of the given one.
+func statusesOf(log *registry.Log, only string, kind statuslog.Kind, subjects []trust.Subject) ([]api.AuthorityStatus, error) {
+	entries, err := log.Events(only, kind, subjects...)
+	all := []api.AuthorityStatus{}
 	byAuthority := map[string][]statuslog.Entry{}
 	order := []string{}
 	for _, e := range entries {
@@ -122,11 +131,14 @@ func statusOf(log *registry.Log, entries []statuslog.Entry) api.CredentialStatus
 			continue
 		}
 		e := state.Entry
-		resp.Statuses = append(resp.Statuses, api.AuthorityStatus{
+		all = append(all, api.AuthorityStatus{
 			Authority: authority, Status: state.Status, StatusZH: state.Status.Chinese(), Since: state.Since,
 			Recorded: e.Recorded, Position: api.Position{Position: e.Ref.Position, Index: e.Ref.Index},
 			Reason: e.Event.Reason, Source: e.Event.SourceCode, Operator: e.Operator,
 		})
+		if kind == statuslog.KindAffirmation {
+			all[len(all)-1].Expires = state.Expires
+		}
 	}
-	return resp
+	return all, err
 }

@@ -42,7 +42,18 @@ func (k Keyring) Subjects(v *registry.View, code trust.Province, id string) ([]t
 	if _, err := k.Of(v, code); err != nil {
 		return nil, err
 	}
-	subjects, missing := v.Provinces[code].Subjects(k.Held, id)
+	return complete(v.Provinces[code].Subjects(k.Held, id))
+}
+
+// FileSubjects is Subjects for the SM3 of a signed range of a sealed PDF.
+func (k Keyring) FileSubjects(v *registry.View, code trust.Province, signedRange trust.Digest) ([]trust.Subject, error) {
+	if _, err := k.Of(v, code); err != nil {
+		return nil, err
+	}
+	return complete(v.Provinces[code].FileSubjects(k.Held, signedRange))
+}
+
+func complete(subjects []trust.Subject, missing int) ([]trust.Subject, error) {
 	if missing > 0 {
 		return nil, ErrSubjectKeyMissing
 	}
@@ -51,12 +62,12 @@ func (k Keyring) Subjects(v *registry.View, code trust.Province, id string) ([]t
 
 // SubjectInUse returns the subject that the authority has already used for a credential, so that the subject survives a key rotation.
 // Otherwise it returns the first subject.
-func SubjectInUse(log *registry.Log, authority string, subjects []trust.Subject) (trust.Subject, error) {
+func SubjectInUse(log *registry.Log, authority string, kind statuslog.Kind, subjects []trust.Subject) (trust.Subject, error) {
 	for _, subject := range subjects {
 		if len(subjects) == 1 {
 			break
 		}
-		entries, err := log.Events(authority, statuslog.KindCredential, subject)
+		entries, err := log.Events(authority, kind, subject)
 		if err != nil {
 			return trust.Subject{}, err
 		}
@@ -70,23 +81,46 @@ func SubjectInUse(log *registry.Log, authority string, subjects []trust.Subject)
 // ErrOthersIdentifier refuses an event that would get a receipt and change nothing.
 var ErrOthersIdentifier = trust.Refuse(trust.UnknownAuthority, "the identifier names another authority, which alone can state its status")
 
-// Resolver returns a function that converts an identifier to the subject that the authority uses for it.
-func (k Keyring) Resolver(own *OwnLog, authority string) func(string) (trust.Subject, error) {
-	return func(id string) (trust.Subject, error) {
-		if own.Province.NamesOtherAuthority(id, authority) {
-			return trust.Subject{}, ErrOthersIdentifier
-		}
-		subjects, err := k.Subjects(own.View, own.Province.Code, id)
-		if err != nil {
-			return trust.Subject{}, err
-		}
-		return SubjectInUse(&own.Log, authority, subjects)
-	}
+// A Resolver converts names to the subjects that one authority uses for them.
+type Resolver struct {
+	keys      Keyring
+	own       *OwnLog
+	authority string
 }
 
-// EventSubject returns the subject that an event names in one of four ways. subjectOf derives it from an identifier.
-func EventSubject(in *api.Event, kind statuslog.Kind, subjectOf func(string) (trust.Subject, error)) (s trust.Subject, err error) {
-	switch {
+// Resolver returns the Resolver of an authority of the own province.
+func (k Keyring) Resolver(own *OwnLog, authority string) *Resolver {
+	return &Resolver{k, own, authority}
+}
+
+// Identifier returns the subject of a licence.
+func (r *Resolver) Identifier(id string) (trust.Subject, error) {
+	if r.own.Province.NamesOtherAuthority(id, r.authority) {
+		return trust.Subject{}, ErrOthersIdentifier
+	}
+	subjects, err := r.keys.Subjects(r.own.View, r.own.Province.Code, id)
+	if err != nil {
+		return trust.Subject{}, err
+	}
+	return SubjectInUse(&r.own.Log, r.authority, statuslog.KindCredential, subjects)
+}
+
+// File returns the subject of a signed range, for an event of a kind.
+func (r *Resolver) File(kind statuslog.Kind, signedRange trust.Digest) (trust.Subject, error) {
+	subjects, err := r.keys.FileSubjects(r.own.View, r.own.Province.Code, signedRange)
+	if err != nil {
+		return trust.Subject{}, err
+	}
+	return SubjectInUse(&r.own.Log, r.authority, kind, subjects)
+}
+
+// EventSubject returns the subject that an event names in one of five ways. names may be nil if it has neither an identifier nor a file.
+func EventSubject(in *api.Event, kind statuslog.Kind, names *Resolver) (s trust.Subject, err error) {
+	switch file, other := in.File != (trust.Digest{}), in.Seal != nil || in.Handle != "" || in.Identifier != ""; {
+	case file && kind.OfFile() && in.Subject == nil && !other:
+		return names.File(kind, in.File)
+	case file, kind.OfFile() && (in.Subject == nil || other):
+		return s, errors.New("file: only an event of kind file or affirmation has one, and it has exactly one of file and subject")
 	case in.Seal != nil && kind == statuslog.KindSeal && in.Subject == nil && in.Handle == "" && in.Identifier == "":
 		return statuslog.NamedSeal(in.Seal.ID, in.Seal.Name)
 	case in.Seal != nil, kind == statuslog.KindSeal && in.Subject == nil:
@@ -97,7 +131,7 @@ func EventSubject(in *api.Event, kind statuslog.Kind, subjectOf func(string) (tr
 		if kind != statuslog.KindCredential {
 			return s, errors.New("identifier: only a credential has one")
 		}
-		return subjectOf(in.Identifier)
+		return names.Identifier(in.Identifier)
 	case in.Subject == nil && in.Handle != "" && in.Identifier == "":
 		return HandleSubject(in.Handle)
 	}

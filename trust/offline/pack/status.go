@@ -55,7 +55,7 @@ func readStatus(p *Province, held *registry.Province) (_ *status, err error) {
 func (all statuses) Events(p trust.Province, authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
 	s := all[p]
 	switch {
-	case s == nil || authority == "", kind == statuslog.KindCredential && len(s.authorities) > 0 && !slices.Contains(s.authorities, authority):
+	case s == nil || authority == "" || kind.OfFile(), kind == statuslog.KindCredential && len(s.authorities) > 0 && !slices.Contains(s.authorities, authority):
 		return nil, verdict.ErrNotKnownOffline
 	case s.sets[setKey{authority, kind}].MayContain(subject):
 		return nil, verdict.ErrMaybeRevoked

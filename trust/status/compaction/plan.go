@@ -161,7 +161,7 @@ func (p *planner) newestOf(a subjectKey) (*statuslog.Entry, error) {
 // hasPermanentEvent reports whether b contains an event that is never dropped.
 func hasPermanentEvent(b *statuslog.SignedBatch) bool {
 	return slices.ContainsFunc(b.Events, func(e statuslog.Event) bool {
-		return e.Kind == statuslog.KindCertificate || e.Kind == statuslog.KindSeal || e.Predecessor != nil || e.Successor != nil
+		return e.Kind == statuslog.KindCertificate || e.Kind == statuslog.KindSeal || e.Kind.OfFile() || e.Predecessor != nil || e.Successor != nil
 	})
 }
 

@@ -29,7 +29,7 @@ var maxSubjectEvents = map[statuslog.Kind]int{
 //   - The subject is a dispute that is settled from the cutoff on, with and without the dropped events.
 //
 // Certificates and seals are kept because old signatures depend on them. Links are kept because other provinces' transfers depend on
-// them.
+// them. Events about files are kept because a file has no dates of its own.
 func (r *rule) objection(kind statuslog.Kind, entries []statuslog.Entry) string {
 	if most := maxSubjectEvents[kind]; most > 0 && len(entries) > most {
 		return fmt.Sprintf("has more than %d events", most)

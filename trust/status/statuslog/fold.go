@@ -12,7 +12,7 @@ type State struct {
 	Status  Status     // zero: no event is effective yet
 	Since   trust.Time // effective time of the deciding event
 	Final   bool       // only a correction reverses it
-	Expires trust.Time // of the deciding final event, or else of the latest valid event that has one; zero: 长期 or unknown
+	Expires trust.Time // of the deciding final event, or else of the latest affirmation or valid event that has one; zero: 长期 or unknown
 	Entry   *Entry     // the deciding event, in the slice passed to Fold; nil if Status is zero
 
 	// Successor is named by the last 转出 or re-issue, and is cleared when the subject becomes valid again. A transfer is pending until the
@@ -39,7 +39,7 @@ func Fold(entries []Entry, at trust.Time) State {
 		if e.Effective > at || e.Void || withdrawn[i] {
 			continue
 		}
-		if e.Status == StatusValid && !e.Expires.IsZero() && (expiring == nil || e.Effective >= expiring.Effective) {
+		if e.Status == StatusValid && (!e.Expires.IsZero() || e.Kind == KindAffirmation) && (expiring == nil || e.Effective >= expiring.Effective) {
 			expiring = e
 		}
 		if e.Predecessor != nil && (descending == nil || e.Effective >= descending.Effective) {

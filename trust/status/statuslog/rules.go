@@ -108,8 +108,11 @@ func (e *Event) check(home trust.Province, i int) error {
 	if e.Kind == KindCRL {
 		return e.checkCRL(i)
 	}
-	if e.Kind == KindIssuance && (e.Status != StatusValid || e.Predecessor != nil || e.Corrects != nil) {
-		return trust.Refuse(trust.Malformed, "event %d of kind issuance, want status valid and no link or correction", i)
+	if (e.Kind == KindIssuance || e.Kind == KindAffirmation) && (e.Status != StatusValid || e.Predecessor != nil || e.Corrects != nil) {
+		return trust.Refuse(trust.Malformed, "event %d of kind %s, want status valid and no link or correction", i, e.Kind)
+	}
+	if e.Kind == KindFile && !e.Expires.IsZero() {
+		return trust.Refuse(trust.Malformed, "event %d of kind file has expires, which belongs in the affirmation", i)
 	}
 	return e.checkLinks(home, i)
 }
@@ -195,7 +198,7 @@ func (e *Event) whyRejected() string {
 	switch {
 	case !e.Expires.IsZero() && e.Expires <= e.Effective:
 		return "expires is not after effective; leave it out where there is no such date"
-	case (e.Kind == KindCredential || e.Kind == KindSeal) && e.Effective < firstEffective: // CAs may use any revocation date
+	case (e.Kind == KindCredential || e.Kind == KindSeal || e.Kind.OfFile()) && e.Effective < firstEffective: // CAs may use any revocation date
 		return "effective is before 1970-01-02; leave it out where there is no such date"
 	}
 	return ""

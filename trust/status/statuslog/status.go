@@ -17,6 +17,11 @@ const (
 	KindCRL         Kind = 4 // an imported CRL of a CA; see CRLAuthority
 	KindDispute     Kind = 5 // an objection (异议) to a credential; it never affects the status
 	KindIssuance    Kind = 6 // the signed content of a credential; it proves the age of that content and never affects the status
+
+	// KindFile is the status of a signed range of a sealed PDF; see FileSubject. Its status valid only lifts another.
+	KindFile Kind = 7
+	// KindAffirmation says that such a range is a credential in force unless KindFile says otherwise. It lifts nothing.
+	KindAffirmation Kind = 8
 )
 
 var kindWords = map[Kind]string{
@@ -26,10 +31,15 @@ var kindWords = map[Kind]string{
 	KindCRL:         "crl",
 	KindDispute:     "dispute",
 	KindIssuance:    "issuance",
+	KindFile:        "file",
+	KindAffirmation: "affirmation",
 }
 
 // Known reports whether k is one of the kinds.
-func (k Kind) Known() bool { return k >= KindCredential && k <= KindIssuance }
+func (k Kind) Known() bool { return k >= KindCredential && k <= KindAffirmation }
+
+// OfFile reports whether the subject of such an event is a FileSubject.
+func (k Kind) OfFile() bool { return k == KindFile || k == KindAffirmation }
 
 // String returns the kind's name in JSON.
 func (k Kind) String() string {
@@ -42,7 +52,7 @@ func (k Kind) String() string {
 // ParseKind parses the kind of an authority's new event.
 func ParseKind(s string) (k Kind, err error) {
 	if k.UnmarshalText([]byte(s)) != nil || k == KindCRL || k == KindDispute {
-		return 0, trust.Refuse(trust.Malformed, "kind %.40q, want credential, certificate, seal or issuance", s)
+		return 0, trust.Refuse(trust.Malformed, "kind %.40q, want credential, certificate, seal, issuance, file or affirmation", s)
 	}
 	return k, nil
 }

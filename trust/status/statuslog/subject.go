@@ -18,6 +18,7 @@ const (
 	certificatePrefix = "hutong/certificate/v1\x00"
 	crlPrefix         = "hutong/crl/v1\x00"
 	issuancePrefix    = "hutong/issuance/v1\x00"
+	filePrefix        = "hutong/file/v1\x00"
 )
 
 // HandleSubject returns the subject of the credential with this handle. The caller checks that the handle has HandleSize bytes.
@@ -37,6 +38,12 @@ func IdentifierHandle(key []byte, id string) [HandleSize]byte {
 func IdentifierSubject(key []byte, id string) trust.Subject {
 	handle := IdentifierHandle(key, id)
 	return HandleSubject(handle[:])
+}
+
+// FileSubject returns the subject of a signed range of a sealed PDF, given the range's SM3. It leaves out the signature, which anybody
+// can replace. The province's subject key prevents guessing a file from a template and a holder's data.
+func FileSubject(key []byte, signedRange trust.Digest) trust.Subject {
+	return trust.Subject(sm3.HMAC(key, []byte(filePrefix), signedRange[:]))
 }
 
 // CertificateSubject returns the subject of a certificate. It uses the normalized issuer name, so the encoding in a certificate or CRL

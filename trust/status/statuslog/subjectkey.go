@@ -52,6 +52,11 @@ func (k *SubjectKey) Subject(identifier string) trust.Subject {
 	return IdentifierSubject(k.secret[:], identifier)
 }
 
+// File returns the subject of a signed range; see FileSubject.
+func (k *SubjectKey) File(signedRange trust.Digest) trust.Subject {
+	return FileSubject(k.secret[:], signedRange)
+}
+
 // Handle returns the handle of the credential with that identifier; see IdentifierHandle.
 func (k *SubjectKey) Handle(identifier string) [HandleSize]byte {
 	return IdentifierHandle(k.secret[:], identifier)

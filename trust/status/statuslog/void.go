@@ -1,8 +1,8 @@
 package statuslog
 
-// Adverse reports whether e speaks against a credential, a certificate or a seal. Only such events are kept as void entries.
+// Adverse reports whether e speaks against a credential, a file, a certificate or a seal. Only such events are kept as void entries.
 func (e *Event) Adverse() bool {
-	return (e.Kind == KindCredential || e.Kind == KindCertificate || e.Kind == KindSeal) && e.Status != StatusValid
+	return (e.Kind == KindCredential || e.Kind == KindFile || e.Kind == KindCertificate || e.Kind == KindSeal) && e.Status != StatusValid
 }
 
 // Voids reports whether the adverse events of a leaf with this reason are void entries. A cluster logs only leaves that count, so a
