@@ -8,7 +8,7 @@ import (
 )
 
 // A StatusRequest requests the status of one credential. It is a body, because an identifier in a URL would be logged.
-// Exactly one of Handle and Identifier is given.
+// Exactly one of Handle, Identifier and File is given.
 type StatusRequest struct {
 	Province    trust.Province `json:"province"`
 	Handle      string         `json:"handle,omitzero"`      // 32 hexadecimal digits

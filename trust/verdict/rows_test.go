@@ -33,6 +33,7 @@ var tables = map[string][]row{
 	"seals":              sealRows,
 	"seal status":        sealStatusRows,
 	"identifiers":        identifierRows,
+	"file status":        fileStatusRows,
 	"status":             statusRows,
 	"certificate status": certificateStatusRows,
 	"paths":              pathRows,

@@ -12,7 +12,7 @@ import (
 )
 
 // convertEvents converts the events to their form in the log.
-func convertEvents(in *api.Events, names *route.Resolver) ([]statuslog.Event, error) {
+func convertEvents(in *api.Events, names route.Names) ([]statuslog.Event, error) {
 	if len(in.Events) == 0 || len(in.Events) > statuslog.MaxEvents {
 		return nil, trust.Refuse(trust.Malformed, "events: %d, want 1 to %d", len(in.Events), statuslog.MaxEvents)
 	}
@@ -30,7 +30,7 @@ func convertEvents(in *api.Events, names *route.Resolver) ([]statuslog.Event, er
 	return events, nil
 }
 
-func convertEvent(in *api.Event, names *route.Resolver) (e statuslog.Event, err error) {
+func convertEvent(in *api.Event, names route.Names) (e statuslog.Event, err error) {
 	if in.Kind == "" && in.Seal != nil {
 		in.Kind = statuslog.KindSeal.String()
 	} else if in.Kind == "" && in.File != (trust.Digest{}) {

@@ -23,6 +23,7 @@ func FuzzEvents(f *testing.F) {
 		`{"handle":"` + handle + `","status":"06","successor":{"province":"330000","subject":"` + subject + `"}}`,
 		`{"handle":"` + handle + `","status":"valid","corrects":{"position":1,"index":0},"reason":"r","sourceCode":"s"}`,
 		`{"identifier":"1.2.156.3005.2.X","status":"revoked"}`, `{"identifier":"1 2","status":"revoked"}`,
+		`{"file":"` + subject + `","kind":"affirmation","status":"valid"}`, `{"file":"` + subject + `","kind":"credential","status":"valid"}`,
 		`{"identifier":"1","kind":"seal","status":"revoked"}`,
 		`{"handle":"` + handle + `","subject":"` + subject + `","status":"revoked"}`, `{"status":"revoked"}`, `null`, `{}`,
 	} {
@@ -34,9 +35,7 @@ func FuzzEvents(f *testing.F) {
 		if err := strictjson.Unmarshal(body, &in); err != nil {
 			return
 		}
-		events, err := convertEvents(&in, func(s string) (trust.Subject, error) {
-			return trust.Subject(sm3.Sum([]byte(s))), identifier.Check(s)
-		})
+		events, err := convertEvents(&in, unkeyed{})
 		if err != nil {
 			if p, log := route.ProblemOf(err); log || p.Status != 400 {
 				t.Errorf("read = %v, want a refusal as malformed", err)
@@ -55,4 +54,15 @@ func FuzzEvents(f *testing.F) {
 			}
 		}
 	})
+}
+
+// unkeyed implements route.Names without a subject key.
+type unkeyed struct{}
+
+func (unkeyed) Identifier(id string) (trust.Subject, error) {
+	return trust.Subject(sm3.Sum([]byte(id))), identifier.Check(id)
+}
+
+func (unkeyed) File(_ statuslog.Kind, d trust.Digest) (trust.Subject, error) {
+	return trust.Subject(d), nil
 }

@@ -81,6 +81,12 @@ func SubjectInUse(log *registry.Log, authority string, kind statuslog.Kind, subj
 // ErrOthersIdentifier refuses an event that would get a receipt and change nothing.
 var ErrOthersIdentifier = trust.Refuse(trust.UnknownAuthority, "the identifier names another authority, which alone can state its status")
 
+// Names converts the names that need a subject key to subjects.
+type Names interface {
+	Identifier(id string) (trust.Subject, error)
+	File(kind statuslog.Kind, signedRange trust.Digest) (trust.Subject, error)
+}
+
 // A Resolver converts names to the subjects that one authority uses for them.
 type Resolver struct {
 	keys      Keyring
@@ -115,7 +121,7 @@ func (r *Resolver) File(kind statuslog.Kind, signedRange trust.Digest) (trust.Su
 }
 
 // EventSubject returns the subject that an event names in one of five ways. names may be nil if it has neither an identifier nor a file.
-func EventSubject(in *api.Event, kind statuslog.Kind, names *Resolver) (s trust.Subject, err error) {
+func EventSubject(in *api.Event, kind statuslog.Kind, names Names) (s trust.Subject, err error) {
 	switch file, other := in.File != (trust.Digest{}), in.Seal != nil || in.Handle != "" || in.Identifier != ""; {
 	case file && kind.OfFile() && in.Subject == nil && !other:
 		return names.File(kind, in.File)

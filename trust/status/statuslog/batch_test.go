@@ -153,7 +153,7 @@ func TestEventRules(t *testing.T) {
 		{"no time", func(b *Batch, _ *Event) { b.Time = 0 }, trust.Malformed, "time 0"},
 		{"time in year 10000", func(b *Batch, _ *Event) { b.Time = maxTime + 1 }, trust.Malformed, "time"},
 		{"no events", func(b *Batch, _ *Event) { b.Events = nil }, trust.Malformed, "0 events"},
-		{"unknown kind", func(_ *Batch, e *Event) { e.Kind = 7 }, trust.Malformed, "kind 7 of event 1"},
+		{"unknown kind", func(_ *Batch, e *Event) { e.Kind = 9 }, trust.Malformed, "kind 9 of event 1"},
 		{"kind 0", func(_ *Batch, e *Event) { e.Kind = 0 }, trust.Malformed, "kind 0 of event 1"},
 		{"unknown status", func(_ *Batch, e *Event) { e.Status = 12 }, trust.Malformed, "status 12 of event 1"},
 		{"status 0", func(_ *Batch, e *Event) { e.Status = 0 }, trust.Malformed, "status 0 of event 1"},
@@ -192,6 +192,8 @@ func TestEventRules(t *testing.T) {
 			e.Kind, e.Status, e.Expires, e.SourceCode = KindCRL, StatusValid, monday, "0a"
 		}, trust.Malformed, "decimal"},
 		{"issuance", func(_ *Batch, e *Event) { e.Kind, e.Status = KindIssuance, StatusValid }, "", ""},
+		{"affirmation that is revoked", func(_ *Batch, e *Event) { e.Kind = KindAffirmation }, trust.Malformed, "kind affirmation"},
+		{"file that expires", func(_ *Batch, e *Event) { e.Kind, e.Expires = KindFile, e.Effective+1 }, trust.Malformed, "kind file has expires"},
 		{"issuance that is revoked", func(_ *Batch, e *Event) { e.Kind = KindIssuance }, trust.Malformed, "kind issuance"},
 		{"crl from an authority", func(b *Batch, e *Event) {
 			b.Operator, e.Kind, e.Status, e.Expires = true, KindCRL, StatusValid, monday+day

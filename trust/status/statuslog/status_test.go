@@ -67,7 +67,7 @@ func TestStatusWords(t *testing.T) {
 
 func TestKindWords(t *testing.T) {
 	for k := Kind(0); k < 10; k++ {
-		if k.Known() != (k >= 1 && k <= 6) {
+		if k.Known() != (k >= 1 && k <= 8) {
 			t.Errorf("Kind(%d).Known() = %v", k, k.Known())
 		}
 		text, err := k.MarshalText()

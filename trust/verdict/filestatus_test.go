@@ -1,0 +1,96 @@
+package verdict_test
+
+import (
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// The two ranges of a file that was signed twice.
+var firstRange, lastRange = trust.Digest{1}, trust.Digest{2}
+
+// The subject keys of Shanghai, old and current, and of Zhejiang.
+var oldFileKey, fileKey, harbourFileKey = subjectKey(1), subjectKey(2), subjectKey(3)
+
+// asFile gives the default credential ranges in place of its handle, and then applies the changes in order.
+func asFile(changes ...func(*world)) func(*world) {
+	return func(w *world) {
+		w.c.Handle, w.c.Expires = nil, 0
+		w.c.File = &credential.File{Ranges: []credential.Range{{Digest: firstRange, End: 1}, {Digest: lastRange, End: 2}}, Own: lastRange, Size: 2, Sealed: 2}
+		w.lists[shanghai].SubjectKeyDigest, w.lists[shanghai].EarlierSubjectKeys = fileKey.Digest(), []trust.Digest{oldFileKey.Digest()}
+		w.lists[zhejiang].SubjectKeyDigest = harbourFileKey.Digest()
+		w.q.SubjectKeys = heldKeys{oldFileKey, fileKey, harbourFileKey}
+		for _, change := range changes {
+			change(w)
+		}
+	}
+}
+
+// fileEvent logs an event that is later than all before it.
+func fileEvent(by string, signedRange trust.Digest, e statuslog.Event) func(*world) {
+	return func(w *world) {
+		p, key, position := shanghai, fileKey, 0
+		if by == harbour {
+			p, key = zhejiang, harbourFileKey
+		}
+		for _, entries := range w.log.entries {
+			position += len(entries)
+		}
+		event := e
+		if event.Effective = issued + trust.Time(position); event.Subject.IsZero() {
+			event.Subject = key.File(signedRange)
+		}
+		w.say(p, by, uint64(position), event)
+	}
+}
+
+func affirms(by string, signedRange trust.Digest) func(*world) {
+	return fileEvent(by, signedRange, statuslog.Event{Kind: statuslog.KindAffirmation, Status: statuslog.StatusValid})
+}
+
+func affirmedUntil(end trust.Time) func(*world) {
+	return fileEvent(police, lastRange, statuslog.Event{Kind: statuslog.KindAffirmation, Status: statuslog.StatusValid, Expires: end})
+}
+
+func states(by string, signedRange trust.Digest, s statuslog.Status) func(*world) {
+	return fileEvent(by, signedRange, statuslog.Event{Kind: statuslog.KindFile, Status: s})
+}
+
+var fileStatusRows = func() []row {
+	affirmed, revoked := affirms(police, lastRange), states(police, lastRange, statuslog.StatusRevoked)
+	suspended, lifted := states(police, lastRange, statuslog.StatusSuspended), states(police, lastRange, statuslog.StatusValid)
+	byNeighbour, byHarbour := states(cityHall, lastRange, statuslog.StatusRevoked), states(harbour, lastRange, statuslog.StatusRevoked)
+	notStated, byOther := codes{verdict.FileStatusNotStated}, codes{verdict.FileRevokedByOther}
+	return []row{
+		{"no statement", asFile(), verdict.Indeterminate, notStated},
+		{"no statement and no coverage", asFile(func(w *world) { w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone} }), verdict.Indeterminate, notStated},
+		{"affirmed", asFile(affirmed), verdict.Valid, nil},
+		{"only the first revision is affirmed", asFile(affirms(police, firstRange)), verdict.Indeterminate, notStated},
+		{"affirmed by others", asFile(affirms(cityHall, lastRange), affirms(harbour, lastRange)), verdict.Indeterminate, notStated},
+		{"affirmed after the requested time", asFile(affirms(cityHall, lastRange), affirmed, func(w *world) { w.q.ValidAt = issued }), verdict.Indeterminate, notStated},
+		{"affirmed until yesterday", asFile(affirmedUntil(now - day)), verdict.Invalid, codes{verdict.Expired}},
+		{"affirmed again without an end", asFile(affirmedUntil(now-day), affirmed), verdict.Valid, nil},
+		{"revoked", asFile(affirmed, revoked), verdict.Invalid, codes{verdict.CredentialRevoked}},
+		{"revoked and never affirmed", asFile(revoked), verdict.Invalid, codes{verdict.CredentialRevoked}},
+		{"the first revision is revoked", asFile(states(police, firstRange, statuslog.StatusRevoked), affirmed), verdict.Invalid, codes{verdict.CredentialRevoked}},
+		{"revoked under the earlier key", asFile(affirmed, fileEvent(police, lastRange, statuslog.Event{
+			Kind: statuslog.KindFile, Status: statuslog.StatusRevoked, Subject: oldFileKey.File(lastRange),
+		})), verdict.Invalid, codes{verdict.CredentialRevoked}},
+		{"an affirmation lifts nothing", asFile(suspended, affirmed), verdict.Invalid, codes{verdict.CredentialSuspended}},
+		{"reinstated", asFile(affirmed, suspended, lifted), verdict.Valid, nil},
+		{"a reinstatement affirms nothing", asFile(suspended, lifted), verdict.Indeterminate, notStated},
+		{"strangers revoke an affirmed file", asFile(affirmed, byNeighbour, byHarbour), verdict.Valid, nil},
+		{"a neighbour's revoked range", asFile(byNeighbour), verdict.Indeterminate, byOther},
+		{"another province's revoked range, signed again and affirmed", asFile(byHarbour, affirmed), verdict.Indeterminate, byOther},
+		{"signed again and affirmed before its issuer revokes it", asFile(affirms(harbour, lastRange), affirmed, byHarbour), verdict.Indeterminate, byOther},
+		{"another's revoked revision, countersigned", asFile(states(harbour, firstRange, statuslog.StatusRevoked), affirmed), verdict.Indeterminate, byOther},
+		{"a stranger has lifted its suspension", asFile(states(harbour, lastRange, statuslog.StatusSuspended), states(harbour, lastRange, statuslog.StatusValid), affirmed), verdict.Valid, nil},
+		{"a revoked range with a broken signature", asFile(revoked, func(w *world) { w.c.Signature[9]++ }), verdict.Invalid, codes{verdict.SignatureInvalid, verdict.FileRevokedByOther}},
+		{"one subject key is missing", asFile(affirmed, func(w *world) { w.q.SubjectKeys = heldKeys{fileKey} }), verdict.Indeterminate, codes{verdict.SubjectKeyMissing}},
+		{"offline", asFile(affirmed, func(w *world) { w.q.SubjectKeys, w.q.Offline = nil, true }), verdict.Indeterminate, codes{verdict.NotKnownOffline}},
+		{"a range cannot be read", asFile(affirmed, func(w *world) { w.breakLog(shanghai, statuslog.KindFile, fileKey.File(firstRange)) }), verdict.Indeterminate, codes{verdict.StatusUnavailable}},
+		{"the authority is silent", asFile(affirmed, func(w *world) { w.signedAgo(61) }), verdict.Indeterminate, codes{verdict.AuthoritySilent}},
+	}
+}()
