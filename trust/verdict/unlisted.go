@@ -76,7 +76,12 @@ func (o *outsider) judgeContent() {
 	if o.cred.Sealed == nil {
 		return
 	}
-	nobody := credential.SealTrust{Now: o.in.Now, Skew: o.skew, Revoked: func(*certs.Certificate) (trust.Time, error) { return 0, nil }}
+	none := func(*certs.Certificate) bool { return false }
+	nobody := credential.SealTrust{
+		Now: o.in.Now, Skew: o.skew, MayMake: none, MaySign: none,
+		TimeStamper: func(trust.Time, func(*certs.Certificate) bool) *certs.Certificate { return nil },
+		Revoked:     func(*certs.Certificate) (trust.Time, error) { return 0, nil },
+	}
 	for _, f := range o.cred.Sealed.CheckSeals(nobody) {
 		r := reasons[Code(f.Code)]
 		if r.Advice == suspectForgery || r.Outcome == Unknown && r.Code != SealUndecided && r.Code != OtherSignatureOpen {
