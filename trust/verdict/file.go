@@ -11,7 +11,7 @@ import (
 // judgeEnd requires the issuer's signature to reach the last byte of a file, whoever the issuer is. What the later bytes do is not
 // examined: a harmless update and a replaced page look alike.
 func (v *Verdict) judgeEnd(f *credential.File) {
-	if f == nil || v.Credential == nil || f.Sealed == f.Size {
+	if v.Credential == nil || f.Sealed == f.Size {
 		return
 	}
 	v.Credential.SealedBytes = uint64(f.Sealed)

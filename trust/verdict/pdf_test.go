@@ -17,5 +17,5 @@ var pdfRows = []row{
 	{"a line end is added", func(w *world) {
 		by := ofdtest.Holder{Certificate: holderOf(keys().police), Key: keys().policeKey}
 		w.showPDF(append(pdftest.Seal(w.t, pdftest.Document(), pdftest.Signing{Value: ofdtest.Value{Signer: by, Time: issued}}).Data, '\n'))
-	}, verdict.Indeterminate, codes{verdict.ChangedAfterSealing, verdict.StatusSubjectMissing}},
+	}, verdict.Indeterminate, codes{verdict.ChangedAfterSealing}},
 }
