@@ -172,7 +172,7 @@ func TestAnchorAddWarnsEarly(t *testing.T) {
 		{"no type", province.AnchorGrant{}, "no credential type"},
 		{"an unknown signer", province.AnchorGrant{Types: []string{licence}, Signer: "me"}, "signer"},
 		{"an unknown coverage", province.AnchorGrant{Types: []string{licence}, Coverage: "some"}, "coverage"},
-		{"an unknown format", province.AnchorGrant{Types: []string{licence}, Formats: []string{"PDF"}}, "want HT1"},
+		{"an unknown format", province.AnchorGrant{Types: []string{licence}, Formats: []string{"DOCX"}}, "want HT1"},
 	} {
 		if _, err := w.province.List.AddAnchor(raw, test.grant, guard, now); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("AnchorAdd(%s) = %v, want an error with %q", test.name, err, test.want)
