@@ -101,8 +101,10 @@ api:
   # trustedProxies: [10.31.0.250/32] # front ends that set X-Forwarded-For and X-Forwarded-Proto
   # oidc: {issuer: "https://id.example", clientID: hutong, redirectURL: "https://hutong.example/v1/session/oidc/callback", roles: [{group: platform, role: operator}]}
 
-# The licence store of the province: docs/integrate/sharing.md. With tlcp: {ca: tlcp-ca.pem}, the node speaks only TLCP to it.
-# store: {dialect: gbt36906, address: "https://store.example/license/national", tokenFile: keys/store-token}
+# The licence stores of the province: docs/operate/stores.md. A licence belongs to the first that fits. With tlcp: {ca: tlcp-ca.pem}, the node speaks only TLCP to it.
+# stores:
+#   - {name: housing, types: ["11100000MB03271699001"], dialect: gbt36906, address: "https://titles.example/license/national", tokenFile: keys/titles-token}
+#   - {name: library, patterns: [app-code], localNumbers: true, maxCalls: 512, dialect: adapter, address: "https://adapter.example", tokenFile: keys/adapter-token}
 
 keys:
   head: [keys/head.pem]              # shared by the cluster

@@ -65,7 +65,7 @@ type startup struct {
 	witnesses  *witnesses
 	services   questionServices
 	objections *objections.Service
-	upstream   *upstream.Store // nil without store
+	upstreams  []*upstream.Store
 	records    *records.Keeper // nil if records are off
 	verifier   *verifying.Handler
 }

@@ -10,9 +10,10 @@ import (
 
 // questionServices are the parts that ask and answer questions.
 type questionServices struct {
-	store, objections questions.Answerer // optional; set before openServices
-	asker             *questions.Asker
-	home              *questions.Home
+	stores     []questions.Store  // set before openServices
+	objections questions.Answerer // likewise; may be nil
+	asker      *questions.Asker
+	home       *questions.Home
 }
 
 // questionsFeature asks and answers questions. It needs the federation.
@@ -33,7 +34,7 @@ func (s *startup) openServices() error {
 	c := questions.Config{
 		Own: s.cfg.Code(), Registry: registryAdapter{s.registry}, SubjectKeys: s.subjects, Now: s.now, Logger: s.log.With("part", "services"),
 		Settings: s.cfg.Services, Key: key, Ledger: registryAdapter{s.registry},
-		Store: s.services.store, Objections: s.services.objections,
+		Stores: s.services.stores, Objections: s.services.objections,
 	}
 	if s.records != nil {
 		c.Records = s.records

@@ -1,8 +1,10 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
+	"fmt"
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/config"
@@ -14,38 +16,50 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// upstreamFeature connects to the province's licence store. It opens before the questions.
+// upstreamFeature connects to the province's licence stores. It opens before the questions.
 func (s *startup) upstreamFeature() feature.Feature {
 	return feature.Feature{
 		Step: "setting up the licence store", Open: opening(s.openUpstream),
 		Close: func() error {
-			s.upstream.Close()
+			for _, u := range s.upstreams {
+				u.Close()
+			}
 			return nil
 		},
 	}
 }
 
-func (s *startup) openUpstream() (err error) {
-	if s.cfg.Store == nil {
+func (s *startup) openUpstream() error {
+	if len(s.cfg.Stores) == 0 {
 		return feature.ErrOff
 	}
-	roots, err := readRoots(s.cfg, "store.ca", s.cfg.Store.CA)
-	if err != nil {
-		return err
-	}
-	if s.upstream, err = upstream.Open(*s.cfg.Store, s.guard); err == nil {
-		s.upstream.Log = s.log.With("part", "store")
+	for i, cfg := range s.cfg.Stores {
+		setting := config.StoreSetting(i)
+		roots, err := readRoots(s.cfg, setting+".ca", cfg.CA)
+		if err != nil {
+			return err
+		}
+		u, err := upstream.Open(cfg, s.guard)
+		if err != nil {
+			return fmt.Errorf("%s: %w", setting, err)
+		}
+		cfg.Name = cmp.Or(cfg.Name, setting)
+		u.Log = s.log.With("part", "store", "store", cfg.Name)
 		if s.env.Network != nil {
-			s.upstream.DialWith(s.env.Network.Dial)
+			u.DialWith(s.env.Network.Dial)
 		}
-		if files := s.httpPairs[config.StoreTLCP]; files != nil {
-			s.upstream.UseTLCP(files.ClientConfig())
+		if files := s.httpPairs[config.StoreTLCP(i)]; files != nil {
+			u.UseTLCP(files.ClientConfig())
 		} else if roots != nil {
-			s.upstream.UseRoots(roots)
+			u.UseRoots(roots)
 		}
-		s.services.store = s.upstream
+		store := questions.Store{Settings: cfg, Dialect: u}
+		if cfg.Dialect == config.AdapterDialect {
+			store = questions.Store{Settings: cfg, Adapter: u}
+		}
+		s.upstreams, s.services.stores = append(s.upstreams, u), append(s.services.stores, store)
 	}
-	return err
+	return nil
 }
 
 // sharingFeature needs the questions and the verifier.

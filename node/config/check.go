@@ -53,7 +53,7 @@ func (c *Config) check() error {
 	within(p, "disk.auditShare", c.Disk.AuditShare, 0.0001, 1, "a share from 0.0001 to 1")
 	within(p, "verify.tablesMiB", *c.Verify.TablesMiB, 0, 1<<16, "0 (none) to 65536; a key takes a quarter of a MiB")
 	c.Services.check(p)
-	c.Store.check(p)
+	c.checkStores(p)
 	c.API.Sharing.check(p)
 	c.Objections.check(p)
 	c.checkAudit(p)

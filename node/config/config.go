@@ -38,7 +38,7 @@ type Config struct {
 	API         API         `yaml:"api"`
 	Verify      Verify      `yaml:"verify,omitempty"`
 	Services    Services    `yaml:"services,omitempty"`
-	Store       *Store      `yaml:"store,omitempty"`
+	Stores      []Store     `yaml:"stores,omitempty"`
 	Objections  Objections  `yaml:"objections,omitempty"`
 	Records     Records     `yaml:"records,omitempty"`
 	Audit       Audit       `yaml:"audit,omitempty"`
@@ -389,7 +389,8 @@ func (c *Config) Files() []*string {
 	if t := c.API.TLS; t != nil {
 		all = append(all, &t.Certificate, &t.Key)
 	}
-	if s := c.Store; s != nil {
+	for i := range c.Stores {
+		s := &c.Stores[i]
 		all = append(all, &s.TokenFile, &s.Key, &s.CA)
 	}
 	for _, s := range c.HTTPOverTLCP() {

@@ -18,7 +18,6 @@ type Console struct {
 const (
 	APITLCP         = "api.tlcp"
 	ConsoleTLCP     = "api.console.tlcp"
-	StoreTLCP       = "store.tlcp"
 	GuestTLCP       = "federation.guestTLCP"
 	StatusListsTLCP = "statusLists.tlcp"
 )
@@ -35,8 +34,8 @@ func (c *Config) HTTPOverTLCP() []TLCPSetting {
 	if c.API.Console != nil {
 		all = append(all, TLCPSetting{ConsoleTLCP, c.API.Console.TLCP})
 	}
-	if c.Store != nil {
-		all = append(all, TLCPSetting{StoreTLCP, c.Store.TLCP})
+	for i, s := range c.Stores {
+		all = append(all, TLCPSetting{StoreTLCP(i), s.TLCP})
 	}
 	return slices.DeleteFunc(all, func(s TLCPSetting) bool { return s.TLCP == nil })
 }
@@ -63,9 +62,11 @@ func (c *Config) checkHTTPOverTLCP(p *problems) {
 	}
 	exclude(APITLCP, c.API.TLCP != nil && c.API.TLS != nil, "api.tls")
 	exclude(StatusListsTLCP, c.StatusLists.TLCP != nil && c.StatusLists.CA != "", "statusLists.ca")
-	if s := c.Store; s != nil && s.TLCP != nil {
-		exclude(StoreTLCP, s.CA != "", "store.ca")
-		https("store.address", s.Address)
+	for i, s := range c.Stores {
+		if s.TLCP != nil {
+			exclude(StoreTLCP(i), s.CA != "", StoreSetting(i)+".ca")
+			https(StoreSetting(i)+".address", s.Address)
+		}
 	}
 	if c.Federation.GuestTLCP != nil {
 		for _, address := range c.Federation.Guests {

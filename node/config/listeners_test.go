@@ -16,17 +16,17 @@ func TestCheckHTTPOverTLCP(t *testing.T) {
 		"api.console.tlcp.ca:":                  func(c *Config) { c.API.Console.RequireClientCertificate, c.API.Console.TLCP.CA = true, "" },
 		"api.tlcp.ca:":                          func(c *Config) { c.API = API{RequireClientCertificate: true} },
 		"api.monitor:":                          func(c *Config) { c.API.Monitor = "0.0.0.0:8102" },
-		"store.address:":                        func(c *Config) { c.Store.Address = "http://127.0.0.1" },
-		"store.tlcp: TLCP is never":             func(c *Config) { c.Store.CA = "ca" },
-		"store.tlcp: want":                      func(c *Config) { c.Store.TLCP.SignKey = "" },
-		"store.tlcp.ca:":                        func(c *Config) { c.Store.TLCP.CA = "" },
+		"stores[0].address:":                    func(c *Config) { c.Stores[0].Address = "http://127.0.0.1" },
+		"stores[0].tlcp: TLCP is never":         func(c *Config) { c.Stores[0].CA = "ca" },
+		"stores[0].tlcp: want":                  func(c *Config) { c.Stores[0].TLCP.SignKey = "" },
+		"stores[0].tlcp.ca:":                    func(c *Config) { c.Stores[0].TLCP.CA = "" },
 		"statusLists.tlcp:":                     func(c *Config) { c.StatusLists.CA = "ca" },
 		"federation.guests:":                    func(c *Config) { c.Federation.Guests["HK"] = "http://guest.example" },
 	} {
 		pair := TLCP{Certificate: "c", SignKey: "s", EncryptKey: "e", CA: "ca"}
 		c := &Config{
 			API:         API{Listen: "10.0.0.1:8100", TLCP: new(pair), Monitor: "[::1]:8102", Console: &Console{Listen: "10.0.0.1:8101", TLCP: new(pair)}},
-			Store:       &Store{Address: "https://store.example", TLCP: new(pair)},
+			Stores:      []Store{{Address: "https://store.example", TLCP: new(pair)}},
 			StatusLists: StatusLists{TLCP: &TLCP{CA: "ca"}},
 			Federation:  Federation{GuestTLCP: new(pair), Guests: map[string]string{"HK": "https://guest.example"}},
 		}

@@ -11,7 +11,7 @@ func (c *Config) ForeignSecrets() []string {
 	if t := c.API.TLS; t != nil {
 		all = append(all, t.Key)
 	}
-	if s := c.Store; s != nil {
+	for _, s := range c.Stores {
 		all = append(all, s.TokenFile)
 	}
 	if o := c.API.OIDC; o != nil {

@@ -2,7 +2,6 @@ package config
 
 import (
 	"encoding/hex"
-	"net/netip"
 	"net/url"
 	"path"
 	"strings"
@@ -35,19 +34,6 @@ func (k SealingKey) Parse() (*sm2sig.PublicKey, error) {
 	return sm2sig.FromPoint(point)
 }
 
-// Store configures the connection to the province's licence store; see docs/integrate/sharing.md.
-type Store struct {
-	Dialect   string            `yaml:"dialect"`             // gbt36906 or certshare
-	Address   string            `yaml:"address"`             // the URL of an operation, without its name
-	TokenFile string            `yaml:"tokenFile"`           // mode 0600; reloaded when it changes
-	AccessID  string            `yaml:"accessId,omitempty"`  // the account; default: a new ID for each call
-	Key       string            `yaml:"key,omitempty"`       // encrypted PEM of the SM2 key that opens sealed answers
-	CA        string            `yaml:"ca,omitempty"`        // PEM file of trusted server CAs; default: the system's
-	TLCP      *TLCP             `yaml:"tlcp,omitempty"`      // speak only TLCP
-	PlainHTTP bool              `yaml:"plainHTTP,omitempty"` // allow http to another machine
-	Fields    map[string]string `yaml:"fields,omitempty"`    // long names of GB/T 36903, by the store's own names
-}
-
 func (s *Sharing) check(p *problems) {
 	if s == nil {
 		return
@@ -61,7 +47,7 @@ func (s *Sharing) check(p *problems) {
 	if s.Query != "" && s.Query != "list" && s.Query != "object" {
 		p.add("api.sharing.query", "%.20q, want list or object", s.Query)
 	}
-	if s.PublicURL != "" && baseURL(s.PublicURL) == nil {
+	if s.PublicURL != "" && BaseURL(s.PublicURL) == nil {
 		p.add("api.sharing.publicURL", "want an http or https address without user or query")
 	}
 	checkKey := func(name string, key SealingKey) {
@@ -80,26 +66,8 @@ func (s *Sharing) check(p *problems) {
 	}
 }
 
-func (s *Store) check(p *problems) {
-	if s == nil {
-		return
-	}
-	if s.Dialect != "gbt36906" && s.Dialect != "certshare" {
-		p.add("store.dialect", "%.20q, want gbt36906 or certshare", s.Dialect)
-	}
-	if s.TokenFile == "" {
-		p.add("store.tokenFile", "missing")
-	}
-	u := baseURL(s.Address)
-	if u == nil {
-		p.add("store.address", "want an http or https address without user or query")
-	} else if ip, _ := netip.ParseAddr(u.Hostname()); u.Scheme == "http" && !s.PlainHTTP && !ip.IsLoopback() && u.Hostname() != "localhost" {
-		p.add("store.address", "http would send personal data in clear; use https, or set store.plainHTTP on a protected network")
-	}
-}
-
-// baseURL returns nil unless text is a web address to which a path can be appended.
-func baseURL(text string) *url.URL {
+// BaseURL returns nil unless text is a web address to which a path can be appended.
+func BaseURL(text string) *url.URL {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || strings.ContainsAny(text, "?#") {
 		return nil

@@ -7,12 +7,12 @@ import (
 
 func TestSharingAndStoreAreChecked(t *testing.T) {
 	for text, key := range map[string]string{
-		`api: {sharing: {prefix: license}}`:              "api.sharing.prefix",
-		`api: {sharing: {errors: head}}`:                 "api.sharing.errors",
-		`api: {sharing: {clientKeys: {hall: "04ab"}}}`:   "api.sharing.clientKeys.hall",
-		`store: {dialect: soap}`:                         "store.dialect",
-		`store: {address: "http://10.0.0.1/CertShare"}`:  "store.plainHTTP",
-		`store: {address: "https://a.example/?token=x"}`: "store.address",
+		`api: {sharing: {prefix: license}}`:                 "api.sharing.prefix",
+		`api: {sharing: {errors: head}}`:                    "api.sharing.errors",
+		`api: {sharing: {clientKeys: {hall: "04ab"}}}`:      "api.sharing.clientKeys.hall",
+		`stores: [{dialect: soap}]`:                         "stores[0].dialect",
+		`stores: [{address: "http://10.0.0.1/CertShare"}]`:  "plainHTTP",
+		`stores: [{address: "https://a.example/?token=x"}]`: "stores[0].address",
 	} {
 		if _, err := Parse([]byte(text)); err == nil || !strings.Contains(err.Error(), key) {
 			t.Errorf("%s: %v, want a problem with %s", text, err, key)

@@ -213,7 +213,7 @@ func configure(cfg *config.Config, p *province) {
 	cfg.Cluster.Heartbeat, cfg.Federation.Exchange = config.Duration(time.Second), config.Duration(10*time.Second)
 	cfg.Disk.ReserveMiB, cfg.Disk.CacheMiB, cfg.Verify.TablesMiB = new(0), 8, new(0)
 	cfg.API.StatusLists = "https://status.example/v1/status-lists"
-	cfg.Store = licences.NodeConfig(p.storeDir(), "http://"+p.storeAddress(), "gbt36906")
+	cfg.Stores = licences.NodeConfig(p.storeDir(), "http://"+p.storeAddress(), "gbt36906")
 	cfg.Services = config.Services{IdentityType: licenceType, MissesPerPerson: 1_000_000, MissesPerAsker: 1_000_000}
 	for _, code := range codes {
 		right := config.Right{Province: string(code), Authority: "*", Operations: []string{"identity", "search", "info", "copy"}, Types: []string{licenceType}, Law: "测试"}

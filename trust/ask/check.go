@@ -43,10 +43,12 @@ func (q *Question) Check() error {
 		checkText("authority", MaxText, string(q.Authority)),
 		checkText("purpose", MaxPurpose, q.Purpose),
 		checkText("clerk", MaxText, q.Clerk),
+		checkText("matter", MaxText, q.Matter.Code, q.Matter.Name),
+		checkText("case", MaxText, q.Case),
 		checkText("holderCode", 4*MaxText, q.HolderCode),
 		checkText("identifier", MaxText, q.Identifier),
 		checkText("type", MaxText, q.Type),
-		checkText("holder", MaxText, q.Holder.Name, q.Holder.Number, q.Holder.NumberType),
+		q.Holder.Check(),
 		require(len(q.Wanted) <= MaxFields && len(q.Fields) <= MaxFields, "wanted, fields", "at most 256 entries"),
 		checkText("wanted", MaxText, q.Wanted...),
 		checkText("fields", MaxText, slices.Collect(maps.Keys(q.Fields))...),
@@ -54,6 +56,9 @@ func (q *Question) Check() error {
 		require(len(q.Body) <= MaxBody, "body", "at most 16 KiB"),
 	)
 }
+
+// Check validates the form of h, like Question.Check.
+func (h Holder) Check() error { return checkText("holder", MaxText, h.Name, h.Number, h.NumberType) }
 
 // Check validates the form of a, like Question.Check.
 func (a *Answer) Check() error {

@@ -34,9 +34,11 @@ type Question struct {
 	Operation  Operation         `json:"operation"`
 	Authority  identifier.USCC   `json:"authority,omitempty"` // the asker, as authenticated by From
 	Purpose    string            `json:"purpose,omitempty"`
-	Clerk      string            `json:"clerk,omitempty"`      // the asker's reference to its clerk
+	Clerk      string            `json:"clerk,omitempty"` // the asker's reference to its clerk
+	Matter     Matter            `json:"matter,omitzero"`
+	Case       string            `json:"case,omitempty"`       // the asker's number of the case (办件编号)
 	HolderCode string            `json:"holderCode,omitempty"` // the holder's single-use authorisation
-	Identifier string            `json:"identifier,omitempty"` // GB/T 36904
+	Identifier string            `json:"identifier,omitempty"` // GB/T 36904, or a local identifier.Name
 	Type       string            `json:"type,omitempty"`       // GB/T 36902
 	Holder     Holder            `json:"holder,omitzero"`
 	Wanted     []string          `json:"wanted,omitempty"` // Info: long names of GB/T 36903; empty means all
@@ -44,6 +46,12 @@ type Question struct {
 	Format     string            `json:"format,omitempty"` // Copy: "ofd" or "pdf"
 	Until      trust.Time        `json:"until,omitempty"`  // Copy: the requested expiry
 	Body       json.RawMessage   `json:"body,omitzero"`    // Consent, Objection and Code
+}
+
+// A Matter is the administrative service (政务服务事项) for which an office asks.
+type Matter struct {
+	Code string `json:"code,omitempty"` // 事项编码
+	Name string `json:"name,omitempty"`
 }
 
 // A Holder identifies a person or an organisation.

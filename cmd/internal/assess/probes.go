@@ -189,8 +189,8 @@ func (c *collector) outgoing() {
 	need := func(setting, name string, t *config.TLCP) {
 		c.check("http/"+setting, "经 TLCP 访问"+name, "设置 "+setting).setting(t != nil, "%s设置 %s", pick(t != nil, "已", "未"), setting)
 	}
-	if s := c.cfg.Store; s != nil {
-		need(config.StoreTLCP, "证照库", s.TLCP)
+	for i, s := range c.cfg.Stores {
+		need(config.StoreTLCP(i), "证照库", s.TLCP)
 	}
 	if f := c.cfg.Federation; len(f.Guests) > 0 {
 		need(config.GuestTLCP, "托管方的网关", f.GuestTLCP)

@@ -184,7 +184,8 @@ func (g *gm) protectNode(ctx context.Context, m *member, n *localnet.Node) error
 	c.Federation.NetworkKey = networkKey
 	c.API.Monitor = fmt.Sprint("127.0.0.1:", ports[0])
 	c.API.RequireClientCertificate, c.API.Console.RequireClientCertificate, c.API.MachineTokensOnly = true, true, true
-	if s := c.Store; s != nil {
+	for i := range c.Stores {
+		s := &c.Stores[i]
 		s.Address, s.TokenFile, s.TLCP = strings.Replace(s.Address, "http:", "https:", 1), storeToken, new(*c.API.TLCP)
 	}
 	return n.Configure()

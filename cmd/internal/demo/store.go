@@ -80,7 +80,7 @@ func (v *visit) configure(m *member, cfg *config.Config) {
 	if m != v.home {
 		return
 	}
-	cfg.Store = licences.NodeConfig(v.storeDir, "http://"+v.storeAddress, "gbt36906")
+	cfg.Stores = licences.NodeConfig(v.storeDir, "http://"+v.storeAddress, "gbt36906")
 	cfg.Services = config.Services{IdentityType: typeIdentity, Rights: []config.Right{{
 		Province: string(v.away.Code), Authority: v.away.authority.Request.Authority, Operations: []string{"search", "info", "copy"}, Law: "演示 demo",
 	}, {

@@ -88,7 +88,7 @@ func (s *Store) start(clusterDir, dialect string, cfg *config.Config, log *slog.
 		return errors.Join(err, s.licences.Close())
 	})
 	s.URL = "http://" + l.Addr().String()
-	cfg.Store, cfg.Services.IdentityType = licences.NodeConfig(dir, s.URL, dialect), LicenceType
+	cfg.Stores, cfg.Services.IdentityType = licences.NodeConfig(dir, s.URL, dialect), LicenceType
 	cfg.Services.OpenTypes = []string{LicenceType}
 	cfg.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"identity"}, Law: "test"}}
 	return nil

@@ -35,10 +35,10 @@ func TestStoreAndGuestOverTLCP(t *testing.T) {
 	f := must(nodetest.Start(ctx, nodetest.Plan{Dir: t.TempDir(), Questions: true, Clusters: []nodetest.ClusterPlan{{
 		Province: home, Store: "gbt36906", Hosts: []nodetest.Partner{{Code: hosted, Types: []string{nodetest.LicenceType}, Algorithms: []string{"SM2"}}},
 		Configure: func(c *config.Config) {
-			front.Handler = httputil.NewSingleHostReverseProxy(must(url.Parse(c.Store.Address)))
-			c.Store.Address = "https://" + store.Addr().String()
+			front.Handler = httputil.NewSingleHostReverseProxy(must(url.Parse(c.Stores[0].Address)))
+			c.Stores[0].Address = "https://" + store.Addr().String()
 			c.Federation.Guests = map[string]string{string(hosted): "https://" + gateway.Addr().String()}
-			c.API.TLCP, c.Store.TLCP, c.Federation.GuestTLCP = new(pair), new(pair), new(pair)
+			c.API.TLCP, c.Stores[0].TLCP, c.Federation.GuestTLCP = new(pair), new(pair), new(pair)
 		},
 	}}}))
 	defer f.Close()

@@ -24,13 +24,10 @@ import (
 
 const httpTimeout = 30 * time.Second
 
-// NodeConfig returns a node's settings for the store in dir, which serves at url. dialect is gbt36906 or certshare.
-func NodeConfig(dir, url, dialect string) *config.Store {
-	prefix := "/license/national"
-	if dialect == "certshare" {
-		prefix = "/CertShare"
-	}
-	return &config.Store{Dialect: dialect, Address: url + prefix, TokenFile: filepath.Join(dir, NodeTokenFile)}
+// NodeConfig returns a node's settings for the store in dir, which serves at url. dialect is adapter, gbt36906 or certshare.
+func NodeConfig(dir, url, dialect string) []config.Store {
+	prefix := map[string]string{config.AdapterDialect: "/adapter", "gbt36906": "/license/national", "certshare": "/CertShare"}[dialect]
+	return []config.Store{{Dialect: dialect, Address: url + prefix, TokenFile: filepath.Join(dir, NodeTokenFile)}}
 }
 
 // UseVerifier makes a later Handler or Serve check the token files with v, which may be nil.

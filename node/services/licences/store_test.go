@@ -64,7 +64,7 @@ func TestBothDialects(t *testing.T) {
 	defer server.Close()
 	type fields = map[string]string
 	for _, dialect := range []string{"gbt36906", "certshare"} {
-		node := must(upstream.Open(*NodeConfig(s.dir, server.URL, dialect), guard))
+		node := must(upstream.Open(NodeConfig(s.dir, server.URL, dialect)[0], guard))
 		for i, c := range []struct {
 			q    ask.Question
 			want string

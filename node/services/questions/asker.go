@@ -18,6 +18,8 @@ import (
 // answerWithin is below the 8 s after which existing clients expect an answer.
 const answerWithin = 7500 * time.Millisecond
 
+const creditCodeLength = 18
+
 // An Asker sends the questions of this province's authorities. It is safe for concurrent use.
 type Asker struct {
 	cfg           Config
@@ -74,8 +76,11 @@ func (s *Asker) Destination(id string) (trust.Province, error) {
 	if !errors.Is(err, errNoHome) {
 		return home, err
 	}
-	licence, _, _ := identifier.ParseLicence(id)
-	if region, _ := identifier.Home(licence.Issuer); v.Provinces[region].Counts() && (!licence.Strict() || region == s.cfg.Own) {
+	licence, _ := identifier.ParseName(id)
+	if licence.Issuer == "" {
+		return "", err
+	}
+	if region, _ := identifier.Home(licence.Issuer); v.Provinces[region].Counts() && (len(licence.Issuer) != creditCodeLength || region == s.cfg.Own) {
 		return region, nil
 	}
 	return "", err
@@ -87,7 +92,7 @@ func Temporary(err error) bool { return errors.Is(err, errUnavailable) }
 // HomeOf returns the province whose trust list names the issuer of a credential. Any province can list any authority, so among several
 // the region in the issuer's code decides. It fails if that leaves no single province.
 func HomeOf(v *registry.View, id string) (trust.Province, error) {
-	licence, _, err := identifier.ParseLicence(id)
+	licence, err := identifier.ParseName(id)
 	if err != nil {
 		return "", errIdentifier
 	}
@@ -112,7 +117,7 @@ func HomeOf(v *registry.View, id string) (trust.Province, error) {
 
 // belongsElsewhere reports whether the province does not list the credential's issuer, and another does.
 func belongsElsewhere(v *registry.View, id string, province trust.Province) bool {
-	licence, _, _ := identifier.ParseLicence(id)
+	licence, _ := identifier.ParseName(id)
 	if p := v.Provinces[province]; p != nil && p.HasAuthority(licence.Issuer) {
 		return false
 	}
@@ -166,7 +171,7 @@ func checkQuestion(q *ask.Question) error {
 	if q.Check() != nil {
 		return errForm
 	}
-	if _, _, err := identifier.ParseLicence(q.Identifier); err != nil && q.Identifier != "" {
+	if _, err := identifier.ParseName(q.Identifier); err != nil && q.Identifier != "" {
 		return errIdentifier
 	}
 	complete, person := q.Identifier != "", q.Holder.Number != "" && q.Holder.Name != ""

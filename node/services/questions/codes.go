@@ -45,6 +45,9 @@ func (h *Home) checkPermission(p *Permission) error {
 	if r, ok := errors.AsType[*refusal](checkQuestion(&q)); ok {
 		return trust.Refuse(trust.Malformed, "%s", messages[r.reason].en)
 	}
+	if err := identifier.Check(p.Identifier); err != nil { // a local name without its issuer could be another person's licence
+		return err
+	}
 	if !needsCode(p.Operation) || p.CopyDays < 0 || p.CopyDays > maxCopyDays {
 		return trust.Refuse(trust.Malformed, "want the operation info or copy, and at most %d days", maxCopyDays)
 	}
@@ -81,6 +84,9 @@ type openedCode struct {
 
 // openCode checks that the code of q allows one of the operations. It may miss a recent use on another node; spend decides.
 func (h *Home) openCode(q *ask.Question, operations ...ask.Operation) (code openedCode, _ error) {
+	if identifier.Check(q.Identifier) != nil {
+		return code, errIssuerNeeded
+	}
 	raw, err := base32.StdEncoding.DecodeString(folded(q.HolderCode))
 	if err != nil || len(raw) != codeHead+codeMAC {
 		return code, errWrongCode

@@ -142,7 +142,7 @@ func (h *Home) DecideConsent(ctx context.Context, id string, d api.ConsentDecisi
 		d.Identifiers = []string{p.Identifier}
 	}
 	for i, id := range d.Identifiers {
-		licence, _, err := identifier.ParseLicence(id)
+		licence, err := identifier.ParseName(id)
 		if err != nil || i == maxGrants || p.Identifier != "" && id != p.Identifier || len(p.Types) > 0 && !slices.Contains(p.Types, licence.Type) {
 			return trust.BadField("identifiers", "want 1 to %d of the requested credentials", maxGrants)
 		}

@@ -84,7 +84,7 @@ func newFixture(t testing.TB) *fixture {
 	f.cfg = Config{
 		Own: guangdong, Registry: f, SubjectKeys: f, Now: func() trust.Time { return f.now }, Logger: log, Key: [32]byte{1}, Ledger: f, Records: f,
 		Settings: config.Services{IdentityType: cardType, OpenTypes: []string{cardType, "11990000000000001G002"}, Rights: []config.Right{rightTo("identity")}},
-		Store:    answerFunc(func(q ask.Question) ask.Answer { return f.store(q) }),
+		Stores:   []Store{{Dialect: answerFunc(func(q ask.Question) ask.Answer { return f.store(q) })}},
 	}
 	f.restart()
 	return f

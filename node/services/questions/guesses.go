@@ -71,7 +71,7 @@ func (g *guesses) limit(ctx context.Context, q *ask.Question, attempt step) (a a
 	switch r, refused := errors.AsType[*refusal](err); {
 	case r == errNotFound, err == nil && a.Match != ask.Same && q.Operation != ask.Status && q.Operation != ask.Search:
 		missed = keys
-	case refused && r.outcome == ask.NotProvided && r != errNotOffered:
+	case refused && r.outcome == ask.NotProvided && !slices.Contains(notSetUp, r):
 		missed = personal // GB/T 36906 has no code for "different", so stores invent one; a broken store must not lock out the asker
 	}
 	if len(missed) > 0 {

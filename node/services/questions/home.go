@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/sm4"
 )
 
@@ -19,6 +20,7 @@ const maxFiles = 32
 // A Home answers questions about the credentials of one province. It is safe for concurrent use.
 type Home struct {
 	cfg      Config
+	stores   []*limitedStore
 	guesses  guesses
 	copies   copyChecker
 	files    *semaphore.Weighted // of maxFiles
@@ -31,7 +33,7 @@ func NewHome(cfg Config) *Home {
 	key := cfg.digest("sealing")
 	return &Home{
 		cfg: cfg, guesses: guesses{cfg: &cfg, open: map[state.NoteKey]int{}}, copies: newCopyChecker(&cfg), sealing: sm4.New([16]byte(key[:])),
-		files: semaphore.NewWeighted(maxFiles),
+		files: semaphore.NewWeighted(maxFiles), stores: limited(cfg.Stores),
 		answered: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "hutong_services_answers_total", Help: "Answers about this province's credentials, by asking province, operation and outcome.",
 		}, []string{"province", "operation", "outcome"}),
@@ -77,13 +79,15 @@ type inquiry struct {
 	home *Home
 	cfg  *Config
 	q    ask.Question
+	name identifier.Name // q.Identifier
 
 	concerns []logged // each gets a record of use
 	ground   string
 }
 
 func (in *inquiry) answer(ctx context.Context) (ask.Answer, error) {
-	if in.q.Identifier != "" {
+	in.name, _ = identifier.ParseName(in.q.Identifier) // checked, or absent
+	if in.name.Issuer != "" {                          // otherwise the store tells which credential is meant
 		if err := in.concern(ctx, in.q.Identifier); err != nil {
 			return ask.Answer{}, err
 		}
@@ -115,7 +119,7 @@ type step func(context.Context) (ask.Answer, error)
 // authorized runs fetch if the holder's code or a right allows it. It spends the code last, so that a failing store does not waste it.
 func (in *inquiry) authorized(ctx context.Context, fetch step) (a ask.Answer, err error) {
 	if in.q.HolderCode == "" {
-		if !in.allowedByLaw(in.concerns[0].Type, in.q.Operation) {
+		if !in.allowedByLaw(in.name.Type, in.q.Operation) {
 			return a, errNeedsCode
 		}
 		in.limitExpiry(maxCopyDays)

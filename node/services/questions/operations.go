@@ -7,10 +7,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"unicode"
 
+	"github.com/hutong-project/hutong/node/services/adapter"
 	"github.com/hutong-project/hutong/trust/ask"
-	"github.com/hutong-project/hutong/trust/credential/identifier"
 )
 
 // Limits on a holder's credentials of one type.
@@ -19,31 +18,15 @@ const (
 	maxCompared = 8 // each costs a call to the store
 )
 
-// askStore sends the store a question in the asker's name. It returns any outcome but "answered" as an error.
-func (in *inquiry) askStore(ctx context.Context, q ask.Question) (ask.Answer, error) {
-	if in.cfg.Store == nil {
-		return ask.Answer{}, errNotOffered
-	}
-	q.ID, q.Time, q.From, q.Home = in.q.ID, in.q.Time, in.q.From, in.q.Home
-	q.Authority, q.Purpose, q.Clerk = in.q.Authority, in.q.Purpose, in.q.Clerk
-	switch a := in.cfg.Store.Ask(ctx, q); {
-	case a.Check() != nil:
-		return ask.Answer{}, errStoreAnswer
-	case a.Outcome == ask.NotFound:
-		return ask.Answer{}, errNotFound
-	case a.Outcome != ask.Answered:
-		return ask.Answer{}, &refusal{a.Outcome, a.Reason}
-	default:
-		return a, nil
-	}
-}
-
 func (in *inquiry) status(ctx context.Context) (ask.Answer, error) {
+	if err := in.identify(ctx); err != nil {
+		return ask.Answer{}, err
+	}
 	c := in.concerns[0]
 	if c.barred() {
 		return ask.Answer{Outcome: ask.Answered, Status: c.status}, nil
 	}
-	a, err := in.askStore(ctx, ask.Question{Operation: ask.Status, Identifier: c.Text()})
+	a, err := in.askStore(ctx, c, ask.Question{Operation: ask.Status})
 	return ask.Answer{Outcome: ask.Answered, Status: c.over(a.Status)}, err
 }
 
@@ -60,30 +43,10 @@ func (in *inquiry) search(ctx context.Context) (ask.Answer, error) {
 	return ask.Answer{Outcome: ask.Answered, Found: append(current, ended...)}, err
 }
 
-// find adds a holder's credentials of one type to the concerns. It returns errNotFound if there are none, and errNotInForce if
-// the store withholds them because of their status.
-func (in *inquiry) find(ctx context.Context, credentialType string, holder ask.Holder) ([]ask.Found, error) {
-	a, err := in.askStore(ctx, ask.Question{Operation: ask.Search, Type: credentialType, Holder: holder})
-	if len(a.Found) == 0 && isBarred(a.Status) {
-		return nil, errNotInForce
-	} else if len(a.Found) == 0 {
-		return nil, cmp.Or[error](err, errNotFound)
-	}
-	for i, f := range a.Found {
-		if l, _, err := identifier.ParseLicence(f.Identifier); err != nil || l.Type != credentialType || i == maxFound {
-			return nil, errStoreAnswer
-		}
-		if err := in.concern(ctx, f.Identifier); err != nil {
-			return nil, err
-		}
-	}
-	return a.Found, nil
-}
-
 // fields returns all fields of a credential, after checking that they name it.
 func (in *inquiry) fields(ctx context.Context, c logged) (ask.Answer, error) {
-	a, err := in.askStore(ctx, ask.Question{Operation: ask.Info, Identifier: c.Text()})
-	if err == nil && len(a.Fields) > 0 && a.Fields[fieldIdentifier] != c.Text() {
+	a, err := in.askStore(ctx, c, ask.Question{Operation: ask.Info})
+	if err == nil && c.record == nil && len(a.Fields) > 0 && a.Fields[fieldIdentifier] != c.Text() {
 		err = errStoreAnswer
 	}
 	if errors.Is(err, errNotFound) && c.barred() { // some stores deny that a revoked licence exists
@@ -100,6 +63,9 @@ func (in *inquiry) fields(ctx context.Context, c logged) (ask.Answer, error) {
 }
 
 func (in *inquiry) info(ctx context.Context) (ask.Answer, error) {
+	if err := in.identify(ctx); err != nil {
+		return ask.Answer{}, err
+	}
 	a, err := in.fields(ctx, in.concerns[0])
 	if len(in.q.Wanted) > 0 {
 		maps.DeleteFunc(a.Fields, func(name, _ string) bool { return !slices.Contains(in.q.Wanted, name) })
@@ -108,6 +74,9 @@ func (in *inquiry) info(ctx context.Context) (ask.Answer, error) {
 }
 
 func (in *inquiry) copy(ctx context.Context) (a ask.Answer, err error) {
+	if err := in.identify(ctx); err != nil {
+		return ask.Answer{}, err
+	}
 	q, c := &in.q, in.concerns[0]
 	switch {
 	case q.Until <= in.cfg.Now():
@@ -121,7 +90,7 @@ func (in *inquiry) copy(ctx context.Context) (a ask.Answer, err error) {
 		return a, errUnavailable
 	}
 	defer in.home.files.Release(1)
-	if a, err = in.askStore(ctx, ask.Question{Operation: ask.Copy, Identifier: q.Identifier, Format: q.Format, Until: q.Until}); err != nil {
+	if a, err = in.askStore(ctx, c, ask.Question{Operation: ask.Copy, Format: q.Format, Until: q.Until}); err != nil {
 		return a, err
 	}
 	return ask.Answer{Outcome: ask.Answered, Format: q.Format, File: a.File}, in.home.copies.check(ctx, q, a.File)
@@ -132,7 +101,7 @@ func (in *inquiry) compare(ctx context.Context) (ask.Answer, error) {
 		if in.q.Type != "" && in.q.Type != c.Type {
 			return ask.Different, "", nil
 		}
-		a, err := in.askStore(ctx, ask.Question{Operation: ask.Compare, Identifier: c.Text(), Type: c.Type, Holder: in.q.Holder, Fields: in.q.Fields})
+		a, err := in.askStore(ctx, c, ask.Question{Operation: ask.Compare, Type: c.Type, Holder: in.q.Holder, Fields: in.q.Fields})
 		if errors.Is(err, errNotFound) {
 			a.Match, err = ask.NoRecord, nil
 		}
@@ -157,6 +126,8 @@ func (in *inquiry) identity(ctx context.Context) (ask.Answer, error) {
 			return ask.CannotTell, "", nil
 		case err != nil:
 			return "", "", err
+		case c.record != nil && !isBarred(a.Status) && c.fresh:
+			return c.record.HeldBy(in.q.Holder), "", nil
 		case name == "" || strings.Contains(name+a.Fields[fieldNumber], "*") || isBarred(a.Status) || !c.fresh: // stores mask with asterisks
 			return ask.CannotTell, "", nil
 		case folded(a.Fields[fieldNumber]) != folded(in.q.Holder.Number):
@@ -178,6 +149,8 @@ func (in *inquiry) bestMatch(ctx context.Context, credentialType string, compare
 		} else if err != nil && !errors.Is(err, errNotFound) {
 			return best, err
 		}
+	} else if err := in.identify(ctx); err != nil && !errors.Is(err, errNotFound) {
+		return best, err
 	}
 	rank := []ask.Match{ask.NoRecord, ask.CannotTell, ask.Different, ask.Same}
 	for i, c := range in.concerns {
@@ -200,15 +173,4 @@ func (in *inquiry) bestMatch(ctx context.Context, credentialType string, compare
 	return best, nil
 }
 
-// folded removes white space, and unifies letter case and the middle dots of transliterated names.
-func folded(text string) string {
-	return strings.Map(func(r rune) rune {
-		switch {
-		case unicode.IsSpace(r):
-			return -1
-		case strings.ContainsRune("•・‧∙", r):
-			return '·'
-		}
-		return unicode.ToUpper(r)
-	}, text)
-}
+func folded(text string) string { return adapter.Folded(text) }

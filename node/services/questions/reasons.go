@@ -35,10 +35,6 @@ var messages = map[string]message{
 	"trust-list-unusable":        {"信任清单当前不可用，请联系运维人员", "A trust list is unusable; contact the operator"},
 	"home-unreachable":           {"暂时无法连接发证省，请稍后再试", "The home province is unreachable; try later"},
 	"answer-unusable":            {"发证省的答复未通过校验", "The home province's answer failed its checks"},
-
-	// Reasons of package upstream.
-	"store-unavailable": {"发证省证照库暂时无法访问，请稍后再试", "The licence store is unavailable; try later"},
-	"store-refused":     {"发证省证照库拒绝了节点的请求", "The licence store refused the request of its node"},
 }
 
 func define(outcome ask.Outcome, reason, zh, en string) *refusal {
@@ -55,7 +51,7 @@ var (
 	errUntil       = define(ask.Malformed, "expiry-passed", "加注件的截止时间已过", "The requested expiry of the copy has passed")
 	errNoHome      = define(ask.NotProvided, "home-unknown", "无法确定发证省，请指定省份", "The trust lists name no single home for this issuer; name the province")
 	errWrongHome   = define(ask.NotProvided, "wrong-home", "该证照不由此省签发", "The credential belongs to another province")
-	errNotOffered  = define(ask.NotProvided, "not-offered", "发证省未开通此服务", "The home province has not set up this service")
+	errNotOffered  = define(ask.NotProvided, "not-offered", "发证省未开通此服务；请核验证照文件，或联系发证机关", "The home province has not set up this service; verify the licence's file, or contact its issuer")
 	errStoreAnswer = define(ask.NotProvided, "bad-store-answer", "发证省证照库的答复与请求不符", "The licence store's answer does not fit the question")
 	errUnclear     = define(ask.NotProvided, "status-unclear", "证照可能已失效或已迁出，请联系发证机关", "The credential may have ended or moved; contact its issuer")
 	errCopy        = define(ask.NotProvided, "bad-copy", "发证省提供的文件不是本次请求的有效加注件", "The file is not a valid copy for this question")
@@ -70,6 +66,22 @@ var (
 	errUnavailable = define(ask.TryLater, "unavailable", "服务暂时不可用，请稍后再试", "The service is unavailable; try later")
 	errNotFound    = &refusal{outcome: ask.NotFound}
 )
+
+// The reasons that concern the province's stores.
+var (
+	errStoreDown      = define(ask.TryLater, "store-unavailable", "发证省证照库暂时无法访问，请稍后再试", "The licence store is unavailable; try later")
+	errStoreBusy      = define(ask.TryLater, "store-busy", "发证省证照库繁忙，请稍后再试", "The licence store is busy; try later")
+	errStoreRefused   = define(ask.NotProvided, "store-refused", "发证省证照库拒绝了请求；请填写事项编码、事项名称和办件编号后重试", "The licence store refused the request; state the matter and the case, and ask again")
+	errNoStore        = define(ask.NotProvided, "no-store", "发证省未接入存放此类证照的证照库；请核验证照文件，或联系发证机关", "The home province has connected no store for such licences; verify the licence's file, or contact its issuer")
+	errNoResolver     = define(ask.NotProvided, "no-resolver", "发证省尚未接入此种码的验码服务；请持证人出示证照文件", "The home province has connected no resolver for this kind of code; ask the holder for the licence's file")
+	errNoSuchCall     = define(ask.NotProvided, "store-cannot", "发证省证照库不提供这项查询；请改用其他查询方式，或请持证人出示证照文件", "The licence store does not offer this kind of question; ask in another way, or ask the holder for the licence's file")
+	errNoLocalNumbers = define(ask.NotProvided, "no-local-numbers", "发证省不支持按本省证照号码查询此类证照；请使用证照标识，或按持证人检索", "The home province does not find such licences by a local number; use the 证照标识, or search by holder")
+	errIssuerNeeded   = define(ask.Malformed, "issuer-needed", "仅凭此号码无法确定证照，请填写颁发机构代码", "The number alone names no single licence; state the issuer's credit code")
+	errNoSubjectKey   = define(ask.NotProvided, "no-subject-key", "发证省尚未配置主体密钥，无法查询证照状态；请联系其运维人员", "The home province has no subject key, so it cannot look up a status; contact its operator")
+)
+
+// notSetUp lists the refusals that depend only on the home's settings, and so reveal nothing about a person.
+var notSetUp = []*refusal{errNotOffered, errNoStore, errNoResolver, errNoSuchCall, errNoLocalNumbers, errNoSubjectKey}
 
 // Explain returns a sentence about an answer, in Chinese and English.
 func Explain(a ask.Answer) (zh, en string) {

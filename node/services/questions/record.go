@@ -33,13 +33,16 @@ func (in *inquiry) record(a *ask.Answer) error {
 	if len(in.concerns) == 0 || a.Outcome == ask.Limited { // a flood must not bury the holder's other records
 		return nil
 	}
-	q, uses := &in.q, make([]wire.Use, len(in.concerns))
-	for i, c := range in.concerns {
-		uses[i] = wire.Use{
-			ID:   random(), // with the question's ID, an asker could replace an earlier record
-			Time: in.cfg.Now(), Verifier: q.From, Asker: string(q.Authority), Home: q.Home, Authority: c.Issuer, Subject: c.subject,
+	q, uses := &in.q, []wire.Use(nil)
+	for _, c := range in.concerns {
+		use := wire.Use{
+			Time: in.cfg.Now(), Verifier: q.From, Asker: string(q.Authority), Home: q.Home, Authority: c.Issuer,
 			Result:  wire.UseIndeterminate,
 			Reasons: []string{questionMark, q.ID, string(q.Operation), outcomeOf(a), cmp.Or(in.ground, groundNone)},
+		}
+		for _, use.Subject = range c.subjects { // the holder finds it under either name
+			use.ID = random() // with the question's ID, an asker could replace an earlier record
+			uses = append(uses, use)
 		}
 	}
 	if err := wire.CheckUses(uses); err != nil {

@@ -21,7 +21,7 @@ func (in *inquiry) checkRight() error {
 		allowed = in.allowedByLaw(in.cfg.Settings.IdentityType, ask.Identity)
 	case q.Identifier == "": // a comparison by holder reveals who holds the type
 		allowed = in.mayCheck(q.Type) && in.allowedByLaw(q.Type, ask.Search)
-	case in.mayCheck(in.concerns[0].Type), q.Operation == ask.Status && q.From == in.cfg.Own && q.Authority == HolderPlatform:
+	case in.mayCheck(in.name.Type), q.Operation == ask.Status && q.From == in.cfg.Own && q.Authority == HolderPlatform:
 		return nil
 	case q.HolderCode != "": // it allows more, and stays unspent for that question
 		_, err := in.home.openCode(q, ask.Info, ask.Copy)

@@ -62,7 +62,7 @@ type Config struct {
 	Key        [32]byte // secret, and the same on all nodes
 	Ledger     Ledger
 	Records    Records  // if nil, questions about credentials are not provided
-	Store      Answerer // may be nil
+	Stores     []Store  // in the order of the configuration
 	Objections Answerer // may be nil
 }
 

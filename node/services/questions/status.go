@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/hutong-project/hutong/node/services/adapter"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
@@ -28,10 +29,13 @@ func isBarred(status string) bool {
 
 // A logged is a credential as the status log knows it.
 type logged struct {
-	identifier.Licence
-	subject trust.Subject // the first of its subjects
-	status  string        // empty without an event
-	fresh   bool          // the log is recent enough to exclude a revocation
+	identifier.Name                 // its identifier, if that is known
+	subjects        []trust.Subject // the first subject of each of its known names
+	status          string          // empty without an event
+	fresh           bool            // the log is recent enough to exclude a revocation
+
+	record  *adapter.Licence // nil unless an adapter has returned it
+	lacking error            // why the adapter has not
 }
 
 func (c logged) barred() bool { return isBarred(c.status) }
@@ -63,8 +67,27 @@ func (in *inquiry) concern(ctx context.Context, id string) (err error) {
 	return err
 }
 
+// lookUpRecord looks up a checked record under each of its names. The gravest status counts, so no name escapes an event about the other.
+func (in *inquiry) lookUpRecord(ctx context.Context, l *adapter.Licence) (c logged, err error) {
+	gravity := []string{"", active, unknown, notYetValid, suspended, expired, revoked}
+	in.cfg.Registry.Read(func(v *registry.View, log registry.StatusReader) {
+		names := l.Names()
+		if c, err = in.cfg.lookUp(ctx, v, log, names[0]); err != nil || len(names) == 1 {
+			return
+		}
+		var local logged
+		local, err = in.cfg.lookUp(ctx, v, log, names[1])
+		c.subjects, c.fresh = slices.Concat(c.subjects, local.subjects), c.fresh && local.fresh
+		if slices.Index(gravity, local.status) > slices.Index(gravity, c.status) {
+			c.status = local.status
+		}
+	})
+	c.record = l
+	return c, err
+}
+
 func (c *Config) lookUp(ctx context.Context, v *registry.View, store registry.StatusReader, id string) (found logged, err error) {
-	if found.Licence, _, err = identifier.ParseLicence(id); err != nil {
+	if found.Name, err = identifier.ParseName(id); err != nil {
 		return found, errIdentifier
 	}
 	log, err := v.Log(store, c.Own, c.Now(), budget.New(budget.Second, ctx.Done()))
@@ -84,7 +107,7 @@ func (c *Config) lookUp(ctx context.Context, v *registry.View, store registry.St
 		return found, err
 	}
 	entries, err := log.Events(authority, statuslog.KindCredential, subjects...)
-	found.subject, found.status, found.fresh = subjects[0], statusOf(statuslog.Fold(entries, log.Now), log.Now), log.Current(authority)
+	found.subjects, found.status, found.fresh = subjects[:1], statusOf(statuslog.Fold(entries, log.Now), log.Now), log.Current(authority)
 	if authority == "" && silentIssuer(&log, found.Type) {
 		found.fresh = false
 	}
@@ -121,7 +144,7 @@ func (c *Config) subjects(p *registry.Province, id string) ([]trust.Subject, err
 	case missing > 0:
 		return nil, errUnavailable
 	case len(all) == 0:
-		return nil, errNotOffered
+		return nil, errNoSubjectKey
 	}
 	return all, nil
 }

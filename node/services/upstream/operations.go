@@ -9,11 +9,11 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/hutong-project/hutong/node/services/adapter"
 	"github.com/hutong-project/hutong/node/services/sharing/dialect"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/copies"
-	"github.com/hutong-project/hutong/trust/credential/identifier"
 )
 
 // defaultCause is sent if the asker stated no purpose, because CertShare demands one.
@@ -75,7 +75,7 @@ func (s *Store) search(ctx context.Context, q *ask.Question) ask.Answer {
 		}, decode)
 	}
 	return s.call(ctx, "queryCertInfoByHolderCode", map[string]string{
-		"holderCode": q.Holder.Number, "holderTypeCode": numberType(q.Holder), "certTypeCode": q.Type, "useCause": cmp.Or(q.Purpose, defaultCause),
+		"holderCode": q.Holder.Number, "holderTypeCode": adapter.NumberType(q.Holder), "certTypeCode": q.Type, "useCause": cmp.Or(q.Purpose, defaultCause),
 	}, func(r *dialect.Reader, data any) ask.Answer {
 		return decode(r, r.Unseal(s.key, r.Object(data)["certData"]))
 	})
@@ -87,15 +87,6 @@ func mayInclude(holders, number string) bool {
 		return " " + strings.Join(strings.FieldsFunc(strings.ToUpper(s), func(r rune) bool { return !unicode.In(r, unicode.L, unicode.N) }), " ") + " "
 	}
 	return holders == "" || strings.Contains(holders, "*") || strings.Contains(words(holders), words(number))
-}
-
-// numberType derives the type of a number if the asker omitted it.
-func numberType(h ask.Holder) string {
-	_, notCitizen := identifier.ParseCitizen(h.Number)
-	if _, err := identifier.ParseUSCC(h.Number); err == nil && notCitizen != nil {
-		return cmp.Or(h.NumberType, "001")
-	}
-	return cmp.Or(h.NumberType, "111")
 }
 
 func (s *Store) info(ctx context.Context, q *ask.Question) ask.Answer {

@@ -1,4 +1,4 @@
-// Package upstream asks a province's licence store in GB/T 36906 or CertShare. It reports "not found" only if the store says so, and never
+// Package upstream asks a province's licence store in GB/T 36906, CertShare or the contract of package adapter. It reports "not found" only if the store says so, and never
 // passes on the store's messages, which may contain personal data. Its caller judges files. See docs/integrate/sharing.md.
 package upstream
 
@@ -31,9 +31,8 @@ import (
 )
 
 const (
-	answerWithin   = 6 * time.Second // leaves time for the way back to the asker
-	maxConnections = 64
-	maxAnswer      = 2 << 20 // bytes without a file; fields may include a photo
+	answerWithin = 6 * time.Second // leaves time for the way back to the asker
+	maxAnswer    = 2 << 20         // bytes without a file; fields may include a photo
 )
 
 // A Store is a client of a licence store. It is safe for concurrent use.
@@ -53,7 +52,7 @@ type Store struct {
 // Open reads the files that cfg names. It does not contact the store. guard opens cfg.Key.
 func Open(cfg config.Store, guard keyfile.Guard) (_ *Store, err error) {
 	s := &Store{Log: slog.New(slog.DiscardHandler), cfg: cfg, transport: &http.Transport{
-		MaxConnsPerHost: maxConnections, MaxIdleConnsPerHost: maxConnections, IdleConnTimeout: 15 * time.Second,
+		MaxConnsPerHost: cfg.Calls(), MaxIdleConnsPerHost: cfg.Calls(), IdleConnTimeout: 15 * time.Second,
 		DialContext: (&net.Dialer{Timeout: answerWithin}).DialContext, TLSHandshakeTimeout: answerWithin,
 		MaxResponseHeaderBytes: 16 << 10, DisableCompression: true,
 	}}
@@ -63,11 +62,11 @@ func Open(cfg config.Store, guard keyfile.Guard) (_ *Store, err error) {
 	s.tokenFile = keyfile.NewSecret(cfg.TokenFile, guard)
 	s.pace.Start()
 	if err := s.loadToken(); err != nil {
-		return nil, fmt.Errorf("reading store.tokenFile: %w", err)
+		return nil, fmt.Errorf("reading tokenFile: %w", err)
 	}
 	if cfg.Key != "" {
 		if s.key, err = keyfile.LoadSM2(cfg.Key, guard); err != nil {
-			return nil, fmt.Errorf("reading store.key: %w", err)
+			return nil, fmt.Errorf("reading key: %w", err)
 		}
 	}
 	if cfg.TLCP != nil {
@@ -79,12 +78,12 @@ func Open(cfg config.Store, guard keyfile.Guard) (_ *Store, err error) {
 	return s, nil
 }
 
-// UseRoots supplies the certificates of store.ca. Call it before the first question.
+// UseRoots supplies the certificates of the setting ca. Call it before the first question.
 func (s *Store) UseRoots(roots *x509.CertPool) {
 	s.transport.TLSClientConfig = &tls.Config{RootCAs: roots}
 }
 
-// UseTLCP supplies the opened files of store.tlcp. Call it before the first question.
+// UseTLCP supplies the opened files of the setting tlcp. Call it before the first question.
 func (s *Store) UseTLCP(c *tlcp.Config) { tlcp.ConfigureTransport(s.transport, c) }
 
 // DialWith sets the function that opens connections. Call it before UseTLCP and the first question.
@@ -164,19 +163,26 @@ func loggable(err error) error {
 	if err == nil || network || certificate {
 		return err
 	}
-	return errors.New("the response is incomplete, or not in the protocol of store.address")
+	return errors.New("the response is incomplete, or not in the protocol of the store's address")
 }
 
 func (s *Store) post(ctx context.Context, operation string, data map[string]string, limit int) (status int, body []byte, err error) {
 	maps.DeleteFunc(data, func(_, value string) bool { return value == "" })
 	head := map[string]string{"accessId": cmp.Or(s.cfg.AccessID, ask.NewID()), "accessToken": s.currentToken()}
 	body, _ = json.Marshal(dialect.Object{"head": head, "data": data}) // only strings
+	return s.send(ctx, operation, http.Header{repeatable: nil}, body, limit)
+}
+
+// repeatable is a header that is not sent. It makes net/http retry if the store has closed an idle connection.
+const repeatable = "Idempotency-Key"
+
+func (s *Store) send(ctx context.Context, operation string, header http.Header, body []byte, limit int) (int, []byte, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimSuffix(s.cfg.Address, "/")+"/"+operation, bytes.NewReader(body))
 	if err != nil {
 		return 0, nil, err
 	}
+	request.Header = header
 	request.Header.Set("Content-Type", "application/json;charset=UTF-8")
-	request.Header["Idempotency-Key"] = nil // not sent; makes net/http retry if the store has closed an idle connection
 	response, err := s.transport.RoundTrip(request)
 	if err != nil {
 		return 0, nil, err

@@ -25,7 +25,7 @@ func Canonical(text string) string {
 	return text
 }
 
-// Check returns a Malformed refusal unless text is a spelling of a licence identifier, or Verbatim and 1 to 256 visible ASCII
+// Check returns a Malformed refusal unless text is a spelling of a licence identifier, a whole local Name, or Verbatim and 1 to 256 visible ASCII
 // characters. The error does not quote text.
 func Check(text string) error {
 	if rest, marked := strings.CutPrefix(text, Verbatim); marked {
@@ -34,7 +34,10 @@ func Check(text string) error {
 		}
 		return nil
 	}
-	_, _, err := ParseLicence(Canonical(text))
+	name, err := ParseName(Canonical(text))
+	if err == errLocal || err == nil && name.Issuer == "" {
+		return errLocal
+	}
 	if refused, ok := err.(*RefusedError); ok {
 		return trust.Refuse(trust.Malformed, "identifier: %s; want a 证照标识 such as %s.TYPE.ISSUER.SERIAL.001.CHECK, not the printed 证照编号", refused.Defect, Root)
 	}

@@ -70,7 +70,7 @@ func withServices(ctx context.Context, use func(*serviceFixture) error) error {
 			plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{Province: code, Store: "gbt36906", Configure: func(c *config.Config) {
 				c.Services.Rights = []config.Right{{Province: string(askingProvince), Authority: "*", Operations: []string{"info"}, Law: "benchmark"}}
 				if code != homeProvince {
-					c.Store = &memory
+					c.Stores = []config.Store{memory}
 				}
 			}})
 		}
@@ -96,8 +96,8 @@ func (s *serviceFixture) prepare(ctx context.Context, f *nodetest.Federation) er
 	var errs [5]error
 	s.small.id, _, errs[0] = store.Issue(holderName, holderNumber)
 	s.large.id, _, errs[1] = store.Issue(holderName, holderNumber, picture)
-	s.small.store, errs[2] = upstream.Open(*nodes[1].Config.Store, keyfile.Guard{})
-	s.instant.store, errs[3] = upstream.Open(*nodes[2].Config.Store, keyfile.Guard{})
+	s.small.store, errs[2] = upstream.Open(nodes[1].Config.Stores[0], keyfile.Guard{})
+	s.instant.store, errs[3] = upstream.Open(nodes[2].Config.Stores[0], keyfile.Guard{})
 	s.large.store = s.small.store
 	errs[4] = localnet.Parallel(nodes, func(n *localnet.Node) error { return f.WaitLists(ctx, n) })
 	if err := errors.Join(errs[:]...); err != nil {

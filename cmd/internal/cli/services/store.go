@@ -119,7 +119,7 @@ func storeInit() *cobra.Command {
 			return err
 		}
 		token := filepath.Join(*dir, licences.NodeTokenFile)
-		return cli.Emitf(c, map[string]string{"dir": *dir, "tokenFile": token}, "created a store in %s; give %s to the nodes as store.tokenFile\n", *dir, token)
+		return cli.Emitf(c, map[string]string{"dir": *dir, "tokenFile": token}, "created a store in %s; give %s to the nodes as its tokenFile\n", *dir, token)
 	})
 }
 

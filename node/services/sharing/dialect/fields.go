@@ -15,6 +15,7 @@ const (
 	Title        = "certificateName"
 	TypeCode     = "certificateTypeCode"
 	Number       = "certificateNumber"
+	Issuer       = "certificateIssuingAuthorityCode"
 	HolderName   = "certificateHolderName"
 	HolderNumber = "certificateHolderCode"
 	HolderType   = "certificateHolderTypeCode"
@@ -32,7 +33,7 @@ var items = [][]string{
 	{"certificateHolderTypeName", "持证主体代码类型", "czztdmlx"},
 	{"certificateTypeName", "证照类型名称", "zzlxmc"},
 	{"certificateIssuingAuthorityName", "证照颁发机构", "zzbfjg"},
-	{"certificateIssuingAuthorityCode", "证照颁发机构代码", "zzbfjgdm"},
+	{Issuer, "证照颁发机构代码", "zzbfjgdm"},
 	{"certificateIssuedDate", "证照颁发日期", "zzbfrq"},
 	{"certificateEffectiveDate", "证照有效期起始日期", "zzyxqqsrq"},
 	{"certificateExpiringDate", "证照有效期截止日期", "zzyxqjzrq"},

@@ -1,0 +1,119 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust/encoding/characters"
+)
+
+// AdapterDialect is the dialect of docs/formats/adapter.md.
+const AdapterDialect = "adapter"
+
+const defaultMaxCalls = 64
+
+// Store configures the connection to one of the province's licence stores; see docs/operate/stores.md. A licence belongs to the first
+// store that Keeps it.
+type Store struct {
+	Name         string   `yaml:"name,omitempty"`         // for logs; default: its place in the list
+	Types        []string `yaml:"types,omitempty"`        // the types that it keeps; default: all
+	Authorities  []string `yaml:"authorities,omitempty"`  // the issuers whose licences it keeps; default: all
+	Patterns     []string `yaml:"patterns,omitempty"`     // IDs of the codes that it resolves; needs an adapter
+	LocalNumbers bool     `yaml:"localNumbers,omitempty"` // each of its licences has a local number; needs an adapter
+	MaxCalls     int      `yaml:"maxCalls,omitempty"`     // open calls from each node; default 64
+
+	Dialect   string            `yaml:"dialect"`             // adapter, gbt36906 or certshare
+	Address   string            `yaml:"address"`             // the URL of an operation, without its name
+	TokenFile string            `yaml:"tokenFile"`           // mode 0600; reloaded when it changes
+	AccessID  string            `yaml:"accessId,omitempty"`  // the account; default: a new ID for each call
+	Key       string            `yaml:"key,omitempty"`       // encrypted PEM of the SM2 key that opens sealed answers
+	CA        string            `yaml:"ca,omitempty"`        // PEM file of trusted server CAs; default: the system's
+	TLCP      *TLCP             `yaml:"tlcp,omitempty"`      // speak only TLCP
+	PlainHTTP bool              `yaml:"plainHTTP,omitempty"` // allow http to another machine
+	Fields    map[string]string `yaml:"fields,omitempty"`    // long names of GB/T 36903, by the store's own names
+}
+
+// StoreSetting returns the name of the i-th store's settings, such as stores[0].
+func StoreSetting(i int) string { return fmt.Sprintf("stores[%d]", i) }
+
+// StoreTLCP returns the name of the i-th store's TLCP setting.
+func StoreTLCP(i int) string { return StoreSetting(i) + ".tlcp" }
+
+// Calls returns MaxCalls or its default.
+func (s *Store) Calls() int { return cmp.Or(s.MaxCalls, defaultMaxCalls) }
+
+// Keeps reports whether the store's types and authorities include a licence.
+func (s *Store) Keeps(credentialType, issuer string) bool {
+	return (len(s.Types) == 0 || slices.Contains(s.Types, credentialType)) && (len(s.Authorities) == 0 || slices.Contains(s.Authorities, issuer))
+}
+
+// covers reports whether s keeps every licence that other keeps.
+func (s *Store) covers(other *Store) bool {
+	includes := func(all, some []string) bool {
+		return len(all) == 0 || len(some) > 0 && !slices.ContainsFunc(some, func(one string) bool { return !slices.Contains(all, one) })
+	}
+	return includes(s.Types, other.Types) && includes(s.Authorities, other.Authorities)
+}
+
+func (c *Config) checkStores(p *problems) {
+	for i, s := range c.Stores {
+		key := StoreSetting(i)
+		s.checkConnection(p, key)
+		s.checkChoice(p, key)
+		for j, earlier := range c.Stores[:i] {
+			if earlier.covers(&s) && len(s.Patterns) == 0 {
+				p.add(key, "never asked, because %s keeps all its licences; put the narrower store first", StoreSetting(j))
+			}
+			if slices.ContainsFunc(s.Patterns, func(id string) bool { return slices.Contains(earlier.Patterns, id) }) {
+				p.add(key+".patterns", "%s has one of them too; a code goes to one store", StoreSetting(j))
+			}
+		}
+	}
+}
+
+func (s *Store) checkChoice(p *problems, key string) {
+	const alphabet = characters.Digits + characters.Upper
+	within(p, key+".maxCalls", s.MaxCalls, 0, 4096, "1 to 4096")
+	for _, t := range s.Types {
+		if len(t) != 21 || !characters.Only(t, alphabet, 21) {
+			p.add(key+".types", "%.40q, want a type code of 21 characters", t)
+		}
+	}
+	for _, a := range s.Authorities {
+		if !characters.Only(a, alphabet, 32) {
+			p.add(key+".authorities", "%.40q, want the issuer's code as its identifiers have it", a)
+		}
+	}
+	if s.Dialect != AdapterDialect && (len(s.Patterns) > 0 || s.LocalNumbers) {
+		p.add(key+".dialect", "patterns and localNumbers need the dialect adapter")
+	}
+	if s.Dialect == AdapterDialect && (s.AccessID != "" || s.Key != "" || len(s.Fields) > 0) {
+		p.add(key+".dialect", "an adapter takes no accessId, key or fields")
+	}
+}
+
+func (s *Store) checkConnection(p *problems, key string) {
+	if !slices.Contains([]string{AdapterDialect, "gbt36906", "certshare"}, s.Dialect) {
+		p.add(key+".dialect", "%.20q, want adapter, gbt36906 or certshare", s.Dialect)
+	}
+	if s.TokenFile == "" {
+		p.add(key+".tokenFile", "missing")
+	}
+	if BaseURL(s.Address) == nil {
+		p.add(key+".address", "want an http or https address without user or query")
+	} else if InClear(s.Address) && !s.PlainHTTP {
+		p.add(key+".address", "http would send personal data in clear; use https, or set plainHTTP on a protected network")
+	}
+}
+
+// InClear reports whether a web address leads to another machine without encryption.
+func InClear(address string) bool {
+	u := BaseURL(address)
+	if u == nil {
+		return false
+	}
+	ip, _ := netip.ParseAddr(u.Hostname())
+	return u.Scheme == "http" && !ip.IsLoopback() && u.Hostname() != "localhost"
+}
