@@ -62,6 +62,12 @@ records:                             # records of use (docs/integrate/records.md
 #       operations: [search, info, copy]   # also status, compare, identity
 #       types: [11990000000000001G001]    # default: all
 #       law: 个人信息保护法第三十四条
+#   codes:                           # what the province's own codes release (docs/integrate/codes.md); default: the status and a masked name
+#     - pattern: app
+#       types: [11990000000000001G001]    # closed types that the code opens
+#       fields: [certificateHolderName]   # in full
+#       holderCode: [info, copy]     # showing a live code is consent to one of these
+#       matchOnly: false             # true: not even the masked name
 
 # objections:                        # docs/integrate/objections.md; the same on all nodes
 #   acceptDays: 2                    # working days to accept or refuse

@@ -142,17 +142,17 @@ func TestCredentialJudgedElsewhere(t *testing.T) {
 		{name: "expired", change: func(c *qrcode.Claims) { c.Expires = now.Add(-time.Minute) }, result: verdict.Invalid, code: verdict.Expired},
 		{name: "not yet valid", change: func(c *qrcode.Claims) { c.NotBefore = now.Add(time.Hour) }, result: verdict.Invalid, code: verdict.NotYetValid},
 		{name: "asked about a time before it was issued", in: verdict.Request{ValidAt: now.Add(-2 * time.Hour)}, result: verdict.Invalid, code: verdict.NotYetValid},
-		{name: "a type that the authority was not granted", change: func(c *qrcode.Claims) { c.Type = health }, result: verdict.Invalid, code: verdict.TypeNotGranted},
-		{name: "a type that nobody of the province may grant", change: func(c *qrcode.Claims) { c.Type = passport }, result: verdict.Invalid, code: verdict.TypeNotGranted},
+		{name: "a type that the authority was not granted", change: func(c *qrcode.Claims) { c.Type = health }, result: verdict.Indeterminate, code: verdict.TypeNotGranted},
+		{name: "a type that nobody of the province may grant", change: func(c *qrcode.Claims) { c.Type = passport }, result: verdict.Indeterminate, code: verdict.TypeNotGranted},
 		{name: "another authority's code", change: func(c *qrcode.Claims) { c.Authority = p.hospital.Code }, result: verdict.Invalid, code: verdict.AuthorityMismatch},
-		{name: "under another authority's anchor", change: func(c *qrcode.Claims) { c.Anchor = p.hospital.ID }, result: verdict.Invalid, code: verdict.IssuerUnknown},
-		{name: "an issuer of another province", change: func(c *qrcode.Claims) { c.Province = elsewhere }, result: verdict.Invalid, code: verdict.IssuerUnknown},
+		{name: "under another authority's anchor", change: func(c *qrcode.Claims) { c.Anchor = p.hospital.ID }, result: verdict.Invalid, code: verdict.IssuerImpersonated},
+		{name: "an issuer of another province", change: func(c *qrcode.Claims) { c.Province = elsewhere }, result: verdict.Indeterminate, code: verdict.IssuerNotEnrolled},
 		{name: "in the name of another province's issuer", change: func(c *qrcode.Claims) {
 			c.Province, c.Anchor, c.Authority = elsewhere, p.bureau.ID, p.bureau.Code
-		}, result: verdict.Invalid, code: verdict.IssuerUnknown},
-		{name: "a province that nobody knows", change: func(c *qrcode.Claims) { c.Province = "440000" }, result: verdict.Indeterminate, code: verdict.ProvinceUnknown},
-		{name: "an anchor that nobody knows", change: func(c *qrcode.Claims) { c.Anchor = "nobody" }, result: verdict.Invalid, code: verdict.IssuerUnknown},
-		{name: "a key that nobody knows", signer: &stranger, result: verdict.Invalid, code: verdict.IssuerUnknown},
+		}, result: verdict.Invalid, code: verdict.IssuerImpersonated},
+		{name: "a province that nobody knows", change: func(c *qrcode.Claims) { c.Province = "440000" }, result: verdict.Indeterminate, code: verdict.IssuerNotEnrolled},
+		{name: "an anchor that nobody knows", change: func(c *qrcode.Claims) { c.Anchor = "nobody" }, result: verdict.Indeterminate, code: verdict.IssuerNotEnrolled},
+		{name: "a key that nobody knows", signer: &stranger, result: verdict.Invalid, code: verdict.IssuerImpersonated},
 		{name: "issued before the authority was granted anything", change: func(c *qrcode.Claims) { c.Issued = p.police.Certificate.NotBefore - 1 }, result: verdict.Invalid, code: verdict.AnchorNotYetGranted},
 	} {
 		signer := test.signer
@@ -333,7 +333,7 @@ func TestIssuerWithdrawn(t *testing.T) {
 
 	over := p.police.Claims()
 	over.Anchor, over.Authority = greedy.ID, greedy.Authority
-	wants(t, "under an anchor that asks for too much", judge(t, ctx, p.there, verdict.Request{Credential: issue(t, p.police, over)}), verdict.Invalid, verdict.AnchorRefused)
+	wants(t, "under an anchor that asks for too much", judge(t, ctx, p.there, verdict.Request{Credential: issue(t, p.police, over)}), verdict.Indeterminate, verdict.AnchorRefused)
 	hospital := issue(t, p.hospital, p.hospital.Claims())
 	wants(t, "the rest of that list", judge(t, ctx, p.there, verdict.Request{Credential: hospital}), verdict.Valid, "")
 }
@@ -362,7 +362,7 @@ func TestSubjectsDecide(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wants(t, "a CA with empty subjects", judge(t, ctx, p.there, verdict.Request{Credential: text}), verdict.Invalid, verdict.IssuerUnknown)
+	wants(t, "a CA with empty subjects", judge(t, ctx, p.there, verdict.Request{Credential: text}), verdict.Indeterminate, verdict.IssuerNotEnrolled)
 
 	l := p.lists.DraftList()
 	l.Anchors[0].CredentialTypes, l.Anchors[0].Formats = []string{licence}, []string{qrcode.FormatHT1}
@@ -370,7 +370,7 @@ func TestSubjectsDecide(t *testing.T) {
 	if err := p.Publish(ctx, l); err != nil {
 		t.Fatal(err)
 	}
-	becomes(t, ctx, p.there, text, verdict.Invalid, verdict.SubjectNotListed)
+	becomes(t, ctx, p.there, text, verdict.Indeterminate, verdict.IssuerNotEnrolled)
 	l = p.lists.DraftList()
 	l.Anchors[0].Subjects = []string{"MA0000002", subject}
 	if err := p.Publish(ctx, l); err != nil {

@@ -26,6 +26,9 @@ func (s *startup) verifyingFeature() feature.Feature {
 		if s.records != nil {
 			c.Records = s.records
 		}
+		if s.services.asker != nil {
+			c.Asker = s.services.asker
+		}
 		s.verifier = verifying.New(shared, c)
 		return s.verifier.Routes()
 	}}

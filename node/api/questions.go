@@ -79,14 +79,11 @@ type PendingConsent struct {
 	Authority  identifier.USCC `json:"authority"`
 	Purpose    string          `json:"purpose"`
 	Operation  ask.Operation   `json:"operation,omitzero"` // info or copy; absent means either
-	Identifier string          `json:"identifier,omitzero"`
-	Scanned    string          `json:"scanned,omitzero"` // text of the code that the holder showed
-	Types      []string        `json:"types,omitempty"`
+	Identifier string          `json:"identifier"`
 }
 
 // A ConsentDecision is the holder's response to a request.
 type ConsentDecision struct {
-	Granted     bool     `json:"granted"`
-	Identifiers []string `json:"identifiers,omitempty"` // 1 to 16; default: the requested one
-	CopyDays    int      `json:"copyDays,omitzero"`     // the longest life of a copy: 1 to 90; default 30
+	Granted  bool `json:"granted"`
+	CopyDays int  `json:"copyDays,omitzero"` // the longest life of a copy: 1 to 90; default 30
 }

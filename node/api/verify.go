@@ -39,8 +39,8 @@ type SignedVerdict struct {
 	Verdict  *verdict.Verdict `json:"verdict"`
 	Province trust.Province   `json:"province"` // of the node that signed
 	Node     string           `json:"node"`
-	Envelope string           `json:"envelope"` // the signed receipt, as text to save in a file
-	PNG      []byte           `json:"png"`      // the envelope as a QR code
+	Envelope string           `json:"envelope,omitzero"` // the signed receipt, as text to save in a file; absent only if signing fails after a home has answered
+	PNG      []byte           `json:"png,omitzero"`      // the envelope as a QR code
 }
 
 // VerifyQuery encodes the parameters of in, without the credential, as a URL query. Fields with their zero value are left out.

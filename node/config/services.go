@@ -17,6 +17,37 @@ type Services struct {
 	IdentityType    string `yaml:"identityType,omitempty"`
 	MissesPerPerson int    `yaml:"missesPerPerson,omitempty"` // failed comparisons per hour and asking province; default 10
 	MissesPerAsker  int    `yaml:"missesPerAsker,omitempty"`  // per hour; default 300
+
+	Codes []CodeRelease `yaml:"codes,omitempty"` // for patterns that differ from the default: the status and a masked name
+}
+
+// A CodeRelease says what an asker learns by presenting a code of one of the province's patterns; see docs/integrate/codes.md.
+type CodeRelease struct {
+	Pattern    string   `yaml:"pattern"`              // its id in the trust list
+	Types      []string `yaml:"types,omitempty"`      // closed types that the code opens to every asker
+	MatchOnly  bool     `yaml:"matchOnly,omitempty"`  // withhold the masked name
+	Fields     []string `yaml:"fields,omitempty"`     // long names of GB/T 36903, released in full
+	HolderCode []string `yaml:"holderCode,omitempty"` // info, copy: a live code also yields a one-time code for one of them
+}
+
+func (s *Services) checkCodes(p *problems) {
+	for i, c := range s.Codes {
+		key := fmt.Sprintf("services.codes[%d]", i)
+		if c.Pattern == "" || slices.ContainsFunc(s.Codes[:i], func(other CodeRelease) bool { return other.Pattern == c.Pattern }) {
+			p.add(key+".pattern", "%.40q, want the id of a pattern that no other entry has", c.Pattern)
+		}
+		for _, t := range c.Types {
+			if len(t) != 21 {
+				p.add(key+".types", "%.40q, want a type code of 21 characters", t)
+			}
+		}
+		if slices.ContainsFunc(c.HolderCode, func(op string) bool { return op != "info" && op != "copy" }) {
+			p.add(key+".holderCode", "%.20q, want info, copy or both", c.HolderCode)
+		}
+		if c.MatchOnly && len(c.Fields)+len(c.HolderCode) > 0 {
+			p.add(key+".matchOnly", "excludes fields and holderCode")
+		}
+	}
 }
 
 // A Right allows an authority some operations without the holder's code.
@@ -29,6 +60,7 @@ type Right struct {
 }
 
 func (s *Services) check(p *problems) {
+	s.checkCodes(p)
 	within(p, "services.missesPerPerson", s.MissesPerPerson, 0, 1_000_000, "1 to 1000000")
 	within(p, "services.missesPerAsker", s.MissesPerAsker, 0, 1_000_000, "1 to 1000000")
 	if n := len(s.IdentityType); n != 0 && n != 21 {

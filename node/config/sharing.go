@@ -6,20 +6,18 @@ import (
 	"path"
 	"strings"
 
-	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
 // Sharing configures the interfaces that existing platform software speaks; see docs/integrate/sharing.md. It must be the same on all nodes.
 type Sharing struct {
-	Prefix     string                    `yaml:"prefix,omitempty"`    // of the GB/T 36906 operations; default /license/national
-	Errors     string                    `yaml:"errors,omitempty"`    // where GB/T 36906 puts the number of a refusal: status (default) or message
-	Query      string                    `yaml:"query,omitempty"`     // the result of query: list (default) or object
-	Purpose    string                    `yaml:"purpose,omitempty"`   // for a copy or consent if the client states none; default 政务服务事项办理
-	PublicURL  string                    `yaml:"publicURL,omitempty"` // start of download links; default: the scheme and host of the request
-	PublicKey  SealingKey                `yaml:"publicKey,omitempty"`
-	ClientKeys map[string]SealingKey     `yaml:"clientKeys,omitempty"` // replace PublicKey, by the name of a token
-	QRCodes    map[string]trust.Province `yaml:"qrCodes,omitempty"`    // the home of a scanned code, by the start of its text
+	Prefix     string                `yaml:"prefix,omitempty"`    // of the GB/T 36906 operations; default /license/national
+	Errors     string                `yaml:"errors,omitempty"`    // where GB/T 36906 puts the number of a refusal: status (default) or message
+	Query      string                `yaml:"query,omitempty"`     // the result of query: list (default) or object
+	Purpose    string                `yaml:"purpose,omitempty"`   // for a copy or consent if the client states none; default 政务服务事项办理
+	PublicURL  string                `yaml:"publicURL,omitempty"` // start of download links; default: the scheme and host of the request
+	PublicKey  SealingKey            `yaml:"publicKey,omitempty"`
+	ClientKeys map[string]SealingKey `yaml:"clientKeys,omitempty"` // replace PublicKey, by the name of a token
 }
 
 // A SealingKey is the SM2 key to which CertShare answers are encrypted: 130 hexadecimal digits. Empty means no encryption.
@@ -58,11 +56,6 @@ func (s *Sharing) check(p *problems) {
 	checkKey("publicKey", s.PublicKey)
 	for name, key := range s.ClientKeys {
 		checkKey("clientKeys."+name, key)
-	}
-	for start, home := range s.QRCodes {
-		if start == "" || !home.Valid() {
-			p.add("api.sharing.qrCodes", "%.40q: want the start of a code's text, and a province code in quotes", start)
-		}
 	}
 }
 

@@ -27,8 +27,8 @@ var sharingDocs = []struct{ path, zh, en, members, returns string }{
 	{"/CertShare/queryCertInfo", "按标识获取信息", "Read fields", "certIdentifier!" + infoMembers, "{certData}"},
 	{"/CertShare/queryCertInfoByHolderCode", "按持证人获取信息", "Read fields by holder", byHolder + infoMembers, "{certData}"},
 	{"/CertShare/getDataByHolder", "按持证人获取信息", "Read fields by holder", byHolder + infoMembers, "{certData}"},
-	{"/CertShare/queryCertInfoByQRcode", "按二维码获取信息", "Read fields by a scanned code", "qrcode!" + infoMembers, "{certData}"},
-	{"/CertShare/getDateByQRcode", "按二维码获取信息", "Read fields by a scanned code", "qrcode!" + infoMembers, "{certData}"},
+	{"/CertShare/queryCertInfoByQRcode", "按二维码获取信息", "Read fields by a scanned code", "qrcode! certTypeCode pattern" + infoMembers, "{certData}"},
+	{"/CertShare/getDateByQRcode", "按二维码获取信息", "Read fields by a scanned code", "qrcode! certTypeCode pattern" + infoMembers, "{certData}"},
 	{"/CertShare/queryCertInfosByVerifyTrx", "凭授权获取信息", "Read fields after consent", "trxId! certTypeCode! clerk", "{certData}"},
 	{"/CertShare/downloadFile", "证照文件下载", "Get a copy", copyMembers + askMembers, "{certIdentifier, contentType, content}"},
 	{"/CertShare/downloadUrl", "获取下载地址", "Get a link to a copy",
@@ -38,6 +38,7 @@ var sharingDocs = []struct{ path, zh, en, members, returns string }{
 	{"/CertShare/verifyCertInfo", "证照信息验证", "Compare fields", "certTypeCode! certData!" + askMembers, "{result, message}"},
 	{"/CertShare/verifyFile", "证照文件验证", "Verify a file", "contentType! content! certTypeCode useCause", "{result, message}"},
 	{"/CertShare/getCertRemarkInfo", "字段说明", "List the standard fields", "certTypeCode! certName", "{certTypeCode, certData}"},
+	{"/gb/csj/zzj/verifyqrcode.do", "扫码登录", "Name the person who shows a live code", "qrcode! pattern" + askMembers, "{userinfo}"},
 	{"/ChannelVerify/begin/verify", "请求持证人授权", "Ask for the holder's consent", "qrcode! certCodes!" + askMembers, "{trxId}"},
 	{"/ChannelVerify/current/status", "查询授权状态", "Poll for consent", "trxId!", "{verifyStatus}"},
 }

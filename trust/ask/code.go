@@ -16,9 +16,9 @@ const MaxShown = 32
 
 // A CodeRequest is the Body of a Code question. A live code is a bearer secret: it must never be logged, stored or sent twice.
 type CodeRequest struct {
-	Code     []byte `json:"code"`               // as scanned
-	Pattern  string `json:"pattern"`            // its ID in the home's trust list
-	Disclose bool   `json:"disclose,omitempty"` // also asks for the fields that the asker's right to Info allows
+	Code     []byte `json:"code"`              // as scanned
+	Pattern  string `json:"pattern"`           // its ID in the home's trust list
+	Disclose bool   `json:"disclose,omitzero"` // also asks for the fields that the asker's right to Info allows
 }
 
 // Question returns q as the Code question with r as its body.

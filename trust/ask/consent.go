@@ -3,11 +3,9 @@ package ask
 import "github.com/hutong-project/hutong/trust"
 
 // A ConsentRequest is the Body of a Consent question. With ID it polls. Without ID it requests the holder's confirmation for the
-// question's Identifier, or for the Types of the holder that Scanned identifies.
+// question's Identifier.
 type ConsentRequest struct {
 	ID        string    `json:"id,omitempty"`
-	Scanned   string    `json:"scanned,omitempty"`   // text of the code that the holder showed; only the home platform interprets it
-	Types     []string  `json:"types,omitempty"`     // GB/T 36902
 	Operation Operation `json:"operation,omitempty"` // Info or Copy; empty means either
 }
 

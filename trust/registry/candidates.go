@@ -34,6 +34,9 @@ type index struct {
 	crlSigners  map[certs.Name][]*certs.Certificate // a certificate of each of those keys
 	partitions  partitionIndex
 
+	knownOnce sync.Once
+	known     map[string][]*list.Anchored // see Known
+
 	statusLists  []string                    // addresses, each once
 	byStatusList map[string][]*list.Anchored // anchors that name an address
 }
@@ -142,6 +145,9 @@ func (p *Province) candidates(c *credential.Credential) []*list.Anchored {
 	}
 	return found
 }
+
+// Anchor returns the anchor with this id, or nil if there is none or it was rejected.
+func (p *Province) Anchor(id string) *list.Anchored { return p.search().byID[id] }
 
 // Signs reports whether a, an anchor of p's list, may have signed c directly: a covers its own certificate, which matches c's key hint.
 func (p *Province) Signs(a *list.Anchored, c *credential.Credential) bool {

@@ -60,6 +60,18 @@ var (
 		"请向发证机关核实后再办理。",
 		"Ask the authority that issued the credential before you proceed.",
 	}
+	notEnrolled = Advice{
+		"不要仅凭此结果接受或拒绝。请按原有办法核实：通过发证机关的官方网站或公开电话查询，不要使用证照上给出的联系方式。",
+		"Neither accept nor refuse it on this result alone. Check it as you did before: on the issuing authority's official site or public number, not through contact details on the credential.",
+	}
+	askWithCare = Advice{
+		"发证机关确认之前不要接受。请通过其官方网站或公开电话核实，不要使用证照上给出的联系方式。持证人未必有过错。",
+		"Do not accept it until the issuing authority confirms it. Use its official site or public number, not contact details on the credential. The holder may not be at fault.",
+	}
+	issuersLapse = Advice{
+		"问题在发证机关的登记或证书，不说明持证人有过错。请向发证机关核实后再办理。",
+		"This is about the authority's entry or certificates and is no evidence against the holder. Ask the authority that issued the credential before you proceed.",
+	}
 	askWhetherInForce = Advice{
 		"盖章机构没有声明这份文件是否仍然有效。请阅读文件内容；如需确认现状，请向该机构核实。",
 		"The authority that sealed it has not stated whether it is in force. Read what it says, and ask that authority if its status matters.",
@@ -91,6 +103,10 @@ var (
 	suspectForgery = Advice{
 		"不予接受。请持证人重新出示原始证照码或原始文件；结果仍相同时，按本单位关于涉嫌伪造的规定处理。",
 		"Do not accept it. Ask once more for the original code or file; if the answer is the same, follow your office's rules for suspected forgeries.",
+	}
+	askTheNamed = Advice{
+		"不予接受。请通过官方渠道向证照所称的机关核实；该机关否认签发时，按本单位关于涉嫌伪造的规定处理。",
+		"Do not accept it. Ask the authority that it names, through its official channels; if that denies it, follow your office's rules for suspected forgeries.",
 	}
 	issuerToCorrect = Advice{
 		"不予接受。持证人有异议时，请其联系发证机关：只有发证机关能更正自己的登记或重新签发。",

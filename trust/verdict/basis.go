@@ -25,8 +25,9 @@ type HomeAnswer struct {
 	ProvinceZH string         `json:"provinceZh"`
 	ProvinceEN string         `json:"provinceEn"`
 	Pattern    string         `json:"pattern"`
+	Name       string         `json:"name"`              // of the pattern, such as 随申码
 	Printed    bool           `json:"printed,omitzero"`  // anybody can copy or compute the code
-	Compared   []string       `json:"compared,omitzero"` // what the request stated: name, number, type, identifier
+	Compared   []string       `json:"compared,omitzero"` // what the request stated: name, number, type
 	Match      ask.Match      `json:"match,omitzero"`    // of these with the licences: same, different or cannot-tell
 	Licences   []ask.Shown    `json:"licences,omitzero"` // what the home releases; personal data
 }
@@ -127,7 +128,7 @@ func OfHome(view *registry.View, in Input, code HomeAnswer, q *ask.Question, a *
 
 // stated names the members by which q describes a licence.
 func stated(q *ask.Question) (names []string) {
-	for _, m := range [][2]string{{"name", q.Holder.Name}, {"number", q.Holder.Number}, {"type", q.Type}, {"identifier", q.Identifier}} {
+	for _, m := range [][2]string{{"name", q.Holder.Name}, {"number", q.Holder.Number}, {"type", q.Type}} {
 		if strings.TrimSpace(m[1]) != "" {
 			names = append(names, m[0])
 		}

@@ -226,8 +226,8 @@ func TestConformanceProvincialCAs(t *testing.T) {
 				c := claims()
 				c.Anchor = "genuine"
 				w.c = w.issue(c, keys().leafKey, chain...)
-				if v := w.judge(); v.Result != verdict.Invalid {
-					t.Errorf("%s with %d subjects, %d carried: %s %v, want invalid", ca.SubjectText, len(subjects), len(chain), v.Result, codesOf(v))
+				if v := w.judge(); v.Result == verdict.Valid || !v.Has(verdict.IssuerInDoubt) {
+					t.Errorf("%s with %d subjects, %d carried: %s %v, want the issuer in doubt", ca.SubjectText, len(subjects), len(chain), v.Result, codesOf(v))
 				}
 			}
 			if v := newWorldJudged(w); v.Result != verdict.Valid {

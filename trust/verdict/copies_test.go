@@ -66,7 +66,7 @@ func TestCopyIsJudgedAndChecked(t *testing.T) {
 		"ended":                  {func(c *copying) { c.q.Now = c.question.Until + 1 }, verdict.Invalid, verdict.CopyEnded, copies.ErrExpiry},
 		"status unknown":         {func(c *copying) { c.q.SubjectKeys = nil }, verdict.Indeterminate, verdict.SubjectKeyMissing, nil},
 		"clock in doubt":         {func(c *copying) { c.q.ClockInDoubt = true }, verdict.Indeterminate, verdict.ClockInDoubt, copies.ErrUndecided},
-		"sealer without a grant": {func(c *copying) { c.police().Formats = []string{"HT1"} }, verdict.Invalid, verdict.FormatNotGranted, copies.ErrInvalid},
+		"sealer without a grant": {func(c *copying) { c.police().Formats = []string{"HT1"} }, verdict.Indeterminate, verdict.FormatNotGranted, copies.ErrUndecided},
 	} {
 		for _, format := range []string{copies.OFD, copies.PDF} {
 			c := newCopying(t, format)
@@ -172,7 +172,7 @@ func TestCopyIsNoBetterThanItsOriginal(t *testing.T) {
 			proveAt(w, police, 1)
 			w.sealed(func(x *sealing) { x.metadata = append(x.metadata, "持证主体", "李四") })
 		}, verdict.Indeterminate},
-		"no grant": {func(w *world) { w.police().Formats = []string{"HT1"} }, verdict.Invalid},
+		"no grant": {func(w *world) { w.police().Formats = []string{"HT1"} }, verdict.Indeterminate},
 		"certificate revoked": {func(w *world) {
 			key := subjectOf{shanghai, statuslog.KindCertificate, statuslog.CertificateSubject(originals[0].Issuer(), originals[0].SerialDER)}
 			w.log.entries[key] = []statuslog.Entry{{Authority: police, Event: statuslog.Event{Kind: statuslog.KindCertificate, Status: statuslog.StatusRevoked, Effective: issued}}}
@@ -206,14 +206,14 @@ func TestCopyMakerSealsOnlyCopies(t *testing.T) {
 		code     verdict.Code
 	}{
 		"a copy":                       {good, nil, verdict.Valid, verdict.AnnotatedCopy},
-		"an original":                  {id, nil, verdict.Invalid, verdict.RoleNotGranted},
-		"no original's signer":         {slices.Concat(id, marks[:4]), nil, verdict.Invalid, verdict.RoleNotGranted},
-		"no identifier":                {marks, nil, verdict.Invalid, verdict.RoleNotGranted},
-		"no expiry":                    {slices.Concat(id, marks[:2], marks[4:]), nil, verdict.Invalid, verdict.RoleNotGranted},
-		"a late expiry":                {slices.Concat(id, marks[:3], []string{inDays(91)}, marks[4:]), nil, verdict.Invalid, verdict.RoleNotGranted},
-		"its own original":             {slices.Concat(id, marks[:5], []string{of(k.leaf)}), nil, verdict.Invalid, verdict.RoleNotGranted},
-		"a type that it lacks":         {good, func(w *world) { w.anchor(shanghai, "ca").CredentialTypes = []string{} }, verdict.Invalid, verdict.TypeNotGranted},
-		"a type that the issuer lacks": {good, func(w *world) { w.police().CredentialTypes = []string{} }, verdict.Invalid, verdict.TypeNotGranted},
+		"an original":                  {id, nil, verdict.Indeterminate, verdict.RoleNotGranted},
+		"no original's signer":         {slices.Concat(id, marks[:4]), nil, verdict.Indeterminate, verdict.RoleNotGranted},
+		"no identifier":                {marks, nil, verdict.Indeterminate, verdict.RoleNotGranted},
+		"no expiry":                    {slices.Concat(id, marks[:2], marks[4:]), nil, verdict.Indeterminate, verdict.RoleNotGranted},
+		"a late expiry":                {slices.Concat(id, marks[:3], []string{inDays(91)}, marks[4:]), nil, verdict.Indeterminate, verdict.RoleNotGranted},
+		"its own original":             {slices.Concat(id, marks[:5], []string{of(k.leaf)}), nil, verdict.Indeterminate, verdict.RoleNotGranted},
+		"a type that it lacks":         {good, func(w *world) { w.anchor(shanghai, "ca").CredentialTypes = []string{} }, verdict.Indeterminate, verdict.TypeNotGranted},
+		"a type that the issuer lacks": {good, func(w *world) { w.police().CredentialTypes = []string{} }, verdict.Indeterminate, verdict.TypeNotGranted},
 		"another authority's issuer, for a file that names no authority": {
 			good, func(w *world) { w.police().Authority, w.c.Authority = cityHall, "" }, verdict.Invalid, verdict.AuthorityMismatch,
 		},

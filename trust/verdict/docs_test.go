@@ -92,7 +92,7 @@ a time up to the policy's ` + "`skew`" + ` (60 s) before nbf and iat passes. A c
 var about = map[verdict.Step]string{
 	verdict.StepStructure: "The strict parser of the format reads the input. If it cannot, the result is `not-read`, never `invalid`, and no other step runs.",
 	verdict.StepSignature: "A key hint only narrows the search. Every matching anchor is tried, and the signature decides. The anchor's key determines the algorithm.\n" +
-		"An issuer is proven absent only if the national list, the trust list and the head are all fresh.",
+		"An issuer that no list has is [not enrolled](../explain/unlisted.md), which is no evidence of a forgery. The field `claimed` then says who it claims to be.",
 	verdict.StepChain: "Every certificate from the signer's up to the national root or pinned certificate must have been in force at the time of issue. A later expiry has no effect.\n" +
 		"A certificate carried in the credential must have a subject that the anchor lists. A certificate that a partner pins may sign whatever its key usage.\n" +
 		"See [certificates](../formats/certificates.md) for all rules.",

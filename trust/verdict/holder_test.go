@@ -83,7 +83,7 @@ var holderRows = []row{
 	{"an SD-JWT where only codes are granted", func(w *world) {
 		w.sdjwt(func(*sdjwt.Contents) {})
 		w.police().Formats = []string{"HT1"}
-	}, verdict.Invalid, codes{verdict.FormatNotGranted}},
+	}, verdict.Indeterminate, codes{verdict.FormatNotGranted}},
 	{"an SD-JWT that was revoked", func(w *world) {
 		w.sdjwt(func(*sdjwt.Contents) {})
 		w.state(statuslog.StatusRevoked, now-day)

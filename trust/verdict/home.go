@@ -41,25 +41,13 @@ func (s *signerSearch) preferHome(found []signer, dropped map[trust.Province]boo
 	return found, "", ""
 }
 
-// homesOf returns the home provinces of the credential's authority, or else of the anchor's. The home is the province in the
-// authority's code if the national list has it. Otherwise, as for central bodies, it is every province that is granted the authority.
-// The result is empty if the home is unknown, as for partner jurisdictions.
-func (s *signerSearch) homesOf(match *signer) (homes []trust.Province) {
-	authority := s.cred.Authority
-	code, placed := identifier.Home(authority)
-	if !placed {
-		authority = match.anchor.Authority
-		if code, placed = identifier.Home(authority); !placed {
-			return nil
+// homesOf returns the homes of the credential's authority, or else of the anchor's. The result is empty if the home is unknown, as for
+// partner jurisdictions.
+func (s *signerSearch) homesOf(match *signer) []trust.Province {
+	for _, authority := range [...]string{s.cred.Authority, match.anchor.Authority} {
+		if _, placed := identifier.Home(authority); placed {
+			return s.view.Homes(authority)
 		}
 	}
-	if _, listed := s.view.National.Province(code); listed {
-		return []trust.Province{code}
-	}
-	for i := range s.view.National.Provinces {
-		if p := &s.view.National.Provinces[i]; p.Granted(authority) {
-			homes = append(homes, p.Code)
-		}
-	}
-	return homes
+	return nil
 }

@@ -163,6 +163,9 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 	case !slices.Contains(a.CredentialTypes, j.cred.Type):
 		v.report(TypeNotGranted, "type "+quote(j.cred.Type))
 	}
+	if (v.Has(RoleNotGranted) || v.Has(TypeNotGranted)) && j.rulesOut(s.province) && slices.Contains(j.homesOf(a.Authority), a.Province) {
+		v.reportIn(StepGrant, IssuerRuledOut, fmt.Sprintf("%s has listed all its issuers of the type %s", a.Province, quote(j.cred.Type)))
+	}
 	if !a.AllowsFormat(j.cred.Format) {
 		v.report(FormatNotGranted, "format "+quote(j.cred.Format))
 	}

@@ -46,46 +46,46 @@ var signatureRows = []row{
 		verdict.Invalid, codes{verdict.AlgorithmMismatch, verdict.StaleHead}},
 	{"SM2 token for a P-256 anchor", func(w *world) { w.partnerCode(); w.c.Algorithm = "SM2" }, verdict.Invalid, codes{verdict.AlgorithmMismatch}},
 	{"partner's code", (*world).partnerCode, verdict.Valid, codes{verdict.CoverageNone}},
-	{"partner's code with another kid", func(w *world) { w.partnerCode(); w.c.KID[0] ^= 1 }, verdict.Invalid, codes{verdict.IssuerUnknown}},
-	{"kid of another key", func(w *world) { w.c.KID = []byte("12345678") }, verdict.Invalid, codes{verdict.IssuerUnknown}},
+	{"partner's code with another kid", func(w *world) { w.partnerCode(); w.c.KID[0] ^= 1 }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
+	{"kid of another key", func(w *world) { w.c.KID = []byte("12345678") }, verdict.Invalid, codes{verdict.IssuerImpersonated}},
 	{"kid right but for its last byte beyond the index", func(w *world) {
 		id := must(certs.Parse(keys().police)).KeyID()
 		w.c.KID = append(append([]byte{}, id[:8]...), ^id[8])
-	}, verdict.Invalid, codes{verdict.IssuerUnknown}},
-	{"kid shorter than any hint", func(w *world) { w.c.KID = w.c.KID[:7] }, verdict.Invalid, codes{verdict.IssuerUnknown}},
+	}, verdict.Invalid, codes{verdict.IssuerImpersonated}},
+	{"kid shorter than any hint", func(w *world) { w.c.KID = w.c.KID[:7] }, verdict.Invalid, codes{verdict.IssuerImpersonated}},
 
-	{"unlisted anchor", func(w *world) { w.c.Anchor = "nobody" }, verdict.Invalid, codes{verdict.IssuerUnknown}},
-	{"unlisted anchor, head at its greatest age", func(w *world) { w.age(300); w.c.Anchor = "nobody" }, verdict.Invalid, codes{verdict.IssuerUnknown}},
+	{"unlisted anchor", func(w *world) { w.c.Anchor = "nobody" }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
+	{"unlisted anchor, head at its greatest age", func(w *world) { w.age(300); w.c.Anchor = "nobody" }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 	{"unlisted anchor, head a second older", func(w *world) { stale(w); w.c.Anchor = "nobody" },
-		verdict.Indeterminate, codes{verdict.IssuerUnknownInOldList, verdict.StaleHead}},
+		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead}},
 	{"unlisted anchor, stale list accepted: absence still proves nothing", func(w *world) { stale(w); w.q.AcceptStale = true; w.c.Anchor = "nobody" },
-		verdict.Indeterminate, codes{verdict.IssuerUnknownInOldList, verdict.StaleAccepted}},
+		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleAccepted}},
 	{"unlisted anchor, clock in doubt", func(w *world) { w.q.ClockInDoubt = true; w.c.Anchor = "nobody" },
-		verdict.Indeterminate, codes{verdict.IssuerUnknownInOldList, verdict.ClockInDoubt}},
-	{"refused anchor", func(w *world) { w.province(shanghai).Types = []string{"other*"} }, verdict.Invalid, codes{verdict.AnchorRefused}},
+		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.ClockInDoubt}},
+	{"refused anchor", func(w *world) { w.province(shanghai).Types = []string{"other*"} }, verdict.Indeterminate, codes{verdict.AnchorRefused}},
 	{"refused anchor of a partner's code, which names its key alone", func(w *world) { w.partnerCode(); w.province(austria).Types = []string{"other*"} },
-		verdict.Invalid, codes{verdict.AnchorRefused}},
+		verdict.Indeterminate, codes{verdict.AnchorRefused}},
 	{"refused anchor of a partner's code, signed by somebody else", func(w *world) {
 		w.partnerCode()
 		w.province(austria).Types = []string{"other*"}
 		w.c.Message[40] ^= 1
-	}, verdict.Invalid, codes{verdict.IssuerUnknown}},
+	}, verdict.Indeterminate, codes{verdict.IssuerNotEnrolled}},
 	{"refused anchor, list stale", func(w *world) { stale(w); w.province(shanghai).Types = []string{"other*"} },
-		verdict.Indeterminate, codes{verdict.IssuerUnknownInOldList, verdict.StaleHead}},
+		verdict.Indeterminate, codes{verdict.AnchorRefused, verdict.StaleHead}},
 	{"issuer of another province", func(w *world) {
 		c := claims()
 		c.Province = zhejiang
 		w.c = w.issue(c, keys().policeKey)
-	}, verdict.Invalid, codes{verdict.IssuerUnknown}},
+	}, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 	{"another province's anchor named", func(w *world) {
 		c := claims()
 		c.Province, c.Anchor = zhejiang, "harbour"
 		w.c = w.issue(c, keys().policeKey)
-	}, verdict.Invalid, codes{verdict.IssuerUnknown}},
+	}, verdict.Invalid, codes{verdict.IssuerImpersonated}},
 
 	{"the nodes of the cluster disagree", func(w *world) { w.split = "n1 | n2" }, verdict.Indeterminate, codes{verdict.ClusterDisagrees, verdict.EvidenceUnavailable}},
 	{"no national list", func(w *world) { w.noNational = true }, verdict.Indeterminate, codes{verdict.NotConfigured}},
-	{"province not in the national list", func(w *world) { w.c.Province = "440000" }, verdict.Indeterminate, codes{verdict.ProvinceUnknown}},
+	{"province not in the national list", func(w *world) { w.c.Province = "440000" }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 	{"list never had", func(w *world) { delete(w.lists, shanghai) }, verdict.Indeterminate, codes{verdict.TrustListUnavailable, verdict.EvidenceUnavailable}},
 	{"head never had: the list does not count", func(w *world) { delete(w.heads, shanghai) }, verdict.Indeterminate, codes{verdict.TrustListUnavailable, verdict.EvidenceUnavailable}},
 	{"list keys dropped: the list counts no longer", func(w *world) { w.adjust = func(v *registry.View) { v.Provinces[shanghai].ListKeysRevoked = true } },
@@ -99,20 +99,20 @@ var signatureRows = []row{
 		verdict.Indeterminate, codes{verdict.TrustListUnavailable}},
 
 	{"no hint: all anchors are tried", unhinted, verdict.Valid, nil},
-	{"no hint, none fits, list current", func(w *world) { unhinted(w); w.c.Message[40] ^= 1 }, verdict.Invalid, codes{verdict.SignatureInvalid}},
+	{"no hint, none fits, list current", func(w *world) { unhinted(w); w.c.Message[40] ^= 1 }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 	{"no hint, none fits, list stale: a newer one may have the key", func(w *world) { unhinted(w); stale(w); w.c.Message[40] ^= 1 },
-		verdict.Indeterminate, codes{verdict.IssuerUnknownInOldList, verdict.StaleHead}},
-	{"no hint, no anchor with the algorithm", func(w *world) { unhinted(w); w.c.Algorithm = "PS256" }, verdict.Invalid, codes{verdict.AlgorithmMismatch}},
+		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead}},
+	{"no hint, no anchor with the algorithm", func(w *world) { unhinted(w); w.c.Algorithm = "PS256" }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 	{"no hint, no anchor with the algorithm, list stale", func(w *world) { unhinted(w); stale(w); w.c.Algorithm = "PS256" },
-		verdict.Indeterminate, codes{verdict.IssuerUnknownInOldList, verdict.StaleHead}},
+		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead}},
 	{"no hint, as many anchors as are tried", func(w *world) { unhinted(w); crowd(w, 126) }, verdict.Valid, nil},
 	{"no hint, one anchor more", func(w *world) { unhinted(w); crowd(w, 127) }, verdict.Indeterminate, codes{verdict.TooManyCandidates}},
 
-	{"no province, unlisted", func(w *world) { w.c.Province, w.c.Anchor = "", "nobody" }, verdict.Invalid, codes{verdict.IssuerUnknown}},
+	{"no province, unlisted", func(w *world) { w.c.Province, w.c.Anchor = "", "nobody" }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 	{"no province, unlisted, one province's list stale", func(w *world) { w.heads[austria].Issued = now - 301; w.c.Province, w.c.Anchor = "", "nobody" },
-		verdict.Indeterminate, codes{verdict.IssuerUnknownInOldList}},
+		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 	{"no province, unlisted, one province's list never had", func(w *world) { delete(w.lists, austria); w.c.Province, w.c.Anchor = "", "nobody" },
-		verdict.Indeterminate, codes{verdict.IssuerUnknownInOldList}},
+		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 }
 
 // crowd fills Shanghai's list with n more anchors of another key.
@@ -184,7 +184,7 @@ var severalIssuersRows = []row{
 		twin(w).Authority = police
 		w.police().CredentialTypes = []string{health}
 		w.c.Province = ""
-	}, verdict.Invalid, codes{verdict.TypeNotGranted}},
+	}, verdict.Indeterminate, codes{verdict.TypeNotGranted}},
 	{"no province, the list of the authority's own one counts no longer", func(w *world) {
 		twin(w).Authority = police
 		w.c.Province = ""
@@ -194,7 +194,7 @@ var severalIssuersRows = []row{
 		twin(w).Authority = police
 		w.province(zhejiang).Authorities = nil
 		w.c.Province = zhejiang
-	}, verdict.Invalid, codes{verdict.AnchorRefused}},
+	}, verdict.Indeterminate, codes{verdict.AnchorRefused, verdict.IssuerInDoubt}},
 	{"no province, the authority's own one has too many entries", func(w *world) {
 		for i := range 128 {
 			double(w, fmt.Sprintf("z%03d", i), police)
@@ -224,7 +224,7 @@ var severalIssuersRows = []row{
 		double(w, "twice", police).CredentialTypes = []string{health}
 		w.police().CredentialTypes = []string{health}
 		w.c.Anchor = ""
-	}, verdict.Invalid, codes{verdict.TypeNotGranted}},
+	}, verdict.Indeterminate, codes{verdict.TypeNotGranted}},
 }
 
 func sortAnchors(w *world) {
@@ -265,34 +265,34 @@ var chainRows = []row{
 		w.c.Anchor = ""
 	},
 		verdict.Indeterminate, codes{verdict.TooManyCandidates}},
-	{"subject not listed", func(w *world) { w.carry(keys().unlisted) }, verdict.Invalid, codes{verdict.SubjectNotListed}},
-	{"subject not listed, list stale", func(w *world) { stale(w); w.carry(keys().unlisted) }, verdict.Indeterminate, codes{verdict.IssuerUnknownInOldList, verdict.StaleHead}},
+	{"subject not listed", func(w *world) { w.carry(keys().unlisted) }, verdict.Invalid, codes{verdict.IssuerImpersonated}},
+	{"subject not listed, list stale", func(w *world) { stale(w); w.carry(keys().unlisted) }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead}},
 	{"no subject listed: the CA speaks for nobody", func(w *world) { w.anchor(shanghai, "ca").Subjects = []string{}; w.carry(keys().leaf) },
-		verdict.Invalid, codes{verdict.IssuerUnknown}},
-	{"under another CA of the same subject", func(w *world) { w.carry(keys().foreignLeaf) }, verdict.Invalid, codes{verdict.ChainNotAnchored}},
-	{"under another CA, which is carried too", func(w *world) { w.carry(keys().foreignLeaf, keys().foreignCA.Raw) }, verdict.Invalid, codes{verdict.ChainNotAnchored}},
-	{"under another CA, list stale", func(w *world) { stale(w); w.carry(keys().foreignLeaf) }, verdict.Indeterminate, codes{verdict.IssuerUnknownInOldList, verdict.StaleHead}},
-	{"carried CA missing", func(w *world) { w.carry(keys().deepLeaf) }, verdict.Invalid, codes{verdict.ChainNotAnchored}},
+		verdict.Indeterminate, codes{verdict.IssuerNotEnrolled}},
+	{"under another CA of the same subject", func(w *world) { w.carry(keys().foreignLeaf) }, verdict.Invalid, codes{verdict.IssuerImpersonated}},
+	{"under another CA, which is carried too", func(w *world) { w.carry(keys().foreignLeaf, keys().foreignCA.Raw) }, verdict.Invalid, codes{verdict.IssuerImpersonated}},
+	{"under another CA, list stale", func(w *world) { stale(w); w.carry(keys().foreignLeaf) }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead}},
+	{"carried CA missing", func(w *world) { w.carry(keys().deepLeaf) }, verdict.Invalid, codes{verdict.IssuerImpersonated}},
 	{"the CA signs itself", func(w *world) {
 		c := claims()
 		c.Anchor = "ca"
 		w.c = w.issue(c, keys().caKey)
-	}, verdict.Invalid, codes{verdict.IssuerUnknown}},
+	}, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 	{"the CA signs itself and carries its certificate", func(w *world) {
 		c := claims()
 		c.Anchor = "ca"
 		w.c = w.issue(c, keys().caKey, keys().ca.Raw)
-	}, verdict.Invalid, codes{verdict.ChainNotAnchored}},
+	}, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 	{"signature of another key than the carried one", func(w *world) { w.carry(keys().leaf); w.c.Signature[5] ^= 1 }, verdict.Invalid, codes{verdict.SignatureInvalid}},
 	{"signature of another key than the carried one, list stale", func(w *world) { stale(w); w.carry(keys().leaf); w.c.Signature[5] ^= 1 },
 		verdict.Invalid, codes{verdict.SignatureInvalid, verdict.StaleHead}},
 	{"carried key of another algorithm", func(w *world) { w.carry(keys().leaf); w.c.Algorithm = "ES256" }, verdict.Invalid, codes{verdict.AlgorithmMismatch}},
-	{"hint of another key than the carried one", func(w *world) { w.carry(keys().leaf); w.c.KID = []byte("12345678") }, verdict.Invalid, codes{verdict.IssuerUnknown}},
-	{"carried certificate unreadable", func(w *world) { w.carry(keys().leaf); w.c.Chain[0] = w.c.Chain[0][1:] }, verdict.Invalid, codes{verdict.ChainUnreadable}},
+	{"hint of another key than the carried one", func(w *world) { w.carry(keys().leaf); w.c.KID = []byte("12345678") }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
+	{"carried certificate unreadable", func(w *world) { w.carry(keys().leaf); w.c.Chain[0] = w.c.Chain[0][1:] }, verdict.Indeterminate, codes{verdict.ChainUnreadable, verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 	{"four certificates carried", func(w *world) {
 		w.carry(keys().leaf)
 		w.c.Chain = append(w.c.Chain, keys().ca.Raw, keys().ca.Raw, keys().ca.Raw)
-	}, verdict.Invalid, codes{verdict.ChainUnreadable}},
+	}, verdict.Indeterminate, codes{verdict.ChainUnreadable, verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 
 	{"issued in the first second of the certificates", func(w *world) { w.c.Issued = begin; since(w.police(), begin) }, verdict.Valid, nil},
 	{"issued a second before", func(w *world) { w.c.Issued = begin - 1; since(w.police(), begin-1) }, verdict.Invalid, codes{verdict.CertificateNotInForce}},
@@ -306,7 +306,7 @@ var chainRows = []row{
 	{"no time of issue, begin of validity inside", func(w *world) { w.c.Issued, w.c.NotBefore = 0, issued }, verdict.Valid, nil},
 	{"no time at all: the requested time decides", func(w *world) { w.c.Issued = 0 }, verdict.Valid, codes{verdict.IssueTimeAbsent}},
 	{"no time at all, asked about a day before the grant", func(w *world) { w.c.Issued, w.q.ValidAt = 0, grant-1 },
-		verdict.Invalid, codes{verdict.AnchorNotYetGranted, verdict.StatusNotCovered, verdict.IssueTimeAbsent}},
+		verdict.Indeterminate, codes{verdict.AnchorNotYetGranted, verdict.StatusNotCovered, verdict.IssueTimeAbsent}},
 	{"pinned certificate for CAs only: the partner's list names it", func(w *world) {
 		w.lists[austria].Anchors = append(w.lists[austria].Anchors, anchor("ca", "AT-1", keys().pinnedCA))
 		w.anchor(austria, "ca").Formats = []string{"HC1"}
@@ -319,11 +319,11 @@ var chainRows = []row{
 		w.province(austria).Anchoring = national.Chained
 		w.national.Roots = append(w.national.Roots, keys().partnerRoot)
 		w.partnerCodeUnder(keys().cipherLeaf)
-	}, verdict.Invalid, codes{verdict.CertificateMayNotSign, verdict.CoverageNone}},
+	}, verdict.Indeterminate, codes{verdict.CertificateMayNotSign, verdict.CoverageNone}},
 	{"pinned certificate for encryption only", func(w *world) { w.partnerCodeUnder(keys().cipherLeaf) },
 		verdict.Valid, codes{verdict.CertificateUsageUnusual, verdict.CoverageNone}},
 	{"pinned certificate with a critical extension that nobody knows", func(w *world) { w.partnerCodeUnder(keys().strictLeaf) },
-		verdict.Invalid, codes{verdict.CertificateMayNotSign, verdict.CoverageNone}},
+		verdict.Indeterminate, codes{verdict.CertificateMayNotSign, verdict.CoverageNone}},
 }
 
 func since(a *list.Anchor, t trust.Time) { a.Since, a.StatusCoverage.Since = t, t }
@@ -347,7 +347,7 @@ func preferGoodStanding(p *national.Province, s national.Status, t trust.Time) {
 
 var standingRows = []row{
 	{"granted since the second of issue", func(w *world) { since(w.police(), issued) }, verdict.Valid, nil},
-	{"granted a second later", func(w *world) { since(w.police(), issued+1) }, verdict.Invalid, codes{verdict.AnchorNotYetGranted}},
+	{"granted a second later", func(w *world) { since(w.police(), issued+1) }, verdict.Indeterminate, codes{verdict.AnchorNotYetGranted}},
 	{"withdrawn a second after issue", func(w *world) { withdraw(w.police(), issued+1) }, verdict.Valid, codes{verdict.AnchorWithdrawnLater}},
 	{"withdrawn in the second of issue", func(w *world) { withdraw(w.police(), issued) }, verdict.Invalid, codes{verdict.AnchorWithdrawn}},
 	{"withdrawn a second before issue", func(w *world) { withdraw(w.police(), issued-1) }, verdict.Invalid, codes{verdict.AnchorWithdrawn}},
@@ -449,18 +449,18 @@ var compromiseRows = []row{
 }
 
 var grantRows = []row{
-	{"no role as an issuer", func(w *world) { w.police().Roles = []list.Role{list.RoleSealMaker} }, verdict.Invalid, codes{verdict.RoleNotGranted}},
-	{"another type", func(w *world) { w.c.Type = residence + "9" }, verdict.Invalid, codes{verdict.TypeNotGranted}},
-	{"no type", func(w *world) { w.c.Type = "" }, verdict.Invalid, codes{verdict.TypeNotGranted}},
-	{"another format", func(w *world) { w.police().Formats = []string{"HC1"} }, verdict.Invalid, codes{verdict.FormatNotGranted}},
-	{"type and format", func(w *world) { w.police().Formats = []string{"HC1"}; w.c.Type = "x" }, verdict.Invalid, codes{verdict.TypeNotGranted, verdict.FormatNotGranted}},
+	{"no role as an issuer", func(w *world) { w.police().Roles = []list.Role{list.RoleSealMaker} }, verdict.Indeterminate, codes{verdict.RoleNotGranted}},
+	{"another type", func(w *world) { w.c.Type = residence + "9" }, verdict.Indeterminate, codes{verdict.TypeNotGranted}},
+	{"no type", func(w *world) { w.c.Type = "" }, verdict.Indeterminate, codes{verdict.TypeNotGranted}},
+	{"another format", func(w *world) { w.police().Formats = []string{"HC1"} }, verdict.Indeterminate, codes{verdict.FormatNotGranted}},
+	{"type and format", func(w *world) { w.police().Formats = []string{"HC1"}; w.c.Type = "x" }, verdict.Indeterminate, codes{verdict.TypeNotGranted, verdict.FormatNotGranted}},
 	{"algorithm that the province may not use", func(w *world) {
 		w.adjust = func(v *registry.View) {
 			entry := *v.Provinces[shanghai].Entry
 			entry.Algorithms = []string{"ES256"}
 			v.Provinces[shanghai].Entry = &entry
 		}
-	}, verdict.Invalid, codes{verdict.AlgorithmNotGranted}},
+	}, verdict.Indeterminate, codes{verdict.AlgorithmNotGranted}},
 	{"no authority named", func(w *world) { w.c.Authority = "" }, verdict.Valid, nil},
 	{"another authority of the list", func(w *world) { w.c.Authority = cityHall }, verdict.Invalid, codes{verdict.AuthorityMismatch}},
 	{"an authority of nowhere, sound code", func(w *world) { w.c.Authority = stranger }, verdict.Invalid, codes{verdict.AuthorityMismatch}},

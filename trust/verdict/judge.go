@@ -64,15 +64,23 @@ func judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 	if v != nil && v.Split != "" {
 		return j.withoutSigner(ClusterDisagrees, v.Split)
 	}
-	search := signerSearch{view: v, cred: c, now: in.Now, clockInDoubt: j.clockInDoubt, budget: in.Budget, verified: in.Signature}
+	search := signerSearch{view: v, cred: c, budget: in.Budget, verified: in.Signature}
 	signers, why, detail := search.run()
-	switch len(signers) {
-	case 0:
+	var found *Verdict
+	switch {
+	case why == IssuerNotEnrolled:
+		return j.unlisted(detail)
+	case len(signers) == 0:
 		return j.withoutSigner(why, detail)
-	case 1:
-		return j.assess(&signers[0])
+	case len(signers) == 1:
+		found = j.assess(&signers[0])
+	default:
+		found = j.amongSigners(signers)
 	}
-	return j.amongSigners(signers)
+	if found.Result == Invalid && j.usurped(signers) {
+		return j.unlisted("its signer is listed only outside the home of its authority")
+	}
+	return found
 }
 
 // readTimes determines the times that the steps use.
@@ -94,14 +102,11 @@ func (j *judgement) readTimes() {
 	}
 }
 
-// withoutSigner returns the verdict if step 2 did not pass or the signer's certificate chains to no anchor.
+// withoutSigner returns the verdict if step 2 did not pass.
 func (j *judgement) withoutSigner(why Code, detail string) *Verdict {
 	v := newVerdict(j.in)
 	v.Credential = describe(j.cred)
 	v.pass(StepStructure)
-	if reasons[why].Step == StepChain {
-		v.pass(StepSignature) // it verifies under the certificate that the credential carries
-	}
 	v.report(why, detail)
 	if p := listedProvince(j.view, j.cred.Province); p != nil {
 		j.cite(v, p)

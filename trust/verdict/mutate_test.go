@@ -147,15 +147,15 @@ func TestCaches(t *testing.T) {
 			e.Effective = grant - day
 			w.say(shanghai, cityHall, 0, e)
 		}, true, verdict.SealMakerRevoked},
-		{"the trust list lists the signer no more", func(w *world) { w.anchor(shanghai, "ca").Subjects = []string{stranger} }, false, verdict.SubjectNotListed},
-		{"the trust list drops the CA", func(w *world) { drop(w, &column{province: shanghai, anchor: "ca"}) }, false, verdict.IssuerUnknown},
+		{"the trust list lists the signer no more", func(w *world) { w.anchor(shanghai, "ca").Subjects = []string{stranger} }, false, verdict.IssuerNotEnrolled},
+		{"the trust list drops the CA", func(w *world) { drop(w, &column{province: shanghai, anchor: "ca"}) }, false, verdict.IssuerImpersonated},
 		{"the trust list drops the maker", func(w *world) {
 			drop(w, &column{province: shanghai, anchor: "second"})
 			maker := anchor("z-maker", cityHall, keys().police)
 			maker.Roles, maker.CredentialTypes = []list.Role{list.RoleSealMaker}, []string{}
 			w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, maker)
 		}, false, verdict.SealInvalid},
-		{"the national list has another root", func(w *world) { w.national.Roots = [][]byte{keys().foreignCA.Raw} }, false, verdict.IssuerUnknown},
+		{"the national list has another root", func(w *world) { w.national.Roots = [][]byte{keys().foreignCA.Raw} }, false, verdict.AnchorRefused},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			w := newWorld(t)

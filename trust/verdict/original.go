@@ -35,7 +35,7 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 	own.cred, own.issued, own.proved, own.ofOriginal = &cred, o.Issued, false, true
 
 	found := newVerdict(j.in)
-	search := signerSearch{view: j.view, cred: &cred, now: j.in.Now, clockInDoubt: j.clockInDoubt, budget: j.in.Budget, attested: true}
+	search := signerSearch{view: j.view, cred: &cred, budget: j.in.Budget, attested: true}
 	signers, why, detail := search.run()
 	copyMaker := sealer.anchor.HasRole(list.RoleCopyMaker)
 	if copyMaker && len(signers) > 0 {

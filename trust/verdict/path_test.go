@@ -49,12 +49,12 @@ func healthRow(name string, want verdict.Result, reasons codes, purposes ...asn1
 }
 
 var pathRows = []row{
-	purposeRow("certificate of a web server", verdict.Invalid, codes{verdict.CertificateMayNotSign}, "1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2"),
-	purposeRow("certificate for OCSP", verdict.Invalid, codes{verdict.CertificateMayNotSign}, "1.3.6.1.5.5.7.3.9"),
-	purposeRow("certificate for time stamps", verdict.Invalid, codes{verdict.CertificateMayNotSign}, certs.TimeStamping),
+	purposeRow("certificate of a web server", verdict.Indeterminate, codes{verdict.CertificateMayNotSign}, "1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2"),
+	purposeRow("certificate for OCSP", verdict.Indeterminate, codes{verdict.CertificateMayNotSign}, "1.3.6.1.5.5.7.3.9"),
+	purposeRow("certificate for time stamps", verdict.Indeterminate, codes{verdict.CertificateMayNotSign}, certs.TimeStamping),
 	purposeRow("certificate for mail and logging in", verdict.Valid, nil, "1.3.6.1.5.5.7.3.2", "1.3.6.1.5.5.7.3.4"),
-	healthRow("EU code by a signer for another kind", verdict.Invalid, codes{verdict.CertificateMayNotSign, verdict.CoverageNone}, asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 1847, 2021, 1, 1}),
-	healthRow("the same in the other arc", verdict.Invalid, codes{verdict.CertificateMayNotSign, verdict.CoverageNone}, asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 0, 1847, 2021, 1, 3}),
+	healthRow("EU code by a signer for another kind", verdict.Indeterminate, codes{verdict.CertificateMayNotSign, verdict.CoverageNone}, asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 1847, 2021, 1, 1}),
+	healthRow("the same in the other arc", verdict.Indeterminate, codes{verdict.CertificateMayNotSign, verdict.CoverageNone}, asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 0, 1847, 2021, 1, 3}),
 	healthRow("EU code by a signer for this kind", verdict.Valid, codes{verdict.CoverageNone}, asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 0, 1847, 2021, 1, 2}),
 
 	{"a carried CA more than the national root allows", func(w *world) {
@@ -65,7 +65,7 @@ var pathRows = []row{
 		w.anchor(shanghai, "ca").Certificate = ca.Raw
 		sub := certify("sub CA", k.subCAKey, ca, k.caKey, authorityOf(begin, end, -1))
 		w.carry(certify("leaf", k.leafKey, sub, k.subCAKey, func(*certs.Template) {}).Raw, sub.Raw)
-	}, verdict.Invalid, codes{verdict.ChainNotAnchored}},
+	}, verdict.Invalid, codes{verdict.IssuerImpersonated}},
 
 	{"the CA has renewed its certificate", renewedCA(issued-day, issued-2*day), verdict.Valid, nil},
 	{"the CA's certificates leave a gap at the time of issue", renewedCA(issued-day, issued+day), verdict.Invalid, codes{verdict.CertificateNotInForce}},

@@ -64,13 +64,15 @@ var (
 var (
 	NotConfigured          = define("not-configured", StepSignature, Unknown, "本节点尚无国家清单", "This node has no national list.", askOperator)
 	ClusterDisagrees       = define("cluster-disagrees", StepSignature, Unknown, "本省各节点的数据不一致，待运维人员处理", "The nodes of this cluster disagree; an operator has to choose.", askOperator)
-	ProvinceUnknown        = define("province-unknown", StepSignature, Unknown, "国家清单中没有该省份或地区", "The province is not in the national list.", askIssuer)
 	TrustListUnavailable   = define("trust-list-unavailable", StepSignature, Unknown, "没有该省份有效的信任清单", "No trust list of the province is in force.", askAgainLater)
-	IssuerUnknown          = define("issuer-unknown", StepSignature, Failed, "现行信任清单中没有该签发机构", "No entry of the current trust list matches the issuer.", issuerToCorrect)
+	IssuerNotEnrolled      = define("issuer-not-enrolled", StepSignature, Unknown, "签发者尚未登记，无人为其身份担保；这不说明证照是伪造的", "The issuer is not enrolled, so nobody vouches for who it is. This does not mean that the credential is forged.", notEnrolled)
+	IssuerInDoubt          = define("issuer-in-doubt", StepSignature, Unknown, "签发者未登记，且其自述的身份有疑点", "The signer is not enrolled, and there is cause to doubt who it claims to be.", askWithCare)
+	IssuerImpersonated     = define("issuer-impersonated", StepSignature, Failed, "自称由已登记的机关签发，所用密钥却不是该机关的", "It claims to be from a listed authority, but the key is not that authority's.", askTheNamed)
+	IssuerRuledOut         = define("issuer-ruled-out", StepSignature, Failed, "该省份已声明登记了此类证照的全部签发机构，其中没有该签发者", "The province states that it has listed all issuers of this type, and this signer is not among them.", issuerToCorrect)
 	IssuerUnknownInOldList = define("issuer-unknown-in-old-list", StepSignature, Unknown, "信任清单不是最新，未见该签发机构", "No entry matches the issuer, but the trust list is not current.", askAgainLater)
-	AnchorRefused          = define("anchor-refused", StepSignature, Failed, "签发机构的登记未被接受", "The issuer's entry in the trust list was rejected.", issuerToCorrect)
+	AnchorRefused          = define("anchor-refused", StepSignature, Unknown, "签发机构的登记未被接受", "The issuer's entry in the trust list was rejected.", issuersLapse)
 	TooManyCandidates      = define("too-many-candidates", StepSignature, Unknown, "可能的签发机构过多", "Too many issuers match to try them all.", askIssuer)
-	ChainUnreadable        = define("chain-unreadable", StepSignature, Failed, "随附证书无法解析", "A certificate that the credential carries cannot be read.", issuerToCorrect)
+	ChainUnreadable        = define("chain-unreadable", StepSignature, Unknown, "随附证书无法解析", "A certificate that the credential carries cannot be read.", issuersLapse)
 	AlgorithmMismatch      = define("algorithm-mismatch", StepSignature, Failed, "签名算法与签发机构的密钥不符", "The signature's algorithm is not that of the issuer's key.", issuerToCorrect)
 	SignatureInvalid       = define("signature-invalid", StepSignature, Failed, "签名验证失败，内容可能被篡改", "The signature does not verify; the content may have been altered.", suspectForgery)
 	IssuersDisagree        = define("issuers-disagree", StepSignature, Unknown, "多个登记项符合该签名而结论不一", "Several entries match the signature and lead to different results.", askIssuer)
@@ -79,9 +81,7 @@ var (
 
 // The codes of step 3, certificate chain.
 var (
-	ChainNotAnchored        = define("chain-not-anchored", StepChain, Failed, "证书不是由登记的证书机构签发", "The signer's certificate does not chain to a listed authority.", issuerToCorrect)
-	SubjectNotListed        = define("subject-not-listed", StepChain, Failed, "证书持有者未被登记为签发机构", "The certificate's subject is not listed as an issuer under its CA.", issuerToCorrect)
-	CertificateMayNotSign   = define("certificate-may-not-sign", StepChain, Failed, "证书不得用于签发证照", "The certificate does not allow its key to sign credentials.", issuerToCorrect)
+	CertificateMayNotSign   = define("certificate-may-not-sign", StepChain, Unknown, "证书不得用于签发证照", "The certificate does not allow its key to sign credentials.", issuersLapse)
 	CertificateNotInForce   = define("certificate-not-in-force", StepChain, Failed, "签发时证书不在有效期内", "A certificate was not in force at the time of issue.", issuerToCorrect)
 	CertificateUsageUnusual = define("certificate-usage-unusual", StepChain, Passed, "证书用途不含签名，而信任清单指定其用于签发", "The certificate's key usage does not name signing; the trust list pins it for that.", nothing)
 	IssueTimeAbsent         = define("issue-time-absent", StepChain, Passed, "证照未载明签发时间，按查询时间判断", "The credential states no time of issue; the requested time was used.", nothing)
@@ -89,7 +89,7 @@ var (
 
 // The codes of step 4, standing of the issuer and of its province.
 var (
-	AnchorNotYetGranted    = define("anchor-not-yet-granted", StepStanding, Failed, "签发时该机构尚未获得授权", "The issuer was not yet authorized at the time of issue.", issuerToCorrect)
+	AnchorNotYetGranted    = define("anchor-not-yet-granted", StepStanding, Unknown, "签发时该机构尚未获得授权", "The issuer was not yet authorized at the time of issue.", issuersLapse)
 	AnchorWithdrawn        = define("anchor-withdrawn", StepStanding, Failed, "签发时该机构的授权已撤销", "The issuer had been withdrawn by the time of issue.", reissue)
 	AnchorWithdrawnLater   = define("anchor-withdrawn-later", StepStanding, Passed, "该机构的授权在签发之后被撤销", "The issuer was withdrawn after the time of issue.", nothing)
 	AnchorSuspended        = define("anchor-suspended", StepStanding, Unknown, "签发时该机构的授权处于暂停", "The issuer was suspended at the time of issue.", askIssuer)
@@ -104,10 +104,10 @@ var (
 
 // The codes of step 5, what the issuer may issue.
 var (
-	RoleNotGranted       = define("role-not-granted", StepGrant, Failed, "该登记项不得签发证照", "The entry has no role as an issuer.", issuerToCorrect)
-	TypeNotGranted       = define("type-not-granted", StepGrant, Failed, "该机构无权签发此类证照", "The issuer may not issue this type of credential.", issuerToCorrect)
-	FormatNotGranted     = define("format-not-granted", StepGrant, Failed, "该机构不得以此格式签发证照", "The issuer may not issue in this format.", issuerToCorrect)
-	AlgorithmNotGranted  = define("algorithm-not-granted", StepGrant, Failed, "该省份或地区不得使用此签名算法", "The province may not use this signature algorithm.", issuerToCorrect)
+	RoleNotGranted       = define("role-not-granted", StepGrant, Unknown, "该登记项不得签发证照", "The entry has no role as an issuer.", issuersLapse)
+	TypeNotGranted       = define("type-not-granted", StepGrant, Unknown, "该机构未登记签发此类证照", "The issuer is not listed for this type of credential.", issuersLapse)
+	FormatNotGranted     = define("format-not-granted", StepGrant, Unknown, "该机构未登记以此格式签发证照", "The issuer is not listed for this format.", issuersLapse)
+	AlgorithmNotGranted  = define("algorithm-not-granted", StepGrant, Unknown, "该省份或地区不得使用此签名算法", "The province may not use this signature algorithm.", issuersLapse)
 	AuthorityMismatch    = define("authority-mismatch", StepGrant, Failed, "证照载明的颁发机构不是该签发机构", "The credential names an authority other than the issuer.", issuerToCorrect)
 	AuthorityNonStandard = define("authority-nonstandard", StepGrant, Passed, "证照载明的颁发机构代码不规范", "The authority code that the credential names is not a standard one.", nothing)
 )

@@ -124,7 +124,7 @@ var revokedCARows = []row{
 		w.police().Certificate = certify("police", k.policeKey, k.ca, k.caKey, func(*certs.Template) {}).Raw
 		withdraw(asCA(w.anchor(shanghai, "ca")), issued-day)
 	}, verdict.Valid, nil},
-	{"the role ca vouches for nobody", func(w *world) { asCA(w.anchor(shanghai, "ca")); w.carry(keys().leaf) }, verdict.Invalid, codes{verdict.IssuerUnknown}},
+	{"the role ca vouches for nobody", func(w *world) { asCA(w.anchor(shanghai, "ca")); w.carry(keys().leaf) }, verdict.Indeterminate, codes{verdict.IssuerNotEnrolled}},
 }
 
 func asCA(a *list.Anchor) *list.Anchor {

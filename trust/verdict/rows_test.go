@@ -21,6 +21,7 @@ type codes = []verdict.Code
 
 var tables = map[string][]row{
 	"signature":          signatureRows,
+	"unlisted":           unlistedRows,
 	"issuers":            severalIssuersRows,
 	"chain":              chainRows,
 	"renewal":            renewalRows,
@@ -97,6 +98,9 @@ func checkConsistent(t *testing.T, v *verdict.Verdict) {
 	if v.Result != want {
 		t.Errorf("result %s from checks %v, want %s", v.Result, v.Checks, want)
 	}
+	if v.Has(verdict.IssuerNotEnrolled) && v.Issuer == nil && v.Claimed == nil || v.Claimed != nil && v.Issuer != nil {
+		t.Errorf("issuer %v and claimed %v with the reasons %v", v.Issuer, v.Claimed, codesOf(v))
+	}
 	for _, reason := range v.Reasons {
 		if reason.ZH == "" || reason.EN == "" || reason.Advice.ZH == "" || reason.Advice.EN == "" {
 			t.Errorf("reason %s has no message, or no advice", reason.Code)
@@ -146,7 +150,7 @@ func TestAllWell(t *testing.T) {
 	}
 }
 
-// TestStepOutcomes checks that steps which need an anchor are skipped without one, and that signature and chain failures are distinct.
+// TestStepOutcomes checks that steps which need an anchor are skipped without one.
 func TestStepOutcomes(t *testing.T) {
 	const p, f, u, s = verdict.Passed, verdict.Failed, verdict.Unknown, verdict.Skipped
 	for _, r := range []struct {
@@ -155,8 +159,8 @@ func TestStepOutcomes(t *testing.T) {
 		want   []verdict.Outcome
 	}{
 		{"forged", func(w *world) { w.c.Signature[0] ^= 1 }, []verdict.Outcome{p, f, s, s, s, s, s, s, p}},
-		{"unknown issuer", func(w *world) { w.c.Anchor = "nobody" }, []verdict.Outcome{p, f, s, s, s, s, s, s, p}},
-		{"carried certificate not listed", func(w *world) { w.carry(keys().unlisted) }, []verdict.Outcome{p, p, f, s, s, s, s, s, p}},
+		{"unknown issuer", func(w *world) { w.c.Anchor = "nobody" }, []verdict.Outcome{p, u, s, s, s, s, s, s, p}},
+		{"carried certificate not listed", func(w *world) { w.carry(keys().unlisted) }, []verdict.Outcome{p, f, s, s, s, s, s, s, p}},
 		{"presentation", func(w *world) { w.c.Presentation, w.c.Issued, w.c.Expires = true, now, now+60 }, []verdict.Outcome{p, p, p, p, p, p, p, p, p}},
 		{"no national list", func(w *world) { w.noNational = true }, []verdict.Outcome{p, u, s, s, s, s, s, s, s}},
 		{"issuers disagree", func(w *world) { withdraw(double(w, "twice", police), issued); w.c.Anchor = "" }, []verdict.Outcome{p, u, s, s, s, s, s, s, s}},

@@ -228,7 +228,7 @@ var sealRows = []row{
 	}, verdict.Indeterminate, codes{verdict.ContentNotCovered, verdict.CoverageNone}},
 	{"check method with a key", func(w *world) { w.sealed(func(x *sealing) { x.signing.CheckMethod = "1.2.156.10197.1.401.2" }) },
 		verdict.Indeterminate, codes{verdict.ContentNotCovered, verdict.ContentUndecided, verdict.CoverageNone}},
-	{"no metadata", func(w *world) { w.sealed(func(x *sealing) { x.metadata = nil }) }, verdict.Invalid, codes{verdict.TypeNotGranted, verdict.CoverageNone}},
+	{"no metadata", func(w *world) { w.sealed(func(x *sealing) { x.metadata = nil }) }, verdict.Indeterminate, codes{verdict.TypeNotGranted, verdict.CoverageNone}},
 	{"seal forged", func(w *world) { w.sealed(func(x *sealing) { x.seal.Forge = true }) }, verdict.Invalid, codes{verdict.SealInvalid, verdict.CoverageNone}},
 	{"seal by an authority without the role", func(w *world) {
 		w.sealed(func(x *sealing) {
@@ -360,17 +360,17 @@ var sealRows = []row{
 	{"signed before the grant, stamped after it", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		w.police().Since = issued + 1800
-	}, verdict.Invalid, codes{verdict.AnchorNotYetGranted, verdict.TimeStamped, verdict.CoverageNone}},
+	}, verdict.Indeterminate, codes{verdict.AnchorNotYetGranted, verdict.TimeStamped, verdict.CoverageNone}},
 	{"signed during a suspension, stamped after it", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		suspend(w.police(), issued-100)
 		reinstate(w.police(), issued+1800)
 	}, verdict.Indeterminate, codes{verdict.AnchorSuspended, verdict.TimeStamped, verdict.CoverageNone}},
-	{"format not granted", func(w *world) { w.sealed(plain); w.police().Formats = []string{"HT1"} }, verdict.Invalid, codes{verdict.FormatNotGranted, verdict.CoverageNone}},
+	{"format not granted", func(w *world) { w.sealed(plain); w.police().Formats = []string{"HT1"} }, verdict.Indeterminate, codes{verdict.FormatNotGranted, verdict.CoverageNone}},
 	{"of an unlisted signer", func(w *world) {
 		w.sealed(func(x *sealing) { x.carried = true })
 		w.anchor(shanghai, "ca").Subjects = []string{stranger}
-	}, verdict.Invalid, codes{verdict.SubjectNotListed}},
+	}, verdict.Indeterminate, codes{verdict.IssuerNotEnrolled}},
 	{"a copy for one purpose that has ended", func(w *world) {
 		w.sealed(func(x *sealing) { x.metadata = append(x.metadata, "加注件有效期截止日期", "20260101") })
 	}, verdict.Invalid, codes{verdict.CopyEnded, verdict.CoverageNone}},

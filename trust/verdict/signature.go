@@ -60,26 +60,24 @@ var (
 
 // A signerSearch finds the anchors under which the signature of one credential verifies.
 type signerSearch struct {
-	view         *registry.View // may be nil
-	cred         *credential.Credential
-	now          trust.Time
-	clockInDoubt bool
-	budget       *budget.Budget
-	verified     Signature // the result of VerifyTogether, if any
-	attested     bool      // the signature is absent; the maker of a copy verified it under cred.Signer
+	view     *registry.View // may be nil
+	cred     *credential.Credential
+	budget   *budget.Budget
+	verified Signature // the result of VerifyTogether, if any
+	attested bool      // the signature is absent; the maker of a copy verified it under cred.Signer
 }
 
 // run is step 2, plus the part of step 3 that chains a carried certificate to an anchor. It tries every matching anchor and returns a
-// reason if it finds no signer.
+// reason if it finds no signer. IssuerNotEnrolled only says that: judgement.unlisted then looks for evidence.
 func (s *signerSearch) run() (found []signer, why Code, detail string) {
 	if code, detail := s.cannotSearch(); code != "" {
 		return nil, code, detail
 	}
 	chain := readCarried(s.cred.Chain, s.cred.Signer)
-	candidates, unrelated := s.related(s.view.Candidates(s.cred), &chain)
+	candidates := s.related(s.view.Candidates(s.cred), &chain)
 	all := len(candidates)
 	candidates, dropped := withinBound(candidates)
-	var wrongAlgorithm, wrongSignature, notListed, notAnchored bool
+	var wrongAlgorithm, wrongSignature, notListed bool
 	var ca *certs.Certificate
 	var path []*certs.Certificate // from the carried signer to ca, or nil
 	for _, a := range candidates {
@@ -108,14 +106,12 @@ func (s *signerSearch) run() (found []signer, why Code, detail string) {
 		}
 		switch {
 		case len(path) < 2:
-			notAnchored = true
 		case !a.SpeaksFor(leaf):
 			notListed = true
 		default:
 			below := len(path) - 1
 			whole := append(path[:below:below], a.Path...)
 			if certs.CheckPath(whole, certs.PathOptions{}) != nil { // a higher CA may limit the path length
-				notAnchored = true
 				continue
 			}
 			found = append(found, signer{anchor: a, province: p, path: whole, carried: below})
@@ -124,42 +120,31 @@ func (s *signerSearch) run() (found []signer, why Code, detail string) {
 	if len(found) > 0 {
 		return s.preferHome(found, dropped)
 	}
-	if unrelated && registry.HintFits(s.cred, chain.certificates[0]) && s.verifyCarried(&chain) == nil {
-		notAnchored = true
-	}
 	switch {
 	case len(dropped) > 0:
 		return nil, TooManyCandidates, fmt.Sprintf("%d candidates, at most %d are tried", all, maxCandidates)
 	case notListed:
-		return nil, s.unlessStale(SubjectNotListed), "the carried certificate chains to the anchor, but its subject is not listed"
+		return nil, IssuerNotEnrolled, "the carried certificate chains to an anchor, but its subject is not listed"
 	case chain.checked && chain.signed != nil:
 		// The credential's own certificate contradicts it, so a newer list could not help.
 		return nil, codeOf(chain.signed), "under the certificate that the credential carries"
-	case notAnchored:
-		return nil, s.unlessStale(ChainNotAnchored), "no listed authority issued the carried certificate"
 	case wrongSignature && s.identified():
 		return nil, SignatureInvalid, ""
-	case wrongSignature:
-		return nil, s.unlessStale(SignatureInvalid), "under no anchor of the list"
 	case wrongAlgorithm && s.identified():
 		return nil, AlgorithmMismatch, "the credential claims " + quote(s.cred.Algorithm)
-	case wrongAlgorithm:
-		return nil, s.unlessStale(AlgorithmMismatch), "the credential claims " + quote(s.cred.Algorithm)
-	case chain.err != nil:
-		return nil, ChainUnreadable, chain.err.Error()
+	case len(chain.certificates) > 0:
+		return nil, IssuerNotEnrolled, "no anchor covers the carried certificate"
 	}
-	return s.noCandidate()
+	return nil, IssuerNotEnrolled, "no anchor has its key, so the signature could not be checked"
 }
 
-// related keeps the anchors whose own key may have signed, and the CAs that a carried certificate names as its issuer. It
-// reports whether there were other CAs.
-func (s *signerSearch) related(candidates []*list.Anchored, chain *carriedChain) (kept []*list.Anchored, unrelated bool) {
-	kept = slices.DeleteFunc(candidates, func(a *list.Anchored) bool {
+// related keeps the anchors whose own key may have signed, and the CAs that a carried certificate names as its issuer.
+func (s *signerSearch) related(candidates []*list.Anchored, chain *carriedChain) []*list.Anchored {
+	return slices.DeleteFunc(candidates, func(a *list.Anchored) bool {
 		return !s.view.Provinces[a.Province].Signs(a, s.cred) && !slices.ContainsFunc(chain.certificates, func(c *certs.Certificate) bool {
 			return c.Issuer() == a.Certificate.Subject()
 		})
 	})
-	return kept, len(kept) < len(candidates) && len(chain.certificates) > 0
 }
 
 // withinBound drops the provinces with the most candidates until at most maxCandidates remain, so that a province with hundreds of
@@ -192,14 +177,6 @@ func codeOf(err error) Code {
 // identified reports whether the credential names its signing key. If so, a newer list cannot add a candidate, because an anchor never
 // changes its certificate and a hint identifies one key.
 func (s *signerSearch) identified() bool { return s.cred.Anchor != "" || len(s.cred.KID) > 0 }
-
-// unlessStale returns code if the searched lists are current, and IssuerUnknownInOldList otherwise.
-func (s *signerSearch) unlessStale(code Code) Code {
-	if s.current() {
-		return code
-	}
-	return IssuerUnknownInOldList
-}
 
 // verifyUnder verifies the signature under a certificate's key. The key determines the algorithm; the credential's claim must match it.
 func (s *signerSearch) verifyUnder(c *certs.Certificate) error {
@@ -261,44 +238,12 @@ func (s *signerSearch) cannotSearch() (Code, string) {
 		return "", ""
 	}
 	if _, ok := s.view.National.Province(code); !ok {
-		return ProvinceUnknown, "province " + quote(string(code))
+		return IssuerNotEnrolled, "province " + quote(string(code)) + " is not in the national list"
 	}
 	if !listedProvince(s.view, code).Counts() {
 		return TrustListUnavailable, "province " + string(code)
 	}
 	return "", ""
-}
-
-// noCandidate returns the reason if no anchor matches.
-func (s *signerSearch) noCandidate() ([]signer, Code, string) {
-	if s.cred.Province == "" {
-		return nil, s.unlessStale(IssuerUnknown), "the credential names no province"
-	}
-	p := listedProvince(s.view, s.cred.Province)
-	if refused, ok := p.Refused(s.cred, func(c *certs.Certificate) bool { return s.verifyUnder(c) == nil }); ok {
-		return nil, s.unlessStale(AnchorRefused), fmt.Sprintf("anchor %s: %s", refused.ID, refused.Code)
-	}
-	detail := "no anchor of " + string(p.Code) + " matches the key hint"
-	if s.cred.Anchor != "" {
-		detail = "anchor " + quote(s.cred.Anchor) + " of " + string(p.Code) + " is not listed or has another key"
-	}
-	return nil, s.unlessStale(IssuerUnknown), detail
-}
-
-// current reports whether the searched lists are fresh. Only then does the absence of an issuer prove anything.
-func (s *signerSearch) current() bool {
-	if s.clockInDoubt {
-		return false
-	}
-	if s.cred.Province != "" {
-		return s.view.Age(s.cred.Province, s.now).Freshness == registry.Fresh
-	}
-	for i := range s.view.National.Provinces {
-		if s.view.Age(s.view.National.Provinces[i].Code, s.now).Freshness != registry.Fresh {
-			return false
-		}
-	}
-	return true
 }
 
 // quote truncates and quotes untrusted text for a message.

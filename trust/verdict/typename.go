@@ -16,9 +16,9 @@ var (
 
 const maxTypeName = 40 // characters
 
-// typeName returns the name of the credential's type from its face, or "". A verdict shows it without disclose, so typeName skips a
+// TypeName returns the name of the credential's type from its face, or "". A verdict shows it without disclose, so TypeName skips a
 // title that contains the holder's name or any digit.
-func typeName(face []credential.Claim) string {
+func TypeName(face []credential.Claim) string {
 	for _, name := range typeClaims {
 		for _, c := range face {
 			namesHolder := func(h credential.Claim) bool {
@@ -39,6 +39,6 @@ func typeName(face []credential.Claim) string {
 // nameType sets the type's name if a listed issuer vouches for the face. It must run after steps 3 and 6.
 func (v *Verdict) nameType(face []credential.Claim) {
 	if v.Outcome(StepChain) == Passed && !v.Outcome(StepFormat).worseThan(Passed) {
-		v.Credential.TypeName = typeName(face)
+		v.Credential.TypeName = TypeName(face)
 	}
 }

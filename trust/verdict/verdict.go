@@ -98,6 +98,9 @@ type Request struct {
 	Province     string `json:"province,omitzero" batch:"shared"`     // chooses among the code's candidates
 	Pattern      string `json:"pattern,omitzero" batch:"shared"`      // chooses among the candidates of one province
 	Clerk        string `json:"clerk,omitzero" batch:"shared"`        // the asker's reference to its clerk
+	Matter       string `json:"matter,omitzero" batch:"shared"`       // 事项编码
+	MatterName   string `json:"matterName,omitzero" batch:"shared"`   // 事项名称
+	Case         string `json:"case,omitzero" batch:"shared"`         // the asker's number of the case
 	Type         string `json:"type,omitzero" batch:"shared"`         // demands a credential of this type (GB/T 36902)
 	HolderName   string `json:"holderName,omitzero" batch:"shared"`   // demands this holder; send it in a body, not in a URL
 	HolderNumber string `json:"holderNumber,omitzero" batch:"shared"` // likewise
@@ -128,6 +131,7 @@ type Verdict struct {
 	Credential    *Credential `json:"credential,omitzero"`
 	Issuer        *Issuer     `json:"issuer,omitzero"`        // present if the signature identified the issuer
 	Home          *HomeAnswer `json:"home,omitzero"`          // present if the basis is home
+	Claimed       *Claimed    `json:"claimed,omitzero"`       // present instead of Issuer if no trust list covers the signer
 	Candidates    []Candidate `json:"candidates,omitzero"`    // whose own code the input may be, if no home was asked
 	Successor     *Successor  `json:"successor,omitzero"`     // the credential that replaced this one
 	StatusSince   trust.Time  `json:"statusSince,omitzero"`   // when a logged status other than valid took effect

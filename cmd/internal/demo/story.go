@@ -128,7 +128,7 @@ func (s *story) rejected(ctx context.Context) error {
 		at       *member
 		expected expect
 	}{
-		{phrase.New("type not granted"), wrongType, shanghai, expect{"invalid", "type-not-granted"}},
+		{phrase.New("type not granted"), wrongType, shanghai, expect{"indeterminate", "type-not-granted"}},
 		{phrase.New("past its date"), expired, shanghai, expect{"invalid", "expired"}},
 		{phrase.New("tampered with"), forged, guangdong, expect{"invalid", "signature-invalid"}},
 	} {

@@ -24,7 +24,7 @@ func (g *Group) advise() {
 // correction returns nothing for a reason that no trust list can remove, such as an expired licence.
 func (g *Group) correction(code verdict.Code) phrase.Text {
 	switch code {
-	case verdict.IssuerUnknown, verdict.ChainNotAnchored, verdict.SubjectNotListed:
+	case verdict.IssuerNotEnrolled, verdict.IssuerImpersonated, verdict.IssuerRuledOut:
 		return phrase.New("if the authority confirms the sample, list its signer and the CAs above it; `hutong province anchor discover` finds them")
 	case verdict.AnchorRefused:
 		return phrase.New("correct the anchor that nodes would reject")

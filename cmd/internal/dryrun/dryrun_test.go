@@ -120,9 +120,9 @@ func TestWorstFirst(t *testing.T) {
 		find(l, "trade").StatusCoverage.Interval = 60
 	})
 	w.want(r,
-		"stops-passing fails [type-not-granted] police 2 police/1.txt",
-		"starts-passing passes [issuer-unknown] new 1 new.txt",
-		"still-not-passing fails [issuer-unknown]  1 forged.txt",
+		"stops-passing undecided [type-not-granted] police 2 police/1.txt",
+		"starts-passing passes [issuer-not-enrolled] new 1 new.txt",
+		"still-not-passing fails [issuer-impersonated]  1 forged.txt",
 		"still-passes passes [] trade 1 trade/1.txt",
 		"not-judged other-province []  1 zhejiang.txt",
 		"not-judged unread [not-a-qr-payload]  1 notes.md")
@@ -142,7 +142,7 @@ func TestWithoutAListInForce(t *testing.T) {
 			r := w.try(func(l *list.List) { find(l, "trade").Since = w.Now() })
 			w.want(r,
 				"starts-passing passes [trust-list-unavailable] police 1 police/1.txt",
-				"still-not-passing fails [anchor-not-yet-granted] trade 1 trade/1.txt")
+				"still-not-passing undecided [anchor-not-yet-granted] trade 1 trade/1.txt")
 			if r.InForce != nil || r.Harms() || len(r.Untried) > 0 || !strings.Contains(fmt.Sprint(r.Groups[1].Correct), "2025-12-31") {
 				t.Errorf("Run() = %+v, want no list in force, no harm, the CA tried, and the date to correct", r)
 			}
@@ -187,7 +187,7 @@ func TestSealedLicence(t *testing.T) {
 	r = w.try(func(l *list.List) {
 		l.Anchors, l.SubjectKeyDigest = append(append(l.Anchors, issuer), helpers...), trust.Digest{1}
 	})
-	w.want(r, append([]string{"starts-passing passes [issuer-unknown] signer 1 licence.ofd"}, unchanged...)...)
+	w.want(r, append([]string{"starts-passing passes [issuer-not-enrolled] signer 1 licence.ofd"}, unchanged...)...)
 	if !slices.Equal(r.Untried, []string{"other-maker"}) {
 		t.Errorf("Untried = %q, want only the other seal maker", r.Untried)
 	}

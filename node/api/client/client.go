@@ -91,10 +91,17 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // Verify returns the verdict on one credential.
 func (c *Client) Verify(ctx context.Context, in verdict.Request) (*verdict.Verdict, error) {
+	return c.VerifyAs(ctx, "", in)
+}
+
+// VerifyAs is like Verify, in the name of an asker. With in.Purpose, the node sends a province's own code to its home. The home may spend
+// the code, so do not repeat the call after an error: ask the holder for a fresh code.
+func (c *Client) VerifyAs(ctx context.Context, token string, in verdict.Request) (*verdict.Verdict, error) {
 	r := request{path: "/v1/verify", json: in}
 	if kind := formats.MediaType(in.Credential); kind != formats.TextType {
 		r = request{path: "/v1/verify?" + api.VerifyQuery(in), contentType: kind, body: strings.NewReader(in.Credential)}
 	}
+	r.token = token
 	out, err := call[verdict.Verdict](ctx, c, r)
 	return &out, err
 }

@@ -70,7 +70,7 @@ func (h *Handler) batch(c *route.Call) error {
 }
 
 func (h *Handler) lineHandler(c *route.Call, defaults verdict.Request) *lineHandler {
-	authority := requester(c)
+	authority, _ := requester(c) // a batch sends no code home
 	return &lineHandler{
 		defaults: defaults, log: c.Log, route: c.R.Pattern,
 		admit: func(ctx context.Context, lines int) error { return h.Gate.Wait(ctx, c.R, lines) },

@@ -31,7 +31,7 @@ const MaxFormFrame = 64 << 10
 
 // Limits of the parts of a form.
 const (
-	maxFormParts = 16
+	maxFormParts = 24
 	maxFormValue = 2 << 10 // bytes per parameter
 )
 

@@ -28,15 +28,15 @@ func TestVerifyOFD(t *testing.T) {
 		name, body string
 		want       verdict.Code
 	}{
-		{"by an authority that nobody lists", file, verdict.ChainNotAnchored},
-		{"the same in base64", base64.StdEncoding.EncodeToString([]byte(file)), verdict.ChainNotAnchored},
+		{"by an authority that nobody lists", file, verdict.IssuerNotEnrolled},
+		{"the same in base64", base64.StdEncoding.EncodeToString([]byte(file)), verdict.IssuerNotEnrolled},
 		{"cut off", file[:len(file)-1], verdict.Malformed},
 		{"too large", strings.Repeat("P", verifying.MaxFile+1), verdict.TooLarge},
 		{"unsigned", string(ofdtest.Document().Zip(t)), verdict.Unsigned},
 	} {
 		var v verdict.Verdict
 		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: formats.OFDType, Body: c.body}), &v)
-		if v.Result == verdict.Valid || !v.Has(c.want) && !v.Has(verdict.IssuerUnknown) && !v.Has(verdict.IssuerUnknownInOldList) {
+		if v.Result == verdict.Valid || !v.Has(c.want) {
 			t.Errorf("%s: %s %v, want %s", c.name, v.Result, v.Reasons, c.want)
 		}
 	}

@@ -35,31 +35,36 @@ func (h *Handler) receipt(c *route.Call) error {
 	if err != nil {
 		return err
 	}
+	signed := api.SignedVerdict{Verdict: v, Province: h.signer.province, Node: h.signer.node}
+	if signed.Envelope, signed.PNG, err = h.signReceipt(c.R, v); err != nil && v.Home == nil {
+		return err
+	} else if err != nil { // the code may be spent, so the client must get the verdict and not try again
+		c.Log.Warn("cannot sign the receipt for a code", "error", err)
+	}
+	return c.WritePrivateJSON(signed)
+}
+
+func (h *Handler) signReceipt(r *http.Request, v *verdict.Verdict) (text string, png []byte, err error) {
 	view := h.Source.View()
-	current := view.National
-	if current == nil {
-		return errNoReceiptKey
+	if view.National == nil {
+		return "", nil, errNoReceiptKey
 	}
 	if err := view.CheckState(); err != nil {
-		return err
+		return "", nil, err
 	}
-	s := h.signer
-	envelope, err := s.sign(c.R, &current.List, v)
+	envelope, err := h.signer.sign(r, &view.National.List, v)
 	if errors.Is(err, receipt.ErrNoKey) {
-		return errNoReceiptKey
+		return "", nil, errNoReceiptKey
 	} else if err != nil {
-		return err
+		return "", nil, err
 	}
 	// Drawing the code costs far more than judging one, so receipts share the cores that files may use.
-	if err := h.awaitFileSlot(c.R); err != nil {
-		return err
+	if err := h.awaitFileSlot(r); err != nil {
+		return "", nil, err
 	}
-	png, err := receipt.PNG(envelope)
-	h.files.Release()
-	if err != nil {
-		return err
-	}
-	return c.WritePrivateJSON(api.SignedVerdict{Verdict: v, Province: s.province, Node: s.node, Envelope: string(envelope), PNG: png})
+	defer h.files.Release()
+	png, err = receipt.PNG(envelope)
+	return string(envelope), png, err
 }
 
 func (s receiptSigner) sign(r *http.Request, l *national.List, v *verdict.Verdict) ([]byte, error) {

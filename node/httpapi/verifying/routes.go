@@ -1,7 +1,7 @@
 // Package verifying serves the routes that judge credentials: one, a stream of many, or one with a signed receipt.
 //
 // Anybody may call them, so each kind of work has its own bound. Text never waits for files, and one address cannot take all slots.
-// Every verdict of the API passes Verifier.Conclude. Package verdict decides it.
+// Every verdict of the API passes Verifier.Conclude, or askHome for a province's own code. Package verdict decides it.
 package verifying
 
 import (
@@ -26,16 +26,18 @@ type Records interface {
 	Judged(v *verdict.Verdict, asker string)
 }
 
-// Config holds the dependencies of a Handler. Both may be nil.
+// Config holds the dependencies of a Handler. All may be nil.
 type Config struct {
 	Health  Health
 	Records Records
+	Asker   Asker // of the homes of provinces' own codes
 }
 
 // A Handler verifies credentials, singly and in batches.
 type Handler struct {
 	*route.Shared
 	base        Verifier // copied and completed for each request
+	asker       Asker
 	signer      receiptSigner
 	files       *limit.Queue // limits the files being judged; text credentials never wait
 	batches     *limit.Slots
@@ -46,7 +48,7 @@ type Handler struct {
 // New returns a Handler.
 func New(s *route.Shared, cfg Config) *Handler {
 	return &Handler{
-		Shared: s,
+		Shared: s, asker: cfg.Asker,
 		base:   Verifier{SubjectKeys: s.Keys.Held, Now: s.Now, health: cfg.Health, records: cfg.Records, usage: s.Usage},
 		signer: receiptSigner{s.Province, s.Node, s.HeadKeys, limit.NewQueue(maxSigning)},
 		files:  limit.NewQueue(maxFiles), batches: limit.NewSlots(maxBatches, maxBatches/4), cores: make(chan struct{}, runtime.GOMAXPROCS(0)),

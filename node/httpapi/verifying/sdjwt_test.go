@@ -37,15 +37,15 @@ func TestVerifySDJWT(t *testing.T) {
 		result                 verdict.Result
 		want                   verdict.Code
 	}{
-		{"by a stranger's key", apitest.VerifyPath, formats.SDJWTType, token, verdict.Invalid, verdict.SignatureInvalid},
+		{"by a stranger's key", apitest.VerifyPath, formats.SDJWTType, token, verdict.Invalid, verdict.IssuerImpersonated},
 		{"cut off", apitest.VerifyPath, formats.SDJWTType, token[:len(token)-8], verdict.NotRead, verdict.Malformed},
 		{"not one", apitest.VerifyPath, formats.SDJWTType, "~~", verdict.NotRead, verdict.Malformed},
-		{"as text", apitest.VerifyPath, apitest.TextType, token, verdict.Invalid, verdict.SignatureInvalid},
+		{"as text", apitest.VerifyPath, apitest.TextType, token, verdict.Invalid, verdict.IssuerImpersonated},
 		{"too large", apitest.VerifyPath, formats.SDJWTType, strings.Repeat("~", sdjwt.MaxSize+1), verdict.NotRead, verdict.TooLarge},
 	} {
 		var v verdict.Verdict
 		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: c.path, Kind: c.kind, Body: c.body}), &v)
-		if v.Result != c.result || !v.Has(c.want) && !v.Has(verdict.IssuerUnknown) {
+		if v.Result != c.result || !v.Has(c.want) {
 			t.Errorf("%s: %s %v, want %s for %s", c.name, v.Result, v.Reasons, c.result, c.want)
 		}
 	}

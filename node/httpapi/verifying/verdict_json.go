@@ -118,6 +118,14 @@ func (w *writer) verdict(v *verdict.Verdict) {
 		w.text(`,"status":`, is.Status)
 		w.raw(`}`)
 	}
+	if c := v.Claimed; c != nil {
+		w.raw(`,"claimed":{"signed":` + strconv.FormatBool(c.Signed) + `,"chainsToRoot":` + strconv.FormatBool(c.ChainsToRoot))
+		w.textUnlessEmpty(`,"name":`, c.Name)
+		w.textUnlessEmpty(`,"authority":`, c.Authority)
+		w.textUnlessEmpty(`,"seal":`, c.Seal)
+		w.textUnlessEmpty(`,"certifiedBy":`, c.CertifiedBy)
+		w.raw(`}`)
+	}
 	if s := v.Successor; s != nil {
 		w.text(`,"successor":{"province":`, string(s.Province))
 		w.hash(`,"subject":`, s.Subject)

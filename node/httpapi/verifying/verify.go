@@ -35,7 +35,7 @@ type Verifier struct {
 	Trail     *route.Trail // may be nil
 }
 
-// Conclude returns the verdict on c, or on the error from parsing it. Every verdict of the API is made, recorded and counted here.
+// Conclude returns the verdict on c, or on the error from parsing it. Every verdict that needs no other province is made, recorded and counted here.
 func (v *Verifier) Conclude(in verdict.Input, c *credential.Credential, parseErr error) (out *verdict.Verdict) {
 	start, format := time.Now(), "none"
 	in.Now, in.SubjectKeys = v.Now(), v.SubjectKeys
@@ -83,18 +83,32 @@ func (h *Handler) answer(c *route.Call) (*verdict.Verdict, error) {
 
 // judge parses the credential, unless parseErr is already set, and returns the verdict. It stops work if the client disconnects.
 func (h *Handler) judge(c *route.Call, in verdict.Request, parseErr error) (*verdict.Verdict, error) {
-	return h.JudgeFor(c.R, c.Trail, requester(c), in, parseErr)
+	authority, refused := requester(c)
+	v, err := h.JudgeFor(c.R, c.Trail, authority, in, parseErr)
+	if err == nil && refused != nil && v.Candidates != nil { // the token decides whether the code is checked
+		return nil, refused
+	}
+	return v, err
 }
 
 // JudgeFor is the work of POST /v1/verify for a credential that has been read. It waits for the same slots. requester is the authority to
-// name in records of use, or "". t may be nil.
+// name in records of use and to ask a code's home for, or "". t may be nil.
 func (h *Handler) JudgeFor(r *http.Request, t *route.Trail, requester string, in verdict.Request, parseErr error) (*verdict.Verdict, error) {
+	v, scan, err := h.judgeHere(r, t, requester, in, parseErr)
+	if scan != nil {
+		return h.askHome(r.Context(), t, requester, in, scan)
+	}
+	return v, err
+}
+
+// judgeHere returns a verdict, or else a code to send home. Waiting for the home must hold neither a file's slot nor a reading.
+func (h *Handler) judgeHere(r *http.Request, t *route.Trail, requester string, in verdict.Request, parseErr error) (*verdict.Verdict, *verdict.Scan, error) {
 	if err := h.Source.Await(r.Context(), in.Consistency, in.Index); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if formats.IsFile(in.Credential) {
 		if err := h.awaitFileSlot(r); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		defer h.files.Release()
 	}
@@ -107,8 +121,13 @@ func (h *Handler) JudgeFor(r *http.Request, t *route.Trail, requester string, in
 	}
 	reading := h.Source.Reading()
 	defer reading.Close()
+	if parseErr != nil && requester != "" && h.asker != nil {
+		if scan, ok := verdict.ScanOf(reading.View, parseErr, in); ok {
+			return nil, &scan, nil
+		}
+	}
 	v := h.verifier(reading, requester, t)
-	return v.Conclude(verdict.Input{Request: in, Budget: work}, parsed, parseErr), nil
+	return v.Conclude(verdict.Input{Request: in, Budget: work}, parsed, parseErr), nil, nil
 }
 
 func (h *Handler) verifier(reading *consensus.Reading, requester string, t *route.Trail) Verifier {
@@ -117,12 +136,16 @@ func (h *Handler) verifier(reading *consensus.Reading, requester string, t *rout
 	return v
 }
 
-// requester returns the authority whose token accompanies the call, or "". Verification needs no token, so a wrong one is ignored.
-func requester(c *route.Call) string {
-	if route.BearerToken(c.R) == "" || route.AskersOnly(c) != nil {
-		return ""
+// requester returns the authority whose token accompanies the call, or "" and why a token was refused. Checking a signature needs no
+// token, so the refusal matters only for a province's own code.
+func requester(c *route.Call) (authority string, refused error) {
+	if route.BearerToken(c.R) == "" {
+		return "", nil
 	}
-	return c.Principal.Asker()
+	if err := route.AskersOnly(c); err != nil {
+		return "", err
+	}
+	return c.Principal.Asker(), nil
 }
 
 func (h *Handler) awaitFileSlot(r *http.Request) error {

@@ -19,7 +19,6 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/node/localnet/nodetest"
-	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -35,7 +34,7 @@ func testOldClients(t *testing.T, store string) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	f := must(nodetest.Start(ctx, nodetest.Plan{Dir: t.TempDir(), Questions: true, Clusters: []nodetest.ClusterPlan{
-		{Province: asking, Nodes: 3, Configure: func(c *config.Config) { c.API.Sharing.QRCodes = map[string]trust.Province{"GD": home} }},
+		{Province: asking, Nodes: 3},
 		{Province: home, Store: store, Configure: func(c *config.Config) {
 			c.Services.Rights = append(c.Services.Rights, config.Right{Province: string(asking), Authority: "*", Operations: []string{"search", "copy"}, Law: "test"})
 		}},
@@ -54,7 +53,7 @@ func testOldClients(t *testing.T, store string) {
 
 	// One set of members serves all operations. call returns the last group of want.
 	data := map[string]any{
-		"certificateIdentifier": id, "certIdentifier": id, "useCause": purpose, "qrcode": "GD1", "certCodes": []string{nodetest.LicenceType},
+		"certificateIdentifier": id, "certIdentifier": id, "useCause": purpose, "qrcode": "id=" + id, "certCodes": []string{nodetest.LicenceType},
 		"certTypeCode": nodetest.LicenceType, "certificateTypeCode": nodetest.LicenceType, "certificateHolderCode": number,
 		"certificateData": fmt.Sprintf(`{"ZZBS":%q,"CZZT":%q}`, id, clerk), "certData": map[string]string{"holder": name, "holderCode": number},
 	}
@@ -81,7 +80,7 @@ func testOldClients(t *testing.T, store string) {
 	data["trxId"] = call(0, "/ChannelVerify/begin/verify", `"trxId":"([^"]+)"`)
 	call(1, "/ChannelVerify/current/status", `"verifyStatus":1`)
 	_, consent, _ := strings.Cut(data["trxId"].(string), "-")
-	v.must(v.home.Client.DecideConsent(ctx, v.store.HoldersToken, consent, api.ConsentDecision{Granted: true, Identifiers: []string{id}}))
+	v.must(v.home.Client.DecideConsent(ctx, v.store.HoldersToken, consent, api.ConsentDecision{Granted: true}))
 	call(2, "/CertShare/queryCertInfosByVerifyTrx", name)
 	call(1, "/CertShare/queryCertInfosByVerifyTrx", `"status":100.*code-used`)
 

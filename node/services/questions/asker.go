@@ -57,6 +57,9 @@ func (s *Asker) send(ctx context.Context, q ask.Question) (a ask.Answer, err err
 	if err := checkQuestion(&q); err != nil {
 		return a, err
 	}
+	if q.Operation == ask.Code {
+		return s.sendCode(ctx, q)
+	}
 	if belongsElsewhere(s.cfg.Registry.View(), q.Identifier, q.Home) { // a dishonest province would answer
 		return a, errWrongHome
 	}
@@ -133,7 +136,7 @@ func Normalize(q *ask.Question) error {
 	switch q.Operation {
 	case ask.Copy:
 		q.Format = cmp.Or(q.Format, "ofd")
-	case ask.Search, ask.Identity:
+	case ask.Search, ask.Identity, ask.Code:
 		q.Identifier = ""
 	case ask.Compare:
 		return mergeFields(q)
@@ -178,7 +181,7 @@ func checkQuestion(q *ask.Question) error {
 	switch q.Operation {
 	case ask.Objection:
 		return nil
-	case ask.Consent:
+	case ask.Consent, ask.Code:
 		complete = len(q.Body) > 0
 	case ask.Search:
 		complete = q.Type != "" && q.Holder.Number != ""
@@ -192,7 +195,7 @@ func checkQuestion(q *ask.Question) error {
 		return errIncomplete
 	case len(q.Authority) > statuslog.MaxAuthorityBytes:
 		return errForm
-	case q.Purpose == "" && (q.Operation == ask.Copy || q.Operation == ask.Identity): // GB/T 36906 has no purpose for the others
+	case q.Purpose == "" && (q.Operation == ask.Copy || q.Operation == ask.Identity || q.Operation == ask.Code): // GB/T 36906 has no purpose for the others
 		return errPurpose
 	}
 	return nil

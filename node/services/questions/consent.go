@@ -6,24 +6,17 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
-	"reflect"
-	"slices"
-	"strings"
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
-	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
 // MaxPending is the size of a page of PendingConsents.
 const MaxPending = 256
-
-// maxGrants bounds the types of a request and the credentials of a decision.
-const maxGrants = 16
 
 // consentKey parses an ID: the expiry and the name of a note, in hexadecimal.
 func consentKey(space state.NoteSpace, id string) (state.NoteKey, bool) {
@@ -37,23 +30,21 @@ func consentKey(space state.NoteSpace, id string) (state.NoteKey, bool) {
 func (h *Home) consent(ctx context.Context, q *ask.Question) (a ask.Answer, _ error) {
 	var r ask.ConsentRequest
 	switch {
-	case strictjson.Unmarshal(q.Body, &r) != nil || len(r.Types) > maxGrants || !needsCode(r.Operation):
+	case strictjson.Unmarshal(q.Body, &r) != nil || !needsCode(r.Operation):
 		return a, errForm
 	case r.ID != "":
 		return h.pollConsent(ctx, q, r.ID)
-	case q.Identifier == "" && r.Scanned == "":
+	case q.Identifier == "":
 		return a, errIncomplete
-	case r.Scanned != "" && !strings.Contains(r.Scanned, q.Identifier): // one person's phone must not confirm another's credential
-		return a, errTwoValues
 	case q.Purpose == "":
 		return a, errPurpose
 	}
-	q.Holder = ask.Holder{Number: r.Scanned} // the limit per person protects the holder's phone
+	q.Holder = ask.Holder{} // the limit per identifier protects the holder's phone
 	return h.guesses.limit(ctx, q, func(ctx context.Context) (ask.Answer, error) {
 		key := state.NoteKey{Space: state.ConsentRequests, Expires: h.cfg.Now() + codeLife, Name: random()}
 		p := api.PendingConsent{
 			ID: fmt.Sprintf("%08x%x", uint32(key.Expires), key.Name), Expires: key.Expires, Province: q.From, Authority: q.Authority,
-			Purpose: q.Purpose, Operation: r.Operation, Identifier: q.Identifier, Scanned: r.Scanned, Types: r.Types,
+			Purpose: q.Purpose, Operation: r.Operation, Identifier: q.Identifier,
 		}
 		if err := h.saveSealed(ctx, key, p); err != nil {
 			return a, err
@@ -86,15 +77,13 @@ func (h *Home) pollConsent(ctx context.Context, q *ask.Question, id string) (ask
 		s.State = ask.ConsentRefused
 	default:
 		s.State, s.Purpose = ask.ConsentGranted, p.Purpose
-		for _, id := range d.Identifiers {
-			s.Grants = append(s.Grants, ask.ConsentGrant{Identifier: id, HolderCode: h.makeCode(permissionFor(p, id, d), key.Expires, key.Name)})
-		}
+		s.Grants = []ask.ConsentGrant{{Identifier: p.Identifier, HolderCode: h.makeCode(permissionFor(p, d), key.Expires, key.Name)}}
 	}
 	return consentAnswer(s)
 }
 
-func permissionFor(p *api.PendingConsent, id string, d *api.ConsentDecision) *Permission {
-	return &Permission{Identifier: id, Province: p.Province, Authority: p.Authority, Purpose: p.Purpose, Operation: p.Operation, CopyDays: d.CopyDays}
+func permissionFor(p *api.PendingConsent, d *api.ConsentDecision) *Permission {
+	return &Permission{Identifier: p.Identifier, Province: p.Province, Authority: p.Authority, Purpose: p.Purpose, Operation: p.Operation, CopyDays: d.CopyDays}
 }
 
 // PendingConsents returns up to MaxPending undecided requests, the oldest first. after is empty, or the last ID of the previous page.
@@ -138,22 +127,13 @@ func (h *Home) DecideConsent(ctx context.Context, id string, d api.ConsentDecisi
 	}
 	if !d.Granted {
 		d = api.ConsentDecision{}
-	} else if len(d.Identifiers) == 0 {
-		d.Identifiers = []string{p.Identifier}
-	}
-	for i, id := range d.Identifiers {
-		licence, err := identifier.ParseName(id)
-		if err != nil || i == maxGrants || p.Identifier != "" && id != p.Identifier || len(p.Types) > 0 && !slices.Contains(p.Types, licence.Type) {
-			return trust.BadField("identifiers", "want 1 to %d of the requested credentials", maxGrants)
-		}
-		if err := h.checkPermission(permissionFor(p, id, &d)); err != nil {
-			return err
-		}
+	} else if err := h.checkPermission(permissionFor(p, &d)); err != nil {
+		return err
 	}
 	switch {
 	case earlier == nil:
 		return h.saveSealed(ctx, key, d)
-	case !reflect.DeepEqual(*earlier, d):
+	case *earlier != d:
 		return trust.Refuse(state.Conflict, "the holder has decided otherwise")
 	}
 	return nil

@@ -38,6 +38,8 @@ func (g *guesses) quotas(q *ask.Question, window trust.Time) (all map[state.Note
 	switch q.Operation {
 	case ask.Consent:
 		group = "consents"
+	case ask.Code:
+		group = "codes"
 	case ask.Status:
 		about = nil
 	case ask.Search: // most people lack most types, so only many numbers for one name are suspect
@@ -69,7 +71,7 @@ func (g *guesses) limit(ctx context.Context, q *ask.Question, attempt step) (a a
 	}
 	var missed []state.NoteKey
 	switch r, refused := errors.AsType[*refusal](err); {
-	case r == errNotFound, err == nil && a.Match != ask.Same && q.Operation != ask.Status && q.Operation != ask.Search:
+	case r == errNotFound, err == nil && (q.Operation == ask.Consent || a.Match != "" && a.Match != ask.Same):
 		missed = keys
 	case refused && r.outcome == ask.NotProvided && !slices.Contains(notSetUp, r):
 		missed = personal // GB/T 36906 has no code for "different", so stores invent one; a broken store must not lock out the asker

@@ -94,6 +94,8 @@ func (in *inquiry) answer(ctx context.Context) (ask.Answer, error) {
 	}
 	run := in.status
 	switch in.q.Operation {
+	case ask.Code:
+		return in.code(ctx)
 	case ask.Info:
 		return in.authorized(ctx, in.info)
 	case ask.Copy:

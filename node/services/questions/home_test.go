@@ -236,7 +236,7 @@ func TestConsent(t *testing.T) {
 		d  api.ConsentDecision
 		ok bool
 	}{
-		{yes.ID, api.ConsentDecision{Granted: true, Identifiers: []string{f.other}}, false},
+		{yes.ID, api.ConsentDecision{Granted: true, CopyDays: maxCopyDays + 1}, false},
 		{yes.ID, api.ConsentDecision{Granted: true, CopyDays: 91}, false},
 		{yes.ID, api.ConsentDecision{Granted: true}, true},
 		{yes.ID, api.ConsentDecision{Granted: true}, true},
@@ -306,7 +306,7 @@ func TestUnlistedIssuerHasADestination(t *testing.T) {
 func FuzzCodeAndConsent(z *testing.F) {
 	f := newFixture(z)
 	z.Add(strings.Repeat("A", 32), []byte(`{"id":"`+strings.Repeat("f", 40)+`"}`))
-	z.Add("A=======", []byte(`{"scanned":"1","types":["a"]}`))
+	z.Add("A=======", []byte(`{"operation":"info"}`))
 	z.Fuzz(func(t *testing.T, code string, body []byte) {
 		for _, op := range []ask.Operation{ask.Info, ask.Consent} {
 			q := f.question(op)

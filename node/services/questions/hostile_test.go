@@ -27,7 +27,7 @@ func TestQuestionHasOneMeaning(t *testing.T) {
 		{func(q *ask.Question) { q.Identifier, q.Holder.Name = "", "\u3000" }, "incomplete"},
 		{func(q *ask.Question) { q.Type = "11990000000000001G002" }, "different"},
 		{func(q *ask.Question) { q.Fields = map[string]string{"CZZT": name + " "} }, "same active"},
-		{func(q *ask.Question) { q.Operation, q.Body = ask.Consent, []byte(`{"scanned":"of an accomplice"}`) }, "two-values"},
+		{func(q *ask.Question) { q.Operation, q.Body = ask.Consent, []byte(`{"scanned":"of an accomplice"}`) }, "bad-form"},
 	} {
 		q := f.question(ask.Compare)
 		c.change(&q)

@@ -62,6 +62,11 @@ var (
 	errCodeUsed    = define(ask.NotAllowed, "code-used", "授权码已使用，请持证人重新授权", "The code has been used; ask the holder for a new one")
 	errNoConsent   = define(ask.NotAllowed, "consent-unknown", "本机关没有这项授权请求", "This asker has no such request for consent")
 	errNotInForce  = define(ask.NotAllowed, "not-in-force", "证照当前无效，不提供加注件", "The credential is not in force, so it gets no copy")
+	errCodeEnded   = define(ask.NotAllowed, ask.ReasonCodeEnded, "二维码已过期，请持证人刷新", "The scanned code has expired; ask for a fresh one")
+	errCodeSpent   = define(ask.NotAllowed, ask.ReasonCodeSpent, "二维码已使用，请持证人刷新", "The scanned code has been used; ask for a fresh one")
+	errNotItsCode  = define(ask.NotProvided, "not-its-code", "此码不符合该省登记的码型", "The code does not fit that pattern of the province")
+	errManyShown   = define(ask.NotProvided, "too-many-licences", "此码所示的证照过多，请指定类型", "The code shows too many licences; name a type")
+	errOverreach   = define(ask.NotProvided, "home-overreaches", "发证省的答复格式有误，或涉及其无权作答的证照", "The home's answer is malformed, or about licences that it may not speak for")
 	errGuesses     = define(ask.Limited, "too-many-guesses", "尝试次数过多，请下一个整点后再试", "Too many attempts; try again after the full hour")
 	errUnavailable = define(ask.TryLater, "unavailable", "服务暂时不可用，请稍后再试", "The service is unavailable; try later")
 	errNotFound    = &refusal{outcome: ask.NotFound}

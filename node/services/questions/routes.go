@@ -57,9 +57,6 @@ func noteBody(c *route.Call, body any) {
 		c.Trail.Note("purpose", b.Purpose)
 	case *api.ConsentDecision:
 		c.Trail.Note("granted", strconv.FormatBool(b.Granted))
-		for _, id := range b.Identifiers {
-			c.Trail.Note("identifier", id)
-		}
 	}
 }
 

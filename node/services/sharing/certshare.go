@@ -2,7 +2,6 @@ package sharing
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
 
 	"github.com/hutong-project/hutong/node/services/sharing/dialect"
@@ -19,8 +18,8 @@ var certShareOperations = map[string]entry{
 	"/certshare/querycertinfo":             {noDoor, certData(infoByIdentifier)},
 	"/certshare/querycertinfobyholdercode": {noDoor, certData(infoByHolder)},
 	"/certshare/getdatabyholder":           {noDoor, certData(infoByHolder)},
-	"/certshare/querycertinfobyqrcode":     {noDoor, certData(infoByQRCode)},
-	"/certshare/getdatebyqrcode":           {noDoor, certData(infoByQRCode)},
+	"/certshare/querycertinfobyqrcode":     {door, certData(infoByQRCode)},
+	"/certshare/getdatebyqrcode":           {door, certData(infoByQRCode)},
 	"/certshare/querycertinfosbyverifytrx": {noDoor, certData(infoByConsent)},
 	"/certshare/downloadurl":               {noDoor, sealed(linkByIdentifier)},
 	"/certshare/downloadurlsbyholdercode":  {noDoor, sealed(linksByHolder)},
@@ -64,25 +63,16 @@ func infoQuestion(x *exchange) ask.Question {
 	return q
 }
 
-func infoByIdentifier(x *exchange) (any, error) { return info(x, x.required("certIdentifier")) }
-
-func infoByQRCode(x *exchange) (any, error) {
-	id := identifierIn(x.required("qrcode"))
-	if id == "" {
-		return nil, cmp.Or(x.check(), refuse(ask.NotProvided, "二维码中没有证照标识 the code contains no identifier"))
-	}
-	return info(x, id)
+func infoByIdentifier(x *exchange) (any, error) {
+	id := x.required("certIdentifier")
+	return info(x, infoQuestion(x), id)
 }
 
-func info(x *exchange, id string) (any, error) {
-	q := infoQuestion(x)
+func info(x *exchange, q ask.Question, id string) (any, error) {
 	q.Identifier = id
 	a, err := x.askInForce(q)
 	return dialect.ShortNames(a.Fields), err
 }
-
-// identifierIn returns the first identifier (GB/T 36904) in a text, or "".
-var identifierIn = regexp.MustCompile(`1\.2\.156\.3005\.2(\.[\w-]+){3}\.\d{3}\.[0-9A-Z*]`).FindString
 
 func infoByHolder(x *exchange) (any, error) {
 	return byHolder(x, infoQuestion(x), func(_ string, a ask.Answer) (any, error) { return dialect.ShortNames(a.Fields), nil })

@@ -2,7 +2,9 @@ package sharing
 
 import (
 	"cmp"
+	"encoding/base64"
 	"encoding/json"
+	"slices"
 	"strings"
 
 	"github.com/hutong-project/hutong/node/services/sharing/dialect"
@@ -11,30 +13,54 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 )
 
-// beginConsent asks the holder's home for a confirmation on the phone. The trxId names that province, so that any node can poll.
+// shownPrefix starts a trxId that holds, encrypted, the one-time codes for which a live code was exchanged.
+const shownPrefix = "shown"
+
+// beginConsent takes a live code as the holder's consent, if its home does. For a text with an identifier it asks the home for a
+// confirmation on the phone. The trxId has all that any node needs to continue.
 func beginConsent(x *exchange) (any, error) {
-	q := x.question(ask.Consent)
-	r := ask.ConsentRequest{Scanned: x.required("qrcode"), Types: x.in.Texts(x.take("certCodes")), Operation: ask.Info}
-	x.require("certCodes", len(r.Types) > 0)
-	q.Identifier = identifierIn(r.Scanned)
-	q.Home = cmp.Or(q.Home, x.cfg.homeOfCode(r.Scanned))
-	s, err := consent(x, q, r)
+	q, code, types := x.question(ask.Consent), x.required("qrcode"), x.in.Texts(x.take("certCodes"))
+	x.require("certCodes", len(types) > 0)
+	if q.Identifier = dialect.IdentifierIn(code); q.Identifier == "" {
+		return exchangeCode(x, q, code, types)
+	}
+	if q.Home == "" && x.cfg.HomeOf != nil {
+		q.Home, _ = x.cfg.HomeOf(q.Identifier) // the Asker reports the failure
+	}
+	s, err := consent(x, q, ask.ConsentRequest{Operation: ask.Info})
 	return dialect.Object{"trxId": string(q.Home) + "-" + s.ID}, err
 }
 
-// homeOfCode returns the province of a scanned code, or "" if it is unknown. The longest configured start wins.
-func (c *Config) homeOfCode(text string) (home trust.Province) {
-	if id := identifierIn(text); id != "" && c.HomeOf != nil {
-		home, _ = c.HomeOf(id) // the Asker reports the failure
-		return home
+func exchangeCode(x *exchange, q ask.Question, code string, types []string) (any, error) {
+	v, inForce, err := x.resolve(q, code)
+	if err != nil {
+		return nil, err
 	}
-	longest := 0
-	for start, province := range c.Settings.QRCodes {
-		if strings.HasPrefix(text, start) && len(start) > longest {
-			home, longest = province, len(start)
+	s := ask.ConsentState{ID: string(v.Home.Province), State: ask.ConsentGranted, Expires: x.cfg.Now().Add(linkLife), Purpose: q.Purpose}
+	for _, l := range inForce {
+		if l.HolderCode != "" && slices.Contains(types, l.Type) {
+			s.Grants = append(s.Grants, ask.ConsentGrant{Identifier: l.Identifier, HolderCode: l.HolderCode})
 		}
 	}
-	return home
+	if s.Grants == nil {
+		return nil, refuse(ask.NotAllowed, "发证省不凭此码提供这些证照的信息 the home province does not take this code as consent for these types")
+	}
+	plain, err := json.Marshal(s)
+	return dialect.Object{"trxId": shownPrefix + "-" + base64.RawURLEncoding.EncodeToString(x.links.Seal(plain, []byte(shownPrefix)))}, err
+}
+
+// openShown reverses exchangeCode. The one-time codes work only for the office that presented the live code.
+func openShown(x *exchange, id string) (trust.Province, ask.ConsentState, error) {
+	var s ask.ConsentState
+	sealed, badText := base64.RawURLEncoding.DecodeString(id)
+	plain, err := x.links.Open(sealed, []byte(shownPrefix))
+	if badText != nil || err != nil || json.Unmarshal(plain, &s) != nil {
+		return "", s, refuse(ask.Malformed, "trxId")
+	}
+	if x.cfg.Now() > s.Expires {
+		s.State, s.Grants = ask.ConsentExpired, nil
+	}
+	return trust.Province(s.ID), s, x.check()
 }
 
 func consent(x *exchange, q ask.Question, r ask.ConsentRequest) (s ask.ConsentState, err error) {
@@ -51,6 +77,9 @@ func consent(x *exchange, q ask.Question, r ask.ConsentRequest) (s ask.ConsentSt
 func pollConsent(x *exchange) (trust.Province, ask.ConsentState, error) {
 	home, id, _ := strings.Cut(x.text("trxId"), "-")
 	x.require("trxId", id != "")
+	if home == shownPrefix {
+		return openShown(x, id)
+	}
 	s, err := consent(x, ask.Question{Operation: ask.Consent, Home: trust.Province(home)}, ask.ConsentRequest{ID: id})
 	return trust.Province(home), s, err
 }

@@ -165,7 +165,7 @@ func (x *exchange) question(op ask.Operation) ask.Question {
 		Operation: op, Home: trust.Province(x.text("province")), HolderCode: x.text("authCode"), Clerk: x.text("clerk"),
 		Purpose: cmp.Or(x.in.Cause(x.take("certificateCopyCause")), x.in.Cause(x.take("useCause"))),
 	}
-	if op == ask.Copy || op == ask.Consent {
+	if op == ask.Copy || op == ask.Consent || op == ask.Code {
 		q.Purpose = cmp.Or(q.Purpose, x.cfg.Settings.Purpose, defaultPurpose)
 	}
 	return q

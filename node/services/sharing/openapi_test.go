@@ -13,7 +13,7 @@ func TestOpenAPIHasEveryOperation(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	paths := slices.AppendSeq([]string{strings.ToLower(linkPath)}, maps.Keys(certShareOperations))
+	paths := slices.AppendSeq([]string{strings.ToLower(linkPath), kioskOperation}, maps.Keys(certShareOperations))
 	for name := range nationalOperations {
 		paths = append(paths, DefaultPrefix+"/"+name)
 	}

@@ -37,8 +37,7 @@ func resourcesOf(c *route.Call, verifier *verifying.Handler) Resources {
 			}
 			return body, err
 		},
-		Verify: func(ctx context.Context, file []byte, authority string) (*verdict.Verdict, error) {
-			in := verdict.Request{Credential: string(file), Disclose: true} // for the cause of a copy
+		Verify: func(ctx context.Context, authority string, in verdict.Request) (*verdict.Verdict, error) {
 			return verifier.JudgeFor(c.R.WithContext(ctx), c.Trail, authority, in, nil)
 		},
 	}

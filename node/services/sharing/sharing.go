@@ -62,8 +62,8 @@ type Config struct {
 // Resources lends the budgets of a server to one request. An error means "try later", except for an *http.MaxBytesError.
 type Resources struct {
 	ReadBody func(limit int64) ([]byte, error)
-	Verify   func(ctx context.Context, file []byte, authority string) (*verdict.Verdict, error) // nil means not provided
-	Trail    Trail                                                                              // may be nil
+	Verify   func(ctx context.Context, authority string, in verdict.Request) (*verdict.Verdict, error) // nil means not provided
+	Trail    Trail                                                                                     // may be nil
 }
 
 // A Handler serves both dialects. It is safe for concurrent use.
@@ -124,7 +124,7 @@ func Doors() (names []string) {
 			}
 		}
 	}
-	return names
+	return append(names, kioskOperation)
 }
 
 // route finds an operation by the end of the path, because gateways put their own names in front. run is nil if there is none.
@@ -134,6 +134,9 @@ func (h *Handler) route(r *http.Request) (d dialect.Dialect, name string, run op
 		if strings.HasSuffix(lower, name) {
 			return dialect.CertShare, name[1:], e.run
 		}
+	}
+	if path.Base(lower) == kioskOperation {
+		return dialect.National, kioskOperation, signInByQRCode
 	}
 	if dir, name := path.Split(lower); strings.HasSuffix(dir, h.cfg.Settings.Prefix+"/") {
 		return dialect.National, name, nationalOperations[name].run
@@ -147,7 +150,7 @@ func (h *Handler) Serves(r *http.Request) bool {
 	return run != nil || strings.HasSuffix(r.URL.Path, linkPath)
 }
 
-// ServeHTTP serves everything except checks of files.
+// ServeHTTP serves everything except checks of files and codes.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Serve(w, r, Resources{ReadBody: func(limit int64) ([]byte, error) { return io.ReadAll(http.MaxBytesReader(w, r.Body, limit)) }})
 }
@@ -178,20 +181,20 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, resources Resour
 	code := codeOf(d, err)
 	resources.Trail.Concluded(name, code.Number)
 	h.requests.WithLabelValues(x.client.Name, name, strconv.Itoa(code.Number)).Inc()
-	h.write(w, d, code, data)
+	h.write(w, d, name, code, data)
 }
 
 // Throttle tells the client in its dialect that it has exceeded a rate limit. It returns false if r is not an operation.
 func (h *Handler) Throttle(w http.ResponseWriter, r *http.Request) bool {
-	d, _, run := h.route(r)
+	d, name, run := h.route(r)
 	if run != nil {
-		h.write(w, d, dialect.Outcomes[ask.Limited][d], nil)
+		h.write(w, d, name, dialect.Outcomes[ask.Limited][d], nil)
 	}
 	return run != nil
 }
 
 // write sends one line of JSON.
-func (h *Handler) write(w http.ResponseWriter, d dialect.Dialect, code dialect.Code, data any) {
+func (h *Handler) write(w http.ResponseWriter, d dialect.Dialect, operation string, code dialect.Code, data any) {
 	var m struct {
 		Head struct {
 			Status  any    `json:"status"`
@@ -205,6 +208,8 @@ func (h *Handler) write(w http.ResponseWriter, d dialect.Dialect, code dialect.C
 	}
 	if d == dialect.CertShare {
 		m.Head.Status = code.Number
+	} else if code.Number != 0 && operation == kioskOperation { // kiosks know no other status
+		m.Head.Status = "1"
 	} else if code.Number != 0 && h.cfg.Settings.Errors == "message" {
 		m.Head.Status, m.Head.Message = "1", strconv.Itoa(code.Number)
 	}

@@ -52,7 +52,7 @@ func verifyFile(x *exchange, member string) (any, error) {
 	if err := x.check(); err != nil {
 		return nil, err
 	}
-	v, err := x.resources.Verify(x.r.Context(), file, x.client.Authority)
+	v, err := x.resources.Verify(x.r.Context(), x.client.Authority, verdict.Request{Credential: string(file), Disclose: true}) // for the cause of a copy
 	if err != nil {
 		return nil, err
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
-	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
 const fontFile, photoFile = "Doc_0/Res/font.ttf", "Doc_0/Res/photo.jpg"

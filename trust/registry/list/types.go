@@ -37,6 +37,9 @@ type List struct {
 	// ApprovalAbove is the number of reversible changes a day that the cluster signs for one authority without a second officer. All other
 	// changes need one. Zero means that none does.
 	ApprovalAbove uint32 `json:"approvalAbove,omitzero"`
+	// CompleteTypes are the credential types of which the province has listed all issuers among its own authorities. A credential of such
+	// a type from an unlisted one is invalid (docs/explain/unlisted.md).
+	CompleteTypes []string `json:"completeTypes,omitzero"`
 	// Codes are the shapes of the province's own codes, in ascending order of id. One whose start is not granted does not count.
 	Codes []pattern.Pattern `json:"codes,omitzero"`
 }

@@ -13,6 +13,7 @@ import (
 	"rsc.io/qr"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential/photo"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -42,7 +43,28 @@ type Receipt struct {
 	Type        string           `json:"type,omitzero"`       // the name that the issuer signed
 	IssuedIn    trust.Province   `json:"issuedIn,omitzero"`
 	Issuer      string           `json:"issuer,omitzero"` // its name in the trust list
+	Home        *Home            `json:"home,omitzero"`   // present if the result rests on the answer of the province IssuedIn
 	Evidence    verdict.Evidence `json:"evidence"`
+}
+
+// Home identifies the answer about a province's own code. It has neither the code nor a digest of it, because short codes can be guessed.
+type Home struct {
+	Question string              `json:"question"` // the home's record of use ties it to the credentials
+	Pattern  string              `json:"pattern"`
+	Compared []string            `json:"compared,omitzero"`
+	Match    ask.Match           `json:"match,omitzero"`
+	Types    map[string][]string `json:"types,omitzero"` // the type codes of the credentials, by their status
+}
+
+func homeOf(a *verdict.HomeAnswer) *Home {
+	h := &Home{Question: a.Question, Pattern: a.Pattern, Compared: a.Compared, Match: a.Match}
+	for _, l := range a.Licences {
+		if h.Types == nil {
+			h.Types = map[string][]string{}
+		}
+		h.Types[l.Status] = append(h.Types[l.Status], l.Type)
+	}
+	return h
 }
 
 // New returns the receipt for a verdict. It copies no text that the requester could have chosen.
@@ -58,6 +80,9 @@ func New(province trust.Province, node string, v *verdict.Verdict) Receipt {
 	}
 	if v.Issuer != nil {
 		r.IssuedIn, r.Issuer = v.Issuer.Province, v.Issuer.Name
+	}
+	if v.Home != nil {
+		r.IssuedIn, r.Home = v.Home.Province, homeOf(v.Home)
 	}
 	return r
 }

@@ -171,7 +171,7 @@ func printAlike(w words.Printer, groups []dryrun.Group, all bool) {
 		}
 	}
 	// A sample that a list has failed may be a forgery, so the signer sees every authority for which one starts to pass.
-	all = all || first.Change == dryrun.StopsPassing || first.Change == dryrun.StartsPassing && first.Before == dryrun.Fails
+	all = all || first.Change == dryrun.StopsPassing || first.Change == dryrun.StartsPassing && !slices.Contains(first.Reasons, verdict.TrustListUnavailable)
 	for i, g := range groups {
 		if i == fewGroups && !all {
 			rest := 0

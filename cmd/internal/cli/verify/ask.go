@@ -105,7 +105,7 @@ func emitAnswer(c *cobra.Command, a api.Answer) error {
 	err := cli.Emit(c, a, func(w words.Printer) {
 		w.Printf("%s: %s\n", cmp.Or(string(a.Match), a.Reason, string(a.Outcome)), w.Pick(a.ZH, a.EN))
 		if a.Status != "" {
-			w.Printf("status %s\n", w.Pick(cmp.Or(licenceStatuses[a.Status], a.Status), a.Status))
+			w.Printf("status %s\n", statusWord(w, a.Status))
 		}
 		for _, name := range slices.Sorted(maps.Keys(a.Fields)) {
 			w.Printf("  %q: %q\n", name, a.Fields[name]) // quoted, because another province wrote them

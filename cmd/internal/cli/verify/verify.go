@@ -28,7 +28,7 @@ import (
 // verifyFlags are the options for each credential and the source of verdicts.
 type verifyFlags struct {
 	request            verdict.Request
-	node               string
+	node, tokenFile    string
 	registry, national string // an exported registry and its pin
 	subjectKeys        []string
 }
@@ -58,6 +58,15 @@ func Command() *cobra.Command {
 	f.StringVar(&flags.request.Nonce, "nonce", "", "require a holder's proof with this nonce")
 	f.StringVar(&flags.request.Audience, "audience", "", "require a holder's proof for this verifier")
 	f.BoolVar(&flags.request.Disclose, "disclose", false, "also show the face claims, which are personal data")
+	f.StringVar(&flags.request.Purpose, "purpose", "", "send a province's own code to its home, for this matter; needs an asker's token")
+	f.StringVar(&flags.tokenFile, "token-file", "", "with --purpose: file with the asker's access token (default: $HUTONG_TOKEN)")
+	f.StringVar(&flags.request.Province, "province", "", "with --purpose: the home of a code that several provinces could own")
+	f.StringVar(&flags.request.Pattern, "pattern", "", "with --purpose: the code's pattern, if its home has several that fit")
+	f.StringVar(&flags.request.Type, "type", "", "with --purpose: require a credential of this type code")
+	f.StringVar(&flags.request.HolderName, "holder-name", "", "with --purpose: require a holder with this name")
+	f.StringVar(&flags.request.HolderNumber, "holder-number", "", "with --purpose: require a holder with this citizen's number or credit code")
+	c.MarkFlagsMutuallyExclusive("purpose", "registry")
+	c.MarkFlagsMutuallyExclusive("purpose", "batch")
 	cli.ExactlyOne(c, "node", "registry")
 	c.MarkFlagsRequiredTogether("registry", "national")
 	c.MarkFlagsMutuallyExclusive("node", "subject-key")
@@ -103,6 +112,12 @@ func (flags *verifyFlags) judge(c *cobra.Command) (ask verdictSource, done func(
 		ask, err = flags.offlineJudge(c)
 		return ask, func() {}, err
 	}
+	var token string
+	if flags.request.Purpose != "" {
+		if token, err = cli.ReadToken(flags.tokenFile); err != nil {
+			return nil, nil, err
+		}
+	}
 	n, err := nodeclient.Open(flags.node)
 	if err != nil {
 		return nil, nil, err
@@ -113,7 +128,7 @@ func (flags *verifyFlags) judge(c *cobra.Command) (ask verdictSource, done func(
 				return verdict.Unreadable(nil, err, verdict.Input{Now: cli.Now(), Request: verdict.Request{ValidAt: flags.request.ValidAt}}), nil
 			}
 		}
-		return n.Verify(ctx, q)
+		return n.VerifyAs(ctx, token, q)
 	}
 	return ask, n.Close, nil
 }

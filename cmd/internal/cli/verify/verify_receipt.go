@@ -2,6 +2,9 @@ package verify
 
 import (
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -132,6 +135,15 @@ func (out receiptCheck) print(w words.Printer) {
 	}
 	if r.Issuer != "" {
 		about.Field("  issuer", string(r.IssuedIn)+": "+r.Issuer)
+	}
+	if h := r.Home; h != nil {
+		about.Field("basis", phrase.New("the answer of %s to question %s", r.IssuedIn, h.Question))
+		if h.Match != "" {
+			about.Field("  match", string(h.Match)+": "+strings.Join(h.Compared, ", "))
+		}
+		for _, status := range slices.Sorted(maps.Keys(h.Types)) {
+			about.Row("  "+statusWord(w, status), strings.Join(h.Types[status], ", "))
+		}
 	}
 	about.Field("signed", phrase.New("%s by node %s of %s", r.EvaluatedAt, r.Node, r.Province))
 	about.Field("evidence", evidence(&verdict.Verdict{Evidence: r.Evidence}))

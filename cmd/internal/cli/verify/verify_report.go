@@ -42,6 +42,9 @@ func printVerdict(w words.Printer, v *verdict.Verdict) {
 			about.Field("  note", phrase.New("%s: %s", d.Code, phrase.Message(d.Detail)))
 		}
 	}
+	if v.Home != nil {
+		describeHome(w, &about, v.Home)
+	}
 	if i := v.Issuer; i != nil {
 		about.Field("issuer", issuerName(w.Language, i))
 		about.Field("  authority", phrase.New("%s, anchor %s of %s, %s", i.Authority, i.Anchor, i.Province, phrase.Word(i.Status)))

@@ -15,12 +15,15 @@ export function startDesk() {
   try {
     checks = JSON.parse(sessionStorage.getItem("checks")) ?? [];
   } catch {} // The list starts empty.
-  $("#desk").value = setting("desk");
-  $("#desk").oninput = ({ target }) => {
-    saveSetting("desk", target.value.replace(/(H[TC]1[:：]|eyJ).*/i, "")); // A scan may land in this field.
-    render();
-  };
-  $("#desk").addEventListener("keydown", (event) => event.key === "Enter" && !event.isComposing && $("#code").focus());
+  for (const name of ["desk", "purpose"]) {
+    const input = $(`#${name}`);
+    input.value = setting(name);
+    input.oninput = () => {
+      saveSetting(name, input.value.replace(/(H[TC]1[:：]|eyJ|https?[:：]|[a-z\d]*\d[a-z\d]{5}).*/i, "")); // A scan may land in this field.
+      render();
+    };
+    input.addEventListener("keydown", (event) => event.key === "Enter" && !event.isComposing && $("#code").focus());
+  }
   $("#tones").checked = setting("tones") === "on";
   $("#tones").onchange = ({ target }) => saveSetting("tones", target.checked ? "on" : "");
   render();

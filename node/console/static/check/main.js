@@ -5,7 +5,9 @@ import { isSystemFile, listenForDrops, prepare } from "../lib/files.js";
 import { listenForScans } from "../lib/scanner.js";
 import { node, startShell, watchNode } from "../lib/shell.js";
 import { clock, t } from "../lib/text.js";
+import { textOf } from "../lib/verdict.js";
 import { Batch, jobsOf } from "./batch.js";
+import { choices, officeHeaders, sendHome, signIn } from "./code.js";
 import { record, startDesk } from "./desk.js";
 import { Result } from "./result.js";
 import { pending, verify } from "./verify.js";
@@ -55,15 +57,33 @@ async function check(source, { inputMethod } = {}) {
   }, busyAfter);
   const credential = await source;
   const v = await verify(credential);
+  const served = v.candidates?.filter((c) => c.served) ?? [];
+  const headers = served.length > 0 && (await officeHeaders());
   if (view !== reading) return;
-  show(new Result(credential, v));
-  timer = setTimeout(showWaiting, resultLifetime);
+  if (headers && v.candidates.length === 1) return askHome(credential, served[0], headers);
+  if (headers) return showResult(new Result(credential, v, { extra: choices(served, (c) => askHome(credential, c, headers)) }));
+  showResult(new Result(credential, v));
+  if (served.length > 0) view.element.append(notice("open", textOf(signIn().reasons[0].advice)));
   if (inputMethod && v.result === "not-read") {
     view.element.append(notice("open", h("strong", t("输入法处于中文状态，扫码可能出错。", "An input method is on and may garble scans. ")),
       t("请按 Shift 切换到英文，再扫一次。", "Press Shift to switch to English, and scan again.")));
   }
   record(v);
   if (v.local || lost) watchNode();
+}
+
+function showResult(result) {
+  show(result);
+  timer = setTimeout(showWaiting, resultLifetime);
+}
+
+// Replacing the view removes the other choices, so one scan goes to one province. The result does not keep the code.
+async function askHome(code, home, headers) {
+  const asking = showMessage(t(`正在向${home.provinceZh}核验…`, `Asking ${home.provinceEn}…`), home.name);
+  const signed = await sendHome(code, home, headers);
+  if (view !== asking) return;
+  showResult(new Result(null, signed.verdict, { signed }));
+  record(signed.verdict);
 }
 
 async function checkFiles(files) {
@@ -106,7 +126,7 @@ document.addEventListener("keydown", (event) => {
 });
 document.addEventListener("click", ({ target }) => target.closest(".button") && field.focus({ preventScroll: true }));
 document.addEventListener("node", showConnection);
-$("#desk").addEventListener("input", showWaiting); // A scan that lands there must not leave the last result standing.
+for (const id of ["#desk", "#purpose"]) $(id).addEventListener("input", showWaiting); // A scan that lands there must not leave the last result standing.
 addEventListener("pagehide", showWaiting); // The Back button must not bring back a result.
 // Timers stop while a device sleeps.
 document.addEventListener("visibilitychange", () => view instanceof Result && Date.now() - shownAt > resultLifetime && showWaiting());

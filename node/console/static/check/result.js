@@ -4,6 +4,7 @@ import { $, button, fill, h, notice } from "../lib/dom.js";
 import { t } from "../lib/text.js";
 import { renderVerdict } from "../lib/verdict.js";
 import { renderReceipt } from "./receipt.js";
+import { renderShown } from "./shown.js";
 import { post, verify } from "./verify.js";
 
 const nameSeconds = 10;
@@ -16,11 +17,16 @@ export class Result {
   element = h("div");
   #credential;
   #verdict;
+  #signed;
+  #extra;
   #person = null;
   #nameButton;
   #nameTimer;
 
-  constructor(credential, verdict) {
+  /** For a code that has been sent home, credential is null and signed is the response with its receipt. extra is shown below the advice. */
+  constructor(credential, verdict, { signed, extra } = {}) {
+    this.#signed = signed;
+    this.#extra = verdict.home ? renderShown(verdict.home) : extra;
     this.#credential = credential;
     this.#verdict = verdict;
     this.#render();
@@ -30,8 +36,9 @@ export class Result {
     const v = this.#verdict;
     this.#nameButton = button("", () => this.toggleName());
     this.#hideName();
-    const actions = v.local ? [] : [v.result === "valid" && this.#nameButton, button(t("打印回执", "Print a receipt"), () => this.print(), "F8")];
-    fill(this.element, renderVerdict(v, { actions }), notices);
+    const receipt = button(t("打印回执", "Print a receipt"), () => this.print(), "F8");
+    const actions = v.local ? [] : [v.result === "valid" && !v.home && this.#nameButton, receipt];
+    fill(this.element, renderVerdict(v, { actions, extra: this.#extra }), notices);
   }
 
   #hideName() {
@@ -44,7 +51,7 @@ export class Result {
   /** Shows the holder's name for ten seconds, or hides it. If the credential is no longer valid, it shows that instead. */
   async toggleName() {
     if (this.#person) return this.#hideName();
-    if (this.#verdict.result !== "valid" || $(".receipt", this.element)) return;
+    if (this.#verdict.result !== "valid" || this.#verdict.home || $(".receipt", this.element)) return;
     const person = (this.#person = h("p.person"));
     const v = await verify(this.#credential, "?disclose=true");
     const name = v.credential?.face?.filter((claim) => nameClaim.test(claim.name)).map((claim) => claim.value).join(" ");
@@ -70,7 +77,8 @@ export class Result {
     if ($(".receipt", this.element)) return window.print();
     if (this.#verdict.local) return;
     try {
-      const signed = await post(`../v1/verify/receipt?validAt=${this.#verdict.validAt}`, this.#credential);
+      const signed = this.#signed ?? (await post(`../v1/verify/receipt?validAt=${this.#verdict.validAt}`, this.#credential));
+      if (!signed.envelope) throw new Error("no receipt");
       this.#verdict = signed.verdict;
       this.#hideName();
       fill(this.element, renderReceipt(signed, () => this.closeReceipt()));

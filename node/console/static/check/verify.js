@@ -9,7 +9,8 @@ const attempts = 4;
 // The node detects the format from the bytes. With its own media type, a JSON file could set parameters such as validAt.
 const headers = { "Content-Type": "application/octet-stream" };
 
-function localVerdict(result, code, message, advice) {
+/** Returns a verdict that the page has made itself. */
+export function localVerdict(result, code, message, advice) {
   return { local: true, result, evaluatedAt: Date.now(), reasons: [{ code, ...message, advice }] };
 }
 

@@ -92,7 +92,7 @@ const results = { valid: ["ok", t("有效", "Valid")], invalid: ["no", t("无效
 // The operations and outcomes of questions.
 const asked = {
   search: t("检索", "Search"), info: t("读取信息", "Fields"), compare: t("信息比对", "Comparison"), copy: t("调取加注件", "Copy"),
-  status: t("查询状态", "Status"), identity: t("身份核验", "Identity check"), consent: t("请求授权", "Consent"),
+  status: t("查询状态", "Status"), identity: t("身份核验", "Identity check"), consent: t("请求授权", "Consent"), code: t("扫码核验", "Scanned code"),
   answered: t("已答复", "answered"), same: t("一致", "same"), different: t("不一致", "different"), "cannot-tell": t("无法判定", "cannot tell"),
   "not-found": t("没有记录", "not found"), "not-allowed": t("未获授权", "not allowed"),
 };

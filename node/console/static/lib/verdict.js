@@ -24,11 +24,12 @@ export const sentenceOf = (reason) => t(`${reason.zh}。`, reason.en);
 /** Returns the reasons that ask for an action. Those of a valid verdict are its warnings. */
 export const findings = (v) => v.reasons.filter((r) => r.advice.en !== "Nothing needs to be done.");
 
-/** Returns the credential's type, or "" if no known issuer signed it. */
-export const typeOf = (v) => (v.issuer && (v.credential.typeName ?? v.credential.type)) ?? "";
+/** Returns the credential's type, or "" if no known issuer signed it and no home named it. */
+export const typeOf = (v) =>
+  v.home?.licences?.map((l) => l.typeName ?? l.type).join(t("、", ", ")) ?? (v.issuer && (v.credential.typeName ?? v.credential.type)) ?? "";
 
 /** Returns the name of the issuer's province, or "". */
-export const provinceOf = (v) => (v.issuer ? t(v.issuer.provinceZh, v.issuer.provinceEn) : "");
+export const provinceOf = ({ issuer, home: from = issuer }) => (from ? t(from.provinceZh, from.provinceEn) : "");
 
 /** Returns one sentence that explains the result. */
 export function explain(v) {
@@ -45,6 +46,7 @@ export function explain(v) {
     return t(`${v.issuer.name}的数据 ${age}没有更新，证照现状不明。`, `The data of ${v.issuer.name} is ${age} old, so the status is unknown.`);
   }
   if (v.result !== "valid") return v.reasons.length > 0 ? sentenceOf(v.reasons[0]) : "";
+  if (v.home) return t(`${provinceOf(v)}在线答复：此${v.home.name}所示证照目前有效。`, `${provinceOf(v)} answers online: what this ${v.home.name} shows is in force.`);
   const { name } = v.issuer;
   if (findings(v).length > 0) return t(`证照真实，由${name}签发。`, `Genuine, issued by ${name}.`);
   return t(`证照真实，由${name}签发，目前有效。`, `Genuine, issued by ${name}, and in force.`);
@@ -91,6 +93,7 @@ function refusal(v) {
     return t(`系统显示${reason.zh}，我不能用它办理。您可以向${v.issuer.name}查询。`,
       `${reason.en} I cannot accept it. ${v.issuer.name} can tell you more.`);
   }
+  if (v.home) return t(`系统显示${reason.zh}，我不能用它办理。您可以向签发机关查询。`, `${reason.en} I cannot accept it. The issuing authority can tell you more.`);
   return t("系统没能确认这个证照，我不能用它办理。您可以向签发机关查询。",
     "The system could not confirm this credential, so I cannot accept it. The issuing authority can tell you more.");
 }
@@ -163,8 +166,8 @@ function copy(v) {
   return copied;
 }
 
-/** Returns the section that shows a verdict, with an array of buttons. The caller puts it into an aria-live region. */
-export function renderVerdict(v, { actions = [] } = {}) {
+/** Returns the section that shows a verdict, with an array of buttons and an extra element. The caller puts it into an aria-live region. */
+export function renderVerdict(v, { actions = [], extra } = {}) {
   const { kind, word } = faceOf(v);
   const judged = v.result !== "not-read" && v.checks?.length > 0;
   return h(`section.verdict.${kind}`,
@@ -173,6 +176,7 @@ export function renderVerdict(v, { actions = [] } = {}) {
     h("div.now", h("h2", t("现在请", "Do this now")),
       h("div.do", instructions(v), v.disputedSince && h("p.caution", sign("open"), h("span", disputeOf(v)))),
       kind !== "ok" && h("p.say", remark(v))),
+    extra,
     v.issuer && facts(v),
     actions.length > 0 && h("div.buttons", actions),
     judged && details(v));

@@ -3,6 +3,7 @@ package dialect
 import (
 	"encoding/json"
 	"errors"
+	"regexp"
 	"strings"
 	"time"
 
@@ -58,6 +59,9 @@ func rename(name string, column int) string {
 
 // LongName returns a field's long name. An unknown name stays as it is.
 func LongName(name string) string { return rename(name, 0) }
+
+// IdentifierIn returns the first identifier (GB/T 36904) in the text of a code, or "".
+var IdentifierIn = regexp.MustCompile(`1\.2\.156\.3005\.2(\.[\w-]+){3}\.\d{3}\.[0-9A-Z*]`).FindString
 
 // ShortNames returns the fields under their names in CertShare.
 func ShortNames(fields map[string]string) map[string]string {

@@ -1,0 +1,39 @@
+package verify
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// describeHome adds what the home province said about its code.
+func describeHome(w words.Printer, about *cli.Table, h *verdict.HomeAnswer) {
+	about.Field("basis", phrase.New("the answer of %s to question %s", w.Pick(h.ProvinceZH, cmp.Or(h.ProvinceEN, string(h.Province))), h.Question))
+	if h.Match != "" {
+		about.Field("  match", string(h.Match))
+	}
+	for _, l := range h.Licences {
+		about.Field("credential", cmp.Or(l.TypeName, l.Type))
+		about.Field("  status", statusWord(w, l.Status))
+		about.Field("  issuer", cmp.Or(l.AuthorityName, l.Authority))
+		if l.Holder != "" {
+			about.Field("  holder", l.Holder)
+		}
+		for _, name := range slices.Sorted(maps.Keys(l.Fields)) {
+			about.Row("  "+name, l.Fields[name])
+		}
+		if l.HolderCode != "" {
+			about.Field("  identifier", l.Identifier)
+			about.Field("  holder's code", l.HolderCode)
+		}
+	}
+}
+
+func statusWord(w words.Printer, status string) string {
+	return w.Pick(cmp.Or(licenceStatuses[status], status), status)
+}

@@ -1,0 +1,49 @@
+// A province's own code: the clerk's choice among candidates, and the one request that sends the code home.
+
+import { api } from "../lib/api.js";
+import { button, h } from "../lib/dom.js";
+import { setting, t } from "../lib/text.js";
+import { localVerdict } from "./verify.js";
+
+// The purpose of a desk that has not set its own.
+const usualPurpose = "政务服务事项办理";
+
+/** Returns the verdict on a code that cannot be sent because no office is signed in. */
+export const signIn = () => localVerdict("indeterminate", "sign-in",
+  { zh: "这种码要以本单位的身份向发码省核验，现在没有登录或登录已过期", en: "This code must be checked with its home in your office's name, and no office is signed in." },
+  { zh: "请点右上角，用办事单位的账号登录。然后再扫一次，此码还没有被用掉。", en: "Sign in for your office at the top right. Then scan again: the code is not spent." });
+
+const lost = () => localVerdict("indeterminate", "unanswered",
+  { zh: "没有收到发码省的答复", en: "No answer came from the code's home." },
+  { zh: "请持证人刷新后再扫一次，刚才的码可能已被用掉。", en: "Ask the holder for a fresh code, because this one may be spent." });
+
+/** Returns the clerk's session headers, or null unless an office is signed in. */
+export async function officeHeaders() {
+  const { user } = await api("../v1/session", { timeout: 5000 }).catch(() => ({}));
+  return ["asker", "authority"].includes(user?.role) ? { "Hutong-Session": user.id } : null;
+}
+
+/**
+ * Sends a code to one of its candidates and returns { verdict, envelope?, … } as POST /v1/verify/receipt does. The home may spend the
+ * code, so the request is never repeated and asks for the receipt at once.
+ */
+export async function sendHome(credential, { province, pattern }, headers) {
+  const body = new FormData();
+  body.set("credential", credential);
+  for (const [name, value] of Object.entries({ province, pattern, purpose: setting("purpose") || usualPurpose, clerk: setting("desk") })) {
+    if (value) body.set(name, value);
+  }
+  api("../v1/session/renew", { method: "POST", headers, timeout: 5000 }).catch(() => {}); // Scanning counts as work.
+  try {
+    return await api("../v1/verify/receipt", { method: "POST", headers, body, timeout: 30_000 });
+  } catch ({ status, message }) {
+    if (status !== 400) return { verdict: [401, 403].includes(status) ? signIn() : lost() };
+    return { verdict: localVerdict("indeterminate", "refused", { zh: message, en: message }, { zh: "请检查“设置与帮助”中的内容。", en: "Check the settings of this desk." }) };
+  }
+}
+
+/** Returns one button for each candidate that can be asked. */
+export function choices(candidates, onChoice) {
+  const label = (c) => `${t(c.provinceZh, c.provinceEn)} · ${c.name}`;
+  return h("div.buttons.choices", candidates.filter((c) => c.served).map((c) => button(label(c), () => onChoice(c))));
+}

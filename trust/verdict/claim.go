@@ -1,0 +1,199 @@
+package verdict
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+// A Claimed is who a credential says that it is from, if no trust list covers its signer. Nobody vouches for it: the signer chose the
+// texts. They have at most 64 printable characters and may name a person, so they must not be logged.
+type Claimed struct {
+	Signed bool `json:"signed"` // the signature verifies under the carried certificate
+	// ChainsToRoot reports that a CA under a national root issued the certificate. Such CAs also certify companies and persons.
+	ChainsToRoot bool `json:"chainsToRoot"`
+
+	Name        string `json:"name,omitzero"`        // the common name of the carried certificate; absent without one
+	Authority   string `json:"authority,omitzero"`   // the code that the credential names, or else its certificate
+	Seal        string `json:"seal,omitzero"`        // the name of the electronic seal
+	CertifiedBy string `json:"certifiedBy,omitzero"` // the issuer that the certificate names
+}
+
+// A claim is where a credential that no anchor covers says that it is from.
+type claim struct {
+	leaf         *certs.Certificate   // the carried certificate; nil if absent or unreadable
+	unreadable   error                // from parsing the carried certificates
+	signed       error                // from verifying the signature under leaf; nil without one
+	path         []*certs.Certificate // from leaf to below a national root, or leaf alone
+	rooted       bool                 // path leads to a national root
+	miscertified bool                 // path names a known CA, which did not or may not certify it
+
+	code    string           // the credit code in leaf, or ""
+	codes   []string         // the authorities that the credential, its identifier and leaf name
+	placed  bool             // the credential or one of the codes names a province, which need not have joined
+	homes   []trust.Province // the province that the credential names, and the homes of codes
+	owners  []trust.Province // those of homes that may speak about codes[0], the authority in whose name it was issued
+	anchors []*list.Anchored // the named anchor, and those that have one of codes in its home
+	named   []*list.Anchored // those of anchors in whose name it was issued: the named one, and those of codes[0]
+}
+
+func (j *judgement) readClaim() claim {
+	chain := readCarried(j.cred.Chain, j.cred.Signer)
+	c := claim{unreadable: chain.err}
+	if len(chain.certificates) > 0 {
+		c.leaf, c.code = chain.certificates[0], creditCode(chain.certificates[0])
+		search := signerSearch{view: j.view, cred: j.cred, budget: j.in.Budget}
+		c.signed = search.verifyUnder(c.leaf)
+		j.findRoot(&c, chain.certificates)
+	}
+	licence, _, _ := identifier.ParseLicence(identifier.Canonical(j.cred.Identifier))
+	for _, code := range []string{j.cred.Authority, licence.Issuer, c.code} {
+		if code != "" && !slices.Contains(c.codes, code) {
+			c.codes = append(c.codes, code)
+		}
+	}
+	c.placed = j.cred.Province != ""
+	if p := listedProvince(j.view, j.cred.Province); p != nil {
+		c.homes = []trust.Province{p.Code}
+		if len(c.codes) == 0 {
+			c.owners = c.homes
+		}
+		if a := p.Anchor(j.cred.Anchor); a != nil && p.Counts() {
+			c.anchors = append(c.anchors, a)
+			c.named = append(c.named, a)
+		}
+	}
+	for i, code := range c.codes {
+		homes := j.homesOf(code)
+		_, placed := identifier.Home(code)
+		c.placed = c.placed || placed
+		if i == 0 {
+			c.owners = homes
+		}
+		for _, home := range homes {
+			if !slices.Contains(c.homes, home) {
+				c.homes = append(c.homes, home)
+			}
+			if p := listedProvince(j.view, home); p.Counts() {
+				c.anchors = append(c.anchors, p.Known(code)...)
+			}
+		}
+		if i == 0 {
+			c.named = slices.Clone(c.anchors)
+		}
+	}
+	return c
+}
+
+// homesOf returns the provinces that may speak about an authority of the credential. A code that belongs to no province, such as a
+// partner's, is at home where the credential says that it is.
+func (j *judgement) homesOf(authority string) []trust.Province {
+	if _, placed := identifier.Home(authority); !placed && listedProvince(j.view, j.cred.Province) != nil {
+		return []trust.Province{j.cred.Province}
+	}
+	return j.view.Homes(authority)
+}
+
+// findRoot looks for a path from the carried certificates to a national root, also through the CAs that any province lists.
+func (j *judgement) findRoot(c *claim, carried []*certs.Certificate) {
+	between, seen := slices.Clone(carried), map[certs.Name]bool{}
+	for i := 0; i < len(between) && len(seen) < maxCandidates; i++ {
+		name := between[i].Issuer()
+		if seen[name] {
+			continue
+		}
+		seen[name] = true
+		for _, code := range j.view.Codes() {
+			if p := j.view.Provinces[code]; p.Counts() {
+				between = append(between, p.CAs(name)...)
+			}
+		}
+	}
+	pool := certs.NewPool(j.view.National.Roots, between[1:])
+	path, _ := pool.Path(c.leaf, certs.PathOptions{}, j.in.Budget)
+	if c.rooted = len(path) > 1; c.rooted {
+		c.path = path[:len(path)-1]
+		return
+	}
+	c.path = carried[:1]
+	c.miscertified = pool.Top(c.leaf) == nil
+}
+
+// creditCode returns the unified social credit code of a certificate's owner, or "".
+func creditCode(c *certs.Certificate) string {
+	for _, code := range slices.Concat(c.PossibleCodes()) {
+		// Outside its own extension, a code needs both check characters: a citizen number may pass one by chance.
+		if u, err := identifier.ParseUSCC(code); err == nil && (code == c.OrganizationCode() || u.OrganizationCodeOK()) {
+			return string(u)
+		}
+	}
+	return ""
+}
+
+// belongsTo reports whether the carried certificate has the owner of a's, or one that a covers.
+func (c *claim) belongsTo(a *list.Anchored) bool {
+	if a.SpeaksFor(c.leaf) || c.code == a.Authority {
+		return true
+	}
+	return !a.Certificate.CA && (a.Certificate.Subject() == c.leaf.Subject() || c.code != "" && c.code == creditCode(a.Certificate))
+}
+
+// authoritiesIn returns the claimed authorities that a province lists.
+func (c *claim) authoritiesIn(code trust.Province) (authorities []string) {
+	for _, a := range c.anchors {
+		if a.Province == code && !slices.Contains(authorities, a.Authority) {
+			authorities = append(authorities, a.Authority)
+		}
+	}
+	return authorities
+}
+
+func (c *claim) describe(cred *credential.Credential) *Claimed {
+	d := &Claimed{Authority: printable(cmp.Or(cred.Authority, c.code)), ChainsToRoot: c.rooted}
+	if c.leaf != nil {
+		d.Name, d.CertifiedBy, d.Signed = printable(c.leaf.CommonName()), printable(c.leaf.IssuerText), c.signed == nil
+	}
+	if len(cred.Seals) > 0 && cred.Seals[0].Additional == nil {
+		d.Seal = printable(cred.Seals[0].Name)
+	}
+	return d
+}
+
+// printable truncates untrusted text and drops what could move a cursor or reverse a line.
+func printable(s string) string {
+	runes := []rune(strings.Map(func(r rune) rune {
+		if !unicode.IsPrint(r) {
+			return -1
+		}
+		return r
+	}, s))
+	return string(runes[:min(len(runes), 64)])
+}
+
+// usurped reports whether the credential is that of an authority about which none of the signers' provinces may speak. Any province can
+// list a public certificate, and must not thereby make another's papers invalid.
+func (j *judgement) usurped(signers []signer) bool {
+	return j.cred.Province == "" && !slices.ContainsFunc(signers, func(s signer) bool { return j.speaksAbout(s.province, s.path[0]) })
+}
+
+// speaksAbout reports whether p is a home of the credential's authority or of the owner of its certificate, or no code shows a home.
+func (j *judgement) speaksAbout(p *registry.Province, signer *certs.Certificate) bool {
+	elsewhere := false
+	for _, code := range []string{j.cred.Authority, creditCode(signer)} {
+		homes := j.view.Homes(code)
+		if slices.Contains(homes, p.Code) || code != "" && p.Entry.Granted(code) {
+			return true
+		}
+		_, placed := identifier.Home(code)
+		elsewhere = elsewhere || placed || len(homes) > 0
+	}
+	return !elsewhere
+}
