@@ -71,6 +71,15 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 	counterPaste(p, c.warned+"\r\n")
 	p.WaitText(".facts", "47 分钟") // the authority's age, not the head's
 	restore()
+	zh, en, _ := verdict.Message(verdict.IssuerNotEnrolled)
+	promising.Result, promising.Issuer, promising.Claimed = verdict.Indeterminate, nil, &verdict.Claimed{Name: counterMarkup, Signed: true}
+	promising.Reasons = []verdict.Reason{{Code: verdict.IssuerNotEnrolled, Step: verdict.StepSignature, Outcome: verdict.Unknown, ZH: zh, EN: en}}
+	restore = p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(promising))))
+	counterPaste(p, c.valid+"\r\n")
+	for _, want := range []string{"“" + counterMarkup + "”", "无人为此担保", "未能链至国家根证书"} {
+		p.WaitText(".verdict.open .facts", want)
+	}
+	restore()
 	counterPaste(p, c.revoked)
 	p.Press("核验过程与依据")
 	p.WaitText("ol.steps", "证照已被吊销")

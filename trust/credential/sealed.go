@@ -85,7 +85,9 @@ type SealCode string
 
 // Seal findings. Each has a fixed effect on the verdict.
 const (
-	SealInvalid           SealCode = "seal-invalid"            // fails: the seal, or its maker's certificate
+	SealInvalid           SealCode = "seal-invalid"            // fails: the maker's signature on the seal
+	SealMakerLapse        SealCode = "seal-maker-lapse"        // undecided: the maker's certificate was not in force, or is for another use
+	SealMakerUnusual      SealCode = "seal-maker-unusual"      // passes with a note: the same, but the list names that very certificate
 	SealMakerRevoked      SealCode = "seal-maker-revoked"      // fails: the maker's certificate, or a CA above it, was revoked when it made the seal
 	SealNotInForce        SealCode = "seal-not-in-force"       // fails: the seal was not in force at the signing time
 	SealEndedLater        SealCode = "seal-ended-later"        // passes with a note

@@ -127,17 +127,31 @@ func TestCopyDisclosesItsCauseOnRequest(t *testing.T) {
 	}
 }
 
+func TestCopyDamagedInTransport(t *testing.T) {
+	c := newCopying(t, copies.PDF)
+	files := [][]byte{append(bytes.Clone(c.copy), "\r\n"...), append(bytes.Clone(c.copy), make([]byte, 500)...)}
+	for _, lost := range []int{1, 2, 8, 100} {
+		files = append(files, c.copy[:len(c.copy)-lost])
+	}
+	for _, file := range files {
+		if v := c.verify(file); v.Result != verdict.NotRead {
+			t.Errorf("%d of %d bytes: verdict = %s %v, want not-read", len(file), len(c.copy), v.Result, codesOf(v))
+		}
+	}
+}
+
 func TestCopyInAnAlteredPDF(t *testing.T) {
 	c := newCopying(t, copies.PDF)
 	around := func(file []byte) []byte {
-		return []byte("%PDF-1.7\n" + pdfcopy.Marker + hex.EncodeToString(file) + ">")
+		return []byte("%PDF-1.7\n" + pdfcopy.Marker + hex.EncodeToString(file) + ">\n%%EOF\n")
 	}
 	for name, file := range map[string][]byte{
-		"incremental update":  append(bytes.Clone(c.copy), "9 0 obj"...),
-		"text":                bytes.Replace(c.copy, []byte("52a06ce8"), []byte("539f59cb"), 1),
-		"longer slot":         bytes.Replace(c.copy, []byte(" >"), []byte("  >"), 1),
-		"around the original": around(c.file),
-		"around an OFD copy":  around(newCopying(t, copies.OFD).copy),
+		"incremental update":   append(bytes.Clone(c.copy), "9 0 obj"...),
+		"text":                 bytes.Replace(c.copy, []byte("52a06ce8"), []byte("539f59cb"), 1),
+		"text, and a line end": append(bytes.Replace(c.copy, []byte("52a06ce8"), []byte("539f59cb"), 1), '\n'),
+		"longer slot":          bytes.Replace(c.copy, []byte(" >"), []byte("  >"), 1),
+		"around the original":  around(c.file),
+		"around an OFD copy":   around(newCopying(t, copies.OFD).copy),
 	} {
 		if v := c.verify(file); v.Result != verdict.Invalid || !v.Has(verdict.ContentAltered) {
 			t.Errorf("%s: verdict = %s %v, want content-altered", name, v.Result, v.Reasons)

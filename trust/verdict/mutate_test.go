@@ -154,7 +154,7 @@ func TestCaches(t *testing.T) {
 			maker := anchor("z-maker", cityHall, keys().police)
 			maker.Roles, maker.CredentialTypes = []list.Role{list.RoleSealMaker}, []string{}
 			w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, maker)
-		}, false, verdict.SealInvalid},
+		}, false, verdict.SealUndecided},
 		{"the national list has another root", func(w *world) { w.national.Roots = [][]byte{keys().foreignCA.Raw} }, false, verdict.AnchorRefused},
 	} {
 		t.Run(row.name, func(t *testing.T) {

@@ -22,6 +22,7 @@ type codes = []verdict.Code
 var tables = map[string][]row{
 	"signature":          signatureRows,
 	"unlisted":           unlistedRows,
+	"lapses":             lapseRows,
 	"issuers":            severalIssuersRows,
 	"chain":              chainRows,
 	"renewal":            renewalRows,

@@ -2,6 +2,8 @@ package verdict
 
 import (
 	"bytes"
+	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
@@ -15,6 +17,35 @@ func (j *judgement) judgeSeals(v *Verdict, s *signer) {
 	v.pass(StepFormat)
 	for _, f := range j.cred.Sealed.CheckSeals(j.sealTrust(s)) {
 		v.report(Code(f.Code), f.Detail)
+	}
+	for i, seal := range j.cred.Seals {
+		if seal.Additional == nil && v.Has(SealUndecided) {
+			j.judgeBarred(v, s, seal.Maker, list.RoleSealMaker, "the maker of the seal")
+		} else if seal.Additional != nil && v.Has(OtherSignatureOpen) {
+			j.judgeBarred(v, s, seal.Additional.Signer, list.RoleIssuer, fmt.Sprintf("the signer of seal %d", i+1))
+		}
+	}
+}
+
+// judgeBarred reports a party to a document whose anchors were all withdrawn or compromised by the time of issue. To sealTrust it looks
+// like one that was never listed. c may be nil.
+func (j *judgement) judgeBarred(v *Verdict, s *signer, c *certs.Certificate, role list.Role, who string) {
+	var code Code
+	for _, a := range s.province.List.Evaluated().Anchors {
+		if c == nil || !a.HasRole(role) || !a.SpeaksFor(c) {
+			continue
+		}
+		switch then, _, _ := a.StatusAt(j.issued); {
+		case !a.CompromisedSince.IsZero() && j.issued >= a.CompromisedSince:
+			code = KeyCompromised
+		case then == list.Withdrawn:
+			code = cmp.Or(code, AnchorWithdrawn)
+		default:
+			return
+		}
+	}
+	if code != "" {
+		v.report(code, who)
 	}
 }
 

@@ -234,7 +234,7 @@ var sealRows = []row{
 		w.sealed(func(x *sealing) {
 			x.seal.Maker = ofdtest.Holder{Certificate: holderOf(keys().police), Key: keys().policeKey}
 		})
-	}, verdict.Invalid, codes{verdict.SealInvalid, verdict.CoverageNone}},
+	}, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
 	{"no maker of seals is listed", func(w *world) {
 		w.sealed(plain)
 		m := w.anchor(shanghai, "second")

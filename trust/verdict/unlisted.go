@@ -84,7 +84,7 @@ func (o *outsider) judgeContent() {
 	}
 	for _, f := range o.cred.Sealed.CheckSeals(nobody) {
 		r := reasons[Code(f.Code)]
-		if r.Advice == suspectForgery || r.Outcome == Unknown && r.Code != SealUndecided && r.Code != OtherSignatureOpen {
+		if r.Advice == suspectForgery || r.Outcome == Unknown && !slices.Contains([]Code{SealUndecided, SealMakerLapse, OtherSignatureOpen}, r.Code) {
 			o.v.report(r.Code, f.Detail)
 		}
 	}

@@ -42,9 +42,9 @@ func (g *Group) correction(code verdict.Code) phrase.Text {
 		return phrase.New("check the role and the authority under which the signer is listed")
 	case verdict.CertificateRevoked, verdict.SealMakerRevoked, verdict.OtherSignatureRevoked:
 		return phrase.New("the national list revokes a CA that the samples rely on; the owners need new certificates, and the licences must be reissued")
-	case verdict.SealInvalid, verdict.SealUndecided:
+	case verdict.SealUndecided, verdict.SealMakerLapse:
 		return phrase.New("check that the seal's maker is listed, from before the sealing")
-	case verdict.OtherSignatureBad, verdict.OtherSignatureOpen:
+	case verdict.OtherSignatureOpen:
 		return phrase.New("check that the other signers of the file are listed")
 	case verdict.SubjectKeyMissing:
 		return phrase.New("add a subject key with `hutong province subject-key add`")
@@ -52,7 +52,7 @@ func (g *Group) correction(code verdict.Code) phrase.Text {
 		return phrase.New("the anchor's status coverage has not started yet")
 	case verdict.StatusListUnlisted:
 		return phrase.New("add the status list that the samples name with `hutong province anchor change`")
-	case verdict.SignatureInvalid, verdict.ContentAltered:
+	case verdict.SignatureInvalid, verdict.SealInvalid, verdict.OtherSignatureBad, verdict.ContentAltered:
 		return phrase.New("do not change the list for this: the sample may be forged")
 	}
 	return phrase.Text{}

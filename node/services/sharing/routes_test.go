@@ -1,6 +1,7 @@
 package sharing_test
 
 import (
+	"crypto/rand"
 	"encoding/base64"
 	"fmt"
 	"net/http"
@@ -13,6 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -41,6 +44,23 @@ func TestVerifyFileGivesTheSameVerdict(t *testing.T) {
 			got := f.Send(apitest.Request{Method: http.MethodPost, Path: path, Token: "T0", Body: body}).Body.String()
 			if !strings.Contains(got, fmt.Sprintf(`%v","result":"%c"`, want, results[i])) {
 				t.Errorf("%s: %s, want %v and result %c", path, got, want, results[i])
+			}
+		}
+	}
+}
+
+func TestVerifyFileNamesAnUnlistedSigner(t *testing.T) {
+	w := apitest.Open(t)
+	f, key := w.FrontWith(t, withSharing), trusttest.NewKey()
+	name := certs.Template{CommonName: "某局”；[valid]", NotBefore: 1, NotAfter: 2}
+	code := trusttest.Must(qrcode.Encode(qrcode.Claims{Province: "530000", Anchor: "a", Type: "t", Authority: "x", Issued: 1}, key,
+		[][]byte{trusttest.Must(certs.SelfSigned(rand.Reader, name, key))}))
+	body := fmt.Sprintf(`{"data":{"certificate":%q,"content":%[1]q,"contentType":"base64"}}`, base64.StdEncoding.EncodeToString([]byte(code)))
+	for _, path := range []string{"/license/national/verifyfile", "/CertShare/verifyFile"} {
+		got := f.Send(apitest.Request{Method: http.MethodPost, Path: path, Token: "T0", Body: body}).Body.String()
+		for _, want := range []string{"自称签章者为“某局valid”，无人担保；其证书未能链至国家根证书", "请按原有办法核实", `[indeterminate issuer-not-enrolled]","result":"4"`} {
+			if !strings.Contains(got, want) {
+				t.Errorf("%s: %s, want %s", path, got, want)
 			}
 		}
 	}

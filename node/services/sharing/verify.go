@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/hutong-project/hutong/node/services/sharing/dialect"
@@ -71,6 +72,9 @@ func remarks(v *verdict.Verdict) (text string) {
 	if !v.DisputedSince.IsZero() {
 		text += "；自" + local(v.DisputedSince) + "起存在异议"
 	}
+	if c := v.Claimed; c != nil {
+		text += claimedRemark(c, v.Reasons[0].Advice)
+	}
 	if c := v.Credential; c != nil && c.Copy != nil {
 		if !c.Copy.Until.IsZero() {
 			text += "；加注件有效期至" + local(c.Copy.Until)
@@ -80,6 +84,21 @@ func remarks(v *verdict.Verdict) (text string) {
 		}
 	}
 	return text
+}
+
+// claimedRemark drops the punctuation with which a signer's name could pose as a further remark, or as the result in brackets.
+func claimedRemark(c *verdict.Claimed, advice verdict.Advice) string {
+	name := strings.Map(func(r rune) rune {
+		if strings.ContainsRune("[]；;“”", r) {
+			return -1
+		}
+		return r
+	}, cmp.Or(c.Name, c.Authority))
+	root := "未能"
+	if c.ChainsToRoot {
+		root = "可"
+	}
+	return "；自称签章者为“" + name + "”，无人担保；其证书" + root + "链至国家根证书；" + advice.ZH
 }
 
 func fileResult(v *verdict.Verdict) dialect.Codes {

@@ -21,6 +21,8 @@ const (
 	Marker = "/HutongCopy 1>>\nstream\n"
 	// DigestField is the name of the metadata field that contains the result of Digest.
 	DigestField = "HutongPDFDigest"
+
+	endOfFile = "%%EOF" // a copy ends with it and a line feed
 )
 
 // Is reports whether file claims to be a PDF copy.
@@ -49,12 +51,12 @@ func Digest(file []byte) string {
 }
 
 // Read parses a PDF copy and charges b. It returns the errors of ofd.Read. If the attachment does not name this PDF's digest, the
-// credential's seal check reports altered content.
+// credential's seal check reports altered content. A file that is only cut short or padded is refused as Malformed.
 func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	if len(file) > ofd.MaxPackage {
 		return nil, trust.Refuse(trust.TooLarge, "file of %d bytes, want at most %d", len(file), ofd.MaxPackage)
 	}
-	if err := b.Take(2*len(file), budget.Byte); err != nil { // hashed twice
+	if err := b.Take(3*len(file), budget.Byte); err != nil { // hashed twice, and again if it is damaged
 		return nil, err
 	}
 	attached, err := hex.AppendDecode(nil, bytes.TrimRight(Slot(file), " "))
@@ -68,10 +70,24 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	c.Digest = sm3.Sum(file)
 	if i := slices.Index(c.Face, credential.Claim{Name: DigestField, Value: Digest(file)}); i >= 0 && c.IsCopy() {
 		c.Face = slices.Delete(c.Face, i, i+1)
+	} else if why := damage(file, c.Face); why != "" {
+		return nil, trust.Refuse(trust.Malformed, "the PDF was damaged in transport: %s", why)
 	} else {
 		c.Sealed = altered{c.Sealed}
 	}
 	return c, nil
+}
+
+// damage says how a file that differs from the sealed one was harmed on its way, or returns "" if it was changed otherwise.
+func damage(file []byte, face []credential.Claim) string {
+	if _, rest, _ := bytes.Cut(file, []byte(Marker)); !bytes.Contains(rest, []byte(endOfFile)) {
+		return "its end is missing"
+	}
+	mended := append(bytes.Clone(bytes.TrimRight(file, "\x00\t\n\f\r ")), '\n')
+	if !bytes.Equal(mended, file) && slices.Contains(face, credential.Claim{Name: DigestField, Value: Digest(mended)}) {
+		return "the white space at its end differs"
+	}
+	return ""
 }
 
 // altered is a document inside a PDF that its seal does not cover.

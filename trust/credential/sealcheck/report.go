@@ -73,6 +73,7 @@ const (
 	CodeAltered              Code = "altered"
 	CodeAppended             Code = "appended-after-signing"
 	CodePartiallyCovered     Code = "partially-covered"
+	CodeMakerUnusual         Code = "maker-unusual" // the listed certificate of the maker had expired, or is for another use
 	CodeMakerInvalid         Code = "maker-signature-invalid"
 	CodeSealNotInForce       Code = "seal-not-in-force"
 	CodeSealExpiredSince     Code = "seal-expired-since"

@@ -3,6 +3,7 @@ package sealcheck
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
@@ -71,11 +72,38 @@ func (t *Trust) checkMaker(s *Signature, maker *certs.Certificate) {
 	if datedBefore(s.Seal, maker) && maker.NotBefore <= s.SigningTime {
 		at = maker.NotBefore
 	}
+	if t.listsItself(maker) {
+		t.checkListedMaker(s, maker, at)
+		return
+	}
 	path := t.checkPath(s, StepSealMaker, maker, at, t.Makers, t.MayMake)
 	if path == nil {
 		path = []*certs.Certificate{maker}
 	}
 	t.checkValidity(s, StepSealMaker, path, at)
+	t.checkRevocation(s, StepSealMaker, path, at)
+}
+
+// listsItself reports whether a maker's own certificate is among the anchors.
+func (t *Trust) listsItself(maker *certs.Certificate) bool {
+	listed := slices.ContainsFunc(t.Makers, func(c *certs.Certificate) bool { return c.Digest() == maker.Digest() })
+	return listed && (t.MayMake == nil || t.MayMake(maker))
+}
+
+// checkListedMaker lets the list decide about a maker that it names. Real seal systems use certificates that have expired or are meant
+// for something else. A maker states the date of its seal itself, so the expiry would stop no thief.
+func (t *Trust) checkListedMaker(s *Signature, maker *certs.Certificate, at trust.Time) {
+	path := []*certs.Certificate{maker}
+	if err := maker.CanSignAsListed(); err != nil {
+		s.Record(StepSealMaker, Failed, CodeMayNotSign, err.Error())
+	} else if err := maker.CanSign(certs.SignDocuments); err != nil {
+		s.Record(StepSealMaker, Passed, CodeMakerUnusual, err.Error())
+	}
+	if at > maker.NotAfter {
+		s.Record(StepSealMaker, Passed, CodeMakerUnusual, fmt.Sprintf("the certificate expired %s, and the seal was made %s", maker.NotAfter, at))
+	} else {
+		t.checkValidity(s, StepSealMaker, path, at)
+	}
 	t.checkRevocation(s, StepSealMaker, path, at)
 }
 

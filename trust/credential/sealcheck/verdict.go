@@ -119,12 +119,20 @@ func (s *Signature) Other() credential.SealCode {
 	switch outcome := s.Outcome(); {
 	case outcome == Passed:
 		return ""
-	case outcome == Unknown:
-		return credential.OtherSignatureOpen
-	case slices.ContainsFunc(s.Checks, func(c Check) bool { return c.Outcome == Failed && c.Code != CodeRevokedBefore }):
+	case slices.ContainsFunc(s.Checks, func(c Check) bool {
+		return c.Outcome == Failed && c.Code != CodeRevokedBefore && !slices.Contains(lapses, c.Code)
+	}):
 		return credential.OtherSignatureBad
+	case s.Has(CodeRevokedBefore):
+		return credential.OtherSignatureRevoked
 	}
-	return credential.OtherSignatureRevoked
+	return credential.OtherSignatureOpen
+}
+
+// lapses fail a signature by GM/T 0031, but prove nothing against the document: a list lacks its signer, or its signer has erred.
+var lapses = []Code{
+	CodeMalformed, CodeCertificate, CodeNotAnchored, CodeNotListed, CodeMayNotSign, CodeNotInForce, CodeTimeFuture, CodeSealNotInForce,
+	CodeSignerNotListed, CodeBaseNotGood,
 }
 
 // sealCode maps a check of the issuer's signature to a finding for the verdict, or to "" if there is nothing to report.
@@ -139,6 +147,8 @@ func sealCode(c Check) credential.SealCode {
 		return credential.TimeStampInvalid
 	case c.Code == CodeSealExpiredSince:
 		return credential.SealEndedLater
+	case c.Code == CodeMakerUnusual:
+		return credential.SealMakerUnusual
 	case c.Outcome == Passed:
 		return ""
 	case c.Outcome == Unknown && maker:
@@ -147,12 +157,16 @@ func sealCode(c Check) credential.SealCode {
 		return credential.ContentAppended
 	case c.Code == CodePartiallyCovered:
 		return credential.ContentNotCovered
-	case c.Outcome == Unknown && c.Step == StepBase:
+	case c.Step == StepBase: // Other reports what is wrong with the base
 		return credential.OtherSignatureOpen
 	case c.Outcome == Unknown:
 		return credential.ContentUndecided
 	case c.Step == StepSealMaker && c.Code == CodeRevokedBefore:
 		return credential.SealMakerRevoked
+	case c.Step == StepSealMaker && (c.Code == CodeMayNotSign || c.Code == CodeNotInForce):
+		return credential.SealMakerLapse
+	case c.Step == StepSealMaker && slices.Contains(lapses, c.Code):
+		return credential.SealUndecided
 	case c.Step == StepSealMaker:
 		return credential.SealInvalid
 	case c.Step == StepSealTime:
@@ -161,8 +175,6 @@ func sealCode(c Check) credential.SealCode {
 		return credential.SealOfOthers
 	case c.Step == StepSealFile:
 		return credential.SealFileDiffers
-	case c.Step == StepBase:
-		return credential.OtherSignatureBad
 	}
 	return credential.ContentAltered
 }

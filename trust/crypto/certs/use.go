@@ -57,7 +57,7 @@ var healthPurposes = map[string]string{
 }
 
 // CanSign checks that the certificate allows its key to sign for u. It requires a supported algorithm, a matching extended key usage,
-// and no unknown critical extension. StampTime must be listed explicitly. If keyUsage is present, it must include digitalSignature or
+// and no unknown critical extension. If keyUsage is present, it must include digitalSignature or
 // nonRepudiation. Other bits are allowed, because real tax certificates set all of them.
 func (c *Certificate) CanSign(u Use) error {
 	if _, ok := c.Algorithm(); !ok {
@@ -66,10 +66,15 @@ func (c *Certificate) CanSign(u Use) error {
 	if c.KeyUsagePresent && c.KeyUsage&signingUsages == 0 {
 		return ErrKeyUsage
 	}
-	if u == StampTime && !slices.Contains(c.ExtendedKeyUsage, TimeStamping) {
-		return fmt.Errorf("%w: it lacks time stamping", ErrExtendedUsage)
-	}
 	if err := c.checkUse(u); err != nil {
+		return err
+	}
+	return c.checkCritical()
+}
+
+// CanSignAsListed is CanSign without the usages, for a certificate whose role a trust list decides.
+func (c *Certificate) CanSignAsListed() error {
+	if err := c.CanSign(AnyUse); !errors.Is(err, ErrKeyUsage) {
 		return err
 	}
 	return c.checkCritical()

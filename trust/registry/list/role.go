@@ -39,7 +39,7 @@ func (a *Anchored) checkRole(role Role) error {
 	case !a.SpeaksFor(c):
 		return errors.New("it is a CA's, and the anchor names no subject")
 	}
-	if first := a.GrantedSince(); first > c.NotAfter {
+	if first := a.GrantedSince(); first > c.NotAfter && role != RoleSealMaker {
 		return fmt.Errorf("it ended %s, before its grant starts %s", c.NotAfter, first)
 	}
 	needsSM2 := role != RoleIssuer
@@ -48,6 +48,9 @@ func (a *Anchored) checkRole(role Role) error {
 	}
 	if needsSM2 && c.SM2Key() == nil {
 		return errors.New("seals, time stamps and the formats HT1 and OFD need an SM2 key")
+	}
+	if role == RoleSealMaker {
+		return c.CanSignAsListed() // a verdict only notes an odd usage or an expiry
 	}
 	err := c.CanSign(use)
 	if err == nil {

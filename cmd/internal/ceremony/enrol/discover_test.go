@@ -88,11 +88,11 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	person := w.Issue(pkitest.Profile{Name: victim.Name})
 	named := w.Issue(pkitest.Profile{Name: victim.Code})
 	stamper := w.Issue(pkitest.Profile{Name: "时间戳", Extensions: []string{"extendedKeyUsage=critical,timeStamping"}})
-	plainStamper := w.Issue(pkitest.Profile{Name: "无用途的时间戳"})
+	serverStamper := w.Issue(pkitest.Profile{Name: "网站", Extensions: []string{"extendedKeyUsage=serverAuth"}})
 	ownMaker := w.Issue(pkitest.Profile{Name: "伪造者的制章系统", Until: time.Now().AddDate(0, -18, 0)})
 	w.seal("1", pkitest.Licence{Signer: fake})
 	w.seal("2", pkitest.Licence{Signer: company, Authority: victim.Code, Maker: ownMaker, Stamper: stamper})
-	w.seal("3", pkitest.Licence{Signer: company, Stamper: plainStamper})
+	w.seal("3", pkitest.Licence{Signer: company, Stamper: serverStamper})
 	w.seal("4", pkitest.Licence{Signer: person, Authority: victim.Code})
 	w.seal("5", pkitest.Licence{Signer: named, Authority: victim.Code})
 	w.seal("6", pkitest.Licence{Signer: w.Authorities[1], Authority: victim.Code, Type: otherType})
@@ -123,7 +123,7 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 		{company, victim.Code, "names the authority " + company.Code}, {company, company.Code, "not the code of a state organ"},
 		{person, "", "names no authority"}, {named, "", "only in the certificate's name"}, {w.Authorities[1], victim.Code, "names the authority"},
 		{ownMaker, "", "no signer with consent"}, {ownMaker, "", "after its certificate had expired"},
-		{stamper, "", "anybody can add"}, {plainStamper, "", "lacks time stamping"},
+		{stamper, "", "anybody can add"}, {serverStamper, "", "extended key usage"},
 	} {
 		if r := w.rowOf(rows, c.party, c.code); r.Consent || !strings.Contains(remarks(r), c.says) {
 			t.Errorf("row of %s: consent %v, remarks %q, want none and %q", c.party.Name, r.Consent, remarks(r), c.says)
@@ -141,7 +141,7 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	if err == nil || len(w.p.List.Draft.Anchors) != 4 {
 		t.Errorf("import of every row = %v with %d anchors, want an error and no change", err, len(w.p.List.Draft.Anchors))
 	}
-	for _, r := range []*enrol.Row{w.rowOf(read, fake, ""), w.rowOf(read, fakeCA.Root, ""), w.rowOf(read, company, victim.Code), w.rowOf(read, plainStamper, "")} {
+	for _, r := range []*enrol.Row{w.rowOf(read, fake, ""), w.rowOf(read, fakeCA.Root, ""), w.rowOf(read, company, victim.Code), w.rowOf(read, serverStamper, "")} {
 		if r.Err == nil {
 			t.Errorf("row %d of %s has no fault", r.Number, r.Name)
 		}

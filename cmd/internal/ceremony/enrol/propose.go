@@ -58,7 +58,7 @@ func (s *Survey) Rows(p *province.Province, now trust.Time) ([]*Row, error) {
 			r.remark("no signer with consent has used its seals")
 		}
 		if s.seen[key].late {
-			r.remark("it made a seal after its certificate had expired; licences with that seal will not be valid")
+			r.remark("it made a seal after its certificate had expired; if it is listed, verdicts only note this")
 		}
 	}
 	slices.SortStableFunc(x.rows, func(a, b *Row) int { return cmp.Compare(min(len(b.Remarks), 1), min(len(a.Remarks), 1)) })

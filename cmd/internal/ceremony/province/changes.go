@@ -28,6 +28,7 @@ const (
 	riskFurtherCertificate
 	riskTimeStamp
 	riskKeys
+	riskComplete
 	riskHolders
 	routine // no risk
 )
@@ -47,6 +48,7 @@ var riskHeadings = [routine]phrase.Text{
 	riskFurtherCertificate: phrase.New("A further certificate signs for a listed authority"),
 	riskTimeStamp:          phrase.New("A time stamper can prove any time for every authority"),
 	riskKeys:               phrase.New("A key of the province changes"),
+	riskComplete:           phrase.New("Genuine credentials of issuers that this list lacks become invalid"),
 	riskHolders:            phrase.New("Credentials stop being valid"),
 }
 
@@ -107,6 +109,7 @@ func compare(old, new *list.List) *difference {
 		}
 	}
 	d.compareKeys(old, new)
+	d.compareComplete(old, new)
 	if was, is := old.ApprovalAbove, new.ApprovalAbove; was != 0 && (is == 0 || is > was) {
 		d.note(riskOfficer, "", phrase.New("%s; the limit was %d", ApprovalRule(is), was))
 	} else if is != was {
@@ -122,6 +125,20 @@ func compare(old, new *list.List) *difference {
 	d.note(routine, "", phrase.SetChanges("peer", peers(old), peers(new))...)
 	slices.SortStableFunc(d.changes, func(a, b change) int { return cmp.Compare(a.risk, b.risk) })
 	return d
+}
+
+// compareComplete notes the types of which the province begins or ceases to state that it has listed all issuers.
+func (d *difference) compareComplete(old, new *list.List) {
+	for _, t := range new.CompleteTypes {
+		if !slices.Contains(old.CompleteTypes, t) {
+			d.note(riskComplete, "", phrase.New("all issuers of the type %s are listed; authorities: %d", t, issuersOf(new.Anchors, t)))
+		}
+	}
+	for _, t := range old.CompleteTypes {
+		if !slices.Contains(new.CompleteTypes, t) {
+			d.note(routine, "", phrase.New("the type %s may have issuers that are not listed", t))
+		}
+	}
 }
 
 // compareKeys notes the keys of the province. Those of the first list replace none.

@@ -2,6 +2,7 @@ package province
 
 import (
 	"cmp"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -52,6 +53,7 @@ type Draft struct {
 	SupplyPoints       []string          `json:"supplyPoints"`
 	EncryptionKey      *sm2sig.PublicKey `json:"encryptionKey,omitzero"`
 	ApprovalAbove      uint32            `json:"approvalAbove,omitzero"`
+	CompleteTypes      []string          `json:"completeTypes,omitzero"`
 }
 
 func (s *State) firstDraft() Draft {
@@ -104,6 +106,42 @@ func (l *TrustList) SetApprovalAbove(changes uint32, now trust.Time) error {
 	return l.saveDraft(draft, now)
 }
 
+// SetComplete adds credential types to list.List.CompleteTypes in the draft, or removes them. It refuses to add a type that no anchor
+// issues, which is likely a typing error, and to remove one that is not there.
+func (l *TrustList) SetComplete(types []string, complete bool, now trust.Time) error {
+	if err := l.CheckEditable(); err != nil {
+		return err
+	}
+	draft := l.Draft.clone()
+	stated := slices.DeleteFunc(slices.Clone(draft.CompleteTypes), func(t string) bool { return slices.Contains(types, t) })
+	for _, t := range types {
+		switch {
+		case !complete && !slices.Contains(draft.CompleteTypes, t):
+			return fmt.Errorf("the draft does not state that the type %.40q is complete", t)
+		case complete && issuersOf(draft.Anchors, t) == 0:
+			return fmt.Errorf("no anchor of the draft issues the type %.40q", t)
+		case complete:
+			stated = append(stated, t)
+		}
+	}
+	slices.Sort(stated)
+	if draft.CompleteTypes = slices.Compact(stated); len(stated) == 0 {
+		draft.CompleteTypes = nil
+	}
+	return l.saveDraft(draft, now)
+}
+
+// issuersOf counts the authorities with an anchor for a credential type.
+func issuersOf(anchors []list.Anchor, credentialType string) int {
+	authorities := map[string]bool{}
+	for i := range anchors {
+		if anchors[i].IssuesType(credentialType) {
+			authorities[anchors[i].Authority] = true
+		}
+	}
+	return len(authorities)
+}
+
 // saveDraft stores d if it yields a well-formed list.
 func (l *TrustList) saveDraft(d Draft, now trust.Time) error {
 	if _, err := l.build(d, now, signing.DefaultDays); err != nil {
@@ -122,7 +160,7 @@ func (l *TrustList) build(d Draft, now trust.Time, days int) (*list.Document, er
 		Version: list.FormatVersion, Province: l.enrollment.Request.Code, Session: 1, Number: 1, Issued: now,
 		Anchors: d.Anchors, OperatorStatusKeys: d.OperatorStatusKeys, SupplyPoints: d.SupplyPoints, Peers: l.peers(),
 		SubjectKeyDigest: d.SubjectKeyDigest, EarlierSubjectKeys: d.EarlierSubjectKeys, EncryptionKey: d.EncryptionKey,
-		ApprovalAbove: d.ApprovalAbove,
+		ApprovalAbove: d.ApprovalAbove, CompleteTypes: d.CompleteTypes,
 	}
 	if entry := l.enrollment.Entry(); entry != nil {
 		next.Session = entry.Session

@@ -166,6 +166,7 @@ func TestDangerousChanges(t *testing.T) {
 		"no CRL":                 {edit(func(a *list.Anchor) { a.CRLs = nil }), riskCRL, "− CRL address " + ownCRL},
 		"a foreign CRL":          {add(2, foreign, func(a *list.Anchor) { a.CRLs = []string{"http://x.example"} }), riskCRL, "http://x.example"},
 		"no second officer":      {func(l *list.List) { l.ApprovalAbove = 0 }, riskOfficer, "was 50"},
+		"all issuers listed":     {func(l *list.List) { l.CompleteTypes = []string{"t"} }, riskComplete, "all issuers of the type t"},
 		"a higher limit":         {func(l *list.List) { l.ApprovalAbove = 51 }, riskOfficer, "was 50"},
 		"a lower limit":          {func(l *list.List) { l.ApprovalAbove = 49 }, routine, "49"},
 		"a shorter interval":     {edit(func(a *list.Anchor) { a.StatusCoverage.Interval = 60 }), routine, "every 1m"},

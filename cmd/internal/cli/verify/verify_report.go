@@ -49,6 +49,9 @@ func printVerdict(w words.Printer, v *verdict.Verdict) {
 		about.Field("issuer", issuerName(w.Language, i))
 		about.Field("  authority", phrase.New("%s, anchor %s of %s, %s", i.Authority, i.Anchor, i.Province, phrase.Word(i.Status)))
 	}
+	if c := v.Claimed; c != nil {
+		describeClaimed(&about, c)
+	}
 	if a := v.Evidence.Authority; a != nil {
 		about.Field("  status data", authorityData(a))
 	}
@@ -63,6 +66,28 @@ func printVerdict(w words.Printer, v *verdict.Verdict) {
 		steps.Row(fmt.Sprintf("  %d %s", c.Step, w.Pick(stepWords[c.Step], c.Name)), w.Pick(outcomeWords[c.Outcome], string(c.Outcome)), c.Code)
 	}
 	steps.Print(w)
+}
+
+// describeClaimed quotes the names, because the signer chose them.
+func describeClaimed(about *cli.Table, c *verdict.Claimed) {
+	about.Field("claims to be from", phrase.New("%q; nobody vouches for this", cmp.Or(c.Name, c.Authority, "?")))
+	if c.Name != "" && c.Authority != "" {
+		about.Field("  authority", c.Authority)
+	}
+	if c.Seal != "" {
+		about.Field("  seal", phrase.New("%q", c.Seal))
+	}
+	switch {
+	case c.ChainsToRoot:
+		about.Field("  certificate", phrase.New("from %q; it chains to a national root", c.CertifiedBy))
+	case c.Name != "":
+		about.Field("  certificate", phrase.New("from %q; it chains to no national root", c.CertifiedBy))
+	}
+	if c.Signed {
+		about.Field("  signature", phrase.New("intact under that certificate"))
+	} else {
+		about.Field("  signature", phrase.New("could not be checked"))
+	}
 }
 
 // issuerName puts the province first, because the issuer's own name may suggest another province.

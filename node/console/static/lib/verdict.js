@@ -45,6 +45,7 @@ export function explain(v) {
     const age = duration(v.evidence.authority.ageSeconds);
     return t(`${v.issuer.name}的数据 ${age}没有更新，证照现状不明。`, `The data of ${v.issuer.name} is ${age} old, so the status is unknown.`);
   }
+  if (v.claimed && v.result === "indeterminate") return v.reasons.map(sentenceOf).join(t("", " "));
   if (v.result !== "valid") return v.reasons.length > 0 ? sentenceOf(v.reasons[0]) : "";
   if (v.home) return t(`${provinceOf(v)}在线答复：此${v.home.name}所示证照目前有效。`, `${provinceOf(v)} answers online: what this ${v.home.name} shows is in force.`);
   const { name } = v.issuer;
@@ -126,6 +127,17 @@ function facts(v) {
     fact(t("状态数据", "Status data"), age || t("没有", "none"), age && t(`${source}提供`, `from ${source}`)));
 }
 
+// Shows who a credential says that it is from. The signer chose these names, so they stand in quotation marks.
+function claims({ claimed: c }) {
+  const quoted = (name) => name && `“${name}”`;
+  const root = c.chainsToRoot ? t("可链至国家根证书", "Chains to a national root") : t("未能链至国家根证书", "Chains to no national root");
+  return h("dl.facts",
+    fact(t("自称的签发者", "Claims to be from"), quoted(c.name ?? c.authority) ?? "–", t("无人为此担保", "nobody vouches for this")),
+    fact(t("自称的印章", "Claimed seal"), quoted(c.seal) ?? "–", c.name && c.authority),
+    fact(t("所附证书", "Its certificate"), c.name ? root : t("没有", "none"), quoted(c.certifiedBy)),
+    fact(t("签名", "Signature"), c.signed ? t("与所附证书相符", "Matches that certificate") : t("无法验证", "Could not be checked")));
+}
+
 const stepNames = t(
   ["读取证照", "验证签名", "签发证书链", "签发机关资格", "签发权限", "格式规则", "有效期", "证照状态", "数据新鲜度"],
   ["Reading", "Signature", "Certificate chain", "Issuer's standing", "Right to issue", "Format rules", "Dates", "Status", "Freshness"]);
@@ -159,7 +171,7 @@ function details(v) {
 function copy(v) {
   document.oncopy = (event) => {
     event.preventDefault();
-    event.clipboardData.setData("text/plain", JSON.stringify(v, (key, value) => (key === "face" ? undefined : value), 2));
+    event.clipboardData.setData("text/plain", JSON.stringify(v, (key, value) => (key === "face" || key === "claimed" ? undefined : value), 2));
   };
   const copied = document.execCommand("copy");
   document.oncopy = null;
@@ -178,6 +190,7 @@ export function renderVerdict(v, { actions = [], extra } = {}) {
       kind !== "ok" && h("p.say", remark(v))),
     extra,
     v.issuer && facts(v),
+    v.claimed && claims(v),
     actions.length > 0 && h("div.buttons", actions),
     judged && details(v));
 }
