@@ -91,7 +91,7 @@ func recognized(view *registry.View, err error, in Input) *Verdict {
 	v := newVerdict(in)
 	v.Basis, v.Evidence.NationalList = "", view.National.Sequence
 	if found.Several {
-		v.report(SeveralCredentials, "two scans have run together; clear the field and scan once")
+		v.report(SeveralCredentials, "two scans have run together, or the keyboard has changed one; clear the field and scan once")
 		return v.conclude()
 	}
 	code := CodeAmbiguous

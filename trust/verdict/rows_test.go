@@ -118,6 +118,9 @@ func TestEveryCodeHasARow(t *testing.T) {
 			seen[code] = true
 		}
 	}
+	for _, r := range scanRows {
+		seen[r.code] = true
+	}
 	for _, r := range unreadableRows {
 		seen[r.code] = true
 	}

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -23,6 +24,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
 // TokenVariable is the environment variable that supplies the access token by default.
@@ -65,11 +67,25 @@ func CredentialText(c *cobra.Command, argument string) (string, error) {
 	if IsText(argument) {
 		return argument, nil
 	}
+	if !IsFileName(argument) {
+		argument = "…"
+	}
 	return "", fmt.Errorf("%.60q is neither a file nor the text of a credential, such as HT1:…; - reads standard input", argument)
 }
 
-// IsText reports whether an argument looks like a credential's text: a code's prefix, or an SD-JWT.
+// IsFileName reports whether an argument names a file or has an extension. Any other may be a live code, and must not be repeated.
+func IsFileName(argument string) bool {
+	_, err := os.Stat(argument)
+	return err == nil || argument == "-" || extension.MatchString(argument)
+}
+
+var extension = regexp.MustCompile(`\.[a-zA-Z]{2,5}$`)
+
+// IsText reports whether an argument looks like a credential's text: a code's prefix, an SD-JWT, an address or a long number.
 func IsText(argument string) bool {
+	if strings.Contains(argument, "://") || len(argument) >= pattern.MinCode && strings.Trim(argument, "0123456789") == "" {
+		return true
+	}
 	return len(argument) > 3 && (argument[3] == ':' || strings.HasPrefix(argument[3:], "：")) || strings.Contains(argument, "~")
 }
 

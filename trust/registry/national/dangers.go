@@ -9,11 +9,13 @@ import (
 )
 
 // Dangers describes the changes from old, which may be nil, to new that decide whose certificates count in all provinces: roots, and
-// revocations that appear, change or vanish. Diff has them too, among all others. The roots come last, next to the signer's prompt.
+// revocations that appear, change or vanish; and those that decide who is sent live codes.
+// Diff has them too, among all others. The roots come last, next to the signer's prompt.
 func Dangers(old, new *Document) (lines []phrase.Text) {
 	if old == nil {
 		old = &Document{}
 	}
+	lines = codeDangers(old, new)
 	for _, crl := range old.RevokedCertificates {
 		for _, was := range crl.Entries {
 			if is, listed := new.revoked[certs.NameOf(crl.Issuer)][was.Serial]; !listed || is.Worse(was) != is {

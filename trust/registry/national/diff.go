@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
 // Diff describes the changes from old to new, one per line, for review before signing. old may be nil, and either list may be invalid.
@@ -30,6 +31,7 @@ func Diff(old, new *List) []phrase.Text {
 	c.clocks([...]string{"policy head interval (s)", "policy max head age (s)", "policy grace (s)"}, &old.Policy.Clocks, &new.Policy.Clocks)
 	c.value("policy skew (s)", old.Policy.Skew, new.Policy.Skew)
 	c.value("policy format version", old.Policy.FormatVersion, new.Policy.FormatVersion)
+	c.add(phrase.SetChanges("code of a ministry", pattern.Lines(old.OutsideCodes), pattern.Lines(new.OutsideCodes))...)
 	c.provinces(old.Provinces, new.Provinces)
 	return c.lines
 }
@@ -140,6 +142,7 @@ func (c *changes) entry(old, new *Province) {
 	c.value("algorithms", strings.Join(old.Algorithms, " "), strings.Join(new.Algorithms, " "))
 	c.add(phrase.SetChanges("type", old.Types, new.Types)...)
 	c.add(phrase.SetChanges("authority from elsewhere", old.Authorities, new.Authorities)...)
+	c.add(phrase.SetChanges("grant of", pattern.Lines(old.CodeStarts), pattern.Lines(new.CodeStarts))...)
 	c.clocks([...]string{"own head interval (s)", "own max head age (s)", "own grace (s)"}, old.Clocks, new.Clocks)
 }
 

@@ -136,19 +136,20 @@ func longestStart(all []claim, code string) (start string, claimed bool) {
 	return start, claimed
 }
 
-// runTogether reports whether a known start occurs where it does not belong, or whether code is one code twice.
+// runTogether reports whether an address or the start of a live code occurs where it does not belong, or whether code is one code twice.
 func runTogether(all []claim, code, start string) bool {
-	rest, half := code, code[:len(code)/2]
+	rest, half := fold(code), code[:len(code)/2]
 	switch {
 	case distinctive(start):
-		rest = code[len(start):]
-	case hasAddress(code) && strings.HasPrefix(fold(code), "http"): // an unknown address, or a known one that the keyboard has changed
+		if rest = rest[len(start):]; strings.Contains(rest, "http://") || strings.Contains(rest, "https://") {
+			return true
+		}
+	case strings.HasPrefix(rest, "http") && hasAddress(code): // an unknown address, or a known one that the keyboard has changed
 		return false
 	}
-	rest = fold(rest)
 	return slices.ContainsFunc(all, func(c claim) bool {
-		return distinctive(c.Pattern.Start) && strings.Contains(rest, fold(c.Pattern.Start)) ||
-			c.Pattern.Kind == Live && c.fits(half) && code[len(half):] == half
+		s := c.Pattern.Start
+		return c.Pattern.Kind == Live && (distinctive(s) && strings.Contains(rest, fold(s)) || c.fits(half) && code[len(half):] == half)
 	})
 }
 

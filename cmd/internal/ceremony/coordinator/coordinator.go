@@ -25,6 +25,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
 const (
@@ -57,6 +58,7 @@ type Draft struct {
 	Policy    national.Policy     `json:"policy"`
 
 	RevokedCertificates []national.RootCRL `json:"revokedCertificates,omitzero"`
+	OutsideCodes        []pattern.Outside  `json:"outsideCodes,omitzero"`
 	// Behind lists the provinces that could not read Policy.FormatVersion when it was raised. The preview shows them.
 	Behind []trust.Province `json:"behind,omitzero"`
 }

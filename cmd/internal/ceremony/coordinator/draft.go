@@ -22,7 +22,7 @@ func (c *Coordinator) DiscardDraft(now trust.Time) error {
 	draft.Provinces = []national.Province{}
 	if l := c.Last(); l != nil {
 		draft = Draft{Operator: l.Operator, Keys: l.Keys, Threshold: l.Threshold, Roots: l.List.Roots, Provinces: l.Provinces, Policy: l.Policy}
-		draft.RevokedCertificates = l.RevokedCertificates
+		draft.RevokedCertificates, draft.OutsideCodes = l.RevokedCertificates, l.OutsideCodes
 	}
 	return c.saveDraft(draft, now)
 }

@@ -16,7 +16,7 @@ import (
 func (c *Coordinator) next(d Draft, now trust.Time, days int) (*national.Document, error) {
 	l := &national.List{
 		Version: national.FormatVersion, Sequence: 1, Issued: now, Operator: d.Operator, Keys: d.Keys, Threshold: d.Threshold,
-		Roots: d.Roots, Provinces: d.Provinces, Policy: d.Policy, RevokedCertificates: d.RevokedCertificates,
+		Roots: d.Roots, Provinces: d.Provinces, Policy: d.Policy, RevokedCertificates: d.RevokedCertificates, OutsideCodes: d.OutsideCodes,
 	}
 	if last := c.Last(); last != nil {
 		l.Sequence, l.Previous = last.Sequence+1, last.Digest

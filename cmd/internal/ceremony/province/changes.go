@@ -27,6 +27,7 @@ const (
 	riskOfficer
 	riskFurtherCertificate
 	riskTimeStamp
+	riskLiveCode
 	riskKeys
 	riskHolders
 	routine // no risk
@@ -46,6 +47,7 @@ var riskHeadings = [routine]phrase.Text{
 	riskOfficer:            phrase.New("Fewer status changes need a second officer"),
 	riskFurtherCertificate: phrase.New("A further certificate signs for a listed authority"),
 	riskTimeStamp:          phrase.New("A time stamper can prove any time for every authority"),
+	riskLiveCode:           phrase.New("Showing such a code can make a credential valid, so it must never be printed"),
 	riskKeys:               phrase.New("A key of the province changes"),
 	riskHolders:            phrase.New("Credentials stop being valid"),
 }
@@ -107,6 +109,7 @@ func compare(old, new *list.List) *difference {
 		}
 	}
 	d.compareKeys(old, new)
+	d.compareCodes(old.Codes, new.Codes)
 	if was, is := old.ApprovalAbove, new.ApprovalAbove; was != 0 && (is == 0 || is > was) {
 		d.note(riskOfficer, "", phrase.New("%s; the limit was %d", ApprovalRule(is), was))
 	} else if is != was {

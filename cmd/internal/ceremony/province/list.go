@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
 // A TrustList is the draft of the province's next trust list and the life cycle of the lists built from it.
@@ -52,6 +53,7 @@ type Draft struct {
 	SupplyPoints       []string          `json:"supplyPoints"`
 	EncryptionKey      *sm2sig.PublicKey `json:"encryptionKey,omitzero"`
 	ApprovalAbove      uint32            `json:"approvalAbove,omitzero"`
+	Codes              []pattern.Pattern `json:"codes,omitzero"` // in ascending order of ID
 }
 
 func (s *State) firstDraft() Draft {
@@ -122,7 +124,7 @@ func (l *TrustList) build(d Draft, now trust.Time, days int) (*list.Document, er
 		Version: list.FormatVersion, Province: l.enrollment.Request.Code, Session: 1, Number: 1, Issued: now,
 		Anchors: d.Anchors, OperatorStatusKeys: d.OperatorStatusKeys, SupplyPoints: d.SupplyPoints, Peers: l.peers(),
 		SubjectKeyDigest: d.SubjectKeyDigest, EarlierSubjectKeys: d.EarlierSubjectKeys, EncryptionKey: d.EncryptionKey,
-		ApprovalAbove: d.ApprovalAbove,
+		ApprovalAbove: d.ApprovalAbove, Codes: d.Codes,
 	}
 	if entry := l.enrollment.Entry(); entry != nil {
 		next.Session = entry.Session
@@ -185,6 +187,11 @@ func (l *TrustList) review(d *list.Document, now trust.Time) *signing.Preview {
 	evaluated := list.Evaluate(d, l.enrollment.Entry(), l.enrollment.National.Roots)
 	for _, r := range evaluated.Refused {
 		warn("every node will reject anchor %s: %s: %s", r.ID, r.Code, phrase.Message(r.Detail))
+	}
+	for _, p := range d.Codes {
+		if l.CheckCode(p) != nil {
+			warn("every node will ignore the code %s: over-claim: it is not granted", p.ID)
+		}
 	}
 	for _, r := range evaluated.Revoked(l.enrollment.National, now) {
 		if a := l.Draft.find(r.ID); a != nil && a.Status == list.Granted {

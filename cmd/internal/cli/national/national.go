@@ -25,6 +25,7 @@ func Command() *cobra.Command {
 			nationalChange("withdraw", "Permanently withdraw a suspended province; the status of its credentials stays unknown", national.Withdrawn),
 			nationalCompromised(), nationalNewSession(), nationalRotate(), nationalFormat()),
 		cli.Section("To say which CAs count:", nationalRoot(), nationalImportCRL()),
+		cli.Section("To say whose codes go where:", nationalCode()),
 		cli.Section("To sign and publish:", nationalPrepare(), nationalSign(), nationalPublish(), nationalDiscard()),
 	)...)
 }

@@ -271,7 +271,7 @@ func shownName(argument string, i int) string {
 	if argument == "-" {
 		return "standard input"
 	}
-	if cli.IsText(argument) {
+	if cli.IsText(argument) || !cli.IsFileName(argument) {
 		if _, err := os.Stat(argument); err != nil {
 			return fmt.Sprintf("argument %d", i+1)
 		}

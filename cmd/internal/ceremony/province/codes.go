@@ -1,0 +1,77 @@
+package province
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
+)
+
+// AddCode puts the pattern of one of the province's own codes into the draft. It replaces one with the same id. A start that the imported
+// national list does not grant is refused as OverClaim.
+func (l *TrustList) AddCode(p pattern.Pattern, now trust.Time) error {
+	if err := cmp.Or(l.checkGrantable(), p.Check("code")); err != nil {
+		return err
+	}
+	if err := l.CheckCode(p); err != nil {
+		return fmt.Errorf("%w; ask the coordinator for `hutong national code grant`, then import the new list with `hutong province nodes`", err)
+	}
+	draft := l.Draft.clone()
+	draft.Codes = append(withoutCode(draft.Codes, p.ID), p)
+	slices.SortFunc(draft.Codes, func(a, b pattern.Pattern) int { return cmp.Compare(a.ID, b.ID) })
+	return l.saveDraft(draft, now)
+}
+
+// CheckCode returns an OverClaim refusal if nodes with the imported national list ignore p.
+func (l *TrustList) CheckCode(p pattern.Pattern) error {
+	var grants []pattern.Grant
+	if entry := l.enrollment.Entry(); entry != nil {
+		grants = entry.CodeStarts
+	}
+	return p.CheckGranted(grants)
+}
+
+// RemoveCode undoes AddCode.
+func (l *TrustList) RemoveCode(id string, now trust.Time) error {
+	if err := l.CheckEditable(); err != nil {
+		return err
+	}
+	draft := l.Draft.clone()
+	if draft.Codes = withoutCode(draft.Codes, id); len(draft.Codes) == len(l.Draft.Codes) {
+		return fmt.Errorf("the draft has no code with id %.32q", id)
+	}
+	return l.saveDraft(draft, now)
+}
+
+func withoutCode(all []pattern.Pattern, id string) (rest []pattern.Pattern) {
+	for _, p := range all {
+		if p.ID != id {
+			rest = append(rest, p)
+		}
+	}
+	return rest
+}
+
+// compareCodes notes the patterns. A new live one can make a code valid, and so can the end of a printed one that overlapped a live one.
+func (d *difference) compareCodes(old, new []pattern.Pattern) {
+	live := slices.ContainsFunc(new, func(p pattern.Pattern) bool { return p.Kind == pattern.Live })
+	for _, p := range new {
+		if r := routine; !slices.Contains(old, p) {
+			if p.Kind == pattern.Live {
+				r = riskLiveCode
+			}
+			d.note(r, "", phrase.SetChanges("code pattern", nil, []phrase.Text{p.Describe()})...)
+		}
+	}
+	for _, p := range old {
+		if r := routine; !slices.Contains(new, p) {
+			if p.Kind == pattern.Printed && live {
+				r = riskLiveCode
+			}
+			d.note(r, "", phrase.SetChanges("code pattern", []phrase.Text{p.Describe()}, nil)...)
+		}
+	}
+}

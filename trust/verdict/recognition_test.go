@@ -1,0 +1,259 @@
+package verdict_test
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"rsc.io/qr"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
+	"github.com/hutong-project/hutong/trust/trusttest/conformance"
+	"github.com/hutong-project/hutong/trust/verdict"
+	"github.com/hutong-project/hutong/trust/verdict/receipt"
+)
+
+const (
+	appStart = "https://app.sh.example/"
+	secret   = "5eC7e7a0b1c2d3e4"
+	appCode  = appStart + secret
+	number   = "904417260538"
+)
+
+func shape(id, start string, least, most int, a pattern.Alphabet, kind pattern.Kind) pattern.Pattern {
+	return pattern.Pattern{ID: id, Name: "码 " + id, Start: start, MinLength: least, MaxLength: most, Alphabet: a, Kind: kind}
+}
+
+// grantStart grants a start, unless the province has it already.
+func (w *world) grantStart(code trust.Province, start string, kind pattern.Kind) {
+	p := w.province(code)
+	if !slices.ContainsFunc(p.CodeStarts, func(g pattern.Grant) bool { return g.Start == start }) {
+		p.CodeStarts = append(p.CodeStarts, pattern.Grant{Start: start, Kind: kind})
+		slices.SortFunc(p.CodeStarts, func(a, b pattern.Grant) int { return strings.Compare(a.Start, b.Start) })
+	}
+}
+
+// serve grants and lists a pattern.
+func (w *world) serve(code trust.Province, p pattern.Pattern) {
+	w.grantStart(code, p.Start, p.Kind)
+	l := w.lists[code]
+	l.Codes = append(l.Codes, p)
+	slices.SortFunc(l.Codes, func(a, b pattern.Pattern) int { return strings.Compare(a.ID, b.ID) })
+}
+
+// scanWorld gives Shanghai an app's code, and Zhejiang the greediest pattern that a list may have.
+func scanWorld(t testing.TB) *world {
+	w := newWorld(t)
+	w.serve(shanghai, shape("app", appStart, len(appCode), len(appCode), pattern.Hex, pattern.Live))
+	w.serve(zhejiang, shape("any", "", pattern.MinCode, pattern.MaxBare, pattern.Text, pattern.Live))
+	return w
+}
+
+// scan returns the local verdict on an input, and what a node would send.
+func (w *world) scan(input string) (*verdict.Verdict, verdict.Scan) {
+	w.t.Helper()
+	view := w.view()
+	_, err := formats.ReadAs(input, w.q.As, nil)
+	if err == nil {
+		w.t.Fatal("the input is a credential")
+	}
+	sent, _ := verdict.ScanOf(view, err, w.q.Request)
+	return verdict.Unreadable(view, err, w.q), sent
+}
+
+func photoOf(text string) string { return string(must(qr.Encode(text, qr.M)).PNG()) }
+
+func loosen(w *world) {
+	w.lists[shanghai].Codes[0] = shape("app", appStart, 30, 400, pattern.ASCII, pattern.Live)
+}
+
+func shareNumbers(w *world) {
+	w.serve(shanghai, shape("number", "", 12, 12, pattern.Digits, pattern.Live))
+}
+
+func shareStart(w *world) { w.serve(zhejiang, w.lists[shanghai].Codes[0]) }
+
+func endShanghai(w *world, status national.Status) {
+	p := w.province(shanghai)
+	p.History, p.Status, p.Since = []national.Period{{Status: national.Admitted, Since: grant}}, status, now-2*day
+}
+
+var scanRows = map[string]struct {
+	input  string
+	change func(*world)
+	code   verdict.Code
+	sentTo trust.Province
+	among  int // candidates
+}{
+	"an app's code":       {appCode, nil, verdict.CodeNeedsHome, shanghai, 1},
+	"from a scanner":      {"]Q1" + appCode + "\r\n", nil, verdict.CodeNeedsHome, shanghai, 1},
+	"in a photo":          {photoOf(appCode), nil, verdict.CodeNeedsHome, shanghai, 1},
+	"in a photo's base64": {base64.StdEncoding.EncodeToString([]byte(photoOf(appCode))), nil, verdict.CodeNeedsHome, shanghai, 1},
+	"a bare number":       {number, nil, verdict.CodeNeedsHome, zhejiang, 1},
+	"like a prefix": {"shm:" + secret, func(w *world) {
+		w.serve(shanghai, shape("short", "shm:", 20, 20, pattern.Hex, pattern.Live))
+	}, verdict.CodeNeedsHome, shanghai, 1},
+	"binary": {"BIN1\x00\xff" + secret + "\n", func(w *world) {
+		w.serve(shanghai, shape("binary", "BIN1", 23, 23, pattern.Bytes, pattern.Live))
+	}, verdict.CodeNeedsHome, shanghai, 1},
+	"the longest start": {appCode, func(w *world) {
+		w.serve(zhejiang, shape("longer", appStart+"5", 30, 50, pattern.Hex, pattern.Live))
+	}, verdict.CodeNeedsHome, zhejiang, 1},
+
+	"two owners":             {number, shareNumbers, verdict.CodeAmbiguous, "", 2},
+	"the clerk chooses":      {number, func(w *world) { shareNumbers(w); w.q.Province = "310000" }, verdict.CodeNeedsHome, shanghai, 1},
+	"the clerk is wrong":     {appCode, func(w *world) { w.q.Province = "330000" }, verdict.CodeAmbiguous, "", 1},
+	"a shared start":         {appCode, shareStart, verdict.CodeAmbiguous, "", 2},
+	"a rival without a list": {appCode, func(w *world) { shareStart(w); w.lists[shanghai] = nil }, verdict.CodeAmbiguous, "", 2},
+	"a suspended rival":      {appCode, func(w *world) { shareStart(w); endShanghai(w, national.Suspended) }, verdict.CodeAmbiguous, "", 2},
+	"a silent rival":         {number, func(w *world) { w.grantStart(shanghai, "", pattern.Live) }, verdict.CodeAmbiguous, "", 2},
+	"two numbers in a row":   {number + "111111222222", shareNumbers, verdict.CodeAmbiguous, "", 2},
+	"a ministry's shape too": {number, func(w *world) {
+		w.national.OutsideCodes = []pattern.Outside{{Pattern: shape("m", "", 12, 12, pattern.Digits, pattern.Live), App: "官方应用"}}
+	}, verdict.CodeAmbiguous, "", 2},
+	"a ministry's": {"https://m.example/" + secret, func(w *world) {
+		w.national.OutsideCodes = []pattern.Outside{{Pattern: shape("m", "https://m.example/", 20, 90, pattern.Hex, pattern.Live), App: "官方应用"}}
+	}, verdict.CodeNeedsApp, "", 1},
+
+	"an over-claim": {appCode, func(w *world) {
+		w.lists[zhejiang].Codes = append(w.lists[zhejiang].Codes, shape("taken", appStart+"5", 30, 50, pattern.Hex, pattern.Live))
+	}, verdict.CodeNeedsHome, shanghai, 1},
+	"live, granted as printed": {appCode, func(w *world) { w.province(shanghai).CodeStarts[0].Kind = pattern.Printed }, verdict.CodeNotServed, "", 1},
+	"an unlisted length":       {appCode + "0", nil, verdict.CodeNotServed, "", 1},
+	"suspended":                {appCode, func(w *world) { endShanghai(w, national.Suspended) }, verdict.CodeNotServed, "", 1},
+	"withdrawn": {appCode, func(w *world) {
+		endShanghai(w, national.Withdrawn)
+		w.province(shanghai).LastHead = &national.HeadRef{Session: 1, Sequence: 5, Digest: trust.Digest{1}}
+	}, verdict.CodeNotServed, "", 1},
+	"equivocating": {appCode, func(w *world) { w.equivocating[shanghai] = true }, verdict.CodeNotServed, "", 1},
+	"signed by stolen keys": {appCode, func(w *world) {
+		w.adjust = func(v *registry.View) { v.Provinces[shanghai].ListKeysRevoked = true }
+	}, verdict.CodeNotServed, "", 1},
+
+	"printed and live": {appCode, func(w *world) {
+		w.serve(shanghai, shape("paper", appStart, 30, 50, pattern.ASCII, pattern.Printed))
+	}, verdict.CodePrinted, shanghai, 1},
+	"printed under a shorter start": {appCode, func(w *world) {
+		w.serve(shanghai, shape("longer", appStart+"5", 30, 50, pattern.Hex, pattern.Live))
+		w.lists[shanghai].Codes[0].Kind = pattern.Printed
+	}, verdict.CodePrinted, shanghai, 1},
+	"printed by another": {appCode, func(w *world) {
+		w.serve(zhejiang, shape("longer", appStart+"5", 30, 50, pattern.Hex, pattern.Live))
+		w.lists[shanghai].Codes[0].Kind = pattern.Printed
+	}, verdict.CodePrinted, zhejiang, 1},
+	"a greedy printed pattern": {appCode, func(w *world) { w.lists[zhejiang].Codes[0].Kind = pattern.Printed }, verdict.CodeNeedsHome, shanghai, 1},
+
+	"a longer host":         {"https://app.sh.example.cn/" + secret, nil, verdict.NotACredential, "", 0},
+	"a user name":           {"https://app.sh.example@evil.example/" + secret, nil, verdict.NotACredential, "", 0},
+	"a Cyrillic letter":     {"https://аpp.sh.example/" + secret, nil, verdict.NotACredential, "", 0},
+	"without TLS":           {"http://app.sh.example/" + secret, nil, verdict.NotACredential, "", 0},
+	"Caps Lock":             {strings.ToUpper(appCode), nil, verdict.NotACredential, "", 0},
+	"an input method":       {"https：、、app。sh。example、" + secret, nil, verdict.NotAQRPayload, "", 0},
+	"scanned twice":         {appCode + appCode, loosen, verdict.SeveralCredentials, "", 0},
+	"a number twice":        {number + number, nil, verdict.SeveralCredentials, "", 0},
+	"after a number":        {number + appCode, nil, verdict.SeveralCredentials, "", 0},
+	"before an address":     {appCode + "https://other.example/1", loosen, verdict.SeveralCredentials, "", 0},
+	"before a credential":   {appCode + "HT1:ABC", loosen, verdict.NotACredential, "", 0},
+	"a damaged HT1":         {"ht1:" + secret, nil, verdict.BadBase45, "", 0},
+	"HT1 after a key":       {"xHT1:" + secret, nil, verdict.NotAQRPayload, "", 0},
+	"HT1 in base64":         {base64.StdEncoding.EncodeToString([]byte("HT1:" + secret)), nil, verdict.BadBase45, "", 0},
+	"a damaged SD-JWT":      {"eyJ" + secret + "~", nil, verdict.Malformed, "", 0},
+	"JSON":                  {`{"a":"` + secret + `"}`, nil, verdict.NotACredential, "", 0},
+	"without national list": {appCode, func(w *world) { w.noNational = true }, verdict.NotACredential, "", 0},
+}
+
+func TestRecognition(t *testing.T) {
+	for name, r := range scanRows {
+		w := scanWorld(t)
+		if r.change != nil {
+			r.change(w)
+		}
+		v, sent := w.scan(r.input)
+		if !slices.Equal(codesOf(v), codes{r.code}) || sent.Home.Province != r.sentTo || len(v.Candidates) != r.among {
+			t.Errorf("%s: %v with candidates %v, sent to %q; want %s with %d, sent to %q", name, codesOf(v), v.Candidates, sent.Home.Province, r.code, r.among, r.sentTo)
+		}
+		if want := map[bool]verdict.Result{true: verdict.Indeterminate, false: verdict.NotRead}[r.among > 0]; v.Result != want {
+			t.Errorf("%s: result %s, want %s", name, v.Result, want)
+		}
+		if r.sentTo != "" && (!sent.Home.Pattern.Fits(sent.Code.Text()) || (sent.Home.Pattern.Kind == pattern.Printed) != (r.code == verdict.CodePrinted)) {
+			t.Errorf("%s: sent as %+v, which does not fit %s", name, sent.Home.Pattern, r.code)
+		}
+		shown := fmt.Sprintf("%s %s %v %+v %#v", must(json.Marshal(v)), must(json.Marshal([]any{receipt.New(zhejiang, "1", v), sent})), sent, sent.Home, sent)
+		if r.sentTo == "" {
+			shown = string(must(json.Marshal(v)))
+		}
+		if strings.Contains(strings.ToLower(shown), strings.ToLower(secret)) || strings.Contains(shown, number) || v.Credential != nil {
+			t.Errorf("%s: the code or its digest is shown: %s", name, shown)
+		}
+	}
+}
+
+func TestCredentialsWinOverPatterns(t *testing.T) {
+	text := must(qrcode.Encode(claims(), keys().policeKey, nil))
+	for _, input := range []string{text, strings.ToLower(text), photoOf(text)} {
+		if _, err := formats.Read(input, nil); err != nil {
+			t.Errorf("Read(a credential) = %v, want no error, so that no pattern sees it", err)
+		}
+	}
+}
+
+// TestConformanceCodes grants the shapes of real codes all at once. The lists have room for three members, which stand in for the homes.
+func TestConformanceCodes(t *testing.T) {
+	signed := shape("suishenma-signed", "https://s.sh.gov.cn/", 100, 600, pattern.Base64, pattern.Live)
+	signed.End = "##"
+	homes := map[trust.Province][]pattern.Pattern{
+		shanghai: {shape("suishenma-token", "https://s.sh.gov.cn/", 63, 63, pattern.Hex, pattern.Live), signed},
+		zhejiang: {
+			shape("ankangma", "https://akm.ahzwfw.gov.cn/akm-sj-mgr/", 80, 300, pattern.ASCII, pattern.Live),
+			shape("shandong-number", "", 12, 12, pattern.Digits, pattern.Live),
+			shape("health-card", "", 66, 66, pattern.ASCII, pattern.Live),
+		},
+		austria: {shape("land-title", "", 70, 200, pattern.Text, pattern.Printed)},
+		pattern.Ministries: {
+			shape("chsi", "https://www.chsi.com.cn/xlcx/bg.do?vcode=", 53, 57, pattern.Alphanumeric, pattern.Printed),
+			shape("gsxt", "http://www.gsxt.gov.cn/index.html?uniscid=", 60, 60, pattern.Alphanumeric, pattern.Printed),
+			shape("yibao", "", 28, 28, pattern.Digits, pattern.Live),
+		},
+	}
+	w, homeOf := newWorld(t), map[string]trust.Province{}
+	for home, patterns := range homes {
+		for _, p := range patterns {
+			if homeOf[p.ID] = home; home == pattern.Ministries {
+				w.national.OutsideCodes = append(w.national.OutsideCodes, pattern.Outside{Pattern: p, App: "官方应用"})
+			} else {
+				w.serve(home, p)
+			}
+		}
+	}
+	recognized := 0
+	for line := range strings.Lines(string(must(os.ReadFile(filepath.Join(conformance.Dir(t), "..", "cases", "real", "codes.tsv"))))) {
+		row := strings.Split(strings.TrimSpace(line), "\t")
+		if len(row) != 4 || homeOf[row[0]] == "" {
+			continue
+		}
+		name, kind, text := row[0], pattern.Kind(row[2]), row[3]
+		if v, _ := newWorld(t).scan(text); v.Result != verdict.NotRead {
+			t.Errorf("%s without a grant = %s, want not-read", name, v.Result)
+		}
+		for _, input := range []string{text, photoOf(text)} {
+			v, _ := w.scan(input)
+			if c := v.Candidates; v.Result != verdict.Indeterminate || len(c) != 1 || c[0].Pattern != name || c[0].Province != homeOf[name] || c[0].Kind != kind {
+				t.Errorf("%s = %s %v with %v, want the one candidate of %s", name, v.Result, codesOf(v), c, homeOf[name])
+			}
+		}
+		recognized++
+	}
+	if recognized != 9 {
+		t.Errorf("found %d shapes, want 9", recognized)
+	}
+}
