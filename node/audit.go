@@ -40,6 +40,10 @@ func (s *startup) openAudit() error {
 		Dir: a.Dir, Name: auditName(s.cfg), Checkpoint: a.Checkpoint, Mark: mark, Key: s.keys.audit, Readers: a.ReaderKeys(),
 		Keep: time.Duration(a.KeepDays) * 24 * time.Hour, Anonymous: int64(a.AnonymousMiB) << 20, MinFree: uint64(a.MinFreeMiB) << 20,
 		Now: s.now, ClockInDoubt: s.registry.ClockInDoubt, Logger: s.log.With("part", "auditlog"),
+		Secret: func(kind, value string) bool {
+			codes := s.registry.View().Patterns()
+			return codes.HoldsLive(value) || kind == "purpose" && codes.IsLiveNumber(value)
+		},
 		Free: func() uint64 {
 			if usage, err := store.Disk.GetDiskUsage(a.Dir); err == nil {
 				return usage.AvailBytes

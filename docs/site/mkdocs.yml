@@ -46,6 +46,7 @@ nav:
       - integrate/sync.md
       - integrate/signs-of-life.md
       - operate/seals.md
+      - operate/code-patterns.md
       - integrate/objections.md
       - integrate/records.md
   - Operator | 省级运维:

@@ -84,6 +84,16 @@ func (e *Entry) NoteAnswer(a *ask.Answer) {
 	}
 }
 
+// withhold replaces the secret values of About in a copy. secret may be nil.
+func (e *Entry) withhold(secret func(kind, value string) bool) {
+	for i, item := range e.About {
+		if kind, value, _ := strings.Cut(item, ":"); secret != nil && secret(kind, value) {
+			e.About = slices.Clone(e.About)
+			e.About[i] = kind + ":(withheld)"
+		}
+	}
+}
+
 // clip bounds s and replaces control characters and invalid UTF-8.
 func clip(s string) string {
 	return strings.Map(func(r rune) rune {

@@ -26,7 +26,7 @@ const (
 	commitWithin = 5 * time.Second
 )
 
-// Config holds the settings and dependencies of a Log. Only Mark is optional.
+// Config holds the settings and dependencies of a Log. Only Mark and Secret are optional.
 type Config struct {
 	Dir        string // one process at a time may use it
 	Name       string // province/node
@@ -43,6 +43,8 @@ type Config struct {
 	Now          func() trust.Time
 	ClockInDoubt func() bool // suspends expiry
 	Logger       *slog.Logger
+	// Secret reports whether an item of Entry.About holds a bearer secret that a client put into the wrong field. Only its kind is kept.
+	Secret func(kind, value string) bool
 
 	sync func(*os.File) error // tests replace it
 }
@@ -108,6 +110,7 @@ func Open(cfg Config) (*Log, error) {
 // Add records a look-up or a refusal. It neither blocks nor fails. If a quota, the queue or the disk has no room, the log only counts
 // the entry. The caller must not change e.About afterwards.
 func (l *Log) Add(e Entry) {
+	e.withhold(l.cfg.Secret)
 	e.Time = l.cfg.Now()
 	size := e.size()
 	l.mu.Lock()
@@ -158,6 +161,7 @@ func (l *Log) Commit(e Entry) error {
 func (l *Log) Announce(e Entry) { l.submit(&e) }
 
 func (l *Log) submit(e *Entry) (g *group, writable bool) {
+	e.withhold(l.cfg.Secret)
 	e.Time = l.cfg.Now()
 	size := e.size()
 	l.mu.Lock()

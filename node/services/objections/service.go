@@ -83,6 +83,9 @@ func (s *Service) Collector() prometheus.Collector { return s.counts }
 // File stores an objection and tries once to deliver it. Run retries. The same caller, non-empty key and claim return the same
 // objection. Refusals: Malformed, UnknownAuthority, KeyReused, NotReady, state.QuotaUsed.
 func (s *Service) File(ctx context.Context, who Caller, key string, claim api.Complaint) (none api.Objection, _ error) {
+	if s.cfg.Registry.View().Patterns().HoldsLive(claim.Identifier + "\n" + claim.Item + "\n" + claim.Ground) {
+		return none, trust.Refuse(trust.Malformed, "the objection contains a live code; remove it")
+	}
 	claim.Identifier = identifier.Canonical(claim.Identifier)
 	r, err := s.newRecord(s.cfg.Own, who.Filer, filing{Nonce: sm3.Sum([]byte(cmp.Or(key, rand.Text()))), Claim: claim})
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -44,6 +45,9 @@ func (s *Asker) send(ctx context.Context, q ask.Question) (a ask.Answer, err err
 	if err := Normalize(&q); err != nil {
 		return a, err
 	}
+	if holdsStrayCode(s.cfg.Registry.View(), q) {
+		return a, errStrayCode
+	}
 	if q.Home == "" && q.Identifier != "" {
 		if q.Home, err = s.Destination(q.Identifier); err != nil {
 			return a, err
@@ -64,6 +68,16 @@ func (s *Asker) send(ctx context.Context, q ask.Question) (a ask.Answer, err err
 	}
 	a.File = nil
 	return a, nil
+}
+
+// holdsStrayCode reports whether a live code was scanned into a member of q, which its home would read and record.
+func holdsStrayCode(v *registry.View, q ask.Question) bool {
+	if q.ID = ""; q.Operation == ask.Code {
+		q.Body = nil
+	}
+	all, err := strictjson.Marshal(q) // checkQuestion refuses what cannot be encoded
+	codes := v.Patterns()
+	return err == nil && codes.HoldsLive(string(all)) || codes.IsLiveNumber(q.Purpose)
 }
 
 // Destination is like HomeOf, but also places two kinds of unlisted issuer, because existing clients cannot name a province. A region

@@ -48,6 +48,7 @@ func define(outcome ask.Outcome, reason, zh, en string) *refusal {
 
 var (
 	errForm        = define(ask.Malformed, "bad-form", "请求中有字段过长或格式有误", "A member of the question is too long or malformed")
+	errStrayCode   = define(ask.Malformed, "stray-code", "有字段中扫入了动态码，请删去后重试", "A live code was scanned into a member of the question; remove it")
 	errIncomplete  = define(ask.Malformed, "incomplete", "请求缺少此操作所需的字段", "The question lacks a member that the operation needs")
 	errTwoValues   = define(ask.Malformed, "two-values", "请求中同一字段有两个不同的值", "The question has two different values for one field")
 	errIdentifier  = define(ask.Malformed, "bad-identifier", "证照标识有误：应以 1.2.156.3005.2 开头、以校验位结尾，不是证照编号", "The identifier is malformed: want a 证照标识 from 1.2.156.3005.2 to its check character, not the printed number")

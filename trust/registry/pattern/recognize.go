@@ -218,6 +218,12 @@ func (s Set) HoldsLive(text string) bool {
 	return slices.ContainsFunc(s.Outside, func(o Outside) bool { return holds(o.Pattern.Start, o.Pattern.Kind) })
 }
 
+// IsLiveNumber reports whether all of text is a number that fits a live pattern. Use it only on fields that are never a mere number.
+func (s Set) IsLiveNumber(text string) bool {
+	text = strings.TrimSpace(text)
+	return text != "" && Digits.spells(text) && slices.ContainsFunc(s.claims(), func(c claim) bool { return c.Pattern.Kind == Live && c.fits(text) })
+}
+
 func hasAddress(text string) bool { return strings.Contains(fold(text), "://") }
 
 // fold undoes what Caps Lock and Chinese input methods do to the keys that a scanner types. It serves only to refuse a text.
