@@ -97,6 +97,9 @@ func recognized(view *registry.View, err error, in Input) *Verdict {
 	code := CodeAmbiguous
 	if home, ok := found.Home(trust.Province(in.Province), in.Pattern); ok {
 		code, found.Candidates = whyUnsent(home), []pattern.Candidate{home}
+		if p := listedProvince(view, home.Province); in.Offline && code == CodeNotServed && p != nil && p.List == nil {
+			code = whyUnsent(pattern.Candidate{Pattern: home.Pattern, Served: true}) // the pack does not cover the province
+		}
 		v.pass(StepStructure)
 	}
 	var names []string

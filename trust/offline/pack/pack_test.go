@@ -7,7 +7,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/offline/pack"
 	"github.com/hutong-project/hutong/trust/offline/pack/golomb"
+	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -210,4 +212,21 @@ func FuzzVerify(f *testing.F) {
 			t.Errorf("Verify() = %v, want a refusal", err)
 		}
 	})
+}
+
+func TestRecognizesCodes(t *testing.T) {
+	app := pattern.Pattern{ID: "app", Name: "随申码", Start: "https://a.example/", MinLength: 24, MaxLength: 24, Alphabet: pattern.Hex, Kind: pattern.Live}
+	f := newFixture()
+	f.world.NextNational(func(l *national.List) {
+		l.Provinces[0].CodeStarts = []pattern.Grant{{Start: app.Start, Kind: app.Kind}}
+	})
+	f.National, f.part.List = f.world.Raws(), f.province.NextList(func(l *list.List) { l.Codes = []pattern.Pattern{app} }).Raw
+	f.part.Head = f.province.NextHead(now, nil).Raw
+	for _, name := range []string{app.Name, ""} { // without the province's list, the grant still names the home
+		v := f.verified().Judge(verdict.Request{Credential: app.Start + "123abc"}, pack.Clock{Now: now, Received: now})
+		if c := v.Candidates; !v.Has(verdict.CodeNeedsHome) || len(c) != 1 || c[0].Province != f.province.Code || c[0].Name != name {
+			t.Errorf("Judge() = %v with %v, want code-needs-home and %q of %s", v.Reasons, c, name, f.province.Code)
+		}
+		f.Provinces = nil
+	}
 }

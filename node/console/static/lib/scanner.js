@@ -24,7 +24,7 @@ const normalize = (text) => (prefix.test(text) ? text.toUpperCase().replaceAll("
 
 function textOf(keys) {
   const physical = keys.map((k) => k.physical ?? k.typed).join("");
-  return normalize(prefix.test(physical) ? physical : keys.map((k) => k.typed ?? k.physical).join(""));
+  return normalize(prefix.test(physical) || /^https?:\/\//.test(physical) ? physical : keys.map((k) => k.typed ?? k.physical).join(""));
 }
 
 /** Reports whether a QR code's text has come to its end: its base45 (RFC 9285) holds a whole zlib stream with the right checksum. */

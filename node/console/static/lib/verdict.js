@@ -123,6 +123,9 @@ function facts(v) {
     fact(t("状态数据", "Status data"), age || t("没有", "none"), age && t(`${source}提供`, `from ${source}`)));
 }
 
+// Says whose own code a scan may be, and which app checks it if no node can.
+const candidateFact = (c) => fact(t(c.provinceZh, c.provinceEn), c.name ?? t("码型不明", "unknown shape"), c.app && t(`请用${c.app}核验`, `check it with ${c.app}`));
+
 const stepNames = t(
   ["读取证照", "验证签名", "签发证书链", "签发机关资格", "签发权限", "格式规则", "有效期", "证照状态", "数据新鲜度"],
   ["Reading", "Signature", "Certificate chain", "Issuer's standing", "Right to issue", "Format rules", "Dates", "Status", "Freshness"]);
@@ -174,6 +177,7 @@ export function renderVerdict(v, { actions = [] } = {}) {
       h("div.do", instructions(v), v.disputedSince && h("p.caution", sign("open"), h("span", disputeOf(v)))),
       kind !== "ok" && h("p.say", remark(v))),
     v.issuer && facts(v),
+    v.candidates && h("dl.facts", v.candidates.map(candidateFact)),
     actions.length > 0 && h("div.buttons", actions),
     judged && details(v));
 }

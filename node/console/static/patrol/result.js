@@ -88,7 +88,7 @@ export async function check(input) {
     const [v] = await Promise.all([pack.judge(blob), refresh()]);
     if (!placeholder.isConnected) return;
     for (const reason of v.reasons) Object.assign(reason, onDevice[reason.code]);
-    showVerdict(v, [v.result !== "not-read" && onlineButton(blob), v.issuer && holderButton(blob)]);
+    showVerdict(v, [v.result !== "not-read" && !v.candidates && onlineButton(blob), v.issuer && holderButton(blob)]); // A home answers only offices.
   } catch {
     if (placeholder.isConnected) showMessage(t("没能核验，不要当作有效", "Not checked. Do not treat it as valid"), describe({ code: "engine" }));
   }
