@@ -95,6 +95,9 @@ func (w *world) ask(l *licence, doors []*door) []*visit {
 				w.tally.add("doors", v.door.name, v.Says.String())
 				w.tally.add("routes of doors", v.route, v.Says.String())
 				statements = append(statements, v.Statement)
+				if kind := l.truth.Outsider; kind != 0 {
+					w.tally.add("outsiders", outsiders[kind], v.Says.String())
+				}
 			}
 			err := w.truth.Check(n.truth, l.truth, statements, int64(now()))
 			if found := w.truth.Contradiction(l.truth, statements, int64(now())); found != nil && again {
@@ -118,7 +121,7 @@ func (w *world) visitAll(l *licence, doors []*door, turn int) (all []*visit) {
 	var group sync.WaitGroup
 	for i, n := range running(w.nodes()) {
 		for j, d := range doors {
-			if l.truth.Forged && d.scope == model.Status || d.serves != nil && !d.serves(n, l) {
+			if !l.enrolled() && d.scope == model.Status || d.serves != nil && !d.serves(n, l) {
 				continue
 			}
 			v := &visit{world: w, door: d, node: n, licence: l, turn: turn + i + j}

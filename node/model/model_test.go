@@ -65,6 +65,9 @@ var operations = []operation{
 	{"add-anchor", 8, (*world).addAnchor},
 	{"anchor-standing", 10, (*world).anchorStanding},
 	{"anchor-theft", 4, (*world).anchorTheft},
+	{"outsider", 20, (*world).outsider},
+	{"disguise", 3, (*world).disguise},
+	{"completeness", 8, (*world).completeness},
 	{"compaction", 9, (*world).compact},
 	{"grant", 12, (*world).grant},
 	{"root-crl", 10, (*world).rootCRL},
@@ -267,7 +270,7 @@ func (w *world) someProvince() *province {
 
 // someLicence returns a genuine licence that keep accepts, often a recent one, or nil.
 func (w *world) someLicence(keep func(*licence) bool) *licence {
-	all := where(w.recent, func(l *licence) bool { return !l.truth.Forged && l.home().pinned == 0 && keep(l) })
+	all := where(w.recent, func(l *licence) bool { return l.enrolled() && l.home().pinned == 0 && keep(l) })
 	if len(all) == 0 {
 		return nil
 	}

@@ -41,6 +41,8 @@ func worst(a, b Answer) Answer {
 type Credential struct {
 	Licence, Anchor, Authority, Province string
 
+	Outsider Outsider
+
 	Issued int64 // as the credential states it
 	Forged bool  // a thief signed it with the anchor's key
 }
@@ -50,18 +52,19 @@ type Kind int
 
 // The kinds. Each comment names Fact.About and the values of Fact.Status.
 const (
-	Event       Kind = iota // a licence; a status of docs/formats/status-batch.md
-	Certificate             // an anchor; such a status, from the anchor's own authority
-	Seal                    // see SealOf; such a status, from the anchor's own authority
-	SealByMaker             // the same, from the authority of the seal's maker
-	CRL                     // an anchor; such a status, from its CA
-	Standing                // an anchor; granted, suspended or withdrawn
-	Compromise              // an anchor
-	Promise                 // an authority; made or dropped
-	Grant                   // an authority; granted, or refused because its anchors claim too much
-	Membership              // a province; admitted, suspended or withdrawn
-	Pin                     // a province whose keys were stolen
-	RootCRL                 // a province; such a status of the CA above all its anchors, from the coordinator
+	Event        Kind = iota // a licence; a status of docs/formats/status-batch.md
+	Certificate              // an anchor; such a status, from the anchor's own authority
+	Seal                     // see SealOf; such a status, from the anchor's own authority
+	SealByMaker              // the same, from the authority of the seal's maker
+	CRL                      // an anchor; such a status, from its CA
+	Standing                 // an anchor; granted, suspended or withdrawn
+	Compromise               // an anchor
+	Completeness             // a province; stated or dropped: it has listed all issuers
+	Promise                  // an authority; made or dropped
+	Grant                    // an authority; granted, or refused because its anchors claim too much
+	Membership               // a province; admitted, suspended or withdrawn
+	Pin                      // a province whose keys were stolen
+	RootCRL                  // a province; such a status of the CA above all its anchors, from the coordinator
 	kinds
 )
 
@@ -132,8 +135,11 @@ func judge(c Credential, s Scope, facts []*Fact, now int64) Answer {
 	if s == Status {
 		return a
 	}
-	if grants := of[Grant]; len(of[Standing]) == 0 || len(grants) > 0 && grants[len(grants)-1].Status == "refused" {
-		return Unknown | Invalid // only fresh lists of all provinces prove that the signer of a file is not listed
+	if c.Outsider != 0 {
+		return judgeOutsider(c, &of)
+	}
+	if len(of[Standing]) == 0 || lastIs(of[Grant], "refused") {
+		return judgeUnanchored(c, &of)
 	}
 	for _, step := range []Answer{
 		judgeCertificate(c, of[Certificate]), judgeCertificate(c, of[CRL]),

@@ -101,3 +101,30 @@ func TestConformanceLapses(t *testing.T) {
 		}
 	}
 }
+
+// TestConformanceUnlisted judges other makers' files while nobody lists their issuers. Only the one that was tampered with is invalid.
+func TestConformanceUnlisted(t *testing.T) {
+	dir, claimed := conformance.Dir(t), 0
+	for _, pattern := range []string{"ofd/*.ofd", "../cases/real/*.ofd", "../cases/real/*.pdf"} {
+		for _, file := range must(filepath.Glob(filepath.Join(dir, pattern))) {
+			c, err := formats.Read(string(must(os.ReadFile(file))), nil)
+			if err != nil {
+				continue
+			}
+			w := newWorld(t)
+			w.c = c
+			v := w.judge()
+			t.Log(filepath.Base(file), v.Result, codesOf(v))
+			if want := filepath.Base(file) == "tampered-invoice.ofd"; (v.Result == verdict.Invalid) != want || !want && !v.Has(verdict.IssuerNotEnrolled) {
+				t.Errorf("%s: %s %v", file, v.Result, v.Reasons)
+			} else if v.Claimed.Signed {
+				claimed++
+			} else {
+				t.Errorf("%s: claimed %+v, want a signature that verifies", file, v.Claimed)
+			}
+		}
+	}
+	if claimed < 5 {
+		t.Errorf("%d files were judged, want at least 5", claimed)
+	}
+}

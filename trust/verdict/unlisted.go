@@ -128,7 +128,7 @@ func (o *outsider) keep(found *Verdict, wanted func(Reason) bool) {
 // judgeRevocations looks up the carried certificates everywhere, and the credential and its seals under the authorities that it claims.
 func (o *outsider) judgeRevocations() {
 	for at, c := range o.path {
-		o.revokedSince(nationalState(o.view.National, c, o.validAt).Since, at, "the national list")
+		o.judgeEnded(nationalState(o.view.National, c, o.validAt), at, "the national list")
 		for _, code := range o.view.Codes() {
 			p := o.view.Provinces[code]
 			if !p.Counts() {
@@ -142,7 +142,7 @@ func (o *outsider) judgeRevocations() {
 			}
 			switch since, err := log.revoked(c, o.authoritiesIn(code)...); {
 			case since != 0 && home:
-				o.revokedSince(since, at, string(code))
+				o.judgeEnded(statuslog.State{Status: statuslog.StatusRevoked, Since: since}, at, string(code))
 			case since != 0 || errors.Is(err, errSuspended):
 				o.doubt("%s has certificate %d of the path as revoked or suspended", code, at+1)
 			}
@@ -170,14 +170,19 @@ func (o *outsider) judgeRevocations() {
 	}
 }
 
-func (o *outsider) revokedSince(since trust.Time, at int, source string) {
-	detail := fmt.Sprintf("certificate %d of the path: since %s, says %s", at+1, since, source)
-	switch {
-	case since == 0:
-	case since <= o.issued:
-		o.once(CertificateRevoked, detail)
-	default:
-		o.once(CertificateRevokedUnproven, detail)
+// judgeEnded reports the state of a carried certificate. Nothing proves the time that an outsider states.
+func (o *outsider) judgeEnded(state statuslog.State, at int, source string) {
+	if state.Status == 0 {
+		return
+	}
+	before, later := CertificateRevoked, CertificateRevokedUnproven
+	if state.Status == statuslog.StatusSuspended {
+		before, later = CertificateSuspended, CertificateSuspendedLater
+	}
+	if detail := fmt.Sprintf("certificate %d of the path: since %s, says %s", at+1, state.Since, source); state.Since <= o.issued {
+		o.once(before, detail)
+	} else {
+		o.once(later, detail)
 	}
 }
 
@@ -223,7 +228,7 @@ func (o *outsider) judgeClaim() {
 	renewed := o.rooted && slices.ContainsFunc(o.named, o.belongsTo)
 	for _, a := range o.anchors {
 		if why := o.impersonates(a); why != "" && !renewed {
-			o.once(IssuerImpersonated, fmt.Sprintf("%s of %s: %s", a.ID, a.Province, why))
+			o.once(IssuerImpersonated, fmt.Sprintf("anchor %s of %s is impersonated: %s", a.ID, a.Province, why))
 			return
 		}
 	}

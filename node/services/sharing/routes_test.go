@@ -53,7 +53,7 @@ func TestVerifyFileNamesAnUnlistedSigner(t *testing.T) {
 	w := apitest.Open(t)
 	f, key := w.FrontWith(t, withSharing), trusttest.NewKey()
 	name := certs.Template{CommonName: "某局”；[valid]", NotBefore: 1, NotAfter: 2}
-	code := trusttest.Must(qrcode.Encode(qrcode.Claims{Province: "530000", Anchor: "a", Type: "t", Authority: "x", Issued: 1}, key,
+	code := trusttest.Must(qrcode.Encode(qrcode.Claims{Province: "530000", Anchor: "a", Type: "t", Authority: "x", Handle: [16]byte{1}, Issued: 1}, key,
 		[][]byte{trusttest.Must(certs.SelfSigned(rand.Reader, name, key))}))
 	body := fmt.Sprintf(`{"data":{"certificate":%q,"content":%[1]q,"contentType":"base64"}}`, base64.StdEncoding.EncodeToString([]byte(code)))
 	for _, path := range []string{"/license/national/verifyfile", "/CertShare/verifyFile"} {

@@ -1,0 +1,43 @@
+package model
+
+import "slices"
+
+// An Outsider says how a credential that no anchor covers relates to the lists. See docs/explain/unlisted.md.
+type Outsider int
+
+// The kinds of outsider. The zero value is a credential under an anchor.
+const (
+	Stranger   Outsider = 1 + iota // of a province that has not joined
+	Unenrolled                     // of an unlisted authority, certified by its province's CA
+	Renewed                        // of a listed authority, under a new certificate from that CA
+	Impostor                       // in the name of a listed authority, under a self-made certificate
+)
+
+// lastIs reports whether the newest of the facts has this status.
+func lastIs(facts []*Fact, status string) bool {
+	return len(facts) > 0 && facts[len(facts)-1].Status == status
+}
+
+// judgeOutsider never says valid, and says invalid only with evidence.
+func judgeOutsider(c Credential, of *[kinds][]*Fact) Answer {
+	speaks := len(of[Membership]) == 0 || lastIs(of[Membership], "admitted")
+	listed := c.Outsider != Unenrolled && !lastIs(of[Grant], "refused")
+	switch {
+	case c.Outsider == Stranger:
+		return Unknown
+	case c.Outsider != Impostor && judgeCertificate(c, of[RootCRL]) == Invalid:
+		return Invalid
+	case speaks && listed && c.Outsider == Impostor, speaks && !listed && lastIs(of[Completeness], "stated"):
+		return Invalid
+	}
+	return Unknown
+}
+
+// judgeUnanchored judges a credential whose anchor the reader lacks or rejects. Whether it finds evidence depends on the form.
+func judgeUnanchored(c Credential, of *[kinds][]*Fact) Answer {
+	stated := func(k Kind) bool { return len(of[k]) > 0 }
+	if c.Forged || lastIs(of[Completeness], "stated") || slices.ContainsFunc([]Kind{Event, Certificate, Seal, SealByMaker, CRL, RootCRL}, stated) {
+		return Unknown | Invalid
+	}
+	return Unknown
+}
