@@ -2,6 +2,7 @@ package model_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -191,13 +192,19 @@ func (w *world) expect(l *licence) {
 		return
 	}
 	w.await(func() string {
-		if a := l.authority(); a.promises && a.reporting {
-			w.signOfLife(a)
+		maker := l.home().authorities[0] // of the seal
+		for _, a := range slices.Compact([]*authority{l.authority(), maker}) {
+			if a.promises && a.reporting {
+				w.signOfLife(a)
+			}
 		}
 		for _, h := range w.ask(l, doors) {
 			want := w.truth.Healed(h.node.truth, l.truth, h.Scope, int64(now()))
 			if !h.EventsOnly {
 				want = w.truth.UnderSilence(l.truth, want, int64(now()))
+			}
+			if h.Scope != model.Status { // a silent maker may owe the report of a lost seal; only some forms have one
+				want |= w.truth.UnderSilence(model.Credential{Authority: maker.Code}, want, int64(now()))
 			}
 			refused := h.door.source == homeState && !w.entry(l.home()).MayGrant(l.authority().ownType) // its events no longer bind the store
 			if h.door.neverInvalid && want&model.Invalid != 0 || refused || h.excused {

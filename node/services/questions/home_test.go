@@ -349,6 +349,20 @@ func TestSilenceOfAPossibleIssuer(t *testing.T) {
 	f.want(f.question(ask.Status), "answered unknown")
 }
 
+// The national list may refuse an authority's anchors. Its promise stays in the trust list, and so does its silence.
+func TestSilenceOfARefusedAuthority(t *testing.T) {
+	f := newFixture(t)
+	p := f.view.Provinces[guangdong]
+	f.view = registry.New(registry.View{Own: guangdong, National: f.view.National, Provinces: map[trust.Province]*registry.Province{
+		guangdong: {Code: guangdong, Entry: p.Entry, List: list.Evaluate(p.List.Evaluated().Document, p.Entry, nil).Held(), Head: p.Head},
+	}})
+	if f.view.Provinces[guangdong].HasAuthority(f.police.Code) {
+		t.Fatal("the anchor is accepted without a root, want it refused")
+	}
+	f.silencePolice()
+	f.want(f.question(ask.Status), "answered unknown")
+}
+
 // A node that may have missed a revocation gives no status and no field. Old clients take fields for a licence in force.
 func TestIncompleteOrOldLogVouchesForNothing(t *testing.T) {
 	for name, c := range map[string]struct {

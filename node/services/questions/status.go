@@ -85,7 +85,7 @@ func (c *Config) lookUp(ctx context.Context, v *registry.View, store registry.St
 	}
 	entries, err := log.Events(authority, statuslog.KindCredential, subjects...)
 	found.subject, found.status, found.fresh = subjects[0], statusOf(statuslog.Fold(entries, log.Now), log.Now), log.Current(authority)
-	if authority == "" && silentIssuer(&log, found.Type) {
+	if authority == "" && (log.Life(found.Issuer).Silent || silentIssuer(&log, found.Type)) { // a promise outlasts refused anchors
 		found.fresh = false
 	}
 	if authority == "" && len(entries) > 0 && !fromSoleIssuer(p, found.Type, entries) {
