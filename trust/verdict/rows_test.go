@@ -32,6 +32,7 @@ var tables = map[string][]row{
 	"holder":             holderRows,
 	"status list":        statusListRows,
 	"seals":              sealRows,
+	"PDF":                pdfRows,
 	"seal status":        sealStatusRows,
 	"identifiers":        identifierRows,
 	"file status":        fileStatusRows,
@@ -122,6 +123,9 @@ func TestEveryCodeHasARow(t *testing.T) {
 		for _, code := range r.codes {
 			seen[code] = true
 		}
+	}
+	for _, r := range scanRows {
+		seen[r.code] = true
 	}
 	for _, r := range unreadableRows {
 		seen[r.code] = true

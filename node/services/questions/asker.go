@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -46,6 +47,9 @@ func (s *Asker) send(ctx context.Context, q ask.Question) (a ask.Answer, err err
 	if err := Normalize(&q); err != nil {
 		return a, err
 	}
+	if holdsStrayCode(s.cfg.Registry.View(), q) {
+		return a, errStrayCode
+	}
 	if q.Home == "" && q.Identifier != "" {
 		if q.Home, err = s.Destination(q.Identifier); err != nil {
 			return a, err
@@ -57,6 +61,9 @@ func (s *Asker) send(ctx context.Context, q ask.Question) (a ask.Answer, err err
 	if err := checkQuestion(&q); err != nil {
 		return a, err
 	}
+	if q.Operation == ask.Code {
+		return s.sendCode(ctx, q)
+	}
 	if belongsElsewhere(s.cfg.Registry.View(), q.Identifier, q.Home) { // a dishonest province would answer
 		return a, errWrongHome
 	}
@@ -66,6 +73,16 @@ func (s *Asker) send(ctx context.Context, q ask.Question) (a ask.Answer, err err
 	}
 	a.File = nil
 	return a, nil
+}
+
+// holdsStrayCode reports whether a live code was scanned into a member of q, which its home would read and record.
+func holdsStrayCode(v *registry.View, q ask.Question) bool {
+	if q.ID = ""; q.Operation == ask.Code {
+		q.Body = nil
+	}
+	all, err := strictjson.Marshal(q) // checkQuestion refuses what cannot be encoded
+	codes := v.Patterns()
+	return err == nil && codes.HoldsLive(string(all)) || codes.IsLiveNumber(q.Purpose)
 }
 
 // Destination is like HomeOf, but also places two kinds of unlisted issuer, because existing clients cannot name a province. A region
@@ -133,7 +150,7 @@ func Normalize(q *ask.Question) error {
 	switch q.Operation {
 	case ask.Copy:
 		q.Format = cmp.Or(q.Format, "ofd")
-	case ask.Search, ask.Identity:
+	case ask.Search, ask.Identity, ask.Code:
 		q.Identifier = ""
 	case ask.Compare:
 		return mergeFields(q)
@@ -178,7 +195,7 @@ func checkQuestion(q *ask.Question) error {
 	switch q.Operation {
 	case ask.Objection:
 		return nil
-	case ask.Consent:
+	case ask.Consent, ask.Code:
 		complete = len(q.Body) > 0
 	case ask.Search:
 		complete = q.Type != "" && q.Holder.Number != ""
@@ -192,7 +209,7 @@ func checkQuestion(q *ask.Question) error {
 		return errIncomplete
 	case len(q.Authority) > statuslog.MaxAuthorityBytes:
 		return errForm
-	case q.Purpose == "" && (q.Operation == ask.Copy || q.Operation == ask.Identity): // GB/T 36906 has no purpose for the others
+	case q.Purpose == "" && (q.Operation == ask.Copy || q.Operation == ask.Identity || q.Operation == ask.Code): // GB/T 36906 has no purpose for the others
 		return errPurpose
 	}
 	return nil
