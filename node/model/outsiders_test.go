@@ -34,7 +34,7 @@ func (w *world) outsider() bool {
 		region, ca = notJoined, w.Root
 	}
 	if kind == model.Stranger || kind == model.Unenrolled {
-		a.authority = &authority{Authority: &trusttest.Authority{Code: string(must(identifier.MakeUSCC("11", region, "99999999")))}, home: p}
+		a.authority = &authority{Authority: &trusttest.Authority{Grant: trusttest.Grant{Code: string(must(identifier.MakeUSCC("11", region, "99999999")))}}, home: p}
 	}
 	if a.certificate = ca.Certify(certs.Template{CommonName: a.id, OrganizationCode: a.authority.Code}, a.key.Public()); kind == model.Impostor {
 		a.certificate = selfMade(a.id, a.authority.Code, a.key)
