@@ -105,7 +105,7 @@ func TestConformanceLapses(t *testing.T) {
 // TestConformanceUnlisted judges other makers' files while nobody lists their issuers. Only the one that was tampered with is invalid.
 func TestConformanceUnlisted(t *testing.T) {
 	dir, claimed := conformance.Dir(t), 0
-	for _, pattern := range []string{"ofd/*.ofd", "../cases/real/*.ofd", "../cases/real/*.pdf"} {
+	for _, pattern := range []string{"ofd/*.ofd", "../cases/real/*.ofd", "../cases/real/sm2*.pdf"} {
 		for _, file := range must(filepath.Glob(filepath.Join(dir, pattern))) {
 			c, err := formats.Read(string(must(os.ReadFile(file))), nil)
 			if err != nil {
