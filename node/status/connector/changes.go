@@ -49,6 +49,9 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 			h := o.view.history(&group[0])
 			for _, r := range statements(group) {
 				e, problem := decideChange(&r, &h, min(now, trust.TimeOf(in.AsOf)), now)
+				if r.byDigest && r.status != statuslog.StatusValid && o.view.historyOf(statuslog.KindAffirmation, &r).entries == nil {
+					problem = cmp.Or(problem, Unaffirmed) // the digest may be wrong
+				}
 				if err := cmp.Or(o.view.err, f(&r, e, problem)); err != nil {
 					return err
 				}
@@ -64,15 +67,15 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 			if held != 0 {
 				out.Waiting++
 			}
-			if p := cmp.Or(held, it.problem); p != 0 {
+			if p := cmp.Or(held, it.problem); p != 0 && (it.event.Kind != statuslog.KindAffirmation || it.settles || held != 0) {
 				report(it.row, p)
 			}
 			return nil
 		}
 		err := each(func(r *row, e *statuslog.Event, p Problem) error {
-			if e != nil && out.Hold == nil {
+			if out.Hold == nil {
 				r.since = math.MaxUint64 // a person may propose again what was rejected
-				return o.add(ctx, item{*e, r, p})
+				return o.addRow(ctx, r, e, p, now)
 			} else if e != nil {
 				p = cmp.Or(p, Unconfirmed)
 			}

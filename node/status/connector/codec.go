@@ -13,7 +13,10 @@ import (
 
 var errDamaged = errors.New("the state directory is damaged; remove it, and the next run reads the log and the table again")
 
-func (r *row) flags() [4]*bool   { return [...]*bool{&r.undated, &r.bySubject, &r.missing, &r.turned} }
+func (r *row) flags() [6]*bool {
+	return [...]*bool{&r.undated, &r.bySubject, &r.missing, &r.turned, &r.affirms, &r.byDigest}
+}
+
 func (r *row) texts() [4]*string { return [...]*string{&r.name, &r.reason, &r.word, &r.links} }
 
 func (r *row) appendTo(b []byte) []byte {

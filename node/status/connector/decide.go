@@ -25,6 +25,7 @@ func merge(group []row) row {
 	r.spelling = 0
 	for i := range group {
 		r.spelling += group[i].spelling
+		r.affirms = r.affirms || group[i].affirms
 	}
 	if r.key.kind() != 0 && slices.ContainsFunc(group, func(other row) bool { return other.status != r.status }) {
 		r.status, r.flaw, r.at = statuslog.StatusOther, Twice, longAgo
@@ -79,12 +80,12 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 	}
 	r.since = last.since
 	return r, r.effective != last.effective || r.expires != last.expires || r.reason != last.reason || r.spelling != last.spelling ||
-		!slices.Equal(r.subjects, last.subjects)
+		r.affirms != last.affirms || !slices.Equal(r.subjects, last.subjects)
 }
 
-// forgotten reports whether a missing row concerns no licence that could still pass.
+// forgotten reports whether a missing row concerns no licence that could still pass. A file has no dates of its own.
 func (r *row) forgotten(now trust.Time) bool {
-	return r.missing && (r.key.kind() == 0 || !r.expires.IsZero() && r.expires < now)
+	return r.missing && (r.key.kind() == 0 || r.key.kind() != statuslog.KindFile && !r.expires.IsZero() && r.expires < now)
 }
 
 // state ignores the clock, because an event may take effect a few seconds from now.

@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/httpapi/route"
+	"github.com/hutong-project/hutong/node/status/ownfiles"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -27,6 +28,7 @@ type authority struct {
 	anchors  []list.Anchor
 	listed   map[string]bool         // the codes of the province's authorities
 	keys     []*statuslog.SubjectKey // the current one first
+	files    *ownfiles.Reader
 }
 
 // patience is how long one request is repeated while the node responds with 429 or 503.
@@ -138,7 +140,7 @@ func (c *Connector) meet(ctx context.Context, province trust.Province, digest tr
 	if err != nil {
 		return err
 	}
-	a.anchors = d.Anchors
+	a.anchors, a.files = d.Anchors, ownfiles.NewReader(d.Anchors, a.Authority)
 	for i := range a.anchors {
 		a.listed[a.anchors[i].Authority] = true
 	}

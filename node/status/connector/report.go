@@ -21,6 +21,8 @@ const (
 	BadReason Problem = iota + 1
 	BadTime
 	OddIdentifier
+	Unaffirmed
+	BadFile
 	Future
 	UnknownStatus
 	Malformed
@@ -43,7 +45,8 @@ const (
 )
 
 var problemNames = [...]string{
-	0: "-", BadReason: "bad-reason", BadTime: "bad-time", OddIdentifier: "odd-identifier", Future: "future", UnknownStatus: "unknown-status",
+	0: "-", BadReason: "bad-reason", BadTime: "bad-time", OddIdentifier: "odd-identifier", Unaffirmed: "unaffirmed", BadFile: "bad-file",
+	Future: "future", UnknownStatus: "unknown-status",
 	Malformed: "malformed", Twice: "twice", OtherAuthority: "other-authority", NoLicence: "no-licence", Missing: "missing", Final: "final",
 	InDoubt: "in-doubt", Older: "older", ByPerson: "by-person", NotYet: "not-yet", HistoryFull: "history-full",
 	Unconfirmed: "unconfirmed", Unapproved: "unapproved", Rejected: "rejected",

@@ -46,6 +46,8 @@ type row struct {
 	undated            bool       // the source does not say when, so at is the time of a read
 	spelling           int64      // the sum of source.Row.Spelling over the licence's rows; 0: unknown. For the kind 0, their number
 	bySubject          bool
+	affirms            bool // it is about the range that reaches the end of a file
+	byDigest           bool // and the source gave only that range's digest
 	flaw               Problem
 
 	missing bool   // the table has lost the row; the other fields are the last that it had
@@ -68,11 +70,13 @@ type parser struct {
 	words map[string]statuslog.Status
 	zone  *time.Location
 	now   time.Time
+	store *store          // for its notes about files
 	codes map[string]bool // caches registry.GrantsCodes
 }
 
-// parse fails only for a fault of the configuration, which is likely to concern every row. A fault of the row becomes its flaw.
-func (p *parser) parse(in *source.Row) (r row, err error) {
+// parse fails only for a fault of the configuration, which is likely to concern every row. A fault of the row becomes its flaw. name
+// sets the key and the name.
+func (p *parser) parse(in *source.Row, name func(*source.Row, *row) error) (r row, err error) {
 	f := &in.Fields
 	r.reason, r.word = f[source.Reason], cmp.Or(f[source.SourceCode], f[source.Status])
 	status, known := p.status(f[source.Status])
@@ -80,7 +84,7 @@ func (p *parser) parse(in *source.Row) (r row, err error) {
 		status = statuslog.StatusOther
 	}
 	r.status, r.spelling = status, int64(in.Spelling)
-	if err := p.name(in, &r); err != nil {
+	if err := name(in, &r); err != nil {
 		return r, err
 	}
 	if !known {
@@ -145,13 +149,18 @@ func (p *parser) name(in *source.Row, r *row) error {
 	default:
 		r.bySubject = true
 	}
-	if r.key = keyOf(kind, subject); subject.IsZero() {
-		if r.name = fmt.Sprintf("%.256s", r.name); r.name == "" && in.Line > 0 {
-			r.name = "#" + strconv.Itoa(in.Line)
-		}
-		r.key, r.flaw = keyOf(0, trust.Subject(sm3.Sum([]byte{byte(r.status)}, []byte(r.name)))), cmp.Or(r.flaw, NoLicence)
+	if r.key = keyOf(kind, subject); subject.IsZero() || kind.OfFile() && !r.bySubject {
+		r.namesNothing(in)
 	}
 	return nil
+}
+
+// namesNothing gives r the key and the flaw of a row without a licence.
+func (r *row) namesNothing(in *source.Row) {
+	if r.name = fmt.Sprintf("%.256s", r.name); r.name == "" && in.Line > 0 {
+		r.name = "#" + strconv.Itoa(in.Line)
+	}
+	r.key, r.flaw = keyOf(0, trust.Subject(sm3.Sum([]byte{byte(r.status)}, []byte(r.name)))), cmp.Or(r.flaw, NoLicence)
 }
 
 // plain removes white space and invisible characters, and replaces full-width forms by ASCII. No identifier or handle has any of them.
@@ -243,7 +252,7 @@ func (p *parser) times(in *source.Row, r *row) (err error) {
 // event returns the row as an event. It fails if the links are malformed.
 func (r *row) event(subject trust.Subject, effective trust.Time) (e statuslog.Event, err error) {
 	e = statuslog.Event{Kind: r.key.kind(), Subject: subject, Status: r.status, Reason: r.reason, SourceCode: r.word, Effective: effective}
-	if r.expires > effective {
+	if r.expires > effective && e.Kind != statuslog.KindFile { // a file's end is in its affirmation
 		e.Expires = r.expires
 	}
 	if r.links == "" {

@@ -30,6 +30,7 @@ type item struct {
 	event   statuslog.Event
 	row     *row
 	problem Problem
+	settles bool // the event is an affirmation, and the row has no other
 }
 
 // An outbox sends the events of one pass in batches.
@@ -111,6 +112,21 @@ func (o *outbox) proposed(it *item) (p Problem) {
 		}
 	})
 	return p
+}
+
+// addRow adds the event of a row, which may be nil, and its affirmation. If a crash loses only the latter, a comparison finds that.
+func (o *outbox) addRow(ctx context.Context, r *row, e *statuslog.Event, problem Problem, now trust.Time) (err error) {
+	affirmation := o.view.affirmation(r, now)
+	switch {
+	case e != nil:
+		err = o.add(ctx, item{event: *e, row: r, problem: problem})
+	case affirmation == nil:
+		return o.done(&item{row: r, problem: problem}, 0)
+	}
+	if err != nil || affirmation == nil {
+		return err
+	}
+	return o.add(ctx, item{event: *affirmation, row: r, problem: problem, settles: e == nil})
 }
 
 func (o *outbox) add(ctx context.Context, it item) error {

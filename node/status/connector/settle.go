@@ -161,6 +161,9 @@ func (c *Connector) sendPending(ctx context.Context, o *outbox, now trust.Time, 
 			waiting, kept = waiting+1, true
 			return nil
 		}
+		if it.event.Kind == statuslog.KindAffirmation && !it.settles {
+			return nil
+		}
 		count++
 		if w.delete(tablePending, r.key); r.forgotten(now) {
 			w.delete(tableSettled, r.key)
@@ -184,10 +187,8 @@ func (c *Connector) sendPending(ctx context.Context, o *outbox, now trust.Time, 
 			if kept = true; e != nil || problem != 0 {
 				report(r, cmp.Or(problem, Unconfirmed))
 			}
-		case e == nil:
-			err = o.done(&item{row: r, problem: problem}, 0)
 		default:
-			err = o.add(ctx, item{*e, r, problem})
+			err = o.addRow(ctx, r, e, problem, now)
 		}
 		if err != nil {
 			return 0, err

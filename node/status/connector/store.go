@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/fxamacker/cbor/v2"
@@ -25,6 +26,7 @@ const (
 	tableSettled  = 's' // rows with which the log has agreed, as far as it may
 	tableProblems = 'n' // the lines of the report about settled rows
 	tableProposed = 'o' // the latest proposal about a subject
+	tableFiles    = 'f' // what was read at a path, by the digest of the path; see fileNote
 	tableProgress = 'z' // one value, without a key of a row
 )
 
@@ -47,7 +49,8 @@ type progress struct {
 
 // A store is the database in the state directory.
 type store struct {
-	db *pebble.DB
+	db    *pebble.DB
+	files sync.Mutex // for a change of tableFiles, because two reads may run at once
 	progress
 }
 
@@ -222,14 +225,16 @@ type history struct {
 	subject trust.Subject     // for the next event
 }
 
-func (v *view) history(r *row) history {
+func (v *view) history(r *row) history { return v.historyOf(r.key.kind(), r) }
+
+func (v *view) historyOf(kind statuslog.Kind, r *row) history {
 	subjects := r.subjects
 	if subjects == nil {
 		subjects = []trust.Subject{r.key.subject()}
 	}
 	h := history{subject: subjects[0]}
 	for _, subject := range subjects {
-		v.each(tableLog, keyOf(r.key.kind(), subject), func(rest, value []byte) {
+		v.each(tableLog, keyOf(kind, subject), func(rest, value []byte) {
 			var s storedEntry
 			if v.fail(cbor.Unmarshal(value, &s)); h.entries == nil {
 				h.subject = subject
@@ -237,7 +242,7 @@ func (v *view) history(r *row) history {
 			h.entries = append(h.entries, statuslog.Entry{
 				Ref: statuslog.EventRef{Position: binary.BigEndian.Uint64(rest), Index: binary.BigEndian.Uint32(rest[8:])}, Recorded: s.Recorded, Void: s.Void,
 				Event: statuslog.Event{
-					Kind: r.key.kind(), Subject: subject, Status: s.Status, Effective: s.Effective, Expires: s.Expires, SourceCode: s.SourceCode,
+					Kind: kind, Subject: subject, Status: s.Status, Effective: s.Effective, Expires: s.Expires, SourceCode: s.SourceCode,
 					Predecessor: s.Predecessor, Successor: s.Successor, Corrects: s.Corrects,
 				},
 			})

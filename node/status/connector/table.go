@@ -33,7 +33,7 @@ type reading struct {
 // read reads the source. It uses nothing of c that changes. The caller must close the rows.
 func (c *Connector) read(ctx context.Context, a *authority, since time.Time, table bool) (_ *reading, err error) {
 	out := &reading{rows: &sorter{dir: c.cfg.Dir}, authority: a}
-	p := parser{authority: a, words: c.cfg.Words, zone: c.cfg.Zone, now: time.Now(), codes: map[string]bool{}}
+	p := parser{authority: a, words: c.cfg.Words, zone: c.cfg.Zone, now: time.Now(), store: c.store, codes: map[string]bool{}}
 	shown := p.now
 	out.Result, err = c.cfg.Source.Read(ctx, since, func(in *source.Row) error {
 		if out.count%1024 == 0 { // the snapshot may be later than the start of the read
@@ -42,18 +42,17 @@ func (c *Connector) read(ctx context.Context, a *authority, since time.Time, tab
 				c.cfg.Log.Info("reading the source", "rows", out.count)
 			}
 		}
-		r, err := p.parse(in)
-		switch {
-		case err != nil:
-			return err
-		case table && (r.links != "" || r.key.kind() > statuslog.KindCredential):
-			return errOnlyChanges
-		case !table && in.Fields[source.SourceCode] == "":
-			r.word = ""
-		}
 		out.count++
-		out.newest = max(out.newest, min(r.at, p.now.UnixMicro()))
-		return out.rows.add(&r)
+		return p.each(in, func(r row) error {
+			switch {
+			case table && (r.links != "" || r.key.kind() > statuslog.KindCredential && in.Fields[source.Kind] != ""):
+				return errOnlyChanges
+			case !table && in.Fields[source.SourceCode] == "":
+				r.word = ""
+			}
+			out.newest = max(out.newest, min(r.at, p.now.UnixMicro()))
+			return out.rows.add(&r)
+		})
 	})
 	if err != nil {
 		out.rows.close()
@@ -117,7 +116,7 @@ func differences(ctx context.Context, v *view, table *sorter, found func(*row) e
 		if !changed {
 			e, problem := decide(&next, v.history(&next), now)
 			noted := cmp.Or(v.row(tableProblems, r.key), &row{})
-			changed = e != nil || problem != noted.flaw || next.forgotten(now)
+			changed = e != nil || v.affirmation(&next, now) != nil || problem != noted.flaw || next.forgotten(now)
 		}
 		if changed && err == nil {
 			err = found(&r)

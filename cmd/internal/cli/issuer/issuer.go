@@ -18,6 +18,7 @@ func Command() *cobra.Command {
 		cli.Section("To keep the authority's keys:", issuerInit(), issuerRequestCertificate(), issuerNewStatusKey()),
 		cli.Section("To issue credentials:", issuerIssue(), issuerRegister(), issuerCopy()),
 		cli.Section("To change statuses:",
+			issuerAffirm(),
 			issuerChange("revoke", "Revoke a credential permanently (吊销), or give it another final --status", statuslog.StatusRevoked,
 				"revoked (吊销), rescinded (撤销), cancelled (注销) or lapsed (失效)"),
 			issuerChange("suspend", "Suspend a credential (暂扣) until it is reinstated", statuslog.StatusSuspended, ""),

@@ -15,7 +15,7 @@ import (
 )
 
 func issuerRegister() *cobra.Command {
-	c := cli.Command("register --dir DIR --node URL FILE…", cobra.RangeArgs(1, statuslog.MaxEvents),
+	c := cli.Command("register [--dir DIR] --node URL FILE…", cobra.RangeArgs(1, statuslog.MaxEvents),
 		"Log the content of issued credentials, so that they stay valid after a theft of the key")
 	c.Long = `Logs a digest of each credential's signed content. It reveals nothing about the holder and changes no status.
 Register only credentials from the authority's own records: the command does not verify them.`

@@ -23,8 +23,9 @@ import (
 func issuerChange(verb, short string, status statuslog.Status, choices string) *cobra.Command {
 	e := statuslog.Event{Kind: statuslog.KindCredential}
 	name := status.String()
-	c := cli.Command(verb+" --dir DIR --node URL (--handle HEX | --identifier ID | --code TEXT|FILE)", cobra.NoArgs, short)
-	which := addCredentialFlags(c)
+	c := cli.Command(verb+" [--dir DIR] --node URL (FILE | --code TEXT | --handle HEX | --identifier ID | --digest HEX)", fileAsCode, short)
+	file := addFileFlags(c, status != statuslog.StatusValid)
+	which := addCredentialFlags(c, "digest")
 	c.Flags().StringVar(&e.Reason, "reason", "", "the reason, without personal data")
 	c.Flags().StringVar(&e.SourceCode, "source-code", "", "the status code of the authority's own system, verbatim")
 	cli.TimeFlag(c, &e.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
@@ -36,22 +37,43 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 		cli.ParsedFlag(c, &e.Corrects, parseRef, "corrects", "", "POSITION or POSITION/INDEX of the event whose final status is reversed")
 	}
 	withSender(c, func(s *sender, _ []string) (err error) {
-		if _, err := which.resolve(c, s.authority); err != nil {
-			return err
-		}
 		if e.Status, err = statuslog.ParseStatus(name); err != nil {
 			return cli.Usage(err, trust.Malformed)
+		}
+		if *wait && s.tokenOnly {
+			return errors.New("--wait-replicated needs --dir")
+		}
+		if err := which.read(c); err != nil {
+			return err
+		}
+		if len(file.digests) > 0 || isPDF(which.text) {
+			return s.changeFile(c, file, which.text, e, *wait)
+		}
+		if _, err := which.resolve(c, s.authority); err != nil {
+			return err
 		}
 		if err := s.prepare(c.Context(), which, &e); err != nil {
 			return err
 		}
-		if s.operator {
+		if s.operator && !s.tokenOnly {
 			return s.pushUnsigned(c, e)
 		}
-		return s.pushSigned(c, e, *wait)
+		out, err := s.send(c.Context(), []statuslog.Event{e}, *wait)
+		if out == nil {
+			return err
+		}
+		return errors.Join(out.emit(c, e.Status), err)
 	})
 	c.MarkFlagsMutuallyExclusive("operator", "wait-replicated")
 	return c
+}
+
+// fileAsCode accepts one argument in place of --code.
+func fileAsCode(c *cobra.Command, args []string) error {
+	if len(args) == 1 && !c.Flags().Changed("code") {
+		return c.Flags().Set("code", args[0])
+	}
+	return cobra.NoArgs(c, args)
 }
 
 type pushedOutput struct {
@@ -59,6 +81,9 @@ type pushedOutput struct {
 	Resent       uint64 `json:"resent,omitzero"`       // number of an earlier batch that was sent again first
 	ResentEvents bool   `json:"resentEvents,omitzero"` // earlier events without a receipt were resent
 	Published    bool   `json:"published,omitzero"`    // another province has the batch; set only with --wait-replicated
+
+	Proposal *trust.Digest  `json:"proposal,omitzero"` // the events wait for a second officer, and the receipt is empty
+	Digests  []trust.Digest `json:"digests,omitzero"`  // of the signed ranges of a PDF
 }
 
 // prepare connects and sets the event's subject. It fails if the credential has a final status that the event would not change.
@@ -82,38 +107,64 @@ func (s *sender) prepare(ctx context.Context, which *credentialFlags, e *statusl
 	}
 	for _, st := range current.Statuses {
 		if st.Authority == s.authority.Authority && st.Status.Final() {
-			return fmt.Errorf("the credential is %s since %s, which is final; nothing was sent. If that was a mistake: hutong issuer reinstate --corrects %d/%d",
-				st.Status, st.Since, st.Position.Position, st.Position.Index)
+			return errFinal(st)
 		}
 	}
 	return nil
 }
 
-// pushSigned sends e in a batch that the authority signs. If only the wait for replication fails, it still prints the receipt.
-func (s *sender) pushSigned(c *cobra.Command, e statuslog.Event, waitReplicated bool) error {
+func errFinal(st api.AuthorityStatus) error {
+	return fmt.Errorf("the credential is %s since %s, which is final; nothing was sent. If that was a mistake: hutong issuer reinstate --corrects %d/%d",
+		st.Status, st.Since, st.Position.Position, st.Position.Index)
+}
+
+// send appends events as one batch, or proposes them. The result is nil unless that has succeeded. It may come with an error of the
+// wait for replication.
+func (s *sender) send(ctx context.Context, events []statuslog.Event, waitReplicated bool) (*pushedOutput, error) {
+	if !s.operator {
+		return s.pushSigned(ctx, events, waitReplicated)
+	}
+	by, sent := eventSender{s, s.authority.Authority}, sealOutput{}
+	previews, err := by.preview(ctx, events)
+	if err == nil {
+		err = by.submit(ctx, events, previews, &sent)
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case len(sent.Proposals) > 0:
+		return &pushedOutput{Proposal: &sent.Proposals[0]}, nil
+	}
+	return &pushedOutput{Receipt: sent.Receipts[0]}, nil
+}
+
+// pushSigned is send for an authority that signs.
+func (s *sender) pushSigned(ctx context.Context, events []statuslog.Event, waitReplicated bool) (*pushedOutput, error) {
 	var out pushedOutput
 	var unreplicated error
-	send := s.post(c.Context(), &out.Receipt)
+	send := s.post(ctx, &out.Receipt)
 	if waitReplicated {
 		send = func(signed []byte) (err error) {
-			out.Receipt, err = s.node.PushPublished(c.Context(), s.token, signed)
+			out.Receipt, err = s.node.PushPublished(ctx, s.token, signed)
 			out.Published, unreplicated = err == nil, nil
 			if problem, ok := errors.AsType[*client.ProblemError](err); ok && problem.Receipt != nil {
 				out.Receipt, unreplicated, err = *problem.Receipt, err, nil
 			}
 			if err == nil {
-				s.keep(c.Context(), &out.Receipt, signed)
+				s.keep(ctx, &out.Receipt, signed)
 			}
 			return authority.Outcome(err)
 		}
 	}
-	e.Effective = cmp.Or(e.Effective, cli.Now())
-	done, err := s.push([]statuslog.Event{e}, send)
+	for i := range events {
+		events[i].Effective = cmp.Or(events[i].Effective, cli.Now())
+	}
+	done, err := s.push(events, send)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	out.Resent = done.Resent
-	return errors.Join(emitReceipt(c, out, e.Status), unreplicated)
+	return &out, unreplicated
 }
 
 // pushUnsigned asks the cluster to sign e. The cluster fills in a zero effective time, so a repeated command makes the same request.
@@ -137,11 +188,16 @@ func (s *sender) pushUnsigned(c *cobra.Command, e statuslog.Event) (err error) {
 	if err != nil {
 		return err
 	}
-	return emitReceipt(c, out, e.Status)
+	return out.emit(c, e.Status)
 }
 
-func emitReceipt(c *cobra.Command, out pushedOutput, status statuslog.Status) error {
+func (out *pushedOutput) emit(c *cobra.Command, status statuslog.Status) error {
 	return cli.Emit(c, out, func(w words.Printer) {
+		defer printDigests(w, out.Digests)
+		if out.Proposal != nil {
+			w.Printf("NOT YET IN FORCE: a second officer must approve proposal %s in the console\n", out.Proposal.Short())
+			return
+		}
 		if out.Resent > 0 {
 			w.Printf("batch %d had no receipt and was sent again first\n", out.Resent)
 		}

@@ -45,7 +45,7 @@ With --file, the command therefore also revokes the certificates that may use th
 		c.Flags().BoolVar(&keepCertificates, "keep-certificates", false, "do not revoke the certificates that may use the seal")
 		c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	}
-	return withSealSender(c, func(s *sealSender, _ []string) error {
+	return withSealSender(c, func(s *eventSender, _ []string) error {
 		seal, err := which.resolve(c)
 		if err != nil {
 			return err

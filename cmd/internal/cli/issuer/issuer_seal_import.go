@@ -21,7 +21,7 @@ func sealImport() *cobra.Command {
 	c.Long = `FILE is a JSON array or CSV with sealCode, sealName, revocationTime and optionally invalidType. A seal without invalidType counts as lost.
 Rows that the log already has are skipped, so the same command resumes an interrupted run and imports a longer list.`
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
-	return withSealSender(c, func(s *sealSender, args []string) error {
+	return withSealSender(c, func(s *eventSender, args []string) error {
 		rows, err := readSealList(args[0])
 		if err != nil {
 			return err
@@ -65,7 +65,7 @@ func readSealList(name string) ([]authority.EndedSeal, error) {
 }
 
 // newEndings returns the events of the rows that the log lacks, with their previews. It reports bad rows.
-func (s *sealSender) newEndings(c *cobra.Command, rows []authority.EndedSeal, out *sealOutput) (events []statuslog.Event, previews []api.EventPreview, untyped int, _ error) {
+func (s *eventSender) newEndings(c *cobra.Command, rows []authority.EndedSeal, out *sealOutput) (events []statuslog.Event, previews []api.EventPreview, untyped int, _ error) {
 	reject := func(row int, why any) {
 		out.BadRows = append(out.BadRows, row)
 		cli.Stderr(c).Printf("row %d: %v\n", row, why)

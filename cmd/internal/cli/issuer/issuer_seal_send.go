@@ -17,18 +17,19 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A sealSender submits events about seals. It needs no outbox without a key directory, because repeating such an event is harmless.
-type sealSender struct {
+// An eventSender submits events about seals and files, and proposes those that need a second officer.
+// It needs no outbox without a key directory, because repeating such an event is harmless.
+type eventSender struct {
 	*sender
 	code string // of the authority
 }
 
 // withSealSender adds --dir and the flags of cli.WithNode, and connects. Without --dir the cluster signs for the token's authority.
-func withSealSender(c *cobra.Command, action func(s *sealSender, args []string) error) *cobra.Command {
+func withSealSender(c *cobra.Command, action func(s *eventSender, args []string) error) *cobra.Command {
 	dir := c.Flags().String("dir", "", "the authority's key directory (default: the cluster signs for the token's authority)")
 	address, tokenFile := cli.NodeFlag(c), cli.TokenFlag(c, authorityToken)
 	return cli.Does(c, func(args []string) error {
-		s := &sealSender{sender: &sender{operator: *dir == "", notices: cli.Stderr(c), address: *address, tokenFile: *tokenFile}}
+		s := &eventSender{sender: &sender{operator: *dir == "", notices: cli.Stderr(c), address: *address, tokenFile: *tokenFile}}
 		defer s.close()
 		if err := s.connect(); err != nil {
 			return err
@@ -58,7 +59,7 @@ func withSealSender(c *cobra.Command, action func(s *sealSender, args []string) 
 	})
 }
 
-func (s *sealSender) request(events []statuslog.Event) api.Events {
+func (s *eventSender) request(events []statuslog.Event) api.Events {
 	in := api.Events{Authority: s.code}
 	for i := range events {
 		in.Events = append(in.Events, api.EventOf(&events[i]))
@@ -67,7 +68,7 @@ func (s *sealSender) request(events []statuslog.Event) api.Events {
 }
 
 // preview returns what each of at most statuslog.MaxEvents events would do.
-func (s *sealSender) preview(ctx context.Context, events []statuslog.Event) ([]api.EventPreview, error) {
+func (s *eventSender) preview(ctx context.Context, events []statuslog.Event) ([]api.EventPreview, error) {
 	previews, err := whileBusy(ctx, s.notices, func() ([]api.EventPreview, error) { return s.node.Preview(ctx, s.token, s.request(events)) })
 	if err == nil && len(previews) != len(events) {
 		err = fmt.Errorf("the node previewed %d of %d events", len(previews), len(events))
@@ -76,7 +77,7 @@ func (s *sealSender) preview(ctx context.Context, events []statuslog.Event) ([]a
 }
 
 // submit sends events as one batch, or proposes them if they need a second officer. It adds the result to out.
-func (s *sealSender) submit(ctx context.Context, events []statuslog.Event, previews []api.EventPreview, out *sealOutput) (err error) {
+func (s *eventSender) submit(ctx context.Context, events []statuslog.Event, previews []api.EventPreview, out *sealOutput) (err error) {
 	var receipt api.Receipt
 	switch key := client.NewKey(); {
 	case !s.operator:

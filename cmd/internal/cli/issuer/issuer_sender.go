@@ -29,6 +29,7 @@ const authorityToken = "the authority's access token for its province's nodes"
 type sender struct {
 	authority          *authority.Authority
 	operator           bool // the cluster signs, and the authority's keys stay closed
+	tokenOnly          bool // there is no key directory, and authority has only its province and code
 	notices            words.Printer
 	address, tokenFile string
 
@@ -39,24 +40,46 @@ type sender struct {
 
 // withSender adds --dir, --operator and the flags of cli.WithNode. The action checks its input first and then calls connect.
 func withSender(c *cobra.Command, action func(s *sender, args []string) error) *cobra.Command {
-	dir := cli.RequiredFlag(c, "dir", "the authority's key directory")
+	dir := c.Flags().String("dir", "", "the authority's key directory (default: the cluster signs for the token's authority)")
 	operator := c.Flags().Bool("operator", false, "let the cluster sign with its operator key, for an authority that cannot sign")
 	address, tokenFile := cli.NodeFlag(c), cli.TokenFlag(c, authorityToken)
 	return cli.Does(c, func(args []string) (err error) {
+		s := &sender{operator: *operator, notices: cli.Stderr(c), address: *address, tokenFile: *tokenFile}
+		defer s.close()
+		if *dir == "" {
+			if err := s.meet(c.Context()); err != nil {
+				return err
+			}
+			return action(s, args)
+		}
 		var guard keyfile.Guard
 		if !*operator {
 			if guard, err = cli.ReadGuard(c); err != nil {
 				return err
 			}
 		}
-		a, err := authority.Load(*dir, guard)
-		if err != nil {
+		if s.authority, err = authority.Load(*dir, guard); err != nil {
 			return err
 		}
-		s := &sender{authority: a, operator: *operator, notices: cli.Stderr(c), address: *address, tokenFile: *tokenFile}
-		defer s.close()
 		return action(s, args)
 	})
+}
+
+// meet connects and learns the token's authority, for which the cluster must sign.
+func (s *sender) meet(ctx context.Context) error {
+	if err := s.connect(); err != nil {
+		return err
+	}
+	profile, err := s.node.Profile(ctx, s.token)
+	if err != nil {
+		return err
+	}
+	if !profile.Operated {
+		return fmt.Errorf("the cluster does not sign for authority %s; give its key directory with --dir", profile.Authority)
+	}
+	s.authority = &authority.Authority{Request: authority.Request{Province: profile.Province, Authority: profile.Authority}}
+	s.operator, s.tokenOnly = true, true
+	return nil
 }
 
 func (s *sender) close() {
@@ -66,6 +89,9 @@ func (s *sender) close() {
 }
 
 func (s *sender) connect() (err error) {
+	if s.node != nil {
+		return nil
+	}
 	if s.token, err = cli.ReadToken(s.tokenFile); err != nil {
 		return err
 	}
@@ -107,6 +133,9 @@ func (s *sender) postEvents(ctx context.Context, key string, in api.Events) (api
 
 // keep checks and stores a receipt. It only warns of a failure, because the batch is in the log and must not be sent as a new one.
 func (s *sender) keep(ctx context.Context, r *api.Receipt, signed []byte) {
+	if s.tokenOnly {
+		return
+	}
 	var err error
 	if s.national == nil {
 		s.national, err = cli.NationalListOf(ctx, s.node, "")
@@ -138,26 +167,42 @@ func (s *sender) reportRestored(done authority.Pushed) {
 
 // Subject asks the node, which has the subject key, for the subject of an identifier. The key directory never stores identifiers.
 func (s *sender) Subject(ctx context.Context, id string) (trust.Subject, error) {
-	status, err := s.node.LookupStatus(ctx, s.token, api.StatusRequest{Province: s.authority.Province, Identifier: id})
-	if err != nil {
-		return trust.Subject{}, err
+	status, err := s.lookUp(ctx, api.StatusRequest{Identifier: id})
+	return status.Subject, err
+}
+
+// lookUp returns the authority's own status and subject for an identifier or a file.
+func (s *sender) lookUp(ctx context.Context, in api.StatusRequest) (api.CredentialStatus, error) {
+	in.Province = s.authority.Province
+	status, err := s.node.LookupStatus(ctx, s.token, in)
+	if err == nil && status.Subject.IsZero() {
+		err = fmt.Errorf("the node at %s returned no subject: the token is not an authority's, or the node is in another province", s.node.Base())
 	}
-	if status.Subject.IsZero() {
-		return trust.Subject{}, fmt.Errorf("the node at %s returned no subject: the token is not an authority's, or the node is in another province", s.node.Base())
-	}
-	return status.Subject, nil
+	return status, err
 }
 
 // credentialFlags select one credential.
-type credentialFlags struct{ handle, identifier, code string }
+type credentialFlags struct {
+	handle, identifier, code string
+	text                     string // the content of code; set by read
+}
 
-func addCredentialFlags(c *cobra.Command) *credentialFlags {
+// addCredentialFlags requires exactly one of its flags and of others, which must exist.
+func addCredentialFlags(c *cobra.Command, others ...string) *credentialFlags {
 	f := new(credentialFlags)
 	c.Flags().StringVar(&f.handle, "handle", "", "the credential's status handle, 32 hexadecimal digits")
 	c.Flags().StringVar(&f.identifier, "identifier", "", "the credential's identifier; it is sent only to the node")
 	c.Flags().StringVar(&f.code, "code", "", "the credential itself, as text or as a file")
-	cli.ExactlyOne(c, "handle", "identifier", "code")
+	cli.ExactlyOne(c, append([]string{"handle", "identifier", "code"}, others...)...)
 	return f
+}
+
+// read reads --code, if it is given, once.
+func (f *credentialFlags) read(c *cobra.Command) (err error) {
+	if f.text == "" && c.Flags().Changed("code") {
+		f.text, err = cli.CredentialText(c, f.code)
+	}
+	return err
 }
 
 // resolve sets the handle or the identifier from --code and returns that credential's province, if it names one. If owner is not nil,
@@ -166,11 +211,10 @@ func (f *credentialFlags) resolve(c *cobra.Command, owner *authority.Authority) 
 	if f.handle != "" || f.identifier != "" {
 		return "", nil
 	}
-	text, err := cli.CredentialText(c, f.code)
-	if err != nil {
+	if err := f.read(c); err != nil {
 		return "", err
 	}
-	read, err := readOwn(owner, text)
+	read, err := readOwn(owner, f.text)
 	switch {
 	case err != nil:
 		return "", err

@@ -123,7 +123,9 @@ func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) er
 	}, func(values [][]byte) error {
 		watchdog.Reset(d.cfg.Timeout)
 		for i, v := range values {
-			if row.Fields[order[i]] = strings.TrimSpace(string(v)); len(v) > 0 {
+			if order[i] == Content { // a signature covers its last line break
+				row.Fields[Content] = string(v)
+			} else if row.Fields[order[i]] = strings.TrimSpace(string(v)); len(v) > 0 {
 				row.Fields[order[i]] += fields[i].suffix
 			}
 		}
@@ -141,10 +143,10 @@ func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) er
 // table returns the query as a table. That admits only one statement that reads. The line break ends a comment.
 func (d *Database) table(alias string) string { return "(" + d.cfg.Query + "\n) " + alias }
 
-// namingColumn returns the index of the column that names the licences, or -1 if several do.
+// namingColumn returns the index of the column that names the licences, or -1 if several do or it has whole files.
 func namingColumn(order []Column) int {
-	naming := slices.DeleteFunc(slices.Clone(order), func(c Column) bool { return c > Subject })
-	if len(naming) != 1 {
+	naming := slices.DeleteFunc(slices.Clone(order), func(c Column) bool { return c > Content })
+	if len(naming) != 1 || naming[0] == Content {
 		return -1
 	}
 	return slices.Index(order, naming[0])

@@ -20,6 +20,9 @@ const (
 	Identifier Column = iota
 	Handle
 	Subject
+	Path    // of a sealed PDF
+	Digest  // of its signed ranges
+	Content // its bytes, which may be encoded
 	Status
 	Effective
 	Expires
@@ -35,14 +38,15 @@ const (
 
 // names has the names of each column, the English one first.
 var names = [columns][]string{
-	{"identifier", "证照标识"}, {"handle", "状态句柄"}, {"subject", "主体"}, {"status", "状态", "证照状态"},
+	{"identifier", "证照标识"}, {"handle", "状态句柄"}, {"subject", "主体"},
+	{"file", "文件"}, {"digest", "文件摘要"}, {"content", "文件内容"}, {"status", "状态", "证照状态"},
 	{"effective", "生效时间", "生效日期"}, {"expires", "有效期截止日期", "证照有效期截止日期", "有效期至"}, {"reason", "原因"},
 	{"sourceCode", "源状态码"}, {"changed", "更新时间", "修改时间"}, {"kind", "类别"}, {"predecessor"}, {"successor"}, {"corrects"},
 }
 
 // A Row is one row of a source. An empty field is NULL or absent. A source reuses the Row for the next one.
 type Row struct {
-	Fields    [columns]string // without surrounding white space
+	Fields    [columns]string // without surrounding white space, except for Content
 	Line      int             // in a file, from 1; 0 in a database
 	Spelling  uint32          // a checksum of the name as stored, by which a read of changes finds the licence's other rows; 0 if it does not
 	Dated     bool            // the source has the column Changed
@@ -89,8 +93,8 @@ func readHeader(header []string, certain bool) (order []Column, _ error) {
 		}
 		order = append(order, c)
 	}
-	if !slices.Contains(order, Status) || slices.Min(order) > Subject {
-		return nil, errors.New("a column is missing: want status, and handle, identifier or subject")
+	if !slices.Contains(order, Status) || slices.Min(order) > Content {
+		return nil, errors.New("a column is missing: want status, and handle, identifier, subject, file, digest or content")
 	}
 	return order, nil
 }

@@ -48,7 +48,8 @@ func readFile(text string) (rows []string, _ error) {
 	return rows, err
 }
 
-const known = "identifier (证照标识), handle (状态句柄), subject (主体), status (状态), effective (生效时间), expires (有效期截止日期), reason (原因), " +
+const known = "identifier (证照标识), handle (状态句柄), subject (主体), file (文件), digest (文件摘要), content (文件内容), " +
+	"status (状态), effective (生效时间), expires (有效期截止日期), reason (原因), " +
 	"sourceCode (源状态码), changed (更新时间)"
 
 var files = []struct{ name, text, want string }{
@@ -59,7 +60,7 @@ var files = []struct{ name, text, want string }{
 	{"JSON", `{"handle":"A","状态":7,"reason":null,"corrects":{"position":3,"index":1}}` + "\n" + `{"handle":"B","statu":"x"}` + "\n{", "1 [A 7 3/1] false|2 [B] true|3 [] true"},
 	{"no header", "SECRET,valid\n", "line 1: column 1 has an unknown name; the first line must name the columns, from: " + known},
 	{"a wrong name", "handle,zt\n", `line 1: column 2 has the unknown name "zt"; drop it, or rename it (in a query with AS) to one of: ` + known},
-	{"no status", "handle,reason\n", "line 1: a column is missing: want status, and handle, identifier or subject"},
+	{"no status", "handle,reason\n", "line 1: a column is missing: want status, and handle, identifier, subject, file, digest or content"},
 	{"a column twice", "handle,status,状态\n", "line 1: column status appears twice"},
 	{"a long line", "handle,status\n" + strings.Repeat("x", 9000), "line 2 has more than 8192 bytes"},
 }

@@ -1,0 +1,203 @@
+package issuer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/node/status/ownfiles"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+func issuerAffirm() *cobra.Command {
+	e := statuslog.Event{Kind: statuslog.KindAffirmation, Status: statuslog.StatusValid}
+	c := cli.Command("affirm --node URL FILE", cobra.ExactArgs(1), "State that a sealed PDF is a credential in force")
+	c.Long = `Without this statement, a sealed PDF is "genuine and unchanged, status not known". It lifts no suspension.
+The file has no dates that a node can read, so give --expires if the credential ends. Keep the printed digests: they revoke a file that is lost.`
+	cli.TimeFlag(c, &e.Expires, "expires", "end of the credential, such as 2031-11-22T16:00:00Z (default: it has none)")
+	cli.TimeFlag(c, &e.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
+	return withSender(c, func(s *sender, args []string) error {
+		data, err := cli.CredentialText(c, args[0])
+		if err != nil {
+			return err
+		}
+		file, err := s.readFile(c.Context(), data)
+		if err != nil {
+			return err
+		}
+		if !file.Whole {
+			return errors.New("the file was changed after sealing; nothing was sent. Affirm the file as it was issued")
+		}
+		ranges, err := s.lookUpRanges(c.Context(), file.Ranges)
+		if err != nil {
+			return err
+		}
+		if i := slices.IndexFunc(ranges, signedRange.adverse); i >= 0 {
+			st := ranges[i].Statuses[0]
+			return fmt.Errorf("the file or an earlier revision of it is %s since %s; nothing was sent. Only `hutong issuer reinstate` lifts that", st.Status, st.Since)
+		}
+		e.Subject = ranges[len(ranges)-1].Subject
+		out, err := s.send(c.Context(), []statuslog.Event{e}, false)
+		if out == nil {
+			return err
+		}
+		out.Digests = file.Ranges
+		if err := out.emit(c, e.Status); err != nil || out.Proposal != nil {
+			return err
+		}
+		return s.warnUnlessValid(c.Context(), data, out.Index)
+	})
+}
+
+// warnUnlessValid ends the command with the exit code of an indeterminate verdict if an affirmed file does not pass.
+func (s *sender) warnUnlessValid(ctx context.Context, data string, index uint64) error {
+	v, err := s.node.Verify(ctx, verdict.Request{Credential: data, Index: index})
+	if err != nil {
+		s.notices.Printf("the file is affirmed, but could not be verified: %v\n", err)
+		return nil
+	}
+	if v.Result == verdict.Valid {
+		return nil
+	}
+	r := v.Reasons[0]
+	s.notices.Printf("the file is affirmed, but it is not valid now: %s (%s)\n", s.notices.Pick(r.ZH, r.EN), r.Code)
+	return cli.ResultError(cli.ExitIndeterminate)
+}
+
+// isPDF reports whether the content of a file is meant as a PDF.
+func isPDF(data string) bool { return strings.Contains(data[:min(len(data), 1024)], "%PDF-") }
+
+// readFile connects and returns what the authority has signed of a PDF.
+func (s *sender) readFile(ctx context.Context, data string) (none ownfiles.File, _ error) {
+	if err := s.connect(); err != nil {
+		return none, err
+	}
+	raw, err := s.node.Raw(ctx, "/v1/trust-lists/"+string(s.authority.Province))
+	if err != nil {
+		return none, fmt.Errorf("reading the trust list: %w", err)
+	}
+	d, err := list.Read(raw)
+	if err != nil {
+		return none, err
+	}
+	return ownfiles.NewReader(d.Anchors, s.authority.Authority).Read([]byte(data))
+}
+
+// A signedRange has the authority's own statements about one range of a file.
+type signedRange struct{ api.CredentialStatus }
+
+func (r signedRange) known() bool { return len(r.Statuses)+len(r.Affirmations) > 0 }
+
+func (r signedRange) adverse() bool {
+	return len(r.Statuses) > 0 && r.Statuses[0].Status != statuslog.StatusValid
+}
+
+func (s *sender) lookUpRanges(ctx context.Context, digests []trust.Digest) (all []signedRange, _ error) {
+	if err := s.connect(); err != nil {
+		return nil, err
+	}
+	for _, d := range digests {
+		status, err := s.lookUp(ctx, api.StatusRequest{File: d, Consistency: "linearizable"})
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, signedRange{status})
+	}
+	return all, nil
+}
+
+// fileFlags select a sealed PDF by its ranges.
+type fileFlags struct {
+	digests []trust.Digest
+	unknown bool
+}
+
+func addFileFlags(c *cobra.Command, adverse bool) *fileFlags {
+	f := new(fileFlags)
+	c.Flags().Func("digest", "SM3 of a signed range of a PDF, as affirm printed it; repeat it for each range", func(text string) error {
+		d, err := trust.ParseDigest(strings.ToLower(text))
+		if !slices.Contains(f.digests, d) {
+			f.digests = append(f.digests, d)
+		}
+		return err
+	})
+	if adverse {
+		c.Flags().BoolVar(&f.unknown, "never-affirmed", false, "accept a --digest about which the log has nothing, although it cannot be checked")
+	}
+	return f
+}
+
+// changeFile gives the status of e to a PDF, or to the ranges of the flags if data is empty.
+func (s *sender) changeFile(c *cobra.Command, f *fileFlags, data string, e statuslog.Event, wait bool) error {
+	digests := f.digests
+	if data != "" {
+		file, err := s.readFile(c.Context(), data)
+		if err != nil {
+			return err
+		}
+		digests = file.Ranges
+	}
+	ranges, err := s.lookUpRanges(c.Context(), digests)
+	if err != nil {
+		return err
+	}
+	if data == "" && !f.unknown && !slices.ContainsFunc(ranges, signedRange.known) {
+		return errors.New("this authority has stated nothing about that digest; nothing was sent. It must be the SM3 of the signed range, not of the whole file. Give the file itself, or add --never-affirmed if you are sure")
+	}
+	events, err := eventsAbout(ranges, e)
+	if err != nil {
+		return err
+	}
+	out, err := s.send(c.Context(), events, wait)
+	if out == nil {
+		return err
+	}
+	for i, r := range ranges {
+		if data == "" && !r.known() {
+			s.notices.Printf("warning: the log had nothing about %s; if that digest is wrong, the statement about it reaches no file\n", digests[i].Short())
+		}
+	}
+	if e.Status == statuslog.StatusValid && !slices.ContainsFunc(ranges, func(r signedRange) bool { return len(r.Affirmations) > 0 }) {
+		s.notices.Printf("the file has never been affirmed, so its status is not known; `hutong issuer affirm` makes it valid\n")
+	}
+	out.Digests = digests
+	return errors.Join(out.emit(c, e.Status), err)
+}
+
+// eventsAbout returns e for each range that it would change. A correction names the batch, and reaches each range's event in it.
+func eventsAbout(ranges []signedRange, e statuslog.Event) (events []statuslog.Event, _ error) {
+	for _, r := range ranges {
+		own := e
+		own.Kind, own.Subject, own.Corrects = statuslog.KindFile, r.Subject, nil
+		switch {
+		case e.Status == statuslog.StatusValid && !r.adverse():
+			continue
+		case !r.adverse() || e.Status.Final():
+		case e.Corrects != nil && e.Corrects.Position == r.Statuses[0].Position.Position:
+			own.Corrects = new(statuslog.EventRef(r.Statuses[0].Position))
+		case r.Statuses[0].Status.Final():
+			return nil, errFinal(r.Statuses[0])
+		}
+		events = append(events, own)
+	}
+	if len(events) == 0 {
+		return nil, errors.New("the file has no status to lift; nothing was sent. `hutong issuer affirm` states that a file is in force")
+	}
+	return events, nil
+}
+
+func printDigests(w words.Printer, digests []trust.Digest) {
+	for _, d := range digests {
+		w.Printf("digest of a signed range: %s\n", d)
+	}
+}
