@@ -158,7 +158,8 @@ func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event
 			reflect.DeepEqual([]any{l.Predecessor, l.Successor, l.Corrects}, []any{e.Predecessor, e.Successor, e.Corrects})
 	})
 	// A row about a subject may settle a doubt that only other provinces have, so its time matters even if its status is in force here.
-	news := r.links != "" || e.Kind == statuslog.KindIssuance || r.bySubject && stated > s.Since ||
+	news := r.links != "" || e.Kind == statuslog.KindIssuance || e.Kind == statuslog.KindAffirmation && s.Entry == nil ||
+		r.bySubject && stated > s.Since ||
 		r.status == statuslog.StatusValid && !e.Expires.IsZero() && e.Expires != s.Expires
 	adverse := s.Status != statuslog.StatusValid && s.Status != statuslog.StatusInDoubt
 	switch {

@@ -83,9 +83,9 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 		r.affirms != last.affirms || !slices.Equal(r.subjects, last.subjects)
 }
 
-// forgotten reports whether a missing row concerns no licence that could still pass. A file has no dates of its own.
+// forgotten reports whether a missing row concerns no licence that could still pass.
 func (r *row) forgotten(now trust.Time) bool {
-	return r.missing && (r.key.kind() == 0 || r.key.kind() != statuslog.KindFile && !r.expires.IsZero() && r.expires < now)
+	return r.missing && (r.key.kind() == 0 || !r.expires.IsZero() && r.expires < now)
 }
 
 // state ignores the clock, because an event may take effect a few seconds from now.

@@ -189,7 +189,7 @@ func union(a, b []trust.Digest) []trust.Digest {
 
 // affirmation returns the event that affirms the file of a valid row, or changes its end. It returns nil if the log needs none.
 func (v *view) affirmation(r *row, now trust.Time) *statuslog.Event {
-	if !r.affirms || r.missing || r.status != statuslog.StatusValid || r.flaw.hidesStatus() || r.flaw == BadTime || r.effective > now.Add(clockSlack) {
+	if !r.affirms || r.missing || r.links != "" || r.status != statuslog.StatusValid || r.flaw.hidesStatus() || r.flaw == BadTime || r.effective > now.Add(clockSlack) {
 		return nil
 	}
 	h := v.historyOf(statuslog.KindAffirmation, r)
