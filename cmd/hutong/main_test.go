@@ -129,7 +129,8 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		// existing N
 		"existing": existing,
 		// seal OUT PROVINCE SIGNER MAKER IDENTIFIER
-		"seal": sealDocument,
+		"seal":       sealDocument,
+		"sealed-pdf": sealedPDF,
 		// leaves FILE PROVINCE OUT, without BEFORE AFTER N, follows NODE HOME
 		"follows": follows,
 		"leaves":  leaves,

@@ -11,7 +11,10 @@ import (
 	"github.com/hutong-project/hutong/node/keys/keyholder"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
 // fatal is ofdtest.T for a script.
@@ -25,22 +28,52 @@ func (f fatal) Fatal(args ...any) { f.ts.Fatalf("%v", args) }
 // those fields, which SIGNER seals with a seal from MAKER.
 // Both are anchor ids and key directories. The key directory PROVINCE has their certificates.
 func sealDocument(ts *testscript.TestScript, _ bool, args []string) {
-	guard := keyfile.Under(ts.Getenv(keyfile.PassphraseVariable))
-	guard.Holder = keyholder.New(keyholder.Config{Socket: ts.Getenv(keyfile.HolderVariable)}) // only held files need it
+	guard := guardOf(ts)
 	defer guard.Close()
-	holder := func(id string) ofdtest.Holder {
-		a, err := authority.Load(ts.MkAbs(id), guard)
-		ts.Check(err)
-		key, err := a.SigningKey()
-		ts.Check(err)
-		listed, err := certs.ParsePEM([]byte(ts.ReadFile(args[1] + "/certificates/" + id + ".pem")))
-		ts.Check(err)
-		return ofdtest.Holder{Certificate: listed[0], Key: key}
-	}
-	signer, maker := holder(args[2]), holder(args[3])
+	signer, maker := holderOf(ts, guard, args[1], args[2]), holderOf(ts, guard, args[1], args[3])
 	now, t := trust.TimeOf(time.Now()), fatal{ts}
 	seal := ofdtest.Seal{Version: 4, Maker: maker, Signers: [][]byte{signer.Certificate.Raw}, Created: now, From: now, Until: now.Add(time.Hour)}.Make(t)
 	files := ofdtest.Document(append([]string{"ZZBS", args[4], "有效期截止日期", "长期"}, args[5:]...)...).
 		Sign(t, ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.V4, Signer: signer, Seal: seal, Time: now}})
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), files.Zip(t), 0o600))
+}
+
+func guardOf(ts *testscript.TestScript) keyfile.Guard {
+	guard := keyfile.Under(ts.Getenv(keyfile.PassphraseVariable))
+	guard.Holder = keyholder.New(keyholder.Config{Socket: ts.Getenv(keyfile.HolderVariable)}) // only held files need it
+	return guard
+}
+
+// holderOf returns the key in the key directory id, with its certificate from that of the province.
+func holderOf(ts *testscript.TestScript, guard keyfile.Guard, province, id string) ofdtest.Holder {
+	a, err := authority.Load(ts.MkAbs(id), guard)
+	ts.Check(err)
+	key, err := a.SigningKey()
+	ts.Check(err)
+	listed, err := certs.ParsePEM([]byte(ts.ReadFile(province + "/certificates/" + id + ".pem")))
+	ts.Check(err)
+	return ofdtest.Holder{Certificate: listed[0], Key: key}
+}
+
+// sealedPDF is the script command sealed-pdf OUT PROVINCE SIGNER [TWICE | OTHER COPY]. It writes a PDF that SIGNER signs, and sets RANGE
+// to the digest of its range and WHOLE to that of the file. TWICE gets the file with a second signature, and COPY the same range under
+// the signature of OTHER.
+func sealedPDF(ts *testscript.TestScript, _ bool, args []string) {
+	guard, t := guardOf(ts), fatal{ts}
+	defer guard.Close()
+	by := func(id string) pdftest.Signing {
+		value := ofdtest.Value{Signer: holderOf(ts, guard, args[1], id), Time: trust.TimeOf(time.Now())}
+		return pdftest.Signing{Value: value, Place: pdfbuild.Signature{Room: 2048}}
+	}
+	f := pdftest.Seal(t, pdfbuild.New(pdfbuild.Page{Lines: []string{args[0]}}), by(args[2]))
+	ts.Check(os.WriteFile(ts.MkAbs(args[0]), f.Data, 0o600))
+	from, to := pdftest.Gap(f.Data)
+	ts.Setenv("RANGE", trust.Digest(sm3.Sum(f.Data[:from], f.Data[to:])).String())
+	ts.Setenv("WHOLE", trust.Digest(sm3.Sum(f.Data)).String())
+	switch len(args) {
+	case 4:
+		ts.Check(os.WriteFile(ts.MkAbs(args[3]), pdftest.Seal(t, f, by(args[2])).Data, 0o600))
+	case 5:
+		ts.Check(os.WriteFile(ts.MkAbs(args[4]), pdftest.Replace(f.Data, func(signed []byte) []byte { return by(args[3]).Make(t, signed) }), 0o600))
+	}
 }

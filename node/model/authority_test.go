@@ -64,7 +64,7 @@ func describe(f *model.Fact) string {
 // A draft is an event that has not been sent.
 type draft struct {
 	by      *authority
-	licence *licence // nil if the event is about a certificate or a seal
+	licence *licence // nil unless the event is about a licence's status, from its own authority
 	fact    model.Fact
 	name    object // how the request names the subject
 	target  *api.Position
@@ -84,7 +84,7 @@ func (w *world) draftEvent(keep func(*licence) bool) *draft {
 	if w.chance("late", 15) {
 		f.Since -= int64(w.number("seconds", 60))
 	}
-	if !model.Final(f.Status) && w.chance("expires", 50) {
+	if !model.Final(f.Status) && w.chance("expires", 50) && !l.truth.File {
 		f.Expires = int64(now()) + hour
 	}
 	return &draft{by: l.authority(), licence: l, fact: f, name: l.name(w.chance("by identifier", 50))}
@@ -161,6 +161,11 @@ func (d *draft) event(reason string) statuslog.Event {
 	switch l := d.licence; {
 	case d.name["seal"] != nil:
 		e.Kind, e.Subject = statuslog.KindSeal, statuslog.SealSubject(sealID, d.name["seal"].(object)["name"].(string))
+	case d.name["file"] != nil:
+		e.Kind, e.Subject = statuslog.KindFile, d.by.home.subjectKeys[0].File(d.name["file"].(trust.Digest))
+		if d.fact.Kind == model.Affirmation {
+			e.Kind = statuslog.KindAffirmation
+		}
 	case l == nil:
 		e.Kind, e.Subject = statuslog.KindCertificate, d.name["subject"].(trust.Subject)
 	case d.name["identifier"] != nil:

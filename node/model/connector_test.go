@@ -32,7 +32,11 @@ type table struct {
 func (t *table) Read(_ context.Context, _ time.Time, each func(*rows.Row) error) (rows.Result, error) {
 	for l, row := range t.rows {
 		r := rows.Row{Dated: true}
-		r.Fields[rows.Identifier], r.Fields[rows.Handle] = l.identifier, l.handleText()
+		if l.truth.File {
+			r.Fields[rows.Content] = string(l.forms[0].data)
+		} else {
+			r.Fields[rows.Identifier], r.Fields[rows.Handle] = l.identifier, l.handleText()
+		}
 		r.Fields[rows.Status], r.Fields[rows.Changed] = row.Status, time.Unix(row.Changed, 0).Format(time.RFC3339)
 		if err := each(&r); err != nil {
 			return rows.Result{}, err
@@ -139,10 +143,14 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 			return !l.truth.Forged && slices.Contains(l.subjects(l.home().subjectKeys), *e.Subject)
 		})[0]
 		f := model.Fact{Kind: model.Event, Province: l.home().name(), About: l.truth.Licence, Status: e.Status, Since: int64(*e.Effective)}
+		about := l
+		if e.Kind == "affirmation" {
+			f.Kind, about = model.Affirmation, nil
+		}
 		t.notef("the connector states: %s", describe(&f))
 		wrong = errors.Join(wrong, t.truth.FromTable(f, t.by.table.rows[l], int64(now())))
 		l.drafts++
-		licences, facts = append(licences, l), append(facts, t.truth.State(f))
+		licences, facts = append(licences, about), append(facts, t.truth.State(f))
 		e.Reason = label(facts[i])
 	}
 	var receipt api.Receipt
@@ -173,7 +181,9 @@ func askOwnBatches(v *visit) {
 			return
 		}
 		for _, b := range page.Batches {
-			entries = append(entries, where(must(b.Entries()), func(e statuslog.Entry) bool { return slices.Contains(subjects, e.Subject) })...)
+			entries = append(entries, where(must(b.Entries()), func(e statuslog.Entry) bool {
+				return slices.Contains(subjects, e.Subject) && e.Kind != statuslog.KindAffirmation
+			})...)
 		}
 	}
 	status := ""

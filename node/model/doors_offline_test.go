@@ -13,7 +13,6 @@ import (
 	"github.com/hutong-project/hutong/node/model"
 	"github.com/hutong-project/hutong/node/status/feed"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/offline"
 	"github.com/hutong-project/hutong/trust/offline/pack"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -83,9 +82,12 @@ func askFeed(v *visit) {
 			reader.rows[c.feedRow] = c
 		}
 	}
-	var last feedChange
+	last, kind := feedChange{}, "credential"
+	if l.truth.File {
+		kind = "file"
+	}
 	for _, s := range l.subjects(reader.keys) {
-		if c, ok := reader.rows[feedRow{l.authority().Code, "credential", s}]; ok && c.Position >= last.Position {
+		if c, ok := reader.rows[feedRow{l.authority().Code, kind, s}]; ok && c.Position >= last.Position {
 			last = c
 		}
 	}
@@ -109,7 +111,7 @@ func (v *visit) judgeBy(f form, content []byte, read reading) {
 func askPack(v *visit) {
 	f := v.choose(v.licence.forms)
 	// A phone has no subject keys, and a pack does not say what has happened to a certificate.
-	v.excused = f.format == ofd.Format || slices.ContainsFunc(v.truth.Facts(), func(f *model.Fact) bool {
+	v.excused = v.Scope >= model.Sealed || slices.ContainsFunc(v.truth.Facts(), func(f *model.Fact) bool {
 		return f.About == v.licence.anchor.id && f.Kind.Record() == model.StatusLog
 	})
 	r := v.send(request{body: object{"provinces": []object{{"province": v.licence.home().Code}}}}, nil)

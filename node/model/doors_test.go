@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/model"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -52,7 +53,7 @@ var doors = []*door{
 	{name: "verifyinfo", routes: []string{"verifyinfo", "/certshare/verifycertinfo"}, source: homeState, serves: stored, ask: askVerifyInfo},
 	{name: "questions", routes: []string{"POST /v1/questions"}, source: homeState, serves: stored, ask: askQuestion},
 	{name: "identity check", routes: []string{"POST /v1/identity-checks"}, source: homeState, neverInvalid: true, serves: stored, ask: askIdentity},
-	{name: "history", routes: []string{"POST /v1/credentials/history"}, serves: atHome, ask: askHistory},
+	{name: "history", routes: []string{"POST /v1/credentials/history"}, serves: inConsole, ask: askHistory},
 	{name: "own batches", routes: []string{"GET /v1/authority/batches"}, serves: atHome, ask: askOwnBatches},
 	{name: "Token Status List", routes: []string{"GET /v1/status-lists/{number}"}, source: dated, serves: placed, ask: askStatusList},
 	{name: "feed", routes: []string{"GET /v1/feed/{province}", "GET /v1/feed/{province}/file"}, ask: askFeed},
@@ -63,10 +64,11 @@ var doors = []*door{
 // cheapDoors need one signature check at most.
 var cheapDoors = doors[:3]
 
-func coded(_ *member, l *licence) bool  { return l.hasCodes() }
-func stored(_ *member, l *licence) bool { return l.identifier != "" }
-func atHome(n *member, l *licence) bool { return n.home == l.home() }
-func placed(n *member, l *licence) bool { return atHome(n, l) && l.place.Address != "" }
+func coded(_ *member, l *licence) bool     { return l.hasCodes() }
+func stored(_ *member, l *licence) bool    { return l.identifier != "" }
+func atHome(n *member, l *licence) bool    { return n.home == l.home() }
+func inConsole(n *member, l *licence) bool { return atHome(n, l) && !l.truth.File }
+func placed(n *member, l *licence) bool    { return atHome(n, l) && l.place.Address != "" }
 
 // A visit is one question at one door, and its answer.
 type visit struct {
@@ -94,6 +96,9 @@ func (w *world) ask(l *licence, doors []*door) []*visit {
 			for _, v := range visits {
 				w.tally.add("doors", v.door.name, v.Says.String())
 				w.tally.add("routes of doors", v.route, v.Says.String())
+				if l.truth.File {
+					w.tally.add("doors, about a PDF", v.door.name, v.Says.String())
+				}
 				statements = append(statements, v.Statement)
 			}
 			err := w.truth.Check(n.truth, l.truth, statements, int64(now()))
@@ -150,8 +155,11 @@ func (v *visit) send(q request, out any) response {
 
 func (v *visit) choose(forms []form) form {
 	f := forms[v.turn%len(forms)]
-	if v.detail = f.format; f.format == ofd.Format {
+	switch v.detail = f.format; f.format {
+	case ofd.Format, pdf.Format:
 		v.Scope = model.Sealed
+	case extendedPDF:
+		v.Scope = model.Extended
 	}
 	return f
 }
@@ -301,8 +309,11 @@ func askIdentity(v *visit) {
 	}
 }
 
-// name returns the members by which a request names the licence: its identifier or its handle.
+// name returns the members by which a request names the licence: its identifier, its handle or its signed range.
 func (l *licence) name(byIdentifier bool) object {
+	if l.truth.File {
+		return object{"file": l.signed}
+	}
 	if byIdentifier && l.identifier != "" || !l.hasCodes() {
 		return object{"identifier": l.identifier}
 	}

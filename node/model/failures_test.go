@@ -89,7 +89,7 @@ func (w *world) loseSubjectKeys() bool {
 	w.isolate(n)
 	w.start(n)
 	time.Sleep(election)
-	for _, l := range where(w.licences, func(l *licence) bool { return l.identifier != "" && len(l.events) > 0 }) {
+	for _, l := range where(w.licences, func(l *licence) bool { return (l.identifier != "" || l.truth.File) && len(l.events) > 0 }) {
 		w.ask(l, cheapDoors)
 	}
 	return true

@@ -185,7 +185,9 @@ func (w *World) split(n *Node, c Credential, s Statement) (facts, optional []*Fa
 
 // lifted reports whether f is no adverse event, or its authority has since declared the subject valid. That settles a void event.
 func (w *World) lifted(f *Fact) bool {
-	return slices.ContainsFunc(w.facts[slices.Index(w.facts, f):], func(e *Fact) bool { return e.About == f.About && e.Status == "valid" })
+	return slices.ContainsFunc(w.facts[slices.Index(w.facts, f):], func(e *Fact) bool {
+		return e.About == f.About && e.Status == "valid" && (e.Kind != Affirmation || e == f)
+	})
 }
 
 // states yields each set of facts that a door may have. It receives the log, the trust lists and the national lists in order, so it

@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/credential/sdjwt"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
@@ -20,7 +21,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-var formats = []string{qrcode.FormatHT1, sdjwt.Format, ofd.Format}
+var formats = []string{qrcode.FormatHT1, sdjwt.Format, ofd.Format, pdf.Format}
 
 // A licence is one credential in its forms.
 type licence struct {
@@ -30,6 +31,7 @@ type licence struct {
 	holder, number string
 	identifier     string           // empty if it has no OFD form
 	handle         trusttest.Handle // zero if it has no codes
+	signed         trust.Digest     // of the signed range; zero unless it is a PDF, which has no other form
 	place          api.StatusPlace  // in a Token Status List; may be zero
 	forms          []form
 
@@ -119,12 +121,16 @@ func (l *licence) signCodes() {
 	l.forms = []form{{qrcode.FormatHT1, []byte(code)}, {sdjwt.Format, []byte(must(sdjwt.Issue(rand.Reader, contents, a.key)))}}
 }
 
-func (l *licence) sealFile() {
-	a, p, issued := l.anchor, l.home(), trust.Time(l.truth.Issued)
+func (l *licence) seal() []byte {
+	a, maker, issued := l.anchor, l.home().sealMaker, trust.Time(l.truth.Issued)
 	info := ofdbuild.SealInfo{Version: 4, ID: sealID, Name: a.id, Signers: [][]byte{a.certificate.Raw}, Created: issued, From: issued, Until: issued + year}
-	seal := must(ofdbuild.Sign(info.DER(), p.sealMaker.Key, p.sealMaker.Certificate.Raw))
+	return must(ofdbuild.Sign(info.DER(), maker.Key, maker.Certificate.Raw))
+}
+
+func (l *licence) sealFile() {
+	a, issued := l.anchor, trust.Time(l.truth.Issued)
 	document := ofdbuild.Document("证照标识", l.identifier, "证照名称", "居民身份证", "持证主体", l.holder, "持证主体代码", l.number)
-	l.forms = append(l.forms, form{ofd.Format, must(must(document.Seal(seal, a.key, a.certificate.Raw, issued)).Zip())})
+	l.forms = append(l.forms, form{ofd.Format, must(must(document.Seal(l.seal(), a.key, a.certificate.Raw, issued)).Zip())})
 }
 
 func text(name, value string) strictjson.Member {
@@ -141,6 +147,8 @@ func (l *licence) subjects(keys []*statuslog.SubjectKey) []trust.Subject {
 	for _, key := range keys {
 		if l.identifier != "" {
 			all = append(all, key.Subject(l.identifier))
+		} else if l.truth.File {
+			all = append(all, key.File(l.signed))
 		}
 	}
 	return all

@@ -41,18 +41,21 @@ type operation struct {
 }
 
 // The first basicOperations operations are in every history. Each history omits a third of the others, so that the rest meet more often.
-const basicOperations = 7
+const basicOperations = 8
 
 var operations = []operation{
 	{"issue-codes", 15, (*world).issueCodes},
 	{"issue-file", 15, (*world).issueFile},
 	{"issue-all-forms", 30, (*world).issueAllForms},
+	{"issue-pdf", 20, (*world).issuePDF},
 	{"event", 180, (*world).statusEvent},
 	{"wait", 50, (*world).wait},
 	{"silence", 10, (*world).silence},
 	{"heal", 20, (*world).healAndExpect},
 
 	{"correction", 40, (*world).correction},
+	{"affirmation", 20, (*world).affirmation},
+	{"hearsay", 10, (*world).hearsay},
 	{"proposal", 20, (*world).proposal},
 	{"approval", 30, (*world).approval},
 	{"connector", 30, (*world).synchronize},
@@ -124,6 +127,10 @@ func TestModel(t *testing.T) {
 			if *totalSteps**allDoors >= 100*100 && counts.counts[[3]string{"routes of doors", route, "valid"}] == 0 {
 				t.Errorf("%s has never said valid, so nothing about it was checked", route)
 			}
+		}
+		if takesPDF := d.scope == model.Verdict && d.serves == nil && !d.neverInvalid; takesPDF && *totalSteps**allDoors >= 200*100 &&
+			counts.counts[[3]string{"doors, about a PDF", d.name, "valid"}] == 0 {
+			t.Errorf("%s has never called a PDF valid", d.name)
 		}
 	}
 }
@@ -202,6 +209,7 @@ func (w *world) run(dir string) {
 	}
 	w.issueCodes()
 	w.issueFile()
+	w.issuePDF()
 	for step := 1; step <= *length; step++ {
 		w.tally.steps++
 		w.step(step, urn)

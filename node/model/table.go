@@ -17,6 +17,9 @@ func (w *World) FromTable(f Fact, row Row, now int64) error {
 	if f.Status != row.Status && f.Status != "other" {
 		return errors.New("the row has another status")
 	}
+	if f.Kind == Affirmation {
+		return nil
+	}
 	events := slices.DeleteFunc(w.Facts(), func(e *Fact) bool { return e.Kind != Event || e.About != f.About })
 	if slices.ContainsFunc(events, func(e *Fact) bool { return e.Open() || e.VoidedBy != nil || e.Expires != 0 && e.Expires < now }) {
 		return nil

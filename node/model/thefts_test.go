@@ -13,7 +13,9 @@ import (
 
 // anchorTheft has a thief forge a licence with a stolen key. The province then lists the key as compromised.
 func (w *world) anchorTheft() bool {
-	l := w.someLicence(func(l *licence) bool { return !l.anchor.stolen && len(l.events) > 0 && w.admitted(l.home()) })
+	l := w.someLicence(func(l *licence) bool {
+		return !l.anchor.stolen && !l.truth.File && len(l.events) > 0 && w.admitted(l.home())
+	})
 	if l == nil {
 		return false
 	}

@@ -43,6 +43,7 @@ type Credential struct {
 
 	Issued int64 // as the credential states it
 	Forged bool  // a thief signed it with the anchor's key
+	File   bool  // it is a sealed PDF, which is in force only if it is affirmed
 }
 
 // A Kind says what a fact is about.
@@ -51,6 +52,8 @@ type Kind int
 // The kinds. Each comment names Fact.About and the values of Fact.Status.
 const (
 	Event       Kind = iota // a licence; a status of docs/formats/status-batch.md
+	Affirmation             // a sealed PDF; valid, from its own authority
+	Hearsay                 // a sealed PDF; such a status, from another authority
 	Certificate             // an anchor; such a status, from the anchor's own authority
 	Seal                    // see SealOf; such a status, from the anchor's own authority
 	SealByMaker             // the same, from the authority of the seal's maker
@@ -105,17 +108,18 @@ type Scope int
 
 // The scopes.
 const (
-	Status  Scope = iota // the events about the licence
-	Verdict              // also its signer, certificate and province
-	Sealed               // also the seal: the verdict on a sealed file
+	Status   Scope = iota // the events about the licence
+	Verdict               // also its signer, certificate and province
+	Sealed                // also the seal: the verdict on a sealed file
+	Extended              // the verdict on a sealed PDF with bytes after its signature
 )
 
 func (f *Fact) concerns(c Credential, s Scope) bool {
 	if s == Status {
-		return f.About == c.Licence || f.About == c.Province && f.Kind == Pin
+		return f.About == c.Licence && f.Kind == Event || f.About == c.Province && f.Kind == Pin
 	}
 	if f.About == SealOf(c.Anchor) {
-		return s == Sealed
+		return s >= Sealed
 	}
 	return f.About == c.Licence || f.About == c.Anchor || f.About == c.Authority || f.About == c.Province
 }
@@ -142,6 +146,12 @@ func judge(c Credential, s Scope, facts []*Fact, now int64) Answer {
 		judgeAnchor(c, of[Standing], of[Compromise]), judgeProvince(c, of[Membership]),
 	} {
 		a = worst(a, step)
+	}
+	if c.File && len(of[Affirmation]) == 0 || s == Extended {
+		a = worst(a, Unknown)
+	}
+	if len(of[Hearsay]) > 0 && a&Valid != 0 {
+		a |= Unknown // if it is older than the affirmation
 	}
 	if c.Forged {
 		a |= Invalid // never wrong about a forgery

@@ -23,6 +23,7 @@ import (
 	"github.com/hutong-project/hutong/node/status/connector/source"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
@@ -58,6 +59,7 @@ func newWorld(t *testing.T, rate config.Rate, approvalAbove uint32) *world {
 	for i := range l.Anchors {
 		if len(l.Anchors[i].CredentialTypes) > 0 {
 			l.Anchors[i].StatusCoverage.Interval = 3600
+			l.Anchors[i].Formats = append(l.Anchors[i].Formats, pdf.Format)
 		}
 	}
 	must(client.WhileBusy(t.Context(), func() (int, error) { return 0, f.Publish(t.Context(), l) }))
