@@ -32,6 +32,7 @@ var tables = map[string][]row{
 	"holder":             holderRows,
 	"status list":        statusListRows,
 	"seals":              sealRows,
+	"PDF":                pdfRows,
 	"seal status":        sealStatusRows,
 	"identifiers":        identifierRows,
 	"file status":        fileStatusRows,
