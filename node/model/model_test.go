@@ -20,6 +20,7 @@ import (
 
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/httpapi/route"
+	"github.com/hutong-project/hutong/node/model"
 	"github.com/hutong-project/hutong/node/services/sharing"
 )
 

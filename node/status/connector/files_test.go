@@ -104,7 +104,7 @@ func filesInRows(o *office) {
 		o.sql("UPDATE $T SET pdf = "+literal+" WHERE n = %d", f.Data, n)
 	}
 	from, to := pdftest.Gap(files[3].Data)
-	o.sql("UPDATE $T SET sm3 = '%x' WHERE n = 3", sm3.Sum(files[3].Data[:from], files[3].Data[to:]))
+	o.sql("UPDATE $T SET sm3 = '%s' WHERE n = 3", trust.Digest(sm3.Sum(files[3].Data[:from], files[3].Data[to:])))
 	o.sql("UPDATE $T SET ends = '2020-01-01' WHERE n = 2")
 	o.database.Query = "SELECT id AS identifier, pdf AS content, sm3 AS digest, ends AS expires, zt AS status, changed FROM " + o.table + " WHERE n < 4"
 	o.once(4, false)
