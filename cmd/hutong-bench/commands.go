@@ -119,7 +119,8 @@ func services() *cobra.Command {
 		Long: `Starts four single-node provinces in this process, with TCP on loopback. One has the store of "hutong store".
 Each kind of question to it is compared with the same call of that store alone. A question is sealed, answered
 over GB/T 36906, and recorded durably at home. A second store answers from memory, which takes the store's time
-out of the rate. A third store hangs. The clients and the stores share the nodes' cores.`,
+out of the rate; then it takes 200 ms, as real ones do. A third store hangs.
+The clients and the stores share the nodes' cores.`,
 	}
 	duration := c.Flags().Duration("duration", 2*time.Second, "how long to measure each workload")
 	return measuring(c, func(ctx context.Context) (report, error) {

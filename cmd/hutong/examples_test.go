@@ -118,7 +118,7 @@ func TestEveryExampleIsInAStory(t *testing.T) {
 var addresses = strings.NewReplacer(
 	"--base-port 7100", "--base-port $SH", "http://127.0.0.1:8101", "$SH_API",
 	"--base-port 7300", "--base-port $ZJ", "http://127.0.0.1:8301", "$ZJ_API",
-	"127.0.0.1:8200", "$STORE", "127.0.0.1:8400", "127.0.0.1:0",
+	"127.0.0.1:8200", "$STORE", "127.0.0.1:8400", "127.0.0.1:0", "127.0.0.1:8210", "127.0.0.1:0",
 )
 
 // TestExamples runs the examples against real nodes. In a story, "example NAME" stands for a shell that runs that line of the help.

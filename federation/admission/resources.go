@@ -10,10 +10,13 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
 	rcmgr "github.com/libp2p/go-libp2p/p2p/host/resource-manager"
 	"github.com/libp2p/go-libp2p/x/rate"
 	"github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/hutong-project/hutong/federation/wire"
 )
 
 // Resources limits connections, streams and memory. It wraps libp2p's resource manager and replaces its limits by address, which cannot
@@ -32,6 +35,12 @@ const (
 	maxMemory = 512 << 20
 	// plannedPeers is the number of peers that the system limits allow for when the lists name fewer.
 	plannedPeers = 160
+	// streamsOfPeer bounds one peer's streams in each direction: its questions, and 128 others.
+	streamsOfPeer = 544 + 128
+	// maxQuestions bounds the questions of all peers in each direction, and leaves a fifth of the streams to heads and logs.
+	maxQuestions = 4096
+	// streamWindow is what yamux accounts for each open stream, in bytes, although it allocates only what arrives.
+	streamWindow = 256 << 10
 )
 
 // NewResources returns the limits for an empty Set. It calls rejected with the reason for each rejected connection. The limits by
@@ -55,23 +64,30 @@ func NewResources(limitLoopback bool, via Via, rejected func(reason string)) (*R
 func concreteLimits(peers int) rcmgr.ConcreteLimitConfig {
 	conns := 4 * max(peers, plannedPeers)
 	pending := maxPending(peers)
+	opening := rcmgr.LimitVal(2*pending + 2*streamsOfPeer) // questions come in bursts
 	return rcmgr.PartialLimitConfig{
 		System: rcmgr.ResourceLimits{
 			Conns: rcmgr.LimitVal(conns + pending), ConnsInbound: rcmgr.LimitVal(conns), ConnsOutbound: rcmgr.LimitVal(conns),
 			FD:      rcmgr.LimitVal(conns + pending),
 			Streams: rcmgr.LimitVal(16 * conns), StreamsInbound: rcmgr.LimitVal(8 * conns), StreamsOutbound: rcmgr.LimitVal(8 * conns),
-			Memory: maxMemory,
+			Memory: maxMemory + 2*maxQuestions*streamWindow,
 		},
 		Transient: rcmgr.ResourceLimits{
 			Conns: rcmgr.LimitVal(2 * pending), ConnsInbound: rcmgr.LimitVal(pending), ConnsOutbound: rcmgr.LimitVal(pending),
 			FD:      rcmgr.LimitVal(2 * pending),
-			Streams: rcmgr.LimitVal(4 * pending), StreamsInbound: rcmgr.LimitVal(2 * pending), StreamsOutbound: rcmgr.LimitVal(2 * pending),
+			Streams: 2 * opening, StreamsInbound: opening, StreamsOutbound: opening,
 			Memory: maxMemory / 8,
 		},
 		PeerDefault: rcmgr.ResourceLimits{
 			Conns: 8, ConnsInbound: 8, ConnsOutbound: 8, FD: 8,
-			Streams: 256, StreamsInbound: 128, StreamsOutbound: 128,
-			Memory: maxMemory / 4,
+			Streams: 2 * streamsOfPeer, StreamsInbound: streamsOfPeer, StreamsOutbound: streamsOfPeer,
+			Memory: maxMemory/4 + 2*streamsOfPeer*streamWindow,
+		},
+		Protocol: map[protocol.ID]rcmgr.ResourceLimits{
+			wire.AskProtocol.ID: {Streams: 2 * maxQuestions, StreamsInbound: maxQuestions, StreamsOutbound: maxQuestions, Memory: maxMemory},
+		},
+		ProtocolPeer: map[protocol.ID]rcmgr.ResourceLimits{
+			wire.AskProtocol.ID: {Streams: 2 * streamsOfPeer, StreamsInbound: rcmgr.LimitVal(wire.AskProtocol.PerPeer + 16), StreamsOutbound: streamsOfPeer, Memory: maxMemory / 4},
 		},
 		ProtocolDefault:     rcmgr.ResourceLimits{Memory: maxMemory},
 		ProtocolPeerDefault: rcmgr.ResourceLimits{StreamsInbound: 112, Memory: maxMemory / 4},

@@ -27,7 +27,7 @@ import (
 var ErrClosed = errors.New("federation is closed")
 
 // questionRate is the budget of one peer for streams of wire.AskProtocol.
-var questionRate = admission.Rate{PerSecond: 2000, Burst: 20_000}
+var questionRate = admission.Rate{PerSecond: 4000, Burst: 20_000}
 
 // Config configures a Transport. federation.Config describes the fields of the same name.
 type Config struct {

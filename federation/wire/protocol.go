@@ -32,5 +32,5 @@ var (
 	SubjectKeyProtocol = Protocol{"/hutong/subject-key/1", 10 * time.Second, 4 * time.Second, 2, 8}
 	StatusListProtocol = Protocol{"/hutong/status-list/1", 20 * time.Second, 4 * time.Second, 2, 8}
 	UseProtocol        = Protocol{"/hutong/use/1", 20 * time.Second, 15 * time.Second, 2, 8} // responds after a durable write
-	AskProtocol        = Protocol{"/hutong/ask/1", 8 * time.Second, 0, 96, 384}
+	AskProtocol        = Protocol{"/hutong/ask/1", 8 * time.Second, 0, 544, 1088}
 )

@@ -13,6 +13,7 @@ import (
 const (
 	MaxUses       = 1024 // in one message
 	MaxUseReasons = 16
+	MaxUseText    = 128
 	maxUse        = 2 << 10
 	maxAuthority  = statuslog.MaxAuthorityBytes
 	maxSubjects   = 17 // one under each subject key that a trust list can name
@@ -31,6 +32,8 @@ type Use struct {
 	Subject   trust.Subject
 	Result    UseResult
 	Reasons   []string // codes of the verdict's reasons, MaxUseReasons at most
+	Matter    string   // of a question: its code, or else its name; at most MaxUseText bytes
+	Case      string   // likewise
 }
 
 // A UseResult is a verdict's result.
@@ -78,6 +81,9 @@ func (u *Use) Check() error {
 	}
 	if len(u.Reasons) > MaxUseReasons {
 		return trust.Refuse(trust.TooLarge, "record of use with %d reasons, want at most %d", len(u.Reasons), MaxUseReasons)
+	}
+	if len(u.Matter) > MaxUseText || len(u.Case) > MaxUseText {
+		return trust.Refuse(trust.TooLarge, "record of use with a matter or case of over %d bytes", MaxUseText)
 	}
 	for _, code := range u.Reasons {
 		if err := checkUseReason(code); err != nil {

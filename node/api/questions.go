@@ -8,19 +8,23 @@ import (
 
 // A Question asks the home province of a credential. docs/integrate/services.md lists the members that each operation needs.
 type Question struct {
-	Operation  ask.Operation      `json:"operation"`         // status, compare, search, info, copy or consent
-	Province   trust.Province     `json:"province,omitzero"` // default: the one that lists the identifier's issuer; without identifier the node's
-	Purpose    string             `json:"purpose,omitzero"`  // at most 200 characters
-	Clerk      string             `json:"clerk,omitzero"`    // the asker's reference to its clerk
-	HolderCode string             `json:"holderCode,omitzero"`
-	Identifier string             `json:"identifier,omitzero"` // 证照标识
-	Type       string             `json:"type,omitzero"`       // 证照类型代码
-	Holder     ask.Holder         `json:"holder,omitzero"`
-	Wanted     []string           `json:"wanted,omitempty"` // info: long names of GB/T 36903; default: all
-	Fields     map[string]string  `json:"fields,omitempty"` // compare
-	Format     string             `json:"format,omitzero"`  // copy: ofd (default) or pdf
-	Until      trust.Time         `json:"until,omitzero"`   // copy: the expiry; default in 30 days; the home province may shorten it
-	Consent    ask.ConsentRequest `json:"consent,omitzero"`
+	Operation   ask.Operation      `json:"operation"`         // status, compare, search, info, copy or consent
+	Province    trust.Province     `json:"province,omitzero"` // default: the one that lists the identifier's issuer; without identifier the node's
+	Purpose     string             `json:"purpose,omitzero"`  // at most 200 characters
+	Clerk       string             `json:"clerk,omitzero"`    // the asker's reference to its clerk
+	Matter      ask.Matter         `json:"matter,omitzero"`   // some stores demand it
+	Case        string             `json:"case,omitzero"`     // the asker's number of the case (办件编号)
+	HolderCode  string             `json:"holderCode,omitzero"`
+	Identifier  string             `json:"identifier,omitzero"`  // 证照标识
+	Type        string             `json:"type,omitzero"`        // 证照类型代码
+	LocalNumber string             `json:"localNumber,omitzero"` // the home province's own number, in place of identifier; needs type, and province or issuer
+	Issuer      string             `json:"issuer,omitzero"`      // with localNumber: the issuer's credit code; needed with a holder's code
+	Holder      ask.Holder         `json:"holder,omitzero"`
+	Wanted      []string           `json:"wanted,omitempty"` // info: long names of GB/T 36903; default: all
+	Fields      map[string]string  `json:"fields,omitempty"` // compare
+	Format      string             `json:"format,omitzero"`  // copy: ofd (default) or pdf
+	Until       trust.Time         `json:"until,omitzero"`   // copy: the expiry; default in 30 days; the home province may shorten it
+	Consent     ask.ConsentRequest `json:"consent,omitzero"`
 }
 
 // An IdentityCheck asks whether a name and a number belong together.
@@ -31,6 +35,8 @@ type IdentityCheck struct {
 	NumberType string         `json:"numberType,omitzero"` // default 111, 公民身份号码
 	Purpose    string         `json:"purpose"`
 	Clerk      string         `json:"clerk,omitzero"`
+	Matter     ask.Matter     `json:"matter,omitzero"`
+	Case       string         `json:"case,omitzero"`
 }
 
 // An Answer is the result of a question. Refusals and failures also have the HTTP status 200.

@@ -114,6 +114,8 @@ type Use struct {
 	Operation string `json:"operation,omitzero"`
 	Outcome   string `json:"outcome,omitzero"` // of the question; for a comparison its match
 	Ground    string `json:"ground,omitzero"`  // holder-code, law or none
+	Matter    string `json:"matter,omitzero"`  // its code, or else its name
+	Case      string `json:"case,omitzero"`
 }
 
 // A UseReason is a reason of the recorded verdict. The messages are absent if this node does not know the code.

@@ -103,5 +103,6 @@ type Answer struct {
 // Found is one result of Search.
 type Found struct {
 	Identifier string `json:"identifier"`
-	Name       string `json:"name"` // the credential's title
+	LocalName  string `json:"localName,omitempty"` // if the licence has a local number; also in Identifier if it has no other
+	Name       string `json:"name"`                // the credential's title
 }

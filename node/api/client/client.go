@@ -79,7 +79,7 @@ func NewTransport() *http.Transport {
 	if standard, ok := http.DefaultTransport.(*http.Transport); ok { // a program may have replaced it
 		t = standard.Clone()
 	}
-	t.MaxIdleConnsPerHost, t.Proxy = 64, nil
+	t.MaxIdleConns, t.MaxIdleConnsPerHost, t.Proxy = 512, 512, nil
 	return t
 }
 

@@ -67,6 +67,8 @@ func (e *Entry) NoteQuestion(q *ask.Question) {
 	e.Note("name", q.Holder.Name)
 	e.Note("purpose", q.Purpose)
 	e.Note("clerk", q.Clerk)
+	e.Note("matter", strings.TrimSpace(q.Matter.Code+" "+q.Matter.Name))
+	e.Note("case", q.Case)
 }
 
 // NoteAnswer sets the outcome and adds the credentials that a revealed.

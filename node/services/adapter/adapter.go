@@ -95,16 +95,13 @@ type Found struct {
 	Licences []Licence `json:"licences"` // never null
 }
 
-// A CopyRequest asks for an annotated copy (加注件). It names the licence as Find did.
+// A CopyRequest asks for an annotated copy (加注件).
 type CopyRequest struct {
 	Use
-	Type        string     `json:"type"`
-	Authority   string     `json:"authority"`
-	Identifier  string     `json:"identifier,omitempty"`
-	LocalNumber string     `json:"localNumber,omitempty"`
-	Format      string     `json:"format"` // ofd or pdf
-	Cause       string     `json:"cause"`  // the text to put on the copy
-	Until       trust.Time `json:"until"`
+	Identifier string     `json:"identifier"`
+	Format     string     `json:"format"` // ofd or pdf
+	Cause      string     `json:"cause"`  // the text to put on the copy
+	Until      trust.Time `json:"until"`
 }
 
 // File is the answer to a CopyRequest.

@@ -28,9 +28,17 @@ func (l *Licence) Names() (all []string) {
 		all = append(all, identifier.Canonical(strings.TrimSpace(l.Identifier)))
 	}
 	if l.LocalNumber != "" {
-		all = append(all, identifier.LocalName(l.Type, l.Authority, l.LocalNumber))
+		all = append(all, l.LocalName())
 	}
 	return all
+}
+
+// LocalName returns the licence's local name, or "".
+func (l *Licence) LocalName() string {
+	if l.LocalNumber == "" {
+		return ""
+	}
+	return identifier.LocalName(l.Type, l.Authority, l.LocalNumber)
 }
 
 func broken(member, want string) error {

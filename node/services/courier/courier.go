@@ -9,11 +9,13 @@ import (
 	"log/slog"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hutong-project/hutong/node/channel/tlcp"
+	"github.com/hutong-project/hutong/node/services/slots"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -65,20 +67,24 @@ type Config struct {
 
 // A Courier is safe for concurrent use. It implements prometheus.Collector.
 type Courier struct {
-	toGuests  *http.Transport
-	cfg       Config
-	seen      seenIDs
-	questions *prometheus.CounterVec
+	toGuests      *http.Transport
+	cfg           Config
+	seen          seenIDs
+	homes, guests *slots.Pool
+	questions     *prometheus.CounterVec
 
-	mu     sync.Mutex
-	queues map[trust.Province]*queue
+	mu    sync.Mutex
+	turns map[trust.Province]*atomic.Uint32
 }
 
 // New returns a Courier.
 func New(cfg Config) *Courier {
-	return &Courier{cfg: cfg, toGuests: guestTransport(cfg.GuestTLCP), queues: map[trust.Province]*queue{}, questions: prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "hutong_courier_questions_total", Help: "Sealed questions, by direction, other province and result.",
-	}, []string{"direction", "province", "result"})}
+	return &Courier{
+		cfg: cfg, toGuests: guestTransport(cfg.GuestTLCP), homes: slots.New(homeLimits), guests: slots.New(guestLimits),
+		turns: map[trust.Province]*atomic.Uint32{}, questions: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "hutong_courier_questions_total", Help: "Sealed questions, by direction, other province and result.",
+		}, []string{"direction", "province", "result"}),
+	}
 }
 
 // Describe implements prometheus.Collector.
@@ -106,19 +112,20 @@ func (c *Courier) Ask(ctx context.Context, q ask.Question) ask.Answer {
 	case home.EncryptionKey == nil:
 		return fail(ask.NotProvided, ReasonNoHomeKey, nil)
 	}
-	queue := c.queueOf(view.Provinces[q.Home].Entry)
-	if !queue.enter(ctx) {
+	leave := c.enter(ctx, view.Provinces[q.Home].Entry)
+	if leave == nil {
 		return fail(ask.TryLater, ReasonBusy, nil)
 	}
-	defer queue.leave()
+	defer leave()
 	question, err := c.cfg.Sealer.SealQuestion(&q, home)
 	if err != nil {
 		return fail(ask.Malformed, ReasonMalformed, err)
 	}
-	turn := queue.turn.Load()
+	turns := c.turnOf(q.Home)
+	turn := turns.Load()
 	a, reason, err := c.exchange(ctx, question, home, turn)
 	if err != nil || a.Outcome == ask.TryLater {
-		queue.turn.CompareAndSwap(turn, turn+1) // that node may be cut off from its cluster or store
+		turns.CompareAndSwap(turn, turn+1) // that node may be cut off from its cluster or store
 	}
 	if err != nil {
 		return fail(ask.TryLater, reason, err)

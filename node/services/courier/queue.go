@@ -4,56 +4,43 @@ import (
 	"context"
 	"math/rand/v2"
 	"sync/atomic"
-	"time"
 
+	"github.com/hutong-project/hutong/node/services/slots"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Limits of one node's questions to one home. A host and three hanging guests together stay below wire.AskProtocol.PerPeer.
+// Limits of one node's open questions. A host and four hanging guests together stay within wire.AskProtocol.PerPeer.
 const (
-	maxOpen      = 64
+	maxOpen      = 512  // to one home: 2,560 a second if its store takes 200 ms
+	ownOpen      = 64   // of those, the part that no other home can take
+	sharedOpen   = 2048 // the rest, of all homes together
 	maxOpenGuest = 8
 	maxWaiting   = 256
 	// maxWait leaves the home its full time. Otherwise it could spend a holder's code after the asker gave up.
 	maxWait = askWithin - answerWithin
 )
 
-// A queue limits the open questions to one home.
-type queue struct {
-	open    chan struct{}
-	waiting atomic.Int32
-	turn    atomic.Uint32 // see Network
+var (
+	homeLimits  = slots.Limits{Own: ownOpen, Shared: sharedOpen, Most: maxOpen, Waiting: maxWaiting, Wait: maxWait}
+	guestLimits = slots.Limits{Own: maxOpenGuest, Most: maxOpenGuest, Waiting: maxWaiting, Wait: maxWait}
+)
+
+// enter waits for a slot, like slots.Pool.Enter.
+func (c *Courier) enter(ctx context.Context, home *national.Province) (leave func()) {
+	if home.Host != "" {
+		return c.guests.Enter(ctx, home.Code)
+	}
+	return c.homes.Enter(ctx, home.Code)
 }
 
-func (c *Courier) queueOf(home *national.Province) *queue {
-	size := maxOpen
-	if home.Host != "" {
-		size = maxOpenGuest
-	}
+// turnOf returns a home's turn; see Network.
+func (c *Courier) turnOf(home trust.Province) *atomic.Uint32 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	q := c.queues[home.Code]
-	if q == nil || cap(q.open) != size {
-		q = &queue{open: make(chan struct{}, size)}
-		q.turn.Store(rand.Uint32()) // spreads the askers over the home's nodes
-		c.queues[home.Code] = q
+	if c.turns[home] == nil {
+		c.turns[home] = new(atomic.Uint32)
+		c.turns[home].Store(rand.Uint32()) // spreads the askers over the home's nodes
 	}
-	return q
+	return c.turns[home]
 }
-
-// enter waits for a slot. If it returns true, the caller must call leave.
-func (q *queue) enter(ctx context.Context) bool {
-	defer q.waiting.Add(-1)
-	if q.waiting.Add(1) > maxWaiting {
-		return false
-	}
-	select {
-	case q.open <- struct{}{}:
-		return true
-	case <-time.After(maxWait):
-	case <-ctx.Done():
-	}
-	return false
-}
-
-func (q *queue) leave() { <-q.open }

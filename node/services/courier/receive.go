@@ -72,11 +72,11 @@ func (c *Courier) forward(ctx context.Context, view *registry.View, question *as
 	if err := question.CheckSigned(asker); err != nil {
 		return nil, err
 	}
-	queue := c.queueOf(guest)
-	if !queue.enter(ctx) {
+	leave := c.enter(ctx, guest)
+	if leave == nil {
 		return nil, trust.Refuse(trust.TooCostly, "too many open questions to %s", guest.Code)
 	}
-	defer queue.leave()
+	defer leave()
 	return c.postToGuest(ctx, question)
 }
 

@@ -1,6 +1,7 @@
 package licences
 
 import (
+	"maps"
 	"strings"
 	"time"
 
@@ -99,6 +100,21 @@ func intact(file []byte) bool {
 // compare returns CannotTell if the licence lacks a stated field and all others agree. Originals often omit the number's type, so a
 // missing type agrees.
 func (l *Licence) compare(q *ask.Question) ask.Match {
+	best := ask.Different
+	for _, h := range l.holders() { // one of several is enough
+		one := Licence{Fields: maps.Clone(l.Fields)}
+		one.Fields[dialect.HolderName], one.Fields[dialect.HolderNumber], one.Fields[dialect.HolderType] = h.Name, h.Number, h.NumberType
+		if match := one.compareFields(q); match == ask.Same || best == ask.Different {
+			best = match
+		}
+	}
+	if best == ask.Different {
+		return l.compareFields(q)
+	}
+	return best
+}
+
+func (l *Licence) compareFields(q *ask.Question) ask.Match {
 	stated := [][2]string{{dialect.TypeCode, q.Type}, {dialect.HolderName, q.Holder.Name}, {dialect.HolderNumber, q.Holder.Number}, {dialect.HolderType, q.Holder.NumberType}}
 	for name, value := range q.Fields {
 		stated = append(stated, [2]string{name, value})

@@ -11,18 +11,15 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
-	"time"
 
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/channel/tlcp"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/config/signedfile"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/services/adapter"
 	"github.com/hutong-project/hutong/node/services/sharing"
 	"github.com/hutong-project/hutong/trust"
 )
-
-const httpTimeout = 30 * time.Second
 
 // NodeConfig returns a node's settings for the store in dir, which serves at url. dialect is adapter, gbt36906 or certshare.
 func NodeConfig(dir, url, dialect string) []config.Store {
@@ -33,7 +30,8 @@ func NodeConfig(dir, url, dialect string) []config.Store {
 // UseVerifier makes a later Handler or Serve check the token files with v, which may be nil.
 func (s *Store) UseVerifier(v *signedfile.Verifier) { s.signed = v }
 
-// Handler serves both dialects of the sharing interface, and POST /licences. It reads the token files once.
+// Handler serves the adapter contract, both dialects of the sharing interface, POST /licences and POST /codes.
+// It reads the token files once.
 func (s *Store) Handler(log *slog.Logger) (http.Handler, error) {
 	isNode, nodeErr := s.tokenCheck(NodeTokenFile)
 	isAdmin, adminErr := s.tokenCheck(AdminTokenFile)
@@ -45,11 +43,18 @@ func (s *Store) Handler(log *slog.Logger) (http.Handler, error) {
 		Asker:        answerer{s, log},
 		Authenticate: func(token string) (sharing.Client, bool) { return sharing.Client{Name: "node"}, isNode(token) },
 	}))
-	mux.HandleFunc("POST /licences", func(w http.ResponseWriter, r *http.Request) {
-		if !isAdmin(access.BearerToken(r.Header.Get("Authorization"))) {
-			http.Error(w, "未获得授权 this needs the token in "+AdminTokenFile, http.StatusUnauthorized)
-			return
-		}
+	mux.Handle("/adapter/", http.StripPrefix("/adapter", adapter.Handler(answerer{s, log}, isNode, log)))
+	forAdmin := func(pattern string, handle http.HandlerFunc) {
+		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+			if !isAdmin(access.BearerToken(r.Header.Get("Authorization"))) {
+				http.Error(w, "未获得授权 this needs the token in "+AdminTokenFile, http.StatusUnauthorized)
+				return
+			}
+			handle(w, r)
+		})
+	}
+	forAdmin("POST /codes", answerer{s, log}.serveCode)
+	forAdmin("POST /licences", func(w http.ResponseWriter, r *http.Request) {
 		file, err := io.ReadAll(io.LimitReader(r.Body, MaxFile+1))
 		if err != nil {
 			http.Error(w, "请求不完整 the request is incomplete", http.StatusBadRequest)
@@ -91,14 +96,5 @@ func (s *Store) Serve(ctx context.Context, l net.Listener, log *slog.Logger) err
 	if err != nil {
 		return errors.Join(err, l.Close())
 	}
-	server := &http.Server{
-		Handler: handler, ReadTimeout: httpTimeout, WriteTimeout: httpTimeout, IdleTimeout: 5 * time.Minute, MaxHeaderBytes: 16 << 10,
-		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn), ConnContext: tlcp.NewContext,
-	}
-	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
-	log.Info("serving", "address", l.Addr().String())
-	if err = server.Serve(l); ctx.Err() != nil {
-		err = nil
-	}
-	return errors.Join(err, server.Shutdown(context.WithoutCancel(ctx))) // httpTimeout bounds it
+	return adapter.Serve(ctx, l, handler, log)
 }

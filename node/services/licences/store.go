@@ -1,6 +1,7 @@
 // Package licences is a small licence store (证照库), for trials and for provinces that have none. It runs outside the node.
 //
-// It keeps sealed OFD files in Pebble, answers questions from their metadata, and makes annotated copies. Values are encrypted and keys
+// It keeps sealed OFD files in Pebble, answers questions from their metadata, makes annotated copies, and resolves its own live codes.
+// Values are encrypted and keys
 // are keyed digests. It knows neither trust lists, rights nor revocations: the node in front of it applies those. See docs/operate/store.md.
 package licences
 
@@ -54,6 +55,7 @@ type Store struct {
 	signed   *signedfile.Verifier
 	sealers  []copies.Sealer
 	writing  sync.Mutex // keeps the three tables consistent
+	codes    liveCodes
 }
 
 // Create creates an empty store in a new directory.
@@ -122,10 +124,14 @@ func (s *Store) key(table byte, parts ...string) []byte {
 	return append([]byte{table}, digest[:]...)
 }
 
-// keys returns the keys of a licence in tableLicence, tableHolder and tableFile.
-func (s *Store) keys(l *Licence) [3][]byte {
+// keys returns the keys of a licence: in tableFile, in tableLicence, and in tableHolder for each holder.
+func (s *Store) keys(l *Licence) [][]byte {
 	own := s.key(tableLicence, l.Identifier())
-	return [3][]byte{own, append(s.key(tableHolder, l.Fields[dialect.TypeCode], l.Fields[dialect.HolderNumber]), own...), s.key(tableFile, l.Identifier())}
+	all := [][]byte{s.key(tableFile, l.Identifier()), own}
+	for _, h := range l.holders() {
+		all = append(all, append(s.key(tableHolder, l.Fields[dialect.TypeCode], h.Number), own...))
+	}
+	return all
 }
 
 // Add stores an original durably and replaces one with the same identifier. An unusable file results in a trust.Refusal.
@@ -143,9 +149,9 @@ func (s *Store) Add(file []byte) (*Licence, error) {
 		if errors.Is(err, ErrNotFound) {
 			err = nil
 		}
-		values := [3][]byte{record, record, file}
-		for i, key := range s.keys(l) {
-			err = errors.Join(err, b.Set(key, s.cipher.Seal(values[i], key), nil))
+		value := file
+		for _, key := range s.keys(l) {
+			err, value = errors.Join(err, b.Set(key, s.cipher.Seal(value, key), nil)), record
 		}
 		return err
 	})

@@ -65,7 +65,7 @@ func (s *Asker) send(ctx context.Context, q ask.Question) (a ask.Answer, err err
 	}
 	if a = s.courier.Ask(ctx, q); q.Operation == ask.Copy && a.Outcome == ask.Answered {
 		a.Format = q.Format // the format that is checked, whatever the home calls it
-		return a, s.copies.check(ctx, &q, a.File)
+		return a, s.copies.check(ctx, byIdentifier(q, &a), a.File)
 	}
 	a.File = nil
 	return a, nil

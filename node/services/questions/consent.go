@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
@@ -36,6 +37,8 @@ func (h *Home) consent(ctx context.Context, q *ask.Question) (a ask.Answer, _ er
 		return h.pollConsent(ctx, q, r.ID)
 	case q.Identifier == "":
 		return a, errIncomplete
+	case identifier.Check(q.Identifier) != nil && q.Identifier != "":
+		return a, errIssuerNeeded
 	case q.Purpose == "":
 		return a, errPurpose
 	}

@@ -1,12 +1,14 @@
 package questions
 
 import (
+	"cmp"
 	"context"
 	"runtime"
 
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential/copies"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -38,4 +40,14 @@ func (c copyChecker) check(ctx context.Context, q *ask.Question, file []byte) (e
 	}
 	c.cfg.Logger.Warn("refused a copy", "home", q.Home, "error", err)
 	return errCopy
+}
+
+// byIdentifier replaces a local name with the identifier that the answer gives for it, because a copy carries only that.
+func byIdentifier(q ask.Question, a *ask.Answer) *ask.Question {
+	if asked, _ := identifier.ParseName(q.Identifier); asked.LocalNumber() != "" && len(a.Found) == 1 {
+		if l, _, err := identifier.ParseLicence(a.Found[0].Identifier); err == nil && l.Type == asked.Type && l.Issuer == cmp.Or(asked.Issuer, l.Issuer) {
+			q.Identifier = l.Text()
+		}
+	}
+	return &q
 }

@@ -20,6 +20,10 @@ const (
 	defaultPerAsker  = 300
 	// askersPerProvince multiplies the limit of an asker for its province, which could invent askers.
 	askersPerProvince = 100
+	// An open attempt counts as a miss, which would bound a busy office's rate. So an asker with provenHits in this hour may have
+	// provenOpen more attempts open, and can exceed its limit by that many. The limits about a person are exact.
+	provenHits = 256
+	provenOpen = 512
 )
 
 // guesses limits the misses in each clock hour. The ledger counts them, so a hit costs no write.
@@ -29,6 +33,7 @@ type guesses struct {
 	mu     sync.Mutex
 	window trust.Time
 	open   map[state.NoteKey]int // running attempts, and misses that the ledger failed to count
+	hits   map[state.NoteKey]int // of the counters that are not about a person
 }
 
 // quotas returns the limit of each counter that q affects, and which of them are about a person. Each asking province has its own, so it
@@ -81,7 +86,7 @@ func (g *guesses) limit(ctx context.Context, q *ask.Question, attempt step) (a a
 			return ask.Answer{}, err // this failure reveals the miss, so the reservation stays
 		}
 	}
-	g.release(keys)
+	g.release(keys, personal, err == nil && len(missed) == 0)
 	return a, err
 }
 
@@ -106,21 +111,26 @@ func (g *guesses) reserve(keys []state.NoteKey, window trust.Time) map[state.Not
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.window != window {
-		g.window = window
+		g.window, g.hits = window, map[state.NoteKey]int{}
 		maps.DeleteFunc(g.open, func(key state.NoteKey, _ int) bool { return key.Expires < window })
 	}
 	before := make(map[state.NoteKey]int, len(keys))
 	for _, key := range keys {
-		before[key] = g.open[key]
+		if before[key] = g.open[key]; g.hits[key] >= provenHits {
+			before[key] -= provenOpen
+		}
 		g.open[key]++
 	}
 	return before
 }
 
-func (g *guesses) release(keys []state.NoteKey) {
+func (g *guesses) release(keys, personal []state.NoteKey, hit bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, key := range keys {
+		if hit && !slices.Contains(personal, key) {
+			g.hits[key]++
+		}
 		if g.open[key]--; g.open[key] <= 0 {
 			delete(g.open, key)
 		}

@@ -93,7 +93,11 @@ func (in *inquiry) copy(ctx context.Context) (a ask.Answer, err error) {
 	if a, err = in.askStore(ctx, c, ask.Question{Operation: ask.Copy, Format: q.Format, Until: q.Until}); err != nil {
 		return a, err
 	}
-	return ask.Answer{Outcome: ask.Answered, Format: q.Format, File: a.File}, in.home.copies.check(ctx, q, a.File)
+	a = ask.Answer{Outcome: ask.Answered, Format: q.Format, File: a.File}
+	if in.name.LocalNumber() != "" {
+		a.Found = []ask.Found{{Identifier: c.Text()}}
+	}
+	return a, in.home.copies.check(ctx, byIdentifier(*q, &a), a.File)
 }
 
 func (in *inquiry) compare(ctx context.Context) (ask.Answer, error) {

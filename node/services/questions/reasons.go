@@ -46,7 +46,7 @@ var (
 	errForm        = define(ask.Malformed, "bad-form", "请求中有字段过长或格式有误", "A member of the question is too long or malformed")
 	errIncomplete  = define(ask.Malformed, "incomplete", "请求缺少此操作所需的字段", "The question lacks a member that the operation needs")
 	errTwoValues   = define(ask.Malformed, "two-values", "请求中同一字段有两个不同的值", "The question has two different values for one field")
-	errIdentifier  = define(ask.Malformed, "bad-identifier", "证照标识有误：应以 1.2.156.3005.2 开头、以校验位结尾，不是证照编号", "The identifier is malformed: want a 证照标识 from 1.2.156.3005.2 to its check character, not the printed number")
+	errIdentifier  = define(ask.Malformed, "bad-identifier", "证照标识有误：应以 1.2.156.3005.2 开头、以校验位结尾，不是证照编号；本省证照号码须同时给出证照类型代码", "The identifier is malformed: want a 证照标识 from 1.2.156.3005.2 to its check character, not the printed number; a local number needs the type code")
 	errPurpose     = define(ask.Malformed, "purpose-needed", "请填写用途", "State the purpose")
 	errUntil       = define(ask.Malformed, "expiry-passed", "加注件的截止时间已过", "The requested expiry of the copy has passed")
 	errNoHome      = define(ask.NotProvided, "home-unknown", "无法确定发证省，请指定省份", "The trust lists name no single home for this issuer; name the province")

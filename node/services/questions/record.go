@@ -2,6 +2,7 @@ package questions
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust/ask"
@@ -37,7 +38,7 @@ func (in *inquiry) record(a *ask.Answer) error {
 	for _, c := range in.concerns {
 		use := wire.Use{
 			Time: in.cfg.Now(), Verifier: q.From, Asker: string(q.Authority), Home: q.Home, Authority: c.Issuer,
-			Result:  wire.UseIndeterminate,
+			Result: wire.UseIndeterminate, Matter: clipped(cmp.Or(q.Matter.Code, q.Matter.Name)), Case: clipped(q.Case),
 			Reasons: []string{questionMark, q.ID, string(q.Operation), outcomeOf(a), cmp.Or(in.ground, groundNone)},
 		}
 		for _, use.Subject = range c.subjects { // the holder finds it under either name
@@ -53,4 +54,8 @@ func (in *inquiry) record(a *ask.Answer) error {
 		return errUnavailable
 	}
 	return err
+}
+
+func clipped(text string) string {
+	return strings.ToValidUTF8(text[:min(len(text), wire.MaxUseText)], "")
 }

@@ -82,7 +82,13 @@ func (h *handler) ask(c *route.Call) (err error) {
 	}
 	q := ask.Question{
 		Operation: in.Operation, Home: in.Province, Purpose: in.Purpose, Clerk: in.Clerk, HolderCode: in.HolderCode, Identifier: in.Identifier,
-		Type: in.Type, Holder: in.Holder, Wanted: in.Wanted, Fields: in.Fields, Format: in.Format, Until: in.Until,
+		Type: in.Type, Holder: in.Holder, Wanted: in.Wanted, Fields: in.Fields, Format: in.Format, Until: in.Until, Matter: in.Matter, Case: in.Case,
+	}
+	if in.LocalNumber != "" {
+		if in.Identifier != "" || in.Type == "" {
+			return trust.BadField("localNumber", "want type with it, and no identifier")
+		}
+		q.Identifier = identifier.LocalName(in.Type, in.Issuer, in.LocalNumber)
 	}
 	switch in.Operation {
 	case ask.Status, ask.Compare, ask.Search, ask.Info, ask.Copy:
@@ -102,7 +108,7 @@ func (h *handler) checkIdentity(c *route.Call) error {
 		return err
 	}
 	holder := ask.Holder{Name: in.Name, Number: in.Number, NumberType: cmp.Or(in.NumberType, "111")}
-	return h.send(c, ask.Question{Operation: ask.Identity, Home: in.Province, Purpose: in.Purpose, Clerk: in.Clerk, Holder: holder})
+	return h.send(c, ask.Question{Operation: ask.Identity, Home: in.Province, Purpose: in.Purpose, Clerk: in.Clerk, Matter: in.Matter, Case: in.Case, Holder: holder})
 }
 
 func (h *handler) send(c *route.Call, q ask.Question) error {

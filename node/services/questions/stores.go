@@ -18,7 +18,7 @@ import (
 
 // How many questions of one province wait for a store whose calls are all in use, and for how long.
 const (
-	maxWaiting = 1024
+	maxWaiting = 512
 	maxWait    = 2 * time.Second
 )
 
@@ -198,10 +198,12 @@ func (in *inquiry) askStore(ctx context.Context, c logged, q ask.Question) (a as
 	case ask.Copy:
 		if isBarred(l.Status) {
 			return ask.Answer{}, errNotInForce
+		} else if l.Identifier == "" { // no asker could check the copy
+			return ask.Answer{}, errNoSuchCall
 		}
 		err = in.call(ctx, s, func() error {
 			f, err := s.Adapter.Copy(ctx, adapter.CopyRequest{
-				Use: adapter.UseOf(&in.q), Type: l.Type, Authority: l.Authority, Identifier: l.Identifier, LocalNumber: l.LocalNumber,
+				Use: adapter.UseOf(&in.q), Identifier: c.Text(),
 				Format: q.Format, Cause: copies.CauseOf(&in.q).String(), Until: q.Until,
 			})
 			a.File = f.File
@@ -269,7 +271,7 @@ func (in *inquiry) findInAdapter(ctx context.Context, s *limitedStore, credentia
 		if err != nil {
 			return nil, err
 		}
-		in.concerns, all = append(in.concerns, c), append(all, ask.Found{Identifier: c.Text(), Name: l.Fields[dialect.Title]})
+		in.concerns, all = append(in.concerns, c), append(all, ask.Found{Identifier: c.Text(), LocalName: l.LocalName(), Name: l.Fields[dialect.Title]})
 	}
 	return all, err
 }

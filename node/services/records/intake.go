@@ -46,7 +46,7 @@ func (i *intake) reset() {
 
 // size estimates the uncompressed bytes of a record.
 func size(u *wire.Use) int64 {
-	n := plainSize + len(u.Asker) + len(u.Authority)
+	n := plainSize + len(u.Asker) + len(u.Authority) + len(u.Matter) + len(u.Case)
 	for _, reason := range u.Reasons {
 		n += len(reason)
 	}

@@ -85,6 +85,7 @@ func showUse(u *wire.Use) api.Use {
 	shown := api.Use{Time: u.Time, Province: u.Verifier, Asker: u.Asker, Authority: u.Authority, Result: useResults[u.Result], Reasons: []api.UseReason{}}
 	if asked, ok := questions.AskedIn(u); ok {
 		shown.Result, shown.Question, shown.Operation, shown.Outcome, shown.Ground = "", asked.Question, asked.Operation, asked.Outcome, asked.Ground
+		shown.Matter, shown.Case = u.Matter, u.Case
 		return shown
 	}
 	for _, code := range u.Reasons {

@@ -163,6 +163,7 @@ func (x *exchange) check() error {
 func (x *exchange) question(op ask.Operation) ask.Question {
 	q := ask.Question{
 		Operation: op, Home: trust.Province(x.text("province")), HolderCode: x.text("authCode"), Clerk: x.text("clerk"),
+		Matter: ask.Matter{Code: x.text("itemCode"), Name: x.text("itemName")}, Case: x.text("businessCode"),
 		Purpose: cmp.Or(x.in.Cause(x.take("certificateCopyCause")), x.in.Cause(x.take("useCause"))),
 	}
 	if op == ask.Copy || op == ask.Consent || op == ask.Code {

@@ -33,10 +33,12 @@ type ticket struct {
 
 	Home, Identifier, Purpose, Clerk, HolderCode, Format string     `json:",omitempty"`
 	Until                                                trust.Time `json:",omitempty"`
+	Matter                                               ask.Matter `json:",omitzero"`
+	Case                                                 string     `json:",omitempty"`
 }
 
 func statusQuestion(q ask.Question) ask.Question {
-	return ask.Question{Operation: ask.Status, Home: q.Home, Identifier: q.Identifier, Purpose: q.Purpose, Clerk: q.Clerk, HolderCode: q.HolderCode}
+	return ask.Question{Operation: ask.Status, Home: q.Home, Identifier: q.Identifier, Purpose: q.Purpose, Clerk: q.Clerk, HolderCode: q.HolderCode, Matter: q.Matter, Case: q.Case}
 }
 
 // checkedLink is like link, but refuses a licence that does not exist or is not in force.
@@ -50,7 +52,7 @@ func (x *exchange) checkedLink(q ask.Question) (any, error) {
 func (x *exchange) link(q ask.Question) (any, error) {
 	plain, err := json.Marshal(ticket{
 		Token: x.token, Expires: x.cfg.Now().Add(linkLife), Home: string(q.Home), Identifier: q.Identifier,
-		Purpose: q.Purpose, Clerk: q.Clerk, HolderCode: q.HolderCode, Format: q.Format, Until: q.Until,
+		Purpose: q.Purpose, Clerk: q.Clerk, HolderCode: q.HolderCode, Format: q.Format, Until: q.Until, Matter: q.Matter, Case: q.Case,
 	})
 	base := "http://" + x.r.Host
 	if access.HTTPS(x.r) {
@@ -103,7 +105,7 @@ func (x *exchange) redeem(id string) (ask.Question, error) {
 	}
 	return ask.Question{
 		Operation: ask.Copy, Home: trust.Province(t.Home), Identifier: t.Identifier,
-		Purpose: t.Purpose, Clerk: t.Clerk, HolderCode: t.HolderCode, Format: t.Format, Until: t.Until,
+		Purpose: t.Purpose, Clerk: t.Clerk, HolderCode: t.HolderCode, Format: t.Format, Until: t.Until, Matter: t.Matter, Case: t.Case,
 	}, nil
 }
 

@@ -2,6 +2,7 @@ package upstream
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -60,4 +61,11 @@ func (s *Store) callAdapter(ctx context.Context, call string, request, answer an
 		return fmt.Errorf("%w: want at most %d bytes of JSON with only the contract's members", adapter.ErrBadAnswer, limit)
 	}
 	return nil
+}
+
+// AsStranger returns a client of the same adapter with a wrong token. It shares the connections of s.
+func (s *Store) AsStranger() *Store {
+	stranger := &Store{cfg: s.cfg, transport: s.transport}
+	stranger.token.Store(new(rand.Text()))
+	return stranger
 }

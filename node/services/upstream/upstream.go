@@ -105,7 +105,9 @@ func (s *Store) loadToken() error {
 
 // currentToken reloads the file at most once a second. While it is unreadable, the previous token stays in use.
 func (s *Store) currentToken() string {
-	s.pace.Do(func() { _ = s.loadToken() })
+	if s.tokenFile != nil {
+		s.pace.Do(func() { _ = s.loadToken() })
+	}
 	return *s.token.Load()
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hutong-project/hutong/trust/ask"
@@ -12,7 +13,10 @@ import (
 
 const (
 	serviceClients = 32
-	hungQuestions  = 128 // twice as many as a node sends to one home
+	slowClients    = 512 // as many as a node sends to one home
+	hungQuestions  = slowClients + 128
+	slowStoreDelay = 200 * time.Millisecond
+	storeMaxCalls  = 1024
 )
 
 // A ServicesReport is the output of `hutong-bench services`.
@@ -30,7 +34,10 @@ type ServicesReport struct {
 	// Info by right, with a store that answers from memory.
 	InstantStore       QuestionLatency `json:"instantStore"`
 	QuestionsPerSecond float64         `json:"questionsPerSecond"`
-	// The same two measurements, while the store of another province hangs.
+	// Status, with that store delayed by 200 ms and 512 clients. The limit of open questions allows 2,560.
+	PerSecondWithSlowStore float64 `json:"questionsPerSecondWithSlowStore"`
+	MostCallsAtSlowStore   int64   `json:"mostCallsAtSlowStore"` // at once; its maxCalls is 1,024
+	// The first two measurements, while the store of another province hangs.
 	BesideHanging          QuestionLatency `json:"besideHangingHome"`
 	PerSecondBesideHanging float64         `json:"questionsPerSecondBesideHangingHome"`
 }
@@ -48,6 +55,9 @@ func Services(ctx context.Context, d time.Duration) (*ServicesReport, error) {
 	r := &ServicesReport{Cores: cores()}
 	return r, withServices(ctx, func(s *serviceFixture) error {
 		if err := r.measureLatencies(ctx, s, d); err != nil {
+			return err
+		}
+		if err := r.measureSlowStore(ctx, s, d); err != nil {
 			return err
 		}
 		return r.measureRates(ctx, s, d)
@@ -117,6 +127,40 @@ func (r *ServicesReport) measureRates(ctx context.Context, s *serviceFixture, d 
 	return require(s.hung.Load(), "no question reached the hanging store")
 }
 
+// measureSlowStore counts the answers that arrive within d, after the clients have spread out.
+func (r *ServicesReport) measureSlowStore(ctx context.Context, s *serviceFixture, d time.Duration) error {
+	ctx, stop := context.WithCancelCause(ctx)
+	var group sync.WaitGroup
+	var answered atomic.Int64
+	defer group.Wait()
+	defer stop(nil)
+	for range slowClients {
+		group.Go(func() {
+			for ctx.Err() == nil {
+				a, err := s.question(ctx, s.slow, ask.Status, "")
+				if err == nil && a.Outcome != ask.TryLater { // a node that is busy says so, and that does not count
+					err = require(a.Outcome == ask.Answered, "the slow home gave "+a.Reason)
+					answered.Add(1)
+				}
+				if err != nil {
+					stop(err)
+				}
+			}
+		})
+	}
+	after := func(d time.Duration) int64 {
+		select {
+		case <-time.After(d):
+		case <-ctx.Done():
+		}
+		return answered.Load()
+	}
+	before, start := after(5*slowStoreDelay), time.Now()
+	r.PerSecondWithSlowStore = round(float64(after(max(d, 5*slowStoreDelay))-before)/time.Since(start).Seconds(), 0)
+	r.MostCallsAtSlowStore = s.mostSlow.Load()
+	return context.Cause(ctx)
+}
+
 // askHanging asks the hanging home at most once a second, until ctx ends or an answer is wrong.
 func (s *serviceFixture) askHanging(ctx context.Context) error {
 	for tick := time.Tick(time.Second); ; <-tick {
@@ -140,6 +184,7 @@ func (r *ServicesReport) latency(p questionPair) (l QuestionLatency) {
 // Print writes the report as text.
 func (r *ServicesReport) Print(w io.Writer) {
 	fmt.Fprintf(w, "%.0f questions a second on %d cores, %.0f beside a hanging home\n", r.QuestionsPerSecond, r.Cores, r.PerSecondBesideHanging)
+	fmt.Fprintf(w, "%.0f a second with a store that takes 200 ms, which had up to %d calls at once\n", r.PerSecondWithSlowStore, r.MostCallsAtSlowStore)
 	fmt.Fprintf(w, "target for p50: 3 × the store + a round trip of %.3f ms; one sync of the disk takes %.3f ms\n", r.RoundTripMs, r.SyncMs)
 	line := func(name string, l QuestionLatency) {
 		fmt.Fprintf(w, "%-22s store %.3f ms, question p50 %.3f ms, p99 %.3f ms: %.2f × the target\n", name, l.StoreP50Ms, l.P50Ms, l.P99Ms, l.OfTarget)

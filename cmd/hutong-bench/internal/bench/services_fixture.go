@@ -46,8 +46,9 @@ type serviceFixture struct {
 	holdersToken string
 	probe        *os.File // on the nodes' disk
 
-	small, large, instant, hanging storedLicence
-	hung                           atomic.Bool
+	small, large, instant, slow, hanging storedLicence
+	openSlow, mostSlow                   atomic.Int64 // calls
+	hung                                 atomic.Bool
 }
 
 func withServices(ctx context.Context, use func(*serviceFixture) error) error {
@@ -61,7 +62,7 @@ func withServices(ctx context.Context, use func(*serviceFixture) error) error {
 			return err
 		}
 		defer s.probe.Close()
-		memory := config.Store{Dialect: "gbt36906", Address: server.URL + "/license/national", TokenFile: filepath.Join(dir, "token")}
+		memory := config.Store{Dialect: "gbt36906", Address: server.URL + "/license/national", TokenFile: filepath.Join(dir, "token"), MaxCalls: storeMaxCalls}
 		if err := keyfile.Write(memory.TokenFile, []byte("bench")); err != nil {
 			return err
 		}
@@ -87,10 +88,10 @@ func withServices(ctx context.Context, use func(*serviceFixture) error) error {
 func (s *serviceFixture) prepare(ctx context.Context, f *nodetest.Federation) error {
 	nodes, store := f.Nodes(), f.Stores[homeProvince]
 	s.node, s.home, s.asker, s.holdersToken = nodes[0].Client, nodes[1].Client, f.Askers[askingProvince], store.HoldersToken
-	inMemory := func(code trust.Province) string {
-		return must(identifier.NewLicence(nodetest.LicenceType, f.Stores[code].Authority.Code, "1", 1)).Text()
+	inMemory := func(code trust.Province, serial string) string {
+		return must(identifier.NewLicence(nodetest.LicenceType, f.Stores[code].Authority.Code, serial, 1)).Text()
 	}
-	s.instant.id, s.hanging.id = inMemory(instantProvince), inMemory(hangingProvince)
+	s.instant.id, s.slow.id, s.hanging.id = inMemory(instantProvince, "1"), inMemory(instantProvince, "2"), inMemory(hangingProvince, "1")
 	picture := ofdbuild.File{Name: "Doc_0/Res/picture.jpg", Data: make([]byte, pictureSize)}
 	_, _ = rand.Read(picture.Data) // as incompressible as a JPEG; never fails
 	var errs [5]error
@@ -111,6 +112,17 @@ func (s *serviceFixture) prepare(ctx context.Context, f *nodetest.Federation) er
 
 // Ask is the store in memory.
 func (s *serviceFixture) Ask(ctx context.Context, q ask.Question) ask.Answer {
+	if q.Identifier == s.slow.id {
+		open := s.openSlow.Add(1)
+		defer s.openSlow.Add(-1)
+		for most := s.mostSlow.Load(); open > most && !s.mostSlow.CompareAndSwap(most, open); {
+			most = s.mostSlow.Load()
+		}
+		select {
+		case <-time.After(slowStoreDelay):
+		case <-ctx.Done():
+		}
+	}
 	if q.Identifier == s.hanging.id {
 		s.hung.Store(true)
 		<-ctx.Done()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/ops/words"
@@ -25,8 +26,8 @@ import (
 // StoreCommand returns `hutong store`.
 func StoreCommand() *cobra.Command {
 	c := cli.Command("store --dir DIR", cobra.NoArgs, "Run a small licence store, for trials and for provinces that have none")
-	c.Long = `Serves sealed OFD files to the province's nodes in GB/T 36906 and CertShare, until SIGINT or SIGTERM.
-The subcommands need a stopped store. A running store accepts new files at POST /licences.`
+	c.Long = `Serves sealed OFD files to the province's nodes as an adapter, in GB/T 36906 and in CertShare, until SIGINT or SIGTERM.
+add, list and remove need a stopped store. A running store accepts new files at POST /licences.`
 	listen := c.Flags().String("listen", "127.0.0.1:8200", "host:port; any address but loopback needs TLS")
 	issuers := c.Flags().StringArray("issuer", nil, "key directory of an authority, to seal copies of its licences; may be repeated")
 	certificate := c.Flags().String("tls-certificate", "", "PEM file with the server's certificate chain")
@@ -34,7 +35,7 @@ The subcommands need a stopped store. A running store accepts new files at POST 
 	c.MarkFlagsRequiredTogether("tls-certificate", "tls-key")
 	listenOn := tlcpServerFlags(c, func(address string) (net.Listener, error) { return listenPrivately(address, *certificate, *key) })
 	c.MarkFlagsMutuallyExclusive("tls-certificate", "tlcp-server-cert")
-	c.AddCommand(storeInit(), storeAdd(), storeList(), storeRemove())
+	c.AddCommand(storeInit(), storeAdd(), storeList(), storeRemove(), storeCode())
 	withStore(c, issuers, func(s *licences.Store, guard keyfile.Guard, _ []string) error {
 		l, err := listenOn(*listen, guard)
 		if err != nil {
@@ -161,6 +162,28 @@ func storeRemove() *cobra.Command {
 			return err
 		}
 		return cli.Emitf(c, map[string]string{"removed": args[0]}, "removed %s\n", args[0])
+	})
+}
+
+func storeCode() *cobra.Command {
+	c := cli.Command("code --dir DIR --start TEXT IDENTIFIER...", cobra.MinimumNArgs(1), "Make a live code for one holder's licences, as the province's app would")
+	c.Long = `Asks the running store for a code: the start and 32 hexadecimal digits. It works once, within 5 minutes, for whoever has it.`
+	dir := cli.RequiredFlag(c, "dir", "the store's directory")
+	start := cli.RequiredFlag(c, "start", "the start of the province's pattern for these codes")
+	url := c.Flags().String("url", "http://127.0.0.1:8200", "address of the running store")
+	return cli.Does(c, func(identifiers []string) error {
+		if config.BaseURL(*url) == nil || config.InClear(*url) {
+			return errors.New("--url: want an https address, or an http address on this machine")
+		}
+		token, err := keyfile.LoadSecret(filepath.Join(*dir, licences.AdminTokenFile), cli.HolderGuard())
+		if err != nil {
+			return keydir.Remedy(err, "hutong store init")
+		}
+		code, err := licences.RequestCode(c.Context(), *url, string(token), licences.CodeRequest{Start: *start, Identifiers: identifiers})
+		if err != nil {
+			return err
+		}
+		return cli.Emitf(c, code, "%s\n", code.Code)
 	})
 }
 

@@ -36,6 +36,9 @@ func askAbout(op ask.Operation, summary string) *cobra.Command {
 	cli.ParsedFlag(c, &q.Province, trust.ParseProvince, "province", "", "home province (default: the one that lists the issuer)")
 	c.Flags().StringVar(&q.Purpose, "purpose", "", "the matter for which you ask")
 	c.Flags().StringVar(&q.HolderCode, "holder-code", "", "the holder's code; not needed with a right by law")
+	matterFlags(c, &q.Matter, &q.Case)
+	c.Flags().StringVar(&q.Type, "type", "", "the type code; IDENTIFIER is then the home province's own number of the licence")
+	c.Flags().StringVar(&q.Issuer, "issuer", "", "with --type: the issuer's credit code; needed with a holder's code")
 	switch op {
 	case ask.Compare:
 		c.Flags().StringToStringVar(&q.Fields, "field", nil, "NAME=VALUE, with a long name of GB/T 36903; repeatable")
@@ -55,7 +58,9 @@ func askAbout(op ask.Operation, summary string) *cobra.Command {
 				return err
 			}
 		}
-		q.Identifier = args[0]
+		if q.Identifier = args[0]; q.Type != "" {
+			q.Identifier, q.LocalNumber = "", args[0]
+		}
 		a, err := n.Ask(c.Context(), token, q)
 		if out != nil {
 			err = errors.Join(err, fillOrRemove(out, a.File))
@@ -66,6 +71,12 @@ func askAbout(op ask.Operation, summary string) *cobra.Command {
 		a.File = nil
 		return emitAnswer(c, a)
 	})
+}
+
+func matterFlags(c *cobra.Command, matter *ask.Matter, number *string) {
+	c.Flags().StringVar(&matter.Code, "matter-code", "", "the code of the matter (事项编码); some stores demand it")
+	c.Flags().StringVar(&matter.Name, "matter-name", "", "the name of the matter")
+	c.Flags().StringVar(number, "case", "", "your number of the case (办件编号)")
 }
 
 // fillOrRemove writes data to f and closes it. It removes the file if data is empty or the write fails.
@@ -85,6 +96,7 @@ func askIdentity() *cobra.Command {
 	c.Flags().StringVar(&q.Name, "name", "", "the person's name")
 	c.Flags().StringVar(&q.Number, "number", "", "the citizen's identity number")
 	c.Flags().StringVar(&q.Purpose, "purpose", "", "the matter for which you ask")
+	matterFlags(c, &q.Matter, &q.Case)
 	cli.Require(c, "province", "name", "number", "purpose")
 	return cli.WithNode(c, askerToken, func(n *client.Client, token string, _ []string) error {
 		a, err := n.CheckIdentity(c.Context(), token, q)

@@ -3,7 +3,7 @@
 import { $, button, download, fill, h } from "../lib/dom.js";
 import { firstButton, pause } from "../lib/parts.js";
 import { clock, t } from "../lib/text.js";
-import { answerSheet, ask, choiceField, listField, pair, plain, questionForm, questionNumber, showField, textField, unanswered, watch } from "./form.js";
+import { answerSheet, ask, choiceField, listField, matterFields, matterOf, pair, plain, questionForm, questionNumber, showField, textField, unanswered, watch } from "./form.js";
 
 const pollEvery = 2000; // milliseconds
 
@@ -19,13 +19,20 @@ export function copyScreen() {
       ["law", t("依法调取", "By law"), t("签发省须已登记本单位的权限", "The home province must list this office's right")],
     ], "phone"),
     textField("holderCode", t("授权码", "Holder's code")),
+    matterFields(),
+    h("details", h("summary", t("只有发证省自己的证照号码", "Only the home province's own number is known")),
+      h("p.muted.small", t("把该号码填入“证照标识”，并填写以下两项。", "Type it as the identifier, and add these two.")),
+      textField("licenceType", t("证照类型代码", "Type code"), { required: false }),
+      textField("issuer", t("颁发机构代码", "Issuer's credit code"), { required: false })),
   ], t("发出申请", "Send the request"), send);
   const { ground, holderCode } = form.elements;
   const update = () => showField(holderCode, ground.value === "code");
   watch(form, update);
 
   async function send(values, result) {
-    const question = { identifier: plain(values.identifier), purpose: values.purpose };
+    const [number, type] = [plain(values.identifier), plain(values.licenceType)];
+    const licence = type ? { localNumber: number, type, issuer: plain(values.issuer) } : { identifier: number };
+    const question = { ...licence, purpose: values.purpose, ...matterOf(values) };
     if (values.ground === "phone") {
       values.holderCode = await awaitConsent(question, result);
       if (!values.holderCode) return;

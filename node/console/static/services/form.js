@@ -16,6 +16,18 @@ export const plain = (text) => text.normalize("NFKC").replace(/\s/g, "");
 export const textField = (id, label, { hint, ...attributes } = {}) =>
   field(label, h("input", { id, name: id, type: "text", required: true, spellcheck: "false", ...attributes }), hint);
 
+/** Creates the optional fields that some licence stores demand. matterOf reads them. */
+export const matterFields = () => h("details", h("summary", t("事项和办件（部分省份要求填写）", "Matter and case (some provinces demand them)")),
+  textField("matterCode", t("事项编码", "Code of the matter"), { required: false }),
+  textField("matterName", t("事项名称", "Name of the matter"), { required: false }),
+  textField("case", t("办件编号", "Case number"), { required: false }));
+
+/** Returns the members of a question that matterFields holds. */
+export const matterOf = (values) => ({
+  matter: values.matterCode || values.matterName ? { code: values.matterCode || undefined, name: values.matterName || undefined } : undefined,
+  case: values.case || undefined,
+});
+
 /** Creates a required list of [value, text] pairs. */
 export const listField = (id, label, options) =>
   field(label, h("select", { id, name: id, required: true }, options.map(([value, text]) => h("option", { value }, text))));

@@ -3,7 +3,7 @@
 import { fill, h } from "../lib/dom.js";
 import { node, provinceName } from "../lib/shell.js";
 import { t } from "../lib/text.js";
-import { answerSheet, ask, listField, plain, questionForm, questionNumber, textField, unanswered } from "./form.js";
+import { answerSheet, ask, listField, matterFields, matterOf, plain, questionForm, questionNumber, textField, unanswered } from "./form.js";
 
 const noEvidence = t("这不代表身份有问题，请查验实体证件。", "This is no evidence against the person. Ask for the card.");
 
@@ -24,12 +24,14 @@ export async function identityScreen() {
       textField("name", t("姓名", "Name")),
       textField("number", t("公民身份号码", "Citizen's number")),
       textField("purpose", t("用途", "Purpose"), { maxlength: 200 }),
+      matterFields(),
     ], t("比对", "Compare"), send)),
   ];
 }
 
 async function send(values, result) {
-  const a = await ask("identity-checks", { ...values, number: plain(values.number).toUpperCase() });
+  const { province, name, purpose } = values;
+  const a = await ask("identity-checks", { province, name, purpose, number: plain(values.number).toUpperCase(), ...matterOf(values) });
   const match = a.outcome === "answered" && matches[a.match];
   fill(result, match ? answerSheet(...match, h("dl.pairs", questionNumber(a))) : unanswered(a));
 }

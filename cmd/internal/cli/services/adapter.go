@@ -1,0 +1,162 @@
+package services
+
+import (
+	"bytes"
+	"crypto/subtle"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/node/services/adapter"
+	"github.com/hutong-project/hutong/node/services/adapter/licenseapp"
+	"github.com/hutong-project/hutong/node/services/upstream"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+)
+
+// AdapterCommand returns `hutong adapter`.
+func AdapterCommand() *cobra.Command {
+	return cli.Group("adapter", "Connect a licence store that has an interface of its own", adapterCheck(), adapterLicenseApp())
+}
+
+func adapterCheck() *cobra.Command {
+	c := cli.Command("check --url URL --token-file FILE IDENTIFIER", cobra.ExactArgs(1), "Check an adapter against the contract, with a licence that its store has")
+	c.Long = `Asks for the licence by each of its numbers and holders, and for licences that do not exist. IDENTIFIER is a 证照标识 or
+LOCAL:TYPE:ISSUER:NUMBER. It prints no personal data. The exit status is 1 if a rule is broken.`
+	url := cli.RequiredFlag(c, "url", "the adapter's address, as in the node's stores")
+	tokenFile := cli.RequiredFlag(c, "token-file", "the token with which the nodes call the adapter")
+	ca := c.Flags().String("ca", "", "PEM file of the adapter's CAs (default: the system's)")
+	codeFile := c.Flags().String("code-file", "", "file with an unused live code that shows the licence; the check spends it")
+	p := adapter.Probe{Use: adapter.Use{Purpose: "接口检查"}}
+	c.Flags().StringVar(&p.Pattern, "pattern", "", "id of a pattern whose codes the adapter resolves")
+	c.Flags().StringVar(&p.Use.Matter.Code, "matter-code", "", "the code of the matter (事项编码); some stores demand it")
+	c.Flags().StringVar(&p.Use.Matter.Name, "matter-name", "", "the name of the matter")
+	return cli.Does(c, func(args []string) (err error) {
+		if err := identifier.Check(args[0]); err != nil {
+			return err
+		}
+		if p.Sample, err = identifier.ParseName(identifier.Canonical(args[0])); err != nil {
+			return err
+		}
+		home, _ := identifier.Home(p.Sample.Issuer)
+		p.Use.Asker = adapter.Asker{Province: home, Authority: p.Sample.Issuer} // the issuer asks about its own licence
+		if *codeFile != "" {
+			if p.Pattern == "" {
+				return errors.New("--code-file needs --pattern")
+			}
+			if p.Code, err = keydir.Read(*codeFile); err != nil {
+				return err
+			}
+			p.Code = bytes.TrimRight(p.Code, "\r\n")
+		}
+		store, err := openAdapter(*url, *tokenFile, *ca)
+		if err != nil {
+			return err
+		}
+		defer store.Close()
+		p.Adapter, p.Stranger = store, store.AsStranger()
+		return emitFindings(c, p.Run(c.Context()))
+	})
+}
+
+func openAdapter(url, tokenFile, ca string) (*upstream.Store, error) {
+	if config.BaseURL(url) == nil || config.InClear(url) {
+		return nil, errors.New("--url: want an https address, or an http address on this machine")
+	}
+	store, err := upstream.Open(config.Store{Dialect: config.AdapterDialect, Address: url, TokenFile: tokenFile}, cli.HolderGuard())
+	if err != nil || ca == "" {
+		return store, err
+	}
+	text, err := keydir.Read(ca)
+	roots := x509.NewCertPool()
+	if err == nil && !roots.AppendCertsFromPEM(text) {
+		err = errors.New("--ca: the file has no certificate")
+	}
+	store.UseRoots(roots)
+	return store, err
+}
+
+func emitFindings(c *cobra.Command, findings []adapter.Finding) error {
+	type rule struct {
+		Rule   string `json:"rule"`
+		Result string `json:"result"` // kept, broken or not-offered
+		Why    string `json:"why,omitzero"`
+	}
+	var rules []rule
+	var verdict error
+	for _, f := range findings {
+		r := rule{Rule: f.Rule, Result: "kept"}
+		if errors.Is(f.Err, adapter.ErrNotOffered) {
+			r.Result = "not-offered"
+		} else if f.Err != nil {
+			r.Result, r.Why, verdict = "broken", f.Err.Error(), cli.ResultError(cli.ExitRefused)
+		}
+		rules = append(rules, r)
+	}
+	err := cli.Emit(c, map[string][]rule{"rules": rules}, func(w words.Printer) {
+		for i, r := range rules {
+			switch r.Result {
+			case "kept":
+				w.Printf("rule %s: kept\n", r.Rule)
+			case "broken":
+				w.Printf("rule %s: BROKEN: %v\n", r.Rule, findings[i].Err)
+			default:
+				w.Printf("rule %s: the adapter does not offer this look-up\n", r.Rule)
+			}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return verdict
+}
+
+func adapterLicenseApp() *cobra.Command {
+	c := cli.Command("license-app --settings FILE --token-file FILE", cobra.NoArgs, "Run the adapter for the license-app interface of 广东")
+	c.Long = `Serves the province's nodes until SIGINT or SIGTERM. It logs in to the library and renews its token.
+It has been tested only against a stand-in, never against a real library.`
+	settings := cli.RequiredFlag(c, "settings", "JSON file with the library's address, account and types; mode 0600")
+	tokenFile := cli.RequiredFlag(c, "token-file", "the token with which the nodes call the adapter")
+	listen := c.Flags().String("listen", "127.0.0.1:8210", "host:port; any address but loopback needs TLS")
+	certificate := c.Flags().String("tls-certificate", "", "PEM file with the server's certificate chain")
+	key := c.Flags().String("tls-key", "", "PEM file with the server's key")
+	c.MarkFlagsRequiredTogether("tls-certificate", "tls-key")
+	return cli.Does(c, func([]string) error {
+		text, settingsErr := keyfile.LoadSecret(*settings, cli.HolderGuard())
+		token, err := keyfile.LoadSecret(*tokenFile, cli.HolderGuard())
+		if err := errors.Join(settingsErr, err); err != nil {
+			return err
+		}
+		if token = bytes.TrimSpace(token); len(token) < minToken {
+			return trust.Refuse(trust.Malformed, "--token-file: want at least %d random characters", minToken)
+		}
+		var cfg licenseapp.Config
+		var library *licenseapp.Adapter
+		if err = strictjson.Unmarshal(text, &cfg); err == nil {
+			library, err = licenseapp.New(cfg)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", *settings, err)
+		}
+		defer library.Close()
+		var l net.Listener
+		if l, err = listenPrivately(*listen, *certificate, *key); err != nil {
+			return err
+		}
+		log := cli.ServiceLog(c, slog.LevelInfo)
+		isNode := func(got string) bool { return subtle.ConstantTimeCompare([]byte(got), token) == 1 }
+		return adapter.Serve(c.Context(), l, adapter.Handler(library, isNode, log), log)
+	})
+}
+
+const minToken = 16
