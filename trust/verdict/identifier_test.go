@@ -66,6 +66,15 @@ func under(k *statuslog.SubjectKey, authority string, position uint64, s statusl
 	}
 }
 
+// numbered gives the document a local number in place of its identifier, and revokes that number for a type.
+func numbered(revokedType string) func(*world) {
+	return saying(onlyOne, onlyOne, func(w *world) {
+		w.c.Identifier = "440300202000082vm3"
+		subject := one.Subject("LOCAL:" + revokedType + ":" + police + ":440300202000082VM3")
+		w.say(shanghai, police, 3, statuslog.Event{Subject: subject, Status: statuslog.StatusRevoked, Effective: issued + 3})
+	})
+}
+
 var (
 	one, two = subjectKey(1), subjectKey(2)
 	both     = []*statuslog.SubjectKey{two, one}
@@ -77,6 +86,8 @@ var identifierRows = []row{
 	{"nothing said", identified(onlyOne, onlyOne), verdict.Valid, nil},
 	{"revoked", saying(onlyOne, onlyOne, under(one, police, 3, statuslog.StatusRevoked)), verdict.Invalid, codes{verdict.CredentialRevoked}},
 	{"revoked, by another authority", saying(onlyOne, onlyOne, under(one, cityHall, 3, statuslog.StatusRevoked)), verdict.Valid, nil},
+	{"revoked under the local number that it carries", numbered(residence), verdict.Invalid, codes{verdict.CredentialRevoked}},
+	{"another type is revoked under that number", numbered("11990000000000001G002"), verdict.Valid, nil},
 	{"key not held", saying(onlyOne, nil, under(one, police, 3, statuslog.StatusRevoked)), verdict.Indeterminate, codes{verdict.SubjectKeyMissing}},
 	{"offline", func(w *world) { identified(onlyOne, nil)(w); w.q.Offline = true }, verdict.Indeterminate, codes{verdict.NotKnownOffline}},
 	{"another key held", identified(onlyOne, onlyTwo), verdict.Indeterminate, codes{verdict.SubjectKeyMissing}},

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -28,6 +30,10 @@ type statusFacts struct {
 func (j *judgement) readStatus(s *signer) *statusFacts {
 	f := new(statusFacts)
 	j.deriveSubjects(s.province, f)
+	if id := j.cred.Identifier; id != "" && j.cred.File == nil && !strings.Contains(id, ".") { // a province's own number in place of an identifier
+		local, _ := s.province.Subjects(j.in.SubjectKeys, identifier.LocalName(j.cred.Type, s.anchor.Authority, id))
+		f.subjects = append(f.subjects, local...)
+	}
 	if f.log, f.incomplete = j.log(s.anchor.Province); f.incomplete == nil && j.cred.File == nil { // judgeFileStatus reads its own events
 		f.entries, f.err = f.log.Events(s.anchor.Authority, statuslog.KindCredential, f.subjects...)
 	}

@@ -45,6 +45,7 @@ func TestAdapterAndItsCheck(t *testing.T) {
 	defer server.Close()
 	node := must(upstream.Open(NodeConfig(s.dir, server.URL, config.AdapterDialect)[0], guard))
 	admin := string(must(os.ReadFile(filepath.Join(s.dir, AdminTokenFile))))
+	use := adapter.Use{Asker: adapter.Asker{Province: "440000", Authority: issuer.Code}}
 	newCode := func(token string, ids ...string) (Code, error) {
 		return RequestCode(t.Context(), server.URL, token, CodeRequest{Start: "app:", Identifiers: ids})
 	}
@@ -63,7 +64,7 @@ func TestAdapterAndItsCheck(t *testing.T) {
 		"good-code used-code":    func(p *adapter.Probe) { p.Adapter = flawed{Adapter: node, state: adapter.Unknown} },
 	} {
 		code := must(newCode(admin, id(1), id(2)))
-		p := adapter.Probe{Adapter: node, Stranger: node.AsStranger(), Sample: must(identifier.ParseName(id(1))), Pattern: "app", Code: []byte(code.Code)}
+		p := adapter.Probe{Adapter: node, Stranger: node.AsStranger(), Use: use, Sample: must(identifier.ParseName(id(1))), Pattern: "app", Code: []byte(code.Code)}
 		change(&p)
 		var broken []string
 		for _, f := range p.Run(t.Context()) {
@@ -85,7 +86,7 @@ func TestAdapterAndItsCheck(t *testing.T) {
 	if _, state := s.codes.spend("old"); state != adapter.Expired {
 		t.Errorf("an old code is %s, want expired", state)
 	}
-	if f, err := node.Copy(t.Context(), adapter.CopyRequest{Identifier: id(2), Format: "ofd", Cause: "示例", Until: now() + 3600}); err != nil || len(f.File) == 0 {
+	if f, err := node.Copy(t.Context(), adapter.CopyRequest{Use: use, Identifier: id(2), Format: "ofd", Cause: "示例", Until: now() + 3600}); err != nil || len(f.File) == 0 {
 		t.Errorf("Copy = %d bytes, %v, want a file", len(f.File), err)
 	}
 }

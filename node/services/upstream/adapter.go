@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 
 	"github.com/hutong-project/hutong/node/services/adapter"
 	"github.com/hutong-project/hutong/node/services/sharing/dialect"
@@ -39,7 +40,7 @@ func (s *Store) callAdapter(ctx context.Context, call string, request, answer an
 	if err != nil {
 		return err
 	}
-	header := http.Header{"Authorization": {"Bearer " + s.currentToken()}}
+	header := http.Header{"Authorization": {strings.Join([]string{"Bearer", s.currentToken()}, " ")}}
 	if call != "resolve" {
 		header[repeatable] = nil
 	}
