@@ -108,7 +108,7 @@ func TestMatrix(t *testing.T) {
 		}
 		flush()
 	}
-	want := matrixIntro + strings.Join(lines, "\n") + "\n"
+	want := matrixIntro + strings.Join(lines, "\n") + "\n" + pdfMatrix()
 	if *update {
 		if err := os.WriteFile(matrixPage, []byte(want), 0o644); err != nil {
 			t.Fatal(err)

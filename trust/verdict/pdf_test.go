@@ -1,21 +1,296 @@
 package verdict_test
 
 import (
+	"bytes"
+	"crypto/rand"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/pdf"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/credential/pdfcopy"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-func (w *world) showPDF(file []byte) {
-	w.police().Formats = []string{pdf.Format}
-	w.file, w.c = file, must(formats.Read(string(file), nil))
+// pdfWorld lets the police and the harbour seal PDFs, and makes second a seal maker.
+func (w *world) pdfWorld() {
+	w.police().Formats, w.anchor(zhejiang, "harbour").Formats = []string{pdf.Format}, []string{pdf.Format}
+	maker := w.anchor(shanghai, "second")
+	maker.Roles, maker.CredentialTypes = []list.Role{list.RoleSealMaker}, []string{}
+	w.lists[shanghai].SubjectKeyDigest, w.lists[zhejiang].SubjectKeyDigest = fileKey.Digest(), harbourFileKey.Digest()
+	w.q.SubjectKeys = heldKeys{fileKey, harbourFileKey}
 }
 
-var pdfRows = []row{
-	{"a line end is added", func(w *world) {
-		by := ofdtest.Holder{Certificate: holderOf(keys().police), Key: keys().policeKey}
-		w.showPDF(append(pdftest.Seal(w.t, pdftest.Document(), pdftest.Signing{Value: ofdtest.Value{Signer: by, Time: issued}}).Data, '\n'))
-	}, verdict.Indeterminate, codes{verdict.ChangedAfterSealing}},
+func messageBy(h ofdtest.Holder) pdftest.Signing {
+	return pdftest.Signing{Value: ofdtest.Value{Signer: h, Time: issued}, Place: pdfbuild.Signature{Room: 1000}}
+}
+
+func byPolice() pdftest.Signing {
+	return messageBy(ofdtest.Holder{Certificate: holderOf(keys().police), Key: keys().policeKey})
+}
+
+func byHarbour() pdftest.Signing {
+	return messageBy(ofdtest.Holder{Certificate: holderOf(keys().harbour), Key: keys().harbourKey})
+}
+
+func byAnybody() pdftest.Signing {
+	own := must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: "anybody", NotBefore: begin, NotAfter: end}, keys().leafKey))
+	return messageBy(ofdtest.Holder{Certificate: holderOf(own), Key: keys().leafKey})
+}
+
+// asPatent is the police's seal signature in the shape of the patent office.
+func asPatent(w *world) pdftest.Signing {
+	s := byPolice()
+	maker := ofdtest.Holder{Certificate: holderOf(keys().second), Key: keys().secondKey}
+	s.Value.Form, s.Z, s.Place = ofdtest.V4, true, pdfbuild.Signature{Annotation: true}
+	s.Value.Seal = ofdtest.Seal{Version: 4, Maker: maker, Signers: [][]byte{keys().police}, Created: grant, From: grant, Until: end}.Make(w.t)
+	return s
+}
+
+// rangeOf computes the digest of the last range without the reader.
+func rangeOf(file []byte) trust.Digest {
+	from, to := pdftest.Gap(file)
+	return sm3.Sum(file[:from], file[to:])
+}
+
+func replacedPage() pdfbuild.Objects {
+	return pdfbuild.Objects{pdfbuild.ContentObject: pdfbuild.Content("another text")}
+}
+
+// A pdfChange returns the file to show in place of f, which the police signed.
+type pdfChange func(w *world, f pdfbuild.File) []byte
+
+func asIssued(_ *world, f pdfbuild.File) []byte { return f.Data }
+
+func appended(text string) pdfChange {
+	return func(_ *world, f pdfbuild.File) []byte { return slices.Concat(f.Data, []byte(text)) }
+}
+
+func updated(objects pdfbuild.Objects) pdfChange {
+	return func(_ *world, f pdfbuild.File) []byte { return f.Update(objects).Data }
+}
+
+func signedAgain(by func() pdftest.Signing, with pdfbuild.Objects) pdfChange {
+	return func(w *world, f pdfbuild.File) []byte {
+		s := by()
+		s.Place.With = with
+		return pdftest.Seal(w.t, f, s).Data
+	}
+}
+
+func valueOf(by func() pdftest.Signing) pdfChange {
+	return func(w *world, f pdfbuild.File) []byte {
+		return pdftest.Replace(f.Data, func(signed []byte) []byte { return by().Make(w.t, signed) })
+	}
+}
+
+// inGap overwrites the unsigned bytes from the end of the gap backwards.
+func inGap(text string) pdfChange {
+	return func(_ *world, f pdfbuild.File) []byte {
+		file := bytes.Clone(f.Data)
+		_, to := pdftest.Gap(file)
+		copy(file[to-len(text):], text)
+		return file
+	}
+}
+
+// withoutSignature are the objects of an update that drops the first signature from the form and the page.
+func withoutSignature() pdfbuild.Objects {
+	return pdfbuild.Objects{pdftest.Document().Next() + 1: "<</Type/Annot/Subtype/Text>>"}
+}
+
+// shownPDF shows a changed PDF of the police, about whose original range they have stated the status, if it is not 0.
+func shownPDF(status statuslog.Status, change pdfChange) func(*world) {
+	return func(w *world) {
+		w.pdfWorld()
+		f := pdftest.Seal(w.t, pdftest.Document(), byPolice())
+		if status != 0 {
+			affirms(police, rangeOf(f.Data))(w)
+		}
+		if status != 0 && status != statuslog.StatusValid {
+			states(police, rangeOf(f.Data), status)(w)
+		}
+		w.file = change(w, f)
+		w.c = must(formats.Read(string(w.file), budget.New(verdict.MaxWork, nil)))
+	}
+}
+
+// pdfRows are also a section of the matrix.
+var pdfRows = func() []row {
+	const (
+		open, bad = verdict.Indeterminate, verdict.Invalid
+		affirmed  = statuslog.StatusValid
+		revoked   = statuslog.StatusRevoked
+	)
+	genuine, changed := codes{verdict.FileStatusNotStated}, codes{verdict.ChangedAfterSealing}
+	revokedAndChanged := codes{verdict.CredentialRevoked, verdict.ChangedAfterSealing}
+	patent := func(w *world, _ pdfbuild.File) []byte { return pdftest.Seal(w.t, pdftest.Document(), asPatent(w)).Data }
+	with := func(change func(*world)) pdfChange {
+		return func(w *world, f pdfbuild.File) []byte { change(w); return f.Data }
+	}
+	return []row{
+		{"no statement of its authority", shownPDF(0, asIssued), open, genuine},
+		{"a seal signature in an annotation, over Z and the range", shownPDF(0, patent), open, genuine},
+		{"the same, with a seal that has ended", shownPDF(0, func(w *world, _ pdfbuild.File) []byte {
+			s := asPatent(w)
+			s.Value.Seal = ofdtest.Seal{
+				Version: 4, Maker: ofdtest.Holder{Certificate: holderOf(keys().second), Key: keys().secondKey},
+				Signers: [][]byte{keys().police}, Created: grant, From: grant, Until: issued - day,
+			}.Make(w.t)
+			return pdftest.Seal(w.t, pdftest.Document(), s).Data
+		}), bad, codes{verdict.SealNotInForce}},
+		{"its issuer is granted no type", shownPDF(0, with(func(w *world) { w.police().CredentialTypes = []string{} })), open, genuine},
+		{"its issuer is not granted the format", shownPDF(affirmed, with(func(w *world) { w.police().Formats = []string{"OFD"} })), open, codes{verdict.FormatNotGranted}},
+		{"its signer is not listed", shownPDF(0, valueOf(byAnybody)), open, codes{verdict.IssuerNotEnrolled}},
+		{"its signer is not listed, and a signed byte is altered", shownPDF(0, func(w *world, f pdfbuild.File) []byte {
+			return pdftest.Alter(valueOf(byAnybody)(w, f))
+		}), bad, codes{verdict.ContentAltered}},
+		{"signed twice by its issuer", shownPDF(0, signedAgain(byPolice, replacedPage())), open, genuine},
+		{"affirmed", shownPDF(affirmed, asIssued), verdict.Valid, nil},
+		{"affirmed, and a signed byte is altered", shownPDF(affirmed, func(_ *world, f pdfbuild.File) []byte { return pdftest.Alter(f.Data) }), bad, codes{verdict.ContentAltered}},
+		{"affirmed, and saved anew", shownPDF(affirmed, func(_ *world, f pdfbuild.File) []byte { return pdftest.Rewrite(f.Data) }), open, codes{verdict.FileRewritten}},
+		{"affirmed, and a line end is added", shownPDF(affirmed, appended("\n")), open, changed},
+		{"affirmed, and an update replaces the page", shownPDF(affirmed, updated(replacedPage())), open, changed},
+		{"affirmed, and another authority replaces the page and signs", shownPDF(affirmed, signedAgain(byHarbour, replacedPage())), open, changed},
+		{"affirmed, and another authority hides the signature and signs", shownPDF(affirmed, signedAgain(byHarbour, withoutSignature())), open, changed},
+		{"affirmed, and anybody signs it too", shownPDF(affirmed, signedAgain(byAnybody, nil)), open, changed},
+		{"affirmed, and other bytes than zeros follow the value", shownPDF(affirmed, inGap("01>")), verdict.NotRead, codes{verdict.Malformed}},
+		{"revoked", shownPDF(revoked, asIssued), bad, codes{verdict.CredentialRevoked}},
+		{"revoked, and signed again by its issuer", shownPDF(revoked, signedAgain(byPolice, nil)), bad, codes{verdict.CredentialRevoked}},
+		{"revoked, and a wrong startxref is added", shownPDF(revoked, appended("startxref\n7\n%%EOF\n")), bad, revokedAndChanged},
+		{"revoked, and an update hides the signature", shownPDF(revoked, updated(withoutSignature())), bad, revokedAndChanged},
+		{"revoked, and an archive is added", shownPDF(revoked, appended("PK\x03\x04PK\x01\x02PK\x05\x06")), bad, revokedAndChanged},
+		{"revoked, and the marker of a copy is added", shownPDF(revoked, appended(pdfcopy.Marker+">")), bad, revokedAndChanged},
+		{"revoked, and a thousand ranges are added", shownPDF(revoked, appended(strings.Repeat("/ByteRange[0 1 2 9999]", 1000))), verdict.NotRead, codes{verdict.TooLarge, verdict.FileRevokedByOther}},
+		{"revoked, and the value is anybody's", shownPDF(revoked, valueOf(byAnybody)), open, codes{verdict.IssuerNotEnrolled, verdict.FileRevokedByOther}},
+		{"revoked, and the value is another authority's", shownPDF(revoked, valueOf(byHarbour)), open, codes{verdict.FileRevokedByOther}},
+		{"revoked, and the value is unreadable", shownPDF(revoked, func(_ *world, f pdfbuild.File) []byte {
+			return pdftest.Replace(f.Data, func([]byte) []byte { return []byte{1} })
+		}), verdict.NotRead, codes{verdict.Malformed, verdict.FileRevokedByOther}},
+	}
+}()
+
+// pdfMatrix returns the matrix's section for pdfRows, which TestJudge checks.
+func pdfMatrix() string {
+	text := "\n## Sealed PDF\n\n| the file | result |\n|---|---|\n"
+	for _, r := range pdfRows {
+		text += fmt.Sprintf("| %s | %s", r.name, r.want)
+		for i, c := range r.codes {
+			text += map[bool]string{true: ": ", false: ", "}[i == 0] + "`" + string(c) + "`"
+		}
+		text += " |\n"
+	}
+	return text
+}
+
+func (s *shown) verdictOn(file []byte) *verdict.Verdict {
+	c, err := formats.Read(string(file), nil)
+	if err != nil {
+		return verdict.Unreadable(nil, err, s.q)
+	}
+	return verdict.Judge(s.view, s.log, c, s.q)
+}
+
+func passesOrIsGenuine(v *verdict.Verdict) bool {
+	return v.Result == verdict.Valid || v.Has(verdict.FileStatusNotStated)
+}
+
+// TestNeverValidPDF changes every byte of an affirmed file and of a revoked one.
+func TestNeverValidPDF(t *testing.T) {
+	for name, signings := range map[string]func(*world) []pdftest.Signing{
+		"a seal":       func(w *world) []pdftest.Signing { return []pdftest.Signing{asPatent(w)} },
+		"two messages": func(*world) []pdftest.Signing { return []pdftest.Signing{byPolice(), byPolice()} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			good, revoked := newWorld(t), newWorld(t)
+			good.pdfWorld()
+			revoked.pdfWorld()
+			f := pdftest.Document()
+			for _, s := range signings(good) {
+				f = pdftest.Seal(t, f, s)
+				for _, w := range []*world{good, revoked} {
+					affirms(police, rangeOf(f.Data))(w)
+				}
+				states(police, rangeOf(f.Data), statuslog.StatusRevoked)(revoked)
+			}
+			inForce, ended := good.shown(), revoked.shown()
+			if a, b := inForce.verdictOn(f.Data), ended.verdictOn(f.Data); a.Result != verdict.Valid || !b.Has(verdict.CredentialRevoked) {
+				t.Fatalf("the file itself is %v if affirmed, and %v if revoked", codesOf(a), codesOf(b))
+			}
+			from, to := pdftest.Gap(f.Data)
+			file := bytes.Clone(f.Data)
+			for at := 0; at < len(file); at += everyStep(13) {
+				file[at] ^= 1 << (at % 8)
+				signed, v := at < from || at >= to, ended.verdictOn(file)
+				if signed && passesOrIsGenuine(inForce.verdictOn(file)) || passesOrIsGenuine(v) {
+					t.Errorf("byte %d of %d is changed, and the file passes", at, len(file))
+				}
+				if !signed && !v.Has(verdict.CredentialRevoked) && !v.Has(verdict.FileRevokedByOther) {
+					t.Errorf("unsigned byte %d hides the revocation: %v", at, codesOf(v))
+				}
+				if file[at] = f.Data[at]; at%7 == 0 && passesOrIsGenuine(ended.verdictOn(file[:at])) {
+					t.Errorf("the first %d bytes of the revoked file pass", at)
+				}
+			}
+		})
+	}
+}
+
+func TestSealedVersionOfAChangedPDF(t *testing.T) {
+	w := newWorld(t)
+	shownPDF(statuslog.StatusValid, signedAgain(byHarbour, replacedPage()))(w)
+	changed := w.judge()
+	sealed := w.shown().verdictOn(w.file[:changed.Credential.SealedBytes])
+	if changed.Issuer.Anchor != "police" || sealed.Result != verdict.Valid || sealed.Credential.Digest == changed.Credential.Digest {
+		t.Errorf("the sealed version of %s's file is %s %v, want the police's, valid, with its own digest", changed.Issuer.Anchor, sealed.Result, codesOf(sealed))
+	}
+	if c := sealed.Credential; c.Type != "" || c.SealedBytes != 0 {
+		t.Errorf("credential = %+v, want neither the anchor's type nor a length", c)
+	}
+}
+
+// The answers are those of the README beside the files.
+func TestConformanceSealedPDF(t *testing.T) {
+	cases := filepath.Join(conformance.Dir(t), "..", "cases", "files")
+	w := newWorld(t)
+	w.pdfWorld()
+	w.province(shanghai).Anchoring = "pinned"
+	w.lists[shanghai].Anchors = nil
+	for _, name := range []string{"maker", "rsa-signer", "signer"} {
+		a := anchor(name, police, must(certs.ParseFile(must(os.ReadFile(filepath.Join(cases, "anchors", name+".pem")))))[0].Raw)
+		a.Formats, a.Since = []string{pdf.Format}, ofdtest.Begin
+		if name == "maker" {
+			a.Roles, a.CredentialTypes = []list.Role{list.RoleSealMaker}, []string{}
+		}
+		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
+	}
+	check := func(name string, result verdict.Result, code verdict.Code) {
+		t.Helper()
+		v := w.shown().verdictOn(must(os.ReadFile(filepath.Join(cases, "sealed-pdf", name+".pdf"))))
+		if v.Result != result || v.Reasons[0].Code != code {
+			t.Errorf("%s: %s %v, want %s %s", name, v.Result, codesOf(v), result, code)
+		}
+	}
+	for _, name := range []string{"seal-z-digest-no-form", "seal-plain-digest", "cms-sm2", "cms-sm2-twice", "cms-sm2-digest-inside"} {
+		check(name, verdict.Indeterminate, verdict.FileStatusNotStated)
+	}
+	check("seal-z-digest-saved-by-viewer", verdict.Indeterminate, verdict.ChangedAfterSealing)
+	check("seal-z-digest-rewritten", verdict.Indeterminate, verdict.FileRewritten)
+	check("cms-sm2-altered", verdict.Invalid, verdict.ContentAltered)
+	check("unsigned", verdict.NotRead, verdict.Unsigned)
 }

@@ -46,6 +46,8 @@ func (g *Group) correction(code verdict.Code) phrase.Text {
 		return phrase.New("check that the seal's maker is listed, from before the sealing")
 	case verdict.OtherSignatureBad, verdict.OtherSignatureOpen:
 		return phrase.New("check that the other signers of the file are listed")
+	case verdict.FileRewritten, verdict.ChangedAfterSealing:
+		return phrase.New("a PDF that was saved anew; use the file as it was issued")
 	case verdict.SubjectKeyMissing:
 		return phrase.New("add a subject key with `hutong province subject-key add`")
 	case verdict.StatusNotCovered:

@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
@@ -197,4 +198,17 @@ func TestSealedLicence(t *testing.T) {
 			t.Errorf("a report has %s: %s", secret, text)
 		}
 	}
+}
+
+func TestSealedPDF(t *testing.T) {
+	w := newWorld(t)
+	police := w.home.Authorities[0]
+	file := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: ofdtest.Value{Signer: ofdtest.Holder{Certificate: police.Certificate, Key: police.Key}, Time: w.Now()}}).Data
+	w.sample("issued.pdf", string(file))
+	w.sample("saved.pdf", string(pdftest.Rewrite(file)))
+	w.want(w.try(func(l *list.List) { find(l, "police").Formats = []string{"HT1", "PDF"} }),
+		"starts-passing passes [format-not-granted] police 1 issued.pdf",
+		"still-not-passing undecided [file-rewritten]  1 saved.pdf",
+		"still-passes passes [] police 1 police/1.txt",
+		"still-passes passes [] trade 1 trade/1.txt")
 }

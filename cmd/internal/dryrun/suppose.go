@@ -131,7 +131,7 @@ func (s *supposition) judge(ctx context.Context, file, content string) (f findin
 
 // lacksData reports whether a reason says only that the dry run lacks what a node has.
 func (s *supposition) lacksData(code verdict.Code) bool {
-	return code == verdict.StatusListMissing || code == verdict.SubjectKeyMissing && len(s.list.SubjectKeys()) > 0
+	return code == verdict.StatusListMissing || code == verdict.FileStatusNotStated || code == verdict.SubjectKeyMissing && len(s.list.SubjectKeys()) > 0
 }
 
 // foreign reports whether a credential claims to be of another member of the federation.

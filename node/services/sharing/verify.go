@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -70,6 +71,12 @@ func remarks(v *verdict.Verdict) (text string) {
 	local := func(t trust.Time) string { return t.Std().In(trust.China).Format(time.DateTime) }
 	if !v.DisputedSince.IsZero() {
 		text += "；自" + local(v.DisputedSince) + "起存在异议"
+	}
+	if c := v.Credential; c != nil && c.Format == pdf.Format && v.Issuer != nil { // it may be a letter of any authority
+		text += "；盖章机构：" + v.Issuer.ProvinceZH + " " + v.Issuer.Name
+	}
+	if c := v.Credential; c != nil && c.SealedBytes != 0 {
+		text += "；签章时的版本是文件的前 " + strconv.FormatUint(c.SealedBytes, 10) + " 字节"
 	}
 	if c := v.Credential; c != nil && c.Copy != nil {
 		if !c.Copy.Until.IsZero() {

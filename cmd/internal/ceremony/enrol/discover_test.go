@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/localnet/pkitest"
 	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"
@@ -162,5 +163,23 @@ func TestConformanceDiscover(t *testing.T) {
 	}
 	if tampered := must(enrol.Read(t.Context(), []string{filepath.Join(dir, "tampered-invoice.ofd")}, func(int) {})); tampered.Licences != 0 {
 		t.Error("the tampered invoice counts")
+	}
+}
+
+func TestDiscoverPDF(t *testing.T) {
+	w := newWorld(t)
+	office := w.Issue(pkitest.Profile{Name: "示例登记中心", Code: w.Authorities[0].Code})
+	file := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: ofdtest.Value{Signer: office.Holder, Time: now()}}).Data
+	w.put("issued.pdf", file)
+	w.put("saved.pdf", pdftest.Rewrite(file))
+	w.put("altered.pdf", pdftest.Alter(file))
+	s, rows := w.discover()
+	r := w.rowOf(rows, office, "")
+	if r.Consent || r.Samples != 1 || !r.OnlyPDF() || len(r.Types) > 0 || len(r.Remarks) != 1 || len(s.Skipped) != 2 {
+		t.Fatalf("row = %+v, %d reasons to skip, want one sample, no type, and one remark in place of consent", r, len(s.Skipped))
+	}
+	r.Consent = true
+	if _, _, err := w.load(rows); err != nil || !slices.ContainsFunc(w.p.List.Draft.Anchors, func(a list.Anchor) bool { return a.AllowsFormat("PDF") }) {
+		t.Errorf("import = %v, want an anchor for PDF", err)
 	}
 }

@@ -97,6 +97,9 @@ func (x *proposal) sighted(key sightingKey, seen *sighting) *Row {
 	for n := 1; n < len(path)-1; n++ {
 		x.ca(path[n]).Samples += r.Samples
 	}
+	if key.role == list.RoleIssuer && r.OnlyPDF() && !r.Listed {
+		r.remark("companies and persons sign PDFs too; check that this signer is an issuing authority")
+	}
 	if key.role == list.RoleTimeStamp && !r.Listed {
 		r.remark("anybody can add a time stamp to a file; check that the province trusts this service")
 	}
@@ -104,9 +107,12 @@ func (x *proposal) sighted(key sightingKey, seen *sighting) *Row {
 }
 
 // proposeStatusTerms keeps the terms of an authority that already reports. Any other must first give a sign of life, so that its
-// licences are not valid before its revocations have arrived.
+// licences are not valid before its revocations have arrived. A PDF needs no such guard: it is valid only once it is affirmed.
 func (x *proposal) proposeStatusTerms(r *Row) {
 	r.Signer, r.Coverage, r.Interval = list.SignerOperator, list.CoverageLog, DefaultInterval
+	if r.OnlyPDF() {
+		r.Interval = 0
+	}
 	for _, a := range x.p.List.Draft.Anchors {
 		if a.Authority == r.Authority && a.Status == list.Granted && a.StatusCoverage.Kind == list.CoverageLog {
 			r.Signer, r.Interval = a.StatusSigner, a.StatusCoverage.Interval

@@ -2,6 +2,7 @@ package enrol
 
 import (
 	"context"
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -140,7 +141,12 @@ func readSample(path string, known []*certs.Certificate, work *budget.Budget) (*
 		return nil, phrase.New("the file cannot be read")
 	}
 	c, err := formats.ReadAs(string(file), strings.TrimPrefix(filepath.Ext(path), "."), work)
-	if err != nil {
+	if err == nil && c.File != nil {
+		err = c.File.Flaw
+	}
+	if errors.Is(err, credential.ErrRewritten) {
+		return nil, phrase.New("a PDF that was saved anew; use the file as it was issued")
+	} else if err != nil {
 		return nil, phrase.New("not a signed credential in a known format")
 	}
 	x := &sample{Credential: c}

@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
@@ -51,8 +52,13 @@ func rolesOrIssuer(roles []list.Role) []list.Role {
 	return slices.Compact(slices.Sorted(slices.Values(roles)))
 }
 
+// OnlyPDF reports whether the anchor issues nothing but sealed PDFs, which name no type.
+func (g AnchorGrant) OnlyPDF() bool {
+	return len(g.Formats) == 1 && strings.EqualFold(g.Formats[0], pdf.Format) && !slices.Contains(g.Roles, list.RoleCopyMaker)
+}
+
 func (g AnchorGrant) needsTypes() bool {
-	return slices.ContainsFunc(rolesOrIssuer(g.Roles), func(r list.Role) bool { return r == list.RoleIssuer || r == list.RoleCopyMaker })
+	return !g.OnlyPDF() && slices.ContainsFunc(rolesOrIssuer(g.Roles), func(r list.Role) bool { return r == list.RoleIssuer || r == list.RoleCopyMaker })
 }
 
 // limitCopyMaker gives a copy maker the one format of copies, and removes its say in statuses: its keys lie in a store.

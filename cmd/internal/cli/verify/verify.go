@@ -44,7 +44,7 @@ func Command() *cobra.Command {
 		return cobra.MinimumNArgs(1)(c, args)
 	}
 	c := cli.Command("verify FILE|TEXT|-…|--batch FILE (--node URL | --registry FILE --national DIGEST)", arity,
-		"Verify an OFD, an SD-JWT, or a code's text or image; exit code 0 valid, 1 invalid, 2 indeterminate, 4 not read")
+		"Verify an OFD, a PDF, an SD-JWT, or a code's text or image; exit code 0 valid, 1 invalid, 2 indeterminate, 4 not read")
 	c.AddCommand(verifyReceiptCommand())
 	f := c.Flags()
 	f.StringVar(&flags.node, "node", "", "address of a node, such as http://127.0.0.1:8101")
@@ -123,7 +123,7 @@ func (flags *verifyFlags) judge(c *cobra.Command) (ask verdictSource, done func(
 		return nil, nil, err
 	}
 	ask = func(ctx context.Context, q verdict.Request) (*verdict.Verdict, error) {
-		if formats.MediaType(q.Credential) == formats.UnknownType { // never upload a file that contains no credential
+		if kind := formats.MediaType(q.Credential); kind == formats.UnknownType || kind == formats.PDFType { // never upload a file that contains no credential
 			if _, err := formats.ReadAs(q.Credential, q.As, budget.New(verdict.MaxWork, ctx.Done())); err != nil {
 				return verdict.Unreadable(nil, err, verdict.Input{Now: cli.Now(), Request: verdict.Request{ValidAt: flags.request.ValidAt}}), nil
 			}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -25,7 +26,9 @@ func printVerdict(w words.Printer, v *verdict.Verdict) {
 		cli.Indented(w, 2, "Disputed since %s. This does not change the result.", since)
 	}
 	var about cli.Table
-	if c := v.Credential; c != nil {
+	if c := v.Credential; c != nil && c.Format == pdf.Format {
+		describePDF(&about, c)
+	} else if c != nil {
 		kind := phrase.New("%s", c.Format)
 		if c.Presentation {
 			kind = phrase.Join(kind, phrase.New("presentation code"))
@@ -63,6 +66,23 @@ func printVerdict(w words.Printer, v *verdict.Verdict) {
 		steps.Row(fmt.Sprintf("  %d %s", c.Step, w.Pick(stepWords[c.Step], c.Name)), w.Pick(outcomeWords[c.Outcome], string(c.Outcome)), c.Code)
 	}
 	steps.Print(w)
+}
+
+// describePDF names no type and no lifetime that the authority has not stated: the file may be a letter.
+func describePDF(about *cli.Table, c *verdict.Credential) {
+	about.Field("file", phrase.New("sealed PDF; read it to see what it is"))
+	if !c.Issued.IsZero() {
+		about.Field("  sealed", c.Issued)
+	}
+	if !c.Expires.IsZero() {
+		about.Field("  validity", phrase.New("until %s", c.Expires))
+	}
+	if c.SealedBytes != 0 {
+		about.Field("  sealed version", fmt.Sprintf("head -c %d FILE > sealed.pdf", c.SealedBytes))
+	}
+	for _, d := range c.Defects {
+		about.Field("  note", phrase.New("%s: %s", d.Code, phrase.Message(d.Detail)))
+	}
 }
 
 // issuerName puts the province first, because the issuer's own name may suggest another province.

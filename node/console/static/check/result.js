@@ -1,8 +1,8 @@
 // One credential's result, with the holder's name and the receipt on request.
 
-import { $, button, fill, h, notice } from "../lib/dom.js";
+import { $, button, download, fill, h, notice } from "../lib/dom.js";
 import { t } from "../lib/text.js";
-import { renderVerdict } from "../lib/verdict.js";
+import { isPDF, renderVerdict } from "../lib/verdict.js";
 import { renderReceipt } from "./receipt.js";
 import { renderShown } from "./shown.js";
 import { post, verify } from "./verify.js";
@@ -37,7 +37,9 @@ export class Result {
     this.#nameButton = button("", () => this.toggleName());
     this.#hideName();
     const receipt = button(t("打印回执", "Print a receipt"), () => this.print(), "F8");
-    const actions = v.local ? [] : [v.result === "valid" && !v.home && this.#nameButton, receipt];
+    const sealed = v.credential?.sealedBytes && this.#credential instanceof Blob && button(t("保存签章时的版本", "Save the sealed version"),
+      () => download("sealed.pdf", "application/pdf", this.#credential.slice(0, v.credential.sealedBytes)));
+    const actions = v.local ? [] : [v.result === "valid" && !v.home && !isPDF(v) && this.#nameButton, sealed, receipt];
     fill(this.element, renderVerdict(v, { actions, extra: this.#extra }), notices);
   }
 
@@ -51,7 +53,7 @@ export class Result {
   /** Shows the holder's name for ten seconds, or hides it. If the credential is no longer valid, it shows that instead. */
   async toggleName() {
     if (this.#person) return this.#hideName();
-    if (this.#verdict.result !== "valid" || this.#verdict.home || $(".receipt", this.element)) return;
+    if (this.#verdict.result !== "valid" || this.#verdict.home || isPDF(this.#verdict) || $(".receipt", this.element)) return;
     const person = (this.#person = h("p.person"));
     const v = await verify(this.#credential, "?disclose=true");
     const name = v.credential?.face?.filter((claim) => nameClaim.test(claim.name)).map((claim) => claim.value).join(" ");

@@ -31,6 +31,9 @@ export const typeOf = (v) =>
 /** Returns the name of the issuer's province, or "". */
 export const provinceOf = ({ issuer, home: from = issuer }) => (from ? t(from.provinceZh, from.provinceEn) : "");
 
+/** Reports whether a verdict is about a sealed PDF. That may be a letter, so the page calls it a file and gives it no type or lifetime. */
+export const isPDF = (v) => v.credential?.format === "PDF";
+
 /** Returns one sentence that explains the result. */
 export function explain(v) {
   const code = v.reasons[0]?.code;
@@ -45,9 +48,13 @@ export function explain(v) {
     const age = duration(v.evidence.authority.ageSeconds);
     return t(`${v.issuer.name}的数据 ${age}没有更新，证照现状不明。`, `The data of ${v.issuer.name} is ${age} old, so the status is unknown.`);
   }
+  if (code === "file-status-not-stated") {
+    return t(`文件真实，由${v.issuer.name}签章，未被改动；状态不明。`, `Genuine and unchanged, sealed by ${v.issuer.name}. Its status is not known.`);
+  }
   if (v.result !== "valid") return v.reasons.length > 0 ? sentenceOf(v.reasons[0]) : "";
   if (v.home) return t(`${provinceOf(v)}在线答复：此${v.home.name}所示证照目前有效。`, `${provinceOf(v)} answers online: what this ${v.home.name} shows is in force.`);
   const { name } = v.issuer;
+  if (isPDF(v)) return t(`文件真实，由${name}签章，未被改动；该机构声明其有效。`, `Genuine and unchanged, sealed by ${name}, which states that it is in force.`);
   if (findings(v).length > 0) return t(`证照真实，由${name}签发。`, `Genuine, issued by ${name}.`);
   return t(`证照真实，由${name}签发，目前有效。`, `Genuine, issued by ${name}, and in force.`);
 }
@@ -70,6 +77,7 @@ export function evidenceOf({ evidence: { nationalList, trustList, log, head } = 
 function instructions(v) {
   if (v.result === "valid") {
     const caution = (r) => h("p.caution", sign("open"), h("span", h("b", sentenceOf(r)), t("", " "), textOf(r.advice)));
+    if (isPDF(v)) return [t("阅读文件，核对其内容和当事人，然后办理。", "Read the file, check what it says and about whom, then proceed."), findings(v).map(caution)];
     return [t("核对出示的人就是持证人本人，然后办理。", "Check that this person is the holder, then proceed."), findings(v).map(caution)];
   }
   const advice = v.reasons.length > 0 ? textOf(v.reasons[0].advice) : "";
@@ -82,6 +90,15 @@ function instructions(v) {
 // Returns what to say to the holder. It never speaks of forgery.
 function refusal(v) {
   const [reason] = v.reasons;
+  if (/^(changed-after-sealing|file-rewritten)$/.test(reason?.code)) {
+    return t("这份文件下载之后又被保存过，这很常见。请您重新下载，把原文件直接发给我。",
+      "This file was saved again after it was downloaded, which is common. Please download it again and send it as it is.");
+  }
+  if (reason?.code === "file-status-not-stated") {
+    return t("文件上的章是真的，内容也没有改过。它现在是否仍然有效，系统查不到。",
+      "The seal is genuine and the file is unchanged. The system cannot tell whether it is still in force.");
+  }
+  if (isPDF(v)) return t("系统没能确认这份文件。您可以向盖章机构查询。", "The system could not confirm this file. The authority that sealed it can tell you more.");
   if (v.result !== "invalid") {
     return t("系统暂时无法确认，这不代表您的证照有问题。请您出示一下实体证照。",
       "The system cannot confirm it right now. That does not mean anything is wrong with it. May I see the paper or card?");
@@ -119,6 +136,14 @@ function facts(v) {
   const { authority, head } = v.evidence;
   const [data, source] = authority ? [authority, v.issuer.name] : [head, province];
   const age = data?.ageSeconds >= 0 && !v.reasons.some((r) => r.code === "coverage-none") && ago(data.ageSeconds);
+  if (isPDF(v)) {
+    const { issued, expires } = v.credential;
+    return h("dl.facts",
+      fact(t("文件", "File"), t("带签章的 PDF", "Sealed PDF"), t("是什么文件，请看其内容", "read it to see what it is")),
+      fact(t("盖章机构", "Sealed by"), v.issuer.name, province),
+      fact(t("签章时间", "Sealed"), issued ? date(issued) : "–"),
+      (v.statusSince || expires) && dateFact(v));
+  }
   return h("dl.facts",
     fact(t("证照类型", "Type"), typeOf(v) || "–"),
     fact(t("签发机关", "Issued by"), v.issuer.name, province),

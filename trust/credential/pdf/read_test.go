@@ -1,0 +1,184 @@
+package pdf_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+type objects = pdfbuild.Objects
+
+// The numbers of the first signature's dictionary and field.
+var value, field = pdftest.Document().Next(), pdftest.Document().Next() + 1
+
+func sealer(t ofdtest.T) func(pdfbuild.File, pdfbuild.Signature) pdfbuild.File {
+	by := ofdtest.Root(t, "signer")
+	return func(f pdfbuild.File, place pdfbuild.Signature) pdfbuild.File {
+		return pdftest.Seal(t, f, pdftest.Signing{Value: ofdtest.Value{Signer: by}, Place: place})
+	}
+}
+
+func TestReadFindsTheSignature(t *testing.T) {
+	seal := sealer(t)
+	catalog := func(more string) string { return "<</Type/Catalog/Pages 2 0 R" + more + ">>" }
+	for name, place := range map[string]pdfbuild.Signature{
+		"a form field":                  {},
+		"an annotation":                 {Annotation: true, Filter: "BJCA.PKILib", SubFilter: "BJCA.pkcs7.detached"},
+		"a gap of 80 KB":                {Room: 40_000},
+		"a field on no page":            {With: objects{pdfbuild.PageObject: "<</Type/Page>>"}},
+		"a second range in the catalog": {Annotation: true, With: objects{pdfbuild.CatalogObject: catalog("/ByteRange[0 10 20 30]")}},
+		"a page tree with a circle":     {Annotation: true, With: objects{pdfbuild.PagesObject: "<</Type/Pages/Kids[2 0 R 3 0 R 2 0 R]>>"}},
+		"a damaged page beside it":      {Annotation: true, With: objects{pdfbuild.PagesObject: "<</Type/Pages/Kids[30 0 R 3 0 R]>>", 30: "<</A"}},
+		"a type from the parent field": {With: objects{
+			pdfbuild.CatalogObject: catalog("/AcroForm<</Fields[30 0 R]>>"),
+			30:                     fmt.Sprintf("<</FT/Sig/Kids[30 0 R %d 0 R]>>", field), field: fmt.Sprintf("<</V %d 0 R>>", value),
+		}},
+		"an empty field beside it": {Annotation: true, With: objects{pdfbuild.CatalogObject: catalog("/AcroForm<</Fields[<</FT/Sig>>]>>")}},
+	} {
+		for _, layout := range []pdfbuild.Layout{pdfbuild.Table, pdfbuild.Streams, pdfbuild.Hybrid} {
+			if layout != pdfbuild.Table && strings.Contains(name, "damaged") {
+				continue
+			}
+			file := seal(pdfbuild.New(pdfbuild.Page{Lines: []string{"x"}, Layout: layout}), place).Data
+			c, err := read(file)
+			if err != nil {
+				t.Errorf("%s, layout %d: Read = %v", name, layout, err)
+				continue
+			}
+			from, to := pdftest.Gap(file)
+			own := credential.Range{Digest: sm3.Sum(file[:from], file[to:]), End: len(file)}
+			if _, intact := c.Sealed.Parties(nil); !intact || c.File.Own != own.Digest || c.File.Sealed != len(file) || !slices.Contains(c.File.Ranges, own) {
+				t.Errorf("%s, layout %d: intact %v, %+v, want the whole file sealed", name, layout, intact, c.File)
+			}
+		}
+	}
+}
+
+func TestReadRejects(t *testing.T) {
+	seal, plain := sealer(t), pdftest.Document()
+	good := seal(plain, pdfbuild.Signature{}).Data
+	ranged := func(change func(r *[4]int)) pdfbuild.File {
+		return seal(plain, pdfbuild.Signature{Range: func(r [4]int) [4]int { change(&r); return r }})
+	}
+	wide := ranged(func(r *[4]int) { r[2]++; r[3]-- })
+	const rewritten, unsigned = "saved anew", "no signature"
+	for name, c := range map[string]struct {
+		file []byte
+		says string
+	}{
+		"no signature":                   {plain.Data, unsigned},
+		"text that looks like a range":   {plain.Update(objects{30: "(/ByteRange[0 10 20 30]/Contents<00>)"}).Data, unsigned},
+		"a signature that nothing names": {seal(plain, pdfbuild.Signature{With: objects{field: "<<>>"}}).Data, unsigned},
+		"usage rights": {seal(plain, pdfbuild.Signature{With: objects{
+			field: "<<>>", pdfbuild.CatalogObject: fmt.Sprintf("<</Pages 2 0 R/Perms<</UR3 %d 0 R>>>>", value),
+		}}).Data, unsigned},
+		"a document time stamp":               {bytes.Replace(seal(plain, pdfbuild.Signature{Entries: "/X/12345678"}).Data, []byte("/Type/Sig/Filter/Adobe.PPKLite"), []byte("/Type/DocTimeStamp/Filter/Adob"), 1), unsigned},
+		"saved anew":                          {pdftest.Rewrite(good), rewritten},
+		"a range that starts late":            {ranged(func(r *[4]int) { r[0]++; r[1]-- }).Data, rewritten},
+		"a gap that starts early":             {ranged(func(r *[4]int) { r[1] -= 9 }).Data, rewritten},
+		"a gap that ends late":                {wide.Data, rewritten},
+		"parts that overlap":                  {ranged(func(r *[4]int) { r[3] += r[2] - 5; r[2] = 5 }).Data, rewritten},
+		"a range that ends within a revision": {ranged(func(r *[4]int) { r[3] -= 20 }).Data, rewritten},
+		"a signature over a broken one":       {seal(wide, pdfbuild.Signature{}).Data, rewritten},
+		"two ranges in one dictionary":        {seal(plain, pdfbuild.Signature{Entries: "/ByteRange[0 1 2 3]"}).Data, "repeats a key"},
+		"cut short":                           {good[:len(good)-40], "cut short"},
+		"a value that is no signature":        {pdftest.Replace(good, func([]byte) []byte { return []byte{0x30, 1, 5} }), "the signature of the PDF"},
+		"encrypted":                           {bytes.Replace(plain.Data, []byte("/Root"), []byte("/Encrypt<<>>/Root"), 1), "encrypted"},
+		"too large":                           {make([]byte, pdf.MaxFile+1), "want at most"},
+	} {
+		if _, err := read(c.file); err == nil || !strings.Contains(err.Error(), c.says) {
+			t.Errorf("%s: Read = %v, want %q", name, err, c.says)
+		}
+	}
+}
+
+func TestIssuerIsWhoSignedFirst(t *testing.T) {
+	first, second := sealer(t), sealer(t)
+	one := first(pdftest.Document(), pdfbuild.Signature{})
+	two := second(one, pdfbuild.Signature{})
+	three := first(two, pdfbuild.Signature{})
+	for i, c := range []struct {
+		file, sealed pdfbuild.File
+		ranges       int
+	}{{one, one, 1}, {two, one, 2}, {three, three, 3}, {second(three, pdfbuild.Signature{}), three, 4}} {
+		got, err := read(c.file.Data)
+		if err != nil || got.File.Sealed != len(c.sealed.Data) || len(got.File.Ranges) != c.ranges || got.File.Ranges[0].End != len(one.Data) {
+			t.Errorf("%d signatures: Read = %+v, %v, want %d bytes sealed", i+1, got.File, err, len(c.sealed.Data))
+		}
+	}
+}
+
+// Large appended ranges must not use up the budget before the issuer's range is known.
+func TestAppendedRangesDisplaceNothing(t *testing.T) {
+	file := sealer(t)(pdftest.Document(), pdfbuild.Signature{}).Data
+	own, _ := read(file)
+	for i := range 50 {
+		file = fmt.Appendf(file, "/ByteRange[0 1 2 %d]", 4<<20-i)
+	}
+	c, err := pdf.Read(append(file, make([]byte, 4<<20)...), budget.New(budget.Second, nil))
+	if err != nil || c.File.Flaw == nil || c.File.Ranges[0].Digest != own.File.Own {
+		t.Errorf("Read = %+v, %v, want a flaw and the issuer's range", c, err)
+	}
+}
+
+func TestReadSpendsItsBudget(t *testing.T) {
+	file := sealer(t)(pdftest.Document(), pdfbuild.Signature{}).Data
+	b := budget.New(budget.Second, nil)
+	if _, err := pdf.Read(file, b); err != nil {
+		t.Fatal(err)
+	}
+	needed := budget.Second - b.Left()
+	for work := budget.Work(0); work < needed; work += needed / 50 {
+		if c, err := pdf.Read(file, budget.New(work, nil)); !errors.Is(err, budget.ErrSpent) {
+			t.Errorf("Read with %d of %d = %+v, %v, want an exhausted budget", work, needed, c, err)
+		}
+	}
+}
+
+func TestSigningTime(t *testing.T) {
+	by := ofdtest.Value{Form: ofdtest.Message, Signer: ofdtest.Root(t, "signer")} // without attributes, so only /M has a time
+	for written, want := range map[string]trust.Time{
+		"D:20250101000000+08'00'": ofdtest.Signed, "D:20241231160000Z": ofdtest.Signed, "D:20241231160000Z00'00'": ofdtest.Signed,
+		"D:20241231110000-05": ofdtest.Signed, "D:20250101": ofdtest.Signed, "20250101000001": ofdtest.Signed + 1,
+		"D:2025": 0, "D:20251301000000": 0, "D:20250101000000 CST": 0, "": 0,
+	} {
+		f, err := pdftest.Document().Seal(pdfbuild.Signature{Entries: "/M(" + written + ")", Sign: func(signed []byte) ([]byte, error) { return by.Make(t, signed), nil }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if c, err := read(f.Data); err != nil || c.Issued != want {
+			t.Errorf("/M(%s): Read = %+v, %v, want the time %s", written, c, err, want)
+		}
+	}
+}
+
+func FuzzRead(f *testing.F) {
+	seal := sealer(f)
+	for _, layout := range []pdfbuild.Layout{pdfbuild.Table, pdfbuild.Streams} {
+		one := seal(pdfbuild.New(pdfbuild.Page{Layout: layout}), pdfbuild.Signature{Annotation: true})
+		f.Add(one.Data)
+		f.Add(seal(one, pdfbuild.Signature{}).Update(objects{field: "null"}).Data)
+	}
+	f.Fuzz(func(t *testing.T, file []byte) {
+		c, err := pdf.Read(file, budget.New(budget.Second/10, nil))
+		if err != nil || c.File.Flaw != nil {
+			return
+		}
+		if !slices.Contains(c.File.Ranges, credential.Range{Digest: c.File.Own, End: c.File.Sealed}) {
+			t.Errorf("File = %+v, want the issuer's range among the ranges", c.File)
+		}
+		c.Sealed.Parties(nil)
+	})
+}
