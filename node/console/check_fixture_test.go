@@ -44,7 +44,7 @@ func newCounter(t testing.TB) *counter {
 	for i := range draft.Anchors {
 		switch a := &draft.Anchors[i]; a.ID {
 		case police.ID:
-			a.Name = "上海市公安局"
+			a.Name, a.Formats = "上海市公安局", append(a.Formats, "PDF")
 		case housing.ID:
 			a.Name, a.StatusCoverage.Kind, a.StatusCoverage.Since = counterMarkup, list.CoverageNone, 0
 		}

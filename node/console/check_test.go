@@ -16,6 +16,8 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/hutong-project/hutong/node/console/browsertest"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -44,6 +46,7 @@ func TestCheck(t *testing.T) {
 	run("privacy", c.testPrivacy)
 	run("receipt", c.testReceipt)
 	run("files", c.testFiles)
+	run("pdf", c.testPDF)
 	run("outage", c.testOutage)
 }
 
@@ -266,6 +269,23 @@ func (c *counter) testFiles(t *testing.T, p *browsertest.Page) {
 	p.WaitText(".wait", "请扫描")
 	p.Upload("#folder", dir)
 	p.WaitText("h1", "共 205 份，5 份需要处理")
+}
+
+func (c *counter) testPDF(t *testing.T, p *browsertest.Page) {
+	police, dir := c.Provinces["310000"].Authorities[0], t.TempDir()
+	by := ofdtest.Value{Signer: ofdtest.Holder{Certificate: police.Certificate, Key: police.Key}, Time: c.Now()}
+	file := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: by}).Data
+	p.Upload("#files", counterFile(t, dir, "issued.pdf", file))
+	p.WaitText(".verdict.open", "文件真实，由上海市公安局签章，未被改动；状态不明")
+	p.Wait(`!/目前有效|证照|长期/.test([...document.querySelectorAll(".verdict :is(.face, .now, .facts)")].map((e) => e.textContent).join())`)
+	p.Audit("check-pdf")
+
+	p.Upload("#files", counterFile(t, dir, "rewritten.pdf", pdftest.Rewrite(file)))
+	p.WaitText(".verdict.open", "请您重新下载")
+	p.Upload("#files", counterFile(t, dir, "changed.pdf", append(file, '\n')))
+	p.WaitText(".verdict.open", "签章之后有改动")
+	p.Press("保存签章时的版本")
+	p.Wait(fmt.Sprintf("lastBlob.size === %d", len(file)))
 }
 
 func (c *counter) testOutage(t *testing.T, p *browsertest.Page) {

@@ -108,7 +108,7 @@ const reportExpiredFor = 30 * 24 * 60 * 60
 func firstAnchor(l *list.Evaluated, now trust.Time) *Deadline {
 	newest := map[string]*Deadline{}
 	for _, a := range l.Anchors {
-		if a.Status != list.Granted || !a.HasRole(list.RoleIssuer) && !a.HasRole(list.RoleCopyMaker) || len(a.CredentialTypes) == 0 {
+		if a.Status != list.Granted || !a.HasRole(list.RoleIssuer) && !a.HasRole(list.RoleCopyMaker) || !a.MayIssueSomething() {
 			continue
 		}
 		d := &Deadline{

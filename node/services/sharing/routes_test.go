@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/node/services/sharing"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -42,6 +43,31 @@ func TestVerifyFileGivesTheSameVerdict(t *testing.T) {
 			if !strings.Contains(got, fmt.Sprintf(`%v","result":"%c"`, want, results[i])) {
 				t.Errorf("%s: %s, want %v and result %c", path, got, want, results[i])
 			}
+		}
+	}
+}
+
+// A line end after a sealed PDF must reach the verdict through every door.
+func TestChangedPDFAtEveryDoor(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.FrontWith(t, withSharing)
+	by := ofdtest.Value{Signer: ofdtest.Holder{Certificate: w.Own.Certificate, Key: w.Own.Key}}
+	sealed := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: by}).Data
+	file := string(sealed) + "\n"
+	in64, length := base64.StdEncoding.EncodeToString([]byte(file)), fmt.Sprintf(`"sealedBytes":%d`, len(sealed))
+	for _, c := range []struct{ path, kind, body, want string }{
+		{apitest.VerifyPath, formats.PDFType, file, length},
+		{apitest.VerifyPath, "application/json", fmt.Sprintf(`{"credential":%q}`, in64), length},
+		{apitest.VerifyPath + "/batch", "application/x-ndjson", fmt.Sprintf("{\"credential\":%q}\n", in64), length},
+		{apitest.VerifyPath + "/receipt", formats.PDFType, file, length},
+		{"/license/national/verifyfile", "", fmt.Sprintf(`{"data":{"certificate":%q}}`, in64), fmt.Sprintf("前 %d 字节 [indeterminate", len(sealed))},
+	} {
+		r := apitest.Request{Method: http.MethodPost, Path: c.path, Kind: c.kind, Body: c.body}
+		if c.kind == "" {
+			r.Token = "T0"
+		}
+		if got := f.Send(r).Body.String(); !strings.Contains(got, c.want) || !strings.Contains(got, "changed-after-sealing") {
+			t.Errorf("%s as %s = %s, want changed-after-sealing and %s", c.path, c.kind, got, c.want)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -97,7 +98,7 @@ func (x *proposal) sighted(key sightingKey, seen *sighting) *Row {
 	for n := 1; n < len(path)-1; n++ {
 		x.ca(path[n]).Samples += r.Samples
 	}
-	if key.role == list.RoleIssuer && r.OnlyPDF() && !r.Listed {
+	if key.role == list.RoleIssuer && seen.formats[pdf.Format] && len(seen.types) == 0 && !r.Listed {
 		r.remark("companies and persons sign PDFs too; check that this signer is an issuing authority")
 	}
 	if key.role == list.RoleTimeStamp && !r.Listed {

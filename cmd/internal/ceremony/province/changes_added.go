@@ -71,7 +71,7 @@ func (d *difference) compareSiblings(a *list.Anchor, siblings []*list.Anchor) {
 	if operated(a) && !slices.ContainsFunc(siblings, operated) {
 		d.note(riskStatusSigner, a.ID, phrase.New("status signer: %s → %s", list.SignerSelf, list.SignerOperator))
 	}
-	if len(a.CredentialTypes) == 0 {
+	if !a.MayIssueSomething() {
 		return
 	}
 	d.note(riskFurtherCertificate, a.ID, phrase.New("is new"))

@@ -80,7 +80,7 @@ func (l *TrustList) checkFit(r *Imported, a *list.Anchored) {
 	case !strings.HasPrefix(a.Authority, "11"): // GB 32100: registered by the 机构编制 department, as a 机关
 		warn("%s is not the code of a state organ; check that this body may issue licences", a.Authority)
 	}
-	if issues && len(a.CredentialTypes) == 0 {
+	if issues && !a.MayIssueSomething() {
 		warn("it has no type, so it counts only as a further signer of others' credentials")
 	}
 }
