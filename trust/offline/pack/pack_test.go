@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
 	"github.com/hutong-project/hutong/trust/offline/pack"
 	"github.com/hutong-project/hutong/trust/offline/pack/golomb"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -79,6 +81,19 @@ func TestUndecided(t *testing.T) {
 		v := f.verified().Judge(verdict.Request{Credential: f.good, AcceptStale: true}, pack.Clock{Now: f.Issued, Received: f.Issued})
 		if v.Result != verdict.Indeterminate || !v.Has(want) {
 			t.Errorf("Judge() = %s %v, want indeterminate %s", v.Result, v.Reasons, want)
+		}
+	}
+}
+
+func TestSealedPDF(t *testing.T) {
+	f := newFixture()
+	by := ofdtest.Value{Signer: ofdtest.Holder{Certificate: f.police.Certificate, Key: f.police.Key}, Time: now}
+	file := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: by}).Data
+	for want, file := range map[verdict.Code][]byte{
+		verdict.FormatNotGranted: file, verdict.ContentAltered: pdftest.Alter(file), verdict.FileRewritten: pdftest.Rewrite(file),
+	} {
+		if v := f.verified().Judge(verdict.Request{Credential: string(file)}, pack.Clock{Now: now, Received: now}); v.Reasons[0].Code != want {
+			t.Errorf("Judge() = %s %v, want %s", v.Result, v.Reasons, want)
 		}
 	}
 }

@@ -4,7 +4,7 @@ import { api } from "../lib/api.js";
 import { $, button, fill, h, notice, sign } from "../lib/dom.js";
 import { prepare } from "../lib/files.js";
 import { t } from "../lib/text.js";
-import { renderVerdict } from "../lib/verdict.js";
+import { isPDF, renderVerdict } from "../lib/verdict.js";
 import { describe, refresh } from "./data.js";
 import * as pack from "./pack.js";
 
@@ -88,7 +88,7 @@ export async function check(input) {
     const [v] = await Promise.all([pack.judge(blob), refresh()]);
     if (!placeholder.isConnected) return;
     for (const reason of v.reasons) Object.assign(reason, onDevice[reason.code]);
-    showVerdict(v, [v.result !== "not-read" && onlineButton(blob), v.issuer && holderButton(blob)]);
+    showVerdict(v, [v.result !== "not-read" && onlineButton(blob), v.issuer && !isPDF(v) && holderButton(blob)]);
   } catch {
     if (placeholder.isConnected) showMessage(t("没能核验，不要当作有效", "Not checked. Do not treat it as valid"), describe({ code: "engine" }));
   }
