@@ -46,6 +46,8 @@ nav:
       - integrate/sync.md
       - integrate/signs-of-life.md
       - operate/seals.md
+      - operate/pdf.md
+      - operate/code-patterns.md
       - integrate/objections.md
       - integrate/records.md
   - Operator | 省级运维:
