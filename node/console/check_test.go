@@ -279,6 +279,8 @@ func (c *counter) testPDF(t *testing.T, p *browsertest.Page) {
 	p.WaitText(".verdict.open", "文件真实，由上海市公安局签章，未被改动；状态不明")
 	p.Wait(`!/目前有效|证照|长期/.test([...document.querySelectorAll(".verdict :is(.face, .now, .facts)")].map((e) => e.textContent).join())`)
 	p.Audit("check-pdf")
+	p.Press("打印回执")
+	p.WaitText(".receipt", "签章文件核验回执")
 
 	p.Upload("#files", counterFile(t, dir, "rewritten.pdf", pdftest.Rewrite(file)))
 	p.WaitText(".verdict.open", "请您重新下载")

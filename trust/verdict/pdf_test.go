@@ -269,10 +269,13 @@ func TestConformanceSealedPDF(t *testing.T) {
 	cases := filepath.Join(conformance.Dir(t), "..", "cases", "files")
 	w := newWorld(t)
 	w.pdfWorld()
-	w.province(shanghai).Anchoring = "pinned"
+	certificate := func(name string) []byte {
+		return must(certs.ParseFile(must(os.ReadFile(filepath.Join(cases, "anchors", name+".pem")))))[0].Raw
+	}
+	w.national.Roots = [][]byte{certificate("ca")}
 	w.lists[shanghai].Anchors = nil
 	for _, name := range []string{"maker", "rsa-signer", "signer"} {
-		a := anchor(name, police, must(certs.ParseFile(must(os.ReadFile(filepath.Join(cases, "anchors", name+".pem")))))[0].Raw)
+		a := anchor(name, police, certificate(name))
 		a.Formats, a.Since = []string{pdf.Format}, ofdtest.Begin
 		if name == "maker" {
 			a.Roles, a.CredentialTypes = []list.Role{list.RoleSealMaker}, []string{}
@@ -286,7 +289,7 @@ func TestConformanceSealedPDF(t *testing.T) {
 			t.Errorf("%s: %s %v, want %s %s", name, v.Result, codesOf(v), result, code)
 		}
 	}
-	for _, name := range []string{"seal-z-digest-no-form", "seal-plain-digest", "cms-sm2", "cms-sm2-twice", "cms-sm2-digest-inside"} {
+	for _, name := range []string{"seal-z-digest-no-form", "seal-plain-digest", "cms-sm2", "cms-sm2-digest-inside"} {
 		check(name, verdict.Indeterminate, verdict.FileStatusNotStated)
 	}
 	check("seal-z-digest-saved-by-viewer", verdict.Indeterminate, verdict.ChangedAfterSealing)

@@ -78,7 +78,7 @@ func describePDF(about *cli.Table, c *verdict.Credential) {
 		about.Field("  validity", phrase.New("until %s", c.Expires))
 	}
 	if c.SealedBytes != 0 {
-		about.Field("  sealed version", fmt.Sprintf("head -c %d FILE > sealed.pdf", c.SealedBytes))
+		about.Field("  sealed version", phrase.New("head -c %d FILE > sealed.pdf", c.SealedBytes))
 	}
 	for _, d := range c.Defects {
 		about.Field("  note", phrase.New("%s: %s", d.Code, phrase.Message(d.Detail)))
