@@ -156,7 +156,7 @@ func TestParse(t *testing.T) {
 		for column, text := range c.with {
 			in.Fields[column] = text
 		}
-		r, err := testParser(1).parse(&in)
+		r, err := parseRow(testParser(1), &in)
 		if got := fmt.Sprint(r.status, " ", r.flaw); err != nil || got != c.want {
 			t.Errorf("parse(%v) = %s, %v, want %s", c.with, got, err, c.want)
 		}
@@ -226,3 +226,5 @@ func TestSorter(t *testing.T) {
 		t.Errorf("%d keys are lost, and the file is %v", len(want), s.file)
 	}
 }
+
+func parseRow(p *parser, in *source.Row) (row, error) { return p.parse(in, p.name) }
