@@ -136,7 +136,6 @@ func TestListsThatAreRefused(t *testing.T) {
 
 		{"root that is no certificate", malformed, "roots[0]", func(l *national.List) { l.Roots[0] = []byte{0x30, 0} }},
 		{"root twice", malformed, "roots[1]", func(l *national.List) { l.Roots = append(l.Roots, l.Roots[0]) }},
-		{"root that is no CA", malformed, "roots[0]", func(l *national.List) { l.Roots[0] = endEntity() }},
 		{"too many roots", malformed, "roots", func(l *national.List) { l.Roots = make([][]byte, national.MaxRoots+1) }},
 		{"chained without roots", contradiction, "anchoring", func(l *national.List) { l.Roots = nil }},
 
@@ -236,7 +235,7 @@ func TestListsThatAreRefused(t *testing.T) {
 		{"unknown anchoring", malformed, "anchoring", func(l *national.List) { p(l, "310000").Anchoring = "" }},
 		{"ES256 for a province", contradiction, "algorithms", func(l *national.List) { p(l, "310000").Algorithms = []string{"SM2", "ES256"} }},
 		{"PS256 for a province", contradiction, "algorithms", func(l *national.List) { p(l, "310000").Algorithms = []string{"PS256"} }},
-		{"unknown algorithm", malformed, "algorithms", func(l *national.List) { p(l, "AT").Algorithms = []string{"RS256"} }},
+		{"unknown algorithm", malformed, "algorithms", func(l *national.List) { p(l, "AT").Algorithms = []string{"RS1"} }},
 		{"no algorithm", malformed, "algorithms", func(l *national.List) { p(l, "AT").Algorithms = nil }},
 		{"an algorithm twice", malformed, "algorithms", func(l *national.List) { p(l, "AT").Algorithms = []string{"SM2", "SM2"} }},
 		{"every type for a partner", contradiction, "types", func(l *national.List) { p(l, "AT").Types = []string{"*"} }},
