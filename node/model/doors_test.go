@@ -51,6 +51,8 @@ var doors = []*door{
 	{name: "verifyfile", routes: []string{"verifyfile", "/certshare/verifyfile"}, scope: model.Verdict, ask: askVerifyFile},
 	{name: "verifyinfo", routes: []string{"verifyinfo", "/certshare/verifycertinfo"}, source: homeState, serves: stored, ask: askVerifyInfo},
 	{name: "questions", routes: []string{"POST /v1/questions"}, source: homeState, serves: stored, ask: askQuestion},
+	{name: "live code", routes: []string{"POST /v1/verify", "POST /v1/verify/receipt"}, source: homeState, serves: stored, ask: askCode},
+	{name: "live code, old clients", routes: []string{"/certshare/querycertinfobyqrcode", "/certshare/getdatebyqrcode", "verifyqrcode.do"}, source: homeState, serves: stored, ask: askByQRCode},
 	{name: "identity check", routes: []string{"POST /v1/identity-checks"}, source: homeState, neverInvalid: true, serves: stored, ask: askIdentity},
 	{name: "history", routes: []string{"POST /v1/credentials/history"}, serves: atHome, ask: askHistory},
 	{name: "own batches", routes: []string{"GET /v1/authority/batches"}, serves: atHome, ask: askOwnBatches},
@@ -93,7 +95,7 @@ func (w *world) ask(l *licence, doors []*door) []*visit {
 			visits := where(all, func(v *visit) bool { return v.node == n })
 			for _, v := range visits {
 				w.tally.add("doors", v.door.name, v.Says.String())
-				w.tally.add("routes of doors", v.route, v.Says.String())
+				w.tally.add("routes of doors", v.door.name+": "+v.route, v.Says.String())
 				statements = append(statements, v.Statement)
 			}
 			err := w.truth.Check(n.truth, l.truth, statements, int64(now()))

@@ -121,7 +121,7 @@ func TestModel(t *testing.T) {
 	}
 	for _, d := range doors {
 		for _, route := range d.routes {
-			if *totalSteps**allDoors >= 100*100 && counts.counts[[3]string{"routes of doors", route, "valid"}] == 0 {
+			if route = d.name + ": " + route; *totalSteps**allDoors >= 100*100 && counts.counts[[3]string{"routes of doors", route, "valid"}] == 0 {
 				t.Errorf("%s has never said valid, so nothing about it was checked", route)
 			}
 		}
@@ -139,7 +139,7 @@ func TestEveryDoorIsAsked(t *testing.T) {
 			declared = append(declared, rt.Pattern)
 		}
 	}
-	slices.Sort(asked)
+	asked = slices.Compact(slices.Sorted(slices.Values(asked))) // a live code takes another way behind the same route
 	if slices.Sort(declared); !slices.Equal(asked, declared) {
 		t.Errorf("TestModel asks\n%q\nand the routes declare these doors:\n%q", asked, declared)
 	}

@@ -150,7 +150,7 @@ func (w *world) found(dir string) {
 	}}
 	plan.Policy.Clocks.HeadInterval, plan.Policy.Clocks.MaxHeadAge = headInterval, maxHeadAge
 	for _, code := range codes {
-		plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{Province: code, Authorities: []trusttest.Grant{
+		plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{Province: code, Codes: true, Authorities: []trusttest.Grant{
 			{ID: "operated-" + string(code), Operated: true}, {ID: "signing-" + string(code)}, {ID: "uncovered-" + string(code), Operated: true},
 		}})
 	}
@@ -203,6 +203,7 @@ func (w *world) addProvince(c *localnet.Cluster, askerToken string) {
 	digest := p.addSubjectKey()
 	p.signList(func(l *list.List) {
 		l.SubjectKeyDigest, l.EncryptionKey = digest, p.EncryptionKey().Public()
+		l.Codes = nodetest.Patterns(p.Code)
 		if w.chance("second officer", 30) {
 			l.ApprovalAbove = 10
 		}
@@ -215,6 +216,8 @@ func configure(cfg *config.Config, p *province) {
 	cfg.API.StatusLists = "https://status.example/v1/status-lists"
 	cfg.Stores = licences.NodeConfig(p.storeDir(), "http://"+p.storeAddress(), "gbt36906")
 	cfg.Services = config.Services{IdentityType: licenceType, MissesPerPerson: 1_000_000, MissesPerAsker: 1_000_000}
+	cfg.Stores = append(cfg.Stores, nodetest.Resolver(p.storeDir(), "http://"+p.storeAddress()))
+	cfg.Services.Codes = []config.CodeRelease{{Pattern: "app", Fields: []string{"certificateHolderName", "certificateHolderCode"}}}
 	for _, code := range codes {
 		right := config.Right{Province: string(code), Authority: "*", Operations: []string{"identity", "search", "info", "copy"}, Types: []string{licenceType}, Law: "测试"}
 		cfg.Services.Rights = append(cfg.Services.Rights, right)

@@ -90,7 +90,7 @@ func (s *story) play(ctx context.Context, dir string, o Options) (err error) {
 	}
 	start := time.Now()
 	chapters := []func(context.Context) error{
-		s.found, s.judgedEverywhere, s.documents, s.rejected, s.revoked, s.suspendedAndReinstated, s.used, s.visited,
+		s.found, s.judgedEverywhere, s.documents, s.rejected, s.revoked, s.suspendedAndReinstated, s.used, s.visited, s.scanned,
 		s.leaderKilled, s.issuerWithdrawn,
 	}
 	if o.GM {

@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
 // Validity of the lists.
@@ -53,7 +54,13 @@ func (w *world) admit(m *member) error {
 	if m == w.visit.home {
 		types = []string{typeIdentity, m.typeCode}
 	}
-	return w.coordinator.AdmitProvince(m.Province, coordinator.Terms{Types: types})
+	err := w.coordinator.AdmitProvince(m.Province, coordinator.Terms{Types: types})
+	for _, p := range w.patternsOf(m) {
+		if err == nil {
+			err = w.coordinator.GrantStart(m.Code, pattern.Grant{Start: p.Start, Kind: p.Kind}, false, now())
+		}
+	}
+	return err
 }
 
 func (w *world) signNational() (err error) {
@@ -136,6 +143,11 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 			return err
 		}
 		a.certificate = anchor.Certificate
+	}
+	for _, p := range w.patternsOf(m) {
+		if err := m.List.AddCode(p, now()); err != nil {
+			return err
+		}
 	}
 	return w.publishList(ctx, m)
 }

@@ -80,7 +80,8 @@ func (v *visit) configure(m *member, cfg *config.Config) {
 	if m != v.home {
 		return
 	}
-	cfg.Stores = licences.NodeConfig(v.storeDir, "http://"+v.storeAddress, "gbt36906")
+	cfg.Stores = licences.NodeConfig(v.storeDir, "http://"+v.storeAddress, config.AdapterDialect)
+	cfg.Stores[0].Patterns = []string{appCode.ID, bareCode.ID}
 	cfg.Services = config.Services{IdentityType: typeIdentity, Rights: []config.Right{{
 		Province: string(v.away.Code), Authority: v.away.authority.Request.Authority, Operations: []string{"search", "info", "copy"}, Law: "演示 demo",
 	}, {

@@ -21,6 +21,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -43,6 +44,9 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 	p := f.Admit(cp.Province)
 	if cp.Types != nil {
 		p.Entry.Types = cp.Types
+	}
+	if f.withCodes[p.Code] = cp.Codes; cp.Codes {
+		p.Entry.CodeStarts = []pattern.Grant{{Kind: pattern.Live}, {Start: Patterns(p.Code)[0].Start, Kind: pattern.Live}}
 	}
 	if plan.Roots == nil {
 		p.CA = f.Root.Subordinate("测试省级认证中心 " + string(p.Code))
@@ -69,6 +73,9 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 	if s := f.Stores[p.Code]; s != nil {
 		if err := s.start(c.Dir, cp.Store, &shared, log); err != nil {
 			return err
+		}
+		if cp.Codes {
+			shared.Stores = append(shared.Stores, Resolver(filepath.Join(c.Dir, "licences"), s.URL))
 		}
 	}
 	if cp.SubjectKey {

@@ -50,6 +50,7 @@ type ClusterPlan struct {
 	Authorities []trusttest.Grant    // requires Plan.Roots to be nil
 	Hosts       []Partner            // hosted jurisdictions
 	Store       string               // dialect of its licence store: gbt36906, certshare, or empty for none
+	Codes       bool                 // grant it the starts of Patterns, which Publish lists and its Store resolves
 	SubjectKey  bool                 // give it a subject key, which Publish names in its trust lists; a Store has its own
 	Configure   func(*config.Config) // edits each node's configuration; may be nil
 }
@@ -80,6 +81,7 @@ type Federation struct {
 	SubjectKeys map[trust.Province]*statuslog.SubjectKey // with ClusterPlan.SubjectKey
 
 	questions bool
+	withCodes map[trust.Province]bool
 }
 
 // New writes all files and signs the first national list. It starts no node.
@@ -97,6 +99,7 @@ func New(plan Plan) (*Federation, error) {
 	f := &Federation{questions: plan.Questions, World: trusttest.NewWorld(trusttest.Config{Policy: plan.Policy, Roots: plan.Roots})}
 	f.Stores, f.Askers = map[trust.Province]*Store{}, map[trust.Province]Asker{}
 	f.SubjectKeys = map[trust.Province]*statuslog.SubjectKey{}
+	f.withCodes = map[trust.Province]bool{}
 	for _, c := range plan.Clusters {
 		if err := f.addCluster(plan, c); err != nil {
 			return nil, fmt.Errorf("building the cluster of %s: %w", c.Province, errors.Join(err, f.Close()))
@@ -141,6 +144,9 @@ func (f *Federation) Publish(ctx context.Context, l *list.List) error {
 	}
 	if key := f.SubjectKeys[p.Code]; key != nil && l.SubjectKeyDigest.IsZero() {
 		l.SubjectKeyDigest = key.Digest()
+	}
+	if f.withCodes[p.Code] && l.Codes == nil {
+		l.Codes = Patterns(p.Code)
 	}
 	raw, err := l.Sign(p.ListKey())
 	if err != nil {

@@ -58,11 +58,17 @@ func TestWhoLearnsWhat(t *testing.T) {
 	debug := func(c *config.Config) { c.Log.Level = "debug" }
 	f := must(nodetest.Start(ctx, nodetest.Plan{Dir: dir, Binary: program, Questions: true, Logger: log, Clusters: []nodetest.ClusterPlan{
 		{Province: asking, Configure: debug},
-		{Province: host, Hosts: []nodetest.Partner{{Code: hosted, Types: []string{nodetest.LicenceType}, Algorithms: []string{"SM2"}}}, Configure: func(c *config.Config) {
+		{Province: host, Codes: true, Hosts: []nodetest.Partner{{Code: hosted, Types: []string{nodetest.LicenceType}, Algorithms: []string{"SM2"}}}, Configure: func(c *config.Config) {
 			debug(c)
 			c.Federation.Guests = map[string]string{string(hosted): "http://" + gateway.Addr().String()}
 		}},
-		{Province: home, Store: "certshare", Configure: debug},
+		{Province: home, Store: "certshare", Codes: true, Configure: func(c *config.Config) {
+			debug(c)
+			c.Services.Codes = []config.CodeRelease{{Pattern: "app", HolderCode: []string{"info"}}, {Pattern: "bare"}}
+			for i := range c.Services.Codes {
+				c.Services.Codes[i].Fields = []string{"certificateHolderName", "certificateHolderCode"}
+			}
+		}},
 	}}))
 	defer f.Close()
 	nodes := f.Nodes()
@@ -87,7 +93,10 @@ func TestWhoLearnsWhat(t *testing.T) {
 	})
 	copied, code := v.copyWithConsent(id)
 	v.otherServices(id)
+	scans := &scanning{visit: v, id: id}
+	scans.everyDoor()
 	v.revoke(id, copied.File)
+	scans.want(v.asker.Token, scans.show(0), "invalid home credential-revoked")
 	v.until("the guest's answer", func() bool {
 		q := api.Question{Operation: ask.Search, Province: hosted, Type: nodetest.LicenceType, Holder: ask.Holder{Name: name, Number: number}, Purpose: purpose}
 		a := must(v.counter.Client.Ask(ctx, v.asker.Token, q))
@@ -95,11 +104,14 @@ func TestWhoLearnsWhat(t *testing.T) {
 	})
 
 	serial := strings.Split(id, ".")[7]
-	secrets := search.For(name, number, purpose, clerk, ground, id, serial, code, string(copied.File[100:130]))
+	secrets := search.For(append(scans.secrets, name, number, purpose, clerk, ground, id, serial, code, string(copied.File[100:130]))...)
 	for _, n := range nodes {
 		if found := secrets.In(v.http(n, "GET", "/metrics", "", "")); found != nil {
 			t.Errorf("the metrics of %s contain %q", n.Name, found)
 		}
+	}
+	if sent := string(v.http(v.counter, "GET", "/metrics", "", "")); !strings.Contains(sent, `"sent",province="440000"`) || strings.Contains(sent, `"sent",province="330000"`) {
+		t.Error("want questions to 广东, and none to 浙江, whose codes look alike")
 	}
 	if program != "" {
 		if !slices.Contains(search.For(name).InMemory(v.counter.Process()), name) {
