@@ -91,12 +91,15 @@ func recognized(view *registry.View, err error, in Input) *Verdict {
 	v := newVerdict(in)
 	v.Basis, v.Evidence.NationalList = "", view.National.Sequence
 	if found.Several {
-		v.report(SeveralCredentials, "two scans have run together; clear the field and scan once")
+		v.report(SeveralCredentials, "two scans have run together, or the keyboard has changed one; clear the field and scan once")
 		return v.conclude()
 	}
 	code := CodeAmbiguous
 	if home, ok := found.Home(trust.Province(in.Province), in.Pattern); ok {
 		code, found.Candidates = whyUnsent(home), []pattern.Candidate{home}
+		if p := listedProvince(view, home.Province); in.Offline && code == CodeNotServed && p != nil && p.List == nil {
+			code = whyUnsent(pattern.Candidate{Pattern: home.Pattern, Served: true}) // the pack does not cover the province
+		}
 		v.pass(StepStructure)
 	}
 	var names []string
