@@ -8,11 +8,12 @@ import (
 	"regexp"
 	"strings"
 
+	"rsc.io/qr"
+
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/trust/ask"
-	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/verdict"
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
@@ -75,7 +76,7 @@ func (s *scanning) everyDoor() {
 	q = s.show(0)
 	s.want(token, with(func(q *verdict.Request) { q.HolderName = clerk }), "indeterminate home code-of-another")
 	q = s.show(0)
-	s.want(token, with(func(q *verdict.Request) { q.Credential = string(must(qrcode.PNG(q.Credential))) }), valid)
+	s.want(token, with(func(q *verdict.Request) { q.Credential = string(must(qr.Encode(q.Credential, qr.M)).PNG()) }), valid)
 
 	s.receipt()
 	s.oldClients()
