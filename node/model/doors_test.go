@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/model"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -54,7 +55,7 @@ var doors = []*door{
 	{name: "live code", routes: []string{"POST /v1/verify", "POST /v1/verify/receipt"}, source: homeState, serves: stored, ask: askCode},
 	{name: "live code, old clients", routes: []string{"/certshare/querycertinfobyqrcode", "/certshare/getdatebyqrcode", "verifyqrcode.do"}, source: homeState, serves: stored, ask: askByQRCode},
 	{name: "identity check", routes: []string{"POST /v1/identity-checks"}, source: homeState, neverInvalid: true, serves: stored, ask: askIdentity},
-	{name: "history", routes: []string{"POST /v1/credentials/history"}, serves: atHome, ask: askHistory},
+	{name: "history", routes: []string{"POST /v1/credentials/history"}, serves: inConsole, ask: askHistory},
 	{name: "own batches", routes: []string{"GET /v1/authority/batches"}, serves: atHome, ask: askOwnBatches},
 	{name: "Token Status List", routes: []string{"GET /v1/status-lists/{number}"}, source: dated, serves: placed, ask: askStatusList},
 	{name: "feed", routes: []string{"GET /v1/feed/{province}", "GET /v1/feed/{province}/file"}, ask: askFeed},
@@ -65,10 +66,11 @@ var doors = []*door{
 // cheapDoors need one signature check at most.
 var cheapDoors = doors[:3]
 
-func coded(_ *member, l *licence) bool  { return l.hasCodes() }
-func stored(_ *member, l *licence) bool { return l.identifier != "" }
-func atHome(n *member, l *licence) bool { return n.home == l.home() }
-func placed(n *member, l *licence) bool { return atHome(n, l) && l.place.Address != "" }
+func coded(_ *member, l *licence) bool     { return l.hasCodes() }
+func stored(_ *member, l *licence) bool    { return l.identifier != "" }
+func atHome(n *member, l *licence) bool    { return n.home == l.home() }
+func inConsole(n *member, l *licence) bool { return atHome(n, l) && !l.truth.File }
+func placed(n *member, l *licence) bool    { return atHome(n, l) && l.place.Address != "" }
 
 // A visit is one question at one door, and its answer.
 type visit struct {
@@ -96,6 +98,9 @@ func (w *world) ask(l *licence, doors []*door) []*visit {
 			for _, v := range visits {
 				w.tally.add("doors", v.door.name, v.Says.String())
 				w.tally.add("routes of doors", v.door.name+": "+v.route, v.Says.String())
+				if l.truth.File {
+					w.tally.add("doors, about a PDF", v.door.name, v.Says.String())
+				}
 				statements = append(statements, v.Statement)
 			}
 			err := w.truth.Check(n.truth, l.truth, statements, int64(now()))
@@ -152,8 +157,11 @@ func (v *visit) send(q request, out any) response {
 
 func (v *visit) choose(forms []form) form {
 	f := forms[v.turn%len(forms)]
-	if v.detail = f.format; f.format == ofd.Format {
+	switch v.detail = f.format; f.format {
+	case ofd.Format, pdf.Format:
 		v.Scope = model.Sealed
+	case extendedPDF:
+		v.Scope = model.Extended
 	}
 	return f
 }
@@ -303,8 +311,11 @@ func askIdentity(v *visit) {
 	}
 }
 
-// name returns the members by which a request names the licence: its identifier or its handle.
+// name returns the members by which a request names the licence: its identifier, its handle or its signed range.
 func (l *licence) name(byIdentifier bool) object {
+	if l.truth.File {
+		return object{"file": l.signed}
+	}
 	if byIdentifier && l.identifier != "" || !l.hasCodes() {
 		return object{"identifier": l.identifier}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/offline"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -123,8 +124,8 @@ func (flags *verifyFlags) judge(c *cobra.Command) (ask verdictSource, done func(
 		return nil, nil, err
 	}
 	ask = func(ctx context.Context, q verdict.Request) (*verdict.Verdict, error) {
-		if formats.MediaType(q.Credential) == formats.UnknownType { // never upload a file that contains no credential
-			if _, err := formats.ReadAs(q.Credential, q.As, budget.New(verdict.MaxWork, ctx.Done())); err != nil {
+		if formats.MediaType(q.Credential) == formats.UnknownType { // never upload a file that contains no credential, unless it may be a binary code
+			if _, err := formats.ReadAs(q.Credential, q.As, budget.New(verdict.MaxWork, ctx.Done())); err != nil && (q.Purpose == "" || !errors.As(err, new(credential.Foreign))) {
 				return verdict.Unreadable(nil, err, verdict.Input{Now: cli.Now(), Request: verdict.Request{ValidAt: flags.request.ValidAt}}), nil
 			}
 		}
