@@ -2,10 +2,12 @@ package upstream
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 
 	"github.com/hutong-project/hutong/node/services/adapter"
 	"github.com/hutong-project/hutong/node/services/sharing/dialect"
@@ -38,7 +40,7 @@ func (s *Store) callAdapter(ctx context.Context, call string, request, answer an
 	if err != nil {
 		return err
 	}
-	header := http.Header{"Authorization": {"Bearer " + s.currentToken()}}
+	header := http.Header{"Authorization": {strings.Join([]string{"Bearer", s.currentToken()}, " ")}}
 	if call != "resolve" {
 		header[repeatable] = nil
 	}
@@ -60,4 +62,11 @@ func (s *Store) callAdapter(ctx context.Context, call string, request, answer an
 		return fmt.Errorf("%w: want at most %d bytes of JSON with only the contract's members", adapter.ErrBadAnswer, limit)
 	}
 	return nil
+}
+
+// AsStranger returns a client of the same adapter with a wrong token. It shares the connections of s.
+func (s *Store) AsStranger() *Store {
+	stranger := &Store{cfg: s.cfg, transport: s.transport}
+	stranger.token.Store(new(rand.Text()))
+	return stranger
 }
