@@ -99,15 +99,15 @@ const minStart = 4
 func checkStart(at, start string) error {
 	scheme, rest, isAddress := strings.Cut(start, "://")
 	host, _, closed := strings.Cut(rest, "/")
-	switch upper := strings.ToUpper(start); {
+	switch lower := fold(start); {
 	case len(start) > MaxStart || !ASCII.spells(start):
 		return trust.BadField(at, "want at most %d visible ASCII characters", MaxStart)
 	case !distinctive(start):
 	case len(start) < minStart:
 		return trust.BadField(at, "want only digits, or at least %d characters", minStart)
-	case strings.Contains(upper, "HT1:"), strings.Contains(upper, "HC1:"), strings.ContainsAny(start[:1], `{["`):
+	case strings.Contains(lower, "ht1:"), strings.Contains(lower, "hc1:"), strings.ContainsAny(start[:1], `{["`):
 		return trust.BadField(at, "is that of a signed credential or of JSON, which are never read as such a code")
-	case !isAddress && (strings.HasPrefix("HTTPS://", upper) || strings.HasPrefix("HTTP://", upper)),
+	case !isAddress && (strings.HasPrefix("https://", lower) || strings.HasPrefix("http://", lower)),
 		isAddress && !(closed && characters.Only(scheme, characters.Lower, MaxStart) &&
 			characters.Only(host, characters.Digits+characters.Lower+".-:", MaxStart)):
 		return trust.BadField(at, "want an address in lower case up to the / after its host at least, such as https://s.sh.gov.cn/")
