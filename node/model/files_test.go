@@ -27,6 +27,7 @@ func (w *world) issuePDF() bool {
 	l.truth.File, l.signed = true, sm3.Sum(data[:from], data[to:])
 	l.forms = []form{{pdf.Format, data}, {pdf.Format, data}, {extendedPDF, slices.Concat(data, []byte("%later\n"))}}
 	w.notef("%s, as a PDF", l)
+	w.ask(l, cheapDoors[:1]) // nobody has affirmed it yet
 	if w.touch(l); len(running(l.home().nodes)) > 0 && w.chance("affirmed", 75) {
 		w.speakOfPDF(l.authority(), l, model.Affirmation, "valid")
 	}
