@@ -115,7 +115,8 @@ func TestACodeReleasesTheStatusAndAMaskedName(t *testing.T) {
 	d := newDesk(t)
 	q := d.about(liveCode)
 	a := d.home.Ask(t.Context(), q)
-	want := fmt.Sprintf(`{"licences":[{"type":%q,"typeName":"示例证","authority":%q,"status":"active","holder":"示**"}]}`, cardType, d.police.Code)
+	want := fmt.Sprintf(`{"licences":[{"type":%q,"typeName":"示例证","authority":%q,"authorityName":%q,"status":"active","holder":"示**"}]}`,
+		cardType, d.police.Code, d.view.Provinces[guangdong].List.Evaluated().Anchors[0].Name)
 	if string(a.Body) != want || d.calls != 1 || len(d.commands) != 0 {
 		t.Errorf("Ask = %s %s after %d calls and %d bytes to the ledger, want %s after one call", summary(a), a.Body, d.calls, len(d.commands), want)
 	}
