@@ -23,6 +23,7 @@ var tables = map[string][]row{
 	"signature":          signatureRows,
 	"unlisted":           unlistedRows,
 	"lapses":             lapseRows,
+	"algorithms":         algorithmRows,
 	"issuers":            severalIssuersRows,
 	"chain":              chainRows,
 	"renewal":            renewalRows,

@@ -9,6 +9,7 @@ import (
 	"github.com/hutong-project/hutong/node/services/sharing/dialect"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -21,6 +22,9 @@ var onPaper = []string{"certificateIssuedDate", "certificateEffectiveDate", "cer
 func (s *showing) released(c logged) ask.Shown {
 	all := c.record.AllFields()
 	l := ask.Shown{Type: c.Type, Authority: c.Issuer, AuthorityName: all[fieldIssuerName], Status: c.over(c.record.Status)}
+	if l.AuthorityName == "" {
+		l.AuthorityName = listedName(s.cfg.Registry.View().Provinces[s.cfg.Own], c)
+	}
 	face := []credential.Claim{{Name: "certificateTypeName", Value: all["certificateTypeName"]}, {Name: dialect.Title, Value: all[dialect.Title]}}
 	for _, h := range c.record.Holders {
 		face = append(face, credential.Claim{Name: fieldName, Value: strings.TrimSpace(h.Name)})
@@ -47,6 +51,18 @@ func (s *showing) released(c logged) ask.Shown {
 		l.Identifier, l.HolderCode = p.Identifier, s.home.makeCode(&p, s.cfg.Now()+codeLife, random())
 	}
 	return l
+}
+
+// listedName returns the name of a licence's issuer in the trust list, or "".
+func listedName(p *registry.Province, c logged) string {
+	if p.Counts() && p.HasAuthority(c.Issuer) {
+		for _, a := range p.List.Evaluated().Anchors {
+			if a.Authority == c.Issuer && a.IssuesType(c.Type) {
+				return a.Name
+			}
+		}
+	}
+	return ""
 }
 
 // maskedNames keeps the first character of each name that has more than one.

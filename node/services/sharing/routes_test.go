@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/node/services/sharing"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -62,6 +63,29 @@ func TestVerifyFileNamesAnUnlistedSigner(t *testing.T) {
 			if !strings.Contains(got, want) {
 				t.Errorf("%s: %s, want %s", path, got, want)
 			}
+		}
+	}
+}
+
+// A line end after a sealed PDF must reach the verdict in every encoding.
+func TestChangedPDF(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.FrontWith(t, withSharing)
+	by := ofdtest.Value{Signer: ofdtest.Holder{Certificate: w.Own.Certificate, Key: w.Own.Key}}
+	sealed := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: by}).Data
+	file := string(sealed) + "\n"
+	in64, length := base64.StdEncoding.EncodeToString([]byte(file)), fmt.Sprintf(`"sealedBytes":%d`, len(sealed))
+	for _, c := range []struct{ path, kind, body, want string }{
+		{apitest.VerifyPath, formats.PDFType, file, length},
+		{apitest.VerifyPath, "application/json", fmt.Sprintf(`{"credential":%q}`, in64), length},
+		{"/license/national/verifyfile", "", fmt.Sprintf(`{"data":{"certificate":%q}}`, in64), fmt.Sprintf("前 %d 字节 [", len(sealed))},
+	} {
+		r := apitest.Request{Method: http.MethodPost, Path: c.path, Kind: c.kind, Body: c.body}
+		if c.kind == "" {
+			r.Token = "T0"
+		}
+		if got := f.Send(r).Body.String(); !strings.Contains(got, c.want) || !strings.Contains(got, "changed-after-sealing") {
+			t.Errorf("%s as %s = %s, want changed-after-sealing and %s", c.path, c.kind, got, c.want)
 		}
 	}
 }

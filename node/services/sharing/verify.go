@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -74,6 +75,12 @@ func remarks(v *verdict.Verdict) (text string) {
 	}
 	if c := v.Claimed; c != nil {
 		text += claimedRemark(c, v.Reasons[0].Advice)
+	}
+	if c := v.Credential; c != nil && c.Format == pdf.Format && v.Issuer != nil { // it may be a letter of any authority
+		text += "；盖章机构：" + v.Issuer.ProvinceZH + " " + v.Issuer.Name
+	}
+	if c := v.Credential; c != nil && c.SealedBytes != 0 {
+		text += "；签章时的版本是文件的前 " + strconv.FormatUint(c.SealedBytes, 10) + " 字节"
 	}
 	if c := v.Credential; c != nil && c.Copy != nil {
 		if !c.Copy.Until.IsZero() {
