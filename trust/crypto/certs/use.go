@@ -57,7 +57,6 @@ var healthPurposes = map[string]string{
 }
 
 // CanSign checks that the certificate allows its key to sign for u. It requires a supported algorithm, a matching extended key usage,
-// and no unknown critical extension. If keyUsage is present, it must include digitalSignature or
 // and no unknown critical extension. A certificate without extended key usage allows both uses, as real time-stamping certificates need.
 // If keyUsage is present, it must include digitalSignature or
 // nonRepudiation. Other bits are allowed, because real tax certificates set all of them.

@@ -89,11 +89,11 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	person := w.Issue(pkitest.Profile{Name: victim.Name})
 	named := w.Issue(pkitest.Profile{Name: victim.Code})
 	stamper := w.Issue(pkitest.Profile{Name: "时间戳", Extensions: []string{"extendedKeyUsage=critical,timeStamping"}})
-	serverStamper := w.Issue(pkitest.Profile{Name: "网站", Extensions: []string{"extendedKeyUsage=serverAuth"}})
+	plainStamper := w.Issue(pkitest.Profile{Name: "无用途的时间戳"})
 	ownMaker := w.Issue(pkitest.Profile{Name: "伪造者的制章系统", Until: time.Now().AddDate(0, -18, 0)})
 	w.seal("1", pkitest.Licence{Signer: fake})
 	w.seal("2", pkitest.Licence{Signer: company, Authority: victim.Code, Maker: ownMaker, Stamper: stamper})
-	w.seal("3", pkitest.Licence{Signer: company, Stamper: serverStamper})
+	w.seal("3", pkitest.Licence{Signer: company, Stamper: plainStamper})
 	w.seal("4", pkitest.Licence{Signer: person, Authority: victim.Code})
 	w.seal("5", pkitest.Licence{Signer: named, Authority: victim.Code})
 	w.seal("6", pkitest.Licence{Signer: w.Authorities[1], Authority: victim.Code, Type: otherType})
@@ -124,7 +124,6 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 		{company, victim.Code, "names the authority " + company.Code}, {company, company.Code, "not the code of a state organ"},
 		{person, "", "names no authority"}, {named, "", "only in the certificate's name"}, {w.Authorities[1], victim.Code, "names the authority"},
 		{ownMaker, "", "no signer with consent"}, {ownMaker, "", "after its certificate had expired"},
-		{stamper, "", "anybody can add"}, {serverStamper, "", "extended key usage"},
 		{stamper, "", "anybody can add"}, {plainStamper, "", "anybody can add"},
 	} {
 		if r := w.rowOf(rows, c.party, c.code); r.Consent || !strings.Contains(remarks(r), c.says) {
@@ -143,7 +142,7 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	if err == nil || len(w.p.List.Draft.Anchors) != 4 {
 		t.Errorf("import of every row = %v with %d anchors, want an error and no change", err, len(w.p.List.Draft.Anchors))
 	}
-	for _, r := range []*enrol.Row{w.rowOf(read, fake, ""), w.rowOf(read, fakeCA.Root, ""), w.rowOf(read, company, victim.Code), w.rowOf(read, serverStamper, "")} {
+	for _, r := range []*enrol.Row{w.rowOf(read, fake, ""), w.rowOf(read, fakeCA.Root, ""), w.rowOf(read, company, victim.Code), w.rowOf(read, plainStamper, "")} {
 		if r.Err == nil {
 			t.Errorf("row %d of %s has no fault", r.Number, r.Name)
 		}
