@@ -296,4 +296,7 @@ func TestConformanceSealedPDF(t *testing.T) {
 	check("seal-z-digest-rewritten", verdict.Indeterminate, verdict.FileRewritten)
 	check("cms-sm2-altered", verdict.Invalid, verdict.ContentAltered)
 	check("unsigned", verdict.NotRead, verdict.Unsigned)
+	check("cms-rsa-no-attributes", verdict.Indeterminate, verdict.AlgorithmNotAccepted)
+	w.national.Roots, w.province(shanghai).Algorithms = append(w.national.Roots, certificate("rsa-signer")), []string{"SM2", "RS256"}
+	check("cms-rsa-no-attributes", verdict.Indeterminate, verdict.FileStatusNotStated)
 }
