@@ -3,19 +3,88 @@ package eseal
 import (
 	"bytes"
 
-	"golang.org/x/crypto/cryptobyte"
+	"golang.org/x/crypto/cryptobyte/asn1"
 )
+
+// Limits on the search for the end of an element of indefinite length. Signers cut long strings into pieces of 1,000 bytes.
+const (
+	maxBERDepth    = 24
+	maxBERElements = 1 << 15
+)
+
+const constructed = 0x20 // the bit of a tag
+
+// A berElement is one element in the Basic Encoding Rules (X.690), with a tag of one byte.
+type berElement struct {
+	content []byte
+	size    int  // with the header and any end-of-contents
+	loose   bool // its length is indefinite or padded, which DER forbids
+}
+
+// readBER reads the element at the start of data.
+func readBER(data []byte) (e berElement, ok bool) {
+	left := maxBERElements
+	return walkBER(data, maxBERDepth, &left)
+}
+
+func walkBER(data []byte, depth int, left *int) (e berElement, ok bool) {
+	if *left--; len(data) < 2 || data[0] == 0 || data[0]&0x1f == 0x1f || *left < 0 {
+		return e, false
+	}
+	if data[1] == 0x80 {
+		if data[0]&constructed == 0 || depth == 0 {
+			return e, false
+		}
+		end := 2
+		for !bytes.HasPrefix(data[end:], []byte{0, 0}) {
+			inner, ok := walkBER(data[end:], depth-1, left)
+			if !ok {
+				return e, false
+			}
+			end += inner.size
+		}
+		return berElement{data[2:end], end + 2, true}, true
+	}
+	start, length := 2, int64(data[1])
+	if length > 0x80 {
+		if start += int(length - 0x80); start > 6 || start > len(data) {
+			return e, false
+		}
+		length = 0
+		for _, b := range data[2:start] {
+			length = length<<8 | int64(b)
+		}
+		e.loose = data[2] == 0 || length < 0x80
+	}
+	if length > int64(len(data)-start) {
+		return e, false
+	}
+	e.size = start + int(length)
+	e.content = data[start:e.size]
+	return e, true
+}
+
+// pieces reads an OCTET STRING, which BER may cut into pieces.
+func (r *reader) pieces(what string) (all []byte) {
+	if !r.peek(asn1.OCTET_STRING | constructed) {
+		return r.octets(what)
+	}
+	r.note(NotDER)
+	for list := r.enter(asn1.OCTET_STRING|constructed, what); list.more(); {
+		all = append(all, list.octets(what)...)
+	}
+	return all
+}
 
 // Unpad returns the signed value at the start of data. Only zeros may follow it, as in the /Contents of a PDF signature. The error is a
 // *MalformedError.
 func Unpad(data []byte) ([]byte, error) {
-	var value cryptobyte.String
-	rest := cryptobyte.String(data)
-	if !rest.ReadAnyASN1Element(&value, nil) {
-		return nil, &MalformedError{"signed value: no SEQUENCE of definite length"}
+	e, ok := readBER(data)
+	if !ok {
+		return nil, &MalformedError{"signed value: no complete ASN.1 element"}
 	}
-	if bytes.Count(rest, []byte{0}) != len(rest) {
+	if rest := data[e.size:]; bytes.Count(rest, []byte{0}) != len(rest) {
 		return nil, &MalformedError{"signed value: bytes other than zeros after its end"}
 	}
-	return value, nil
+	return data[:e.size], nil
 }

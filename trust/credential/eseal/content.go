@@ -5,12 +5,13 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
 // Content is the bytes that a signed value is about. It computes each digest at most once. It is not safe for concurrent use.
 type Content struct {
-	// ZFirst tries SM3(Z ‖ content) as a dataHash before the plain SM3. Both are accepted, so it affects only speed.
+	// ZFirst tries SM3(Z ‖ content) as the signed digest before the plain SM3. Both are accepted, so it affects only speed.
 	ZFirst bool
 
 	parts  [][]byte
@@ -40,9 +41,6 @@ func (c *Content) SM3() (sum trust.Digest) {
 
 // sum returns the digest under the algorithm with this OID. It is nil for an unknown algorithm or an exhausted budget.
 func (c *Content) sum(oid string) []byte {
-	if isSM3(oid) {
-		oid = oidSM3
-	}
 	if c.sums[oid] == nil && digests[oid] != nil && c.budget.Take(c.size, budget.Byte) == nil {
 		h := digests[oid]()
 		for _, part := range c.parts {
@@ -53,9 +51,19 @@ func (c *Content) sum(oid string) []byte {
 	return c.sums[oid]
 }
 
-func (c *Content) hasSum(oid string, want []byte) bool {
-	sum := c.sum(oid)
-	return sum != nil && bytes.Equal(sum, want)
+// hasDigest reports whether want is the digest of the content. An SM3 may begin with the Z of signer, as SM2 itself hashes a message.
+func (c *Content) hasDigest(oid string, want []byte, signer *certs.Certificate) bool {
+	if len(want) != trust.HashSize { // that of both algorithms
+		return false
+	}
+	plain := func() bool { return bytes.Equal(c.sum(oid), want) }
+	if oid != oidSM3 || signer == nil || signer.SM2Key() == nil {
+		return plain()
+	}
+	if c.ZFirst && c.sums[oid] == nil {
+		return c.hasSumAfter(signer.SM2Key().Z(), want) || plain()
+	}
+	return plain() || c.hasSumAfter(signer.SM2Key().Z(), want)
 }
 
 // hasSumAfter reports whether want is SM3(z ‖ content).

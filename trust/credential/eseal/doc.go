@@ -1,11 +1,11 @@
 // Package eseal parses electronic seals, signatures made with them, and GB/T 35275 signed messages. It verifies a signature value
 // against a single certificate.
 //
-// Every structure keeps the signed bytes exactly as received. Lengths must be definite and minimal. Memory use is proportional to the
-// input. Package sealcheck checks chains, times and revocation.
+// Every structure keeps the signed bytes exactly as received. Lengths must be definite and minimal, except in the unsigned parts of a
+// signed message. Memory use is proportional to the input. Package sealcheck checks chains, times and revocation.
 //
 // The package implements GM/T 0031-2014 ("v1"), GB/T 38540-2020 ("v4"), GM/T 0031-2025 ("v5", as one library writes it), GB/T
-// 35275-2017, and the bare SM2Signature of GB/T 35276. docs/formats/ofd.md lists the accepted variants.
+// 35275-2017, CMS (RFC 5652) and the bare SM2Signature of GB/T 35276. docs/formats/signed-values.md lists the accepted variants.
 package eseal
 
 // Input limits.
@@ -34,5 +34,8 @@ const (
 	TimeWithoutZone   Defect = "time-without-zone"   // read as UTC+8
 	TimeAsText        Defect = "time-as-text"        // text inside the BIT STRING of a v1 signature
 	TimeStampUnproved Defect = "time-stamp-unproved" // a time stamp proves nothing: it is in a seal, in toSign, or unparsable
-	TimeKindUnusual   Defect = "time-kind-unusual"   // UTCTime instead of GeneralizedTime, or the reverse
+	TimeKindUnusual   Defect = "time-kind-unusual"   // UTCTime instead of GeneralizedTime, or the reverse, in its tag or its digits
+	ListTypeUnusual   Defect = "list-type-unusual"   // certListType does not say what the seal's list of signers contains
+	NotDER            Defect = "not-der"             // a signed message has indefinite or padded lengths, or a string in pieces
+	StrayDigest       Defect = "stray-digest"        // digestAlgorithms names an algorithm that the signer did not use
 )

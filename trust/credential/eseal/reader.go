@@ -1,16 +1,16 @@
 package eseal
 
 import (
+	stdasn1 "encoding/asn1"
 	"errors"
 	"fmt"
 	"slices"
-
-	stdasn1 "encoding/asn1"
 
 	"golang.org/x/crypto/cryptobyte"
 	"golang.org/x/crypto/cryptobyte/asn1"
 
 	"github.com/hutong-project/hutong/trust/encoding/charset"
+	"github.com/hutong-project/hutong/trust/encoding/der"
 )
 
 // A MalformedError names the part of a structure that violates its standard.
@@ -28,7 +28,8 @@ func tag(n uint8) asn1.Tag { return asn1.Tag(n).ContextSpecific().Constructed() 
 // The argument "what" of its methods names the field in error messages.
 type reader struct {
 	rest      cryptobyte.String
-	*findings // shared with the readers of nested elements
+	*findings      // shared with the readers of nested elements
+	ber       bool // lengths may be indefinite or padded, also in nested elements
 }
 
 // findings are the first error and the tolerated defects of one structure.
@@ -68,13 +69,23 @@ func (f *findings) open(der cryptobyte.String, what string) reader {
 	return r
 }
 
-// open starts reading a structure of at most limit bytes.
-func open(der []byte, limit int, what string) reader {
+// openBER is open for a structure whose encoding nobody signs.
+func (f *findings) openBER(data []byte, what string) reader {
+	outer := reader{rest: data, findings: f, ber: true}
+	r := outer.sequence(what)
+	if outer.more() {
+		f.malformed("%s: %d bytes after its end", what, len(outer.rest))
+	}
+	return r
+}
+
+// within returns the findings for a structure of at most limit bytes.
+func within(der []byte, limit int, what string) *findings {
 	f := new(findings)
 	if len(der) > limit {
 		f.tooLarge("%s of %d bytes, want at most %d", what, len(der), limit)
 	}
-	return f.open(der, what)
+	return f
 }
 
 // result returns v, or the error that occurred while reading it.
@@ -89,6 +100,12 @@ func (r *reader) more() bool { return r.err == nil && !r.rest.Empty() }
 
 func (r *reader) peek(t asn1.Tag) bool { return r.err == nil && r.rest.PeekASN1Tag(t) }
 
+// apart returns a reader whose errors and defects are not those of r, for a part on which nothing depends.
+func (r reader) apart() reader {
+	r.findings = new(findings)
+	return r
+}
+
 // end fails if any bytes are left.
 func (r *reader) end(what string) {
 	if r.more() {
@@ -99,21 +116,30 @@ func (r *reader) end(what string) {
 // count returns the number of elements left, up to seven, or −1 if one of those is malformed. It consumes nothing.
 func (r *reader) count() (n int) {
 	for s := r.rest; !s.Empty() && n <= 6; n++ {
-		var element cryptobyte.String
-		if !s.ReadAnyASN1Element(&element, nil) {
+		e, ok := readBER(s)
+		if !ok {
 			return -1
 		}
+		s = s[e.size:]
 	}
 	return n
 }
 
 // enter reads an element with tag t and returns a reader for its content.
 func (r *reader) enter(t asn1.Tag, what string) reader {
-	inner := reader{findings: r.findings}
-	if r.err == nil && !r.rest.ReadASN1(&inner.rest, t) {
-		r.malformed("%s, want an element with tag %#02x", what, uint8(t))
-		inner.rest = nil
+	inner := reader{findings: r.findings, ber: r.ber}
+	if r.err != nil {
+		return inner
 	}
+	e, ok := readBER(r.rest)
+	if !ok || !r.peek(t) || e.loose && !r.ber {
+		r.malformed("%s, want an element with tag %#02x", what, uint8(t))
+		return inner
+	}
+	if e.loose {
+		r.note(NotDER)
+	}
+	inner.rest, r.rest = e.content, r.rest[e.size:]
 	return inner
 }
 

@@ -56,7 +56,7 @@ type SignerDigest struct {
 // ParseSeal parses a seal. A seal of two elements is V1. With four or five elements, the header selects V4 or V5. The error is a
 // *MalformedError or wraps ErrTooLarge.
 func ParseSeal(data []byte) (*Seal, error) {
-	r := open(data, MaxSealSize, "seal")
+	r := within(data, MaxSealSize, "seal").open(data, "seal")
 	s := &Seal{Raw: data}
 	elements := r.count()
 	switch elements {
@@ -118,19 +118,23 @@ func (s *Seal) readProperty(r reader) {
 	r.end("property")
 }
 
+// readSigners goes by the tag of each entry, because one vendor writes a listType of its own.
 func (s *Seal) readSigners(r reader, listType int) {
 	for n := 0; r.more(); n++ {
+		kind := 1
 		switch {
 		case n == MaxCertificates:
 			r.tooLarge("more than %d entries in certList", MaxCertificates)
-		case listType == 1:
-			s.Signers = append(s.Signers, r.octets("certList entry"))
-		case listType == 2:
+		case r.peek(asn1.SEQUENCE):
+			kind = 2
 			entry := r.sequence("certDigestList entry")
 			s.SignerDigests = append(s.SignerDigests, SignerDigest{entry.text("digest type"), entry.octets("digest value")})
 			entry.end("certDigestList entry")
 		default:
-			r.malformed("certListType %d, want 1 or 2", listType)
+			s.Signers = append(s.Signers, r.octets("certList entry"))
+		}
+		if kind != listType {
+			r.note(ListTypeUnusual)
 		}
 	}
 }

@@ -45,18 +45,20 @@ func ParseTimeText(s string) (t trust.Time, zoned, ok bool) {
 	return trust.TimeOf(parsed), zoned, true
 }
 
-// time reads a UTCTime or GeneralizedTime. A type other than want is a defect.
+// time reads a UTCTime or GeneralizedTime. The number of digits decides whether the year has two or four. A type other than want,
+// or the digits of the other type, is a defect.
 func (r *reader) time(want asn1.Tag, what string) trust.Time {
 	kind, digits := asn1.GeneralizedTime, 14
 	if r.peek(asn1.UTCTime) {
 		kind, digits = asn1.UTCTime, 12
 	}
 	text := r.enter(kind, what).rest
-	if len(text)-len(bytes.TrimLeft(text, "0123456789")) != digits {
+	found := len(text) - len(bytes.TrimLeft(text, "0123456789"))
+	if found != 12 && found != 14 {
 		r.malformed("%s, want a time to the second", what)
 	}
 	t := r.timeText(text, what)
-	if kind != want {
+	if kind != want || found != digits {
 		r.note(TimeKindUnusual)
 	}
 	return t
@@ -83,7 +85,7 @@ func (r *reader) timeInfo() trust.Time {
 	if !r.peek(asn1.BIT_STRING) {
 		return r.time(asn1.GeneralizedTime, what)
 	}
-	inner := reader{r.bits(what), r.findings}
+	inner := reader{rest: r.bits(what), findings: r.findings}
 	switch {
 	case inner.peek(asn1.UTCTime), inner.peek(asn1.GeneralizedTime):
 		t := inner.time(asn1.UTCTime, what)

@@ -1,25 +1,25 @@
 package eseal
 
 import (
-	"bytes"
+	"cmp"
 
 	"golang.org/x/crypto/cryptobyte/asn1"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
-	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
 // A TimeStamp is a time-stamp token (RFC 3161; GM/T 0033 with SM3 and SM2), in which a third party attests that a value existed.
 type TimeStamp struct {
 	Time trust.Time // genTime
 
-	imprint []byte // SM3 of the stamped value
+	imprint []byte // digest of the stamped value
+	digest  string // its algorithm
 	token   *Message
 }
 
 // ParseTimeStamp parses a token or a TimeStampResp that contains one. It is strict: genTime must have a zone and the imprint must be an
-// SM3 digest. The signed content type must be TSTInfo, so that no other signed message can pass as a time stamp.
+// SM3 or SHA-256 digest. The signed content type must be TSTInfo, so that no other signed message can pass as a time stamp.
 func ParseTimeStamp(der []byte) (*TimeStamp, error) {
 	s, imprint, r := readToken(der)
 	switch m := s.token; {
@@ -27,16 +27,18 @@ func ParseTimeStamp(der []byte) (*TimeStamp, error) {
 		return nil, r.err
 	case m.attributes == nil || m.contentType != oidTSTInfo:
 		r.malformed("time stamp: the signed content type is not TSTInfo")
-	case m.checkContent(NewContent(nil, m.Content)) != nil:
+	case digests[m.digestAlgorithm] == nil:
+		r.fail(ErrAlgorithm)
+	case !NewContent(nil, m.Content).hasDigest(m.digestAlgorithm, m.digest, nil):
 		r.malformed("time stamp: messageDigest does not match the content")
 	case len(r.defects) != 0:
 		r.malformed("genTime, want a GeneralizedTime with a zone")
 	}
-	algorithm := imprint.oid("messageImprint algorithm")
+	s.digest = imprint.digestAlgorithm("messageImprint algorithm")
 	s.imprint = imprint.octets("hashedMessage")
 	imprint.end("messageImprint")
-	if !isSM3(algorithm) || len(s.imprint) != trust.HashSize {
-		r.malformed("messageImprint, want an SM3 digest")
+	if digests[s.digest] == nil || len(s.imprint) != trust.HashSize {
+		r.malformed("messageImprint, want an SM3 or SHA-256 digest")
 	}
 	for _, t := range []asn1.Tag{asn1.SEQUENCE, asn1.BOOLEAN, asn1.INTEGER, tag(0), tag(1)} { // accuracy, ordering, nonce, tsa, extensions
 		r.optional(t, "TSTInfo after genTime")
@@ -48,7 +50,7 @@ func ParseTimeStamp(der []byte) (*TimeStamp, error) {
 // readToken reads a token, or a TimeStampResp that grants one, up to genTime. It returns readers for messageImprint and for the rest of
 // TSTInfo. Their findings contain any error, and the defects of genTime.
 func readToken(der []byte) (s *TimeStamp, imprint, rest reader) {
-	r := new(findings).open(der, "time stamp")
+	r := new(findings).openBER(der, "time stamp")
 	if r.peek(asn1.SEQUENCE) {
 		status := r.sequence("PKIStatusInfo")
 		if code := status.integer("PKIStatus"); code != 0 && code != 1 {
@@ -57,11 +59,12 @@ func readToken(der []byte) (s *TimeStamp, imprint, rest reader) {
 		der = r.rest
 	}
 	token, err := ParseMessage(der)
+	err = cmp.Or(r.err, err)
 	if err != nil {
 		r.fail(err)
 		return new(TimeStamp), r, r
 	}
-	r = r.open(token.Content, "TSTInfo")
+	r = new(findings).open(token.Content, "TSTInfo")
 	if r.integer("TSTInfo version") != 1 {
 		r.malformed("TSTInfo version, want 1")
 	}
@@ -74,8 +77,7 @@ func readToken(der []byte) (s *TimeStamp, imprint, rest reader) {
 
 // Covers reports whether the stamp was made over value.
 func (s *TimeStamp) Covers(value []byte) bool {
-	sum := sm3.Sum(value)
-	return bytes.Equal(s.imprint, sum[:])
+	return NewContent(nil, value).hasDigest(s.digest, s.imprint, nil)
 }
 
 // IsSigner reports whether the token names c as its signer.

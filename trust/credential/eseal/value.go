@@ -1,23 +1,29 @@
 package eseal
 
 import (
+	"bytes"
+
 	"golang.org/x/crypto/cryptobyte/asn1"
 
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// A Value is the content of a SignedValue file. Exactly one field is set.
+// A Value is the content of a SignedValue file of OFD, or of the /Contents of a PDF signature. Exactly one field is set.
 type Value struct {
 	Sealed  *Signature
 	Message *Message
 	Bare    []byte // SEQUENCE{r, s} or r ‖ s, without a certificate
 }
 
-// ParseValue parses a SignedValue file. The first inner element determines the form: an OID (GB/T 35275), an INTEGER (a bare SM2
+// ParseValue parses a signed value. The first inner element determines the form: an OID (GB/T 35275), an INTEGER (a bare SM2
 // signature) or a SEQUENCE (a signature with a seal).
 func ParseValue(data []byte) (*Value, error) {
-	r := open(data, MaxSize, "signed value")
+	open := within(data, MaxSize, "signed value").open
+	if e, _ := readBER(data); bytes.HasPrefix(e.content, []byte{byte(asn1.OBJECT_IDENTIFIER)}) {
+		open = within(data, MaxSize, "signed value").openBER
+	}
+	r := open(data, "signed value")
 	v := new(Value)
 	switch {
 	case r.err != nil && len(data) == sm2sig.RawSize:
@@ -48,32 +54,28 @@ func (v *Value) Signed(c *Content) Signed {
 	return Signed{Message: c.joined(), value: v.Bare}
 }
 
-// CheckContent returns ErrContent unless the value is about c. A sealed signature's dataHash is the SM3 of c, or SM3(Z ‖ c) with the Z of
-// signer, which may be nil. A signature that is directly over c passes: Signed.Verify decides.
+// CheckContent returns ErrContent unless the value is about c. An SM3 of c may be plain or SM3(Z ‖ c) with the Z of signer, which may be
+// nil. A signature that is directly over c passes: Signed.Verify decides. ErrAlgorithm says that the value names an algorithm that is
+// not accepted, so that its digest was not compared.
 func (v *Value) CheckContent(c *Content, signer *certs.Certificate) error {
 	switch {
 	case v.Message != nil:
-		return v.Message.checkContent(c)
-	case v.Sealed == nil:
+		return v.Message.checkContent(c, signer)
+	case v.Sealed == nil || c.hasDigest(oidSM3, v.Sealed.DataHash, signer):
 		return nil
+	case v.Sealed.signed.accepted() == "":
+		return ErrAlgorithm
 	}
-	first := func() bool { return c.hasSum(oidSM3, v.Sealed.DataHash) }
-	second := func() bool {
-		return signer != nil && signer.SM2Key() != nil && c.hasSumAfter(signer.SM2Key().Z(), v.Sealed.DataHash)
-	}
-	if c.ZFirst && c.sums[oidSM3] == nil {
-		first, second = second, first
-	}
-	if !first() && !second() {
-		return ErrContent
-	}
-	return nil
+	return ErrContent
 }
 
 // Stamp returns the unparsed time stamp on the signature (see ParseTimeStamp) and the bytes that it must cover. token is nil if there is none.
 func (v *Value) Stamp() (token, over []byte) {
-	if v.Sealed != nil {
+	switch {
+	case v.Sealed != nil:
 		return v.Sealed.TimeStamp, v.Sealed.Value()
+	case v.Message != nil:
+		return v.Message.timeStamp, v.Message.value
 	}
 	return nil, nil
 }

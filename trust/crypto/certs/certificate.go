@@ -102,14 +102,31 @@ func (c *Certificate) Issuer() Name { return c.issuer }
 // OrganizationCode returns the code in extension 1.2.156.10260.4.1.4 (组织机构代码 or 统一社会信用代码), or "".
 func (c *Certificate) OrganizationCode() string { return c.orgCode }
 
-// Algorithm returns the only algorithm with which the key may verify credentials, or false if there is none.
+// Algorithm returns the algorithm with which the key may verify credentials, or false if there is none. For RSA it is PS256; see Can.
 func (c *Certificate) Algorithm() (Algorithm, bool) { return c.key.algorithm() }
+
+// Can reports whether the key may verify credentials with alg. Only an RSA key can do two: PS256 and RS256. The format of a credential
+// allows at most one of them.
+func (c *Certificate) Can(alg Algorithm) bool { return c.key.can(alg) }
+
+// KeyName describes the key for people: "SM2", "RSA-1024", "P-256" or "?".
+func (c *Certificate) KeyName() string {
+	switch k := c.key; {
+	case k.sm2 != nil:
+		return "SM2"
+	case k.ec != nil:
+		return k.ec.Params().Name
+	case k.rsaBits > 0:
+		return fmt.Sprint("RSA-", k.rsaBits)
+	}
+	return "?"
+}
 
 // SM2Key returns the certificate's key, or nil if it is not an SM2 key.
 func (c *Certificate) SM2Key() *sm2sig.PublicKey { return c.key.sm2 }
 
 // Verify reports whether signature is valid for message under the certificate's key. SM2 (default user ID) and ES256 signatures are r ‖
-// s in 64 bytes. PS256 is RSASSA-PSS with SHA-256 and a 32-byte salt. Verify returns false if alg is not the key's algorithm.
+// s in 64 bytes. PS256 is RSASSA-PSS with SHA-256 and a 32-byte salt. Verify returns false unless the key Can do alg.
 func (c *Certificate) Verify(alg Algorithm, message, signature []byte) bool {
 	return c.key.verify(alg, message, signature)
 }

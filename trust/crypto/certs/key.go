@@ -16,11 +16,12 @@ import (
 // An Algorithm is a signature algorithm for credentials.
 type Algorithm string
 
-// Supported algorithms. ES256 and PS256 are for partners.
+// Supported algorithms. ES256 and PS256 are for partners. RS256 is for sealed documents, where the national list grants it.
 const (
 	SM2   Algorithm = "SM2"   // SM2-with-SM3, default user id
 	ES256 Algorithm = "ES256" // ECDSA with SHA-256, P-256 only
 	PS256 Algorithm = "PS256" // RSASSA-PSS with SHA-256, salt of 32 bytes
+	RS256 Algorithm = "RS256" // RSASSA-PKCS1-v1_5 with SHA-256
 )
 
 // A publicKey contains at most one key. The zero value rejects all signatures.
@@ -29,6 +30,8 @@ type publicKey struct {
 	sm2 *sm2sig.PublicKey
 	ec  *ecdsa.PublicKey // a NIST curve
 	rsa *rsa.PublicKey
+
+	rsaBits int // also of an RSA key that is unusable
 }
 
 // identify returns the SM3 of the key's canonical encoding. Only SM2 keys have several accepted encodings. All other keys, including
@@ -52,8 +55,13 @@ func (k publicKey) algorithm() (Algorithm, bool) {
 	return "", false
 }
 
+func (k publicKey) can(alg Algorithm) bool {
+	own, ok := k.algorithm()
+	return ok && (own == alg || own == PS256 && alg == RS256)
+}
+
 func (k publicKey) verify(alg Algorithm, message, signature []byte) bool {
-	if own, ok := k.algorithm(); !ok || own != alg {
+	if !k.can(alg) {
 		return false
 	}
 	switch alg {
@@ -70,6 +78,9 @@ func (k publicKey) verify(alg Algorithm, message, signature []byte) bool {
 		hash := sha256.Sum256(message)
 		options := &rsa.PSSOptions{SaltLength: sha256.Size, Hash: crypto.SHA256}
 		return rsa.VerifyPSS(k.rsa, crypto.SHA256, hash[:], signature, options) == nil
+	case RS256:
+		hash := sha256.Sum256(message)
+		return rsa.VerifyPKCS1v15(k.rsa, crypto.SHA256, hash[:], signature) == nil
 	}
 	return false
 }

@@ -137,7 +137,8 @@ func TestVerifyPS256(t *testing.T) {
 			t.Errorf("Verify takes a signature with %s", name)
 		}
 	}
-	if c.Verify(certs.PS256, []byte("other"), pss(32)) || c.Verify(certs.ES256, message, pss(32)) || c.Verify("RS256", message, pkcs1) {
+	if c.Verify(certs.PS256, []byte("other"), pss(32)) || c.Verify(certs.ES256, message, pss(32)) || !c.Verify(certs.RS256, message, pkcs1) ||
+		c.Verify(certs.RS256, []byte("other"), pkcs1) || c.Verify(certs.RS256, message, pss(32)) {
 		t.Error("Verify takes another message or algorithm")
 	}
 

@@ -43,7 +43,7 @@ func parseKey(spki []byte) (key publicKey, defects []string) {
 	}
 	key, defect, err := readKey(spki)
 	if err != nil {
-		return publicKey{}, []string{fmt.Sprintf("unusable public key: %v", err)}
+		return publicKey{rsaBits: key.rsaBits}, []string{fmt.Sprintf("unusable public key: %v", err)}
 	}
 	if defect != "" {
 		defects = []string{defect}
@@ -63,7 +63,7 @@ func readKey(spki cryptobyte.String) (key publicKey, defect string, err error) {
 	named := identifier.ReadASN1ObjectIdentifier(&curve) && identifier.Empty()
 	switch id := algorithm.String(); {
 	case id == oidRSA && string(parameters) == string(stdasn1.NullBytes):
-		key.rsa, err = readRSA(data)
+		key.rsa, key.rsaBits, err = readRSA(data)
 	case id == oidEC && named && curve.String() == oidSM2Curve:
 		defect = "non-canonical encoding of the public key"
 		key.sm2, err = sm2sig.FromPoint(data)
@@ -81,19 +81,19 @@ func readKey(spki cryptobyte.String) (key publicKey, defect string, err error) {
 	return key, defect, err
 }
 
-func readRSA(der cryptobyte.String) (*rsa.PublicKey, error) {
+func readRSA(der cryptobyte.String) (_ *rsa.PublicKey, bits int, _ error) {
 	var content cryptobyte.String
 	n, e := new(big.Int), 0
 	if !der.ReadASN1(&content, asn1.SEQUENCE) || !der.Empty() || !content.ReadASN1Integer(n) || !content.ReadASN1Integer(&e) || !content.Empty() {
-		return nil, errors.New("malformed RSA key")
+		return nil, 0, errors.New("malformed RSA key")
 	}
-	switch bits := n.BitLen(); {
+	switch bits = n.BitLen(); {
 	case bits < minRSABits || bits > maxRSABits:
-		return nil, fmt.Errorf("RSA of %d bits, want %d to %d", bits, minRSABits, maxRSABits)
+		return nil, bits, fmt.Errorf("RSA of %d bits, want %d to %d", bits, minRSABits, maxRSABits)
 	case bits%2 == 1 || n.Sign() < 0 || n.Bit(0) == 0:
-		return nil, errors.New("RSA with a modulus that is negative, even, or of an odd number of bits")
+		return nil, bits, errors.New("RSA with a modulus that is negative, even, or of an odd number of bits")
 	case e < minRSAExponent || e > maxRSAExponent || e%2 == 0:
-		return nil, fmt.Errorf("RSA with exponent %d, want an odd one from %d to %d", e, minRSAExponent, maxRSAExponent)
+		return nil, bits, fmt.Errorf("RSA with exponent %d, want an odd one from %d to %d", e, minRSAExponent, maxRSAExponent)
 	}
-	return &rsa.PublicKey{N: n, E: e}, nil
+	return &rsa.PublicKey{N: n, E: e}, bits, nil
 }
