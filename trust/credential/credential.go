@@ -85,13 +85,13 @@ type Credential struct {
 	KID     []byte
 	KIDRule KIDRule
 
-	Algorithm string   // the claimed algorithm ("SM2", "ES256", "PS256"); the anchor's key decides
+	Algorithm string   // the claimed algorithm ("SM2", "ES256", "PS256", "RS256", or one that is not accepted); the anchor's key decides
 	Chain     [][]byte // up to 3 embedded DER certificates, leaf first; unsigned in some formats
 
 	// Signer is Chain[0] if the format's parser has already parsed it, and nil otherwise.
 	Signer *certs.Certificate
 
-	// Message is the exact signed bytes (the Sig_structure for COSE). Signature is raw r ‖ s for SM2 and ES256, and RSASSA-PSS for PS256.
+	// Message is the exact signed bytes (the Sig_structure for COSE). Signature is raw r ‖ s for SM2 and ES256, and as in PKCS #1 for RSA.
 	// HT1 guarantees 64 bytes, but HC1 passes on any length, so verifiers must check it.
 	Message, Signature []byte
 

@@ -72,6 +72,7 @@ type SealTrust struct {
 	MayMake, MaySign func(*certs.Certificate) bool
 
 	Checks *certs.SignatureCache // optional
+	RSA    bool                  // the national list grants the province certs.RS256
 
 	// TimeStamper returns a time-stamping authority that satisfies named and was trusted at the given time, or nil.
 	TimeStamper func(at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate

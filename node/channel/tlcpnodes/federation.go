@@ -125,7 +125,8 @@ func (f *Federation) verify(p *tlcp.Peer, server bool, now time.Time) (trust.Pro
 func (f *Federation) rootsOf(list *national.Document) *tlcp.Authorities {
 	roots := f.roots.Load()
 	if roots == nil || roots.list != list.Digest {
-		roots = &listedRoots{list.Digest, tlcp.NewAuthorities(list.Roots)}
+		cas := slices.DeleteFunc(slices.Clone(list.Roots), func(c *certs.Certificate) bool { return !c.CA }) // a single signer is no node
+		roots = &listedRoots{list.Digest, tlcp.NewAuthorities(cas)}
 		f.roots.Store(roots)
 	}
 	return roots.Authorities

@@ -10,7 +10,6 @@ import (
 	"golang.org/x/crypto/cryptobyte/asn1"
 
 	"github.com/hutong-project/hutong/trust/encoding/charset"
-	"github.com/hutong-project/hutong/trust/encoding/der"
 )
 
 // A MalformedError names the part of a structure that violates its standard.
@@ -70,7 +69,7 @@ func (f *findings) open(der cryptobyte.String, what string) reader {
 }
 
 // openBER is open for a structure whose encoding nobody signs.
-func (f *findings) openBER(data []byte, what string) reader {
+func (f *findings) openBER(data cryptobyte.String, what string) reader {
 	outer := reader{rest: data, findings: f, ber: true}
 	r := outer.sequence(what)
 	if outer.more() {

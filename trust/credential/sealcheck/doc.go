@@ -5,5 +5,5 @@
 // no trust. Signature.Verify does the rest. The format adds what only it knows, such as which parts of the document a signature covers.
 // Credential, Seals, Findings, Other and Parties translate the result for package verdict.
 //
-// The package does not know where in a document the bytes lie. docs/formats/ofd.md has the rules.
+// The package does not know where in a document the bytes lie. docs/formats/signed-values.md and ofd.md have the rules.
 package sealcheck

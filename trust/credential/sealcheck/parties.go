@@ -9,7 +9,7 @@ import (
 )
 
 // Untrusted returns the input under which Verify consults no list and no clock. Its date, 9999-12-31, is after every signing time.
-func Untrusted() Trust { return Trust{Now: 253402214400} }
+func Untrusted() Trust { return Trust{Now: 253402214400, RSA: true} }
 
 // Parties implements credential.Sealed.Parties. all are the results of Verify under Untrusted, and issuer is an index into them.
 func Parties(all []*Signature, issuer int, known []*certs.Certificate) (parties []credential.Party, intact bool) {

@@ -124,10 +124,13 @@ func (v *Value) Over(content *eseal.Content, stated trust.Time) Signature {
 	if v.Signer != nil {
 		s.setSigner(v.Signer)
 	}
-	if err := v.CheckContent(content, s.Signer); err != nil {
-		s.Record(StepContent, Failed, CodeContentDiffers, err.Error())
-	} else {
+	switch err := v.CheckContent(content, s.Signer); err {
+	case nil:
 		s.Pass(StepContent)
+	case eseal.ErrAlgorithm:
+		s.Record(StepContent, Unknown, CodeAlgorithm, err.Error())
+	default:
+		s.Record(StepContent, Failed, CodeContentDiffers, err.Error())
 	}
 	return s
 }

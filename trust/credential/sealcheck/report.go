@@ -111,7 +111,7 @@ type Signature struct {
 	Parsed *Value // nil if the value is malformed; the only check then says why
 	signed eseal.Signed
 
-	// Message is the exact signed bytes, and Value is the signature as r ‖ s.
+	// Message is the exact signed bytes, and Value is the signature: r ‖ s for SM2, otherwise as encoded.
 	Message, Value []byte
 }
 

@@ -31,7 +31,7 @@ func (s *Signature) checkStamp(t *Trust) {
 	s.Stamped, s.SigningTime, s.TimeSource = at, at, "time-stamp"
 }
 
-// stamp verifies the time stamp over the encoded signature value (GB/T 38540). It returns CodeStamped, CodeStampNotCounted or
+// stamp verifies the time stamp over the encoded signature value (GB/T 38540; RFC 3161, appendix A). It returns CodeStamped, CodeStampNotCounted or
 // CodeStampInvalid.
 func (t *Trust) stamp(token, over []byte) (at trust.Time, code Code, detail string) {
 	if err := t.budget.Verify(len(token)); err != nil {
@@ -51,8 +51,8 @@ func (t *Trust) stamp(token, over []byte) (at trust.Time, code Code, detail stri
 		return 0, CodeStampNotCounted, fmt.Sprintf("its signer was not a trusted time-stamping authority at %s", stamp.Time)
 	}
 	switch err := stamp.Verify(authority); {
-	case err == eseal.ErrAlgorithm:
-		return 0, CodeStampNotCounted, err.Error()
+	case err == eseal.ErrAlgorithm, !t.accepts(authority):
+		return 0, CodeStampNotCounted, eseal.ErrAlgorithm.Error()
 	case err != nil:
 		return 0, CodeStampInvalid, err.Error()
 	case !stamp.Covers(over):

@@ -32,11 +32,16 @@ type Trust struct {
 	// MaySign and MayMake report whether a certificate that chains to Issuers or Makers is authorized. A nil function authorizes all.
 	MaySign, MayMake func(*certs.Certificate) bool
 
+	RSA bool // signers and time-stamping authorities may use certs.RS256
+
 	// Checks optionally caches valid signatures on certificates and seals.
 	Checks *certs.SignatureCache
 
 	budget *budget.Budget // the document's
 }
+
+// accepts reports whether signatures under the key of c may count.
+func (t *Trust) accepts(c *certs.Certificate) bool { return t.RSA || c.Can(certs.SM2) }
 
 // A Revocation is a certificate's revocation status.
 type Revocation struct {

@@ -32,8 +32,9 @@ func (s *Signature) Unusable() error {
 // stated time. The format adds Sealed, Seals, Digest, Defects and the claims.
 func (s *Signature) Credential(format string) *credential.Credential {
 	keyID := s.Signer.KeyID()
+	algorithm, _ := s.signed.Algorithm(s.Signer) // the verdict reports one that is not accepted
 	return &credential.Credential{
-		Format: format, Algorithm: string(certs.SM2), Chain: s.chain(), Signer: s.Signer, KID: keyID[:], KIDRule: credential.KIDKey,
+		Format: format, Algorithm: string(algorithm), Chain: s.chain(), Signer: s.Signer, KID: keyID[:], KIDRule: credential.KIDKey,
 		Message: s.Message, Signature: s.Value, Issued: s.SigningTime,
 	}
 }
@@ -79,7 +80,7 @@ func Seals(all []*Signature, issuer int, covered func(i int) bool) (seals []cred
 func TrustOf(t credential.SealTrust) Trust {
 	return Trust{
 		Now: t.Now, Skew: t.Skew, Issuers: t.Issuers, Makers: t.Makers, Intermediates: t.Intermediates, TimeStamper: t.TimeStamper,
-		MaySign: t.MaySign, MayMake: t.MayMake, Checks: t.Checks,
+		MaySign: t.MaySign, MayMake: t.MayMake, Checks: t.Checks, RSA: t.RSA,
 		Status: func(c *certs.Certificate) (Revocation, error) {
 			since, err := t.Revoked(c)
 			return Revocation{Since: since}, err
@@ -100,10 +101,6 @@ func (s *Signature) Findings(t Trust) (found []credential.SealFinding) {
 	}
 	if s.SigningTime > t.Now+t.Skew {
 		note(credential.ContentUndecided, "the signing time is in the future")
-	}
-	if s.Has(CodeAlgorithm) {
-		// The signature verifies as SM2-with-SM3 but declares a different algorithm.
-		note(credential.ContentUndecided, "the signature or its seal names another algorithm")
 	}
 	for _, c := range s.Checks {
 		if code := sealCode(c); code != "" && !slices.Contains(checkedByVerdict, c.Step) {

@@ -26,28 +26,32 @@ func (s *Signature) verify(t *Trust, proved bool) {
 	if s.Signer == nil {
 		s.findSigner(t)
 	}
-	if s.Signer != nil {
-		verify := s.signed.Verify
-		if proved {
-			verify = s.signed.CheckAlgorithm
-		} else if t.budget.Verify(len(s.Message)) != nil {
+	switch {
+	case proved:
+		s.Pass(StepSignature)
+	case s.Signer != nil:
+		if t.budget.Verify(len(s.Message)) != nil {
 			return
 		}
-		switch err := verify(s.Signer); err {
-		case nil:
-			s.Pass(StepSignature)
-		case eseal.ErrAlgorithm:
-			s.Record(StepSignature, Unknown, CodeAlgorithm, err.Error())
-		default:
-			s.Record(StepSignature, Failed, CodeSignatureInvalid, err.Error())
-		}
-		if !proved {
-			t.checkSigner(s)
-		}
+		s.checkValue(t)
 	}
 	if s.Seal != nil {
 		s.checkSeal(t)
 	}
+}
+
+// checkValue performs steps b to d. Nothing is held against a signer whose algorithm is not accepted.
+func (s *Signature) checkValue(t *Trust) {
+	switch err := s.signed.Verify(s.Signer); {
+	case err == eseal.ErrSignature:
+		s.Record(StepSignature, Failed, CodeSignatureInvalid, err.Error())
+	case err != nil || !t.accepts(s.Signer):
+		s.Record(StepSignature, Unknown, CodeAlgorithm, eseal.ErrAlgorithm.Error())
+		return
+	default:
+		s.Pass(StepSignature)
+	}
+	t.checkSigner(s)
 }
 
 // findSigner searches t.Signers for the signer of a signature without an embedded certificate.

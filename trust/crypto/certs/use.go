@@ -57,7 +57,8 @@ var healthPurposes = map[string]string{
 }
 
 // CanSign checks that the certificate allows its key to sign for u. It requires a supported algorithm, a matching extended key usage,
-// and no unknown critical extension. StampTime must be listed explicitly. If keyUsage is present, it must include digitalSignature or
+// and no unknown critical extension. A certificate without extended key usage allows both uses, as real time-stamping certificates need.
+// If keyUsage is present, it must include digitalSignature or
 // nonRepudiation. Other bits are allowed, because real tax certificates set all of them.
 func (c *Certificate) CanSign(u Use) error {
 	if _, ok := c.Algorithm(); !ok {
@@ -65,9 +66,6 @@ func (c *Certificate) CanSign(u Use) error {
 	}
 	if c.KeyUsagePresent && c.KeyUsage&signingUsages == 0 {
 		return ErrKeyUsage
-	}
-	if u == StampTime && !slices.Contains(c.ExtendedKeyUsage, TimeStamping) {
-		return fmt.Errorf("%w: it lacks time stamping", ErrExtendedUsage)
 	}
 	if err := c.checkUse(u); err != nil {
 		return err

@@ -29,6 +29,8 @@ func whyNotChained(pool *certs.Pool, c *certs.Certificate, err error) string {
 	switch {
 	case !errors.Is(err, certs.ErrNoPath) || top == nil:
 		return err.Error()
+	case top.Issuer() == top.Subject() && !top.CA:
+		return fmt.Sprintf("%q has signed its own certificate; the coordinator admits it with `hutong national root add --single`", top.SubjectText)
 	case top.Issuer() == top.Subject():
 		return fmt.Sprintf("%q is not a national root; the coordinator adds one with `hutong national root add`", top.SubjectText)
 	}

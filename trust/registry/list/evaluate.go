@@ -132,6 +132,9 @@ func (a *Anchor) checkClaims(c *certs.Certificate, entry *national.Province) err
 		if !ok {
 			return trust.Refuse(trust.OverClaim, "certificate: its key fits none of the admitted algorithms")
 		}
+		if c.Can(certs.RS256) && !entry.Code.Partner() {
+			return trust.Refuse(trust.OverClaim, "certificate: RSA key; the coordinator grants %s that with `hutong national admit --rsa`", entry.Code)
+		}
 		return trust.Refuse(trust.OverClaim, "certificate: %s key, which %s may not use", algorithm, entry.Code)
 	}
 	if a.HasRole(RoleIssuer) && !entry.MayName(a.Authority) {
@@ -152,9 +155,12 @@ func (a *Anchor) checkClaims(c *certs.Certificate, entry *national.Province) err
 
 // mayUse reports whether the province may use c's key algorithm. The rule applies to anchors and intermediates.
 func mayUse(entry *national.Province, c *certs.Certificate) bool {
-	algorithm, ok := c.Algorithm()
-	return ok && slices.Contains(entry.Algorithms, string(algorithm))
+	return slices.ContainsFunc(entry.Algorithms, func(a string) bool { return c.Can(certs.Algorithm(a)) })
 }
+
+// Pinned reports whether a list vouches for the anchor's own certificate, and no CA does: it is a partner's, or a single signer among
+// the national roots. The list then decides what it may sign, whatever its usages say.
+func (a *Anchored) Pinned() bool { return a.pinned || len(a.Path) == 1 && !a.Certificate.CA }
 
 // SpeaksFor reports whether the anchor covers the end-entity certificate leaf. It does if it is that certificate, or if it is a CA
 // whose subjects contain the leaf's organization code or the SM3 of its subject name. SpeaksFor does not check that the CA issued the

@@ -42,18 +42,18 @@ func (a *Anchored) checkRole(role Role) error {
 	if first := a.GrantedSince(); first > c.NotAfter {
 		return fmt.Errorf("it ended %s, before its grant starts %s", c.NotAfter, first)
 	}
-	needsSM2 := role != RoleIssuer
+	needsSM2 := role != RoleIssuer && (role != RoleTimeStamp || !c.Can(certs.RS256))
 	for _, format := range sm2Formats {
 		needsSM2 = needsSM2 || a.AllowsFormat(format)
 	}
 	if needsSM2 && c.SM2Key() == nil {
-		return errors.New("seals, time stamps and the formats HT1 and OFD need an SM2 key")
+		return errors.New("seals and the formats HT1 and OFD need an SM2 key, and time stamps one of SM2 or RSA")
 	}
 	err := c.CanSign(use)
 	if err == nil {
 		err = certs.CheckPath(a.Path, certs.PathOptions{Use: use})
 	}
-	if role == RoleIssuer && a.pinned && (errors.Is(err, certs.ErrKeyUsage) || errors.Is(err, certs.ErrExtendedUsage)) {
+	if role == RoleIssuer && a.Pinned() && (errors.Is(err, certs.ErrKeyUsage) || errors.Is(err, certs.ErrExtendedUsage)) {
 		return nil // a verdict only notes this
 	}
 	return err

@@ -170,9 +170,6 @@ func (l *List) parseRoots() ([]*certs.Certificate, error) {
 		if err != nil {
 			return nil, trust.BadField(at, "%v", err)
 		}
-		if !root.CA {
-			return nil, trust.BadField(at, "not a CA certificate")
-		}
 		roots[i] = root
 	}
 	return roots, nil

@@ -236,7 +236,7 @@ func TestListsThatAreRefused(t *testing.T) {
 		{"unknown anchoring", malformed, "anchoring", func(l *national.List) { p(l, "310000").Anchoring = "" }},
 		{"ES256 for a province", contradiction, "algorithms", func(l *national.List) { p(l, "310000").Algorithms = []string{"SM2", "ES256"} }},
 		{"PS256 for a province", contradiction, "algorithms", func(l *national.List) { p(l, "310000").Algorithms = []string{"PS256"} }},
-		{"unknown algorithm", malformed, "algorithms", func(l *national.List) { p(l, "AT").Algorithms = []string{"RS256"} }},
+		{"unknown algorithm", malformed, "algorithms", func(l *national.List) { p(l, "AT").Algorithms = []string{"RS1"} }},
 		{"no algorithm", malformed, "algorithms", func(l *national.List) { p(l, "AT").Algorithms = nil }},
 		{"an algorithm twice", malformed, "algorithms", func(l *national.List) { p(l, "AT").Algorithms = []string{"SM2", "SM2"} }},
 		{"every type for a partner", contradiction, "types", func(l *national.List) { p(l, "AT").Types = []string{"*"} }},

@@ -34,6 +34,11 @@ func Dangers(old, new *Document) (lines []phrase.Text) {
 		}
 	}
 	for _, root := range without(new.Roots, old.Roots) {
+		if !root.CA {
+			lines = append(lines, phrase.New("DANGEROUS: provinces may list the single signer %s, valid from %s to %s, for which no root vouches. Compare its SM3 fingerprint with the owner's: %s",
+				root.SubjectText, root.NotBefore, root.NotAfter, root.Digest()))
+			continue
+		}
 		lines = append(lines, phrase.New("DANGEROUS: every province will trust the new root %s, valid from %s to %s. Compare its SM3 fingerprint with the owner's: %s",
 			root.SubjectText, root.NotBefore, root.NotAfter, root.Digest()))
 	}

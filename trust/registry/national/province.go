@@ -96,7 +96,7 @@ func (p *Province) checkSession() error {
 	return p.LogState.Check(p.at() + ".logState")
 }
 
-// checkGrants validates the entry's permissions. Only partners may use pinned anchors or algorithms other than SM2.
+// checkGrants validates the entry's permissions. Only partners may use pinned anchors, ES256 or PS256.
 func (p *Province) checkGrants(l *List) error {
 	switch p.Anchoring {
 	case Chained:
@@ -115,13 +115,13 @@ func (p *Province) checkGrants(l *List) error {
 	}
 	for i, a := range p.Algorithms {
 		switch certs.Algorithm(a) {
-		case certs.SM2:
+		case certs.SM2, certs.RS256:
 		case certs.ES256, certs.PS256:
 			if !p.Code.Partner() {
 				return trust.Inconsistent(p.at()+".algorithms", "%s, which only a partner may use", a)
 			}
 		default:
-			return trust.BadField(p.at()+".algorithms", "%.20q, want SM2, ES256 or PS256", a)
+			return trust.BadField(p.at()+".algorithms", "%.20q, want SM2, RS256, ES256 or PS256", a)
 		}
 		if slices.Contains(p.Algorithms[:i], a) {
 			return trust.BadField(p.at()+".algorithms", "%s appears twice", a)
@@ -202,3 +202,6 @@ func (p *Province) StatusAt(t trust.Time) (status Status, since trust.Time, reas
 	}
 	return "", 0, ""
 }
+
+// MayUse reports whether the entry grants a signature algorithm.
+func (p *Province) MayUse(a certs.Algorithm) bool { return slices.Contains(p.Algorithms, string(a)) }

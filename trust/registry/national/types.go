@@ -25,7 +25,7 @@ type List struct {
 	Operator   string       `json:"operator"`          // display name of the publisher
 	Keys       []Key        `json:"keys"`              // the coordinator's keys, role RoleNational
 	Threshold  int          `json:"threshold"`         // how many of Keys must sign
-	Roots      [][]byte     `json:"roots"`             // DER of the national root CA certificates
+	Roots      [][]byte     `json:"roots"`             // DER of the root CAs, and of single signers, which certify nobody
 	Provinces  []Province   `json:"provinces"`         // in ascending order of Code
 	Policy     Policy       `json:"policy"`
 
@@ -95,7 +95,7 @@ type Province struct {
 	Peers         []Peer         `json:"peers"`             // entry peers
 	Host          trust.Province `json:"host,omitzero"`     // the province that signs its heads and serves its lists, if not itself
 	Anchoring     Anchoring      `json:"anchoring"`
-	Algorithms    []string       `json:"algorithms"`           // SM2; ES256 and PS256 for partners only
+	Algorithms    []string       `json:"algorithms"`           // SM2; RS256 for sealed documents; ES256 and PS256 for partners only
 	Types         []string       `json:"types"`                // patterns of credential types: exact, or a prefix ending in *
 	Authorities   []string       `json:"authorities,omitzero"` // outside issuers that it may list: exact codes, or prefixes ending in *
 	Clocks        *Clocks        `json:"clocks,omitzero"`      // instead of the policy's

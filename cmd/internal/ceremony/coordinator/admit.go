@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
@@ -27,6 +28,7 @@ type Terms struct {
 
 	// Partner admits a partner jurisdiction, whose anchors are pinned rather than chained. It lists their allowed key algorithms.
 	Partner []string
+	RSA     *bool           // whether its sealed documents and time stamps may use RS256; default: no
 	Host    *trust.Province // the cluster that signs its heads and serves its list; a pointer to "" means its own
 
 	// Replacing allows the request to replace all list keys or all head keys, as after a theft. Normally one of each must remain, so that
@@ -132,6 +134,12 @@ func entryOf(r *province.Request, old *national.Province, t Terms) national.Prov
 	}
 	if len(t.Partner) > 0 {
 		e.Anchoring, e.Algorithms = national.Pinned, t.Partner
+	}
+	if t.RSA != nil {
+		e.Algorithms = slices.DeleteFunc(slices.Clone(e.Algorithms), func(a string) bool { return a == string(certs.RS256) })
+		if *t.RSA {
+			e.Algorithms = append(e.Algorithms, string(certs.RS256))
+		}
 	}
 	if t.Host != nil {
 		e.Host = *t.Host

@@ -22,6 +22,9 @@ func ReadRoots(file []byte) ([]*certs.Certificate, error) {
 		return nil, err
 	}
 	for _, c := range roots {
+		if !c.CA {
+			return nil, trust.Refuse(trust.Malformed, "%q is not a CA certificate; `hutong national root add --single` admits one signer", c.SubjectText)
+		}
 		if c.Issuer() != c.Subject() {
 			return nil, trust.Refuse(trust.Malformed, "%q is not a root: its issuer is %q; provinces list the CAs below a root with the role ca", c.SubjectText, c.IssuerText)
 		}
@@ -30,6 +33,20 @@ func ReadRoots(file []byte) ([]*certs.Certificate, error) {
 		}
 	}
 	return roots, nil
+}
+
+// ReadSingle parses a file with one end certificate. As a root it certifies nobody, so it admits one signer without that signer's CA.
+func ReadSingle(file []byte) ([]*certs.Certificate, error) {
+	all, err := certs.ParseFile(file)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(all) != 1 || all[0].CA:
+		return nil, trust.Refuse(trust.Malformed, "--single wants a file with one certificate, which is not a CA's")
+	case !all[0].Can(certs.SM2) && !all[0].Can(certs.RS256):
+		return nil, trust.Refuse(trust.Malformed, "%q has the key %s, want SM2, or RSA of 2048 bits or more", all[0].SubjectText, all[0].KeyName())
+	}
+	return all, nil
 }
 
 // withRoots returns a copy of d that also has the roots, each once.
@@ -60,7 +77,7 @@ func (c *Coordinator) Drafted(now trust.Time) (*national.Document, error) {
 	return c.next(c.Draft, now, 1)
 }
 
-// AddRoots adds the results of ReadRoots to the draft, unless it has them.
+// AddRoots adds the results of ReadRoots or ReadSingle to the draft, unless it has them.
 func (c *Coordinator) AddRoots(roots []*certs.Certificate, now trust.Time) error {
 	if err := c.CheckEditable(); err != nil {
 		return err

@@ -123,7 +123,7 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 		{company, victim.Code, "names the authority " + company.Code}, {company, company.Code, "not the code of a state organ"},
 		{person, "", "names no authority"}, {named, "", "only in the certificate's name"}, {w.Authorities[1], victim.Code, "names the authority"},
 		{ownMaker, "", "no signer with consent"}, {ownMaker, "", "after its certificate had expired"},
-		{stamper, "", "anybody can add"}, {plainStamper, "", "lacks time stamping"},
+		{stamper, "", "anybody can add"}, {plainStamper, "", "anybody can add"},
 	} {
 		if r := w.rowOf(rows, c.party, c.code); r.Consent || !strings.Contains(remarks(r), c.says) {
 			t.Errorf("row of %s: consent %v, remarks %q, want none and %q", c.party.Name, r.Consent, remarks(r), c.says)

@@ -25,14 +25,14 @@ func TestCertificatesThatDoNotFit(t *testing.T) {
 		role list.Role
 		says string
 	}{
-		"another authority":           {pkitest.Profile{Code: other}, list.RoleIssuer, "names the authority " + other},
-		"its organization code":       {pkitest.Profile{Code: other[8:16] + "-" + other[16:17]}, list.RoleIssuer, "names the authority " + other[8:17]},
-		"in the older extension":      {pkitest.Profile{Extensions: []string{"1.2.86.11.7.3=ASN1:UTF8String:" + other}}, list.RoleIssuer, "names the authority"},
-		"in the name":                 {pkitest.Profile{Name: "041@" + other + "@示例"}, list.RoleIssuer, "names the authority"},
-		"a key for encryption":        {pkitest.Profile{Extensions: []string{"keyUsage=keyEncipherment"}}, list.RoleIssuer, "key usage"},
-		"a CA as a signer":            {pkitest.Profile{Extensions: pkitest.CAExtensions}, list.RoleIssuer, "it is a CA's"},
-		"a server as a maker":         {pkitest.Profile{Extensions: []string{"extendedKeyUsage=serverAuth"}}, list.RoleSealMaker, "extended key usage"},
-		"a stamper without the usage": {pkitest.Profile{}, list.RoleTimeStamp, "lacks time stamping"},
+		"another authority":            {pkitest.Profile{Code: other}, list.RoleIssuer, "names the authority " + other},
+		"its organization code":        {pkitest.Profile{Code: other[8:16] + "-" + other[16:17]}, list.RoleIssuer, "names the authority " + other[8:17]},
+		"in the older extension":       {pkitest.Profile{Extensions: []string{"1.2.86.11.7.3=ASN1:UTF8String:" + other}}, list.RoleIssuer, "names the authority"},
+		"in the name":                  {pkitest.Profile{Name: "041@" + other + "@示例"}, list.RoleIssuer, "names the authority"},
+		"a key for encryption":         {pkitest.Profile{Extensions: []string{"keyUsage=keyEncipherment"}}, list.RoleIssuer, "key usage"},
+		"a CA as a signer":             {pkitest.Profile{Extensions: pkitest.CAExtensions}, list.RoleIssuer, "it is a CA's"},
+		"a server as a maker":          {pkitest.Profile{Extensions: []string{"extendedKeyUsage=serverAuth"}}, list.RoleSealMaker, "extended key usage"},
+		"a stamper with another usage": {pkitest.Profile{Extensions: []string{"extendedKeyUsage=emailProtection"}}, list.RoleTimeStamp, "extended key usage"},
 	} {
 		c.Name += "示例"
 		file := w.chain(w.Issue(c.Profile))

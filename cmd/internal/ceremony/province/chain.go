@@ -120,10 +120,11 @@ func (l *TrustList) CAAnchor(c *certs.Certificate) ImportedAnchor {
 }
 
 // CRLAddresses returns the addresses to propose for c. There are none for a CA under a national root, whose CRL the coordinator imports, and
-// none for a pinned certificate, which has no CA to verify a CRL with.
+// none for a pinned certificate or a single signer, which has no CA to verify a CRL with.
 func (l *TrustList) CRLAddresses(c *certs.Certificate) []string {
 	underRoot := slices.ContainsFunc(l.enrollment.National.Roots, func(root *certs.Certificate) bool { return root.Subject() == c.Issuer() })
-	if c.CA && underRoot || l.enrollment.Entry().Anchoring == national.Pinned {
+	single := !c.CA && slices.ContainsFunc(l.enrollment.National.Roots, func(root *certs.Certificate) bool { return root.Digest() == c.Digest() })
+	if c.CA && underRoot || single || l.enrollment.Entry().Anchoring == national.Pinned {
 		return nil
 	}
 	addresses := c.CRLAddresses()

@@ -1,6 +1,8 @@
 package national
 
 import (
+	"strings"
+
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
@@ -18,6 +20,7 @@ type admitOutput struct {
 	Request     trust.Digest   `json:"request"` // digest: the province's `init` printed the same one
 	Replaced    bool           `json:"replaced"`
 	Types       []string       `json:"types"`
+	Algorithms  []string       `json:"algorithms"`
 	Peers       int            `json:"peers"`
 	Host        trust.Province `json:"host,omitzero"`
 	Certificate string         `json:"certificate,omitzero"` // absent for a partner, and without a root of the coordinator's own
@@ -31,6 +34,7 @@ func nationalAdmit() *cobra.Command {
 	c.Flags().StringArrayVar(&terms.Types, "type", nil, "credential type that the province may grant, or a prefix followed by * (default: all); may be repeated")
 	c.Flags().StringArrayVar(&terms.Authorities, "authority", nil, "code of an outside issuer or ministry that the province may list, or a prefix of at least 8 characters followed by *; may be repeated")
 	c.Flags().StringArrayVar(&terms.Partner, "partner", nil, "admit a partner jurisdiction, whose anchors are pinned, with this key algorithm: SM2, ES256 or PS256; may be repeated")
+	rsa := c.Flags().Bool("rsa", false, "let its sealed PDFs and time stamps use RSA of 2048 bits or more with SHA-256; --rsa=false ends that")
 	cli.ParsedFlag(c, &host, trust.ParseProvince, "host", "", "for a member without nodes: the province that signs its heads and serves its list; \"\" ends the hosting")
 	c.Flags().BoolVar(&terms.Replacing, "replace-keys", false, "allow replacing all list keys or all head keys, after theft or loss")
 	return coordinatorDir.WithKeys(c, func(f *coordinator.Coordinator, guard keyfile.Guard, args []string) error {
@@ -41,12 +45,15 @@ func nationalAdmit() *cobra.Command {
 		if c.Flags().Changed("host") {
 			terms.Host = &host
 		}
+		if c.Flags().Changed("rsa") {
+			terms.RSA = rsa
+		}
 		done, err := f.Admit(request, terms, guard, cli.Now())
 		if err != nil {
 			return err
 		}
 		e := &done.Entry
-		out := admitOutput{e.Code, e.NameZH, e.NameEN, done.Digest, done.Replaced, e.Types, len(e.Peers), e.Host, done.CertificateFile}
+		out := admitOutput{e.Code, e.NameZH, e.NameEN, done.Digest, done.Replaced, e.Types, e.Algorithms, len(e.Peers), e.Host, done.CertificateFile}
 		return cli.Emit(c, out, func(w words.Printer) { printAdmitted(w, out) })
 	})
 }
@@ -62,6 +69,7 @@ func printAdmitted(w words.Printer, out admitOutput) {
 	for _, pattern := range out.Types {
 		t.Field("may grant", pattern)
 	}
+	t.Field("algorithms", strings.Join(out.Algorithms, " "))
 	if out.Host != "" {
 		t.Field("hosted by", string(out.Host))
 	}

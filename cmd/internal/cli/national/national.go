@@ -58,7 +58,7 @@ func nationalInit() *cobra.Command {
 		if len(o.Signers) > 0 {
 			o.Keys = 0
 		}
-		if o.Roots, err = readRoots(*roots); err != nil {
+		if o.Roots, err = readRoots(*roots, coordinator.ReadRoots); err != nil {
 			return err
 		}
 		guard, err := cli.NewGuard(c)

@@ -24,14 +24,15 @@ type rootOutput struct {
 	Fingerprint trust.Digest `json:"fingerprint"` // SM3 of the DER
 	NotBefore   trust.Time   `json:"notBefore"`
 	NotAfter    trust.Time   `json:"notAfter"`
-	CRL         trust.Time   `json:"crl,omitzero"` // thisUpdate of the newest imported CRL
-	Revoked     int          `json:"revoked"`      // certificates
+	CRL         trust.Time   `json:"crl,omitzero"`    // thisUpdate of the newest imported CRL
+	Single      bool         `json:"single,omitzero"` // an end certificate, which certifies nobody
+	Revoked     int          `json:"revoked"`         // certificates
 }
 
 func describeRoots(roots []*certs.Certificate, d *coordinator.Draft) []rootOutput {
 	out := make([]rootOutput, len(roots))
 	for i, c := range roots {
-		out[i] = rootOutput{Subject: c.SubjectText, Fingerprint: c.Digest(), NotBefore: c.NotBefore, NotAfter: c.NotAfter}
+		out[i] = rootOutput{Subject: c.SubjectText, Fingerprint: c.Digest(), NotBefore: c.NotBefore, NotAfter: c.NotAfter, Single: !c.CA}
 		for _, crl := range d.RevokedCertificates {
 			if certs.NameOf(crl.Issuer) == c.Subject() {
 				out[i].CRL, out[i].Revoked = max(out[i].CRL, crl.ThisUpdate), out[i].Revoked+len(crl.Entries)
@@ -44,17 +45,20 @@ func describeRoots(roots []*certs.Certificate, d *coordinator.Draft) []rootOutpu
 func printRoots(w words.Printer, roots []rootOutput) {
 	for _, r := range roots {
 		w.Printf("root %s\n  SM3 fingerprint %s\n  valid from %s to %s\n", r.Subject, r.Fingerprint, r.NotBefore, r.NotAfter)
-		if r.CRL.IsZero() {
+		switch {
+		case r.Single:
+			w.Printf("  a single signer, which certifies nobody\n")
+		case r.CRL.IsZero():
 			w.Printf("  no CRL is imported\n")
-		} else {
+		default:
 			w.Printf("  CRL of %s, revoked certificates: %d\n", r.CRL, r.Revoked)
 		}
 	}
 }
 
-func readRoots(files []string) (roots []*certs.Certificate, _ error) {
+func readRoots(files []string, read func([]byte) ([]*certs.Certificate, error)) (roots []*certs.Certificate, _ error) {
 	for _, file := range files {
-		some, err := keydir.Parse(file, coordinator.ReadRoots)
+		some, err := keydir.Parse(file, read)
 		if err != nil {
 			return nil, err
 		}
@@ -65,8 +69,13 @@ func readRoots(files []string) (roots []*certs.Certificate, _ error) {
 
 func nationalRootAdd() *cobra.Command {
 	c := cli.Command("add --dir DIR FILE...", cobra.MinimumNArgs(1), "Add self-signed CA certificates, in PEM or DER, to the roots of the draft")
+	single := c.Flags().Bool("single", false, "each file is one signer's own certificate: provinces may list it, and its CA stays untrusted")
 	return coordinatorDir.With(c, func(f *coordinator.Coordinator, files []string) error {
-		roots, err := readRoots(files)
+		read := coordinator.ReadRoots
+		if *single {
+			read = coordinator.ReadSingle
+		}
+		roots, err := readRoots(files, read)
 		if err != nil {
 			return err
 		}
