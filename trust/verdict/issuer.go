@@ -26,7 +26,7 @@ func (j *judgement) judgeChain(v *Verdict, s *signer) {
 	}
 	usage := errors.Is(err, certs.ErrKeyUsage) || errors.Is(err, certs.ErrExtendedUsage)
 	switch other := s.path[0].CanIssueType(j.cred.Type); {
-	case other != nil:
+	case other != nil && j.cred.File == nil: // a PDF claims no type
 		v.report(CertificateMayNotSign, other.Error())
 	case err == nil:
 	case usage && s.carried == 0 && s.province.Entry.Anchoring == national.Pinned:
@@ -160,7 +160,7 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 	switch {
 	case !j.fitsRole(a):
 		v.report(RoleNotGranted, "")
-	case !slices.Contains(a.CredentialTypes, j.cred.Type):
+	case !j.typeGranted(a):
 		v.report(TypeNotGranted, "type "+quote(j.cred.Type))
 	}
 	if (v.Has(RoleNotGranted) || v.Has(TypeNotGranted)) && j.rulesOut(s.province) && slices.Contains(j.homesOf(a.Authority), a.Province) {

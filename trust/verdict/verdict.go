@@ -98,6 +98,9 @@ type Request struct {
 	Province     string `json:"province,omitzero" batch:"shared"`     // chooses among the code's candidates
 	Pattern      string `json:"pattern,omitzero" batch:"shared"`      // chooses among the candidates of one province
 	Clerk        string `json:"clerk,omitzero" batch:"shared"`        // the asker's reference to its clerk
+	Matter       string `json:"matter,omitzero" batch:"shared"`       // 事项编码
+	MatterName   string `json:"matterName,omitzero" batch:"shared"`   // 事项名称
+	Case         string `json:"case,omitzero" batch:"shared"`         // the asker's number of the case
 	Type         string `json:"type,omitzero" batch:"shared"`         // demands a credential of this type (GB/T 36902)
 	HolderName   string `json:"holderName,omitzero" batch:"shared"`   // demands this holder; send it in a body, not in a URL
 	HolderNumber string `json:"holderNumber,omitzero" batch:"shared"` // likewise
@@ -175,7 +178,8 @@ type Credential struct {
 	NotBefore    trust.Time     `json:"notBefore,omitzero"`
 	Expires      trust.Time     `json:"expires,omitzero"`
 	Presentation bool           `json:"presentation"`
-	Copy         *Copy          `json:"copy,omitzero"` // present for an annotated copy
+	Copy         *Copy          `json:"copy,omitzero"`        // present for an annotated copy
+	SealedBytes  uint64         `json:"sealedBytes,omitzero"` // of a PDF that was changed after sealing: its first so many bytes are the sealed version
 	Defects      []Defect       `json:"defects,omitzero"`
 	Face         []Claim        `json:"face,omitzero"` // only with disclose
 }
