@@ -29,8 +29,8 @@ func (j *judgement) judgeChain(v *Verdict, s *signer) {
 	case other != nil && j.cred.File == nil: // a PDF claims no type
 		v.report(CertificateMayNotSign, other.Error())
 	case err == nil:
-	case usage && s.carried == 0 && s.province.Entry.Anchoring == national.Pinned:
-		// The partner's list pins this certificate as an issuer's. Real partners have pinned CA certificates.
+	case usage && s.carried == 0 && s.anchor.Pinned():
+		// A list pins this certificate as an issuer's. Real partners have pinned CA certificates, and real authorities seal with a web server's.
 		v.report(CertificateUsageUnusual, err.Error())
 	default:
 		v.report(CertificateMayNotSign, err.Error())
@@ -171,7 +171,7 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 	}
 	// The anchor's own key was checked when its list was evaluated, but a carried certificate was not.
 	if !slices.Contains(s.province.Entry.Algorithms, j.cred.Algorithm) {
-		v.report(AlgorithmNotGranted, "algorithm "+quote(j.cred.Algorithm))
+		v.reportIn(StepGrant, AlgorithmNotAccepted, "algorithm "+quote(j.cred.Algorithm))
 	}
 	if j.cred.Authority != "" && j.cred.Authority != a.Authority {
 		j.judgeAuthority(v, s)

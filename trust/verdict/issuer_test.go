@@ -460,7 +460,7 @@ var grantRows = []row{
 			entry.Algorithms = []string{"ES256"}
 			v.Provinces[shanghai].Entry = &entry
 		}
-	}, verdict.Indeterminate, codes{verdict.AlgorithmNotGranted}},
+	}, verdict.Indeterminate, codes{verdict.AlgorithmNotAccepted}},
 	{"no authority named", func(w *world) { w.c.Authority = "" }, verdict.Valid, nil},
 	{"another authority of the list", func(w *world) { w.c.Authority = cityHall }, verdict.Invalid, codes{verdict.AuthorityMismatch}},
 	{"an authority of nowhere, sound code", func(w *world) { w.c.Authority = stranger }, verdict.Invalid, codes{verdict.AuthorityMismatch}},

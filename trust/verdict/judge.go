@@ -68,6 +68,9 @@ func judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 	if v != nil && v.Split != "" {
 		return j.withoutSigner(ClusterDisagrees, v.Split)
 	}
+	if neverAccepted(c) {
+		return j.withoutSigner(AlgorithmNotAccepted, "algorithm "+quote(c.Algorithm))
+	}
 	search := signerSearch{view: v, cred: c, budget: in.Budget, verified: in.Signature}
 	signers, why, detail := search.run()
 	var found *Verdict

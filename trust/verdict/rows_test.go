@@ -22,6 +22,7 @@ type codes = []verdict.Code
 var tables = map[string][]row{
 	"signature":          signatureRows,
 	"unlisted":           unlistedRows,
+	"algorithms":         algorithmRows,
 	"issuers":            severalIssuersRows,
 	"chain":              chainRows,
 	"renewal":            renewalRows,

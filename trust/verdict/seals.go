@@ -35,7 +35,7 @@ func (j *judgement) stamped(s *signer) *judgement {
 // sealTrust returns the anchors of the issuer's province that were granted at the time of issue: seal makers for a document's seals,
 // and issuers for its other signatures.
 func (j *judgement) sealTrust(s *signer) credential.SealTrust {
-	t := credential.SealTrust{Now: j.in.Now, Skew: j.skew, Checks: s.province.Checks()}
+	t := credential.SealTrust{Now: j.in.Now, Skew: j.skew, Checks: s.province.Checks(), RSA: s.province.Entry.MayUse(certs.RS256)}
 	var issuers, makers []*list.Anchored
 	for _, a := range s.province.List.Evaluated().Anchors {
 		if then, _, _ := a.StatusAt(j.issued); then != list.Granted || !a.CompromisedSince.IsZero() && j.issued >= a.CompromisedSince {

@@ -180,8 +180,8 @@ func (s *signerSearch) identified() bool { return s.cred.Anchor != "" || len(s.c
 
 // verifyUnder verifies the signature under a certificate's key. The key determines the algorithm; the credential's claim must match it.
 func (s *signerSearch) verifyUnder(c *certs.Certificate) error {
-	algorithm, ok := c.Algorithm()
-	if !ok || string(algorithm) != s.cred.Algorithm {
+	algorithm := certs.Algorithm(s.cred.Algorithm)
+	if !c.Can(algorithm) {
 		return errWrongAlgorithm
 	}
 	good := s.verified.good

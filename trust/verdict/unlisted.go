@@ -37,7 +37,9 @@ func (j *judgement) unlisted(detail string) *Verdict {
 	o.judgeContent()
 	o.judgeListedKey()
 	o.judgeRevocations()
-	if !o.judgeRefused() {
+	if o.rsaUngranted(o.searched()...) { // no list could have its key, so its absence shows nothing
+		v.report(AlgorithmNotAccepted, rsaDetail)
+	} else if !o.judgeRefused() {
 		o.judgeClaim()
 	}
 	if o.unreadable != nil {
@@ -47,7 +49,7 @@ func (j *judgement) unlisted(detail string) *Verdict {
 	if !failed && o.doubted != "" {
 		v.report(IssuerInDoubt, o.doubted)
 	}
-	if !failed && !v.Has(AnchorRefused) {
+	if !failed && !v.Has(AnchorRefused) && !v.Has(AlgorithmNotAccepted) {
 		v.report(IssuerNotEnrolled, detail)
 		if !o.current() {
 			v.report(IssuerUnknownInOldList, "")
@@ -192,6 +194,10 @@ func (o *outsider) judgeRefused() bool {
 		refused, ok := p.Refused(o.cred, func(c *certs.Certificate) bool { return search.verifyUnder(c) == nil })
 		if !ok && o.leaf != nil && slices.Contains(o.homes, code) {
 			refused, ok = o.refusedCA(p)
+		}
+		if ok && o.rsaUngranted(code) {
+			o.v.report(AlgorithmNotAccepted, rsaDetail)
+			return true
 		}
 		if ok {
 			o.v.report(AnchorRefused, fmt.Sprintf("anchor %s of %s: %s", refused.ID, code, refused.Code))

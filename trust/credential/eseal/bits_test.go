@@ -26,7 +26,7 @@ func TestReadBits(t *testing.T) {
 		{append([]byte{10}, long...), nil, nil},
 		{[]byte{8, 0x12, 0}, nil, nil},
 	} {
-		r := reader{append([]byte{3, byte(len(c.content))}, c.content...), new(findings)}
+		r := reader{rest: append([]byte{3, byte(len(c.content))}, c.content...), findings: new(findings)}
 		got := r.bits("value")
 		defects, err := r.defects, r.err
 		if (err == nil) != (c.want != nil) || !bytes.Equal(got, c.want) || !slices.Equal(defects, c.defects) {

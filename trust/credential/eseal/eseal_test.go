@@ -142,8 +142,9 @@ func TestParseValueRejects(t *testing.T) {
 			"a length not the shortest":  append([]byte{0x30, 0x84, 0, 0, byte(len(content) >> 8), byte(len(content))}, content...),
 			"a constructed octet string": append([]byte{0x24, 0x80}, content...),
 		} {
-			if _, err := eseal.ParseValue(der); err == nil {
-				t.Errorf("ParseValue passed a %s value with %s", form, name)
+			ber := form == ofdtest.Message && (name == "an indefinite length" || name == "a length not the shortest")
+			if v, err := eseal.ParseValue(der); (err == nil) != ber || ber && !slices.Contains(v.Defects(), eseal.NotDER) {
+				t.Errorf("ParseValue(a %s value with %s) = %v, want it accepted with a defect: %v", form, name, err, ber)
 			}
 		}
 		for n := range good {

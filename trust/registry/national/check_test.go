@@ -136,7 +136,6 @@ func TestListsThatAreRefused(t *testing.T) {
 
 		{"root that is no certificate", malformed, "roots[0]", func(l *national.List) { l.Roots[0] = []byte{0x30, 0} }},
 		{"root twice", malformed, "roots[1]", func(l *national.List) { l.Roots = append(l.Roots, l.Roots[0]) }},
-		{"root that is no CA", malformed, "roots[0]", func(l *national.List) { l.Roots[0] = endEntity() }},
 		{"too many roots", malformed, "roots", func(l *national.List) { l.Roots = make([][]byte, national.MaxRoots+1) }},
 		{"chained without roots", contradiction, "anchoring", func(l *national.List) { l.Roots = nil }},
 

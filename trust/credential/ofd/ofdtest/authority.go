@@ -4,6 +4,7 @@ package ofdtest
 
 import (
 	"crypto/rand"
+	"crypto/rsa"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -28,6 +29,7 @@ type T interface {
 type Holder struct {
 	Certificate *certs.Certificate
 	Key         *sm2sig.PrivateKey
+	RSA         *rsa.PrivateKey // instead of Key; see NewRSA
 }
 
 // An Authority is a CA together with a signer and a seal maker that it certified.
@@ -77,7 +79,7 @@ func holder(t T, der []byte, err error, key *sm2sig.PrivateKey) Holder {
 	check(t, err)
 	c, err := certs.Parse(der)
 	check(t, err)
-	return Holder{c, key}
+	return Holder{Certificate: c, Key: key}
 }
 
 func check(t T, err error) {

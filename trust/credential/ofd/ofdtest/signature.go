@@ -50,6 +50,9 @@ func (v Value) Make(t T, data []byte) []byte {
 	v.Time = cmp.Or(v.Time, Signed)
 	switch v.Form {
 	case Message:
+		if v.Signer.RSA != nil {
+			return v.rsaMessage(t, data)
+		}
 		return v.message(t, data)
 	case Bare:
 		return sign(t, v.Signer, data, v.Raw, v.ZeroEnd)

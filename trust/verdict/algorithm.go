@@ -1,0 +1,27 @@
+package verdict
+
+import (
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+)
+
+// An algorithm that does not count says nothing about the document. See docs/formats/signed-values.md.
+
+// neverAccepted reports whether c is a sealed document with an algorithm that no list can grant, such as SHA-1 or a short RSA key. Its
+// signature is not checked.
+func neverAccepted(c *credential.Credential) bool {
+	return c.Sealed != nil && c.Algorithm != string(certs.SM2) && c.Algorithm != string(certs.RS256)
+}
+
+// rsaUngranted reports whether the credential is signed with RS256, and none of the provinces may use that.
+func (j *judgement) rsaUngranted(provinces ...trust.Province) bool {
+	return j.cred.Algorithm == string(certs.RS256) && !slices.ContainsFunc(provinces, func(code trust.Province) bool {
+		entry, ok := j.view.National.Province(code)
+		return ok && entry.MayUse(certs.RS256)
+	})
+}
+
+const rsaDetail = "RSA counts only where the national list grants it"

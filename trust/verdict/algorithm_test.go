@@ -1,0 +1,109 @@
+package verdict_test
+
+import (
+	"crypto/x509"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/trusttest/conformance"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+var rsaSigners = map[int]ofdtest.Holder{} // by the size of the key
+
+// rsaSigned is a document that the police signs with RSA, under a web server's certificate that the national list has as a single signer.
+func rsaSigned(bits int, granted bool, after func(ofdtest.Files) ofdtest.Files) func(*world) {
+	return func(w *world) {
+		if rsaSigners[bits].RSA == nil {
+			rsaSigners[bits] = ofdtest.NewRSA(w.t, "registry", bits, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth)
+		}
+		by := rsaSigners[bits]
+		w.sealed(func(x *sealing) {
+			x.after = func(ofdtest.Files) ofdtest.Files {
+				files := ofdtest.Document(x.metadata...).Sign(w.t, ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: by, Time: issued}})
+				if after != nil {
+					return after(files)
+				}
+				return files
+			}
+		})
+		w.police().Certificate = by.Certificate.Raw
+		w.national.Roots = append(w.national.Roots, by.Certificate.Raw)
+		if granted {
+			w.province(shanghai).Algorithms = []string{"SM2", "RS256"}
+		}
+	}
+}
+
+func andThen(first, second func(*world)) func(*world) { return func(w *world) { first(w); second(w) } }
+
+func otherSignatureXML(f ofdtest.Files) ofdtest.Files {
+	const name = "Doc_0/Signs/Sign_0/Signature.xml"
+	return f.With(name, append(slices.Clip(f.Data(name)), '\n'))
+}
+
+var algorithmRows = []row{
+	{"RSA, granted", rsaSigned(2048, true, nil), verdict.Valid, codes{verdict.CertificateUsageUnusual, verdict.CoverageNone}},
+	{"RSA, granted and altered", rsaSigned(2048, true, otherSignatureXML), verdict.Invalid, codes{verdict.SignatureInvalid}},
+	{"RSA, not granted", rsaSigned(2048, false, nil), verdict.Indeterminate, codes{verdict.AlgorithmNotAccepted}},
+	{"RSA, granted to another province", andThen(rsaSigned(2048, false, nil), func(w *world) {
+		w.province(zhejiang).Algorithms = []string{"SM2", "RS256"}
+	}), verdict.Indeterminate, codes{verdict.AlgorithmNotAccepted}},
+	{"RSA, granted but not admitted as a single signer", andThen(rsaSigned(2048, true, nil), func(w *world) {
+		w.national.Roots = w.national.Roots[:1]
+	}), verdict.Indeterminate, codes{verdict.AnchorRefused}},
+	{"a short key", rsaSigned(1024, true, nil), verdict.Indeterminate, codes{verdict.AlgorithmNotAccepted}},
+	{"a short key, altered", rsaSigned(1024, true, otherSignatureXML), verdict.Indeterminate, codes{verdict.AlgorithmNotAccepted}},
+	{"a further signature with RSA that is not granted", func(w *world) {
+		rsaSigned(2048, false, nil)(newWorld(w.t))
+		w.sealed(func(x *sealing) {
+			x.again = func(s *ofdtest.Signing) {
+				s.Value = ofdtest.Value{Form: ofdtest.Message, Signer: rsaSigners[2048], Time: issued}
+			}
+		})
+	}, verdict.Indeterminate, codes{verdict.OtherSignatureOpen, verdict.CoverageNone}},
+}
+
+// TestConformanceMakersHabits judges files in encodings that real seal software writes.
+func TestConformanceMakersHabits(t *testing.T) {
+	read := func(name string) []byte {
+		data, err := os.ReadFile(filepath.Join(conformance.Dir(t), "..", "cases", "files", name))
+		if err != nil {
+			t.Skipf("no such case: %v", err)
+		}
+		return data
+	}
+	certificate := func(name string) []byte { return must(certs.ParsePEM(read("anchors/" + name + ".pem")))[0].Raw }
+	for name, defect := range map[string]string{
+		"ofd-two-digit-year/licence.ofd":                  "time-kind-unusual",
+		"ofd-signer-list-type/licence.ofd":                "list-type-unusual",
+		"signed-message-forms/control.ofd":                "",
+		"signed-message-forms/indefinite-length.ofd":      "not-der",
+		"signed-message-forms/stray-digest-algorithm.ofd": "stray-digest",
+	} {
+		c, err := ofd.Read(read(name), nil)
+		if err != nil {
+			t.Errorf("Read(%s) = %v", name, err)
+			continue
+		}
+		w := newWorld(t)
+		w.sealed(plain)
+		w.c, w.national.Roots = c, append(w.national.Roots, certificate("ca"))
+		issuer, maker := w.police(), w.anchor(shanghai, "second")
+		issuer.Certificate, issuer.Authority, issuer.CredentialTypes, issuer.Since = certificate("signer"), c.Authority, []string{c.Type}, ofdtest.Begin
+		maker.Certificate, maker.Since = certificate("maker"), ofdtest.Begin
+		var defects []string
+		for _, d := range c.Defects {
+			defects = append(defects, d.Detail)
+		}
+		if v := w.judge(); v.Result != verdict.Valid || !strings.Contains(strings.Join(defects, " "), defect) {
+			t.Errorf("%s is %s %v with the defects %q, want valid with %q", name, v.Result, v.Reasons, defects, defect)
+		}
+	}
+}
