@@ -178,6 +178,9 @@ var pdfRows = func() []row {
 		{"revoked, and a thousand ranges are added", shownPDF(revoked, appended(strings.Repeat("/ByteRange[0 1 2 9999]", 1000))), verdict.NotRead, codes{verdict.TooLarge, verdict.FileRevokedByOther}},
 		{"revoked, and the value is anybody's", shownPDF(revoked, valueOf(byAnybody)), open, codes{verdict.IssuerNotEnrolled, verdict.FileRevokedByOther}},
 		{"revoked, and the value is another authority's", shownPDF(revoked, valueOf(byHarbour)), open, codes{verdict.FileRevokedByOther}},
+		{"revoked, and the value names another algorithm", shownPDF(revoked, func(_ *world, f pdfbuild.File) []byte {
+			return bytes.ReplaceAll(f.Data, []byte("2a811ccf55018311"), []byte("2a811ccf55018312")) // the OID of SM3
+		}), open, codes{verdict.AlgorithmNotAccepted, verdict.FileRevokedByOther}},
 		{"revoked, and the value is unreadable", shownPDF(revoked, func(_ *world, f pdfbuild.File) []byte {
 			return pdftest.Replace(f.Data, func([]byte) []byte { return []byte{1} })
 		}), verdict.NotRead, codes{verdict.Malformed, verdict.FileRevokedByOther}},
@@ -272,7 +275,7 @@ func TestConformanceSealedPDF(t *testing.T) {
 	certificate := func(name string) []byte {
 		return must(certs.ParseFile(must(os.ReadFile(filepath.Join(cases, "anchors", name+".pem")))))[0].Raw
 	}
-	w.national.Roots = [][]byte{certificate("ca")}
+	w.national.Roots = [][]byte{certificate("ca"), certificate("rsa-signer")}
 	w.lists[shanghai].Anchors = nil
 	for _, name := range []string{"maker", "rsa-signer", "signer"} {
 		a := anchor(name, police, certificate(name))
@@ -289,11 +292,14 @@ func TestConformanceSealedPDF(t *testing.T) {
 			t.Errorf("%s: %s %v, want %s %s", name, v.Result, codesOf(v), result, code)
 		}
 	}
-	for _, name := range []string{"seal-z-digest-no-form", "seal-plain-digest", "cms-sm2", "cms-sm2-digest-inside"} {
+	for _, name := range []string{"seal-z-digest-no-form", "seal-plain-digest", "cms-sm2", "cms-sm2-twice", "cms-sm2-digest-inside"} {
 		check(name, verdict.Indeterminate, verdict.FileStatusNotStated)
 	}
 	check("seal-z-digest-saved-by-viewer", verdict.Indeterminate, verdict.ChangedAfterSealing)
 	check("seal-z-digest-rewritten", verdict.Indeterminate, verdict.FileRewritten)
 	check("cms-sm2-altered", verdict.Invalid, verdict.ContentAltered)
 	check("unsigned", verdict.NotRead, verdict.Unsigned)
+	check("cms-rsa-no-attributes", verdict.Indeterminate, verdict.AlgorithmNotAccepted)
+	w.province(shanghai).Algorithms = []string{"SM2", "RS256"}
+	check("cms-rsa-no-attributes", verdict.Indeterminate, verdict.FileStatusNotStated)
 }

@@ -17,6 +17,9 @@ func TestConformanceSignaturesVerify(t *testing.T) {
 		err             error
 		altered, longer bool
 	}{
+		"real/rsasign":                                   {},
+		"files/sealed-pdf/cms-sm2-twice":                 {},
+		"files/sealed-pdf/cms-rsa-no-attributes":         {},
 		"real/sm2sign":                                   {},
 		"files/sealed-pdf/seal-z-digest-no-form":         {},
 		"files/sealed-pdf/seal-plain-digest":             {},
