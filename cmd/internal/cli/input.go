@@ -67,6 +67,9 @@ func CredentialText(c *cobra.Command, argument string) (string, error) {
 	if IsText(argument) {
 		return argument, nil
 	}
+	if !IsFileName(argument) { // it may be a live code
+		argument = "…"
+	}
 	if !IsFileName(argument) {
 		argument = "…"
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/offline"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -124,7 +125,7 @@ func (flags *verifyFlags) judge(c *cobra.Command) (ask verdictSource, done func(
 	}
 	ask = func(ctx context.Context, q verdict.Request) (*verdict.Verdict, error) {
 		if kind := formats.MediaType(q.Credential); kind == formats.UnknownType || kind == formats.PDFType { // never upload a file that contains no credential
-			if _, err := formats.ReadAs(q.Credential, q.As, budget.New(verdict.MaxWork, ctx.Done())); err != nil {
+			if _, err := formats.ReadAs(q.Credential, q.As, budget.New(verdict.MaxWork, ctx.Done())); err != nil && (q.Purpose == "" || !errors.As(err, new(credential.Foreign))) { // a binary code
 				return verdict.Unreadable(nil, err, verdict.Input{Now: cli.Now(), Request: verdict.Request{ValidAt: flags.request.ValidAt}}), nil
 			}
 		}
