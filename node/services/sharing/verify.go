@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/hutong-project/hutong/node/services/sharing/dialect"
@@ -72,6 +73,9 @@ func remarks(v *verdict.Verdict) (text string) {
 	if !v.DisputedSince.IsZero() {
 		text += "；自" + local(v.DisputedSince) + "起存在异议"
 	}
+	if c := v.Claimed; c != nil {
+		text += claimedRemark(c, v.Reasons[0].Advice)
+	}
 	if c := v.Credential; c != nil && c.Format == pdf.Format && v.Issuer != nil { // it may be a letter of any authority
 		text += "；盖章机构：" + v.Issuer.ProvinceZH + " " + v.Issuer.Name
 	}
@@ -87,6 +91,21 @@ func remarks(v *verdict.Verdict) (text string) {
 		}
 	}
 	return text
+}
+
+// claimedRemark drops the punctuation with which a signer's name could pose as a further remark, or as the result in brackets.
+func claimedRemark(c *verdict.Claimed, advice verdict.Advice) string {
+	name := strings.Map(func(r rune) rune {
+		if strings.ContainsRune("[]；;“”", r) {
+			return -1
+		}
+		return r
+	}, cmp.Or(c.Name, c.Authority))
+	root := "未能"
+	if c.ChainsToRoot {
+		root = "可"
+	}
+	return "；自称签章者为“" + name + "”，无人担保；其证书" + root + "链至国家根证书；" + advice.ZH
 }
 
 func fileResult(v *verdict.Verdict) dialect.Codes {
