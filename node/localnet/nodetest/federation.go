@@ -49,7 +49,7 @@ type ClusterPlan struct {
 	Types       []string             // credential type patterns that it may grant; nil means all
 	Authorities []trusttest.Grant    // requires Plan.Roots to be nil
 	Hosts       []Partner            // hosted jurisdictions
-	Store       string               // dialect of its licence store: gbt36906, certshare, or empty for none
+	Store       string               // dialect of its licence store: adapter, gbt36906, certshare, or empty for none
 	SubjectKey  bool                 // give it a subject key, which Publish names in its trust lists; a Store has its own
 	Configure   func(*config.Config) // edits each node's configuration; may be nil
 }

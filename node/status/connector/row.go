@@ -186,6 +186,10 @@ func (p *parser) identify(r *row) trust.Subject {
 		}
 	}
 	bare, marked := strings.CutPrefix(r.name, identifier.Verbatim)
+	if err != nil && !marked { // a local name of this authority is not odd
+		local, _ := identifier.ParseName(identifier.Canonical(r.name))
+		marked = local.Issuer == p.Authority
+	}
 	switch foreign := err == nil && licence.Issuer != p.Authority; {
 	case foreign && p.listed[licence.Issuer]:
 		r.flaw = OtherAuthority

@@ -1,0 +1,155 @@
+package node_test
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http/httptest"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/localnet/nodetest"
+	"github.com/hutong-project/hutong/node/services/adapter"
+	"github.com/hutong-project/hutong/node/services/upstream"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
+)
+
+// A numbering adapter gives the one licence of a store a local number.
+type numbering struct {
+	adapter.Adapter
+	id, number string
+}
+
+func (n *numbering) Find(ctx context.Context, r adapter.FindRequest) (adapter.Found, error) {
+	if r.Matter.Code == "" {
+		return adapter.Found{}, adapter.ErrRefused
+	}
+	if r.LocalNumber == n.number {
+		r.Identifier, r.LocalNumber = n.id, ""
+	}
+	found, err := n.Adapter.Find(ctx, r)
+	for i := range found.Licences {
+		found.Licences[i].LocalNumber = n.number
+	}
+	return found, err
+}
+
+func TestALocalNumberFromAnotherProvince(t *testing.T) {
+	tier.Integration.Require(t)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	front := &numbering{number: "440300202000000001"}
+	server := httptest.NewServer(adapter.Handler(front, func(string) bool { return true }, slog.New(slog.DiscardHandler)))
+	defer server.Close()
+	var behind config.Store
+	f := start(t, ctx, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: config.AdapterDialect, Configure: func(c *config.Config) {
+		behind = c.Stores[0]
+		c.Stores = []config.Store{{Dialect: config.AdapterDialect, Address: server.URL, TokenFile: behind.TokenFile, LocalNumbers: true}}
+		c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"info", "copy"}, Law: "test"}}
+	}}, {Province: elsewhere}}})
+	check(f.PublishAll(ctx))
+	own, abroad, s := f.Nodes()[0], f.Nodes()[1], f.Stores[home]
+	check(f.WaitLists(ctx, own))
+	check(f.WaitLists(ctx, abroad))
+	id, _, err := s.Issue("示例甲", "990000199001010017")
+	check(err)
+	front.id, front.Adapter = id, trusttest.Must(upstream.Open(behind, nodetest.Guard))
+
+	q := api.Question{Operation: ask.Copy, Province: home, Type: nodetest.LicenceType, LocalNumber: front.number, Purpose: "示例事项"}
+	until := func(what string, holds func(api.Answer) bool) {
+		t.Helper()
+		var a api.Answer
+		if err := nodetest.Until(ctx, what, func() (_ bool, err error) {
+			a, err = abroad.Client.Ask(ctx, f.Askers[elsewhere].Token, q)
+			return holds(a), err
+		}); err != nil {
+			t.Fatalf("%v; the last answer is %s %s %s", err, a.Outcome, a.Reason, a.Status)
+		}
+	}
+	until("the store demands the matter", func(a api.Answer) bool { return a.Reason == "store-refused" })
+	q.Matter, q.Case = ask.Matter{Code: "M1"}, "办件 42"
+	until("a copy arrives", func(a api.Answer) bool { return len(a.File) > 0 })
+
+	local := identifier.LocalName(q.Type, s.Authority.Code, front.number)
+	_, err = own.Client.PushEvents(ctx, s.Authority.Token, api.Events{Authority: s.Authority.Code, Events: []api.Event{{Identifier: local, Status: "revoked"}}})
+	check(err)
+	q.Operation, q.Identifier, q.LocalNumber = ask.Status, id, ""
+	until("the identifier is revoked too", func(a api.Answer) bool { return a.Status == "revoked" })
+	for _, name := range []string{id, local} {
+		page, err := own.Client.Uses(ctx, s.HoldersToken, api.UsesRequest{Identifier: name})
+		if !slices.ContainsFunc(page.Uses, func(u api.Use) bool { return u.Operation == "copy" && u.Matter == "M1" && u.Case == q.Case }) {
+			t.Errorf("the records of use are %+v, %v, want the copy with its matter and case", page.Uses, err)
+		}
+	}
+}
+
+// A crowded adapter answers nobody until a number of calls are open at once.
+type crowded struct {
+	adapter.Adapter
+	missing atomic.Int32
+	full    chan struct{}
+}
+
+func (c *crowded) Find(ctx context.Context, r adapter.FindRequest) (adapter.Found, error) {
+	if r.Purpose == "crowd" {
+		if c.missing.Add(-1) == 0 {
+			close(c.full)
+		}
+		select {
+		case <-c.full:
+		case <-ctx.Done():
+			return adapter.Found{}, ctx.Err()
+		}
+	}
+	return adapter.Found{Licences: []adapter.Licence{}}, nil
+}
+
+// No bound between a client in one province and the store of another is lower than the courier's.
+func Test512QuestionsReachAStoreAtOnce(t *testing.T) {
+	tier.Integration.Require(t)
+	const open = 512
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	store := &crowded{full: make(chan struct{})}
+	store.missing.Store(open)
+	server := httptest.NewServer(adapter.Handler(store, func(string) bool { return true }, slog.New(slog.DiscardHandler)))
+	defer server.Close()
+	f := start(t, ctx, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: config.AdapterDialect, Configure: func(c *config.Config) {
+		c.Stores = []config.Store{{Dialect: config.AdapterDialect, Address: server.URL, TokenFile: c.Stores[0].TokenFile, MaxCalls: 600}}
+		c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"info"}, Law: "test"}}
+	}}, {Province: elsewhere}}})
+	id := trusttest.Must(identifier.NewLicence(nodetest.LicenceType, f.Stores[home].Authority.Code, "1", 1)).Text()
+	answered := func(purpose string) (bool, error) {
+		a, err := f.Nodes()[1].Client.Ask(ctx, f.Askers[elsewhere].Token, api.Question{Operation: ask.Info, Identifier: id, Purpose: purpose})
+		return a.Outcome == ask.NotFound, err
+	}
+	if err := errors.Join(f.PublishAll(ctx), nodetest.Until(ctx, "the home answers", func() (bool, error) { return answered("") })); err != nil {
+		t.Fatal(err)
+	}
+	var group sync.WaitGroup
+	var got atomic.Int32
+	for range open {
+		group.Go(func() {
+			if ok, _ := answered("crowd"); ok {
+				got.Add(1)
+			}
+		})
+	}
+	if group.Wait(); got.Load() != open {
+		t.Errorf("%d questions reached the store and %d were answered, want %d", open-store.missing.Load(), got.Load(), open)
+	}
+}
