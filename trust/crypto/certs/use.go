@@ -73,6 +73,14 @@ func (c *Certificate) CanSign(u Use) error {
 	return c.checkCritical()
 }
 
+// CanSignAsListed is CanSign without the usages, for a certificate whose role a trust list decides.
+func (c *Certificate) CanSignAsListed() error {
+	if err := c.CanSign(AnyUse); !errors.Is(err, ErrKeyUsage) {
+		return err
+	}
+	return c.checkCritical()
+}
+
 // checkUse applies to every certificate in a path, so a CA's extended key usage restricts the certificates below it.
 func (c *Certificate) checkUse(u Use) error {
 	if u == AnyUse || !c.ExtendedKeyUsagePresent || slices.Contains(c.ExtendedKeyUsage, anyPurpose) {

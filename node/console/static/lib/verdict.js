@@ -48,6 +48,7 @@ export function explain(v) {
     const age = duration(v.evidence.authority.ageSeconds);
     return t(`${v.issuer.name}的数据 ${age}没有更新，证照现状不明。`, `The data of ${v.issuer.name} is ${age} old, so the status is unknown.`);
   }
+  if (v.claimed && v.result === "indeterminate") return v.reasons.map(sentenceOf).join(t("", " "));
   if (code === "file-status-not-stated") {
     return t(`文件真实，由${v.issuer.name}签章，未被改动；状态不明。`, `Genuine and unchanged, sealed by ${v.issuer.name}. Its status is not known.`);
   }
@@ -152,6 +153,17 @@ function facts(v) {
     fact(t("状态数据", "Status data"), age || t("没有", "none"), age && t(`${source}提供`, `from ${source}`)));
 }
 
+// Shows who a credential says that it is from. The signer chose these names, so they stand in quotation marks.
+function claims({ claimed: c }) {
+  const quoted = (name) => name && `“${name}”`;
+  const root = c.chainsToRoot ? t("可链至国家根证书", "Chains to a national root") : t("未能链至国家根证书", "Chains to no national root");
+  return h("dl.facts",
+    fact(t("自称的签发者", "Claims to be from"), quoted(c.name ?? c.authority) ?? "–", t("无人为此担保", "nobody vouches for this")),
+    fact(t("自称的印章", "Claimed seal"), quoted(c.seal) ?? "–", c.name && c.authority),
+    fact(t("所附证书", "Its certificate"), c.name ? root : t("没有", "none"), quoted(c.certifiedBy)),
+    fact(t("签名", "Signature"), c.signed ? t("与所附证书相符", "Matches that certificate") : t("无法验证", "Could not be checked")));
+}
+
 // Says whose own code a scan may be, and which app checks it if no node can.
 const candidateFact = (c) => fact(t(c.provinceZh, c.provinceEn), c.name ?? t("码型不明", "unknown shape"), c.app && t(`请用${c.app}核验`, `check it with ${c.app}`));
 
@@ -188,7 +200,7 @@ function details(v) {
 function copy(v) {
   document.oncopy = (event) => {
     event.preventDefault();
-    event.clipboardData.setData("text/plain", JSON.stringify(v, (key, value) => (["face", "licences"].includes(key) ? undefined : value), 2));
+    event.clipboardData.setData("text/plain", JSON.stringify(v, (key, value) => (["face", "licences", "claimed"].includes(key) ? undefined : value), 2));
   };
   const copied = document.execCommand("copy");
   document.oncopy = null;
@@ -207,6 +219,7 @@ export function renderVerdict(v, { actions = [], extra } = {}) {
       kind !== "ok" && h("p.say", remark(v))),
     extra,
     v.issuer && facts(v),
+    v.claimed && claims(v),
     !extra && v.candidates && h("dl.facts", v.candidates.map(candidateFact)),
     actions.length > 0 && h("div.buttons", actions),
     judged && details(v));
