@@ -50,6 +50,10 @@ type Call struct {
 // ReadBody reads a body of at most limit bytes and charges it to quota. It returns consensus.ErrBusy if the quota is exhausted.
 // quota may be nil if limit is small or only operators can reach the route. A handler calls ReadBody at most once.
 func (c *Call) ReadBody(quota *BodyQuota, limit int64) ([]byte, error) {
+	// Many clients read no answer until they have sent everything, so a body that is a little too long is still read.
+	if c.R.ContentLength > 2*limit {
+		return nil, &http.MaxBytesError{Limit: limit}
+	}
 	if quota == nil {
 		body, err := io.ReadAll(http.MaxBytesReader(c.W, c.R.Body, limit))
 		return body, ReadError(err)

@@ -1,0 +1,18 @@
+package costly
+
+import (
+	"strings"
+
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
+)
+
+// PDF returns a file of some kilobytes whose page tree has the given number of nodes, all in one object stream. It has the given number
+// of revisions, each with a signature on no page. A reader that looks for them walks the tree once for each revision.
+func PDF(revisions, nodes int) []byte {
+	f := pdfbuild.New(pdfbuild.Page{Layout: pdfbuild.Streams})
+	f = f.Update(pdfbuild.Objects{pdfbuild.PagesObject: "<</Kids[" + strings.Repeat("<</A 0>>", nodes) + "]>>"})
+	for range revisions {
+		f, _ = f.Seal(pdfbuild.Signature{Annotation: true, Room: 1, Sign: func([]byte) ([]byte, error) { return nil, nil }}) // cannot fail
+	}
+	return f.Data
+}

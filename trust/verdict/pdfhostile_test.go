@@ -1,0 +1,127 @@
+package verdict_test
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/trusttest/costly"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+var pdfLayouts = []pdfbuild.Layout{pdfbuild.Table, pdfbuild.Streams, pdfbuild.Hybrid}
+
+func byPolice(place pdfbuild.Signature) pdftest.Signing {
+	return pdftest.Signing{Value: ofdtest.Value{Signer: ofdtest.Holder{Certificate: holderOf(keys().police), Key: keys().policeKey}, Time: issued}, Place: place}
+}
+
+// affirmingPDF returns a world in which the police may seal PDFs and have affirmed every range of file. Only its form can then keep
+// it from being valid.
+func affirmingPDF(t *testing.T, file []byte) *world {
+	w := newWorld(t)
+	asFile()(w)
+	w.police().Formats = []string{pdf.Format}
+	if c, err := pdf.Read(file, nil); err == nil {
+		for _, r := range c.File.Ranges {
+			affirms(police, r.Digest)(w)
+		}
+	}
+	return w
+}
+
+// judgePDF reads and judges a file under one budget, as a node does.
+func (w *world) judgePDF(file []byte) *verdict.Verdict {
+	q := w.q
+	q.Budget = budget.New(verdict.MaxWork, nil)
+	c, err := formats.Read(string(file), q.Budget)
+	if err != nil {
+		return verdict.Unreadable(w.view(), err, q)
+	}
+	return verdict.Judge(w.view(), &w.log, c, q)
+}
+
+func TestHostilePDFs(t *testing.T) {
+	for _, layout := range pdfLayouts {
+		blank := pdfbuild.New(pdfbuild.Page{Lines: []string{pdftest.Line}, Layout: layout})
+		seal := func(f pdfbuild.File, place pdfbuild.Signature) []byte {
+			return pdftest.Seal(t, f, byPolice(place)).Data
+		}
+		withRange := func(change func(r *[4]int)) []byte {
+			return seal(blank, pdfbuild.Signature{Range: func(r [4]int) [4]int { change(&r); return r }})
+		}
+		withPages := func(pages string) []byte {
+			return seal(blank, pdfbuild.Signature{Annotation: true, With: pdfbuild.Objects{pdfbuild.PagesObject: pages}})
+		}
+		good := pdftest.Seal(t, blank, byPolice(pdfbuild.Signature{}))
+		edited := func(old, new string) []byte { // the last occurrence
+			at := bytes.LastIndex(good.Data, []byte(old))
+			return slices.Concat(good.Data[:at], []byte(new), good.Data[at+len(old):])
+		}
+		type hostile struct {
+			file []byte
+			want verdict.Code // "": valid
+		}
+		all := map[string]hostile{
+			"untouched":                     {good.Data, ""},
+			"a broken stream of no concern": {seal(blank.Update(pdfbuild.Objects{pdfbuild.PictureObject: pdfbuild.Stream("/Filter/FlateDecode", "broken")}), pdfbuild.Signature{}), ""},
+			"a page tree with a circle":     {withPages("<</Type/Pages/Count 1/Kids[2 0 R 3 0 R 2 0 R]>>"), ""},
+			"a signature on no page":        {withPages("<</Type/Pages/Count 1/Kids[2 0 R]>>"), verdict.Unsigned},
+			"a wrong startxref":             {edited("startxref\n", "startxref\n9"), verdict.FileRewritten},
+			"cut short":                     {good.Data[:len(good.Data)-8], verdict.Malformed},
+			"encrypted":                     {edited("/Root", "/Encrypt 1 0 R/Root"), verdict.FileEncrypted},
+			"two /ByteRange entries":        {seal(blank, pdfbuild.Signature{Entries: "/ByteRange[0 1 2 3]"}), verdict.Malformed},
+			"two /Contents entries":         {seal(blank, pdfbuild.Signature{Entries: "/Contents<00>"}), verdict.Malformed},
+			"ranges that overlap":           {withRange(func(r *[4]int) { r[1] = r[2] + 1 }), verdict.FileRewritten},
+			"a gap that starts early":       {withRange(func(r *[4]int) { r[1]-- }), verdict.FileRewritten},
+			"a gap that ends late":          {withRange(func(r *[4]int) { r[2]++; r[3]-- }), verdict.FileRewritten},
+			"a range without the header":    {withRange(func(r *[4]int) { r[0]++; r[1]-- }), verdict.FileRewritten},
+			"a range without the trailer":   {withRange(func(r *[4]int) { r[3] -= 20 }), verdict.FileRewritten},
+			"only text like a signature":    {blank.Update(pdfbuild.Objects{pdfbuild.ContentObject: pdfbuild.Stream("", "/ByteRange[0 9 11 5]/Contents<>")}).Data, verdict.Unsigned},
+			"another file is appended":      {slices.Concat(good.Data, blank.Data), verdict.ChangedAfterSealing},
+			"a broken update":               {slices.Concat(good.Data, []byte("startxref\n1\n%%EOF\n")), verdict.ChangedAfterSealing},
+		}
+		if layout != pdfbuild.Table {
+			all["a damaged object stream"] = hostile{edited("/First", "/Burst"), verdict.Malformed}
+		}
+		for name, update := range map[string]pdfbuild.Objects{
+			"page":       {pdfbuild.ContentObject: pdfbuild.Content("别的证书")},
+			"font":       {pdfbuild.FontObject: "<</Type/Font/Subtype/Type1/BaseFont/Symbol>>"},
+			"annotation": {blank.Next() + 1: "<</Type/Annot/Subtype/FreeText/Rect[0 0 595 842]/Contents(other)>>"},
+		} {
+			all["another "+name] = hostile{good.Update(update).Data, verdict.ChangedAfterSealing}
+			for who, by := range map[string]ofdtest.Holder{
+				"a stranger":     {Certificate: holderOf(keys().foreignLeaf), Key: keys().leafKey},
+				"another issuer": {Certificate: holderOf(keys().harbour), Key: keys().harbourKey},
+			} {
+				again := pdftest.Signing{Value: ofdtest.Value{Signer: by, Time: issued}, Place: pdfbuild.Signature{With: update}}
+				all["another "+name+", signed by "+who] = hostile{pdftest.Seal(t, good, again).Data, verdict.ChangedAfterSealing}
+			}
+		}
+		for name, c := range all {
+			name = fmt.Sprintf("layout %d, %s", layout, name)
+			w := affirmingPDF(t, c.file)
+			w.anchor(zhejiang, "harbour").Formats = []string{pdf.Format}
+			if v := w.judgePDF(c.file); c.want != "" {
+				wantUndecided(t, name, v, c.want)
+			} else if v.Result != verdict.Valid {
+				t.Errorf("%s: verdict = %s %v, want valid", name, v.Result, v.Reasons)
+			}
+		}
+	}
+}
+
+func TestCostlyPDFs(t *testing.T) {
+	huge := make([]byte, 100<<20) // never touched, so it takes no memory
+	copy(huge, "%PDF-1.7\n")
+	_, err := pdf.Read(huge, budget.New(0, nil))
+	w := newWorld(t)
+	wantUndecided(t, "100 MB", verdict.Unreadable(w.view(), err, w.q), verdict.TooLarge)
+	wantUndecided(t, "many values in every revision", w.judgePDF(costly.PDF(8, 200_000)), verdict.TooCostly)
+}

@@ -1,0 +1,157 @@
+package verdict_test
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/credential/pdf/objects"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// A workshop is a directory in which other programs work on files.
+type workshop string
+
+func (dir workshop) run(t *testing.T, words ...string) {
+	t.Helper()
+	command := exec.Command(words[0], words[1:]...)
+	command.Dir = string(dir)
+	if out, err := command.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", words, err, out)
+	}
+}
+
+func (dir workshop) read(name string) []byte {
+	return must(os.ReadFile(filepath.Join(string(dir), name)))
+}
+
+func (dir workshop) write(t *testing.T, name string, data []byte) {
+	t.Helper()
+	if err := os.WriteFile(filepath.Join(string(dir), name), data, 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// world lists the signer and the time stamper of SignPDF.java for "SM2" or "RSA", and affirms a file.
+func (dir workshop) world(t *testing.T, algorithm, affirmed string) *world {
+	w := affirmingPDF(t, dir.read(affirmed))
+	w.national.Roots = append(w.national.Roots, dir.read(algorithm+"-root.der"))
+	w.province(shanghai).Algorithms = []string{"SM2", "RS256"}
+	w.police().Certificate = dir.read(algorithm + "-signer.der")
+	stamper := anchor("stamper", cityHall, dir.read(algorithm+"-stamper.der"))
+	stamper.Roles, stamper.CredentialTypes, stamper.Formats = []list.Role{list.RoleTimeStamp}, []string{}, w.police().Formats
+	w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, stamper)
+	return w
+}
+
+// rewriters save in.pdf anew as out.pdf.
+var rewriters = map[string]verdict.Code{
+	"qpdf in.pdf out.pdf":                                       verdict.FileRewritten,
+	"qpdf --linearize in.pdf out.pdf":                           verdict.FileRewritten,
+	"qpdf --object-streams=generate in.pdf out.pdf":             verdict.FileRewritten,
+	"qpdf --object-streams=generate --linearize in.pdf out.pdf": verdict.FileRewritten,
+	"qpdf --qdf in.pdf out.pdf":                                 verdict.FileRewritten,
+	"mutool clean in.pdf out.pdf":                               verdict.FileRewritten,
+	"mutool clean -gggg -z in.pdf out.pdf":                      verdict.FileRewritten,
+	"mutool run update.js in.pdf out.pdf":                       verdict.ChangedAfterSealing,
+	"qpdf --encrypt user owner 256 -- in.pdf out.pdf":           verdict.FileEncrypted,
+}
+
+// update is MuPDF's script for an incremental update. MuPDF appends to the file that it saves to.
+const update = `var document = new PDFDocument(scriptArgs[0]);
+document.getTrailer().Root.Lang = "(zh-CN)";
+document.save(scriptArgs[1], "incremental");`
+
+// TestPDFTools judges files that PDFBox and BouncyCastle signed, and files that PDFBox, qpdf and MuPDF saved afterwards.
+func TestPDFTools(t *testing.T) {
+	tier.Integration.Require(t)
+	var jars []string
+	for name := range strings.FieldsSeq("pdfbox2 fontbox2 commons-logging bcprov bcpkix bcutil") {
+		jars = append(jars, "/usr/share/java/"+name+".jar")
+	}
+	missingJar := slices.ContainsFunc(jars, func(jar string) bool { _, err := os.Stat(jar); return err != nil })
+	if missingJar || slices.ContainsFunc([]string{"javac", "qpdf", "mutool"}, func(p string) bool { _, err := exec.LookPath(p); return err != nil }) {
+		t.Skip("needs a JDK, libpdfbox2-java, libbcpkix-java, qpdf and mupdf-tools")
+	}
+	dir := workshop(t.TempDir())
+	dir.run(t, "java", "-cp", strings.Join(jars, ":"), must(filepath.Abs("testdata/SignPDF.java")), fmt.Sprint(int64(issued)))
+	dir.write(t, "update.js", []byte(update))
+
+	for _, algorithm := range []string{"SM2", "RSA"} {
+		for shape, want := range map[string]codes{"plain": nil, "direct": nil, "twice": nil, "stamped": {verdict.TimeStamped}} {
+			name := algorithm + "-" + shape + ".pdf"
+			t.Run(name, func(t *testing.T) {
+				w, file := dir.world(t, algorithm, name), dir.read(name)
+				if v := w.judgePDF(file); v.Result != verdict.Valid || !slices.Equal(codesOf(v), want) {
+					t.Errorf("verdict = %s %v, want valid %v", v.Result, v.Reasons, want)
+				}
+				if v := w.judgePDF(bytes.Replace(file, []byte("612.0"), []byte("613.0"), 1)); v.Result != verdict.Invalid {
+					t.Errorf("verdict with a wider page = %s %v, want invalid", v.Result, v.Reasons)
+				}
+				w.province(shanghai).Algorithms = []string{"SM2"}
+				if v := w.judgePDF(file); algorithm == "RSA" && v.Result != verdict.Indeterminate {
+					t.Errorf("verdict without a grant of RSA = %s %v, want indeterminate", v.Result, v.Reasons)
+				}
+			})
+		}
+	}
+
+	t.Run("saved by PDFBox", func(t *testing.T) {
+		for name, want := range map[string]verdict.Code{
+			"saved.pdf": verdict.FileRewritten, "updated.pdf": verdict.ChangedAfterSealing, "encrypted.pdf": verdict.FileEncrypted, "unsigned.pdf": verdict.Unsigned,
+		} {
+			wantUndecided(t, name, dir.world(t, "SM2", "SM2-plain.pdf").judgePDF(dir.read(name)), want)
+		}
+	})
+
+	worlds := map[string]*world{"SM2-stamped.pdf": dir.world(t, "SM2", "SM2-stamped.pdf"), "RSA-twice.pdf": dir.world(t, "RSA", "RSA-twice.pdf")}
+	for _, layout := range pdfLayouts {
+		name := fmt.Sprintf("own-%d.pdf", layout)
+		signing := byPolice(pdfbuild.Signature{Annotation: layout == pdfbuild.Streams})
+		dir.write(t, name, pdftest.Seal(t, pdfbuild.New(pdfbuild.Page{Layout: layout}), signing).Data)
+		dir.run(t, "qpdf", "--check", name)
+		worlds[name] = affirmingPDF(t, dir.read(name))
+	}
+	for name, w := range worlds {
+		dir.write(t, "in.pdf", dir.read(name))
+		for command, want := range rewriters {
+			dir.write(t, "out.pdf", dir.read(name))
+			dir.run(t, strings.Fields(command)...)
+			wantUndecided(t, name+": "+command, w.judgePDF(dir.read("out.pdf")), want)
+			if want != verdict.FileEncrypted { // or a reader that fails on the tool's output would pass
+				wantReadable(t, name+": "+command, dir.read("out.pdf"))
+			}
+		}
+	}
+}
+
+// wantUndecided checks that the verdict has the reason, and calls the file neither valid nor invalid.
+func wantUndecided(t *testing.T, name string, v *verdict.Verdict, want verdict.Code) {
+	t.Helper()
+	if v.Result == verdict.Valid || v.Result == verdict.Invalid || !v.Has(want) {
+		t.Errorf("%s: verdict = %s %v, want %s", name, v.Result, v.Reasons, want)
+	}
+}
+
+func wantReadable(t *testing.T, name string, file []byte) {
+	t.Helper()
+	f, err := objects.Open(file, nil)
+	if err != nil || !f.EndsRevision(len(file)) {
+		t.Errorf("%s: objects.Open = %v, or the file does not end with a revision", name, err)
+		return
+	}
+	for number := range int(must(objects.As[int64](f, f.Trailer().Get("Size")))) {
+		if _, err := f.Resolve(objects.Ref{Number: number}); err != nil {
+			t.Errorf("%s: object %d: %v", name, number, err)
+		}
+	}
+}
