@@ -81,6 +81,7 @@ Drop these files on it: %s
   photo.jpg     valid: a photo of a code
   copy.pdf      valid: an annotated copy from Guangdong
   revoked.jpg   invalid: revoked in another province
+  sealed.pdf    invalid: genuine, but revoked by its issuer
   altered.ofd   invalid: forged after sealing
 
 Tokens to sign in with: %s

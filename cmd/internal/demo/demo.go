@@ -91,7 +91,7 @@ func (s *story) play(ctx context.Context, dir string, o Options) (err error) {
 	start := time.Now()
 	chapters := []func(context.Context) error{
 		s.found, s.judgedEverywhere, s.documents, s.rejected, s.revoked, s.suspendedAndReinstated, s.used, s.visited,
-		s.leaderKilled, s.issuerWithdrawn,
+		s.applied, s.leaderKilled, s.issuerWithdrawn,
 	}
 	if o.GM {
 		chapters = append(chapters, s.inspected)

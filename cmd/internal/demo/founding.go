@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
@@ -113,7 +114,7 @@ func (w *world) launch(ctx context.Context) error {
 
 // publishFirstList grants the authorities of m. The sealed documents of 上海 have no status log, which their verdicts report.
 func (w *world) publishFirstList(ctx context.Context, m *member) error {
-	types, sealed := []string{m.typeCode}, []string{ofd.Format}
+	types, sealed := []string{m.typeCode}, []string{ofd.Format, pdf.Format}
 	grants := map[*issuer]province.AnchorGrant{m.authority: {Types: types, Formats: []string{authority.FormatCode, authority.FormatSDJWT}}}
 	if m.sealer != nil {
 		grants[m.sealer] = province.AnchorGrant{Types: types, Formats: sealed, Coverage: list.CoverageNone}

@@ -157,8 +157,13 @@ func (s *story) change(ctx context.Context, step phrase.Text, p issued, status s
 	event := statuslog.Event{
 		Kind: statuslog.KindCredential, Subject: statuslog.HandleSubject(p.handle), Status: status, Effective: now(),
 	}
+	return s.spread(ctx, step, p, expected, func() error { return s.push(ctx, p.from, event) })
+}
+
+// spread is change for any way to push.
+func (s *story) spread(ctx context.Context, step phrase.Text, p issued, expected expect, push func() error) error {
 	start := time.Now()
-	if err := s.push(ctx, p.from, event); err != nil {
+	if err := push(); err != nil {
 		return err
 	}
 	acknowledged := time.Now()

@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/credential/qrcode/qrcodetest"
 	"github.com/hutong-project/hutong/trust/credential/sdjwt"
@@ -24,10 +25,11 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // documentsEach is the number of documents per format.
-var documentsEach = map[string]int{"qr": 512, "sd-jwt": 512, "ofd": 32}
+var documentsEach = map[string]int{"qr": 512, "sd-jwt": 512, "ofd": 32, "pdf": issuers, "pdf-z": issuers}
 
 // The verifier's challenge for an SD-JWT.
 const (
@@ -44,7 +46,8 @@ type document struct {
 	signatures      []*signature     // the issuer's is first
 	hashed          [][]byte         // in addition to the signed and the deflated data
 	deflated        []deflated
-	uncompressed    int // bytes
+	uncompressed    int          // bytes
+	undecided       verdict.Code // if set, the one reason of its indeterminate verdict
 }
 
 type deflated struct {
@@ -105,7 +108,7 @@ type sealing struct {
 	values  map[*trusttest.Authority]ofdtest.Value
 }
 
-// grantFormats publishes a trust list that also allows SD-JWTs and sealed OFD files. The seal maker is listed directly, and each signer
+// grantFormats publishes a trust list that also allows SD-JWTs and sealed files. The seal maker is listed directly, and each signer
 // through the provincial CA. OFD files have no status handle, so their anchors claim no coverage.
 func (s *fixture) grantFormats(ctx context.Context) (*sealing, error) {
 	certify := func(name, code string) ofdtest.Holder {
@@ -121,7 +124,7 @@ func (s *fixture) grantFormats(ctx context.Context) (*sealing, error) {
 		seal := ofdtest.Seal{Version: 4, Maker: maker, Signers: [][]byte{c.Raw}, Created: c.NotBefore, From: c.NotBefore, Until: c.NotAfter}
 		x.values[is] = ofdtest.Value{Form: ofdtest.V4, Signer: signer, Seal: seal.Make(panicOnFatal{}), Time: now().Add(-time.Hour)}
 		a := trusttest.Anchor("seal-"+is.ID, is.Code, s.CA.Certificate)
-		a.Subjects, a.CredentialTypes, a.Formats = []string{is.Code}, is.Types, []string{ofd.Format}
+		a.Subjects, a.CredentialTypes, a.Formats = []string{is.Code}, is.Types, []string{ofd.Format, pdf.Format}
 		a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 		anchors = append(anchors, a)
 	}
@@ -135,7 +138,7 @@ func (s *fixture) grantFormats(ctx context.Context) (*sealing, error) {
 
 // documents builds the documents of the named formats.
 func (x *sealing) documents(names []string) map[string][]*document {
-	builders := map[string]func(*trusttest.Authority) *document{"qr": makeQR, "sd-jwt": makeSDJWT, "ofd": x.makeOFD}
+	builders := map[string]func(*trusttest.Authority) *document{"qr": makeQR, "sd-jwt": makeSDJWT, "ofd": x.makeOFD, "pdf": x.pdfMaker(false), "pdf-z": x.pdfMaker(true)}
 	all := map[string][]*document{}
 	for _, name := range names {
 		for n := range documentsEach[name] {

@@ -91,9 +91,16 @@ func (s *fixture) verifyCode(d *document) error {
 	return expectValid(s.judge(d, must(qrcode.Decode(d.text))), "")
 }
 
-// verifyDocument parses and judges a document of any format, which must be valid.
+// verifyDocument parses and judges a document of any format, which must be valid or undecided as it says.
 func (s *fixture) verifyDocument(d *document) error {
-	return expectValid(s.judge(d, d.parse()), verdict.CoverageNone)
+	v := s.judge(d, d.parse())
+	if d.undecided == "" {
+		return expectValid(v, verdict.CoverageNone)
+	}
+	if len(v.Reasons) != 1 || !v.Has(d.undecided) {
+		return fmt.Errorf("%w: %s %v, want only %s", errWrongResult, v.Result, v.Reasons, d.undecided)
+	}
+	return nil
 }
 
 // expectValid checks that v is valid and has no reason except the allowed one.

@@ -15,8 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// Formats lists the measured formats in report order.
-var Formats = []string{"qr", "sd-jwt", "ofd"}
+// Formats lists the measured formats in report order. pdf-z is a PDF in the patent office's shape.
+var Formats = []string{"qr", "sd-jwt", "ofd", "pdf", "pdf-z"}
 
 // FormatFigures is the result for one format.
 type FormatFigures struct {

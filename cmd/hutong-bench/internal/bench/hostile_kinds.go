@@ -49,6 +49,7 @@ func (a attack) outcome(ctx context.Context) (string, error) {
 // Sizes of the attacks: the most that a node accepts, or that fits into the benchmark's time.
 const (
 	hostileElements = 190_000 // in each of four files of an OFD
+	hostileNodes    = 200_000 // in the page tree of a PDF
 	hostilePasses   = 20      // scans of a JPEG
 	hostileValues   = 28_000  // in an SD-JWT's claims
 	hostileRevoked  = 100_000 // certificates in a CRL
@@ -57,6 +58,7 @@ const (
 
 var hostileKinds = []hostileKind{
 	{name: "OFD", build: presenting(func() []byte { return costly.OFD(panicOnFatal{}, 16, hostileElements) })},
+	{name: "PDF", build: presenting(func() []byte { return costly.PDF(8, hostileNodes) })},
 	{name: "PNG", build: presenting(func() []byte { return costly.Deep(panicOnFatal{}, 4096, 3072) })},
 	{name: "JPEG", build: presenting(func() []byte { return costly.Passes(4096, 3072, hostilePasses) })},
 	{name: "JPEG beyond the budget", build: presenting(func() []byte { return costly.Passes(4096, 3072, 256) })},

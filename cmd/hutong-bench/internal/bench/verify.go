@@ -82,10 +82,12 @@ type VerifyRatios struct {
 }
 
 // Verify measures verification on all cores, for d per workload. An empty format measures HT1 codes in detail and then each of Formats,
-// which takes about 15 times d. "all" or one of Formats measures only by format, and includes the licence mixes with "ofd".
+// which takes about 19 times d. "all" or one of Formats measures only by format, and includes the licence mixes with "ofd", and both shapes with "pdf".
 func Verify(ctx context.Context, d time.Duration, format string) (*VerifyReport, error) {
 	names := Formats
-	if slices.Contains(Formats, format) {
+	if format == "pdf" {
+		names = []string{"pdf", "pdf-z"}
+	} else if slices.Contains(Formats, format) {
 		names = []string{format}
 	} else if format != "" && format != "all" {
 		return nil, fmt.Errorf("--format %q, want %s or all", format, strings.Join(Formats, ", "))

@@ -59,12 +59,16 @@ func Sign(content []byte, key *sm2sig.PrivateKey, certificate []byte) ([]byte, e
 	return der.Sequence(content, der.Octets(certificate), der.OID(SM2WithSM3...), der.Bits(signature)), nil
 }
 
+// ToSign returns the signed part of a v4 signature over data, which property names. Pass it to Sign.
+func ToSign(seal []byte, at trust.Time, data []byte, property string) []byte {
+	sum := sm3.Sum(data)
+	return der.Sequence(der.Int(4), seal, der.GeneralizedTime(at), der.Bits(sum[:]), der.IA5(property))
+}
+
 // Seal returns the package with a v4 signature that uses seal and covers every file but the signature list.
 func (f Files) Seal(seal []byte, key *sm2sig.PrivateKey, certificate []byte, at trust.Time, stamps ...string) (Files, error) {
 	f, dir := f.ListSignature("Seal", "")
 	xml := SignedInfo{DateTime: at.Std().Format(TimeLayout), Stamps: stamps}.XML(f)
-	sum := sm3.Sum(xml)
-	toSign := der.Sequence(der.Int(4), seal, der.GeneralizedTime(at), der.Bits(sum[:]), der.IA5("/"+dir+"Signature.xml"))
-	value, err := Sign(toSign, key, certificate)
+	value, err := Sign(ToSign(seal, at, xml, "/"+dir+"Signature.xml"), key, certificate)
 	return append(f, File{dir + "Signature.xml", xml}, File{dir + "SignedValue.dat", value}), err
 }
