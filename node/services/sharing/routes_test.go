@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -86,6 +87,24 @@ func TestSharingRefusesInItsDialect(t *testing.T) {
 		w := f.Send(apitest.Request{Method: http.MethodPost, Path: "/license/national/" + c.operation, Body: "{}" + strings.Repeat(" ", c.padding)})
 		if w.Code != http.StatusOK || !strings.Contains(w.Body.String(), `"status":"`+c.status+`"`) {
 			t.Errorf("%+v: %d %s", c, w.Code, w.Body)
+		}
+	}
+}
+
+func TestHugePDFIsRefusedUnread(t *testing.T) {
+	f := apitest.Open(t).FrontWith(t, withSharing)
+	for _, c := range []struct{ path, kind, want string }{
+		{apitest.VerifyPath, formats.PDFType, `"code":"too-large"`},
+		{apitest.VerifyPath, "multipart/form-data; boundary=b", `"code":"too-large"`},
+		{"/license/national/verifyfile", route.JSONType, "请求过大"},
+		{"/CertShare/verifyFile", route.JSONType, "请求过大"},
+	} {
+		body, out := strings.NewReader("%PDF-1.7\n"), httptest.NewRecorder()
+		in := httptest.NewRequest(http.MethodPost, c.path, body)
+		in.ContentLength = 100 << 20
+		in.Header.Set("Content-Type", c.kind)
+		if f.ServeHTTP(out, in); !strings.Contains(out.Body.String(), c.want) || body.Len() == 0 {
+			t.Errorf("%s as %s = %s with %d bytes unread, want %s before any is read", c.path, c.kind, out.Body, body.Len(), c.want)
 		}
 	}
 }
