@@ -66,8 +66,8 @@ var rewriters = map[string]verdict.Code{
 	"qpdf --encrypt user owner 256 -- in.pdf out.pdf":           verdict.FileEncrypted,
 }
 
-// update is MuPDF's script for an incremental update. MuPDF appends to the file that it saves to.
-const update = `var document = new PDFDocument(scriptArgs[0]);
+// updateScript is MuPDF's script for an incremental update. MuPDF appends to the file that it saves to.
+const updateScript = `var document = new PDFDocument(scriptArgs[0]);
 document.getTrailer().Root.Lang = "(zh-CN)";
 document.save(scriptArgs[1], "incremental");`
 
@@ -84,7 +84,7 @@ func TestPDFTools(t *testing.T) {
 	}
 	dir := workshop(t.TempDir())
 	dir.run(t, "java", "-cp", strings.Join(jars, ":"), must(filepath.Abs("testdata/SignPDF.java")), fmt.Sprint(int64(issued)))
-	dir.write(t, "update.js", []byte(update))
+	dir.write(t, "update.js", []byte(updateScript))
 
 	for _, algorithm := range []string{"SM2", "RSA"} {
 		for shape, want := range map[string]codes{"plain": nil, "direct": nil, "twice": nil, "stamped": {verdict.TimeStamped}} {
