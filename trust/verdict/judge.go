@@ -34,6 +34,7 @@ type judgement struct {
 func Judge(v *registry.View, s registry.StatusReader, c *credential.Credential, in Input) *Verdict {
 	found := judge(v, s, c, in)
 	if c != nil && c.File != nil {
+		found.judgeEnd(c.File)
 		(&judgement{view: v, status: s, cred: c, in: in, validAt: found.ValidAt}).concludeFile(found)
 	}
 	if err := in.Budget.Err(); err != nil {
@@ -58,6 +59,9 @@ func judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 	}
 	if in.ValidAt.IsZero() && v != nil {
 		in.ValidAt = max(in.Now, v.Newest) // committed events count even if this node's clock lags
+	}
+	if c.File != nil && c.File.Flaw != nil {
+		return Unreadable(v, c.File.Flaw, in)
 	}
 	j := &judgement{view: v, status: s, cred: c, in: in, validAt: in.validAt()}
 	j.readTimes()
@@ -214,7 +218,7 @@ func preferGoodStanding(verdicts []*Verdict) []*Verdict {
 func (j *judgement) granting(signers []signer) []signer {
 	var granted []signer
 	for _, s := range signers {
-		if j.fitsRole(s.anchor) && slices.Contains(s.anchor.CredentialTypes, j.cred.Type) && s.anchor.AllowsFormat(j.cred.Format) &&
+		if j.fitsRole(s.anchor) && j.typeGranted(s.anchor) && s.anchor.AllowsFormat(j.cred.Format) &&
 			(j.cred.Authority == "" || j.cred.Authority == s.anchor.Authority) {
 			granted = append(granted, s)
 		}
