@@ -18,7 +18,7 @@ import (
 
 var pdfLayouts = []pdfbuild.Layout{pdfbuild.Table, pdfbuild.Streams, pdfbuild.Hybrid}
 
-func byPolice(place pdfbuild.Signature) pdftest.Signing {
+func policeSigning(place pdfbuild.Signature) pdftest.Signing {
 	return pdftest.Signing{Value: ofdtest.Value{Signer: ofdtest.Holder{Certificate: holderOf(keys().police), Key: keys().policeKey}, Time: issued}, Place: place}
 }
 
@@ -51,7 +51,7 @@ func TestHostilePDFs(t *testing.T) {
 	for _, layout := range pdfLayouts {
 		blank := pdfbuild.New(pdfbuild.Page{Lines: []string{pdftest.Line}, Layout: layout})
 		seal := func(f pdfbuild.File, place pdfbuild.Signature) []byte {
-			return pdftest.Seal(t, f, byPolice(place)).Data
+			return pdftest.Seal(t, f, policeSigning(place)).Data
 		}
 		withRange := func(change func(r *[4]int)) []byte {
 			return seal(blank, pdfbuild.Signature{Range: func(r [4]int) [4]int { change(&r); return r }})
@@ -59,7 +59,7 @@ func TestHostilePDFs(t *testing.T) {
 		withPages := func(pages string) []byte {
 			return seal(blank, pdfbuild.Signature{Annotation: true, With: pdfbuild.Objects{pdfbuild.PagesObject: pages}})
 		}
-		good := pdftest.Seal(t, blank, byPolice(pdfbuild.Signature{}))
+		good := pdftest.Seal(t, blank, policeSigning(pdfbuild.Signature{}))
 		edited := func(old, new string) []byte { // the last occurrence
 			at := bytes.LastIndex(good.Data, []byte(old))
 			return slices.Concat(good.Data[:at], []byte(new), good.Data[at+len(old):])

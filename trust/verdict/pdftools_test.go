@@ -116,7 +116,7 @@ func TestPDFTools(t *testing.T) {
 	worlds := map[string]*world{"SM2-stamped.pdf": dir.world(t, "SM2", "SM2-stamped.pdf"), "RSA-twice.pdf": dir.world(t, "RSA", "RSA-twice.pdf")}
 	for _, layout := range pdfLayouts {
 		name := fmt.Sprintf("own-%d.pdf", layout)
-		signing := byPolice(pdfbuild.Signature{Annotation: layout == pdfbuild.Streams})
+		signing := policeSigning(pdfbuild.Signature{Annotation: layout == pdfbuild.Streams})
 		dir.write(t, name, pdftest.Seal(t, pdfbuild.New(pdfbuild.Page{Layout: layout}), signing).Data)
 		dir.run(t, "qpdf", "--check", name)
 		worlds[name] = affirmingPDF(t, dir.read(name))
