@@ -42,8 +42,8 @@ export async function sendHome(credential, { province, pattern }, headers) {
   }
 }
 
-/** Returns one button for each candidate that can be asked. */
+/** Returns one button for each candidate. One that cannot be asked is shown too, so that the clerk does not pick another for it. */
 export function choices(candidates, onChoice) {
-  const label = (c) => `${t(c.provinceZh, c.provinceEn)} · ${c.name}`;
-  return h("div.buttons.choices", candidates.filter((c) => c.served).map((c) => button(label(c), () => onChoice(c))));
+  const label = (c) => `${t(c.provinceZh, c.provinceEn)} · ${c.app ?? c.name ?? "?"}`;
+  return h("div.buttons.choices", candidates.map((c) => Object.assign(button(label(c), () => onChoice(c)), { disabled: !c.served })));
 }

@@ -61,7 +61,7 @@ async function check(source, { inputMethod } = {}) {
   const headers = served.length > 0 && (await officeHeaders());
   if (view !== reading) return;
   if (headers && v.candidates.length === 1) return askHome(credential, served[0], headers);
-  if (headers) return showResult(new Result(credential, v, { extra: choices(served, (c) => askHome(credential, c, headers)) }));
+  if (headers) return showResult(new Result(credential, v, { extra: choices(v.candidates, (c) => askHome(credential, c, headers)) }));
   showResult(new Result(credential, v));
   if (served.length > 0) view.element.append(notice("open", textOf(signIn().reasons[0].advice)));
   if (inputMethod && v.result === "not-read") {

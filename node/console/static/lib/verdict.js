@@ -99,11 +99,12 @@ function refusal(v) {
       "The seal is genuine and the file is unchanged. The system cannot tell whether it is still in force.");
   }
   if (isPDF(v)) return t("系统没能确认这份文件。您可以向盖章机构查询。", "The system could not confirm this file. The authority that sealed it can tell you more.");
-  if (v.result !== "invalid") {
+  if (reason?.code === "code-ambiguous") return t("请问您用的是哪里的应用？", "Which province's app is this?");
+  if (v.result !== "invalid" && !/^code-(used|unknown)$/.test(reason?.code)) {
     return t("系统暂时无法确认，这不代表您的证照有问题。请您出示一下实体证照。",
       "The system cannot confirm it right now. That does not mean anything is wrong with it. May I see the paper or card?");
   }
-  if (/^(code-ended|copy-ended|holder-proof-)/.test(reason.code)) {
+  if (/^(code-(ended|used|unknown)|copy-ended|holder-proof-)/.test(reason.code)) {
     return t("请您在自己的证照应用里重新出示一次。", "Please show it again from your own app.");
   }
   if (v.issuer && /^(credential-|expired|not-yet-valid)/.test(reason.code)) {
@@ -187,7 +188,7 @@ function details(v) {
 function copy(v) {
   document.oncopy = (event) => {
     event.preventDefault();
-    event.clipboardData.setData("text/plain", JSON.stringify(v, (key, value) => (key === "face" ? undefined : value), 2));
+    event.clipboardData.setData("text/plain", JSON.stringify(v, (key, value) => (["face", "licences"].includes(key) ? undefined : value), 2));
   };
   const copied = document.execCommand("copy");
   document.oncopy = null;
@@ -206,7 +207,7 @@ export function renderVerdict(v, { actions = [], extra } = {}) {
       kind !== "ok" && h("p.say", remark(v))),
     extra,
     v.issuer && facts(v),
-    v.candidates && h("dl.facts", v.candidates.map(candidateFact)),
+    !extra && v.candidates && h("dl.facts", v.candidates.map(candidateFact)),
     actions.length > 0 && h("div.buttons", actions),
     judged && details(v));
 }
