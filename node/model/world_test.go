@@ -216,7 +216,7 @@ func configure(cfg *config.Config, p *province) {
 	cfg.API.StatusLists = "https://status.example/v1/status-lists"
 	cfg.Stores = licences.NodeConfig(p.storeDir(), "http://"+p.storeAddress(), "gbt36906")
 	cfg.Services = config.Services{IdentityType: licenceType, MissesPerPerson: 1_000_000, MissesPerAsker: 1_000_000}
-	cfg.Stores = append(cfg.Stores, nodetest.ResolvingStore(p.storeDir(), "http://"+p.storeAddress()))
+	cfg.Stores = append(cfg.Stores, nodetest.Resolver(p.storeDir(), "http://"+p.storeAddress()))
 	cfg.Services.Codes = []config.CodeRelease{{Pattern: "app", Fields: []string{"certificateHolderName", "certificateHolderCode"}}}
 	for _, code := range codes {
 		right := config.Right{Province: string(code), Authority: "*", Operations: []string{"identity", "search", "info", "copy"}, Types: []string{licenceType}, Law: "测试"}

@@ -75,7 +75,7 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 			return err
 		}
 		if cp.Codes {
-			shared.Stores = append(shared.Stores, ResolvingStore(filepath.Join(c.Dir, "licences"), s.URL))
+			shared.Stores = append(shared.Stores, Resolver(filepath.Join(c.Dir, "licences"), s.URL))
 		}
 	}
 	if cp.SubjectKey {

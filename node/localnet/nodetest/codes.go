@@ -17,8 +17,8 @@ func Patterns(code trust.Province) []pattern.Pattern {
 	return []pattern.Pattern{shape("app", "示例码", "https://app-"+string(code)+".example/"), shape("bare", "示例证照码", "")}
 }
 
-// ResolvingStore returns the setting by which a node has the store in dir, which serves at url, resolve the codes of Patterns.
-func ResolvingStore(dir, url string) config.Store {
+// Resolver returns the setting by which a node has the store in dir, which serves at url, resolve the codes of Patterns.
+func Resolver(dir, url string) config.Store {
 	s := licences.NodeConfig(dir, url, config.AdapterDialect)[0]
 	s.Patterns = []string{"app", "bare"}
 	return s
