@@ -3,6 +3,7 @@ package ofd
 import (
 	"encoding/base64"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -28,6 +29,9 @@ func OriginalItem(s *Signature) Item {
 // parseOriginal reverses OriginalItem. It returns nil for a malformed value.
 func parseOriginal(value string) *credential.Original {
 	fields := strings.SplitN(value, " ", 6)
+	if len(fields) == 2 { // without the issuance, nothing can prove the original's age
+		fields = slices.Insert(fields, 1, strings.Repeat("0", 64))
+	}
 	issued, err := strconv.ParseUint(fields[0], 10, 37) // ends before the year 9999
 	if err != nil || issued == 0 || len(fields) != 3 && len(fields) != 5 {
 		return nil

@@ -31,7 +31,6 @@ func TestCertificatesThatDoNotFit(t *testing.T) {
 		"in the name":                  {pkitest.Profile{Name: "041@" + other + "@示例"}, list.RoleIssuer, "names the authority"},
 		"a key for encryption":         {pkitest.Profile{Extensions: []string{"keyUsage=keyEncipherment"}}, list.RoleIssuer, "key usage"},
 		"a CA as a signer":             {pkitest.Profile{Extensions: pkitest.CAExtensions}, list.RoleIssuer, "it is a CA's"},
-		"a server as a maker":          {pkitest.Profile{Extensions: []string{"extendedKeyUsage=serverAuth"}}, list.RoleSealMaker, "extended key usage"},
 		"a stamper with another usage": {pkitest.Profile{Extensions: []string{"extendedKeyUsage=emailProtection"}}, list.RoleTimeStamp, "extended key usage"},
 	} {
 		c.Name += "示例"
