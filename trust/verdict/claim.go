@@ -119,8 +119,8 @@ func (j *judgement) findRoot(c *claim, carried []*certs.Certificate) {
 	}
 	pool := certs.NewPool(j.view.National.Roots, between[1:])
 	path, _ := pool.Path(c.leaf, certs.PathOptions{}, j.in.Budget)
-	if c.rooted = len(path) > 1; c.rooted {
-		c.path = path[:len(path)-1]
+	if c.rooted = len(path) > 1 || len(path) == 1 && !c.leaf.CA; c.rooted { // the latter is a single signer
+		c.path = path[:max(1, len(path)-1)]
 		return
 	}
 	c.path = carried[:1]
@@ -144,6 +144,11 @@ func (c *claim) belongsTo(a *list.Anchored) bool {
 		return true
 	}
 	return !a.Certificate.CA && (a.Certificate.Subject() == c.leaf.Subject() || c.code != "" && c.code == creditCode(a.Certificate))
+}
+
+// among reports whether the subjects of an anchor name the carried certificate.
+func (c *claim) among(subjects []string) bool {
+	return len(subjects) > 0 && (slices.Contains(subjects, c.leaf.OrganizationCode()) || slices.Contains(subjects, c.leaf.SubjectDigest().String()))
 }
 
 // authoritiesIn returns the claimed authorities that a province lists.
@@ -181,13 +186,13 @@ func printable(s string) string {
 // usurped reports whether the credential is that of an authority about which none of the signers' provinces may speak. Any province can
 // list a public certificate, and must not thereby make another's papers invalid.
 func (j *judgement) usurped(signers []signer) bool {
-	return j.cred.Province == "" && !slices.ContainsFunc(signers, func(s signer) bool { return j.speaksAbout(s.province, s.path[0]) })
+	return j.cred.Province == "" && !slices.ContainsFunc(signers, func(s signer) bool { return j.speaksAbout(s.province, s.owner()) })
 }
 
 // speaksAbout reports whether p is a home of the credential's authority or of the owner of its certificate, or no code shows a home.
-func (j *judgement) speaksAbout(p *registry.Province, signer *certs.Certificate) bool {
+func (j *judgement) speaksAbout(p *registry.Province, owner string) bool {
 	elsewhere := false
-	for _, code := range []string{j.cred.Authority, creditCode(signer)} {
+	for _, code := range []string{j.cred.Authority, owner} {
 		homes := j.view.Homes(code)
 		if slices.Contains(homes, p.Code) || code != "" && p.Entry.Granted(code) {
 			return true

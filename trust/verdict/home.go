@@ -3,6 +3,7 @@ package verdict
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
@@ -41,13 +42,26 @@ func (s *signerSearch) preferHome(found []signer, dropped map[trust.Province]boo
 	return found, "", ""
 }
 
-// homesOf returns the homes of the credential's authority, or else of the anchor's. The result is empty if the home is unknown, as for
-// partner jurisdictions.
+// homesOf returns the homes of the credential's authority, or else of the certificate's owner, or else of the anchor's authority. The
+// result is empty if the home is unknown, as for partner jurisdictions.
 func (s *signerSearch) homesOf(match *signer) []trust.Province {
-	for _, authority := range [...]string{s.cred.Authority, match.anchor.Authority} {
+	if _, placed := identifier.Home(s.cred.Authority); placed {
+		return s.view.Homes(s.cred.Authority)
+	}
+	for _, authority := range [...]string{match.owner(), match.anchor.Authority} {
 		if _, placed := identifier.Home(authority); placed {
 			return s.view.Homes(authority)
 		}
 	}
 	return nil
+}
+
+// owner returns the credit code in the signing certificate, or "". A central body may sign under a company's code, as the patent office
+// does, so the authority that the national list grants to the province replaces such a code.
+func (s *signer) owner() string {
+	code := creditCode(s.path[0])
+	if strings.HasPrefix(code, "9") && s.province.Entry.Granted(s.anchor.Authority) { // GB 32100: 9 is the register of companies
+		return s.anchor.Authority
+	}
+	return code
 }

@@ -37,9 +37,9 @@ func (j *judgement) unlisted(detail string) *Verdict {
 	o.judgeContent()
 	o.judgeListedKey()
 	o.judgeRevocations()
-	if o.rsaUngranted(o.searched()...) { // no list could have its key, so its absence shows nothing
-		v.report(AlgorithmNotAccepted, rsaDetail)
-	} else if !o.judgeRefused() {
+	if refused := o.judgeRefused(); o.rsaUngranted(o.searched()...) { // no list could have its key, so its absence shows nothing
+		o.once(AlgorithmNotAccepted, rsaDetail)
+	} else if !refused {
 		o.judgeClaim()
 	}
 	if o.unreadable != nil {
@@ -189,44 +189,72 @@ func (o *outsider) judgeEnded(state statuslog.State, at int, source string) {
 }
 
 // judgeRefused reports whether a home lists the signer in an entry that nodes reject.
-func (o *outsider) judgeRefused() bool {
+func (o *outsider) judgeRefused() (found bool) {
 	search := signerSearch{view: o.view, cred: o.cred, budget: o.in.Budget}
 	for _, code := range o.searched() {
 		p := listedProvince(o.view, code)
 		if !p.Counts() {
 			continue
 		}
-		refused, ok := p.Refused(o.cred, func(c *certs.Certificate) bool { return search.verifyUnder(c) == nil })
-		if !ok && o.leaf != nil && slices.Contains(o.homes, code) {
+		refused, own := p.Refused(o.cred, func(c *certs.Certificate) bool { return search.verifyUnder(c) == nil })
+		ok := own
+		if !ok && o.leaf != nil {
 			refused, ok = o.refusedCA(p)
+			own = ok && o.among(refused.Entry.Subjects)
 		}
-		if ok && o.rsaUngranted(code) {
-			o.v.report(AlgorithmNotAccepted, rsaDetail)
-			return true
+		if !ok {
+			continue
 		}
-		if ok {
-			o.v.report(AnchorRefused, fmt.Sprintf("anchor %s of %s: %s", refused.ID, code, refused.Code))
-			return true
+		if found = true; o.rsaUngranted(code) {
+			o.once(AlgorithmNotAccepted, rsaDetail)
+		} else {
+			o.once(AnchorRefused, fmt.Sprintf("anchor %s of %s: %s", refused.ID, code, refused.Code))
+		}
+		if own {
+			o.judgeRefusedStanding(code, refused.Entry)
 		}
 	}
-	return false
+	return found
 }
 
-// refusedCA returns a rejected anchor that issued the carried certificate, if no path leads from that to a root.
-func (o *outsider) refusedCA(p *registry.Province) (list.RefusedAnchor, bool) {
-	tried := 0
+// judgeRefusedStanding keeps what a rejected entry says against its signer. The removal of a stolen signer's root must not hide the theft.
+func (o *outsider) judgeRefusedStanding(code trust.Province, a *list.Anchor) {
+	then, since, _ := a.StatusAt(o.issued)
+	switch stolen := !a.CompromisedSince.IsZero(); {
+	case !stolen && then != list.Withdrawn:
+	case !slices.Contains(o.homes, code):
+		o.doubt("%s has its signer as withdrawn or compromised, in the rejected anchor %s", code, a.ID)
+	case stolen && o.issued >= a.CompromisedSince:
+		o.once(KeyCompromised, sinceText(a.CompromisedSince, o.issued))
+	case then == list.Withdrawn:
+		o.once(AnchorWithdrawn, sinceText(since, o.issued))
+	default:
+		o.once(KeyCompromisedUnproven, sinceText(a.CompromisedSince, o.issued))
+	}
+}
+
+// refusedCA returns a rejected anchor that issued the carried certificate and has it among its subjects. In a home, any that issued it
+// will do if no path leads from the certificate to a root.
+func (o *outsider) refusedCA(p *registry.Province) (found list.RefusedAnchor, ok bool) {
+	tried, anyCA := 0, !o.rooted && slices.Contains(o.homes, p.Code)
 	for _, r := range p.List.Evaluated().Refused {
-		if o.rooted || r.Certificate == nil || r.Certificate.Subject() != o.leaf.Issuer() {
+		if r.Certificate == nil || r.Certificate.Subject() != o.leaf.Issuer() {
+			continue
+		}
+		covers := o.among(r.Entry.Subjects)
+		if !covers && (ok || !anyCA) {
 			continue
 		}
 		if tried++; tried > maxCandidates || o.in.Budget.Verify(len(o.leaf.Raw)) != nil {
 			break
 		}
 		if o.leaf.VerifiesUnder(r.Certificate) {
-			return r, true
+			if found, ok = r, true; covers {
+				break
+			}
 		}
 	}
-	return list.RefusedAnchor{}, false
+	return found, ok
 }
 
 // judgeClaim compares who the credential says that it is from with the lists.
@@ -272,6 +300,8 @@ func (o *outsider) impersonates(a *list.Anchored) string {
 		return "it names the anchor and has another key" // an anchor never changes its key, so no newer list can help
 	case o.leaf == nil || !o.fresh(a.Province) || p.Entry.Anchoring == national.Pinned:
 		return ""
+	case !o.rooted && slices.ContainsFunc(o.anchors, (*list.Anchored).Pinned):
+		return "" // the authority has a single signer because its CA is under no root, and neither is its next certificate
 	case !o.rooted:
 		return "it claims to be from that authority, under a certificate that leads to no national root"
 	case o.code != "" && !o.belongsTo(a):

@@ -43,7 +43,7 @@ func whyNotChained(pool *certs.Pool, c *certs.Certificate, err error) string {
 func (e *Evaluated) Revoked(n *national.Document, now trust.Time) (revoked []RefusedAnchor) {
 	for _, a := range e.Anchors {
 		if r, ok := trust.AsRefusal(n.CheckNotRevoked(a.PathAt(n, min(now, a.Certificate.NotAfter), false), math.MaxInt64)); ok {
-			revoked = append(revoked, RefusedAnchor{ID: a.ID, Code: r.Code, Detail: r.Detail, Certificate: a.Certificate})
+			revoked = append(revoked, RefusedAnchor{ID: a.ID, Code: r.Code, Detail: r.Detail, Certificate: a.Certificate, Entry: &a.Anchor})
 		}
 	}
 	return revoked

@@ -24,6 +24,7 @@ type RefusedAnchor struct {
 	Detail string            `json:"detail"` // for operators
 
 	Certificate *certs.Certificate `json:"-"` // nil if it cannot be parsed
+	Entry       *Anchor            `json:"-"` // as listed
 }
 
 // An Anchored is an anchor that passed Evaluate. It may still be suspended, expired or compromised at a given time.
@@ -107,7 +108,7 @@ func evaluate(d *Document, entry *national.Province, roots []*certs.Certificate,
 }
 
 func (e *Evaluated) refuse(a *Anchor, c *certs.Certificate, code trust.RefusalCode, detail string) {
-	e.Refused = append(e.Refused, RefusedAnchor{ID: a.ID, Code: code, Detail: detail, Certificate: c})
+	e.Refused = append(e.Refused, RefusedAnchor{ID: a.ID, Code: code, Detail: detail, Certificate: c, Entry: a})
 }
 
 func anchored(a *Anchor, province trust.Province, path []*certs.Certificate, pinned bool) *Anchored {
