@@ -96,6 +96,7 @@ const (
 	SealFileDiffers       SealCode = "seal-file-differs"       // fails
 	ContentAltered        SealCode = "content-altered"         // fails: a referenced file is changed or missing
 	ContentAppended       SealCode = "content-appended"        // undecided: a later signature changed a covered file
+	ChangedAfterSealing   SealCode = "changed-after-sealing"   // undecided: bytes follow the PDF copy that was sealed
 	ContentNotCovered     SealCode = "content-not-covered"     // undecided: a displayed file or the metadata is unsigned
 	ContentUndecided      SealCode = "content-undecided"       // undecided: unsupported digests or features
 	SealUndecided         SealCode = "seal-undecided"          // undecided: the seal maker cannot be checked

@@ -17,6 +17,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
 	"github.com/hutong-project/hutong/trust/credential/pdfcopy"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -140,13 +142,27 @@ func TestCopyDamagedInTransport(t *testing.T) {
 	}
 }
 
+func TestCopyWithLaterBytes(t *testing.T) {
+	c := newCopying(t, copies.PDF)
+	v := c.verify(append(bytes.Clone(c.copy), "9 0 obj\n<<>>\nendobj\n%%EOF\n"...))
+	if v.Result != verdict.Indeterminate || v.Reasons[0].Code != verdict.ChangedAfterSealing {
+		t.Errorf("an update: verdict = %s %v, want changed-after-sealing", v.Result, codesOf(v))
+	}
+	w := newWorld(t)
+	w.pdfWorld()
+	attached := pdftest.Document().Update(pdfbuild.Objects{40: "<<>>stream\n" + string(c.copy) + "endstream"})
+	if v := w.shown().verdictOn(pdftest.Seal(t, attached, byPolice()).Data); !v.Has(verdict.FileStatusNotStated) {
+		t.Errorf("a sealed PDF with the copy attached: verdict = %s %v, want it genuine", v.Result, codesOf(v))
+	}
+}
+
 func TestCopyInAnAlteredPDF(t *testing.T) {
 	c := newCopying(t, copies.PDF)
 	around := func(file []byte) []byte {
 		return []byte("%PDF-1.7\n" + pdfcopy.Marker + hex.EncodeToString(file) + ">\n%%EOF\n")
 	}
 	for name, file := range map[string][]byte{
-		"incremental update":   append(bytes.Clone(c.copy), "9 0 obj"...),
+		"text, and an update":  append(bytes.Replace(c.copy, []byte("52a06ce8"), []byte("539f59cb"), 1), "9 0 obj"...),
 		"text":                 bytes.Replace(c.copy, []byte("52a06ce8"), []byte("539f59cb"), 1),
 		"text, and a line end": append(bytes.Replace(c.copy, []byte("52a06ce8"), []byte("539f59cb"), 1), '\n'),
 		"longer slot":          bytes.Replace(c.copy, []byte(" >"), []byte("  >"), 1),

@@ -62,7 +62,7 @@ var (
 
 // The codes of step 1 for a PDF.
 var (
-	ChangedAfterSealing = define("changed-after-sealing", StepStructure, Unknown, "文件在签章之后有改动，签章不涵盖改动的部分", "The file was changed after it was sealed; the seal does not cover the change.", sealedVersion)
+	ChangedAfterSealing = define(Code(credential.ChangedAfterSealing), StepStructure, Unknown, "文件在签章之后有改动，签章不涵盖改动的部分", "The file was changed after it was sealed; the seal does not cover the change.", sealedVersion)
 	FileRewritten       = define("file-rewritten", StepStructure, Unknown, "文件经软件另存，签章已无法核验", "The file was saved anew by some program, so its seal can no longer be checked.", asIssued)
 	FileEncrypted       = define("file-encrypted", StepStructure, Unread, "文件已加密，无法读取", "The file is encrypted and cannot be read.", unencrypted)
 )

@@ -7,6 +7,7 @@ package pdfcopy
 import (
 	"bytes"
 	"encoding/hex"
+	"fmt"
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
@@ -22,12 +23,16 @@ const (
 	// DigestField is the name of the metadata field that contains the result of Digest.
 	DigestField = "HutongPDFDigest"
 
-	endOfFile = "%%EOF" // a copy ends with it and a line feed
+	header     = "%PDF-"
+	endOfFile  = "%%EOF" // a copy ends with it and a line feed
+	whiteSpace = "\x00\t\n\f\r "
 )
 
-// Is reports whether file claims to be a PDF copy.
+// Is reports whether file claims to be a PDF copy. A marker after a second header is that of an attached file.
 func Is(file []byte) bool {
-	return bytes.HasPrefix(file, []byte("%PDF-")) && bytes.Contains(file, []byte(Marker))
+	rest, isPDF := bytes.CutPrefix(file, []byte(header))
+	before, _, marked := bytes.Cut(rest, []byte(Marker))
+	return isPDF && marked && !bytes.Contains(before, []byte(header))
 }
 
 // Slot returns the part of file that is reserved for the OFD file, or nil. It shares memory with file.
@@ -51,7 +56,8 @@ func Digest(file []byte) string {
 }
 
 // Read parses a PDF copy and charges b. It returns the errors of ofd.Read. If the attachment does not name this PDF's digest, the
-// credential's seal check reports altered content. A file that is only cut short or padded is refused as Malformed.
+// credential's seal check reports altered content, or a change after sealing if bytes were only appended. A file that is only cut short or
+// padded is refused as Malformed.
 func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	if len(file) > ofd.MaxPackage {
 		return nil, trust.Refuse(trust.TooLarge, "file of %d bytes, want at most %d", len(file), ofd.MaxPackage)
@@ -68,14 +74,26 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 		return nil, err
 	}
 	c.Digest = sm3.Sum(file)
-	if i := slices.Index(c.Face, credential.Claim{Name: DigestField, Value: Digest(file)}); i >= 0 && c.IsCopy() {
-		c.Face = slices.Delete(c.Face, i, i+1)
+	sealed := firstRevision(file)
+	if i := slices.Index(c.Face, credential.Claim{Name: DigestField, Value: Digest(sealed)}); i >= 0 && c.IsCopy() {
+		if c.Face = slices.Delete(c.Face, i, i+1); len(sealed) < len(file) {
+			c.Sealed = changed{c.Sealed, credential.ChangedAfterSealing, fmt.Sprintf("the sealed version is the first %d of %d bytes", len(sealed), len(file))}
+		}
 	} else if why := damage(file, c.Face); why != "" {
 		return nil, trust.Refuse(trust.Malformed, "the PDF was damaged in transport: %s", why)
 	} else {
-		c.Sealed = altered{c.Sealed}
+		c.Sealed = changed{c.Sealed, credential.ContentAltered, "the PDF differs from the sealed one"}
 	}
 	return c, nil
+}
+
+// firstRevision returns file up to the first end after its slot, if more than white space follows that. Otherwise it returns file.
+func firstRevision(file []byte) []byte {
+	_, rest, _ := bytes.Cut(file, []byte(Marker))
+	if _, later, _ := bytes.Cut(rest, []byte(endOfFile+"\n")); len(bytes.TrimRight(later, whiteSpace)) > 0 {
+		return file[:len(file)-len(later)]
+	}
+	return file
 }
 
 // damage says how a file that differs from the sealed one was harmed on its way, or returns "" if it was changed otherwise.
@@ -83,16 +101,20 @@ func damage(file []byte, face []credential.Claim) string {
 	if _, rest, _ := bytes.Cut(file, []byte(Marker)); !bytes.Contains(rest, []byte(endOfFile)) {
 		return "its end is missing"
 	}
-	mended := append(bytes.Clone(bytes.TrimRight(file, "\x00\t\n\f\r ")), '\n')
+	mended := append(bytes.Clone(bytes.TrimRight(file, whiteSpace)), '\n')
 	if !bytes.Equal(mended, file) && slices.Contains(face, credential.Claim{Name: DigestField, Value: Digest(mended)}) {
 		return "the white space at its end differs"
 	}
 	return ""
 }
 
-// altered is a document inside a PDF that its seal does not cover.
-type altered struct{ credential.Sealed }
+// changed is a document inside a PDF that its seal does not cover.
+type changed struct {
+	credential.Sealed
+	code   credential.SealCode
+	detail string
+}
 
-func (a altered) CheckSeals(t credential.SealTrust) []credential.SealFinding {
-	return append(a.Sealed.CheckSeals(t), credential.SealFinding{Code: credential.ContentAltered, Detail: "the PDF differs from the sealed one"})
+func (c changed) CheckSeals(t credential.SealTrust) []credential.SealFinding {
+	return append(c.Sealed.CheckSeals(t), credential.SealFinding{Code: c.code, Detail: c.detail})
 }
