@@ -36,6 +36,7 @@ type HomeAnswer struct {
 var (
 	HomeVouches       = define("home-vouches", StepStatus, Passed, "结论依据发证省的在线答复，而不是签名", "The result rests on the home province's answer, not on a signature.", nothing)
 	RegisterHasRecord = define("register-has-record", StepSignature, Unknown, "登记簿中有这条记录；印刷的码人人可以复制，不能证明纸件真实", "The register has this record. Anybody can copy a printed code, so it does not prove the paper.", comparePaper)
+	RegisterSilent    = define("register-shows-nothing", StepStatus, Unknown, "登记簿中没有这条记录，或未向本单位开放此类证照", "The register has no such record, or does not show its type to this office.", askAboutPaper)
 	CodeNeedsPurpose  = define("code-needs-purpose", StepStatus, Unknown, "未填写用途，此码没有送往发证省", "No purpose was stated, so the code was not sent to its home province.", statePurpose)
 	CodeUnknown       = define("code-unknown", StepStatus, Unknown, "发证省查不到此码", "The home province does not know this code.", freshCodeOrIssuer)
 	CodeUsed          = define("code-used", StepStatus, Unknown, "此码已经用过", "This code has been used already.", refreshCode)
@@ -51,6 +52,10 @@ var (
 	comparePaper = Advice{
 		"请逐项核对纸件与这里列出的内容，并查验纸件本身。",
 		"Compare the paper with each field shown here, and inspect the paper itself.",
+	}
+	askAboutPaper = Advice{
+		"请向发证机关核实这份纸件。仅凭这一结果不能认定纸件是伪造的。",
+		"Ask the issuing authority about this paper. This result alone does not show that it is forged.",
 	}
 	statePurpose = Advice{
 		"请填写办理事项，再扫一次。",
@@ -102,6 +107,8 @@ func OfHome(view *registry.View, in Input, code HomeAnswer, q *ask.Question, a *
 	v.pass(StepStructure)
 	licences, err := a.Shown()
 	switch detail := strings.TrimSpace(string(a.Outcome) + " " + a.Reason); {
+	case a.Outcome == ask.NotFound && code.Printed:
+		v.report(RegisterSilent, "")
 	case a.Outcome == ask.NotFound:
 		v.report(CodeUnknown, "")
 	case a.Outcome == ask.NotAllowed && a.Reason == ask.ReasonCodeEnded:

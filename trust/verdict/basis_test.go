@@ -39,6 +39,7 @@ var homeRows = map[string]struct {
 	"printed":                 {showing("", "active"), true, "", verdict.Indeterminate, codes{verdict.RegisterHasRecord}},
 	"printed and revoked":     {showing("", "revoked"), true, "", verdict.Invalid, codes{verdict.CredentialRevoked}},
 	"unknown":                 {ask.Answer{Outcome: ask.NotFound}, false, "", verdict.Indeterminate, codes{verdict.CodeUnknown}},
+	"printed and unknown":     {ask.Answer{Outcome: ask.NotFound}, true, "", verdict.Indeterminate, codes{verdict.RegisterSilent}},
 	"expired":                 {ask.Answer{Outcome: ask.NotAllowed, Reason: ask.ReasonCodeEnded}, false, "", verdict.Invalid, codes{verdict.CodeEnded}},
 	"used":                    {ask.Answer{Outcome: ask.NotAllowed, Reason: ask.ReasonCodeSpent}, false, "", verdict.Indeterminate, codes{verdict.CodeUsed}},
 	"closed":                  {ask.Answer{Outcome: ask.NotAllowed, Reason: "right-needed"}, false, "", verdict.Indeterminate, codes{verdict.CodeNotAllowed}},

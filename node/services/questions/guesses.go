@@ -20,6 +20,9 @@ const (
 	defaultPerAsker  = 300
 	// askersPerProvince multiplies the limit of an asker for its province, which could invent askers.
 	askersPerProvince = 100
+	// failuresPerMiss multiplies the limits of misses for codes that a resolver calls expired or used, or fails on. Honest offices send
+	// such codes, but some resolvers say that of every code they do not know.
+	failuresPerMiss = 10
 	// An open attempt counts as a miss, which would bound a busy office's rate. So an asker with provenHits in this hour may have
 	// provenOpen more attempts open, and can exceed its limit by that many. The limits about a person are exact.
 	provenHits = 256
@@ -36,9 +39,9 @@ type guesses struct {
 	hits   map[state.NoteKey]int // of the counters that are not about a person
 }
 
-// quotas returns the limit of each counter that q affects, and which of them are about a person. Each asking province has its own, so it
-// cannot lock a person out elsewhere.
-func (g *guesses) quotas(q *ask.Question, window trust.Time) (all map[state.NoteKey]int, personal []state.NoteKey) {
+// quotas returns the limit of each counter that q affects, and which of them are about a person or count failed codes. Each asking
+// province has its own, so it cannot lock a person out elsewhere.
+func (g *guesses) quotas(q *ask.Question, window trust.Time) (all map[state.NoteKey]int, personal, failures []state.NoteKey) {
 	group, about := "misses", map[string]string{"name": q.Holder.Name, "number": q.Holder.Number, "identifier": q.Identifier}
 	switch q.Operation {
 	case ask.Consent:
@@ -62,14 +65,18 @@ func (g *guesses) quotas(q *ask.Question, window trust.Time) (all map[state.Note
 	personal = slices.Collect(maps.Keys(all))
 	if perAsker := cmp.Or(g.cfg.Settings.MissesPerAsker, defaultPerAsker); q.Operation != ask.Search {
 		all[key("asker", string(q.Authority))], all[key("province", "")] = perAsker, perAsker*askersPerProvince
+		if q.Operation == ask.Code {
+			failures = []state.NoteKey{key("asker's failures", string(q.Authority)), key("province's failures", "")}
+			all[failures[0]], all[failures[1]] = perAsker*failuresPerMiss, perAsker*failuresPerMiss*askersPerProvince
+		}
 	}
-	return all, personal
+	return all, personal, failures
 }
 
 // limit runs attempt unless a quota is used up. It counts a miss before it returns the answer. Every request for consent counts.
 func (g *guesses) limit(ctx context.Context, q *ask.Question, attempt step) (a ask.Answer, err error) {
 	window := (g.cfg.Now()/guessWindow + 1) * guessWindow
-	quotas, personal := g.quotas(q, window)
+	quotas, personal, failures := g.quotas(q, window)
 	keys := slices.Collect(maps.Keys(quotas))
 	if err = g.check(quotas, g.reserve(keys, window)); err == nil {
 		a, err = attempt(ctx)
@@ -80,6 +87,9 @@ func (g *guesses) limit(ctx context.Context, q *ask.Question, attempt step) (a a
 		missed = keys
 	case refused && r.outcome == ask.NotProvided && !slices.Contains(notSetUp, r):
 		missed = personal // GB/T 36906 has no code for "different", so stores invent one; a broken store must not lock out the asker
+	}
+	if r, _ := errors.AsType[*refusal](err); slices.Contains([]*refusal{errCodeEnded, errCodeSpent, errStoreRefused, errStoreAnswer}, r) {
+		missed = slices.Concat(missed, failures)
 	}
 	if len(missed) > 0 {
 		if err := g.cfg.Ledger.CountNotes(ctx, missed); err != nil {

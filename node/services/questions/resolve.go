@@ -80,7 +80,16 @@ func (in *inquiry) code(ctx context.Context) (ask.Answer, error) {
 	if !s.live {
 		counted.Holder.Number = string(in.q.Authority) + string(r.Code)
 	}
-	return in.home.guesses.limit(ctx, &counted, s.resolve)
+	var ofType ask.Match // is no miss: most people lack most types, and the asker could have seen them all
+	a, err := in.home.guesses.limit(ctx, &counted, func(ctx context.Context) (ask.Answer, error) {
+		a, err := s.resolve(ctx)
+		if in.q.Holder.Name+in.q.Holder.Number == "" {
+			ofType, a.Match = a.Match, ""
+		}
+		return a, err
+	})
+	a.Match = cmp.Or(a.Match, ofType)
+	return a, err
 }
 
 // open reports whether the asker may learn that the code shows a licence of this type.
@@ -103,7 +112,9 @@ func (s *showing) resolve(ctx context.Context) (a ask.Answer, err error) {
 		return a, errStoreAnswer
 	}
 	open := slices.DeleteFunc(slices.Clone(s.concerns), func(c logged) bool { return !s.open(c.Type) })
-	if len(open) == 0 && s.q.Type == "" {
+	if len(open) == 0 && !s.live { // anybody can compute the code, so any other answer would tell who has such a licence
+		return a, errNotFound
+	} else if len(open) == 0 && s.q.Type == "" {
 		return a, errNeedsRight
 	}
 	if s.live {

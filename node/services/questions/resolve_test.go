@@ -256,7 +256,7 @@ func TestClosedTypesStayClosed(t *testing.T) {
 	d.cfg.Settings.Codes = []config.CodeRelease{{Pattern: "app", Types: []string{closedType}, MatchOnly: true}}
 	d.restart()
 	d.wantShown("opened", typed, "same active:")
-	d.wantShown("opened for another pattern", d.about(printedCode), "right-needed")
+	d.wantShown("opened for another pattern", d.about(printedCode), "not-found")
 }
 
 func TestReleasesOfACode(t *testing.T) {
@@ -320,4 +320,69 @@ func TestTenThousandGuessedCodes(t *testing.T) {
 		d.wantShown("a guess at the holder of a paper", q, "different")
 	}
 	d.wantShown("one more", q, "too-many-guesses")
+}
+
+func TestTheKeepersStatusCountsForACode(t *testing.T) {
+	d := newDesk(t)
+	resolver, kept := d.cfg.Stores[0], d.card()
+	kept.Status = revoked
+	d.kept, d.cfg.Stores = []adapter.Licence{kept}, []Store{{Adapter: d}, resolver}
+	d.restart()
+	d.wantShown("an adapter keeps it", d.about(liveCode), "answered revoked:示**")
+	for want, says := range map[string]ask.Answer{
+		"answered active:示**":  {Outcome: ask.Answered, Status: active},
+		"answered revoked:示**": {Outcome: ask.Answered, Status: revoked},
+		"answered unknown:示**": {Outcome: ask.NotFound}, // some stores deny that a revoked licence exists
+		"try-later":            {Outcome: ask.TryLater},
+	} {
+		d.cfg.Stores[0] = Store{Dialect: answerFunc(func(q ask.Question) ask.Answer { says.ID = q.ID; return says })}
+		d.restart()
+		d.show(d.card())
+		d.wantShown("a store with a dialect keeps it", d.about(liveCode), want)
+	}
+}
+
+// A file that carries a local number in place of an identifier is revoked under the bare number.
+func TestAStatusUnderTheBareNumberLeavesDoubt(t *testing.T) {
+	d := newDesk(t)
+	d.revoked, d.kept = "L1", []adapter.Licence{d.local(cardType, d.police.Code)}
+	d.cfg.Stores[0].Settings.LocalNumbers = true
+	d.restart()
+	d.show(d.kept...)
+	d.wantShown("a code", d.about(liveCode), "answered unknown:示**")
+	d.want(d.fixture.about(ask.Status, d.kept[0].LocalName()), "answered unknown")
+}
+
+func TestGuessesAreLimitedHoweverTheResolverRefusesThem(t *testing.T) {
+	for state, failure := range map[adapter.State]error{adapter.Expired: nil, adapter.Used: nil, "refused": adapter.ErrRefused, "HTML": adapter.ErrBadAnswer} {
+		d := newDesk(t)
+		d.cfg.Settings.MissesPerAsker, d.resolution, d.failure = 2, adapter.Resolution{State: state}, failure
+		d.restart()
+		for i := range 100 {
+			d.home.Ask(t.Context(), d.about(fmt.Sprint(liveCode, i)))
+		}
+		if d.calls != 20 {
+			t.Errorf("%s: %d guesses reached the resolver, want 20", state, d.calls)
+		}
+	}
+}
+
+func TestAGoodCodeWithoutTheTypeIsNoGuess(t *testing.T) {
+	d := newDesk(t)
+	d.cfg.Settings.MissesPerAsker = 2
+	d.restart()
+	q := d.about(liveCode)
+	q.Type = titleType
+	for range 3 {
+		d.wantShown("the holder lacks the type", q, "different")
+	}
+}
+
+func TestAPrintedCodeHidesAClosedType(t *testing.T) {
+	d := newDesk(t)
+	d.show(d.local(closedType, d.police.Code))
+	q := d.about(printedCode)
+	d.wantShown("any type", q, "not-found")
+	q.Type = cardType
+	d.wantShown("an open type", q, "not-found")
 }

@@ -111,6 +111,14 @@ func (c *Config) lookUp(ctx context.Context, v *registry.View, store registry.St
 	if authority == "" && (log.Life(found.Issuer).Silent || silentIssuer(&log, found.Type)) { // a promise outlasts refused anchors
 		found.fresh = false
 	}
+	if number := found.LocalNumber(); number != "" && authority != "" && err == nil && !found.barred() {
+		// A file that carries the number is revoked under the number alone. Another type may have the same number, so that only leaves doubt.
+		bare, _ := p.Subjects(c.SubjectKeys, number)
+		var more []statuslog.Entry
+		if more, err = log.Events(authority, statuslog.KindCredential, bare...); isBarred(statusOf(statuslog.Fold(more, log.Now), log.Now)) {
+			found.status = unknown
+		}
+	}
 	if authority == "" && len(entries) > 0 && !fromSoleIssuer(p, found.Type, entries) {
 		found.status = unknown
 	}

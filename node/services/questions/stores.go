@@ -304,9 +304,19 @@ func (in *inquiry) resolveCode(ctx context.Context, pattern string, code []byte)
 	return r.State, nil
 }
 
-// shown looks up a licence that a resolver returned. If another store keeps it under local numbers, only that store knows all its names.
+// shown looks up a licence that a resolver returned. If another store keeps it, only that store knows all its names and its status.
 func (in *inquiry) shown(ctx context.Context, resolver *limitedStore, l *adapter.Licence) (logged, error) {
-	if keeper := in.home.storeOf(l.Type, l.Authority); keeper != nil && keeper != resolver && (keeper.Settings.LocalNumbers || l.Identifier == "") {
+	switch keeper := in.home.storeOf(l.Type, l.Authority); {
+	case keeper == nil || keeper == resolver:
+	case keeper.Adapter == nil && l.Identifier != "":
+		a, err := in.askDialect(ctx, keeper, ask.Question{Operation: ask.Status, Identifier: l.Names()[0]})
+		if r, ok := errors.AsType[*refusal](err); ok && r.outcome == ask.TryLater {
+			return logged{}, err
+		}
+		if l.Status == active || isBarred(a.Status) {
+			l.Status = cmp.Or(a.Status, unknown) // some stores deny that a revoked licence exists
+		}
+	default:
 		name, _ := identifier.ParseName(l.Names()[0]) // checked
 		kept, err := in.recordOf(ctx, name)
 		if err != nil && !errors.Is(err, errNotFound) {

@@ -24,6 +24,7 @@ var codeRefusals = map[verdict.Code]*refusal{
 	verdict.CodeEnded:           {dialect.Outcomes[ask.NotAllowed], "二维码已过期"},
 	verdict.CodeUsed:            {dialect.Outcomes[ask.NotAllowed], "二维码已失效"},
 	verdict.CodeUnknown:         {dialect.Outcomes[ask.NotFound], "二维码已失效"},
+	verdict.RegisterSilent:      {codes: dialect.Outcomes[ask.NotFound]},
 	verdict.CodeOfAnother:       {codes: dialect.Outcomes[ask.NotFound]},
 	verdict.CodeNotAllowed:      {codes: dialect.Outcomes[ask.NotAllowed]},
 	verdict.CodeLimited:         {codes: dialect.Outcomes[ask.Limited]},
