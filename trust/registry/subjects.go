@@ -39,9 +39,9 @@ func (p *Province) derive(held SubjectKeys, digests []trust.Digest, under func(*
 	return subjects, missing + len(digests) - len(subjects)
 }
 
-// NamesOtherAuthority reports whether the issuer in a licence's identifier is a listed authority other than this one.
+// NamesOtherAuthority reports whether the issuer in a licence's identifier or local name is a listed authority other than this one.
 func (p *Province) NamesOtherAuthority(id, authority string) bool {
-	licence, _, err := identifier.ParseLicence(identifier.Canonical(id))
+	licence, err := identifier.ParseName(identifier.Canonical(id))
 	return err == nil && licence.Issuer != authority && p.HasAuthority(licence.Issuer)
 }
 

@@ -100,7 +100,7 @@ func infoByConsent(x *exchange) (any, error) {
 	var list []any
 	none := refuse(ask.NotAllowed, "持证人未授权 the holder has not consented")
 	for _, g := range s.Grants[:min(len(s.Grants), maxByHolder)] {
-		if licence, _, _ := identifier.ParseLicence(g.Identifier); licence.Type != credentialType {
+		if licence, _ := identifier.ParseName(g.Identifier); licence.Type != credentialType {
 			continue
 		}
 		q.Home, q.Purpose, q.Identifier, q.HolderCode = home, s.Purpose, g.Identifier, g.HolderCode

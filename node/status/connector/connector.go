@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/hutong-project/hutong/node/api/client"
@@ -75,6 +76,7 @@ type Connector struct {
 	caughtUp, signed time.Time
 	outcome          Outcome
 	total            int
+	warnedLocal      atomic.Bool // of local names; a comparison sets it too
 }
 
 // A comparison runs in the background.

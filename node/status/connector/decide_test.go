@@ -228,3 +228,21 @@ func TestSorter(t *testing.T) {
 }
 
 func parseRow(p *parser, in *source.Row) (row, error) { return p.parse(in, p.name) }
+
+func TestLocalNames(t *testing.T) {
+	const kind = "11990000000000001G001"
+	p, r := testParser(1), row{name: identifier.LocalName(kind, neighbour, "1")}
+	if subject := p.identify(&r); !subject.IsZero() || r.flaw != OtherAuthority {
+		t.Errorf("another authority's local name has the flaw %s, want other-authority and no subject", r.flaw)
+	}
+	var log strings.Builder
+	rows := "identifier,status\n" + identifier.LocalName(kind, own, "1") + ",revoked\n"
+	c := trusttest.Must(Open(Config{Dir: t.TempDir(), Source: source.File{Content: strings.NewReader(rows)}, Log: slog.New(slog.NewTextHandler(&log, nil))}))
+	defer c.Close()
+	for range 2 {
+		trusttest.Must(c.read(t.Context(), p.authority, time.Time{}, true)).rows.close()
+	}
+	if strings.Count(log.String(), "local name") != 1 {
+		t.Errorf("the log = %q, want one warning of local names", &log)
+	}
+}

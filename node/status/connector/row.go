@@ -72,6 +72,8 @@ type parser struct {
 	now   time.Time
 	store *store          // for its notes about files
 	codes map[string]bool // caches registry.GrantsCodes
+
+	sawLocal bool // some row had a local name
 }
 
 // parse fails only for a fault of the configuration, which is likely to concern every row. A fault of the row becomes its flaw. name
@@ -186,12 +188,15 @@ func (p *parser) identify(r *row) trust.Subject {
 		}
 	}
 	bare, marked := strings.CutPrefix(r.name, identifier.Verbatim)
-	if err != nil && !marked { // a local name of this authority is not odd
-		local, _ := identifier.ParseName(identifier.Canonical(r.name))
-		marked = local.Issuer == p.Authority
+	var local identifier.Name
+	if err != nil {
+		local, _ = identifier.ParseName(identifier.Canonical(r.name))
+	}
+	if local.Issuer == p.Authority { // a local name of this authority is not odd
+		marked, p.sawLocal = true, true
 	}
 	switch foreign := err == nil && licence.Issuer != p.Authority; {
-	case foreign && p.listed[licence.Issuer]:
+	case foreign && p.listed[licence.Issuer], local.Issuer != p.Authority && p.listed[local.Issuer]:
 		r.flaw = OtherAuthority
 		return trust.Subject{}
 	case err != nil && identifier.Check(identifier.Verbatim+bare) != nil:

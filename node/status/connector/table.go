@@ -30,7 +30,7 @@ type reading struct {
 	took      time.Duration
 }
 
-// read reads the source. It uses nothing of c that changes. The caller must close the rows.
+// read reads the source. It may run beside a pass. The caller must close the rows.
 func (c *Connector) read(ctx context.Context, a *authority, since time.Time, table bool) (_ *reading, err error) {
 	out := &reading{rows: &sorter{dir: c.cfg.Dir}, authority: a}
 	p := parser{authority: a, words: c.cfg.Words, zone: c.cfg.Zone, now: time.Now(), store: c.store, codes: map[string]bool{}}
@@ -57,6 +57,9 @@ func (c *Connector) read(ctx context.Context, a *authority, since time.Time, tab
 	if err != nil {
 		out.rows.close()
 		return nil, err
+	}
+	if p.sawLocal && !c.warnedLocal.Swap(true) {
+		c.cfg.Log.Warn("a status under a local name does not reach files and codes that carry a 证照标识; give such licences a second row with it")
 	}
 	return out, nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -54,6 +55,9 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 		}
 		if err := s.prepare(c.Context(), which, &e); err != nil {
 			return err
+		}
+		if named, _ := identifier.ParseName(identifier.Canonical(which.identifier)); named.LocalNumber() != "" && e.Status != statuslog.StatusValid {
+			s.notices.Printf("WARNING: a status under a local name does not reach files and codes that carry a 证照标识. If the licence has one, run the command with that too\n")
 		}
 		if s.operator && !s.tokenOnly {
 			return s.pushUnsigned(c, e)
