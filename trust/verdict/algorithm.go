@@ -16,6 +16,26 @@ func neverAccepted(c *credential.Credential) bool {
 	return c.Sealed != nil && c.Algorithm != string(certs.SM2) && c.Algorithm != string(certs.RS256)
 }
 
+// unchecked returns the verdict on such a document. Anybody can change the name of its algorithm, so what speaks against the credential
+// and the key that it claims still counts.
+func (j *judgement) unchecked() *Verdict {
+	v := j.withoutSigner(AlgorithmNotAccepted, "algorithm "+quote(j.cred.Algorithm))
+	if j.view == nil || j.view.National == nil {
+		return v
+	}
+	o := &outsider{judgement: j, claim: j.readClaim(), v: v}
+	o.judgeRevocations()
+	for _, a := range j.view.Candidates(j.cred) {
+		if j.view.Provinces[a.Province].Signs(a, j.cred) {
+			o.judgeEntry(a.Province, &a.Anchor)
+		}
+	}
+	if v.conclude().Result != Invalid && o.doubted != "" {
+		v.report(IssuerInDoubt, o.doubted)
+	}
+	return v.conclude()
+}
+
 // rsaUngranted reports whether the credential is signed with RS256, and none of the provinces may use that.
 func (j *judgement) rsaUngranted(provinces ...trust.Province) bool {
 	return j.cred.Algorithm == string(certs.RS256) && !slices.ContainsFunc(provinces, func(code trust.Province) bool {

@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -68,6 +69,23 @@ var algorithmRows = []row{
 			}
 		})
 	}, verdict.Indeterminate, codes{verdict.OtherSignatureOpen, verdict.CoverageNone}},
+}
+
+// Nobody signs the name of the algorithm, so a holder can change it.
+func TestAnotherAlgorithmHidesNothing(t *testing.T) {
+	for want, change := range map[verdict.Code]func(*world){
+		verdict.CredentialRevoked: func(w *world) { w.c.Handle = handle[:]; w.state(statuslog.StatusRevoked, issued) },
+		verdict.KeyCompromised:    func(w *world) { stolen(w.police()) },
+		verdict.AnchorWithdrawn:   func(w *world) { withdraw(w.police(), issued-day) },
+	} {
+		w := newWorld(t)
+		w.sealed(plain)
+		w.c.Algorithm = "SM2/SHA-1"
+		change(w)
+		if v := w.judge(); v.Result != verdict.Invalid || !v.Has(want) || !v.Has(verdict.AlgorithmNotAccepted) {
+			t.Errorf("verdict = %s %v, want invalid with %s", v.Result, codesOf(v), want)
+		}
+	}
 }
 
 // TestConformanceMakersHabits judges files in encodings that real seal software writes.

@@ -69,7 +69,7 @@ func judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 		return j.withoutSigner(ClusterDisagrees, v.Split)
 	}
 	if neverAccepted(c) {
-		return j.withoutSigner(AlgorithmNotAccepted, "algorithm "+quote(c.Algorithm))
+		return j.unchecked()
 	}
 	search := signerSearch{view: v, cred: c, budget: in.Budget, verified: in.Signature}
 	signers, why, detail := search.run()

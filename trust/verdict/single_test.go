@@ -95,6 +95,13 @@ func TestSignersOfPDFs(t *testing.T) {
 			w.refuse(caFor(w, unenrolled))
 			withdraw(w.anchor(shanghai, "ca"), issued-day)
 		}, bad, codes{verdict.AnchorWithdrawn, verdict.AnchorRefused}},
+		"the same, listed again and refused again": {underCA, func(w *world, _ signer) {
+			w.refuse(caFor(w, unenrolled))
+			again := *w.anchor(shanghai, "ca")
+			again.ID = "zz"
+			withdraw(w.anchor(shanghai, "ca"), issued-day)
+			w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, again)
+		}, open, refused},
 		"a refused CA that names the subject": {uncoded, func(w *world, by signer) {
 			w.refuse(caFor(w, by.Certificate.SubjectDigest().String()))
 		}, open, refused},

@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -211,19 +212,22 @@ func (o *outsider) judgeRefused() (found bool) {
 			o.once(AnchorRefused, fmt.Sprintf("anchor %s of %s: %s", refused.ID, code, refused.Code))
 		}
 		if own {
-			o.judgeRefusedStanding(code, refused.Entry)
+			o.judgeEntry(code, refused.Entry)
 		}
 	}
 	return found
 }
 
-// judgeRefusedStanding keeps what a rejected entry says against its signer. The removal of a stolen signer's root must not hide the theft.
-func (o *outsider) judgeRefusedStanding(code trust.Province, a *list.Anchor) {
+// judgeEntry keeps what an entry that was not used says against its signer. Removing a stolen signer's root must not hide the theft.
+func (o *outsider) judgeEntry(code trust.Province, a *list.Anchor) {
 	then, since, _ := a.StatusAt(o.issued)
+	replaces := func(other list.Anchor) bool { // an operator corrects an entry by withdrawing it and listing the certificate again
+		return other.Status == list.Granted && bytes.Equal(other.Certificate, a.Certificate) && other.ID != a.ID && slices.Equal(other.Subjects, a.Subjects)
+	}
 	switch stolen := !a.CompromisedSince.IsZero(); {
-	case !stolen && then != list.Withdrawn:
+	case !stolen && (then != list.Withdrawn || slices.ContainsFunc(o.view.Provinces[code].List.Evaluated().List.Anchors, replaces)):
 	case !slices.Contains(o.homes, code):
-		o.doubt("%s has its signer as withdrawn or compromised, in the rejected anchor %s", code, a.ID)
+		o.doubt("%s has its signer as withdrawn or compromised, in anchor %s", code, a.ID)
 	case stolen && o.issued >= a.CompromisedSince:
 		o.once(KeyCompromised, sinceText(a.CompromisedSince, o.issued))
 	case then == list.Withdrawn:
