@@ -163,7 +163,7 @@ func TestRejectedAnchor(t *testing.T) {
 
 func TestSealedLicence(t *testing.T) {
 	w := newWorld(t)
-	ca, authority := ofdtest.Holder(*w.home.CA), trusttest.AuthorityCode("310000", 77)
+	ca, authority := ofdtest.Holder{Certificate: w.home.CA.Certificate, Key: w.home.CA.Key}, trusttest.AuthorityCode("310000", 77)
 	issue := func(name string, usage ...string) ofdtest.Holder {
 		return ca.Issue(t, certs.Template{CommonName: name, NotBefore: ofdtest.Now - 9000, NotAfter: ofdtest.End, ExtendedKeyUsage: usage})
 	}

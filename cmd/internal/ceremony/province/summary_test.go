@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -41,7 +42,9 @@ func fullList() *list.List {
 	return &list.List{
 		Number: 1, SubjectKeyDigest: trust.Digest{1}, EarlierSubjectKeys: []trust.Digest{{2}}, SupplyPoints: []string{"https://a.example"},
 		OperatorStatusKeys: []list.StatusKey{{Key: keys[1], Until: new(uint64(9))}}, EncryptionKey: keys[2], ApprovalAbove: 50,
-		Peers: []national.Peer{{ID: "peer", Addrs: []string{"/ip4/10.0.0.1/tcp/1"}}},
+		Peers:         []national.Peer{{ID: "peer", Addrs: []string{"/ip4/10.0.0.1/tcp/1"}}},
+		CompleteTypes: []string{"u"},
+		Codes:         []pattern.Pattern{{ID: "c", Name: "码", Start: "https://c.example/", MinLength: 30, MaxLength: 40, Alphabet: pattern.Digits, End: "#", Kind: pattern.Live}},
 		Anchors: []list.Anchor{{
 			ID: "a", Name: "某局", Authority: trusttest.AuthorityCode("310000", 1), Roles: []list.Role{list.RoleIssuer}, Certificate: firstCertificate().Raw,
 			Subjects: []string{"s"}, CredentialTypes: []string{"t"}, Formats: []string{"OFD"},
