@@ -290,6 +290,16 @@ func (c *counter) testPDF(t *testing.T, p *browsertest.Page) {
 	p.Audit("check-pdf")
 	p.Press("打印回执")
 	p.WaitText(".receipt", "签章文件核验回执")
+	p.Eval(`window.own = fetch; window.fetch = async (path, init) => {
+		const response = await own(path, init);
+		if (!String(path).includes("v1/verify")) return response;
+		window.fetch = own;
+		const v = await response.json(), revoked = { code: "credential-revoked", zh: "证照已被吊销", en: "The credential has been revoked." };
+		return Response.json({ ...v, result: "invalid", reasons: [{ ...v.reasons[0], ...revoked }] });
+	}; 0`, nil)
+	p.Upload("#files", counterFile(t, dir, "revoked.pdf", file))
+	p.WaitText(".verdict.no", "系统显示文件已被吊销")
+	p.Wait(`!document.querySelector(".verdict .face").textContent.includes("证照")`)
 
 	p.Upload("#files", counterFile(t, dir, "rewritten.pdf", pdftest.Rewrite(file)))
 	p.WaitText(".verdict.open", "请您重新下载")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -75,7 +76,13 @@ func ParsedFlag[T any](c *cobra.Command, p *T, parse func(string) (T, error), na
 }
 
 // TimeFlag adds a flag for a time in a form that enrol.ParseTime reads.
-func TimeFlag(c *cobra.Command, p *trust.Time, name, usage string) {
+func TimeFlag(c *cobra.Command, p *trust.Time, name, usage string) { timeFlag(c, p, name, usage, 0) }
+
+// EndFlag is TimeFlag for the end of a period: a date without a time includes its day.
+func EndFlag(c *cobra.Command, p *trust.Time, name, usage string) { timeFlag(c, p, name, usage, 1) }
+
+// timeFlag adds days to a date that has no time.
+func timeFlag(c *cobra.Command, p *trust.Time, name, usage string, days int) {
 	ParsedFlag(c, p, func(text string) (trust.Time, error) {
 		t, ok := enrol.ParseTime(text)
 		if !ok {
@@ -83,6 +90,9 @@ func TimeFlag(c *cobra.Command, p *trust.Time, name, usage string) {
 		}
 		if trust.TimeOf(t).IsZero() || t.Format(time.DateTime) == "1970-01-01 00:00:00" { // zero would be an absent flag
 			return 0, errors.New("this is a null date; give the real time or omit the flag")
+		}
+		if !strings.Contains(text, ":") {
+			t = t.AddDate(0, 0, days)
 		}
 		return trust.TimeOf(t), nil
 	}, name, "", usage)

@@ -46,7 +46,7 @@ type Sharing struct {
 	Number     string `json:"number"`
 }
 
-// showSharing prints a request in GB/T 36906 that 上海 forwards to 广东.
+// showSharing prints a request in GB/T 36906 that 上海 forwards to 广东, and a command that makes a live code.
 func (s *story) showSharing(tokens string) error {
 	v := &s.visit
 	url := v.away.cluster.Nodes[0].Client.Base()
@@ -62,6 +62,11 @@ Ask Shanghai in GB/T 36906 about %s %s from Guangdong:
     -H "Authorization: Bearer $(cat %s/officer.token)" \
     -d '{"data":{"certificateIdentifier":"%s"}}'
 `, holder, holderNumber, url, tokens, v.kept)
+	s.out.Printf(`
+Make a code of her app, and paste it into the console as asker.token:
+  hutong store code --dir %s --url http://%s \
+    --start %s %s
+`, v.storeDir, v.storeAddress, appCode.Start, v.kept)
 	return nil
 }
 
@@ -85,7 +90,7 @@ Drop these files on it: %s
   altered.ofd   invalid: forged after sealing
 
 Tokens to sign in with: %s
-  operator.token, officer.token
+  operator.token, officer.token, asker.token
 
 Ctrl-C stops the demo.
 `, s.keep, tokens)

@@ -3,6 +3,7 @@ package enrol_test
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -160,6 +161,9 @@ func TestConformanceDiscover(t *testing.T) {
 	}
 	if slices.ContainsFunc(rows, func(r *enrol.Row) bool { return r.Consent || r.Chained }) {
 		t.Error("a row has consent or a chain")
+	}
+	if remarks := fmt.Sprint(rows[0].Remarks); strings.Contains(remarks, "forg") || !strings.Contains(remarks, "national root add") {
+		t.Errorf("the remarks are %s, want the remedy and no accusation", remarks)
 	}
 	if tampered := must(enrol.Read(t.Context(), []string{filepath.Join(dir, "tampered-invoice.ofd")}, func(int) {})); tampered.Licences != 0 {
 		t.Error("the tampered invoice counts")

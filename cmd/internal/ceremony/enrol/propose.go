@@ -147,7 +147,7 @@ func (x *proposal) add(r *Row, anyAuthority bool) []*certs.Certificate {
 	}
 	path, err := x.pool.Path(r.Certificate, certs.PathOptions{Issuer: true}, budget.New(budget.Second, nil))
 	if r.Chained = err == nil; !r.Chained {
-		r.remark("cannot be imported: no chain leads to a national root; it is a forgery, or the certificate of its CA %s is missing", r.Certificate.IssuerText)
+		r.remark("cannot be imported: no chain leads to a national root; if the authority confirms it, add the certificate of its CA %s, or ask the coordinator for `hutong national root add`", r.Certificate.IssuerText)
 	}
 	return path
 }

@@ -24,7 +24,7 @@ func issuerAffirm() *cobra.Command {
 	c := cli.Command("affirm --node URL FILE", cobra.ExactArgs(1), "State that a sealed PDF is a credential in force")
 	c.Long = `Without this statement, a sealed PDF is "genuine and unchanged, status not known". It lifts no suspension.
 The file has no dates that a node can read, so give --expires if the credential ends. Keep the printed digests: they revoke a file that is lost.`
-	cli.TimeFlag(c, &e.Expires, "expires", "end of the credential, such as 2031-11-22T16:00:00Z (default: it has none)")
+	cli.EndFlag(c, &e.Expires, "expires", "last day of the credential, such as 2031-11-22, or the time of its end (default: it has none)")
 	cli.TimeFlag(c, &e.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
 	return withSender(c, func(s *sender, args []string) error {
 		data, err := cli.CredentialText(c, args[0])

@@ -34,6 +34,9 @@ export const provinceOf = ({ issuer, home: from = issuer }) => (from ? t(from.pr
 /** Reports whether a verdict is about a sealed PDF. That may be a letter, so the page calls it a file and gives it no type or lifetime. */
 export const isPDF = (v) => v.credential?.format === "PDF";
 
+// Returns the reasons in the words for v: a PDF is a file.
+const reasonsOf = (v) => v.reasons.map((r) => (isPDF(v) ? { ...r, zh: r.zh.replace(/证照/g, "文件"), en: r.en.replace(/credential/g, "file") } : r));
+
 /** Returns one sentence that explains the result. */
 export function explain(v) {
   const code = v.reasons[0]?.code;
@@ -48,11 +51,11 @@ export function explain(v) {
     const age = duration(v.evidence.authority.ageSeconds);
     return t(`${v.issuer.name}的数据 ${age}没有更新，证照现状不明。`, `The data of ${v.issuer.name} is ${age} old, so the status is unknown.`);
   }
-  if (v.claimed && v.result === "indeterminate") return v.reasons.map(sentenceOf).join(t("", " "));
+  if (v.claimed && v.result === "indeterminate") return reasonsOf(v).map(sentenceOf).join(t("", " "));
   if (code === "file-status-not-stated") {
     return t(`文件真实，由${v.issuer.name}签章，未被改动；状态不明。`, `Genuine and unchanged, sealed by ${v.issuer.name}. Its status is not known.`);
   }
-  if (v.result !== "valid") return v.reasons.length > 0 ? sentenceOf(v.reasons[0]) : "";
+  if (v.result !== "valid") return v.reasons.length > 0 ? sentenceOf(reasonsOf(v)[0]) : "";
   if (v.home) return t(`${provinceOf(v)}在线答复：此${v.home.name}所示证照目前有效。`, `${provinceOf(v)} answers online: what this ${v.home.name} shows is in force.`);
   const { name } = v.issuer;
   if (isPDF(v)) return t(`文件真实，由${name}签章，未被改动；该机构声明其有效。`, `Genuine and unchanged, sealed by ${name}, which states that it is in force.`);
@@ -90,7 +93,8 @@ function instructions(v) {
 
 // Returns what to say to the holder. It never speaks of forgery.
 function refusal(v) {
-  const [reason] = v.reasons;
+  const [reason] = reasonsOf(v);
+  const ended = v.result === "invalid" && v.issuer && /^(credential-|expired|not-yet-valid)/.test(reason.code);
   if (/^(changed-after-sealing|file-rewritten)$/.test(reason?.code)) {
     return t("这份文件下载之后又被保存过，这很常见。请您重新下载，把原文件直接发给我。",
       "This file was saved again after it was downloaded, which is common. Please download it again and send it as it is.");
@@ -99,7 +103,7 @@ function refusal(v) {
     return t("文件上的章是真的，内容也没有改过。它现在是否仍然有效，系统查不到。",
       "The seal is genuine and the file is unchanged. The system cannot tell whether it is still in force.");
   }
-  if (isPDF(v)) return t("系统没能确认这份文件。您可以向盖章机构查询。", "The system could not confirm this file. The authority that sealed it can tell you more.");
+  if (isPDF(v) && !ended) return t("系统没能确认这份文件。您可以向盖章机构查询。", "The system could not confirm this file. The authority that sealed it can tell you more.");
   if (reason?.code === "code-ambiguous") return t("请问您用的是哪里的应用？", "Which province's app is this?");
   if (v.result !== "invalid" && !/^code-(used|unknown)$/.test(reason?.code)) {
     return t("系统暂时无法确认，这不代表您的证照有问题。请您出示一下实体证照。",
@@ -108,7 +112,7 @@ function refusal(v) {
   if (/^(code-(ended|used|unknown)|copy-ended|holder-proof-)/.test(reason.code)) {
     return t("请您在自己的证照应用里重新出示一次。", "Please show it again from your own app.");
   }
-  if (v.issuer && /^(credential-|expired|not-yet-valid)/.test(reason.code)) {
+  if (ended) {
     return t(`系统显示${reason.zh}，我不能用它办理。您可以向${v.issuer.name}查询。`,
       `${reason.en} I cannot accept it. ${v.issuer.name} can tell you more.`);
   }
