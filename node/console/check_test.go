@@ -3,6 +3,7 @@ package console_test
 import (
 	"bytes"
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"image"
@@ -94,7 +95,7 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 	p.Audit("check-large")
 	p.Press("标准版")
 	p.Press("English")
-	p.WaitText(".log", "8 today")
+	p.WaitText(".log", "9 today")
 	counterPaste(p, c.undecided)
 	p.WaitText(".word", "Undecided")
 	p.Audit("check-undecided-en")
@@ -290,16 +291,15 @@ func (c *counter) testPDF(t *testing.T, p *browsertest.Page) {
 	p.Audit("check-pdf")
 	p.Press("打印回执")
 	p.WaitText(".receipt", "签章文件核验回执")
-	p.Eval(`window.own = fetch; window.fetch = async (path, init) => {
-		const response = await own(path, init);
-		if (!String(path).includes("v1/verify")) return response;
-		window.fetch = own;
-		const v = await response.json(), revoked = { code: "credential-revoked", zh: "证照已被吊销", en: "The credential has been revoked." };
-		return Response.json({ ...v, result: "invalid", reasons: [{ ...v.reasons[0], ...revoked }] });
-	}; 0`, nil)
+
+	v := trusttest.Must(c.node.Client.Verify(t.Context(), verdict.Request{Credential: base64.StdEncoding.EncodeToString(file)}))
+	zh, en, _ := verdict.Message(verdict.CredentialRevoked)
+	v.Result, v.Reasons = verdict.Invalid, []verdict.Reason{{Code: verdict.CredentialRevoked, Step: verdict.StepStatus, Outcome: verdict.Failed, ZH: zh, EN: en}}
+	restore := p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(v))))
 	p.Upload("#files", counterFile(t, dir, "revoked.pdf", file))
 	p.WaitText(".verdict.no", "系统显示文件已被吊销")
 	p.Wait(`!document.querySelector(".verdict .face").textContent.includes("证照")`)
+	restore()
 
 	p.Upload("#files", counterFile(t, dir, "rewritten.pdf", pdftest.Rewrite(file)))
 	p.WaitText(".verdict.open", "请您重新下载")
