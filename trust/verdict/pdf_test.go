@@ -300,6 +300,6 @@ func TestConformanceSealedPDF(t *testing.T) {
 	check("cms-sm2-altered", verdict.Invalid, verdict.ContentAltered)
 	check("unsigned", verdict.NotRead, verdict.Unsigned)
 	check("cms-rsa-no-attributes", verdict.Indeterminate, verdict.AlgorithmNotAccepted)
-	w.national.Roots, w.province(shanghai).Algorithms = append(w.national.Roots, certificate("rsa-signer")), []string{"SM2", "RS256"}
+	w.province(shanghai).Algorithms = []string{"SM2", "RS256"}
 	check("cms-rsa-no-attributes", verdict.Indeterminate, verdict.FileStatusNotStated)
 }

@@ -41,6 +41,7 @@ func TestJSON(t *testing.T) {
 		`{"step":7,"name":"dates","outcome":"passed"},` +
 		`{"step":8,"name":"status","outcome":"failed","code":"credential-revoked","detail":"revoked since 2026-05-31T00:00:00Z"},` +
 		`{"step":9,"name":"freshness","outcome":"passed","code":"stale-accepted","detail":"head, since 2026-05-31T23:59:59Z"}],` +
+		`"basis":"signature",` +
 		`"credential":{"format":"HT1","type":"11310000000000000X001","province":"310000","digest":"` + w.c.Digest.String() + `",` +
 		`"issued":"2026-05-02T00:00:00Z","expires":"2027-06-01T00:00:00Z","presentation":false,` +
 		`"defects":[{"code":"odd-order","detail":"Keys are out of order."}]},` +
