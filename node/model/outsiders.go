@@ -36,7 +36,8 @@ func judgeOutsider(c Credential, of *[kinds][]*Fact) Answer {
 // judgeUnanchored judges a credential whose anchor the reader lacks or rejects. Whether it finds evidence depends on the form.
 func judgeUnanchored(c Credential, of *[kinds][]*Fact) Answer {
 	stated := func(k Kind) bool { return len(of[k]) > 0 }
-	if c.Forged || lastIs(of[Completeness], "stated") || slices.ContainsFunc([]Kind{Event, Certificate, Seal, SealByMaker, CRL, RootCRL}, stated) {
+	barred := len(of[Standing]) > 0 && judgeAnchor(c, of[Standing], of[Compromise]) == Invalid // a rejected entry still speaks against its signer
+	if c.Forged || barred || lastIs(of[Completeness], "stated") || slices.ContainsFunc([]Kind{Event, Certificate, Seal, SealByMaker, CRL, RootCRL}, stated) {
 		return Unknown | Invalid
 	}
 	return Unknown
