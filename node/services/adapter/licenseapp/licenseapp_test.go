@@ -53,7 +53,7 @@ func (s *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Query().Get("access_token") != s.token:
 		fail("access_token 已过期")
 	case path == "license/get_license":
-		if message := map[string]string{"good": "", "old": "用证码已过期", "none": "用证码不存在", "other": "系统错误"}[r.URL.Query().Get("auth_code")]; message != "" {
+		if message := map[string]string{"good": "", "old": "用证码已过期", "none": "用证码不存在", "other": "系统错误", "a-token": "用证码 a-token 不存在"}[r.URL.Query().Get("auth_code")]; message != "" {
 			fail(message)
 		} else {
 			out["data"] = s.licence
@@ -130,7 +130,7 @@ func TestFindByHolder(t *testing.T) {
 
 func TestResolve(t *testing.T) {
 	_, a := start(t)
-	for code, want := range map[string]adapter.State{"gd:good": adapter.Good, "gd:old": adapter.Expired, "gd:none": adapter.Unknown, "good": adapter.Unknown, "gd:other": ""} {
+	for code, want := range map[string]adapter.State{"gd:good": adapter.Good, "gd:old": adapter.Expired, "gd:none": adapter.Unknown, "good": adapter.Unknown, "gd:other": "", "gd:a-token": adapter.Unknown} {
 		if r, err := a.Resolve(t.Context(), adapter.ResolveRequest{Code: []byte(code)}); r.State != want || (err != nil) != (want == "") {
 			t.Errorf("Resolve(%s) = %s, %v, want %q", code, r.State, err, want)
 		}

@@ -145,5 +145,8 @@ func (a *Adapter) send(ctx context.Context, path string, query url.Values, body 
 	case json.Unmarshal(content, &e) != nil || e.Ack == "":
 		return envelope{}, unusable("ack_code")
 	}
+	for i := range e.Errors { // a message may quote the code, whose sender must not choose what the error means
+		e.Errors[i].Message = strings.ReplaceAll(e.Errors[i].Message, query.Get("auth_code"), "")
+	}
 	return e, nil
 }
