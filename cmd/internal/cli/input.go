@@ -76,13 +76,13 @@ func CredentialText(c *cobra.Command, argument string) (string, error) {
 	return "", fmt.Errorf("%.60q is neither a file nor the text of a credential, such as HT1:…; - reads standard input", argument)
 }
 
-// IsFileName reports whether an argument names a file or has an extension. Any other may be a live code, and must not be repeated.
+// IsFileName reports whether an argument names a file, starts with ./ or has an extension. Any other may be a live code, and must not be repeated.
 func IsFileName(argument string) bool {
 	_, err := os.Stat(argument)
-	return err == nil || argument == "-" || extension.MatchString(argument)
+	return err == nil || argument == "-" || likeFile.MatchString(argument)
 }
 
-var extension = regexp.MustCompile(`\.[a-zA-Z]{2,5}$`)
+var likeFile = regexp.MustCompile(`^\.\.?/|\.[a-zA-Z]{2,5}$`)
 
 // IsText reports whether an argument looks like a credential's text: a code's prefix, an SD-JWT, an address or a long number.
 func IsText(argument string) bool {

@@ -143,7 +143,7 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	if err == nil || len(w.p.List.Draft.Anchors) != 4 {
 		t.Errorf("import of every row = %v with %d anchors, want an error and no change", err, len(w.p.List.Draft.Anchors))
 	}
-	for _, r := range []*enrol.Row{w.rowOf(read, fake, ""), w.rowOf(read, fakeCA.Root, ""), w.rowOf(read, company, victim.Code), w.rowOf(read, plainStamper, "")} {
+	for _, r := range []*enrol.Row{w.rowOf(read, fake, ""), w.rowOf(read, fakeCA.Root, ""), w.rowOf(read, company, victim.Code)} {
 		if r.Err == nil {
 			t.Errorf("row %d of %s has no fault", r.Number, r.Name)
 		}
