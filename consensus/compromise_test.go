@@ -168,6 +168,16 @@ func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 				}
 				n, first := c.afterCompromise(p.Lists[0])
 				c.mustAdopt(marked, n)
+				c.settle()
+				for _, follower := range c.nodes { // it loads a state without a list, which the others reached by dropping one
+					if follower != m {
+						c.stop(follower)
+						c.start(follower)
+						break
+					}
+				}
+				c.mustAdopt(c.world.NextNational(nil))
+				c.checkEqual()
 				consensustest.Must(m.Publish(t.Context(), first.Raw))
 				checkStatus(t, m, own, "a", statuslog.StatusSuspended)
 				checkStatus(t, m, own, "later", statuslog.StatusInDoubt)

@@ -154,7 +154,9 @@ func (m *Machine) summary(c canon) canon {
 
 // summary appends the state of the province.
 func (p *province) summary(c canon) canon {
-	if p.anchors.of != p.list {
+	if p.list == nil { // as after a start, also if a rollback has dropped the list
+		p.anchors = anchorsCache{}
+	} else if p.anchors.of != p.list {
 		p.anchors.of, p.anchors.sum = p.list, canon(nil).anchors(p.list).sum()
 	}
 	c = c.text(string(p.code)).flag(p.entry != nil).number(p.session).number(p.log.generation).number(p.log.given).flag(p.log.diverged)
