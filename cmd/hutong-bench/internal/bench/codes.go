@@ -85,11 +85,12 @@ func (r *CodesReport) measure(ctx context.Context, f *nodetest.Federation, store
 		return err
 	}
 	// One long turn: between short ones the store would drain.
-	newLoad := func() *workload { return newWorkload(r.Clients, 1, func(int) func() error { return scan }) }
-	if err := newLoad().turn(d / 4); err != nil {
+	newLoad := func(clients int) *workload { return newWorkload(clients, 1, func(int) func() error { return scan }) }
+	// All clients are one office. Until it has had 256 hits, the home counts its open questions as misses and allows 300.
+	if err := newLoad(min(r.Clients, 256)).turn(d / 4); err != nil {
 		return err
 	}
-	load, before := newLoad(), store.calls.Load()
+	load, before := newLoad(r.Clients), store.calls.Load()
 	if err := load.turn(d); err != nil {
 		return err
 	}
