@@ -42,6 +42,11 @@ func Stream(entries, data string) string {
 	return fmt.Sprintf("<<%s/Length %d>>\nstream\n%s\nendstream", entries, len(data), data)
 }
 
+// Deflated is Stream with compressed data.
+func Deflated(entries string, data []byte) string {
+	return Stream(entries+"/Filter/FlateDecode", deflate(data))
+}
+
 // Next returns the first object number that is not in use.
 func (f File) Next() int { return max(f.size, 1) }
 

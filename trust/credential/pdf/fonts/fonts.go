@@ -1,0 +1,146 @@
+// Package fonts embeds in a PDF the glyphs that its text uses (ISO 32000-2, 9.7 and 9.9).
+//
+// It takes outlines from TrueType and OpenType files and writes them as one new font. A viewer therefore needs no font of its own.
+// A character that no file has becomes a visible box with its code point, so a name never shrinks to another name.
+//
+// It does not shape, kern or hint, and it trusts the files: they are the operator's, never a document's.
+package fonts
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"unicode"
+
+	"golang.org/x/image/font"
+	"golang.org/x/image/font/gofont/goregular"
+	"golang.org/x/image/font/sfnt"
+	"golang.org/x/image/math/fixed"
+)
+
+// em is the number of glyph units in one em, as PDF expects it.
+const em = 1000
+
+// A Set is a list of fonts. The first that has a character supplies its glyph, and a built-in Latin font comes last.
+// A nil Set has only that font. A Set is safe for concurrent use.
+type Set struct{ faces []*sfnt.Font }
+
+var latin = sync.OnceValue(func() *sfnt.Font {
+	f, _ := sfnt.Parse(goregular.TTF) // constant, and TestLatin reads it
+	return f
+})
+
+// New parses the contents of .ttf, .otf and .ttc files, which the caller must not change afterwards. Of a collection it takes the
+// font for simplified Chinese, or else the first. The error names the position of a file that it cannot read, from 1.
+func New(files ...[]byte) (*Set, error) {
+	s := new(Set)
+	for i, file := range files {
+		face, err := parse(file)
+		if err != nil {
+			return nil, fmt.Errorf("reading font %d: %w", i+1, err)
+		}
+		s.faces = append(s.faces, face)
+	}
+	return s, nil
+}
+
+// parse prefers a family such as "Noto Serif CJK SC". That collection starts with Japanese, where 直 and 骨 have other strokes.
+func parse(file []byte) (*sfnt.Font, error) {
+	all, err := sfnt.ParseCollection(file)
+	if err != nil {
+		return nil, err
+	}
+	for i := range all.NumFonts() {
+		if face, err := all.Font(i); err == nil {
+			family, _ := face.Name(nil, sfnt.NameIDFamily) // a font without a name is not preferred
+			if words := strings.Fields(family); slices.Contains(words, "SC") || slices.Contains(words, "CN") {
+				return face, nil
+			}
+		}
+	}
+	return all.Font(0)
+}
+
+// A shape is a glyph in glyph units. The y axis points down, as in package sfnt.
+type shape struct {
+	outline sfnt.Segments
+	advance int
+}
+
+// Has reports whether r would be drawn as itself, and not as a box.
+func (s *Set) Has(r rune) bool {
+	_, found := s.shape(r)
+	return found
+}
+
+func (s *Set) shape(r rune) (shape, bool) {
+	if unicode.In(r, unicode.Variation_Selector, unicode.Join_Control) || r == '\u200b' || r == '\u2060' || r == '\ufeff' {
+		return shape{}, true // these have no picture of their own
+	}
+	if s != nil {
+		for _, face := range s.faces {
+			if found, ok := load(face, r, em); ok {
+				return found, true
+			}
+		}
+	}
+	switch {
+	case r == '\u3000':
+		return shape{advance: em}, true
+	case unicode.IsSpace(r):
+		return load(latin(), ' ', em)
+	case unicode.Is(unicode.Co, r): // the Latin font's private characters are not the document's
+		return shape{}, false
+	}
+	return load(latin(), r, em)
+}
+
+// load returns the glyph of r, scaled so that one em has size units. Some fonts map characters to empty glyphs; those count as absent.
+func load(face *sfnt.Font, r rune, size fixed.Int26_6) (shape, bool) {
+	var b sfnt.Buffer
+	index, err := face.GlyphIndex(&b, r)
+	if err != nil || index == 0 {
+		return shape{}, false
+	}
+	advance, err := face.GlyphAdvance(&b, index, size, font.HintingNone)
+	if err != nil {
+		return shape{}, false
+	}
+	outline, err := face.LoadGlyph(&b, index, size, nil)
+	if err != nil || len(outline) == 0 && !unicode.IsSpace(r) {
+		return shape{}, false
+	}
+	return shape{outline, int(advance)}, true
+}
+
+// standIn returns a frame with the hexadecimal digits in two rows. An empty text gives an empty frame.
+func standIn(digits string) shape {
+	const digitSize, pitch, lineHeight = 400, 250, 370
+	var outline sfnt.Segments
+	for _, corners := range [][4][2]fixed.Int26_6{ // the inner one runs the other way, and so cuts the hole
+		{{40, 100}, {960, 100}, {960, -860}, {40, -860}},
+		{{80, 60}, {80, -820}, {920, -820}, {920, 60}},
+	} {
+		op := sfnt.SegmentOpMoveTo
+		for _, c := range corners {
+			outline = append(outline, sfnt.Segment{Op: op, Args: [3]fixed.Point26_6{{X: c[0], Y: c[1]}}})
+			op = sfnt.SegmentOpLineTo
+		}
+	}
+	columns := (len(digits) + 1) / 2
+	for i, r := range digits {
+		digit, _ := load(latin(), r, digitSize)
+		at := fixed.Point26_6{
+			X: fixed.Int26_6((em-columns*pitch)/2 + i%columns*pitch + (pitch-digit.advance)/2),
+			Y: fixed.Int26_6(-420 + i/columns*lineHeight),
+		}
+		for _, segment := range digit.outline {
+			for j := range segment.Args {
+				segment.Args[j] = segment.Args[j].Add(at)
+			}
+			outline = append(outline, segment)
+		}
+	}
+	return shape{outline, em}
+}
