@@ -7,6 +7,7 @@
 package fonts
 
 import (
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"strings"
@@ -59,7 +60,36 @@ func parse(file []byte) (*sfnt.Font, error) {
 			}
 		}
 	}
-	return all.Font(0)
+	if face, err := all.Font(0); err == nil {
+		return face, nil
+	}
+	return sfnt.Parse(aligned(file))
+}
+
+// aligned returns the first font of a collection with every table at a multiple of four bytes. Package sfnt insists on that, and the
+// collections of WenQuanYi and Arphic do not keep to it. Anything else is returned as it is.
+func aligned(file []byte) []byte {
+	const header, record = 12, 16 // bytes in a table directory (ISO/IEC 14496-22, 4.5)
+	number := binary.BigEndian.Uint32
+	if len(file) < 16 || string(file[:4]) != "ttcf" || uint64(number(file[12:]))+header > uint64(len(file)) {
+		return file
+	}
+	directory := file[number(file[12:]):]
+	end := header + record*int(binary.BigEndian.Uint16(directory[4:]))
+	if end > len(directory) {
+		return file
+	}
+	out := slices.Clone(directory[:end])
+	for at := header; at < end; at += record {
+		offset, length := uint64(number(out[at+8:])), uint64(number(out[at+12:]))
+		if offset+length > uint64(len(file)) || len(out) > 2*len(file) {
+			return file
+		}
+		out = append(out, make([]byte, -len(out)&3)...)
+		binary.BigEndian.PutUint32(out[at+8:], uint32(len(out)))
+		out = append(out, file[offset:offset+length]...)
+	}
+	return out
 }
 
 // A shape is a glyph in glyph units. The y axis points down, as in package sfnt.

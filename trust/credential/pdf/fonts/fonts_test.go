@@ -2,6 +2,7 @@ package fonts_test
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"image"
 	"image/png"
@@ -47,6 +48,25 @@ func TestFirstFontWins(t *testing.T) {
 	}
 	if _, err := fonts.New(gomono.TTF, []byte("PK\x03\x04")); err == nil || !strings.Contains(err.Error(), "font 2") {
 		t.Errorf("New(a font, a zip) = %v, want an error about font 2", err)
+	}
+}
+
+// Debian's fonts-wqy-microhei 0.2.0-beta and fonts-arphic-uming 0.2.20080216.2 have tables at odd offsets.
+func TestCollectionWithOddOffsets(t *testing.T) {
+	const shift = 17
+	file := slices.Concat([]byte("ttcf\x00\x01\x00\x00\x00\x00\x00\x01\x00\x00\x00\x11\x00"), gomono.TTF)
+	for i := range int(binary.BigEndian.Uint16(gomono.TTF[4:])) {
+		offset := file[shift+12+16*i+8:]
+		binary.BigEndian.PutUint32(offset, binary.BigEndian.Uint32(offset)+shift)
+	}
+	set, err := fonts.New(file)
+	if err != nil || set.Subset().Glyph('i').Advance != .6 {
+		t.Errorf("New(a collection with odd offsets) = %v, want its glyphs", err)
+	}
+	for _, size := range []int{15, 20, 40, len(file) / 2} {
+		if _, err := fonts.New(file[:size]); err == nil {
+			t.Errorf("New(its first %d bytes) = nil, want an error", size)
+		}
 	}
 }
 
