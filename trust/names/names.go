@@ -1,0 +1,97 @@
+// Package names compares the names and numbers of holders, as docs/formats/names.md specifies.
+//
+// Two codes of one character are the same. Two characters never are, not even a simplified and a traditional one. Results depend
+// only on the input: the tables are fixed, and do not follow the Unicode version of Go or of a library. All functions are safe for
+// concurrent use. Their arguments and results are personal data.
+package names
+
+import (
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/hutong-project/hutong/trust/ask"
+)
+
+// Compare compares the name that an asker states with a stored one. It returns Same, Different or CannotTell.
+//
+// The result is CannotTell if a name is empty, the stored one is masked, or the stated one is lost altogether. It is also CannotTell
+// if the names agree except at lost or private characters. The order of the arguments matters: a stated mark stands only for a rare
+// character, so that it is no wildcard.
+func Compare(stated, stored string) ask.Match {
+	a, b := letters(stated), letters(stored)
+	switch {
+	case len(b) == 0 || Masked(stored) || !slices.ContainsFunc(a, func(l letter) bool { return l != lost }):
+		return ask.CannotTell
+	case slices.Equal(a, b) && !slices.Contains(a, lost):
+		return ask.Same
+	case max(len(a), len(b)) <= ask.MaxText && mayAgree(a, b):
+		return ask.CannotTell
+	}
+	return ask.Different
+}
+
+// Key returns one text for all names that are the same, for indexes and counters. It is empty if name has nothing visible. Equal keys
+// do not prove that names are the same, since both may have lost a character.
+func Key(name string) string {
+	var key strings.Builder
+	for _, l := range letters(name) {
+		key.WriteString(string(l))
+	}
+	return key.String()
+}
+
+// Masked reports whether a store has hidden a part of a value behind asterisks.
+func Masked(value string) bool { return strings.ContainsAny(value, "*＊") }
+
+// Lost reports whether name has a mark in place of a character. Such a name is the same as no other.
+func Lost(name string) bool { return slices.Contains(letters(name), lost) }
+
+// Doubtful reports whether name has a lost or private character.
+func Doubtful(name string) bool { return slices.ContainsFunc(letters(name), letter.unknown) }
+
+// Tidy removes invisible characters, and spaces at both ends. It keeps variation selectors and all codes, for stores that compare bytes.
+func Tidy(text string) string {
+	if !utf8.ValidString(text) {
+		return text // for the caller's check to refuse
+	}
+	return strings.TrimFunc(strings.Map(func(r rune) rune {
+		if formatting.has(r) {
+			return -1
+		}
+		return r
+	}, text), spaces.has)
+}
+
+// mayAgree reports whether the names can be one name. It takes len(stated) × len(stored) steps.
+func mayAgree(stated, stored []letter) bool {
+	// agree[i][j] says that stated[:i] and stored[:j] can be one text.
+	agree := make([][]bool, len(stated)+1)
+	for i := range agree {
+		agree[i] = make([]bool, len(stored)+1)
+	}
+	agree[0][0] = true
+	for i, a := range stated {
+		for j, b := range stored {
+			if !agree[i][j] {
+				continue
+			}
+			if a == b || a.unknown() && b.rare() || b.unknown() && !a.ascii() {
+				agree[i+1][j+1] = true
+			}
+			for _, marks := range []int{2, 4} { // one for each UTF-16 unit, or for each byte
+				if b.wide() && startsLost(stated[i:], marks) {
+					agree[i+marks][j+1] = true
+				}
+				if a.wide() && startsLost(stored[j:], marks) {
+					agree[i+1][j+marks] = true
+				}
+			}
+		}
+	}
+	return agree[len(stated)][len(stored)]
+}
+
+func startsLost(name []letter, marks int) bool {
+	return len(name) >= marks && !slices.ContainsFunc(name[:marks], func(l letter) bool { return l != lost })
+}

@@ -1,0 +1,113 @@
+package names_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/names"
+)
+
+func TestCompare(t *testing.T) {
+	for want, pairs := range map[ask.Match][][2]string{ // stated, stored
+		ask.Same: {
+			{"刘\u4dae", "刘\ue863"}, {"刘\ue863", "刘\u4dae"}, {"王\u9fb4", "王\ue81e"}, {"\U000241fe", "\ue855"}, {"张\u90ce", "张\uf92c"},
+			{"\u2f26文", "子文"}, {"王\ue000", "王\ue000"}, {"王龙\U000e0100", "王龙"}, {"王龙\ufe00", "王\u3000龙"}, {"\u202d王\u200b龙\u202c", "王龙"},
+			{"ＳＭＩＴＨ　ｊｏｈｎ", "Smith John"}, {"示例（上海）公司", "示例(上海)公司"}, {"Jose\u0301", "JOSÉ"}, {"Vi\u00ea\u0323t", "VI\u1ec6T"}, {"Иван", "ИВАН"},
+		},
+		ask.CannotTell: {
+			{"刘?", "刘\u4dae"}, {"刘？", "刘玥"}, {"刘\ufffd", "刘\ue863"}, {"刘\u4dae", "刘?"}, {"刘?", "刘?"}, {"刘伟", "刘□"}, {"刘伟", "??"},
+			{"王?明", "王𠅤明"}, {"王??明", "王𠅤明"}, {"王𠅤明", "王??明"}, {"王𠅤明", "王????明"}, {"王??明", "王?明"}, {"王???", "王𠅤玥"},
+			{"王\ue000", "王𠅤"}, {"王𠅤", "王\ue000"}, {"王\ue000", "王\ue001"}, {"买买提?艾力", "买买提·艾力"}, {"JOS?", "José"},
+			{"王伟", "王*"}, {"李伟", "王＊"}, {"王*", "王*"}, {"王伟", ""}, {"\u200b", "王伟"}, {"??", "王伟"}, {"?????", "王伟"},
+		},
+		ask.Different: {
+			{"张伟", "張偉"}, {"刘\u4dae", "刘龑"}, {"吉", "𠮷"}, {"王明", "王𠅤明"}, {"JOSE", "JOSÉ"}, {"买买提艾力", "买买提·艾力"}, {"A", "\u0391"},
+			{"李?", "刘\u4dae"}, {"李\u4dae", "刘?"}, {"刘?明", "刘\u4dae"}, {"刘??", "刘\u4dae"}, {"王?明", "王明"}, {"王明", "王?明"},
+			{"王?", "王伟"}, {"王\ue000", "王伟"}, {"王??", "王𠅤明"}, {"SM?TH", "SMITH"}, {"王*", "王伟"}, // no wildcards
+		},
+	} {
+		for _, p := range pairs {
+			if got := names.Compare(p[0], p[1]); got != want {
+				t.Errorf("Compare(%+q, %+q) = %s, want %s", p[0], p[1], got, want)
+			}
+		}
+	}
+	for _, dot := range ".．\u0387\u2022\u2027\u2219\u22c5\u30fb\uff65" {
+		if got := names.Compare("买买提"+string(dot)+"艾力", "买买提·艾力"); got != ask.Same {
+			t.Errorf("Compare with %U = %s, want same", dot, got)
+		}
+	}
+}
+
+func TestTidy(t *testing.T) {
+	if got, want := names.Tidy("\u202d Ann\u200b \ue863\U000e0100\u3000\u202c"), "Ann \ue863\U000e0100"; got != want {
+		t.Errorf("Tidy = %+q, want %+q", got, want)
+	}
+}
+
+// The two numbers are the example of GB 11643-1999, annex A, and its old form.
+const long, old = "11010519491231002X", "110105491231002"
+
+func TestCompareNumbers(t *testing.T) {
+	for want, pairs := range map[ask.Match][][2]string{
+		ask.Same:       {{long, old}, {old, long}, {"１１０１０５ 19491231 002ｘ", long}, {"e1234567", "E1234567"}},
+		ask.Different:  {{"110105194912310021", old}, {"110105204912310026", old}, {"11010519491231002?", long}, {"110105********002X", long}},
+		ask.CannotTell: {{long, "110105********002X"}, {long, ""}},
+	} {
+		for _, p := range pairs {
+			if got := names.CompareNumbers(p[0], p[1]); got != want {
+				t.Errorf("CompareNumbers(%q, %q) = %s, want %s", p[0], p[1], got, want)
+			}
+		}
+	}
+}
+
+func TestSpellings(t *testing.T) {
+	for h, want := range map[ask.Holder][]string{
+		{Number: long}:                   {long, old},
+		{Number: old, NumberType: "111"}: {long, old},
+		{Number: old, NumberType: "099"}: {old},
+		{Number: strings.ToLower(long)}:  {long, old, strings.ToLower(long)},
+		{Number: "Ｅ123"}:                 {"E123", "Ｅ123"},
+	} {
+		if got := names.Spellings(h); !slices.Equal(got, want) {
+			t.Errorf("Spellings(%v) = %q, want %q", h, got, want)
+		}
+	}
+}
+
+func TestImpossible(t *testing.T) {
+	for want, holders := range map[bool][]ask.Holder{
+		true: {
+			{Number: "110105194912310021"}, {Number: "330000180002300013"}, {Number: long[1:], NumberType: "111"}, {Number: "110105491331002", NumberType: "111"},
+		},
+		false: {
+			{}, {Number: long}, {Number: old, NumberType: "111"}, {Number: "110105194912310021", NumberType: "999"}, {Number: "110108019999999"},
+			{Number: "830000199201300022", NumberType: "111"}, {Number: "911124198108030024", NumberType: "111"}, {Number: "USA110081080310", NumberType: "111"},
+			{Number: "E12345678", NumberType: "111"}, {Number: "01234567", NumberType: "111"}, {Number: "113700000045046442"}, {Number: "11430000006122244L"},
+		},
+	} {
+		for _, h := range holders {
+			if got := names.Impossible(h); got != want {
+				t.Errorf("Impossible(%v) = %v, want %v", h, got, want)
+			}
+		}
+	}
+}
+
+func FuzzCompare(f *testing.F) {
+	f.Add("王??明", "王𠅤明")
+	f.Add("Vi\u00ea\u0323t\xff", "\ue863．")
+	f.Fuzz(func(t *testing.T, a, b string) {
+		key := names.Key(a)
+		if again := names.Key(key); again != key {
+			t.Errorf("Key(Key(%+q)) = %+q, want %+q", a, again, key)
+		}
+		same := key == names.Key(b) && key != "" && !names.Lost(a) && !names.Masked(a)
+		if got := names.Compare(a, b); (got == ask.Same) != same {
+			t.Errorf("Compare(%+q, %+q) = %s", a, b, got)
+		}
+	})
+}
