@@ -69,8 +69,12 @@ function reveal(id) {
   $("summary", item).focus();
 }
 
-startShell({ title });
-const content = await api(source).then(render, () => notice("no", t("节点连不上，请刷新重试。", "The node is unreachable. Reload to try again.")));
-fill($("#main"), h("div.page.narrow.reference", h("h1", title), content));
-addEventListener("hashchange", () => reveal(location.hash.slice(1)));
-reveal(location.hash.slice(1));
+async function start() {
+  startShell({ title });
+  const content = await api(source).then(render, () => notice("no", t("节点连不上，请刷新重试。", "The node is unreachable. Reload to try again.")));
+  fill($("#main"), h("div.page.narrow.reference", h("h1", title), content));
+  addEventListener("hashchange", () => reveal(location.hash.slice(1)));
+  reveal(location.hash.slice(1));
+}
+
+start();

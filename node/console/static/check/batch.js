@@ -32,8 +32,8 @@ export async function jobsOf(files) {
         room = maxRequest;
       }
       room -= size;
-      jobs.at(-1).names.push(`${pathOf(file)}:${i + 1}`);
-      jobs.at(-1).texts.push(line);
+      jobs.slice(-1)[0].names.push(`${pathOf(file)}:${i + 1}`);
+      jobs.slice(-1)[0].texts.push(line);
     }
   }
   return jobs;

@@ -139,6 +139,11 @@ for (const input of document.querySelectorAll("input[type=file]")) {
   };
 }
 
+// The style sheet gives these views the whole page.
+new MutationObserver(() => {
+  for (const name of ["batch", "receipt"]) document.body.classList.toggle(`with-${name}`, Boolean($(`#result .${name}`)));
+}).observe($("#result"), { childList: true, subtree: true });
+
 startShell({ page: "check" });
 startDesk();
 showWaiting();

@@ -1,6 +1,6 @@
 // Asks the node for verdicts. A failed request gives a verdict too, which is never valid and has local: true.
 
-import { APIError, api } from "../lib/api.js";
+import { APIError, api, deadline } from "../lib/api.js";
 
 const maxFile = 16 << 20; // httpapi.MaxFile
 const timeout = 30_000;
@@ -75,7 +75,7 @@ export async function verifyLines(texts) {
   const body = texts.map((credential) => `${JSON.stringify({ credential })}\n`).join("");
   try {
     const lines = await patiently(async () => {
-      const init = { method: "POST", headers: { "Content-Type": "application/x-ndjson" }, body, signal: AbortSignal.timeout(timeout) };
+      const init = { method: "POST", headers: { "Content-Type": "application/x-ndjson" }, body, signal: deadline(timeout) };
       const response = await fetch("../v1/verify/batch", init);
       if (!response.ok) throw new APIError(response.status);
       return (await response.text()).trim().split("\n").map((line) => JSON.parse(line));

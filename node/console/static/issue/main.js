@@ -20,7 +20,8 @@ async function start(_, fragment) {
 Object.assign(screens, {
   start, approval: approvalScreen, change: changeScreen, credential: credentialScreen, progress: progressScreen, upload: uploadScreen,
 });
-await startShell({ page: "issue" });
-await requireSession("authority");
-addEventListener("hashchange", () => go("start", location.hash));
-go("start", location.hash);
+startShell({ page: "issue" }).then(async () => {
+  await requireSession("authority");
+  addEventListener("hashchange", () => go("start", location.hash));
+  go("start", location.hash);
+});

@@ -59,11 +59,11 @@ function batchesOf(rows) {
   let size = Infinity;
   for (const row of rows) {
     const bytes = utf8(row.event).length + 32; // a subject may be longer than its identifier
-    if ((size += bytes) > maxBytes || batches.at(-1).length === maxEvents) {
+    if ((size += bytes) > maxBytes || batches.slice(-1)[0].length === maxEvents) {
       batches.push([]);
       size = bytes;
     }
-    batches.at(-1).push(row);
+    batches.slice(-1)[0].push(row);
   }
   return batches;
 }

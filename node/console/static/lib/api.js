@@ -14,6 +14,13 @@ export class APIError extends Error {
   }
 }
 
+/** Returns an AbortSignal that aborts after a number of milliseconds. */
+export function deadline(ms) {
+  const controller = new AbortController();
+  setTimeout(() => controller.abort(), ms);
+  return controller.signal;
+}
+
 /**
  * Sends a request and returns its JSON body, or null for status 204. It throws an APIError unless the status is 2xx.
  * The options are those of fetch, and: json, a value to POST; timeout, in milliseconds; send, a replacement for fetch.
@@ -23,7 +30,7 @@ export async function api(path, { json, timeout, send = fetch, ...init } = {}) {
     init = { method: "POST", ...init, body: JSON.stringify(json), headers: { "Content-Type": "application/json", ...init.headers } };
   }
   init.headers = { "Accept-Language": language, ...init.headers };
-  if (timeout) init.signal = AbortSignal.timeout(timeout);
+  if (timeout) init.signal = deadline(timeout);
   let response;
   try {
     response = await send(path, init);

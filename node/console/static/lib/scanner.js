@@ -126,13 +126,12 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
     onScan(normalize(text), { inputMethod: false });
   }
 
-  const listening = new AbortController();
-  const elsewhere = ({ target }) => target !== field && target.matches?.(":read-write, select, :modal *");
-  for (const [type, handle] of Object.entries({ keydown, paste })) {
-    document.addEventListener(type, (event) => elsewhere(event) || handle(event), { signal: listening.signal });
-  }
+  const elsewhere = ({ target }) => target !== field && target.matches?.(":read-write, select, dialog[open] *");
+  const handlers = { keydown, paste };
+  const listener = (event) => elsewhere(event) || handlers[event.type](event);
+  for (const type in handlers) document.addEventListener(type, listener);
   return () => {
-    listening.abort();
+    for (const type in handlers) document.removeEventListener(type, listener);
     reset();
   };
 }

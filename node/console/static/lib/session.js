@@ -1,6 +1,6 @@
 // The session of a page. The browser keeps it in a cookie that scripts cannot read; see docs/console/signin.md.
 
-import { api } from "./api.js";
+import { api, deadline } from "./api.js";
 import { $, button, h, notice } from "./dom.js";
 import { showUser } from "./shell.js";
 import { signInForm } from "./signin.js";
@@ -51,7 +51,7 @@ export async function authorized(path, init = {}) {
   for (;;) {
     if (resuming) {
       await resuming;
-      if (signal?.reason?.name === "TimeoutError") signal = AbortSignal.timeout(30_000); // Signing in used up the time.
+      if (signal?.aborted) signal = deadline(30_000); // Signing in used up the time.
     }
     const before = signIns;
     const headers = new Headers(init.headers);

@@ -1,6 +1,6 @@
 // The frame of every page: language, large type, and the header with the menu and the node's health.
 
-import { api } from "./api.js";
+import { api, deadline } from "./api.js";
 import { fill, h, sign } from "./dom.js";
 import { ago, clock, duration, saveSetting, setting, t, translate } from "./text.js";
 
@@ -88,7 +88,7 @@ let timer;
 export async function watchNode() {
   const timeout = 5000;
   try {
-    const readiness = fetch("../readyz", { signal: AbortSignal.timeout(timeout) }).then((response) => response.text());
+    const readiness = fetch("../readyz", { signal: deadline(timeout) }).then((response) => response.text());
     const [state, text] = await Promise.all([api("../v1/node", { timeout }), readiness]);
     Object.assign(node, { state, ready: !text.startsWith("not ready"), lostAt: null });
   } catch (error) {

@@ -1,6 +1,6 @@
 // Loads the state of the cluster and the federation.
 
-import { api } from "../lib/api.js";
+import { api, deadline } from "../lib/api.js";
 import { authorized } from "../lib/session.js";
 import { language } from "../lib/text.js";
 
@@ -14,7 +14,7 @@ export async function signedList(path) {
 }
 
 async function failedChecks() {
-  const response = await fetch("../readyz?verbose", { headers: { "Accept-Language": language }, signal: AbortSignal.timeout(10_000) });
+  const response = await fetch("../readyz?verbose", { headers: { "Accept-Language": language }, signal: deadline(10_000) });
   const text = await response.text();
   if (!text.endsWith("ready\n")) throw new Error(`HTTP ${response.status}`);
   return [...text.matchAll(/^\[-\] ([\w-]+): (.*)$/gm)].map(([, name, detail]) => ({ name, detail }));

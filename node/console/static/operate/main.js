@@ -50,8 +50,9 @@ function route() {
   scrollTo(0, 0);
 }
 
-await startShell({ page: "operate" });
-await requireSession("operator");
-addEventListener("hashchange", route);
-route();
-refresh();
+startShell({ page: "operate" }).then(async () => {
+  await requireSession("operator");
+  addEventListener("hashchange", route);
+  route();
+  refresh();
+});

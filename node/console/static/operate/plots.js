@@ -24,7 +24,7 @@ function plot(title, points, format, limit) {
   const peak = Math.max(0, ...points.map(([, v]) => v));
   const y = (v) => 39 - (36 * v) / (Math.max(peak, limit ?? 0) || 1);
   const line = points.map(([x, v], i) => `${points[i - 1]?.[0] === x - 1 ? "L" : "M"}${x} ${y(v)}h1`).join("");
-  const [slot, last] = points.at(-1) ?? [];
+  const [slot, last] = points.slice(-1)[0] ?? [];
   const note = limit ? t(`低于 ${format(limit)} 告警`, `alert below ${format(limit)}`) : peak > 0 && t("最高 ", "peak ") + format(peak);
   return h("figure", h("figcaption", title), h("b", slot >= slots - 1 ? format(last) : t("暂无", "none")), " ", h("small.muted", note),
     svg("svg", { viewBox: `0 0 ${slots + 1} 40`, preserveAspectRatio: "none", "aria-hidden": "true" },
@@ -33,7 +33,7 @@ function plot(title, points, format, limit) {
 }
 
 export function plots(data) {
-  const free = (r) => r.samples.at(-1).diskFreeBytes;
+  const free = (r) => r.samples.slice(-1)[0].diskFreeBytes;
   const fullest = data.reports.reduce((a, b) => (free(b) < free(a) ? b : a));
   const silent = data.missing.length;
   const note = silent ? t(`缺 ${silent} 个节点的数据`, `nodes missing: ${silent}`) : t("数字是现在", "figures are current");

@@ -85,7 +85,7 @@ function* provinceTasks(data) {
 
 function* storageTasks(data) {
   for (const r of data.reports) {
-    const free = r.samples.at(-1).diskFreeBytes;
+    const free = r.samples.slice(-1)[0].diskFreeBytes;
     if (free >= r.diskBytes / 5) continue;
     yield { title: t(`节点 ${r.id} 的磁盘快满了`, `The disk of ${r.id} is filling up`), text: t(`只剩 ${size(free)}。`, `${size(free)} are left.`), href: "#members" };
   }

@@ -97,9 +97,12 @@ async function start() {
 }
 
 if (navigator.serviceWorker) watchForUpgrades(navigator.serviceWorker);
-await startShell({ title: t("离线核验", "Offline"), watch: false });
-if (isSecureContext) {
-  await start();
+startShell({ title: t("离线核验", "Offline"), watch: false });
+if (!window.WebAssembly) {
+  showMessage(t("这个浏览器不能离线核验", "This browser cannot check offline"),
+    t("它没有 WebAssembly，或已将其关闭。请换一个浏览器，或联网使用核验页。", "It lacks WebAssembly, or has it turned off. Use another browser, or the check page with a network."));
+} else if (isSecureContext) {
+  start();
 } else {
   showMessage(t("本页没有加密，不能离线核验", "Offline checks need HTTPS"), t("请向本省平台值班索取 https 开头的地址。", "Ask the node's operator for the https address."));
 }

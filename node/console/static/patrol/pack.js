@@ -1,5 +1,6 @@
 // Downloads, stores and uses the offline pack (docs/formats/offline-pack.md). Credentials and results are never stored.
 
+import { deadline } from "../lib/api.js";
 import { saveSetting, setting } from "../lib/text.js";
 import { call, Failure } from "./engine.js";
 
@@ -57,7 +58,7 @@ export async function restore() {
 }
 
 // A node reads a long log in parts, and answers "busy" until the last one.
-async function download(request, signal = AbortSignal.timeout(downloadTimeout)) {
+async function download(request, signal = deadline(downloadTimeout)) {
   const response = await fetch("../v1/offline-pack", {
     method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(request), credentials: "omit", signal,
   }).catch(() => Promise.reject(new Failure("network")));

@@ -31,7 +31,8 @@ async function open() {
   $("h1", page).focus();
 }
 
-await startShell({ page: "services" });
-await requireSession("asker", "authority");
-addEventListener("hashchange", open);
-open();
+startShell({ page: "services" }).then(async () => {
+  await requireSession("asker", "authority");
+  addEventListener("hashchange", open);
+  open();
+});

@@ -32,10 +32,9 @@ function showAccount(user) {
 }
 
 const outcome = location.hash.slice(1);
-if (outcome === "done" || Object.hasOwn(failures, outcome)) {
+if (outcome === "done" || Object.keys(failures).includes(outcome)) {
   history.replaceState(null, "", location.pathname);
   new BroadcastChannel(outcomeChannel).postMessage(outcome);
   close(); // If the browser refuses, the window goes on as the account page.
 }
-await startShell({ title: t("登录", "Sign in") });
-showAccount(await requireSession());
+startShell({ title: t("登录", "Sign in") }).then(() => requireSession()).then(showAccount);
