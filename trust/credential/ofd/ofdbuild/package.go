@@ -1,7 +1,7 @@
-// Package ofdbuild builds minimal OFD packages (GB/T 33190) and seals them (GB/T 38540). The demo uses it for its sample documents.
+// Package ofdbuild builds minimal OFD packages (GB/T 33190) and seals them (GB/T 38540). Package specimen adds a page that looks like a licence.
 // Package copies seals with it. Package ofdtest uses the individual steps to build older forms and defective files.
 //
-// It is not a general OFD writer: the page content and the seal image are placeholders, and text is not XML-escaped.
+// It is not a general OFD writer: the page of Document is a placeholder, and its text is not XML-escaped.
 package ofdbuild
 
 import (

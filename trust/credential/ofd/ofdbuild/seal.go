@@ -23,6 +23,13 @@ type SealInfo struct {
 	Digests              bool     // list SM3 digests instead of the certificates (v4, v5)
 	Created, From, Until trust.Time
 	Extensions           [][]byte // in DER
+	Picture              Picture  // default: a few bytes that no viewer can draw
+}
+
+// A Picture is the impression of a seal, 40 mm square.
+type Picture struct {
+	Type string // such as PNG or OFD
+	Data []byte
 }
 
 // DER returns the encoding of s. Pass it to Sign to make a v4 or v5 seal.
@@ -46,7 +53,10 @@ func (s SealInfo) DER() []byte {
 	header := der.Sequence(der.IA5("ES"), der.Int(s.Version), der.IA5("HUTONG"))
 	property := der.Sequence(der.Int(organization), der.Element(asn1.UTF8String, []byte(s.Name)),
 		der.If(s.Version != 1, der.Int(listType)), der.Sequence(signers...), moment(s.Created), moment(s.From), moment(s.Until))
-	picture := der.Sequence(der.IA5("PNG"), der.Octets([]byte("picture")), der.Int(millimetres), der.Int(millimetres))
+	if s.Picture.Data == nil {
+		s.Picture = Picture{"PNG", []byte("picture")}
+	}
+	picture := der.Sequence(der.IA5(s.Picture.Type), der.Octets(s.Picture.Data), der.Int(millimetres), der.Int(millimetres))
 	return der.Sequence(header, der.IA5(cmp.Or(s.ID, "seal-1")), property, picture, der.If(len(s.Extensions) > 0, der.Sequence(s.Extensions...)))
 }
 

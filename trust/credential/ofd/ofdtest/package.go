@@ -31,6 +31,7 @@ type Signing struct {
 	SealFile    func(seal []byte) []byte  // returns the content of Seal.esl; nil omits the file
 	Relative    string                    // id of the signature that this one builds on
 	Extra       []string                  // additional references to nonexistent paths
+	Stamps      []string                  // StampAnnot elements, such as specimen.Stamp
 }
 
 // Sign appends a signature to the package.
@@ -46,7 +47,7 @@ func (f Files) Sign(t T, s Signing) Files {
 	}
 	xml := ofdbuild.SignedInfo{
 		DateTime:    cmp.Or(s.DateTime, cmp.Or(s.Value.Time, Signed).Std().Format(ofdbuild.TimeLayout)),
-		CheckMethod: s.CheckMethod, Cover: s.Cover, Reference: s.Reference, SealFile: s.SealFile != nil,
+		CheckMethod: s.CheckMethod, Cover: s.Cover, Reference: s.Reference, SealFile: s.SealFile != nil, Stamps: s.Stamps,
 	}.XML(files)
 	var extra []byte
 	for _, name := range s.Extra {

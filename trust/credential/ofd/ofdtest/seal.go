@@ -16,6 +16,7 @@ type Seal struct {
 	Maker    Holder
 	Signers  [][]byte // DER
 	Digests  bool     // list the signers' digests in place of their certificates (v4, v5)
+	Picture  ofdbuild.Picture
 
 	Created, From, Until trust.Time // zero: Begin, Begin, End
 	Raw                  bool       // maker's signature as r ‖ s
@@ -36,7 +37,7 @@ func (s Seal) Make(t T) []byte {
 		s.Info = ofdbuild.SealInfo{
 			Version: s.Version, ID: s.ID, Name: cmp.Or(s.Name, "测试专用章"), Signers: s.Signers, Digests: s.Digests,
 			Created: cmp.Or(s.Created, Begin), From: cmp.Or(s.From, Begin), Until: cmp.Or(s.Until, End),
-			Extensions: slices.Repeat([][]byte{extension}, s.Extensions),
+			Extensions: slices.Repeat([][]byte{extension}, s.Extensions), Picture: s.Picture,
 		}.DER()
 	}
 	maker, algorithm := der.Octets(s.Maker.Certificate.Raw), der.OID(ofdbuild.SM2WithSM3...)

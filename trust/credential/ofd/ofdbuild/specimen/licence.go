@@ -1,0 +1,156 @@
+// Package specimen makes OFD licences (GB/T 33190) that look like licences, for the demo, for tests and for pictures. A page has a frame,
+// a title, labelled fields, an invented portrait and the mark 样本 SPECIMEN. It has no state emblem and follows no real form.
+//
+// Like most real licences, a specimen names the font 宋体 and does not embed it. To seal one:
+//
+//	info.Picture, err = specimen.Seal("示例市行政审批局") // in the ofdbuild.SealInfo of the seal
+//	files, err := specimen.Document(metadata...).Seal(seal, key, certificate, now, specimen.Stamp)
+//
+// Tests call ofdtest.Authority.Specimen, which does both.
+package specimen
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+)
+
+// The page is A5, landscape. All lengths in this package are millimetres.
+const (
+	Width  = 210
+	Height = 148
+)
+
+// Stamp is the StampAnnot that puts a seal over the issuer's name.
+const Stamp = `<ofd:StampAnnot ID="1" PageRef="1" Boundary="147 89 40 40"/>`
+
+// maxRows is the number of labelled fields that fit on the page.
+const maxRows = 8
+
+// labels are the printed names of some fields of GB/T 36903. Other fields are printed under their own names.
+var labels = map[string]string{
+	"持证主体": "姓名", "持证主体代码": "证件号码", "证照有效期起始日期": "有效期自", "证照有效期截止日期": "有效期至",
+}
+
+// Colours, as red, green and blue.
+const (
+	ink   = "28 32 36"
+	green = "23 92 84"
+	mint  = "196 224 214"
+	gold  = "176 141 72"
+	grey  = "96 108 106"
+	paper = "250 252 246"
+	red   = "216 30 34"
+)
+
+// Document returns an unsigned licence of one page. metadata alternates names and values, which may contain markup characters.
+//
+// The page shows 证照名称 as its title, 证照颁发机构 and 证照颁发日期 under the seal, and 证照标识 or ZZBS at its foot. It lists the first eight other
+// fields. The portrait depends on 持证主体 alone.
+func Document(metadata ...string) ofdbuild.Files {
+	c, placed := newCanvas(Width, Height), map[string]string{}
+	var rows [][]string
+	var holder string
+	for field := range slices.Chunk(metadata[:len(metadata)&^1], 2) {
+		switch field[0] {
+		case "证照名称", "证照颁发机构", "证照颁发日期", "证照标识", "ZZBS":
+			placed[field[0]] = field[1]
+			continue
+		case "持证主体":
+			holder = field[1]
+		}
+		rows = append(rows, field)
+	}
+	c.background()
+	c.frame()
+	c.heading(cmp.Or(placed["证照名称"], "电子证照"))
+	c.rows(rows[:min(len(rows), maxRows)])
+	c.image(152, 46, 30, 40, portrait(holder))
+	c.path(pen{stroke: gold, width: 0.3}, rectangle(151.2, 45.2, 31.6, 41.6))
+	c.centred(167, 108, font{size: 4, colour: ink}, 56, placed["证照颁发机构"])
+	c.centred(167, 115, font{size: 3.6, colour: ink}, 56, spelled(placed["证照颁发日期"]))
+	c.centred(Width/2, 133.5, font{size: 2.8, colour: grey}, 170, cmp.Or(placed["证照标识"], placed["ZZBS"]))
+	c.mark()
+	return c.files(metadata)
+}
+
+// spelled returns a date of the form 20260131 as 2026年1月31日, and any other text as it is.
+func spelled(text string) string {
+	if day, err := time.Parse("20060102", text); err == nil {
+		return day.Format("2006年1月2日")
+	}
+	return text
+}
+
+// background tints the page and draws a rosette in its middle.
+func (c *canvas) background() {
+	const petals, steps, strands = 12, 96, 4
+	c.path(pen{fill: paper}, rectangle(0, 0, Width, Height))
+	var rosette outline
+	for _, ring := range []struct{ radius, swing float64 }{{36, 6}, {25, 5}, {15, 5}} {
+		for strand := range strands {
+			rosette += curve(steps, func(t float64) point {
+				r := ring.radius + ring.swing*math.Sin(2*math.Pi*(petals*t+float64(strand)/strands))
+				return polar(point{Width / 2, 84}, r, 2*math.Pi*t)
+			})
+		}
+	}
+	c.path(pen{stroke: "222 238 230", width: 0.2}, rosette)
+}
+
+// frame draws a band of interwoven waves between two lines, with a square in each corner.
+func (c *canvas) frame() {
+	const outer, band, strands = 5.0, 6.0, 3
+	const inner, middle = outer + band, outer + band/2
+	ring := func(margin float64) outline { return rectangle(margin, margin, Width-2*margin, Height-2*margin) }
+	c.path(pen{stroke: mint, width: band}, ring(middle))
+	var waves, squares, dots outline
+	corners := []point{{middle, middle}, {Width - middle, middle}, {Width - middle, Height - middle}, {middle, Height - middle}}
+	for i, from := range corners {
+		to := corners[(i+1)%len(corners)]
+		length := math.Hypot(to.x-from.x, to.y-from.y)
+		dx, dy, periods := (to.x-from.x)/length, (to.y-from.y)/length, math.Round(length/11)
+		for strand := range strands {
+			waves += curve(4*int(periods), func(t float64) point {
+				aside := 0.4 * band * math.Sin(2*math.Pi*(periods*t+float64(strand)/strands))
+				return point{from.x + dx*length*t - dy*aside, from.y + dy*length*t + dx*aside}
+			})
+		}
+		squares += rectangle(from.x-band/2, from.y-band/2, band, band)
+		dots += star(from, 4, 2.4, 0.9)
+	}
+	c.path(pen{stroke: green, width: 0.18}, waves)
+	c.path(pen{fill: green}, squares)
+	c.path(pen{fill: mint}, dots)
+	c.path(pen{stroke: green, width: 0.45}, ring(outer)+ring(inner))
+	c.path(pen{stroke: gold, width: 0.25}, ring(inner+1.3))
+}
+
+func (c *canvas) heading(title string) {
+	c.centred(Width/2, 30, font{size: 10.5, colour: green, bold: true, spacing: 2.5}, 160, title)
+	c.centred(Width/2, 39, font{size: 3.2, colour: gold, spacing: 0.6}, 60, "样本 · 不作为任何凭证")
+	c.path(pen{stroke: gold, width: 0.25}, line(point{42, 37.9}, point{80, 37.9})+line(point{130, 37.9}, point{168, 37.9}))
+}
+
+func (c *canvas) rows(fields [][]string) {
+	const left, values, right, top = 24, 52, 134, 53
+	step := min(12, 70/float64(max(1, len(fields)-1)))
+	var rules outline
+	for i, field := range fields {
+		y := top + float64(i)*step
+		c.text(left, y, font{size: 4, colour: green}, values-left-3, cmp.Or(labels[field[0]], field[0]))
+		c.text(values, y, font{size: 5, colour: ink}, right-values, spelled(field[1]))
+		rules += line(point{values - 1, y + 2}, point{right, y + 2})
+	}
+	if rules != "" {
+		c.path(pen{stroke: "160 190 182", width: 0.15}, rules)
+	}
+}
+
+// mark writes 样本 SPECIMEN across the page.
+func (c *canvas) mark() {
+	c.text(36, 115, font{size: 17, colour: red, alpha: 56, bold: true, spacing: 1.8, angle: -0.36}, Width, "样本 SPECIMEN")
+}

@@ -1,0 +1,51 @@
+package specimen_test
+
+import (
+	"bytes"
+	"encoding/xml"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+)
+
+const markup = `<b a="1">&`
+
+var driving = []string{
+	"ZZBS", "1.2.156.3005.2.11100000000013127D002.11310000002420000X.20260001.001.X", "证照名称", "机动车驾驶证", "持证主体", "王𠅤明",
+	"持证主体代码", "310101199003070011", "准驾车型", "C1", "备注", markup, "证照有效期起始日期", "20250101", "证照有效期截止日期", "20301231",
+	"证照颁发机构", "示例市行政审批局", "证照颁发日期", "20250101",
+}
+
+func TestSpecimenVerifiesAndKeepsMarkupAsText(t *testing.T) {
+	a := ofdtest.NewAuthority(t, "")
+	files := a.Specimen(t, driving...)
+	for _, f := range files {
+		var err error
+		for d := xml.NewDecoder(bytes.NewReader(f.Data)); err == nil && strings.HasSuffix(f.Name, ".xml"); {
+			_, err = d.Token()
+		}
+		if err != nil && !errors.Is(err, io.EOF) {
+			t.Errorf("%s: %v", f.Name, err)
+		}
+	}
+	p, err := ofd.Open(files.Zip(t), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	roots := []*certs.Certificate{a.CA.Certificate}
+	notRevoked := func(*certs.Certificate) (sealcheck.Revocation, error) { return sealcheck.Revocation{}, nil }
+	r, err := p.Verify(sealcheck.Trust{Now: ofdtest.Now, Issuers: roots, Makers: roots, Status: notRevoked})
+	if err != nil || r.Outcome() != sealcheck.Passed || len(r.Signatures[0].Defects) > 0 {
+		t.Fatalf("Verify = %+v, %v, want passed without defects", r, err)
+	}
+	if !slices.Contains(r.Metadata.Items, ofd.Item{Name: "备注", Value: markup}) {
+		t.Errorf("metadata = %v, want 备注 as %s", r.Metadata.Items, markup)
+	}
+}

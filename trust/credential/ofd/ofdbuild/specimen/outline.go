@@ -1,0 +1,62 @@
+package specimen
+
+import (
+	"math"
+	"strconv"
+	"strings"
+)
+
+// A point is a position on the page, with y downwards.
+type point struct{ x, y float64 }
+
+func (p point) String() string { return number(p.x) + " " + number(p.y) + " " }
+
+// number writes v with at most three decimals.
+func number(v float64) string { return strconv.FormatFloat(math.Round(v*1000)/1000+0, 'f', -1, 64) }
+
+// polar returns the point at distance r from centre. The angle is in radians, clockwise from the top.
+func polar(centre point, r, angle float64) point {
+	return point{centre.x + r*math.Sin(angle), centre.y - r*math.Cos(angle)}
+}
+
+// An outline is the AbbreviatedData of a path (GB/T 33190, 9.3). The sum of two outlines has the parts of both.
+type outline string
+
+// line joins the points.
+func line(points ...point) outline {
+	o := "M " + points[0].String()
+	for _, p := range points[1:] {
+		o += "L " + p.String()
+	}
+	return outline(o)
+}
+
+func rectangle(x, y, width, height float64) outline {
+	return line(point{x, y}, point{x + width, y}, point{x + width, y + height}, point{x, y + height}) + "C "
+}
+
+// star has its tips at the distance outer from the centre, and its notches at inner.
+func star(centre point, tips int, outer, inner float64) outline {
+	var points []point
+	for i := range 2 * tips {
+		points = append(points, polar(centre, []float64{outer, inner}[i%2], math.Pi*float64(i)/float64(tips)))
+	}
+	return line(points...) + "C "
+}
+
+// curve follows a smooth function from at(0) to at(1) in Bézier segments.
+func curve(segments int, at func(t float64) point) outline {
+	const near = 1e-5
+	step := 1 / float64(segments)
+	control := func(t, direction float64) point { // a third of a step along the tangent
+		p, q, reach := at(t), at(t+near), direction*step/3/near
+		return point{p.x + (q.x-p.x)*reach, p.y + (q.y-p.y)*reach}
+	}
+	var o strings.Builder
+	o.WriteString("M " + at(0).String())
+	for i := range segments {
+		t := float64(i) * step
+		o.WriteString("B " + control(t, 1).String() + control(t+step, -1).String() + at(t+step).String())
+	}
+	return outline(o.String())
+}
