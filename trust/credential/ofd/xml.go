@@ -45,6 +45,23 @@ func (e *element) attr(name string) string {
 // It rejects document types, custom entities, encodings other than UTF-8 and GB 18030, multiple roots, and input beyond the limits. The
 // error is a trust.Refusal or a budget error.
 func scan(data []byte, b *budget.Budget, what string, begin, end func(*element) error) error {
+	return scanTexts(data, b, what, maxText, begin, end)
+}
+
+// ScanPage parses an XML file of a document's pages as strictly as the files that the verifier reads. Only a text may be longer: real
+// licences have paths of 172 KB. Names are local, and the text is not trimmed. The error is a trust.Refusal or a budget error.
+func ScanPage(data []byte, b *budget.Budget, begin func(name string, attrs []xml.Attr), end func(text string)) error {
+	return scanTexts(data, b, "a file of the page", maxXML, func(e *element) error {
+		begin(string(e.path[bytes.LastIndexByte(e.path, '/')+1:]), e.attrs)
+		return nil
+	}, func(e *element) error {
+		end(string(e.raw))
+		return nil
+	})
+}
+
+// scanTexts is scan with another limit on the bytes of one element's text.
+func scanTexts(data []byte, b *budget.Budget, what string, maxText int, begin, end func(*element) error) error {
 	if len(data) > maxXML {
 		return trust.Refuse(trust.TooLarge, "%s has %d bytes, want at most %d", what, len(data), maxXML)
 	}

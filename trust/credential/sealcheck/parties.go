@@ -14,11 +14,11 @@ func Untrusted() Trust { return Trust{Now: 253402214400, RSA: true} }
 // Parties implements credential.Sealed.Parties. all are the results of Verify under Untrusted, and issuer is an index into them.
 func Parties(all []*Signature, issuer int, known []*certs.Certificate) (parties []credential.Party, intact bool) {
 	own := all[issuer]
-	if !own.verifies() {
+	if !own.Verifies() {
 		return nil, false
 	}
 	for _, s := range all {
-		if !s.verifies() {
+		if !s.Verifies() {
 			continue
 		}
 		add := func(part credential.Part, c *certs.Certificate) {
@@ -38,8 +38,8 @@ func Parties(all []*Signature, issuer int, known []*certs.Certificate) (parties 
 	return parties, true
 }
 
-// verifies reports whether the signature and its seal verify under the certificates that they carry, and no covered file was altered.
-func (s *Signature) verifies() bool {
+// Verifies reports whether the signature and its seal verify under the certificates that they carry, and no covered file was altered.
+func (s *Signature) Verifies() bool {
 	if outcome, checked := s.Step(StepSignature); !checked || outcome != Passed {
 		return false
 	}

@@ -1,0 +1,162 @@
+package draw
+
+import (
+	"cmp"
+	"errors"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// ErrNotJudged is returned when a verdict is about another credential, or did not find the signature to be a listed issuer's.
+var ErrNotJudged = errors.New("no verdict has found a listed issuer's signature on the file")
+
+// A Document is the signed part of an OFD file. It is not safe for concurrent use.
+type Document struct {
+	files  *ofd.Shown
+	budget *budget.Budget
+	root   *node
+	pages  []*node
+	stamps []ofd.Stamp // without the pictures of those that did not pass
+
+	byID   map[resourceID]*node
+	trees  map[string]*node  // by path; nil if unreadable
+	lists  map[*node]bool    // the lists of resources that byID has
+	fonts  map[string]*font  // by path; nil if unreadable
+	images map[string]*Image // likewise
+}
+
+// A resourceID names a resource or template by its element's name and its ID.
+type resourceID struct{ kind, id string }
+
+// Open returns the pages of c, an OFD file, on which v is the verdict. v need not be valid: a revoked licence has a page too. It decides
+// which seals are drawn. All work on the document is charged to b, except that the budget under which c was read pays for verifying
+// its signatures again.
+//
+// The error is ErrNotJudged or one of ofd.Signed: ofd.ErrOtherFormat, a budget error or a trust.Refusal.
+func Open(c *credential.Credential, v *verdict.Verdict, b *budget.Budget) (*Document, error) {
+	if c == nil || v == nil || v.Issuer == nil || v.Credential == nil || v.Credential.Digest != c.Digest || !passed(v, verdict.StepSignature) {
+		return nil, ErrNotJudged
+	}
+	d, err := openSigned(c, b)
+	if err != nil {
+		return nil, err
+	}
+	issuers, others := sealsPassed(v)
+	for i, s := range d.stamps {
+		if s.Issuers && !issuers || !s.Issuers && !others {
+			d.stamps[i].Picture = nil
+		}
+	}
+	return d, nil
+}
+
+// OpenOwn is Open for a file that the caller vouches for, such as a licence in its own store. No trust list is consulted: the signatures
+// need only verify under the certificates that they carry. Never show a stranger's file with it. The errors are those of ofd.Read and
+// ofd.Signed.
+func OpenOwn(file []byte, b *budget.Budget) (*Document, error) {
+	c, err := ofd.Read(file, b)
+	if err != nil {
+		return nil, err
+	}
+	return openSigned(c, b)
+}
+
+func passed(v *verdict.Verdict, step verdict.Step) bool {
+	return slices.ContainsFunc(v.Checks, func(c verdict.Check) bool { return c.Step == step && c.Outcome == verdict.Passed })
+}
+
+// sealsPassed reports whether v accepts the seal of the issuer's signature, and those of the other signatures. A verdict does not say
+// which of the others is at fault, so they pass or fail together.
+func sealsPassed(v *verdict.Verdict) (issuers, others bool) {
+	issuers = passed(v, verdict.StepChain) && passed(v, verdict.StepStanding) && !slices.ContainsFunc(v.Reasons, func(r verdict.Reason) bool {
+		return r.Outcome != verdict.Passed && (strings.HasPrefix(string(r.Code), "seal-") || r.Code == verdict.TimeStampInvalid)
+	})
+	return issuers, issuers && passed(v, verdict.StepFormat)
+}
+
+func openSigned(c *credential.Credential, b *budget.Budget) (*Document, error) {
+	files, err := ofd.Signed(c)
+	if err != nil {
+		return nil, err
+	}
+	return open(files, b)
+}
+
+func open(files *ofd.Shown, b *budget.Budget) (*Document, error) {
+	d := &Document{
+		files: files, budget: b, stamps: slices.Clone(files.Stamps), byID: map[resourceID]*node{}, trees: map[string]*node{},
+		lists: map[*node]bool{}, fonts: map[string]*font{}, images: map[string]*Image{},
+	}
+	d.root = d.load(&node{}, files.Root)
+	d.pages = d.root.all("Pages", "Page")
+	for _, n := range d.root.all("CommonData", "*") {
+		switch n.name {
+		case "PublicRes", "DocumentRes":
+			d.addResources(n)
+		case "TemplatePage":
+			d.byID[resourceID{n.name, n.attr("ID")}] = n
+		}
+	}
+	if len(d.pages) == 0 || b.Err() != nil {
+		return nil, cmp.Or(b.Err(), trust.Refuse(trust.Malformed, "the root of the document is unreadable or names no page"))
+	}
+	return d, nil
+}
+
+// Pages returns the number of pages, which is at least 1.
+func (d *Document) Pages() int { return len(d.pages) }
+
+// load returns the root element of the XML file that ref names in the file of from, or nil.
+func (d *Document) load(from *node, ref string) *node {
+	if from == nil || d.budget.Take(1, budget.Lookup) != nil {
+		return nil
+	}
+	file, data := d.files.File(from.file, ref)
+	if _, seen := d.trees[file]; !seen && file != "" {
+		d.trees[file] = parse(file, data, d.budget)
+	}
+	return d.trees[file]
+}
+
+// addResources reads a list of resources. A missing list is no fault until an object needs one of its entries.
+func (d *Document) addResources(ref *node) {
+	list := d.load(ref, ref.value())
+	if d.lists[list] {
+		return
+	}
+	d.lists[list] = true
+	for _, n := range list.all("*", "*") {
+		d.byID[resourceID{n.name, n.attr("ID")}] = n
+	}
+}
+
+// use charges for reading n once more. It returns nil if the budget is spent.
+func (d *Document) use(n *node) *node {
+	if n == nil || d.budget.Take(n.size, 2*budget.Byte) != nil {
+		return nil
+	}
+	return n
+}
+
+// resource returns the resource or template with this ID, or nil.
+func (d *Document) resource(kind, id string) *node { return d.use(d.byID[resourceID{kind, id}]) }
+
+// resourceFile returns the file that a child of a resource names, or "" and nil. Vendors count from the list's BaseLoc or from the list.
+func (d *Document) resourceFile(ref *node) (file string, data []byte) {
+	if ref == nil {
+		return "", nil
+	}
+	if base := d.trees[ref.file].attr("BaseLoc"); !strings.HasPrefix(ref.value(), "/") && d.budget.Take(len(base), budget.Byte) == nil {
+		if file, data = d.files.File(ref.file, path.Join(base, ref.value())); file != "" {
+			return file, data
+		}
+	}
+	return d.files.File(ref.file, ref.value())
+}

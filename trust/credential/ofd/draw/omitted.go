@@ -1,0 +1,35 @@
+package draw
+
+// An Omission says what a page lacks, or shows otherwise than the file means it. It has no text of the file.
+type Omission struct {
+	Code string `json:"code"` // stable
+	ZH   string `json:"zh"`
+	EN   string `json:"en"`
+}
+
+var (
+	unsignedPart = Omission{"unsigned-part", "文件中有签发机构未签名的内容，未予显示。", "The file has content that the issuer did not sign. It is not shown."}
+	missingPart  = Omission{"missing-part", "本页引用的模板、注释或图形缺失、未签名或无法读取。",
+		"A template, annotation or figure of this page is missing, unsigned or unreadable."}
+	sealNotPassed = Omission{"seal-not-passed", "有印章未通过核验，未予显示。", "A seal did not pass the checks. It is not shown."}
+	sealPicture   = Omission{"seal-picture", "有印章的图像无法读取。", "The picture of a seal cannot be read."}
+	missingImage  = Omission{"image", "有图像缺失、未签名或无法读取。", "An image is missing, unsigned or unreadable."}
+	imageEffect   = Omission{"image-effect", "有图像的蒙版或边框未予显示。", "The mask or border of an image is not shown."}
+	substitute    = Omission{"font", "内嵌字体无法读取或缺字，有文字改用其他字体显示，可能与原件不同。",
+		"An embedded font is unreadable or lacks a glyph. Some text is in another font and may differ from the original."}
+	privateChar = Omission{"private-character", "有字符没有通用字形，以方框和编码表示。",
+		"A character has no agreed shape. A box with its code stands for it."}
+	hiddenText = Omission{"hidden-text", "有文字位于其边界之外或没有字号，不可见。", "Some text lies outside its boundary or has no size. It is not visible."}
+	plainColor = Omission{"color", "有渐变、底纹或颜色被简化或略去。", "A gradient, pattern or colour is simplified or left out."}
+	brokenPath = Omission{"path", "有线条无法完整读取。", "A part of a line or shape cannot be read."}
+	textClip   = Omission{"clip", "有以文字为形状的裁剪未予应用。", "A clip in the shape of text is not applied."}
+	unknown    = Omission{"object", "本页有未知类型的对象，未予显示。", "The page has an object of an unknown kind. It is not shown."}
+)
+
+// Omissions returns every omission that a page can have.
+func Omissions() []Omission {
+	return []Omission{
+		unsignedPart, missingPart, sealNotPassed, sealPicture, missingImage, imageEffect, substitute, privateChar, hiddenText, plainColor,
+		brokenPath, textClip, unknown,
+	}
+}

@@ -1,0 +1,216 @@
+package draw
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+)
+
+// Limits of a page. They bound the size of its SVG and the viewer's work.
+const (
+	MaxPixels     = 40 << 20 // of all uses of images together; A4 at 600 dpi has 35 million
+	maxImageBytes = 16 << 20 // of its distinct images
+	maxMarks      = 30_000   // objects, clips and glyphs
+	maxSegments   = 300_000  // of all paths and glyphs
+	maxNesting    = 16       // of blocks, composite objects and patterns; also the clips of one object
+	maxSide       = 5000     // millimetres
+)
+
+// A drawing is the work on one page.
+type drawing struct {
+	*Document
+	*tally
+}
+
+// A tally is what a page has so far, including the pages inside its seals.
+type tally struct {
+	omitted                             map[Omission]bool
+	shown                               map[*Image]bool
+	marks, segments, pixels, imageBytes int
+	tooDeep                             bool
+}
+
+func (t *tally) omit(o Omission) { t.omitted[o] = true }
+
+func (t *tally) tooLarge() bool {
+	return t.marks > maxMarks || t.segments > maxSegments || t.pixels > MaxPixels || t.imageBytes > maxImageBytes || t.tooDeep
+}
+
+// addMark counts a mark, and reports whether drawing may go on. The price includes writing it out.
+func (d *drawing) addMark() bool {
+	d.marks++
+	return !d.tooLarge() && d.budget.Take(10, budget.Element) == nil
+}
+
+// addSegments is addMark for the segments of a path.
+func (d *drawing) addSegments(n int) bool {
+	d.segments += n
+	return !d.tooLarge() && d.budget.Take(n, budget.Element) == nil
+}
+
+// Page draws page n, counted from 1. The error is a budget error or a trust.Refusal: TooLarge beyond the limits of a page, Malformed if
+// there is no such page or it has no size, and Incomplete if its file is missing, unsigned or unreadable.
+func (d *Document) Page(n int) (*Page, error) {
+	if n < 1 || n > len(d.pages) {
+		return nil, trust.Refuse(trust.Malformed, "page %d, want 1 to %d", n, len(d.pages))
+	}
+	w := &drawing{d, &tally{omitted: map[Omission]bool{}, shown: map[*Image]bool{}}}
+	entry := d.pages[n-1]
+	content, area, err := w.sheet(entry)
+	if err != nil {
+		return nil, cmp.Or(d.budget.Err(), err)
+	}
+	marks := w.page(entry, content, place{matrix: shift(-area[0], -area[1]), alpha: 1})
+	if err := d.budget.Err(); err != nil {
+		return nil, err
+	}
+	if w.tooLarge() {
+		return nil, trust.Refuse(trust.TooLarge, "page %d has more than %d marks, %d segments, %d pixels, %d bytes of images or %d levels",
+			n, maxMarks, maxSegments, MaxPixels, maxImageBytes, maxNesting)
+	}
+	if d.files.Partial {
+		w.omit(unsignedPart)
+	}
+	omitted := slices.SortedFunc(maps.Keys(w.omitted), func(a, b Omission) int { return cmp.Compare(a.Code, b.Code) })
+	return &Page{Width: area[2], Height: area[3], Marks: marks, Omitted: omitted}, nil
+}
+
+// sheet returns the content and the physical box of the page that an entry of the root names.
+func (d *drawing) sheet(entry *node) (content *node, area box, err error) {
+	if content = d.use(d.load(entry, entry.attr("BaseLoc"))); content == nil {
+		return nil, area, trust.Refuse(trust.Incomplete, "the page is missing, unsigned or unreadable")
+	}
+	if area = readBox(content.one("Area", "PhysicalBox").value()); area.empty() {
+		area = readBox(d.use(d.root).one("CommonData", "PageArea", "PhysicalBox").value())
+	}
+	if min(area[2], area[3]) < 1 || max(area[2], area[3]) > maxSide {
+		return nil, area, trust.Refuse(trust.Malformed, "the page has no size between 1 and %d mm", maxSide)
+	}
+	return content, area, nil
+}
+
+func (d *drawing) page(entry, content *node, at place) []Mark {
+	id := entry.attr("ID")
+	for _, ref := range content.all("PageRes") {
+		d.addResources(ref)
+	}
+	return slices.Concat(d.templates(content, false, at), d.layers(content, at), d.templates(content, true, at), d.annotations(id, at), d.seals(id, at))
+}
+
+// templates draws those behind the page's own layers, or those in front. A template cannot use another (GB/T 33190, 7.7).
+func (d *drawing) templates(page *node, front bool, at place) (marks []Mark) {
+	for _, use := range page.all("Template") {
+		t := d.resource("TemplatePage", use.attr("TemplateID"))
+		if (first("ZOrder", use, t) == "Foreground") != front || !d.addMark() {
+			continue
+		}
+		content := d.use(d.load(t, t.attr("BaseLoc")))
+		if content == nil || content.one("Template") != nil {
+			d.omit(missingPart)
+		}
+		for _, ref := range content.all("PageRes") {
+			d.addResources(ref)
+		}
+		marks = append(marks, d.layers(content, at)...)
+	}
+	return marks
+}
+
+var layerRanks = map[string]int{"Background": -1, "Foreground": 1}
+
+func (d *drawing) layers(page *node, at place) (marks []Mark) {
+	layers := page.all("Content", "Layer")
+	for rank := -1; rank <= 1; rank++ {
+		for _, l := range layers {
+			if layerRanks[l.attr("Type")] == rank && d.addMark() {
+				at.params = d.params(l)
+				marks = append(marks, d.block(l, at)...)
+			}
+		}
+	}
+	return marks
+}
+
+func (d *drawing) annotations(pageID string, at place) (marks []Mark) {
+	ref := d.use(d.root).one("Annotations")
+	index := d.use(d.load(ref, ref.value()))
+	if index == nil && ref.value() != "" {
+		d.omit(missingPart)
+	}
+	for _, p := range index.all("Page") {
+		if p.attr("PageID") != pageID || !d.addMark() {
+			continue
+		}
+		list := d.use(d.load(p, p.one("FileLoc").value()))
+		if list == nil {
+			d.omit(missingPart)
+		}
+		for _, a := range list.all("Annot") {
+			if look := a.one("Appearance"); look != nil && a.flag("Visible", true) {
+				marks = append(marks, d.block(look, at.within(readBox(look.attr("Boundary")).origin()))...)
+			}
+		}
+	}
+	return marks
+}
+
+func (d *drawing) seals(pageID string, at place) (marks []Mark) {
+	for _, s := range d.stamps {
+		var picture func(Matrix) []Mark
+		for _, a := range parse("", s.XML, d.budget).all("SignedInfo", "StampAnnot") {
+			if a.attr("PageRef") != pageID || !d.addMark() {
+				continue
+			}
+			if s.Picture == nil {
+				d.omit(sealNotPassed)
+				break
+			}
+			if picture == nil {
+				picture = d.sealPicture(s.Picture)
+			}
+			b := readBox(a.attr("Boundary"))
+			corner := b.origin().Then(at.matrix)
+			seal := &Group{Seal: true, Multiply: true, Marks: picture(readMatrix(a.attr("CTM"), scale(b[2], b[3])).Then(corner))}
+			if clip := readBox(a.attr("Clip")); !clip.empty() { // a seal across the edges of several pages
+				seal.Clip = clip.path().Moved(corner)
+			}
+			if len(seal.Marks) > 0 {
+				marks = append(marks, seal)
+			}
+		}
+	}
+	return marks
+}
+
+// sealPicture returns a function that draws a seal's picture into the unit square under a matrix. The picture is an image or an OFD file.
+// Such a file has no stamps, so seals do not nest.
+func (d *drawing) sealPicture(data []byte) func(Matrix) []Mark {
+	if image := readImage(data, d.budget); image != nil {
+		return func(m Matrix) []Mark { return d.picture(image, place{matrix: m, alpha: 1}) }
+	}
+	unreadable := func(Matrix) []Mark {
+		d.omit(sealPicture)
+		return nil
+	}
+	files, err := ofd.SealPicture(data, d.budget)
+	if err != nil {
+		return unreadable
+	}
+	seal, err := open(files, d.budget)
+	if err != nil {
+		return unreadable
+	}
+	inner := &drawing{seal, d.tally}
+	content, area, err := inner.sheet(seal.pages[0])
+	if err != nil {
+		return unreadable
+	}
+	return func(m Matrix) []Mark {
+		at := place{matrix: shift(-area[0], -area[1]).Then(scale(1/area[2], 1/area[3])).Then(m), alpha: 1}
+		return []Mark{&Group{Clip: area.path().Moved(at.matrix), Marks: inner.page(seal.pages[0], seal.use(content), at)}}
+	}
+}

@@ -1,0 +1,159 @@
+package draw
+
+import (
+	"math"
+	"slices"
+)
+
+const (
+	bands    = 32  // plain colours that stand for one gradient
+	maxCells = 400 // of a pattern in one shape
+)
+
+// A stop is a colour of a gradient at a position from 0 to 1.
+type stop struct {
+	position float64
+	color    Color
+}
+
+type stops []stop
+
+// stops returns the colours of a gradient, or nil if it has none.
+func (d *drawing) stops(gradient *node) (all stops) {
+	segments := gradient.all("Segment")
+	for i, s := range segments {
+		even := float64(i) / float64(max(1, len(segments)-1))
+		all = append(all, stop{unit(number(s.attr("Position"), even)), d.color(s.one("Color"), Color{})})
+	}
+	return all
+}
+
+func (s stops) at(t float64) Color {
+	i := slices.IndexFunc(s, func(s stop) bool { return s.position > t })
+	switch i {
+	case -1:
+		return s[len(s)-1].color
+	case 0:
+		return s[0].color
+	}
+	a, b := s[i-1].color, s[i].color
+	k := (t - s[i-1].position) / (s[i].position - s[i-1].position)
+	return Color{mix(a.R, b.R, k), mix(a.G, b.G, k), mix(a.B, b.B, k), mix(a.A, b.A, k)}
+}
+
+func mix(a, b, k float64) float64 { return a + (b-a)*k }
+
+// shading returns marks that paint the area e with the gradient or pattern of a CT_Color (GB/T 33190, 8.3). The caller clips them. It
+// returns nil for a plain colour and for what it cannot draw.
+func (d *drawing) shading(c *node, e extent, at place) []Mark {
+	at.alpha *= c.opacity()
+	if pattern := c.one("Pattern"); pattern != nil {
+		return d.pattern(pattern, e, at)
+	}
+	g := c.one("*")
+	colors := d.stops(g)
+	if colors == nil {
+		return nil
+	}
+	from, to := readBox(g.attr("StartPoint")), readBox(g.attr("EndPoint"))
+	extend := int(number(g.attr("Extend"), 0)) // bit 0: beyond the start; bit 1: beyond the end
+	var band func(t0, t1 float64) Path
+	switch g.name {
+	case "AxialShd":
+		band = axial(from, to, e)
+	case "RadialShd":
+		from[2], to[2] = number(g.attr("StartRadius"), 0), number(g.attr("EndRadius"), 0)
+		band = radial(from, to, e)
+	}
+	if band == nil {
+		return nil
+	}
+	if mapping := g.attr("MapType"); mapping != "" && mapping != "Direct" || number(g.attr("Eccentricity"), 0) != 0 {
+		d.omit(plainColor)
+	}
+	var marks []Mark
+	for i := -(extend & 1); i < bands+extend>>1&1 && d.addMark(); i++ {
+		t0, t1 := float64(i)/bands, float64(i+1)/bands
+		color := colors.at((t0 + t1) / 2)
+		switch color.A *= at.alpha; {
+		case i < 0:
+			t0 = math.Inf(-1)
+		case i == bands:
+			t1 = math.Inf(1)
+		}
+		if color.A == 1 && i < bands { // the next band covers the overlap; without it, viewers show seams
+			t1 = max(t1, 1) + float64(extend>>1&1)/bands
+		}
+		if p := band(t0, t1); d.addSegments(len(p)) {
+			marks = append(marks, &Shape{Matrix: at.matrix, Path: p, Paint: Paint{Fill: color, EvenOdd: true}})
+		}
+	}
+	return marks
+}
+
+// reach returns a distance from a point beyond which nothing of e lies.
+func reach(from box, e extent) float64 {
+	return math.Hypot(max(from[0]-e.left, e.right-from[0]), max(from[1]-e.top, e.bottom-from[1]))
+}
+
+// axial returns the strip between two positions on the axis, or nil if there is no axis.
+func axial(from, to box, e extent) func(t0, t1 float64) Path {
+	dx, dy := to[0]-from[0], to[1]-from[1]
+	length := math.Hypot(dx, dy)
+	if length < 1e-6 {
+		return nil
+	}
+	far := reach(from, e)/length + 1
+	return func(t0, t1 float64) Path {
+		t0, t1 = max(t0, -far), min(t1, far)
+		return box{t0, -far, t1 - t0, 2 * far}.path().Moved(Matrix{dx, dy, -dy, dx, from[0], from[1]})
+	}
+}
+
+// radial returns the ring between two positions, or nil unless the end's circle contains the start's. from and to have x, y and radius.
+func radial(from, to box, e extent) func(t0, t1 float64) Path {
+	if from[2] < 0 || to[2] <= from[2] || math.Hypot(to[0]-from[0], to[1]-from[1]) > to[2]-from[2] {
+		return nil
+	}
+	circle := func(t float64) Path {
+		k := unit(t)
+		x, y, r := mix(from[0], to[0], k), mix(from[1], to[1], k), mix(from[2], to[2], max(0, t))
+		if math.IsInf(t, -1) {
+			return nil
+		} else if math.IsInf(t, 1) {
+			r = reach(to, e) + 2*to[2]
+		}
+		return append(Path{{Move, []float64{x - r, y}}}.arc([]float64{r, r, 0, 0, 1, x + r, y}).arc([]float64{r, r, 0, 0, 1, x - r, y}), Segment{Op: Close})
+	}
+	return func(t0, t1 float64) Path { return append(circle(t0), circle(t1)...) }
+}
+
+// pattern repeats a cell over e. It returns nil if that takes too many cells.
+func (d *drawing) pattern(p *node, e extent, at place) (marks []Mark) {
+	cell := box{0, 0, number(p.attr("Width"), 0), number(p.attr("Height"), 0)}
+	dx, dy := max(cell[2], number(p.attr("XStep"), 0)), max(cell[3], number(p.attr("YStep"), 0))
+	area := box{e.left, e.top, e.right - e.left, e.bottom - e.top}.path().Moved(at.matrix)
+	if p.attr("RelativeTo") == "Page" {
+		at.matrix = identity
+	}
+	at = at.within(readMatrix(p.attr("CTM"), identity))
+	back, ok := at.matrix.inverse()
+	if cell.empty() || !ok {
+		return nil
+	}
+	e = area.extent(back)
+	left, top := math.Floor(e.left/dx), math.Floor(e.top/dy)
+	columns, rows := math.Ceil(e.right/dx)-left, math.Ceil(e.bottom/dy)-top
+	if !(columns >= 1 && rows >= 1 && columns*rows <= maxCells) {
+		return nil
+	}
+	if reflect := p.attr("ReflectMethod"); reflect != "" && reflect != "Normal" {
+		d.omit(plainColor)
+	}
+	at.params = nil
+	for i := 0; i < int(columns*rows) && d.addMark(); i++ {
+		here := at.within(shift((left+float64(i%int(columns)))*dx, (top+float64(i/int(columns)))*dy))
+		marks = append(marks, &Group{Clip: cell.path().Moved(here.matrix), Marks: d.block(d.use(p).one("CellContent"), here)})
+	}
+	return marks
+}
