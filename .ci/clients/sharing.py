@@ -7,7 +7,7 @@ import urllib.request
 from pathlib import Path
 
 # The demo's files, with their verdict and their result in each dialect.
-FILES = [("licence.ofd", "valid", 0, 0), ("copy.ofd", "valid", 0, 0), ("copy.pdf", "valid", 0, 0),
+FILES = [("driving.ofd", "valid", 0, 0), ("licence.ofd", "valid", 0, 0), ("copy.ofd", "valid", 0, 0), ("copy.pdf", "valid", 0, 0),
          ("altered.ofd", "invalid", 1, 7), ("revoked.jpg", "invalid", 3, 3)]
 VERIFY_FILE = """
 /license/national/verifyfile {$HALL,"data":{"certificate":"$file"}}

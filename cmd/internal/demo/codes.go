@@ -2,9 +2,7 @@ package demo
 
 import (
 	"context"
-	"path/filepath"
 
-	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/services/licences"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/pattern"
@@ -30,12 +28,9 @@ func (w *world) patternsOf(m *member) []pattern.Pattern {
 	return []pattern.Pattern{bareCode}
 }
 
-// scanned follows the citizen's live codes from the counter in 上海 to 广东. The app's part needs a store that speaks plain HTTP.
+// scanned follows the citizen's live codes from the counter in 上海 to 广东.
 func (s *story) scanned(ctx context.Context) error {
-	if s.gm != nil {
-		return nil
-	}
-	s.heading("She shows the code of Guangdong's own app")
+	s.heading("The holder shows the code of Guangdong's own app")
 	v, t := &s.visit, visitStory{sequence: sequence{story: s}}
 	q := t.show(ctx, appCode, v.kept)
 	t.scan(ctx, phrase.New("scanned, not signed in"), "", q, expect{"indeterminate", "code-needs-home"})
@@ -51,16 +46,12 @@ func (s *story) scanned(ctx context.Context) error {
 
 // show plays the holder's app, and returns the request that a scan of its code makes.
 func (t *visitStory) show(ctx context.Context, p pattern.Pattern, identifier string) verdict.Request {
-	v := &t.visit
-	var code licences.Code
-	t.do(func() error {
-		token, err := keyfile.LoadSecret(filepath.Join(v.storeDir, licences.AdminTokenFile), v.home.users.guard)
-		if err == nil {
-			code, err = licences.RequestCode(ctx, "http://"+v.storeAddress, string(token), licences.CodeRequest{Start: p.Start, Identifiers: []string{identifier}})
-		}
+	q := verdict.Request{Purpose: purpose}
+	t.do(func() (err error) {
+		q.Credential, err = t.visit.liveCode(ctx, p, identifier)
 		return err
 	})
-	return verdict.Request{Credential: code.Code, Purpose: purpose}
+	return q
 }
 
 func (t *visitStory) scan(ctx context.Context, step phrase.Text, token string, q verdict.Request, want expect) {

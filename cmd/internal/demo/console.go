@@ -17,8 +17,9 @@ import (
 type Console struct {
 	Line             // step "console", at: the province
 	URL       string `json:"url"`
-	Documents string `json:"documents"` // directory of the files to drop on the page
-	Tokens    string `json:"tokens"`    // directory of operator.token, officer.token, asker.token and holders.token
+	Phone     string `json:"phone,omitempty"` // URL of the page that plays the holder's phone
+	Documents string `json:"documents"`       // directory of the files to drop on the page
+	Tokens    string `json:"tokens"`          // directory of operator.token, officer.token, asker.token and holders.token
 }
 
 // writeTokens writes the tokens for signing in to m's console, and those of the visit, into dir. It must run before m's nodes start.
@@ -46,15 +47,18 @@ type Sharing struct {
 	Number     string `json:"number"`
 }
 
-// showSharing prints a request in GB/T 36906 that 上海 forwards to 广东, and a command that makes a live code.
+// showSharing prints a request in GB/T 36906 that 上海 forwards to 广东.
 func (s *story) showSharing(tokens string) error {
 	v := &s.visit
 	url := v.away.cluster.Nodes[0].Client.Base()
-	if s.json {
+	if s.form == JSON {
 		return json.NewEncoder(s.out.Out).Encode(Sharing{
 			Line: Line{Step: phrase.Word("sharing"), From: string(v.home.Code), At: string(v.away.Code)}, URL: url, Home: v.home.cluster.Nodes[0].Client.Base(),
 			Identifier: v.kept, Revoked: v.revoked, Type: typeTitle, Name: holder, Number: holderNumber,
 		})
+	}
+	if s.form == Short {
+		return nil
 	}
 	s.out.Printf(`
 Ask Shanghai in GB/T 36906 about %s %s from Guangdong:
@@ -62,38 +66,31 @@ Ask Shanghai in GB/T 36906 about %s %s from Guangdong:
     -H "Authorization: Bearer $(cat %s/officer.token)" \
     -d '{"data":{"certificateIdentifier":"%s"}}'
 `, holder, holderNumber, url, tokens, v.kept)
-	s.out.Printf(`
-Make a code of her app, and paste it into the console as asker.token:
-  hutong store code --dir %s --url http://%s \
-    --start %s %s
-`, v.storeDir, v.storeAddress, appCode.Start, v.kept)
 	return nil
 }
 
-// showConsole prints where m's console is and what to try there. It names localhost, which browsers treat as secure.
-func (s *story) showConsole(m *member, tokens string) error {
-	url := strings.Replace(m.cluster.Nodes[0].Client.Base(), "127.0.0.1", "localhost", 1) + console.Path
-	if s.json {
-		return json.NewEncoder(s.out.Out).Encode(Console{Line: Line{Step: phrase.Word("console"), At: string(m.Code)}, URL: url, Documents: s.keep, Tokens: tokens})
+// consoleURL returns the address of m's check page. It names localhost, which browsers treat as secure.
+func (m *member) consoleURL() string {
+	return strings.Replace(m.cluster.Nodes[0].Client.Base(), "127.0.0.1", "localhost", 1) + console.Path
+}
+
+// showConsole prints what to open, and what to try there.
+func (s *story) showConsole(m *member, tokens, phone string) error {
+	if s.form == JSON {
+		return json.NewEncoder(s.out.Out).Encode(Console{
+			Line: Line{Step: phrase.Word("console"), At: string(m.Code)}, URL: m.consoleURL(), Phone: phone, Documents: s.keep, Tokens: tokens,
+		})
 	}
-	s.out.Printf("\nConsole:\n  %s\n", url)
-	if !console.HasVerifier() {
-		s.out.Printf("  The offline page is compiled when first opened, in a minute or two.\n")
+	if s.form == Table {
+		s.out.Printf("\nTokens to sign in with: %s\n  operator.token, officer.token, asker.token\n", tokens)
 	}
 	s.out.Printf(`
-Drop these files on it: %s
-  sealed.ofd    valid: a licence with an electronic seal
-  photo.jpg     valid: a photo of a code
-  copy.pdf      valid: an annotated copy from Guangdong
-  revoked.jpg   invalid: revoked in another province
-  sealed.pdf    invalid: genuine, but revoked by its issuer
-  altered.ofd   invalid: forged after sealing
-
-Tokens to sign in with: %s
-  operator.token, officer.token, asker.token
-
-Ctrl-C stops the demo.
-`, s.keep, tokens)
+Now try it, in a minute. Ctrl-C stops the demo.
+  1. Open the holder's phone: %s
+  2. Copy the token there, and sign in at the counter: %s
+  3. Drop this file on the counter: %s
+  4. Press F2 to see the licence. Ask for a copy, and agree on the phone.
+`, phone, m.consoleURL(), filepath.Join(s.keep, drivingFile))
 	return nil
 }
 
@@ -101,7 +98,7 @@ Ctrl-C stops the demo.
 func (s *story) showGM(m *member) error {
 	n := m.cluster.Nodes[0]
 	url := "https://" + n.Config.API.Console.Listen + console.Path
-	if s.json {
+	if s.form == JSON {
 		return json.NewEncoder(s.out.Out).Encode(Console{Line: Line{Step: phrase.Word("console"), At: string(m.Code)}, URL: url, Documents: s.keep})
 	}
 	s.out.Printf(`

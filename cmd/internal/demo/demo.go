@@ -3,6 +3,7 @@
 //
 // The demo uses the same ceremonies as the commands. Each node is a separate process with its own data directory, and all requests use
 // HTTP on loopback. All files are in one temporary directory. The demo picks free ports, so several demos can run at once.
+// With Options.Serve, package phone plays the holder's phone.
 // Options.GM adds all that the cryptography assessment (密评) requires: see docs/demo-gm.md.
 package demo
 
@@ -31,7 +32,7 @@ var ErrDiffers = errors.New("a verdict differs from the expected one")
 // Options configures the demo.
 type Options struct {
 	Binary string // path of this program, which also runs the nodes
-	JSON   bool   // print one JSON object per line instead of a table
+	Form   Form
 	GM     bool   // use TLCP, key holders, certificates and protected files, and end by tampering with the files
 	Serve  bool   // keep the nodes running until the context is done
 	Keep   string // if set, save the story's documents in this directory
@@ -57,7 +58,7 @@ func newStory(o Options) *story {
 	if o.GM {
 		w.gm = &gm{binary: o.Binary, passphrase: []byte(w.passphrase)}
 	}
-	return &story{world: w, report: &report{out: o.Out, json: o.JSON}, valid: map[*member]issued{}, keep: o.Keep}
+	return &story{world: w, report: &report{out: o.Out, form: o.Form}, valid: map[*member]issued{}, keep: o.Keep}
 }
 
 // play leaves its files in dir.
@@ -89,32 +90,36 @@ func (s *story) play(ctx context.Context, dir string, o Options) (err error) {
 		}
 	}
 	start := time.Now()
-	chapters := []func(context.Context) error{
-		s.found, s.judgedEverywhere, s.documents, s.rejected, s.revoked, s.suspendedAndReinstated, s.used, s.visited, s.scanned,
-		s.applied, s.leaderKilled, s.issuerWithdrawn,
-	}
-	if o.GM {
-		chapters = append(chapters, s.inspected)
-	}
-	for _, chapter := range chapters {
-		if err := chapter(ctx); err != nil {
-			return err
-		}
+	if err := s.tell(ctx); err != nil {
+		return err
 	}
 	if err = s.summary(time.Since(start)); err == nil && o.Serve {
-		s.printNodes()
-		if o.GM {
-			err = s.showGM(host)
-		} else {
-			err = errors.Join(s.showSharing(dir), s.showConsole(host, dir))
-		}
-		for err == nil && localnet.Sleep(ctx, time.Second) == nil {
-			err = errors.Join(s.Exited(), s.visit.store.Exited())
-		}
-	} else if !o.GM {
-		s.heading("To try the console in a browser: hutong demo --serve")
+		err = s.serve(ctx, host, dir)
+	} else if !o.GM && s.form != JSON {
+		s.out.Printf("\nTo try the console in a browser: hutong demo --serve\n")
 	}
 	return errors.Join(s.outcome(), err)
+}
+
+// serve says what to try, and waits until ctx is done or a process exits. tokens is the directory of the token files.
+func (s *story) serve(ctx context.Context, host *member, tokens string) (err error) {
+	if s.form != Short {
+		s.printNodes()
+	}
+	if s.gm != nil {
+		err = s.showGM(host)
+	} else {
+		page, failure := s.openPhone()
+		if failure != nil {
+			return failure
+		}
+		defer page.Close()
+		err = errors.Join(s.showSharing(tokens), s.showConsole(host, tokens, page.URL))
+	}
+	for err == nil && localnet.Sleep(ctx, time.Second) == nil {
+		err = errors.Join(s.Exited(), s.visit.store.Exited())
+	}
+	return err
 }
 
 func (s *story) outcome() error {
@@ -149,8 +154,15 @@ func (s *story) summary(took time.Duration) error {
 		Line:  Line{Step: phrase.Word("summary"), MS: ms(took)},
 		Lines: s.lines, Wrong: len(s.wrongs), P50: s.percentile(0.5), Worst: s.percentile(1),
 	}
-	if s.json {
+	switch s.form {
+	case JSON:
 		return json.NewEncoder(s.out.Out).Encode(sum)
+	case Short:
+		_, err := io.WriteString(s.out.Out, s.out.Sprintf(`
+%d of %d steps went as expected, in %.0f s; --table lists them.
+A change reached the other provinces in %.0f ms (median).
+`, sum.Lines-sum.Wrong, sum.Lines, took.Seconds(), sum.P50))
+		return err
 	}
 	_, err := io.WriteString(s.out.Out, s.out.Sprintf(`
 From the acknowledgement to the verdict in another province:
@@ -167,7 +179,7 @@ func (s *story) printNodes() {
 		for _, n := range m.cluster.Nodes {
 			switch {
 			case !n.Running():
-			case s.json:
+			case s.form == JSON:
 				a := Address{Line: Line{Step: phrase.Word("serving"), At: string(m.Code)}, URL: n.Client.Base()}
 				if s.gm != nil {
 					a.Config, a.Dir, a.Env = n.ConfigFile, m.Dir(), m.operatorEnv(n)
@@ -178,7 +190,7 @@ func (s *story) printNodes() {
 			}
 		}
 	}
-	if s.json || s.gm != nil {
+	if s.form == JSON || s.gm != nil {
 		return
 	}
 	s.heading("Try:")

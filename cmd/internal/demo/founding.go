@@ -53,7 +53,7 @@ func (s *story) found(ctx context.Context) (err error) {
 func (w *world) admit(m *member) error {
 	types := []string{m.typeCode}
 	if m == w.visit.home {
-		types = []string{typeIdentity, m.typeCode}
+		types = []string{typeIdentity, typeDriving, m.typeCode}
 	}
 	err := w.coordinator.AdmitProvince(m.Province, coordinator.Terms{Types: types})
 	for _, p := range w.patternsOf(m) {
@@ -129,7 +129,7 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 	}
 	if m == w.visit.home {
 		grants[m.sealer] = province.AnchorGrant{Types: types, Formats: sealed, Signer: list.SignerOperator}
-		grants[w.visit.police] = province.AnchorGrant{Types: []string{typeIdentity}, Formats: sealed}
+		grants[w.visit.police] = province.AnchorGrant{Types: []string{typeIdentity, typeDriving}, Formats: sealed}
 		for _, a := range w.visit.issuers() {
 			grants[a.copyMaker] = province.AnchorGrant{Types: grants[a].Types, Roles: []list.Role{list.RoleCopyMaker}}
 		}

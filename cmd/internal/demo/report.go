@@ -30,10 +30,20 @@ func (l Line) wrong() bool {
 	return l.Expected != "" && l.Verdict != l.Expected || l.ExpectedReason != "" && l.Reason != l.ExpectedReason
 }
 
+// A Form is a way to print the story.
+type Form int
+
+// The forms of the story.
+const (
+	Short Form = iota // a sentence for each chapter, and the lines that are wrong
+	Table             // every line
+	JSON              // every line, as one object
+)
+
 // A report prints lines immediately and records the wrong ones.
 type report struct {
 	out    words.Printer
-	json   bool
+	form   Form
 	lines  int
 	wrongs []Line
 	delays []float64 // from the acknowledgement of a status change to the verdict in another province
@@ -47,13 +57,13 @@ const (
 )
 
 func (r *report) heading(text string) {
-	if !r.json {
+	if r.form == Table {
 		r.out.Printf("\n%s\n", r.out.Text(text))
 	}
 }
 
 func (r *report) columnHeadings() {
-	if !r.json {
+	if r.form == Table {
 		r.out.Printf("%s %s %s %s\n", pad(r.out.Text("step"), stepWidth+3), pad(r.out.Text("verdict"), verdictWidth), pad(r.out.Text("reason"), reasonWidth), r.out.Pick("    毫秒", "      ms"))
 		r.out.Printf("%s\n", strings.Repeat("─", 80))
 	}
@@ -64,9 +74,12 @@ func (r *report) add(l Line) {
 	if l.wrong() {
 		r.wrongs = append(r.wrongs, l)
 	}
-	if r.json {
+	if r.form == JSON {
 		l.Step = phrase.Word(strings.TrimSpace(l.Step.String()))
 		_ = json.NewEncoder(r.out.Out).Encode(l) // writing the summary reports a broken pipe
+		return
+	}
+	if r.form == Short && !l.wrong() {
 		return
 	}
 	mark := " "
@@ -83,6 +96,18 @@ func (r *report) add(l Line) {
 	if l.wrong() {
 		r.out.Printf("  expected %s %s\n", phrase.Word(l.Expected), l.ExpectedReason)
 	}
+}
+
+// conclude prints the moral of a chapter in the short story.
+func (r *report) conclude(moral phrase.Text, right bool) {
+	if r.form != Short {
+		return
+	}
+	mark := "✓"
+	if !right {
+		mark = "✗"
+	}
+	r.out.Printf("%s %s\n", mark, moral)
 }
 
 // delayed adds a line and records its duration as a propagation delay.
@@ -116,7 +141,7 @@ func pad(s string, width int) string {
 // columns returns the terminal width of a character. It covers the wide blocks of Unicode TR11 that occur here.
 func columns(c rune) int {
 	if c >= 0x1100 && (c <= 0x115f || c >= 0x2e80 && c <= 0xa4cf || c >= 0xac00 && c <= 0xd7a3 ||
-		c >= 0xf900 && c <= 0xfaff || c >= 0xfe30 && c <= 0xfe6f || c >= 0xff00 && c <= 0xff60 || c >= 0xffe0 && c <= 0xffe6) {
+		c >= 0xf900 && c <= 0xfaff || c >= 0xfe30 && c <= 0xfe6f || c >= 0xff00 && c <= 0xff60 || c >= 0xffe0 && c <= 0xffe6 || c >= 0x20000 && c <= 0x3fffd) {
 		return 2
 	}
 	return 1

@@ -3,10 +3,13 @@ package demo
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild/specimen"
 )
 
 // makeSeal returns an electronic seal for an authority of m.
@@ -15,18 +18,32 @@ func (m *member) makeSeal(owner *issuer) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	picture, err := specimen.Seal(owner.Request.Name)
+	if err != nil {
+		return nil, err
+	}
 	start := now().Add(-time.Minute)
-	info := ofdbuild.SealInfo{Version: 4, Name: "演示专用章", Signers: [][]byte{owner.certificate}, Created: start, From: start, Until: start.Add(year)}
+	info := ofdbuild.SealInfo{
+		Version: 4, Name: "样本专用章", Picture: picture, Signers: [][]byte{owner.certificate}, Created: start, From: start, Until: start.Add(year),
+	}
 	return ofdbuild.Sign(info.DER(), maker, m.sealMaker.certificate)
 }
 
-// seal returns a licence of the holder with the electronic seal of an authority of m.
-func (m *member) seal(by *issuer, typeCode, title string, serial int) (ofdbuild.Files, error) {
+// A licence describes one of the holder's licences.
+type licence struct {
+	by              *issuer
+	typeCode, title string
+	fields          []string // beyond those that all licences have; names and values alternate
+}
+
+// seal returns a specimen of the licence with the electronic seal of its issuer, an authority of m.
+func (m *member) seal(l licence, serial int) (ofdbuild.Files, error) {
+	by := l.by
 	signer, err := by.SigningKey()
 	if err != nil {
 		return nil, err
 	}
-	number, err := identifier.NewLicence(typeCode, by.Request.Authority, fmt.Sprint(20260000+serial), 1)
+	number, err := identifier.NewLicence(l.typeCode, by.Request.Authority, fmt.Sprint(20260000+serial), 1)
 	if err != nil {
 		return nil, err
 	}
@@ -34,13 +51,16 @@ func (m *member) seal(by *issuer, typeCode, title string, serial int) (ofdbuild.
 	if err != nil {
 		return nil, err
 	}
-	document := ofdbuild.Document("ZZBS", number.Text(), "证照名称", title, "持证主体", holder, "持证主体代码", holderNumber, "证照有效期截止日期", "20991231")
-	return document.Seal(seal, signer, by.certificate, now())
+	metadata := slices.Concat(
+		[]string{"ZZBS", number.Text(), "证照名称", l.title, "持证主体", holder, "持证主体代码", holderNumber}, l.fields,
+		[]string{"证照颁发机构", by.Request.Name, "证照颁发日期", now().Std().In(trust.China).Format("20060102"), "证照有效期截止日期", "20991231"},
+	)
+	return specimen.Document(metadata...).Seal(seal, signer, by.certificate, now(), specimen.Stamp)
 }
 
-// sealedDocuments returns a document with an electronic seal, and a copy whose page was altered after sealing.
+// sealedDocuments returns a document with an electronic seal, and a copy whose page got another name after sealing.
 func (s *story) sealedDocuments(m *member) (good, altered string, err error) {
-	files, err := m.seal(m.sealer, m.typeCode, m.kind, 1)
+	files, err := m.seal(licence{by: m.sealer, typeCode: m.typeCode, title: m.kind}, 1)
 	if err != nil {
 		return "", "", fmt.Errorf("sealing a document: %w", err)
 	}
@@ -48,7 +68,7 @@ func (s *story) sealedDocuments(m *member) (good, altered string, err error) {
 	if err != nil {
 		return "", "", err
 	}
-	page := bytes.Replace(files.Data(ofdbuild.PageFile), []byte("证照"), []byte("别的"), 1)
+	page := bytes.Replace(files.Data(ofdbuild.PageFile), []byte(holder), []byte(impostor), 1)
 	changed, err := files.With(ofdbuild.PageFile, page).Zip()
 	return string(original), string(changed), err
 }

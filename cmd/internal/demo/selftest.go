@@ -24,7 +24,7 @@ func SelfTest(ctx context.Context, out words.Printer) (err error) {
 	if err != nil {
 		return err
 	}
-	s := newStory(Options{Out: out})
+	s := newStory(Options{Out: out, Form: Table})
 	defer func() { err = errors.Join(err, s.Close(), os.RemoveAll(dir)) }()
 	if err := s.create(ctx, dir, "", 1); err != nil {
 		return err

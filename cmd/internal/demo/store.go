@@ -21,16 +21,25 @@ import (
 // holderNumber is fictitious: no province has the region code 99.
 const holderNumber = "990000199001010017"
 
+const (
+	hallName     = "上海示例政务服务大厅"
+	drivingTitle = "机动车驾驶证"
+	drivingFile  = "driving.ofd"
+	vehicleClass = "准驾车型"
+)
+
 // A visit is the setting of the story about a citizen from 广东 at a counter in 上海.
 type visit struct {
 	home, away             *member
-	police                 *issuer // seals identity cards at home
+	police                 *issuer // seals identity cards and driving licences at home
 	store                  localnet.Node
 	storeDir, storeAddress string
 	hall                   identifier.USCC // the office with the counter
 	clerk                  account         // of the hall
 	holdersToken           string
-	kept, revoked          string // identifiers of the citizen's two titles
+	kept, revoked          string            // identifiers of the citizen's two titles
+	driving                string            // identifier of the driving licence
+	titles                 map[string]string // of all licences in the store, by canonical identifier
 }
 
 // issuers returns the authorities whose licences are in the store.
@@ -40,7 +49,7 @@ func (v *visit) issuers() []*issuer { return []*issuer{v.home.sealer, v.police} 
 func (w *world) createVisit() (err error) {
 	v := &w.visit
 	v.home, v.away = w.members[2], w.members[0]
-	if v.police, err = w.createIssuer(v.home, 3, "police", "广东省公安厅"); err != nil {
+	if v.police, err = w.createIssuer(v.home, 3, "police", "示例市公安局"); err != nil {
 		return err
 	}
 	var sealers []string
@@ -89,7 +98,7 @@ func (v *visit) configure(m *member, cfg *config.Config) {
 	}}}
 }
 
-// fillStore adds the citizen's identity card and two titles to the stopped store, and waits until every node can judge them.
+// fillStore adds the citizen's identity card, driving licence and two titles to the stopped store, and waits until every node can judge them.
 func (s *story) fillStore(ctx context.Context) (err error) {
 	v := &s.visit
 	store, err := licences.Open(v.storeDir, v.home.users.guard)
@@ -98,16 +107,18 @@ func (s *story) fillStore(ctx context.Context) (err error) {
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
 	var file []byte
+	v.titles = map[string]string{}
 	for i, l := range []struct {
-		by              *issuer
-		typeCode, title string
-		identifier      *string
+		licence
+		identifier *string
+		keepAs     string
 	}{
-		{v.police, typeIdentity, "居民身份证", new(string)},
-		{v.home.sealer, typeTitle, v.home.kind, &v.revoked},
-		{v.home.sealer, typeTitle, v.home.kind, &v.kept},
+		{licence{v.police, typeIdentity, "居民身份证", nil}, new(string), ""},
+		{licence{v.home.sealer, typeTitle, v.home.kind, []string{"坐落", "示例市示例路1号"}}, &v.revoked, ""},
+		{licence{v.home.sealer, typeTitle, v.home.kind, []string{"坐落", "示例市示例路2号"}}, &v.kept, "licence.ofd"},
+		{licence{v.police, typeDriving, drivingTitle, []string{"住址", "示例市示例路2号", "初次领证日期", "20150618", vehicleClass, "C1"}}, &v.driving, drivingFile},
 	} {
-		files, err := v.home.seal(l.by, l.typeCode, l.title, i+1)
+		files, err := v.home.seal(l.licence, i+1)
 		if err != nil {
 			return err
 		}
@@ -115,12 +126,15 @@ func (s *story) fillStore(ctx context.Context) (err error) {
 			return err
 		}
 		added, err := store.Add(file)
+		if err == nil && l.keepAs != "" {
+			err = s.keepDocument(l.keepAs, string(file))
+		}
 		if err != nil {
 			return err
 		}
-		*l.identifier = added.Identifier()
+		*l.identifier, v.titles[identifier.Canonical(added.Identifier())] = added.Identifier(), l.title
 	}
-	return errors.Join(s.awaitSubjectKey(ctx, v.home, string(file)), s.keepDocument("licence.ofd", string(file)))
+	return s.awaitSubjectKey(ctx, v.home, string(file))
 }
 
 // awaitSubjectKey waits until a sealed file of m is valid at every node. A node fetches the subject key after it adopts the trust list.

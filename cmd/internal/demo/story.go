@@ -28,8 +28,8 @@ const (
 	spreadWithin = 20 * time.Second
 )
 
-// holder is the fictitious holder of all credentials.
-const holder = "张某某"
+// holder is the fictitious holder of all credentials. 𠅤 lies outside the Basic Multilingual Plane, and few fonts have it.
+const holder = "王𠅤明"
 
 // An issued is a credential with its province and status handle.
 type issued struct {

@@ -137,9 +137,7 @@ func (t *visitStory) consent(ctx context.Context) (code string) {
 		return ""
 	}
 	q.Consent.ID = begun.Consent.ID
-	t.do(func() error {
-		return v.home.counter(ctx).DecideConsent(ctx, v.holdersToken, q.Consent.ID, api.ConsentDecision{Granted: true})
-	})
+	t.do(func() error { return app{v}.Decide(ctx, q.Consent.ID, true) })
 	t.step(phrase.New("confirmed on the phone"), v.away, expect{ask.ConsentGranted, ""}, func() (got expect, err error) {
 		err = t.retry(ctx, "the holder's code", spreadWithin, func(ctx context.Context) error {
 			a, err := v.away.counter(ctx).Ask(v.clerk.signing(ctx), v.clerk.token, q)

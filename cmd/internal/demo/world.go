@@ -41,6 +41,7 @@ var cast = []struct {
 // Credential types (证照类型代码).
 const (
 	typeIdentity = "11100000000013127D001" // 居民身份证
+	typeDriving  = "11100000000013127D009" // 机动车驾驶证; the last three digits are made up
 	typeBuilder  = "11100000000013338W001" // 二级建造师注册证书
 	typeTitle    = "11100000MB03271699001" // 不动产权证
 )
@@ -107,7 +108,7 @@ func (w *world) create(ctx context.Context, dir, binary string, nodes int) (err 
 		}
 	}
 	for _, m := range []*member{w.members[0], w.members[2]} {
-		if m.sealer, err = w.createIssuer(m, 1, "issuer-2", "电子文件签发机构"); err != nil {
+		if m.sealer, err = w.createIssuer(m, 1, "issuer-2", "示例市行政审批局"); err != nil {
 			return err
 		}
 		if m.sealMaker, err = w.createIssuer(m, 2, "seal-maker", "电子印章制章机构"); err != nil {

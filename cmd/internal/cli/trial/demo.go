@@ -14,17 +14,19 @@ import (
 
 // DemoCommand returns `hutong demo`.
 func DemoCommand() *cobra.Command {
-	var serve, lines, gm bool
+	var serve, table, lines, gm bool
 	var keep string
 	c := cli.Command("demo", cobra.NoArgs, "Run three provinces of three nodes each, and issue, verify and revoke credentials")
 	c.Long = `Starts a national coordinator (2 of 3 keys) and three provinces: Shanghai 310000, Zhejiang 330000 and Guangdong 440000.
 Each province is a cluster of three processes with separate data directories, connected by TCP on loopback.
 Guangdong also runs a licence store, for a citizen who needs a copy at a counter in Shanghai.
-Each step prints a verdict, its reason and the measured delay. The exit code is 1 if a verdict is unexpected.
+It tells a short story. The exit code is 1 if a verdict is unexpected.
+The licences are specimens, and a page on loopback plays the holder's phone.
 All files are in one temporary directory, which is removed at the end.`
 	c.Flags().BoolVar(&serve, "serve", false, "keep the provinces up until Ctrl-C to try the console (default on a terminal)")
 	c.Flags().StringVar(&keep, "documents", "", "directory in which to save valid, revoked and forged credentials to try")
-	c.Flags().BoolVar(&lines, "json", false, "print one JSON object per line instead of the table")
+	c.Flags().BoolVar(&table, "table", false, "print every step with its verdict, reason and delay, and all nodes and tokens")
+	c.Flags().BoolVar(&lines, "json", false, "print every step as one JSON object")
 	c.Flags().BoolVar(&gm, "gm", false, "use TLCP, key holders, certificates, and signed and encrypted files; then tamper with the files")
 	return cli.Does(c, func([]string) error {
 		binary, err := os.Executable()
@@ -35,8 +37,14 @@ All files are in one temporary directory, which is removed at the end.`
 		if !c.Flags().Changed("serve") {
 			serve = !lines && term.IsTerminal(int(os.Stdin.Fd())) && term.IsTerminal(int(os.Stdout.Fd()))
 		}
+		form := demo.Short
+		if lines {
+			form = demo.JSON
+		} else if table {
+			form = demo.Table
+		}
 		err = demo.Run(c.Context(), demo.Options{
-			Binary: binary, GM: gm, JSON: lines, Serve: serve, Keep: keep, Out: cli.Stdout(c), Errors: cli.Stderr(c),
+			Binary: binary, GM: gm, Form: form, Serve: serve, Keep: keep, Out: cli.Stdout(c), Errors: cli.Stderr(c),
 		})
 		if errors.Is(err, demo.ErrDiffers) {
 			cli.Stderr(c).Printf("hutong: %v\n", err)

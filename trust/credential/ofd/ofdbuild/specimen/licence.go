@@ -131,7 +131,7 @@ func (c *canvas) frame() {
 
 func (c *canvas) heading(title string) {
 	c.centred(Width/2, 30, font{size: 10.5, colour: green, bold: true, spacing: 2.5}, 160, title)
-	c.centred(Width/2, 39, font{size: 3.2, colour: gold, spacing: 0.6}, 60, "样本 · 不作为任何凭证")
+	c.centred(Width/2, 39, font{size: 3.2, colour: gold, spacing: 0.6}, 60, "样本，不作为任何凭证")
 	c.path(pen{stroke: gold, width: 0.25}, line(point{42, 37.9}, point{80, 37.9})+line(point{130, 37.9}, point{168, 37.9}))
 }
 
@@ -152,5 +152,5 @@ func (c *canvas) rows(fields [][]string) {
 
 // mark writes 样本 SPECIMEN across the page.
 func (c *canvas) mark() {
-	c.text(36, 115, font{size: 17, colour: red, alpha: 56, bold: true, spacing: 1.8, angle: -0.36}, Width, "样本 SPECIMEN")
+	c.text(46, 119, font{size: 15, colour: red, alpha: 60, bold: true, spacing: 1.2, angle: -0.4}, Width, "样本 SPECIMEN")
 }

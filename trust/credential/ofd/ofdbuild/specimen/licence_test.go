@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/ofd/draw"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild/specimen"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -18,7 +20,7 @@ import (
 const markup = `<b a="1">&`
 
 var driving = []string{
-	"ZZBS", "1.2.156.3005.2.11100000000013127D002.11310000002420000X.20260001.001.X", "证照名称", "机动车驾驶证", "持证主体", "王𠅤明",
+	"ZZBS", "1.2.156.3005.2.11100000000013127D009.11310000002420000X.20260001.001.X", "证照名称", "机动车驾驶证", "持证主体", "王𠅤明",
 	"持证主体代码", "310101199003070011", "准驾车型", "C1", "备注", markup, "证照有效期起始日期", "20250101", "证照有效期截止日期", "20301231",
 	"证照颁发机构", "示例市行政审批局", "证照颁发日期", "20250101",
 }
@@ -47,5 +49,22 @@ func TestSpecimenVerifiesAndKeepsMarkupAsText(t *testing.T) {
 	}
 	if !slices.Contains(r.Metadata.Items, ofd.Item{Name: "备注", Value: markup}) {
 		t.Errorf("metadata = %v, want 备注 as %s", r.Metadata.Items, markup)
+	}
+}
+
+func TestSpecimenIsDrawnInFull(t *testing.T) {
+	d, err := draw.OpenOwn(ofdtest.NewAuthority(t, "").Specimen(t, driving...).Zip(t), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, err := d.Page(1)
+	if err != nil || page.Width != specimen.Width || page.Height != specimen.Height || len(page.Omitted) > 0 {
+		t.Fatalf("Page(1) = %+v, %v, want A5 with nothing omitted", page, err)
+	}
+	svg := page.SVG()
+	for what, part := range map[string]string{"the portrait": "image/jpeg", "𠅤": "&#131428;", "the seal's 章": "&#31456;"} {
+		if !bytes.Contains(svg, []byte(part)) {
+			t.Errorf("the page lacks %s", what)
+		}
 	}
 }

@@ -55,7 +55,7 @@ func layers(seed uint32) []layer {
 	jacket := []int{0x2c3e5c, 0x3d4148, 0x5c3440}[seed/2%3]
 	body, face := ellipse(0, 4.2, 1.5, 1.3), ellipse(0, 1.76, 0.68, 0.88)
 	back := ellipse(0, 1.38, 0.79, 0.8)
-	if seed%2 == 1 {
+	if seed%2 == 0 {
 		back = ellipse(0, 1.85, 0.93, 1.27).without(ellipse(0, 3.7, 3, 1))
 	}
 	eye := ellipse(0.28, 1.75, 0.125, 0.062)

@@ -1,0 +1,66 @@
+package demo
+
+import (
+	"cmp"
+	"context"
+	"path/filepath"
+
+	"github.com/hutong-project/hutong/cmd/internal/demo/phone"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/services/licences"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
+)
+
+// samples are the story's files that a newcomer should try, the best first.
+var samples = []phone.Sample{
+	{File: drivingFile, Valid: true, ZH: "广东的驾驶证", EN: "a driving licence from Guangdong"},
+	{File: "copy.pdf", Valid: true, ZH: "不动产权证的加注件", EN: "an annotated copy of a title deed"},
+	{File: "photo.jpg", Valid: true, ZH: "亮证码的照片", EN: "a photo of a code"},
+	{File: "altered.ofd", ZH: "签章后被改了姓名", EN: "its name was changed after sealing"},
+	{File: "revoked.jpg", ZH: "已在浙江被吊销", EN: "revoked in Zhejiang"},
+	{File: "sealed.pdf", ZH: "文件真实，但已被吊销", EN: "genuine, but revoked"},
+}
+
+// openPhone serves the page that plays the holder's phone.
+func (s *story) openPhone() (*phone.Server, error) {
+	v := &s.visit
+	return phone.Open(phone.Config{
+		Holder: holder, Licences: []phone.Licence{{Title: drivingTitle, Identifier: v.driving}, {Title: v.home.kind, Identifier: v.kept}},
+		Counter: v.away.consoleURL(), ClerkToken: v.clerk.token, Samples: samples, SampleDir: s.keep, Platform: app{v},
+	})
+}
+
+// An app is the holder platform of 广东, which has one user. It implements phone.Platform with the calls that a real one makes.
+type app struct{ *visit }
+
+func (a app) Code(ctx context.Context, identifier string) (string, error) {
+	return a.liveCode(ctx, appCode, identifier)
+}
+
+func (a app) Requests(ctx context.Context) ([]phone.Request, error) {
+	pending, err := a.home.counter(ctx).Consents(ctx, a.holdersToken, "")
+	offices := map[string]string{string(a.hall): hallName, a.away.authority.Request.Authority: a.away.authority.Request.Name}
+	requests := []phone.Request{}
+	for _, c := range pending.Consents {
+		if title := a.titles[identifier.Canonical(c.Identifier)]; title != "" {
+			requests = append(requests, phone.Request{PendingConsent: c, Office: cmp.Or(offices[string(c.Authority)], string(c.Authority)), Licence: title})
+		}
+	}
+	return requests, err
+}
+
+func (a app) Decide(ctx context.Context, id string, granted bool) error {
+	return a.home.counter(ctx).DecideConsent(ctx, a.holdersToken, id, api.ConsentDecision{Granted: granted})
+}
+
+// liveCode asks the store for a code of the shape p.
+func (v *visit) liveCode(ctx context.Context, p pattern.Pattern, identifier string) (string, error) {
+	token, err := keyfile.LoadSecret(filepath.Join(v.storeDir, licences.AdminTokenFile), v.home.users.guard)
+	if err != nil {
+		return "", err
+	}
+	code, err := licences.RequestCode(ctx, "http://"+v.storeAddress, string(token), licences.CodeRequest{Start: p.Start, Identifiers: []string{identifier}})
+	return code.Code, err
+}

@@ -1,0 +1,147 @@
+package demo
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/console/browsertest"
+	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
+)
+
+func TestMain(m *testing.M) { browsertest.Main(m) }
+
+// serving runs the demo until the test ends, and returns its last line.
+func serving(t *testing.T) (c Console) {
+	browsertest.Require(t)
+	lines, out := io.Pipe()
+	ctx, stop := context.WithCancel(t.Context())
+	o, done := Options{Binary: tier.Program(t), Form: JSON, Serve: true, Out: words.EN.To(out)}, make(chan error, 1)
+	go func() {
+		done <- Run(ctx, o)
+		out.Close()
+	}()
+	t.Cleanup(func() {
+		stop()
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
+	for s := bufio.NewScanner(lines); s.Scan(); {
+		var line struct{ URL, Phone, Documents, Tokens string }
+		if json.Unmarshal(s.Bytes(), &line) == nil && line.Phone != "" {
+			return Console{URL: line.URL, Phone: line.Phone, Documents: line.Documents, Tokens: line.Tokens}
+		}
+	}
+	t.Fatal("the demo ended early")
+	return c
+}
+
+// TestFirstMinute does what the demo tells a newcomer to do.
+func TestFirstMinute(t *testing.T) {
+	c := serving(t)
+	phone := browsertest.Open(t, c.Phone)
+	phone.WaitText("#text", appCode.Start)
+	phone.Audit("demo-phone")
+
+	var token string
+	phone.Eval(`navigator.clipboard.writeText = async (text) => { window.copied = text; }; 0`, nil)
+	phone.Press("复制令牌")
+	phone.Eval("copied", &token)
+	counter := browsertest.Open(t, c.URL+"signin.html")
+	counter.SignIn(token)
+
+	checkLiveCodes(t, phone, counter, c)
+	checkSamples(t, counter, c)
+	checkConsent(t, phone, counter, c)
+
+	phone.Press("English")
+	phone.WaitText("#copy", "Copy the code")
+	phone.Audit("demo-phone-english")
+	defer phone.Intercept("*/requests", http.StatusBadGateway, "")()
+	phone.WaitText("#trouble", "The demo does not answer")
+	phone.Audit("demo-phone-unanswered")
+}
+
+// checkLiveCodes gives the counter a picture of the phone's code, and then the text of the next code.
+func checkLiveCodes(t *testing.T, phone, counter *browsertest.Page, c Console) {
+	var first struct{ PNG []byte }
+	phone.Eval(`fetch("config").then((r) => r.json()).then((c) => fetch("codes/" + c.licences[0].identifier, { method: "POST" })).then((r) => r.json())`, &first)
+	file := filepath.Join(t.TempDir(), "code.png")
+	if err := os.WriteFile(file, first.PNG, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	drop(counter, c, file)
+	counter.Wait(`document.querySelector(".verdict.ok")`)
+
+	old := phone.Text("#text")
+	phone.Eval(`{ const now = Date.now; Date.now = () => now() + 31000; }`, nil)
+	phone.Wait(fmt.Sprintf(`document.querySelector("#text").textContent !== %q`, old))
+	var code string
+	phone.Press("复制动态码")
+	phone.Eval("copied", &code)
+	counter.Go(c.URL)
+	counter.WaitText(".account", "hall")
+	counter.Keys(code + "\r")
+	counter.Wait(`document.querySelector(".verdict.ok")`)
+}
+
+func drop(counter *browsertest.Page, c Console, file string) {
+	counter.Go(c.URL)
+	counter.WaitText(".account", "hall")
+	counter.Upload("#files", file)
+}
+
+// checkSamples saves each sample from the phone's page, and compares its verdict with the one that the page promises.
+func checkSamples(t *testing.T, counter *browsertest.Page, c Console) {
+	for _, s := range samples {
+		file := filepath.Join(t.TempDir(), s.File)
+		status, content := get(t, c.Phone+"samples/"+s.File)
+		if err := os.WriteFile(file, content, 0o600); err != nil || status != http.StatusOK {
+			t.Fatalf("saving %s: status %d, %v", s.File, status, err)
+		}
+		drop(counter, c, file)
+		counter.Wait(fmt.Sprintf(`document.querySelector(".verdict.%s")`, map[bool]string{true: "ok", false: "no"}[s.Valid]))
+	}
+	root := "http://" + must(url.Parse(c.Phone)).Host
+	for _, hidden := range []string{root + "/", root + "/config", c.Phone + "samples/..%2fasker.token"} {
+		if status, _ := get(t, hidden); status != http.StatusNotFound {
+			t.Errorf("GET %s = %d, want 404", strings.TrimPrefix(hidden, root), status)
+		}
+	}
+}
+
+func get(t *testing.T, url string) (status int, body []byte) {
+	response := must(http.DefaultClient.Do(must(http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil))))
+	defer response.Body.Close()
+	return response.StatusCode, must(io.ReadAll(response.Body))
+}
+
+// checkConsent sends the default request for a copy twice. The holder refuses the first and agrees to the second.
+func checkConsent(t *testing.T, phone, counter *browsertest.Page, c Console) {
+	for _, step := range []struct{ button, state, atCounter string }{{"拒绝", "refused", "持证人没有同意"}, {"同意", "agreed", "已收到加注件"}} {
+		var id string
+		phone.Eval(`fetch("config").then((r) => r.json()).then((c) => c.licences[0].identifier)`, &id)
+		counter.Go(c.URL + "services.html")
+		counter.Fill("[name=identifier]", id)
+		counter.Fill("[name=purpose]", purpose)
+		counter.Press("发出申请")
+		for _, text := range []string{hallName, drivingTitle, purpose} {
+			phone.WaitText(".asked", text)
+		}
+		phone.Audit("demo-phone-asked")
+		phone.Press(step.button)
+		counter.WaitText("main", step.atCounter)
+		phone.WaitText(".decided", "已"+step.button)
+		phone.Audit("demo-phone-" + step.state)
+	}
+}

@@ -1,0 +1,157 @@
+// Package phone serves the demo's page that plays the holder's phone: a live code, and the buttons that agree to a request or refuse it.
+// Beside the phone, the page offers the sample files and the clerk's token.
+//
+// A real holder platform authenticates the holder. This page does not, so it listens on loopback only, below a random path that
+// other users and other sites cannot guess. No node serves it.
+package phone
+
+import (
+	"context"
+	"crypto/rand"
+	"embed"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"rsc.io/qr"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/console"
+)
+
+//go:embed static
+var static embed.FS
+
+// A Platform is what the holder's app calls in its home province. Its methods are called concurrently.
+type Platform interface {
+	// Code returns a new live code that shows the licence.
+	Code(ctx context.Context, identifier string) (string, error)
+	// Requests returns the requests that wait for the holder, the oldest first.
+	Requests(ctx context.Context) ([]Request, error)
+	// Decide stores the holder's decision about a request.
+	Decide(ctx context.Context, id string, granted bool) error
+}
+
+// A Request is a request for consent, with the names that the holder reads.
+type Request struct {
+	api.PendingConsent
+	Office  string `json:"office"`
+	Licence string `json:"licence"`
+}
+
+// A Licence is one of the holder's licences.
+type Licence struct {
+	Title      string `json:"title"`
+	Identifier string `json:"identifier"`
+}
+
+// A Sample is a file to drop on the check page, with the verdict to expect.
+type Sample struct {
+	File  string `json:"file"`
+	Valid bool   `json:"valid"`
+	ZH    string `json:"zh"`
+	EN    string `json:"en"`
+}
+
+// Config is what the page shows.
+type Config struct {
+	Holder     string    `json:"holder"`
+	Licences   []Licence `json:"licences"`
+	Counter    string    `json:"counter"` // URL of the check page
+	ClerkToken string    `json:"clerkToken"`
+	Samples    []Sample  `json:"samples"`
+	SampleDir  string    `json:"-"`
+	Platform   Platform  `json:"-"`
+}
+
+// A Server serves the page until it is closed.
+type Server struct {
+	URL string
+
+	config Config
+	http   http.Server
+	done   chan struct{}
+}
+
+// Open serves the page on a free port of 127.0.0.1.
+func Open(c Config) (*Server, error) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, fmt.Errorf("serving the holder's phone: %w", err)
+	}
+	const secretLength = 16 // 80 bits
+	base := "/" + strings.ToLower(rand.Text()[:secretLength])
+	s := &Server{URL: fmt.Sprintf("http://localhost:%d%s/", listener.Addr().(*net.TCPAddr).Port, base), config: c, done: make(chan struct{})}
+	mux := http.NewServeMux()
+	mux.Handle("GET "+console.Path, console.New()) // the page uses its style sheet and modules
+	mux.Handle(base+"/", http.StripPrefix(base, s.routes()))
+	s.http.Handler, s.http.ReadHeaderTimeout = mux, 10*time.Second
+	go func() {
+		defer close(s.done)
+		_ = s.http.Serve(listener) // it ends with Close
+	}()
+	return s, nil
+}
+
+// Close stops the server and its connections.
+func (s *Server) Close() error {
+	err := s.http.Close()
+	<-s.done
+	return err
+}
+
+func (s *Server) routes() http.Handler {
+	files, _ := fs.Sub(static, "static") // the name is valid
+	mux, platform := http.NewServeMux(), s.config.Platform
+	mux.Handle("GET /", http.FileServerFS(files))
+	mux.Handle("GET /config", answer(func(*http.Request) (any, error) { return s.config, nil }))
+	mux.Handle("GET /requests", answer(func(r *http.Request) (any, error) { return platform.Requests(r.Context()) }))
+	mux.Handle("POST /codes/{identifier}", answer(s.code))
+	for decision, granted := range map[string]bool{"agree": true, "refuse": false} {
+		mux.Handle("POST /requests/{id}/"+decision, answer(func(r *http.Request) (any, error) {
+			return nil, platform.Decide(r.Context(), r.PathValue("id"), granted)
+		}))
+	}
+	for _, sample := range s.config.Samples {
+		mux.HandleFunc("GET /samples/"+sample.File, func(w http.ResponseWriter, r *http.Request) {
+			http.ServeFileFS(w, r, os.DirFS(s.config.SampleDir), sample.File)
+		})
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Security-Policy", console.Policy)
+		w.Header().Set("Referrer-Policy", "no-referrer")
+		w.Header().Set("Cache-Control", "no-store")
+		mux.ServeHTTP(w, r)
+	})
+}
+
+// answer sends the result of f as JSON, or its error with status 502.
+func answer(f func(*http.Request) (any, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		result, err := f(r)
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusBadGateway)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(result) // the browser may have left
+	}
+}
+
+// code returns a new live code as text and as a PNG.
+func (s *Server) code(r *http.Request) (any, error) {
+	text, err := s.config.Platform.Code(r.Context(), r.PathValue("identifier"))
+	if err != nil {
+		return nil, err
+	}
+	drawn, err := qr.Encode(text, qr.M)
+	if err != nil {
+		return nil, err
+	}
+	return map[string]any{"text": text, "png": drawn.PNG()}, nil
+}

@@ -1,0 +1,32 @@
+// Requests to the demo, and the parts that report their results.
+
+import { $, button, fill, notice } from "/console/lib/dom.js";
+import { t } from "/console/lib/text.js";
+
+/** Returns the JSON of a response, or throws. A notice stays from a failure until the next success. */
+export async function call(method, path) {
+  try {
+    const response = await fetch(path, { method });
+    if (!response.ok) throw new Error(await response.text());
+    fill($("#trouble"));
+    return await response.json();
+  } catch (error) {
+    if (!$("#trouble .notice")) fill($("#trouble"), notice("open", t("演示没有应答。它还在运行吗？", "The demo does not answer. Is it still running?")));
+    throw error;
+  }
+}
+
+/** Runs step now, and again a second after it has ended. call has already shown a failure. */
+export function everySecond(step) {
+  step().catch(() => {}).then(() => setTimeout(everySecond, 1000, step));
+}
+
+/** Returns a button that copies text(). If the browser refuses, it offers the text in a dialog. */
+export function copyButton(label, text) {
+  const element = button(label, async () => {
+    await navigator.clipboard.writeText(text()).catch(() => prompt(label, text()));
+    fill(element, t("已复制", "Copied"));
+    setTimeout(fill, 2000, element, label);
+  });
+  return element;
+}

@@ -1,0 +1,21 @@
+// The demo's page: the holder's phone, and what to try with it.
+
+import { $, fill, h, sign } from "/console/lib/dom.js";
+import { startShell } from "/console/lib/shell.js";
+import { t } from "/console/lib/text.js";
+import { call, copyButton } from "./call.js";
+import { startCodes } from "./code.js";
+import { startConsents } from "./consent.js";
+
+const sample = ({ file, valid, zh, en }) =>
+  h("li", valid ? sign("ok", t("有效", "valid")) : sign("no", t("无效", "invalid")), h("a", { href: `samples/${file}`, download: file }, file), h("span", t(zh, en)));
+
+startShell({ title: t("演示", "Demo"), watch: false });
+call("GET", "config").then((config) => {
+  fill($("#holder"), config.holder);
+  fill($("#counter"), copyButton(t("复制令牌", "Copy the token"), () => config.clerkToken),
+    h("a.button.first", { href: `${config.counter}signin.html`, target: "_blank", rel: "noopener" }, t("打开窗口页面", "Open the counter")));
+  fill($("#samples"), config.samples.map(sample));
+  startCodes(config.licences);
+  startConsents();
+}, () => {});
