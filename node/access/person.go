@@ -7,13 +7,14 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/names"
 )
 
 // Identities returns digests of everything that identifies the owner: both names, and the subject and the key of a certificate. Principals
-// that share one are one person. Letter case, width and white space of a name do not matter.
+// that share one are one person. The spelling of a name does not matter; in doubt, two are one.
 func (p Principal) Identities() (all []trust.Digest) {
 	for _, name := range []string{p.Name, p.Person} {
-		if name = strings.Join(strings.Fields(strings.ToLower(norm.NFKC.String(name))), ""); name != "" {
+		if name = names.Key(strings.ToLower(norm.NFKC.String(name))); name != "" {
 			all = append(all, sm3.Sum([]byte("name "+name)))
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
 // Sharing configures the interfaces that existing platform software speaks; see docs/integrate/sharing.md. It must be the same on all nodes.
@@ -18,6 +19,8 @@ type Sharing struct {
 	PublicURL  string                `yaml:"publicURL,omitempty"` // start of download links; default: the scheme and host of the request
 	PublicKey  SealingKey            `yaml:"publicKey,omitempty"`
 	ClientKeys map[string]SealingKey `yaml:"clientKeys,omitempty"` // replace PublicKey, by the name of a token
+
+	ClientCharsets map[string]string `yaml:"clientCharsets,omitempty"` // replace the charset of Content-Type, by the name of a token
 }
 
 // A SealingKey is the SM2 key to which CertShare answers are encrypted: 130 hexadecimal digits. Empty means no encryption.
@@ -56,6 +59,15 @@ func (s *Sharing) check(p *problems) {
 	checkKey("publicKey", s.PublicKey)
 	for name, key := range s.ClientKeys {
 		checkKey("clientKeys."+name, key)
+	}
+	for name, label := range s.ClientCharsets {
+		checkCharset(p, "api.sharing.clientCharsets."+name, label)
+	}
+}
+
+func checkCharset(p *problems, key, label string) {
+	if _, known := charset.Named(label); !known {
+		p.add(key, "%.20q, want utf-8, gb18030 or gbk", label)
 	}
 }
 

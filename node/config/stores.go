@@ -33,6 +33,7 @@ type Store struct {
 	TLCP      *TLCP             `yaml:"tlcp,omitempty"`      // speak only TLCP
 	PlainHTTP bool              `yaml:"plainHTTP,omitempty"` // allow http to another machine
 	Fields    map[string]string `yaml:"fields,omitempty"`    // long names of GB/T 36903, by the store's own names
+	Charset   string            `yaml:"charset,omitempty"`   // of its answers; default: that of Content-Type, or else UTF-8
 }
 
 // StoreSetting returns the name of the i-th store's settings, such as stores[0].
@@ -89,14 +90,17 @@ func (s *Store) checkChoice(p *problems, key string) {
 	if s.Dialect != AdapterDialect && (len(s.Patterns) > 0 || s.LocalNumbers) {
 		p.add(key+".dialect", "patterns and localNumbers need the dialect adapter")
 	}
-	if s.Dialect == AdapterDialect && (s.AccessID != "" || s.Key != "" || len(s.Fields) > 0) {
-		p.add(key+".dialect", "an adapter takes no accessId, key or fields")
+	if s.Dialect == AdapterDialect && (s.AccessID != "" || s.Key != "" || s.Charset != "" || len(s.Fields) > 0) {
+		p.add(key+".dialect", "an adapter takes no accessId, key, charset or fields")
 	}
 }
 
 func (s *Store) checkConnection(p *problems, key string) {
 	if !slices.Contains([]string{AdapterDialect, "gbt36906", "certshare"}, s.Dialect) {
 		p.add(key+".dialect", "%.20q, want adapter, gbt36906 or certshare", s.Dialect)
+	}
+	if s.Charset != "" {
+		checkCharset(p, key+".charset", s.Charset)
 	}
 	if s.TokenFile == "" {
 		p.add(key+".tokenFile", "missing")

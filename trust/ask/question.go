@@ -86,6 +86,14 @@ const (
 	CannotTell Match = "cannot-tell"
 )
 
+// And combines two comparisons that must both hold.
+func (m Match) And(other Match) Match {
+	if m == Same || other == Different {
+		return other
+	}
+	return m
+}
+
 // An Answer contains personal data. It must never be logged or stored.
 type Answer struct {
 	ID      string            `json:"id"` // of the question

@@ -6,6 +6,7 @@
 package names
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -50,17 +51,25 @@ func Lost(name string) bool { return slices.Contains(letters(name), lost) }
 // Doubtful reports whether name has a lost or private character.
 func Doubtful(name string) bool { return slices.ContainsFunc(letters(name), letter.unknown) }
 
+// Finds reports whether a search by the stated name returns a licence with this match. A store's defect does not hide a licence, and
+// the asker gains nothing by stating one.
+func Finds(stated string, match ask.Match) bool {
+	return match == ask.Same || match == ask.CannotTell && !Doubtful(stated)
+}
+
 // Tidy removes invisible characters, and spaces at both ends. It keeps variation selectors and all codes, for stores that compare bytes.
+// Only a text of spaces becomes empty, because an empty name demands nothing.
 func Tidy(text string) string {
+	text = strings.TrimFunc(text, spaces.has)
 	if !utf8.ValidString(text) {
 		return text // for the caller's check to refuse
 	}
-	return strings.TrimFunc(strings.Map(func(r rune) rune {
+	return cmp.Or(strings.TrimFunc(strings.Map(func(r rune) rune {
 		if formatting.has(r) {
 			return -1
 		}
 		return r
-	}, text), spaces.has)
+	}, text), spaces.has), text)
 }
 
 // mayAgree reports whether the names can be one name. It takes len(stated) × len(stored) steps.

@@ -45,6 +45,9 @@ func TestTidy(t *testing.T) {
 	if got, want := names.Tidy("\u202d Ann\u200b \ue863\U000e0100\u3000\u202c"), "Ann \ue863\U000e0100"; got != want {
 		t.Errorf("Tidy = %+q, want %+q", got, want)
 	}
+	if names.Tidy(" \u200b") == "" {
+		t.Error("Tidy turns an invisible name into none")
+	}
 }
 
 // The two numbers are the example of GB 11643-1999, annex A, and its old form.

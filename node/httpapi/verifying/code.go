@@ -9,6 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/names"
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -27,6 +28,7 @@ var (
 // record of use. After an error the code has gone nowhere.
 func (h *Handler) askHome(ctx context.Context, t *route.Trail, authority string, in verdict.Request, scan *verdict.Scan) (*verdict.Verdict, error) {
 	start, view, code, p := time.Now(), h.Source.View(), scan.Code.Text(), scan.Home.Pattern
+	in.HolderName, in.HolderNumber = names.Tidy(in.HolderName), names.Tidy(in.HolderNumber)
 	kept := strings.Join([]string{in.Purpose, in.Clerk, in.Matter, in.MatterName, in.Case, in.HolderName, in.HolderNumber}, "\n") // in logs
 	switch {
 	case !in.ValidAt.IsZero() || in.Nonce+in.Audience != "":

@@ -8,6 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/names"
 )
 
 // Bounds of a stored entry.
@@ -47,10 +48,13 @@ func (e *Entry) Note(kind, value string) {
 
 // Item returns an item of Entry.About. All spellings of an identifier, or of a holder's number or name, give the same item.
 func Item(kind, value string) string {
-	if kind == "identifier" || kind == "holder" || kind == "name" {
+	switch kind {
+	case "name":
+		value = names.Key(value)
+	case "holder":
+		value = names.NumberKey(value)
+	case "identifier":
 		value = strings.ToUpper(strings.Join(strings.Fields(value), ""))
-	}
-	if kind == "identifier" {
 		value = identifier.Canonical(strings.TrimPrefix(value, strings.ToUpper(identifier.Verbatim)))
 	}
 	return kind + ":" + clip(value)

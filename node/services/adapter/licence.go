@@ -97,7 +97,9 @@ func (r *Resolution) Check() error {
 		return broken("licences", "some if the state is good, and otherwise none")
 	}
 	holdsAll := func(h ask.Holder) bool {
-		return h.Number != "" && !slices.ContainsFunc(r.Licences, func(l Licence) bool { return l.HeldBy(h) != ask.Same })
+		return h.Number != "" && !slices.ContainsFunc(r.Licences, func(l Licence) bool { // the name may have lost a character
+			return l.HeldBy(ask.Holder{Number: h.Number, NumberType: h.NumberType}) != ask.Same || l.HeldBy(h) == ask.Different
+		})
 	}
 	if err := checkAll(r.Licences); err != nil || len(r.Licences) < 2 || slices.ContainsFunc(r.Licences[0].Holders, holdsAll) {
 		return err

@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/copies"
+	"github.com/hutong-project/hutong/trust/names"
 )
 
 // An answerer answers the questions of the sharing interface.
@@ -47,7 +48,7 @@ func (s answerer) answer(q *ask.Question) (a ask.Answer, err error) {
 	switch first := found[0]; q.Operation {
 	case ask.Search:
 		for _, l := range found {
-			if l.compare(q) == ask.Same {
+			if names.Finds(q.Holder.Name, l.compare(q)) {
 				a.Found = append(a.Found, l.Summary())
 			}
 		}
@@ -79,7 +80,7 @@ func (s *Store) find(q *ask.Question) (found []*Licence, err error) {
 		l, err := s.licence(id)
 		return []*Licence{l}, err
 	}
-	err = s.scan(s.key(tableHolder, cmp.Or(q.Type, q.Fields[dialect.TypeCode]), number), func(l *Licence) { found = append(found, l) })
+	err = s.scan(s.key(tableHolder, cmp.Or(q.Type, q.Fields[dialect.TypeCode]), names.NumberKey(number)), func(l *Licence) { found = append(found, l) })
 	return found, err
 }
 

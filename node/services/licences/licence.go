@@ -97,7 +97,7 @@ func intact(file []byte) bool {
 	return true
 }
 
-// compare returns CannotTell if the licence lacks a stated field and all others agree. Originals often omit the number's type, so a
+// compare returns CannotTell if a stated field cannot be compared and all others agree. Originals often omit the number's type, so a
 // missing type agrees.
 func (l *Licence) compare(q *ask.Question) ask.Match {
 	best := ask.Different
@@ -121,12 +121,8 @@ func (l *Licence) compareFields(q *ask.Question) ask.Match {
 	}
 	match := ask.Same
 	for _, pair := range stated {
-		switch stored, value := l.Fields[pair[0]], strings.TrimSpace(pair[1]); {
-		case value == "", stored == "" && pair[0] == dialect.HolderType:
-		case stored == "":
-			match = ask.CannotTell
-		case !dialect.Equal(pair[0], stored, value):
-			return ask.Different
+		if stored, value := l.Fields[pair[0]], strings.TrimSpace(pair[1]); value != "" && (stored != "" || pair[0] != dialect.HolderType) {
+			match = match.And(dialect.Compare(pair[0], value, stored))
 		}
 	}
 	return match

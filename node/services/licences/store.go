@@ -25,6 +25,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/crypto/sm4"
+	"github.com/hutong-project/hutong/trust/names"
 )
 
 // Files in a store's directory.
@@ -129,7 +130,7 @@ func (s *Store) keys(l *Licence) [][]byte {
 	own := s.key(tableLicence, l.Identifier())
 	all := [][]byte{s.key(tableFile, l.Identifier()), own}
 	for _, h := range l.holders() {
-		all = append(all, append(s.key(tableHolder, l.Fields[dialect.TypeCode], h.Number), own...))
+		all = append(all, append(s.key(tableHolder, l.Fields[dialect.TypeCode], names.NumberKey(h.Number)), own...))
 	}
 	return all
 }

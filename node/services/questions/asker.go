@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/names"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -145,7 +146,7 @@ func belongsElsewhere(v *registry.View, id string, province trust.Province) bool
 // Normalize fills in defaults, moves the compared credential and holder out of the fields, and removes the members that the operation
 // ignores. It fails if a field has two values. Repeating it changes nothing.
 func Normalize(q *ask.Question) error {
-	q.Holder.Name, q.Holder.Number = strings.TrimSpace(q.Holder.Name), strings.TrimSpace(q.Holder.Number)
+	q.Holder.Name, q.Holder.Number = names.Tidy(q.Holder.Name), names.Tidy(q.Holder.Number)
 	q.Identifier = identifier.Canonical(q.Identifier)
 	switch q.Operation {
 	case ask.Copy:
@@ -164,8 +165,11 @@ func mergeFields(q *ask.Question) (err error) {
 	fields := map[string]string{}
 	merge := func(name, value string) string {
 		if value = strings.TrimSpace(value); value != "" {
-			if name == fieldIdentifier {
+			switch name {
+			case fieldIdentifier:
 				value = identifier.Canonical(value)
+			case fieldName, fieldNumber:
+				value = names.Tidy(value)
 			}
 			if fields[name] != "" && fields[name] != value {
 				err = errTwoValues
@@ -191,14 +195,15 @@ func checkQuestion(q *ask.Question) error {
 	if _, err := identifier.ParseName(q.Identifier); err != nil && q.Identifier != "" {
 		return errIdentifier
 	}
-	complete, person := q.Identifier != "", q.Holder.Number != "" && q.Holder.Name != ""
+	numbered := names.NumberKey(q.Holder.Number) != ""
+	complete, person := q.Identifier != "", numbered && names.Key(q.Holder.Name) != ""
 	switch q.Operation {
 	case ask.Objection:
 		return nil
 	case ask.Consent, ask.Code:
 		complete = len(q.Body) > 0
 	case ask.Search:
-		complete = q.Type != "" && q.Holder.Number != ""
+		complete = q.Type != "" && numbered
 	case ask.Identity:
 		complete = person
 	case ask.Compare:

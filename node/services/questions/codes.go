@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
@@ -87,7 +88,7 @@ func (h *Home) openCode(q *ask.Question, operations ...ask.Operation) (code open
 	if identifier.Check(q.Identifier) != nil {
 		return code, errIssuerNeeded
 	}
-	raw, err := base32.StdEncoding.DecodeString(folded(q.HolderCode))
+	raw, err := base32.StdEncoding.DecodeString(strings.ToUpper(strings.Join(strings.Fields(q.HolderCode), "")))
 	if err != nil || len(raw) != codeHead+codeMAC {
 		return code, errWrongCode
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/names"
 )
 
 const (
@@ -42,7 +43,8 @@ type guesses struct {
 // quotas returns the limit of each counter that q affects, and which of them are about a person or count failed codes. Each asking
 // province has its own, so it cannot lock a person out elsewhere.
 func (g *guesses) quotas(q *ask.Question, window trust.Time) (all map[state.NoteKey]int, personal, failures []state.NoteKey) {
-	group, about := "misses", map[string]string{"name": q.Holder.Name, "number": q.Holder.Number, "identifier": q.Identifier}
+	name := names.Key(q.Holder.Name) // all spellings of a person share the counters
+	group, about := "misses", map[string]string{"name": name, "number": names.NumberKey(q.Holder.Number), "identifier": q.Identifier}
 	switch q.Operation {
 	case ask.Consent:
 		group = "consents"
@@ -51,12 +53,12 @@ func (g *guesses) quotas(q *ask.Question, window trust.Time) (all map[state.Note
 	case ask.Status:
 		about = nil
 	case ask.Search: // most people lack most types, so only many numbers for one name are suspect
-		group, about = "searches "+string(q.Authority), map[string]string{q.Type: q.Holder.Name}
+		group, about = "searches "+string(q.Authority), map[string]string{q.Type: name}
 	}
 	key := func(kind, value string) state.NoteKey {
-		return g.cfg.noteKey(state.Counters, window, group, string(q.From), kind, folded(value))
+		return g.cfg.noteKey(state.Counters, window, group, string(q.From), kind, value)
 	}
-	all = map[state.NoteKey]int{}
+	all, asker := map[state.NoteKey]int{}, names.NumberKey(string(q.Authority))
 	for kind, value := range about {
 		if value != "" {
 			all[key(kind, value)] = cmp.Or(g.cfg.Settings.MissesPerPerson, defaultPerPerson)
@@ -64,9 +66,9 @@ func (g *guesses) quotas(q *ask.Question, window trust.Time) (all map[state.Note
 	}
 	personal = slices.Collect(maps.Keys(all))
 	if perAsker := cmp.Or(g.cfg.Settings.MissesPerAsker, defaultPerAsker); q.Operation != ask.Search {
-		all[key("asker", string(q.Authority))], all[key("province", "")] = perAsker, perAsker*askersPerProvince
+		all[key("asker", asker)], all[key("province", "")] = perAsker, perAsker*askersPerProvince
 		if q.Operation == ask.Code {
-			failures = []state.NoteKey{key("asker's failures", string(q.Authority)), key("province's failures", "")}
+			failures = []state.NoteKey{key("asker's failures", asker), key("province's failures", "")}
 			all[failures[0]], all[failures[1]] = perAsker*failuresPerMiss, perAsker*failuresPerMiss*askersPerProvince
 		}
 	}

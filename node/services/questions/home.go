@@ -112,7 +112,8 @@ func (in *inquiry) answer(ctx context.Context) (ask.Answer, error) {
 	if err := in.checkRight(); err != nil {
 		return ask.Answer{}, err
 	}
-	return in.home.guesses.limit(ctx, &in.q, run)
+	a, err := in.home.guesses.limit(ctx, &in.q, run)
+	return explainMiss(&in.q, a, err)
 }
 
 // A step produces the answer to one operation.

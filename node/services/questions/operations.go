@@ -6,10 +6,9 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 
-	"github.com/hutong-project/hutong/node/services/adapter"
 	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/names"
 )
 
 // Limits on a holder's credentials of one type.
@@ -125,21 +124,23 @@ func (in *inquiry) compare(ctx context.Context) (ask.Answer, error) {
 func (in *inquiry) identity(ctx context.Context) (ask.Answer, error) {
 	return in.bestMatch(ctx, in.cfg.Settings.IdentityType, func(c logged) (ask.Match, string, error) {
 		a, err := in.fields(ctx, c)
-		switch name := a.Fields[fieldName]; {
+		switch {
 		case errors.Is(err, errUnclear), errors.Is(err, errNotFound): // the search has found the number
 			return ask.CannotTell, "", nil
 		case err != nil:
 			return "", "", err
 		case c.record != nil && !isBarred(a.Status) && c.fresh:
 			return c.record.HeldBy(in.q.Holder), "", nil
-		case name == "" || strings.Contains(name+a.Fields[fieldNumber], "*") || isBarred(a.Status) || !c.fresh: // stores mask with asterisks
+		case isBarred(a.Status) || !c.fresh:
 			return ask.CannotTell, "", nil
-		case folded(a.Fields[fieldNumber]) != folded(in.q.Holder.Number):
-			return "", "", errStoreAnswer
-		case folded(name) == folded(in.q.Holder.Name):
-			return ask.Same, "", nil
 		}
-		return ask.Different, "", nil
+		switch names.CompareNumbers(in.q.Holder.Number, a.Fields[fieldNumber]) {
+		case ask.Same:
+			return names.Compare(in.q.Holder.Name, a.Fields[fieldName]), "", nil
+		case ask.CannotTell:
+			return ask.CannotTell, "", nil
+		}
+		return "", "", errStoreAnswer
 	})
 }
 
@@ -147,7 +148,7 @@ func (in *inquiry) identity(ctx context.Context) (ask.Answer, error) {
 func (in *inquiry) bestMatch(ctx context.Context, credentialType string, compare func(logged) (ask.Match, string, error)) (ask.Answer, error) {
 	best := ask.Answer{Outcome: ask.Answered, Match: ask.NoRecord}
 	if in.q.Identifier == "" {
-		holder := ask.Holder{Number: folded(in.q.Holder.Number), NumberType: in.q.Holder.NumberType}
+		holder := ask.Holder{Number: in.q.Holder.Number, NumberType: in.q.Holder.NumberType}
 		if _, err := in.find(ctx, credentialType, holder); errors.Is(err, errNotInForce) {
 			best.Match = ask.CannotTell
 		} else if err != nil && !errors.Is(err, errNotFound) {
@@ -177,4 +178,14 @@ func (in *inquiry) bestMatch(ctx context.Context, credentialType string, compare
 	return best, nil
 }
 
-func folded(text string) string { return adapter.Folded(text) }
+// explainMiss replaces a miss by the defect of the question that explains it. The store is asked first, because some offices have issued
+// numbers with a wrong check character.
+func explainMiss(q *ask.Question, a ask.Answer, err error) (ask.Answer, error) {
+	switch missed := errors.Is(err, errNotFound) || a.Match == ask.NoRecord; {
+	case (missed || a.Match == ask.Different) && names.Impossible(q.Holder):
+		return ask.Answer{}, errNumber
+	case missed && q.Operation == ask.Search && names.Doubtful(q.Holder.Name):
+		return ask.Answer{}, errNameUnclear
+	}
+	return a, err
+}

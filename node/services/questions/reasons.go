@@ -48,6 +48,8 @@ var (
 	errIncomplete  = define(ask.Malformed, "incomplete", "请求缺少此操作所需的字段", "The question lacks a member that the operation needs")
 	errTwoValues   = define(ask.Malformed, "two-values", "请求中同一字段有两个不同的值", "The question has two different values for one field")
 	errIdentifier  = define(ask.Malformed, "bad-identifier", "证照标识有误：应以 1.2.156.3005.2 开头、以校验位结尾，不是证照编号；本省证照号码须同时给出证照类型代码", "The identifier is malformed: want a 证照标识 from 1.2.156.3005.2 to its check character, not the printed number; a local number needs the type code")
+	errNumber      = define(ask.Malformed, "bad-number", "公民身份号码的位数、出生日期或校验码有误，请核对", "The identity number has a wrong length, date of birth or check character; check it")
+	errNameUnclear = define(ask.Malformed, "name-unclear", "姓名中有丢失的字或自造字，未能检索到；请重新输入该字", "The name has a lost or private character, and nothing was found; type that character again")
 	errPurpose     = define(ask.Malformed, "purpose-needed", "请填写用途", "State the purpose")
 	errUntil       = define(ask.Malformed, "expiry-passed", "加注件的截止时间已过", "The requested expiry of the copy has passed")
 	errNoHome      = define(ask.NotProvided, "home-unknown", "无法确定发证省，请指定省份", "The trust lists name no single home for this issuer; name the province")

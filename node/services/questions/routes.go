@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/names"
 )
 
 // Routes returns the routes of askers and of the holder platform.
@@ -107,7 +108,7 @@ func (h *handler) checkIdentity(c *route.Call) error {
 	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &in); err != nil {
 		return err
 	}
-	holder := ask.Holder{Name: in.Name, Number: in.Number, NumberType: cmp.Or(in.NumberType, "111")}
+	holder := ask.Holder{Name: in.Name, Number: in.Number, NumberType: cmp.Or(in.NumberType, names.CitizenType)}
 	return h.send(c, ask.Question{Operation: ask.Identity, Home: in.Province, Purpose: in.Purpose, Clerk: in.Clerk, Matter: in.Matter, Case: in.Case, Holder: holder})
 }
 

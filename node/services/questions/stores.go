@@ -9,7 +9,6 @@ import (
 
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/services/adapter"
-	"github.com/hutong-project/hutong/node/services/sharing/dialect"
 	"github.com/hutong-project/hutong/node/services/slots"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/copies"
@@ -211,69 +210,6 @@ func (in *inquiry) askStore(ctx context.Context, c logged, q ask.Question) (a as
 		})
 	}
 	return a, err
-}
-
-// find adds a holder's credentials of one type, from all stores, to the concerns. It returns errNotFound if there are none, and
-// errNotInForce if a store withholds them because of their status. If one store fails, so does find: a part would pass for the whole.
-func (in *inquiry) find(ctx context.Context, credentialType string, holder ask.Holder) (all []ask.Found, err error) {
-	none := errNoStore
-	for _, s := range in.home.storesOf(credentialType) {
-		find := in.findInDialect
-		if s.Adapter != nil {
-			find = in.findInAdapter
-		}
-		found, err := find(ctx, s, credentialType, holder)
-		switch all = append(all, found...); {
-		case errors.Is(err, errNotInForce):
-			none = errNotInForce
-		case err != nil && !errors.Is(err, errNotFound):
-			return nil, err
-		case len(all) > maxFound:
-			return nil, errStoreAnswer
-		case none == errNoStore:
-			none = errNotFound
-		}
-	}
-	if len(all) == 0 {
-		return nil, none
-	}
-	return all, nil
-}
-
-func (in *inquiry) findInDialect(ctx context.Context, s *limitedStore, credentialType string, holder ask.Holder) (all []ask.Found, _ error) {
-	a, err := in.askDialect(ctx, s, ask.Question{Operation: ask.Search, Type: credentialType, Holder: holder})
-	if len(a.Found) == 0 && isBarred(a.Status) {
-		return nil, errNotInForce
-	}
-	for i, f := range a.Found {
-		l, _, err := identifier.ParseLicence(f.Identifier)
-		if err != nil || l.Type != credentialType || i == maxFound {
-			return nil, errStoreAnswer
-		}
-		if in.home.storeOf(l.Type, l.Issuer) != s {
-			continue
-		}
-		if err := in.concern(ctx, f.Identifier); err != nil {
-			return nil, err
-		}
-		all = append(all, f)
-	}
-	return all, err
-}
-
-func (in *inquiry) findInAdapter(ctx context.Context, s *limitedStore, credentialType string, holder ask.Holder) (all []ask.Found, _ error) {
-	found, err := in.askAdapter(ctx, s, adapter.FindRequest{Type: credentialType, Holder: holder})
-	for _, l := range found {
-		if l.HeldBy(holder) == ask.Different { // the number with another name
-			continue
-		}
-		c, err := in.lookUpRecord(ctx, &l)
-		if err != nil {
-			return nil, err
-		}
-		in.concerns, all = append(in.concerns, c), append(all, ask.Found{Identifier: c.Text(), LocalName: l.LocalName(), Name: l.Fields[dialect.Title]})
-	}
-	return all, err
 }
 
 // resolveCode asks the store of a pattern, once, what a code shows. For a good code it adds the licences to the concerns. Each has a

@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/node/services/sharing/dialect"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/names"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -110,7 +111,9 @@ func signInByQRCode(x *exchange) (any, error) {
 		return nil, err
 	}
 	name, number := cards[0].Fields[dialect.HolderName], cards[0].Fields[dialect.HolderNumber]
-	other := func(l ask.Shown) bool { return l.Fields[dialect.HolderNumber] != number }
+	other := func(l ask.Shown) bool {
+		return names.CompareNumbers(number, l.Fields[dialect.HolderNumber]) != ask.Same
+	}
 	switch {
 	case v.Home.Printed:
 		return nil, refuse(ask.NotAllowed, "印刷的码不能用于登录 a printed code signs nobody in")

@@ -17,7 +17,6 @@ import (
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/sm4"
-	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
 // An exchange is one request. Operations take members without checking errors; ask and verifyFile refuse if any was bad.
@@ -57,17 +56,28 @@ func (x *exchange) open(hasFile bool) error {
 	} else if err != nil {
 		return err
 	}
-	known := x.authenticate(x.parse(body))
+	known := x.read(body, dialect.CharsetOf(x.r.Header))
+	if own := x.cfg.Settings.ClientCharsets[x.client.Name]; own != "" && !strings.EqualFold(own, x.in.Charset) {
+		known = x.read(body, own)
+	}
 	if x.in.Err != nil {
-		if m := tokenInText.FindSubmatch(body[:min(len(body), dialect.MaxMessage)]); m != nil && !known {
-			x.useToken(string(m[1])) // only to name the client in the metric
-		}
 		return x.check()
 	}
 	if !known {
 		return &refusal{codes: dialect.BadToken}
 	}
 	return nil
+}
+
+// read parses the request in an encoding, and reports whether its token is known.
+func (x *exchange) read(body []byte, charset string) (known bool) {
+	x.in = dialect.Reader{Charset: charset}
+	if known = x.authenticate(x.parse(body)); !known && x.in.Err != nil {
+		if m := tokenInText.FindSubmatch(body[:min(len(body), dialect.MaxMessage)]); m != nil {
+			x.useToken(string(m[1])) // only to name the client, for its encoding and in the metric
+		}
+	}
+	return known
 }
 
 // parse sets x.data and returns the head.
@@ -86,8 +96,7 @@ func (x *exchange) parse(body []byte) dialect.Object {
 	query, err := url.ParseQuery(x.r.URL.RawQuery)
 	x.data = dialect.Object{}
 	for name, values := range query {
-		text, ok := charset.Decode([]byte(values[0]))
-		if x.data[name] = text; err != nil || !ok || len(values) > 1 {
+		if x.data[name] = x.in.Decode([]byte(values[0])); err != nil || len(values) > 1 {
 			x.in.Err = errors.New("the query is malformed or repeats a parameter")
 		}
 	}

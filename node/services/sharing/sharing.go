@@ -40,7 +40,7 @@ type Asker interface {
 
 // A Client is the owner of a token.
 type Client struct {
-	Name      string // for metrics and Settings.ClientKeys
+	Name      string // for metrics, and for the settings of single clients
 	Authority string // 统一社会信用代码
 }
 

@@ -44,7 +44,8 @@ func (s *Store) callAdapter(ctx context.Context, call string, request, answer an
 	if call != "resolve" {
 		header[repeatable] = nil
 	}
-	status, body, err := s.send(ctx, call, header, body, limit+1)
+	got, err := s.send(ctx, call, header, body, limit+1)
+	status, body := got.status, got.body
 	switch {
 	case errors.Is(err, context.Canceled):
 		return context.Canceled

@@ -5,15 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
-	"strings"
 	"time"
-	"unicode"
 
-	"github.com/hutong-project/hutong/node/services/adapter"
 	"github.com/hutong-project/hutong/node/services/sharing/dialect"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/copies"
+	"github.com/hutong-project/hutong/trust/names"
 )
 
 // defaultCause is sent if the asker stated no purpose, because CertShare demands one.
@@ -52,60 +50,29 @@ func (s *Store) fields(r *dialect.Reader, v any) map[string]string {
 	return fields
 }
 
-func (s *Store) search(ctx context.Context, q *ask.Question) ask.Answer {
-	decode := func(r *dialect.Reader, data any) (a ask.Answer) {
-		list := r.List(data)
-		if list == nil {
+// licenceIn returns the decoder of a licence's fields in a member.
+func (s *Store) licenceIn(member, identifier, status string) decoder {
+	return func(r *dialect.Reader, data any) ask.Answer {
+		fields := s.fields(r, r.Unseal(s.key, r.Object(data)[member]))
+		if len(fields) == 0 || fields[dialect.Identifier] != identifier {
 			return unusable
-		} else if len(list) == 0 {
-			a.Outcome = ask.NotFound
 		}
-		for _, item := range list {
-			f := s.fields(r, item)
-			if !mayInclude(f[dialect.HolderNumber], q.Holder.Number) || f[dialect.Identifier] == "" {
-				return unusable
-			}
-			a.Found = append(a.Found, ask.Found{Identifier: f[dialect.Identifier], Name: f[dialect.Title]})
-		}
-		return a
+		return ask.Answer{Fields: fields, Status: status}
 	}
-	if s.dialect == dialect.National {
-		return s.call(ctx, "query", map[string]string{
-			"certificateHolder": q.Holder.Name, dialect.HolderNumber: q.Holder.Number, dialect.HolderType: q.Holder.NumberType, dialect.TypeCode: q.Type,
-		}, decode)
-	}
-	return s.call(ctx, "queryCertInfoByHolderCode", map[string]string{
-		"holderCode": q.Holder.Number, "holderTypeCode": adapter.NumberType(q.Holder), "certTypeCode": q.Type, "useCause": cmp.Or(q.Purpose, defaultCause),
-	}, func(r *dialect.Reader, data any) ask.Answer {
-		return decode(r, r.Unseal(s.key, r.Object(data)["certData"]))
-	})
 }
 
-// mayInclude reports whether a licence's holders, which may be several, masked or absent, can include the whole number.
-func mayInclude(holders, number string) bool {
-	words := func(s string) string {
-		return " " + strings.Join(strings.FieldsFunc(strings.ToUpper(s), func(r rune) bool { return !unicode.In(r, unicode.L, unicode.N) }), " ") + " "
-	}
-	return holders == "" || strings.Contains(holders, "*") || strings.Contains(words(holders), words(number))
+func (s *Store) queryInfo(ctx context.Context, identifier string) ask.Answer {
+	return s.call(ctx, "queryinfo", map[string]string{dialect.Identifier: identifier}, s.licenceIn("certificateData", identifier, ""))
 }
 
 func (s *Store) info(ctx context.Context, q *ask.Question) ask.Answer {
-	decode := func(member, status string) decoder {
-		return func(r *dialect.Reader, data any) ask.Answer {
-			fields := s.fields(r, r.Unseal(s.key, r.Object(data)[member]))
-			if len(fields) == 0 || fields[dialect.Identifier] != q.Identifier {
-				return unusable
-			}
-			return ask.Answer{Fields: fields, Status: status}
-		}
-	}
 	if s.dialect == dialect.CertShare { // serves only licences in force
 		request := map[string]string{"certIdentifier": q.Identifier, "useCause": cmp.Or(q.Purpose, defaultCause)}
-		return s.call(ctx, "queryCertInfo", request, decode("certData", "active"))
+		return s.call(ctx, "queryCertInfo", request, s.licenceIn("certData", q.Identifier, "active"))
 	}
 	pending := make(chan ask.Answer, 1) // queryinfo tells no status
 	go func() { pending <- s.status(ctx, q) }()
-	a := s.call(ctx, "queryinfo", map[string]string{dialect.Identifier: q.Identifier}, decode("certificateData", ""))
+	a := s.queryInfo(ctx, q.Identifier)
 	if status := <-pending; a.Fields != nil {
 		if status.Outcome == ask.TryLater {
 			return status
@@ -129,8 +96,7 @@ func (s *Store) compare(ctx context.Context, q *ask.Question) (a ask.Answer) {
 	maps.Copy(claimed, q.Fields)
 	claimed[dialect.Identifier] = q.Identifier
 	if s.dialect == dialect.National {
-		text, _ := json.Marshal(claimed) // only strings
-		a = s.call(ctx, "verifyinfo", map[string]string{"certificateData": string(text)}, decodeResult)
+		a = s.verify(ctx, q, claimed)
 	} else if a = s.info(ctx, q); a.Fields != nil { // verifyCertInfo takes no identifier, so it might compare another licence
 		a.Fields[dialect.TypeCode] = cmp.Or(a.Fields[dialect.TypeCode], q.Type)
 		a.Match, a.Fields = match(claimed, a.Fields), nil
@@ -139,6 +105,45 @@ func (s *Store) compare(ctx context.Context, q *ask.Question) (a ask.Answer) {
 		a.Match = cmp.Or(a.Match, ask.CannotTell)
 	}
 	return a
+}
+
+// verify calls verifyinfo. Stores compare bytes, so after "different" it asks again with the store's own spelling of the holder.
+func (s *Store) verify(ctx context.Context, q *ask.Question, claimed map[string]string) ask.Answer {
+	call := func() ask.Answer {
+		text, _ := json.Marshal(claimed) // only strings
+		return s.call(ctx, "verifyinfo", map[string]string{"certificateData": string(text)}, decodeResult)
+	}
+	a := call()
+	if a.Match == ask.Different && claimed[dialect.HolderName]+claimed[dialect.HolderNumber] != "" {
+		stored := s.queryInfo(ctx, q.Identifier)
+		if stored.Outcome == ask.TryLater {
+			return ask.Answer{Outcome: ask.Answered, Match: ask.CannotTell} // a failure would reveal the miss without counting it
+		}
+		if holder := respell(claimed, stored.Fields); holder != ask.Different {
+			if a = call(); a.Match == "" || a.Match == ask.Same && holder != ask.Same {
+				a = ask.Answer{Outcome: ask.Answered, Match: ask.CannotTell}
+			}
+		}
+	}
+	if a.Match == ask.Same && names.Lost(claimed[dialect.HolderName]) {
+		a.Match, a.Status = ask.CannotTell, ""
+	}
+	return a
+}
+
+// respell replaces the claimed name and number by the stored ones, and returns their match. Different means that there is no other spelling.
+func respell(claimed, stored map[string]string) ask.Match {
+	match, changed := ask.Same, false
+	for _, field := range []string{dialect.HolderName, dialect.HolderNumber} {
+		if own := stored[field]; claimed[field] != "" && own != "" && own != claimed[field] && !names.Masked(own) {
+			match, changed = match.And(dialect.Compare(field, claimed[field], own)), true
+			claimed[field] = own
+		}
+	}
+	if !changed {
+		return ask.Different
+	}
+	return match
 }
 
 func decodeResult(r *dialect.Reader, data any) ask.Answer {
@@ -159,11 +164,7 @@ func match(claimed, stored map[string]string) ask.Match {
 	result := ask.Same
 	for name, value := range claimed {
 		name = dialect.LongName(name)
-		if known := stored[name]; known == "" || name != dialect.Identifier && strings.Contains(known, "*") { // absent or masked
-			result = ask.CannotTell
-		} else if !dialect.Equal(name, value, known) {
-			return ask.Different
-		}
+		result = result.And(dialect.Compare(name, value, stored[name]))
 	}
 	return result
 }

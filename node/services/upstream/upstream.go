@@ -126,7 +126,8 @@ func (s *Store) call(ctx context.Context, operation string, request map[string]s
 	if strings.EqualFold(operation, "downloadfile") {
 		limit = dialect.MaxFileMessage
 	}
-	status, body, err := s.post(ctx, operation, request, limit+1)
+	got, err := s.post(ctx, operation, request, limit+1)
+	status, body := got.status, got.body
 	var code dialect.Code
 	defer func() {
 		if (a.Outcome == ask.TryLater || a.Outcome == ask.NotProvided) && !errors.Is(err, context.Canceled) {
@@ -142,7 +143,7 @@ func (s *Store) call(ctx context.Context, operation string, request map[string]s
 	case len(body) > limit:
 		return unusable
 	}
-	var r dialect.Reader
+	r := dialect.Reader{Charset: cmp.Or(s.cfg.Charset, got.charset)}
 	head, data := r.Message(body)
 	code = r.Code(head["status"], head["message"])
 	if r.Err == nil && code.Number != 0 {
@@ -168,30 +169,37 @@ func loggable(err error) error {
 	return errors.New("the response is incomplete, or not in the protocol of the store's address")
 }
 
-func (s *Store) post(ctx context.Context, operation string, data map[string]string, limit int) (status int, body []byte, err error) {
+// A reply is a store's HTTP response.
+type reply struct {
+	status  int
+	charset string
+	body    []byte
+}
+
+func (s *Store) post(ctx context.Context, operation string, data map[string]string, limit int) (reply, error) {
 	maps.DeleteFunc(data, func(_, value string) bool { return value == "" })
 	head := map[string]string{"accessId": cmp.Or(s.cfg.AccessID, ask.NewID()), "accessToken": s.currentToken()}
-	body, _ = json.Marshal(dialect.Object{"head": head, "data": data}) // only strings
+	body, _ := json.Marshal(dialect.Object{"head": head, "data": data}) // only strings
 	return s.send(ctx, operation, http.Header{repeatable: nil}, body, limit)
 }
 
 // repeatable is a header that is not sent. It makes net/http retry if the store has closed an idle connection.
 const repeatable = "Idempotency-Key"
 
-func (s *Store) send(ctx context.Context, operation string, header http.Header, body []byte, limit int) (int, []byte, error) {
+func (s *Store) send(ctx context.Context, operation string, header http.Header, body []byte, limit int) (reply, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimSuffix(s.cfg.Address, "/")+"/"+operation, bytes.NewReader(body))
 	if err != nil {
-		return 0, nil, err
+		return reply{}, err
 	}
 	request.Header = header
 	request.Header.Set("Content-Type", "application/json;charset=UTF-8")
 	response, err := s.transport.RoundTrip(request)
 	if err != nil {
-		return 0, nil, err
+		return reply{}, err
 	}
 	defer response.Body.Close()
 	body, err = io.ReadAll(io.LimitReader(response.Body, int64(limit)))
-	return response.StatusCode, body, err
+	return reply{response.StatusCode, dialect.CharsetOf(response.Header), body}, err
 }
 
 // refusal translates a head.status other than 0. For a licence that is not in force, the answer has only the status.

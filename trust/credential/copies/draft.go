@@ -8,14 +8,13 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/beevik/etree"
-	"golang.org/x/text/encoding/simplifiedchinese"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
 const (
@@ -59,11 +58,11 @@ func newDraft(p *ofd.Package, lock *ofd.Signature, mark []string) (*draft, error
 func (d *draft) parse(path string) *etree.Element {
 	data, _ := d.original.File(path)
 	doc := etree.NewDocument()
-	doc.ReadSettings.CharsetReader = func(name string, r io.Reader) (io.Reader, error) {
-		if !strings.HasPrefix(strings.ToUpper(name), "GB") {
+	doc.ReadSettings.CharsetReader = func(label string, r io.Reader) (io.Reader, error) {
+		if _, known := charset.Named(label); !known {
 			return r, nil // the decoder rejects invalid UTF-8
 		}
-		return simplifiedchinese.GB18030.NewDecoder().Reader(r), nil
+		return charset.Reader(label, r)
 	}
 	if doc.ReadFromBytes(data) != nil {
 		return nil

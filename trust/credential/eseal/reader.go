@@ -186,10 +186,7 @@ func (r *reader) text(what string) string {
 			r.tooLarge("%s of %d bytes, want at most %d", what, len(text), maxText)
 			return ""
 		}
-		if t == bmpString {
-			return charset.DecodeUTF16(text)
-		}
-		if decoded, ok := charset.Decode(text); ok {
+		if decoded, ok := charset.DecodeASN1(t, text); ok {
 			return decoded
 		}
 		return string(text)

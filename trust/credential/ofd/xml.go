@@ -69,12 +69,7 @@ func scanTexts(data []byte, b *budget.Budget, what string, maxText int, begin, e
 		return err
 	}
 	d := xml.NewDecoder(bytes.NewReader(bytes.TrimPrefix(data, []byte("\xef\xbb\xbf"))))
-	d.CharsetReader = func(name string, input io.Reader) (io.Reader, error) {
-		if r, ok := charset.Reader(name, input); ok {
-			return r, nil
-		}
-		return nil, errors.New("unknown encoding")
-	}
+	d.CharsetReader = charset.Reader
 	var open []element
 	var names []byte // the path of the innermost open element
 	elements := 0

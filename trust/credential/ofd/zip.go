@@ -197,7 +197,7 @@ func readEntry(rest []byte) (h header, length int, err error) {
 	}
 	h.name = string(h.rawName)
 	if u16(rest[8:])&flagUTF8 == 0 { // without the flag, Chinese tools write GB 18030
-		if text, ok := charset.Decode(h.rawName); ok {
+		if text, ok := charset.Guess(h.rawName).Decode(h.rawName); ok {
 			h.name = text
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"slices"
-	"unicode/utf16"
 	"unicode/utf8"
 
 	"golang.org/x/crypto/cryptobyte"
@@ -123,7 +122,8 @@ func text(tag asn1.Tag, value []byte) (utf []byte, ok bool) {
 	case asn1.UTF8String, asn1.PrintableString, asn1.T61String, asn1.IA5String, numericString, visibleString:
 		return value, utf8.Valid(value)
 	case bmpString:
-		return fromUTF16(value)
+		decoded, ok := charset.DecodeUTF16(value, binary.BigEndian)
+		return []byte(decoded), ok
 	case universalString:
 		for ; len(value) >= 4; value = value[4:] {
 			r := binary.BigEndian.Uint32(value)
@@ -135,23 +135,6 @@ func text(tag asn1.Tag, value []byte) (utf []byte, ok bool) {
 		return utf, len(value) == 0
 	}
 	return nil, false
-}
-
-func fromUTF16(value []byte) (utf []byte, ok bool) {
-	for ; len(value) >= 2; value = value[2:] {
-		r := rune(binary.BigEndian.Uint16(value))
-		if utf16.IsSurrogate(r) {
-			if len(value) < 4 {
-				return nil, false
-			}
-			value = value[2:]
-			if r = utf16.DecodeRune(r, rune(binary.BigEndian.Uint16(value))); r == utf8.RuneError {
-				return nil, false
-			}
-		}
-		utf = utf8.AppendRune(utf, r)
-	}
-	return utf, len(value) == 0
 }
 
 // fold lower-cases ASCII letters, trims whitespace and collapses each inner run to one space. Whitespace is U+0020 and U+0009 to

@@ -97,9 +97,7 @@ func attributeText(oid stdasn1.ObjectIdentifier, tag asn1.Tag, value []byte) str
 		return name + "=#" + hex.EncodeToString(value[:min(len(value), maxValueText)])
 	}
 	text := string(value)
-	if tag == bmpString {
-		text = charset.DecodeUTF16(value)
-	} else if decoded, ok := charset.Decode(value); ok {
+	if decoded, ok := charset.DecodeASN1(tag, value); ok {
 		text = decoded
 	}
 	var b strings.Builder

@@ -1,45 +1,113 @@
-// Package charset decodes text that Chinese systems write in GB 18030, GB 2312 or GBK instead of UTF-8, such as XML files and names in
-// certificates, seals and packages. A successful result is valid UTF-8.
+// Package charset decodes text that Chinese systems write in GB 18030, GBK, GB 2312 or UTF-16 instead of UTF-8.
+//
+// A successful result is valid UTF-8 with exactly the characters of the input. Invalid bytes fail; nothing is replaced.
+// docs/formats/names.md says where an encoding is declared, and how a file without a declaration is read.
 package charset
 
 import (
 	"encoding/binary"
+	"errors"
 	"io"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding/simplifiedchinese"
+	"golang.org/x/crypto/cryptobyte/asn1"
 )
 
-// Decode returns b unchanged if it is UTF-8 and otherwise decodes it as GB 18030. ok is false if b is neither.
-func Decode(b []byte) (text string, ok bool) {
-	if utf8.Valid(b) {
-		return string(b), true
+// An Encoding is a way to write characters as bytes. The zero value is UTF8.
+type Encoding uint8
+
+// The encodings.
+const (
+	UTF8    Encoding = iota
+	GB18030          // the edition of 2022
+	GBK              // GB 18030 and the byte 80, which Windows writes for €; programs that declare GBK or GB 2312 often write more
+)
+
+// Named returns the encoding with a label such as GBK, in any letter case. ok is false if there is none.
+func Named(label string) (e Encoding, ok bool) {
+	switch strings.ToLower(label) {
+	case "utf-8", "utf8", "us-ascii", "ascii":
+		return UTF8, true
+	case "gb18030":
+		return GB18030, true
+	case "gbk", "gb2312", "cp936":
+		return GBK, true
 	}
-	decoded, err := simplifiedchinese.GB18030.NewDecoder().Bytes(b)
-	if err != nil || !utf8.Valid(decoded) || strings.ContainsRune(string(decoded), utf8.RuneError) {
+	return UTF8, false
+}
+
+// Decode returns the text of b. ok is false if b is not in this encoding.
+func (e Encoding) Decode(b []byte) (text string, ok bool) {
+	if e != UTF8 {
+		return decodeGB(b, e == GBK)
+	}
+	if !utf8.Valid(b) {
 		return "", false
 	}
-	return string(decoded), true
+	return string(b), true
 }
 
-// DecodeUTF16 decodes big-endian UTF-16, as used in a BMPString. It drops an odd last byte.
-func DecodeUTF16(b []byte) string {
-	units := make([]uint16, len(b)/2)
-	for i := range units {
-		units[i] = binary.BigEndian.Uint16(b[2*i:])
+// Decode reads a value that must be UTF-8, and in which some programs write GB 18030. ok is false if b is neither.
+func Decode(b []byte) (text string, ok bool) {
+	if text, ok = UTF8.Decode(b); ok {
+		return text, true
 	}
-	return string(utf16.Decode(units))
+	return GBK.Decode(b)
 }
 
-// Reader converts input from the named encoding to UTF-8, for encoding/xml. ok is false if the encoding is unsupported.
-func Reader(name string, input io.Reader) (r io.Reader, ok bool) {
-	switch strings.ToLower(name) {
-	case "utf8", "us-ascii", "ascii":
-		return input, true
-	case "gb18030", "gbk", "gb2312":
-		return simplifiedchinese.GB18030.NewDecoder().Reader(input), true
+// DecodeUTF16 decodes UTF-16; a BMPString is big-endian. ok is false for an odd length or half a surrogate pair.
+func DecodeUTF16(b []byte, order binary.ByteOrder) (text string, ok bool) {
+	var out []byte
+	for ; len(b) >= 2; b = b[2:] {
+		r := rune(order.Uint16(b))
+		if utf16.IsSurrogate(r) {
+			if b = b[2:]; len(b) < 2 {
+				return "", false
+			}
+			if r = utf16.DecodeRune(r, rune(order.Uint16(b))); r == utf8.RuneError {
+				return "", false
+			}
+		}
+		out = utf8.AppendRune(out, r)
 	}
-	return nil, false
+	if len(b) > 0 {
+		return "", false
+	}
+	return string(out), true
+}
+
+// DecodeASN1 reads a string of any ASN.1 type for display. Vendors write UTF-8 and GB 18030 under every tag but BMPString.
+func DecodeASN1(tag asn1.Tag, value []byte) (text string, ok bool) {
+	const bmpString = 30
+	switch tag {
+	case bmpString:
+		return DecodeUTF16(value, binary.BigEndian)
+	case asn1.UTF8String:
+		return Decode(value)
+	}
+	return Guess(value).Decode(value)
+}
+
+var errXML = errors.New("the encoding is unknown, wrong, or declared twice")
+
+// decoded is the rest of an XML file, in UTF-8.
+type decoded struct{ *strings.Reader }
+
+// Reader is a CharsetReader for encoding/xml. It reads all of input at once, so the caller must bound its size.
+func Reader(label string, input io.Reader) (io.Reader, error) {
+	e, known := Named(label)
+	if _, twice := input.(decoded); twice || !known {
+		return nil, errXML
+	}
+	b, err := io.ReadAll(input)
+	if err != nil {
+		return nil, err
+	}
+	text, ok := e.Decode(b)
+	if !ok {
+		return nil, errXML
+	}
+	return decoded{strings.NewReader(text)}, nil
 }

@@ -1,7 +1,8 @@
 package charset_test
 
 import (
-	"io"
+	"encoding/binary"
+	"encoding/xml"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -29,25 +30,48 @@ func TestDecode(t *testing.T) {
 	}
 }
 
+func TestGB18030(t *testing.T) {
+	const in, want = "\xfe\x9f\xfe\x59\xaa\xa1\xa3\xa0\x84\x31\xa4\x37\xe3\x32\x9a\x35", "\u4dae\u9fb4\ue000\ue5e5\ufffd\U0010ffff"
+	if got, ok := charset.GB18030.Decode([]byte(in)); !ok || got != want {
+		t.Errorf("Decode(% x) = %+q, %v, want %+q", in, got, ok, want)
+	}
+	for _, in := range []string{"\x80", "\x81\x7f", "\x81\xff", "\x81\x3a\x81\x30", "\x81\x30\x81", "\x84\x31\xa5\x30", "\x8f\x39\xfe\x39", "\xe3\x32\x9a\x36"} {
+		if got, ok := charset.GB18030.Decode([]byte(in)); ok {
+			t.Errorf("Decode(% x) = %+q, want it refused", in, got)
+		}
+	}
+}
+
+func TestGuess(t *testing.T) {
+	for in, want := range map[string]string{
+		"1,\xca\xa7\xd0\xa7": "1,失效", "\xd6\xa3\xce\xb0": "郑伟", "\xd2\xb6\xc6\xbd": "叶平", "\xd5\xc5\x80": "张€",
+		"失效": "失效", "José·1": "José·1", "Иван": "Иван", "да 是": "да 是", "\ufeffда": "\ufeffда", "\ufeff\xd5\xc5": "",
+	} {
+		if got, _ := charset.Guess([]byte(in)).Decode([]byte(in)); got != want {
+			t.Errorf("Guess(%+q) reads %q, want %q", in, got, want)
+		}
+	}
+}
+
 func TestDecodeUTF16(t *testing.T) {
-	if got := charset.DecodeUTF16([]byte("\x9f\x99\xd8\x40\xdc\x00\x00")); got != "龙𠀀" {
-		t.Errorf("DecodeUTF16 = %q, want 龙𠀀", got)
+	for in, want := range map[string]string{"\x9f\x99\xd8\x40\xdc\x00": "龙𠀀", "\x9f\x99\x00": "", "\xd8\x40": "", "\xd8\x40\x9f\x99": "", "\xdc\x00\xdc\x00": ""} {
+		if got, ok := charset.DecodeUTF16([]byte(in), binary.BigEndian); got != want || ok != (want != "") {
+			t.Errorf("DecodeUTF16(% x) = %q, %v, want %q", in, got, ok, want)
+		}
 	}
 }
 
 func TestReader(t *testing.T) {
-	for name, in := range map[string]string{"GBK": "\xb8\xbd", "gb2312": "\xb8\xbd", "GB18030": "\xb8\xbd", "UTF8": "附"} {
-		r, ok := charset.Reader(name, strings.NewReader(in))
-		if !ok {
-			t.Errorf("Reader(%s) is refused", name)
-			continue
+	for _, c := range []struct{ label, rest, want string }{
+		{"GBK", "<a>\xb8\xbd</a>", "附"}, {"gb2312", "<a>\xb8\xbd</a>", "附"}, {"GB18030", "<a>\xfe\x59</a>", "\u9fb4"}, {"UTF8", "<a>附</a>", "附"},
+		{"UTF-16", "<a>a</a>", ""}, {"GBK", "<a>\xff</a>", ""}, {"GBK", `<?xml version="1.0" encoding="GBK"?><a>a</a>`, ""},
+	} {
+		d := xml.NewDecoder(strings.NewReader(`<?xml version="1.0" encoding="` + c.label + `"?>` + c.rest))
+		d.CharsetReader = charset.Reader
+		var got string
+		if err := d.Decode(&got); got != c.want || (err == nil) != (c.want != "") {
+			t.Errorf("%+q in %s reads %q, %v, want %q", c.rest, c.label, got, err, c.want)
 		}
-		if got, err := io.ReadAll(r); err != nil || string(got) != "附" {
-			t.Errorf("Reader(%s) reads %q, %v, want 附", name, got, err)
-		}
-	}
-	if _, ok := charset.Reader("UTF-16", strings.NewReader("")); ok {
-		t.Error("Reader(UTF-16) is taken, want it refused")
 	}
 }
 

@@ -35,7 +35,7 @@ func ReadSealList(data []byte) ([]EndedSeal, error) {
 	if len(data) > MaxSealList {
 		return nil, trust.Refuse(trust.TooLarge, "the list has more than %d MiB; split it", MaxSealList>>20)
 	}
-	text, ok := charset.Decode(data)
+	text, ok := charset.Guess(data).Decode(data)
 	if !ok {
 		return nil, trust.Refuse(trust.Malformed, "the list is neither UTF-8 nor GB 18030")
 	}

@@ -7,6 +7,7 @@ package enrol
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/csv"
 	"errors"
 	"fmt"
@@ -14,8 +15,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"golang.org/x/text/encoding/unicode"
 
 	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
@@ -85,11 +84,12 @@ func decode(file []byte) (string, error) {
 	if isWorkbook(file) {
 		return "", errors.New("this is a workbook; in the spreadsheet program, choose Save As and the type CSV")
 	}
-	if bytes.HasPrefix(file, []byte("\xff\xfe")) || bytes.HasPrefix(file, []byte("\xfe\xff")) {
-		text, err := unicode.UTF16(unicode.LittleEndian, unicode.ExpectBOM).NewDecoder().Bytes(file)
-		return string(text), err
+	text, ok := charset.Guess(file).Decode(file)
+	if bytes.HasPrefix(file, []byte("\xff\xfe")) {
+		text, ok = charset.DecodeUTF16(file, binary.LittleEndian)
+	} else if bytes.HasPrefix(file, []byte("\xfe\xff")) {
+		text, ok = charset.DecodeUTF16(file, binary.BigEndian)
 	}
-	text, ok := charset.Decode(file)
 	if !ok {
 		return "", errors.New("the spreadsheet is neither UTF-8 nor GB 18030; save it as CSV UTF-8")
 	}

@@ -18,11 +18,21 @@ export function parseTime(text) {
   return new Date(text).toJSON()?.replace(/\.\d+/, "");
 }
 
+// Follows charset.Guesser: 失效 in GBK is valid UTF-8 too. Invalid bytes become U+FFFD, and split refuses their line.
 function decode(bytes) {
+  const text = new TextDecoder().decode(bytes);
+  const marked = bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf;
+  const wide = text.match(/[^\0-\x7f]/g) ?? [];
+  const han = wide.every((c) => c < "\u0800" && c.charCodeAt(0) % 64 > 32) && wide.some((c) => c >= "\u0250");
+  return !marked && (han || !isUTF8(bytes)) ? new TextDecoder("gb18030").decode(bytes) : text;
+}
+
+function isUTF8(bytes) {
   try {
-    return new TextDecoder("utf-8", { fatal: true }).decode(bytes);
+    new TextDecoder("utf-8", { fatal: true }).decode(bytes);
+    return true;
   } catch {
-    return new TextDecoder("gb18030").decode(bytes);
+    return false;
   }
 }
 

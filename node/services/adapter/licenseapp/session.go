@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/services/adapter"
+	"github.com/hutong-project/hutong/node/services/sharing/dialect"
 )
 
 const (
@@ -142,7 +143,12 @@ func (a *Adapter) send(ctx context.Context, path string, query url.Values, body 
 		return envelope{unauthorized: true}, nil
 	case response.StatusCode >= 500 || response.StatusCode == http.StatusTooManyRequests:
 		return e, fmt.Errorf("HTTP status %d", response.StatusCode)
-	case json.Unmarshal(content, &e) != nil || e.Ack == "":
+	}
+	reader := dialect.Reader{Charset: dialect.CharsetOf(response.Header)}
+	switch text := reader.Decode(content); {
+	case reader.Err != nil: // encoding/json would replace the bytes
+		return e, unusable("charset")
+	case json.Unmarshal([]byte(text), &e) != nil || e.Ack == "":
 		return envelope{}, unusable("ack_code")
 	}
 	for i := range e.Errors { // a message may quote the code, whose sender must not choose what the error means

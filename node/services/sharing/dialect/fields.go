@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/names"
 )
 
 // Long names of GB/T 36903.
@@ -112,12 +114,24 @@ func (r *Reader) field(name string, v any) string {
 	return r.Text(v)
 }
 
-// Equal reports whether two values of a field agree. It ignores the notation of dates and the case of the X in a holder's number.
-func Equal(name, a, b string) bool {
-	if strings.HasSuffix(name, "Date") {
-		x, okA := parseTime(a)
-		y, okB := parseTime(b)
-		return a == b || okA && okB && x.Format(time.DateOnly) == y.Format(time.DateOnly)
+// Compare compares the stated value of a field with the stored one: names and numbers as package names does, and dates in any notation.
+// A stored value that is absent or masked agrees with nothing, not even with itself.
+func Compare(field, stated, stored string) ask.Match {
+	switch {
+	case field == HolderNumber:
+		return names.CompareNumbers(stated, stored)
+	case strings.HasSuffix(field, "Name") || strings.HasSuffix(field, "姓名"):
+		return names.Compare(stated, stored)
+	case stored == "" || field != Identifier && names.Masked(stored):
+		return ask.CannotTell
+	case stated == stored || strings.HasSuffix(field, "Date") && sameDay(stated, stored):
+		return ask.Same
 	}
-	return a == b || name == HolderNumber && strings.EqualFold(a, b)
+	return ask.Different
+}
+
+func sameDay(a, b string) bool {
+	x, okA := parseTime(a)
+	y, okB := parseTime(b)
+	return okA && okB && x.Format(time.DateOnly) == y.Format(time.DateOnly)
 }

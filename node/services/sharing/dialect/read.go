@@ -13,10 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
 // Limits of a message.
@@ -34,6 +32,8 @@ type Object = map[string]any
 
 // A Reader reads the parts of one message. After a failure its methods return zero values for the bad part, and Err is set.
 type Reader struct {
+	Charset string // the declared encoding; see CharsetOf
+
 	Err      error    // the first failure
 	Oddities []string // tolerated deviations, each once; docs/integrate/sharing.md lists them
 }
@@ -68,13 +68,12 @@ func (r *Reader) trim(text []byte) []byte {
 	return bytes.TrimSpace(text)
 }
 
-// JSON parses one value in UTF-8 or GB 18030. It rejects repeated members.
-func (r *Reader) JSON(text []byte) any {
-	if text = r.trim(text); !utf8.Valid(text) {
-		decoded, ok := charset.Decode(text)
-		r.Note("gb18030", ok)
-		text = []byte(decoded)
-	}
+// JSON parses one value in the declared encoding. It rejects repeated members.
+func (r *Reader) JSON(text []byte) any { return r.parse([]byte(r.Decode(r.trim(text)))) }
+
+// parse is JSON for decoded text.
+func (r *Reader) parse(text []byte) any {
+	text = r.trim(text)
 	p := parser{Decoder: json.NewDecoder(bytes.NewReader(text))}
 	p.UseNumber()
 	v := p.value(0)
@@ -148,7 +147,7 @@ func (r *Reader) nested(v any) any {
 		return v
 	}
 	if text := r.Text(v); text != "" {
-		return r.JSON([]byte(text))
+		return r.parse([]byte(text))
 	}
 	return nil
 }

@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/hutong-project/hutong/trust/encoding/charset"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
@@ -30,23 +29,21 @@ type File struct {
 // Read calls each with every row that is not blank. It ignores since.
 func (f File) Read(ctx context.Context, _ time.Time, each func(*Row) error) (Result, error) {
 	// One encoding holds for the whole file, because a line of GB 18030 can be valid UTF-8.
-	isUTF8 := true
+	var guesser charset.Guesser
 	err := eachLine(f.whole(), func(_ int, text []byte) error {
-		isUTF8 = isUTF8 && utf8.Valid(text)
+		guesser.Add(text)
 		return ctx.Err()
 	})
 	if err != nil {
 		return Result{}, err
 	}
-	r := f.whole()
-	if start := make([]byte, len(byteOrderMark)); !isUTF8 {
-		if _, _ = f.Content.ReadAt(start, 0); string(start) != byteOrderMark { // a shorter file has none
-			r, _ = charset.Reader("gb18030", r)
-		}
-	}
 	var parse func(text []byte, row *Row) // set by the first line
 	var row Row
-	err = eachLine(r, func(line int, text []byte) (err error) {
+	err = eachLine(f.whole(), func(line int, text []byte) (err error) {
+		decoded, readable := guesser.Encoding().Decode(text)
+		if readable {
+			text = []byte(decoded)
+		}
 		switch text = bytes.TrimPrefix(text, []byte(byteOrderMark)); {
 		case len(bytes.Trim(text, ", \t")) == 0: // spreadsheets append such rows
 			return nil
@@ -58,6 +55,7 @@ func (f File) Read(ctx context.Context, _ time.Time, each func(*Row) error) (Res
 		}
 		row = Row{Line: line}
 		parse(text, &row)
+		row.Malformed = row.Malformed || !readable
 		if err := ctx.Err(); err != nil {
 			return err
 		}

@@ -56,6 +56,8 @@ var files = []struct{ name, text, want string }{
 	{"nothing", "", ""},
 	{"a spreadsheet", "\ufeff状态,证照标识\r\n吊销, A \r\n,\r\n\"a,b\",B\r\n", "2 [A 吊销] false|4 [B a,b] false"},
 	{"GB 18030", "handle,\xd7\xb4\xcc\xac\nA,\xb5\xf5\xcf\xfa\n", "2 [A 吊销] false"},
+	{"GBK that is valid UTF-8", "handle,status\nA,\xca\xa7\xd0\xa7\n", "2 [A 失效] false"},
+	{"bytes of no encoding", "handle,status\nA,\xfe\x59\nB,\xff\n", "2 [A \u9fb4] false|3 [B \xff] true"},
 	{"a line that is cut", "HANDLE,status,reason\nA,valid\n", "2 [A valid] true"},
 	{"JSON", `{"handle":"A","状态":7,"reason":null,"corrects":{"position":3,"index":1}}` + "\n" + `{"handle":"B","statu":"x"}` + "\n{", "1 [A 7 3/1] false|2 [B] true|3 [] true"},
 	{"no header", "SECRET,valid\n", "line 1: column 1 has an unknown name; the first line must name the columns, from: " + known},
