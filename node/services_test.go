@@ -67,7 +67,7 @@ func TestServicesInACluster(t *testing.T) {
 
 	for i := range 10 {
 		guess := person
-		guess.Number = fmt.Sprintf("99000019900102%04d", i)
+		guess.Number = fmt.Sprintf("E%08d", i)
 		want(summary(nodes[i%3].Client.CheckIdentity(ctx, hall, guess)), "not-found")
 	}
 	a, err := abroad.Client.CheckIdentity(ctx, f.Askers[elsewhere].Token, person)

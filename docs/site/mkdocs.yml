@@ -49,6 +49,7 @@ nav:
       - operate/pdf.md
       - operate/code-patterns.md
       - integrate/objections.md
+      - integrate/names.md
       - integrate/records.md
   - Operator | 省级运维:
       - start/operator.md

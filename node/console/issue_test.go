@@ -248,7 +248,7 @@ func (o *issueOffice) uploadFaults() {
 	li.Wait(`[...document.querySelector("tbody").rows].map((row) => row.cells[0].innerText).join() === "3,4,5,6,7,8,10"`)
 	li.Wait(`!document.querySelector("#confirm") && !document.body.innerText.includes("19900101")`)
 
-	li.Upload("#file", o.file(fmt.Sprintf("handle,status\n%032x,\xb5\xf5\xcf\xfa\n%032x,02\n", 1, 2))) // 吊销 in GB 18030
+	li.Upload("#file", o.file(fmt.Sprintf("handle,status\n%032x,\xca\xa7\xd0\xa7\n%032x,02\n", 1, 2))) // 失效 in GBK, which is also valid UTF-8
 	li.Fill("#confirm", "2")
 	li.Press("提请复核 2 行")
 	li.WaitText("h1", "等待复核")

@@ -304,7 +304,11 @@ func askQuestion(v *visit) {
 func askIdentity(v *visit) {
 	var a api.Answer
 	l := v.licence
-	v.send(request{token: v.node.home.askerToken, body: object{"province": l.home().Code, "name": l.holder, "number": l.number, "purpose": "测试"}}, &a)
+	name, number := l.holder, l.number
+	if number[16]%2 == 0 { // every other holder is asked for in another spelling, which must not change the answer
+		name, number = "\u202d"+name+"\ufe00", number[:6]+number[8:17]
+	}
+	v.send(request{token: v.node.home.askerToken, body: object{"province": l.home().Code, "name": name, "number": number, "purpose": "测试"}}, &a)
 	v.detail += fmt.Sprint(a.Outcome, " ", a.Reason, " ", a.Match)
 	switch a.Match {
 	case "same":

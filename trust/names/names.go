@@ -1,4 +1,4 @@
-// Package names compares the names and numbers of holders, as docs/formats/names.md specifies.
+// Package names compares the names and numbers of holders, as docs/integrate/names.md specifies.
 //
 // Two codes of one character are the same. Two characters never are, not even a simplified and a traditional one. Results depend
 // only on the input: the tables are fixed, and do not follow the Unicode version of Go or of a library. All functions are safe for

@@ -56,6 +56,7 @@ func TestBothDialects(t *testing.T) {
 	defer s.Close()
 	must(s.Add(original(1, number, "20991231")))
 	must(s.Add(original(2, "2", "20200101")))
+	must(s.Add(original(4, "110105491231002", "长期")))
 	must(s.Add(original(3, "3", "长期")))
 	if err := s.db.Set(s.key(tableLicence, id(3)), []byte("damaged"), nil); err != nil {
 		t.Fatal(err)
@@ -71,6 +72,8 @@ func TestBothDialects(t *testing.T) {
 		}{
 			{ask.Question{Operation: ask.Search, Holder: ask.Holder{Number: strings.ToLower(number), NumberType: "111"}}, "answered"},
 			{ask.Question{Operation: ask.Search, Holder: ask.Holder{Number: "9", NumberType: "111"}}, "not-found"},
+			{ask.Question{Operation: ask.Search, Holder: ask.Holder{Name: "示例\u200b甲", Number: "11010519491231002Ｘ"}}, "answered"},
+			{ask.Question{Operation: ask.Compare, Identifier: id(4), Fields: fields{"CZZT": "示例 甲", "CZZTDM": "11010519491231002X"}}, "same active"},
 			{ask.Question{Operation: ask.Status, Identifier: id(1)}, "answered active"},
 			{ask.Question{Operation: ask.Status, Identifier: id(2)}, "answered expired"},
 			{ask.Question{Operation: ask.Status, Identifier: id(3)}, "try-later"},

@@ -168,7 +168,7 @@ func TestTenThousandGuesses(t *testing.T) {
 		q := f.question([]ask.Operation{ask.Identity, ask.Compare}[asker%2])
 		q.Authority, q.Holder.Name = identifier.USCC(trusttest.AuthorityCode(shanghai, asker)), name+strings.Repeat(" ", asker)
 		for i := range 200 {
-			q.Identifier, q.Holder.Number = "", fmt.Sprintf("99000019900102%04d", asker*200+i)
+			q.Identifier, q.Holder.Number = "", fmt.Sprintf("E%08d", asker*200+i)
 			if f.home.Ask(t.Context(), q).Outcome == ask.Answered {
 				answered.Add(1)
 			}

@@ -19,3 +19,64 @@ func TestQuestionsGetOneSpellingOfTheIdentifier(t *testing.T) {
 		}
 	}
 }
+
+const rareName, oldNumber = "刘\u4dae", "990000900101001"
+
+func TestSpellingsOfAPerson(t *testing.T) {
+	for _, c := range []struct{ storedName, storedNumber, name, number, match, search string }{
+		{rareName, number, "\u202d刘\ue863\u202c", oldNumber, "same", "answered"},
+		{"刘\ue863", oldNumber, rareName, "９９" + number[2:], "same", "answered"},
+		{"刘?", number, rareName, number, "cannot-tell", "answered"},
+		{"刘?", number, "刘?", number, "cannot-tell", "name-unclear"},
+		{rareName, number, "刘\ue000", number, "cannot-tell", "name-unclear"},
+		{rareName, number, "李?", number, "different", "name-unclear"},
+		{rareName, number, "刘龑", number, "different", "not-found"},
+		{rareName, number, rareName, number[:17] + "8", "bad-number", "bad-number"},
+		{rareName, number[:17] + "8", rareName, number[:17] + "8", "same", "answered"},
+		{rareName, number, rareName, "E12345678", "not-found", "not-found"},
+		{rareName, number, rareName, "\u200b", "incomplete", "incomplete"},
+	} {
+		f := newFixture(t)
+		f.withLibrary().licences[0].Holders = []ask.Holder{{Name: c.storedName, Number: c.storedNumber}}
+		for op, want := range map[ask.Operation]string{ask.Identity: c.match, ask.Compare: c.match, ask.Search: c.search} {
+			q := f.question(op)
+			q.Identifier, q.Holder = "", ask.Holder{Name: c.name, Number: c.number}
+			if op == ask.Compare && want == "same" {
+				want += " active"
+			}
+			if a := f.want(q, want); want == "answered" && len(a.Found) != 1 {
+				t.Errorf("%+q finds %d licences, want 1", c.name, len(a.Found))
+			}
+		}
+	}
+}
+
+func TestSearchJoinsOldAndNewNumbers(t *testing.T) {
+	f := newFixture(t)
+	f.allowSearch()
+	for old, want := range map[ask.Outcome]int{ask.Answered: 2, ask.Malformed: 1, ask.TryLater: 0} {
+		f.store = func(q ask.Question) ask.Answer {
+			if q.Holder.Number != oldNumber {
+				return f.honest(q)
+			} else if old != ask.Answered {
+				return ask.Answer{Outcome: old}
+			}
+			return ask.Answer{Outcome: old, Found: []ask.Found{{Identifier: f.other}}}
+		}
+		if a := f.home.Ask(t.Context(), f.question(ask.Search)); len(a.Found) != want {
+			t.Errorf("with %s for the old number: %s, %d licences, want %d", old, summary(a), len(a.Found), want)
+		}
+	}
+}
+
+func TestSpellingsShareTheLimit(t *testing.T) {
+	f := newFixture(t)
+	f.withLibrary().licences[0].Holders[0].Name = rareName
+	q := f.question(ask.Identity)
+	for i := range defaultPerPerson {
+		q.Holder = ask.Holder{Name: "刘" + string(rune(0xe000+i)), Number: []string{number, oldNumber, "９９" + oldNumber[2:]}[i%3]}
+		f.want(q, "cannot-tell")
+	}
+	q.Holder.Name = rareName
+	f.want(q, "too-many-guesses")
+}

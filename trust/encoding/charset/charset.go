@@ -1,7 +1,7 @@
 // Package charset decodes text that Chinese systems write in GB 18030, GBK, GB 2312 or UTF-16 instead of UTF-8.
 //
 // A successful result is valid UTF-8 with exactly the characters of the input. Invalid bytes fail; nothing is replaced.
-// docs/formats/names.md says where an encoding is declared, and how a file without a declaration is read.
+// docs/integrate/names.md says where an encoding is declared, and how a file without a declaration is read.
 package charset
 
 import (
