@@ -56,6 +56,8 @@ records:                             # records of use (docs/integrate/records.md
 #   openTypes: [11100000000019713D001]    # any asker may ask their status and compare them by identifier; default: none
 #   missesPerPerson: 10              # failed comparisons per hour and asking province
 #   missesPerAsker: 300
+#   offices:                         # names of own askers on their copies; default: the name in the trust list
+#     11310000002420164J: 示例区政务服务中心
 #   rights:                          # allowed without the holder's code
 #     - province: "310000"
 #       authority: 11310000002420164J     # or "*" for all askers of that province

@@ -2,9 +2,11 @@ package config
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 )
 
@@ -17,6 +19,9 @@ type Services struct {
 	IdentityType    string `yaml:"identityType,omitempty"`
 	MissesPerPerson int    `yaml:"missesPerPerson,omitempty"` // failed comparisons per hour and asking province; default 10
 	MissesPerAsker  int    `yaml:"missesPerAsker,omitempty"`  // per hour; default 300
+
+	// Offices maps the 统一社会信用代码 of own askers to the names that their copies show. The default is the name in the trust list.
+	Offices map[string]string `yaml:"offices,omitempty"`
 
 	Codes []CodeRelease `yaml:"codes,omitempty"` // for patterns that differ from the default: the status and a masked name
 }
@@ -61,6 +66,11 @@ type Right struct {
 
 func (s *Services) check(p *problems) {
 	s.checkCodes(p)
+	for _, code := range slices.Sorted(maps.Keys(s.Offices)) {
+		if _, err := identifier.ParseUSCC(code); err != nil || !ask.IsName(s.Offices[code]) {
+			p.add("services.offices", "%.40q, want a 统一社会信用代码 with a name of 1 to %d characters", code, ask.MaxName)
+		}
+	}
 	within(p, "services.missesPerPerson", s.MissesPerPerson, 0, 1_000_000, "1 to 1000000")
 	within(p, "services.missesPerAsker", s.MissesPerAsker, 0, 1_000_000, "1 to 1000000")
 	if n := len(s.IdentityType); n != 0 && n != 21 {

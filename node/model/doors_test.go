@@ -161,7 +161,7 @@ func (v *visit) send(q request, out any) response {
 func (v *visit) choose(forms []form) form {
 	f := forms[v.turn%len(forms)]
 	switch v.detail = f.format; f.format {
-	case ofd.Format, pdf.Format:
+	case ofd.Format, pdf.Format, pdfCopy, printout:
 		v.Scope = model.Sealed
 	case extendedPDF:
 		v.Scope = model.Extended
@@ -286,6 +286,9 @@ func askQuestion(v *visit) {
 	q := object{"operation": v.detail, "identifier": v.licence.identifier, "province": v.licence.home().Code, "purpose": "测试"}
 	if v.detail == "compare" {
 		q["fields"] = object{"certificateHolderName": v.licence.holder}
+	}
+	if v.detail == "copy" {
+		q["format"] = []string{"ofd", "pdf"}[v.turn/5%2]
 	}
 	v.excused = v.detail == "copy" // a copy has no status, and needs a valid seal
 	var a api.Answer

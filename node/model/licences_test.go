@@ -4,12 +4,14 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/model"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/copies"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
@@ -55,7 +57,7 @@ func (l *licence) handleText() string    { return hex.EncodeToString(l.handle[:]
 
 // codes returns the forms that are text.
 func (l *licence) codes() []form {
-	return where(l.forms, func(f form) bool { return f.format != ofd.Format })
+	return where(l.forms, func(f form) bool { return f.format != ofd.Format && f.format != pdfCopy })
 }
 
 func (l *licence) String() string {
@@ -101,7 +103,19 @@ func (l *licence) sign() {
 	}
 	if l.identifier != "" {
 		l.sealFile()
+		l.forms = slices.Insert(l.forms, len(l.forms)-1, l.copies()...)
 	}
+}
+
+// The names of the forms of an annotated copy.
+const pdfCopy, printout = "PDF copy", "code of a printout"
+
+// copies returns a PDF copy of the file, and the code on it. They date from the file's own second, so they must share its verdict.
+func (l *licence) copies() []form {
+	issued := trust.Time(l.truth.Issued)
+	order := copies.Order{Cause: "测试", Format: copies.PDF, Now: issued, Until: issued.Add(copies.MaxLife)}
+	file := must(copies.Make(l.forms[len(l.forms)-1].data, order, copies.Sealer{Key: l.anchor.key}))
+	return []form{{pdfCopy, file}, {printout, []byte(must(qrcode.EncodeCopy(must(pdf.Read(file, nil)), l.anchor.key)))}}
 }
 
 func (l *licence) signCodes() {

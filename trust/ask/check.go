@@ -17,6 +17,7 @@ import (
 // Limits of questions and answers.
 const (
 	MaxPurpose = 200      // characters, as for useCause in CertShare
+	MaxName    = 64       // characters of AuthorityName
 	MaxText    = 256      // characters of a name, number, code or identifier
 	MaxFields  = 256      // entries of Wanted and of a question's Fields
 	MaxBody    = 16 << 10 // bytes of a question's Body
@@ -41,6 +42,7 @@ func (q *Question) Check() error {
 		require(q.From.Valid() && q.Home.Valid(), "from, home", "a province code"),
 		require(slices.Contains([]Operation{Search, Info, Compare, Copy, Status, Identity, Consent, Objection, Code}, q.Operation), "operation", "a known one"),
 		checkText("authority", MaxText, string(q.Authority)),
+		checkText("authorityName", MaxName, q.AuthorityName),
 		checkText("purpose", MaxPurpose, q.Purpose),
 		checkText("clerk", MaxText, q.Clerk),
 		checkText("matter", MaxText, q.Matter.Code, q.Matter.Name),
@@ -56,6 +58,9 @@ func (q *Question) Check() error {
 		require(len(q.Body) <= MaxBody, "body", "at most 16 KiB"),
 	)
 }
+
+// IsName reports whether text can be a question's AuthorityName.
+func IsName(text string) bool { return text != "" && checkText("", MaxName, text) == nil }
 
 // Check validates the form of h, like Question.Check.
 func (h Holder) Check() error { return checkText("holder", MaxText, h.Name, h.Number, h.NumberType) }

@@ -27,25 +27,26 @@ const (
 
 // A Question contains personal data. It must never be logged or stored.
 type Question struct {
-	ID         string            `json:"id"` // 32 random hex digits
-	Time       trust.Time        `json:"time"`
-	From       trust.Province    `json:"from"`
-	Home       trust.Province    `json:"home"`
-	Operation  Operation         `json:"operation"`
-	Authority  identifier.USCC   `json:"authority,omitempty"` // the asker, as authenticated by From
-	Purpose    string            `json:"purpose,omitempty"`
-	Clerk      string            `json:"clerk,omitempty"` // the asker's reference to its clerk
-	Matter     Matter            `json:"matter,omitzero"`
-	Case       string            `json:"case,omitempty"`       // the asker's number of the case (办件编号)
-	HolderCode string            `json:"holderCode,omitempty"` // the holder's single-use authorisation
-	Identifier string            `json:"identifier,omitempty"` // GB/T 36904, or a local identifier.Name
-	Type       string            `json:"type,omitempty"`       // GB/T 36902
-	Holder     Holder            `json:"holder,omitzero"`
-	Wanted     []string          `json:"wanted,omitempty"` // Info: long names of GB/T 36903; empty means all
-	Fields     map[string]string `json:"fields,omitempty"` // Compare
-	Format     string            `json:"format,omitempty"` // Copy: "ofd" or "pdf"
-	Until      trust.Time        `json:"until,omitempty"`  // Copy: the requested expiry
-	Body       json.RawMessage   `json:"body,omitzero"`    // Consent, Objection and Code
+	ID            string            `json:"id"` // 32 random hex digits
+	Time          trust.Time        `json:"time"`
+	From          trust.Province    `json:"from"`
+	Home          trust.Province    `json:"home"`
+	Operation     Operation         `json:"operation"`
+	Authority     identifier.USCC   `json:"authority,omitempty"`     // the asker, as authenticated by From
+	AuthorityName string            `json:"authorityName,omitempty"` // Copy: the asker's name, as From knows it
+	Purpose       string            `json:"purpose,omitempty"`
+	Clerk         string            `json:"clerk,omitempty"` // the asker's reference to its clerk
+	Matter        Matter            `json:"matter,omitzero"`
+	Case          string            `json:"case,omitempty"`       // the asker's number of the case (办件编号)
+	HolderCode    string            `json:"holderCode,omitempty"` // the holder's single-use authorisation
+	Identifier    string            `json:"identifier,omitempty"` // GB/T 36904, or a local identifier.Name
+	Type          string            `json:"type,omitempty"`       // GB/T 36902
+	Holder        Holder            `json:"holder,omitzero"`
+	Wanted        []string          `json:"wanted,omitempty"` // Info: long names of GB/T 36903; empty means all
+	Fields        map[string]string `json:"fields,omitempty"` // Compare
+	Format        string            `json:"format,omitempty"` // Copy: "ofd" or "pdf"
+	Until         trust.Time        `json:"until,omitempty"`  // Copy: the requested expiry
+	Body          json.RawMessage   `json:"body,omitzero"`    // Consent, Objection and Code
 }
 
 // A Matter is the administrative service (政务服务事项) for which an office asks.

@@ -80,6 +80,8 @@ type Credential struct {
 	CopyCauses []string
 	// Original is a copy's statement about the signature that it replaces, or nil.
 	Original *Original
+	// Printout reports that this is the code on a copy's page, which covers only some of the copy's fields.
+	Printout bool
 
 	// KID is the key hint, which may be unsigned. KIDRule describes how to match it.
 	KID     []byte
@@ -122,7 +124,7 @@ type Original struct {
 	Signer   *certs.Certificate
 	Issued   trust.Time
 	Issuance trust.Subject // see statuslog.IssuanceSubject
-	Seals    []Seal        // that of the signature, if it had one, with Subject, Maker and Time
+	Seals    []Seal        // that of the signature, if it had one, with Subject, Time, and Maker or MakerUnnamed
 }
 
 // IsCopy reports whether c is an annotated copy (加注件).

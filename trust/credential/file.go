@@ -2,7 +2,8 @@ package credential
 
 import "github.com/hutong-project/hutong/trust"
 
-// A File describes a document whose signatures cover ranges of its bytes: a sealed PDF. It states no type, identifier or dates.
+// A File describes a document whose signatures cover ranges of its bytes: a sealed PDF. Unless it is an annotated copy, it states
+// no type, identifier or dates.
 //
 // The signature values lie outside the ranges, so anybody can replace them. A revocation must therefore be sought under all Ranges,
 // whoever signed, and also if there is a Flaw. A statement in the file's favour counts only under Own.
@@ -22,3 +23,6 @@ type Range struct {
 	Digest trust.Digest // SM3 of the bytes before and after the signature value
 	End    int          // the length of the revision, in bytes
 }
+
+// IsBareFile reports whether c is a sealed PDF that states nothing, so that only its ranges lead to a status.
+func (c *Credential) IsBareFile() bool { return c.File != nil && !c.IsCopy() }

@@ -49,6 +49,8 @@ type Seal struct {
 	Maker    *certs.Certificate // nil if unreadable
 	Time     trust.Time         // of the sealing, as its signer states it; 0 if absent
 
+	MakerUnnamed bool // the format has no room for Maker, so it may be any of the province's seal makers
+
 	Additional *AdditionalSeal // nil for the seal of the issuer's signature
 }
 
@@ -96,7 +98,6 @@ const (
 	SealFileDiffers       SealCode = "seal-file-differs"       // fails
 	ContentAltered        SealCode = "content-altered"         // fails: a referenced file is changed or missing
 	ContentAppended       SealCode = "content-appended"        // undecided: a later signature changed a covered file
-	ChangedAfterSealing   SealCode = "changed-after-sealing"   // undecided: bytes follow the PDF copy that was sealed
 	ContentNotCovered     SealCode = "content-not-covered"     // undecided: a displayed file or the metadata is unsigned
 	ContentUndecided      SealCode = "content-undecided"       // undecided: unsupported digests or features
 	SealUndecided         SealCode = "seal-undecided"          // undecided: the seal maker cannot be checked

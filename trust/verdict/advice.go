@@ -144,6 +144,10 @@ var (
 		"请核对加注的接收方和用途是否与本次办理相符。",
 		"Check that the marked receiver and purpose match this matter.",
 	}
+	comparePrintout = Advice{
+		"请核对码中的持证人、证照编号和接收方与纸面一致。其余内容须核验加注件的 PDF 文件。",
+		"Compare the holder, the number and the receiver in the code with the paper. For anything else, check the copy's PDF file.",
+	}
 	newCopy = Advice{
 		"请持证人为本次用途重新出具加注件，或出示证照码。",
 		"Ask the holder for a new copy, made for this purpose, or for the credential's own code.",

@@ -1,9 +1,7 @@
 package verdict_test
 
 import (
-	"bytes"
 	"encoding/base64"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"html"
@@ -17,9 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
-	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
-	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
-	"github.com/hutong-project/hutong/trust/credential/pdfcopy"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -41,8 +38,18 @@ func newCopying(t *testing.T, format string) *copying {
 		ID: ask.NewID(), From: "440000", Home: shanghai, Authority: identifier.USCC(cityHall), Purpose: "入学 <&> 登记",
 		Identifier: w.c.Identifier, Format: format, Until: w.q.Now + 3*86400,
 	}
-	order := copies.Order{Cause: copies.CauseOf(&q).String(), Format: format, Now: w.q.Now, Until: q.Until}
+	order := copies.Order{Cause: copies.CauseOf(&q), Format: format, Now: w.q.Now, Until: q.Until}
 	return &copying{w, q, must(copies.Make(w.file, order, copies.Sealer{Key: keys().policeKey}))}
+}
+
+// allCopies returns the three forms of a copy.
+func allCopies(original []byte, now trust.Time, s copies.Sealer) map[string][]byte {
+	all := map[string][]byte{}
+	for _, format := range []string{copies.OFD, copies.PDF} {
+		all[format] = must(copies.Make(original, copies.Order{Cause: "入学", Format: format, Now: now}, s))
+	}
+	all["printout"] = []byte(must(qrcode.EncodeCopy(must(pdf.Read(all[copies.PDF], nil)), s.Key)))
+	return all
 }
 
 func (c *copying) verify(file []byte) *verdict.Verdict {
@@ -87,7 +94,7 @@ func TestCopyMustAnswerTheQuestion(t *testing.T) {
 	foreign := func(marks ...string) func(*copying) { // made by other software
 		return func(c *copying) {
 			c.sealed(func(x *sealing) {
-				x.metadata = append(append(x.metadata, "JZJZZSY", html.EscapeString(copies.CauseOf(&c.question).String())), marks...)
+				x.metadata = append(append(x.metadata, "JZJZZSY", html.EscapeString(copies.CauseOf(&c.question))), marks...)
 			})
 			c.copy = c.file
 		}
@@ -105,6 +112,7 @@ func TestCopyMustAnswerTheQuestion(t *testing.T) {
 		"another home":     {func(c *copying) { c.question.Home = "440000" }, copies.ErrOtherLicence},
 		"another question": {func(c *copying) { c.question.ID = ask.NewID() }, copies.ErrOtherCause},
 		"another receiver": {func(c *copying) { c.question.Authority = identifier.USCC(police) }, copies.ErrOtherCause},
+		"another name":     {func(c *copying) { c.question.AuthorityName = "某局" }, copies.ErrOtherCause},
 		"another purpose":  {func(c *copying) { c.question.Purpose = "入学" }, copies.ErrOtherCause},
 		"a day too long":   {func(c *copying) { c.question.Until -= 86400 }, copies.ErrExpiry},
 		"expiry as a day":  {foreign("JZJYXQJZSJ", lastDay), nil},
@@ -121,60 +129,11 @@ func TestCopyMustAnswerTheQuestion(t *testing.T) {
 
 func TestCopyDisclosesItsCauseOnRequest(t *testing.T) {
 	c := newCopying(t, copies.PDF)
-	for disclose, cause := range map[bool]string{false: "", true: copies.CauseOf(&c.question).String()} {
+	for disclose, cause := range map[bool]string{false: "", true: copies.CauseOf(&c.question)} {
 		c.q.Disclose = disclose
 		if got := *c.verify(c.copy).Credential.Copy; got != (verdict.Copy{Until: c.question.Until, Cause: cause}) {
 			t.Errorf("disclose %v: copy = %+v, want the cause %q", disclose, got, cause)
 		}
-	}
-}
-
-func TestCopyDamagedInTransport(t *testing.T) {
-	c := newCopying(t, copies.PDF)
-	files := [][]byte{append(bytes.Clone(c.copy), "\r\n"...), append(bytes.Clone(c.copy), make([]byte, 500)...)}
-	for _, lost := range []int{1, 2, 8, 100} {
-		files = append(files, c.copy[:len(c.copy)-lost])
-	}
-	for _, file := range files {
-		if v := c.verify(file); v.Result != verdict.NotRead {
-			t.Errorf("%d of %d bytes: verdict = %s %v, want not-read", len(file), len(c.copy), v.Result, codesOf(v))
-		}
-	}
-}
-
-func TestCopyWithLaterBytes(t *testing.T) {
-	c := newCopying(t, copies.PDF)
-	v := c.verify(append(bytes.Clone(c.copy), "9 0 obj\n<<>>\nendobj\n%%EOF\n"...))
-	if v.Result != verdict.Indeterminate || v.Reasons[0].Code != verdict.ChangedAfterSealing {
-		t.Errorf("an update: verdict = %s %v, want changed-after-sealing", v.Result, codesOf(v))
-	}
-	w := newWorld(t)
-	w.pdfWorld()
-	attached := pdftest.Document().Update(pdfbuild.Objects{40: "<<>>stream\n" + string(c.copy) + "endstream"})
-	if v := w.shown().verdictOn(pdftest.Seal(t, attached, byPolice()).Data); !v.Has(verdict.FileStatusNotStated) {
-		t.Errorf("a sealed PDF with the copy attached: verdict = %s %v, want it genuine", v.Result, codesOf(v))
-	}
-}
-
-func TestCopyInAnAlteredPDF(t *testing.T) {
-	c := newCopying(t, copies.PDF)
-	around := func(file []byte) []byte {
-		return []byte("%PDF-1.7\n" + pdfcopy.Marker + hex.EncodeToString(file) + ">\n%%EOF\n")
-	}
-	for name, file := range map[string][]byte{
-		"text, and an update":  append(bytes.Replace(c.copy, []byte("52a06ce8"), []byte("539f59cb"), 1), "9 0 obj"...),
-		"text":                 bytes.Replace(c.copy, []byte("52a06ce8"), []byte("539f59cb"), 1),
-		"text, and a line end": append(bytes.Replace(c.copy, []byte("52a06ce8"), []byte("539f59cb"), 1), '\n'),
-		"longer slot":          bytes.Replace(c.copy, []byte(" >"), []byte("  >"), 1),
-		"around the original":  around(c.file),
-		"around an OFD copy":   around(newCopying(t, copies.OFD).copy),
-	} {
-		if v := c.verify(file); v.Result != verdict.Invalid || !v.Has(verdict.ContentAltered) {
-			t.Errorf("%s: verdict = %s %v, want content-altered", name, v.Result, v.Reasons)
-		}
-	}
-	if v := c.verify(bytes.Replace(c.copy, []byte("         >"), []byte("endstream>"), 1)); v.Result == verdict.Valid {
-		t.Error("a PDF with a keyword in its slot is valid")
 	}
 }
 
@@ -212,9 +171,10 @@ func TestCopyIsNoBetterThanItsOriginal(t *testing.T) {
 		c.sealed(plain)
 		row.change(c.world)
 		successor := copies.Sealer{Key: k.leafKey, Certificate: k.leaf, Seal: seal, Originals: originals}
-		c.copy = must(copies.Make(c.file, copies.Order{Cause: "入学", Now: c.q.Now}, successor))
-		if original, v := c.verify(c.file), c.verify(c.copy); original.Result != row.want || v.Result != row.want {
-			t.Errorf("%s: original %s, copy %s %v, want %s", name, original.Result, v.Result, v.Reasons, row.want)
+		for form, file := range allCopies(c.file, c.q.Now, successor) {
+			if original, v := c.verify(c.file), c.verify(file); original.Result != row.want || v.Result != row.want {
+				t.Errorf("%s: original %s, %s %s %v, want %s", name, original.Result, form, v.Result, v.Reasons, row.want)
+			}
 		}
 	}
 }

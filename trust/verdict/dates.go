@@ -31,6 +31,9 @@ func (j *judgement) judgeDates(v *Verdict) {
 		v.report(CopyEnded, fmt.Sprintf("until %s, requested time %s", j.cred.CopyUntil, j.validAt))
 	} else if j.cred.IsCopy() {
 		v.report(AnnotatedCopy, "")
+		if j.cred.Printout {
+			v.report(PrintedCopy, "")
+		}
 	}
 }
 

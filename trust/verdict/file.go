@@ -19,8 +19,8 @@ func (v *Verdict) judgeEnd(f *credential.File) {
 	v.conclude()
 }
 
-// typeGranted reports whether a may issue the credential's type. A sealed PDF claims no type, and gets none from a: an authority seals
+// typeGranted reports whether a may issue the credential's type. A bare file claims no type, and gets none from a: an authority seals
 // its letters with the key of its licences.
 func (j *judgement) typeGranted(a *list.Anchored) bool {
-	return j.cred.File != nil || slices.Contains(a.CredentialTypes, j.cred.Type)
+	return j.cred.IsBareFile() || slices.Contains(a.CredentialTypes, j.cred.Type)
 }

@@ -26,7 +26,7 @@ func (j *judgement) judgeChain(v *Verdict, s *signer) {
 	}
 	usage := errors.Is(err, certs.ErrKeyUsage) || errors.Is(err, certs.ErrExtendedUsage)
 	switch other := s.path[0].CanIssueType(j.cred.Type); {
-	case other != nil && j.cred.File == nil: // a PDF claims no type
+	case other != nil && !j.cred.IsBareFile(): // which claims no type
 		v.report(CertificateMayNotSign, other.Error())
 	case err == nil:
 	case usage && s.carried == 0 && s.anchor.Pinned():
@@ -166,8 +166,8 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 	if (v.Has(RoleNotGranted) || v.Has(TypeNotGranted)) && j.rulesOut(s.province) && slices.Contains(j.homesOf(a.Authority), a.Province) {
 		v.reportIn(StepGrant, IssuerRuledOut, fmt.Sprintf("%s has listed all its issuers of the type %s", a.Province, quote(j.cred.Type)))
 	}
-	if !a.AllowsFormat(j.cred.Format) {
-		v.report(FormatNotGranted, "format "+quote(j.cred.Format))
+	if !a.AllowsFormat(j.neededFormat()) {
+		v.report(FormatNotGranted, "format "+quote(j.neededFormat()))
 	}
 	// The anchor's own key was checked when its list was evaluated, but a carried certificate was not.
 	if !slices.Contains(s.province.Entry.Algorithms, j.cred.Algorithm) {

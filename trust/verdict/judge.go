@@ -35,6 +35,8 @@ func Judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 	found := judge(v, s, c, in)
 	if c != nil && c.File != nil {
 		found.judgeEnd(c.File)
+	}
+	if c != nil && c.IsBareFile() {
 		(&judgement{view: v, status: s, cred: c, in: in, validAt: found.ValidAt}).concludeFile(found)
 	}
 	if err := in.Budget.Err(); err != nil {
@@ -221,7 +223,7 @@ func preferGoodStanding(verdicts []*Verdict) []*Verdict {
 func (j *judgement) granting(signers []signer) []signer {
 	var granted []signer
 	for _, s := range signers {
-		if j.fitsRole(s.anchor) && j.typeGranted(s.anchor) && s.anchor.AllowsFormat(j.cred.Format) &&
+		if j.fitsRole(s.anchor) && j.typeGranted(s.anchor) && s.anchor.AllowsFormat(j.neededFormat()) &&
 			(j.cred.Authority == "" || j.cred.Authority == s.anchor.Authority) {
 			granted = append(granted, s)
 		}

@@ -61,21 +61,12 @@ func TestConformanceLapses(t *testing.T) {
 		result verdict.Result
 		code   verdict.Code
 	}{
-		"ofd-maker-expired/licence.ofd":            {verdict.Valid, verdict.SealMakerUnusual},
-		"ofd-maker-usage/server.ofd":               {verdict.Valid, verdict.SealMakerUnusual},
-		"ofd-maker-usage/code-and-stamping.ofd":    {verdict.Valid, verdict.SealMakerUnusual},
-		"time-stamper-without-usage/no-usage.ofd":  {verdict.Valid, verdict.TimeStamped},
-		"pdf-copy-cut-short/whole.pdf":             {verdict.Valid, verdict.AnnotatedCopy},
-		"pdf-copy-cut-short/eight-bytes-short.pdf": {verdict.NotRead, verdict.Malformed},
-		"pdf-copy-cut-short/line-end-added.pdf":    {verdict.NotRead, verdict.Malformed},
+		"ofd-maker-expired/licence.ofd":           {verdict.Valid, verdict.SealMakerUnusual},
+		"ofd-maker-usage/server.ofd":              {verdict.Valid, verdict.SealMakerUnusual},
+		"ofd-maker-usage/code-and-stamping.ofd":   {verdict.Valid, verdict.SealMakerUnusual},
+		"time-stamper-without-usage/no-usage.ofd": {verdict.Valid, verdict.TimeStamped},
 	} {
-		c, err := formats.Read(string(read(file)), nil)
-		if err != nil {
-			if v := verdict.Unreadable(nil, err, verdict.Input{}); v.Result != want.result || !v.Has(want.code) {
-				t.Errorf("%s: %v, want %v", file, err, want)
-			}
-			continue
-		}
+		c := must(formats.Read(string(read(file)), nil))
 		w := newWorld(t)
 		w.c, w.q.Now = c, must(trust.ParseTime("2027-01-10T00:00:00Z"))
 		w.national.NextUpdate, w.national.Issued, w.national.Roots = w.q.Now+day, w.q.Now-day, append(w.national.Roots, certificate("ca"))

@@ -10,6 +10,9 @@ import (
 // maxCopyLife is in seconds: the 90 days of a copy and the rest of the last one. It ends the use of a withdrawn key for backdated copies.
 const maxCopyLife trust.Time = 91 * 24 * 3600
 
+// originalFormat is the only format of which copies are made.
+const originalFormat = "OFD"
+
 // fitsRole reports whether a's role lets it sign the credential. A copy maker's copy must expire, and must lead to the status and the
 // issuer of its original.
 func (j *judgement) fitsRole(a *list.Anchored) bool {
@@ -18,6 +21,15 @@ func (j *judgement) fitsRole(a *list.Anchored) bool {
 		return a.HasRole(list.RoleIssuer)
 	}
 	return !j.ofOriginal && c.Original != nil && c.Identifier != "" && !c.CopyUntil.IsZero() && c.CopyUntil <= j.issued+maxCopyLife
+}
+
+// neededFormat returns the format that the signer's anchor must have. A copy needs that of its original, whatever its own form: the
+// grant of PDF is for files that state nothing, and that of HT1 says nothing about sealing.
+func (j *judgement) neededFormat() string {
+	if j.cred.Original != nil {
+		return originalFormat
+	}
+	return j.cred.Format
 }
 
 // judgeOriginal repeats steps 3 to 5 and the status of certificates and seal for the signature that a copy replaces. Otherwise a new seal would

@@ -17,7 +17,6 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
-	"github.com/hutong-project/hutong/trust/credential/pdfcopy"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -174,7 +173,6 @@ var pdfRows = func() []row {
 		{"revoked, and a wrong startxref is added", shownPDF(revoked, appended("startxref\n7\n%%EOF\n")), bad, revokedAndChanged},
 		{"revoked, and an update hides the signature", shownPDF(revoked, updated(withoutSignature())), bad, revokedAndChanged},
 		{"revoked, and an archive is added", shownPDF(revoked, appended("PK\x03\x04PK\x01\x02PK\x05\x06")), bad, revokedAndChanged},
-		{"revoked, and the marker of a copy is added", shownPDF(revoked, appended(pdfcopy.Marker+">")), bad, revokedAndChanged},
 		{"revoked, and a thousand ranges are added", shownPDF(revoked, appended(strings.Repeat("/ByteRange[0 1 2 9999]", 1000))), verdict.NotRead, codes{verdict.TooLarge, verdict.FileRevokedByOther}},
 		{"revoked, and the value is anybody's", shownPDF(revoked, valueOf(byAnybody)), open, codes{verdict.IssuerNotEnrolled, verdict.FileRevokedByOther}},
 		{"revoked, and the value is another authority's", shownPDF(revoked, valueOf(byHarbour)), open, codes{verdict.FileRevokedByOther}},

@@ -62,7 +62,7 @@ var (
 
 // The codes of step 1 for a PDF.
 var (
-	ChangedAfterSealing = define(Code(credential.ChangedAfterSealing), StepStructure, Unknown, "文件在签章之后有改动，签章不涵盖改动的部分", "The file was changed after it was sealed; the seal does not cover the change.", sealedVersion)
+	ChangedAfterSealing = define("changed-after-sealing", StepStructure, Unknown, "文件在签章之后有改动，签章不涵盖改动的部分", "The file was changed after it was sealed; the seal does not cover the change.", sealedVersion)
 	FileRewritten       = define("file-rewritten", StepStructure, Unknown, "文件经软件另存，签章已无法核验", "The file was saved anew by some program, so its seal can no longer be checked.", asIssued)
 	FileEncrypted       = define("file-encrypted", StepStructure, Unread, "文件已加密，无法读取", "The file is encrypted and cannot be read.", unencrypted)
 )
@@ -154,6 +154,7 @@ var (
 var (
 	CodeEnded     = define("code-ended", StepDates, Failed, "证照码已过时，请刷新后再出示；证照本身是否有效，此码不能说明", "This presentation code has expired; the credential itself may still be valid. Ask for a fresh code.", refreshCode)
 	AnnotatedCopy = define("annotated-copy", StepDates, Passed, "这是加注件，仅限所注明的接收方和用途", "This is an annotated copy, only for the receiver and purpose marked on it.", compareMarks)
+	PrintedCopy   = define("printed-copy", StepDates, Passed, "仅核验了加注件上的核验码，未核验纸面内容", "Only the code on the copy was judged, not what is printed around it.", comparePrintout)
 	CopyEnded     = define("copy-ended", StepDates, Failed, "这份加注件已过有效期；证照本身没有到期", "This single-purpose copy has expired; the credential itself has not.", newCopy)
 	Expired       = define("expired", StepDates, Failed, "证照已过有效期", "The credential has expired.", renew)
 	DatesWithheld = define("dates-withheld", StepDates, Unknown, "未出示签发时间或有效期，且持证人隐去了部分内容", "The time of issue or the expiry is not shown, and the holder withholds claims.", discloseDates)

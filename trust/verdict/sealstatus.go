@@ -89,6 +89,15 @@ func (j *judgement) sealAuthorities(s *signer, seal *credential.Seal) []string {
 	if seal.Maker != nil {
 		add(seal.Maker, list.RoleSealMaker)
 	}
+	if seal.MakerUnnamed {
+		for _, a := range s.province.List.Evaluated().Anchors {
+			then, _, _ := a.StatusAt(j.issued)
+			now, _, _ := a.StatusAt(j.in.Now)
+			if a.HasRole(list.RoleSealMaker) && (then == list.Granted || now == list.Granted) && !slices.Contains(authorities, a.Authority) {
+				authorities = append(authorities, a.Authority)
+			}
+		}
+	}
 	if a := seal.Additional; a != nil && a.Signer != nil {
 		add(a.Signer, list.RoleIssuer)
 	}

@@ -30,11 +30,11 @@ type statusFacts struct {
 func (j *judgement) readStatus(s *signer) *statusFacts {
 	f := new(statusFacts)
 	j.deriveSubjects(s.province, f)
-	if id := j.cred.Identifier; id != "" && j.cred.File == nil && !strings.Contains(id, ".") { // a province's own number in place of an identifier
+	if id := j.cred.Identifier; id != "" && !strings.Contains(id, ".") { // a province's own number in place of an identifier
 		local, _ := s.province.Subjects(j.in.SubjectKeys, identifier.LocalName(j.cred.Type, s.anchor.Authority, id))
 		f.subjects = append(f.subjects, local...)
 	}
-	if f.log, f.incomplete = j.log(s.anchor.Province); f.incomplete == nil && j.cred.File == nil { // judgeFileStatus reads its own events
+	if f.log, f.incomplete = j.log(s.anchor.Province); f.incomplete == nil && !j.cred.IsBareFile() { // judgeFileStatus reads its own events
 		f.entries, f.err = f.log.Events(s.anchor.Authority, statuslog.KindCredential, f.subjects...)
 	}
 	return f
@@ -43,8 +43,8 @@ func (j *judgement) readStatus(s *signer) *statusFacts {
 // deriveSubjects finds the subjects of the credential's identifier and handle.
 func (j *judgement) deriveSubjects(p *registry.Province, f *statusFacts) {
 	f.subjects = f.buf[:0]
-	if file := j.cred.File; file != nil {
-		f.subjects, f.missingKeys = p.FileSubjects(j.in.SubjectKeys, file.Own)
+	if j.cred.IsBareFile() {
+		f.subjects, f.missingKeys = p.FileSubjects(j.in.SubjectKeys, j.cred.File.Own)
 	}
 	if j.cred.Identifier != "" {
 		f.subjects, f.missingKeys = p.Subjects(j.in.SubjectKeys, j.cred.Identifier)
@@ -104,7 +104,7 @@ func (j *judgement) judgeStatus(v *Verdict, s *signer, f *statusFacts) {
 	} else if f.missingKeys > 0 { // whatever the coverage, the log may have a revocation under that key
 		v.report(SubjectKeyMissing, fmt.Sprintf("%d subject keys of %s are not available here", f.missingKeys, s.anchor.Province))
 	}
-	if j.cred.File != nil {
+	if j.cred.IsBareFile() {
 		j.judgeFileStatus(v, s, f)
 		return
 	}

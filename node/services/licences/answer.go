@@ -98,6 +98,9 @@ func (s answerer) copy(l *Licence, q *ask.Question) (ask.Answer, error) {
 		return ask.Answer{}, err
 	}
 	order := copies.Order{Cause: q.Purpose, Format: cmp.Or(q.Format, "ofd"), Now: now(), Until: q.Until}
+	order.Warn = func(g copies.Gaps) {
+		s.log.Warn("a PDF copy lacks something, and says so", "type", l.Fields[dialect.TypeCode], "standIns", g.StandIns, "omitted", g.Omitted, "noCode", g.NoCode)
+	}
 	file, err := copies.Make(original, order, s.sealers[i])
 	switch {
 	case errors.Is(err, copies.ErrExpiry):

@@ -22,6 +22,7 @@ import (
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/services/sharing/dialect"
 	"github.com/hutong-project/hutong/trust/credential/copies"
+	"github.com/hutong-project/hutong/trust/credential/pdf/fonts"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/crypto/sm4"
@@ -92,6 +93,13 @@ func Open(dir string, guard keyfile.Guard, sealers ...copies.Sealer) (*Store, er
 	}
 	s.guard, s.sealers = guard, sealers
 	return s, closer.Close()
+}
+
+// UseFonts gives all sealers the fonts for PDF copies. Call it before Serve.
+func (s *Store) UseFonts(set *fonts.Set) {
+	for i := range s.sealers {
+		s.sealers[i].Fonts = set
+	}
 }
 
 // marker binds the database to its key. With another key, every answer would be "not found".

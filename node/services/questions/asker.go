@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/names"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -34,14 +35,32 @@ func NewAsker(cfg Config, home, courier Answerer) *Asker {
 	return &Asker{cfg, home, courier, newCopyChecker(&cfg)}
 }
 
-// Ask sets ID, Time and From, and sends q to one province: q.Home, or else the identifier's Destination, or, without an identifier, the
+// Ask sets ID, Time, From and AuthorityName, and sends q to one province: q.Home, or else the identifier's Destination, or, without an identifier, the
 // own. The caller must have authenticated q.Authority.
 func (s *Asker) Ask(ctx context.Context, q ask.Question) ask.Answer {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	q.ID, q.Time, q.From = ask.NewID(), s.cfg.Now(), s.cfg.Own
+	if q.AuthorityName = ""; q.Operation == ask.Copy {
+		q.AuthorityName = s.nameOf(string(q.Authority))
+	}
 	a, err := s.send(ctx, q)
 	return s.cfg.conclude(&q, a, err)
+}
+
+// nameOf returns the name of one of this province's askers, or "". The asker cannot choose it.
+func (s *Asker) nameOf(code string) string {
+	if name := s.cfg.Settings.Offices[code]; name != "" {
+		return name
+	}
+	if p := s.cfg.Registry.View().Provinces[s.cfg.Own]; p.Counts() && p.HasAuthority(code) {
+		for _, a := range p.List.Evaluated().Anchors {
+			if a.Authority == code && !a.HasRole(list.RoleCA) && ask.IsName(a.Name) {
+				return a.Name
+			}
+		}
+	}
+	return ""
 }
 
 func (s *Asker) send(ctx context.Context, q ask.Question) (a ask.Answer, err error) {

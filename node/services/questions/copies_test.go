@@ -25,7 +25,7 @@ func TestBothNodesCheckCopies(t *testing.T) {
 	}
 	copyOf := func(by ofdtest.Holder, id string) func(ask.Question) []byte {
 		return func(q ask.Question) []byte {
-			return trusttest.Must(copies.Make(original(by, id), copies.Order{Cause: copies.CauseOf(&q).String(), Now: f.now}, copies.Sealer{Key: by.Key}))
+			return trusttest.Must(copies.Make(original(by, id), copies.Order{Cause: copies.CauseOf(&q), Now: f.now}, copies.Sealer{Key: by.Key}))
 		}
 	}
 	asking := f.cfg

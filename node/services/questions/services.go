@@ -56,9 +56,9 @@ type Config struct {
 	SubjectKeys registry.SubjectKeys
 	Now         func() trust.Time
 	Logger      *slog.Logger
+	Settings    config.Services
 
 	// Only a Home uses the rest.
-	Settings   config.Services
 	Key        [32]byte // secret, and the same on all nodes
 	Ledger     Ledger
 	Records    Records  // if nil, questions about credentials are not provided

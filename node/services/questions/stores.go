@@ -203,7 +203,7 @@ func (in *inquiry) askStore(ctx context.Context, c logged, q ask.Question) (a as
 		err = in.call(ctx, s, func() error {
 			f, err := s.Adapter.Copy(ctx, adapter.CopyRequest{
 				Use: adapter.UseOf(&in.q), Identifier: c.Text(),
-				Format: q.Format, Cause: copies.CauseOf(&in.q).String(), Until: q.Until,
+				Format: q.Format, Cause: copies.CauseOf(&in.q), Until: q.Until,
 			})
 			a.File = f.File
 			return err

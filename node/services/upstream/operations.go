@@ -170,7 +170,7 @@ func match(claimed, stored map[string]string) ask.Match {
 }
 
 func (s *Store) copy(ctx context.Context, q *ask.Question) ask.Answer {
-	operation, request := "downloadfile", map[string]string{dialect.Identifier: q.Identifier, "certificateCopyCause": copies.CauseOf(q).String()}
+	operation, request := "downloadfile", map[string]string{dialect.Identifier: q.Identifier, "certificateCopyCause": copies.CauseOf(q)}
 	if s.dialect == dialect.CertShare {
 		operation = "downloadFile"
 	}

@@ -29,6 +29,7 @@ type File struct {
 // Errors that Read returns for a readable PDF.
 var (
 	ErrAltered = errors.New("the file's signature does not verify, so it is not the file that was issued")
+	ErrCopy    = errors.New("the file is an annotated copy, which has the status of its licence; state that by the identifier")
 	ErrOthers  = errors.New("the file was not sealed under an anchor of this authority; only the issuer may state its status")
 )
 
@@ -62,6 +63,9 @@ func (r *Reader) Read(data []byte) (f File, _ error) {
 	}
 	if s := whole.Signer; !r.keys[s.KeyID()] && !r.subjects[s.OrganizationCode()] && !r.subjects[s.SubjectDigest().String()] {
 		return f, ErrOthers
+	}
+	if whole.IsCopy() {
+		return f, ErrCopy
 	}
 	for _, at := range whole.File.Ranges {
 		c := whole

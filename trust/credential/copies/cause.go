@@ -4,35 +4,35 @@ import (
 	"fmt"
 	"regexp"
 
-	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
-	"github.com/hutong-project/hutong/trust/credential/identifier"
 )
 
-// A Cause is the content of 加注件制作事由. GB/T 36903 has no field for a receiver or a question, so the cause names both.
-type Cause struct {
-	Province trust.Province // of the receiver
-	Receiver identifier.USCC
-	Purpose  string
-	Question string // its ID, which the holder's record of use also contains
-}
-
-// CauseOf returns the cause of the copy that q requests.
-func CauseOf(q *ask.Question) Cause { return Cause{q.From, q.Authority, q.Purpose, q.ID} }
-
-// String returns the text for the metadata and the visible mark.
-func (c Cause) String() string {
-	return fmt.Sprintf("仅供%s（%s）用于：%s；编号%s", c.Receiver, c.Province, c.Purpose, c.Question)
-}
-
-// The purpose is the only free text, so it cannot change how the other parts are read.
-var causeText = regexp.MustCompile(`^仅供([0-9A-Z]{18})（([0-9A-Z]{2,6})）用于：(.+)；编号([0-9a-f]{32})$`)
-
-// ParseCause is the inverse of String. It reports false for any other text.
-func ParseCause(text string) (Cause, bool) {
-	m := causeText.FindStringSubmatch(text)
-	if m == nil {
-		return Cause{}, false
+// CauseOf returns the 加注件制作事由 of the copy that q requests. GB/T 36903 has no field for a receiver or a question, so it names both.
+func CauseOf(q *ask.Question) string {
+	receiver := fmt.Sprintf("%s（%s）", q.Authority, q.From)
+	if q.AuthorityName != "" {
+		receiver = fmt.Sprintf("%s（%s，%s）", q.AuthorityName, q.Authority, q.From)
 	}
-	return Cause{trust.Province(m[2]), identifier.USCC(m[1]), m[3], m[4]}, true
+	return fmt.Sprintf("仅供%s用于：%s；编号%s", receiver, q.Purpose, q.ID)
+}
+
+var causeText = regexp.MustCompile(`^仅供(.+?)用于：(.+?)(?:；编号([0-9a-f]{32}))?$`)
+
+// splitCause returns the parts of a cause for display. A text of another form is all purpose.
+func splitCause(cause string) (receiver, purpose, number string) {
+	if m := causeText.FindStringSubmatch(cause); m != nil {
+		return m[1], m[2], m[3]
+	}
+	return "", cause, ""
+}
+
+const markTitle = "加注件 Annotated copy"
+
+// visibleMark returns the paragraphs of the watermark.
+func visibleMark(o Order) []string {
+	mark := []string{markTitle, o.Cause}
+	if receiver, purpose, number := splitCause(o.Cause); number != "" {
+		mark = []string{markTitle, "仅供" + receiver, "用于：" + purpose, "编号 " + number}
+	}
+	return append(mark, "有效期至 Valid until "+chinaTime(o.Until))
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
-	"github.com/hutong-project/hutong/trust/credential/pdfcopy"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -32,10 +32,10 @@ var (
 func Check(v *registry.View, s registry.StatusReader, q *ask.Question, file []byte, in verdict.Input) error {
 	read := ofd.Read // no unwrapping, because a wrapper could also contain the original
 	if q.Format == PDF {
-		read = pdfcopy.Read
+		read = pdf.Read
 	}
 	c, err := read(file, in.Budget)
-	if err != nil {
+	if err != nil || c.File != nil && c.File.Flaw != nil {
 		return ErrFormat // err may quote a path in the file
 	}
 	if err := checkMarks(c, q, in.Now); err != nil {
@@ -65,7 +65,7 @@ func checkMarks(c *credential.Credential, q *ask.Question, now trust.Time) error
 	case len(c.CopyCauses) > 1:
 		return ErrCopyOfCopy
 	}
-	if cause, ok := ParseCause(c.CopyCauses[0]); !ok || cause != CauseOf(q) {
+	if c.CopyCauses[0] != CauseOf(q) {
 		return ErrOtherCause
 	}
 	if !q.Until.IsZero() && c.CopyUntil > endOfDay(q.Until) {

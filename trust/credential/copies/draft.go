@@ -87,7 +87,7 @@ func (d *draft) newID() string {
 	return strconv.FormatUint(d.lastID, 10)
 }
 
-// seal returns the OFD file with this metadata. It may be called repeatedly.
+// seal returns the OFD file with this metadata.
 func (d *draft) seal(items []ofd.Item, s Sealer, now trust.Time) ([]byte, error) {
 	for _, name := range []string{"CustomData", "CuslomData"} { // package ofd reads both, at any depth
 		for _, old := range d.edited[entryFile].FindElements(".//" + name) {

@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/pdf/fonts"
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -33,7 +34,7 @@ const (
 const (
 	DefaultLife = 30 * 24 * time.Hour
 	MaxLife     = 90 * 24 * time.Hour // as for copies of professional certificates (中国人事考试网)
-	MaxCause    = 300                 // characters; fits a Cause with the longest purpose
+	MaxCause    = 340                 // characters; fits CauseOf with the longest name and purpose
 )
 
 // maxSkew is how far the issuer's clock may be ahead of the maker's.
@@ -47,10 +48,12 @@ var (
 
 // An Order describes the copy to make.
 type Order struct {
-	Cause  string // usually from Cause.String
+	Cause  string // usually from CauseOf
 	Format string // OFD (the default) or PDF
 	Now    trust.Time
 	Until  trust.Time // default: Now plus DefaultLife
+
+	Warn func(Gaps) // called if a PDF copy lacks something; may be nil
 }
 
 // A Sealer seals copies. Verifiers accept them only from an issuer of the original's type or a copy maker of its authority.
@@ -61,6 +64,8 @@ type Sealer struct {
 
 	// Originals lists the signers whose originals it copies, in addition to those sealed with Key.
 	Originals []*certs.Certificate
+
+	Fonts *fonts.Set // for PDF copies; without any, Chinese characters become boxes
 }
 
 // Make returns a marked and newly sealed copy of an OFD file. The copy contains none of the original's signatures, so its receiver
@@ -99,19 +104,14 @@ func Make(original []byte, o Order, s Sealer) ([]byte, error) {
 	}
 	// An original may have these fields as placeholders.
 	items := slices.DeleteFunc(slices.Clone(m.Items), func(i ofd.Item) bool { return copyField.MatchString(i.Name) })
-	visible := []string{"加注件 Annotated copy", o.Cause, "有效期至 Valid until " + chinaTime(o.Until)}
-	if c, ok := ParseCause(o.Cause); ok { // keep the number on one line
-		visible = slices.Replace(visible, 1, 2, strings.TrimSuffix(o.Cause, "；编号"+c.Question), "编号 "+c.Question)
+	if items = append(items, marks...); o.Format == PDF {
+		return makePDF(original, lock, items, o, s)
 	}
-	d, err := newDraft(p, lock, visible)
+	d, err := newDraft(p, lock, visibleMark(o))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrOriginal, err)
 	}
-	seal := func(more ...ofd.Item) ([]byte, error) { return d.seal(slices.Concat(items, marks, more), s, o.Now) }
-	if o.Format == PDF {
-		return makePDF(layOut(visible, slices.Concat(items, marks[:2])), seal)
-	}
-	return seal()
+	return d.seal(items, s, o.Now)
 }
 
 func (o Order) check() error {
@@ -151,7 +151,7 @@ func (s Sealer) accept(r *ofd.Report, issuer []byte) (lock *ofd.Signature, err e
 	}
 	for i := range r.Signatures {
 		signature := &r.Signatures[i]
-		if !passes(signature, sealcheck.StepSignature, sealcheck.StepContent) {
+		if !passes(&signature.Signature, sealcheck.StepSignature, sealcheck.StepContent) {
 			return nil, fmt.Errorf("%w: it was altered, or a seal is invalid", ErrOriginal)
 		}
 		if !s.knows(signature.Signer) {
@@ -178,11 +178,11 @@ func (s Sealer) Copies(signer trust.KeyID) bool {
 
 // locks reports whether s verifies and covers all displayed files.
 func locks(s *ofd.Signature) bool {
-	return passes(s, sealcheck.StepSignature, sealcheck.StepContent, sealcheck.StepReferences, sealcheck.StepCoverage)
+	return passes(&s.Signature, sealcheck.StepSignature, sealcheck.StepContent, sealcheck.StepReferences, sealcheck.StepCoverage)
 }
 
 // passes reports whether s passed these steps and failed no other.
-func passes(s *ofd.Signature, steps ...sealcheck.Step) bool {
+func passes(s *sealcheck.Signature, steps ...sealcheck.Step) bool {
 	for _, step := range steps {
 		if outcome, checked := s.Step(step); !checked || outcome != sealcheck.Passed {
 			return false

@@ -4,15 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"html"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
-	"github.com/hutong-project/hutong/trust/credential/pdfcopy"
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
@@ -23,7 +20,7 @@ const (
 	stamp     = `<ofd:StampAnnot ID="1" PageRef="1" Boundary="9 9 40 40"/>`
 )
 
-var order = Order{Cause: Cause{"310000", authority, "入学登记", ask.NewID()}.String(), Now: ofdtest.Now}
+var order = Order{Cause: CauseOf(&ask.Question{From: "310000", Authority: authority, AuthorityName: "示例区教育局（招生办）", Purpose: "入学登记", ID: ask.NewID()}), Now: ofdtest.Now}
 
 func must[T any](v T, err error) T {
 	if err != nil {
@@ -91,12 +88,15 @@ func TestSealersAndOrders(t *testing.T) {
 	successor.Originals = []*certs.Certificate{must(certs.Parse(s.Certificate))}
 	must(Make(original, order, successor))
 	successor.Seal = nil
-	if _, err := Make(original, order, successor); !errors.Is(err, ErrSealer) {
-		t.Errorf("Make with another signer's seal = %v, want ErrSealer", err)
+	for _, o := range []Order{order, asPDF(order)} {
+		if _, err := Make(original, o, successor); !errors.Is(err, ErrSealer) {
+			t.Errorf("Make with another signer's seal = %v, want ErrSealer", err)
+		}
 	}
 	for _, version := range []int{1, 5} {
 		s := newSealer(t, version)
 		must(Make(must(issue(s, document()).Zip()), order, s))
+		must(Make(must(issue(s, document()).Zip()), asPDF(order), s))
 	}
 	for name, change := range map[string]func(*Order){
 		"no cause":             func(o *Order) { o.Cause = " " },
@@ -110,6 +110,9 @@ func TestSealersAndOrders(t *testing.T) {
 		change(&o)
 		if _, err := Make(original, o, s); err == nil {
 			t.Errorf("%s: Make succeeded", name)
+		}
+		if _, err := Make(original, asPDF(o), s); err == nil && o.Format == "" {
+			t.Errorf("%s: Make of a PDF succeeded", name)
 		}
 	}
 }
@@ -136,45 +139,14 @@ func TestEveryPageIsMarked(t *testing.T) {
 	}
 }
 
-func TestLongValuesContinueOnMarkedPages(t *testing.T) {
-	pages := layOut([]string{"加", "注"}, []ofd.Item{{Name: "经营范围", Value: strings.Repeat("餐", 2000)}})
-	unmarked := slices.ContainsFunc(pages, func(page string) bool { return !strings.Contains(page, "<6ce8>") })
-	if n := strings.Count(strings.Join(pages, ""), "9910"); len(pages) != 2 || n != 2000 || unmarked {
-		t.Errorf("layOut = %d pages, %d characters, unmarked %v; want 2, 2000, false", len(pages), n, unmarked)
-	}
-}
-
-func FuzzCause(f *testing.F) {
-	f.Add(order.Cause)
-	f.Add(strings.Repeat("事", ask.MaxPurpose))
-	f.Fuzz(func(t *testing.T, text string) {
-		if c, ok := ParseCause(text); ok && c.String() != text {
-			t.Errorf("ParseCause(%q) = %q", text, c)
-		}
-		want := Cause{"MO", authority, text, ask.NewID()}
-		if got, _ := ParseCause(want.String()); got != want && text != "" && !strings.Contains(text, "\n") {
-			t.Errorf("ParseCause = %q, want %q", got, want)
-		}
-	})
-}
-
 func FuzzPage(f *testing.F) {
 	s := newSealer(f, 4)
 	f.Add([]byte("<Page><Area><PhysicalBox>0 0 85 54</PhysicalBox></Area></Page>"))
 	f.Fuzz(func(t *testing.T, page []byte) {
-		if _, err := Make(must(issue(s, document().With(ofdbuild.PageFile, page)).Zip()), order, s); err != nil && !errors.Is(err, ErrOriginal) {
-			t.Error(err)
-		}
-	})
-}
-
-func FuzzPDF(f *testing.F) {
-	s, o := newSealer(f, 4), order
-	o.Format = PDF
-	f.Add(must(Make(must(issue(s, document()).Zip()), o, s)))
-	f.Fuzz(func(t *testing.T, file []byte) {
-		if _, err := pdfcopy.Read(file, nil); err == nil && len(bytes.Trim(pdfcopy.Slot(file), "0123456789abcdefABCDEF ")) > 0 {
-			t.Error("Read accepted other bytes in the slot")
+		for _, o := range []Order{order, asPDF(order)} {
+			if _, err := Make(must(issue(s, document().With(ofdbuild.PageFile, page)).Zip()), o, s); err != nil && !errors.Is(err, ErrOriginal) {
+				t.Error(err)
+			}
 		}
 	})
 }

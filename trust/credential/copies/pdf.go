@@ -1,58 +1,74 @@
 package copies
 
 import (
-	"encoding/hex"
-	"errors"
 	"fmt"
-	"strings"
 
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential/eseal"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
-	"github.com/hutong-project/hutong/trust/credential/pdfcopy"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdfdraw"
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// makePDF returns a PDF with these content streams. seal makes the OFD copy to attach, with additional metadata.
-func makePDF(pages []string, seal func(...ofd.Item) ([]byte, error)) ([]byte, error) {
-	// The digest covers the size of the slot, so a trial determines that size first.
-	trial, err := seal()
+// Gaps says what a PDF copy does not show. It has no personal data.
+type Gaps struct {
+	StandIns int      // different characters that no font has; each is a box with its code point
+	Omitted  []string // the codes of what the drawer left out of the licence's pages
+	NoCode   bool     // the certificates and the cause are too long for a QR code
+}
+
+// makePDF returns the sealed PDF of the original's pages, followed by the annotations. items are all of the copy's metadata.
+func makePDF(original []byte, lock *ofd.Signature, items []ofd.Item, o Order, s Sealer) ([]byte, error) {
+	signature := pdfbuild.Signature{
+		SubFilter: "GM.sm2seal", Time: o.Now, Entries: pdf.CopyEntry(items), Room: len(s.Seal) + len(s.Certificate) + 256,
+		Sign: func(signed []byte) ([]byte, error) { return s.sealValue(signed, o.Now) },
+	}
+	claims, err := claimsOf(items, o.Now, s)
 	if err != nil {
 		return nil, err
 	}
-	const spare = 1024 // bytes for the digest field and for differences in compression
-	file := writePDF(pages, hex.EncodedLen(len(trial)+spare))
-	attached, err := seal(ofd.Item{Name: pdfcopy.DigestField, Value: pdfcopy.Digest(file)})
+	n := notes{order: o, items: items, issuer: issuerName(items, lock), authority: claims.Authority}
+	if n.code, err = printoutCode(claims, s); err != nil {
+		return nil, err
+	}
+	doc := pdfdraw.New(s.Fonts)
+	n.omitted = drawPages(doc, original, visibleMark(o))
+	n.write(doc)
+	file, err := sealPDF(doc, signature)
 	if err != nil {
 		return nil, err
 	}
-	if len(attached) > len(trial)+spare {
-		return nil, errors.New("the sealed copy does not fit into the PDF")
+	if gaps := (Gaps{doc.StandIns(), codesOf(n.omitted), n.code == nil}); o.Warn != nil && (gaps.StandIns > 0 || gaps.Omitted != nil || gaps.NoCode) {
+		o.Warn(gaps)
 	}
-	hex.Encode(pdfcopy.Slot(file), attached)
 	return file, nil
 }
 
-// resources names two fonts that viewers supply (ISO 32000-1, 9.6.2.2 and 9.7.5.2), and the watermark's transparency.
-var resources = `<</ExtGState<</Pale<</ca 0.16>>>>/Font<<
-/Latin<</Type/Font/Subtype/Type1/BaseFont/Courier/Encoding/WinAnsiEncoding>>
-/Han` + pdfbuild.HanFont(6) + ">>>>"
+// sealPDF writes the document in one revision with a signature field, so that no prefix of the file is an unsigned PDF.
+func sealPDF(doc *pdfdraw.Document, s pdfbuild.Signature) ([]byte, error) {
+	field := doc.Reserve()
+	value := doc.Reserve()
+	objects := doc.Objects(fmt.Sprintf("/Lang(zh-CN)/AcroForm<</SigFlags 3/Fields[%d 0 R]>>", field), fmt.Sprintf("/Annots[%d 0 R]", field))
+	objects[field] = fmt.Sprintf("<</Type/Annot/Subtype/Widget/FT/Sig/T(Seal)/V %d 0 R/F 132/Rect[0 0 0 0]>>", value)
+	f, err := pdfbuild.File{}.Sign(objects, value, s)
+	return f.Data, err
+}
 
-// writePDF returns a PDF of A4 pages with an empty slot of the given number of bytes.
-func writePDF(pages []string, slot int) []byte {
-	objects := pdfbuild.Objects{
-		1: "<</Type/Catalog/Pages 2 0 R/Lang(zh-CN)/Names<</EmbeddedFiles<</Names[(copy.ofd)3 0 R]>>>>>>",
-		3: "<</Type/Filespec/F(copy.ofd)/UF(copy.ofd)/EF<</F 4 0 R>>>>",
-		4: fmt.Sprintf("<</Type/EmbeddedFile/Filter/ASCIIHexDecode/Length %d%s%s>\nendstream", slot+1, pdfcopy.Marker, strings.Repeat(" ", slot)),
-		5: resources,
-		6: pdfbuild.HanGlyphs(6),
-		7: pdfbuild.HanDescriptor,
+// sealValue returns the seal signature of a PDF's signed bytes, if it passes the checks that need no anchors.
+func (s Sealer) sealValue(signed []byte, now trust.Time) ([]byte, error) {
+	value, err := ofdbuild.Sign(ofdbuild.ToSign(s.Seal, now, signed, pdf.CopyName), s.Key, s.Certificate)
+	if err != nil {
+		return nil, err
 	}
-	var kids strings.Builder
-	for i, content := range pages {
-		page := 8 + 2*i
-		fmt.Fprintf(&kids, "%d 0 R ", page)
-		objects[page] = fmt.Sprintf("<</Type/Page/Parent 2 0 R/MediaBox[0 0 595 842]/Resources 5 0 R/Contents %d 0 R>>", page+1)
-		objects[page+1] = pdfbuild.Stream("", content)
+	b := budget.New(verdict.MaxWork, nil)
+	read, err := sealcheck.Read(value, eseal.NewContent(b, signed), now, b)
+	if err != nil || !passes(read.Verify(sealcheck.Trust{Now: now}, false), sealcheck.StepSignature, sealcheck.StepContent) {
+		return nil, ErrSealer
 	}
-	objects[2] = fmt.Sprintf("<</Type/Pages/Count %d/Kids[%s]>>", len(pages), &kids)
-	return pdfbuild.File{}.Update(objects).Data
+	return value, nil
 }

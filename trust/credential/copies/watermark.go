@@ -62,22 +62,30 @@ func (d *draft) resources(common *etree.Element, document string) *etree.Element
 // A box is a rectangle in millimetres.
 type box struct{ x, y, width, height float64 }
 
-// markWidth is the length of a watermark's lines in ems.
-const markWidth = 26
+// The length of a watermark's lines and their distance, in ems.
+const markWidth, markLeading = 26, 1.4
 
-// draw writes the mark across the centre of a page, rotated by 30°. The longest mark fits within the shorter side.
+// markSize returns the em with which the longest mark fits within the shorter side.
+func (b box) markSize() float64 { return min(b.width, b.height) / 36 }
+
+// markMatrix rotates by 30° and moves to the centre.
+func (b box) markMatrix() [6]float64 {
+	return [6]float64{.866, -.5, .5, .866, b.width / 2, b.height / 2}
+}
+
+// draw writes the mark across a page.
 func (d *draft) draw(layer *etree.Element, page box, font string, mark []string) {
-	size := min(page.width, page.height) / 36
-	lines := wrap(markWidth, mark...)
+	size, matrix := page.markSize(), page.markMatrix()
+	lines := wrap(ems, markWidth, mark...)
 	for i, line := range lines {
 		text := add(layer, "TextObject", "ID", d.newID(), "Font", font, "Size", numbers(size), "Alpha", "110",
-			"Boundary", numbers(page.x, page.y, page.width, page.height), "CTM", numbers(.866, -.5, .5, .866, page.width/2, page.height/2))
+			"Boundary", numbers(page.x, page.y, page.width, page.height), "CTM", numbers(matrix[:]...))
 		add(text, "FillColor", "Value", "200 30 30")
 		var advances []float64
 		for _, r := range line {
 			advances = append(advances, size*ems(string(r)))
 		}
-		y := 1.4 * size * float64(i-len(lines)/2)
+		y := markLeading * size * float64(i-len(lines)/2)
 		add(text, "TextCode", "X", numbers(-size*ems(line)/2), "Y", numbers(y), "DeltaX", numbers(advances...)).SetText(line)
 	}
 }
@@ -96,16 +104,22 @@ func ems(text string) (width float64) {
 	return width
 }
 
-// wrap breaks paragraphs into lines of at most width ems. It replaces each run of whitespace with one space.
-func wrap(width float64, paragraphs ...string) (lines []string) {
+// wrap breaks paragraphs into lines of at most width ems, if possible at a space near the end. It replaces each run of whitespace with
+// one space.
+func wrap(ems func(string) float64, width float64, paragraphs ...string) (lines []string) {
+	const longestWord = 16 // bytes
 	for _, text := range paragraphs {
 		text = strings.Join(strings.Fields(text), " ")
 		start, used := 0, 0.0
 		for i, r := range text {
-			w := ems(string(r))
-			if used += w; used > width {
-				lines, start, used = append(lines, text[start:i]), i, w
+			if used += ems(string(r)); used <= width || r == ' ' {
+				continue
 			}
+			end := i
+			if space := strings.LastIndexByte(text[start:i], ' '); space > 0 && i-start-space <= longestWord {
+				end = start + space + 1
+			}
+			lines, start, used = append(lines, strings.TrimSpace(text[start:end])), end, ems(text[end:i]+string(r))
 		}
 		lines = append(lines, text[start:])
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/pdf"
-	"github.com/hutong-project/hutong/trust/credential/pdfcopy"
 	"github.com/hutong-project/hutong/trust/credential/photo"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/credential/sdjwt"
@@ -70,7 +69,7 @@ func IsFile(text string) bool {
 // Read is ReadAs without a declared kind of file.
 func Read(text string, b *budget.Budget) (*credential.Credential, error) { return ReadAs(text, "", b) }
 
-// ReadAs parses an SD-JWT, an OFD file, a sealed PDF, a PDF copy, or the text or image of a QR code. as is the kind of file that the caller takes text
+// ReadAs parses an SD-JWT, an OFD file, a sealed PDF, or the text or image of a QR code. as is the kind of file that the caller takes text
 // for, as a file name's extension without the dot. It permits the wrappers AsZip, AsMail and AsJSON. Input that is not of a declared
 // kind is rejected, because a viewer for that kind would display something else. Other values of as have no effect.
 //
@@ -134,19 +133,12 @@ func (r reader) read(text string) (*credential.Credential, error) {
 
 var errArchiveToo = fmt.Errorf("%w: it is both an archive and another kind of file", credential.ErrSeveral)
 
-// readPDF parses a sealed PDF or a PDF copy. Neither a copy's marker nor an archive among the unsigned bytes of a sealed PDF changes its
-// format, or they would hide a revocation. An archive among its signed bytes is the issuer's attachment.
-func (r reader) readPDF(text string) (c *credential.Credential, err error) {
-	file := bytesOf(text)
-	isCopy := pdfcopy.Is(file) && pdfcopy.Is(pdf.Head(file, r.b))
-	if !isCopy {
-		c, err = pdf.Read(file, r.b)
-	}
-	switch {
-	case c == nil && containsZip(text):
+// readPDF parses a sealed PDF. An archive among its unsigned bytes does not change its format, or it would hide a revocation. An
+// archive among its signed bytes is the issuer's attachment.
+func (r reader) readPDF(text string) (*credential.Credential, error) {
+	c, err := pdf.Read(bytesOf(text), r.b)
+	if c == nil && containsZip(text) {
 		return nil, errArchiveToo
-	case isCopy:
-		return pdfcopy.Read(file, r.b)
 	}
 	return c, err
 }

@@ -48,12 +48,18 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	if r.signedAgain(p, chosen) {
 		c.Defects = append(c.Defects, credential.Defect{Code: "ofd", Detail: "signed-again"})
 	}
-	m := r.metadata
-	if m == nil {
-		return c, nil
+	if r.metadata != nil {
+		if err := r.metadata.Describe(c); err != nil {
+			return nil, err
+		}
 	}
+	return c, nil
+}
+
+// Describe sets the claims of c. It refuses contradictory metadata as trust.Malformed.
+func (m *Metadata) Describe(c *credential.Credential) error {
 	if m.Contradicts() {
-		return nil, malformed("the metadata contradicts itself, or has a date that cannot be read")
+		return malformed("the metadata contradicts itself, or has a date that cannot be read")
 	}
 	for _, d := range m.Defects {
 		c.Defects = append(c.Defects, credential.Defect{Code: "metadata", Detail: d})
@@ -64,16 +70,16 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 		c.Identifier = m.Identifier
 	}
 	for _, item := range m.Items {
-		if item.Name != originalField {
+		if item.Name != OriginalField {
 			c.Face = append(c.Face, credential.Claim(item))
 			continue
 		}
 		repeated := c.Original != nil
 		if c.Original = parseOriginal(item.Value); c.Original == nil || repeated || !c.IsCopy() {
-			return nil, malformed("%s is unreadable, repeated or not in a copy", originalField)
+			return malformed("%s is unreadable, repeated or not in a copy", OriginalField)
 		}
 	}
-	return c, nil
+	return nil
 }
 
 // issuer returns the index of the issuer's signature as described at Read, or −1. Preferring a later signature that covers everything

@@ -99,6 +99,13 @@ func (p *Package) readMetadata(items []Item) *Metadata {
 	return m
 }
 
+// MetadataOf interprets fields that come from elsewhere than an OFD file.
+func MetadataOf(items []Item) *Metadata {
+	m := &Metadata{Items: items}
+	m.readFields()
+	return m
+}
+
 func (m *Metadata) readFields() {
 	values := make(map[string]string)
 	for _, item := range m.Items {

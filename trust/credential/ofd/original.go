@@ -13,7 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-const originalField = "HutongOriginal"
+// OriginalField is the name of the metadata field of OriginalItem.
+const OriginalField = "HutongOriginal"
 
 // OriginalItem returns the metadata field in which a copy names its original's signature (docs/formats/copy.md).
 func OriginalItem(s *Signature) Item {
@@ -23,7 +24,7 @@ func OriginalItem(s *Signature) Item {
 		seal := statuslog.SealSubject(s.Seal.ID, s.Seal.Name)
 		value += fmt.Sprintf(" %x %s", seal[:], base64.StdEncoding.EncodeToString(s.Seal.Maker))
 	}
-	return Item{originalField, value}
+	return Item{OriginalField, value}
 }
 
 // parseOriginal reverses OriginalItem. It returns nil for a malformed value.

@@ -2,7 +2,7 @@
 //
 // It finds the signatures, decides which one is the issuer's, and says which bytes each one covers. Package objects reads the file's
 // objects, package eseal the signature values, and package sealcheck applies the rules that PDF shares with OFD. Nothing is read from
-// the pages, so the credential has no type, identifier or dates of validity.
+// the pages, so only an annotated copy, whose signature states them, has a type, an identifier and dates of validity.
 package pdf
 
 // Format is the name of this format in an anchor's formats[].

@@ -12,8 +12,9 @@ import (
 // A signature is a signature dictionary whose range frames its value.
 type signature struct {
 	span
-	value  []byte     // /Contents, with its padding
-	stated trust.Time // /M; 0 if absent or unreadable
+	value  []byte         // /Contents, with its padding
+	stated trust.Time     // /M; 0 if absent or unreadable
+	fields objects.Object // /HutongCopy as written, or nil
 }
 
 // A walk visits the form fields and page annotations of one revision.
@@ -133,7 +134,7 @@ func (w *walk) field(f field) {
 	case len(w.framed) == maxRanges:
 		w.fault = errTooManyRanges
 	default:
-		w.framed = append(w.framed, signature{s, value.Value, parseDate(as[objects.String](w, d.Get("M")).Value)})
+		w.framed = append(w.framed, signature{s, value.Value, parseDate(as[objects.String](w, d.Get("M")).Value), d.Get(CopyName)})
 	}
 }
 

@@ -49,18 +49,6 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	return c, nil
 }
 
-// Head returns the start of file that lies before the gaps of all its byte ranges: nobody can change it without breaking them.
-func Head(file []byte, b *budget.Budget) []byte {
-	head := file
-	declared, _ := declarations(file, b) // Read reports too many
-	for _, d := range declared {
-		if d.covered(file) {
-			head = head[:min(len(head), d.from)]
-		}
-	}
-	return head
-}
-
 func (r *reader) read() (*credential.Credential, error) {
 	declared, tooMany := declarations(r.file, r.budget)
 	var spans []span
@@ -100,11 +88,12 @@ func (r *reader) read() (*credential.Credential, error) {
 // whyNone returns why a file has no signature that frames its value.
 func (r *reader) whyNone(w *walk, declared []declaration) error {
 	beyond := func(d declaration) bool { return d.end > len(r.file) && d.from < len(r.file) && r.file[d.from] == '<' }
+	lacksLineEnd := func(d declaration) bool { return beyond(d) && d.delimited(r.file) && d.end-len(r.file) <= len("\r\n") }
 	displaced := func(d declaration) bool { return !d.delimited(r.file) || d.end != len(r.file) }
 	switch {
 	case errors.Is(w.damage, objects.ErrEncrypted):
 		return credential.ErrEncrypted
-	case !endsWithMarker(r.file) && slices.ContainsFunc(declared, beyond):
+	case !endsWithMarker(r.file) && slices.ContainsFunc(declared, beyond), slices.ContainsFunc(declared, lacksLineEnd):
 		return trust.Refuse(trust.Malformed, "the PDF is cut short: its signature covers more bytes than it has")
 	case w.unframed > 0, w.damage != nil && slices.ContainsFunc(declared, displaced):
 		return credential.ErrRewritten
@@ -138,6 +127,11 @@ func (r *reader) credential(framed []signature) (*credential.Credential, error) 
 	own, c := framed[issuer], all[issuer].Credential(Format)
 	c.Sealed, c.Seals = all, sealcheck.Seals(all, issuer, func(int) bool { return true })
 	c.File = &credential.File{Own: r.sums[own.span], Sealed: own.end}
+	if value := all[issuer].Parsed.Sealed; value != nil && value.Property == CopyName {
+		if err := r.readCopy(c, own); err != nil {
+			return nil, err
+		}
+	}
 	for _, d := range all[issuer].Defects {
 		c.Defects = append(c.Defects, credential.Defect{Code: "pdf", Detail: d})
 	}

@@ -58,11 +58,16 @@ func Encode(c Claims, key *sm2sig.PrivateKey, chain [][]byte) (string, error) {
 	if fault := c.fault(); fault != "" {
 		return "", fmt.Errorf("encoding an HT1 code: %s", fault)
 	}
+	return sign(c.payload(), key, chain, appendStored)
+}
+
+// sign returns the QR text of a payload. pack appends the zlib stream of its second argument to the first.
+func sign(claims any, key *sm2sig.PrivateKey, chain [][]byte, pack func(dst, cose []byte) []byte) (string, error) {
 	protected, err := protectedHeader(key, chain)
 	if err != nil {
 		return "", fmt.Errorf("encoding an HT1 code: %w", err)
 	}
-	payload, err := deterministic.Marshal(c.payload())
+	payload, err := deterministic.Marshal(claims)
 	if err != nil {
 		return "", fmt.Errorf("encoding an HT1 code: %w", err)
 	}
@@ -77,7 +82,7 @@ func Encode(c Claims, key *sm2sig.PrivateKey, chain [][]byte) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("encoding an HT1 code: %w", err)
 	}
-	text, err := encodeText(FormatHT1, cose)
+	text, err := packedText(FormatHT1, pack(nil, cose))
 	if err != nil {
 		return "", fmt.Errorf("encoding an HT1 code: %w", err)
 	}
@@ -88,9 +93,8 @@ func Encode(c Claims, key *sm2sig.PrivateKey, chain [][]byte) (string, error) {
 	return text, nil
 }
 
-// encodeText returns the QR text of a COSE message.
-func encodeText(format string, cose []byte) (string, error) {
-	compressed := appendStored(nil, cose)
+// packedText returns the QR text of a zlib stream.
+func packedText(format string, compressed []byte) (string, error) {
 	text := appendBase45([]byte(format+":"), compressed)
 	if len(text) > MaxPrintable {
 		return "", fmt.Errorf("%d characters, a QR code holds at most %d", len(text), MaxPrintable)

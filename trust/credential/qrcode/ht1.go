@@ -1,6 +1,8 @@
 package qrcode
 
 import (
+	"bytes"
+
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
@@ -71,7 +73,11 @@ func readHT1(cose []byte) (*credential.Credential, error) {
 	if fault := readProtected(c, message[at:at+length]); fault != "" {
 		return nil, refuse(StageCOSE, "%s", fault)
 	}
-	if fault := readClaims(c, message[len(message)-len(payload):]); fault != "" {
+	read := readClaims
+	if bytes.HasPrefix(payload, copyStart) {
+		read = readCopyClaims
+	}
+	if fault := read(c, message[len(message)-len(payload):]); fault != "" {
 		return nil, refuse(StageClaims, "%s", fault)
 	}
 	return c, nil

@@ -9,6 +9,15 @@ import (
 // PNG renders text as a QR image in alphanumeric mode, with a quiet zone and eight pixels per module. It uses error correction level M
 // (15%), or L (7%) if the text is too long for M. It rejects text without a format prefix and text that would need byte mode.
 func PNG(text string) ([]byte, error) {
+	code, err := Symbol(text)
+	if err != nil {
+		return nil, err
+	}
+	return code.PNG(), nil
+}
+
+// Symbol returns the modules that PNG draws, without the quiet zone.
+func Symbol(text string) (*qr.Code, error) {
 	if len(text) > MaxPrintable {
 		return nil, fmt.Errorf("drawing a QR code: %d characters, at most %d fit", len(text), MaxPrintable)
 	}
@@ -26,5 +35,5 @@ func PNG(text string) ([]byte, error) {
 			return nil, fmt.Errorf("drawing a QR code: %w", err)
 		}
 	}
-	return code.PNG(), nil
+	return code, nil
 }

@@ -37,6 +37,7 @@ func issuerCopy() *cobra.Command {
 	c.Flags().StringVar(&files.certificate, "certificate", "", "the key's certificate (default: the original's)")
 	c.Flags().StringVar(&files.seal, "seal", "", "the electronic seal, in DER (default: the original's)")
 	c.Flags().StringVar(&files.originals, "original-signers", "", "certificates of other keys whose originals may be copied")
+	fontPaths := cli.FontFlag(c)
 	cli.Require(c, "cause", "out")
 	return cli.Does(c, func(args []string) (err error) {
 		order := copies.Order{Cause: cause, Format: strings.ToLower(strings.TrimPrefix(filepath.Ext(out), ".")), Now: cli.Now()}
@@ -54,6 +55,12 @@ func issuerCopy() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if order.Format == copies.PDF {
+			order.Warn = func(g copies.Gaps) { warnOfGaps(c, g) }
+			if sealer.Fonts, err = cli.LoadFonts(c, *fontPaths); err != nil {
+				return err
+			}
+		}
 		file, err := copies.Make(original, order, sealer)
 		if err != nil {
 			return err
@@ -63,6 +70,18 @@ func issuerCopy() *cobra.Command {
 		}
 		return cli.Emit(c, copyOutput{out, order.Format, order.Until}, func(w words.Printer) { w.Printf("wrote %s, valid until %s\n", out, order.Until) })
 	})
+}
+
+func warnOfGaps(c *cobra.Command, g copies.Gaps) {
+	if g.StandIns > 0 {
+		cli.Stderr(c).Printf("warning: characters that no font has: %d; the copy shows a box with the code point for each. Add a font with --font\n", g.StandIns)
+	}
+	if len(g.Omitted) > 0 {
+		cli.Stderr(c).Printf("warning: the copy says that parts of the licence's pages are not drawn: %s\n", strings.Join(g.Omitted, ", "))
+	}
+	if g.NoCode {
+		cli.Stderr(c).Printf("warning: the certificates and the cause do not fit into a QR code, so a printout cannot be checked\n")
+	}
 }
 
 func copyExpiry(text string, now trust.Time) (trust.Time, error) {

@@ -30,6 +30,7 @@ func StoreCommand() *cobra.Command {
 add, list and remove need a stopped store. A running store accepts new files at POST /licences.`
 	listen := c.Flags().String("listen", "127.0.0.1:8200", "host:port; any address but loopback needs TLS")
 	issuers := c.Flags().StringArray("issuer", nil, "key directory of an authority, to seal copies of its licences; may be repeated")
+	fontPaths := cli.FontFlag(c)
 	certificate := c.Flags().String("tls-certificate", "", "PEM file with the server's certificate chain")
 	key := c.Flags().String("tls-key", "", "PEM file with the server's key")
 	c.MarkFlagsRequiredTogether("tls-certificate", "tls-key")
@@ -37,6 +38,13 @@ add, list and remove need a stopped store. A running store accepts new files at 
 	c.MarkFlagsMutuallyExclusive("tls-certificate", "tlcp-server-cert")
 	c.AddCommand(storeInit(), storeAdd(), storeList(), storeRemove(), storeCode())
 	withStore(c, issuers, func(s *licences.Store, guard keyfile.Guard, _ []string) error {
+		if len(*issuers) > 0 {
+			set, err := cli.LoadFonts(c, *fontPaths)
+			if err != nil {
+				return err
+			}
+			s.UseFonts(set)
+		}
 		l, err := listenOn(*listen, guard)
 		if err != nil {
 			return err
@@ -44,7 +52,7 @@ add, list and remove need a stopped store. A running store accepts new files at 
 		s.UseVerifier(verifierOf(c))
 		return s.Serve(c.Context(), l, cli.ServiceLog(c, slog.LevelInfo))
 	})
-	return signedService(c, []string{"issuer", "tls-certificate", "tls-key"}, licences.NodeTokenFile, licences.AdminTokenFile)
+	return signedService(c, []string{"issuer", "font", "tls-certificate", "tls-key"}, licences.NodeTokenFile, licences.AdminTokenFile)
 }
 
 // listenPrivately listens with TLS, or else on loopback.

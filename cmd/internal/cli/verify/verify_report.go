@@ -26,7 +26,7 @@ func printVerdict(w words.Printer, v *verdict.Verdict) {
 		cli.Indented(w, 2, "Disputed since %s. This does not change the result.", since)
 	}
 	var about cli.Table
-	if c := v.Credential; c != nil && c.Format == pdf.Format {
+	if c := v.Credential; c != nil && c.Format == pdf.Format && c.Copy == nil {
 		describePDF(&about, c)
 	} else if c != nil {
 		kind := phrase.New("%s", c.Format)

@@ -32,7 +32,7 @@ export const typeOf = (v) =>
 export const provinceOf = ({ issuer, home: from = issuer }) => (from ? t(from.provinceZh, from.provinceEn) : "");
 
 /** Reports whether a verdict is about a sealed PDF. That may be a letter, so the page calls it a file and gives it no type or lifetime. */
-export const isPDF = (v) => v.credential?.format === "PDF";
+export const isPDF = (v) => v.credential?.format === "PDF" && !v.credential.copy; // A copy states its licence.
 
 // Returns the reasons in the words for v: a PDF is a file.
 const reasonsOf = (v) => v.reasons.map((r) => (isPDF(v) ? { ...r, zh: r.zh.replace(/证照/g, "文件"), en: r.en.replace(/credential/g, "file") } : r));

@@ -42,7 +42,13 @@ func (f File) Seal(s Signature) (File, error) {
 	}
 	objects[holder] = fmt.Sprintf("<</Type/Annot/Subtype/%s/FT/Sig/T(Seal%d)/V %[2]d 0 R/P %d 0 R/F 132/Rect[400 500 480 580]/AP<</N %d 0 R>>>>",
 		subtype, value, PageObject, AppearanceObject)
+	return f.Sign(objects, value, s)
+}
 
+// Sign returns the file with one more revision, which has the objects and, as the object value, the signature's dictionary. The caller's
+// objects must hang it on a field; s.Annotation has no effect. It fails as Seal does.
+func (f File) Sign(objects Objects, value int, s Signature) (File, error) {
+	objects = maps.Clone(objects)
 	if s.Time != 0 {
 		s.Entries += time.Unix(int64(s.Time), 0).In(time.FixedZone("", 8*60*60)).Format("/M(D:20060102150405") + "+08'00')"
 	}
@@ -52,9 +58,8 @@ func (f File) Seal(s Signature) (File, error) {
 		cmp.Or(s.Filter, "Adobe.PPKLite"), cmp.Or(s.SubFilter, "adbe.pkcs7.detached"), s.Entries, blank, strings.Repeat("00", room))
 	maps.Copy(objects, s.With)
 
-	before := len(f.Data)
 	f = f.Update(objects)
-	at := before + bytes.Index(f.Data[before:], []byte(blank))
+	at := bytes.LastIndex(f.Data, []byte(blank)) // a picture before it may have these bytes too
 	from := at + len(blank)
 	to := from + len("<>") + 2*room
 	r := [4]int{0, from, to, len(f.Data) - to}

@@ -1,0 +1,171 @@
+package copies
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"rsc.io/qr"
+
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdfdraw"
+)
+
+// labels maps the English and short names of GB/T 36903, in lower case, to the Chinese names.
+var labels = func() map[string]string {
+	m := map[string]string{}
+	for label, names := range map[string]string{
+		"证照名称":     "certificateName ZZMC",
+		"证照类型名称":   "certificateTypeName ZZLXMC",
+		"证照类型代码":   "certificateTypeCode ZZLXDM",
+		"证照编号":     "certificateNumber ZZBH",
+		"证照标识":     "certificateIdentifier ZZBS",
+		"证照颁发机构":   "certificateIssuingAuthorityName ZZBFJG 证照颁发机构名称",
+		"证照颁发机构代码": "certificateIssuingAuthorityCode ZZBFJGDM",
+		"证照颁发日期":   "certificateIssuedDate ZZBFRQ",
+		"持证主体":     "certificateHolderName CZZT 持证主体名称 持证人 姓名",
+		"持证主体代码":   "certificateHolderCode CZZTDM",
+		"有效期起始日期":  "certificateEffectiveDate ZZYXQQSRQ",
+		"有效期截止日期":  "certificateExpiringDate ZZYXQJZRQ",
+	} {
+		for name := range strings.FieldsSeq(strings.ToLower(names)) {
+			m[name] = label
+		}
+	}
+	return m
+}()
+
+func labelOf(item ofd.Item) string { return cmp.Or(labels[strings.ToLower(item.Name)], item.Name) }
+
+// valueOf returns the first value with this label, or "".
+func valueOf(items []ofd.Item, label string) string {
+	if i := slices.IndexFunc(items, func(item ofd.Item) bool { return labelOf(item) == label }); i >= 0 {
+		return items[i].Value
+	}
+	return ""
+}
+
+// issuerName returns the name of the issuing authority from the metadata, or else from the original's certificate.
+func issuerName(items []ofd.Item, lock *ofd.Signature) string {
+	return cmp.Or(valueOf(items, "证照颁发机构"), lock.Signer.CommonName())
+}
+
+// The geometry of the annotation pages, in millimetres from the upper left corner of A4.
+const (
+	pageWidth, pageHeight  = 210, 297
+	left, valueLeft, right = 20, 66, 190
+	top, bottom            = 26, 278
+	textSize, lineHeight   = 3.6, 5.4
+
+	module    = 0.6 // of the QR code: seven dots of a printer with 300 dpi
+	quietZone = 4 * module
+)
+
+// notes are the pages that follow the licence's own: the annotations, the code, and the signed fields.
+type notes struct {
+	order             Order
+	items             []ofd.Item
+	issuer, authority string
+	code              *qr.Code // may be nil
+	omitted           []omission
+
+	doc  *pdfdraw.Document
+	page *pdfdraw.Page
+	y    float64 // the baseline of the next line
+}
+
+func (n *notes) write(doc *pdfdraw.Document) {
+	n.doc = doc
+	n.newPage()
+	receiver, purpose, number := splitCause(n.order.Cause)
+	n.row("颁发机构 Issuer", fmt.Sprintf("%s（%s）", n.issuer, n.authority))
+	n.row("接收方 Receiver", receiver)
+	n.row("用途 Purpose", purpose)
+	n.row("编号 Number", number)
+	n.row("制作时间 Made", chinaTime(n.order.Now))
+	n.row("有效期至 Valid until", chinaTime(n.order.Until)+"（北京时间 UTC+8）")
+	for _, o := range n.omitted {
+		n.row("未能绘出 Not drawn", fmt.Sprintf("第 %d 页：%s", o.page, o.ZH), fmt.Sprintf("Page %d: %s", o.page, o.EN))
+	}
+	n.rule()
+	n.writeCode()
+	n.rule()
+	for _, item := range n.items {
+		if !copyField.MatchString(item.Name) && item.Name != ofd.OriginalField {
+			n.row(labelOf(item), item.Value)
+		}
+	}
+	if doc.StandIns() > 0 {
+		n.rule()
+		n.row("缺字 Missing glyphs", "方框代表字库中没有的字，框内是该字的 Unicode 编码。", "A box stands for a character that the fonts lack, and shows its code point.")
+	}
+}
+
+// newPage starts a page. It has no watermark, which would cross the code; its heading says the same.
+func (n *notes) newPage() {
+	n.page = n.doc.AddPage(pageWidth, pageHeight)
+	n.page.Text(left, top, 6.5, markTitle)
+	n.page.Text(left, bottom+9, 2.8, "有效期至 Valid until "+chinaTime(n.order.Until))
+	n.y = top + 1.4*lineHeight
+	n.rule()
+}
+
+// room starts a new page unless this one has so many millimetres left.
+func (n *notes) room(height float64) {
+	if n.y+height > bottom {
+		n.newPage()
+	}
+}
+
+func (n *notes) rule() {
+	n.page.Rectangles([4]float64{left, n.y - textSize, right - left, 0.2})
+	n.y += lineHeight / 2
+}
+
+// row writes a label and its paragraphs side by side. It writes nothing for an empty value.
+func (n *notes) row(label string, paragraphs ...string) {
+	if strings.Join(paragraphs, "") == "" {
+		return
+	}
+	names := wrap(n.doc.Ems, (valueLeft-left-2)/textSize, label)
+	values := wrap(n.doc.Ems, (right-valueLeft)/textSize, paragraphs...)
+	for i := range max(len(names), len(values)) {
+		n.room(0)
+		if i < len(names) {
+			n.page.Text(left, n.y, textSize, names[i])
+		}
+		if i < len(values) {
+			n.page.Text(valueLeft, n.y, textSize, values[i])
+		}
+		n.y += lineHeight
+	}
+	n.y += lineHeight / 4
+}
+
+func (n *notes) writeCode() {
+	const label = "核验 To verify"
+	if n.code == nil {
+		n.row(label, "本加注件没有核验码，打印件无法核验。请核验 PDF 文件本身。", "This copy has no code, so a printout cannot be checked. Check the PDF file itself.")
+		return
+	}
+	n.row(label, "在核验页面上传本文件。打印件请扫描下方的码，并核对持证人和证照编号。",
+		"Drop this file on the check page. For a printout, scan the code and compare the holder and the number.")
+	side := float64(n.code.Size) * module
+	n.room(side + quietZone)
+	var dark [][4]float64
+	for y := range n.code.Size {
+		for x := range n.code.Size {
+			if !n.code.Black(x, y) {
+				continue
+			}
+			if n.code.Black(x-1, y) {
+				dark[len(dark)-1][2] += module
+			} else {
+				dark = append(dark, [4]float64{valueLeft + float64(x)*module, n.y + float64(y)*module - quietZone/2, module, module})
+			}
+		}
+	}
+	n.page.Rectangles(dark...)
+	n.y += side + quietZone + lineHeight
+}

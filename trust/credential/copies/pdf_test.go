@@ -1,0 +1,103 @@
+package copies
+
+import (
+	"bytes"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
+)
+
+func asPDF(o Order) Order {
+	o.Format = PDF
+	return o
+}
+
+// pdfOf returns the PDF copy of a document, and what it lacks.
+func pdfOf(s Sealer, f ofdbuild.Files, o Order) (file []byte, gaps Gaps) {
+	o.Warn = func(g Gaps) { gaps = g }
+	file = must(Make(must(issue(s, f).Zip()), asPDF(o), s))
+	return file, gaps
+}
+
+func TestPDFStatesTheLicenceAndHidesTheOriginal(t *testing.T) {
+	s := newSealer(t, 4)
+	file := must(issue(s, document("有效期截止日期", "2030-01-01", "备注", ") /ByteRange [0 1 2 3]")).Zip())
+	original, data := must(ofd.Read(file, nil)), must(Make(file, asPDF(order), s))
+	c := must(pdf.Read(data, nil))
+	if c.Identifier != licence || c.Type != original.Type || c.Expires != original.Expires || c.CopyUntil != order.Now.Add(DefaultLife) ||
+		!slices.Equal(c.CopyCauses, []string{order.Cause}) || !slices.Equal(c.Face[:len(original.Face)], original.Face) || c.Original.Issued != original.Issued {
+		t.Errorf("the copy states %+v, want the claims of %+v", c, original)
+	}
+	for _, part := range [][]byte{[]byte("PK\x03\x04"), []byte("EmbeddedFile"), hex.AppendEncode(nil, original.Signature[:32])} {
+		if bytes.Contains(data, part) {
+			t.Errorf("the copy contains %q", part)
+		}
+	}
+	if n := bytes.Count(data, []byte("%%EOF")); n != 1 {
+		t.Errorf("the copy has %d revisions, want 1", n)
+	}
+}
+
+func TestPDFReportsItsGaps(t *testing.T) {
+	s := newSealer(t, 4)
+	if _, gaps := pdfOf(s, document(), order); gaps.StandIns == 0 || gaps.NoCode {
+		t.Errorf("without fonts: gaps = %+v, want stand-ins and a code", gaps)
+	}
+	if _, gaps := pdfOf(s, document().With(ofdbuild.PageFile, []byte("<")), order); !slices.Equal(gaps.Omitted, []string{laterPages.Code}) {
+		t.Errorf("with an unreadable page: gaps = %+v, want it reported", gaps)
+	}
+	if _, gaps := pdfOf(s, ofdbuild.Document("ZZBS", "local-1", "ZZLXDM", strings.Repeat("9", 65)), order); !gaps.NoCode {
+		t.Errorf("with a type that no code can hold: gaps = %+v, want no code", gaps)
+	}
+}
+
+func TestLongestCauseFits(t *testing.T) {
+	var text []rune
+	for i := range ask.MaxPurpose {
+		text = append(text, 0x4e00+rune(i*7919%20000))
+	}
+	q := &ask.Question{From: "310000", Authority: authority, AuthorityName: string(text[:ask.MaxName]), Purpose: string(text), ID: ask.NewID()}
+	if _, gaps := pdfOf(newSealer(t, 4), document(), Order{Cause: CauseOf(q), Now: order.Now}); gaps.NoCode {
+		t.Error("the copy has no code")
+	}
+	receiver, purpose, number := splitCause(CauseOf(q))
+	if receiver != fmt.Sprintf("%s（%s，310000）", q.AuthorityName, authority) || purpose != q.Purpose || number != q.ID {
+		t.Errorf("splitCause = %q, %q, %q, want the question's", receiver, purpose, number)
+	}
+}
+
+func TestWrapLosesNothing(t *testing.T) {
+	text := strings.Repeat("餐", 100) + " a few short words " + strings.Repeat("x", 100)
+	lines := wrap(ems, 20, text)
+	tooWide := slices.ContainsFunc(lines, func(line string) bool { return ems(line) > 20.01 })
+	if got := strings.ReplaceAll(strings.Join(lines, ""), " ", ""); got != strings.ReplaceAll(text, " ", "") || tooWide {
+		t.Errorf("wrap = %q", lines)
+	}
+}
+
+// wholeCopy reports whether c has all that ends a copy.
+func wholeCopy(c *credential.Credential) bool {
+	return c.Identifier != "" && !c.CopyUntil.IsZero() && c.Original != nil && c.Original.Signer != nil
+}
+
+func FuzzPDF(f *testing.F) {
+	file, _ := pdfOf(newSealer(f, 4), document(), order)
+	at := bytes.Index(file, []byte("/"+pdf.CopyName))
+	entry := file[at : at+bytes.IndexByte(file[at:], ']')+1]
+	f.Add(bytes.Clone(entry))
+	f.Fuzz(func(t *testing.T, other []byte) {
+		changed := bytes.Clone(file)
+		copy(changed[at:at+len(entry)], append(other, bytes.Repeat([]byte(" "), len(entry))...))
+		if c, err := pdf.Read(changed, nil); err == nil && c.File.Flaw == nil && !wholeCopy(c) {
+			t.Error("Read accepted a copy without its marks")
+		}
+	})
+}

@@ -1,0 +1,96 @@
+package copies
+
+import (
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/fonts"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
+)
+
+var pictures = flag.String("pictures", "", "keep the copies and their renderings in this directory")
+
+// A desk runs programs that see no font of the machine.
+type desk string
+
+func (dir desk) run(t *testing.T, line string) string {
+	t.Helper()
+	words := strings.Fields(line)
+	command := exec.Command(words[0], words[1:]...)
+	command.Dir, command.Env = string(dir), append(os.Environ(), "FONTCONFIG_FILE="+filepath.Join(string(dir), "fonts.conf"))
+	out, err := command.CombinedOutput()
+	if err != nil && words[0] != "pdfsig" { // it fails for a signature that it cannot verify
+		t.Fatalf("%s: %v\n%s", line, err, out)
+	}
+	return string(out)
+}
+
+func (dir desk) write(t *testing.T, name string, data []byte) {
+	t.Helper()
+	if err := os.WriteFile(filepath.Join(string(dir), name), data, 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestPDFInOtherPrograms needs Poppler, MuPDF, qpdf, ZXingReader and Noto Serif CJK. No font has the character U+E000.
+func TestPDFInOtherPrograms(t *testing.T) {
+	tier.Integration.Require(t)
+	const holder, issuer = "王𠅤明", "示例市行政审批局"
+	dir := desk(*pictures)
+	if dir == "" {
+		dir = desk(t.TempDir())
+	}
+	a, o, gaps := ofdtest.NewAuthority(t, authority), asPDF(order), Gaps{}
+	o.Warn = func(g Gaps) { gaps = g }
+	original := a.Specimen(t, "证照名称", "示例执业证", "证照编号", "示例第0001号", "持证主体", holder, "曾用名", "王\ue000明",
+		"证照颁发机构", issuer, "证照颁发日期", "2025-01-01", "证照标识", licence)
+	set := must(fonts.New(must(os.ReadFile("/usr/share/fonts/opentype/noto/NotoSerifCJK-Regular.ttc"))))
+	dir.write(t, "copy.pdf", must(Make(original.Zip(t), o, Sealer{Key: a.Signer.Key, Fonts: set})))
+	dir.write(t, "fonts.conf", []byte("<fontconfig/>"))
+	if gaps.StandIns != 1 || gaps.Omitted != nil || gaps.NoCode {
+		t.Errorf("gaps = %+v, want one stand-in", gaps)
+	}
+
+	onLicence := []string{holder, "王\ue000明", "示例执业证"}
+	inNotes := []string{holder, issuer, "示例区教育局（招生办）", "入学登记", "2026-01-3100:00:00", "方框代表"}
+	for line, texts := range map[string][]string{
+		"qpdf --check copy.pdf":                {"Nosyntaxorstreamencodingerrors"},
+		"pdfsig copy.pdf":                      {"Signature#1:", "SignatureFieldName:Seal", "Totaldocumentsigned"},
+		"pdftotext -raw -l 1 copy.pdf -":       append(onLicence, "加注件"),
+		"pdftotext -raw -f 2 copy.pdf -":       inNotes,
+		"mutool draw -F txt -o - copy.pdf 1":   onLicence,
+		"mutool draw -F txt -o - copy.pdf 2-N": inNotes,
+	} {
+		out := strings.Join(strings.Fields(dir.run(t, line)), "")
+		for _, text := range texts {
+			if !strings.Contains(out, text) {
+				t.Errorf("%s lacks %q:\n%s", line, text, out)
+			}
+		}
+	}
+	if out := dir.run(t, "pdffonts copy.pdf"); !regexp.MustCompile(`-\n[A-Z]{6}\+.* yes yes yes .*\n$`).MatchString(out) {
+		t.Errorf("pdffonts = %s, want one embedded subset with Unicode", out)
+	}
+
+	for prefix, line := range map[string]string{"poppler": "pdftoppm -r 150 -png copy.pdf poppler", "mupdf": "mutool draw -q -r 150 -o mupdf-%d.png copy.pdf"} {
+		if out := dir.run(t, line); strings.Contains(strings.ToLower(out), "error") {
+			t.Errorf("%s: %s", line, out)
+		}
+		picture := string(must(os.ReadFile(filepath.Join(string(dir), prefix+"-2.png"))))
+		for _, shown := range []string{picture, dir.run(t, "ZXingReader -bytes "+prefix+"-2.png")} {
+			c, err := formats.Read(shown, nil)
+			if err != nil || !c.Printout || !wholeCopy(c) || c.Identifier != licence || !slices.Contains(c.Face, credential.Claim{Name: "持证主体", Value: holder}) {
+				t.Errorf("the code in the rendering of %s = %+v, %v", prefix, c, err)
+			}
+		}
+	}
+}

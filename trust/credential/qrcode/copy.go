@@ -1,0 +1,147 @@
+package qrcode
+
+import (
+	"bytes"
+	"compress/zlib"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+)
+
+// The code on the page of an annotated copy is HT1 with another payload. Its maker knows no trust list and no subject key, so it has a
+// certificate and the identifier in place of anchor and handle. See "The code of a printout" in docs/formats/copy.md.
+
+const (
+	claimCopy    = -70002
+	copyElements = 12
+
+	maxIdentifier = 256  // bytes
+	maxCause      = 1360 // bytes: 340 characters
+)
+
+// copyStart begins the payload of a copy's code: a map of three claims, the first of which is exp. Other payloads begin with iss.
+var copyStart = []byte{majorMap<<5 | 3, claimExpires}
+
+type (
+	copyPayload struct {
+		Until  int64      `cbor:"4,keyasint"`
+		Issued int64      `cbor:"6,keyasint"`
+		Own    copyClaims `cbor:"-70002,keyasint"`
+	}
+	copyClaims struct {
+		_                           struct{} `cbor:",toarray"`
+		Type, Authority, Identifier string
+		NotBefore, Expires          int64
+		Cause                       string
+		Face                        [][2]string
+		Seal                        []byte
+		OriginalIssued              int64
+		Issuance, Signer            []byte
+		OriginalSeal                []byte
+	}
+)
+
+// EncodeCopy returns the code for the printouts of the copy c, which needs Signer, Original and one cause. key is Signer's. The code has
+// those of c.Face that HT1 can hold. It fails if the text would exceed MaxPrintable, or if Decode would reject it.
+func EncodeCopy(c *credential.Credential, key *sm2sig.PrivateKey) (string, error) {
+	own := copyClaims{
+		Type: c.Type, Authority: c.Authority, Identifier: c.Identifier, NotBefore: int64(max(0, c.NotBefore)), Expires: int64(c.Expires),
+		Cause: c.CopyCauses[0], Face: [][2]string{}, Seal: sealSubject(c.Seals),
+		OriginalIssued: int64(c.Original.Issued), Issuance: c.Original.Issuance[:], Signer: c.Original.Signer.Raw, OriginalSeal: sealSubject(c.Original.Seals),
+	}
+	for _, claim := range c.Face {
+		if fitsCopy(claim) && len(own.Face) < MaxFace {
+			own.Face = append(own.Face, [2]string{claim.Name, claim.Value})
+		}
+	}
+	return sign(copyPayload{int64(c.CopyUntil), int64(c.Issued), own}, key, [][]byte{c.Signer.Raw}, appendDeflated)
+}
+
+func fitsCopy(c credential.Claim) bool {
+	return isFaceText(c.Name, MaxFaceName) && isFaceText(c.Value, MaxFaceValue) && !credential.NamesIdentifier(c.Name)
+}
+
+func sealSubject(seals []credential.Seal) []byte {
+	if len(seals) == 0 {
+		return []byte{}
+	}
+	return seals[0].Subject[:]
+}
+
+// appendDeflated compresses, because the two certificates and the two seals of a copy are often the same.
+func appendDeflated(dst, data []byte) []byte {
+	out := bytes.NewBuffer(dst)
+	w, _ := zlib.NewWriterLevel(out, zlib.BestCompression) // the level is valid
+	_, _ = w.Write(data)                                   // a Buffer cannot fail
+	_ = w.Close()
+	return out.Bytes()
+}
+
+// readCopyClaims reads the payload {4: exp, 6: iat, -70002: copyClaims}, and returns a description of the error, or "".
+func readCopyClaims(c *credential.Credential, payload []byte) string {
+	r := reader{data: payload, text: string(payload), at: len(copyStart)}
+	c.Printout, c.CopyUntil = true, trust.Time(r.positive(maxTime, "exp"))
+	r.exactly(majorUint, claimIssued, "the second claim key")
+	c.Issued = trust.Time(r.positive(maxTime, "iat"))
+	r.exactly(majorNint, nint(claimCopy), "the last claim key's negative number")
+	r.exactly(majorArray, copyElements, "the count of a copy's claims")
+	c.Type = r.string(0, MaxType, "the credential type")
+	c.Authority = r.string(0, MaxAuthority, "the authority")
+	c.Identifier = r.string(1, maxIdentifier, "the identifier")
+	c.NotBefore, c.Expires = readOptionalTime(&r, "the licence's start"), readOptionalTime(&r, "the licence's expiry")
+	c.CopyCauses = []string{r.string(1, maxCause, "the cause")}
+	c.Face = readFace(&r)
+	c.Seals = readSeal(&r, c.Issued)
+	o := &credential.Original{Issued: trust.Time(r.positive(maxTime, "the original's time"))}
+	copy(o.Issuance[:], r.bytes(len(o.Issuance), len(o.Issuance), "the original's issuance"))
+	signer := r.bytes(1, MaxCertificate, "the original's certificate")
+	o.Seals = readSeal(&r, o.Issued)
+	r.end("the claims")
+	if r.fault != "" {
+		return r.fault
+	}
+	var err error
+	if o.Signer, err = certs.Parse(signer); err != nil {
+		return "the original's certificate is unreadable"
+	}
+	c.Original = o
+	return copyFault(c)
+}
+
+// copyFault describes the first violated rule for the texts of a copy's code, or returns "". It quotes nothing.
+func copyFault(c *credential.Credential) string {
+	switch {
+	case identifier.Check(identifier.Verbatim+c.Identifier) != nil:
+		return "the identifier is malformed"
+	case !isFaceText(c.Type+c.Authority+c.CopyCauses[0], MaxType+MaxAuthority+maxCause):
+		return "the type, the authority or the cause is not plain text"
+	case slices.ContainsFunc(c.Face, func(f credential.Claim) bool { return !fitsCopy(f) }):
+		return "a face claim is not plain text, or is a second identifier"
+	}
+	return ""
+}
+
+// readOptionalTime reads a time, or 0 for none.
+func readOptionalTime(r *reader, what string) trust.Time {
+	n := r.head(majorUint, what)
+	if n > maxTime {
+		r.fail("%s is after 9999", what)
+	}
+	return trust.Time(min(n, maxTime))
+}
+
+// readSeal reads the subject of a seal that was used at the given time, or no bytes for none.
+func readSeal(r *reader, at trust.Time) []credential.Seal {
+	switch subject := r.bytes(0, len(trust.Subject{}), "a seal"); len(subject) {
+	case 0:
+	case len(trust.Subject{}):
+		return []credential.Seal{{Subject: trust.Subject(subject), Time: at, MakerUnnamed: true}}
+	default:
+		r.fail("a seal's subject has %d bytes", len(subject))
+	}
+	return nil
+}

@@ -1,0 +1,70 @@
+package qrcode
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+)
+
+func sampleCopy(t testing.TB) (*credential.Credential, ofdtest.Holder) {
+	signer := ofdtest.NewAuthority(t, "").Signer
+	return &credential.Credential{
+		Type: "T", Authority: "A", Identifier: "local-1", Issued: 200, NotBefore: 50, Expires: 900, CopyUntil: 300, CopyCauses: []string{"入学"},
+		Signer: signer.Certificate, Face: []credential.Claim{{Name: "持证主体", Value: "王𠅤明"}, {Name: "ZZBS", Value: "local-2"}, {Name: "a", Value: "\n"}},
+		Original: &credential.Original{Signer: signer.Certificate, Issued: 100, Issuance: trust.Subject{1}, Seals: []credential.Seal{{Subject: trust.Subject{2}}}},
+	}, signer
+}
+
+func TestCopyRoundTrip(t *testing.T) {
+	want, signer := sampleCopy(t)
+	text, err := EncodeCopy(want, signer.Key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := Decode(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := c.Original
+	if !c.Printout || c.Presentation || c.Handle != nil || c.Identifier != "local-1" || c.Type != "T" || c.Authority != "A" ||
+		c.Issued != 200 || c.NotBefore != 50 || c.Expires != 900 || c.CopyUntil != 300 || !slices.Equal(c.Face, want.Face[:1]) || c.Seals != nil ||
+		o.Issued != 100 || o.Issuance != want.Original.Issuance || o.Seals[0].Subject != (trust.Subject{2}) || o.Seals[0].Time != 100 {
+		t.Errorf("Decode = %+v with %+v, want %+v", c, o, want)
+	}
+	for name, change := range map[string]func(*credential.Credential){
+		"no expiry":      func(c *credential.Credential) { c.CopyUntil = 0 },
+		"no identifier":  func(c *credential.Credential) { c.Identifier = "" },
+		"a space in it":  func(c *credential.Credential) { c.Identifier = "a b" },
+		"reversed cause": func(c *credential.Credential) { c.CopyCauses = []string{"\u202e"} },
+		"no time":        func(c *credential.Credential) { c.Original = &credential.Original{Signer: c.Signer} },
+	} {
+		bad := *want
+		change(&bad)
+		if _, err := EncodeCopy(&bad, signer.Key); err == nil {
+			t.Errorf("%s: EncodeCopy succeeded", name)
+		}
+	}
+}
+
+func FuzzCopyClaims(f *testing.F) {
+	sample, signer := sampleCopy(f)
+	text, _ := EncodeCopy(sample, signer.Key)
+	c, err := Decode(text)
+	if err != nil {
+		f.Fatal(err)
+	}
+	at := len(c.Message) - 1
+	for readCopyClaims(new(credential.Credential), c.Message[at-len(copyStart):]) != "" {
+		at--
+	}
+	f.Add(c.Message[at:])
+	f.Fuzz(func(t *testing.T, rest []byte) {
+		var c credential.Credential
+		if readCopyClaims(&c, slices.Concat(copyStart, rest)) == "" && (c.Identifier == "" || c.CopyUntil <= 0 || c.Original.Signer == nil) {
+			t.Error("accepted a copy without its marks")
+		}
+	})
+}

@@ -1,0 +1,161 @@
+package verdict_test
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/copies"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+func TestCopyDamagedInTransport(t *testing.T) {
+	c := newCopying(t, copies.PDF)
+	files := [][]byte{append(bytes.Clone(c.copy), "\r\n"...), append(bytes.Clone(c.copy), make([]byte, 500)...)}
+	for _, lost := range []int{1, 2, 8, 100} {
+		files = append(files, c.copy[:len(c.copy)-lost])
+	}
+	for _, file := range files {
+		if v := c.verify(file); v.Result != verdict.NotRead {
+			t.Errorf("%d of %d bytes: verdict = %s %v, want not-read", len(file), len(c.copy), v.Result, codesOf(v))
+		}
+	}
+}
+
+func TestCopyWithLaterBytes(t *testing.T) {
+	c := newCopying(t, copies.PDF)
+	v := c.verify(append(bytes.Clone(c.copy), "9 0 obj\n<<>>\nendobj\n%%EOF\n"...))
+	if v.Result != verdict.Indeterminate || v.Reasons[0].Code != verdict.ChangedAfterSealing {
+		t.Errorf("an update: verdict = %s %v, want changed-after-sealing", v.Result, codesOf(v))
+	}
+	w := newWorld(t)
+	w.pdfWorld()
+	attached := pdftest.Document().Update(pdfbuild.Objects{40: "<<>>stream\n" + string(c.copy) + "endstream"})
+	if v := w.shown().verdictOn(pdftest.Seal(t, attached, byPolice()).Data); !v.Has(verdict.FileStatusNotStated) {
+		t.Errorf("a sealed PDF with the copy attached: verdict = %s %v, want it genuine", v.Result, codesOf(v))
+	}
+}
+
+// entryOf returns the fields of a PDF copy as they are written.
+func entryOf(file []byte) string {
+	entry := file[bytes.LastIndex(file, []byte("/"+pdf.CopyName)):]
+	return string(entry[:bytes.IndexByte(entry, ']')+1])
+}
+
+func TestPDFCopyThatWasChanged(t *testing.T) {
+	c := newCopying(t, copies.PDF)
+	inHex := func(s string) []byte { return fmt.Appendf(nil, "%x", s) }
+	for name, file := range map[string][]byte{
+		"a page":      bytes.Replace(c.copy, []byte("MediaBox[0 0"), []byte("MediaBox[9 0"), 1),
+		"its purpose": bytes.Replace(c.copy, inHex("入学"), inHex("贷款"), 1),
+	} {
+		if v := c.verify(file); v.Result != verdict.Invalid || !v.Has(verdict.ContentAltered) {
+			t.Errorf("%s: verdict = %s %v, want content-altered", name, v.Result, v.Reasons)
+		}
+	}
+	under(subjectKey(1), police, 1, statuslog.StatusRevoked)(c.world)
+	for _, update := range []string{"startxref\n7\n%%EOF\n", "9 0 obj\n<</HutongCopy[]>>\nendobj\n%%EOF\n"} {
+		if v := c.verify(append(bytes.Clone(c.copy), update...)); !v.Has(verdict.CredentialRevoked) {
+			t.Errorf("revoked, and %q follows: verdict = %s %v, want credential-revoked", update, v.Result, codesOf(v))
+		}
+	}
+}
+
+// An authority seals what others hand in, and may be granted PDF for its letters alone.
+func TestForeignPDFGainsNothingByTheFields(t *testing.T) {
+	c := newCopying(t, copies.PDF)
+	entry, k := entryOf(c.copy), keys()
+	seal := ofdtest.Seal{
+		Version: 4, Created: grant, From: grant, Until: end, Signers: [][]byte{k.police},
+		Maker: ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey},
+	}.Make(t)
+	sealed := func(entry, property string) []byte {
+		return must(pdftest.Document().Seal(pdfbuild.Signature{Entries: entry, Sign: func(signed []byte) ([]byte, error) {
+			return ofdbuild.Sign(ofdbuild.ToSign(seal, c.q.Now, signed, property), k.policeKey, k.police)
+		}})).Data
+	}
+	for name, row := range map[string]struct {
+		file    []byte
+		formats []string
+		want    verdict.Code
+	}{
+		"both marks":           {sealed(entry, pdf.CopyName), []string{"OFD"}, verdict.AnnotatedCopy},
+		"a grant of PDF alone": {sealed(entry, pdf.CopyName), []string{"PDF"}, verdict.FormatNotGranted},
+		"the fields alone":     {sealed(entry, "PDF"), []string{"OFD", "PDF"}, verdict.FileStatusNotStated},
+		"no fields":            {sealed("", pdf.CopyName), []string{"OFD", "PDF"}, verdict.Malformed},
+		"a reference":          {sealed("/HutongCopy 1 0 R", pdf.CopyName), []string{"OFD", "PDF"}, verdict.Malformed},
+		"the fields twice":     {sealed(entry+entry, pdf.CopyName), []string{"OFD", "PDF"}, verdict.Malformed},
+		"no original":          {sealed(entry[:bytes.LastIndexByte([]byte(entry[:len(entry)-2]), '\n')]+"]", pdf.CopyName), []string{"OFD"}, verdict.Malformed},
+	} {
+		c.police().Formats = row.formats
+		if v := c.verify(row.file); !v.Has(row.want) || (v.Result == verdict.Valid) != (row.want == verdict.AnnotatedCopy) {
+			t.Errorf("%s: verdict = %s %v, want %s", name, v.Result, v.Reasons, row.want)
+		}
+	}
+}
+
+// The copy maker is the anchor "ca" with the key leafKey.
+func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
+	k := keys()
+	maker := copies.Sealer{Key: k.leafKey, Certificate: k.leaf, Originals: []*certs.Certificate{holderOf(k.police)}, Seal: ofdtest.Seal{
+		Version: 4, Created: grant, From: grant, Until: end, Signers: [][]byte{k.leaf},
+		Maker: ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey},
+	}.Make(t)}
+	newMaking := func() *copying {
+		c := newCopying(t, copies.OFD)
+		c.police().StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: grant}
+		a := c.anchor(shanghai, "ca")
+		a.Roles, a.StatusKeys, a.Formats = []list.Role{list.RoleCopyMaker}, []list.StatusKey{}, []string{"OFD"}
+		return c
+	}
+	first := newMaking()
+	all := allCopies(first.file, now, maker)
+	for name, row := range map[string]struct {
+		change func(*world)
+		result verdict.Result
+		code   verdict.Code
+	}{
+		"as made":              {func(*world) {}, verdict.Valid, verdict.AnnotatedCopy},
+		"revoked":              {under(subjectKey(1), police, 1, statuslog.StatusRevoked), verdict.Invalid, verdict.CredentialRevoked},
+		"ended":                {func(w *world) { w.q.Now += 31 * day }, verdict.Invalid, verdict.CopyEnded},
+		"a type that it lacks": {func(w *world) { w.anchor(shanghai, "ca").CredentialTypes = []string{} }, verdict.Indeterminate, verdict.TypeNotGranted},
+		"a grant of PDF and HT1": {
+			func(w *world) { w.anchor(shanghai, "ca").Formats = []string{"HT1", "PDF"} }, verdict.Indeterminate, verdict.FormatNotGranted,
+		},
+		"the seal's maker reports its loss": {func(w *world) {
+			lost := statuslog.Event{Kind: statuslog.KindSeal, Status: statuslog.StatusRevoked, Effective: issued}
+			key := subjectOf{shanghai, statuslog.KindSeal, w.c.Seals[0].Subject}
+			w.anchor(shanghai, "second").Authority = cityHall
+			w.log.entries[key] = []statuslog.Entry{{Authority: cityHall, Event: lost}}
+		}, verdict.Invalid, verdict.SealLost},
+	} {
+		c := newMaking()
+		row.change(c.world)
+		for form, file := range all {
+			if v := c.verify(file); v.Result != row.result || !v.Has(row.code) || v.Result == verdict.Valid && v.Has(verdict.PrintedCopy) != (form == "printout") {
+				t.Errorf("%s, %s: verdict = %s %v, want %s %s", name, form, v.Result, v.Reasons, row.result, row.code)
+			}
+		}
+	}
+	for name, forge := range map[string]func(*credential.Credential){
+		"its own original": func(c *credential.Credential) { c.Original.Signer = c.Signer },
+		"a late expiry":    func(c *credential.Credential) { c.CopyUntil = now + trust.Time(92*day) },
+	} {
+		claims := must(pdf.Read(all[copies.PDF], nil))
+		forge(claims)
+		if v := first.verify([]byte(must(qrcode.EncodeCopy(claims, maker.Key)))); !v.Has(verdict.RoleNotGranted) {
+			t.Errorf("a code with %s: verdict = %s %v, want role-not-granted", name, v.Result, v.Reasons)
+		}
+	}
+}
