@@ -1,136 +1,159 @@
 package photo
 
 import (
-	"cmp"
 	"math"
 	"slices"
-
-	"github.com/makiuchi-d/gozxing"
-	"github.com/makiuchi-d/gozxing/qrcode/detector"
-
-	"github.com/hutong-project/hutong/trust/budget"
 )
 
-// maxCorners limits the candidate corners (finder patterns), because matching triples takes cubic time. A code has three, and images
-// rarely have more than a dozen false ones.
-const maxCorners = 96
-
-// rowStep is the distance between searched rows. The centre of a finder pattern is three modules high.
-const rowStep = 3
-
-// findCorners searches for finder patterns: alternating dark and light runs in the ratio 1:1:3:1:1 across rows, columns and diagonals.
-// It replaces the library's row scan, which cannot be interrupted and takes minutes on a striped image because it follows whole
-// columns. The error is a budget error or errCrowded.
-func findCorners(matrix *gozxing.BitMatrix, b *budget.Budget) (*detector.FinderPatternFinder, error) {
-	finder := detector.NewFinderPatternFinder(matrix, nil)
-	width := matrix.GetWidth()
-	for y := rowStep - 1; y < matrix.GetHeight(); y += rowStep {
-		if err := b.Take(width, 2*budget.Look); err != nil {
-			return nil, err
-		}
-		runs := make([]int, 5) // the lengths of the last runs of one colour, a dark one first
-		at := 0                // index of the current run
-		for x := 0; x <= width; x++ {
-			dark := x < width && matrix.Get(x, y)
-			if x < width && dark == (at%2 == 0) {
-				runs[at]++
-				continue
-			}
-			if at < 4 {
-				if runs[0] > 0 { // skip leading light pixels
-					at++
-					runs[at]++
-				}
-				continue
-			}
-			if detector.FinderPatternFinder_foundPatternCross(runs) && fitsColumn(matrix, runs, x, y) {
-				if err := b.Take(width, budget.Look); err != nil {
-					return nil, err
-				}
-				if finder.HandlePossibleCenter(runs, y, x) {
-					if len(finder.GetPossibleCenters()) > maxCorners {
-						return nil, errCrowded
-					}
-					clear(runs)
-					at = 0
-					continue
-				}
-			}
-			detector.FinderPatternFinder_ShiftCounts2(runs)
-			at = 3
-		}
-	}
-	return finder, nil
+// A plane is an image with a threshold for each block of 8 × 8 pixels.
+type plane struct {
+	gray
+	limits  gray     // one pixel for each block; darker pixels are dark
+	corners []corner // the clearest first
 }
 
-// fitsColumn reports whether the dark centre of the row match that ends before x is short enough vertically for a finder pattern.
-func fitsColumn(matrix *gozxing.BitMatrix, runs []int, x, y int) bool {
-	all := runs[0] + runs[1] + runs[2] + runs[3] + runs[4]
-	center := x - runs[4] - runs[3] - (runs[2]+1)/2
-	most := all + all/2 // the library rejects columns that differ by two fifths
-	height := 1
-	for up := y - 1; up >= 0 && height <= most && matrix.Get(center, up); up-- {
-		height++
+// newPlane sets each threshold a little below the mean of 7 × 7 blocks, so that an even surface is light in spite of noise.
+func newPlane(g gray) *plane {
+	p := &plane{gray: g, limits: newGray((g.width+7)/8, (g.height+7)/8)}
+	means := make([]float32, len(p.limits.pixels))
+	for i := range means {
+		left, top := i%p.limits.width*8, i/p.limits.width*8
+		sum, n := 0, 0
+		for y := top; y < min(top+8, g.height); y += 2 {
+			part := g.row(y)[left:min(left+8, g.width)]
+			for _, shade := range part {
+				sum += int(shade)
+			}
+			n += len(part)
+		}
+		means[i] = float32(sum) / float32(n)
 	}
-	for down := y + 1; down < matrix.GetHeight() && height <= most && matrix.Get(center, down); down++ {
-		height++
+	for i, mean := range boxMean(means, p.limits.width, 3) {
+		p.limits.pixels[i] = byte(max(0, mean*0.97-1))
 	}
-	return height <= most
+	return p
 }
 
-// triples returns the sets of three corners that may form a code, best fit first. The corners must have similar sizes and form a right
-// isosceles triangle of a plausible size.
-func triples(corners []*detector.FinderPattern) []*detector.FinderPatternInfo {
-	type fit struct {
-		three *detector.FinderPatternInfo
-		off   float64
-	}
-	var found []fit
-	for i, a := range corners {
-		for j, b := range corners[:i] {
-			if !alike(a, b) {
+func (p *plane) limit(x, y int) byte { return p.limits.pixels[y>>3*p.limits.width+x>>3] }
+
+// A corner is a finder pattern: a dark square of 3 modules, in a light ring and a dark ring (ISO/IEC 18004, 6.3.3).
+type corner struct {
+	at     point   // the middle
+	module float64 // pixels along a module
+	hits   int     // how often, and how clearly, rows met it
+}
+
+func (c corner) scaled(factor float64) corner {
+	return corner{c.at * complex(factor, 0), c.module * factor, c.hits}
+}
+
+// distance returns the pixels to a point, along rows and columns.
+func (c corner) distance(to point) float64 { return math.Abs(real(c.at-to)) + math.Abs(imag(c.at-to)) }
+
+// covers reports whether a point is so near that it stands for the same corner.
+func (c corner) covers(at point) bool { return c.distance(at) < 3*c.module }
+
+// runs are the lengths of five stretches along a line: dark, light, dark, light, dark.
+type runs [5]int
+
+func (r *runs) length() int { return r[0] + r[1] + r[2] + r[3] + r[4] }
+
+// crossCorner compares the runs with 1:1:3:1:1. It measures from edge to like edge, which blur and glare do not change.
+func (r *runs) crossCorner() bool {
+	all := r.length()
+	near := func(n, modules int) bool { return max(14*n-2*modules*all, 2*modules*all-14*n) <= all+10 } // half a module and 0.7 pixels
+	return all >= 7 && r[2] > max(r[0], r[4]) && near(r[0]+r[1], 2) && near(r[1]+r[2], 4) && near(r[2]+r[3], 4) && near(r[3]+r[4], 2)
+}
+
+// maxCorners ends the search for corners in one view. A sheet of 600 codes has fewer.
+const maxCorners = 2000
+
+// findCorners collects the corners that every other row crosses.
+func (p *plane) findCorners(pay afford) {
+	var found []corner
+	for y := 1; y < p.height && len(found) <= maxCorners; y += 2 {
+		limits := p.limits.row(y >> 3)
+		var r runs
+		start, dark := 0, false
+		for x, shade := range p.row(y) {
+			if shade < limits[x>>3] == dark {
 				continue
 			}
-			for _, c := range corners[:j] {
-				if !alike(a, c) || !alike(b, c) {
-					continue
-				}
-				three := order(a, b, c)
-				if off, fits := offSquare(three); fits {
-					found = append(found, fit{three, off})
-				}
+			r[0], r[1], r[2], r[3], r[4] = r[1], r[2], r[3], r[4], x-start
+			start, dark = x, !dark
+			if dark || r[2] < 3 || !r.crossCorner() {
+				continue
+			}
+			if c, ok := p.confirm(x-r[4]-r[3]-(r[2]+1)/2, y, r.length(), pay); ok && pay(len(found), compareCost) {
+				found = merge(found, c)
 			}
 		}
 	}
-	slices.SortStableFunc(found, func(a, b fit) int { return cmp.Compare(a.off, b.off) })
-	all := make([]*detector.FinderPatternInfo, len(found))
-	for i := range found {
-		all[i] = found[i].three
+	slices.SortStableFunc(found, func(a, b corner) int { return b.hits - a.hits })
+	p.corners = found
+}
+
+// confirm checks a corner that a row shows around x, y: along its column, its middle row and at least one diagonal.
+func (p *plane) confirm(x, y, width int, pay afford) (corner, bool) {
+	if !pay(4*width, stepCost) {
+		return corner{}, false
 	}
-	return all
+	down, height, ok := p.cross(x, y, 0, 1, 2*width)
+	if !ok || 3*height < width || !pay(6*width+4*height, stepCost) {
+		return corner{}, false
+	}
+	middleY := float64(y) + down
+	right, width, ok := p.cross(x, int(middleY), 1, 0, width)
+	if !ok {
+		return corner{}, false
+	}
+	c := corner{at: complex(float64(x)+right, middleY), module: float64(width+height) / 14, hits: 1}
+	_, _, falling := p.cross(int(real(c.at)), int(middleY), 1, 1, width+height)
+	_, _, rising := p.cross(int(real(c.at)), int(middleY), 1, -1, width+height)
+	if falling && rising {
+		c.hits = 3
+	}
+	return c, falling || rising
 }
 
-// alike reports whether two corners have similar module sizes.
-func alike(a, b *detector.FinderPattern) bool {
-	x, y := a.GetEstimatedModuleSize(), b.GetEstimatedModuleSize()
-	return math.Abs(x-y) <= max(0.5, 0.05*min(x, y))
+// cross looks for a corner on the line through x, y in the direction dx, dy, at most reach steps each way. It returns the offset of the
+// corner's middle and its length, both in steps.
+func (p *plane) cross(x, y, dx, dy, reach int) (offset float64, length int, ok bool) {
+	before, ok := p.rings(x, y, -dx, -dy, reach)
+	if !ok {
+		return 0, 0, false
+	}
+	after, ok := p.rings(x+dx, y+dy, dx, dy, reach-1)
+	r := runs{before[2], before[1], before[0] + after[0], after[1], after[2]}
+	return float64(2*(after[0]-before[0])+after[1]-before[1])/4 + 1, r.length(), ok && r.crossCorner()
 }
 
-// offSquare returns the relative deviation of three corners from a square and reports whether they may form a code.
-func offSquare(three *detector.FinderPatternInfo) (off float64, fits bool) {
-	const least, most = 9, 180 // modules between corners: 14 to 170, plus a margin
-	right := gozxing.ResultPoint_Distance(three.GetTopLeft(), three.GetTopRight())
-	down := gozxing.ResultPoint_Distance(three.GetTopLeft(), three.GetBottomLeft())
-	across := gozxing.ResultPoint_Distance(three.GetTopRight(), three.GetBottomLeft())
-	modules := (right + down) / 2 / three.GetTopLeft().GetEstimatedModuleSize()
-	legs := math.Abs(right-down) / min(right, down)
-	diagonal := math.Hypot(right, down)
-	angle := math.Abs(across-diagonal) / min(across, diagonal)
-	return max(legs, angle), modules >= least && modules <= most && legs < 0.1 && angle < 0.1
+// rings measures a dark, a light and a dark run from x, y outward. The image's border may end the last one.
+func (p *plane) rings(x, y, dx, dy, reach int) (lengths [3]int, ok bool) {
+	run := 0
+	for range reach + 1 {
+		if x < 0 || y < 0 || x >= p.width || y >= p.height {
+			return lengths, run == 2
+		}
+		if dark := p.pixels[y*p.width+x] < p.limit(x, y); dark == (run == 1) {
+			if run++; run == 3 {
+				return lengths, true
+			}
+		}
+		lengths[run]++
+		x, y = x+dx, y+dy
+	}
+	return lengths, false
 }
 
-// order assigns three corners to their positions in a code.
-func order(a, b, c *detector.FinderPattern) *detector.FinderPatternInfo {
-	bottomLeft, topLeft, topRight := gozxing.ResultPoint_OrderBestPatterns(a, b, c)
-	return detector.NewFinderPatternInfo(bottomLeft.(*detector.FinderPattern), topLeft.(*detector.FinderPattern), topRight.(*detector.FinderPattern))
+// merge averages c into the corner that covers it, or else appends it.
+func merge(found []corner, c corner) []corner {
+	for i, f := range found {
+		if f.covers(c.at) {
+			share := float64(c.hits) / float64(f.hits+c.hits)
+			found[i] = corner{f.at + (c.at-f.at)*complex(share, 0), f.module + (c.module-f.module)*share, f.hits + c.hits}
+			return found
+		}
+	}
+	return append(found, c)
 }

@@ -2,6 +2,8 @@ package photo
 
 import (
 	"errors"
+	"image"
+	"math/rand/v2"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust/budget"
@@ -45,8 +47,60 @@ func TestCanceled(t *testing.T) {
 			t.Errorf("%s: Read = %q, %v, want %v", name, got, err, budget.ErrEnded)
 		}
 	}
-	g := luminance(code(t, text, 4))
-	if texts, err := scan(g, budget.New(budget.Second, ended)); len(texts) > 0 || !errors.Is(err, budget.ErrEnded) {
-		t.Errorf("scan = %q, %v, want %v", texts, err, budget.ErrEnded)
+	s := newSearch(1<<20, nil, budget.New(budget.Second, ended))
+	s.scanSizes(luminance(code(t, text, 4)), 1)
+	if _, err := s.result(); len(s.texts) > 0 || !errors.Is(err, budget.ErrEnded) {
+		t.Errorf("search = %q, %v, want %v", s.texts, err, budget.ErrEnded)
+	}
+}
+
+// texture returns blots of about size pixels. It has many false corners.
+func texture(width, height, size int) *image.Gray {
+	blots, g := newGray(width/size+2, height/size+2), image.NewGray(image.Rect(0, 0, width, height))
+	_, _ = rand.NewChaCha8([32]byte{}).Read(blots.pixels) // never fails
+	for i := range g.Pix {
+		g.Pix[i] = blots.interpolate(float64(i%width)/float64(size)+1, float64(i/width)/float64(size)+1)
+	}
+	return g
+}
+
+// A live scanner sends many frames without a code.
+func TestFrameWithoutCodeIsCheap(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		img  image.Image
+		most budget.Work
+	}{
+		{"a desk", canvas(1280, 720, nil), budget.Second / 20},
+		{"a carpet", texture(1280, 720, 3), budget.Second / 6},
+		{"a desk of 3 megapixels, which is decoded only at half size", canvas(2000, 1500, nil), 2000 * 1500 * budget.Pixel},
+	} {
+		b := budget.New(budget.Second, nil)
+		if _, err := Read(asJPEG(t, c.img, 80), nil, b); !errors.Is(err, credential.ErrNoCode) || budget.Second-b.Left() > c.most {
+			t.Errorf("%s: Read = %v after %d ns of work, want no code after at most %d", c.name, err, budget.Second-b.Left(), c.most)
+		}
+	}
+}
+
+// BenchmarkPrices reports the time over the work that was charged. On the machine of package budget it should be at most 1.
+func BenchmarkPrices(b *testing.B) {
+	for name, data := range map[string][]byte{
+		"photo":        asJPEG(b, canvas(4096, 3072, map[image.Point]image.Image{{500, 500}: turned(code(b, text, 30), 20)}), 90),
+		"noise":        asJPEG(b, texture(4096, 3072, 1), 90),
+		"fine texture": asJPEG(b, texture(1700, 1700, 2), 90),
+		"texture":      asJPEG(b, texture(4096, 3072, 8), 90),
+		"stripes":      costly.Stripes(b, 4096, 3072),
+		"corners":      asPNG(b, corners(160, 120)),
+		"sheet":        asPNG(b, sheet(b, 12, 9)),
+	} {
+		b.Run(name, func(b *testing.B) {
+			var charged budget.Work
+			for b.Loop() {
+				work := budget.New(budget.Second, nil)
+				_, _ = Read(data, isCredential, work)
+				charged += budget.Second - work.Left()
+			}
+			b.ReportMetric(float64(b.Elapsed())/float64(charged), "ns/work")
+		})
 	}
 }

@@ -8,17 +8,26 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 )
 
+// A halfSize is a JPEG at half its width and height.
+type halfSize struct {
+	gray
+	sharp bool // the file has strong detail that is too fine for this size
+}
+
+// sharpFrom is the least coefficient that counts as strong. It is a wave of about 16 shades, far above a camera's noise.
+const sharpFrom = 96
+
 // decodeHalfSize decodes a JPEG to grayscale at half its width and height. It turns the 4 × 4 lowest DCT coefficients of each 8 × 8
 // block into 4 × 4 pixels. This needs a sixth of the memory of image/jpeg and less than half the time.
 //
 // It supports the format that cameras write: sequential 8-bit Huffman JPEG (ITU-T T.81, SOF0 and SOF1) with all components in one scan.
 // It rejects other variants as too large.
-func decodeHalfSize(data []byte, b *budget.Budget) (gray, error) {
+func decodeHalfSize(data []byte, b *budget.Budget) (halfSize, error) {
 	p := jpegDecoder{data: data}
 	for {
 		marker, segment, err := p.next()
 		if err != nil {
-			return gray{}, err
+			return halfSize{}, err
 		}
 		switch {
 		case marker == 0xdb:
@@ -30,15 +39,15 @@ func decodeHalfSize(data []byte, b *budget.Budget) (gray, error) {
 		case marker == 0xc0, marker == 0xc1:
 			err = p.readFrame(segment)
 		case marker > 0xc1 && marker <= 0xcf:
-			return gray{}, trust.Refuse(trust.TooLarge, "an image this large must be a sequential JPEG, as cameras write it")
+			return halfSize{}, trust.Refuse(trust.TooLarge, "an image this large must be a sequential JPEG, as cameras write it")
 		case marker == 0xda:
 			if err := p.readScanHeader(segment); err != nil {
-				return gray{}, err
+				return halfSize{}, err
 			}
 			return p.readScan(b)
 		}
 		if err != nil {
-			return gray{}, err
+			return halfSize{}, err
 		}
 	}
 }
@@ -51,10 +60,11 @@ type jpegDecoder struct {
 	quantization  [4][64]int       // in zigzag order
 	huffman       [8]*huffmanTable // four DC tables, then four AC tables
 	restart       int              // restart interval in MCUs; 0 if none
+	sharp         bool             // as in halfSize
 
 	bits   uint64 // buffered bits, left-aligned
 	have   int    // number of buffered bits
-	padded int    // zero bytes supplied after the end of the input
+	padded int    // zero bytes supplied after the end of the input or of a restart interval
 }
 
 // A component is one channel. The first is the luminance.
@@ -155,10 +165,13 @@ func (p *jpegDecoder) readScanHeader(s []byte) error {
 	return nil
 }
 
-// halfSizeCost is the cost of decodeHalfSize per pixel of the full image.
-const halfSizeCost = 5 * budget.Look
+// maxPadded is more than fill supplies at the end of a complete scan or restart interval.
+const maxPadded = 16
 
-func (p *jpegDecoder) readScan(b *budget.Budget) (gray, error) {
+func (p *jpegDecoder) readScan(b *budget.Budget) (halfSize, error) {
+	if err := b.Take(len(p.data), huffmanCost); err != nil {
+		return halfSize{}, err
+	}
 	first := &p.components[0]
 	wide, high := (p.width+8*first.across-1)/(8*first.across), (p.height+8*first.down-1)/(8*first.down) // in MCUs
 	stride := wide * first.across * 4
@@ -166,7 +179,7 @@ func (p *jpegDecoder) readScan(b *budget.Budget) (gray, error) {
 	left := p.restart
 	for y := range high {
 		if err := b.Take(wide*first.across*first.down*64, halfSizeCost); err != nil {
-			return gray{}, err
+			return halfSize{}, err
 		}
 		for x := range wide {
 			if p.restart > 0 && left == 0 {
@@ -188,32 +201,21 @@ func (p *jpegDecoder) readScan(b *budget.Budget) (gray, error) {
 				}
 			}
 		}
-		if p.padded > 16 {
-			return gray{}, damaged("it is truncated")
+		if p.padded > maxPadded {
+			return halfSize{}, damaged("it is truncated")
 		}
 	}
-	return gray{pixels: pixels, width: stride, height: high * first.down * 4}.crop(p.width/2, p.height/2), nil
-}
-
-// crop returns the top left part of g. It overwrites g's pixels.
-func (g gray) crop(width, height int) gray {
-	for y := range height {
-		copy(g.pixels[y*width:(y+1)*width], g.pixels[y*g.width:])
-	}
-	return gray{pixels: g.pixels[:width*height], width: width, height: height}
+	return halfSize{gray{pixels: pixels, width: stride}.crop(p.width/2, p.height/2), p.sharp}, nil
 }
 
 // resume continues after the next restart marker.
 func (p *jpegDecoder) resume() {
 	p.bits, p.have = 0, 0
-	for i := 0; i+1 < len(p.data); i++ {
-		if p.data[i] == 0xff && p.data[i+1] >= 0xd0 && p.data[i+1] <= 0xd7 {
-			p.data = p.data[i+2:]
-			break
-		}
-		if p.data[i] == 0xff && p.data[i+1] != 0 && p.data[i+1] != 0xff {
-			break // any other marker ends the scan
-		}
+	for len(p.data) > 1 && (p.data[0] != 0xff || p.data[1] == 0 || p.data[1] == 0xff) {
+		p.data = p.data[1:] // for good, or a file without markers would be searched again for each interval
+	}
+	if len(p.data) > 1 && p.data[1] >= 0xd0 && p.data[1] <= 0xd7 && p.padded <= maxPadded { // any other marker ends the scan
+		p.data, p.padded = p.data[2:], 0
 	}
 	for i := range p.components {
 		p.components[i].dc = 0
@@ -243,8 +245,13 @@ func (p *jpegDecoder) readBlock(c *component, coefficients *[16]int) {
 		}
 		k += skip
 		value := p.value(size)
-		if coefficients != nil && k < 64 && lowFrequency[k] > 0 {
-			coefficients[lowFrequency[k]-1] = value * p.quantization[c.table][k]
+		if coefficients == nil || k >= 64 {
+			continue
+		}
+		if value *= p.quantization[c.table][k]; lowFrequency[k] > 0 {
+			coefficients[lowFrequency[k]-1] = value
+		} else if max(value, -value) >= sharpFrom {
+			p.sharp = true
 		}
 	}
 }
@@ -260,9 +267,6 @@ func (p *jpegDecoder) fill() {
 			next, p.data = 0xff, p.data[2:]
 		default:
 			p.padded++
-			if p.restart > 0 && len(p.data) > 1 {
-				p.padded-- // a restart marker, which resume skips
-			}
 		}
 		p.bits |= uint64(next) << (56 - p.have)
 		p.have += 8

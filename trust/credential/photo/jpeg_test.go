@@ -94,6 +94,15 @@ func TestDecodeHalfSizeRestarts(t *testing.T) {
 	}
 }
 
+// A file that announces restart markers and has none is not searched for them again and again. Nor does it get endless zeros.
+func TestDecodeHalfSizeWithoutRestarts(t *testing.T) {
+	data := restarting(8000)
+	data = append(data[:bytes.Index(data, []byte{0xff, 0xd0})], make([]byte, 8<<20)...)
+	if _, err := decodeHalfSize(data, nil); err == nil {
+		t.Error("decodeHalfSize = no error, want that the file is truncated")
+	}
+}
+
 // decodeHalfSize returns for any input.
 func FuzzDecodeHalfSize(f *testing.F) {
 	f.Add(asJPEG(f, code(f, "HT1:ABC", 2), 50))

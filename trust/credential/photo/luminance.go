@@ -4,31 +4,94 @@ import (
 	"image"
 )
 
-// sides lists the longest sides of the downscaled copies in pixels, in descending order. Most codes are found in the smallest copy,
-// which also has the least camera noise. Small codes in scans need the full image.
-var sides = [...]int{2400, 1200}
-
 // A gray is a grayscale image in row-major order, from 0 (black) to 255 (white).
 type gray struct {
 	pixels        []byte
 	width, height int
 }
 
+// A point is a position in an image, in pixels. The real part runs to the right, the imaginary part down. The middle of the first pixel
+// is 0.5+0.5i.
+type point = complex128
+
+func newGray(width, height int) gray {
+	return gray{pixels: make([]byte, width*height), width: width, height: height}
+}
+
 func (g gray) side() int { return max(g.width, g.height) }
 
+func (g gray) row(y int) []byte { return g.pixels[y*g.width:][:g.width] }
+
 func (g gray) invert() {
-	for i := range g.pixels {
-		g.pixels[i] = ^g.pixels[i]
+	for i, shade := range g.pixels {
+		g.pixels[i] = ^shade
 	}
 }
 
-// luminance converts an image to grayscale.
+// halve averages squares of 2 × 2 pixels.
+func (g gray) halve() gray {
+	half := newGray(g.width/2, g.height/2)
+	for y := range half.height {
+		upper, lower, to := g.row(2*y), g.row(2*y+1), half.row(y)
+		for x := range to {
+			to[x] = byte((int(upper[2*x]) + int(upper[2*x+1]) + int(lower[2*x]) + int(lower[2*x+1]) + 2) >> 2)
+		}
+	}
+	return half
+}
+
+// interpolate returns the bilinear interpolation at a point. Points outside the image are white, and so are infinite ones.
+func (g *gray) interpolate(x, y float64) byte {
+	x, y = x-0.5, y-0.5
+	if inside := x >= 0 && y >= 0 && x < float64(g.width-1) && y < float64(g.height-1); !inside {
+		return 255
+	}
+	left, top := int(x), int(y)
+	at := top*g.width + left
+	dx, dy := x-float64(left), y-float64(top)
+	upper := float64(g.pixels[at])*(1-dx) + float64(g.pixels[at+1])*dx
+	lower := float64(g.pixels[at+g.width])*(1-dx) + float64(g.pixels[at+g.width+1])*dx
+	return byte(upper*(1-dy) + lower*dy + 0.5)
+}
+
+// boxMean averages a row-major table of width columns over squares of 2·radius+1 cells. The squares are cut at the borders.
+func boxMean(table []float32, width, radius int) []float32 {
+	return meanOfRows(meanOfRows(table, width, radius), len(table)/width, radius)
+}
+
+// meanOfRows averages along each row, and returns the result transposed.
+func meanOfRows(table []float32, width, radius int) []float32 {
+	means, height := make([]float32, len(table)), len(table)/width
+	for y := range height {
+		row := table[y*width:][:width]
+		var sum, count float32
+		for x := -radius; x < width; x++ {
+			if x+radius < width {
+				sum, count = sum+row[x+radius], count+1
+			}
+			if x-radius > 0 {
+				sum, count = sum-row[x-radius-1], count-1
+			}
+			if x >= 0 {
+				means[x*height+y] = sum / count
+			}
+		}
+	}
+	return means
+}
+
+// luminance converts a decoder's image to grayscale. It may reuse the image's memory.
 func luminance(img image.Image) gray {
 	b := img.Bounds()
-	g := gray{width: b.Dx(), height: b.Dy(), pixels: make([]byte, b.Dx()*b.Dy())}
-	shade := shader(img)
+	switch p := img.(type) {
+	case *image.YCbCr:
+		return gray{pixels: p.Y, width: p.YStride}.crop(b.Dx(), b.Dy())
+	case *image.Gray:
+		return gray{pixels: p.Pix, width: p.Stride}.crop(b.Dx(), b.Dy())
+	}
+	g, shade := newGray(b.Dx(), b.Dy()), shader(img)
 	for y := range g.height {
-		row := g.pixels[y*g.width : (y+1)*g.width]
+		row := g.row(y)
 		for x := range row {
 			row[x] = shade(b.Min.X+x, b.Min.Y+y)
 		}
@@ -36,37 +99,17 @@ func luminance(img image.Image) gray {
 	return g
 }
 
-// downscale averages pixels by an integer factor so that the longest side is at most side. An image thinner than the factor becomes
-// black.
-func (g gray) downscale(side int) gray {
-	factor := (g.side() + side - 1) / side
-	s := gray{width: max(1, g.width/factor), height: max(1, g.height/factor)}
-	s.pixels = make([]byte, s.width*s.height)
-	if g.width < factor || g.height < factor {
-		return s
+// crop returns the top left part of g. It overwrites g's pixels.
+func (g gray) crop(width, height int) gray {
+	for y := range height {
+		copy(g.pixels[y*width:(y+1)*width], g.pixels[y*g.width:])
 	}
-	for y := range s.height {
-		for x := range s.width {
-			sum := 0
-			for dy := range factor {
-				from := (y*factor+dy)*g.width + x*factor
-				for _, shade := range g.pixels[from : from+factor] {
-					sum += int(shade)
-				}
-			}
-			s.pixels[y*s.width+x] = byte(sum / (factor * factor))
-		}
-	}
-	return s
+	return gray{pixels: g.pixels[:width*height], width: width, height: height}
 }
 
 // shader returns a function that gives the luminance of a pixel. Transparent pixels are white.
 func shader(img image.Image) func(x, y int) byte {
 	switch p := img.(type) {
-	case *image.YCbCr:
-		return func(x, y int) byte { return p.Y[p.YOffset(x, y)] }
-	case *image.Gray:
-		return func(x, y int) byte { return p.Pix[p.PixOffset(x, y)] }
 	case *image.Paletted:
 		shades := make([]byte, 256)
 		for i, c := range p.Palette {

@@ -210,19 +210,6 @@ func scanned(p image.Image, degrees float64) *image.Gray {
 	return page
 }
 
-// Read selects the only wanted code, and fails if several are wanted.
-func TestReadWanted(t *testing.T) {
-	put := map[image.Point]image.Image{{20, 20}: code(t, text, 4), {480, 60}: code(t, "https://example.org/app", 8)}
-	wanted := func(text string) bool { return strings.HasPrefix(text, "HT1:") }
-	if got, err := Read(asPNG(t, canvas(1100, 1000, put)), wanted, nil); got != text || err != nil {
-		t.Errorf("Read = %q, %v, want %q", got, err, text)
-	}
-	put[image.Point{20, 500}] = code(t, text+"0", 4)
-	if got, err := Read(asPNG(t, canvas(1100, 1000, put)), wanted, nil); !errors.Is(err, credential.ErrManyCodes) {
-		t.Errorf("Read of two that are wanted = %q, %v, want %v", got, err, credential.ErrManyCodes)
-	}
-}
-
 func TestReadRejects(t *testing.T) {
 	whole := asPNG(t, code(t, text, 4))
 	photo := asJPEG(t, code(t, text, 4), 80)
@@ -243,7 +230,7 @@ func TestReadRejects(t *testing.T) {
 		{name: "half a code", data: asPNG(t, canvas(200, 100, map[image.Point]image.Image{{0, 0}: code(t, text, 4)})), want: credential.ErrNoCode},
 		{name: "two codes", data: asPNG(t, two), want: credential.ErrManyCodes},
 		{name: "two codes in a JPEG", data: asJPEG(t, two, 85), want: credential.ErrManyCodes},
-		{name: "many corners", data: asPNG(t, corners(40, 30)), want: errCrowded},
+		{name: "many corners", data: asPNG(t, corners(40, 30)), want: credential.ErrNoCode},
 		{name: "a PNG cut off", data: whole[:len(whole)/2], code: trust.Malformed},
 		{name: "a PNG's beginning", data: whole[:8], code: trust.Malformed},
 		{name: "a JPEG cut off", data: photo[:len(photo)/2], code: trust.Malformed},
@@ -316,6 +303,8 @@ func FuzzScan(f *testing.F) {
 		}
 		g := gray{pixels: shades, width: int(width), height: len(shades) / int(width)}
 		g.pixels = g.pixels[:g.width*g.height]
-		_, _ = scan(g, nil)
+		if g.height > 0 {
+			newSearch(len(g.pixels), nil, budget.New(budget.Second, nil)).scanSizes(g, 1)
+		}
 	})
 }

@@ -1,0 +1,111 @@
+package photo
+
+import (
+	"errors"
+	"fmt"
+	"image"
+	"image/draw"
+	"math"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential"
+)
+
+func isCredential(text string) bool { return strings.HasPrefix(text, "HT1:") }
+
+// sheet returns rows of different shops' codes. The last place, of 132 × 132 pixels, has a credential.
+func sheet(t testing.TB, across, down int) image.Image {
+	put := map[image.Point]image.Image{}
+	for i := range across * down {
+		put[image.Pt(i%across*132, i/across*132)] = code(t, fmt.Sprint("https://shop.example/", i), 4)
+	}
+	put[image.Pt((across-1)*132, (down-1)*132)] = code(t, text, 3)
+	return canvas(across*132+20, down*132+20, put)
+}
+
+func TestSeveralCodes(t *testing.T) {
+	type codes = map[image.Point]image.Image
+	shop, second := "https://shop.example/pay", text+"0"
+	inverted := changed(code(t, second, 4), func(p *image.Gray, x, y, _ int) byte { return ^p.GrayAt(x, y).Y })
+	carpet := texture(1000, 1000, 2)
+	draw.Draw(carpet, image.Rect(300, 300, 600, 600), code(t, text, 6), image.Point{}, draw.Src)
+	for _, c := range []struct {
+		name string
+		img  image.Image
+		want string // "" for ErrManyCodes
+	}{
+		{"a shop's code alone", code(t, shop, 4), shop},
+		{"two shops' codes", canvas(500, 250, codes{{0, 0}: code(t, shop, 4), {250, 0}: code(t, shop+"2", 4)}), ""},
+		{"beside a shop's code", canvas(600, 300, codes{{20, 20}: code(t, text, 4), {280, 10}: code(t, shop, 8)}), text},
+		{"tiny beside a shop's code", canvas(1700, 800, codes{{21, 21}: code(t, text, 2), {700, 10}: code(t, shop, 20)}), text},
+		{"on a carpet", carpet, text},
+		{"among 47 shops' codes", sheet(t, 8, 6), text},
+		{"two credentials", canvas(500, 250, codes{{20, 20}: code(t, text, 4), {280, 40}: code(t, second, 4)}), ""},
+		{"a large and a tiny credential", canvas(1700, 800, codes{{21, 21}: code(t, text, 2), {700, 10}: code(t, second, 16)}), ""},
+		{"the same in a large photo", canvas(2400, 800, codes{{21, 21}: code(t, text, 3), {700, 10}: code(t, second, 16)}), ""},
+		{"a dark and a light credential", canvas(500, 250, codes{{20, 20}: code(t, text, 4), {280, 40}: inverted}), ""},
+	} {
+		got, err := Read(asJPEG(t, c.img, 85), isCredential, budget.New(budget.Second, nil))
+		if got != c.want || (c.want == "") != errors.Is(err, credential.ErrManyCodes) {
+			t.Errorf("%s: Read = %q, %v, want %q", c.name, got, err, c.want)
+		}
+	}
+}
+
+// No budget, however small, turns two credentials into one.
+func TestTwoCredentialsWithLittleBudget(t *testing.T) {
+	data := asPNG(t, canvas(400, 200, map[image.Point]image.Image{{0, 0}: code(t, text, 4), {200, 0}: code(t, text+"0", 4)}))
+	for work := budget.Second / 500; ; work += budget.Second / 5000 {
+		got, err := Read(data, isCredential, budget.New(work, nil))
+		if errors.Is(err, credential.ErrManyCodes) {
+			return
+		}
+		if err == nil || work > budget.Second/10 {
+			t.Fatalf("Read with a budget of %d = %q, %v, want an error, and in the end %v", work, got, err, credential.ErrManyCodes)
+		}
+	}
+}
+
+// A large JPEG is decoded again in full if half its size is too coarse for the code.
+func TestFineCodeInLargeJPEG(t *testing.T) {
+	for _, scale := range []int{2, 3} {
+		for _, at := range []image.Point{{100, 100}, {101, 100}, {101, 101}} {
+			data := asJPEG(t, canvas(1800, 320, map[image.Point]image.Image{at: code(t, text, scale)}), 85)
+			if got, err := Read(data, nil, nil); got != text {
+				t.Errorf("%d pixels a module at %v: Read = %q, %v", scale, at, got, err)
+			}
+		}
+	}
+}
+
+// warped returns a square image of p. from maps its points to those of p; both run from -1 to 1. blur is a radius in pixels.
+func warped(p image.Image, blur int, from func(x, y float64) (u, v float64)) image.Image {
+	source := luminance(p)
+	side, half := source.width*3/2, float64(source.width)/2
+	shades := make([]float32, side*side)
+	for i := range shades {
+		u, v := from(float64(i%side)/half-1.5, float64(i/side)/half-1.5)
+		shades[i] = float32(source.interpolate((u+1)*half, (v+1)*half))
+	}
+	g := image.NewGray(image.Rect(0, 0, side, side))
+	for i, shade := range boxMean(boxMean(shades, side, blur), side, blur) {
+		g.Pix[i] = byte(30 + 0.8*shade)
+	}
+	return g
+}
+
+func TestHandHeld(t *testing.T) {
+	long := "HT1:" + strings.Repeat("6BFOXN%TS3DH0YOJ58S S-W5HDC *M0II5XHC9B5G2+$N", 10)
+	flat := code(t, long, 5)
+	for name, img := range map[string]image.Image{
+		"tilted":  warped(flat, 0, func(x, y float64) (u, v float64) { return x / (1 + 0.2*x + 0.1*y), 1.2 * y / (1 + 0.2*x + 0.1*y) }),
+		"bent":    warped(flat, 0, func(x, y float64) (u, v float64) { return x + 0.03*math.Sin(3*x), y + 0.12*x*x }),
+		"blurred": warped(flat, 2, func(x, y float64) (u, v float64) { return x + 0.1*y, y - 0.1*x }),
+	} {
+		if got, err := Read(asJPEG(t, img, 80), nil, nil); got != long {
+			t.Errorf("%s: Read = %.20q, %v", name, got, err)
+		}
+	}
+}
