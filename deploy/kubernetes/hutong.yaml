@@ -44,6 +44,8 @@ spec:
                 fieldRef: {fieldPath: metadata.name}
             # KEY:SERIAL for signed files (docs/secure/signed-files.md). It is no Secret, so that their writers cannot change it.
             - {name: HUTONG_CONFIG_PIN, value: ""}
+            # Below the pod's limit. It also bounds the files that are judged at a time, on a machine of many cores.
+            - {name: GOMEMLIMIT, value: 3584MiB}
           ports:
             - {name: http, containerPort: 8100}
           # The probes run inside the pod, so api.allow need not admit the machines.

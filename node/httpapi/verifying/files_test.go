@@ -37,7 +37,7 @@ func TestCodesPassFiles(t *testing.T) {
 	}
 	select {
 	case <-waiting:
-		t.Error("a third file was judged, with two under way")
+		t.Error("a file was judged with all slots in use")
 	default:
 	}
 	(*f.Verifying.Parts().Files).Release()

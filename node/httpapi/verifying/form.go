@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"strings"
 
+	"github.com/hutong-project/hutong/node/access/limit"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/photo"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -20,8 +21,8 @@ import (
 // MaxFile is the size limit, in bytes, of a file to verify, including any wrapping. The OFD format itself allows more.
 const MaxFile = photo.MaxBytes
 
-// maxFiles limits the files judged at a time, each of which may decompress to about 128 MiB. It leaves one core for cheaper requests.
-var maxFiles = max(1, min(2, runtime.GOMAXPROCS(0)-1))
+// maxFiles limits the files judged at a time. It leaves one core for cheaper requests.
+var maxFiles = limit.Files(runtime.GOMAXPROCS(0) - 1)
 
 // formType is the media type of a browser form. The credential, as text or file, and each parameter are one part.
 const formType = "multipart/form-data"
@@ -58,20 +59,20 @@ func readForm(body []byte, boundary string) (in verdict.Request, err error) {
 		case !plainEncoding(part.Header.Get("Content-Transfer-Encoding")):
 			return verdict.Request{}, trust.Refuse(trust.Malformed, "a part of the form has a transfer encoding; send parts unencoded")
 		}
-		limit := int64(maxFormValue)
+		most := int64(maxFormValue)
 		var value strings.Builder
 		if part.FormName() == "credential" {
-			limit = MaxFile
+			most = MaxFile
 			value.Grow(len(body)) // allocate once: the quota covers only one copy of the body
 		}
-		size, err := io.Copy(&value, io.LimitReader(part, limit+1))
+		size, err := io.Copy(&value, io.LimitReader(part, most+1))
 		switch {
 		case err != nil:
 			return verdict.Request{}, trust.Refuse(trust.Malformed, "the form cannot be read")
-		case size > limit && part.FormName() == "credential":
-			return verdict.Request{}, &http.MaxBytesError{Limit: limit}
-		case size > limit:
-			return verdict.Request{}, trust.Refuse(trust.TooLarge, "a part of the form has more than %d bytes", limit)
+		case size > most && part.FormName() == "credential":
+			return verdict.Request{}, &http.MaxBytesError{Limit: most}
+		case size > most:
+			return verdict.Request{}, trust.Refuse(trust.TooLarge, "a part of the form has more than %d bytes", most)
 		case part.FormName() != "credential":
 			rest.Add(part.FormName(), value.String())
 			continue

@@ -5,6 +5,7 @@ import (
 	"context"
 	"runtime"
 
+	"github.com/hutong-project/hutong/node/access/limit"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential/copies"
@@ -20,7 +21,7 @@ type copyChecker struct {
 }
 
 func newCopyChecker(cfg *Config) copyChecker {
-	return copyChecker{cfg, make(chan struct{}, runtime.GOMAXPROCS(0))}
+	return copyChecker{cfg, make(chan struct{}, limit.Files(runtime.GOMAXPROCS(0)))}
 }
 
 func (c copyChecker) check(ctx context.Context, q *ask.Question, file []byte) (err error) {
