@@ -42,7 +42,7 @@ func root() *cobra.Command {
 		}
 		return nil
 	}
-	c.AddCommand(verify(), registry(), federation(), lists(), hostile(), services(), codes(), syncCommand(), tlcpCommand(), compare(), soakCommand(), node(), soakNode(), issuerProcess())
+	c.AddCommand(verify(), registry(), federation(), lists(), hostile(), services(), codes(), photosCommand(), readPhotos(), syncCommand(), tlcpCommand(), compare(), soakCommand(), node(), soakNode(), issuerProcess())
 	return c
 }
 
