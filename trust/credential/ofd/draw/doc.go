@@ -4,5 +4,5 @@
 // characters and images whose type was read from their bytes; no other string of the file reaches it. Embedded fonts become outlines,
 // so no viewer loads them. Page.Omitted says what the file has and the list lacks.
 //
-// A page shows everything about the holder. The caller decides who may see it. docs/formats/ofd-pages.md has the rules.
+// A page shows everything about the holder. The caller decides who may see it. docs/explain/ofd-pages.md has the rules.
 package draw

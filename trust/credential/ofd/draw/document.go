@@ -23,14 +23,15 @@ type Document struct {
 	budget *budget.Budget
 	root   *node
 	pages  []*node
-	stamps []ofd.Stamp // without the pictures of those that did not pass
+	stamps []*stamp
 
-	byID   map[resourceID]*node
+	shared resources         // of all pages
 	trees  map[string]*node  // by path; nil if unreadable
-	lists  map[*node]bool    // the lists of resources that byID has
 	fonts  map[string]*font  // by path; nil if unreadable
 	images map[string]*Image // likewise
 }
+
+type resources map[resourceID]*node
 
 // A resourceID names a resource or template by its element's name and its ID.
 type resourceID struct{ kind, id string }
@@ -49,9 +50,9 @@ func Open(c *credential.Credential, v *verdict.Verdict, b *budget.Budget) (*Docu
 		return nil, err
 	}
 	issuers, others := sealsPassed(v)
-	for i, s := range d.stamps {
+	for _, s := range d.stamps {
 		if s.Issuers && !issuers || !s.Issuers && !others {
-			d.stamps[i].Picture = nil
+			s.Picture = nil
 		}
 	}
 	return d, nil
@@ -91,17 +92,19 @@ func openSigned(c *credential.Credential, b *budget.Budget) (*Document, error) {
 
 func open(files *ofd.Shown, b *budget.Budget) (*Document, error) {
 	d := &Document{
-		files: files, budget: b, stamps: slices.Clone(files.Stamps), byID: map[resourceID]*node{}, trees: map[string]*node{},
-		lists: map[*node]bool{}, fonts: map[string]*font{}, images: map[string]*Image{},
+		files: files, budget: b, shared: resources{}, trees: map[string]*node{}, fonts: map[string]*font{}, images: map[string]*Image{},
+	}
+	for _, s := range files.Stamps {
+		d.stamps = append(d.stamps, &stamp{Stamp: s, places: parse("", s.XML, b).all("SignedInfo", "StampAnnot")})
 	}
 	d.root = d.load(&node{}, files.Root)
 	d.pages = d.root.all("Pages", "Page")
 	for _, n := range d.root.all("CommonData", "*") {
 		switch n.name {
 		case "PublicRes", "DocumentRes":
-			d.addResources(n)
+			d.addResources(d.shared, n)
 		case "TemplatePage":
-			d.byID[resourceID{n.name, n.attr("ID")}] = n
+			d.shared[resourceID{n.name, n.attr("ID")}] = n
 		}
 	}
 	if len(d.pages) == 0 || b.Err() != nil {
@@ -126,14 +129,9 @@ func (d *Document) load(from *node, ref string) *node {
 }
 
 // addResources reads a list of resources. A missing list is no fault until an object needs one of its entries.
-func (d *Document) addResources(ref *node) {
-	list := d.load(ref, ref.value())
-	if d.lists[list] {
-		return
-	}
-	d.lists[list] = true
-	for _, n := range list.all("*", "*") {
-		d.byID[resourceID{n.name, n.attr("ID")}] = n
+func (d *Document) addResources(to resources, ref *node) {
+	for _, n := range d.use(d.load(ref, ref.value())).all("*", "*") {
+		to[resourceID{n.name, n.attr("ID")}] = n
 	}
 }
 
@@ -144,9 +142,6 @@ func (d *Document) use(n *node) *node {
 	}
 	return n
 }
-
-// resource returns the resource or template with this ID, or nil.
-func (d *Document) resource(kind, id string) *node { return d.use(d.byID[resourceID{kind, id}]) }
 
 // resourceFile returns the file that a child of a resource names, or "" and nil. Vendors count from the list's BaseLoc or from the list.
 func (d *Document) resourceFile(ref *node) (file string, data []byte) {

@@ -1,8 +1,11 @@
 package draw
 
 import (
+	"bytes"
 	"encoding/binary"
+	"errors"
 	"maps"
+	"math"
 	"slices"
 
 	"golang.org/x/image/font/sfnt"
@@ -13,11 +16,37 @@ import (
 
 var be = binary.BigEndian
 
+// Limits of one glyph. A Chinese one has about a hundred segments in some hundred bytes.
+const (
+	maxGlyphSegments = 8192
+	maxTrueTypeRead  = 16 << 10  // bytes; two of them can give 256 points
+	maxCFFRead       = 512 << 10 // bytes; the rest of a routine is read again after each call
+)
+
+// A meter is a font file that charges for each read. The parts of a glyph can name each other, so that a few bytes take hours to load.
+// Package sfnt sets no limit to that, but it reads each part anew.
+type meter struct {
+	data           *bytes.Reader
+	budget         *budget.Budget
+	perGlyph, left int // bytes
+}
+
+func (m *meter) ReadAt(p []byte, offset int64) (int, error) {
+	const call = 16 // what a read counts beside its bytes
+	if m.left -= call + len(p); m.left < 0 {
+		return 0, errors.New("the glyph is too large")
+	}
+	if err := m.budget.Take(call+len(p), budget.Byte); err != nil {
+		return 0, err
+	}
+	return m.data.ReadAt(p, offset)
+}
+
 // A font is an embedded font.
 type font struct {
 	*sfnt.Font
 	buffer   sfnt.Buffer
-	budget   *budget.Budget
+	file     *meter
 	byCID    map[int]int // for a CID-keyed CFF font, where a file's glyph numbers are CIDs
 	metrics  []byte      // the full entries of hmtx
 	outlines map[sfnt.GlyphIndex]Path
@@ -29,6 +58,7 @@ func (f *font) index(number int, char rune) sfnt.GlyphIndex {
 	case f == nil || number > 0xffff:
 		return 0
 	case number < 0:
+		f.file.left = f.file.perGlyph
 		index, _ := f.GlyphIndex(&f.buffer, char)
 		return index
 	case f.byCID != nil:
@@ -50,11 +80,18 @@ func (f *font) outline(index sfnt.GlyphIndex) (p Path) {
 	if index == 0 {
 		return nil
 	}
-	if known, seen := f.outlines[index]; seen || f.budget.Take(20, budget.Element) != nil {
+	if known, seen := f.outlines[index]; seen {
 		return known
 	}
+	f.file.left = f.file.perGlyph
 	em := float64(f.UnitsPerEm())
-	segments, _ := f.LoadGlyph(&f.buffer, index, fixed.Int26_6(em), nil) // an error gives no segments
+	segments, err := f.LoadGlyph(&f.buffer, index, fixed.Int26_6(em), nil)
+	if err != nil && f.file.left < 0 { // it may have made a million points before it was stopped
+		_ = f.file.budget.Take(1, budget.Second/10) // Page returns the budget's error
+	}
+	if f.file.budget.Take(len(segments), budget.Element/2) != nil || len(segments) > maxGlyphSegments {
+		segments = nil
+	}
 	for _, s := range segments {
 		v := make([]float64, 0, 6)
 		for _, point := range s.Args {
@@ -82,18 +119,24 @@ func (f *font) outline(index sfnt.GlyphIndex) (p Path) {
 // readFont returns nil unless data is a TrueType, OpenType or bare CFF font. It keeps the outlines and replaces the other tables, which
 // the subsets in real files lack or get wrong.
 func readFont(data []byte, b *budget.Budget) *font {
-	if len(data) < 12 || b.Take(len(data), 2*budget.Byte) != nil || b.Take(0x10000, 5*budget.Byte) != nil { // a charset can name every glyph
+	if len(data) < 12 || b.Take(len(data), 2*budget.Look) != nil || b.Take(0x10000, budget.Byte) != nil { // a few bytes can name every glyph
 		return nil
 	}
-	f := &font{budget: b, outlines: map[sfnt.GlyphIndex]Path{}}
+	f := &font{file: &meter{budget: b, perGlyph: maxTrueTypeRead}, outlines: map[sfnt.GlyphIndex]Path{}}
 	tables := readTables(data)
 	if data[0] == 1 { // the version of CFF
 		var count int
 		count, f.byCID = cffGlyphs(data)
+		if b.Take(len(f.byCID), 5*budget.Byte) != nil {
+			return nil
+		}
 		tables = map[string][]byte{"CFF ": data, "head": table(54, map[int]int{18: 1000}), "maxp": table(6, map[int]int{2: 0x5000, 4: count})}
 	}
 	if len(tables["maxp"]) < 6 {
 		return nil
+	}
+	if tables["CFF "] != nil {
+		f.file.perGlyph = maxCFFRead
 	}
 	if hhea, hmtx := tables["hhea"], tables["hmtx"]; len(hhea) >= 36 {
 		f.metrics = hmtx[:min(len(hmtx), 4*int(be.Uint16(hhea[34:])))]
@@ -104,7 +147,8 @@ func readFont(data []byte, b *budget.Budget) *font {
 	for _, cmap := range [][]byte{tables["cmap"], emptyMap} {
 		tables["cmap"] = cmap
 		var err error
-		if f.Font, err = sfnt.Parse(joinTables(tables)); err == nil {
+		f.file.data, f.file.left = bytes.NewReader(joinTables(tables)), math.MaxInt
+		if f.Font, err = sfnt.ParseReaderAt(f.file); err == nil {
 			return f
 		}
 	}

@@ -72,6 +72,10 @@ func (e extent) contains(o extent) bool {
 	return e.left <= o.left && e.top <= o.top && o.right <= e.right && o.bottom <= e.bottom
 }
 
+func (e extent) meets(o extent) bool {
+	return e.left < o.right && e.top < o.bottom && o.left < e.right && o.top < e.bottom
+}
+
 // inverse returns the matrix that undoes m, unless m flattens the plane.
 func (m Matrix) inverse() (Matrix, bool) {
 	det := m[0]*m[3] - m[1]*m[2]

@@ -30,7 +30,7 @@ var imageTypes = []struct {
 
 // readImage returns nil for an unknown type, a broken header or too many pixels. The type comes from the bytes, never from the file's word.
 func readImage(data []byte, b *budget.Budget) *Image {
-	if b.Take(len(data), budget.Byte) != nil {
+	if b.Take(len(data), budget.Look) != nil {
 		return nil
 	}
 	for _, t := range imageTypes {
@@ -44,7 +44,7 @@ func readImage(data []byte, b *budget.Budget) *Image {
 		if t.decode == nil {
 			return &Image{t.name, data, c.Width, c.Height}
 		}
-		if b.Take(c.Width*c.Height, 5*budget.Pixel) != nil {
+		if b.Take(len(data), budget.Byte) != nil || b.Take(c.Width*c.Height, 5*budget.Pixel) != nil {
 			return nil
 		}
 		m, err := t.decode(bytes.NewReader(data))
@@ -91,5 +91,9 @@ func (d *drawing) picture(m *Image, at place) []Mark {
 			return nil
 		}
 	}
-	return []Mark{&Picture{Matrix: at.matrix, Image: m, Alpha: at.alpha}}
+	p := &Picture{Matrix: at.matrix, Image: m, Alpha: at.alpha}
+	if !d.paper.meets(p.extent()) && !at.repeated {
+		d.omit(misplaced)
+	}
+	return []Mark{p}
 }

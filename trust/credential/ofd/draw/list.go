@@ -1,5 +1,7 @@
 package draw
 
+import "strings"
+
 // A Page is a display list. Lengths are millimetres from the top left corner, with y downwards. All numbers are finite.
 type Page struct {
 	Width, Height float64
@@ -9,7 +11,7 @@ type Page struct {
 
 // A Mark is a *Group, a *Shape, a *Text or a *Picture. Each has its own way to the page: a Group does not move its marks.
 type Mark interface {
-	// extent returns a box on the page that contains the mark. Strokes may reach beyond it.
+	// extent returns a box on the page that contains the mark. Strokes may reach beyond it. Of a glyph it has the middle.
 	extent() extent
 }
 
@@ -112,7 +114,9 @@ func (p *Picture) extent() extent { return box{0, 0, 1, 1}.path().extent(p.Matri
 func (t *Text) extent() extent {
 	e := nowhere
 	for _, g := range t.Glyphs {
-		e = e.with(g.Matrix.Then(t.Matrix).Apply(g.Width/2, -0.35))
+		if g.Outline != nil || strings.TrimSpace(g.Chars) != "" {
+			e = e.with(g.Matrix.Then(t.Matrix).Apply(g.Width/2, -0.35))
+		}
 	}
 	return e
 }

@@ -7,10 +7,11 @@ import (
 
 // A place is what an object inherits from those around it.
 type place struct {
-	matrix Matrix  // to the page
-	alpha  float64 // from 0 to 1
-	params []*node // drawing parameters, nearest first
-	depth  int
+	matrix   Matrix  // to the page
+	alpha    float64 // from 0 to 1
+	params   []*node // drawing parameters, nearest first
+	depth    int
+	repeated bool // it is a cell of a pattern, which may well leave the page
 }
 
 func (p place) within(m Matrix) place {
@@ -83,25 +84,32 @@ func (d *drawing) object(n *node, around place) (marks []Mark) {
 	return marks
 }
 
-// confine clips marks to their object's boundary, if they leave it. Writers put the boundary on the middle of a line, and substitute
-// fonts are larger than theirs, so strokes and glyphs get some room.
+// confine clips marks to their object's boundary, if they leave it. Writers put the boundary on the middle of a line, so strokes get
+// some room. Text is only reported: writers misjudge its boundary, and no character must be lost for that.
 func (d *drawing) confine(marks []Mark, boundary box, m Matrix) []Mark {
 	if len(marks) == 0 || boundary.empty() {
 		return marks
 	}
-	room := 0.1
-	switch mark := marks[len(marks)-1].(type) {
+	room, last := 0.1, marks[len(marks)-1]
+	switch mark := last.(type) {
 	case *Shape:
 		room += mark.Paint.Width * stretch(mark.Matrix) / stretch(m)
 	case *Text:
 		room += stretch(mark.Glyphs[0].Matrix.Then(mark.Matrix)) / stretch(m) / 2
 	}
 	clip := boundary.grown(bounded(room)).path().Moved(m)
-	if clip.extent(identity).contains(extentOf(marks)) {
+	inside, all := clip.extent(identity), extentOf(marks)
+	if inside.contains(all) {
 		return marks
 	}
-	if _, isText := marks[0].(*Text); isText {
-		d.omit(hiddenText)
+	switch last.(type) {
+	case *Text:
+		d.omit(misplaced)
+		return marks
+	case *Picture:
+		if !inside.meets(all) {
+			d.omit(misplaced)
+		}
 	}
 	d.addSegments(len(clip))
 	return []Mark{&Group{Clip: clip, Marks: marks}}

@@ -19,7 +19,8 @@ var (
 		"An embedded font is unreadable or lacks a glyph. Some text is in another font and may differ from the original."}
 	privateChar = Omission{"private-character", "有字符没有通用字形，以方框和编码表示。",
 		"A character has no agreed shape. A box with its code stands for it."}
-	hiddenText = Omission{"hidden-text", "有文字位于其边界之外或没有字号，不可见。", "Some text lies outside its boundary or has no size. It is not visible."}
+	misplaced = Omission{"misplaced", "有文字或图像超出页面或自身边界，或没有大小，显示可能与原件不同。",
+		"Some text or image lies outside the page or its own boundary, or has no size. It may differ from the original."}
 	plainColor = Omission{"color", "有渐变、底纹或颜色被简化或略去。", "A gradient, pattern or colour is simplified or left out."}
 	brokenPath = Omission{"path", "有线条无法完整读取。", "A part of a line or shape cannot be read."}
 	textClip   = Omission{"clip", "有以文字为形状的裁剪未予应用。", "A clip in the shape of text is not applied."}
@@ -29,7 +30,7 @@ var (
 // Omissions returns every omission that a page can have.
 func Omissions() []Omission {
 	return []Omission{
-		unsignedPart, missingPart, sealNotPassed, sealPicture, missingImage, imageEffect, substitute, privateChar, hiddenText, plainColor,
+		unsignedPart, missingPart, sealNotPassed, sealPicture, missingImage, imageEffect, substitute, privateChar, misplaced, plainColor,
 		brokenPath, textClip, unknown,
 	}
 }

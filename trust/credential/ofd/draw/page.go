@@ -7,7 +7,6 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
-	"github.com/hutong-project/hutong/trust/credential/ofd"
 )
 
 // Limits of a page. They bound the size of its SVG and the viewer's work.
@@ -24,10 +23,17 @@ const (
 type drawing struct {
 	*Document
 	*tally
+	own resources // of the page and its templates
+}
+
+// resource returns the resource or template with this ID, or nil.
+func (d *drawing) resource(kind, id string) *node {
+	return d.use(cmp.Or(d.own[resourceID{kind, id}], d.shared[resourceID{kind, id}]))
 }
 
 // A tally is what a page has so far, including the pages inside its seals.
 type tally struct {
+	paper                               extent
 	omitted                             map[Omission]bool
 	shown                               map[*Image]bool
 	marks, segments, pixels, imageBytes int
@@ -58,12 +64,13 @@ func (d *Document) Page(n int) (*Page, error) {
 	if n < 1 || n > len(d.pages) {
 		return nil, trust.Refuse(trust.Malformed, "page %d, want 1 to %d", n, len(d.pages))
 	}
-	w := &drawing{d, &tally{omitted: map[Omission]bool{}, shown: map[*Image]bool{}}}
+	w := &drawing{d, &tally{omitted: map[Omission]bool{}, shown: map[*Image]bool{}}, resources{}}
 	entry := d.pages[n-1]
 	content, area, err := w.sheet(entry)
 	if err != nil {
 		return nil, cmp.Or(d.budget.Err(), err)
 	}
+	w.paper = extent{0, 0, area[2], area[3]}
 	marks := w.page(entry, content, place{matrix: shift(-area[0], -area[1]), alpha: 1})
 	if err := d.budget.Err(); err != nil {
 		return nil, err
@@ -94,11 +101,11 @@ func (d *drawing) sheet(entry *node) (content *node, area box, err error) {
 }
 
 func (d *drawing) page(entry, content *node, at place) []Mark {
-	id := entry.attr("ID")
 	for _, ref := range content.all("PageRes") {
-		d.addResources(ref)
+		d.addResources(d.own, ref)
 	}
-	return slices.Concat(d.templates(content, false, at), d.layers(content, at), d.templates(content, true, at), d.annotations(id, at), d.seals(id, at))
+	marks := slices.Concat(d.templates(content, false, at), d.layers(content, at), d.templates(content, true, at))
+	return slices.Concat(marks, d.annotations(entry.attr("ID"), at), d.seals(entry.attr("ID"), at))
 }
 
 // templates draws those behind the page's own layers, or those in front. A template cannot use another (GB/T 33190, 7.7).
@@ -113,7 +120,7 @@ func (d *drawing) templates(page *node, front bool, at place) (marks []Mark) {
 			d.omit(missingPart)
 		}
 		for _, ref := range content.all("PageRes") {
-			d.addResources(ref)
+			d.addResources(d.own, ref)
 		}
 		marks = append(marks, d.layers(content, at)...)
 	}
@@ -156,61 +163,4 @@ func (d *drawing) annotations(pageID string, at place) (marks []Mark) {
 		}
 	}
 	return marks
-}
-
-func (d *drawing) seals(pageID string, at place) (marks []Mark) {
-	for _, s := range d.stamps {
-		var picture func(Matrix) []Mark
-		for _, a := range parse("", s.XML, d.budget).all("SignedInfo", "StampAnnot") {
-			if a.attr("PageRef") != pageID || !d.addMark() {
-				continue
-			}
-			if s.Picture == nil {
-				d.omit(sealNotPassed)
-				break
-			}
-			if picture == nil {
-				picture = d.sealPicture(s.Picture)
-			}
-			b := readBox(a.attr("Boundary"))
-			corner := b.origin().Then(at.matrix)
-			seal := &Group{Seal: true, Multiply: true, Marks: picture(readMatrix(a.attr("CTM"), scale(b[2], b[3])).Then(corner))}
-			if clip := readBox(a.attr("Clip")); !clip.empty() { // a seal across the edges of several pages
-				seal.Clip = clip.path().Moved(corner)
-			}
-			if len(seal.Marks) > 0 {
-				marks = append(marks, seal)
-			}
-		}
-	}
-	return marks
-}
-
-// sealPicture returns a function that draws a seal's picture into the unit square under a matrix. The picture is an image or an OFD file.
-// Such a file has no stamps, so seals do not nest.
-func (d *drawing) sealPicture(data []byte) func(Matrix) []Mark {
-	if image := readImage(data, d.budget); image != nil {
-		return func(m Matrix) []Mark { return d.picture(image, place{matrix: m, alpha: 1}) }
-	}
-	unreadable := func(Matrix) []Mark {
-		d.omit(sealPicture)
-		return nil
-	}
-	files, err := ofd.SealPicture(data, d.budget)
-	if err != nil {
-		return unreadable
-	}
-	seal, err := open(files, d.budget)
-	if err != nil {
-		return unreadable
-	}
-	inner := &drawing{seal, d.tally}
-	content, area, err := inner.sheet(seal.pages[0])
-	if err != nil {
-		return unreadable
-	}
-	return func(m Matrix) []Mark {
-		at := place{matrix: shift(-area[0], -area[1]).Then(scale(1/area[2], 1/area[3])).Then(m), alpha: 1}
-		return []Mark{&Group{Clip: area.path().Moved(at.matrix), Marks: inner.page(seal.pages[0], seal.use(content), at)}}
-	}
 }

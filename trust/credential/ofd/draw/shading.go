@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	bands    = 32  // plain colours that stand for one gradient
+	maxBands = 32  // plain colours that stand for one gradient
 	maxCells = 400 // of a pattern in one shape
 )
 
@@ -46,6 +46,9 @@ func mix(a, b, k float64) float64 { return a + (b-a)*k }
 // shading returns marks that paint the area e with the gradient or pattern of a CT_Color (GB/T 33190, 8.3). The caller clips them. It
 // returns nil for a plain colour and for what it cannot draw.
 func (d *drawing) shading(c *node, e extent, at place) []Mark {
+	if d.marks > maxMarks/2 || d.segments > maxSegments/2 { // the rest is for the content
+		return nil
+	}
 	at.alpha *= c.opacity()
 	if pattern := c.one("Pattern"); pattern != nil {
 		return d.pattern(pattern, e, at)
@@ -56,7 +59,6 @@ func (d *drawing) shading(c *node, e extent, at place) []Mark {
 		return nil
 	}
 	from, to := readBox(g.attr("StartPoint")), readBox(g.attr("EndPoint"))
-	extend := int(number(g.attr("Extend"), 0)) // bit 0: beyond the start; bit 1: beyond the end
 	var band func(t0, t1 float64) Path
 	switch g.name {
 	case "AxialShd":
@@ -71,20 +73,29 @@ func (d *drawing) shading(c *node, e extent, at place) []Mark {
 	if mapping := g.attr("MapType"); mapping != "" && mapping != "Direct" || number(g.attr("Eccentricity"), 0) != 0 {
 		d.omit(plainColor)
 	}
-	var marks []Mark
-	for i := -(extend & 1); i < bands+extend>>1&1 && d.addMark(); i++ {
-		t0, t1 := float64(i)/bands, float64(i+1)/bands
-		color := colors.at((t0 + t1) / 2)
-		switch color.A *= at.alpha; {
-		case i < 0:
-			t0 = math.Inf(-1)
-		case i == bands:
-			t1 = math.Inf(1)
+	// A band is about half a millimetre wide.
+	count := int(min(maxBands, max(4, 2*reach(box{e.left, e.top}, e)*stretch(at.matrix))))
+	return d.bands(band, colors, count, int(number(g.attr("Extend"), 0)), at)
+}
+
+// bands paints a gradient as plain colours. Bit 0 of extend continues it before its start, and bit 1 beyond its end.
+func (d *drawing) bands(band func(t0, t1 float64) Path, colors stops, count, extend int, at place) (marks []Mark) {
+	var edges []float64
+	for i := 0; i <= count; i++ {
+		edges = append(edges, float64(i)/float64(count))
+	}
+	if extend&1 != 0 {
+		edges = slices.Insert(edges, 0, math.Inf(-1))
+	}
+	if extend&2 != 0 {
+		edges = append(edges, math.Inf(1))
+	}
+	for i := 0; i+1 < len(edges) && d.addMark(); i++ {
+		color, end := colors.at((edges[i]+edges[i+1])/2), edges[i+1]
+		if color.A *= at.alpha; color.A == 1 { // the next band covers the overlap; without it, viewers show seams
+			end = edges[min(i+2, len(edges)-1)]
 		}
-		if color.A == 1 && i < bands { // the next band covers the overlap; without it, viewers show seams
-			t1 = max(t1, 1) + float64(extend>>1&1)/bands
-		}
-		if p := band(t0, t1); d.addSegments(len(p)) {
+		if p := band(edges[i], end); d.addSegments(len(p)) {
 			marks = append(marks, &Shape{Matrix: at.matrix, Path: p, Paint: Paint{Fill: color, EvenOdd: true}})
 		}
 	}
@@ -116,12 +127,13 @@ func radial(from, to box, e extent) func(t0, t1 float64) Path {
 		return nil
 	}
 	circle := func(t float64) Path {
-		k := unit(t)
-		x, y, r := mix(from[0], to[0], k), mix(from[1], to[1], k), mix(from[2], to[2], max(0, t))
 		if math.IsInf(t, -1) {
 			return nil
-		} else if math.IsInf(t, 1) {
-			r = reach(to, e) + 2*to[2]
+		}
+		k := unit(t)
+		x, y, r := mix(from[0], to[0], k), mix(from[1], to[1], k), mix(from[2], to[2], k)
+		if t > 1 {
+			r += reach(to, e)
 		}
 		return append(Path{{Move, []float64{x - r, y}}}.arc([]float64{r, r, 0, 0, 1, x + r, y}).arc([]float64{r, r, 0, 0, 1, x - r, y}), Segment{Op: Close})
 	}
@@ -150,7 +162,7 @@ func (d *drawing) pattern(p *node, e extent, at place) (marks []Mark) {
 	if reflect := p.attr("ReflectMethod"); reflect != "" && reflect != "Normal" {
 		d.omit(plainColor)
 	}
-	at.params = nil
+	at.params, at.repeated = nil, true
 	for i := 0; i < int(columns*rows) && d.addMark(); i++ {
 		here := at.within(shift((left+float64(i%int(columns)))*dx, (top+float64(i/int(columns)))*dy))
 		marks = append(marks, &Group{Clip: cell.path().Moved(here.matrix), Marks: d.block(d.use(p).one("CellContent"), here)})

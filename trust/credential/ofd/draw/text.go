@@ -71,16 +71,16 @@ func (d *drawing) text(n *node, at place) []Mark {
 	direction := func(name string) Matrix { return turn(number(n.attr(name), 0) * math.Pi / 180) }
 	em := scale(size*number(n.attr("HScale"), 1), size)
 	t := &typesetter{d, run, d.embedded(entry), em.Then(direction("CharDirection")), em.Then(direction("ReadDirection")), map[int]*node{}}
-	for _, k := range n.all("CGTransform") {
-		t.transforms[int(number(k.attr("CodePosition"), 0))] = k
-	}
-	t.set(n.all("TextCode"))
+	t.set(t.codes(n))
 	if len(run.Glyphs) == 0 {
 		return nil
 	}
 	if size <= 0 || em[0] == 0 {
-		d.omit(hiddenText)
+		d.omit(misplaced)
 		return nil
+	}
+	if !d.paper.contains(run.extent()) && !at.repeated {
+		d.omit(misplaced)
 	}
 	return []Mark{run}
 }
@@ -104,19 +104,51 @@ func (d *drawing) embedded(entry *node) *font {
 // escape is how one vendor writes spaces.
 var escape = regexp.MustCompile(`\\0x[0-9a-fA-F]{4}`)
 
-// set places the glyphs of TextCode elements. One without X or Y has that of the previous one.
-func (t *typesetter) set(codes []*node) {
+// A code is a TextCode element with its characters.
+type code struct {
+	*node
+	chars []rune
+}
+
+// codes returns the TextCode elements of an object and fills t.transforms. Some writers count CodePosition through the object, and
+// others from the TextCode that follows. A position that lies before that TextCode shows the second kind.
+func (t *typesetter) codes(n *node) (all []code) {
+	var pending []*node
+	position := func(transform *node) int { return int(number(transform.attr("CodePosition"), 0)) }
+	flush := func(offset int) {
+		for _, transform := range pending {
+			t.transforms[offset+position(transform)] = transform
+		}
+		pending = nil
+	}
+	count := 0
+	for _, k := range n.kids {
+		if k.name == "CGTransform" {
+			pending = append(pending, k)
+		}
+		if k.name != "TextCode" || t.budget.Take(len(k.text), 20*budget.Byte) != nil {
+			continue
+		}
+		if len(pending) > 0 && position(pending[0]) < count {
+			flush(count)
+		}
+		flush(0)
+		chars := []rune(escape.ReplaceAllStringFunc(strings.Trim(k.text, "\r\n\t"), func(s string) string {
+			return string(rune(number("#"+s[3:], ' ')))
+		}))
+		all, count = append(all, code{k, chars}), count+len(chars)
+	}
+	flush(0)
+	return all
+}
+
+// set places the glyphs. A TextCode without X or Y has that of the previous one.
+func (t *typesetter) set(codes []code) {
 	var startX, startY float64
 	position := 0
 	for _, code := range codes {
-		if t.budget.Take(len(code.text), 20*budget.Byte) != nil {
-			return
-		}
-		chars := []rune(escape.ReplaceAllStringFunc(strings.Trim(code.text, "\r\n\t"), func(s string) string {
-			return string(rune(number("#"+s[3:], ' ')))
-		}))
-		cells := t.cells(chars, position)
-		position += len(chars)
+		cells := t.cells(code.chars, position)
+		position += len(code.chars)
 		startX, startY = number(code.attr("X"), startX), number(code.attr("Y"), startY)
 		dx, dy := numbers(code.attr("DeltaX"), len(cells)), numbers(code.attr("DeltaY"), len(cells))
 		x, y := startX, startY
@@ -127,16 +159,16 @@ func (t *typesetter) set(codes []*node) {
 			width := t.put(c, t.look.Then(shift(x, y)), len(dx) > 0)
 			stepX, stepY := t.forward.Apply(width, 0)
 			if len(dx)+len(dy) > 0 {
-				stepX, stepY = delta(dx, i), delta(dy, i)
+				stepX, stepY = delta(dx, i, true), delta(dy, i, len(dx) == 0)
 			}
 			x, y = x+stepX, y+stepY
 		}
 	}
 }
 
-// delta returns step i of a list. A list that is too short repeats its last step, so that no glyph hides another.
-func delta(steps []float64, i int) float64 {
-	if len(steps) == 0 {
+// delta returns step i of a list. If the list along the line is too short, it repeats its last step, so that no glyph hides another.
+func delta(steps []float64, i int, along bool) float64 {
+	if len(steps) == 0 || i >= len(steps) && !along {
 		return 0
 	}
 	return steps[min(i, len(steps)-1)]

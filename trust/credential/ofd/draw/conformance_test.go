@@ -1,0 +1,69 @@
+package draw_test
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/ofd/draw"
+	"github.com/hutong-project/hutong/trust/trusttest/conformance"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+var pictures = flag.String("pictures", "", "write the pages that the tests draw into this directory")
+
+// keep writes a page for a person to look at.
+func keep(t *testing.T, name string, p *draw.Page) {
+	t.Helper()
+	if *pictures == "" {
+		return
+	}
+	if err := os.WriteFile(filepath.Join(*pictures, name+".svg"), p.SVG(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Every page of every readable file is drawn within one request's budget. A file that has no intact signature is drawn as if unsigned.
+func TestConformancePages(t *testing.T) {
+	names, _ := filepath.Glob(filepath.Join(conformance.Dir(t), "ofd", "*.ofd"))
+	var files, signed, pages, complete int
+	for _, name := range names {
+		file, name := must(os.ReadFile(name)), strings.TrimSuffix(filepath.Base(name), ".ofd")
+		if _, err := ofd.Open(file, nil); err != nil {
+			t.Logf("%s is not readable: %v", name, err)
+			continue
+		}
+		b := budget.New(verdict.MaxWork, nil)
+		d, err := draw.OpenOwn(file, b)
+		if err == nil {
+			signed++
+		} else {
+			t.Logf("%s is drawn as if unsigned: %v", name, err)
+			d, err = draw.OpenUnsigned(file, b)
+		}
+		if err != nil {
+			t.Errorf("opening %s: %v", name, err)
+			continue
+		}
+		files++
+		for n := 1; n <= d.Pages(); n++ {
+			p, err := d.Page(n)
+			if err != nil {
+				t.Errorf("%s: Page(%d) = %v", name, n, err)
+				continue
+			}
+			checkPage(t, p)
+			keep(t, fmt.Sprintf("%s-%d", name, n), p)
+			if pages++; len(p.Omitted) == 0 {
+				complete++
+			}
+			t.Logf("%s, page %d: %d characters, %d seals, %d bytes of SVG, omitted %v", name, n, len([]rune(textOf(p))), seals(p), len(p.SVG()), codes(p))
+		}
+	}
+	t.Logf("%d files, %d under their signature; %d pages, %d without an omission", files, signed, pages, complete)
+}

@@ -1,0 +1,231 @@
+package draw_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/ofd/draw"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/offline/pack"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+const (
+	now   = ofdtest.Now
+	stamp = `<ofd:StampAnnot ID="1" PageRef="1" Boundary="50 50 40 40"/>`
+)
+
+// A province lists two issuers and a maker of seals.
+type province struct {
+	*testing.T
+	pack                  *pack.Verified
+	issuer, second, maker ofdtest.Holder
+	stranger              *ofdtest.Authority
+}
+
+func newProvince(t *testing.T) *province {
+	w := trusttest.NewWorld(trusttest.Config{Time: now})
+	p := w.Admit("310000")
+	listed := func(id string, role list.Role) ofdtest.Holder {
+		a := p.AddAuthority(trusttest.Grant{ID: id, Types: []string{}})
+		anchor := &p.NewAnchors[len(p.NewAnchors)-1]
+		anchor.Roles, anchor.Formats = []list.Role{role}, []string{ofd.Format}
+		return ofdtest.Holder{Certificate: a.Certificate, Key: a.Key}
+	}
+	x := &province{T: t, stranger: ofdtest.NewAuthority(t, "")}
+	x.issuer, x.second, x.maker = listed("issuer", list.RoleIssuer), listed("second", list.RoleIssuer), listed("maker", list.RoleSealMaker)
+	w.NextNational(nil)
+	part := pack.Province{Code: p.Code, List: p.NextList(nil).Raw, Head: p.NextHead(now, nil).Raw}
+	unsigned := pack.Pack{Version: pack.FormatVersion, Signer: p.Code, Issued: now, National: w.Raws(), Provinces: []pack.Province{part}}
+	x.pack = must(pack.Verify(must(unsigned.Sign(p.HeadKey()))))
+	return x
+}
+
+// signing covers all but the list of signatures and the files named.
+func (x *province) signing(by, maker ofdtest.Holder, picture []byte, except ...string) ofdtest.Signing {
+	seal := ofdtest.Seal{
+		Version: 4, Maker: maker, Signers: [][]byte{by.Certificate.Raw}, Created: now - 60, From: now - 60,
+		Picture: ofdbuild.Picture{Type: "PNG", Data: picture},
+	}
+	return ofdtest.Signing{
+		Value: ofdtest.Value{Form: ofdtest.V4, Signer: by, Seal: seal.Make(x), Time: now}, Stamps: []string{stamp},
+		Cover: func(name string) bool { return name != ofdbuild.ListFile && !slices.Contains(except, name) },
+	}
+}
+
+func (x *province) issue(f ofdtest.Files, except ...string) ofdtest.Files {
+	return f.Sign(x, x.signing(x.issuer, x.maker, grey(2, 2), except...))
+}
+
+func (x *province) judge(f ofdtest.Files) (*credential.Credential, *verdict.Verdict) {
+	file := f.Zip(x)
+	return must(ofd.Read(file, nil)), x.pack.Judge(verdict.Request{Credential: string(file)}, pack.Clock{Now: now, Received: now})
+}
+
+func (x *province) page(f ofdtest.Files) (*draw.Page, error) {
+	c, v := x.judge(f)
+	d, err := draw.Open(c, v, nil)
+	if err != nil {
+		return nil, err
+	}
+	return d.Page(1)
+}
+
+// annotated adds an annotation with the text 乙.
+func annotated(f ofdtest.Files) ofdtest.Files {
+	return edit(f, rootFile, "</ofd:Pages>", "</ofd:Pages><ofd:Annotations>Annots.xml</ofd:Annotations>").
+		With("Doc_0/Annots.xml", []byte(`<Annotations><Page PageID="1"><FileLoc>Annot.xml</FileLoc></Page></Annotations>`)).
+		With("Doc_0/Annot.xml", []byte(`<PageAnnot><Annot><Appearance Boundary="0 20 100 50">`+label(1, "乙")+`</Appearance></Annot></PageAnnot>`))
+}
+
+func TestOnlyTheIssuersPartIsDrawn(t *testing.T) {
+	x, f := newProvince(t), document(label(1, "甲")+photo, "")
+	by := func(signer, maker ofdtest.Holder) ofdtest.Signing { return x.signing(signer, maker, grey(2, 2)) }
+	forged := by(x.second, x.maker)
+	forged.ValueBytes = func(value []byte) []byte { return append(value[:len(value)-1], ^value[len(value)-1]) }
+	for _, c := range []struct {
+		name            string
+		files           ofdtest.Files
+		text            string
+		pictures, seals int
+		omitted         string
+	}{
+		{"all signed", x.issue(annotated(f)), "甲乙", 2, 1, ""},
+		{"an unsigned entry file", x.issue(f, "OFD.xml"), "甲", 2, 1, ""},
+		{"an unsigned photo", x.issue(f, photoFile), "甲", 1, 1, "image unsigned-part"},
+		{"an unsigned annotation", x.issue(annotated(f), "Doc_0/Annot.xml"), "甲", 2, 1, "missing-part unsigned-part"},
+		{"an unsigned list of annotations", x.issue(annotated(f), "Doc_0/Annots.xml"), "甲", 2, 1, "missing-part unsigned-part"},
+		{
+			"an annotation that another listed issuer signed", x.issue(annotated(f), "Doc_0/Annot.xml").Sign(t, by(x.second, x.maker)),
+			"甲", 2, 1, "missing-part seal-not-passed unsigned-part",
+		},
+		{"an added file that makes a reference ambiguous", x.issue(f).With("Res/photo.png", grey(1, 1)), "甲", 2, 1, "unsigned-part"},
+		{"a second listed seal", x.issue(f).Sign(t, by(x.second, x.maker)), "甲", 3, 2, ""},
+		{"a stranger's seal", x.issue(f).Sign(t, by(x.stranger.Signer, x.stranger.Maker)), "甲", 2, 1, "seal-not-passed"},
+		{"a forged second seal", x.issue(f).Sign(t, forged), "甲", 2, 1, "seal-not-passed"},
+		{"a seal of an unlisted maker", f.Sign(t, by(x.issuer, x.stranger.Maker)), "甲", 1, 0, "seal-not-passed"},
+		{"a seal without a picture", f.Sign(t, x.signing(x.issuer, x.maker, []byte("<svg/>"))), "甲", 1, 0, "seal-picture"},
+	} {
+		p, err := x.page(c.files)
+		if err != nil {
+			t.Errorf("%s: %v", c.name, err)
+			continue
+		}
+		if pictures := len(all[*draw.Picture](p.Marks)); textOf(p) != c.text || pictures != c.pictures || seals(p) != c.seals || codes(p) != c.omitted {
+			t.Errorf("%s: text %q, %d pictures, %d seals, omitted %q; want %q, %d, %d, %q",
+				c.name, textOf(p), pictures, seals(p), codes(p), c.text, c.pictures, c.seals, c.omitted)
+		}
+	}
+}
+
+func TestRefusedFiles(t *testing.T) {
+	x, f := newProvince(t), document(label(1, "甲"), "")
+	twoRoots := f.With("Doc_0/Old.xml", f.Data(rootFile))
+	for _, c := range []struct {
+		name  string
+		files ofdtest.Files
+		want  trust.RefusalCode
+	}{
+		{"two roots and a signed choice", x.issue(twoRoots), ""},
+		{"an unsigned choice of root", x.issue(twoRoots, "OFD.xml"), trust.Incomplete},
+		{"an unsigned choice, changed", edit(x.issue(twoRoots, "OFD.xml"), "OFD.xml", "Document.xml", "Old.xml"), trust.Incomplete},
+		{"an unsigned root", x.issue(f, rootFile), trust.Incomplete},
+		{"an unsigned page", x.issue(f, ofdbuild.PageFile), trust.Incomplete},
+		{"a changed page", edit(x.issue(f), ofdbuild.PageFile, "甲", "乙"), trust.BadSignature},
+		{"a removed photo", x.issue(f).Without(photoFile), trust.BadSignature},
+		{"a version", x.issue(edit(twoRoots, "OFD.xml", "</ofd:DocBody>", `<Versions><Version BaseLoc="Doc_0/Old.xml"/></Versions></ofd:DocBody>`)), trust.Malformed},
+		{"no size", x.issue(edit(f, ofdbuild.PageFile, "0 0 100 100", "0 0 NaN 100")), trust.Malformed},
+		{"a document type", x.issue(edit(f, ofdbuild.PageFile, "<Page>", "<!DOCTYPE Page><Page>")), trust.Incomplete},
+	} {
+		if _, err := x.page(c.files); refusal(err) != c.want || c.want == "" && err != nil {
+			t.Errorf("%s: %v, want %q", c.name, err, c.want)
+		}
+	}
+}
+
+func TestOpenNeedsTheFilesVerdict(t *testing.T) {
+	x, f := newProvince(t), document("", "")
+	c, _ := x.judge(x.issue(f))
+	_, another := x.judge(x.issue(f))
+	unlisted := f.Sign(t, x.signing(x.stranger.Signer, x.stranger.Maker, grey(2, 2)))
+	_, unlistedErr := x.page(unlisted)
+	_, anotherErr := draw.Open(c, another, nil)
+	_, noneErr := draw.Open(c, nil, nil)
+	for i, err := range []error{unlistedErr, anotherErr, noneErr} {
+		if !errors.Is(err, draw.ErrNotJudged) {
+			t.Errorf("case %d: Open() = %v, want ErrNotJudged", i, err)
+		}
+	}
+	d := must(draw.OpenOwn(unlisted.Zip(t), nil))
+	if p := must(d.Page(1)); seals(p) != 1 {
+		t.Errorf("OpenOwn: %d seals, want 1", seals(p))
+	}
+	for _, n := range []int{0, 2} {
+		if _, err := d.Page(n); refusal(err) != trust.Malformed {
+			t.Errorf("Page(%d) = %v, want malformed", n, err)
+		}
+	}
+}
+
+// Open tells the reasons against a seal by their codes.
+func TestReasonsAboutSeals(t *testing.T) {
+	x := newProvince(t)
+	c, v := x.judge(x.issue(document("", "")))
+	for code, want := range map[verdict.Code]int{
+		verdict.SealLost: 0, verdict.SealSuspended: 0, verdict.SealNotInForce: 0, verdict.SealMakerRevoked: 0, verdict.TimeStampInvalid: 0, verdict.AskOnline: 1,
+	} {
+		v.Reasons = []verdict.Reason{{Code: code, Outcome: verdict.Failed}}
+		if got := seals(must(must(draw.Open(c, v, nil)).Page(1))); got != want {
+			t.Errorf("after %s: %d seals, want %d", code, got, want)
+		}
+	}
+}
+
+func TestSealsDoNotNest(t *testing.T) {
+	x := newProvince(t)
+	file := grey(2, 2)
+	for _, text := range []string{"丙", "乙", "甲"} {
+		file = document(label(1, text), "").Sign(t, x.signing(x.issuer, x.maker, file)).Zip(t)
+	}
+	if p := must(must(draw.OpenOwn(file, nil)).Page(1)); textOf(p) != "甲乙" || seals(p) != 1 {
+		t.Errorf("text %q with %d seals, want the page and its own seal", textOf(p), seals(p))
+	}
+}
+
+func TestPlaceOfASeal(t *testing.T) {
+	x := newProvince(t)
+	for attributes, want := range map[string]string{
+		``: "40 0 0 40 50 50 ", `CTM="1 0 0 1 0 0"`: "40 0 0 40 50 50 ", `CTM="0 40 -40 0 40 0"`: "0 40 -40 0 90 50 ",
+		`CTM="0 1 -1 0 40 0"`: "0 40 -40 0 90 50 ", `Clip="8 0 8 40"`: "40 0 0 40 50 50 66 90 ",
+	} {
+		s := x.signing(x.issuer, x.maker, grey(2, 2))
+		s.Stamps = []string{strings.Replace(stamp, "/>", " "+attributes+"/>", 1), strings.Replace(stamp, `PageRef="1"`, `PageRef="2"`, 1)}
+		p := must(x.page(document("", "").Sign(t, s)))
+		seal := p.Marks[0].(*draw.Group)
+		got := rounded(seal.Marks[0].(*draw.Picture).Matrix[:]...)
+		if seal.Clip != nil {
+			got += rounded(seal.Clip[2].Points...)
+		}
+		if got != want || len(p.Marks) != 1 || !seal.Multiply {
+			t.Errorf("%s: %d marks, the seal at %s; want one at %s", attributes, len(p.Marks), got, want)
+		}
+	}
+}
+
+func TestSpecimen(t *testing.T) {
+	file := ofdtest.NewAuthority(t, "").Specimen(t, "证照名称", "示例许可证", "持证主体", "王𠅤明\ue863", "证照颁发机构", "示例市行政审批局").Zip(t)
+	p := must(must(draw.OpenOwn(file, nil)).Page(1))
+	checkPage(t, p)
+	keep(t, "specimen", p)
+	if !strings.Contains(textOf(p), "王𠅤明\ue863") || seals(p) != 1 || codes(p) != "private-character" {
+		t.Errorf("text %q, %d seals, omitted %q", textOf(p), seals(p), codes(p))
+	}
+}

@@ -1,0 +1,156 @@
+package draw_test
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"strings"
+	"testing"
+
+	"golang.org/x/image/font/gofont/goregular"
+	"golang.org/x/image/font/sfnt"
+
+	"github.com/hutong-project/hutong/trust/credential/ofd/draw"
+)
+
+var (
+	be        = binary.BigEndian
+	goRegular = goregular.TTF
+)
+
+func TestPlacesOfGlyphs(t *testing.T) {
+	for object, want := range map[string]string{
+		`><TextCode X="1" Y="2">甲a乙</TextCode>`:                                        "1 2 5 2 7 2 ",
+		`HScale="0.5"><TextCode>甲乙</TextCode>`:                                         "0 0 2 0 ",
+		`><TextCode DeltaX="g 2 3 1">甲乙丙丁戊</TextCode>`:                                 "0 0 3 0 6 0 7 0 8 0 ",
+		`><TextCode DeltaY="5">甲乙丙</TextCode>`:                                         "0 0 0 5 0 10 ",
+		`><TextCode DeltaX="3 3" DeltaY="5">甲乙丙</TextCode>`:                            "0 0 3 5 6 5 ",
+		`><TextCode X="1" Y="2">甲</TextCode><TextCode Y="9">乙</TextCode>`:              "1 2 1 9 ",
+		`><TextCode DeltaX="1 2">甲\0x0020乙</TextCode>`:                                 "0 0 1 0 3 0 ",
+		`ReadDirection="90"><TextCode>甲乙</TextCode>`:                                   "0 0 0 4 ",
+		`ReadDirection="180"><TextCode X="8">甲乙</TextCode>`:                            "8 0 4 0 ",
+		`Boundary="10 20 50 50" CTM="0 1 -1 0 5 0"><TextCode DeltaX="3">甲乙</TextCode>`: "15 20 15 23 ",
+	} {
+		got := ""
+		for _, g := range glyphs(must(firstPage(t, document(`<TextObject Size="4" `+object+`</TextObject>`, "")))) {
+			got += rounded(g.Matrix[4:]...)
+		}
+		if got != want {
+			t.Errorf("%s stands at %s, want %s", object, got, want)
+		}
+	}
+	turned := must(firstPage(t, document(`<TextObject Size="4" CharDirection="90"><TextCode>甲</TextCode></TextObject>`, "")))
+	if got := rounded(glyphs(turned)[0].Matrix[:4]...); got != "0 4 -4 0 " {
+		t.Errorf("a turned glyph has the matrix %s, want a quarter turn clockwise", got)
+	}
+}
+
+func TestNoCharacterIsLost(t *testing.T) {
+	for _, c := range []struct {
+		text, omitted string
+		texts, paths  int // in the SVG
+	}{
+		{"王 明", "", 2, 0},
+		{"𠅤", "", 1, 1}, // and a frame, in case the font draws nothing
+		{"\ue863", "private-character", 0, 1},
+		{"\ufffd\u0080", "private-character", 0, 2},
+		{strings.Repeat("长", 15), "misplaced", 15, 0}, // beyond its boundary
+	} {
+		p := must(firstPage(t, document(label(1, c.text), "")))
+		svg := p.SVG()
+		texts, paths := bytes.Count(svg, []byte("<text")), bytes.Count(svg, []byte("<path"))
+		if textOf(p) != c.text || codes(p) != c.omitted || texts != c.texts || paths != c.paths {
+			t.Errorf("%+q gives %+q, omitted %q, %d texts and %d paths; want %+v", c.text, textOf(p), codes(p), texts, paths, c)
+		}
+	}
+}
+
+// withoutTables renames tables of a font, as if a subsetter had dropped them.
+func withoutTables(font []byte, tags ...string) []byte {
+	for _, tag := range tags {
+		font = bytes.Replace(font, []byte(tag), []byte("zzzz"), 1)
+	}
+	return font
+}
+
+// cidFont returns a bare CFF font whose glyph 1 has CID 700 and this charstring.
+func cidFont(charstring []byte, subroutines ...[]byte) []byte {
+	index := func(entries ...[]byte) []byte {
+		b, end := be.AppendUint16(nil, uint16(len(entries))), 1
+		if len(entries) == 0 {
+			return b
+		}
+		b = append(b, 2, 0, 1)
+		for _, e := range entries {
+			end += len(e)
+			b = be.AppendUint16(b, uint16(end))
+		}
+		return append(b, bytes.Join(entries, nil)...)
+	}
+	head := func(start int) []byte { // charset, FDSelect, FDArray and CharStrings follow it
+		top := []byte{139, 139, 139, 12, 30}
+		for _, entry := range [][]byte{{0, 15}, {3, 12, 37}, {6, 12, 36}, {16, 17}} {
+			top = append(be.AppendUint16(append(top, 28), uint16(start+int(entry[0]))), entry[1:]...)
+		}
+		return bytes.Join([][]byte{{1, 0, 4, 2}, index([]byte("F")), index(top), index(), index(subroutines...)}, nil)
+	}
+	return bytes.Join([][]byte{head(len(head(0))), {0, 700 >> 8, 700 & 255}, {0, 0, 0}, index([]byte{139, 139, 18}), index([]byte{14}, charstring)}, nil)
+}
+
+var triangle = []byte{139, 139, 21, 239, 139, 139, 239, 5, 14}
+
+func numbered(position, count int, glyphs ...any) string {
+	return fmt.Sprintf(`<CGTransform CodePosition="%d" CodeCount="%d"><Glyphs>%s</Glyphs></CGTransform>`, position, count, fmt.Sprint(glyphs...))
+}
+
+func embedded(content string) string {
+	return `<TextObject Boundary="10 10 80 8" Font="3" Size="6">` + strings.NewReplacer("[", `<TextCode Y="6">`, "]", "</TextCode>").Replace(content) + `</TextObject>`
+}
+
+func TestEmbeddedFonts(t *testing.T) {
+	parsed := must(sfnt.Parse(goRegular))
+	index := func(char rune) int { return int(must(parsed.GlyphIndex(nil, char))) }
+	names := map[string]string{"": "-", "M0 0 L0.1 0 L0.1 -0.1 L0 0": "△"} // of outlines
+	for _, g := range glyphs(must(firstPage(t, document(label(3, "AB"), "").With(fontFile, goRegular)))) {
+		names[describe(g.Outline)] = g.Chars
+	}
+	a, b, subset := index('A'), index('B'), withoutTables(goRegular, "cmap", "post", "hmtx", "name")
+	for _, c := range []struct {
+		name, content string
+		font          []byte
+		want          string // each glyph's characters and outline, and what is omitted
+	}{
+		{"by character", "[A甲]", goRegular, "A:A 甲:- "},
+		{"by number", numbered(0, 2, b, a) + "[甲乙]", subset, "甲:B 乙:A "},
+		{"a ligature", numbered(0, 2, a) + "[甲乙丙]", subset, "甲乙:A 丙:- "},
+		{"two parts", numbered(0, 1, a, b) + "[甲]", subset, "甲:A :B "},
+		{"counted through the object", numbered(0, 1, a) + "[甲]" + numbered(1, 1, b) + "[乙]", subset, "甲:A 乙:B "},
+		{"counted in each code", numbered(0, 1, a) + "[甲]" + numbered(0, 1, b) + "[乙]", subset, "甲:A 乙:B "},
+		{"no numbers", numbered(0, 2) + "[甲乙]", subset, "甲:- 乙:- "},
+		{"glyph 0", numbered(0, 2, 0) + "[甲乙]", subset, "甲:- 乙:- font"},
+		{"beyond the font", numbered(0, 2, 60000, 65536+a) + "[甲乙]", subset, "甲:- 乙:- font"},
+		{"an empty glyph", numbered(0, 1, index(' ')) + "[甲]", subset, "甲:- font"},
+		{"a space", numbered(0, 1, index(' ')) + "[ ]", subset, " :- "},
+		{"a private character with its glyph", numbered(0, 1, a) + "[\ue863]", subset, "\ue863:A "},
+		{"bare CFF by CID", numbered(0, 2, 700, 1) + "[甲乙]", cidFont(triangle), "甲:△ 乙:- font"},
+		{"a zip", numbered(0, 1, a) + "[甲]", document("", "").Zip(t), "甲:- font"},
+		{"cut short", numbered(0, 1, a) + "[甲]", goRegular[:300], "甲:- font"},
+	} {
+		p, got := must(firstPage(t, document(embedded(c.content), "").With(fontFile, c.font))), ""
+		for _, g := range glyphs(p) {
+			got += g.Chars + ":" + names[describe(g.Outline)] + " "
+		}
+		if got += codes(p); got != c.want {
+			t.Errorf("%s: %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestFamilies(t *testing.T) {
+	for name, want := range map[string]draw.Family{"方正小标宋": draw.Song, "仿宋_GB2312": draw.FangSong, "KaiTi": draw.Kai, "微软雅黑": draw.Hei, "Courier New": draw.Courier} {
+		p := must(firstPage(t, document(label(9, "甲"), `<Font ID="9" FontName="`+name+`"/>`)))
+		if got := p.Marks[0].(*draw.Text).Family; got != want {
+			t.Errorf("the family of %s = %d, want %d", name, got, want)
+		}
+	}
+}
