@@ -229,3 +229,11 @@ func TestSpecimen(t *testing.T) {
 		t.Errorf("text %q, %d seals, omitted %q", textOf(p), seals(p), codes(p))
 	}
 }
+
+// BenchmarkSpecimen measures the way from a sealed file to its SVG.
+func BenchmarkSpecimen(b *testing.B) {
+	file := ofdtest.NewAuthority(b, "").Specimen(b, "证照名称", "示例许可证", "持证主体", "示例甲").Zip(b)
+	for b.Loop() {
+		must(must(draw.OpenOwn(file, nil)).Page(1)).SVG()
+	}
+}
