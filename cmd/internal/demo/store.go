@@ -86,6 +86,9 @@ func (w *world) createVisit() (err error) {
 // configure turns on the sharing interface. The home province also gets its store, and gives the police of 上海 a right by law.
 func (v *visit) configure(m *member, cfg *config.Config) {
 	cfg.API.Sharing = &config.Sharing{}
+	if m == v.away {
+		cfg.Services.Offices = map[string]string{string(v.hall): "示例区政务服务中心"}
+	}
 	if m != v.home {
 		return
 	}

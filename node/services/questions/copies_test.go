@@ -9,6 +9,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/copies"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -79,4 +80,21 @@ func TestFilesInMemoryAreBounded(t *testing.T) {
 			t.Errorf("%d files were fetched in the end, want %d", fetched.Load(), 2*maxFiles)
 		}
 	})
+}
+
+func TestTheNodeNamesTheReceiver(t *testing.T) {
+	f := newFixture(t)
+	const hall, unknown = "12310000000000091A", "12310000000000092B"
+	cfg := f.cfg
+	cfg.Settings.Offices = map[string]string{hall: "示例区政务服务中心"}
+	listed := cfg.Registry.View().Provinces[cfg.Own].List.Evaluated().Anchors[0]
+	for code, want := range map[string]string{hall: "示例区政务服务中心", listed.Authority: listed.Name, unknown: ""} {
+		got := "not asked"
+		f.store = func(q ask.Question) ask.Answer { got = q.AuthorityName; return ask.Answer{Outcome: ask.NotFound} }
+		q := f.question(ask.Copy)
+		q.Authority, q.AuthorityName = identifier.USCC(code), "chosen by the asker"
+		if NewAsker(cfg, f.store, nil).Ask(t.Context(), q); got != want {
+			t.Errorf("the name of %s = %q, want %q", code, got, want)
+		}
+	}
 }

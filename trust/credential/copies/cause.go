@@ -3,6 +3,7 @@ package copies
 import (
 	"fmt"
 	"regexp"
+	"strings"
 
 	"github.com/hutong-project/hutong/trust/ask"
 )
@@ -32,7 +33,8 @@ const markTitle = "加注件 Annotated copy"
 func visibleMark(o Order) []string {
 	mark := []string{markTitle, o.Cause}
 	if receiver, purpose, number := splitCause(o.Cause); number != "" {
-		mark = []string{markTitle, "仅供" + receiver, "用于：" + purpose, "编号 " + number}
+		codes := max(0, strings.LastIndex(receiver, "（")) // keep them on one line
+		mark = []string{markTitle, "仅供" + receiver[:codes], receiver[codes:], "用于：" + purpose, "编号 " + number}
 	}
 	return append(mark, "有效期至 Valid until "+chinaTime(o.Until))
 }

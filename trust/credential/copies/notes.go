@@ -58,7 +58,7 @@ const (
 	top, bottom            = 26, 278
 	textSize, lineHeight   = 3.6, 5.4
 
-	module    = 0.6 // of the QR code: seven dots of a printer with 300 dpi
+	module    = 0.7 // of the QR code; the largest one then fills the column of values
 	quietZone = 4 * module
 )
 
@@ -162,7 +162,7 @@ func (n *notes) writeCode() {
 			if n.code.Black(x-1, y) {
 				dark[len(dark)-1][2] += module
 			} else {
-				dark = append(dark, [4]float64{valueLeft + float64(x)*module, n.y + float64(y)*module - quietZone/2, module, module})
+				dark = append(dark, [4]float64{valueLeft + float64(x)*module, n.y + float64(y)*module, module, module})
 			}
 		}
 	}

@@ -53,7 +53,7 @@ func markPage(doc *pdfdraw.Document, page *pdfdraw.Page, area box, mark []string
 	lines := wrap(doc.Ems, markWidth, mark...)
 	for i, line := range lines {
 		start := draw.Matrix{size, 0, 0, size, -size * doc.Ems(line) / 2, markLeading * size * float64(i-len(lines)/2)}
-		page.Line(start.Then(area.markMatrix()), draw.Color{R: 0.78, G: 0.12, B: 0.12, A: 0.3}, line)
+		page.Line(start.Then(area.markMatrix()), draw.Color{R: 0.78, G: 0.12, B: 0.12, A: 0.43}, line)
 	}
 }
 
