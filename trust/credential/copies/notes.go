@@ -62,6 +62,15 @@ const (
 	quietZone = 4 * module
 )
 
+var (
+	aboutCode = []string{
+		"在核验页面上传本文件。打印件请扫描下方的码，并核对持证人和证照编号。",
+		"Drop this file on the check page. For a printout, scan the code and compare the holder and the number.",
+	}
+	withoutCode = []string{"本加注件没有核验码，打印件无法核验。请核验 PDF 文件本身。", "This copy has no code, so a printout cannot be checked. Check the PDF file itself."}
+	aboutBoxes  = []string{"方框代表字库中没有的字，框内是该字的 Unicode 编码。", "A box stands for a character that the fonts lack, and shows its code point."}
+)
+
 // notes are the pages that follow the licence's own: the annotations, the code, and the signed fields.
 type notes struct {
 	order             Order
@@ -86,7 +95,7 @@ func (n *notes) write(doc *pdfdraw.Document) {
 	n.row("制作时间 Made", chinaTime(n.order.Now))
 	n.row("有效期至 Valid until", chinaTime(n.order.Until)+"（北京时间 UTC+8）")
 	for _, o := range n.omitted {
-		n.row("未能绘出 Not drawn", fmt.Sprintf("第 %d 页：%s", o.page, o.ZH), fmt.Sprintf("Page %d: %s", o.page, o.EN))
+		n.row("未能绘出 Not drawn", fmt.Sprintf("第 %d 页：%s", o.page, o.ZH), o.EN)
 	}
 	n.rule()
 	n.writeCode()
@@ -98,7 +107,7 @@ func (n *notes) write(doc *pdfdraw.Document) {
 	}
 	if doc.StandIns() > 0 {
 		n.rule()
-		n.row("缺字 Missing glyphs", "方框代表字库中没有的字，框内是该字的 Unicode 编码。", "A box stands for a character that the fonts lack, and shows its code point.")
+		n.row("缺字 Missing glyphs", aboutBoxes...)
 	}
 }
 
@@ -146,11 +155,10 @@ func (n *notes) row(label string, paragraphs ...string) {
 func (n *notes) writeCode() {
 	const label = "核验 To verify"
 	if n.code == nil {
-		n.row(label, "本加注件没有核验码，打印件无法核验。请核验 PDF 文件本身。", "This copy has no code, so a printout cannot be checked. Check the PDF file itself.")
+		n.row(label, withoutCode...)
 		return
 	}
-	n.row(label, "在核验页面上传本文件。打印件请扫描下方的码，并核对持证人和证照编号。",
-		"Drop this file on the check page. For a printout, scan the code and compare the holder and the number.")
+	n.row(label, aboutCode...)
 	side := float64(n.code.Size) * module
 	n.room(side + quietZone)
 	var dark [][4]float64
