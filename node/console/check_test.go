@@ -56,16 +56,19 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 	for _, row := range []struct{ state, code, selector, text string }{
 		{"forged", c.forged, ".verdict.no .say", "系统没能确认"},
 		{"unread", c.valid[:200], ".verdict.unread", "没有读到证照"},
-		{"note", c.warned, ".verdict.ok:has(.caution) .why", counterMarkup},
+		{"note", c.warned, ".verdict.ok .why", counterMarkup},
 		{"undecided", c.undecided, ".verdict.open .do", "不要当作有效"},
 		{"invalid", c.revoked, ".verdict.no .facts", "状态生效时间"},
-		{"valid", c.valid, ".verdict.ok:not(:has(.caution)) .facts", "机动车驾驶证"},
+		{"valid", c.valid, ".verdict.ok .facts", "机动车驾驶证"},
 	} {
 		counterPaste(p, row.code+"\r\n")
 		p.WaitText(row.selector, row.text)
 		v := trusttest.Must(c.node.Client.Verify(t.Context(), verdict.Request{Credential: row.code}))
 		if got := strings.ReplaceAll(p.Text(".do"), "\n", ""); len(v.Reasons) > 0 && !strings.Contains(got, v.Reasons[0].Advice.ZH) {
 			t.Errorf("%s: the page advises %q, want %q", row.state, got, v.Reasons[0].Advice.ZH)
+		}
+		if got := p.Text(".ok .caution"); (got != "") != (row.code == c.warned) {
+			t.Errorf("%s: the page cautions %q", row.state, got)
 		}
 		p.Audit("check-" + row.state)
 	}
@@ -118,6 +121,12 @@ func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
 	inputMethod := func(string) string { return "Process" }
 	p.Keys("6901234567892" + kb.Enter)
 	p.WaitText(".verdict.unread", "没有读到证照")
+	if !browsertest.In(browsertest.Chromium) { // the others cannot be made to press keys as an input method does
+		p.Keys(c.valid)
+		p.Eval("elapse(20)", nil)
+		p.WaitText(".verdict.ok", "有效")
+		return
+	}
 	p.Press("设置与帮助") // moves the focus away from the field
 	counterScan(p, c.valid, inputMethod)
 	p.Eval("elapse(20)", nil) // a complete code needs neither Enter nor the long pause
@@ -201,24 +210,29 @@ func (c *counter) testReceipt(t *testing.T, p *browsertest.Page) {
 		p.WaitText(".receipt", "3 号窗口")
 		p.Wait(`document.querySelector(".receipt img").naturalWidth`)
 		p.Audit("receipt-" + string(want))
-
-		var picture, pdf []byte
-		p.Run(chromedp.ScreenshotScale(".receipt", 3, &picture, chromedp.ByQuery), chromedp.ActionFunc(func(ctx context.Context) (err error) {
-			pdf, _, err = page.PrintToPDF().WithPreferCSSPageSize(true).Do(ctx)
-			return err
-		}))
-		if pages, a5 := bytes.Count(pdf, []byte("/MediaBox")), bytes.Count(pdf, []byte("/MediaBox [0 0 420")); pages != 1 || a5 != 1 {
-			t.Errorf("the receipt prints on %d pages, %d of them A5, want one A5 page", pages, a5)
-		}
-		d, err := receipt.Read(picture, nil)
-		if err != nil {
-			t.Fatalf("reading a picture of the receipt: %v", err)
-		}
-		if err := d.Verify(&c.National().List); err != nil || d.Result != want {
-			t.Errorf("the receipt says %s, Verify() = %v, want %s, nil", d.Result, err, want)
+		if browsertest.In(browsertest.Chromium) { // the others cannot be made to print
+			c.wantPrinted(t, p, want)
 		}
 		p.Keys(kb.Escape)
 		p.WaitText(".verdict", "打印回执")
+	}
+}
+
+func (c *counter) wantPrinted(t *testing.T, p *browsertest.Page, want verdict.Result) {
+	var picture, pdf []byte
+	p.Run(chromedp.ScreenshotScale(".receipt", 3, &picture, chromedp.ByQuery), chromedp.ActionFunc(func(ctx context.Context) (err error) {
+		pdf, _, err = page.PrintToPDF().WithPreferCSSPageSize(true).Do(ctx)
+		return err
+	}))
+	if pages, a5 := bytes.Count(pdf, []byte("/MediaBox")), bytes.Count(pdf, []byte("/MediaBox [0 0 420")); pages != 1 || a5 != 1 {
+		t.Errorf("the receipt prints on %d pages, %d of them A5, want one A5 page", pages, a5)
+	}
+	d, err := receipt.Read(picture, nil)
+	if err != nil {
+		t.Fatalf("reading a picture of the receipt: %v", err)
+	}
+	if err := d.Verify(&c.National().List); err != nil || d.Result != want {
+		t.Errorf("the receipt says %s, Verify() = %v, want %s, nil", d.Result, err, want)
 	}
 }
 
@@ -256,6 +270,12 @@ func (c *counter) testFiles(t *testing.T, p *browsertest.Page) {
 	counterFile(t, dir, "codes.txt", []byte(strings.Repeat(c.valid+"\r\n", 200)+"\r\n"+c.undecided+"\r\n"+request)) // two requests
 	counterFile(t, dir, "empty.ofd", nil)
 	counterFile(t, dir, ".DS_Store", []byte("ignored"))
+	if browsertest.In(browsertest.Chromium87) {
+		p.Upload("#folder", dir)
+		p.WaitText("h1", "共 205 份，5 份需要处理")
+		p.Audit("check-batch")
+	}
+	browsertest.Only(t, "drag a folder", browsertest.Chromium)
 	drag := &input.DragData{Items: []*input.DragDataItem{}, Files: []string{dir}, DragOperationsMask: 1}
 	p.Run(input.DispatchDragEvent(input.DragEnter, 300, 300, drag), input.DispatchDragEvent(input.DragOver, 300, 300, drag))
 	p.WaitText(".drop", "松开即核验")
@@ -287,7 +307,7 @@ func (c *counter) testPDF(t *testing.T, p *browsertest.Page) {
 	file := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: by}).Data
 	p.Upload("#files", counterFile(t, dir, "issued.pdf", file))
 	p.WaitText(".verdict.open", "文件真实，由上海市公安局签章，未被改动；状态不明")
-	p.Wait(`!/目前有效|证照|长期/.test([...document.querySelectorAll(".verdict :is(.face, .now, .facts)")].map((e) => e.textContent).join())`)
+	p.Wait(`!/目前有效|证照|长期/.test([...document.querySelectorAll(".verdict .face, .verdict .now, .verdict .facts")].map((e) => e.textContent).join())`)
 	p.Audit("check-pdf")
 	p.Press("打印回执")
 	p.WaitText(".receipt", "签章文件核验回执")

@@ -40,7 +40,7 @@ func (p *Page) Audit(state string) {
 		p.Resize(size)
 		if *pictures != "" {
 			p.Eval("audit.restoreFocus()", nil)
-			p.savePicture(state + "-" + size.Name + ".png")
+			p.savePicture(state+"-"+size.Name+".png", size)
 		}
 		for _, problem := range p.Problems() {
 			p.t.Errorf("%s, %s: %s", state, size.Name, problem)
@@ -67,10 +67,10 @@ func (p *Page) Problems() []string {
 	return append(append(problems, unreached...), p.takeFaults()...)
 }
 
-func (p *Page) savePicture(name string) {
+func (p *Page) savePicture(name string, size Size) {
 	p.t.Helper()
 	var png []byte
-	p.Run(chromedp.FullScreenshot(&png, 100))
+	p.Run(p.window.picture(size, &png))
 	if err := errors.Join(os.MkdirAll(*pictures, 0o755), os.WriteFile(filepath.Join(*pictures, name), png, 0o644)); err != nil {
 		p.t.Fatal(err)
 	}

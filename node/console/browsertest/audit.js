@@ -1,10 +1,11 @@
 // Runs in every document of a test, before the page's own scripts. audit.go and page.go call it.
 window.audit = (() => {
   const controls = "a[href], button, input, select, textarea, summary, [tabindex='0']";
-  const visible = (e) => e.checkVisibility({ visibilityProperty: true });
+  const visible = (e) =>
+    e.checkVisibility?.({ visibilityProperty: true }) ?? (e.getClientRects().length > 0 && getComputedStyle(e).visibility === "visible");
   const all = (selector, root = document) => [...root.querySelectorAll(selector)].filter(visible);
   const usable = (selector) =>
-    all(selector, document.querySelector(":modal") ?? document).filter((e) => !e.matches(":disabled, [inert], [inert] *"));
+    all(selector, document.querySelector("dialog[open]") ?? document).filter((e) => !e.matches(":disabled, [inert], [inert] *"));
   const describe = (e) => `<${[e.localName, ...e.classList].join(".")}> ${e.id || e.textContent.trim().slice(0, 30)}`;
   const ownText = (e) => [...e.childNodes].filter((n) => n.nodeType === Node.TEXT_NODE && n.data.trim());
   const containing = (text) => (e) => (e.innerText ?? e.textContent).includes(text);
@@ -53,7 +54,8 @@ window.audit = (() => {
   }
 
   function labelled(e) {
-    const sources = [...(e.labels ?? []), ...(e.ariaLabelledByElements ?? []), ...(e.matches("select, textarea") ? [] : [e])];
+    const named = e.getAttribute("aria-labelledby")?.split(" ").map((id) => document.getElementById(id)).filter(Boolean);
+    const sources = [...(e.labels ?? []), ...(named ?? []), ...(e.matches("select, textarea") ? [] : [e])];
     return e.ariaLabel || e.alt || sources.some((s) => s.textContent.trim() || s.querySelector("[aria-label]"));
   }
 

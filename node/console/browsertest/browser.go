@@ -1,7 +1,7 @@
-// Package browsertest tests the console in headless Chromium, against real nodes.
+// Package browsertest tests the console in a real browser, against real nodes.
 //
 // Its tests are skipped without the build tag e2e. With -pictures DIR, Page.Audit also saves a screenshot of each state.
-// All tests of a binary share one browser process.
+// The flag -browser chooses today's Chromium, Chromium 87 or Firefox. The same tests run in all three.
 package browsertest
 
 import (
@@ -12,9 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chromedp/chromedp"
-
 	"github.com/hutong-project/hutong/node/localnet/nodetest"
+	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
@@ -28,24 +27,14 @@ const RemoteHost = "node.test"
 
 var stopBrowser = func() {}
 
-// browser starts the shared process at its first call.
-var browser = sync.OnceValues(func() (context.Context, error) {
-	options := append(chromedp.DefaultExecAllocatorOptions[:],
-		chromedp.NoSandbox, chromedp.DisableGPU, chromedp.IgnoreCertErrors, chromedp.WSURLReadTimeout(2*time.Minute),
-		chromedp.Flag("no-proxy-server", true),
-		chromedp.Flag("host-resolver-rules", "MAP "+RemoteHost+" 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1"),
-		chromedp.Env("TZ=Asia/Shanghai"))
-	allocator, stop := chromedp.NewExecAllocator(context.Background(), options...)
-	// chromedp logs an error for each event that is newer than its protocol tables.
-	ctx, cancel := chromedp.NewContext(allocator, chromedp.WithErrorf(func(string, ...any) {}))
-	stopBrowser = func() { cancel(); stop() }
-	return ctx, chromedp.Run(ctx)
-})
+// scratch returns a directory that lasts until Main ends.
+var scratch = sync.OnceValue(func() string { return trusttest.Must(os.MkdirTemp("", "browsertest")) })
 
 // Main runs the tests, stops the browser and exits. TestMain must call it.
 func Main(m *testing.M) {
 	code := m.Run()
 	stopBrowser()
+	_ = os.RemoveAll(scratch())
 	os.Exit(code)
 }
 

@@ -2,18 +2,13 @@ package browsertest
 
 import (
 	"context"
-	"encoding/base64"
 	"fmt"
 	"sync"
 	"testing"
 
-	"github.com/chromedp/cdproto/cdp"
-	"github.com/chromedp/cdproto/emulation"
-	"github.com/chromedp/cdproto/fetch"
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/cdproto/runtime"
-	"github.com/chromedp/cdproto/target"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
@@ -22,8 +17,8 @@ import (
 
 // A Page is a browser window with its own cookies and storage. Its methods end the test on failure.
 type Page struct {
-	t   testing.TB
-	ctx context.Context
+	t      testing.TB
+	window window
 
 	mu     sync.Mutex
 	faults []string // uncaught exceptions and policy violations that have not been reported yet
@@ -34,42 +29,21 @@ type Page struct {
 func Open(t testing.TB, url string, before ...chromedp.Action) *Page {
 	t.Helper()
 	Require(t)
-	ctx, closeWindow, err := newWindow()
-	if err != nil {
-		t.Fatalf("opening a browser window: %v", err)
-	}
-	p := &Page{t: t, ctx: ctx}
-	t.Cleanup(func() {
-		closeWindow()
+	p := &Page{t: t}
+	t.Cleanup(func() { // runs after the window has closed
 		for _, fault := range p.takeFaults() {
 			t.Error(fault)
 		}
 	})
-	chromedp.ListenTarget(ctx, p.record)
-	p.Run(runtime.AddBinding("reportViolation"), Script(auditScript), emulation.SetFocusEmulationEnabled(true))
+	var err error
+	if p.window, err = openWindow(t, p.addFault); err != nil {
+		t.Fatalf("opening a browser window: %v", err)
+	}
+	p.Run(Script(auditScript))
 	p.Resize(Desktop)
 	p.Run(before...)
 	p.Go(url)
 	return p
-}
-
-// newWindow does not use chromedp.WithNewBrowserContext, which asks for a tab where Chromium needs a window.
-func newWindow() (ctx context.Context, closeWindow func(), err error) {
-	root, err := browser()
-	if err != nil {
-		return nil, nil, err
-	}
-	process := cdp.WithExecutor(root, chromedp.FromContext(root).Browser)
-	profile, err := target.CreateBrowserContext().Do(process)
-	if err != nil {
-		return nil, nil, err
-	}
-	id, err := target.CreateTarget("about:blank").WithBrowserContextID(profile).WithNewWindow(true).Do(process)
-	if err != nil {
-		return nil, nil, err
-	}
-	ctx, cancel := chromedp.NewContext(root, chromedp.WithTargetID(id))
-	return ctx, func() { cancel(); _ = target.DisposeBrowserContext(profile).Do(process) }, chromedp.Run(ctx)
 }
 
 // Script returns an action that makes every later document run source before its own scripts.
@@ -80,15 +54,10 @@ func Script(source string) chromedp.Action {
 	})
 }
 
-func (p *Page) record(event any) {
+func (p *Page) addFault(fault string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	switch e := event.(type) {
-	case *runtime.EventExceptionThrown:
-		p.faults = append(p.faults, e.ExceptionDetails.Error())
-	case *runtime.EventBindingCalled:
-		p.faults = append(p.faults, "policy: "+e.Payload)
-	}
+	p.faults = append(p.faults, fault)
 }
 
 func (p *Page) takeFaults() (faults []string) {
@@ -99,14 +68,14 @@ func (p *Page) takeFaults() (faults []string) {
 }
 
 // Context returns the window's chromedp context.
-func (p *Page) Context() context.Context { return p.ctx }
+func (p *Page) Context() context.Context { return p.window.context() }
 
-// Run runs chromedp actions.
+// Run runs chromedp actions. Firefox takes only those that firefox.go translates.
 func (p *Page) Run(actions ...chromedp.Action) {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.ctx, *patience)
+	ctx, cancel := context.WithTimeout(p.window.context(), *patience)
 	defer cancel()
-	if err := chromedp.Run(ctx, actions...); err != nil {
+	if err := p.window.run(ctx, actions...); err != nil {
 		p.t.Fatal(err)
 	}
 }
@@ -114,7 +83,7 @@ func (p *Page) Run(actions ...chromedp.Action) {
 // Go navigates to url and waits for the load event.
 func (p *Page) Go(url string) {
 	p.t.Helper()
-	p.Run(chromedp.Navigate(url))
+	p.Run(p.window.navigate(url))
 }
 
 // Eval evaluates JavaScript, awaits it if it is a promise, and decodes the value into result, which may be nil.
@@ -128,17 +97,21 @@ func awaitPromise(e *runtime.EvaluateParams) *runtime.EvaluateParams { return e.
 // Wait waits until a JavaScript expression is truthy. The expression may use await, and the page may navigate meanwhile.
 func (p *Page) Wait(expression string) {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.ctx, *patience)
+	ctx, cancel := context.WithTimeout(p.window.context(), *patience)
 	defer cancel()
+	var thrown error
 	err := nodetest.Until(ctx, expression, func() (ok bool, _ error) {
 		if faults := p.takeFaults(); len(faults) > 0 {
 			return false, fmt.Errorf("waiting until %s: %q", expression, faults)
 		}
-		err := chromedp.Run(ctx, chromedp.Evaluate("(async () => Boolean("+expression+"))()", &ok, awaitPromise))
+		err := p.window.run(ctx, chromedp.Evaluate("(async () => Boolean("+expression+"))()", &ok, awaitPromise))
+		if ctx.Err() == nil {
+			thrown = err
+		}
 		return err == nil && ok, nil
 	})
 	if err != nil {
-		p.t.Fatalf("%v; the page shows:\n%s", err, p.Text("body"))
+		p.t.Fatalf("%v; its last error is %v; the page shows:\n%s", err, thrown, p.Text("body"))
 	}
 }
 
@@ -158,7 +131,11 @@ func (p *Page) Text(selector string) (text string) {
 // Keys presses keys. Package kb names the special ones.
 func (p *Page) Keys(keys string) {
 	p.t.Helper()
-	p.Run(chromedp.KeyEvent(keys))
+	for _, key := range keys {
+		for _, event := range kb.Encode(key) {
+			p.Run(event)
+		}
+	}
 }
 
 // Press waits for an enabled button, link or summary that contains text, focuses it and presses Enter.
@@ -182,21 +159,15 @@ func (p *Page) Fill(selector, text string) {
 // Upload chooses files, given by absolute path, in the file input that matches selector.
 func (p *Page) Upload(selector string, paths ...string) {
 	p.t.Helper()
-	p.Run(chromedp.SetUploadFiles(selector, paths, chromedp.ByQuery))
+	p.Wait(fmt.Sprintf("document.querySelector(%q)", selector))
+	p.Run(p.window.upload(selector, paths))
 }
 
 // Intercept answers the requests whose URL matches pattern (with * as wildcard) with a JSON body, until stop is called. It is for states
 // that a real node cannot cheaply be put in. A page has one interception at a time.
 func (p *Page) Intercept(pattern string, status int, body string) (stop func()) {
 	p.t.Helper()
-	ctx, cancel := context.WithCancel(p.ctx)
-	chromedp.ListenTarget(ctx, func(event any) {
-		if e, ok := event.(*fetch.EventRequestPaused); ok {
-			response := fetch.FulfillRequest(e.RequestID, int64(status)).WithBody(base64.StdEncoding.EncodeToString([]byte(body))).
-				WithResponseHeaders([]*fetch.HeaderEntry{{Name: "Content-Type", Value: "application/json"}})
-			go chromedp.Run(ctx, response) // a listener must not block
-		}
-	})
-	p.Run(fetch.Enable().WithPatterns([]*fetch.RequestPattern{{URLPattern: pattern}}))
-	return func() { p.Run(fetch.Disable()); cancel() }
+	start, end := p.window.intercept(pattern, status, body)
+	p.Run(start)
+	return func() { p.Run(end) }
 }

@@ -1,0 +1,124 @@
+package browsertest
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+
+	"github.com/gobwas/ws"
+	"github.com/gobwas/ws/wsutil"
+)
+
+type object = map[string]any
+
+// A bidi is a connection of WebDriver BiDi (https://www.w3.org/TR/webdriver-bidi/). It is safe for concurrent use.
+type bidi struct {
+	conn      net.Conn
+	writing   sync.Mutex
+	lastID    atomic.Int64
+	waiting   sync.Map // by the ID of a command, the chan bidiMessage for its answer
+	listeners sync.Map // by the ID of a window, the func(bidiEvent) for its events
+}
+
+type bidiMessage struct {
+	ID             int64
+	Error, Message string
+	Result         json.RawMessage
+	Params         bidiEvent
+}
+
+// A bidiEvent has the fields of log.entryAdded and network.beforeRequestSent.
+type bidiEvent struct {
+	Source            struct{ Context string }
+	Type, Level, Text string
+
+	Context   string
+	IsBlocked bool
+	Request   struct{ Request, URL string }
+}
+
+// dialBidi connects, and reads messages until the browser ends.
+func dialBidi(ctx context.Context, address string) (*bidi, error) {
+	conn, _, _, err := ws.Dial(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	b := &bidi{conn: conn}
+	go b.read()
+	return b, nil
+}
+
+func (b *bidi) read() {
+	defer b.conn.Close()
+	for {
+		text, err := wsutil.ReadServerText(b.conn)
+		var m bidiMessage
+		if err != nil || json.Unmarshal(text, &m) != nil {
+			return // later calls fail
+		}
+		if answer, ok := b.waiting.Load(m.ID); ok {
+			answer.(chan bidiMessage) <- m
+		} else if listener, ok := b.listeners.Load(cmp.Or(m.Params.Context, m.Params.Source.Context)); ok {
+			listener.(func(bidiEvent))(m.Params)
+		}
+	}
+}
+
+// call sends a command and decodes its answer into result, which may be nil.
+func (b *bidi) call(ctx context.Context, method string, params object, result any) error {
+	id, answer := b.lastID.Add(1), make(chan bidiMessage, 1)
+	b.waiting.Store(id, answer)
+	defer b.waiting.Delete(id)
+	text, err := json.Marshal(object{"id": id, "method": method, "params": params})
+	if err != nil {
+		return err
+	}
+	b.writing.Lock()
+	err = wsutil.WriteClientText(b.conn, text)
+	b.writing.Unlock()
+	if err != nil {
+		return err
+	}
+	select {
+	case <-ctx.Done():
+		return fmt.Errorf("%s: %w", method, ctx.Err())
+	case m := <-answer:
+		if m.Error != "" {
+			return fmt.Errorf("%s: %s: %s", method, m.Error, m.Message)
+		}
+		if result == nil {
+			return nil
+		}
+		return json.Unmarshal(m.Result, result)
+	}
+}
+
+// plain turns a decoded script.RemoteValue into what JSON.stringify would give for it.
+func plain(remote any) any {
+	value, ok := remote.(object)
+	if !ok {
+		return remote // the key of a property
+	}
+	items, _ := value["value"].([]any)
+	switch value["type"] {
+	case "array":
+		for i, item := range items {
+			items[i] = plain(item)
+		}
+		return items
+	case "object":
+		properties := object{}
+		for _, item := range items {
+			pair := item.([]any)
+			properties[fmt.Sprint(pair[0])] = plain(pair[1])
+		}
+		return properties
+	case "string", "number", "boolean":
+		return value["value"]
+	}
+	return nil
+}
