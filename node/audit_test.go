@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"image"
+	"image/jpeg"
 	"io"
 	"net/http"
 	"os"
@@ -91,6 +93,10 @@ func TestAuditLogWithAHolder(t *testing.T) {
 	post("/license/national/query?token="+token, "", `{"data":{"certificateHolderCode":"`+number+`","certificateTypeCode":"11100000000013127D001"}}`)
 	post("/v1/session", f.Stores[home].HoldersToken, "")
 	post("/v1/session", "wrong", "")
+	var frame strings.Builder
+	check(jpeg.Encode(&frame, image.NewGray(image.Rect(0, 0, 64, 64)), nil))
+	post("/v1/verify/frame", "", frame.String())
+	post("/v1/verify/frame", "", "no picture")
 	if warnings := trusttest.Must(n.Client.Node(ctx)).Warnings; !strings.Contains(strings.Join(warnings, "\n"), "audit log cannot be signed") {
 		t.Errorf("warnings without the holder = %q", warnings)
 	}
@@ -119,6 +125,9 @@ func TestAuditLogWithAHolder(t *testing.T) {
 		if !r.Proven() || strings.Contains(text, token) || !regexp.MustCompile("(?m)^"+want).MatchString(text) {
 			t.Fatalf("report %+v, want a proven log with %s and without tokens:\n%s", r, want, text)
 		}
+	}
+	if !strings.Contains(text, "/frame;;400") || strings.Contains(text, "/frame;;200") {
+		t.Errorf("the log has\n%s\nwant only the refused frame of a camera", text)
 	}
 	settings := cfg.AuditSettings()
 	stored := trusttest.Must(os.ReadFile(filepath.Join(settings.Dir, "000000000001.log")))

@@ -5,6 +5,8 @@ import (
 	"syscall/js"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/offline/pack"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -14,7 +16,7 @@ func main() {
 	var e engine
 	js.Global().Set("hutong", map[string]any{
 		"stage": export(e.stage), "commit": export(e.commit), "forget": export(e.forget),
-		"summary": export(e.summary), "judge": export(e.judge),
+		"summary": export(e.summary), "judge": export(e.judge), "sight": export(sight),
 	})
 	select {}
 }
@@ -68,6 +70,11 @@ func (e *engine) judge(arg js.Value) (any, error) {
 		r.ValidAt = trust.Time(at.Int())
 	}
 	return e.current.Judge(r, clockOf(arg)), nil
+}
+
+// sight tells whether the camera's frame in {bytes} shows a code.
+func sight(arg js.Value) (any, error) {
+	return formats.Sight(bytesOf(arg), budget.New(verdict.MaxWork, nil))
 }
 
 func bytesOf(arg js.Value) []byte {

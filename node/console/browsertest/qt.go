@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/chromedp/cdproto/input"
+	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
@@ -31,16 +32,16 @@ func openQt(t testing.TB, fault func(string)) (window, error) {
 		"--no-sandbox", "--disable-gpu", "--ignore-certificate-errors", "--no-proxy-server", "--host-resolver-rules="+hostRules,
 		"--use-fake-device-for-media-stream", "--use-file-for-fake-video-capture="+filmFile())
 	cmd.Env = append(os.Environ(), zone, "QT_QPA_PLATFORM=offscreen", "QT_QUICK_BACKEND=software", fmt.Sprint("QTWEBENGINE_REMOTE_DEBUGGING=", ports[0]))
-	keys, err := cmd.StdinPipe()
+	orders, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, err
 	}
-	pressed, confirm, err := os.Pipe()
+	done, confirm, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
 	defer confirm.Close()
-	t.Cleanup(func() { _ = pressed.Close() })
+	t.Cleanup(func() { _ = done.Close() })
 	cmd.ExtraFiles = []*os.File{confirm}
 	address, stop, err := startProcess(cmd, dir)
 	if err != nil {
@@ -53,7 +54,7 @@ func openQt(t testing.TB, fault func(string)) (window, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := qtWindow{chromiumWindow{ctx}, keys, pressed}
+	w := qtWindow{chromiumWindow{ctx}, orders, done}
 	if err := w.watch(fault); err != nil {
 		return nil, err
 	}
@@ -80,8 +81,27 @@ func firstPage(root context.Context) (context.Context, error) {
 
 type qtWindow struct {
 	chromiumWindow
-	keys    io.Writer
-	pressed io.Reader
+	orders io.Writer
+	done   io.Reader
+}
+
+// tell sends qt.py a line and waits until it has acted.
+func (w qtWindow) tell(order any) error {
+	if err := json.NewEncoder(w.orders).Encode(order); err != nil {
+		return err
+	}
+	_, err := w.done.Read(make([]byte, 1))
+	return err
+}
+
+// upload opens the field's dialogue, because Qt's DevTools may not read files.
+func (w qtWindow) upload(selector string, paths []string) chromedp.Action {
+	script := fmt.Sprintf(`new Promise((resolve) => {
+		addEventListener("change", () => resolve(), { capture: true, once: true });
+		document.querySelector(%q).click();
+	})`, selector)
+	asUser := func(e *runtime.EvaluateParams) *runtime.EvaluateParams { return e.WithUserGesture(true) }
+	return chromedp.Tasks{chromedp.ActionFunc(func(context.Context) error { return w.tell(paths) }), chromedp.Evaluate(script, nil, asUser, awaitPromise)}
 }
 
 // run gives keys to qt.py, because Qt's DevTools lose them.
@@ -91,10 +111,7 @@ func (w qtWindow) run(ctx context.Context, actions ...chromedp.Action) error {
 			if !goesDown(key) {
 				continue
 			}
-			if err := json.NewEncoder(w.keys).Encode(key); err != nil {
-				return err
-			}
-			if _, err := w.pressed.Read(make([]byte, 1)); err != nil {
+			if err := w.tell(key); err != nil {
 				return err
 			}
 			action = input.DispatchMouseEvent(input.MouseReleased, 0, 0) // does nothing, but returns only after the page has had the key

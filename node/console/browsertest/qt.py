@@ -1,7 +1,7 @@
 """Shows one window of Qt WebEngine until standard input ends. qt.go drives it.
 
 The arguments are a directory for the profile, and then flags for Chromium.
-Each line of input is a key to press, as JSON; a byte on descriptor 3 confirms it.
+Each line of input is JSON: a key to press, or the files for the next dialogue; a byte on descriptor 3 confirms it.
 """
 import json
 import os
@@ -17,12 +17,18 @@ profile = QWebEngineProfile("browsertest")
 profile.setPersistentStoragePath(sys.argv[1])
 profile.setCachePath(sys.argv[1])
 windows = []
+files = []
+
+
+class Page(QWebEnginePage):
+    def chooseFiles(self, _mode, _old, _types):
+        return files
 
 
 class Window(QWebEngineView):
     def __init__(self):
         super().__init__()
-        page = QWebEnginePage(profile, self)
+        page = Page(profile, self)
         page.featurePermissionRequested.connect(
             lambda origin, feature: page.setFeaturePermission(origin, feature, QWebEnginePage.PermissionGrantedByUser))
         page.windowCloseRequested.connect(self.close)
@@ -35,11 +41,7 @@ class Window(QWebEngineView):
         return Window()
 
 
-def press():
-    line = sys.stdin.readline()
-    if not line:
-        return app.quit()
-    event = json.loads(line)
+def press(event):
     name = event["key"]
     if len(name) == 1:
         key, text = ord(name.upper()), name
@@ -49,10 +51,21 @@ def press():
     modifiers = Qt.ShiftModifier if event.get("modifiers", 0) & 8 else Qt.NoModifier
     for kind in QEvent.KeyPress, QEvent.KeyRelease:
         app.sendEvent(windows[0].focusProxy(), QKeyEvent(kind, key, modifiers, text))
+
+
+def obey():
+    line = sys.stdin.readline()
+    if not line:
+        return app.quit()
+    order = json.loads(line)
+    if isinstance(order, list):
+        files[:] = order
+    else:
+        press(order)
     os.write(3, b".")
 
 
 Window().load(QUrl("about:blank"))
-keys = QSocketNotifier(0, QSocketNotifier.Read)
-keys.activated.connect(press)
+orders = QSocketNotifier(0, QSocketNotifier.Read)
+orders.activated.connect(obey)
 app.exec_()

@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/node/access/limit"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/httpapi/route"
+	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -65,6 +66,10 @@ func (h *Handler) Routes() []route.Route {
 			ZH: "核验一份证照", EN: "Verify one credential", Query: query,
 			Media: "text/plain application/dc+sd-jwt application/ofd application/pdf image/png image/jpeg image/webp application/zip message/rfc822 multipart/form-data",
 			In:    verdict.Request{}, Out: verdict.Verdict{},
+		},
+		{
+			Pattern: "POST /v1/verify/frame", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.frame,
+			ZH: "查看摄像头的一帧中有没有二维码", EN: "Tell whether a camera's frame shows a code", Media: "image/jpeg", Out: formats.Sighting{},
 		},
 		{
 			Pattern: "POST /v1/verify/batch", Policy: route.Anyone, Audit: route.AuditVerdicts, Door: route.Door, Handle: h.batch,

@@ -112,7 +112,7 @@ func (r reader) read(text string) (*credential.Credential, error) {
 		return nil, errArchiveToo
 	}
 	if photo.Kind(text) != "" {
-		shown, err := photo.Read([]byte(text), func(shown string) bool { return isCredential(normalize(shown)) }, r.b)
+		shown, err := readImage([]byte(text), r.b)
 		if err != nil {
 			return nil, err
 		}
@@ -129,6 +129,11 @@ func (r reader) read(text string) (*credential.Credential, error) {
 		return readText(normal)
 	}
 	return readScan(text)
+}
+
+// readImage returns the text of the code in an image. Among several codes, it takes the credential.
+func readImage(image []byte, b *budget.Budget) (string, error) {
+	return photo.Read(image, func(shown string) bool { return isCredential(normalize(shown)) }, b)
 }
 
 var errArchiveToo = fmt.Errorf("%w: it is both an archive and another kind of file", credential.ErrSeveral)

@@ -1,7 +1,7 @@
 // Checks many files, or the lines of a text file, and lists first what needs a person.
 
 import { button, download, fill, h, sign } from "../lib/dom.js";
-import { pathOf, prepare } from "../lib/files.js";
+import { judgeSmallFirst, pathOf } from "../lib/files.js";
 import { t } from "../lib/text.js";
 import { disputeOf, faceOf, faces, findings, provinceOf, textOf, typeOf } from "../lib/verdict.js";
 import { verify, verifyLines } from "./verify.js";
@@ -72,7 +72,7 @@ export class Batch {
     const work = async () => {
       for (const [i, { names, file, texts }] of queue) {
         if (this.#stopped) return;
-        const verdicts = file ? [await verify(await prepare(file))] : await verifyLines(texts);
+        const verdicts = file ? (await judgeSmallFirst(file, verify)).slice(0, 1) : await verifyLines(texts);
         results[i] = verdicts.map((v, line) => rowOf(names[line], v));
         progress.value += names.length;
       }

@@ -1,7 +1,8 @@
 // The check page. It shows one view at a time, and drops a response if its view has been replaced meanwhile.
 
+import { offerCamera } from "../lib/camera.js";
 import { $, button, fill, h, notice, sign } from "../lib/dom.js";
-import { isSystemFile, listenForDrops, prepare } from "../lib/files.js";
+import { isSystemFile, judgeSmallFirst, listenForDrops } from "../lib/files.js";
 import { listenForScans } from "../lib/scanner.js";
 import { node, startShell, watchNode } from "../lib/shell.js";
 import { clock, t } from "../lib/text.js";
@@ -10,7 +11,7 @@ import { Batch, jobsOf } from "./batch.js";
 import { choices, officeHeaders, sendHome, signIn } from "./code.js";
 import { record, startDesk } from "./desk.js";
 import { Result } from "./result.js";
-import { pending, verify } from "./verify.js";
+import { pending, sight, verify } from "./verify.js";
 
 const resultLifetime = 60_000;
 const busyAfter = 1000;
@@ -47,7 +48,7 @@ function showReading() {
   return showMessage(t("正在读取…", "Reading…"), t("上一个结果已收起。", "The last result has been put away."));
 }
 
-// Checks one credential, or a promise of one, while the view says "reading".
+// Checks one text or file while the view says "reading".
 async function check(source, { inputMethod } = {}) {
   const reading = view;
   const earlier = [...pending];
@@ -55,8 +56,7 @@ async function check(source, { inputMethod } = {}) {
     const ahead = earlier.filter((request) => pending.has(request)).length;
     fill($("h1", reading.element), ahead > 0 ? t(`排队中，前面还有 ${ahead} 个`, `Queued behind ${ahead}`) : t("排队中，请稍候", "Queued, please wait"));
   }, busyAfter);
-  const credential = await source;
-  const v = await verify(credential);
+  const [v, credential] = await judgeSmallFirst(source, verify);
   const served = v.candidates?.filter((c) => c.served) ?? [];
   const headers = served.length > 0 && (await officeHeaders());
   if (view !== reading) return;
@@ -91,7 +91,7 @@ async function checkFiles(files) {
   const jobs = await jobsOf(files);
   if (view !== reading) return;
   if (jobs.length === 0) return showMessage(t("文件夹是空的", "The folder is empty"));
-  if (jobs.length === 1 && jobs[0].file) return check(prepare(jobs[0].file));
+  if (jobs.length === 1 && jobs[0].file) return check(jobs[0].file);
   batch?.stop();
   batch = show(new Batch());
   batch.run(jobs);
@@ -149,5 +149,6 @@ startDesk();
 showWaiting();
 listenForScans(field, { onStart: showReading, onScan: check, onCancel: showWaiting });
 listenForDrops(checkFiles);
+offerCamera({ show: (element) => show({ element }), sight, onCode: (frame) => showReading() && check(frame), onClose: showWaiting });
 field.focus();
 performance.mark("ready");

@@ -52,6 +52,9 @@ export function post(path, body) {
   return patiently(() => api(address, { method: "POST", headers, body, timeout }));
 }
 
+/** Asks whether a camera's frame shows a code. It throws an APIError. */
+export const sight = (body) => api("../v1/verify/frame", { method: "POST", body, timeout: 15_000 });
+
 /** The requests of this page that the node has not answered yet. */
 export const pending = new Set();
 

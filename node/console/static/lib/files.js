@@ -4,26 +4,53 @@ import { h } from "./dom.js";
 import { t } from "./text.js";
 
 const [longSide, shortSide] = [4096, 3072]; // photo.MaxPixels
-const smallFile = 4 << 20;
+const smallSide = 1400; // The reader finds most codes at this size, in a ninth of the bytes.
+const [tinyFile, smallFile] = [256 << 10, 4 << 20];
 
-/** Returns a Blob to verify: the file itself, or a JPEG if it is an image that is too large or in a format that nodes lack. */
-export async function prepare(file) {
-  if (!file.type.startsWith("image/")) return file;
-  const image = await createImageBitmap(file).catch(() => null);
-  if (!image) return file; // The verdict will say what is wrong with it.
+// Resolves to null if the image is empty.
+function toJPEG(image, width, height) {
+  const canvas = h("canvas", { width: Math.floor(width), height: Math.floor(height) });
+  const context = canvas.getContext("2d");
+  context.fillStyle = "#fff"; // JPEG would turn a transparent background black.
+  context.fillRect(0, 0, canvas.width, canvas.height);
+  context.imageSmoothingQuality = "high"; // The default skips pixels, and with them parts of a code.
+  context.drawImage(image, 0, 0, canvas.width, canvas.height);
+  return new Promise((resolve) => canvas.toBlob(resolve, "image/jpeg", 0.85));
+}
+
+/** Resolves to a JPEG of an image or a video's frame of the given size, with at most 1,400 pixels on its long side. */
+export function smallJPEG(image, width, height) {
+  const long = Math.max(width, height, smallSide);
+  return toJPEG(image, (width * smallSide) / long, (height * smallSide) / long);
+}
+
+// Yields what to verify, the smallest first. The last is the input itself, unless that is an image that nodes would not take.
+async function* copiesOf(input) {
+  const image = input.type?.startsWith("image/") && (await createImageBitmap(input).catch(() => null));
+  if (!image) return yield input; // If it is a damaged image, the verdict will say so.
   try {
     const { width, height } = image;
-    const scale = Math.min(1, longSide / Math.max(width, height), shortSide / Math.min(width, height));
-    if (scale === 1 && file.size <= smallFile && /\/(png|jpeg|webp)$/.test(file.type)) return file;
-    const canvas = h("canvas", { width: Math.floor(width * scale), height: Math.floor(height * scale) });
-    const context = canvas.getContext("2d");
-    context.fillStyle = "#fff"; // JPEG would turn a transparent background black.
-    context.fillRect(0, 0, canvas.width, canvas.height);
-    context.drawImage(image, 0, 0, canvas.width, canvas.height);
-    return (await new Promise((resolve) => canvas.toBlob(resolve, "image/jpeg", 0.85))) ?? file;
+    const [long, short] = [Math.max(width, height), Math.min(width, height)];
+    const scale = Math.min(1, longSide / long, shortSide / short);
+    const accepted = scale === 1 && input.size <= smallFile && /\/(png|jpeg|webp)$/.test(input.type);
+    if (long > smallSide && !(accepted && input.size <= tinyFile)) yield (await smallJPEG(image, width, height)) ?? input;
+    yield accepted ? input : ((await toJPEG(image, width * scale, height * scale)) ?? input);
   } finally {
     image.close();
   }
+}
+
+/**
+ * Has a text or a Blob judged, and returns [verdict, credential]. judge(credential) resolves to a verdict. It gets a small copy of a
+ * photo first, and a large one only if that is not read. Later requests about the result must send the returned credential.
+ */
+export async function judgeSmallFirst(input, judge) {
+  let last;
+  for await (const copy of copiesOf(input)) {
+    last = [await judge(copy), copy];
+    if (last[0].result !== "not-read") break;
+  }
+  return last;
 }
 
 /** Reports whether a file in a folder belongs to the operating system rather than to the user. */

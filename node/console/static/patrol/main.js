@@ -1,12 +1,13 @@
 // The offline page (docs/console/patrol.md).
 
+import { offerCamera } from "../lib/camera.js";
 import { $, button, fill, h, notice, sign } from "../lib/dom.js";
 import { listenForDrops } from "../lib/files.js";
 import { listenForScans } from "../lib/scanner.js";
 import { startShell } from "../lib/shell.js";
 import { t } from "../lib/text.js";
 import { describe, startData } from "./data.js";
-import { chosen } from "./pack.js";
+import { chosen, sight } from "./pack.js";
 import { check, showMessage, showWaiting } from "./result.js";
 
 const upgradeInterval = 60 * 60_000;
@@ -49,6 +50,7 @@ function listen() {
   $("#code").placeholder = t("可以扫码了", "Ready to scan");
   listenForScans($("#code"), { onStart: showWaiting, onScan: (text) => check(new Blob([text])) });
   listenForDrops(checkFiles);
+  offerCamera({ show: (element) => showMessage().replaceWith(element), sight, onCode: check, onClose: showWaiting });
   // Timers stop while a phone sleeps, so the last person's result would still stand when it wakes.
   document.addEventListener("visibilitychange", () => document.hidden && $(".verdict") && showWaiting());
   for (const opener of document.querySelectorAll("[data-opens]")) {

@@ -47,6 +47,9 @@ export async function judge(blob, options) {
   return call("judge", { ...options, bytes, clock: readClock() });
 }
 
+/** Tells whether a camera's frame shows a code. */
+export const sight = async (frame) => call("sight", { bytes: new Uint8Array(await frame.arrayBuffer()) });
+
 /** Starts the verdict code, and verifies the stored pack again if there is one. */
 export async function restore() {
   await call("forget");

@@ -2,7 +2,7 @@
 
 import { api } from "../lib/api.js";
 import { $, button, fill, h, notice, sign } from "../lib/dom.js";
-import { prepare } from "../lib/files.js";
+import { judgeSmallFirst } from "../lib/files.js";
 import { t } from "../lib/text.js";
 import { isPDF, renderVerdict } from "../lib/verdict.js";
 import { describe, refresh } from "./data.js";
@@ -84,8 +84,7 @@ export async function check(input) {
   if (!pack.chosen()) return;
   const placeholder = showMessage(t("正在核验", "Checking"));
   try {
-    const blob = await prepare(input);
-    const [v] = await Promise.all([pack.judge(blob), refresh()]);
+    const [[v, blob]] = await Promise.all([judgeSmallFirst(input, pack.judge), refresh()]);
     if (!placeholder.isConnected) return;
     for (const reason of v.reasons) Object.assign(reason, onDevice[reason.code]);
     showVerdict(v, [v.result !== "not-read" && !v.candidates && onlineButton(blob), v.issuer && !isPDF(v) && holderButton(blob)]); // A home answers only offices.

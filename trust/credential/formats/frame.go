@@ -1,0 +1,38 @@
+package formats
+
+import (
+	"errors"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/photo"
+)
+
+// MaxFrame is the size limit of a camera's frame, in bytes. The console's frames have a tenth to a third of it.
+const MaxFrame = 1 << 20
+
+// A Sighting says whether a frame of a live camera is worth a verdict. It says nothing about a credential.
+type Sighting struct {
+	Codes string `json:"codes"` // none; one, which Read can judge or explain; or several, among which Read would not choose
+}
+
+// Sight looks for QR codes in a JPEG frame, as Read does. A frame that exhausts b has none. Refusals: TooLarge, Malformed.
+func Sight(frame []byte, b *budget.Budget) (Sighting, error) {
+	if len(frame) > MaxFrame {
+		return Sighting{}, trust.Refuse(trust.TooLarge, "the frame has %d bytes, want at most %d", len(frame), MaxFrame)
+	}
+	if photo.Kind(frame) != photo.JPEG {
+		return Sighting{}, trust.Refuse(trust.Malformed, "the frame is not JPEG")
+	}
+	switch _, err := readImage(frame, b); {
+	case err == nil:
+		return Sighting{"one"}, nil
+	case errors.Is(err, credential.ErrManyCodes):
+		return Sighting{"several"}, nil
+	case errors.Is(err, credential.ErrNoCode) || b.Err() != nil:
+		return Sighting{"none"}, nil
+	default:
+		return Sighting{}, err
+	}
+}
