@@ -23,7 +23,7 @@ const operateEdits = `window.edits = {};
 		if (!edits[path]) return response;
 		const body = await response.json();
 		edits[path](body);
-		return Response.json(body);
+		return new Response(JSON.stringify(body));
 	};`
 
 func operateOpen(t *testing.T, clusters ...nodetest.ClusterPlan) (*browsertest.Page, []*nodetest.Node) {
