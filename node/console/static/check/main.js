@@ -132,7 +132,8 @@ addEventListener("pagehide", showWaiting); // The Back button must not bring bac
 document.addEventListener("visibilitychange", () => view instanceof Result && Date.now() - shownAt > resultLifetime && showWaiting());
 for (const input of document.querySelectorAll("input[type=file]")) {
   $(`[data-opens=${input.id}]`).onclick = () => input.click();
-  input.onclick = () => view instanceof Result && showWaiting(); // If the camera fails, the last result must not pass for the next.
+  // If the camera fails, the last result must not pass for the next. As onclick, a false would cancel the dialogue.
+  input.addEventListener("click", () => view instanceof Result && showWaiting());
   input.onchange = () => {
     checkFiles([...input.files].filter((file) => !input.webkitdirectory || !isSystemFile(file)));
     input.value = "";
