@@ -96,7 +96,7 @@ func counterPaste(p *browsertest.Page, text string) {
 	p.Eval(fmt.Sprintf(`{
 		const clipboardData = new DataTransfer();
 		clipboardData.setData("text", %q);
-		document.activeElement.dispatchEvent(new ClipboardEvent("paste", { clipboardData, bubbles: true }));
+		document.activeElement.dispatchEvent(Object.assign(new Event("paste", { bubbles: true }), { clipboardData }));
 	}`, text), nil)
 }
 

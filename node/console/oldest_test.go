@@ -4,7 +4,7 @@ import (
 	"io/fs"
 	"net/http/httptest"
 	"os"
-	"path"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -38,10 +38,14 @@ var tooNew = map[string][]struct{ pattern, example string }{
 }
 
 func TestFilesNeedNoNewerBrowser(t *testing.T) {
-	files, comments := os.DirFS("static"), regexp.MustCompile(`(?s:/\*[\s*].*?\*/)|(?m:(^|\s)// .*)`)
+	comments := regexp.MustCompile(`(?s:/\*[\s*].*?\*/)|(?m:(^|\s)// .*)`)
 	code := map[string]string{}
-	for _, name := range append(trusttest.Must(fs.Glob(files, "*.*")), trusttest.Must(fs.Glob(files, "*/*.*"))...) {
-		code[name] = comments.ReplaceAllString(string(trusttest.Must(fs.ReadFile(files, name))), "")
+	var names []string
+	for _, pattern := range []string{"static/*.*", "static/*/*.*", "../../cmd/internal/demo/phone/static/*"} {
+		names = append(names, trusttest.Must(filepath.Glob(pattern))...)
+	}
+	for _, name := range names {
+		code[name] = comments.ReplaceAllString(string(trusttest.Must(os.ReadFile(name))), "")
 		if _, scripts, ok := strings.Cut(code[name], "<script"); ok && !strings.Contains(strings.Split(scripts, ">")[0], "lib/browser.js") {
 			t.Errorf("the first script of %s is not lib/browser.js", name)
 		}
@@ -53,7 +57,7 @@ func TestFilesNeedNoNewerBrowser(t *testing.T) {
 				t.Errorf("%s does not find %q", pattern, rule.example)
 			}
 			for name, text := range code {
-				if path.Ext(name) == extension && pattern.MatchString(text) {
+				if filepath.Ext(name) == extension && pattern.MatchString(text) {
 					t.Errorf("%s has %q, which Chromium 86 lacks", name, pattern.FindString(text))
 				}
 			}

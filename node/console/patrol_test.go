@@ -52,7 +52,7 @@ func (p patrolPhone) shiftClock(d time.Duration) {
 func (p patrolPhone) scan(code, kind, want string) {
 	p.Wait(`!document.querySelector(".scan").hidden`)
 	p.Eval(fmt.Sprintf(`{ const clipboardData = new DataTransfer(); clipboardData.setData("text", %q);
-		document.dispatchEvent(new ClipboardEvent("paste", { clipboardData })); }`, code), nil)
+		document.dispatchEvent(Object.assign(new Event("paste", { bubbles: true }), { clipboardData })); }`, code), nil)
 	p.WaitText(".verdict."+kind, want)
 }
 

@@ -27,6 +27,7 @@ const firefoxSettings = `user_pref("network.dns.localDomains", "` + RemoteHost +
 user_pref("network.proxy.type", 0);
 user_pref("browser.cache.disk.enable", false);
 user_pref("browser.cache.memory.enable", false);
+user_pref("browser.download.alwaysOpenPanel", false);
 user_pref("media.navigator.streams.fake", true);
 user_pref("media.navigator.permission.disabled", true);
 `
