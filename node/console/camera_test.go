@@ -13,7 +13,6 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp/kb"
-	xdraw "golang.org/x/image/draw"
 
 	"github.com/hutong-project/hutong/node/console/browsertest"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
@@ -42,7 +41,11 @@ func scene(width, height, side int, texts ...string) *image.RGBA {
 	draw.Draw(picture, picture.Rect, image.NewUniform(color.Gray{Y: 170}), image.Point{}, draw.Src)
 	for i, text := range texts {
 		code := trusttest.Must(png.Decode(bytes.NewReader(trusttest.Must(qrcode.PNG(text)))))
-		xdraw.BiLinear.Scale(picture, image.Rect(0, 0, side, side).Add(image.Pt(100+i*(side+50), 100)), code, code.Bounds(), draw.Src, nil)
+		for y := range side {
+			for x := range side {
+				picture.Set(100+i*(side+50)+x, 100+y, code.At(x*code.Bounds().Dx()/side, y*code.Bounds().Dy()/side))
+			}
+		}
 	}
 	return picture
 }
