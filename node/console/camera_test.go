@@ -149,7 +149,7 @@ func (c *counter) testCameraOffline(t *testing.T, p *browsertest.Page) {
 func TestSmallCopyFirst(t *testing.T) {
 	c := newCounter(t)
 	p := browsertest.Open(t, browsertest.URL(c.node, ""), browsertest.Script(cameraScript))
-	for side, want := range map[int]string{1500: "1400,1400", 220: "1400,4000,4000"} {
+	for side, want := range map[int]string{1500: "1400,1400", 193: "1400,4000,4000"} {
 		photo := scene(4000, 3000, side, c.valid)
 		_, _ = rand.NewChaCha8([32]byte{}).Read(photo.Pix[2800*photo.Stride:]) // makes the file as large as a real one
 		var file bytes.Buffer
