@@ -55,6 +55,9 @@ func (p *Page) Problems() []string {
 	p.t.Helper()
 	var problems, unreached []string
 	p.Eval("audit.inspect()", &problems)
+	if In(Firefox) { // there, Tab leaves the page for the browser's own controls and does not come back
+		return append(problems, p.takeFaults()...)
+	}
 	p.Eval("audit.startTabbing()", &unreached)
 	tab := input.DispatchKeyEvent(input.KeyRawDown).WithKey("Tab").WithCode("Tab").WithWindowsVirtualKeyCode(9)
 	// Some controls, such as date fields, have several stops.

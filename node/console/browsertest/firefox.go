@@ -92,7 +92,15 @@ func openFirefox(t testing.TB, fault func(string)) (window, error) {
 
 func (*firefoxWindow) context() context.Context { return context.Background() }
 
+// inFront is the window that has the focus. Only that one takes keys and text.
+var inFront atomic.Pointer[firefoxWindow]
+
 func (w *firefoxWindow) run(ctx context.Context, actions ...chromedp.Action) error {
+	if inFront.Swap(w) != w {
+		if err := w.call(ctx, "browsingContext.activate", object{"context": w.id}, nil); err != nil {
+			return err
+		}
+	}
 	return chromedp.Tasks(actions).Do(cdp.WithExecutor(ctx, w))
 }
 
