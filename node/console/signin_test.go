@@ -90,6 +90,7 @@ func TestSignInWithToken(t *testing.T) {
 
 // TestSignInAgainstAnotherOrigin attacks from another port of the same host, where SameSite does not help.
 func TestSignInAgainstAnotherOrigin(t *testing.T) {
+	browsertest.Only(t, "block a frame without an error in the attacker's page", browsertest.Chromium, browsertest.Chromium87)
 	n := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}}).Nodes()[0]
 	page := browsertest.URL(n, "signin.html")
 	attacker := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
