@@ -6,6 +6,7 @@ import (
 
 	"github.com/makiuchi-d/gozxing"
 	"github.com/makiuchi-d/gozxing/qrcode/decoder"
+	"golang.org/x/text/encoding"
 )
 
 const (
@@ -91,6 +92,9 @@ func hasTiming(size int, dark func(x, y int) bool) bool {
 	return 100*wrong <= 40*(2*size-27)
 }
 
+// keepBytes returns the bytes of a code that declares no encoding, as a scanner does. The library would take GBK for Latin-1 or Shift JIS.
+var keepBytes = map[gozxing.DecodeHintType]any{gozxing.DecodeHintType_CHARACTER_SET: encoding.Nop}
+
 // decodeModules corrects errors and returns the text, or "". The modules may be mirrored.
 func decodeModules(size int, dark func(x, y int) bool) (text string) {
 	defer func() { _ = recover() }() // the library derives indexes from the bits, and can panic
@@ -105,7 +109,7 @@ func decodeModules(size int, dark func(x, y int) bool) (text string) {
 			}
 		}
 	}
-	result, err := decoder.NewDecoder().Decode(bits, nil)
+	result, err := decoder.NewDecoder().Decode(bits, keepBytes)
 	if err != nil {
 		return ""
 	}
