@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/console"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/services/licences/fontfiles"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
@@ -83,6 +84,9 @@ func (s *story) showConsole(m *member, tokens, phone string) error {
 	}
 	if s.form == Table {
 		s.out.Printf("\nTokens to sign in with: %s\n  operator.token, officer.token, asker.token\n", tokens)
+	}
+	if set, err := fontfiles.Load(); err == nil && !fontfiles.HasChinese(set) { // the store looks in the same places
+		s.out.Printf("This machine has no well-known Chinese font, so PDF copies show boxes.\n")
 	}
 	s.out.Printf(`
 Now try it, in a minute. Ctrl-C stops the demo.
