@@ -22,7 +22,7 @@ import (
 const holderNumber = "990000199001010017"
 
 const (
-	hallName     = "上海示例政务服务大厅"
+	hallName     = "示例区政务服务中心"
 	drivingTitle = "机动车驾驶证"
 	drivingFile  = "driving.ofd"
 	vehicleClass = "准驾车型"
@@ -87,7 +87,7 @@ func (w *world) createVisit() (err error) {
 func (v *visit) configure(m *member, cfg *config.Config) {
 	cfg.API.Sharing = &config.Sharing{}
 	if m == v.away {
-		cfg.Services.Offices = map[string]string{string(v.hall): "示例区政务服务中心"}
+		cfg.Services.Offices = map[string]string{string(v.hall): hallName}
 	}
 	if m != v.home {
 		return
