@@ -9,6 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/offline/pack"
 	"github.com/hutong-project/hutong/trust/verdict"
+	"github.com/hutong-project/hutong/trust/verdict/disclosure"
 )
 
 // main defines the global object hutong. Each of its functions takes one object and returns the JSON text of an answer.
@@ -16,7 +17,7 @@ func main() {
 	var e engine
 	js.Global().Set("hutong", map[string]any{
 		"stage": export(e.stage), "commit": export(e.commit), "forget": export(e.forget),
-		"summary": export(e.summary), "judge": export(e.judge), "sight": export(sight),
+		"summary": export(e.summary), "judge": export(e.judge), "sight": export(sight), "show": export(e.show),
 	})
 	select {}
 }
@@ -60,16 +61,29 @@ func (e *engine) summary(arg js.Value) (any, error) {
 	return e.current.Summary(clockOf(arg)), nil
 }
 
-// judge returns the verdict on {bytes, clock, disclose, validAt}. The last two are optional.
+// judge returns the verdict on {bytes, clock, validAt}. The last is optional.
 func (e *engine) judge(arg js.Value) (any, error) {
 	if e.current == nil {
 		return nil, errNoPack
 	}
-	r := verdict.Request{Credential: string(bytesOf(arg)), AcceptStale: true, Disclose: arg.Get("disclose").Truthy()}
+	return e.verdict(arg, false), nil
+}
+
+// show returns {shown, record} for {bytes, clock, page}. The page must store the record, if there is one, before it shows anything.
+func (e *engine) show(arg js.Value) (any, error) {
+	if e.current == nil {
+		return nil, errNoPack
+	}
+	v := e.verdict(arg, true)
+	return map[string]any{"shown": disclosure.Show(v, arg.Get("page").Int()), "record": disclosure.RecordOf(v)}, nil
+}
+
+func (e *engine) verdict(arg js.Value, disclose bool) *verdict.Verdict {
+	r := verdict.Request{Credential: string(bytesOf(arg)), AcceptStale: true, Disclose: disclose}
 	if at := arg.Get("validAt"); at.Truthy() {
 		r.ValidAt = trust.Time(at.Int())
 	}
-	return e.current.Judge(r, clockOf(arg)), nil
+	return e.current.Judge(r, clockOf(arg))
 }
 
 // sight tells whether the camera's frame in {bytes} shows a code.

@@ -130,6 +130,7 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		"existing": existing,
 		// seal OUT PROVINCE SIGNER MAKER IDENTIFIER
 		"seal":       sealDocument,
+		"specimen":   sealSpecimen,
 		"sealed-pdf": sealedPDF,
 		// leaves FILE PROVINCE OUT, without BEFORE AFTER N, follows NODE HOME
 		"follows": follows,

@@ -10,6 +10,8 @@ import (
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/keys/keyholder"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild/specimen"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
@@ -28,14 +30,31 @@ func (f fatal) Fatal(args ...any) { f.ts.Fatalf("%v", args) }
 // those fields, which SIGNER seals with a seal from MAKER.
 // Both are anchor ids and key directories. The key directory PROVINCE has their certificates.
 func sealDocument(ts *testscript.TestScript, _ bool, args []string) {
+	signing, metadata := sealingOf(ts, args, ofdbuild.Picture{})
+	ts.Check(os.WriteFile(ts.MkAbs(args[0]), ofdtest.Document(metadata...).Sign(fatal{ts}, signing).Zip(fatal{ts}), 0o600))
+}
+
+// sealSpecimen is the script command specimen. It is seal for a licence of two real pages, and also writes altered-OUT.
+func sealSpecimen(ts *testscript.TestScript, _ bool, args []string) {
+	picture, err := specimen.Seal("上海市公安局")
+	ts.Check(err)
+	signing, metadata := sealingOf(ts, args, picture)
+	signing.Stamps = []string{specimen.Stamp}
+	t := fatal{ts}
+	files := ofdtest.Files(specimen.Document(metadata...)).WithSecondPage().Sign(t, signing)
+	ts.Check(os.WriteFile(ts.MkAbs(args[0]), files.Zip(t), 0o600))
+	ts.Check(os.WriteFile(ts.MkAbs("altered-"+args[0]), files.With(ofdbuild.PageFile, []byte("<Page/>")).Zip(t), 0o600))
+}
+
+// sealingOf reads the arguments of seal.
+func sealingOf(ts *testscript.TestScript, args []string, picture ofdbuild.Picture) (_ ofdtest.Signing, metadata []string) {
 	guard := guardOf(ts)
 	defer guard.Close()
 	signer, maker := holderOf(ts, guard, args[1], args[2]), holderOf(ts, guard, args[1], args[3])
-	now, t := trust.TimeOf(time.Now()), fatal{ts}
-	seal := ofdtest.Seal{Version: 4, Maker: maker, Signers: [][]byte{signer.Certificate.Raw}, Created: now, From: now, Until: now.Add(time.Hour)}.Make(t)
-	files := ofdtest.Document(append([]string{"ZZBS", args[4], "有效期截止日期", "长期"}, args[5:]...)...).
-		Sign(t, ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.V4, Signer: signer, Seal: seal, Time: now}})
-	ts.Check(os.WriteFile(ts.MkAbs(args[0]), files.Zip(t), 0o600))
+	now := trust.TimeOf(time.Now())
+	seal := ofdtest.Seal{Version: 4, Maker: maker, Signers: [][]byte{signer.Certificate.Raw}, Created: now, From: now, Until: now.Add(time.Hour), Picture: picture}
+	value := ofdtest.Value{Form: ofdtest.V4, Signer: signer, Seal: seal.Make(fatal{ts}), Time: now}
+	return ofdtest.Signing{Value: value}, append([]string{"ZZBS", args[4], "有效期截止日期", "长期"}, args[5:]...)
 }
 
 func guardOf(ts *testscript.TestScript) keyfile.Guard {

@@ -109,6 +109,7 @@ type Use struct {
 	Authority string         `json:"authority"`       // the issuing authority
 	Result    verdict.Result `json:"result,omitzero"` // absent for a question
 	Reasons   []UseReason    `json:"reasons"`
+	Disclosed bool           `json:"disclosed,omitzero"` // the verifier asked for the fields or a page, and got them
 
 	Question  string `json:"question,omitzero"` // the question's number, as on a copy
 	Operation string `json:"operation,omitzero"`

@@ -47,7 +47,7 @@ type SignedVerdict struct {
 func VerifyQuery(in verdict.Request) string {
 	query := url.Values{}
 	for f, value := range reflect.ValueOf(in).Fields() {
-		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "credential" && !value.IsZero() {
+		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "credential" && name != "-" && !value.IsZero() {
 			query.Set(name, fmt.Sprint(value))
 		}
 	}

@@ -40,16 +40,17 @@ const scanTimer = `{
 	}).observe(document.querySelector("#result"), { childList: true });
 }`
 
+func reportTimes(b *testing.B, milliseconds []float64) {
+	slices.Sort(milliseconds)
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(milliseconds[len(milliseconds)/2], "median-ms")
+	b.ReportMetric(milliseconds[len(milliseconds)-1], "max-ms")
+}
+
 // BenchmarkCheck measures the check page against a real node on loopback. docs/develop/console.md has the command and the goals.
 func BenchmarkCheck(b *testing.B) {
 	c := newCounter(b)
 	url := browsertest.URL(c.node, "")
-	report := func(b *testing.B, times []float64) {
-		slices.Sort(times)
-		b.ReportMetric(0, "ns/op")
-		b.ReportMetric(times[len(times)/2], "median-ms")
-		b.ReportMetric(times[len(times)-1], "max-ms")
-	}
 	b.Run("load", func(b *testing.B) {
 		p := browsertest.Open(b, url)
 		var times []float64
@@ -58,7 +59,7 @@ func BenchmarkCheck(b *testing.B) {
 			load = loadCheckPage(p, url)
 			times = append(times, load.Milliseconds)
 		}
-		report(b, times)
+		reportTimes(b, times)
 		b.ReportMetric(load.Transferred, "transferred-B")
 		b.ReportMetric(load.Decoded, "decoded-B")
 	})
@@ -75,7 +76,7 @@ func BenchmarkCheck(b *testing.B) {
 				p.Eval("latency", &ms)
 				times = append(times, ms)
 			}
-			report(b, times)
+			reportTimes(b, times)
 			b.ReportMetric(float64(len(c.valid)), "characters")
 		})
 	}

@@ -118,7 +118,7 @@ func counterScan(p *browsertest.Page, text string, key func(string) string) {
 	}
 }
 
-func counterFile(t *testing.T, dir, name string, content []byte) string {
+func counterFile(t testing.TB, dir, name string, content []byte) string {
 	t.Helper()
 	path := filepath.Join(dir, name)
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {

@@ -38,7 +38,7 @@ func newOfflinePage(program, support []byte) *offlinePage {
 		fmt.Fprintf(digest, "%s %x\n", name, sha256.Sum256(content))
 		names = append(names, name)
 	}
-	for _, pattern := range []string{"console.css", "icon.svg", "lib/*.js", "patrol.*", "patrol/*"} {
+	for _, pattern := range []string{"console.css", "icon.svg", "lib/*", "patrol.*", "patrol/*"} {
 		found, _ := fs.Glob(static, "static/"+pattern)
 		for _, name := range found {
 			content, _ := static.ReadFile(name)

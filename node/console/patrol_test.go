@@ -38,7 +38,7 @@ const patrolYear = 366 * 24 * time.Hour
 // A patrolPhone is the offline page.
 type patrolPhone struct{ *browsertest.Page }
 
-func openPatrol(t *testing.T, address string) patrolPhone {
+func openPatrol(t testing.TB, address string) patrolPhone {
 	t.Helper()
 	browsertest.BuildVerifier(t)
 	return patrolPhone{browsertest.Open(t, address, browsertest.Script(patrolClock))}
@@ -133,7 +133,7 @@ func TestPatrolWithTheNodeStopped(t *testing.T) {
 	p.WaitText(".verdict.ok", markup)
 	t.Logf("a photo of 12 megapixels took %v", time.Since(start))
 	p.Keys(kb.F2)
-	p.WaitText(".person", "")
+	p.WaitText(".viewer", "已留记录")
 	p.Audit("patrol-valid")
 	p.scan(revoked, "open", "需要联网核验")
 	if text := p.Text(".verdict"); strings.Contains(text, "吊销") {

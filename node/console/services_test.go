@@ -142,7 +142,7 @@ func (v *visit) object() {
 	v.awaitVerdict(verdict.Valid, true)
 	v.desk.Upload("#files", v.copyPath)
 	v.desk.WaitText(".verdict.ok", "起有异议")
-	v.desk.Press("核对姓名")
+	v.desk.Press("查看证照")
 	v.see(v.desk, "办理居住证", "disputed-copy")
 }
 

@@ -104,6 +104,7 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 	})
 	text, handle := apitest.Issue(t, w.Operated)
 	subject := fmt.Sprintf("subject:%x", [32]byte(statuslog.HandleSubject(handle[:])))
+	disclosed := "disclosed:" + apitest.Judged(f, text).Credential.Digest.String()
 	post := func(path, kind, token, body string) apitest.Request {
 		return apitest.Request{Method: http.MethodPost, Path: path, Kind: kind, Token: token, Body: body}
 	}
@@ -119,6 +120,8 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 		{apitest.Request{Path: "/livez"}, "", 200, "", ""},
 		{revoke, "begin", 503, "begin/operated/ add/operated/503", "problem:audit-unavailable"},
 		{post(apitest.VerifyPath, "text/plain", "", text), "begin", 200, "add//valid", subject},
+		{post(apitest.VerifyPath+"/pages/1", "text/plain", w.OwnToken, text), "", 200, "add/own/valid", disclosed},
+		{post(apitest.VerifyPath+"?disclose=true", "text/plain", "", text), "", 200, "add//valid", disclosed},
 		{post(apitest.VerifyPath+"/batch", api.LinesType, w.OwnToken, text+"\n"+text), "", 200, "add/own/valid add/own/valid", subject},
 		{apitest.Request{Path: fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle[:]), Token: w.OwnToken}, "", 200, "add/own/200", subject},
 		{post(revoke.Path, route.JSONType, "wrong", ""), "", 401, "add//401", ""},

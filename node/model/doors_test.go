@@ -49,6 +49,7 @@ var doors = []*door{
 	{name: "batch", routes: []string{"POST /v1/verify/batch"}, scope: model.Verdict, serves: coded, ask: askBatch},
 	{name: "status look-up", routes: []string{"GET /v1/credentials/status", "POST /v1/credentials/status"}, ask: askStatus},
 	{name: "receipt", routes: []string{"POST /v1/verify/receipt"}, scope: model.Verdict, ask: askReceipt},
+	{name: "page", routes: []string{"POST /v1/verify/pages/{number}"}, scope: model.Verdict, ask: askPage},
 	{name: "verifyfile", routes: []string{"verifyfile", "/certshare/verifyfile"}, scope: model.Verdict, ask: askVerifyFile},
 	{name: "verifyinfo", routes: []string{"verifyinfo", "/certshare/verifycertinfo"}, source: homeState, serves: stored, ask: askVerifyInfo},
 	{name: "questions", routes: []string{"POST /v1/questions"}, source: homeState, serves: stored, ask: askQuestion},
@@ -220,6 +221,13 @@ func askVerify(v *visit) {
 	var j judgement
 	if v.send(request{body: v.choose(v.licence.forms).data, mediaType: "application/octet-stream"}, &j).ok() {
 		v.hear(j)
+	}
+}
+
+func askPage(v *visit) {
+	var out struct{ Verdict judgement }
+	if v.send(request{route: "POST /v1/verify/pages/1", body: v.choose(v.licence.forms).data, mediaType: "application/octet-stream"}, &out).ok() {
+		v.hear(out.Verdict)
 	}
 }
 

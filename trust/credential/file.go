@@ -13,6 +13,8 @@ type File struct {
 
 	Size   int // of the file, in bytes
 	Sealed int // the length of the revision that the issuer's signature covers; less than Size if the file was changed afterwards
+	// Revision is those Sealed bytes. It shares memory with the input.
+	Revision []byte
 
 	// Flaw is why the file has no signature to judge, or nil. If it is set, the credential has only Format, Digest and File.
 	Flaw error

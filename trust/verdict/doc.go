@@ -12,5 +12,6 @@
 // and HC1: a time equal to exp passes, and one second later fails. iat and nbf may be ahead by the policy's skew.
 //
 // The package reads no clock and does I/O only through the given registry.StatusReader. It never panics on a credential. A verdict
-// contains personal data only if Request.Disclose is set. reasons.go defines all reason codes and is the source of docs/reference/verdicts.md.
+// contains personal data only as disclose.go allows: on request, or as the issuing province has chosen.
+// reasons.go defines all reason codes and is the source of docs/reference/verdicts.md.
 package verdict

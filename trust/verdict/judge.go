@@ -49,6 +49,7 @@ func Judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 	if found.Result == Valid && c.Sealed != nil {
 		c.Sealed.CacheSharedParts()
 	}
+	found.disclose(v, c, in)
 	return found
 }
 
@@ -130,14 +131,6 @@ func (j *judgement) assess(s *signer) *Verdict {
 	s = s.at(j.view.National, j.issued)
 	v := newVerdict(j.in)
 	v.Credential = describe(j.cred)
-	if j.in.Disclose {
-		if j.cred.IsCopy() {
-			v.Credential.Copy.Cause = strings.Join(j.cred.CopyCauses, "\n")
-		}
-		for _, claim := range j.cred.Face {
-			v.Credential.Face = append(v.Credential.Face, Claim(claim))
-		}
-	}
 	a := s.anchor
 	v.Issuer = &Issuer{
 		Province: a.Province, ProvinceZH: s.province.Entry.NameZH, ProvinceEN: s.province.Entry.NameEN,

@@ -89,9 +89,12 @@ type Request struct {
 	As          string     `json:"as,omitzero"`          // the extension under which a person opens the file: zip, eml and json are unwrapped; pdf and html must match
 	ValidAt     trust.Time `json:"validAt,omitzero"`     // the time to judge at; default: now, or the newest committed time if that is later
 	AcceptStale bool       `json:"acceptStale,omitzero"` // accept stale evidence within its grace period; the verdict notes it
-	Disclose    bool       `json:"disclose,omitzero"`    // include the face claims (personal data) if the signature is good
+	Disclose    bool       `json:"disclose,omitzero"`    // include the face claims (personal data) if the credential is intact; this leaves a record
 	Nonce       string     `json:"nonce,omitzero"`       // demands a holder's proof that names this nonce
 	Audience    string     `json:"audience,omitzero"`    // demands a holder's proof that names this verifier
+
+	// CauseOnly limits Disclose to the cause of an annotated copy. It is no parameter: the sharing interfaces set it.
+	CauseOnly bool `json:"-"`
 
 	// These go with a province's own code to its home. That needs an asker's token and Purpose, and never happens in a batch.
 	Purpose      string `json:"purpose,omitzero" batch:"shared"`      // at most 200 characters
@@ -145,6 +148,7 @@ type Verdict struct {
 	Subject trust.Subject `json:"-"`
 
 	keySuspect bool // the status of the signer's certificate does not rule out a stolen key
+	document   *Document
 }
 
 // A Reason is one finding: why a step failed, was undecided, or passed with a note.
@@ -181,13 +185,16 @@ type Credential struct {
 	Copy         *Copy          `json:"copy,omitzero"`        // present for an annotated copy
 	SealedBytes  uint64         `json:"sealedBytes,omitzero"` // of a PDF that was changed after sealing: its first so many bytes are the sealed version
 	Defects      []Defect       `json:"defects,omitzero"`
-	Face         []Claim        `json:"face,omitzero"` // only with disclose
+	Intact       bool           `json:"intact,omitzero"`    // a listed issuer's signature covers what it shows, so it can be disclosed
+	Counter      []Claim        `json:"counter,omitzero"`   // the fields that its province shows without a request; never if it is invalid
+	Disclosed    bool           `json:"disclosed,omitzero"` // it is intact, and the request had disclose
+	Face         []Claim        `json:"face,omitzero"`      // only if disclosed
 }
 
 // A Copy contains the marks of an annotated copy (加注件).
 type Copy struct {
 	Until trust.Time `json:"until,omitzero"`
-	Cause string     `json:"cause,omitzero"` // receiver and purpose; only with disclose
+	Cause string     `json:"cause,omitzero"` // receiver and purpose; only if disclosed
 }
 
 // A Defect is a tolerated deviation from the format.

@@ -17,6 +17,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -25,6 +26,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/verdict"
+	"github.com/hutong-project/hutong/trust/verdict/disclosure"
 )
 
 // ErrResponse is returned when the server is not a Hutong node of this version.
@@ -97,13 +99,22 @@ func (c *Client) Verify(ctx context.Context, in verdict.Request) (*verdict.Verdi
 // VerifyAs is like Verify, in the name of an asker. With in.Purpose, the node sends a province's own code to its home. The home may spend
 // the code, so do not repeat the call after an error: ask the holder for a fresh code.
 func (c *Client) VerifyAs(ctx context.Context, token string, in verdict.Request) (*verdict.Verdict, error) {
-	r := request{path: "/v1/verify", json: in}
-	if kind := formats.MediaType(in.Credential); kind != formats.TextType {
-		r = request{path: "/v1/verify?" + api.VerifyQuery(in), contentType: kind, body: strings.NewReader(in.Credential)}
-	}
-	r.token = token
-	out, err := call[verdict.Verdict](ctx, c, r)
+	out, err := call[verdict.Verdict](ctx, c, verifyRequest("/v1/verify", token, in))
 	return &out, err
+}
+
+// ShowPage verifies a credential and returns its fields and the page of this number, from 1. Each call leaves the record of a disclosure.
+// token names an asker in that record, and may be empty.
+func (c *Client) ShowPage(ctx context.Context, token string, in verdict.Request, number int) (*disclosure.Showing, error) {
+	out, err := call[disclosure.Showing](ctx, c, verifyRequest("/v1/verify/pages/"+strconv.Itoa(number), token, in))
+	return &out, err
+}
+
+func verifyRequest(path, token string, in verdict.Request) request {
+	if kind := formats.MediaType(in.Credential); kind != formats.TextType {
+		return request{path: path + "?" + api.VerifyQuery(in), token: token, contentType: kind, body: strings.NewReader(in.Credential)}
+	}
+	return request{path: path, token: token, json: in}
 }
 
 // PushBatch pushes a status batch that the authority signed.

@@ -107,6 +107,9 @@ func (t *Trail) Judged(c *credential.Credential, v *verdict.Verdict) {
 		}
 	}
 	own.NoteSubjects(subject)
+	if v.Disclosed() {
+		own.Note("disclosed", v.Credential.Digest.String())
+	}
 	t.verdicts.Store(true)
 	t.guard.audit.Add(own.entry)
 }

@@ -29,7 +29,7 @@ type parameters []parameter
 var allParameters, lineParameters = func() (all, line parameters) {
 	for f := range reflect.TypeFor[verdict.Request]().Fields() {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		if name == "credential" {
+		if name == "credential" || name == "-" {
 			continue
 		}
 		p := parameter{name, f.Index[0], f.Type.Kind()}

@@ -1,4 +1,4 @@
-// Package verifying serves the routes that judge credentials: one, a stream of many, or one with a signed receipt.
+// Package verifying serves the routes that judge credentials: one, a stream of many, or one with a signed receipt or its page.
 //
 // Anybody may call them, so each kind of work has its own bound. Text never waits for files, and one address cannot take all slots.
 // Every verdict of the API passes Verifier.Conclude, or askHome for a province's own code. Package verdict decides it.
@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/verdict"
+	"github.com/hutong-project/hutong/trust/verdict/disclosure"
 )
 
 // Health reports what a verdict must know about the node.
@@ -50,7 +51,7 @@ type Handler struct {
 func New(s *route.Shared, cfg Config) *Handler {
 	return &Handler{
 		Shared: s, asker: cfg.Asker,
-		base:   Verifier{SubjectKeys: s.Keys.Held, Now: s.Now, health: cfg.Health, records: cfg.Records, usage: s.Usage},
+		base:   Verifier{SubjectKeys: s.Keys.Held, Now: s.Now, health: cfg.Health, Records: cfg.Records, usage: s.Usage},
 		signer: receiptSigner{s.Province, s.Node, s.HeadKeys, limit.NewQueue(maxSigning)},
 		files:  limit.NewQueue(maxFiles), batches: limit.NewSlots(maxBatches, maxBatches/4), cores: make(chan struct{}, runtime.GOMAXPROCS(0)),
 		batchBodies: route.NewBodyQuota(maxBatchBodies, maxBatchBodies/4),
@@ -75,6 +76,11 @@ func (h *Handler) Routes() []route.Route {
 			Pattern: "POST /v1/verify/batch", Policy: route.Anyone, Audit: route.AuditVerdicts, Door: route.Door, Handle: h.batch,
 			ZH: "核验多份证照，一行一份", EN: "Verify many credentials, one per line", Query: query,
 			Media: "application/x-ndjson", Out: api.LineResponse{}, Answer: api.LinesType,
+		},
+		{
+			Pattern: "POST /v1/verify/pages/{number}", Policy: route.Anyone, Audit: route.AuditVerdicts, Door: route.Door, Handle: h.page,
+			ZH: "核验一份证照并显示其字段和一页版面", EN: "Verify one credential and show its fields and one page", Query: query,
+			Media: "application/ofd application/pdf text/plain application/octet-stream multipart/form-data", In: verdict.Request{}, Out: disclosure.Showing{},
 		},
 		{
 			Pattern: "POST /v1/verify/receipt", Policy: route.Anyone, Audit: route.AuditVerdicts, Door: route.Door, Handle: h.receipt,

@@ -196,17 +196,29 @@ func (w *writer) credential(c *verdict.Credential) {
 		}
 		w.raw(`]`)
 	}
-	if c.Face != nil {
-		w.raw(`,"face":[`)
-		for i, f := range c.Face {
-			w.comma(i)
-			w.text(`{"name":`, f.Name)
-			w.text(`,"value":`, f.Value)
-			w.raw(`}`)
-		}
-		w.raw(`]`)
+	if c.Intact {
+		w.raw(`,"intact":true`)
 	}
+	w.claims(`,"counter":[`, c.Counter)
+	if c.Disclosed {
+		w.raw(`,"disclosed":true`)
+	}
+	w.claims(`,"face":[`, c.Face)
 	w.raw(`}`)
+}
+
+func (w *writer) claims(opening string, claims []verdict.Claim) {
+	if claims == nil {
+		return
+	}
+	w.raw(opening)
+	for i, f := range claims {
+		w.comma(i)
+		w.text(`{"name":`, f.Name)
+		w.text(`,"value":`, f.Value)
+		w.raw(`}`)
+	}
+	w.raw(`]`)
 }
 
 func (w *writer) evidence(e *verdict.Evidence) {

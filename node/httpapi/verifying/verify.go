@@ -29,7 +29,7 @@ type Verifier struct {
 	Now         func() trust.Time
 
 	health    Health  // may be nil
-	records   Records // may be nil
+	Records   Records // may be nil
 	requester string  // the authority to name in records of use, if any
 	usage     *route.Usage
 	Trail     *route.Trail // may be nil
@@ -47,8 +47,8 @@ func (v *Verifier) Conclude(in verdict.Input, c *credential.Credential, parseErr
 		if c != nil {
 			format = c.Format
 		}
-		if v.records != nil {
-			v.records.Judged(out, v.requester)
+		if v.Records != nil {
+			v.Records.Judged(out, v.requester)
 		}
 	}
 	v.Trail.Judged(c, out)
@@ -65,20 +65,36 @@ func (h *Handler) single(c *route.Call) error {
 	if err != nil {
 		return err
 	}
+	if about := v.Credential; v.Home != nil || about != nil && (about.Disclosed || about.Counter != nil) {
+		c.W.Header().Set("Cache-Control", "no-store")
+	}
 	c.W.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	return c.Write(route.JSONType, body)
 }
 
+// An inquiry is a request about one credential.
+type inquiry struct {
+	verdict.Request
+	parseErr  error                  // set if the credential is known to be unreadable
+	requester string                 // the authority to name in records of use, or ""
+	then      func(*verdict.Verdict) // if set, it runs in the verdict's slot and time, and no code goes home
+}
+
+func (h *Handler) readInquiry(c *route.Call) (inquiry, error) {
+	in, err := h.readRequest(c)
+	if large, ok := errors.AsType[*http.MaxBytesError](err); ok { // gets a verdict, because the person at the counter needs its advice
+		return inquiry{parseErr: trust.Refuse(trust.TooLarge, "more than %d bytes", large.Limit)}, nil
+	}
+	return inquiry{Request: in}, err
+}
+
 // answer reads a request about one credential and returns the verdict.
 func (h *Handler) answer(c *route.Call) (*verdict.Verdict, error) {
-	in, err := h.readRequest(c)
-	var parseErr error
-	if large, ok := errors.AsType[*http.MaxBytesError](err); ok { // gets a verdict, because the person at the counter needs its advice
-		parseErr = trust.Refuse(trust.TooLarge, "more than %d bytes", large.Limit)
-	} else if err != nil {
+	q, err := h.readInquiry(c)
+	if err != nil {
 		return nil, err
 	}
-	return h.judge(c, in, parseErr)
+	return h.judge(c, q.Request, q.parseErr)
 }
 
 // judge parses the credential, unless parseErr is already set, and returns the verdict. It stops work if the client disconnects.
@@ -94,7 +110,7 @@ func (h *Handler) judge(c *route.Call, in verdict.Request, parseErr error) (*ver
 // JudgeFor is the work of POST /v1/verify for a credential that has been read. It waits for the same slots. requester is the authority to
 // name in records of use and to ask a code's home for, or "". t may be nil.
 func (h *Handler) JudgeFor(r *http.Request, t *route.Trail, requester string, in verdict.Request, parseErr error) (*verdict.Verdict, error) {
-	v, scan, err := h.judgeHere(r, t, requester, in, parseErr)
+	v, scan, err := h.judgeHere(r, t, inquiry{Request: in, parseErr: parseErr, requester: requester})
 	if scan != nil {
 		return h.askHome(r.Context(), t, requester, in, scan)
 	}
@@ -102,7 +118,8 @@ func (h *Handler) JudgeFor(r *http.Request, t *route.Trail, requester string, in
 }
 
 // judgeHere returns a verdict, or else a code to send home. Waiting for the home must hold neither a file's slot nor a reading.
-func (h *Handler) judgeHere(r *http.Request, t *route.Trail, requester string, in verdict.Request, parseErr error) (*verdict.Verdict, *verdict.Scan, error) {
+func (h *Handler) judgeHere(r *http.Request, t *route.Trail, q inquiry) (*verdict.Verdict, *verdict.Scan, error) {
+	in, parseErr := q.Request, q.parseErr
 	if err := h.Source.Await(r.Context(), in.Consistency, in.Index); err != nil {
 		return nil, nil, err
 	}
@@ -121,13 +138,17 @@ func (h *Handler) judgeHere(r *http.Request, t *route.Trail, requester string, i
 	}
 	reading := h.Source.Reading()
 	defer reading.Close()
-	if parseErr != nil && requester != "" && h.asker != nil {
+	if parseErr != nil && q.requester != "" && h.asker != nil && q.then == nil {
 		if scan, ok := verdict.ScanOf(reading.View, parseErr, in); ok {
 			return nil, &scan, nil
 		}
 	}
-	v := h.verifier(reading, requester, t)
-	return v.Conclude(verdict.Input{Request: in, Budget: work}, parsed, parseErr), nil, nil
+	v := h.verifier(reading, q.requester, t)
+	out := v.Conclude(verdict.Input{Request: in, Budget: work}, parsed, parseErr)
+	if q.then != nil {
+		q.then(out)
+	}
+	return out, nil, nil
 }
 
 func (h *Handler) verifier(reading *consensus.Reading, requester string, t *route.Trail) Verifier {

@@ -123,11 +123,11 @@ func (k *Keeper) Judged(v *verdict.Verdict, asker string) {
 		Time: v.EvaluatedAt, Verifier: k.cfg.Own, Asker: asker, Home: v.Issuer.Province, Authority: v.Issuer.Authority,
 		Subject: v.Subject, Result: results[v.Result],
 	}
-	if n := min(len(v.Reasons), wire.MaxUseReasons); n > 0 {
-		u.Reasons = make([]string, n)
-		for i := range u.Reasons {
-			u.Reasons[i] = string(v.Reasons[i].Code)
-		}
+	if v.Disclosed() {
+		u.Reasons = []string{disclosureMark}
+	}
+	for _, r := range v.Reasons[:min(len(v.Reasons), wire.MaxUseReasons-len(u.Reasons))] {
+		u.Reasons = append(u.Reasons, string(r.Code))
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -137,6 +137,9 @@ func (k *Keeper) Judged(v *verdict.Verdict, asker string) {
 	}
 	k.pending = append(k.pending, u)
 }
+
+// disclosureMark is the first reason in the record of a verdict that disclosed the credential. No verdict has this reason.
+const disclosureMark = "disclosed"
 
 var results = map[verdict.Result]wire.UseResult{
 	verdict.Valid: wire.UseValid, verdict.Invalid: wire.UseInvalid, verdict.Indeterminate: wire.UseIndeterminate,

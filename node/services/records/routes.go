@@ -89,6 +89,10 @@ func showUse(u *wire.Use) api.Use {
 		return shown
 	}
 	for _, code := range u.Reasons {
+		if code == disclosureMark {
+			shown.Disclosed = true
+			continue
+		}
 		zh, en, _ := verdict.Message(verdict.Code(code))
 		shown.Reasons = append(shown.Reasons, api.UseReason{Code: code, ZH: zh, EN: en})
 	}

@@ -54,7 +54,7 @@ func verifyFile(x *exchange, member string) (any, error) {
 	if err := x.check(); err != nil {
 		return nil, err
 	}
-	v, err := x.resources.Verify(x.r.Context(), x.client.Authority, verdict.Request{Credential: string(file), Disclose: true}) // for the cause of a copy
+	v, err := x.resources.Verify(x.r.Context(), x.client.Authority, verdict.Request{Credential: string(file), Disclose: true, CauseOnly: true})
 	if err != nil {
 		return nil, err
 	}

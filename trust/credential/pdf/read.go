@@ -126,7 +126,7 @@ func (r *reader) credential(framed []signature) (*credential.Credential, error) 
 	all = all[:issuer+1] // anybody can add the later ones, so they neither help nor harm
 	own, c := framed[issuer], all[issuer].Credential(Format)
 	c.Sealed, c.Seals = all, sealcheck.Seals(all, issuer, func(int) bool { return true })
-	c.File = &credential.File{Own: r.sums[own.span], Sealed: own.end}
+	c.File = &credential.File{Own: r.sums[own.span], Sealed: own.end, Revision: r.file[:own.end]}
 	if value := all[issuer].Parsed.Sealed; value != nil && value.Property == CopyName {
 		if err := r.readCopy(c, own); err != nil {
 			return nil, err

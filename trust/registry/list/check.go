@@ -29,7 +29,7 @@ const (
 
 func (l *List) check() error {
 	err := cmp.Or(l.checkHead(), l.checkSubjectKeys(), checkSupplyPoints(l.SupplyPoints), national.CheckPeers("peers", l.Peers),
-		pattern.CheckPatterns("codes", l.Codes))
+		pattern.CheckPatterns("codes", l.Codes), checkCounter(l.Counter))
 	if err != nil {
 		return err
 	}

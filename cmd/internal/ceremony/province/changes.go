@@ -30,6 +30,7 @@ const (
 	riskLiveCode
 	riskKeys
 	riskComplete
+	riskCounter
 	riskHolders
 	routine // no risk
 )
@@ -51,6 +52,7 @@ var riskHeadings = [routine]phrase.Text{
 	riskLiveCode:           phrase.New("Showing such a code can make a credential valid, so it must never be printed"),
 	riskKeys:               phrase.New("A key of the province changes"),
 	riskComplete:           phrase.New("Genuine credentials of issuers that this list lacks become invalid"),
+	riskCounter:            phrase.New("Everybody who checks such a credential sees these fields without asking"),
 	riskHolders:            phrase.New("Credentials stop being valid"),
 }
 
@@ -112,6 +114,7 @@ func compare(old, new *list.List) *difference {
 	}
 	d.compareKeys(old, new)
 	d.compareComplete(old, new)
+	d.compareCounter(old, new)
 	d.compareCodes(old.Codes, new.Codes)
 	if was, is := old.ApprovalAbove, new.ApprovalAbove; was != 0 && (is == 0 || is > was) {
 		d.note(riskOfficer, "", phrase.New("%s; the limit was %d", ApprovalRule(is), was))

@@ -47,15 +47,16 @@ func loadTrustList(dir string, e *Enrollment, peers func() []national.Peer, sign
 
 // A Draft holds the parts of the trust list that the operator chooses.
 type Draft struct {
-	Anchors            []list.Anchor     `json:"anchors"` // in ascending order of ID
-	OperatorStatusKeys []list.StatusKey  `json:"operatorStatusKeys"`
-	SubjectKeyDigest   trust.Digest      `json:"subjectKeyDigest,omitzero"`
-	EarlierSubjectKeys []trust.Digest    `json:"earlierSubjectKeys,omitzero"`
-	SupplyPoints       []string          `json:"supplyPoints"`
-	EncryptionKey      *sm2sig.PublicKey `json:"encryptionKey,omitzero"`
-	ApprovalAbove      uint32            `json:"approvalAbove,omitzero"`
-	CompleteTypes      []string          `json:"completeTypes,omitzero"`
-	Codes              []pattern.Pattern `json:"codes,omitzero"` // in ascending order of ID
+	Anchors            []list.Anchor        `json:"anchors"` // in ascending order of ID
+	OperatorStatusKeys []list.StatusKey     `json:"operatorStatusKeys"`
+	SubjectKeyDigest   trust.Digest         `json:"subjectKeyDigest,omitzero"`
+	EarlierSubjectKeys []trust.Digest       `json:"earlierSubjectKeys,omitzero"`
+	SupplyPoints       []string             `json:"supplyPoints"`
+	EncryptionKey      *sm2sig.PublicKey    `json:"encryptionKey,omitzero"`
+	ApprovalAbove      uint32               `json:"approvalAbove,omitzero"`
+	CompleteTypes      []string             `json:"completeTypes,omitzero"`
+	Counter            []list.CounterFields `json:"counter,omitzero"` // in ascending order of type
+	Codes              []pattern.Pattern    `json:"codes,omitzero"`   // in ascending order of ID
 }
 
 func (s *State) firstDraft() Draft {
@@ -162,7 +163,7 @@ func (l *TrustList) build(d Draft, now trust.Time, days int) (*list.Document, er
 		Version: list.FormatVersion, Province: l.enrollment.Request.Code, Session: 1, Number: 1, Issued: now,
 		Anchors: d.Anchors, OperatorStatusKeys: d.OperatorStatusKeys, SupplyPoints: d.SupplyPoints, Peers: l.peers(),
 		SubjectKeyDigest: d.SubjectKeyDigest, EarlierSubjectKeys: d.EarlierSubjectKeys, EncryptionKey: d.EncryptionKey,
-		ApprovalAbove: d.ApprovalAbove, Codes: d.Codes, CompleteTypes: d.CompleteTypes,
+		ApprovalAbove: d.ApprovalAbove, Codes: d.Codes, CompleteTypes: d.CompleteTypes, Counter: d.Counter,
 	}
 	if entry := l.enrollment.Entry(); entry != nil {
 		next.Session = entry.Session

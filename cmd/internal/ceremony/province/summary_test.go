@@ -44,6 +44,7 @@ func fullList() *list.List {
 		OperatorStatusKeys: []list.StatusKey{{Key: keys[1], Until: new(uint64(9))}}, EncryptionKey: keys[2], ApprovalAbove: 50,
 		Peers:         []national.Peer{{ID: "peer", Addrs: []string{"/ip4/10.0.0.1/tcp/1"}}},
 		CompleteTypes: []string{"u"},
+		Counter:       []list.CounterFields{{Type: "t", Fields: []string{"f"}}},
 		Codes:         []pattern.Pattern{{ID: "c", Name: "码", Start: "https://c.example/", MinLength: 30, MaxLength: 40, Alphabet: pattern.Digits, End: "#", Kind: pattern.Live}},
 		Anchors: []list.Anchor{{
 			ID: "a", Name: "某局", Authority: trusttest.AuthorityCode("310000", 1), Roles: []list.Role{list.RoleIssuer}, Certificate: firstCertificate().Raw,
@@ -169,6 +170,7 @@ func TestDangerousChanges(t *testing.T) {
 		"no CRL":                 {edit(func(a *list.Anchor) { a.CRLs = nil }), riskCRL, "− CRL address " + ownCRL},
 		"a foreign CRL":          {add(2, foreign, func(a *list.Anchor) { a.CRLs = []string{"http://x.example"} }), riskCRL, "http://x.example"},
 		"no second officer":      {func(l *list.List) { l.ApprovalAbove = 0 }, riskOfficer, "was 50"},
+		"a counter field":        {func(l *list.List) { l.Counter[0].Fields = []string{"f", "姓名"} }, riskCounter, "type t at once: f, 姓名"},
 		"all issuers listed":     {func(l *list.List) { l.CompleteTypes = []string{"t"} }, riskComplete, "all issuers of the type t"},
 		"a higher limit":         {func(l *list.List) { l.ApprovalAbove = 51 }, riskOfficer, "was 50"},
 		"a lower limit":          {func(l *list.List) { l.ApprovalAbove = 49 }, routine, "49"},

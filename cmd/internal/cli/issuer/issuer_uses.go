@@ -41,9 +41,12 @@ func printUses(w words.Printer, uses api.Uses) {
 			rows.Row(u.Time, u.Province, u.Asker, phrase.New("%s: %s", u.Operation, phrase.Word(u.Outcome)), phrase.New("question %s, ground %s", u.Question, u.Ground))
 			continue
 		}
-		why := make([]string, len(u.Reasons))
-		for i, r := range u.Reasons {
-			why[i] = strings.TrimSpace(r.Code + " " + w.Pick(r.ZH, ""))
+		var why []string
+		if u.Disclosed {
+			why = append(why, w.Sprintf("content disclosed"))
+		}
+		for _, r := range u.Reasons {
+			why = append(why, strings.TrimSpace(r.Code+" "+w.Pick(r.ZH, "")))
 		}
 		rows.Row(u.Time, u.Province, u.Asker, cli.ResultWords[u.Result], strings.Join(why, ", "))
 	}

@@ -25,7 +25,7 @@ func Command() *cobra.Command {
 				provinceAnchorStatus("grant", "End the suspension or withdrawal of an anchor", list.Granted)),
 			cli.Group("status-key", "The keys with which authorities and the operator sign status changes",
 				provinceStatusKeyList(), provinceStatusKeyAdd(), provinceStatusKeyClose()),
-			provinceSecondOfficer(), provinceCode(), provinceComplete(),
+			provinceSecondOfficer(), provinceCode(), provinceComplete(), provinceCounter(),
 			cli.Group("list", "The trust list", provinceListTry(), provinceListSign(), provinceListPublish(), provinceListDiscard(), provinceListRestore()),
 			cli.Group("compact", "Shorten the status log", provinceCompactPlan(), provinceCompactSign(), provinceCompactApply())),
 		cli.Section("To grant access:",

@@ -24,6 +24,7 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
+	"github.com/hutong-project/hutong/trust/verdict/disclosure"
 )
 
 // verifyFlags are the options for each credential and the source of verdicts.
@@ -32,15 +33,19 @@ type verifyFlags struct {
 	node, tokenFile    string
 	registry, national string // an exported registry and its pin
 	subjectKeys        []string
+	record             string // with registry: the file for records of disclosures
 }
 
 // Command returns `hutong verify`.
 func Command() *cobra.Command {
 	var flags verifyFlags
-	var batch string
+	var batch, page string
 	arity := func(c *cobra.Command, args []string) error {
 		if batch != "" {
 			return cobra.NoArgs(c, args)
+		}
+		if page != "" {
+			return cobra.ExactArgs(1)(c, args)
 		}
 		return cobra.MinimumNArgs(1)(c, args)
 	}
@@ -58,9 +63,11 @@ func Command() *cobra.Command {
 	f.BoolVar(&flags.request.AcceptStale, "accept-stale", false, "accept stale data within the grace period")
 	f.StringVar(&flags.request.Nonce, "nonce", "", "require a holder's proof with this nonce")
 	f.StringVar(&flags.request.Audience, "audience", "", "require a holder's proof for this verifier")
-	f.BoolVar(&flags.request.Disclose, "disclose", false, "also show the face claims, which are personal data")
+	f.BoolVar(&flags.request.Disclose, "disclose", false, "also show the signed fields, which are personal data; this leaves a record")
+	cli.ParsedFlag(c, &page, svgPath, "page", "", "like --disclose, and draw the pages into OUT.svg, OUT-2.svg and so on; a PDF's signed revision goes to OUT.sealed.pdf")
+	f.StringVar(&flags.record, "record", "", "with --registry: file to which each disclosure is appended (default: the registry's name with .disclosures)")
 	f.StringVar(&flags.request.Purpose, "purpose", "", "send a province's own code to its home, for this matter; needs an asker's token")
-	f.StringVar(&flags.tokenFile, "token-file", "", "with --purpose: file with the asker's access token (default: $HUTONG_TOKEN)")
+	f.StringVar(&flags.tokenFile, "token-file", "", "file with the asker's access token, which names the office in the record of use (default with --purpose: $HUTONG_TOKEN)")
 	f.StringVar(&flags.request.Province, "province", "", "with --purpose: the home of a code that several provinces could own")
 	f.StringVar(&flags.request.Pattern, "pattern", "", "with --purpose: the code's pattern, if its home has several that fit")
 	f.StringVar(&flags.request.Type, "type", "", "with --purpose: require a credential of this type code")
@@ -68,6 +75,9 @@ func Command() *cobra.Command {
 	f.StringVar(&flags.request.HolderNumber, "holder-number", "", "with --purpose: require a holder with this citizen's number or credit code")
 	c.MarkFlagsMutuallyExclusive("purpose", "registry")
 	c.MarkFlagsMutuallyExclusive("purpose", "batch")
+	c.MarkFlagsMutuallyExclusive("page", "batch")
+	c.MarkFlagsMutuallyExclusive("page", "purpose")
+	c.MarkFlagsMutuallyExclusive("node", "record")
 	cli.ExactlyOne(c, "node", "registry")
 	c.MarkFlagsRequiredTogether("registry", "national")
 	c.MarkFlagsMutuallyExclusive("node", "subject-key")
@@ -80,19 +90,15 @@ func Command() *cobra.Command {
 			return err
 		}
 		defer done()
+		if page != "" {
+			return verifyPages(c, page, ask.about(c, flags.request, args[0]))
+		}
 		about := func(ctx context.Context, argument string) (*verdict.Verdict, error) {
-			text, err := cli.CredentialText(c, argument)
-			if _, refused := trust.AsRefusal(err); refused {
-				return verdict.Unreadable(nil, err, verdict.Input{Now: cli.Now(), Request: verdict.Request{ValidAt: flags.request.ValidAt}}), nil
-			}
+			shown, err := ask.about(c, flags.request, argument)(ctx, 0)
 			if err != nil {
 				return nil, err
 			}
-			q := flags.request
-			if q.Credential = text; text != argument {
-				q.As = cmp.Or(q.As, strings.TrimPrefix(filepath.Ext(argument), "."))
-			}
-			return ask(ctx, q)
+			return shown.Verdict, nil
 		}
 		if len(args) == 1 {
 			return verifyOne(c, args[0], about)
@@ -104,8 +110,31 @@ func Command() *cobra.Command {
 // A judgeFunc returns the verdict on the credential in a command-line argument.
 type judgeFunc func(ctx context.Context, argument string) (*verdict.Verdict, error)
 
-// A verdictSource is a node or an exported registry.
-type verdictSource func(context.Context, verdict.Request) (*verdict.Verdict, error)
+// A verdictSource is a node or an exported registry. Page 0 asks for the verdict alone.
+type verdictSource func(ctx context.Context, q verdict.Request, page int) (*disclosure.Showing, error)
+
+// A pageSource is a verdictSource for one credential.
+type pageSource func(ctx context.Context, page int) (*disclosure.Showing, error)
+
+// about reads the credential in a command-line argument, once.
+func (ask verdictSource) about(c *cobra.Command, q verdict.Request, argument string) pageSource {
+	text, err := cli.CredentialText(c, argument)
+	if q.Credential = text; text != argument {
+		q.As = cmp.Or(q.As, strings.TrimPrefix(filepath.Ext(argument), "."))
+	}
+	return func(ctx context.Context, page int) (*disclosure.Showing, error) {
+		if _, refused := trust.AsRefusal(err); refused {
+			return unreadable(q, err), nil
+		} else if err != nil {
+			return nil, err
+		}
+		return ask(ctx, q, page)
+	}
+}
+
+func unreadable(q verdict.Request, err error) *disclosure.Showing {
+	return &disclosure.Showing{Verdict: verdict.Unreadable(nil, err, verdict.Input{Now: cli.Now(), Request: verdict.Request{ValidAt: q.ValidAt}})}
+}
 
 // judge returns the source of verdicts. The caller must call done.
 func (flags *verifyFlags) judge(c *cobra.Command) (ask verdictSource, done func(), err error) {
@@ -114,7 +143,7 @@ func (flags *verifyFlags) judge(c *cobra.Command) (ask verdictSource, done func(
 		return ask, func() {}, err
 	}
 	var token string
-	if flags.request.Purpose != "" {
+	if flags.request.Purpose != "" || flags.tokenFile != "" {
 		if token, err = cli.ReadToken(flags.tokenFile); err != nil {
 			return nil, nil, err
 		}
@@ -123,13 +152,17 @@ func (flags *verifyFlags) judge(c *cobra.Command) (ask verdictSource, done func(
 	if err != nil {
 		return nil, nil, err
 	}
-	ask = func(ctx context.Context, q verdict.Request) (*verdict.Verdict, error) {
+	ask = func(ctx context.Context, q verdict.Request, page int) (*disclosure.Showing, error) {
 		if kind := formats.MediaType(q.Credential); kind == formats.UnknownType || kind == formats.PDFType { // never upload a file that contains no credential
 			if _, err := formats.ReadAs(q.Credential, q.As, budget.New(verdict.MaxWork, ctx.Done())); err != nil && (q.Purpose == "" || !errors.As(err, new(credential.Foreign))) { // a binary code
-				return verdict.Unreadable(nil, err, verdict.Input{Now: cli.Now(), Request: verdict.Request{ValidAt: flags.request.ValidAt}}), nil
+				return unreadable(q, err), nil
 			}
 		}
-		return n.VerifyAs(ctx, token, q)
+		if page > 0 {
+			return n.ShowPage(ctx, token, q, page)
+		}
+		v, err := n.VerifyAs(ctx, token, q)
+		return &disclosure.Showing{Verdict: v}, err
 	}
 	return ask, n.Close, nil
 }
@@ -164,7 +197,9 @@ func (flags *verifyFlags) offlineJudge(c *cobra.Command) (verdictSource, error) 
 	if err != nil {
 		return nil, err
 	}
-	return func(ctx context.Context, in verdict.Request) (*verdict.Verdict, error) {
+	records := flags.recordFile()
+	return func(ctx context.Context, in verdict.Request, page int) (*disclosure.Showing, error) {
+		in.Disclose = in.Disclose || page > 0
 		v := held.Judge(in.Credential, verdict.Input{
 			Budget: budget.New(verdict.MaxWork, ctx.Done()),
 			Now:    cli.Now(), Request: in,
@@ -172,7 +207,10 @@ func (flags *verifyFlags) offlineJudge(c *cobra.Command) (verdictSource, error) 
 		if v.Has(verdict.SubjectKeyMissing) {
 			cli.Stderr(c).Printf("hutong: an exported registry has no subject keys; pass the province's key with --subject-key, or ask a node\n")
 		}
-		return v, nil
+		if records.Judged(v, ""); page == 0 {
+			return &disclosure.Showing{Verdict: v}, records.err()
+		}
+		return disclosure.Show(v, page), records.err()
 	}, nil
 }
 

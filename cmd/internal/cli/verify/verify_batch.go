@@ -112,8 +112,11 @@ func judgeLines(c *cobra.Command, flags *verifyFlags, lines io.Reader) (io.ReadC
 		return nil, err
 	}
 	responses, out := io.Pipe()
-	verifier := verifying.Verifier{View: held.View, Status: held, SubjectKeys: held.SubjectKeys, Now: cli.Now} // that of POST /v1/verify/batch
-	go func() { _ = out.CloseWithError(verifier.VerifyLines(c.Context(), flags.request, lines, out)) }()
+	records := flags.recordFile()
+	verifier := verifying.Verifier{View: held.View, Status: held, SubjectKeys: held.SubjectKeys, Now: cli.Now, Records: records} // that of POST /v1/verify/batch
+	go func() {
+		_ = out.CloseWithError(cmp.Or(verifier.VerifyLines(c.Context(), flags.request, lines, out), records.err()))
+	}()
 	return responses, nil
 }
 

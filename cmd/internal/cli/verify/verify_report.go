@@ -28,6 +28,7 @@ func printVerdict(w words.Printer, v *verdict.Verdict) {
 	var about cli.Table
 	if c := v.Credential; c != nil && c.Format == pdf.Format && c.Copy == nil {
 		describePDF(&about, c)
+		describeFields(&about, c)
 	} else if c != nil {
 		kind := phrase.New("%s", c.Format)
 		if c.Presentation {
@@ -38,9 +39,7 @@ func printVerdict(w words.Printer, v *verdict.Verdict) {
 			about.Field("  type", c.Type)
 		}
 		about.Field("  validity", validity(c))
-		for _, claim := range c.Face {
-			about.Row("  "+claim.Name, claim.Value)
-		}
+		describeFields(&about, c)
 		for _, d := range c.Defects {
 			about.Field("  note", phrase.New("%s: %s", d.Code, phrase.Message(d.Detail)))
 		}
@@ -69,6 +68,17 @@ func printVerdict(w words.Printer, v *verdict.Verdict) {
 		steps.Row(fmt.Sprintf("  %d %s", c.Step, w.Pick(stepWords[c.Step], c.Name)), w.Pick(outcomeWords[c.Outcome], string(c.Outcome)), c.Code)
 	}
 	steps.Print(w)
+}
+
+// describeFields lists all signed fields after a disclosure, and otherwise those that a counter sees at once.
+func describeFields(about *cli.Table, c *verdict.Credential) {
+	fields := c.Counter
+	if c.Face != nil {
+		fields = c.Face
+	}
+	for _, claim := range fields {
+		about.Row("  "+claim.Name, claim.Value)
+	}
 }
 
 // describeClaimed quotes the names, because the signer chose them.

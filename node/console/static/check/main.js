@@ -7,6 +7,7 @@ import { listenForScans } from "../lib/scanner.js";
 import { node, startShell, watchNode } from "../lib/shell.js";
 import { clock, t } from "../lib/text.js";
 import { textOf } from "../lib/verdict.js";
+import { listenForPaging } from "../lib/viewer.js";
 import { Batch, jobsOf } from "./batch.js";
 import { choices, officeHeaders, sendHome, signIn } from "./code.js";
 import { record, startDesk } from "./desk.js";
@@ -74,6 +75,12 @@ async function check(source, { inputMethod } = {}) {
 
 function showResult(result) {
   show(result);
+  keepResult();
+}
+
+function keepResult() {
+  clearTimeout(timer);
+  shownAt = Date.now();
   timer = setTimeout(showWaiting, resultLifetime);
 }
 
@@ -117,7 +124,7 @@ function showConnection() {
     : notice("ok", t("核验服务已恢复，可以扫码了。", "The service is back. You can scan again.")));
 }
 
-const shortcuts = { F2: () => view.toggleName?.(), F4: () => $("#files").click(), F8: () => view.print?.(), Escape: dismiss };
+const shortcuts = { F2: () => view.viewer?.toggle(), F4: () => $("#files").click(), F8: () => view.print?.(), Escape: dismiss };
 
 document.addEventListener("keydown", (event) => {
   if (!shortcuts[event.key] || event.altKey || event.ctrlKey) return;
@@ -126,6 +133,8 @@ document.addEventListener("keydown", (event) => {
 });
 document.addEventListener("click", ({ target }) => target.closest(".button") && field.focus({ preventScroll: true }));
 document.addEventListener("node", showConnection);
+listenForPaging(() => view.viewer);
+document.addEventListener("viewed", keepResult); // Reading a page starts the minute again.
 for (const id of ["#desk", "#purpose"]) $(id).addEventListener("input", showWaiting); // A scan that lands there must not leave the last result standing.
 addEventListener("pagehide", showWaiting); // The Back button must not bring back a result.
 // Timers stop while a device sleeps.

@@ -45,11 +45,11 @@ async function patiently(request) {
   }
 }
 
-/** Posts a credential, which is text or a Blob, and returns the response. It throws an APIError. */
-export function post(path, body) {
+/** Posts a credential, which is text or a Blob, and returns the response. session has further headers. It throws an APIError. */
+export function post(path, body, session) {
   const [, kind] = /\.(zip|eml|json|pdf|html?)$/i.exec(body.name ?? "") ?? []; // decides which program shows the file to the clerk
   const address = kind ? `${path}${path.includes("?") ? "&" : "?"}as=${kind}` : path;
-  return patiently(() => api(address, { method: "POST", headers, body, timeout }));
+  return patiently(() => api(address, { method: "POST", headers: { ...headers, ...session }, body, timeout }));
 }
 
 /** Asks whether a camera's frame shows a code. It throws an APIError. */
@@ -59,9 +59,9 @@ export const sight = (body) => api("../v1/verify/frame", { method: "POST", body,
 export const pending = new Set();
 
 /** Returns the verdict on a credential. */
-export async function verify(credential, query = "") {
+export async function verify(credential) {
   if (credential.size === 0 || credential.size > maxFile) return unusableFile();
-  const request = post(`../v1/verify${query}`, credential);
+  const request = post("../v1/verify", credential);
   pending.add(request);
   try {
     const v = await request;

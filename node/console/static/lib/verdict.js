@@ -34,6 +34,9 @@ export const provinceOf = ({ issuer, home: from = issuer }) => (from ? t(from.pr
 /** Reports whether a verdict is about a sealed PDF. That may be a letter, so the page calls it a file and gives it no type or lifetime. */
 export const isPDF = (v) => v.credential?.format === "PDF" && !v.credential.copy; // A copy states its licence.
 
+/** Returns the words on the button that shows what was judged. */
+export const showLabel = (v) => (isPDF(v) ? t("查看文件", "Show the file") : t("查看证照", "Show the licence"));
+
 // Returns the reasons in the words for v: a PDF is a file.
 const reasonsOf = (v) => v.reasons.map((r) => (isPDF(v) ? { ...r, zh: r.zh.replace(/证照/g, "文件"), en: r.en.replace(/credential/g, "file") } : r));
 
@@ -78,11 +81,21 @@ export function evidenceOf({ evidence: { nationalList, trustList, log, head } = 
   ].filter(Boolean).join(t("；", "; "));
 }
 
+// Returns what to do with a valid credential. It names the button, if there is one.
+function nextStep(v) {
+  const check = isPDF(v)
+    ? t("核对文件的内容和当事人，然后办理。", "Check what the file says and about whom, then proceed.")
+    : t("核对出示的人就是持证人本人，然后办理。", "Check that this person is the holder, then proceed.");
+  return v.credential?.intact ? [t(`按“${showLabel(v)}”`, `Press “${showLabel(v)}”`), h("span.desk-only", t("（F2）", " (F2)")), t("，", ". "), check] : check;
+}
+
+// Returns the fields that the issuing province shows without a request.
+const atOnce = ({ credential }) => credential?.counter && h("dl.at-once", credential.counter.map(({ name, value }) => h("div", h("dt", name), h("dd", value))));
+
 function instructions(v) {
   if (v.result === "valid") {
     const caution = (r) => h("p.caution", sign("open"), h("span", h("b", sentenceOf(r)), t("", " "), textOf(r.advice)));
-    if (isPDF(v)) return [t("阅读文件，核对其内容和当事人，然后办理。", "Read the file, check what it says and about whom, then proceed."), findings(v).map(caution)];
-    return [t("核对出示的人就是持证人本人，然后办理。", "Check that this person is the holder, then proceed."), findings(v).map(caution)];
+    return [nextStep(v), findings(v).map(caution)];
   }
   const advice = v.reasons.length > 0 ? textOf(v.reasons[0].advice) : "";
   if (v.result === "invalid") return advice;
@@ -204,7 +217,7 @@ function details(v) {
 function copy(v) {
   document.oncopy = (event) => {
     event.preventDefault();
-    event.clipboardData.setData("text/plain", JSON.stringify(v, (key, value) => (["face", "licences", "claimed"].includes(key) ? undefined : value), 2));
+    event.clipboardData.setData("text/plain", JSON.stringify(v, (key, value) => (["face", "counter", "cause", "licences", "claimed"].includes(key) ? undefined : value), 2));
   };
   const copied = document.execCommand("copy");
   document.oncopy = null;
@@ -219,7 +232,7 @@ export function renderVerdict(v, { actions = [], extra } = {}) {
     h("div.face", sign(kind), h("div", h("h1.word", word), h("p.why", explain(v))),
       h("p.at", judged ? t("核验于 ", "Checked ") : t("扫描于 ", "Scanned "), h("time", clock(v.evaluatedAt, true)))),
     h("div.now", h("h2", t("现在请", "Do this now")),
-      h("div.do", instructions(v), v.disputedSince && h("p.caution", sign("open"), h("span", disputeOf(v)))),
+      h("div.do", instructions(v), atOnce(v), v.disputedSince && h("p.caution", sign("open"), h("span", disputeOf(v)))),
       kind !== "ok" && h("p.say", remark(v))),
     extra,
     v.issuer && facts(v),

@@ -8,7 +8,7 @@ import { startShell } from "../lib/shell.js";
 import { t } from "../lib/text.js";
 import { describe, startData } from "./data.js";
 import { chosen, sight } from "./pack.js";
-import { check, showMessage, showWaiting } from "./result.js";
+import { check, showMessage, showWaiting, toggleViewer } from "./result.js";
 
 const upgradeInterval = 60 * 60_000;
 
@@ -64,7 +64,7 @@ function listen() {
       input.value = "";
     });
   }
-  const shortcuts = { Escape: showWaiting, F2: () => $("#holder")?.click(), F4: () => $("[data-opens=file]").click() };
+  const shortcuts = { Escape: showWaiting, F2: toggleViewer, F4: () => $("[data-opens=file]").click() };
   document.addEventListener("keydown", (event) => {
     if (!shortcuts[event.key]) return;
     event.preventDefault();

@@ -1,8 +1,10 @@
-// Downloads, stores and uses the offline pack (docs/formats/offline-pack.md). Credentials and results are never stored.
+// Downloads, stores and uses the offline pack (docs/formats/offline-pack.md). Credentials are never stored.
 
 import { deadline } from "../lib/api.js";
 import { saveSetting, setting } from "../lib/text.js";
 import { call, Failure } from "./engine.js";
+import { keep } from "./records.js";
+import { storeOf } from "./store.js";
 
 const maxFile = 64 << 20; // More is not read into memory; the verdict code has a lower limit.
 const downloadTimeout = 10 * 60_000;
@@ -18,22 +20,7 @@ function readClock() {
   return { now: now(), received: held.received, latest: held.latest };
 }
 
-// Runs one request on the database, and resolves when its effect is on disk.
-function transact(makeRequest) {
-  return new Promise((resolve, reject) => {
-    const fail = () => reject(new Failure("storage"));
-    const opening = indexedDB.open("patrol");
-    opening.onerror = fail;
-    opening.onupgradeneeded = () => opening.result.createObjectStore("packs");
-    opening.onsuccess = () => {
-      const transaction = opening.result.transaction("packs", "readwrite", { durability: "strict" });
-      const request = makeRequest(transaction.objectStore("packs"));
-      transaction.oncomplete = () => resolve(request.result);
-      transaction.onabort = fail;
-      opening.result.close();
-    };
-  });
-}
+const transact = storeOf("patrol", "packs");
 
 /** Returns the chosen provinces, as in POST /v1/offline-pack, or null without a pack. */
 export const chosen = () => held?.choice ?? null;
@@ -41,10 +28,16 @@ export const chosen = () => held?.choice ?? null;
 /** Returns the pack.Summary at this moment, or null without a pack. */
 export const summary = async () => held && call("summary", { clock: readClock() });
 
-/** Returns the verdict on a Blob. The options are disclose and validAt (seconds since 1970). */
-export async function judge(blob, options) {
-  const bytes = new Uint8Array(await blob.slice(0, maxFile).arrayBuffer());
-  return call("judge", { ...options, bytes, clock: readClock() });
+const bytesOf = async (blob) => new Uint8Array(await blob.slice(0, maxFile).arrayBuffer());
+
+/** Returns the verdict on a Blob. The only option is validAt (seconds since 1970). */
+export const judge = async (blob, options) => call("judge", { ...options, bytes: await bytesOf(blob), clock: readClock() });
+
+/** Returns what POST /v1/verify/pages/{page} would. It throws unless the record of the disclosure is on disk. */
+export async function show(blob, page) {
+  const { shown, record } = await call("show", { bytes: await bytesOf(blob), page, clock: readClock() });
+  if (record) await keep(record);
+  return shown;
 }
 
 /** Tells whether a camera's frame shows a code. */

@@ -4,12 +4,12 @@ import { api } from "../lib/api.js";
 import { $, button, fill, h, notice, sign } from "../lib/dom.js";
 import { judgeSmallFirst } from "../lib/files.js";
 import { t } from "../lib/text.js";
-import { isPDF, renderVerdict } from "../lib/verdict.js";
+import { renderVerdict } from "../lib/verdict.js";
+import { listenForPaging, Viewer } from "../lib/viewer.js";
 import { describe, refresh } from "./data.js";
 import * as pack from "./pack.js";
 
 const resultLife = 60_000;
-const holderLife = 10_000;
 
 const updateAdvice = { zh: "请联网更新离线数据，或联网核验。", en: "Update the offline data, or check online." };
 
@@ -30,10 +30,23 @@ const onDevice = {
 };
 
 let timer;
+let viewer; // of the last verdict
+
+/** Shows or hides the page of the credential whose verdict is on the screen. */
+export const toggleViewer = () => viewer?.toggle();
+
+function keepResult() {
+  clearTimeout(timer);
+  timer = setTimeout(showWaiting, resultLife);
+}
+
+listenForPaging(() => viewer);
+document.addEventListener("viewed", keepResult);
 
 /** Replaces the result with a title and a hint, and returns the new element. */
 export function showMessage(title, hint) {
   clearTimeout(timer);
+  viewer = null;
   return fill($("#result"), h("div.wait", sign("unread"), h("h1", title), h("p", hint))).firstChild;
 }
 
@@ -50,31 +63,30 @@ function showVerdict(v, actions) {
     fill($(".now .say"), t("可以这样说：“这个证照需要联网确认，请稍等。”", "You could say: “I need to confirm this online. One moment, please.”"));
   }
   scrollTo(0, 0);
-  clearTimeout(timer);
-  timer = setTimeout(showWaiting, resultLife);
+  keepResult();
 }
 
-function holderButton(blob) {
-  const control = button(t("显示持证人", "Show the holder"), async () => {
-    const v = await pack.judge(blob, { disclose: true });
-    if (!control.isConnected) return;
-    if ($(".person")) return $(".person").remove();
-    const claims = v.credential?.face?.map(({ name, value }) => h("span", h("span.muted", name), " ", h("strong", value)));
-    const person = h("p.person", claims ?? t("证照中没有持证人信息。", "The credential does not name its holder."));
-    $(".now .do").append(person);
-    setTimeout(() => person.remove(), holderLife);
-  }, "F2");
-  return Object.assign(control, { id: "holder" });
+function showOffline(blob, v) {
+  for (const reason of v.reasons) Object.assign(reason, onDevice[reason.code]);
+  viewer = new Viewer(v, (number) => pack.show(blob, number), (changed) => showOffline(blob, changed));
+  showVerdict(v, [viewer.button, v.result !== "not-read" && !v.candidates && onlineButton(blob)]); // A home answers only offices.
+}
+
+const askNode = (path, body) => api(path, { method: "POST", body, headers: { "Content-Type": "application/octet-stream" }, credentials: "omit", timeout: 20_000 });
+
+// The node also shows the page then, and keeps that record.
+function showOnline(blob, v) {
+  viewer = new Viewer(v, (number) => askNode(`../v1/verify/pages/${number}`, blob), (changed) => showOnline(blob, changed));
+  showVerdict(v, [viewer.button, h("span.muted", t("这是节点的联网结果。", "This is the node's answer."))]);
 }
 
 function onlineButton(blob) {
   const control = button(t("联网核验", "Ask online"), async () => {
-    $("#result .notice")?.remove();
-    const headers = { "Content-Type": "application/octet-stream" };
-    const v = await api("../v1/verify", { method: "POST", body: blob, headers, credentials: "omit", timeout: 20_000 }).catch(() => null);
+    $("#result .buttons .notice")?.remove();
+    const v = await askNode("../v1/verify", blob).catch(() => null);
     if (!control.isConnected) return;
-    if (v) showVerdict(v, [h("span.muted", t("这是节点的联网结果。", "This is the node's answer."))]);
-    else if (!$("#result .notice")) control.after(notice("open", describe({ code: "network" })));
+    if (v) showOnline(blob, v);
+    else if (!$("#result .buttons .notice")) control.after(notice("open", describe({ code: "network" })));
   });
   return control;
 }
@@ -85,9 +97,7 @@ export async function check(input) {
   const placeholder = showMessage(t("正在核验", "Checking"));
   try {
     const [[v, blob]] = await Promise.all([judgeSmallFirst(input, pack.judge), refresh()]);
-    if (!placeholder.isConnected) return;
-    for (const reason of v.reasons) Object.assign(reason, onDevice[reason.code]);
-    showVerdict(v, [v.result !== "not-read" && !v.candidates && onlineButton(blob), v.issuer && !isPDF(v) && holderButton(blob)]); // A home answers only offices.
+    if (placeholder.isConnected) showOffline(blob, v);
   } catch {
     if (placeholder.isConnected) showMessage(t("没能核验，不要当作有效", "Not checked. Do not treat it as valid"), describe({ code: "engine" }));
   }

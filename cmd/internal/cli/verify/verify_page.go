@@ -1,0 +1,116 @@
+package verify
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust/credential/ofd/draw"
+	"github.com/hutong-project/hutong/trust/verdict"
+	"github.com/hutong-project/hutong/trust/verdict/disclosure"
+)
+
+// pagesOutput is the output of `hutong verify --page`.
+type pagesOutput struct {
+	Verdict *verdict.Verdict `json:"verdict"`
+	Pages   []writtenPage    `json:"pages"`
+}
+
+// A writtenPage is one page of an OFD file, or the signed revision of a PDF.
+type writtenPage struct {
+	File    string          `json:"file,omitzero"` // absent if it could not be drawn
+	Omitted []draw.Omission `json:"omitted,omitzero"`
+}
+
+var errPageMissing = errors.New("the credential is valid, but a page could not be drawn")
+
+// svgPath demands the extension, so that a slip cannot overwrite the credential.
+func svgPath(path string) (string, error) {
+	if !strings.EqualFold(filepath.Ext(path), ".svg") {
+		return "", errors.New("want a file name that ends in .svg")
+	}
+	return path, nil
+}
+
+// verifyPages verifies one credential and writes its pages. The first goes to path, and the others get their number before the extension.
+func verifyPages(c *cobra.Command, path string, show pageSource) error {
+	out, missing := pagesOutput{Pages: []writtenPage{}}, false
+	for number, pages := 1, 1; number <= pages; number++ {
+		s, err := show(c.Context(), number)
+		if err != nil {
+			return notVerified(err)
+		}
+		if out.Verdict, pages = s.Verdict, s.Pages; s.SVG == "" && s.PDF == nil && s.Omitted == nil {
+			break
+		}
+		file, err := writePage(path, number, s)
+		if err != nil {
+			return err
+		}
+		out.Pages, missing = append(out.Pages, writtenPage{file, s.Omitted}), missing || file == ""
+	}
+	if err := cli.Emit(c, out, func(w words.Printer) { printPages(w, &out) }); err != nil {
+		return err
+	}
+	if missing && out.Verdict.Result == verdict.Valid {
+		return errPageMissing
+	}
+	return cli.ResultOf(out.Verdict.Result)
+}
+
+// writePage returns the name of the file that it wrote, or "" if s has nothing to write.
+func writePage(path string, number int, s *disclosure.Showing) (string, error) {
+	extension := filepath.Ext(path)
+	stem, content := strings.TrimSuffix(path, extension), []byte(s.SVG)
+	switch {
+	case s.PDF != nil:
+		path, content = stem+".sealed.pdf", s.PDF // not stem.pdf, which may be the file that was verified
+	case s.SVG == "":
+		return "", nil
+	case number > 1:
+		path = fmt.Sprintf("%s-%d%s", stem, number, extension)
+	}
+	return path, writePrivate(path, content)
+}
+
+// writePrivate gives the file mode 0600, also if it exists.
+func writePrivate(path string, content []byte) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	if err = f.Chmod(0o600); err == nil {
+		_, err = f.Write(content)
+	}
+	return cmp.Or(err, f.Close())
+}
+
+func printPages(w words.Printer, out *pagesOutput) {
+	printVerdict(w, out.Verdict)
+	switch {
+	case !out.Verdict.Disclosed():
+		w.Printf("Nothing is shown, because no listed issuer's signature was found to cover the content.\n")
+	case len(out.Pages) == 0:
+		w.Printf("This kind of credential has no page. Its signed fields are above.\n")
+	}
+	for i, page := range out.Pages {
+		switch {
+		case page.File == "":
+			w.Printf("page %d: not drawn\n", i+1)
+		case strings.HasSuffix(page.File, ".sealed.pdf"):
+			w.Printf("Hutong draws no PDF. Open the signed revision in a PDF viewer: %s\n", page.File)
+		default:
+			w.Printf("page %d: %s\n", i+1, page.File)
+		}
+		for _, o := range page.Omitted {
+			cli.Indented(w, 2, "%s: %s", o.Code, w.Pick(o.ZH, o.EN))
+		}
+	}
+}

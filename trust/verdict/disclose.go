@@ -1,0 +1,87 @@
+package verdict
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/registry"
+)
+
+// This file is the one rule of disclosure, for nodes, exported registries and offline packs (docs/explain/privacy.md).
+
+// besideContent lists the findings of step 6 that leave no doubt about what the issuer signed. Any other finding that does not pass
+// withholds the content, so a new code withholds it until it is added here.
+var besideContent = []Code{
+	PresentationUnbounded, HolderProofAbsent, HolderProofForOther, HolderProofTime, ClockInDoubt,
+	SealMakerLapse, SealMakerRevoked, SealNotInForce, SealOfOthers, SealUndecided, OtherSignatureRevoked, OtherSignatureOpen,
+}
+
+// intact reports whether a listed issuer's signature verified over all that the credential shows. Dates and status do not matter: a
+// clerk may need to see which licence was revoked. Bytes after the signed revision of a PDF do not either, because they are never shown.
+func (v *Verdict) intact() bool {
+	return v.Issuer != nil && v.Outcome(StepSignature) == Passed && !slices.ContainsFunc(v.Reasons, func(r Reason) bool {
+		return r.Code == RoleNotGranted || r.Step == StepFormat && r.Outcome != Passed && !slices.Contains(besideContent, r.Code)
+	})
+}
+
+// disclose adds the personal data that a concluded verdict may carry. No other function adds any.
+func (v *Verdict) disclose(view *registry.View, c *credential.Credential, in Input) {
+	if !v.intact() {
+		return
+	}
+	d := v.Credential
+	d.Intact = true
+	if v.Result != Invalid && v.Outcome(StepGrant) == Passed { // offline, the status of a genuine licence is often unknown
+		d.Counter = claimsNamed(c.Face, view.Provinces[v.Issuer.Province].List.Evaluated().CounterFieldsOf(c.Type))
+	}
+	if !in.Disclose || in.CauseOnly && len(c.CopyCauses) == 0 {
+		return
+	}
+	if d.Disclosed = true; c.IsCopy() {
+		d.Copy.Cause = strings.Join(c.CopyCauses, "\n")
+	}
+	if in.CauseOnly {
+		return
+	}
+	for _, claim := range c.Face {
+		d.Face = append(d.Face, Claim(claim))
+	}
+	if c.Sealed != nil {
+		v.document = &Document{c, in.Budget}
+	}
+}
+
+// claimsNamed returns the claims with the given names, in the order of the names. It ignores case, as all readers of GB/T 36903 do.
+func claimsNamed(face []credential.Claim, names []string) (found []Claim) {
+	for _, name := range names {
+		for _, claim := range face {
+			if strings.EqualFold(claim.Name, name) {
+				found = append(found, Claim(claim))
+			}
+		}
+	}
+	return found
+}
+
+// A Document is a disclosed file whose pages may be shown. Package disclosure shows them.
+type Document struct {
+	*credential.Credential
+	Budget *budget.Budget // what the verdict has left
+}
+
+// Document returns the file that v discloses, or nil. A verdict that was read from JSON has none.
+func (v *Verdict) Document() *Document { return v.document }
+
+// Disclosed reports whether v carries personal data because the request asked for it. The verifier must keep a record of that.
+func (v *Verdict) Disclosed() bool { return v.Credential != nil && v.Credential.Disclosed }
+
+// Withhold takes a disclosure back, for a verifier that cannot keep its record.
+func (v *Verdict) Withhold() {
+	if d := v.Credential; d != nil {
+		if d.Disclosed, d.Face, v.document = false, nil, nil; d.Copy != nil {
+			d.Copy.Cause = ""
+		}
+	}
+}

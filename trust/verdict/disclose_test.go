@@ -1,0 +1,137 @@
+package verdict_test
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
+	"github.com/hutong-project/hutong/trust/verdict/disclosure"
+	"github.com/hutong-project/hutong/trust/verdict/receipt"
+)
+
+func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
+	const name = "示例甲"
+	replace := func(file string, content func(old []byte) []byte) func(*sealing) {
+		return func(x *sealing) {
+			x.after = func(f ofdtest.Files) ofdtest.Files { return f.With(file, content(f.Data(file))) }
+		}
+	}
+	longer := func(old []byte) []byte { return append(slices.Clone(old), ' ') }
+	for _, r := range []struct {
+		name  string
+		seal  func(*sealing)
+		after func(*world)
+		want  bool
+	}{
+		{"genuine", plain, nil, true},
+		{"expired", plain, func(w *world) { w.q.ValidAt = end }, true},
+		{"the seal's maker is not listed", plain, func(w *world) { w.anchor(shanghai, "second").Roles = []list.Role{list.RoleIssuer} }, true},
+		{"the page is altered", replace(ofdbuild.PageFile, longer), nil, false},
+		{"the metadata is altered", replace("OFD.xml", longer), nil, false},
+		{"an unsigned page is added", replace("Doc_0/Pages/Page_1/Content.xml", longer), nil, false},
+		{"the signer is not listed", func(x *sealing) { x.by = ofdtest.NewAuthority(t, police).Signer }, nil, false},
+		{"the signer is listed, but as no issuer", func(x *sealing) { x.by = ofdtest.Holder{Certificate: holderOf(keys().second), Key: keys().secondKey} }, nil, false},
+		{"not asked for", plain, func(w *world) { w.q.Disclose = false }, false},
+		{"only the cause of a copy is asked for", plain, func(w *world) { w.q.CauseOnly = true }, false},
+	} {
+		w := newWorld(t)
+		w.sealed(func(x *sealing) { x.metadata = append(x.metadata, "持证主体", name); r.seal(x) })
+		if w.q.Disclose = true; r.after != nil {
+			r.after(w)
+		}
+		v := w.judge()
+		shown := disclosure.Show(v, 1)
+		got := []bool{bytes.Contains(must(strictjson.Marshal(shown)), []byte(name)), v.Disclosed(), shown.Pages > 0, disclosure.RecordOf(v) != nil}
+		if slices.Contains(got, !r.want) {
+			t.Errorf("%s (%v): name, mark, pages and record = %v, want all %v", r.name, v.Reasons, got, r.want)
+		}
+		if v.Withhold(); v.Disclosed() || bytes.Contains(must(strictjson.Marshal(disclosure.Show(v, 1))), []byte(name)) || v.Document() != nil {
+			t.Errorf("%s: Withhold leaves a disclosure", r.name)
+		}
+	}
+}
+
+func TestAPageThatIsNotDrawnIsSaid(t *testing.T) {
+	for _, r := range []struct {
+		page  int
+		spent bool
+		want  string
+	}{{1, false, "not-drawn"}, {2, false, "no-such-page"}, {0, false, "no-such-page"}, {1, true, "too-costly"}} {
+		w := newWorld(t)
+		w.sealed(plain) // its page has no size
+		w.q.Disclose, w.q.Budget = true, budget.New(verdict.MaxWork, nil)
+		v := w.judge()
+		if r.spent {
+			_ = w.q.Budget.Take(1, w.q.Budget.Left())
+		}
+		if s := disclosure.Show(v, r.page); s.SVG != "" || len(s.Omitted) != 1 || s.Omitted[0].Code != r.want || v.Result != verdict.Valid {
+			t.Errorf("Show(page %d) omits %v of a verdict that is %s, want %s and valid", r.page, s.Omitted, v.Result, r.want)
+		}
+	}
+}
+
+func TestOnlyTheSignedRevisionOfAPDFIsShown(t *testing.T) {
+	file := pdftest.Seal(t, pdftest.Document(), byPolice()).Data
+	for _, r := range []struct {
+		name       string
+		file, want []byte
+		omitted    int
+	}{
+		{"as sealed", file, file, 0},
+		{"with later bytes", slices.Concat(file, []byte("% later\n")), file, 1},
+		{"altered", pdftest.Alter(file), nil, 0},
+		{"by anybody", pdftest.Seal(t, pdftest.Document(), byAnybody()).Data, nil, 0},
+	} {
+		w := newWorld(t)
+		w.pdfWorld()
+		w.c, w.q.Disclose = must(formats.Read(string(r.file), nil)), true
+		if s := disclosure.Show(w.judge(), 1); !bytes.Equal(s.PDF, r.want) || len(s.Omitted) != r.omitted {
+			t.Errorf("%s: %d bytes and the omissions %v, want %d bytes and %d", r.name, len(s.PDF), s.Omitted, len(r.want), r.omitted)
+		}
+	}
+}
+
+func TestCounterFields(t *testing.T) {
+	const class = "C1E-示例"
+	chosen := []list.CounterFields{{Type: residence, Fields: []string{"absent", "zjcx", "准驾车型"}}}
+	for _, r := range []struct {
+		name   string
+		change func(*world)
+		want   string
+	}{
+		{"by default", func(*world) {}, "[]"},
+		{"chosen", func(w *world) { w.lists[shanghai].Counter = chosen }, "[{ZJCX A2} {准驾车型 " + class + "}]"},
+		{"chosen by another province", func(w *world) { w.lists[zhejiang].Counter = chosen }, "[]"},
+		{"chosen for another type", func(w *world) {
+			w.lists[shanghai].Counter = []list.CounterFields{{Type: health, Fields: chosen[0].Fields}}
+		}, "[]"},
+		{"undecided", func(w *world) { w.lists[shanghai].Counter = chosen; is(statuslog.StatusOther)(w) }, "[{ZJCX A2} {准驾车型 " + class + "}]"},
+		{"revoked", func(w *world) { w.lists[shanghai].Counter = chosen; is(statuslog.StatusRevoked)(w) }, "[]"},
+		{"forged", func(w *world) { w.lists[shanghai].Counter = chosen; w.c.Signature[0] ^= 1 }, "[]"},
+	} {
+		w := newWorld(t)
+		w.c.Face = append(w.c.Face, credential.Claim{Name: "准驾车型", Value: class}, credential.Claim{Name: "ZJCX", Value: "A2"})
+		r.change(w)
+		v := w.judge()
+		if got := fmt.Sprint(v.Credential.Counter); got != r.want || v.Credential.Face != nil || v.Disclosed() {
+			t.Errorf("%s: counter = %s, face = %v, want %s and no disclosure", r.name, got, v.Credential.Face, r.want)
+		}
+		w.q.Disclose = true
+		v = w.judge()
+		if kept := fmt.Sprint(receipt.New(shanghai, "node", v), disclosure.RecordOf(v), v.Reasons, v.Checks); strings.Contains(kept, class) {
+			t.Errorf("%s: the receipt, the record or a reason has a field: %s", r.name, kept)
+		}
+	}
+}
