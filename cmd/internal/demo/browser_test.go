@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/chromedp/kb"
+
 	"github.com/hutong-project/hutong/node/console/browsertest"
 	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
@@ -60,16 +62,33 @@ func TestFirstMinute(t *testing.T) {
 	counter := browsertest.Open(t, c.URL+"signin.html")
 	counter.SignIn(token)
 
+	checkLicence(t, counter, c, "demo-licence")
 	checkLiveCodes(t, phone, counter, c)
 	checkSamples(t, counter, c)
 	checkConsent(t, phone, counter, c)
 
+	counter.Press("English")
+	counter.Wait(`document.documentElement.lang === "en"`)
+	checkLicence(t, counter, c, "demo-licence-en")
 	phone.Press("English")
 	phone.WaitText("#copy", "Copy the code")
 	phone.Audit("demo-phone-english")
 	defer phone.Intercept("*/requests", http.StatusBadGateway, "")()
 	phone.WaitText("#trouble", "The demo does not answer")
 	phone.Audit("demo-phone-unanswered")
+}
+
+// checkLicence shows the driving licence. The README has the pictures of this state.
+func checkLicence(t *testing.T, counter *browsertest.Page, c Console, state string) {
+	drop(counter, c, filepath.Join(c.Documents, drivingFile))
+	counter.WaitText(".at-once", vehicleClass)
+	if strings.Contains(counter.Text("#result"), holder) {
+		t.Error("the name is shown before F2")
+	}
+	counter.Keys(kb.F2)
+	counter.WaitText(".viewer .signed", holder)
+	counter.Wait(`document.querySelector(".viewer img").naturalWidth > 0 && !document.querySelector(".viewer .notice")`)
+	counter.Audit(state)
 }
 
 // checkLiveCodes gives the counter a picture of the phone's code, and then the text of the next code.
@@ -91,7 +110,7 @@ func checkLiveCodes(t *testing.T, phone, counter *browsertest.Page, c Console) {
 	phone.Eval("copied", &code)
 	counter.Go(c.URL)
 	counter.WaitText(".account", "hall")
-	counter.Keys(code + "\r")
+	counter.Keys(code + kb.Enter)
 	counter.Wait(`document.querySelector(".verdict.ok")`)
 }
 

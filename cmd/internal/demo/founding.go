@@ -150,6 +150,11 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 			return err
 		}
 	}
+	if m == w.visit.home {
+		if err := m.List.SetCounterFields(list.CounterFields{Type: typeDriving, Fields: []string{vehicleClass}}, now()); err != nil {
+			return err
+		}
+	}
 	return w.publishList(ctx, m)
 }
 

@@ -44,7 +44,7 @@ var importers = map[string][]string{
 	"github.com/makiuchi-d/gozxing":       {"trust/credential/photo"},
 	"golang.org/x/image":                  {"trust/credential/ofd/draw", "trust/credential/pdf/fonts", "trust/credential/photo"},
 	"github.com/prometheus/client_golang": {"consensus", "federation", "node"},
-	"github.com/chromedp":                 {"node/console"},
+	"github.com/chromedp":                 {"node/console", "cmd/internal/demo"},
 	"github.com/coreos/go-oidc":           {"node/access/openid"},
 	"github.com/go-jose/go-jose":          {"node/access/openid"},
 	"golang.org/x/oauth2":                 {"node/access/openid"},
