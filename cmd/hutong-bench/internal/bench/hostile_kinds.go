@@ -58,6 +58,8 @@ const (
 
 var hostileKinds = []hostileKind{
 	{name: "OFD", build: presenting(func() []byte { return costly.OFD(panicOnFatal{}, 16, hostileElements) })},
+	{name: "OFD page", build: showing(hostilePaths)},
+	{name: "OFD page, a million paths", build: showing(1000)},
 	{name: "PDF", build: presenting(func() []byte { return costly.PDF(8, hostileNodes) })},
 	{name: "PNG", build: presenting(func() []byte { return costly.Deep(panicOnFatal{}, 4096, 3072) })},
 	{name: "JPEG", build: presenting(func() []byte { return costly.Passes(4096, 3072, hostilePasses) })},

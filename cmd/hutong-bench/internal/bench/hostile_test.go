@@ -59,6 +59,11 @@ func TestClusterAcceptsReplicatedAttacks(t *testing.T) {
 				t.Errorf("sending %s = %q, %v, want accepted", kind.name, got, err)
 			}
 		}
+		for thousands, want := range map[int]string{hostilePaths: "drawn", 1000: "too-costly"} {
+			if got, err := showing(thousands)(h).send(ctx); err != nil || !strings.HasPrefix(got, want) {
+				t.Errorf("showing %d thousand paths = %q, %v, want %s", thousands, got, err, want)
+			}
+		}
 		waits, err := h.waitsDuring(ctx, func() error { return h.waitApplied(ctx) })
 		if waits.Revocation <= 0 {
 			t.Errorf("waitsDuring() = %+v, want a measured revocation", waits)
