@@ -28,6 +28,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
 // patrolClock shifts the page's clock by sessionStorage.shift milliseconds.
@@ -144,6 +145,8 @@ func TestPatrolWithTheNodeStopped(t *testing.T) {
 	p.Audit("patrol-ask-online")
 	p.scan(forged, "no", "无效")
 	p.Audit("patrol-invalid")
+	p.scan(receipt.Code([]byte("{}")), "unread", "本机不查回执的真伪")
+	p.Audit("patrol-receipt")
 	p.scan(good[:100], "unread", "没有读到")
 	p.scan(otherAuthority, "open", "离线时无法得知")
 	p.scan(otherProvince, "open", "本机没有该省份")

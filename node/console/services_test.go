@@ -124,6 +124,7 @@ func (v *visit) object() {
 	v.clerk.Press("异议")
 	v.clerk.Press("提出异议")
 	v.clerk.Fill("#identifier", v.identifier)
+	chooseRadio(v.clerk, "certificateHolderName")
 	v.clerk.Fill("#ground", "姓名与实体证件不符"+issueMarkup)
 	v.see(v.clerk, "有误的事项", "filing")
 	v.clerk.Press("提交给签发机关")

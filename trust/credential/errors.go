@@ -11,6 +11,12 @@ func (f NotCredential) Error() string { return "this seems to be " + string(f) }
 // Is reports whether target is ErrUnknown.
 func (f NotCredential) Is(target error) bool { return target == ErrUnknown }
 
+// Receipt is the error for a receipt in place of a credential. Its value is the receipt's code or envelope, which has no personal data.
+type Receipt string
+
+// Error implements error.
+func (Receipt) Error() string { return "this is a receipt, not a credential" }
+
 // UnsupportedImage is the error for an unsupported image format. Its value is the name of the format.
 type UnsupportedImage string
 

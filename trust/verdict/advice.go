@@ -20,6 +20,10 @@ var (
 		"请持证人打开证照自己的二维码，或出示证照的 OFD 文件。",
 		"Ask the holder to open the credential's own code, or for the credential's OFD file.",
 	}
+	notForReceipt = Advice{
+		"回执不能代替证照，请持证人出示证照本身。要查回执的真伪，请联网在核验页单独提交它。",
+		"A receipt does not replace the credential, so ask for that. To learn whether the receipt is genuine, give it alone to the online check page.",
+	}
 	sealedOriginal = Advice{
 		"没有签章的文件不能证明任何内容。请持证人出示带电子签章的原始文件，或证照码。",
 		"A file without a seal proves nothing. Ask for the original file with its electronic seal, or for the credential's code.",

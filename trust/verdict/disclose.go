@@ -6,6 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
@@ -32,7 +33,8 @@ func (v *Verdict) disclose(view *registry.View, c *credential.Credential, in Inp
 		return
 	}
 	d := v.Credential
-	d.Intact = true
+	id := licenceIdentifier(c)
+	d.Intact, d.Identified = true, id != ""
 	if v.Result != Invalid && v.Outcome(StepGrant) == Passed { // offline, the status of a genuine licence is often unknown
 		d.Counter = claimsNamed(c.Face, view.Provinces[v.Issuer.Province].List.Evaluated().CounterFieldsOf(c.Type))
 	}
@@ -45,12 +47,25 @@ func (v *Verdict) disclose(view *registry.View, c *credential.Credential, in Inp
 	if in.CauseOnly {
 		return
 	}
+	d.Identifier = id
 	for _, claim := range c.Face {
 		d.Face = append(d.Face, Claim(claim))
 	}
 	if c.Sealed != nil {
 		v.document = &Document{c, in.Budget}
 	}
+}
+
+// licenceIdentifier returns c's identifier of GB/T 36904 in the spelling of questions, or "" if it has none or another kind.
+func licenceIdentifier(c *credential.Credential) string {
+	if c.Identifier == "" {
+		return ""
+	}
+	id := identifier.Canonical(c.Identifier)
+	if _, _, err := identifier.ParseLicence(id); err != nil {
+		return ""
+	}
+	return id
 }
 
 // claimsNamed returns the claims with the given names, in the order of the names. It ignores case, as all readers of GB/T 36903 do.
@@ -80,7 +95,7 @@ func (v *Verdict) Disclosed() bool { return v.Credential != nil && v.Credential.
 // Withhold takes a disclosure back, for a verifier that cannot keep its record.
 func (v *Verdict) Withhold() {
 	if d := v.Credential; d != nil {
-		if d.Disclosed, d.Face, v.document = false, nil, nil; d.Copy != nil {
+		if d.Disclosed, d.Identifier, d.Face, v.document = false, "", nil, nil; d.Copy != nil {
 			d.Copy.Cause = ""
 		}
 	}

@@ -51,6 +51,7 @@ var (
 	Malformed          = define("malformed", StepStructure, Unread, "内容不符合格式", "The content breaks the rules of its format.", scanAgain)
 	Unsigned           = define("unsigned", StepStructure, Unread, "文件没有签名或电子签章", "The file has no signature and no electronic seal.", sealedOriginal)
 	NotACredential     = define("not-a-credential", StepStructure, Unread, "不是可核验的证照文件、证照码或其图片", "This is not an OFD or PDF file, an SD-JWT, the text of a code, or an image of a code.", showCredential)
+	IsAReceipt         = define("is-a-receipt", StepStructure, Unread, "这是回执，不是证照", "This is a receipt, not a credential.", notForReceipt)
 	NoCode             = define("no-code", StepStructure, Unread, "图片中没有能识读的二维码", "No QR code can be read in the image.", photographAgain)
 	SeveralCodes       = define("several-codes", StepStructure, Unread, "图片中有多个二维码", "The image shows more than one QR code.", oneCode)
 	SeveralCredentials = define("several-credentials", StepStructure, Unread, "内容中有多份证照", "The input contains more than one credential.", oneCode)

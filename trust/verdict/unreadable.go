@@ -48,6 +48,8 @@ func structureCode(err error) (code Code, detail string) {
 	var foreign credential.NotCredential
 	var image credential.UnsupportedImage
 	switch {
+	case errors.As(err, new(credential.Receipt)):
+		return IsAReceipt, ""
 	case errors.As(err, &foreign):
 		return NotACredential, string(foreign)
 	case errors.As(err, &image):

@@ -175,7 +175,9 @@ type Check struct {
 type Credential struct {
 	Format       string         `json:"format"`
 	Type         string         `json:"type,omitzero"`
-	TypeName     string         `json:"typeName,omitzero"` // from the face, if the issuer's signature covers it
+	TypeName     string         `json:"typeName,omitzero"`   // from the face, if the issuer's signature covers it
+	Identified   bool           `json:"identified,omitzero"` // it carries a 证照标识, so its home can be asked about it
+	Identifier   string         `json:"identifier,omitzero"` // that 证照标识; only with disclose
 	Province     trust.Province `json:"province,omitzero"`
 	Digest       trust.Digest   `json:"digest"`
 	Issued       trust.Time     `json:"issued,omitzero"`

@@ -10,6 +10,8 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -75,4 +77,47 @@ func (s receiptSigner) sign(r *http.Request, l *national.List, v *verdict.Verdic
 	}
 	defer s.turns.Release()
 	return receipt.New(s.province, s.node, v).Sign(l, s.keys)
+}
+
+var errNoNational = route.Unavailable("not-ready", "No national list has been adopted yet")
+
+// checkReceipt says whether a receipt of any province is genuine.
+func (h *Handler) checkReceipt(c *route.Call) error {
+	in, err := h.readRequest(c)
+	if err != nil {
+		return err
+	}
+	if formats.IsFile(in.Credential) {
+		if err := h.awaitFileSlot(c.R); err != nil {
+			return err
+		}
+		defer h.files.Release()
+	}
+	view := h.Source.View()
+	if view.National == nil {
+		return errNoNational
+	}
+	if err := view.CheckState(); err != nil { // it may not know that a key was retired
+		return err
+	}
+	ctx, cancel := context.WithTimeout(c.R.Context(), maxJudging)
+	defer cancel()
+	found, err := receipt.Check([]byte(in.Credential), &view.National.List, h.earlierList, budget.New(verdict.MaxWork, ctx.Done()))
+	if err != nil {
+		return err
+	}
+	return c.WritePrivateJSON(found)
+}
+
+// earlierList implements receipt.Earlier.
+func (h *Handler) earlierList(sequence uint64) (*national.List, error) {
+	chain, err := h.Source.NationalChain(sequence, 1)
+	if err != nil || len(chain) == 0 {
+		return nil, err
+	}
+	d, err := national.Read(chain[0])
+	if err != nil || d.List.Sequence != sequence {
+		return nil, err
+	}
+	return &d.List, nil
 }

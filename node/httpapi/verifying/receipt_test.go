@@ -7,8 +7,11 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/node/access/limit"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/httpapi/apitest"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/verdict"
+	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
 func TestReceiptsQueueWithFiles(t *testing.T) {
@@ -31,5 +34,29 @@ func TestReceiptsQueueWithFiles(t *testing.T) {
 	cancel()
 	if queue.Acquire(now, from) != nil || queue.Acquire(now, from) == nil {
 		t.Error("want exactly one free slot afterwards")
+	}
+}
+
+func TestAReceiptIsNoCredential(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.Front(t)
+	*f.Verifying.Parts().Keys = []*sm2sig.PrivateKey{w.HeadKey()}
+	post := func(path, kind, body string, out any) {
+		t.Helper()
+		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: path, Kind: kind, Body: body}), out)
+	}
+	var signed api.SignedVerdict
+	post("/v1/verify/receipt", "text/plain", "HT1:", &signed)
+	for kind, body := range map[string]string{
+		"application/json": signed.Envelope, "text/plain": receipt.Code([]byte(signed.Envelope)), "image/png": string(signed.PNG),
+	} {
+		var v verdict.Verdict
+		if post("/v1/verify", kind, body, &v); v.Result != verdict.NotRead || !v.Has(verdict.IsAReceipt) {
+			t.Errorf("the verdict on a receipt as %s = %s %v, want not-read, is-a-receipt", kind, v.Result, v.Reasons)
+		}
+		var found receipt.Finding
+		if post("/v1/receipts/check", kind, body, &found); found.Outcome != receipt.Confirmed || len(found.Reasons) != 1 {
+			t.Errorf("checking a receipt as %s = %+v, want confirmed, with its reason", kind, found)
+		}
 	}
 }

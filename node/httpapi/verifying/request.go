@@ -99,8 +99,8 @@ func readVerify(contentType, rawQuery string, body []byte) (verdict.Request, err
 	case route.JSONType:
 		var in verdict.Request
 		err := strictjson.Unmarshal(body, &in)
-		if err != nil && formats.IsSharingResponse(body) {
-			break // the response of a sharing interface, which wraps the credential
+		if err != nil && (formats.IsSharingResponse(body) || formats.IsReceipt(string(body))) {
+			break // JSON that is the input itself
 		}
 		if rawQuery != "" {
 			return verdict.Request{}, errParameters

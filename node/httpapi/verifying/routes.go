@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/verdict"
 	"github.com/hutong-project/hutong/trust/verdict/disclosure"
+	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
 // Health reports what a verdict must know about the node.
@@ -86,6 +87,11 @@ func (h *Handler) Routes() []route.Route {
 			Pattern: "POST /v1/verify/receipt", Policy: route.Anyone, Audit: route.AuditVerdicts, Door: route.Door, Handle: h.receipt,
 			ZH: "核验一份证照并签发回执", EN: "Verify one credential and sign a receipt", Query: query,
 			Media: "text/plain application/octet-stream multipart/form-data", In: verdict.Request{}, Out: api.SignedVerdict{},
+		},
+		{ // no door: a receipt repeats a past verdict, and no status is read
+			Pattern: "POST /v1/receipts/check", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.checkReceipt,
+			ZH: "查验回执的真伪", EN: "Check that a receipt is genuine",
+			Media: "text/plain application/json image/png image/jpeg image/webp", Out: receipt.Finding{},
 		},
 	}
 }

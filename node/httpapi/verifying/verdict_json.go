@@ -166,6 +166,10 @@ func (w *writer) credential(c *verdict.Credential) {
 	w.text(`,"credential":{"format":`, c.Format)
 	w.textUnlessEmpty(`,"type":`, c.Type)
 	w.textUnlessEmpty(`,"typeName":`, c.TypeName)
+	if c.Identified {
+		w.raw(`,"identified":true`)
+	}
+	w.textUnlessEmpty(`,"identifier":`, c.Identifier)
 	w.textUnlessEmpty(`,"province":`, string(c.Province))
 	w.hash(`,"digest":`, c.Digest)
 	w.timeUnlessZero(`,"issued":`, c.Issued)

@@ -82,7 +82,7 @@ func TestEndedCredentialHidesNoOther(t *testing.T) {
 	f.want(f.question(ask.Identity), "same")
 
 	f.logged, found[0], found[1] = statuslog.StatusRevoked, found[1], found[0]
-	if a := f.want(f.question(ask.Search), "answered"); len(a.Found) != 2 || a.Found[0].Identifier != f.other {
+	if a := f.want(f.question(ask.Search), "cannot-tell"); len(a.Found) != 2 || a.Found[0].Identifier != f.other {
 		t.Errorf("Found = %v, want the revoked credential last", a.Found)
 	}
 }

@@ -29,19 +29,6 @@ func (in *inquiry) status(ctx context.Context) (ask.Answer, error) {
 	return ask.Answer{Outcome: ask.Answered, Status: c.over(a.Status)}, err
 }
 
-func (in *inquiry) search(ctx context.Context) (ask.Answer, error) {
-	found, err := in.find(ctx, in.q.Type, in.q.Holder)
-	var current, ended []ask.Found // some clients read only the first
-	for i, f := range found {
-		if in.concerns[i].barred() {
-			ended = append(ended, f)
-		} else {
-			current = append(current, f)
-		}
-	}
-	return ask.Answer{Outcome: ask.Answered, Found: append(current, ended...)}, err
-}
-
 // fields returns all fields of a credential, after checking that they name it.
 func (in *inquiry) fields(ctx context.Context, c logged) (ask.Answer, error) {
 	a, err := in.askStore(ctx, c, ask.Question{Operation: ask.Info})

@@ -26,7 +26,7 @@ func TestSpellingsOfAPerson(t *testing.T) {
 	for _, c := range []struct{ storedName, storedNumber, name, number, match, search string }{
 		{rareName, number, "\u202d刘\ue863\u202c", oldNumber, "same", "answered"},
 		{"刘\ue863", oldNumber, rareName, "９９" + number[2:], "same", "answered"},
-		{"刘?", number, rareName, number, "cannot-tell", "answered"},
+		{"刘?", number, rareName, number, "cannot-tell", "cannot-tell"},
 		{"刘?", number, "刘?", number, "cannot-tell", "name-unclear"},
 		{rareName, number, "刘\ue000", number, "cannot-tell", "name-unclear"},
 		{rareName, number, "李?", number, "different", "name-unclear"},
@@ -44,7 +44,7 @@ func TestSpellingsOfAPerson(t *testing.T) {
 			if op == ask.Compare && want == "same" {
 				want += " active"
 			}
-			if a := f.want(q, want); want == "answered" && len(a.Found) != 1 {
+			if a := f.want(q, want); op == ask.Search && a.Outcome == ask.Answered && len(a.Found) != 1 {
 				t.Errorf("%+q finds %d licences, want 1", c.name, len(a.Found))
 			}
 		}

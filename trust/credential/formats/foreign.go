@@ -13,6 +13,9 @@ const maxForeign = 8 << 10
 // scanned, because such codes are case-sensitive.
 func readScan(scanned string) (*credential.Credential, error) {
 	text := normalize(scanned)
+	if IsReceipt(text) {
+		return nil, credential.Receipt(text)
+	}
 	c, err := readText(text)
 	if err == nil || text == "" || len(scanned) > maxForeign || wrapped(text) || isJSON(text) || containsCredential(text) || describeFile(text) != nil {
 		return c, err

@@ -123,6 +123,8 @@ func (r reader) read(text string) (*credential.Credential, error) {
 		return c, err
 	}
 	switch normal := normalize(text); {
+	case IsReceipt(normal):
+		return nil, credential.Receipt(normal)
 	case wrapped(normal):
 		return r.readWrapped(normal)
 	case r.depth > 0:
@@ -131,9 +133,9 @@ func (r reader) read(text string) (*credential.Credential, error) {
 	return readScan(text)
 }
 
-// readImage returns the text of the code in an image. Among several codes, it takes the credential.
+// readImage returns the text of the code in an image. Among several codes, it takes the credential or receipt.
 func readImage(image []byte, b *budget.Budget) (string, error) {
-	return photo.Read(image, func(shown string) bool { return isCredential(normalize(shown)) }, b)
+	return photo.Read(image, func(shown string) bool { text := normalize(shown); return isCredential(text) || IsReceipt(text) }, b)
 }
 
 var errArchiveToo = fmt.Errorf("%w: it is both an archive and another kind of file", credential.ErrSeveral)

@@ -6,16 +6,15 @@ package receipt
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
-
-	"rsc.io/qr"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/budget"
-	"github.com/hutong-project/hutong/trust/credential/photo"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
@@ -120,14 +119,11 @@ func signers(l *national.List, code trust.Province) []national.Key {
 	return nil
 }
 
-// PNG draws an envelope as a QR code. It fails if the envelope has more than 2,953 bytes.
-func PNG(envelope []byte) ([]byte, error) {
-	code, err := qr.Encode(string(envelope), qr.L)
-	if err != nil {
-		return nil, fmt.Errorf("drawing a receipt: %w", err)
-	}
-	return code.PNG(), nil
-}
+// Code returns an envelope as the text of a QR code.
+func Code(envelope []byte) string { return qrcode.Pack(formats.ReceiptPrefix, envelope) }
+
+// PNG draws the Code of an envelope.
+func PNG(envelope []byte) ([]byte, error) { return qrcode.PNG(Code(envelope)) }
 
 // A Document is a parsed receipt. Its content is unproven until Verify succeeds.
 type Document struct {
@@ -135,16 +131,35 @@ type Document struct {
 	envelope *dsse.Envelope
 }
 
-// Read parses an envelope, or a PNG, JPEG or WebP image of its QR code. Reading an image is charged to b.
-// Refusals: TooLarge, Malformed, and those of photo.Read.
+// Read parses an envelope, its Code as a scanner types it, or an image of that code. Reading an image is charged to b.
+// Refusals: TooLarge, Malformed.
 func Read(data []byte, b *budget.Budget) (*Document, error) {
-	if photo.Kind(data) != "" {
-		text, err := photo.Read(data, func(text string) bool { return strings.Contains(text, PayloadType) }, b)
-		if err != nil {
-			return nil, err
-		}
-		data = []byte(text)
+	envelope, err := envelopeIn(data, b)
+	if err != nil {
+		return nil, err
 	}
+	return parse(envelope)
+}
+
+// envelopeIn uses the reader of credentials, so that both agree on what is a receipt.
+func envelopeIn(data []byte, b *budget.Budget) (envelope []byte, _ error) {
+	_, err := formats.Read(string(data), b)
+	text, ok := errors.AsType[credential.Receipt](err)
+	switch {
+	case errors.Is(err, credential.ErrNoCode), errors.Is(err, credential.ErrManyCodes), errors.Is(err, budget.ErrSpent):
+		return nil, trust.Refuse(trust.Malformed, "receipt: %v", err)
+	case !ok:
+		return nil, trust.Refuse(trust.Malformed, "this is not a receipt")
+	case !strings.HasPrefix(string(text), formats.ReceiptPrefix):
+		return []byte(text), nil
+	}
+	if envelope, err = qrcode.Unpack(formats.ReceiptPrefix, string(text)); err != nil {
+		return nil, trust.Refuse(trust.Malformed, "receipt: %v", err)
+	}
+	return envelope, nil
+}
+
+func parse(data []byte) (*Document, error) {
 	envelope, err := format.Parse(data)
 	if err != nil {
 		return nil, err

@@ -27,7 +27,7 @@ func AskCommand() *cobra.Command {
 		askAbout(ask.Compare, "Ask whether fields are those of a credential"),
 		askAbout(ask.Info, "Ask for the fields of a credential"),
 		askAbout(ask.Copy, "Ask for an annotated copy (加注件)"),
-		askIdentity())
+		askSearch(), askIdentity())
 }
 
 func askAbout(op ask.Operation, summary string) *cobra.Command {
@@ -88,6 +88,26 @@ func fillOrRemove(f *os.File, data []byte) error {
 	return nil
 }
 
+func askSearch() *cobra.Command {
+	q := api.Question{Operation: ask.Search}
+	c := cli.Command("search --node URL --province CODE --type CODE --name NAME --number NUMBER", cobra.NoArgs,
+		"Find the identifiers of a person's credentials of one type; this needs the right search")
+	cli.ParsedFlag(c, &q.Province, trust.ParseProvince, "province", "", "the province that issued them")
+	c.Flags().StringVar(&q.Type, "type", "", "the type code (证照类型代码)")
+	c.Flags().StringVar(&q.Holder.Name, "name", "", "the person's name")
+	c.Flags().StringVar(&q.Holder.Number, "number", "", "the citizen's identity number")
+	c.Flags().StringVar(&q.Purpose, "purpose", "", "the matter for which you ask")
+	matterFlags(c, &q.Matter, &q.Case)
+	cli.Require(c, "province", "type", "name", "number")
+	return cli.WithNode(c, askerToken, func(n *client.Client, token string, _ []string) error {
+		a, err := n.Ask(c.Context(), token, q)
+		if err != nil {
+			return err
+		}
+		return emitAnswer(c, a)
+	})
+}
+
 func askIdentity() *cobra.Command {
 	var q api.IdentityCheck
 	c := cli.Command("identity --node URL --province CODE --name NAME --number NUMBER --purpose TEXT", cobra.NoArgs,
@@ -121,6 +141,9 @@ func emitAnswer(c *cobra.Command, a api.Answer) error {
 		}
 		for _, name := range slices.Sorted(maps.Keys(a.Fields)) {
 			w.Printf("  %q: %q\n", name, a.Fields[name]) // quoted, because another province wrote them
+		}
+		for _, f := range a.Found {
+			w.Printf("  %q: %q\n", f.Identifier, f.Name)
 		}
 		w.Printf("question %s\n", a.ID)
 	})

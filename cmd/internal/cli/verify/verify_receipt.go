@@ -19,17 +19,13 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
-// A receiptCheck is the output of verify receipt.
-type receiptCheck struct {
-	Result  verdict.Result   `json:"result"` // about the receipt, not about the credential
-	Detail  string           `json:"detail,omitzero"`
-	Receipt *receipt.Receipt `json:"receipt,omitzero"` // present if a signature verified
-	Batch   *receipt.Batch   `json:"batch,omitzero"`   // in its place, for the receipt of a status batch
-}
-
-var receiptWords = map[verdict.Result]phrase.Text{
-	verdict.Valid: phrase.New("RECEIPT CONFIRMED"), verdict.Invalid: phrase.New("RECEIPT REFUSED"),
-	verdict.Indeterminate: phrase.New("RECEIPT UNDECIDED"), verdict.NotRead: phrase.New("RECEIPT NOT READ"),
+// receiptOutcomes gives each outcome its word, and the result whose exit code it shares.
+var receiptOutcomes = map[receipt.Outcome]struct {
+	word phrase.Text
+	exit verdict.Result
+}{
+	receipt.Confirmed: {phrase.New("RECEIPT CONFIRMED"), verdict.Valid}, receipt.Refused: {phrase.New("RECEIPT REFUSED"), verdict.Invalid},
+	receipt.Undecided: {phrase.New("RECEIPT UNDECIDED"), verdict.Indeterminate}, receipt.NotRead: {phrase.New("RECEIPT NOT READ"), verdict.NotRead},
 }
 
 func verifyReceiptCommand() *cobra.Command {
@@ -50,50 +46,25 @@ func verifyReceiptCommand() *cobra.Command {
 		if err != nil {
 			return notVerified(err)
 		}
-		if err := cli.Emit(c, out, out.print); err != nil {
+		if err := cli.Emit(c, out, func(w words.Printer) { printReceipt(w, out) }); err != nil {
 			return err
 		}
-		return cli.ResultOf(out.Result)
+		return cli.ResultOf(receiptOutcomes[out.Outcome].exit)
 	})
 }
 
-// checkReceipt confirms a receipt only under the national list in force. A key that has left the list may have been stolen, and a
-// thief can backdate receipts.
-func (flags *verifyFlags) checkReceipt(c *cobra.Command, data []byte) (receiptCheck, error) {
-	var good receiptCheck
-	var verify func(*national.List) error
-	var named uint64
-	if d, err := receipt.ReadBatch(data); err == nil {
-		good.Batch, verify, named = &d.Batch, d.Verify, d.NationalList
-	} else if d, err := receipt.Read(data, budget.New(verdict.MaxWork, c.Context().Done())); err == nil {
-		good.Receipt, verify, named = &d.Receipt, d.Verify, d.Evidence.NationalList
-	} else {
-		return receiptCheck{Result: verdict.NotRead, Detail: err.Error()}, nil
-	}
+func (flags *verifyFlags) checkReceipt(c *cobra.Command, data []byte) (receipt.Finding, error) {
 	l, err := flags.nationalList(c, "")
 	if err != nil {
-		return receiptCheck{}, err
+		return receipt.Finding{}, err
 	}
-	if err = verify(l); err == nil {
-		good.Result = verdict.Valid
-		return good, nil
-	}
-	out := receiptCheck{Result: verdict.Invalid, Detail: err.Error()}
-	switch refusal, _ := trust.AsRefusal(err); {
-	case refusal.Code != trust.UnknownKey || named == l.Sequence || named == 0:
-	case flags.node == "" || named > l.Sequence:
-		out.Result = verdict.Indeterminate
-		out.Detail += fmt.Sprintf("; ask a node that has list %d, which the receipt names", named)
-	default:
-		if l, err = flags.nationalList(c, fmt.Sprint("?sequence=", named)); err != nil {
-			return receiptCheck{}, err
+	earlier := func(sequence uint64) (*national.List, error) {
+		if flags.node == "" {
+			return nil, nil
 		}
-		if verify(l) == nil {
-			out.Result, out.Receipt, out.Batch = verdict.Indeterminate, good.Receipt, good.Batch
-			out.Detail += fmt.Sprintf("; list %d did, and the signature is good: ask the province why the key was retired", l.Sequence)
-		}
+		return flags.nationalList(c, fmt.Sprint("?sequence=", sequence))
 	}
-	return out, nil
+	return receipt.Check(data, l, earlier, budget.New(verdict.MaxWork, c.Context().Done()))
 }
 
 // nationalList returns the list of the registry file, or the node's list that query selects.
@@ -108,8 +79,8 @@ func (flags *verifyFlags) nationalList(c *cobra.Command, query string) (*nationa
 	return cli.CallNode(flags.node, func(n *client.Client) (*national.List, error) { return cli.NationalListOf(c.Context(), n, query) })
 }
 
-func (out receiptCheck) print(w words.Printer) {
-	w.Printf("%s\n", receiptWords[out.Result])
+func printReceipt(w words.Printer, out receipt.Finding) {
+	w.Printf("%s\n", receiptOutcomes[out.Outcome].word)
 	if out.Detail != "" {
 		cli.Indented(w, 2, "%s", phrase.Message(out.Detail))
 	}
@@ -122,9 +93,8 @@ func (out receiptCheck) print(w words.Printer) {
 	}
 	var about cli.Table
 	about.Field("it says", cli.ResultWords[r.Result])
-	for _, code := range r.Reasons {
-		zh, en, _ := verdict.Message(code)
-		about.Field("  reason", phrase.New("%s: %s", code, w.Pick(zh, en)))
+	for _, reason := range out.Reasons {
+		about.Field("  reason", phrase.New("%s: %s", reason.Code, w.Pick(reason.ZH, reason.EN)))
 	}
 	about.Field("  as of", r.ValidAt)
 	if r.Credential != (trust.Digest{}) {

@@ -65,8 +65,10 @@ func TestResultsInChinese(t *testing.T) {
 		if start := want[0] + "\n  certificate-suspended-past-grace：原因\n    → 建议\n"; !strings.HasPrefix(b.String(), start) {
 			t.Errorf("the verdict %s is\n%s\nwant it to start with\n%s", result, &b, start)
 		}
-		if got := words.ZH.Sprintf("%s", receiptWords[result]); got != want[1] {
-			t.Errorf("a receipt that is %s = %s, want %s", result, got, want[1])
+		for outcome, o := range receiptOutcomes {
+			if got := words.ZH.Sprintf("%s", o.word); o.exit == result && got != want[1] {
+				t.Errorf("a receipt that is %s = %s, want %s", outcome, got, want[1])
+			}
 		}
 	}
 }

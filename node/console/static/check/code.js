@@ -2,11 +2,8 @@
 
 import { api } from "../lib/api.js";
 import { button, h } from "../lib/dom.js";
-import { setting, t } from "../lib/text.js";
+import { deskPurpose, setting, t } from "../lib/text.js";
 import { localVerdict } from "./verify.js";
-
-// The purpose of a desk that has not set its own.
-const usualPurpose = "政务服务事项办理";
 
 /** Returns the verdict on a code that cannot be sent because no office is signed in. */
 export const signIn = () => localVerdict("indeterminate", "sign-in",
@@ -30,7 +27,7 @@ export async function officeHeaders() {
 export async function sendHome(credential, { province, pattern }, headers) {
   const body = new FormData();
   body.set("credential", credential);
-  for (const [name, value] of Object.entries({ province, pattern, purpose: setting("purpose") || usualPurpose, clerk: setting("desk") })) {
+  for (const [name, value] of Object.entries({ province, pattern, purpose: deskPurpose(), clerk: setting("desk") })) {
     if (value) body.set(name, value);
   }
   api("../v1/session/renew", { method: "POST", headers, timeout: 5000 }).catch(() => {}); // Scanning counts as work.

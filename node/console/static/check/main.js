@@ -11,6 +11,7 @@ import { listenForPaging } from "../lib/viewer.js";
 import { Batch, jobsOf } from "./batch.js";
 import { choices, officeHeaders, sendHome, signIn } from "./code.js";
 import { record, startDesk } from "./desk.js";
+import { tidyErrands } from "./onward.js";
 import { Result } from "./result.js";
 import { pending, sight, verify } from "./verify.js";
 
@@ -46,6 +47,8 @@ function showWaiting() {
 
 function showReading() {
   if (!lost) fill($("#connection"));
+  tidyErrands();
+  scrollTo(0, 0);
   return showMessage(t("正在读取…", "Reading…"), t("上一个结果已收起。", "The last result has been put away."));
 }
 
@@ -61,6 +64,7 @@ async function check(source, { inputMethod } = {}) {
   const served = v.candidates?.filter((c) => c.served) ?? [];
   const headers = served.length > 0 && (await officeHeaders());
   if (view !== reading) return;
+  if (v.reasons[0]?.code === "is-a-receipt") return showReceiptCheck(credential, v);
   if (headers && v.candidates.length === 1) return askHome(credential, served[0], headers);
   if (headers) return showResult(new Result(credential, v, { extra: choices(v.candidates, (c) => askHome(credential, c, headers)) }));
   showResult(new Result(credential, v));
@@ -82,6 +86,13 @@ function keepResult() {
   clearTimeout(timer);
   shownAt = Date.now();
   timer = setTimeout(showWaiting, resultLifetime);
+}
+
+// Without the module, the verdict still says that this is a receipt.
+async function showReceiptCheck(receipt, v) {
+  const reading = view;
+  const element = await import("./proof.js").then(({ checkReceipt }) => checkReceipt(receipt), () => null);
+  if (view === reading) showResult(element ? { element } : new Result(receipt, v));
 }
 
 // Replacing the view removes the other choices, so one scan goes to one province. The result does not keep the code.
@@ -110,6 +121,7 @@ function dismiss() {
     batch = null;
   }
   $("#settings").open = false;
+  if (!$(".receipt")) tidyErrands();
   if (!view.closeReceipt?.()) showWaiting();
   field.focus();
 }
@@ -136,6 +148,7 @@ document.addEventListener("node", showConnection);
 listenForPaging(() => view.viewer);
 document.addEventListener("viewed", keepResult); // Reading a page starts the minute again.
 for (const id of ["#desk", "#purpose"]) $(id).addEventListener("input", showWaiting); // A scan that lands there must not leave the last result standing.
+$("#errands").addEventListener("input", ({ target }) => target.type === "radio" || showWaiting()); // Nor one that lands here.
 addEventListener("pagehide", showWaiting); // The Back button must not bring back a result.
 // Timers stop while a device sleeps.
 document.addEventListener("visibilitychange", () => view instanceof Result && Date.now() - shownAt > resultLifetime && showWaiting());

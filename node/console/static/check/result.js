@@ -5,6 +5,7 @@ import { t } from "../lib/text.js";
 import { renderVerdict } from "../lib/verdict.js";
 import { Viewer } from "../lib/viewer.js";
 import { officeHeaders } from "./code.js";
+import { onwardFrom } from "./onward.js";
 import { renderReceipt } from "./receipt.js";
 import { renderShown } from "./shown.js";
 import { post } from "./verify.js";
@@ -38,7 +39,7 @@ export class Result {
     const receipt = button(t("打印回执", "Print a receipt"), () => this.print(), "F8");
     const sealed = v.credential?.sealedBytes && this.#credential instanceof Blob && button(t("保存签章时的版本", "Save the sealed version"),
       () => download("sealed.pdf", "application/pdf", this.#credential.slice(0, v.credential.sealedBytes)));
-    const actions = v.local ? [] : [this.viewer.button, sealed, receipt];
+    const actions = v.local ? [] : [this.viewer.button, sealed, receipt, onwardFrom(v, this.#credential)];
     fill(this.element, renderVerdict(v, { actions, extra: this.#extra }), notices);
   }
 

@@ -2,6 +2,7 @@
 
 import { h, sign } from "../lib/dom.js";
 import { t } from "../lib/text.js";
+import { onwardFromHome } from "./onward.js";
 
 const statuses = {
   active: ["ok", t("有效", "in force")], "not-yet-valid": ["no", t("尚未生效", "not yet valid")], suspended: ["no", t("已暂扣", "suspended")],
@@ -16,7 +17,8 @@ const fieldNames = {
 
 const statusWord = (status) => statuses[status]?.[1] ?? t("状态不明", "status unknown");
 
-function row(licence, printed) {
+function row(licence, home) {
+  const { printed } = home;
   const [kind] = statuses[licence.status] ?? ["open"];
   const fields = { certificateHolderName: licence.holder, ...licence.fields };
   const pair = (name, value) => value && h("div", h("dt", name), h("dd", value));
@@ -24,8 +26,9 @@ function row(licence, printed) {
   return h("li",
     h("h3", sign(printed && kind === "ok" ? "open" : kind), licence.typeName ?? licence.type, h("span.muted", word)),
     h("dl", Object.entries(fields).map(([name, value]) => pair(fieldNames[name] ?? name, value)),
-      pair(t("签发机关", "Issued by"), licence.authorityName ?? licence.authority)));
+      pair(t("签发机关", "Issued by"), licence.authorityName ?? licence.authority)),
+    licence.status === "active" && h("div.buttons", onwardFromHome(home, licence)));
 }
 
 /** Returns the list of the licences that a code shows, or nothing. */
-export const renderShown = ({ licences, printed }) => licences && h("ul.shown", licences.map((licence) => row(licence, printed)));
+export const renderShown = (home) => home.licences && h("ul.shown", home.licences.map((licence) => row(licence, home)));

@@ -37,10 +37,11 @@ const shapes = {
   ok: { f: "M4 48a44 44 0 1 0 88 0a44 44 0 1 0-88 0z", l: "M27 50l14 14 29-32" },
   no: { f: "M30 4h36l26 26v36L66 92H30L4 66V30z", l: "M33 33l30 30M63 33L33 63" },
   open: { f: "M48 6L94 88H2z", l: "M48 38v22M48 75v.1" },
+  paper: { d: "M20 8h38l18 18v62H20zM34 44h28M34 64h28" },
   unread: { d: "M8 30V8h22M66 8h22v22M88 66v22H66M30 88H8V66M24 48h48" },
 };
 
-/** Creates a sign: ok (circle), no (octagon), open (triangle) or unread. Screen readers skip it unless it has a label. */
+/** Creates a sign: ok (circle), no (octagon), open (triangle), paper or unread. Screen readers skip it unless it has a label. */
 export function sign(kind, label) {
   const aria = label ? { role: "img", "aria-label": label } : { "aria-hidden": "true" };
   const paths = Object.entries(shapes[kind]).map(([name, d]) => svg(`path.${name}`, { d }));

@@ -9,7 +9,7 @@ const probeAfter = 20; // ms of silence after which a complete QR code is sent w
 const sendAfter = 120; // the same for one that seems incomplete
 const endAfter = 1500; // ms of silence that end any scan
 const maxLength = 65536;
-const prefix = /^H[TC]1[:：]/i;
+const prefix = /^H[TCR]1[:：]/i;
 
 // The US layout, which scanners assume: each key's character without and with Shift.
 const layout = {
@@ -68,7 +68,7 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
 
   function send() {
     if (keys.length === sent) return;
-    if (/^(H[TC]1:|eyJ)/.test(textOf(keys.slice(sent, sent + 4)))) keys = keys.slice(sent); // a new credential
+    if (/^(H[TCR]1:|eyJ)/.test(textOf(keys.slice(sent, sent + 4)))) keys = keys.slice(sent); // a new credential
     sent = keys.length;
     showCount();
     if (keys.length < 4) onCancel?.();

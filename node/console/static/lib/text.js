@@ -16,6 +16,9 @@ export function saveSetting(name, value) {
   } catch {}
 }
 
+/** Returns the purpose that the desk sends to other provinces. */
+export const deskPurpose = () => setting("purpose").trim() || "政务服务事项办理";
+
 /** "zh" or "en". A change of language reloads the page. */
 export const language = setting("language") === "en" ? "en" : "zh";
 

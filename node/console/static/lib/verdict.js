@@ -135,6 +135,7 @@ function refusal(v) {
 }
 
 function remark(v) {
+  if (v.reasons[0]?.code === "is-a-receipt") return t("可以这样说：“这是核验回执，请您出示证照本身。”", "You could say: “This is a receipt. May I see the credential itself?”");
   if (v.result !== "not-read") return t(`可以这样说：“${refusal(v)}”`, `You could say: “${refusal(v)}”`);
   return t("连续三次读不到，请按“无法判定”处理：不要当作有效，请对方出示实体证照。",
     "After three tries, treat it as undecided: do not accept it, and ask for the paper or card.");

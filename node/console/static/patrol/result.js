@@ -23,6 +23,9 @@ const onDevice = {
     zh: "本机没有该省份的数据", en: "This device has no data of that province.",
     advice: { zh: "请联网核验，或下载该省份的数据。", en: "Check online, or download that province." },
   },
+  "is-a-receipt": {
+    advice: { zh: "回执不能代替证照，请对方出示证照本身。本机不查回执的真伪，请联网后用核验页。", en: "A receipt does not replace the credential, so ask for that. This device does not check receipts; the online check page does." },
+  },
   "stale-accepted": { zh: "离线数据不是最新的", en: "The offline data is not current." },
   "issuer-unknown-in-old-list": { advice: updateAdvice },
   "past-grace": { advice: updateAdvice },

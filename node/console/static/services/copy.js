@@ -2,7 +2,7 @@
 
 import { $, button, download, fill, h } from "../lib/dom.js";
 import { firstButton, pause } from "../lib/parts.js";
-import { clock, t } from "../lib/text.js";
+import { clock, deskPurpose, t } from "../lib/text.js";
 import { answerSheet, ask, choiceField, listField, matterFields, matterOf, pair, plain, questionForm, questionNumber, showField, textField, unanswered, watch } from "./form.js";
 
 const pollEvery = 2000; // milliseconds
@@ -11,7 +11,7 @@ const pollEvery = 2000; // milliseconds
 export function copyScreen() {
   const [form, answer] = questionForm([
     textField("identifier", t("证照标识", "Identifier")),
-    textField("purpose", t("用途", "Purpose"), { maxlength: 200, hint: t("会印在加注件上。", "It is printed on the copy.") }),
+    textField("purpose", t("用途", "Purpose"), { maxlength: 200, value: deskPurpose(), hint: t("会印在加注件上。", "It is printed on the copy.") }),
     listField("format", t("文件格式", "Format"), [["pdf", t("PDF（供阅读）", "PDF, for reading")], ["ofd", t("OFD（供归档）", "OFD, for archives")]]),
     choiceField("ground", t("授权方式", "Authorization"), [
       ["phone", t("请持证人在手机上确认", "The holder confirms on the phone"), t("在签发省的应用里，10 分钟内", "In the home province's app, within 10 minutes")],
@@ -34,7 +34,7 @@ export function copyScreen() {
     const licence = type ? { localNumber: number, type, issuer: plain(values.issuer) } : { identifier: number };
     const question = { ...licence, purpose: values.purpose, ...matterOf(values) };
     if (values.ground === "phone") {
-      values.holderCode = await awaitConsent(question, result);
+      values.holderCode = await awaitConsent(question, result, ask);
       if (!values.holderCode) return;
       // A failing store does not spend the code, so the form keeps it for another attempt.
       [ground.value, holderCode.value] = ["code", values.holderCode];
@@ -44,18 +44,19 @@ export function copyScreen() {
     fill(result, a.outcome === "answered" ? received(a, question) : unanswered(a));
     $(".first", result)?.focus(); // Another Enter saves the copy instead of discarding it.
   }
-  return h("div.two", form, answer);
+  const shortcut = t("不必手输证照标识：在“核验”页扫描证照，或先“查找证照”，再按“调取加注件”。", "You need not type the identifier: check or search the licence, and press “Get a copy”.");
+  return [h("p.lead.muted", shortcut), h("div.two", form, answer)];
 }
 
-// Returns the holder's code. It returns nothing if the user has left, or after it has shown why there is no code.
-async function awaitConsent(question, result) {
+/** Returns the holder's code. It returns nothing if result has been detached, or after it has shown there why there is no code. */
+export async function awaitConsent(question, result, ask) {
   const request = (consent) => ask("questions", { ...question, operation: "consent", consent });
   let a = await request({ operation: "copy" });
   if (a.consent) {
     const until = clock(a.consent.expires);
     fill(result, answerSheet("unread", t("等待持证人确认", "Waiting for the holder"),
-      t(`请持证人在 ${until} 前打开签发省的应用确认。`, `Ask the holder to confirm in the home province's app by ${until}.`),
-      button(t("不再等待", "Stop waiting"), () => result.remove())));
+      t(`请持证人在 ${until} 前打开签发省的应用确认。确认后这里会自动继续。`, `Ask the holder to confirm in the home province's app by ${until}. This then continues by itself.`),
+      button(t("不再等待", "Stop waiting"), () => (result.closest(".errand") ?? result).remove())));
   }
   while (a.consent?.state === "pending" && result.isConnected) {
     await pause(pollEvery);
@@ -69,8 +70,12 @@ async function awaitConsent(question, result) {
   fill(result, a.consent ? answerSheet("open", title, t("没有调取任何文件。", "No file was requested.")) : unanswered(a));
 }
 
-function received(a, { purpose }) {
-  const save = () => download(`copy-${a.id}.${a.format}`, `application/${a.format}`, Uint8Array.from(atob(a.file), (c) => c.charCodeAt(0)));
+/** Returns the sheet that offers a copy for saving. */
+export function received(a, { purpose }, onSaved) {
+  function save() {
+    download(`copy-${a.id}.${a.format}`, `application/${a.format}`, Uint8Array.from(atob(a.file), (c) => c.charCodeAt(0)));
+    onSaved?.();
+  }
   return answerSheet("ok", t("已收到加注件", "Copy received"), t("请现在保存，节点不留存文件。", "Save it now. The nodes do not keep it."),
     h("dl.pairs", pair(t("仅限用于", "Only for"), purpose), questionNumber(a)),
     firstButton(t("保存 ", "Save the ") + a.format.toUpperCase(), save),

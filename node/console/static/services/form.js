@@ -35,7 +35,7 @@ export const listField = (id, label, options) =>
 /** Creates radio buttons from [value, label, hint] triples. */
 export const choiceField = (name, legend, choices, chosen) => h("fieldset.field", h("legend", legend), choices.map(([value, label, hint]) =>
   h("div.choice", h("input", { type: "radio", name, id: value, value, required: true, checked: value === chosen }),
-    h("label", { for: value }, label), h("span", hint))));
+    h("label", { for: value }, label), hint && h("span", hint))));
 
 /** Shows a text field, or hides it and leaves it out of its form. */
 export function showField(input, shown) {

@@ -8,9 +8,11 @@ import { copyScreen } from "./copy.js";
 import { failure } from "./form.js";
 import { identityScreen } from "./identity.js";
 import { objectionsScreen } from "./objections.js";
+import { searchScreen } from "./search.js";
 
 const screens = [
   { name: "copy", title: t("调取加注件", "Request a copy"), render: copyScreen },
+  { name: "search", title: t("查找证照", "Search"), render: searchScreen },
   { name: "identity", title: t("身份核验", "Identity check"), render: identityScreen },
   { name: "objections", title: t("异议", "Objections"), render: objectionsScreen },
 ];

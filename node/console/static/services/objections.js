@@ -13,6 +13,12 @@ const items = new Map([
   ["status", t("证照状态", "Status")], ["other", t("其他", "Other")],
 ]);
 
+// The ground of an objection without details. The issuer reads it, so it is Chinese in either language.
+const usualGround = "窗口核验时发现该事项与实际情况不符";
+
+// A scan may land in a text field, and its Enter would send the next person's credential to this issuer.
+const noScan = "(?!.*([Hh][TCRtcr]1[:：]|eyJ)).*";
+
 const closes = t("办结，须写明理由", "Final; needs a reason");
 const states = {
   sending: { word: t("转送中", "Sending") },
@@ -31,7 +37,7 @@ const dueOf = (o) => o.due && [t(`${when(o.due)} 前`, `by ${when(o.due)}`), o.o
 
 /** Returns the list without an id, the form for the id "new", and otherwise one objection. */
 export async function objectionsScreen(id) {
-  if (id === "new") return filingForm();
+  if (id === "new") return h("div.two", filingForm(null, ask, (o) => (location.hash = `objections=${o.id}`)));
   if (id) return showObjection(h("div"), await ask(`objections/${id}`));
   return [h("div.buttons", h("a.button.first", { href: "#objections=new" }, t("提出异议", "File an objection"))), await showList(h("div"), [])];
 }
@@ -50,18 +56,23 @@ async function showList(element, earlier, before) {
     page.next && h("p.pad", button(t("更早的异议", "Earlier objections"), more))));
 }
 
-function filingForm() {
+/** Returns the form that files an objection with ask, and then calls onFiled. It has a field for the identifier unless one is given. */
+export function filingForm(identifier, ask, onFiled) {
   let key; // stays the same until the text changes, so that a retry files nothing twice
   const [form, answer] = questionForm([
-    textField("identifier", t("证照标识", "Identifier")),
-    listField("item", t("有误的事项", "Faulty item"), [...items]),
-    textField("ground", t("理由", "Ground"), { maxlength: 500, hint: t("写明哪里不符，不要写姓名和号码。", "Say what differs. Give no names or numbers.") }),
-  ], t("提交给签发机关", "Send to the issuer"), async (values, result) => {
-    const { id } = await ask("objections", { ...values, identifier: plain(values.identifier) }, { "Idempotency-Key": key });
-    if (result.isConnected) location.hash = `objections=${id}`;
+    !identifier && textField("identifier", t("证照标识", "Identifier")),
+    choiceField("item", t("有误的事项", "Faulty item"), [...items]),
+    textField("ground", t("补充说明", "Details"), { maxlength: 500, pattern: noScan, hint: t("选“其他”时必填。不要写姓名和号码。", "Needed only for “Other”. Give no names or numbers.") }),
+  ], t("提交给签发机关", "Send to the issuer"), async ({ item, ground, ...typed }, result) => {
+    const claim = { identifier: identifier ?? plain(typed.identifier), item, ground: ground || usualGround };
+    const o = await ask("objections", claim, { "Idempotency-Key": key });
+    if (result.isConnected) onFiled(o);
   });
-  watch(form, () => (key = crypto.getRandomValues(new Uint32Array(4)).join("-")));
-  return h("div.two", form, answer);
+  watch(form, () => {
+    key = crypto.getRandomValues(new Uint32Array(4)).join("-");
+    form.elements.ground.required = new FormData(form).get("item") === "other";
+  });
+  return [form, answer];
 }
 
 function showObjection(element, o) {

@@ -1,0 +1,38 @@
+// Runs an errand in the name of the office. The check page needs no session, so it never locks: the sign-in form appears in the errand.
+
+import { api } from "../lib/api.js";
+import { $, fill, h } from "../lib/dom.js";
+import { showUser } from "../lib/shell.js";
+import { signInForm } from "../lib/signin.js";
+import { t } from "../lib/text.js";
+import { startErrand } from "../services/errand.js";
+
+const objection = (user) => !["asker", "authority"].includes(user?.role) && t("请用办事单位的账号登录。", "Sign in for an office.");
+
+// Shows the sign-in form in place of an element's content, until an office has signed in. It returns the user.
+async function signIn(element, state) {
+  const before = [...element.childNodes];
+  const { user } = await new Promise((onDone) => {
+    fill(element, h("p", t("这一步要以本单位的身份办理。请登录，之后会自动继续。", "This step needs your office's sign-in. It continues afterwards.")),
+      signInForm(state, { role: "asker", objection, onDone }));
+    $("input", element)?.focus();
+  });
+  showUser(user);
+  fill(element, before);
+  return user;
+}
+
+// Returns the ask of services/form.js for one errand.
+function askIn(element) {
+  let renewed = false; // Starting an errand counts as work, but polling does not.
+  return async (path, json, more) => {
+    const state = await api("../v1/session", { timeout: 5000 });
+    const user = objection(state.user) ? await signIn(element, state) : state.user;
+    const headers = { "Hutong-Session": user.id };
+    if (!renewed) renewed = await api("../v1/session/renew", { method: "POST", headers, timeout: 5000 }).catch(() => false);
+    return api(`../v1/${path}`, { json, headers: { ...headers, ...more }, timeout: 30_000 });
+  };
+}
+
+/** Like startErrand. */
+export const startForOffice = (kind, licence) => startErrand(kind, licence, askIn);

@@ -1,0 +1,108 @@
+package questions
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/names"
+)
+
+// search lists a holder's credentials of one type. A name is compared here: CertShare cannot carry one, and other stores compare bytes.
+func (in *inquiry) search(ctx context.Context) (a ask.Answer, err error) {
+	holder := in.q.Holder
+	found, err := in.find(ctx, in.q.Type, ask.Holder{Number: holder.Number, NumberType: holder.NumberType})
+	if r, ok := errors.AsType[*refusal](err); ok && holder.Name != "" && (r == errStoreRefused || r.outcome == ask.Malformed) {
+		in.concerns = nil
+		found, err = in.find(ctx, in.q.Type, holder) // a store may demand the name
+	}
+	if err == nil && holder.Name != "" {
+		found, a.Match, err = in.named(ctx, found)
+	}
+	if err != nil {
+		return ask.Answer{}, err
+	}
+	var ended []ask.Found // last, because some clients read only the first
+	for i, f := range found {
+		if in.concerns[i].barred() {
+			ended = append(ended, f)
+		} else {
+			a.Found = append(a.Found, f)
+		}
+	}
+	a.Outcome, a.Found = ask.Answered, append(a.Found, ended...)
+	return a, nil
+}
+
+// named removes the credentials that have another name from found and from the concerns. The match is CannotTell if the name of a
+// remaining one could not be compared, and otherwise empty. The name is a guess about the number, so the limits of comparisons apply.
+func (in *inquiry) named(ctx context.Context, found []ask.Found) (kept []ask.Found, match ask.Match, _ error) {
+	var concerns []logged
+	guess := ask.Question{Operation: ask.Compare, From: in.q.From, Authority: in.q.Authority, Holder: in.q.Holder}
+	_, err := in.home.guesses.limit(ctx, &guess, func(ctx context.Context) (a ask.Answer, _ error) {
+		for i, c := range in.concerns {
+			held, err := in.heldBy(ctx, c, i < maxCompared)
+			if err != nil {
+				return a, err
+			}
+			if held != "" && a.Match != ask.Same { // a withheld name tells the asker nothing, so it is no miss
+				a.Match = held
+			}
+			if held == "" || names.Finds(in.q.Holder.Name, held) {
+				if kept, concerns = append(kept, found[i]), append(concerns, c); held != ask.Same {
+					match = ask.CannotTell
+				}
+			}
+		}
+		return a, nil
+	})
+	switch {
+	case err != nil:
+		return nil, "", err
+	case len(kept) == 0:
+		return nil, "", errNotFound // the concerns stay, so that the holder sees the attempt
+	}
+	in.concerns = concerns
+	return kept, match, nil
+}
+
+// heldBy compares the question's holder with those of a credential that was found by the number. The match is empty if the store
+// withholds the name, or if learning it needs a call that mayCall forbids.
+func (in *inquiry) heldBy(ctx context.Context, c logged, mayCall bool) (ask.Match, error) {
+	if c.record == nil && !mayCall {
+		return "", nil
+	}
+	a, err := in.fields(ctx, c)
+	r, refused := errors.AsType[*refusal](err)
+	switch name := a.Fields[fieldName]; {
+	case err != nil && (!refused || r.outcome == ask.TryLater):
+		return "", err
+	case err != nil && r != errUnclear, name == "", names.Masked(name):
+		return "", nil
+	case c.record != nil:
+		return c.record.HeldBy(in.q.Holder), nil
+	}
+	return amongHolders(in.q.Holder, a.Fields[fieldName], a.Fields[fieldNumber]), nil
+}
+
+// amongHolders compares h's name with the fields of a store, which may list several holders. If each has a number, h's number picks one.
+func amongHolders(h ask.Holder, nameList, numberList string) ask.Match {
+	split := func(list string) []string {
+		return strings.FieldsFunc(list, func(r rune) bool { return strings.ContainsRune(",，、;；", r) })
+	}
+	holders, numbers := split(nameList), split(numberList)
+	matches := []ask.Match{names.Compare(h.Name, nameList)} // an organisation's name may have a comma
+	for i, name := range holders {
+		if len(numbers) != len(holders) || names.CompareNumbers(h.Number, numbers[i]) != ask.Different {
+			matches = append(matches, names.Compare(h.Name, name))
+		}
+	}
+	for _, best := range []ask.Match{ask.Same, ask.CannotTell} {
+		if slices.Contains(matches, best) {
+			return best
+		}
+	}
+	return ask.Different
+}
