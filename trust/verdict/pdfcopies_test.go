@@ -8,6 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/copies"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/pdf"
@@ -157,5 +158,25 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 		if v := first.verify([]byte(must(qrcode.EncodeCopy(claims, maker.Key)))); !v.Has(verdict.RoleNotGranted) {
 			t.Errorf("a code with %s: verdict = %s %v, want role-not-granted", name, v.Result, v.Reasons)
 		}
+	}
+}
+
+// Otherwise any issuer could sign a code with another's identifier, which no revocation would reach.
+func TestPrintoutMustAgreeWithItsIdentifier(t *testing.T) {
+	c := newCopying(t, copies.PDF)
+	for name, id := range map[string]identifier.Licence{
+		"another authority": must(identifier.NewLicence(residence, cityHall, "20260001", 1)),
+		"another type":      must(identifier.NewLicence(residence[:len(residence)-3]+"999", police, "20260001", 1)),
+	} {
+		claims := must(pdf.Read(c.copy, nil))
+		claims.Identifier = id.Text()
+		if text, err := qrcode.EncodeCopy(claims, keys().policeKey); err == nil {
+			t.Errorf("%s: the code is read, and %s", name, c.verify([]byte(text)).Result)
+		}
+	}
+	claims := must(pdf.Read(c.copy, nil))
+	claims.Identifier, claims.Authority = must(identifier.NewLicence(residence, cityHall, "20260001", 1)).Text(), ""
+	if v := c.verify([]byte(must(qrcode.EncodeCopy(claims, keys().policeKey)))); !v.Has(verdict.AuthorityMismatch) {
+		t.Errorf("another authority's identifier alone: verdict = %s %v, want authority-mismatch", v.Result, codesOf(v))
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
@@ -109,6 +110,11 @@ func readCopyClaims(c *credential.Credential, payload []byte) string {
 		return "the original's certificate is unreadable"
 	}
 	c.Original = o
+	m := ofd.MetadataOf([]ofd.Item{{Name: "ZZLXDM", Value: c.Type}, {Name: "ZZBFJGDM", Value: c.Authority}, {Name: "ZZBS", Value: c.Identifier}})
+	if m.Contradicts() { // the revocations of the identifier's own authority would miss it
+		return "the type or the authority contradicts the identifier"
+	}
+	c.Type, c.Authority = m.TypeCode, m.AuthorityCode
 	return copyFault(c)
 }
 
