@@ -8,11 +8,12 @@ import (
 
 	"rsc.io/qr"
 
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdfdraw"
 )
 
-// labels maps the English and short names of GB/T 36903, in lower case, to the Chinese names.
+// labels maps the names of GB/T 36903, as ofd.Item.Key gives them, to the Chinese names. 姓名 is none of them: it may be a representative's.
 var labels = func() map[string]string {
 	m := map[string]string{}
 	for label, names := range map[string]string{
@@ -24,31 +25,41 @@ var labels = func() map[string]string {
 		"证照颁发机构":   "certificateIssuingAuthorityName ZZBFJG 证照颁发机构名称",
 		"证照颁发机构代码": "certificateIssuingAuthorityCode ZZBFJGDM",
 		"证照颁发日期":   "certificateIssuedDate ZZBFRQ",
-		"持证主体":     "certificateHolderName CZZT 持证主体名称 持证人 姓名",
+		"持证主体":     "certificateHolderName CZZT 持证主体名称",
 		"持证主体代码":   "certificateHolderCode CZZTDM",
 		"有效期起始日期":  "certificateEffectiveDate ZZYXQQSRQ",
 		"有效期截止日期":  "certificateExpiringDate ZZYXQJZRQ",
 	} {
-		for name := range strings.FieldsSeq(strings.ToLower(names)) {
+		for name := range strings.FieldsSeq(label + " " + strings.ToLower(names)) {
 			m[name] = label
 		}
 	}
 	return m
 }()
 
-func labelOf(item ofd.Item) string { return cmp.Or(labels[strings.ToLower(item.Name)], item.Name) }
+func labelOf(item ofd.Item) string { return cmp.Or(labels[item.Key()], item.Name) }
 
-// valueOf returns the first value with this label, or "".
-func valueOf(items []ofd.Item, label string) string {
-	if i := slices.IndexFunc(items, func(item ofd.Item) bool { return labelOf(item) == label }); i >= 0 {
-		return items[i].Value
+// claimsUnder returns the different values under the first of the labels that has any.
+func claimsUnder(items []ofd.Item, labels ...string) (found []credential.Claim) {
+	for _, label := range labels {
+		for _, item := range items {
+			if claim := (credential.Claim{Name: label, Value: item.Value}); item.Value != "" && labelOf(item) == label && !slices.Contains(found, claim) {
+				found = append(found, claim)
+			}
+		}
+		if found != nil {
+			break
+		}
 	}
-	return ""
+	return found
 }
 
 // issuerName returns the name of the issuing authority from the metadata, or else from the original's certificate.
 func issuerName(items []ofd.Item, lock *ofd.Signature) string {
-	return cmp.Or(valueOf(items, "证照颁发机构"), lock.Signer.CommonName())
+	if stated := claimsUnder(items, "证照颁发机构"); stated != nil {
+		return stated[0].Value
+	}
+	return lock.Signer.CommonName()
 }
 
 // The geometry of the annotation pages, in millimetres from the upper left corner of A4.

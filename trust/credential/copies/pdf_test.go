@@ -101,3 +101,28 @@ func FuzzPDF(f *testing.F) {
 		}
 	})
 }
+
+func TestPrintoutNamesTheHolderAlone(t *testing.T) {
+	for name, row := range map[string]struct {
+		fields []string
+		want   string
+	}{
+		"a person before the holder": {[]string{"姓名", "李四", "CZZT", "示例公司", "ZZMC", "营业执照"}, "[{证照类型名称 营业执照} {持证主体 示例公司}]"},
+		"an empty field first":       {[]string{"持证主体", "", "CZZT", "张三"}, "[{持证主体 张三}]"},
+		"two holders":                {[]string{"持证主体", "张三", "CZZT", "张三", "持证主体", "李四"}, "[{持证主体 张三} {持证主体 李四}]"},
+		"names with separators":      {[]string{"certificate_holder_name", "张三", "证照编号：", "7"}, "[{证照编号 7} {持证主体 张三}]"},
+		"only a person":              {[]string{"姓名", "张三"}, "[{姓名 张三}]"},
+		"a title with the holder":    {[]string{"ZZMC", "张三的执业证", "Name", "张三"}, "[]"}, // a verdict shows a title to anybody
+	} {
+		var items []ofd.Item
+		for pair := range slices.Chunk(append(row.fields, "ZZBS", licence, "JZJZZSY", "入学"), 2) {
+			items = append(items, ofd.Item{Name: pair[0], Value: pair[1]})
+		}
+		if got := fmt.Sprint(must(claimsOf(items, order.Now, newSealer(t, 4))).Face); got != row.want {
+			t.Errorf("%s: the code has %s, want %s", name, got, row.want)
+		}
+	}
+	if got := labelOf(ofd.Item{Name: "姓名"}); got != "姓名" {
+		t.Errorf("the page labels 姓名 as %s", got)
+	}
+}

@@ -3,6 +3,7 @@ package copies
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"rsc.io/qr"
 
@@ -14,10 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
-
-// onCode lists the fields that a clerk compares with the paper.
-var onCode = []string{"证照类型名称", "证照名称", "证照编号", "持证主体"}
 
 // claimsOf returns what a verifier will read from the copy with this metadata.
 func claimsOf(items []ofd.Item, now trust.Time, s Sealer) (*credential.Credential, error) {
@@ -30,12 +29,9 @@ func claimsOf(items []ofd.Item, now trust.Time, s Sealer) (*credential.Credentia
 	if err := ofd.MetadataOf(items).Describe(c); err != nil || c.Identifier == "" || len(c.CopyCauses) != 1 {
 		return nil, fmt.Errorf("%w: want consistent metadata with an identifier, and a cause that is no placeholder", ErrOriginal)
 	}
-	c.Face = nil
-	for _, name := range onCode {
-		if value := valueOf(items, name); value != "" {
-			c.Face = append(c.Face, credential.Claim{Name: name, Value: value})
-		}
-	}
+	// The code has what a clerk compares with the paper. Only the whole face tells whether a title names somebody.
+	title := []ofd.Item{{Name: "证照类型名称", Value: verdict.TypeName(c.Face)}}
+	c.Face = slices.Concat(claimsUnder(title, "证照类型名称"), claimsUnder(items, "证照编号"), claimsUnder(items, "持证主体", "持证人", "姓名"))
 	return c, nil
 }
 

@@ -57,6 +57,9 @@ var fieldNames = func() map[string]string {
 // nameMarks removes separators, so that certificate_type_code matches CertificateTypeCode.
 var nameMarks = strings.NewReplacer(" ", "", "\u3000", "", ":", "", "\uff1a", "", "_", "", "-", "")
 
+// Key returns the item's name in lower case and without separators.
+func (i Item) Key() string { return nameMarks.Replace(strings.ToLower(i.Name)) }
+
 // appendItem appends e if it is a CustomData element. It accepts one vendor's misspelling.
 func appendItem(items *[]Item, e *element) error {
 	name := e.path[bytes.LastIndexByte(e.path, '/')+1:]
@@ -109,7 +112,7 @@ func MetadataOf(items []Item) *Metadata {
 func (m *Metadata) readFields() {
 	values := make(map[string]string)
 	for _, item := range m.Items {
-		field := fieldNames[nameMarks.Replace(strings.ToLower(item.Name))]
+		field := fieldNames[item.Key()]
 		if field == "" || item.Value == "" {
 			continue
 		}
@@ -186,7 +189,7 @@ func (m *Metadata) holder() string {
 		return ""
 	}
 	for _, item := range m.Items {
-		switch nameMarks.Replace(strings.ToLower(item.Name)) {
+		switch item.Key() {
 		case "持证主体代码", "certificateholdercode", "czztdm":
 			return item.Value
 		}
