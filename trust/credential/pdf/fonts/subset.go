@@ -26,16 +26,27 @@ type Subset struct {
 	runes   []rune  // by code; code 0 stands for no character
 	shapes  []shape // by code
 	missing []rune
+	unshown map[rune]bool // boxes that are not yet in missing
 }
 
 // Subset returns an empty Subset.
 func (s *Set) Subset() *Subset {
-	return &Subset{set: s, codes: map[rune]uint16{}, runes: []rune{0}, shapes: []shape{standIn("")}}
+	return &Subset{set: s, codes: map[rune]uint16{}, unshown: map[rune]bool{}, runes: []rune{0}, shapes: []shape{standIn("")}}
 }
 
 // Glyph adds r to the subset. If no font has r, its glyph is a box of one em with the code point; copied text still has r itself.
 // A font has at most 65,535 glyphs, so further characters share an empty box.
 func (u *Subset) Glyph(r rune) Glyph {
+	g := u.Invisible(r)
+	if u.unshown[r] {
+		delete(u.unshown, r)
+		u.missing = append(u.missing, r)
+	}
+	return g
+}
+
+// Invisible is Glyph for text that is only searched and copied. Nobody sees its boxes, so Missing leaves them out.
+func (u *Subset) Invisible(r rune) Glyph {
 	code, known := u.codes[r]
 	if !known {
 		code = u.add(r)
@@ -46,12 +57,12 @@ func (u *Subset) Glyph(r rune) Glyph {
 
 func (u *Subset) add(r rune) uint16 {
 	if len(u.shapes) == math.MaxUint16 {
-		u.missing = append(u.missing, r)
+		u.unshown[r] = true
 		return 0
 	}
 	glyph, found := u.set.shape(r)
 	if !found {
-		glyph, u.missing = standIn(fmt.Sprintf("%04X", r)), append(u.missing, r)
+		glyph, u.unshown[r] = standIn(fmt.Sprintf("%04X", r)), true
 	}
 	u.runes, u.shapes = append(u.runes, r), append(u.shapes, glyph)
 	return uint16(len(u.shapes) - 1)

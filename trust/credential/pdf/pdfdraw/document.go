@@ -30,7 +30,6 @@ const pointsPerMM = 72 / 25.4
 
 // A Document collects pages. It is not safe for concurrent use.
 type Document struct {
-	fonts   *fonts.Set
 	font    *fonts.Subset
 	pages   []*Page
 	objects pdfbuild.Objects
@@ -41,7 +40,7 @@ type Document struct {
 
 // New returns a document without pages. set may be nil.
 func New(set *fonts.Set) *Document {
-	return &Document{fonts: set, font: set.Subset(), objects: pdfbuild.Objects{}, next: fontObject + fonts.ObjectCount, images: map[*draw.Image]int{}}
+	return &Document{font: set.Subset(), objects: pdfbuild.Objects{}, next: fontObject + fonts.ObjectCount, images: map[*draw.Image]int{}}
 }
 
 // A Page takes lengths in millimetres from its top left corner, with y downwards.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential/ofd/draw"
+	"github.com/hutong-project/hutong/trust/credential/pdf/fonts"
 )
 
 // Draw adds marks to the page and charges b for their pictures. It reports false if it left out a picture that it could not decode or pay for.
@@ -127,18 +128,17 @@ func (p *Page) text(t *draw.Text) {
 			switch {
 			case unicode.IsSpace(r):
 			case g.Outline == nil:
-				p.glyph(r, g, mode, t.Italic)
-			case p.doc.fonts.Has(r):
-				p.glyph(r, g, invisible, false)
+				p.glyph(p.doc.font.Glyph(r), g, mode, t.Italic)
+			default:
+				p.glyph(p.doc.font.Invisible(r), g, invisible, false)
 			}
 		}
 	}
 	p.op("ET")
 }
 
-// glyph draws r in the place of g, squeezed if it is wider.
-func (p *Page) glyph(r rune, g draw.Glyph, mode int, italic bool) {
-	own := p.doc.font.Glyph(r)
+// glyph draws own in the place of g, squeezed if it is wider.
+func (p *Page) glyph(own fonts.Glyph, g draw.Glyph, mode int, italic bool) {
 	upright := draw.Matrix{1, 0, 0, -1, 0, 0}
 	if g.Width > 0 && own.Advance > g.Width {
 		upright[0] = g.Width / own.Advance

@@ -33,6 +33,19 @@ func TestDamagedPictureIsReported(t *testing.T) {
 	}
 }
 
+// An archive indexes the text, where 王𠅤明 must not become 王明.
+func TestEmbeddedGlyphKeepsItsCharacter(t *testing.T) {
+	d := New(nil)
+	page := d.AddPage(10, 10)
+	page.Draw([]draw.Mark{&draw.Text{Glyphs: []draw.Glyph{{Chars: "𠅤", Outline: square(0, -1, 1), Width: 1}}}}, nil)
+	if !bytes.Contains(page.content.Bytes(), []byte("3 Tr<0001>Tj")) || d.StandIns() != 0 {
+		t.Errorf("%d stand-ins and the content %q, want none and invisible text", d.StandIns(), &page.content)
+	}
+	if page.Text(0, 0, 1, "𠅤𠅤"); d.StandIns() != 1 {
+		t.Errorf("%d stand-ins once the box is shown, want 1", d.StandIns())
+	}
+}
+
 // TestMuPDFShowsTheMarks renders at one pixel a millimetre.
 func TestMuPDFShowsTheMarks(t *testing.T) {
 	tier.Integration.Require(t)
