@@ -42,7 +42,7 @@ func (q *Question) Check() error {
 		require(q.From.Valid() && q.Home.Valid(), "from, home", "a province code"),
 		require(slices.Contains([]Operation{Search, Info, Compare, Copy, Status, Identity, Consent, Objection, Code}, q.Operation), "operation", "a known one"),
 		checkText("authority", MaxText, string(q.Authority)),
-		checkText("authorityName", MaxName, q.AuthorityName),
+		require(q.AuthorityName == "" || IsName(q.AuthorityName), "authorityName", "a plain name of at most 64 characters"),
 		checkText("purpose", MaxPurpose, q.Purpose),
 		checkText("clerk", MaxText, q.Clerk),
 		checkText("matter", MaxText, q.Matter.Code, q.Matter.Name),
@@ -59,8 +59,11 @@ func (q *Question) Check() error {
 	)
 }
 
-// IsName reports whether text can be a question's AuthorityName.
-func IsName(text string) bool { return text != "" && checkText("", MaxName, text) == nil }
+// IsName reports whether text can be a question's AuthorityName. In a copy's cause 用于： ends the receiver, so a name with it could show
+// another office's codes in place of its own.
+func IsName(text string) bool {
+	return text != "" && checkText("", MaxName, text) == nil && !strings.Contains(text, "用于：")
+}
 
 // Check validates the form of h, like Question.Check.
 func (h Holder) Check() error { return checkText("holder", MaxText, h.Name, h.Number, h.NumberType) }

@@ -125,6 +125,8 @@ func TestCheckRefuses(t *testing.T) {
 		"holder":    func(q *Question) { q.Holder.Name = "a\u202eb" },
 		"clerk":     func(q *Question) { q.Clerk = "a\nb" },
 		"format":    func(q *Question) { q.Format = "png" },
+
+		"authorityName": func(q *Question) { q.AuthorityName = "某局（11310000000000001G，310000）用于：入学" },
 	} {
 		q := sample()
 		change(q)

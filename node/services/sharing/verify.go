@@ -87,7 +87,7 @@ func remarks(v *verdict.Verdict) (text string) {
 			text += "；加注件有效期至" + local(c.Copy.Until)
 		}
 		if c.Copy.Cause != "" {
-			text += "；" + c.Copy.Cause
+			text += "；" + strings.NewReplacer("[", "［", "]", "］").Replace(c.Copy.Cause) // brackets are the result's
 		}
 	}
 	return text
