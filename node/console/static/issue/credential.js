@@ -39,10 +39,11 @@ function describe(query, history, proposals) {
 
   const current = events.find((e) => e.inForce);
   const status = statuses[statusUnder(current)];
-  const { typeName, expires, issued, presentation } = verdict?.credential ?? {};
+  const { typeName, presentation, copy } = verdict?.credential ?? {};
+  const { expires, issued } = presentation || copy ? {} : verdict?.credential ?? {}; // Their dates are not the licence's.
   const credential = { query, subject, typeName, current, number: numberOf(subject), revision: history.revision };
   const facts = [
-    typeName, t("编号 ", "number ") + credential.number, expires && !presentation && t("有效期至 ", "expires ") + date(expires),
+    typeName, t("编号 ", "number ") + credential.number, expires && t("有效期至 ", "expires ") + date(expires),
     query.handle && t("状态编号 ", "handle ") + query.handle, query.identifier && t("证照标识 ", "identifier ") + query.identifier,
   ];
   const title = current ? status.state : t("没有状态记录，按签发时的状态", "No status was stated; it stands as issued");
@@ -56,7 +57,7 @@ function describe(query, history, proposals) {
       notice("open", t("现在核验不会显示有效：", "A check does not show it as valid: "), message(verdict.reasons[0])),
     waiting && notice("open", t(`${waiting.proposer} 已提请${verbOf(waiting.events[0])}，等待复核。`, `A proposal by ${waiting.proposer} awaits approval. `),
       button(t("查看", "Open"), () => go("approval", waiting.id, credential))),
-    h("div.two", story(credential, events, !presentation && issued), uses(query.identifier ? query : { subject })),
+    h("div.two", story(credential, events, issued), uses(query.identifier ? query : { subject })),
   ];
 }
 

@@ -1,0 +1,25 @@
+package issuer
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
+)
+
+func TestPrintoutChoosesNoSeal(t *testing.T) {
+	signer := ofdtest.NewAuthority(t, "").Signer
+	code, err := qrcode.EncodeCopy(&credential.Credential{
+		Identifier: "local-1", Issued: 2, CopyUntil: 3, CopyCauses: []string{"入学"}, Signer: signer.Certificate,
+		Seals: []credential.Seal{{Subject: trust.Subject{1}}}, Original: &credential.Original{Signer: signer.Certificate, Issued: 1},
+	}, signer.Key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if seals, err := sealsIn(code); err == nil || !strings.Contains(err.Error(), "printout") {
+		t.Errorf("sealsIn = %d seals, %v, want a refusal", len(seals), err)
+	}
+}
