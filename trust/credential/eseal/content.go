@@ -11,9 +11,6 @@ import (
 
 // Content is the bytes that a signed value is about. It computes each digest at most once. It is not safe for concurrent use.
 type Content struct {
-	// ZFirst tries SM3(Z ‖ content) as the signed digest before the plain SM3. Both are accepted, so it affects only speed.
-	ZFirst bool
-
 	parts  [][]byte
 	size   int
 	budget *budget.Budget
@@ -56,14 +53,7 @@ func (c *Content) hasDigest(oid string, want []byte, signer *certs.Certificate) 
 	if len(want) != trust.HashSize { // that of both algorithms
 		return false
 	}
-	plain := func() bool { return bytes.Equal(c.sum(oid), want) }
-	if oid != oidSM3 || signer == nil || signer.SM2Key() == nil {
-		return plain()
-	}
-	if c.ZFirst && c.sums[oid] == nil {
-		return c.hasSumAfter(signer.SM2Key().Z(), want) || plain()
-	}
-	return plain() || c.hasSumAfter(signer.SM2Key().Z(), want)
+	return bytes.Equal(c.sum(oid), want) || oid == oidSM3 && signer != nil && signer.SM2Key() != nil && c.hasSumAfter(signer.SM2Key().Z(), want)
 }
 
 // hasSumAfter reports whether want is SM3(z ‖ content).

@@ -92,20 +92,16 @@ func TestShapes(t *testing.T) {
 	}
 }
 
-// With the right hint, either digest costs one pass over the content.
+// The plain digest costs one pass over the content, and the digest with Z a second one.
 func TestContentIsHashedOnce(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	large, z := make([]byte, 1<<20), a.Signer.Certificate.SM2Key().Z()
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker}.Make(t)
 	for withZ, sum := range map[bool]trust.Digest{false: sm3.Sum(large), true: sm3.Sum(z[:], large)} {
 		value := ofdtest.Value{Form: ofdtest.V4, Signer: a.Signer, Seal: seal, DataHash: sum[:]}.Make(t, nil)
-		for _, hint := range []bool{false, true} {
-			b := budget.New(budget.Work(len(large)*3/2)*budget.Byte, nil)
-			content := eseal.NewContent(b, large[:100], large[100:])
-			content.ZFirst = hint
-			if _, err := sealcheck.Read(value, content, 0, b); (err == nil) != (hint == withZ) {
-				t.Errorf("digest with Z %v, hint %v: Read = %v on the budget of one pass", withZ, hint, err)
-			}
+		b := budget.New(budget.Work(len(large)*3/2)*budget.Byte, nil)
+		if _, err := sealcheck.Read(value, eseal.NewContent(b, large[:100], large[100:]), 0, b); (err != nil) != withZ {
+			t.Errorf("digest with Z %v: Read = %v on the budget of one pass", withZ, err)
 		}
 	}
 }
