@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdfdraw"
 )
 
-// labels maps the names of GB/T 36903, as ofd.Item.Key gives them, to the Chinese names. 姓名 is none of them: it may be a representative's.
+// labels maps the names of GB/T 36903, as ofd.FieldKey gives them, to the Chinese names. 姓名 is none of them: it may be a representative's.
 var labels = func() map[string]string {
 	m := map[string]string{}
 	for label, names := range map[string]string{
@@ -37,7 +37,7 @@ var labels = func() map[string]string {
 	return m
 }()
 
-func labelOf(item ofd.Item) string { return cmp.Or(labels[item.Key()], item.Name) }
+func labelOf(item ofd.Item) string { return cmp.Or(labels[ofd.FieldKey(item.Name)], item.Name) }
 
 // claimsUnder returns the different values under the first of the labels that has any.
 func claimsUnder(items []ofd.Item, labels ...string) (found []credential.Claim) {

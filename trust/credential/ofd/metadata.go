@@ -57,8 +57,8 @@ var fieldNames = func() map[string]string {
 // nameMarks removes separators, so that certificate_type_code matches CertificateTypeCode.
 var nameMarks = strings.NewReplacer(" ", "", "\u3000", "", ":", "", "\uff1a", "", "_", "", "-", "")
 
-// Key returns the item's name in lower case and without separators.
-func (i Item) Key() string { return nameMarks.Replace(strings.ToLower(i.Name)) }
+// FieldKey returns the name of a field in lower case and without separators.
+func FieldKey(name string) string { return nameMarks.Replace(strings.ToLower(name)) }
 
 // appendItem appends e if it is a CustomData element. It accepts one vendor's misspelling.
 func appendItem(items *[]Item, e *element) error {
@@ -112,7 +112,7 @@ func MetadataOf(items []Item) *Metadata {
 func (m *Metadata) readFields() {
 	values := make(map[string]string)
 	for _, item := range m.Items {
-		field := fieldNames[item.Key()]
+		field := fieldNames[FieldKey(item.Name)]
 		if field == "" || item.Value == "" {
 			continue
 		}
@@ -189,7 +189,7 @@ func (m *Metadata) holder() string {
 		return ""
 	}
 	for _, item := range m.Items {
-		switch item.Key() {
+		switch FieldKey(item.Name) {
 		case "持证主体代码", "certificateholdercode", "czztdm":
 			return item.Value
 		}
