@@ -1,13 +1,11 @@
 // Leads from a result to a copy or an objection. These errands stay on this page, below the result, so nothing is stored or put in an address.
 
 import { $, button, fill, h, notice } from "../lib/dom.js";
+import { holderIn } from "../lib/fields.js";
 import { deskPurpose, t } from "../lib/text.js";
 import { isPDF, typeOf } from "../lib/verdict.js";
 import { officeHeaders } from "./code.js";
 import { post } from "./verify.js";
-
-// The claims that name the holder, in GB/T 36903 and OpenID Connect. The second kind may name a representative if the first is there.
-const nameClaims = [/^(持证主体(名称)?|czzt|certificateHolder(Name)?)$/i, /^(持证人|姓名|holder|name)$/i];
 
 const tray = $("#errands");
 
@@ -57,9 +55,8 @@ export function onwardFrom(v, credential) {
   return errandButtons(v.result === "valid", async () => {
     const shown = await post("../v1/verify?disclose=true", credential, await officeHeaders()).catch(() => null); // The identifier is personal data.
     const { identifier, face = [] } = shown?.credential ?? {};
-    const holder = nameClaims.flatMap((names) => face.filter((claim) => claim.value && names.test(claim.name)))[0]?.value;
     if (!identifier) return t("没有读到证照标识，请重新核验后再试。", "The identifier could not be read. Check the credential again.");
-    return { identifier, province: v.issuer.province, typeName: typeOf(v), holder, purpose: deskPurpose() };
+    return { identifier, province: v.issuer.province, typeName: typeOf(v), holder: holderIn(face), purpose: deskPurpose() };
   });
 }
 

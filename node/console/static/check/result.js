@@ -6,7 +6,6 @@ import { renderVerdict } from "../lib/verdict.js";
 import { Viewer } from "../lib/viewer.js";
 import { officeHeaders } from "./code.js";
 import { onwardFrom } from "./onward.js";
-import { renderReceipt } from "./receipt.js";
 import { renderShown } from "./shown.js";
 import { post } from "./verify.js";
 
@@ -50,6 +49,7 @@ export class Result {
     try {
       const signed = this.#signed ?? (await post(`../v1/verify/receipt?validAt=${this.#verdict.validAt}`, this.#credential));
       if (!signed.envelope) throw new Error("no receipt");
+      const { renderReceipt } = await import("./receipt.js");
       this.#verdict = signed.verdict;
       fill(this.element, renderReceipt(signed, () => this.closeReceipt()));
       $(".first", this.element).focus({ preventScroll: true });

@@ -1,6 +1,7 @@
 // Shows what a home province has said about its own code: the member "home" of a verdict.
 
 import { h, sign } from "../lib/dom.js";
+import { fieldRow, ordered } from "../lib/fields.js";
 import { t } from "../lib/text.js";
 import { onwardFromHome } from "./onward.js";
 
@@ -9,24 +10,17 @@ const statuses = {
   expired: ["no", t("已过期", "expired")], revoked: ["no", t("已吊销或注销", "revoked")],
 };
 
-const fieldNames = {
-  certificateIdentifier: t("证照标识", "Identifier"), certificateNumber: t("证照编号", "Number"), certificateName: t("证照名称", "Title"),
-  certificateHolderName: t("持证人", "Holder"), certificateHolderCode: t("持证人号码", "Holder's number"),
-  certificateIssuedDate: t("颁发日期", "Issued"), certificateEffectiveDate: t("有效期自", "Valid from"), certificateExpiringDate: t("有效期至", "Expires"),
-};
-
 const statusWord = (status) => statuses[status]?.[1] ?? t("状态不明", "status unknown");
 
 function row(licence, home) {
   const { printed } = home;
   const [kind] = statuses[licence.status] ?? ["open"];
-  const fields = { certificateHolderName: licence.holder, ...licence.fields };
-  const pair = (name, value) => value && h("div", h("dt", name), h("dd", value));
+  const fields = { certificateHolderName: licence.holder, ...licence.fields, certificateIssuingAuthorityName: licence.authorityName ?? licence.authority };
+  const claims = Object.entries(fields).map(([name, value]) => ({ name, value })).filter(({ value }) => value);
   const word = printed && kind === "ok" ? t("登记簿中有效", "in force in the register") : statusWord(licence.status);
   return h("li",
     h("h3", sign(printed && kind === "ok" ? "open" : kind), licence.typeName ?? licence.type, h("span.muted", word)),
-    h("dl", Object.entries(fields).map(([name, value]) => pair(fieldNames[name] ?? name, value)),
-      pair(t("签发机关", "Issued by"), licence.authorityName ?? licence.authority)),
+    h("dl", ordered(claims).map(fieldRow)),
     licence.status === "active" && h("div.buttons", onwardFromHome(home, licence)));
 }
 

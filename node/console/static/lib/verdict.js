@@ -2,6 +2,7 @@
 // Reasons and advice come with the verdict, from the table in trust/verdict.
 
 import { button, fill, h, sign } from "./dom.js";
+import { fieldRow } from "./fields.js";
 import { ago, clock, date, duration, t, when } from "./text.js";
 
 /** The sign and the word of each result, in the order in which they need attention. */
@@ -90,7 +91,7 @@ function nextStep(v) {
 }
 
 // Returns the fields that the issuing province shows without a request.
-const atOnce = ({ credential }) => credential?.counter && h("dl.at-once", credential.counter.map(({ name, value }) => h("div", h("dt", name), h("dd", value))));
+const atOnce = ({ credential }) => credential?.counter && h("dl.at-once", credential.counter.map(fieldRow));
 
 function instructions(v) {
   if (v.result === "valid") {

@@ -1,6 +1,7 @@
 // Shows what was judged: the licence's page and its signed fields. It makes no requests, so it serves the check page and the offline page.
 
 import { $, button, download, fill, h, notice } from "./dom.js";
+import { fieldRow, ordered } from "./fields.js";
 import { t } from "./text.js";
 import { isPDF, showLabel, textOf } from "./verdict.js";
 
@@ -57,9 +58,9 @@ function pagePanel({ svg, pages }, number, turn) {
 }
 
 function fields({ face = [], copy }) {
-  const all = copy?.cause ? [{ name: t("加注", "Marked for"), value: copy.cause }, ...face] : face;
+  const all = [...(copy?.cause ? [{ name: t("加注", "Marked for"), value: copy.cause }] : []), ...ordered(face)];
   return all.length > 0 && h("div.signed", h("h2", t("签发机关签名的字段", "Fields that the issuer signed")),
-    h("dl", all.map(({ name, value }) => h("div", h("dt", name), h("dd", value)))));
+    h("dl", all.map(fieldRow)));
 }
 
 function render(shown, number, turn) {

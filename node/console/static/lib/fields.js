@@ -1,0 +1,37 @@
+// Labels and orders a licence's fields for a clerk. GB/T 36903 gives each field a Chinese, an English and a short name, and issuers use all three.
+
+import { h } from "./dom.js";
+import { t } from "./text.js";
+
+const NAMES = 3; // the last place of the fields that may name the holder
+const OWN = 6; // the place of the fields that the table lacks, such as 准驾车型
+
+// Each row has a place in the list, a label, and the names. The holder comes first, and the long codes last.
+// The second and the third row may name a representative if the first is there.
+const known = new Map([
+  [1, t("持证人", "Holder"), "持证主体 持证主体名称 certificateHolderName certificateHolder CZZT"],
+  [2, t("持证人", "Holder"), "持证人 holder"],
+  [3, t("姓名", "Name"), "姓名 name"],
+  [4, t("持证人号码", "Holder's number"), "持证主体代码 certificateHolderCode CZZTDM"],
+  [5, t("证照名称", "Title"), "证照名称 certificateName ZZMC"],
+  [5, t("证照编号", "Number"), "证照编号 certificateNumber ZZBH"],
+  [7, t("有效期自", "Valid from"), "证照有效期起始日期 有效期起始日期 certificateEffectiveDate ZZYXQQSRQ"],
+  [8, t("有效期至", "Expires"), "证照有效期截止日期 有效期截止日期 certificateExpiringDate ZZYXQJZRQ"],
+  [9, t("签发机关", "Issued by"), "证照颁发机构 证照颁发机构名称 certificateIssuingAuthorityName ZZBFJG"],
+  [9, t("颁发日期", "Issued"), "证照颁发日期 certificateIssuedDate ZZBFRQ"],
+  [10, t("证照类型名称", "Type"), "证照类型名称 certificateTypeName ZZLXMC"],
+  [10, t("证照类型代码", "Type code"), "证照类型代码 certificateTypeCode ZZLXDM"],
+  [10, t("颁发机构代码", "Issuer's credit code"), "证照颁发机构代码 certificateIssuingAuthorityCode ZZBFJGDM"],
+  [11, t("证照标识", "Identifier"), "证照标识 电子证照标识 certificateIdentifier ZZBS"],
+].flatMap(([place, label, names]) => names.toLowerCase().split(" ").map((name) => [name, { place, label }])));
+
+const about = ({ name }) => known.get(name.toLowerCase()) ?? { place: OWN, label: name };
+
+/** Returns claims ({ name, value }) in the order in which a clerk reads them. It drops none. */
+export const ordered = (claims) => [...claims].sort((a, b) => about(a).place - about(b).place);
+
+/** Returns the row of a <dl> for a claim. */
+export const fieldRow = (claim) => h("div", h("dt", about(claim).label), h("dd", claim.value));
+
+/** Returns the holder's name among claims, or undefined. */
+export const holderIn = (claims) => ordered(claims).find((claim) => claim.value && about(claim).place <= NAMES)?.value;
