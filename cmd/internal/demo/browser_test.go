@@ -62,32 +62,38 @@ func TestFirstMinute(t *testing.T) {
 	counter := browsertest.Open(t, c.URL+"signin.html")
 	counter.SignIn(token)
 
-	checkLicence(t, counter, c, "demo-licence")
+	checkLicence(t, counter, c, "demo-licence", "持证人 … 证照标识")
 	checkLiveCodes(t, phone, counter, c)
 	checkSamples(t, counter, c)
 	checkConsent(t, phone, counter, c)
 
 	counter.Press("English")
 	counter.Wait(`document.documentElement.lang === "en"`)
-	checkLicence(t, counter, c, "demo-licence-en")
+	checkLicence(t, counter, c, "demo-licence-en", "Holder … Identifier")
 	phone.Press("English")
 	phone.WaitText("#copy", "Copy the code")
 	phone.Audit("demo-phone-english")
-	defer phone.Intercept("*/requests", http.StatusBadGateway, "")()
+	defer phone.Intercept("*/requests", http.StatusBadGateway, "{}")()
 	phone.WaitText("#trouble", "The demo does not answer")
 	phone.Audit("demo-phone-unanswered")
 }
 
-// checkLicence shows the driving licence. The README has the pictures of this state.
-func checkLicence(t *testing.T, counter *browsertest.Page, c Console, state string) {
+// checkLicence shows the driving licence. The README and the manual have the pictures of these states.
+func checkLicence(t *testing.T, counter *browsertest.Page, c Console, state, wantLabels string) {
 	drop(counter, c, filepath.Join(c.Documents, drivingFile))
 	counter.WaitText(".at-once", vehicleClass)
 	if strings.Contains(counter.Text("#result"), holder) {
 		t.Error("the name is shown before F2")
 	}
+	counter.Audit(state + "-result")
 	counter.Keys(kb.F2)
 	counter.WaitText(".viewer .signed", holder)
 	counter.Wait(`document.querySelector(".viewer img").naturalWidth > 0 && !document.querySelector(".viewer .notice")`)
+	var labels []string
+	counter.Eval(`[...document.querySelectorAll(".viewer dt")].map((dt) => dt.textContent)`, &labels)
+	if ends := labels[0] + " … " + labels[len(labels)-1]; ends != wantLabels {
+		t.Errorf("the fields are %q, want %s", labels, wantLabels)
+	}
 	counter.Audit(state)
 }
 
@@ -145,21 +151,19 @@ func get(t *testing.T, url string) (status int, body []byte) {
 	return response.StatusCode, must(io.ReadAll(response.Body))
 }
 
-// checkConsent sends the default request for a copy twice. The holder refuses the first and agrees to the second.
+// checkConsent asks for a copy twice, from the result and with nothing typed. The holder refuses the first and agrees to the second.
 func checkConsent(t *testing.T, phone, counter *browsertest.Page, c Console) {
 	for _, step := range []struct{ button, state, atCounter string }{{"拒绝", "refused", "持证人没有同意"}, {"同意", "agreed", "已收到加注件"}} {
-		var id string
-		phone.Eval(`fetch("config").then((r) => r.json()).then((c) => c.licences[0].identifier)`, &id)
-		counter.Go(c.URL + "services.html")
-		counter.Fill("[name=identifier]", id)
-		counter.Fill("[name=purpose]", purpose)
-		counter.Press("发出申请")
-		for _, text := range []string{hallName, drivingTitle, purpose} {
+		drop(counter, c, filepath.Join(c.Documents, drivingFile))
+		counter.Wait(`document.querySelector(".verdict.ok")`)
+		counter.Press("调取加注件")
+		for _, text := range []string{hallName, drivingTitle, "政务服务事项办理"} {
 			phone.WaitText(".asked", text)
 		}
 		phone.Audit("demo-phone-asked")
 		phone.Press(step.button)
-		counter.WaitText("main", step.atCounter)
+		counter.WaitText(".errand", step.atCounter)
+		counter.Audit("demo-copy-" + step.state)
 		phone.WaitText(".decided", "已"+step.button)
 		phone.Audit("demo-phone-" + step.state)
 	}
