@@ -93,7 +93,11 @@ func (e *Entry) NoteAnswer(a *ask.Answer) {
 // withhold replaces the secret values of About in a copy. secret may be nil.
 func (e *Entry) withhold(secret func(kind, value string) bool) {
 	for i, item := range e.About {
-		if kind, value, _ := strings.Cut(item, ":"); secret != nil && secret(kind, value) {
+		kind, value, _ := strings.Cut(item, ":")
+		if kind == "name" { // Item wrote its dots as those of a name, but it may be a code that a scanner typed
+			value = strings.ReplaceAll(value, "·", ".")
+		}
+		if secret != nil && secret(kind, value) {
 			e.About = slices.Clone(e.About)
 			e.About[i] = kind + ":(withheld)"
 		}
