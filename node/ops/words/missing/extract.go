@@ -19,7 +19,7 @@ type text struct{ key, place string }
 
 var (
 	// forDevelopers matches directories and files that no operator reads.
-	forDevelopers = regexp.MustCompile(`(^|/)(testdata|\w+test|sample|model|costly|freeports|localnet|words|boltdb|pdfdraw|zstd)$|_test\.go$|/(openapi|metrics)\.go$`)
+	forDevelopers = regexp.MustCompile(`(^|/)(testdata|\w+test|sample|model|costly|freeports|localnet|words|boltdb|pdfdraw|zstd)$|_test\.go$|/(openapi|metrics|draw/svg|fonts/subset)\.go$`)
 	// forMachines matches functions whose arguments are not shown to people.
 	forMachines = regexp.MustCompile(`^(panic|regexp\.\w+|prometheus\.\w+|(strings|bytes)\.(Has|Cut|Trim|Contains|Index)\w*|\[\]byte|.*\.Header(\(\))?\.\w+)$`)
 	logs        = regexp.MustCompile(`(?i)log(ger)?(\(\))?\.(Debug|Info|Warn|Error|Log)(Context)?$`)
