@@ -16,13 +16,13 @@ import (
 
 // Compare compares the name that an asker states with a stored one. It returns Same, Different or CannotTell.
 //
-// The result is CannotTell if a name is empty, the stored one is masked, or the stated one is lost altogether. It is also CannotTell
-// if the names agree except at lost or private characters. The order of the arguments matters: a stated mark stands only for a rare
+// The result is CannotTell if a name has nothing but marks and dots, or the stored one is masked. It is also CannotTell if the names
+// agree except at lost or private characters. The order of the arguments matters: a stated mark stands only for a rare
 // character, so that it is no wildcard.
 func Compare(stated, stored string) ask.Match {
 	a, b := letters(stated), letters(stored)
 	switch {
-	case len(b) == 0 || Masked(stored) || !slices.ContainsFunc(a, func(l letter) bool { return l != lost }):
+	case blank(a) || blank(b) || Masked(stored):
 		return ask.CannotTell
 	case slices.Equal(a, b) && !slices.Contains(a, lost):
 		return ask.Same
@@ -32,11 +32,19 @@ func Compare(stated, stored string) ask.Match {
 	return ask.Different
 }
 
+// blank reports whether a name has no character but marks and dots. Stores write them where they have no name.
+func blank(name []letter) bool {
+	return !slices.ContainsFunc(name, func(l letter) bool { return l != lost && l != dot })
+}
+
 // Key returns one text for all names that are the same, for indexes and counters. It is empty if name has nothing visible. Equal keys
-// do not prove that names are the same, since both may have lost a character.
+// do not prove that names are the same: each run of lost and private characters becomes one mark, so that a guesser cannot vary them.
 func Key(name string) string {
 	var key strings.Builder
-	for _, l := range letters(name) {
+	for _, l := range slices.CompactFunc(letters(name), func(a, b letter) bool { return a.unknown() && b.unknown() }) {
+		if l.unknown() {
+			l = lost
+		}
 		key.WriteString(string(l))
 	}
 	return key.String()
@@ -45,11 +53,11 @@ func Key(name string) string {
 // Masked reports whether a store has hidden a part of a value behind asterisks.
 func Masked(value string) bool { return strings.ContainsAny(value, "*＊") }
 
-// Lost reports whether name has a mark in place of a character. Such a name is the same as no other.
-func Lost(name string) bool { return slices.Contains(letters(name), lost) }
-
-// Doubtful reports whether name has a lost or private character.
-func Doubtful(name string) bool { return slices.ContainsFunc(letters(name), letter.unknown) }
+// Doubtful reports whether a stated name has a lost or private character, or nothing visible but dots.
+func Doubtful(name string) bool {
+	all := letters(name)
+	return name != "" && blank(all) || slices.ContainsFunc(all, letter.unknown)
+}
 
 // Finds reports whether a search by the stated name returns a licence with this match. A store's defect does not hide a licence, and
 // the asker gains nothing by stating one.

@@ -21,6 +21,7 @@ func TestCompare(t *testing.T) {
 			{"王?明", "王𠅤明"}, {"王??明", "王𠅤明"}, {"王𠅤明", "王??明"}, {"王𠅤明", "王????明"}, {"王??明", "王?明"}, {"王???", "王𠅤玥"},
 			{"王\ue000", "王𠅤"}, {"王𠅤", "王\ue000"}, {"王\ue000", "王\ue001"}, {"买买提?艾力", "买买提·艾力"}, {"JOS?", "José"},
 			{"王伟", "王*"}, {"李伟", "王＊"}, {"王*", "王*"}, {"王伟", ""}, {"\u200b", "王伟"}, {"??", "王伟"}, {"?????", "王伟"},
+			{".", "."}, {"···", "●●●"}, {"王伟", "●●"}, {"???·??", "王伟"},
 		},
 		ask.Different: {
 			{"张伟", "張偉"}, {"刘\u4dae", "刘龑"}, {"吉", "𠮷"}, {"王明", "王𠅤明"}, {"JOSE", "JOSÉ"}, {"买买提艾力", "买买提·艾力"}, {"A", "\u0391"},
@@ -57,7 +58,7 @@ func TestCompareNumbers(t *testing.T) {
 	for want, pairs := range map[ask.Match][][2]string{
 		ask.Same:       {{long, old}, {old, long}, {"１１０１０５ 19491231 002ｘ", long}, {"e1234567", "E1234567"}},
 		ask.Different:  {{"110105194912310021", old}, {"110105204912310026", old}, {"11010519491231002?", long}, {"110105********002X", long}},
-		ask.CannotTell: {{long, "110105********002X"}, {long, ""}},
+		ask.CannotTell: {{long, "110105********002X"}, {long, ""}, {long, "11010519491231002?"}, {"?", "?"}},
 	} {
 		for _, p := range pairs {
 			if got := names.CompareNumbers(p[0], p[1]); got != want {
@@ -69,13 +70,18 @@ func TestCompareNumbers(t *testing.T) {
 
 func TestSpellings(t *testing.T) {
 	for h, want := range map[ask.Holder][]string{
-		{Number: long}:                   {long, old},
-		{Number: old, NumberType: "111"}: {long, old},
-		{Number: old, NumberType: "099"}: {old},
-		{Number: strings.ToLower(long)}:  {long, old, strings.ToLower(long)},
+		{Number: long}:                   {long, old + "/111"},
+		{Number: old}:                    {long + "/111", old},
+		{Number: old, NumberType: "099"}: {old + "/099"},
+		{Number: strings.ToLower(long)}:  {long, old + "/111", strings.ToLower(long)},
 		{Number: "Ｅ123"}:                 {"E123", "Ｅ123"},
+		{Number: "110105********002X"}:   nil,
 	} {
-		if got := names.Spellings(h); !slices.Equal(got, want) {
+		var got []string
+		for _, form := range names.Spellings(h) {
+			got = append(got, strings.TrimSuffix(form.Number+"/"+form.NumberType, "/"))
+		}
+		if !slices.Equal(got, want) {
 			t.Errorf("Spellings(%v) = %q, want %q", h, got, want)
 		}
 	}
@@ -108,8 +114,8 @@ func FuzzCompare(f *testing.F) {
 		if again := names.Key(key); again != key {
 			t.Errorf("Key(Key(%+q)) = %+q, want %+q", a, again, key)
 		}
-		same := key == names.Key(b) && key != "" && !names.Lost(a) && !names.Masked(a)
-		if got := names.Compare(a, b); (got == ask.Same) != same {
+		equal, sure := key == names.Key(b), key != "" && !names.Doubtful(a) && !names.Masked(a)
+		if got := names.Compare(a, b); got == ask.Same && !equal || got != ask.Same && equal && sure {
 			t.Errorf("Compare(%+q, %+q) = %s", a, b, got)
 		}
 	})

@@ -1,7 +1,6 @@
 package names
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/hutong-project/hutong/trust/ask"
@@ -33,10 +32,15 @@ func NumberKey(number string) string {
 	return number
 }
 
-// CompareNumbers is like Compare. A number has no rare characters, so only an empty or masked stored number gives CannotTell.
+// Partial reports whether a part of a number is masked or lost. Such a number fits many people.
+func Partial(number string) bool {
+	return Masked(number) || strings.ContainsAny(strings.Map(plain, number), lostMarks)
+}
+
+// CompareNumbers is like Compare. A number has no rare characters, so only an empty or partial stored number gives CannotTell.
 func CompareNumbers(stated, stored string) ask.Match {
 	switch key := NumberKey(stored); {
-	case key == "" || Masked(stored):
+	case key == "" || Partial(stored):
 		return ask.CannotTell
 	case key == NumberKey(stated):
 		return ask.Same
@@ -44,24 +48,48 @@ func CompareNumbers(stated, stored string) ask.Match {
 	return ask.Different
 }
 
-// Spellings returns the one to three texts under which a store that compares bytes may keep the holder's number, the likeliest first.
-func Spellings(h ask.Holder) []string {
-	all := []string{strings.Map(plain, h.Number)}
-	if long := NumberKey(h.Number); (h.NumberType == "" || h.NumberType == CitizenType) && isCitizen(long) {
-		all = []string{long}
+// OtherPapers reports whether two numbers with one key are those of different papers: one is taken for an old identity number, but a
+// type says otherwise. Shops, for example, have registration numbers of 15 digits.
+func OtherPapers(a, b ask.Holder) bool {
+	return !(mayBeCitizen(a) && mayBeCitizen(b)) && NumberKey(a.Number) == NumberKey(b.Number) &&
+		strings.Map(plain, a.Number) != strings.Map(plain, b.Number)
+}
+
+func mayBeCitizen(h ask.Holder) bool { return h.NumberType == "" || h.NumberType == CitizenType }
+
+// Spellings returns up to three forms in which a store that compares bytes may keep the holder, the likeliest first. An identity number
+// of the other length gets the citizen's type. A partial number has no form, because it would find other people.
+func Spellings(h ask.Holder) (all []ask.Holder) {
+	if Partial(h.Number) {
+		return nil
+	}
+	stated := strings.Map(plain, h.Number)
+	numbers := []string{stated}
+	if long := NumberKey(h.Number); mayBeCitizen(h) && isCitizen(long) {
+		numbers = []string{long}
 		if long[6:8] == "19" {
-			all = append(all, long[:6]+long[8:17])
+			numbers = append(numbers, long[:6]+long[8:17])
 		}
 	}
-	if !slices.Contains(all, h.Number) {
-		all = append(all, h.Number)
+	for _, number := range numbers {
+		form := ask.Holder{Name: h.Name, Number: number, NumberType: h.NumberType}
+		if number != stated {
+			form.NumberType = CitizenType
+		}
+		all = append(all, form)
+	}
+	if stated != h.Number {
+		all = append(all, h)
 	}
 	return all
 }
 
-// Impossible reports whether h states an identity number with a wrong length, date of birth or check character. The numbers of other
-// papers pass, such as passports and credit codes, even under the citizen's type: many clients know no other.
+// Impossible reports whether h states a partial number, or an identity number with a wrong length, date of birth or check character. The
+// numbers of other papers pass, such as passports and credit codes, even under the citizen's type: many clients know no other.
 func Impossible(h ask.Holder) bool {
+	if Partial(h.Number) {
+		return true
+	}
 	number := NumberKey(h.Number)
 	if !characters.Only(strings.TrimSuffix(number, "X"), characters.Digits, len(number)) || isCitizen(number) {
 		return false

@@ -80,6 +80,9 @@ func (s *Store) find(q *ask.Question) (found []*Licence, err error) {
 		l, err := s.licence(id)
 		return []*Licence{l}, err
 	}
+	if names.Partial(number) { // it is the key of everybody whose number is masked alike
+		return nil, nil
+	}
 	err = s.scan(s.key(tableHolder, cmp.Or(q.Type, q.Fields[dialect.TypeCode]), names.NumberKey(number)), func(l *Licence) { found = append(found, l) })
 	return found, err
 }

@@ -1,6 +1,7 @@
 package licences
 
 import (
+	"cmp"
 	"maps"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
+	"github.com/hutong-project/hutong/trust/names"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -115,6 +117,10 @@ func (l *Licence) compare(q *ask.Question) ask.Match {
 }
 
 func (l *Licence) compareFields(q *ask.Question) ask.Match {
+	holder := ask.Holder{Number: cmp.Or(q.Holder.Number, q.Fields[dialect.HolderNumber]), NumberType: cmp.Or(q.Holder.NumberType, q.Fields[dialect.HolderType])}
+	if names.OtherPapers(holder, ask.Holder{Number: l.Fields[dialect.HolderNumber], NumberType: l.Fields[dialect.HolderType]}) {
+		return ask.Different
+	}
 	stated := [][2]string{{dialect.TypeCode, q.Type}, {dialect.HolderName, q.Holder.Name}, {dialect.HolderNumber, q.Holder.Number}, {dialect.HolderType, q.Holder.NumberType}}
 	for name, value := range q.Fields {
 		stated = append(stated, [2]string{name, value})

@@ -18,6 +18,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/copies"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/names"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -58,6 +59,9 @@ func TestBothDialects(t *testing.T) {
 	must(s.Add(original(2, "2", "20200101")))
 	must(s.Add(original(4, "110105491231002", "长期")))
 	must(s.Add(original(3, "3", "长期")))
+	must(s.Add(original(7, "990000199001010017", "长期")))
+	must(s.Add(original(5, "990000********001X", "长期")))
+	must(s.Add(must(sealed("ZZBS", id(6), "CZZTDM", "330106600101234", "CZZTDMLXDM", "099").Zip()))) // a shop's registration number
 	if err := s.db.Set(s.key(tableLicence, id(3)), []byte("damaged"), nil); err != nil {
 		t.Fatal(err)
 	}
@@ -74,6 +78,10 @@ func TestBothDialects(t *testing.T) {
 			{ask.Question{Operation: ask.Search, Holder: ask.Holder{Number: "9", NumberType: "111"}}, "not-found"},
 			{ask.Question{Operation: ask.Search, Holder: ask.Holder{Name: "示例\u200b甲", Number: "11010519491231002Ｘ"}}, "answered"},
 			{ask.Question{Operation: ask.Compare, Identifier: id(4), Fields: fields{"CZZT": "示例 甲", "CZZTDM": "11010519491231002X"}}, "same active"},
+			{ask.Question{Operation: ask.Search, Holder: ask.Holder{Number: "990000********001X"}}, "not-found"},
+			{ask.Question{Operation: ask.Search, Holder: ask.Holder{Number: "330106600101234", NumberType: "099"}}, "answered"},
+			{ask.Question{Operation: ask.Search, Holder: ask.Holder{Number: names.NumberKey("330106600101234")}}, "not-found"},
+			{ask.Question{Operation: ask.Search, Holder: ask.Holder{Number: "990000900101001", NumberType: "099"}}, "not-found"},
 			{ask.Question{Operation: ask.Status, Identifier: id(1)}, "answered active"},
 			{ask.Question{Operation: ask.Status, Identifier: id(2)}, "answered expired"},
 			{ask.Question{Operation: ask.Status, Identifier: id(3)}, "try-later"},
@@ -154,7 +162,7 @@ func TestChangesSurviveARestart(t *testing.T) {
 func FuzzReadLicence(f *testing.F) {
 	f.Add(original(1, number, "长期"))
 	f.Fuzz(func(t *testing.T, file []byte) {
-		if l, err := readLicence(file); err == nil && l.compare(&ask.Question{Fields: l.Fields}) != ask.Same {
+		if l, err := readLicence(file); err == nil && l.compare(&ask.Question{Fields: l.Fields}) == ask.Different {
 			t.Error("a licence differs from itself")
 		}
 	})

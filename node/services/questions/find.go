@@ -42,9 +42,8 @@ func (in *inquiry) findInStore(ctx context.Context, s *limitedStore, credentialT
 		find = in.findInAdapter
 	}
 	before := len(in.concerns)
-	for i, number := range names.Spellings(holder) {
-		holder.Number = number
-		found, err := find(ctx, s, credentialType, holder)
+	for i, form := range names.Spellings(holder) {
+		found, err := find(ctx, s, credentialType, form)
 		switch r, refused := errors.AsType[*refusal](err); {
 		case err == nil, r == errNotFound:
 		case r == errNotInForce:

@@ -33,6 +33,7 @@ func TestSpellingsOfAPerson(t *testing.T) {
 		{rareName, number, "刘龑", number, "different", "not-found"},
 		{rareName, number, rareName, number[:17] + "8", "bad-number", "bad-number"},
 		{rareName, number[:17] + "8", rareName, number[:17] + "8", "same", "answered"},
+		{rareName, "990000********0017", rareName, "990000********0017", "bad-number", "bad-number"},
 		{rareName, number, rareName, "E12345678", "not-found", "not-found"},
 		{rareName, number, rareName, "\u200b", "incomplete", "incomplete"},
 	} {
@@ -79,4 +80,33 @@ func TestSpellingsShareTheLimit(t *testing.T) {
 	}
 	q.Holder.Name = rareName
 	f.want(q, "too-many-guesses")
+}
+
+func TestPrivateCodesShareTheLimitOfAName(t *testing.T) {
+	f := newFixture(t)
+	f.withLibrary()
+	q := f.question(ask.Identity)
+	for i := range defaultPerPerson {
+		q.Holder = ask.Holder{Name: "刘" + string(rune(0xe000+i)), Number: "E" + strings.Repeat("1", i)}
+		f.want(q, "not-found")
+	}
+	q.Holder = ask.Holder{Name: "刘??", Number: number}
+	f.want(q, "too-many-guesses")
+}
+
+// Shops have registration numbers of 15 digits, and some read as an old identity number.
+func TestOldNumberIsAskedAsACitizens(t *testing.T) {
+	f := newFixture(t)
+	f.allowSearch()
+	f.store = func(q ask.Question) ask.Answer {
+		if q.Holder.Number == oldNumber && q.Holder.NumberType == "" {
+			return ask.Answer{Outcome: ask.Answered, Found: []ask.Found{{Identifier: f.other}}}
+		}
+		return ask.Answer{Outcome: ask.NotFound}
+	}
+	for stated, want := range map[string]string{number: "not-found", oldNumber: "answered"} {
+		q := f.question(ask.Search)
+		q.Holder = ask.Holder{Number: stated}
+		f.want(q, want)
+	}
 }

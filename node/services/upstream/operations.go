@@ -125,8 +125,10 @@ func (s *Store) verify(ctx context.Context, q *ask.Question, claimed map[string]
 			}
 		}
 	}
-	if a.Match == ask.Same && names.Lost(claimed[dialect.HolderName]) {
-		a.Match, a.Status = ask.CannotTell, ""
+	for _, field := range []string{dialect.HolderName, dialect.HolderNumber} { // equal bytes prove nothing if they are masked or lost
+		if value := claimed[field]; a.Match == ask.Same && value != "" && dialect.Compare(field, value, value) != ask.Same {
+			a.Match, a.Status = ask.CannotTell, ""
+		}
 	}
 	return a
 }

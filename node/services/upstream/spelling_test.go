@@ -33,6 +33,8 @@ func TestStoreThatComparesBytes(t *testing.T) {
 		{"刘?", "刘\u4dae", "answered cannot-tell", "answered"},
 		{"刘\u4dae", "刘?", "answered cannot-tell", "not-found"},
 		{"刘?", "刘?", "answered cannot-tell", "answered"},
+		{"刘*", "刘*", "answered cannot-tell", "answered"},
+		{"·", "·", "answered cannot-tell", "answered"},
 		{"刘*", "李伟", "answered different", "not-found"},
 		{"刘\u4dae", "刘龑", "answered different", "not-found"},
 	} {
