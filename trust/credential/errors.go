@@ -49,6 +49,16 @@ type Foreign struct {
 	err  error
 }
 
+// ManyForeign is ErrManyCodes for an image without a credential of Hutong's formats. One of its codes may be a province's own, which only
+// the trust lists can tell.
+type ManyForeign []Foreign
+
+// Error implements error.
+func (ManyForeign) Error() string { return ErrManyCodes.Error() }
+
+// Unwrap returns ErrManyCodes.
+func (ManyForeign) Unwrap() error { return ErrManyCodes }
+
 // NewForeign returns the error for text. err says why it is no credential.
 func NewForeign(text string, err error) Foreign { return Foreign{func() string { return text }, err} }
 

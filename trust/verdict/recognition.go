@@ -74,12 +74,21 @@ func ScanOf(view *registry.View, err error, r Request) (Scan, bool) {
 	return Scan{Code: code, Home: home}, true
 }
 
-func recognize(view *registry.View, err error) (credential.Foreign, pattern.Recognition) {
-	code, ok := errors.AsType[credential.Foreign](err)
-	if !ok {
-		return code, pattern.Recognition{}
+// recognize returns the one code behind err that somebody claims. It ignores a shop's code in the same image, and never chooses between two.
+func recognize(view *registry.View, err error) (claimed credential.Foreign, found pattern.Recognition) {
+	if code, ok := errors.AsType[credential.Foreign](err); ok {
+		return code, view.Patterns().Recognize(code.Text())
 	}
-	return code, view.Patterns().Recognize(code.Text())
+	codes, _ := errors.AsType[credential.ManyForeign](err)
+	for _, code := range codes {
+		switch r := view.Patterns().Recognize(code.Text()); {
+		case r.Several || len(r.Candidates) > 0 && len(found.Candidates) > 0:
+			return credential.Foreign{}, pattern.Recognition{}
+		case len(r.Candidates) > 0:
+			claimed, found = code, r
+		}
+	}
+	return claimed, found
 }
 
 // recognized returns the verdict on a province's own code without its home's answer, or nil if err is not about one.

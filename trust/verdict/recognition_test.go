@@ -1,9 +1,13 @@
 package verdict_test
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"image"
+	"image/draw"
+	"image/png"
 	"os"
 	"path/filepath"
 	"slices"
@@ -28,6 +32,7 @@ const (
 	secret   = "5eC7e7a0b1c2d3e4"
 	appCode  = appStart + secret
 	number   = "904417260538"
+	shopCode = "https://shop.example/pay"
 )
 
 func shape(id, start string, least, most int, a pattern.Alphabet, kind pattern.Kind) pattern.Pattern {
@@ -71,7 +76,17 @@ func (w *world) scan(input string) (*verdict.Verdict, verdict.Scan) {
 	return verdict.Unreadable(view, err, w.q), sent
 }
 
-func photoOf(text string) string { return string(must(qr.Encode(text, qr.M)).PNG()) }
+// photoOf returns a PNG file that shows codes side by side.
+func photoOf(texts ...string) string {
+	const side = 400
+	photo := image.NewGray(image.Rect(0, 0, side*len(texts), side))
+	for i, text := range texts {
+		code := must(png.Decode(bytes.NewReader(must(qr.Encode(text, qr.M)).PNG())))
+		draw.Draw(photo, code.Bounds().Add(image.Pt(side*i, 0)), code, image.Point{}, draw.Src)
+	}
+	var file strings.Builder
+	return must(&file, png.Encode(&file, photo)).String()
+}
 
 func loosen(w *world) {
 	w.lists[shanghai].Codes[0] = shape("app", appStart, 30, 400, pattern.ASCII, pattern.Live)
@@ -95,11 +110,15 @@ var scanRows = map[string]struct {
 	sentTo trust.Province
 	among  int // candidates
 }{
-	"an app's code":       {appCode, nil, verdict.CodeNeedsHome, shanghai, 1},
-	"from a scanner":      {"]Q1" + appCode + "\r\n", nil, verdict.CodeNeedsHome, shanghai, 1},
-	"in a photo":          {photoOf(appCode), nil, verdict.CodeNeedsHome, shanghai, 1},
-	"in a photo's base64": {base64.StdEncoding.EncodeToString([]byte(photoOf(appCode))), nil, verdict.CodeNeedsHome, shanghai, 1},
-	"a bare number":       {number, nil, verdict.CodeNeedsHome, zhejiang, 1},
+	"an app's code":        {appCode, nil, verdict.CodeNeedsHome, shanghai, 1},
+	"from a scanner":       {"]Q1" + appCode + "\r\n", nil, verdict.CodeNeedsHome, shanghai, 1},
+	"in a photo":           {photoOf(appCode), nil, verdict.CodeNeedsHome, shanghai, 1},
+	"in a photo's base64":  {base64.StdEncoding.EncodeToString([]byte(photoOf(appCode))), nil, verdict.CodeNeedsHome, shanghai, 1},
+	"beside a shop's":      {photoOf(shopCode, appCode), nil, verdict.CodeNeedsHome, shanghai, 1},
+	"beside another's":     {photoOf(number, appCode), nil, verdict.SeveralCodes, "", 0},
+	"beside a wrapped HT1": {photoOf("xHT1:"+secret, appCode), nil, verdict.SeveralCodes, "", 0},
+	"two shops'":           {photoOf(shopCode, shopCode+"2"), nil, verdict.SeveralCodes, "", 0},
+	"a bare number":        {number, nil, verdict.CodeNeedsHome, zhejiang, 1},
 	"like a prefix": {"shm:" + secret, func(w *world) {
 		w.serve(shanghai, shape("short", "shm:", 20, 20, pattern.Hex, pattern.Live))
 	}, verdict.CodeNeedsHome, shanghai, 1},

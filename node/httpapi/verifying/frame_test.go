@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"rsc.io/qr"
+
 	"github.com/hutong-project/hutong/node/httpapi/apitest"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
@@ -21,7 +23,7 @@ func frameOf(t *testing.T, texts ...string) string {
 	frame, right := image.NewGray(image.Rect(0, 0, 1400, 788)), 0
 	draw.Draw(frame, frame.Rect, image.White, image.Point{}, draw.Src)
 	for _, text := range texts {
-		code := trusttest.Must(png.Decode(bytes.NewReader(trusttest.Must(qrcode.PNG(text)))))
+		code := trusttest.Must(png.Decode(bytes.NewReader(qrPNG(text))))
 		draw.Draw(frame, code.Bounds().Add(image.Pt(right, 0)), code, image.Point{}, draw.Src)
 		right += code.Bounds().Dx()
 	}
@@ -46,6 +48,7 @@ func TestFrame(t *testing.T) {
 		{"empty", empty, http.StatusOK, "none"},
 		{"a credential", frameOf(t, one), http.StatusOK, "one"},
 		{"two credentials", frameOf(t, one, other), http.StatusOK, "several"},
+		{"maybe a province's own code", frameOf(t, "https://app.example/1", "https://shop.example/pay"), http.StatusOK, "one"},
 		{"text", one, http.StatusBadRequest, ""},
 		{"cut off", empty[:100], http.StatusBadRequest, ""},
 		{"too large", empty + strings.Repeat(" ", formats.MaxFrame), http.StatusRequestEntityTooLarge, ""},
@@ -60,4 +63,12 @@ func TestFrame(t *testing.T) {
 			t.Errorf("%s: status %d with codes %q, want %d with %q", c.name, response.Code, got.Codes, c.status, c.codes)
 		}
 	}
+}
+
+// qrPNG also draws texts that are no credential.
+func qrPNG(text string) []byte {
+	if file, err := qrcode.PNG(text); err == nil {
+		return file
+	}
+	return trusttest.Must(qr.Encode(text, qr.M)).PNG()
 }

@@ -1,6 +1,7 @@
 package formats
 
 import (
+	"errors"
 	"strings"
 
 	"github.com/hutong-project/hutong/trust/credential"
@@ -24,6 +25,21 @@ func readScan(scanned string) (*credential.Credential, error) {
 		scanned = withoutSymbology(strings.TrimFunc(scanned, blank))
 	}
 	return nil, credential.NewForeign(scanned, err)
+}
+
+// readScans returns the error for an image of several codes. It keeps those that readScan would pass on. If one may be a credential, it
+// keeps none, because nothing chooses between two credentials.
+func readScans(codes credential.ManyForeign) error {
+	var kept credential.ManyForeign
+	for _, code := range codes {
+		_, err := readScan(code.Text())
+		if foreign, ok := errors.AsType[credential.Foreign](err); ok {
+			kept = append(kept, foreign)
+		} else if text := normalize(code.Text()); err == nil || containsCredential(text) || wrapped(text) {
+			return credential.ErrManyCodes
+		}
+	}
+	return kept
 }
 
 // containsCredential reports whether text is a credential, however damaged, or has one after other text. It must not be sent to anybody as

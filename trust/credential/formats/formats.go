@@ -113,7 +113,9 @@ func (r reader) read(text string) (*credential.Credential, error) {
 	}
 	if photo.Kind(text) != "" {
 		shown, err := readImage([]byte(text), r.b)
-		if err != nil {
+		if many, ok := errors.AsType[credential.ManyForeign](err); ok {
+			return nil, readScans(many)
+		} else if err != nil {
 			return nil, err
 		}
 		c, err := readScan(shown)

@@ -14,7 +14,7 @@ const MaxFrame = 1 << 20
 
 // A Sighting says whether a frame of a live camera is worth a verdict. It says nothing about a credential.
 type Sighting struct {
-	Codes string `json:"codes"` // none; one, which Read can judge or explain; or several, among which Read would not choose
+	Codes string `json:"codes"` // none; one, which Read can judge or explain; or several credentials
 }
 
 // Sight looks for QR codes in a JPEG frame, as Read does. A frame that exhausts b has none. Refusals: TooLarge, Malformed.
@@ -26,7 +26,7 @@ func Sight(frame []byte, b *budget.Budget) (Sighting, error) {
 		return Sighting{}, trust.Refuse(trust.Malformed, "the frame is not JPEG")
 	}
 	switch _, err := readImage(frame, b); {
-	case err == nil:
+	case err == nil, errors.As(err, new(credential.ManyForeign)): // a verdict tells a province's own code from a shop's
 		return Sighting{"one"}, nil
 	case errors.Is(err, credential.ErrManyCodes):
 		return Sighting{"several"}, nil

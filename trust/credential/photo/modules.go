@@ -1,12 +1,17 @@
 package photo
 
 import (
+	"bytes"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/makiuchi-d/gozxing"
 	"github.com/makiuchi-d/gozxing/qrcode/decoder"
 	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/simplifiedchinese"
+
+	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
 const (
@@ -113,5 +118,16 @@ func decodeModules(size int, dark func(x, y int) bool) (text string) {
 	if err != nil {
 		return ""
 	}
-	return result.GetText()
+	return restoreGB(result.GetText(), result.GetByteSegments())
+}
+
+// restoreGB puts back the characters that the library has lost in a code that declares GB 18030. segments are the code's runs of bytes.
+func restoreGB(text string, segments [][]byte) string {
+	for _, segment := range segments {
+		lossy, _ := simplifiedchinese.GB18030.NewDecoder().Bytes(segment) // it never fails, but writes U+FFFD
+		if exact, ok := charset.GBK.Decode(segment); ok && bytes.Contains(lossy, []byte("\ufffd")) {
+			text = strings.Replace(text, string(lossy), exact, 1)
+		}
+	}
+	return text
 }

@@ -173,8 +173,14 @@ func (s *search) result() (string, error) {
 		return "", err
 	case len(texts) == 0:
 		return "", credential.ErrNoCode
-	case len(texts) > 1:
+	case len(s.texts) > 1:
 		return "", credential.ErrManyCodes
+	case len(texts) > 1:
+		var many credential.ManyForeign
+		for _, text := range texts {
+			many = append(many, credential.NewForeign(text, credential.ErrUnknown))
+		}
+		return "", many
 	}
 	return texts[0], nil
 }
