@@ -131,10 +131,10 @@ func (g *gallery) testPDF(t *testing.T, p *browsertest.Page) {
 	if p.Eval(`Boolean(navigator.mimeTypes["application/pdf"])`, &hasViewer); hasViewer {
 		show("navigator.mimeTypes")
 		p.Wait(fmt.Sprintf(`document.querySelector(".viewer iframe").src.startsWith("blob:") && lastBlob.size === %d`, len(g.pdf)))
-		p.Audit("check-pdf-shown")
 		p.Run(chromedp.Click(".viewer iframe", chromedp.ByQuery))
 		p.Eval(`document.querySelector(".viewer iframe").focus()`, nil)
 		p.Wait(`document.activeElement.tagName !== "IFRAME"`) // or the next scan would be lost
+		p.Audit("check-pdf-shown")
 		p.Keys("6901234567892" + kb.Enter)
 		p.WaitText(".verdict.unread", "没有读到")
 	} else {

@@ -8,6 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 // This file is the one rule of disclosure, for nodes, exported registries and offline packs (docs/explain/privacy.md).
@@ -68,11 +69,11 @@ func licenceIdentifier(c *credential.Credential) string {
 	return id
 }
 
-// claimsNamed returns the claims with the given names, in the order of the names. It ignores case, as all readers of GB/T 36903 do.
+// claimsNamed returns the claims with the given names, in the order of the names.
 func claimsNamed(face []credential.Claim, names []string) (found []Claim) {
 	for _, name := range names {
 		for _, claim := range face {
-			if strings.EqualFold(claim.Name, name) {
+			if list.NamesClaim(name, claim.Name) {
 				found = append(found, Claim(claim))
 			}
 		}

@@ -44,7 +44,7 @@ func TestJSON(t *testing.T) {
 		`"basis":"signature",` +
 		`"credential":{"format":"HT1","type":"11310000000000000X001","province":"310000","digest":"` + w.c.Digest.String() + `",` +
 		`"issued":"2026-05-02T00:00:00Z","expires":"2027-06-01T00:00:00Z","presentation":false,` +
-		`"defects":[{"code":"odd-order","detail":"Keys are out of order."}]},` +
+		`"defects":[{"code":"odd-order","detail":"Keys are out of order."}],"intact":true},` +
 		`"issuer":{"province":"310000","provinceZh":"省","provinceEn":"province","anchor":"police","name":"签发机构 police","authority":"` + police + `","status":"granted"},` +
 		`"statusSince":"2026-05-31T00:00:00Z","evaluatedAt":"2026-06-01T00:00:00Z","validAt":"2026-06-01T00:00:00Z",` +
 		`"evidence":{"nationalList":1,"trustList":{"session":1,"version":1},"head":{"sequence":5,"ageSeconds":301},"log":{"generation":1,"size":9,"position":0}}}`

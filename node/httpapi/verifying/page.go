@@ -16,7 +16,7 @@ func (h *Handler) page(c *route.Call) error {
 	if err != nil || number == 0 {
 		return trust.Refuse(trust.Malformed, "number: want a page from 1 to 65535")
 	}
-	q, err := h.readInquiry(c)
+	q, err := inquiryOf(h.readRequest(c))
 	if err != nil {
 		return err
 	}

@@ -80,8 +80,8 @@ type inquiry struct {
 	then      func(*verdict.Verdict) // if set, it runs in the verdict's slot and time, and no code goes home
 }
 
-func (h *Handler) readInquiry(c *route.Call) (inquiry, error) {
-	in, err := h.readRequest(c)
+// inquiryOf takes the results of readRequest.
+func inquiryOf(in verdict.Request, err error) (inquiry, error) {
 	if large, ok := errors.AsType[*http.MaxBytesError](err); ok { // gets a verdict, because the person at the counter needs its advice
 		return inquiry{parseErr: trust.Refuse(trust.TooLarge, "more than %d bytes", large.Limit)}, nil
 	}
@@ -90,7 +90,7 @@ func (h *Handler) readInquiry(c *route.Call) (inquiry, error) {
 
 // answer reads a request about one credential and returns the verdict.
 func (h *Handler) answer(c *route.Call) (*verdict.Verdict, error) {
-	q, err := h.readInquiry(c)
+	q, err := inquiryOf(h.readRequest(c))
 	if err != nil {
 		return nil, err
 	}

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/encoding/characters"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
@@ -41,12 +41,28 @@ func (c CounterFields) Check() error {
 	}
 	folded := make([]string, len(c.Fields))
 	for i, name := range c.Fields {
-		folded[i] = strings.ToLower(name)
+		folded[i] = lowerASCII(name)
 	}
 	return checkSet(at, folded, MaxCounterFields, func(name string) bool {
-		return name != "" && len(name) <= maxFieldName && name == strings.TrimSpace(name) && !credential.NamesIdentifier(name) &&
-			!strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) })
+		_, unprintable := characters.Unprintable(name)
+		return name != "" && len(name) <= maxFieldName && !characters.Spaced(name) && !unprintable &&
+			!slices.ContainsFunc(credential.IdentifierNames, func(id string) bool { return lowerASCII(id) == name })
 	})
+}
+
+// NamesClaim reports whether field, one of the counter fields, names a claim. It ignores the case of ASCII letters, as Check does.
+func NamesClaim(field, claim string) bool {
+	return len(field) == len(claim) && lowerASCII(field) == lowerASCII(claim)
+}
+
+// lowerASCII uses no Unicode table: all nodes must accept the same lists, whatever their toolchain.
+func lowerASCII(s string) string {
+	return strings.Map(func(r rune) rune {
+		if r >= 'A' && r <= 'Z' {
+			return r + 'a' - 'A'
+		}
+		return r
+	}, s)
 }
 
 func checkCounter(all []CounterFields) error {
