@@ -9,8 +9,11 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/copies"
+	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -105,14 +108,21 @@ func withLibrarySeal(covered bool, stamp trust.Time) change {
 }
 
 // copied replaces the document by a copy that bears another seal.
-func copied(w *world) {
+func copied(w *world) { w.c = must(ofd.Read(copyOf(w, copies.OFD), nil)) }
+
+// printed replaces the credential by the code on its PDF copy.
+func printed(w *world) {
+	code := must(qrcode.EncodeCopy(must(pdf.Read(copyOf(w, copies.PDF), nil)), keys().policeKey))
+	w.c = must(formats.Read(code, nil))
+}
+
+func copyOf(w *world, format string) []byte {
 	k := keys()
 	seal := ofdtest.Seal{
 		Version: 4, ID: "31010100000002", Maker: ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey}, Signers: [][]byte{k.police},
 		Created: grant, From: grant, Until: end,
 	}
-	file := must(copies.Make(w.file, copies.Order{Cause: "入学", Now: now}, copies.Sealer{Key: k.policeKey, Seal: seal.Make(w.t)}))
-	w.c = must(ofd.Read(file, nil))
+	return must(copies.Make(w.file, copies.Order{Cause: "入学", Format: format, Now: now}, copies.Sealer{Key: k.policeKey, Seal: seal.Make(w.t)}))
 }
 
 // sealRow is a row with the note that every sealed document of these tests has.
@@ -197,6 +207,8 @@ var sealStatusRows = []row{
 
 	sealRow("a copy of what a lost seal has sealed", verdict.Invalid, codes{verdict.SealLost, verdict.AnnotatedCopy},
 		sealedPlainly, copied, aboutSeal(ownSeal, cityHall, sealLost, issued)),
+	sealRow("a printout of it", verdict.Invalid, codes{verdict.SealLost, verdict.AnnotatedCopy, verdict.PrintedCopy},
+		sealedPlainly, printed, aboutSeal(ownSeal, cityHall, sealLost, issued)),
 	sealRow("a copy of what was registered before the loss", verdict.Valid, codes{verdict.AnnotatedCopy},
 		sealedPlainly, registeredAt(police, issued), copied, sealIs(sealLost, moment)),
 
