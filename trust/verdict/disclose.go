@@ -20,11 +20,18 @@ var besideContent = []Code{
 	SealMakerLapse, SealMakerRevoked, SealNotInForce, SealOfOthers, SealUndecided, OtherSignatureRevoked, OtherSignatureOpen,
 }
 
-// intact reports whether a listed issuer's signature verified over all that the credential shows. Dates and status do not matter: a
-// clerk may need to see which licence was revoked. Bytes after the signed revision of a PDF do not either, because they are never shown.
+// signerInDoubt lists the findings by which somebody other than the named issuer may have signed, such as the thief of its key. The
+// signature verifies, but the content may be a forgery.
+var signerInDoubt = []Code{
+	CertificateMayNotSign, RoleNotGranted, AuthorityMismatch, IssuerRuledOut, AnchorWithdrawn, KeyCompromised, KeyCompromisedUnproven,
+	CertificateRevoked, CertificateRevokedUnproven, SealLost, SealLostUnproven,
+}
+
+// intact reports whether a listed issuer's signature verified over all that the credential shows. The licence's dates and status do not
+// matter: a clerk may need to see which one was revoked. Nor do bytes after the signed revision of a PDF, which are never shown.
 func (v *Verdict) intact() bool {
 	return v.Issuer != nil && v.Outcome(StepSignature) == Passed && !slices.ContainsFunc(v.Reasons, func(r Reason) bool {
-		return r.Code == RoleNotGranted || r.Step == StepFormat && r.Outcome != Passed && !slices.Contains(besideContent, r.Code)
+		return slices.Contains(signerInDoubt, r.Code) || r.Step == StepFormat && r.Outcome != Passed && !slices.Contains(besideContent, r.Code)
 	})
 }
 

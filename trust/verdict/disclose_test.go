@@ -63,6 +63,25 @@ func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 	}
 }
 
+func TestWhatAThiefMayHaveSignedIsNotShown(t *testing.T) {
+	for code, change := range map[verdict.Code]func(*world){
+		verdict.KeyCompromised:         func(w *world) { compromise(w, issued) },
+		verdict.KeyCompromisedUnproven: func(w *world) { compromise(w, issued+1) }, // a thief backdates
+		verdict.AuthorityMismatch:      func(w *world) { w.c.Authority = cityHall },
+		verdict.KeyCompromisedLater:    func(w *world) { compromise(w, issued+1); proveAt(w, police, 4) },
+	} {
+		w := newWorld(t)
+		w.c.Face = append(w.c.Face, credential.Claim{Name: "准驾车型", Value: "A2"})
+		w.lists[shanghai].Counter, w.q.Disclose = []list.CounterFields{{Type: residence, Fields: []string{"准驾车型"}}}, true
+		change(w)
+		v, want := w.judge(), code == verdict.KeyCompromisedLater
+		got := []bool{v.Credential.Intact, v.Disclosed(), v.Credential.Face != nil, v.Credential.Counter != nil}
+		if !v.Has(code) || slices.Contains(got, !want) {
+			t.Errorf("%s (%v): intact, mark, face and counter = %v, want all %v", code, v.Result, got, want)
+		}
+	}
+}
+
 func TestAPageThatIsNotDrawnIsSaid(t *testing.T) {
 	for _, r := range []struct {
 		page  int
