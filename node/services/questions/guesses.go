@@ -30,6 +30,9 @@ const (
 	provenOpen = 512
 )
 
+// namedSearch names the counters of a search whose name the store compares. No question has this operation.
+const namedSearch ask.Operation = "named search"
+
 // guesses limits the misses in each clock hour. The ledger counts them, so a hit costs no write.
 type guesses struct {
 	cfg *Config
@@ -54,6 +57,8 @@ func (g *guesses) quotas(q *ask.Question, window trust.Time) (all map[state.Note
 		about = nil
 	case ask.Search: // most people lack most types, so only many numbers for one name are suspect
 		group, about = "searches "+string(q.Authority), map[string]string{q.Type: name}
+	case namedSearch: // and many names for one number
+		group, about = "named searches", map[string]string{q.Type: about["number"]}
 	}
 	key := func(kind, value string) state.NoteKey {
 		return g.cfg.noteKey(state.Counters, window, group, string(q.From), kind, value)
@@ -65,7 +70,7 @@ func (g *guesses) quotas(q *ask.Question, window trust.Time) (all map[state.Note
 		}
 	}
 	personal = slices.Collect(maps.Keys(all))
-	if perAsker := cmp.Or(g.cfg.Settings.MissesPerAsker, defaultPerAsker); q.Operation != ask.Search {
+	if perAsker := cmp.Or(g.cfg.Settings.MissesPerAsker, defaultPerAsker); q.Operation != ask.Search && q.Operation != namedSearch {
 		all[key("asker", asker)], all[key("province", "")] = perAsker, perAsker*askersPerProvince
 		if q.Operation == ask.Code {
 			failures = []state.NoteKey{key("asker's failures", asker), key("province's failures", "")}

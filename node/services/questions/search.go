@@ -16,7 +16,7 @@ func (in *inquiry) search(ctx context.Context) (a ask.Answer, err error) {
 	found, err := in.find(ctx, in.q.Type, ask.Holder{Number: holder.Number, NumberType: holder.NumberType})
 	if r, ok := errors.AsType[*refusal](err); ok && holder.Name != "" && (r == errStoreRefused || r.outcome == ask.Malformed) {
 		in.concerns = nil
-		found, err = in.find(ctx, in.q.Type, holder) // a store may demand the name
+		found, err = in.findByName(ctx)
 	}
 	if err == nil && holder.Name != "" {
 		found, a.Match, err = in.named(ctx, found)
@@ -34,6 +34,16 @@ func (in *inquiry) search(ctx context.Context) (a ask.Answer, err error) {
 	}
 	a.Outcome, a.Found = ask.Answered, append(a.Found, ended...)
 	return a, nil
+}
+
+// findByName asks a store that demands the name. Its "not found" may mean a wrong name, so the misses about one number are limited.
+func (in *inquiry) findByName(ctx context.Context) (found []ask.Found, _ error) {
+	guess := ask.Question{Operation: namedSearch, From: in.q.From, Type: in.q.Type, Holder: in.q.Holder}
+	_, err := in.home.guesses.limit(ctx, &guess, func(ctx context.Context) (_ ask.Answer, err error) {
+		found, err = in.find(ctx, in.q.Type, in.q.Holder)
+		return ask.Answer{}, err
+	})
+	return found, err
 }
 
 // named removes the credentials that have another name from found and from the concerns. The match is CannotTell if the name of a

@@ -76,3 +76,20 @@ func TestSearchInAStoreThatDemandsTheName(t *testing.T) {
 	f.search(name, "answered")
 	f.search("示例乙", "not-found")
 }
+
+func TestGuessesAreLimitedInAStoreThatComparesTheName(t *testing.T) {
+	f := searchFor(t, name, number)
+	f.store = func(q ask.Question) ask.Answer {
+		switch {
+		case q.Operation != ask.Search || q.Holder.Name == name:
+			return f.honest(q)
+		case q.Holder.Name == "":
+			return ask.Answer{Outcome: ask.Malformed}
+		}
+		return ask.Answer{Outcome: ask.NotFound}
+	}
+	for i := range defaultPerPerson {
+		f.search(fmt.Sprint("示例", i), "not-found")
+	}
+	f.search(name, "too-many-guesses")
+}
