@@ -87,26 +87,31 @@ func (h *Handler) checkReceipt(c *route.Call) error {
 	if err != nil {
 		return err
 	}
-	if formats.IsFile(in.Credential) {
-		if err := h.awaitFileSlot(c.R); err != nil {
-			return err
+	found, err := h.examine(c.R, in.Credential)
+	if err != nil {
+		return err
+	}
+	return c.WritePrivateJSON(found)
+}
+
+// examine releases a file's slot before the response, so that a slow client does not hold it.
+func (h *Handler) examine(r *http.Request, input string) (none receipt.Finding, _ error) {
+	if formats.IsFile(input) {
+		if err := h.awaitFileSlot(r); err != nil {
+			return none, err
 		}
 		defer h.files.Release()
 	}
 	view := h.Source.View()
 	if view.National == nil {
-		return errNoNational
+		return none, errNoNational
 	}
 	if err := view.CheckState(); err != nil { // it may not know that a key was retired
-		return err
+		return none, err
 	}
-	ctx, cancel := context.WithTimeout(c.R.Context(), maxJudging)
+	ctx, cancel := context.WithTimeout(r.Context(), maxJudging)
 	defer cancel()
-	found, err := receipt.Check([]byte(in.Credential), &view.National.List, h.earlierList, budget.New(verdict.MaxWork, ctx.Done()))
-	if err != nil {
-		return err
-	}
-	return c.WritePrivateJSON(found)
+	return receipt.Check([]byte(input), &view.National.List, h.earlierList, budget.New(verdict.MaxWork, ctx.Done()))
 }
 
 // earlierList implements receipt.Earlier.

@@ -3,7 +3,9 @@ package verifying_test
 import (
 	"context"
 	"net/http"
+	"net/http/httptest"
 	"runtime"
+	"strings"
 	"testing"
 
 	"github.com/hutong-project/hutong/node/access/limit"
@@ -57,6 +59,36 @@ func TestAReceiptIsNoCredential(t *testing.T) {
 		var found receipt.Finding
 		if post("/v1/receipts/check", kind, body, &found); found.Outcome != receipt.Confirmed || len(found.Reasons) != 1 {
 			t.Errorf("checking a receipt as %s = %+v, want confirmed, with its reason", kind, found)
+		}
+	}
+}
+
+// A watchedResponse calls onWrite where a slow client would block the handler.
+type watchedResponse struct {
+	*httptest.ResponseRecorder
+	onWrite func()
+}
+
+func (w watchedResponse) Write(b []byte) (int, error) {
+	w.onWrite()
+	return w.ResponseRecorder.Write(b)
+}
+
+func TestNoResponseHoldsTheSlotOfAFile(t *testing.T) {
+	f, queue := apitest.Open(t).Front(t), limit.NewQueue(1)
+	*f.Verifying.Parts().Files = queue
+	now, cancel := context.WithCancel(t.Context())
+	cancel()
+	frame := frameOf(t)
+	for _, path := range []string{"/v1/receipts/check", "/v1/verify/pages/1", "/v1/verify/frame"} {
+		free := false
+		response := watchedResponse{httptest.NewRecorder(), func() {
+			if free = queue.Acquire(now, limit.Address("192.0.2.2:1")) == nil; free {
+				queue.Release()
+			}
+		}}
+		if f.ServeHTTP(response, httptest.NewRequest(http.MethodPost, path, strings.NewReader(frame))); !free || response.Code != http.StatusOK {
+			t.Errorf("%s: status %d, and free = %v while it is sent, want 200 and true", path, response.Code, free)
 		}
 	}
 }
