@@ -40,6 +40,7 @@ func TestErrands(t *testing.T) {
 
 	v.copyFromFile(f.Askers["310000"].Token, bare)
 	v.objectFromFile(f.Askers["310000"].Token)
+	v.abandonBeforeSignIn(f.Askers["310000"].Token, bare)
 	v.copyFromLiveCode()
 	v.copyByLaw(f.Stores["330000"])
 	v.search()
@@ -120,6 +121,33 @@ func (v *visit) objectFromFile(token string) {
 	got := trusttest.Must(client.Objections{Client: v.home.Client, Token: v.store.Authority.Token}.List(v.Context(), "")).Objections
 	if len(got) != 1 || got[0].Claim.Identifier != v.identifier || got[0].Claim.Item != "certificateExpiringDate" {
 		v.Errorf("the issuer has %+v, want one objection to the expiry of the licence", got)
+	}
+}
+
+// A sign-in in another window wakes every sign-in form. It must not send the request for a person who has left.
+func (v *visit) abandonBeforeSignIn(token, next string) {
+	p := v.desk
+	p.Eval(`fetch("/v1/session").then((r) => r.json()).then(({ user }) => fetch("/v1/session/end", { method: "POST", headers: { "Hutong-Session": user.id } }))`, nil)
+	v.checkOriginal()
+	p.Press("提出异议")
+	chooseRadio(p, "status")
+	p.Press("提交给签发机关")
+	p.WaitText(".errand", "请登录")
+	p.Eval(`document.querySelector("#code").focus()`, nil)
+	counterPaste(p, next)
+	p.WaitText(".verdict.ok", "不带证照标识")
+	p.Eval(fmt.Sprintf(`(async () => {
+		await fetch("/v1/session", { method: "POST", headers: { Authorization: "Bearer %s" } });
+		const send = fetch;
+		window.asked = [];
+		window.fetch = (address, ...more) => (asked.push(String(address)), send(address, ...more));
+		new BroadcastChannel("signin").postMessage("done");
+	})()`, token), nil)
+	p.Wait(`asked.some((address) => address.endsWith("/renew"))`)
+	v.checkOriginal() // takes longer than the objection would
+	var sent bool
+	if p.Eval(`asked.some((address) => address.endsWith("/objections"))`, &sent); sent {
+		v.Error("the objection of a removed errand was sent")
 	}
 }
 

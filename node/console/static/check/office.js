@@ -30,6 +30,7 @@ function askIn(element) {
     const user = objection(state.user) ? await signIn(element, state) : state.user;
     const headers = { "Hutong-Session": user.id };
     if (!renewed) renewed = await api("../v1/session/renew", { method: "POST", headers, timeout: 5000 }).catch(() => false);
+    if (!element.isConnected) return new Promise(() => {}); // The errand has ended. A sign-in in another window still wakes its form.
     return api(`../v1/${path}`, { json, headers: { ...headers, ...more }, timeout: 30_000 });
   };
 }

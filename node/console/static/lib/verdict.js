@@ -219,7 +219,7 @@ function details(v) {
 function copy(v) {
   document.oncopy = (event) => {
     event.preventDefault();
-    event.clipboardData.setData("text/plain", JSON.stringify(v, (key, value) => (["face", "counter", "cause", "licences", "claimed"].includes(key) ? undefined : value), 2));
+    event.clipboardData.setData("text/plain", JSON.stringify(v, (key, value) => (["face", "identifier", "counter", "cause", "licences", "claimed"].includes(key) ? undefined : value), 2));
   };
   const copied = document.execCommand("copy");
   document.oncopy = null;
