@@ -41,6 +41,9 @@ func svgPath(path string) (string, error) {
 
 // verifyPages verifies one credential and writes its pages. The first goes to path, and the others get their number before the extension.
 func verifyPages(c *cobra.Command, path string, show pageSource) error {
+	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) { // an earlier licence's page must not pass for this one's
+		return err
+	}
 	out, missing := pagesOutput{Pages: []writtenPage{}}, false
 	for number, pages := 1, 1; number <= pages; number++ {
 		s, err := show(c.Context(), number)
