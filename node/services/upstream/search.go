@@ -13,9 +13,6 @@ import (
 	"github.com/hutong-project/hutong/trust/names"
 )
 
-// maxRespelt bounds the licences whose holder's name a search fetches, with one call each.
-const maxRespelt = 8
-
 func (s *Store) search(ctx context.Context, q *ask.Question) ask.Answer {
 	if s.dialect == dialect.CertShare { // takes no name
 		return s.call(ctx, "queryCertInfoByHolderCode", map[string]string{
@@ -24,30 +21,9 @@ func (s *Store) search(ctx context.Context, q *ask.Question) ask.Answer {
 			return s.found(r, r.Unseal(s.key, r.Object(data)["certData"]), q.Holder)
 		})
 	}
-	a := s.query(ctx, q.Type, q.Holder)
-	if a.Outcome != ask.NotFound || q.Holder.Name == "" {
-		return a
-	}
-	// The store compares bytes, and may have another spelling of the name.
-	all := s.query(ctx, q.Type, ask.Holder{Number: q.Holder.Number, NumberType: q.Holder.NumberType})
-	if all.Outcome == ask.TryLater {
-		return all
-	}
-	for _, f := range all.Found[:min(len(all.Found), maxRespelt)] {
-		info := s.queryInfo(ctx, f.Identifier)
-		if info.Outcome == ask.TryLater {
-			return info
-		}
-		if stored := info.Fields[dialect.HolderName]; stored != "" && !names.Masked(stored) && mayBeNamed(stored, q.Holder.Name) {
-			a.Outcome, a.Found = ask.Answered, append(a.Found, f)
-		}
-	}
-	return a
-}
-
-func (s *Store) query(ctx context.Context, credentialType string, h ask.Holder) ask.Answer {
+	h := q.Holder
 	return s.call(ctx, "query", map[string]string{
-		"certificateHolder": h.Name, dialect.HolderNumber: h.Number, dialect.HolderType: h.NumberType, dialect.TypeCode: credentialType,
+		"certificateHolder": h.Name, dialect.HolderNumber: h.Number, dialect.HolderType: h.NumberType, dialect.TypeCode: q.Type,
 	}, func(r *dialect.Reader, data any) ask.Answer { return s.found(r, data, h) })
 }
 

@@ -15,38 +15,33 @@ import (
 type byteStore string
 
 func (name byteStore) Ask(_ context.Context, q ask.Question) ask.Answer {
-	switch {
-	case q.Holder.Name == "" || q.Holder.Name == string(name):
+	if q.Holder.Name == "" || q.Holder.Name == string(name) {
 		return ask.Answer{
-			Outcome: ask.Answered, Status: "active", Match: ask.Same, Found: []ask.Found{{Identifier: "ID"}},
+			Outcome: ask.Answered, Status: "active", Match: ask.Same,
 			Fields: map[string]string{dialect.Identifier: "ID", dialect.HolderName: string(name)},
 		}
-	case q.Operation == ask.Search:
-		return ask.Answer{Outcome: ask.NotFound}
 	}
 	return ask.Answer{Outcome: ask.Answered, Match: ask.Different}
 }
 
 func TestStoreThatComparesBytes(t *testing.T) {
-	for _, c := range []struct{ stored, stated, compare, search string }{
-		{"刘\ue863", "刘\u4dae", "answered same active", "answered"},
-		{"刘?", "刘\u4dae", "answered cannot-tell", "answered"},
-		{"刘\u4dae", "刘?", "answered cannot-tell", "not-found"},
-		{"刘?", "刘?", "answered cannot-tell", "answered"},
-		{"刘*", "刘*", "answered cannot-tell", "answered"},
-		{"·", "·", "answered cannot-tell", "answered"},
-		{"刘*", "李伟", "answered different", "not-found"},
-		{"刘\u4dae", "刘龑", "answered different", "not-found"},
+	for _, c := range []struct{ stored, stated, want string }{
+		{"刘\ue863", "刘\u4dae", "answered same active"},
+		{"刘?", "刘\u4dae", "answered cannot-tell"},
+		{"刘\u4dae", "刘?", "answered cannot-tell"},
+		{"刘?", "刘?", "answered cannot-tell"},
+		{"刘*", "刘*", "answered cannot-tell"},
+		{"·", "·", "answered cannot-tell"},
+		{"刘*", "李伟", "answered different"},
+		{"刘\u4dae", "刘龑", "answered different"},
 	} {
 		s := open(t, "gbt36906", sharing.New(sharing.Config{
 			Asker: byteStore(c.stored), Authenticate: func(string) (sharing.Client, bool) { return sharing.Client{}, true },
 		}).ServeHTTP)
-		for op, want := range map[ask.Operation]string{ask.Compare: c.compare, ask.Search: c.search} {
-			q := question(op)
-			q.Holder.Name, q.Fields[dialect.HolderName] = c.stated, c.stated
-			if got := summary(s.Ask(t.Context(), q)); got != want {
-				t.Errorf("%s of %+q with %+q = %q, want %q", op, c.stated, c.stored, got, want)
-			}
+		q := question(ask.Compare)
+		q.Holder.Name, q.Fields[dialect.HolderName] = c.stated, c.stated
+		if got := summary(s.Ask(t.Context(), q)); got != c.want {
+			t.Errorf("comparison of %+q with %+q = %q, want %q", c.stated, c.stored, got, c.want)
 		}
 	}
 }
