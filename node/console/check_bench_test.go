@@ -13,7 +13,7 @@ import (
 
 // A pageLoad is what the browser measured while it loaded the check page.
 type pageLoad struct {
-	Transferred, Decoded float64 // bytes of all files below /console/; Transferred includes 300 for each response's header
+	Transferred, Decoded float64 // bytes of all files below /console/, without headers: browsers count those differently
 	Milliseconds         float64 // from the start of navigation until the page is painted and takes scans
 }
 
@@ -26,7 +26,7 @@ func loadCheckPage(p *browsertest.Page, url string) (load pageLoad) {
 		const files = performance.getEntries().filter((e) => e.name.includes("/console/"));
 		const sum = (key) => files.reduce((n, e) => n + e[key], 0);
 		const at = (name) => performance.getEntriesByName(name)[0].startTime;
-		({ Transferred: sum("transferSize"), Decoded: sum("decodedBodySize"), Milliseconds: Math.max(at("ready"), at("first-contentful-paint")) });
+		({ Transferred: sum("encodedBodySize"), Decoded: sum("decodedBodySize"), Milliseconds: Math.max(at("ready"), at("first-contentful-paint")) });
 	}`, &load)
 	return load
 }

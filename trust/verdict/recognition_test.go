@@ -78,7 +78,7 @@ func (w *world) scan(input string) (*verdict.Verdict, verdict.Scan) {
 
 // photoOf returns a PNG file that shows codes side by side.
 func photoOf(texts ...string) string {
-	const side = 400
+	const side = 640
 	photo := image.NewGray(image.Rect(0, 0, side*len(texts), side))
 	for i, text := range texts {
 		code := must(png.Decode(bytes.NewReader(must(qr.Encode(text, qr.M)).PNG())))
