@@ -42,7 +42,9 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 	p.WaitText(".receipt", "核验页")
 	p.Wait(`document.querySelector(".receipt img").naturalWidth`)
 	var paper []byte
-	p.Run(chromedp.ScreenshotScale(".receipt", 3, &paper, chromedp.ByQuery))
+	if !browsertest.In(browsertest.Firefox) { // its driver takes no picture of one element
+		p.Run(chromedp.ScreenshotScale(".receipt", 3, &paper, chromedp.ByQuery))
+	}
 	var signed api.SignedVerdict
 	if err := json.Unmarshal(postTo(signer, "/v1/verify/receipt", "text/plain", code), &signed); err != nil {
 		t.Fatal(err)
@@ -50,6 +52,9 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 	trusttest.Must(signer.Client.PushPublished(t.Context(), police.Token, police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked))))
 
 	genuine, dir := []byte(signed.Envelope), t.TempDir()
+	if paper == nil {
+		paper = trusttest.Must(receipt.PNG(genuine))
+	}
 	for _, kind := range []string{"application/json", "text/plain"} {
 		if got := string(postTo(here, "/v1/verify", kind, signed.Envelope)); !strings.HasPrefix(got, `{"result":"not-read","reasons":[{"code":"is-a-receipt"`) {
 			t.Errorf("verifying a receipt as %s = %.200s, want not-read", kind, got)

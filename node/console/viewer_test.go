@@ -131,7 +131,9 @@ func (g *gallery) testPDF(t *testing.T, p *browsertest.Page) {
 	if p.Eval(`Boolean(navigator.mimeTypes["application/pdf"])`, &hasViewer); hasViewer {
 		show("navigator.mimeTypes")
 		p.Wait(fmt.Sprintf(`document.querySelector(".viewer iframe").src.startsWith("blob:") && lastBlob.size === %d`, len(g.pdf)))
-		p.Run(chromedp.Click(".viewer iframe", chromedp.ByQuery))
+		if !browsertest.In(browsertest.Firefox) { // its driver has no mouse
+			p.Run(chromedp.Click(".viewer iframe", chromedp.ByQuery))
+		}
 		p.Eval(`document.querySelector(".viewer iframe").focus()`, nil)
 		p.Wait(`document.activeElement.tagName !== "IFRAME"`) // or the next scan would be lost
 		p.Audit("check-pdf-shown")

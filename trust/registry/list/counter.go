@@ -41,12 +41,14 @@ func (c CounterFields) Check() error {
 	}
 	folded := make([]string, len(c.Fields))
 	for i, name := range c.Fields {
+		if slices.ContainsFunc(credential.IdentifierNames, func(id string) bool { return NamesClaim(name, id) }) {
+			return trust.BadField(at, "%s is the identifier, which is shown only on request", name)
+		}
 		folded[i] = lowerASCII(name)
 	}
 	return checkSet(at, folded, MaxCounterFields, func(name string) bool {
 		_, unprintable := characters.Unprintable(name)
-		return name != "" && len(name) <= maxFieldName && !characters.Spaced(name) && !unprintable &&
-			!slices.ContainsFunc(credential.IdentifierNames, func(id string) bool { return lowerASCII(id) == name })
+		return name != "" && len(name) <= maxFieldName && !characters.Spaced(name) && !unprintable
 	})
 }
 
