@@ -60,7 +60,7 @@ func openQt(t testing.TB, fault func(string)) (window, error) {
 	}
 	var agent string
 	if err := chromedp.Run(ctx, chromedp.Evaluate("navigator.userAgent", &agent)); err != nil || !strings.Contains(agent, " Chrome/87.") {
-		return nil, fmt.Errorf("Qt WebEngine is %q (error %v), want Chromium 87", agent, err)
+		return nil, fmt.Errorf("the engine of Qt is %q (error %v), want Chromium 87", agent, err)
 	}
 	return w, nil
 }

@@ -31,7 +31,7 @@ const (
 )
 
 // namedSearch names the counters of a search whose name the store compares. No question has this operation.
-const namedSearch ask.Operation = "named search"
+const namedSearch ask.Operation = "named-search"
 
 // guesses limits the misses in each clock hour. The ledger counts them, so a hit costs no write.
 type guesses struct {
@@ -58,7 +58,7 @@ func (g *guesses) quotas(q *ask.Question, window trust.Time) (all map[state.Note
 	case ask.Search: // most people lack most types, so only many numbers for one name are suspect
 		group, about = "searches "+string(q.Authority), map[string]string{q.Type: name}
 	case namedSearch: // and many names for one number
-		group, about = "named searches", map[string]string{q.Type: about["number"]}
+		group, about = "named-searches", map[string]string{q.Type: about["number"]}
 	}
 	key := func(kind, value string) state.NoteKey {
 		return g.cfg.noteKey(state.Counters, window, group, string(q.From), kind, value)

@@ -53,10 +53,11 @@ func (s SealInfo) DER() []byte {
 	header := der.Sequence(der.IA5("ES"), der.Int(s.Version), der.IA5("HUTONG"))
 	property := der.Sequence(der.Int(organization), der.Element(asn1.UTF8String, []byte(s.Name)),
 		der.If(s.Version != 1, der.Int(listType)), der.Sequence(signers...), moment(s.Created), moment(s.From), moment(s.Until))
-	if s.Picture.Data == nil {
-		s.Picture = Picture{"PNG", []byte("picture")}
+	shown := s.Picture
+	if shown.Data == nil {
+		shown = Picture{"PNG", []byte("picture")}
 	}
-	picture := der.Sequence(der.IA5(s.Picture.Type), der.Octets(s.Picture.Data), der.Int(millimetres), der.Int(millimetres))
+	picture := der.Sequence(der.IA5(shown.Type), der.Octets(shown.Data), der.Int(millimetres), der.Int(millimetres))
 	return der.Sequence(header, der.IA5(cmp.Or(s.ID, "seal-1")), property, picture, der.If(len(s.Extensions) > 0, der.Sequence(s.Extensions...)))
 }
 
