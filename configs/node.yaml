@@ -43,6 +43,7 @@ federation:
   # tlcp: {certificate: tlcp-federation.pem, signKey: tlcp-federation-sign-key.pem, encryptKey: tlcp-federation-encrypt-key.pem}
   # via: {"10.33.0.1:7200": "10.31.0.9:9331"}   # listed address: the port of the local gateway that forwards to it
   # networkKey: keys/federation.key   # shared by all nodes of the federation: `hutong national federation-key` makes it
+  # directory: /gate/in              # also follow these files, from a gate or a memory stick: docs/operate/gate.md
   # guests: {MO: "http://10.0.0.9:8200"}   # gateways of hosted jurisdictions (`hutong guest`)
   # guestTLCP: {ca: guests-ca.pem}         # speak only TLCP to them: docs/secure/tlcp.md
 
@@ -96,7 +97,10 @@ api:
   # machineTokensOnly: true          # people must sign in with SM2 certificates, the same on all nodes: docs/secure/login.md
   # statusLists: https://status.example/v1/status-lists # public address of this route, the same on all nodes: docs/formats/status-list.md
   rate: {perSecond: 200, burst: 400} # by client address, IPv6 by /56; perSecond 0: no limit
+  # followers: [10.31.8.0/24]        # may read the files for mirrors without a token; default: loopback and private ranges; []: nobody
   # drain: 5s                        # behind a load balancer: fail /readyz for this long before stopping (docs/operate/upgrades.md)
+  # url: https://n1.hutong.example   # in the address list; default: the host of the cluster address, with this port
+  # region: "310100"                 # where the node stands; default: the province (docs/integrate/nearest.md)
   # sharing: {publicURL: "https://hutong.example"} # serve GB/T 36906 and CertShare: docs/integrate/sharing.md
   # Only TLCP, instead of tls: docs/secure/tlcp.md
   # tlcp: {certificate: api.pem, signKey: api-sign-key.pem, encryptKey: api-encrypt-key.pem, ca: tlcp-ca.pem} # ca verifies clients

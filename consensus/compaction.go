@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/hutong-project/hutong/consensus/internal/adopt"
+	"github.com/hutong-project/hutong/consensus/internal/generations"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -62,48 +63,7 @@ func (r *Registry) AdoptCompaction(ctx context.Context, u registry.Update) error
 	return nil
 }
 
-// startGeneration submits a statement and waits until its generation is in force or rejected.
+// startGeneration submits a request with a statement and waits until its generation is in force or rejected.
 func (r *Registry) startGeneration(ctx context.Context, doc *compaction.Document, request any) (index uint64, err error) {
-	for {
-		if _, err := r.awaitNext(ctx, doc, func(n *registry.NextGeneration) bool { return n != nil && n.InForce }); err != nil {
-			return 0, err // the previous compaction must be swept first
-		}
-		reply, err := r.submit(ctx, request)
-		if err == nil {
-			err = r.WaitApplied(ctx, reply.Index)
-		}
-		if err != nil {
-			return 0, err
-		}
-		now, err := r.awaitNext(ctx, doc, func(n *registry.NextGeneration) bool {
-			return n != nil && n.Statement == doc.Digest && n.Refusal == nil
-		})
-		if err != nil {
-			return 0, err
-		}
-		p := now.Provinces[doc.Province]
-		switch {
-		case p == nil:
-			return 0, trust.Refuse(trust.UnknownProvince, "%s is no longer in the national list", doc.Province)
-		case p.Compaction != nil && p.Compaction.Digest == doc.Digest:
-			return now.Applied, nil
-		case p.Next != nil && p.Next.Statement == doc.Digest && p.Next.Refusal != nil:
-			return 0, p.Next.Refusal
-		}
-		// The log or the trust list changed during the build. Try again.
-	}
-}
-
-// awaitNext waits until doc's generation is in force or waits returns false. It returns the last view.
-func (r *Registry) awaitNext(ctx context.Context, doc *compaction.Document, waits func(*registry.NextGeneration) bool) (*registry.View, error) {
-	var last *registry.View
-	err := r.Wait(ctx, func(v *registry.View) bool {
-		last = v
-		p := v.Provinces[doc.Province]
-		return p == nil || p.Compaction != nil && p.Compaction.Digest == doc.Digest || !waits(p.Next)
-	})
-	if err != nil && ctx.Err() != nil {
-		err = fmt.Errorf("%w: generation %d of the log of %s is still being built: %v", ErrBusy, doc.New.Generation, doc.Province, err)
-	}
-	return last, err
+	return generations.Start(ctx, r.Source, doc, func() (state.Reply, error) { return r.submit(ctx, request) })
 }

@@ -69,7 +69,7 @@ func TestNationalListBringsFindings(t *testing.T) {
 			}
 		})
 		for _, m := range c.nodes {
-			if held := m.View().Provinces[own].List; held.Counting != 0 || held.Refused != before.Counting || len(held.Evaluated().Anchors) != 0 {
+			if held := m.View().Provinces[own].List; held.Counting != 0 || held.Refused != before.Counting || len(held.Evaluated().Anchors) != 0 || held.Damage() != nil {
 				t.Errorf("on %s %d anchors count, want none: the province may not grant their types any more", m.id, held.Counting)
 			}
 		}

@@ -56,6 +56,9 @@ var metrics = []struct{ name, label, help string }{
 	{"audit_passes_total", "", "Complete audits since the start."},
 	{"national_forks", "", "Stored proofs that the national list has forked."},
 	{"national_contested", "", "1 while the keys that signed a fork can still sign national lists."},
+	{"province_admitted", "province", "1 unless the national list suspends or withdraws the province."},
+	{"national_list_lag", "province", "National lists by which the head of an admitted province trails the one in force here."},
+	{"suspended_timestamp_seconds", "status reason", "Since when the own province is suspended or withdrawn; absent while it is admitted."},
 	{"head_age_seconds", "province", "Age of the province's head."},
 	{"head_sequence", "province", "Number of the province's head in its session."},
 	{"list_number", "province", "Number of the province's trust list."},
@@ -113,6 +116,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	for _, p := range view.Provinces {
 		collectProvince(emit, view.National, p, w.cfg.Clock())
 		collectLives(emit, view, p)
+		collectStatus(emit, view, p)
 	}
 	if s := c.of.cluster.AutopilotState(); s != nil {
 		emit("cluster_healthy", bit(s.Healthy))
@@ -120,6 +124,20 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		for id, server := range s.Servers {
 			emit("cluster_node_healthy", bit(server.Health.Healthy), string(id))
 		}
+	}
+}
+
+func collectStatus(emit emitFunc, v *registry.View, p *registry.Province) {
+	e := p.Entry
+	if e == nil {
+		return
+	}
+	emit("province_admitted", bit(e.Status == national.Admitted), string(p.Code))
+	if held, _ := v.Holds(p); held > 0 && e.Status == national.Admitted {
+		emit("national_list_lag", float64(v.National.Sequence-min(held, v.National.Sequence)), string(p.Code))
+	}
+	if p.Code == v.Own && e.Status != national.Admitted {
+		emit("suspended_timestamp_seconds", float64(e.Since), string(e.Status), e.Reason)
 	}
 }
 

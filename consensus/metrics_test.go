@@ -56,7 +56,7 @@ func TestMetrics(t *testing.T) {
 	for name, want := range map[string]float64{
 		"hutong_raft_leader": 1, "hutong_list_number " + string(own): 1, "hutong_log_size " + string(own): 1,
 		"hutong_raft_last_contact_seconds": 0, "hutong_state_write_stalled": 0, "hutong_state_background_errors_total": 0,
-		"hutong_equivocation " + string(own): 0,
+		"hutong_equivocation " + string(own): 0, "hutong_province_admitted " + string(own): 1,
 	} {
 		if got, ok := values[name]; !ok || got != want {
 			t.Errorf("%s = %v, %v, want %v", name, got, ok, want)
@@ -93,7 +93,7 @@ func checkMetricsPage(t *testing.T) {
 	if len(named) < 20 {
 		t.Fatalf("found %d metrics in metrics.go: the test looks for the wrong thing", len(named))
 	}
-	elsewhere := regexp.MustCompile(`^hutong_(federation_.*|courier_.*|clock_offset_seconds|subject_keys_missing|runs_out_timestamp_seconds|use_records_.*|services_.*|objections|known_key.*|verdicts_total|` +
+	elsewhere := regexp.MustCompile(`^hutong_(federation_.*|courier_.*|mirrors?_.*|clock_offset_seconds|subject_keys_missing|runs_out_timestamp_seconds|use_records_.*|services_.*|objections|change_warnings|known_key.*|verdicts_total|` +
 		`verdict_seconds|auditlog_.*|key_holder_.*|sharing_.*|http_.*|publication_seconds|statuses_in_doubt|crl_.*|backup_due_timestamp_seconds|disk_size_bytes)$`) // of the federation and of the node
 	for _, m := range regexp.MustCompile("`(hutong_[a-z0-9_]+)`").FindAllStringSubmatch(string(page), -1) {
 		if !elsewhere.MatchString(m[1]) && !slices.Contains(named, m[1]) {

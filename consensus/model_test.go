@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -56,7 +55,7 @@ func newModel(t *testing.T) *model {
 	w := consensustest.New()
 	clock := consensustest.Start + 1000
 	m := &model{t: t, lists: map[trust.Digest]bool{}, roots: map[trust.Digest]bool{statuslog.EmptyRoot(): true}}
-	m.adopter = adopt.New(Config{Own: own, Pin: w.Chain[0].Digest, Clock: func() time.Time { return clock.Std() }}, replica.New(Config{Own: own}).Source(), nil, nil)
+	m.adopter = adopt.New(adopt.Config{Own: own, Pin: w.Chain[0].Digest, Now: func() trust.Time { return clock }, Source: replica.New(Config{Own: own}).Source()})
 	p := w.Provinces[foreign]
 	update := func(name string, h []byte, l *list.Document, size uint64, honest bool) {
 		m.deliveries = append(m.deliveries, delivery{

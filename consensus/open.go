@@ -58,7 +58,10 @@ func assemble(cfg Config) (*Registry, error) {
 	r.backlog = backlog.New(r.progress)
 	r.leader = leader.New(cfg, core, r.backlog)
 	r.manager = members.NewManager(cfg, core, r.leader.Proposer, r.cluster.Monitor)
-	r.adopter = adopt.New(cfg, r.Source, r.leader, r.backlog)
+	r.adopter = adopt.New(adopt.Config{
+		Pin: cfg.Pin, Now: cfg.Now, Source: r.Source, Proposer: r.leader.Proposer,
+		Own: cfg.Own, PublicLists: cfg.PublicLists, Backlog: r.backlog, NoticeLost: r.leader.Recoverer.NoticeLost,
+	})
 
 	stopServing := repair.ServeState(core, cfg.Logger)
 	r.close = sync.OnceValue(func() error {
@@ -99,7 +102,7 @@ func start(r *Registry) error {
 	life.Go(func() error { return r.leader.Clocks.Run(ctx) })
 	life.Go(func() error { return r.core.Agreement().Run(ctx) })
 	life.Go(func() error {
-		return r.core.MakeGenerations(ctx, replica.Leader{Propose: r.leader.Proposer.Commit, Lock: r.adopter.Lock})
+		return r.core.MakeGenerations(ctx, r.leader.Proposer.Commit, r.adopter.Lock)
 	})
 	return nil
 }

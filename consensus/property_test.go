@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
@@ -318,5 +317,5 @@ func (d *driver) start(t *rapid.T) {
 }
 
 func (d *driver) adopter(pin trust.Digest) *adopt.Adopter {
-	return adopt.New(Config{Own: own, Pin: pin, Clock: func() time.Time { return d.clock.Std() }}, d.a.core.Source(), nil, nil)
+	return adopt.New(adopt.Config{Own: own, Pin: pin, Now: func() trust.Time { return d.clock }, Source: d.a.core.Source()})
 }

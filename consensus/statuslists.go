@@ -6,19 +6,15 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/internal/adopt"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
 
 // AdoptStatusList stores a copy of the status list that a province's trust list names at address. It is idempotent. Refusals: those of
 // tokenstatus.Parse and registry.Province.CheckStatusList, Contradiction (the list names another address), FromFuture, Expired,
 // Rollback (older than the stored copy), Equivocation (same iat, different content; only a stricter list replaces the stored one).
 func (r *Registry) AdoptStatusList(ctx context.Context, code trust.Province, address string, raw []byte) error {
-	token, err := tokenstatus.Parse(raw)
-	if err == nil && token.Address != address {
-		err = trust.Refuse(trust.Contradiction, "the status list at %s says that it is %s", address, token.Address)
-	}
+	q, err := adopt.StatusListAt(code, address, raw)
 	if err == nil {
-		_, err = r.submit(ctx, adopt.StatusList{Province: code, Raw: raw})
+		_, err = r.submit(ctx, q)
 	}
 	if err != nil {
 		return fmt.Errorf("adopting a status list of %s: %w", code, err)

@@ -25,12 +25,15 @@ type Config struct {
 	Identity crypto.PrivKey // Ed25519; determines the peer id
 	Listen   string         // host:port
 	Own      trust.Province // the cluster's own province
+	Pin      trust.Digest   // of the cluster's first national list
 	Registry Registry
 
 	// SubjectKeys are served to admitted peers if a trust list names them. It may be nil.
 	SubjectKeys registry.SubjectKeys
 	// Records stores records of use. If it is nil, received records are dropped.
 	Records Records
+	// Bulletins responds to a wire.BulletinRequest of an admitted peer. It may be nil.
+	Bulletins func(path string, held trust.Digest) ([]byte, error)
 
 	// Allow restricts inbound and outbound connections to these ranges. Empty means no restriction.
 	Allow []netip.Prefix

@@ -23,6 +23,7 @@ import (
 // A fakeRegistry is an in-memory registry. It verifies national lists, heads, trust lists and roots, but not the batches in leaves.
 type fakeRegistry struct {
 	own trust.Province
+	pin trust.Digest // set by empty
 
 	mu          sync.Mutex
 	view        *registry.View
@@ -68,6 +69,11 @@ func newFakeRegistry(own trust.Province, pinned []byte) *fakeRegistry {
 	}
 	r.setView(doc, map[trust.Province]*registry.Province{}, false)
 	return r
+}
+
+// empty empties a new registry, and pins it to a list. The chain has gaps before that list.
+func (r *fakeRegistry) empty(pinned *national.Document) {
+	r.pin, r.chain, r.view = pinned.Digest, make([][]byte, pinned.Sequence-1), registry.New(registry.View{Own: r.own})
 }
 
 // setView replaces the view; the caller holds mu, or nobody else has the registry yet.
@@ -147,7 +153,7 @@ func (r *fakeRegistry) setLeading(leading bool) {
 func (r *fakeRegistry) NationalChain(from uint64, maxBytes int) ([][]byte, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if from < 1 || from > uint64(len(r.chain)) {
+	if from < 1 || from > uint64(len(r.chain)) || r.chain[from-1] == nil {
 		return nil, nil
 	}
 	return wire.Fit(r.chain[from-1:], max(maxBytes, len(r.chain[from-1]))), nil
@@ -190,6 +196,14 @@ func (r *fakeRegistry) AdoptNational(_ context.Context, chain [][]byte) error {
 			return err
 		}
 		have := r.view.National
+		if have == nil {
+			if err := doc.CheckPinned(r.pin); err != nil {
+				return err
+			}
+			r.chain = append(r.chain, raw)
+			r.setView(doc, nil, false)
+			continue
+		}
 		held := must(national.Read(r.chain[min(doc.Sequence, have.Sequence)-1]))
 		if doc.Digest == held.Digest {
 			continue

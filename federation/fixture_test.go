@@ -148,7 +148,7 @@ func (c *cluster) config() Config {
 	c.metrics = prometheus.NewRegistry()
 	return must(Config{
 		SubjectKeys: c.keys, Records: c.records,
-		Identity: c.identity, Listen: "127.0.0.1:0", Own: c.code, Registry: c.reg, Registerer: c.metrics, Exchange: c.exchange,
+		Identity: c.identity, Listen: "127.0.0.1:0", Own: c.code, Pin: c.reg.pin, Registry: c.reg, Registerer: c.metrics, Exchange: c.exchange,
 		Clock:  func() time.Time { return time.Now().Add(c.ahead) },
 		Logger: slog.New(slog.NewTextHandler(logTo, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	}.complete())

@@ -78,7 +78,7 @@ type signedStatement struct {
 }
 
 // renewStatement replaces the held statement if the province has replaced the list keys that signed it. A province that has lost its data
-// gets the statement back only from its peers, and exports contain it. The head is adopted even if its source has no better copy.
+// gets the statement back only from its peers, and files for mirrors contain it. The head is adopted even if its source has no better copy.
 func (f *fetcher) renewStatement(ctx context.Context, c *candidate, update registry.Update, entry *national.Province) {
 	_, held := lookup(f.registry, entry.Code)
 	if held == nil || held.Compaction == nil {

@@ -64,13 +64,7 @@ func (f *fetcher) followNational(ctx context.Context, named head.NationalRef, so
 
 // walkNational fetches and adopts the lists up to number want from the first sources that have them.
 func (f *fetcher) walkNational(ctx context.Context, want uint64, sources []peer.ID) error {
-	select {
-	case f.national <- struct{}{}:
-		defer func() { <-f.national }()
-	case <-time.After(nationalLockWait):
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	defer f.lockNational(ctx)()
 	var last error
 	for _, source := range sources {
 		if last = f.walkFrom(ctx, want, source); last == nil || ctx.Err() != nil {
@@ -78,6 +72,17 @@ func (f *fetcher) walkNational(ctx context.Context, want uint64, sources []peer.
 		}
 	}
 	return last
+}
+
+// lockNational waits until no other national lists are being received, for at most nationalLockWait.
+func (f *fetcher) lockNational(ctx context.Context) (unlock func()) {
+	select {
+	case f.national <- struct{}{}:
+		return func() { <-f.national }
+	case <-time.After(nationalLockWait):
+	case <-ctx.Done():
+	}
+	return func() {}
 }
 
 // walkFrom walks the chain with one source. It fails if a round makes no progress.
@@ -90,10 +95,18 @@ func (f *fetcher) walkFrom(ctx context.Context, want uint64, source peer.ID) err
 		if err := f.fetchNational(ctx, source, wire.NationalRequest{From: have + 1}); err != nil {
 			return err
 		}
-		if !f.await(ctx, applyTimeout, func() bool { return f.nationalSequence() > have }) {
-			return fmt.Errorf("adopting the national list from %s: number %d is still in force", source, have)
+		if err := f.awaitNational(ctx, source, have+1); err != nil {
+			return err
 		}
 	}
+}
+
+// awaitNational waits until this node has applied the list with the number want.
+func (f *fetcher) awaitNational(ctx context.Context, source peer.ID, want uint64) error {
+	if !f.await(ctx, applyTimeout, func() bool { return f.nationalSequence() >= want }) {
+		return fmt.Errorf("adopting the national list from %s: number %d is still in force", source, f.nationalSequence())
+	}
+	return nil
 }
 
 // fetchNational requests national lists and passes them to the registry.

@@ -26,6 +26,7 @@ type Node struct {
 	report    *reporter
 	pusher    *pusher
 	exchanger *exchanger
+	offerer   *offerer
 
 	lists map[trust.Province]listVersion // that the admitted peers were derived from; owned by Run
 }
@@ -55,11 +56,14 @@ func New(cfg Config) (*Node, error) {
 	exchange := &exchanger{registry: reg, net: net, fetcher: fetch, receiver: receive, pusher: push, report: report, clock: cfg.Clock, log: log}
 	serve := &server{own: cfg.Own, registry: reg, net: net, keys: cfg.SubjectKeys, records: cfg.Records}
 
-	n := &Node{cfg: cfg, net: net, report: report, pusher: push, exchanger: exchange}
+	offer := &offerer{own: cfg.Own, pin: cfg.Pin, registry: reg, net: net, fetcher: fetch}
+
+	n := &Node{cfg: cfg, offerer: offer, net: net, report: report, pusher: push, exchanger: exchange}
 	n.admit(reg.View()) // before the handlers, which would reject a listed peer
 
 	transport.Handle(net, wire.HeadProtocol, receive.serveHead)
 	net.Serve(wire.ExchangeProtocol, exchange.serveExchange)
+	net.Serve(wire.OfferProtocol, offer.serve)
 	transport.Handle(net, wire.NationalProtocol, serve.national)
 	transport.Handle(net, wire.ListProtocol, serve.list)
 	transport.Handle(net, wire.LogProtocol, serve.log)
@@ -68,6 +72,7 @@ func New(cfg Config) (*Node, error) {
 	transport.Handle(net, wire.SubjectKeyProtocol, serve.subjectKey)
 	transport.Handle(net, wire.StatusListProtocol, serve.statusList)
 	transport.Handle(net, wire.UseProtocol, serve.use)
+	transport.Handle(net, wire.BulletinProtocol, n.serveBulletin)
 
 	cfg.Registerer.MustRegister(collector{n})
 	return n, nil
@@ -90,24 +95,27 @@ func (n *Node) Close() error { return n.net.Close() }
 // sweepInterval is how often Run checks connections and leadership, in case it missed a change.
 const sweepInterval = time.Second
 
-// Run keeps the admitted peers in line with the lists. While the node leads its cluster, Run also pushes new heads and exchanges with
-// random peers. It returns nil when ctx ends, and transport.ErrClosed after Close. Started work continues until Close. Call Run once.
+// Run keeps the admitted peers in line with the lists. While the node leads its cluster, Run also offers the national list, pushes new
+// heads and exchanges with random peers. It returns nil when ctx ends, and transport.ErrClosed after Close. Started pushes and exchanges
+// continue until Close. Call Run once.
 func (n *Node) Run(ctx context.Context) error {
-	// The jitter of ±20% separates nodes that started together.
-	interval := func() time.Duration { return time.Duration(float64(n.cfg.Exchange) * (0.8 + 0.4*rand.Float64())) }
-	exchange, sweep := time.NewTimer(interval()), time.Tick(sweepInterval)
+	defer n.offerer.offer(nil)
+	exchange, sweep := time.NewTimer(jitter(n.cfg.Exchange)), time.Tick(sweepInterval)
 	work, leading := n.net.Context(), false
 	for ctx.Err() == nil {
 		changed := n.cfg.Registry.Changed() // before View, so that no change is missed
 		view := n.cfg.Registry.View()
 		n.admit(view)
 		wasLeading := leading
-		if leading = n.cfg.Registry.Leading(); leading {
+		if leading = n.cfg.Registry.Leading() && view.National != nil; leading {
 			if !wasLeading {
 				n.pusher.forgetOffers()
 				n.net.Go(func() { n.exchanger.exchangeWithAll(work) })
 			}
+			n.offerer.offer(view.National)
 			n.pusher.pushNew(view)
+		} else {
+			n.offerer.offer(nil)
 		}
 		select {
 		case <-ctx.Done():
@@ -119,7 +127,7 @@ func (n *Node) Run(ctx context.Context) error {
 		case <-sweep:
 			n.net.Sweep()
 		case <-exchange.C:
-			exchange.Reset(interval())
+			exchange.Reset(jitter(n.cfg.Exchange))
 			if leading {
 				n.net.Go(func() { n.exchanger.exchangeRandomly(work) })
 			}
@@ -135,10 +143,10 @@ type listVersion struct {
 
 // admit derives the admitted peers again if a list has changed.
 func (n *Node) admit(view *registry.View) {
-	if view.National == nil {
-		return
+	lists := map[trust.Province]listVersion{"": {}}
+	if view.National != nil {
+		lists[""] = listVersion{digest: view.National.Digest}
 	}
-	lists := map[trust.Province]listVersion{"": {digest: view.National.Digest}}
 	for code, p := range view.Provinces {
 		if p.List != nil {
 			lists[code] = listVersion{p.List.Digest, p.ListKeysRevoked}
@@ -149,10 +157,15 @@ func (n *Node) admit(view *registry.View) {
 	}
 	n.lists = lists
 	a := admission.Derive(view, n.cfg.Own, n.ID())
-	if !a.Listed {
+	if !a.Listed && !a.Open {
 		n.cfg.Logger.Warn("other provinces reject this node's peer key; check federation.identity, or publish a trust list that names it", "peer", n.ID())
 	}
 	n.net.Admit(a)
+}
+
+// jitter returns d ±20%, which separates nodes that started together.
+func jitter(d time.Duration) time.Duration {
+	return time.Duration(float64(d) * (0.8 + 0.4*rand.Float64()))
 }
 
 // pause waits for d or until ctx ends.

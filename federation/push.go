@@ -151,33 +151,41 @@ const hedge = 3 * time.Second
 
 // push tries the target's peers in turn until one accepts or refuses doc. It reports whether a retry may help.
 func (p *pusher) push(t *target, doc *head.Document) (retry bool) {
+	send := func(ctx context.Context, id peer.ID) attempt {
+		a := attempt{id: id, start: time.Now()}
+		a.err = p.net.Request(ctx, id, wire.HeadProtocol, p.message(t, doc), &a.reply)
+		return a
+	}
+	ids := p.net.PeersOf(t.code)
+	return len(ids) > 0 && !inTurn(p.net.Context(), ids, hedge, send, func(a attempt) bool { return p.record(t, doc, a) })
+}
+
+// inTurn calls try for one peer after another, and reports whether a result was final. It starts the next call after a result that is not
+// final, or after hedge without a result. A final result cancels the other calls.
+func inTurn[R any](ctx context.Context, ids []peer.ID, hedge time.Duration, try func(context.Context, peer.ID) R, final func(R) bool) bool {
 	var group sync.WaitGroup
 	defer group.Wait()
-	ctx, cancel := context.WithCancel(p.net.Context())
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	ids := p.net.PeersOf(t.code)
-	ended := make(chan attempt, len(ids))
+	ended := make(chan R, len(ids))
 	for tried, pending := 0, 0; tried < len(ids) || pending > 0; {
 		var tryNext <-chan time.Time
 		if tried < len(ids) {
-			a := attempt{id: ids[tried], start: time.Now()}
-			group.Go(func() {
-				a.err = p.net.Request(ctx, a.id, wire.HeadProtocol, p.message(t, doc), &a.reply)
-				ended <- a
-			})
+			id := ids[tried]
+			group.Go(func() { ended <- try(ctx, id) })
 			tried, pending = tried+1, pending+1
 			tryNext = time.After(hedge)
 		}
 		select {
-		case a := <-ended:
+		case result := <-ended:
 			pending--
-			if p.record(t, doc, a) {
-				return false
+			if final(result) {
+				return true
 			}
 		case <-tryNext:
 		}
 	}
-	return len(ids) > 0
+	return false
 }
 
 // An attempt is the result of one push to one peer.

@@ -15,7 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/access/login"
 	"github.com/hutong-project/hutong/node/api"
@@ -24,6 +23,7 @@ import (
 	"github.com/hutong-project/hutong/node/keys/keyholder/holdertest"
 	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/node/ops/auditlog"
+	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
@@ -105,7 +105,7 @@ func TestAuditLogWithAHolder(t *testing.T) {
 
 	cfg := trusttest.Must(config.Load(n.ConfigFile))
 	export := func() (r *auditlog.Report, text string) {
-		r, _, err := auditlog.Export(trusttest.Must(node.AuditCheck(cfg, []*sm2sig.PublicKey{key.Public()})), []*sm2sig.PrivateKey{reader},
+		r, _, err := auditlog.Export(trusttest.Must(server.AuditCheck(cfg, []*sm2sig.PublicKey{key.Public()})), []*sm2sig.PrivateKey{reader},
 			func(r *auditlog.Record) error {
 				text += strings.Join(append([]string{r.Entry.Action, r.Entry.Who, r.Entry.Outcome}, r.Entry.About...), ";") + "\n"
 				return nil

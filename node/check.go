@@ -10,19 +10,23 @@ import (
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/server"
 )
 
 // Check opens the files that a configuration names and starts nothing. The error lists each file that is unreadable or exposed to other
 // users. Without a passphrase, the contents of key files are not checked and decrypted is false.
 func Check(cfg *config.Config) (decrypted bool, err error) {
-	if err := CheckSigned(cfg); err != nil {
+	if cfg.Mirror != nil {
+		return false, ErrMirror
+	}
+	if err := server.CheckSigned(cfg); err != nil {
 		return false, err
 	}
-	guard, noGuard := Guard(cfg)
+	guard, noGuard := server.Guard(cfg)
 	if noGuard == nil {
 		defer guard.Close()
 	}
-	if err := checkHeld(guard, SecretFiles(cfg)); err != nil {
+	if err := server.CheckHeld(guard, server.SecretFiles(cfg)); err != nil {
 		return false, err
 	}
 	if err := errors.Join(readable(cfg), checkSignIn(cfg, guard)); err != nil {
@@ -47,7 +51,7 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 	} else if err := checkStorage(cfg, held.storage); err != nil {
 		return false, err
 	}
-	if err := checkHTTPPairs(cfg, guard); err != nil {
+	if err := server.CheckPairs(cfg, guard); err != nil {
 		return false, err
 	}
 	if err := checkFederationTLCP(cfg, guard); err != nil {

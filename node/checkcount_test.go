@@ -1,9 +1,11 @@
 package node_test
 
 import (
+	"bytes"
 	"context"
 	"encoding/hex"
 	"math"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"testing"
@@ -33,7 +35,7 @@ func (w work) matches(want work) bool {
 //
 // Each cluster verifies the signatures of batch and head once, whatever its size. The one exception is a head that arrives at a follower:
 // the follower verifies it before it fetches anything, and the leader does not trust the follower. A node parses a document once when
-// it arrives and once when it is applied from the Raft log.
+// it arrives and once when it is applied from the Raft log. Package changes reads the batch once more, but no verdict waits for that.
 //
 // The test is not parallel, because the probe observes the whole process.
 func TestChecksOfOneRevocation(t *testing.T) {
@@ -75,6 +77,9 @@ func countRevocation(t *testing.T, ctx context.Context, p *pair, a *trusttest.Au
 	var mu sync.Mutex
 	steps := map[string][3]int{}
 	stop := probe.Observe(func(step probe.Step, document []byte) {
+		if bytes.Contains(debug.Stack(), []byte("/node/country/changes.")) {
+			return
+		}
 		mu.Lock()
 		defer mu.Unlock()
 		n := steps[string(document)]

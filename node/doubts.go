@@ -12,6 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // Between two counts a doubtWatch rests for doubtRest, and for doubtShare times the duration of the last count.
@@ -85,7 +86,7 @@ func (w *doubtWatch) count(ctx context.Context) error {
 		}
 		w.counts[code] = next
 		w.gauge.WithLabelValues(string(code)).Set(float64(next.subjects))
-		if next.subjects > 0 {
+		if next.subjects > 0 && p.Entry.Status == national.Admitted { // otherwise no new statement would arrive
 			texts = append(texts, fmt.Sprintf("the status of %d credentials or certificates of %s is in doubt: a trust list or a new session "+
 				"took back events against them. Their authorities must state it again (`hutong issuer doubts`)", next.subjects, code))
 		}

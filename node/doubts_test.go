@@ -4,21 +4,21 @@ import (
 	"bytes"
 	"context"
 	"encoding/hex"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/files/filestest"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/localnet/nodetest"
+	"github.com/hutong-project/hutong/node/mirror/folder"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/offline"
-	"github.com/hutong-project/hutong/trust/offline/bundle"
 	"github.com/hutong-project/hutong/trust/offline/pack"
+	"github.com/hutong-project/hutong/trust/offline/pack/packtest"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -31,10 +31,12 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
-	var token string
+	token, inbox := "", t.TempDir()
 	f := start(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 		{Province: home, Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}}}},
-		{Province: elsewhere, Configure: func(c *config.Config) { token = trusttest.Must(access.AddOperatorToken(c.API.Tokens, "operator")) }},
+		{Province: elsewhere, Configure: func(c *config.Config) {
+			token, c.Federation.Directory = trusttest.Must(access.AddOperatorToken(c.API.Tokens, "operator")), inbox
+		}},
 	}})
 	here, there, p := f.Clusters[0].Nodes[0], f.Clusters[1].Nodes[0], f.Provinces[home]
 	police := p.Authorities[0]
@@ -73,14 +75,11 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 		if len(rows) == 0 || rows[len(rows)-1].Status != statuslog.StatusInDoubt {
 			t.Errorf("the feed has %+v, want it to end in doubt", rows)
 		}
-		var export bytes.Buffer
-		trusttest.Must(there.Client.Export(ctx, token, &export))
-		held := trusttest.Must(offline.Read(&export, f.Chain[0].Digest, now))
-		wants(t, "export", held.Judge(text, verdict.Input{Now: now}), verdict.Indeterminate, verdict.StatusInDoubt)
+		dir := t.TempDir()
+		check(nodetest.Until(ctx, "a new mirror has the doubt", func() (bool, error) { return doubtsByFolder(ctx, there, dir, text) }))
 		response := trusttest.Must(http.Post(there.Client.Base()+"/v1/offline-pack", "application/json", strings.NewReader(`{"provinces":[{"province":"`+string(home)+`"}]}`)))
-		defer response.Body.Close()
-		packed := trusttest.Must(pack.Verify(trusttest.Must(io.ReadAll(response.Body))))
-		wants(t, "pack", packed.Judge(verdict.Request{Credential: text}, pack.Clock{Now: now, Received: now}), verdict.Indeterminate, verdict.AskOnline)
+		packed := trusttest.Must(packtest.Of(response.Body).Judge(verdict.Request{Credential: text}, pack.Clock{Now: now, Received: now}))
+		wants(t, "pack", packed, verdict.Indeterminate, verdict.AskOnline)
 		alarm(true)
 	}
 
@@ -101,7 +100,19 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 	check(f.Clusters[1].PublishNational(ctx, f.National().Raw))
 	wants(t, "under the old head", judge(t, ctx, there, verdict.Request{Credential: text, AcceptStale: true}), verdict.Indeterminate, verdict.EvidenceUnavailable)
 	next := p.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} })
-	update := bundle.Update{Province: home, Head: p.NextHead(trust.TimeOf(time.Now()), nil).Raw, List: next.Raw, Leaves: [][]byte{}, Last: true}
-	trusttest.Must(there.Client.Import(ctx, token, trusttest.Must((&bundle.Line{Update: &update}).Marshal())))
+	check(filestest.NewBase(filestest.Province{National: f.National(), Head: p.NextHead(trust.TimeOf(time.Now()), nil), List: next.Raw}).Write(inbox))
 	inDoubt()
+}
+
+// doubtsByFolder brings a mirror's folder up to date from n, and reports whether it leaves the status of a credential in doubt.
+func doubtsByFolder(ctx context.Context, n *nodetest.Node, dir, credential string) (bool, error) {
+	if err := nodetest.FillFolder(ctx, n.URL(), n.Config.Pin(), dir); err != nil {
+		return false, err
+	}
+	held, err := folder.Open(dir, folder.Config{})
+	if err != nil {
+		return false, err
+	}
+	v := held.Judge(credential, verdict.Input{})
+	return v.Result == verdict.Indeterminate && v.Has(verdict.StatusInDoubt), held.Close()
 }

@@ -17,6 +17,3 @@ type openLink struct {
 func (l openLink) Call(ctx context.Context, _, kind string, request []byte) ([]byte, error) {
 	return l.table.Serve(ctx, l.from, kind, request)
 }
-
-// ProbePort is the watchdog's probe of a TLCP listener.
-var ProbePort = probePort

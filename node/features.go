@@ -1,12 +1,7 @@
 package node
 
 import (
-	"cmp"
-	"context"
-	"errors"
-	"fmt"
-	"slices"
-
+	"github.com/hutong-project/hutong/node/country/catalogue"
 	"github.com/hutong-project/hutong/node/feature"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/httpapi/route"
@@ -14,28 +9,36 @@ import (
 	"github.com/hutong-project/hutong/node/status/feed"
 	"github.com/hutong-project/hutong/node/status/ownlists"
 	"github.com/hutong-project/hutong/node/status/packs"
+	"github.com/hutong-project/hutong/node/status/publish"
 )
 
 // list returns all parts of a node in the order in which they open. A new feature is one more line before the HTTP interface.
 func (s *startup) list() []feature.Feature {
 	return []feature.Feature{
-		step("checking the signed files", s.checkSignature),
-		s.keysFeature(),
-		step("setting up access control", s.openAccess),
+		feature.Step("checking the signed files", s.server.CheckSignature),
+		s.server.GuardFeature(true),
+		feature.Step("opening the keys", s.openKeys),
+		feature.Step("setting up access control", s.server.OpenAccess),
 		s.sessionsFeature(),
-		step("listening for HTTP on api.listen", s.listen), // the most common failure; nothing has been written yet
-		step("setting up api.tls", s.openHTTPS),
-		step("setting up cluster.tls or cluster.tlcp", s.openCertificate),
-		step("setting up federation.tlcp", s.openFederationTLCP),
-		step("setting up TLCP for HTTP, api.console and api.monitor", s.openListeners),
+		feature.Step("listening for HTTP on api.listen", s.listen), // the most common failure; nothing has been written yet
+		feature.Step("setting up api.tls", s.server.OpenHTTPS),
+		feature.Step("setting up cluster.tls or cluster.tlcp", s.openCertificate),
+		feature.Step("setting up federation.tlcp", s.openFederationTLCP),
+		feature.Step("setting up TLCP for HTTP, api.console and api.monitor", s.server.OpenListeners),
 		s.registryFeature(),
-		step("opening the audit log", s.openAudit),
+		feature.Step("opening the audit log", s.openAudit),
 		s.cachesFeature(),
 		s.statusListsFeature(),
+		s.changes.Feature(),
+		s.bulletinsFeature(),
+		s.draftsFeature(),
+		s.countsFeature(),
 		s.recordsFeature(),
 		s.operationsFeature(),
 		s.objectionsFeature(),
 		s.federationFeature(),
+		s.mirrorsFeature(),
+		directoryFeature(),
 		s.upstreamFeature(),
 		s.questionsFeature(),
 		s.verifyingFeature(),
@@ -43,17 +46,16 @@ func (s *startup) list() []feature.Feature {
 		s.issuingFeature(),
 		s.listsFeature(),
 		s.operateFeature(),
+		s.addressesFeature(),
+		s.overviewFeature(),
+		catalogue.Feature(),
 		crls.Feature(),
 		feed.Feature(),
 		packs.Feature(),
+		publish.Feature(),
 		ownlists.Feature(),
-		s.httpFeature(),
+		s.server.HTTPFeature(s.completeHTTP),
 	}
-}
-
-// step returns a feature that only opens something. Node.Close closes it, if necessary.
-func step(name string, open func() error) feature.Feature {
-	return feature.Feature{Step: name, Open: opening(open)}
 }
 
 // opening adapts a method of startup, which needs no Host, to feature.Feature.Open.
@@ -61,69 +63,26 @@ func opening(open func() error) func(*feature.Host) error {
 	return func(*feature.Host) error { return open() }
 }
 
-// together runs several loops as one. If one returns, it stops the others.
-func together(ctx context.Context, loops ...func(context.Context) error) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	ended := make(chan error, len(loops))
-	for _, loop := range loops {
-		go func() { ended <- loop(ctx) }()
-	}
-	var all error
-	for range loops {
-		all = errors.Join(all, <-ended)
-		cancel()
-	}
-	return all
-}
-
-// openFeatures opens the features in order, and keeps those that are on.
+// openFeatures opens the features in order.
 func (s *startup) openFeatures() error {
 	all := s.list()
 	s.cluster.table = feature.Table(all, s.cluster.admit)
-	for _, f := range all {
-		var err error
-		if f.Open != nil {
-			err = f.Open(s.host())
-		}
-		switch {
-		case err == nil:
-			s.features = append(s.features, f)
-		case !errors.Is(err, feature.ErrOff):
-			return fmt.Errorf("%s: %w", cmp.Or(f.Step, "opening a feature"), err)
-		}
+	if err := s.server.OpenFeatures(all, s.offer); err != nil {
+		return err
 	}
 	s.cluster.serving.Store(true)
 	return nil
 }
 
-func (s *startup) host() *feature.Host {
-	return &feature.Host{
-		Config: s.cfg, Registry: s.registry, Members: s.cluster.Members, HeadKeys: s.keys.head, ListSigner: s.keys.lists,
-		Clock: s.clock, Log: s.log, Metrics: s.metrics,
+func (s *startup) offer(h *feature.Host) {
+	h.Registry, h.Members, h.HeadKeys, h.ListSigner = s.registry, s.cluster.Members, s.keys.head, s.keys.lists
+	if s.registry != nil {
+		h.Source = s.registry.Source
 	}
-}
-
-func (n *Node) closeFeatures() (err error) {
-	for _, f := range slices.Backward(n.features) {
-		if f.Close != nil {
-			err = errors.Join(err, f.Close())
-		}
-	}
-	return err
-}
-
-func routesOf(features []feature.Feature, shared *route.Shared) (routes []route.Route) {
-	for _, f := range features {
-		if f.Routes != nil {
-			routes = append(routes, f.Routes(shared)...)
-		}
-	}
-	return routes
 }
 
 // Routes describes every route that a node can serve, whether it is on or off. Their handlers must not be called.
 func Routes() []route.Route {
 	s := &startup{Node: new(Node)}
-	return append(httpapi.Routes(), routesOf(s.list(), route.NewShared(route.Config{}))...)
+	return append(httpapi.Routes(), feature.Routes(s.list(), route.NewShared(route.Config{}))...)
 }

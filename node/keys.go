@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/channel/clustertls"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -72,7 +73,7 @@ func openKeys(cfg *config.Config, guard keyfile.Guard) (held keys, err error) {
 	if slices.ContainsFunc(held.head, func(k *sm2sig.PrivateKey) bool { return k.Public().Equal(held.secret.Public()) }) {
 		return held, errors.New("keys.secret is also a head key; run `hutong province secret add`")
 	}
-	if held.storage, err = openStorageKeys(cfg, guard); err != nil {
+	if held.storage, err = server.OpenStorageKeys(cfg, guard); err != nil {
 		return held, err
 	}
 	held.lists, err = listSigner(cfg, guard, held)

@@ -1,29 +1,21 @@
 package node_test
 
 import (
-	"context"
 	"crypto/tls"
-	"errors"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptrace"
-	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
 	"github.com/hutong-project/hutong/node"
-	"github.com/hutong-project/hutong/node/channel/connect"
 	"github.com/hutong-project/hutong/node/channel/tlcp"
 	"github.com/hutong-project/hutong/node/channel/tlcpcert"
 	"github.com/hutong-project/hutong/node/channel/tlcpcert/tlcpcerttest"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/keys/keyholder"
-	"github.com/hutong-project/hutong/node/keys/keyholder/holdertest"
 	"github.com/hutong-project/hutong/node/localnet/nodetest"
-	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -97,54 +89,5 @@ func TestTLCPListeners(t *testing.T) {
 	cfg.API.Console.TLCP.SignKey = pair.EncryptKey
 	if _, err := node.Check(cfg); err == nil || !strings.Contains(err.Error(), config.ConsoleTLCP) {
 		t.Errorf("Check() with the wrong key = %v, want an error about %s", err, config.ConsoleTLCP)
-	}
-}
-
-// Without the key holder, open connections and the watchdog's probe still work. New connections work when it is back.
-func TestTLCPWithoutTheKeyHolder(t *testing.T) {
-	ca, holder := tlcpcerttest.New(t), holdertest.Start(t)
-	pair := ca.Issue(t, thisMachine)
-	for path, role := range map[string]keyholder.Role{pair.SignKey: keyholder.RoleTLCPSign, pair.EncryptKey: keyholder.RoleTLCPEncrypt} {
-		if err := os.WriteFile(path, trusttest.Must(holder.Client.Import(role, "api", trusttest.Must(tlcpcerttest.LoadKey(path)))), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	pair.OneClientCertificate, pair.SignMessages = true, true // the holder must recognize this form too
-	held := trusttest.Must(tlcpcert.Open(tlcpcert.Config{Paths: pair, LoadKey: func(path string) (*sm2sig.PrivateKey, error) {
-		return holder.Client.Open(trusttest.Must(os.ReadFile(path)))
-	}}))
-	l := trusttest.Must(net.Listen("tcp", "127.0.0.1:0"))
-	server := &http.Server{ConnContext: tlcp.NewContext, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if state, _ := tlcp.FromContext(r.Context()); state.Peer != nil && state.Peer.Encrypt == nil {
-			io.WriteString(w, state.Peer.Sign.SubjectText)
-		}
-	})}
-	go server.Serve(tlcp.NewListener(l, held.ServerConfig(false)))
-	defer server.Close()
-	c := trusttest.Must(connect.TLCP("https://"+l.Addr().String(), held.ClientConfig()))
-	works := func(when string) {
-		if name, err := c.Raw(t.Context(), "/"); !strings.Contains(string(name), "CN=node") {
-			t.Errorf("%s: the handler sees %q, %v", when, name, err)
-		}
-	}
-	works("with the holder")
-	holder.Stop()
-	works("on the open connection")
-	c.Close()
-	if _, err := c.Raw(t.Context(), "/"); !errors.Is(err, tlcp.ErrHandshake) || !strings.Contains(err.Error(), "internal_error") {
-		t.Errorf("a new connection = %v, want internal_error", err)
-	}
-	if err := node.ProbePort(t.Context(), l.Addr().String()); err != nil {
-		t.Errorf("the probe = %v", err)
-	}
-	holder.Restart()
-	works("after the holder's restart")
-
-	hung := trusttest.Must(net.Listen("tcp", "127.0.0.1:0"))
-	defer hung.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
-	defer cancel()
-	if node.ProbePort(ctx, hung.Addr().String()) == nil {
-		t.Error("the probe passes a server that accepts nothing")
 	}
 }

@@ -12,7 +12,7 @@ import (
 )
 
 func (s *startup) signedRequests() *login.Verifier {
-	tokens := s.tokens
+	tokens := s.server.Tokens
 	key := func(certificate trust.Digest) (*sm2sig.PublicKey, error) {
 		p, err := tokens.ByCertificate(certificate)
 		if err != nil {

@@ -13,40 +13,45 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/federation"
-	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/access/openid"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/country/bulletin"
+	"github.com/hutong-project/hutong/node/country/changes"
+	"github.com/hutong-project/hutong/node/country/counts"
+	"github.com/hutong-project/hutong/node/country/drafts"
 	"github.com/hutong-project/hutong/node/feature"
+	"github.com/hutong-project/hutong/node/httpapi/operate"
 	"github.com/hutong-project/hutong/node/httpapi/verifying"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/server"
+	"github.com/hutong-project/hutong/node/services/mirrors"
 	"github.com/hutong-project/hutong/node/services/objections"
 	"github.com/hutong-project/hutong/node/services/records"
 	"github.com/hutong-project/hutong/node/services/upstream"
-	"github.com/hutong-project/hutong/node/status/knownkeys"
 	"github.com/hutong-project/hutong/node/status/statuslists"
 	"github.com/hutong-project/hutong/node/status/subjectkeys"
 )
+
+// ErrMirror is returned for the configuration of a mirror.
+var ErrMirror = errors.New("this is the configuration of a mirror: use `hutong mirror --config`")
 
 // Open starts a node. An error names the step that failed.
 func Open(cfg *config.Config, log *slog.Logger) (*Node, error) {
 	return OpenIn(Environment{}, cfg, log)
 }
 
-// An Environment replaces parts of the machine, for tests and measurements. The zero value replaces nothing.
-type Environment struct {
-	Clock     func() time.Time  // for signing and checking times; timers still use the system clock
-	Network   transport.Network // for HTTP, the cluster, the federation and the licence store
-	KeyRounds int               // see keyfile.Guard.Rounds
-}
+// An Environment replaces parts of the machine, for tests and measurements.
+type Environment = server.Environment
 
 // OpenIn is Open in another environment.
 func OpenIn(env Environment, cfg *config.Config, log *slog.Logger) (*Node, error) {
-	if env.Clock == nil {
-		env.Clock = time.Now
+	if cfg.Mirror != nil {
+		return nil, ErrMirror
 	}
-	s := &startup{Node: &Node{cfg: cfg, log: log, clock: env.Clock}, env: env, metrics: prometheus.NewRegistry(), witnesses: new(witnesses)}
+	s := &startup{Node: &Node{cfg: cfg}, witnesses: new(witnesses)}
+	s.server = server.New(env, cfg, log, s.owner())
+	s.clock, s.metrics = s.server.Clock, s.server.Metrics
 	if err := s.openFeatures(); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -56,10 +61,7 @@ func OpenIn(env Environment, cfg *config.Config, log *slog.Logger) (*Node, error
 // A startup is a Node under construction, with the values that only its features share.
 type startup struct {
 	*Node
-	env        Environment
 	keys       keys
-	tokens     *access.Tokens
-	gate       *access.Gate
 	oidc       *openid.Client // nil without api.oidc
 	metrics    *prometheus.Registry
 	witnesses  *witnesses
@@ -67,38 +69,26 @@ type startup struct {
 	objections *objections.Service
 	upstreams  []*upstream.Store
 	records    *records.Keeper // nil if records are off
+	bulletins  *bulletin.Store
+	drafts     drafts.Board
+	counter    *counts.Counter
 	verifier   *verifying.Handler
-}
-
-func (s *startup) keysFeature() feature.Feature {
-	return feature.Feature{Step: "opening the keys", Open: opening(s.openKeys), Run: func(ctx context.Context) error { return s.holder.run(ctx) }}
+	mirrors    *mirrors.Board
+	changes    changes.Watcher
+	operate    *operate.Handler
 }
 
 func (s *startup) openKeys() (err error) {
-	s.holder = newHolderWatch(s.log, s.metrics)
-	if s.guard, err = observedGuard(s.cfg, s.holder.observe); err != nil {
-		return err
-	}
-	s.guard.Rounds = s.env.KeyRounds
-	files := SecretFiles(s.cfg)
-	s.holder.probe = func() error { return checkHeld(s.guard, files) }
-	s.keys, err = openKeys(s.cfg, s.guard)
-	s.log = withPseudonyms(s.log, s.keys.storage)
+	s.keys, err = openKeys(s.cfg, s.server.Guard)
+	s.server.HideNames(s.keys.storage)
+	s.log = s.server.Log
 	return err
 }
 
-func (s *startup) openAccess() (err error) {
-	api := s.cfg.API
-	if s.tokens, err = access.Open(api.Tokens, access.Options{Signed: s.cfg.Source.Signed, MachineTokensOnly: api.MachineTokensOnly, Clock: s.clock}); err != nil {
-		return err
-	}
-	s.tokens.LogTo(s.log)
-	s.gate, err = access.NewGate(api.Allow, api.Rate.PerSecond, api.Rate.Burst)
-	return err
-}
+func (s *startup) openAudit() error { return s.server.OpenAudit(s.keys.audit, s.registry) }
 
-func (s *startup) listen() (err error) {
-	s.listener, err = transport.OrTCP(s.env.Network).Listen(s.cfg.API.Listen)
+func (s *startup) listen() error {
+	err := s.server.Listen()
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
 		return fmt.Errorf("%w: if this machine is behind a gateway, set its local address with `hutong province move-node --listen`", err)
 	}
@@ -106,7 +96,7 @@ func (s *startup) listen() (err error) {
 }
 
 func (s *startup) openCertificate() (err error) {
-	s.certificate, err = openClusterCertificate(s.cfg, s.guard, s.log)
+	s.certificate, err = openClusterCertificate(s.cfg, s.server.Guard, s.log)
 	return err
 }
 
@@ -120,7 +110,7 @@ func (s *startup) registryFeature() feature.Feature {
 
 func (s *startup) openRegistry() (err error) {
 	c := registryConfig(s.cfg, s.keys, s.witnesses, s.log)
-	c.CompactionDelay, c.Network = compactionDelay, s.env.Network
+	c.CompactionDelay, c.Network = compactionDelay, s.server.Network
 	c.Clock, c.Permit, c.Calls = s.clock, permit(s.cluster.sessions), s.cluster.table
 	c.OfficerOf = officerOf(s.cluster.sessions)
 	if s.certificate != nil {
@@ -159,23 +149,21 @@ func (s *startup) cachesFeature() feature.Feature {
 		Step: "setting up the caches", Open: opening(s.openCaches),
 		Calls: []feature.Call{feature.Serve(callSubjectKey, s.cluster.serveSubjectKey)},
 		Run: func(ctx context.Context) error {
-			return together(ctx, s.ahead.run, s.known.Run, func(ctx context.Context) error { return s.subjects.Run(ctx, &s.cluster) })
+			return feature.Together(ctx, s.server.Known.Run, func(ctx context.Context) error { return s.subjects.Run(ctx, &s.cluster) })
 		},
 	}
 }
 
 func (s *startup) openCaches() (err error) {
 	registry := registryAdapter{s.registry}
-	s.ahead = &readahead{view: registry.View, changed: registry.Changed}
-	s.known = knownkeys.New(registry, s.cfg.Verify.Tables(), s.log.With("part", "knownkeys"))
 	s.subjects, err = subjectkeys.Open(subjectkeys.Config{
-		Dir: filepath.Join(s.cfg.DataDir, "subject-keys"), Guard: s.guard, Own: s.keys.subject,
+		Dir: filepath.Join(s.cfg.DataDir, subjectkeys.Folder), Guard: s.server.Guard, Own: s.keys.subject,
 		Registry: registry, Logger: s.log.With("part", "subjectkeys"),
 	})
 	if err != nil {
 		return err
 	}
-	return errors.Join(s.known.Register(s.metrics), s.metrics.Register(s.subjects.Collector()))
+	return errors.Join(s.server.OpenKnownKeys(registry), s.metrics.Register(s.subjects.Collector()))
 }
 
 func (s *startup) statusListsFeature() feature.Feature {
@@ -190,7 +178,7 @@ func (s *startup) openStatusLists() (err error) {
 	if settings.Roots, err = readRoots(s.cfg, "statusLists.ca", s.cfg.StatusLists.CA); err != nil {
 		return err
 	}
-	settings.TLCP = s.httpPairs[config.StatusListsTLCP].ClientConfig()
+	settings.TLCP = s.server.Pairs[config.StatusListsTLCP].ClientConfig()
 	s.lists = statuslists.New(settings)
 	return nil
 }
@@ -207,15 +195,16 @@ func (s *startup) federationFeature() feature.Feature {
 func (s *startup) openFederation() (err error) {
 	f := s.cfg.Federation
 	c := federation.Config{
-		Listen: f.Listen, Own: s.cfg.Code(), Registry: registryAdapter{s.registry}, SubjectKeys: s.subjects, Allow: f.Ranges(), Via: f.Gateways(),
+		Listen: f.Listen, Own: s.cfg.Code(), Pin: s.cfg.Pin(), Registry: registryAdapter{s.registry}, SubjectKeys: s.subjects,
+		Allow: f.Ranges(), Via: f.Gateways(),
 		Exchange: time.Duration(f.Exchange), Clock: s.clock, Logger: s.log.With("part", "federation"), Registerer: s.metrics,
 	}
-	c.Identity, c.Network = s.keys.identity, s.env.Network
+	c.Identity, c.Network, c.Bulletins = s.keys.identity, s.server.Network, s.bulletins.Serve
 	if s.federationTLCP != nil {
 		c.TLCP = s.federationTLCP
 	}
 	if f.NetworkKey != "" {
-		if c.NetworkKey, err = keyfile.LoadFederationKey(f.NetworkKey, s.guard); err != nil {
+		if c.NetworkKey, err = keyfile.LoadFederationKey(f.NetworkKey, s.server.Guard); err != nil {
 			return err
 		}
 	}

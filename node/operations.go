@@ -39,7 +39,9 @@ func (s *startup) operationsFeature() feature.Feature {
 	return feature.Feature{
 		Step: "setting up the reports", Open: opening(s.openOperations),
 		Calls: []feature.Call{feature.Serve(callVitals, o.serveReport), feature.Serve(callTicket, o.serveTicket)},
-		Run:   func(ctx context.Context) error { return together(ctx, o.history.Run, o.timePublications, o.doubts.run) },
+		Run: func(ctx context.Context) error {
+			return feature.Together(ctx, o.history.Run, o.timePublications, o.doubts.run)
+		},
 	}
 }
 

@@ -52,6 +52,15 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 		if name == "hutong_log_dropped_share" || name == "hutong_services_answers_total" || name == "hutong_authority_silent" { // absent until a compaction, a question or a promise
 			continue
 		}
+		if name == "hutong_suspended_timestamp_seconds" { // TestSuspendedProvinceRaisesItsAlert sees it
+			continue
+		}
+		if name == "hutong_change_warnings" { // absent without a warning; package changes checks it
+			continue
+		}
+		if strings.HasPrefix(name, "hutong_mirrors_") { // absent without mirrors; package mirrors checks them
+			continue
+		}
 		if strings.HasPrefix(name, "hutong_crl_") && strings.HasSuffix(name, "_seconds") { // absent until a fetch fails; TestSlapd sees them
 			continue
 		}

@@ -3,7 +3,6 @@ package node_test
 import (
 	"context"
 	"fmt"
-	"io"
 	"math/big"
 	"net/http"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/offline/pack"
+	"github.com/hutong-project/hutong/trust/offline/pack/packtest"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -23,13 +23,9 @@ func judgeOffline(t *testing.T, n *nodetest.Node, credential string, later time.
 	t.Helper()
 	request := fmt.Sprintf(`{"provinces":[{"province":%q}]}`, home)
 	response := trusttest.Must(http.Post("http://"+n.API()+"/v1/offline-pack", "application/json", strings.NewReader(request)))
-	defer response.Body.Close()
-	p, err := pack.Verify(trusttest.Must(io.ReadAll(response.Body)))
-	if err != nil {
-		t.Fatalf("status %d: %v", response.StatusCode, err)
-	}
+	p := packtest.Of(response.Body)
 	now := trust.TimeOf(time.Now())
-	return p.Judge(verdict.Request{Credential: credential, AcceptStale: true}, pack.Clock{Now: now.Add(later), Received: now})
+	return trusttest.Must(p.Judge(verdict.Request{Credential: credential, AcceptStale: true}, pack.Clock{Now: now.Add(later), Received: now}))
 }
 
 func TestImportedCRLReachesThePack(t *testing.T) {

@@ -17,11 +17,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/node/localnet/nodetest/search"
 	"github.com/hutong-project/hutong/node/ops/auditlog"
+	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/node/services/adapter"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
@@ -148,7 +148,7 @@ func TestStrayCodes(t *testing.T) {
 			t.Fatal(err)
 		}
 		key := f.Provinces[trust.Province(n.Config.Province)].OperatorKey().Public()
-		check := trusttest.Must(node.AuditCheck(trusttest.Must(config.Load(n.ConfigFile)), []*sm2sig.PublicKey{key}))
+		check := trusttest.Must(server.AuditCheck(trusttest.Must(config.Load(n.ConfigFile)), []*sm2sig.PublicKey{key}))
 		if _, _, err := auditlog.Export(check, []*sm2sig.PrivateKey{reader}, func(r *auditlog.Record) error {
 			audit += fmt.Sprintln(r.Entry)
 			return nil

@@ -39,16 +39,16 @@ func (s *startup) openUpstream() error {
 		if err != nil {
 			return err
 		}
-		u, err := upstream.Open(cfg, s.guard)
+		u, err := upstream.Open(cfg, s.server.Guard)
 		if err != nil {
 			return fmt.Errorf("%s: %w", setting, err)
 		}
 		cfg.Name = cmp.Or(cfg.Name, setting)
 		u.Log = s.log.With("part", "store", "store", cfg.Name)
-		if s.env.Network != nil {
-			u.DialWith(s.env.Network.Dial)
+		if s.server.Network != nil {
+			u.DialWith(s.server.Network.Dial)
 		}
-		if files := s.httpPairs[config.StoreTLCP(i)]; files != nil {
+		if files := s.server.Pairs[config.StoreTLCP(i)]; files != nil {
 			u.UseTLCP(files.ClientConfig())
 		} else if roots != nil {
 			u.UseRoots(roots)

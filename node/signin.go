@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -12,10 +11,10 @@ import (
 	"github.com/hutong-project/hutong/node/access/login"
 	"github.com/hutong-project/hutong/node/access/openid"
 	"github.com/hutong-project/hutong/node/access/session"
-	"github.com/hutong-project/hutong/node/channel/apitls"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/feature"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/server"
 )
 
 // clusterKey derives a key from the cluster secret.
@@ -35,9 +34,9 @@ func (s *startup) openSessions() error {
 	if err != nil {
 		return err
 	}
-	c := session.Config{Key: key, Tokens: s.tokens, File: filepath.Join(s.cfg.DataDir, "sign-outs.json"), Announce: s.exchangeSignOuts, Clock: s.clock}
+	c := session.Config{Key: key, Tokens: s.server.Tokens, File: filepath.Join(s.cfg.DataDir, "sign-outs.json"), Announce: s.exchangeSignOuts, Clock: s.clock}
 	if o := s.cfg.API.OIDC; o != nil {
-		provider, err := readOIDC(s.cfg, s.guard)
+		provider, err := readOIDC(s.cfg, s.server.Guard)
 		if err != nil {
 			return err
 		}
@@ -87,21 +86,6 @@ func (c *cluster) serveSignOut(_ context.Context, theirs session.SignOuts) (sess
 	return c.sessions.SignOuts(), err
 }
 
-func (s *startup) openHTTPS() (err error) {
-	t := s.cfg.API.TLS
-	if t == nil {
-		return nil
-	}
-	files := apitls.Config{Certificate: t.Certificate, Key: t.Key, Guard: s.guard, Logger: s.log}
-	if len(t.SelfSigned) > 0 && files.Missing() {
-		if err := apitls.Create(files, t.SelfSigned); err != nil {
-			return err
-		}
-	}
-	s.https, err = apitls.Open(files)
-	return err
-}
-
 // readOIDC reads the files that api.oidc names. The result lacks Key and Clock.
 func readOIDC(cfg *config.Config, guard keyfile.Guard) (c openid.Config, err error) {
 	o := cfg.API.OIDC
@@ -119,16 +103,9 @@ func readOIDC(cfg *config.Config, guard keyfile.Guard) (c openid.Config, err err
 
 // checkSignIn reads the files of api.oidc and api.tls, and creates none.
 func checkSignIn(cfg *config.Config, guard keyfile.Guard) error {
-	api := cfg.API
-	var oidcErr, tlsErr error
-	if api.OIDC != nil {
+	var oidcErr error
+	if cfg.API.OIDC != nil {
 		_, oidcErr = readOIDC(cfg, guard)
 	}
-	if t := api.TLS; t != nil {
-		files := apitls.Config{Certificate: t.Certificate, Key: t.Key, Guard: guard, Logger: slog.New(slog.DiscardHandler)}
-		if len(t.SelfSigned) == 0 || !files.Missing() {
-			_, tlsErr = apitls.Open(files)
-		}
-	}
-	return errors.Join(oidcErr, tlsErr)
+	return errors.Join(oidcErr, server.CheckHTTPS(cfg, guard))
 }

@@ -13,9 +13,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/cryptfs"
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/node/services/records"
-	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
@@ -27,22 +26,12 @@ func StorageKeys(cfg *config.Config) (*atrest.Keys, error) {
 	if len(cfg.Keys.Storage) == 0 {
 		return nil, nil
 	}
-	guard, err := Guard(cfg)
+	guard, err := server.Guard(cfg)
 	if err != nil {
 		return nil, err
 	}
 	defer guard.Close()
-	return openStorageKeys(cfg, guard)
-}
-
-func openStorageKeys(cfg *config.Config, guard keyfile.Guard) (_ *atrest.Keys, err error) {
-	all := make([]*sm2sig.PrivateKey, len(cfg.Keys.Storage))
-	for i, file := range cfg.Keys.Storage {
-		if all[i], err = keyfile.LoadSM2(file, guard); err != nil {
-			return nil, err
-		}
-	}
-	return atrest.NewKeys(all...)
+	return server.OpenStorageKeys(cfg, guard)
 }
 
 // A StorageReport says which storage keys encrypt a data directory.

@@ -7,13 +7,12 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/channel/clustertls"
-	"github.com/hutong-project/hutong/node/channel/tlcpcert"
 	"github.com/hutong-project/hutong/node/channel/tlcpnodes"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/ops/expiry"
+	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
@@ -42,7 +41,7 @@ func (t clusterTLCP) Deadlines() []expiry.Deadline { return t.Cluster.Deadlines(
 // openClusterCertificate returns nil if the cluster uses plain TCP.
 func openClusterCertificate(cfg *config.Config, guard keyfile.Guard, log *slog.Logger) (clusterCertificate, error) {
 	if t := cfg.Cluster.TLCP; t != nil {
-		channel, err := tlcpnodes.OpenCluster(nodePair(cfg, t, guard, log), cfg.Code(), cfg.Node)
+		channel, err := tlcpnodes.OpenCluster(server.Pair(cfg, t, guard, log), cfg.Code(), cfg.Node)
 		if err != nil {
 			return nil, err
 		}
@@ -58,7 +57,7 @@ func openClusterCertificate(cfg *config.Config, guard keyfile.Guard, log *slog.L
 func (s *startup) openFederationTLCP() (err error) {
 	if t := s.cfg.Federation.TLCP; t != nil {
 		adopted := func() *national.Document { return registryAdapter{s.registry}.View().National }
-		s.federationTLCP, err = tlcpnodes.OpenFederation(nodePair(s.cfg, t, s.guard, s.log), s.cfg.Code(), s.cfg.Node, adopted)
+		s.federationTLCP, err = tlcpnodes.OpenFederation(server.Pair(s.cfg, t, s.server.Guard, s.log), s.cfg.Code(), s.cfg.Node, adopted)
 	}
 	return err
 }
@@ -68,22 +67,16 @@ func checkFederationTLCP(cfg *config.Config, guard keyfile.Guard) error {
 	if cfg.Federation.TLCP == nil {
 		return nil
 	}
-	channel, err := tlcpnodes.OpenFederation(nodePair(cfg, cfg.Federation.TLCP, guard, nil), cfg.Code(), cfg.Node, nil)
+	channel, err := tlcpnodes.OpenFederation(server.Pair(cfg, cfg.Federation.TLCP, guard, nil), cfg.Code(), cfg.Node, nil)
 	if err != nil {
 		return err
 	}
 	return cmp.Or(channel.CheckValidity(), channel.CheckIssuer())
 }
 
-func nodePair(cfg *config.Config, t *config.TLCP, guard keyfile.Guard, log *slog.Logger) tlcpcert.Config {
-	return tlcpcert.Config{Paths: *t, Signed: cfg.Source.Signed, Logger: log, LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, guard) }}
-}
-
 // pairDeadlines returns the expiry of the TLCP certificates for HTTP and the federation.
 func (n *Node) pairDeadlines() (all []expiry.Deadline) {
-	for _, s := range n.cfg.HTTPOverTLCP() {
-		all = append(all, n.httpPairs[s.Name].Deadlines(n.cfg.Code())...)
-	}
+	all = n.server.PairDeadlines()
 	if n.federationTLCP != nil {
 		all = append(all, n.federationTLCP.Deadlines(n.cfg.Code())...)
 	}

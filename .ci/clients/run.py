@@ -1,4 +1,4 @@
-"""Tests the Java client, the feed files and both sharing dialects against real nodes.
+"""Tests the Java client and both sharing dialects against real nodes.
 
 Usage: python3 run.py PATH/TO/hutong. Needs a JDK and BouncyCastle ($BOUNCYCASTLE, by default Debian's).
 """
@@ -57,29 +57,12 @@ def against_the_demo(demo):
     token = os.environ["HUTONG_TOKEN"] = (tokens / "officer.token").read_text().strip()
     authority = json.loads(sharing.send(nodes[0] + "/v1/authority", headers={"Authorization": "Bearer " + token}))["authority"]
 
-    export = "feed export 310000 440000 --dir feed --node "
-    hutong(export + nodes[0])
     java("ClientTest", nodes[0], nodes[1], authority, documents)
-    hutong(export + nodes[1])
-    hutong(export + nodes[2])
-    check_feed_files(nodes[0])
 
     lines = sharing.exchanges(steps["sharing"], tokens, documents)
     sharing.play(steps["sharing"]["url"], lines)
     print(f"ok  Python: {len(lines) // 2} exchanges")
     java("SharingTest", steps["sharing"]["url"], stdin="\n".join(lines))
-
-
-def check_feed_files(node):
-    verify = f"feed verify -o json --node {node} --signer"
-    files = sorted(Path("feed").iterdir())
-    counts = [f["manifest"]["count"] for f in json.loads(hutong(f"{verify} 310000 {' '.join(map(str, files))}"))["files"]]
-    assert counts[1:3] == [4, 0] and counts[3] > 0, f"{counts}: want the 4 events of ClientTest once, and those of 广东"
-    hutong(f"{verify} 310000 {files[0]} {files[2]}", code=1)
-    hutong(f"{verify} 440000 {files[3]}", code=1)
-    files[1].write_bytes(files[1].read_bytes().replace(b"revoked", b"valid"))
-    hutong(f"{verify} 310000 {files[1]}", code=1)
-    print("ok  feed files")
 
 
 def free_base_port():
@@ -119,6 +102,7 @@ with tempfile.TemporaryDirectory() as work:
     run(ROOT / "deploy/java/build.sh", ".")
     run("javac", "--release", "8", "-encoding", "UTF-8", "-cp", "hutong-client.jar:" + BOUNCYCASTLE, "-d", "tests",
         *(ROOT / "deploy/java/src/test").rglob("*.java"))
+    java("NearestTest")
     with_an_own_key()
     with running("demo --serve --json") as process:
         against_the_demo(process)

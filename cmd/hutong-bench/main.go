@@ -20,6 +20,9 @@ import (
 )
 
 func main() {
+	if len(os.Args) > 1 && os.Args[1] == asHutong {
+		os.Exit(runHutong(os.Args[2:]))
+	}
 	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := root().ExecuteContext(ctx)
 	switch {
@@ -42,7 +45,7 @@ func root() *cobra.Command {
 		}
 		return nil
 	}
-	c.AddCommand(verify(), registry(), federation(), lists(), hostile(), services(), codes(), photosCommand(), readPhotos(), syncCommand(), tlcpCommand(), compare(), soakCommand(), node(), soakNode(), issuerProcess())
+	c.AddCommand(verify(), registry(), federation(), lists(), mirrorCommand(), hostile(), services(), codes(), photosCommand(), patrolCommand(), readPhotos(), syncCommand(), tlcpCommand(), compare(), soakCommand(), node(), soakNode(), issuerProcess())
 	return c
 }
 

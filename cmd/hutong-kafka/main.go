@@ -49,7 +49,7 @@ func command() *cobra.Command {
 	}
 	help.Install(c)
 	f := c.Flags()
-	f.StringVar(&o.node, "node", "", "address of a node, or of its cluster's load balancer")
+	nodeclient.Flag(f, &o.node, "address of a node, or of its cluster's load balancer")
 	f.StringVar(&o.tokenFile, "token-file", "", "file with an access token of the node")
 	f.StringVar(&o.dir, "dir", "", "directory for the cursors")
 	f.StringSliceVar(&o.brokers, "brokers", nil, "host:port of Kafka brokers")

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"syscall/js"
 
 	"github.com/hutong-project/hutong/trust"
@@ -12,11 +11,11 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/disclosure"
 )
 
-// main defines the global object hutong. Each of its functions takes one object and returns the JSON text of an answer.
+// main defines the global object hutong. See export for how its functions are called, and store for what they need.
 func main() {
 	var e engine
 	js.Global().Set("hutong", map[string]any{
-		"stage": export(e.stage), "commit": export(e.commit), "forget": export(e.forget),
+		"receive": export(receive), "reopen": export(e.reopen), "stage": export(e.stage), "commit": export(e.commit), "forget": export(e.forget),
 		"summary": export(e.summary), "judge": export(e.judge), "sight": export(sight), "show": export(e.show),
 	})
 	select {}
@@ -27,16 +26,37 @@ type engine struct{ current, staged *pack.Verified }
 
 var errNoPack = trust.Refuse(trust.NotReady, "no offline pack")
 
-// stage verifies the pack in {bytes}.
+// receive stores the parts in {bytes}, a node's answer. It returns the signed manifest, the parts that it pins, and how many arrived.
+func receive(arg js.Value) (any, error) {
+	manifest, pinned, arrived, err := pack.Receive(bytesOf(arg))
+	if err != nil {
+		return nil, err
+	}
+	for name, part := range arrived {
+		if err := (store{}).Put(name, part); err != nil {
+			return nil, err
+		}
+	}
+	return map[string]any{"manifest": manifest, "pinned": pinned, "arrived": len(arrived)}, nil
+}
+
+// stage verifies the new manifest in {bytes}, and returns the names in the store that its pack uses.
 func (e *engine) stage(arg js.Value) (any, error) {
 	e.staged = nil
-	v, err := pack.Verify(bytesOf(arg))
+	v, err := pack.Verify(bytesOf(arg), store{})
 	if err == nil && e.current != nil {
 		err = v.CheckFollows(e.current)
 	}
-	if err == nil {
-		e.staged = v
+	if err != nil {
+		return nil, err
 	}
+	e.staged = v
+	return v.Uses(), nil
+}
+
+// reopen puts the stored manifest in {bytes} to use.
+func (e *engine) reopen(arg js.Value) (_ any, err error) {
+	e.current, err = pack.Reopen(bytesOf(arg), store{})
 	return nil, err
 }
 
@@ -66,7 +86,7 @@ func (e *engine) judge(arg js.Value) (any, error) {
 	if e.current == nil {
 		return nil, errNoPack
 	}
-	return e.verdict(arg, false), nil
+	return e.verdict(arg, false)
 }
 
 // show returns {shown, record} for {bytes, clock, page}. The page must store the record, if there is one, before it shows anything.
@@ -74,11 +94,14 @@ func (e *engine) show(arg js.Value) (any, error) {
 	if e.current == nil {
 		return nil, errNoPack
 	}
-	v := e.verdict(arg, true)
+	v, err := e.verdict(arg, true)
+	if err != nil {
+		return nil, err
+	}
 	return map[string]any{"shown": disclosure.Show(v, arg.Get("page").Int()), "record": disclosure.RecordOf(v)}, nil
 }
 
-func (e *engine) verdict(arg js.Value, disclose bool) *verdict.Verdict {
+func (e *engine) verdict(arg js.Value, disclose bool) (*verdict.Verdict, error) {
 	r := verdict.Request{Credential: string(bytesOf(arg)), AcceptStale: true, Disclose: disclose}
 	if at := arg.Get("validAt"); at.Truthy() {
 		r.ValidAt = trust.Time(at.Int())
@@ -91,38 +114,10 @@ func sight(arg js.Value) (any, error) {
 	return formats.Sight(bytesOf(arg), budget.New(verdict.MaxWork, nil))
 }
 
-func bytesOf(arg js.Value) []byte {
-	b := make([]byte, arg.Get("bytes").Length())
-	js.CopyBytesToGo(b, arg.Get("bytes"))
-	return b
-}
+func bytesOf(arg js.Value) []byte { return goBytes(arg.Get("bytes")) }
 
 // clockOf reads times in seconds since 1970.
 func clockOf(arg js.Value) pack.Clock {
 	at := func(name string) trust.Time { return trust.Time(arg.Get("clock").Get(name).Int()) }
 	return pack.Clock{Now: at("now"), Received: at("received"), Latest: at("latest")}
-}
-
-type answer struct {
-	Value  any    `json:"value,omitzero"`
-	Code   string `json:"code,omitzero"` // of a refusal, or "failed"
-	Detail string `json:"detail,omitzero"`
-}
-
-func export(f func(js.Value) (any, error)) js.Func {
-	return js.FuncOf(func(_ js.Value, args []js.Value) any {
-		value, err := f(args[0])
-		a := answer{Value: value}
-		if err != nil {
-			a = answer{Code: "failed", Detail: err.Error()}
-			if refusal, ok := trust.AsRefusal(err); ok {
-				a.Code = string(refusal.Code)
-			}
-		}
-		text, err := json.Marshal(a)
-		if err != nil {
-			return `{"code":"failed"}`
-		}
-		return string(text)
-	})
 }

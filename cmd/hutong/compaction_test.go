@@ -14,11 +14,13 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
+	"github.com/hutong-project/hutong/federation/files"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/offline/bundle"
+	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 // nodeTomorrow CONFIG is `hutong node` with a clock that jumps 25 hours ahead once the working directory has a file "tomorrow".
@@ -46,20 +48,26 @@ func tomorrow() time.Time {
 	return time.Now().Add(25 * time.Hour)
 }
 
-// leaves FILE PROVINCE OUT writes the leaves of a province's log in an export, one per line.
+// leaves NODE PROVINCE OUT writes the leaves of a province's log that a node publishes, one per line.
 func leaves(ts *testscript.TestScript, _ bool, args []string) {
+	ctx, node := context.Background(), files.HTTP(args[0], nil, "")
+	pointer := trusttest.Must(delta.ReadPointer(trusttest.Must(node.Fetch(ctx, delta.PointerName))))
+	base := trusttest.Must(delta.ReadManifest(trusttest.Must(node.Fetch(ctx, delta.BaseName(pointer.Series, pointer.Base)))))
 	var out strings.Builder
-	for line := range strings.Lines(ts.ReadFile(args[0])) {
-		l, err := bundle.Read([]byte(strings.TrimSpace(line)))
-		ts.Check(err)
-		if l.Update == nil || l.Update.Province != trust.Province(args[1]) {
-			continue
+	ts.Check(new(files.Walker).EachPart(ctx, node, base, func(name string, fetch func() ([]byte, error)) error {
+		if n := trusttest.Must(delta.ParseName(name)); n.Province == trust.Province(args[1]) {
+			for _, leaf := range trusttest.Must(delta.ReadSubtree(n.Node, trusttest.Must(fetch()))).Leaves {
+				fmt.Fprintln(&out, base64.StdEncoding.EncodeToString(leaf))
+			}
 		}
-		for _, leaf := range l.Update.Leaves {
-			fmt.Fprintln(&out, base64.StdEncoding.EncodeToString(leaf))
-		}
-	}
+		return nil
+	}))
 	ts.Check(os.WriteFile(ts.MkAbs(args[2]), []byte(out.String()), 0o600))
+}
+
+// carry NODE DIR writes the files of a node to a directory. Unlike a mirror it needs no clock that agrees with the node's.
+func carry(ts *testscript.TestScript, _ bool, args []string) {
+	ts.Check(files.NewWriter(files.WriterConfig{Dir: ts.MkAbs(args[1]), Source: files.HTTP(args[0], nil, "")}).Once(context.Background()))
 }
 
 // without BEFORE AFTER N wants the lines of AFTER to be those of BEFORE in their order, byte for byte, without the first N.

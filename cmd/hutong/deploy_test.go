@@ -105,6 +105,19 @@ func TestUnitStarts(t *testing.T) {
 	mustRun(t, append(args[1:], "--help"))
 }
 
+// A mirror's unit differs from a node's only in what it starts, its memory, and the exit codes that end it.
+func TestMirrorUnit(t *testing.T) {
+	node, mirror := readUnit(t, unitFile), readUnit(t, "../../deploy/hutong-mirror.service")
+	node["Service.RestartPreventExitStatus"] = []string{fmt.Sprint(consensus.ExitStorage, consensus.ExitState, consensus.ExitNewer)}
+	node["Service.ExecStart"] = []string{"/usr/bin/hutong mirror --config /etc/hutong/mirror.yaml"}
+	for key, want := range node {
+		if got := mirror[key]; !strings.HasPrefix(key, "Unit.") && !slices.Equal(got, want) {
+			t.Errorf("%s of the mirror's unit = %q, want %q", key, got, want)
+		}
+	}
+	mustRun(t, append(strings.Fields(mirror["Service.ExecStart"][0])[1:], "--help"))
+}
+
 // mustRun fails the test unless the program succeeds with args.
 func mustRun(t *testing.T, args []string) {
 	t.Helper()
@@ -152,12 +165,19 @@ func TestCompose(t *testing.T) {
 	const between = "between"
 	nodes, addresses := map[string]int{}, map[string]string{}
 	for name, s := range c.Services {
-		province, _, _ := strings.Cut(name, "-")
-		nodes[province]++
 		if s.User != "${HUTONG_USER}" || s.Image != "${HUTONG_IMAGE}" || !s.ReadOnly || s.Privileged ||
 			!slices.Equal(s.CapDrop, []string{"ALL"}) || !slices.Equal(s.SecurityOpt, []string{"no-new-privileges:true"}) {
 			t.Errorf("%s: user %q, image %q, read_only %v, privileged %v, cap_drop %q, security_opt %q, want no privilege", name, s.User, s.Image, s.ReadOnly, s.Privileged, s.CapDrop, s.SecurityOpt)
 		}
+		if name == "mirror" {
+			if want := []string{"mirror:/var/lib/hutong"}; !slices.Equal(s.Volumes, want) || len(s.Networks) != 1 {
+				t.Errorf("the mirror has the volumes %q and the networks %v, want no keys and no network of a cluster", s.Volumes, s.Networks)
+			}
+			mustRun(t, append(s.Command, "--help"))
+			continue
+		}
+		province, _, _ := strings.Cut(name, "-")
+		nodes[province]++
 		if want := []string{"${HUTONG_FOLDER}/" + name + ":/etc/hutong:ro", name + ":/var/lib/hutong"}; !slices.Equal(s.Volumes, want) {
 			t.Errorf("%s: volumes %q, want %q", name, s.Volumes, want)
 		}

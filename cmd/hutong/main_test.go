@@ -132,7 +132,8 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		"seal":       sealDocument,
 		"specimen":   sealSpecimen,
 		"sealed-pdf": sealedPDF,
-		// leaves FILE PROVINCE OUT, without BEFORE AFTER N, follows NODE HOME
+		// leaves NODE PROVINCE OUT, carry NODE DIR, without BEFORE AFTER N, follows NODE HOME
+		"carry":   carry,
 		"follows": follows,
 		"leaves":  leaves,
 		"without": without,

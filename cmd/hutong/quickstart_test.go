@@ -36,6 +36,32 @@ func TestQuickstart(t *testing.T) {
 	playPage(t, string(page), english, nil)
 }
 
+// TestCoordinatorPages runs each page of docs/coordinate by itself. A page that founds no federation continues the quickstart after its
+// fifth step. docs/develop/manual.md has the rules for authors.
+func TestCoordinatorPages(t *testing.T) {
+	tier.Integration.Require(t)
+	start, err := os.ReadFile(quickstart)
+	founded, _, cut := strings.Cut(string(start), "\n## 6. ")
+	pages, _ := filepath.Glob("../../docs/coordinate/*.md")
+	if !cut || len(pages) == 0 {
+		t.Fatalf("found no sixth step in the quickstart, or no pages (error: %v)", err)
+	}
+	for _, file := range pages {
+		t.Run(strings.TrimSuffix(filepath.Base(file), ".md"), func(t *testing.T) {
+			t.Parallel()
+			text, err := os.ReadFile(file)
+			page := string(text)
+			if !strings.Contains(page, "```sh\n") || !strings.Contains(page, "```text\n") {
+				t.Fatalf("the page needs a command and the output that it must print (error: %v)", err)
+			}
+			if !strings.Contains(page, "\nhutong national init ") {
+				page = founded + page
+			}
+			playPage(t, page, english, nil)
+		})
+	}
+}
+
 // playPage runs the commands of a page on free ports, and compares their output with the page's. A comment of the form <!-- then: NAME -->
 // calls a step, for what the page tells a person or another system to do. A block of SQL calls the step "sql".
 func playPage(t *testing.T, page string, setup func(*testscript.Env) error, steps map[string]func(*testscript.TestScript, string)) {
@@ -43,7 +69,7 @@ func playPage(t *testing.T, page string, setup func(*testscript.Env) error, step
 	if err != nil {
 		t.Fatal(err)
 	}
-	if commands := strings.Count(script, "hutong "); commands < 15 || len(shown) < 5 {
+	if commands := strings.Count(script, "hutong "); commands < 5 || len(shown) < 2 {
 		t.Fatalf("%d commands with %d outputs on the page: the test reads the wrong blocks", commands, len(shown))
 	}
 	file := filepath.Join(t.TempDir(), "page.txtar")
@@ -63,15 +89,22 @@ func playPage(t *testing.T, page string, setup func(*testscript.Env) error, step
 	}
 	commands["shows"] = func(ts *testscript.TestScript, neg bool, args []string) {
 		want := shown[number(ts, args[0])]
+		printed := func() string { return ts.ReadFile("stdout") + ts.ReadFile("stderr") }
 		met := within(3*time.Minute, func() bool {
-			if matches(want, ts.ReadFile("stdout")) || again == nil {
+			if matches(want, printed()) || again == nil {
 				return true
 			}
 			eventually(ts, neg, again)
 			return false
 		})
-		if got := ts.ReadFile("stdout"); !met || !matches(want, got) {
+		if got := printed(); !met || !matches(want, got) {
 			ts.Fatalf("the page shows\n%s\nthe command printed\n%s", want, got)
+		}
+		pattern := patternOf(want)
+		for i, value := range pattern.FindStringSubmatch(printed()) {
+			if name := pattern.SubexpNames()[i]; name != "" {
+				ts.Setenv(name, value)
+			}
 		}
 	}
 	commands["step"] = func(ts *testscript.TestScript, _ bool, args []string) {
@@ -85,8 +118,11 @@ var (
 	exitNote   = regexp.MustCompile(`^(.*?) +# exit code (\d)$`)
 	intoFile   = regexp.MustCompile(`^(hutong .*) > (\S+)$`)
 	background = regexp.MustCompile(`^(hutong .*) &$`)
-	readOnly   = regexp.MustCompile(`^hutong (verify|status|crl status) `)
+	readOnly   = regexp.MustCompile(`^hutong (verify|status|(crl|federation) status|national (type list|status|changes|counts|show)) `)
+	onFiles    = regexp.MustCompile(`^(cat|cp|cp -r|mkdir|mv|rm)( \w[\w./-]*)+$|^curl -s --data-binary @[\w./]+ http://127\.0\.0\.1:[\w/-]+$`)
 	assignment = regexp.MustCompile(`^export (\w+)=('[^']*'|[^$' ]\S*)$`)
+	variable   = regexp.MustCompile(`\$[A-Z_]+`)
+	pagePort   = regexp.MustCompile(`\b(7[13579]00|8[13579]0[1-3])\b`)
 	captured   = regexp.MustCompile(`^export (\w+)=\$\((hutong .*)\)$`)
 )
 
@@ -153,7 +189,8 @@ func scriptLine(b *strings.Builder, line string, jobs *[]bool) error {
 		fmt.Fprintf(b, "exec %s\ncp stdout %s\n", m[1], m[2])
 		return nil
 	}
-	if !strings.HasPrefix(line, "hutong ") || strings.ContainsAny(line, "$&|;<>\"\\`") {
+	plain := variable.ReplaceAllString(line, "")
+	if !onFiles.MatchString(line) && (!strings.HasPrefix(line, "hutong ") || strings.ContainsAny(plain, "$&|;<>\"\\`")) {
 		return fmt.Errorf("the page has the command %q, which this test cannot run", line)
 	}
 	if readOnly.MatchString(line) {
@@ -167,7 +204,12 @@ func scriptLine(b *strings.Builder, line string, jobs *[]bool) error {
 
 // matches reports whether the lines that the page shows are those printed. In a line, … stands for anything; alone on
 // a line, for any number of lines. A command may print more after the last line shown, and before the first.
-func matches(shown, printed string) bool {
+func matches(shown, printed string) bool { return patternOf(shown).MatchString(printed) }
+
+// shownVariable matches a quoted $NAME, which stands for a digest or key id that later commands use.
+var shownVariable = regexp.MustCompile(`\\\$([A-Z_]+)`)
+
+func patternOf(shown string) *regexp.Regexp {
 	var pattern strings.Builder
 	pattern.WriteString(`(?m)^`)
 	for line := range strings.Lines(shown) {
@@ -177,22 +219,25 @@ func matches(shown, printed string) bool {
 		}
 		parts := strings.Split(line, "…")
 		for i := range parts {
-			parts[i] = regexp.QuoteMeta(parts[i])
+			parts[i] = shownVariable.ReplaceAllString(regexp.QuoteMeta(parts[i]), "(?P<$1>[0-9a-f]{12,})")
 		}
 		pattern.WriteString(strings.Join(parts, ".*") + "\n")
 	}
-	return regexp.MustCompile(pattern.String()).MatchString(printed)
+	return regexp.MustCompile(pattern.String())
 }
 
 // onFreePorts replaces the page's ports by free ones.
 func onFreePorts(t *testing.T, text string) string {
 	t.Helper()
-	var pairs []string
-	for _, fixed := range []int{7100, 7300} {
-		free := freeBase(t.Fatalf, 3)
-		pairs = append(pairs, strconv.Itoa(fixed), strconv.Itoa(free), strconv.Itoa(fixed+1001), strconv.Itoa(free+1001))
-	}
-	return strings.NewReplacer(pairs...).Replace(text)
+	bases := map[int]int{} // by the page's base port
+	return pagePort.ReplaceAllStringFunc(text, func(digits string) string {
+		port, _ := strconv.Atoi(digits)
+		base := 7000 + port%1000/100*100
+		if bases[base] == 0 {
+			bases[base] = freeBase(t.Fatalf, 3)
+		}
+		return strconv.Itoa(port - base + bases[base])
+	})
 }
 
 func TestQuickstartPageIsRead(t *testing.T) {

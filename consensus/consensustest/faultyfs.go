@@ -190,3 +190,6 @@ func (fs HeldCompactions) Create(name string, category vfs.DiskWriteCategory) (v
 	}
 	return fs.FS.Create(name, category)
 }
+
+// MemFS returns an empty file system in memory, for tests that must not import Pebble.
+func MemFS() vfs.FS { return vfs.NewMem() }

@@ -42,7 +42,7 @@ var ErrWrong = errors.New("the data directory cannot be used")
 type Identity struct {
 	Format   int            `json:"format"`
 	Cluster  trust.Digest   `json:"cluster"`
-	Province trust.Province `json:"province"`
+	Province trust.Province `json:"province,omitzero"` // empty for a mirror, like Node
 	Pin      trust.Digest   `json:"pin"`
 	Node     string         `json:"node"`
 	// Begun is set once Raft has a state here. The directory is then never bootstrapped again, even if that state is lost: a node that

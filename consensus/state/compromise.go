@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math"
 
@@ -44,6 +45,27 @@ func PastHeads(r store.Reader, code trust.Province, session uint64, skip, limit 
 		return nil, fmt.Errorf("reading the earlier heads of %s: %w", code, err)
 	}
 	return heads, nil
+}
+
+// NextListHead returns the first head with the trust list that this cluster had after the given one, or nil. before is the last head that
+// it remembers with the given list, or nil. Session 0 precedes all lists.
+func NextListHead(r store.Reader, code trust.Province, session, number uint64) (before, next *head.Document, err error) {
+	var last []byte
+	later := store.PastHeadKey(code, session, number, math.MaxUint64)
+	err = r.Scan(store.PastHeadKey(code, session, number, 0), store.PastHeadKey(code, math.MaxUint64, 0, 0), func(key, raw []byte) (err error) {
+		if bytes.Compare(key, later) < 0 {
+			last = append(last[:0], raw...)
+			return nil
+		}
+		if next, err = head.Read(raw); err == nil && last != nil {
+			before, err = head.Read(last)
+		}
+		return cmp.Or(err, errEnough)
+	})
+	if err != nil && err != errEnough {
+		return nil, nil, fmt.Errorf("reading the earlier heads of %s: %w", code, err)
+	}
+	return before, next, nil
 }
 
 // rollBackCompromised rolls back each province for which n pins another head than the national list in force.

@@ -10,7 +10,7 @@ import (
 )
 
 // A new session may remove leaves from another province's log. Their adverse events stay in a table of their own, and readers get them
-// as void entries (docs/decisions/0059). Rows are never deleted, so the feed can page through them by number.
+// as void entries (docs/decisions/0059). A cluster never deletes rows, so the feed can page through them by number.
 
 // cutEvent is a row of that table.
 type cutEvent struct {
@@ -36,12 +36,12 @@ func (c *cutEvent) entry() statuslog.Entry {
 	}
 }
 
-func putCut(b *store.Batch, code trust.Province, e *statuslog.Entry, settled bool) {
+func cutRow(code trust.Province, e *statuslog.Entry, settled bool) (key, value []byte) {
 	lower, _ := store.CutKeys(code, uint8(e.Kind), e.Subject, e.Authority)
-	b.Set(store.CutKey(lower, e.Ref.Position, e.Ref.Index, e.Recorded), encode(cutEvent{
+	return store.CutKey(lower, e.Ref.Position, e.Ref.Index, e.Recorded), encode(cutEvent{
 		Position: e.Ref.Position, Index: e.Ref.Index, Recorded: e.Recorded, Authority: e.Authority, Number: e.Number, Operator: e.Operator,
 		Kind: uint8(e.Kind), Subject: e.Subject, Status: uint8(e.Status), Effective: e.Effective, Settled: settled,
-	}))
+	})
 }
 
 // cutAbout returns an authority's rows about a subject that are not marked as settled. An empty authority selects all.
@@ -102,7 +102,7 @@ func keepCut(b *store.Batch, l *statusLog, from uint64) (err error) {
 				}
 			}
 			if e.Adverse() {
-				putCut(b, l.code, &e, false)
+				b.Set(cutRow(l.code, &e, false))
 			}
 		}
 	}
@@ -144,15 +144,16 @@ func settleCut(b *store.Batch, l *statusLog, old logStore, index uint64) error {
 	return nil
 }
 
-// markSettled marks the rows with the authority and subject of e for which settled returns true.
+// markSettled marks the rows with the authority and subject of e for which settled returns true. It leaves reported rows to the
+// upstream, which could otherwise have a row that this registry has seen itself overwritten.
 func markSettled(b *store.Batch, code trust.Province, e *statuslog.Entry, settled func(void *statuslog.Entry) bool) error {
-	rows, err := cutAbout(b, code, e.Authority, e.Kind, e.Subject)
-	for _, void := range rows {
-		if settled(&void) {
-			putCut(b, code, &void, true)
+	lower, upper := store.CutKeys(code, uint8(e.Kind), e.Subject, e.Authority)
+	return scan(b, lower, upper, func(key []byte, c *cutEvent) error {
+		if void := c.entry(); !c.Settled && !store.IsReportedCut(key) && settled(&void) {
+			b.Set(cutRow(code, &void, true))
 		}
-	}
-	return err
+		return nil
+	})
 }
 
 // withCut adds an authority's cut events about a subject to its entries from the log, unless the log has them again. An empty authority

@@ -49,8 +49,8 @@ type storedList struct {
 }
 
 func newStoredList(compressed []byte, f *Facts, roots []*certs.Certificate) *storedList {
-	read := func() (*list.Document, error) { return ReadList(compressed) }
-	return &storedList{list.Hold(read, &f.Summary, &f.Findings, roots), f, compressed}
+	source := list.Source{Read: func() ([]byte, error) { return DecompressList(compressed) }, Keep: newBlocks}
+	return &storedList{list.Hold(source, &f.Summary, &f.Findings, roots), f, compressed}
 }
 
 // put writes a list and its facts.
@@ -61,10 +61,10 @@ func (l *storedList) put(b *store.Batch) {
 
 func (l *storedList) putFacts(b *store.Batch) { b.Set(store.FactsKey(l.Province), encode(l.facts)) }
 
-// under returns a copy of the list with new findings.
+// under returns a copy of the list with new findings, which may lack the index.
 func (l *storedList) under(f *list.Findings, roots []*certs.Certificate) *storedList {
 	facts := *l.facts
-	facts.Findings = *f
+	facts.Findings = f.WithIndexOf(&l.Findings)
 	return newStoredList(l.compressed, &facts, roots)
 }
 

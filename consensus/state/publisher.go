@@ -18,6 +18,7 @@ func (w *Publisher) Announce() {
 
 // Publish makes applied and v the newest snapshot, and takes ownership of v. It returns the error from closing the previous snapshot.
 func (w *Publisher) Publish(applied *registry.View, v *store.View) error {
+	limitGarbage(applied)
 	next := newSnapshot(applied, v, &w.s.lists)
 	w.s.mu.Lock()
 	old := w.s.newest
@@ -29,6 +30,24 @@ func (w *Publisher) Publish(applied *registry.View, v *store.View) error {
 		return nil
 	}
 	return old.release()
+}
+
+// From manyAnchors on, the compressed trust lists are most of an idle node's heap, and should not take twice their size.
+const (
+	manyAnchors     = 20_000
+	garbageWithMany = 40 // percent
+)
+
+func limitGarbage(v *registry.View) {
+	var anchors uint64
+	for _, p := range v.Provinces {
+		if p.List != nil {
+			anchors += p.List.Counting + p.List.Refused
+		}
+	}
+	if anchors >= manyAnchors {
+		store.LimitGarbage(garbageWithMany)
+	}
 }
 
 // Show derives the views of the newest snapshot again, after another input of the show function has changed.

@@ -160,11 +160,30 @@ func (s *Source) Subtree(p trust.Province, generation, size uint64, level uint, 
 	return readSubtree(v, p, generation, size, level, index, maxBytes)
 }
 
+// SubtreeRoot returns the root of the 2^level adopted leaves of p's log that start at index·2^level. It is zero for another generation,
+// or if the log lacks one of them.
+func (s *Source) SubtreeRoot(p trust.Province, generation uint64, level uint, index uint64) (trust.Digest, error) {
+	d := s.Reading()
+	defer d.Close()
+	province := d.View.Provinces[p]
+	if province == nil || province.Log.Generation != generation || index >= province.Log.Size>>level {
+		return trust.Digest{}, nil
+	}
+	return logStore{p, generation}.nodes(d.Store())(level, index)
+}
+
 // Compaction returns the signed statement that started a generation of p's log, or nil. All adopted statements are kept.
 func (s *Source) Compaction(p trust.Province, generation uint64) ([]byte, error) {
 	d := s.Reading()
 	defer d.Close()
 	return d.Store().Load(store.CompactionKey(p, generation))
+}
+
+// CutEvents is Reading.CutEvents.
+func (s *Source) CutEvents(p trust.Province) ([]statuslog.Entry, error) {
+	d := s.Reading()
+	defer d.Close()
+	return d.CutEvents(p)
 }
 
 // StatusListRaw returns the stored, signed copy of a province's status list and its SM3, or nil.
@@ -173,6 +192,20 @@ func (s *Source) StatusListRaw(p trust.Province, address string) (raw []byte, di
 	defer d.Close()
 	held, err := StatusListAt(d.Store(), p, address)
 	return held.Raw, held.Digest, err
+}
+
+// StatusListDigests returns the SM3 of each stored status list of a province, by address.
+func (s *Source) StatusListDigests(p trust.Province) (map[string]trust.Digest, error) {
+	d := s.Reading()
+	defer d.Close()
+	all := map[string]trust.Digest{}
+	lower, upper := store.StatusLists(p)
+	return all, d.Store().Scan(lower, upper, func(key, value []byte) error {
+		var digest trust.Digest
+		copy(digest[:], value)
+		all[store.StatusListAddress(key)] = digest
+		return nil
+	})
 }
 
 // StatusList is like Reading.StatusList and also returns the SM3 of the stored copy, even if that copy is no longer valid.

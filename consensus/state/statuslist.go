@@ -33,6 +33,7 @@ func (p *province) keepStatusList(b *store.Batch, c *KeepStatusList) error {
 	if p.list == nil || p.list.Digest != c.List || held.Digest != c.Before {
 		return errMoved
 	}
+	p.unseen = true // tells the readers of views to look at the status lists
 	key := store.StatusListKey(c.Province, c.Address)
 	if len(c.Raw) == 0 {
 		b.Delete(key)

@@ -14,8 +14,8 @@ import (
 const (
 	// MaxRequest bounds a request: the largest command of the registry and its framing.
 	MaxRequest = 24<<20 + 1<<10
-	// maxResponse bounds the response to a call. A full page of records of use must fit.
-	maxResponse = 2 << 20
+	// maxResponse bounds the response to a call. A full page of records of use must fit, and a bulletin.
+	maxResponse = 4 << 20
 )
 
 // ErrNotReached is returned when a call did not reach the member: it had no effect.

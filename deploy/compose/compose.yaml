@@ -1,4 +1,4 @@
-# A federation of three provinces with three nodes each, on one machine, to try things out: deploy/compose/up.sh makes
+# A federation of three provinces with three nodes each and a mirror, on one machine, to try things out: deploy/compose/up.sh makes
 # the keys and configurations, sets the variables below and starts it. In production each node has its own machine.
 #
 # The nodes of a province share an isolated network for cluster traffic. All nodes share the network
@@ -9,12 +9,12 @@
 #   HUTONG_FOLDER  directory with a subdirectory for each node: node.yaml and the keys that it holds
 #   HUTONG_SECRETS a directory in memory, with the nodes' passphrase of each province
 #   HUTONG_NET     first two bytes of the networks' addresses; the configurations name the same
+#   HUTONG_PIN     the digest of the national list, which the mirror trusts
 #   HUTONG_USER    numeric user and group that own the files in HUTONG_FOLDER
 
-x-node: &node
+x-confined: &confined
   image: ${HUTONG_IMAGE}
   user: ${HUTONG_USER}
-  command: [node, --config, /etc/hutong/node.yaml]
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
@@ -23,6 +23,10 @@ x-node: &node
   logging:
     driver: json-file
     options: {max-size: 10m, max-file: "3"}
+
+x-node: &node
+  <<: *confined
+  command: [node, --config, /etc/hutong/node.yaml]
 
 services:
   shanghai-1:
@@ -160,6 +164,30 @@ services:
       retries: 3
       start_period: 60s
 
+  # A verifier for a city of 浙江. It has no keys and no files but its own data. See docs/operate/mirror.md.
+  mirror:
+    <<: *confined
+    command:
+      - mirror
+      - --national=${HUTONG_PIN:-}
+      - --province=330000
+      - --upstream=http://${HUTONG_NET}.0.21:8100
+      - --upstream=http://${HUTONG_NET}.0.22:8100
+      - --upstream=http://${HUTONG_NET}.0.23:8100
+      - --dir=/var/lib/hutong/mirror
+      - --listen=0.0.0.0:8201
+    mem_limit: 512m
+    volumes: ["mirror:/var/lib/hutong"]
+    ports: ["127.0.0.1::8201"]
+    networks:
+      between: {ipv4_address: "${HUTONG_NET}.0.41"}
+    healthcheck:
+      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8201"]
+      interval: 10s
+      timeout: 8s
+      retries: 3
+      start_period: 60s
+
 networks:
   between:
     ipam: {config: [{subnet: "${HUTONG_NET}.0.0/24"}]}
@@ -183,6 +211,7 @@ volumes:
   guangdong-1:
   guangdong-2:
   guangdong-3:
+  mirror:
 
 secrets:
   shanghai: {file: "${HUTONG_SECRETS}/shanghai"}

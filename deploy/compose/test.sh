@@ -130,7 +130,7 @@ healthy() {
   local states
   states=$(containers -a | xargs docker inspect -f '{{.State.Health.Status}}' | sort | uniq -c | tr -s ' ')
   printf '%s\n' "$states"
-  [ "$states" = " 9 healthy" ]
+  [ "$states" = " 10 healthy" ]
 }
 
 if [ -z "${HUTONG_BINARY:-}" ]; then
@@ -153,13 +153,13 @@ export HUTONG_PASSPHRASE HUTONG_TOKEN
 issue() { hutong issuer issue --dir "$dir/police" --type 11100000000013338W011; }
 issue >"$work/kept.txt"
 issue >"$work/later.txt"
-for node in zhejiang-1 guangdong-1; do
+for node in zhejiang-1 guangdong-1 mirror; do
   judged 0 "$dir/licence.txt" "$node"
 done
 
 say "revoking it in shanghai"
 hutong issuer revoke --dir "$dir/police" --node "$(address shanghai-1)" --code "$dir/licence.txt" --reason 违法
-for node in shanghai-2 zhejiang-1 zhejiang-2 zhejiang-3 guangdong-1; do
+for node in shanghai-2 zhejiang-1 zhejiang-2 zhejiang-3 guangdong-1 mirror; do
   judged 1 "$dir/licence.txt" "$node"
 done
 judged 0 "$work/kept.txt" zhejiang-1
@@ -180,11 +180,11 @@ done
 say "zhejiang is led by $(leaderOf "${others[@]}")"
 say "revoking another one in shanghai"
 hutong issuer revoke --dir "$dir/police" --node "$(address shanghai-1)" --code "$work/later.txt" --reason 违法
-for node in "${others[@]}"; do
+for node in "${others[@]}" mirror; do
   judged 1 "$work/later.txt" "$node"
 done
 
 say "starting $leader again"
 bounded docker start "$(container "$leader")" >/dev/null
 eventually 0 healthy
-say "all nine are healthy"
+say "the nine nodes and the mirror are healthy"

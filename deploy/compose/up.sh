@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Brings up a federation of three provinces with three nodes each in containers, issues a credential in one province and
+# Brings up a federation of three provinces with three nodes each and a mirror in containers, issues a credential in one province and
 # verifies it in all of them. "down" removes the federation.
 #
 #   deploy/compose/up.sh [DIR]        makes DIR (default: hutong-compose in the temporary directory) and starts
@@ -125,12 +125,14 @@ found() {
   for province in "${provinces[@]}"; do
     read -r name code net tens <<<"$province"
     hutong province list sign --dir "$dir/$name" --key "$dir/$name/keys/list-1.pem" --yes
-    # Raft uses the province's own network. HTTP also accepts this machine.
-    hutong province pack --dir "$dir/$name" --out "$dir/nodes" --container --allow "$HUTONG_NET.0.1/32" \
+    # Raft uses the province's own network. HTTP also accepts this machine and the mirror.
+    hutong province pack --dir "$dir/$name" --out "$dir/nodes" --container --allow "$HUTONG_NET.0.1/32,$HUTONG_NET.0.41/32" \
       --cluster-host "$HUTONG_NET.$net.11,$HUTONG_NET.$net.12,$HUTONG_NET.$net.13"
     hutong province node-passphrase --dir "$dir/$name" >"$HUTONG_SECRETS/$name"
     for i in 1 2 3; do mv "$dir/nodes/node-$i" "$dir/nodes/$name-$i"; done
   done
+  sed -n 's/^nationalPin: */HUTONG_PIN=/p' "$dir/nodes/zhejiang-1/node.yaml" >>"$dir/compose.env"
+  load
   if [ "$(id -u)" -eq 0 ]; then
     chown -R "$HUTONG_USER" "$dir/nodes" "$HUTONG_SECRETS"/{shanghai,zhejiang,guangdong}
   fi
@@ -146,6 +148,7 @@ start() {
       printf '%s-%s http://%s\n' "$name" "$i" "$(compose port "$name-$i" 8100)" >>"$dir/addresses"
     done
   done
+  printf 'mirror http://%s\n' "$(compose port mirror 8201)" >>"$dir/addresses"
 }
 
 # address prints the address of one node; nodes prints --node and the address of all.
@@ -165,9 +168,10 @@ publish() {
   local all name
   mapfile -t all < <(nodes)
   hutong status "${all[@]}" --wait 60s >/dev/null
+  read -r name _ <<<"${provinces[0]}"
+  again hutong national publish --dir "$dir/national" --node "$(address "$name-1")"
   for province in "${provinces[@]}"; do
     read -r name _ <<<"$province"
-    again hutong national publish --dir "$dir/national" --node "$(address "$name-1")"
     again hutong province list publish --dir "$dir/$name" --node "$(address "$name-1")"
   done
   hutong status --ready "${all[@]}" --wait 60s >/dev/null
@@ -208,7 +212,7 @@ say "building the image"
 image
 say "making keys, lists and configurations in $dir"
 found >"$dir/founding.log"
-say "starting nine nodes as project $HUTONG_PROJECT"
+say "starting nine nodes and a mirror as project $HUTONG_PROJECT"
 start
 publish
 judge

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -22,7 +23,10 @@ import (
 // The module is only downloaded, for its api/openapi-spec.
 const schemaModule, schemaSum = "k8s.io/kubernetes@v1.34.1", "h1:F3p8dtpv+i8zQoebZeK5zBqM1g9x1aIdnA5vthvcuUk="
 
-var manifest = string(trusttest.Must(os.ReadFile("hutong.yaml")))
+var (
+	manifest        = string(trusttest.Must(os.ReadFile("hutong.yaml")))
+	mirrorDocuments = strings.Split(string(trusttest.Must(os.ReadFile("mirror.yaml"))), "\n---\n")
+)
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -97,12 +101,12 @@ func TestKubernetes(t *testing.T) {
 	}
 	secrets.Items = append(secrets.Items, passphrase)
 	documents := strings.Split(manifest, "\n---\n")
-	var set statefulSet
+	var set workload
 	decode(t, documents[0], &set)
 
 	t.Run("published schemas", func(t *testing.T) {
 		validate := schemas(t)
-		for _, d := range append(documents, string(raw.Items[0])) {
+		for _, d := range slices.Concat(documents, mirrorDocuments, []string{string(raw.Items[0])}) {
 			must(t, validate(d))
 		}
 		for from, to := range map[string]string{"fsGroup:": "fsgroup:", "replicas: 3": "replicas: three", ", mountPath: /var/lib/hutong": "", "apps/v1": "apps/v2"} {

@@ -14,11 +14,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-type statefulSet struct {
+// A workload is a StatefulSet or a Deployment.
+type workload struct {
 	Spec struct {
 		ServiceName string
 		Template    struct{ Spec podSpec }
@@ -45,7 +47,7 @@ type probe struct{ Exec struct{ Command []string } }
 
 // testPods imitates a kubelet with Docker. It takes the user, mounts, arguments, probes and DNS names from the manifest. It then
 // replaces two pods, which swap their IP addresses.
-func testPods(t *testing.T, set statefulSet, secrets []secret, dockerfile string) {
+func testPods(t *testing.T, set workload, secrets []secret, dockerfile string) {
 	if os.Geteuid() != 0 || exec.Command("docker", "version").Run() != nil {
 		t.Skip("needs root and a Docker engine")
 	}
@@ -59,12 +61,8 @@ func testPods(t *testing.T, set statefulSet, secrets []secret, dockerfile string
 	t.Cleanup(func() { run(t, "docker", "network", "rm", id) })
 
 	start := func(pod string) (ip string) {
-		args := []string{"run", "-d", "--name", id + pod, "--network", id, "--network-alias", pod + "." + set.Spec.ServiceName, "--read-only", "--cap-drop", "ALL",
-			"--user", fmt.Sprint(spec.SecurityContext.RunAsUser, ":", spec.SecurityContext.RunAsGroup), "-p", "127.0.0.1::8100"}
-		for _, m := range container.VolumeMounts {
-			args = append(args, "-v", spec.volume(t, pod, m.Name, secrets)+":"+m.MountPath)
-		}
-		args = append(args, id)
+		args := []string{"run", "-d", "--name", id + pod, "--network", id, "--network-alias", pod + "." + set.Spec.ServiceName, "-p", "127.0.0.1::8100"}
+		args = append(append(args, spec.flags(t, pod, secrets)...), id)
 		for _, arg := range container.Args {
 			args = append(args, strings.ReplaceAll(arg, "$(POD)", pod))
 		}
@@ -81,12 +79,7 @@ func testPods(t *testing.T, set statefulSet, secrets []secret, dockerfile string
 	}
 	var before []string
 	for _, pod := range pods {
-		t.Cleanup(func() {
-			if log, _ := exec.Command("docker", "logs", "--tail", "10", id+pod).CombinedOutput(); t.Failed() {
-				t.Logf("%s:\n%s", pod, log)
-			}
-			run(t, "docker", "rm", "-f", id+pod)
-		})
+		t.Cleanup(func() { remove(t, id+pod) })
 		before = append(before, start(pod))
 		passes(container.StartupProbe, pod) // the first pod is alone and not ready, and must not be killed for that
 		passes(container.LivenessProbe, pod)
@@ -103,6 +96,46 @@ func testPods(t *testing.T, set statefulSet, secrets []secret, dockerfile string
 	}
 	passes(container.ReadinessProbe, pods...)
 	publish("province list publish --dir shanghai", pods[0])
+	testMirror(t, id, "http://"+pods[0]+"."+set.Spec.ServiceName+":8100")
+}
+
+// testMirror runs the pod of the mirror's Deployment. id names the image and the network. Its home stays unreachable.
+func testMirror(t *testing.T, id, upstream string) {
+	var deployment workload
+	var settings struct{ Data map[string]string }
+	decode(t, mirrorDocuments[0], &deployment)
+	decode(t, mirrorDocuments[1], &settings)
+	spec, name := deployment.Spec.Template.Spec, id+"mirror"
+	container := spec.Containers[0]
+
+	token := secret{Data: map[string][]byte{"token": []byte(hutong(t, "province mirror add --dir shanghai --region 310115 pudong"))}}
+	token.Metadata.Name = "hutong-mirror"
+	pin := trusttest.Must(config.Parse(trusttest.Must(os.ReadFile("compose/node-1/node.yaml")))).NationalPin
+	filled := strings.NewReplacer("upstreams: [https://nodes.sh.example", "upstreams: ["+upstream, "nodes.sh.example", "127.0.0.1:1", "NATIONAL-DIGEST", pin)
+	must(t, os.WriteFile(filepath.Join(spec.volume(t, "mirror", "settings", nil), "mirror.yaml"), []byte(filled.Replace(settings.Data["mirror.yaml"])), 0o644))
+
+	t.Cleanup(func() { remove(t, name) })
+	run(t, "docker", slices.Concat([]string{"run", "-d", "--name", name, "--network", id}, spec.flags(t, "mirror", []secret{token}), []string{id}, container.Args)...)
+	for _, p := range []probe{container.LivenessProbe, container.ReadinessProbe} {
+		eventually(t, "docker", append([]string{"exec", name}, p.Exec.Command...)...)
+	}
+}
+
+// flags returns the flags of `docker run` that give a container the pod's user and volumes, and no privilege.
+func (s podSpec) flags(t *testing.T, pod string, secrets []secret) []string {
+	all := []string{"--read-only", "--cap-drop", "ALL", "--user", fmt.Sprint(s.SecurityContext.RunAsUser, ":", s.SecurityContext.RunAsGroup)}
+	for _, m := range s.Containers[0].VolumeMounts {
+		all = append(all, "-v", s.volume(t, pod, m.Name, secrets)+":"+m.MountPath)
+	}
+	return all
+}
+
+// remove removes a container. After a failure it shows the end of its log.
+func remove(t *testing.T, name string) {
+	if log, _ := exec.Command("docker", "logs", "--tail", "10", name).CombinedOutput(); t.Failed() {
+		t.Logf("%s:\n%s", name, log)
+	}
+	run(t, "docker", "rm", "-f", name)
 }
 
 // volume returns a pod's directory for a Secret or a claim, with the owners and modes that a kubelet sets.
@@ -110,7 +143,7 @@ func (s podSpec) volume(t *testing.T, pod, name string, secrets []secret) string
 	dir, group := trusttest.Must(filepath.Abs(filepath.Join(pod, name))), s.SecurityContext.FSGroup
 	must(t, errors.Join(os.MkdirAll(dir, 0o700), os.Chown(dir, 0, group), os.Chmod(dir, 0o775|fs.ModeSetgid)))
 	for _, v := range s.Volumes {
-		if v.Name != name {
+		if v.Name != name || v.Secret.SecretName == "" {
 			continue
 		}
 		for file, content := range secrets[slices.IndexFunc(secrets, func(s secret) bool { return s.Metadata.Name == v.Secret.SecretName })].Data {

@@ -48,6 +48,7 @@ func startNodes(t *testing.T, nodes int, rate config.Rate) *nodetest.Federation 
 		Province: "310000", Nodes: nodes, Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
 		Configure: func(c *config.Config) {
 			c.API.TrustedProxies, c.API.Allow, c.API.Rate = []string{"127.0.0.1/32"}, []string{"127.0.0.0/30"}, rate
+			c.API.Followers = &[]string{"127.0.0.1/32"}
 		},
 	}}}))
 	t.Cleanup(func() { _ = f.Close() })

@@ -43,8 +43,20 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "Authorities keep getting busy.", summary_zh: "发证机关的提交持续因繁忙被拒。"}
 
+      - alert: HutongSuspended
+        expr: max by (job, status, reason) (hutong_suspended_timestamp_seconds)
+        labels: {severity: critical}
+        annotations:
+          summary: "The coordinator has suspended or withdrawn this province."
+          summary_zh: "国家协调方已暂停本省或让本省退出。"
+          since: "{{ $value | humanizeTimestamp }}"
+
+      # Nobody here can mend a province that is suspended or withdrawn, so no alert is about one. A suspended cluster receives no data.
       - alert: HutongProvinceStale
-        expr: min by (job, province) (hutong_head_age_seconds) > 900
+        expr: >
+          min by (job, province) (hutong_head_age_seconds) > 900
+          unless on (job, province) hutong_province_admitted == 0
+          unless on (job) hutong_suspended_timestamp_seconds
         for: 1m
         labels: {severity: warning}
         annotations: {summary: "A province's data is over 15 minutes old.", summary_zh: "某省数据滞后超过 15 分钟。"}
@@ -56,13 +68,25 @@ groups:
         annotations: {summary: "An authority has stopped reporting. Its credentials are undecided.", summary_zh: "某签发机关停止报送，其证照无法判定。"}
 
       - alert: HutongAnchorsRefused
-        expr: min by (job, province) (hutong_anchors_refused) > 0
+        expr: min by (job, province) (hutong_anchors_refused) > 0 unless on (job, province) hutong_province_admitted == 0
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "An anchor is rejected, or its CA is revoked. Its credentials fail.", summary_zh: "某信任锚被拒绝或其 CA 已被吊销，其证照无法通过核验。"}
 
+      - alert: HutongForeignAnchor
+        expr: max by (job, province) (hutong_change_warnings{kind="foreign-name"}) unless on (job, province) hutong_province_admitted == 0
+        labels: {severity: critical}
+        annotations: {summary: "An anchor has the name or code of a ministry or another province.", summary_zh: "某信任锚使用了部委或外省的名称或代码。"}
+
+      - alert: HutongSuspiciousChange
+        expr: max by (job, province, kind) (hutong_change_warnings{kind!="foreign-name"}) unless on (job, province) hutong_province_admitted == 0
+        labels: {severity: warning}
+        annotations: {summary: "A province's trust list or revocations look wrong.", summary_zh: "某省的信任清单或吊销情况可疑。"}
+
       - alert: HutongProvinceDisputed
-        expr: hutong_equivocation == 1 or hutong_log_diverged == 1 or hutong_list_shrunk == 1 or hutong_log_dropped_share > 0.5
+        expr: >
+          (hutong_equivocation == 1 or hutong_log_diverged == 1 or hutong_list_shrunk == 1 or hutong_log_dropped_share > 0.5)
+          unless on (job, province) hutong_province_admitted == 0
         labels: {severity: critical}
         annotations: {summary: "A province's data conflicts or shrank. Call the coordinator.", summary_zh: "某省数据矛盾或缩减，请联系国家协调方。"}
 
@@ -74,7 +98,7 @@ groups:
 
       # A new session leaves statuses in doubt until the province has published its leaves again.
       - alert: HutongStatusInDoubt
-        expr: hutong_statuses_in_doubt > 0
+        expr: hutong_statuses_in_doubt > 0 unless on (job, province) hutong_province_admitted == 0
         for: 5m
         labels: {severity: critical}
         annotations: {summary: "Revocations of a province no longer count. Call that province.", summary_zh: "某省的吊销记录不再被采信，请联系该省。"}
@@ -184,3 +208,24 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "A node's key holder does not work.", summary_zh: "节点的密钥保管程序不能工作。"}
+
+      # A mirror behind a one-way gate never reports, so "never" raises no alert.
+      - alert: HutongMirrorSilent
+        expr: time() - max by (job, mirror) (hutong_mirrors_heard_timestamp_seconds > 0) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "A mirror has stopped reporting.", summary_zh: "有镜像节点停止报告。"}
+
+      - alert: HutongMirrorBehind
+        expr: min by (job, mirror) (hutong_mirrors_lag_seconds) > 60 or min by (job, mirror) (hutong_mirrors_lacking_provinces) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "A mirror lags behind the province's nodes.", summary_zh: "有镜像节点落后于本省节点。"}
+
+      - alert: HutongMirrorRecords
+        expr: >
+          max by (job, mirror) (hutong_mirrors_records_waiting_seconds) > 3600
+          or max by (job, mirror) (increase(hutong_mirrors_records_lost_total[1h])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "A mirror cannot deliver its records of use.", summary_zh: "有镜像节点的用证记录无法送达。"}

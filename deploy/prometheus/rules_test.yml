@@ -44,6 +44,54 @@ tests:
             exp_annotations: {summary: "The nodes disagree.", summary_zh: "各节点的数据不一致。"}
   - interval: 1m
     input_series:
+      - {series: 'hutong_suspended_timestamp_seconds{job="hutong", status="suspended", reason="audit"}', values: _x60 3600x60}
+      - {series: 'hutong_head_age_seconds{job="hutong", province="330000"}', values: 0x70 901x50}
+    alert_rule_test:
+      - {alertname: HutongSuspended, eval_time: 59m}
+      - {alertname: HutongProvinceStale, eval_time: 90m}
+      - alertname: HutongSuspended
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, status: suspended, reason: audit, severity: critical}
+            exp_annotations:
+              summary: "The coordinator has suspended or withdrawn this province."
+              summary_zh: "国家协调方已暂停本省或让本省退出。"
+              since: "1970-01-01 01:00:00 +0000 UTC"
+  - interval: 1m
+    input_series:
+      - {series: 'hutong_change_warnings{job="hutong", province="330000", kind="foreign-name"}', values: _x60 1x60}
+      - {series: 'hutong_change_warnings{job="hutong", province="330000", kind="backdated"}', values: _x60 2x60}
+      - {series: 'hutong_province_admitted{job="hutong", province="330000"}', values: 1x100 0x20}
+    alert_rule_test:
+      - {alertname: HutongForeignAnchor, eval_time: 59m}
+      - {alertname: HutongForeignAnchor, eval_time: 110m}
+      - alertname: HutongForeignAnchor
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, province: "330000", severity: critical}
+            exp_annotations: {summary: "An anchor has the name or code of a ministry or another province.", summary_zh: "某信任锚使用了部委或外省的名称或代码。"}
+      - {alertname: HutongSuspiciousChange, eval_time: 59m}
+      - {alertname: HutongSuspiciousChange, eval_time: 110m}
+      - alertname: HutongSuspiciousChange
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, province: "330000", kind: backdated, severity: warning}
+            exp_annotations: {summary: "A province's trust list or revocations look wrong.", summary_zh: "某省的信任清单或吊销情况可疑。"}
+  # A withdrawn province raises nothing.
+  - interval: 1m
+    input_series:
+      - {series: 'hutong_province_admitted{job="hutong", province="330000"}', values: 0x120}
+      - {series: 'hutong_head_age_seconds{job="hutong", province="330000"}', values: 901x120}
+      - {series: 'hutong_equivocation{job="hutong", province="330000"}', values: 1x120}
+      - {series: 'hutong_statuses_in_doubt{job="hutong", province="330000"}', values: 1x120}
+      - {series: 'hutong_anchors_refused{job="hutong", province="330000"}', values: 1x120}
+    alert_rule_test:
+      - {alertname: HutongProvinceStale, eval_time: 90m}
+      - {alertname: HutongProvinceDisputed, eval_time: 90m}
+      - {alertname: HutongStatusInDoubt, eval_time: 90m}
+      - {alertname: HutongAnchorsRefused, eval_time: 90m}
+  - interval: 1m
+    input_series:
       - {series: 'hutong_head_age_seconds{job="hutong"}', values: 900x59 901x60}
     alert_rule_test:
       - {alertname: HutongProvinceStale, eval_time: 59m}
@@ -309,3 +357,36 @@ tests:
         exp_alerts:
           - exp_labels: {job: hutong, severity: warning}
             exp_annotations: {summary: "The audit log only counts some requests.", summary_zh: "审计日志对部分请求只计数。"}
+  - interval: 1m
+    input_series:
+      - {series: 'hutong_mirrors_heard_timestamp_seconds{job="hutong",instance="a",mirror="silent"}', values: 1+60x59 3541x60}
+      - {series: 'hutong_mirrors_heard_timestamp_seconds{job="hutong",instance="a",mirror="gated"}', values: 0x120}
+      - {series: 'hutong_mirrors_heard_timestamp_seconds{job="hutong",instance="a",mirror="well"}', values: 1+60x120}
+      - {series: 'hutong_mirrors_heard_timestamp_seconds{job="hutong",instance="cut-off",mirror="well"}', values: 1x120}
+      - {series: 'hutong_mirrors_lag_seconds{job="hutong",mirror="slow"}', values: 1x59 60+60x60}
+      - {series: 'hutong_mirrors_lacking_provinces{job="hutong",mirror="partial"}', values: 0x59 1x60}
+      - {series: 'hutong_mirrors_records_waiting_seconds{job="hutong",mirror="stuck"}', values: 0+60x120}
+      - {series: 'hutong_mirrors_records_lost_total{job="hutong",mirror="full"}', values: 5x59 9x60}
+    alert_rule_test:
+      - {alertname: HutongMirrorSilent, eval_time: 59m}
+      - alertname: HutongMirrorSilent
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, mirror: silent, severity: warning}
+            exp_annotations: {summary: "A mirror has stopped reporting.", summary_zh: "有镜像节点停止报告。"}
+      - {alertname: HutongMirrorBehind, eval_time: 59m}
+      - alertname: HutongMirrorBehind
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, mirror: slow, severity: warning}
+            exp_annotations: {summary: "A mirror lags behind the province's nodes.", summary_zh: "有镜像节点落后于本省节点。"}
+          - exp_labels: {job: hutong, mirror: partial, severity: warning}
+            exp_annotations: {summary: "A mirror lags behind the province's nodes.", summary_zh: "有镜像节点落后于本省节点。"}
+      - {alertname: HutongMirrorRecords, eval_time: 59m}
+      - alertname: HutongMirrorRecords
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, mirror: stuck, severity: warning}
+            exp_annotations: {summary: "A mirror cannot deliver its records of use.", summary_zh: "有镜像节点的用证记录无法送达。"}
+          - exp_labels: {job: hutong, mirror: full, severity: warning}
+            exp_annotations: {summary: "A mirror cannot deliver its records of use.", summary_zh: "有镜像节点的用证记录无法送达。"}

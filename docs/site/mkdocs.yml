@@ -60,6 +60,9 @@ nav:
           - operate/runbook.md
           - operate/doctor.md
           - operate/cluster.md
+          - operate/mirror.md
+          - operate/gate.md
+          - operate/planning.md
           - operate/backup.md
           - operate/*.md
       - The console | 控制台:
@@ -70,6 +73,19 @@ nav:
           - secure/*.md
   - Coordinator | 协调方:
       - start/coordinator.md
+      - coordinate/founding.md
+      - coordinate/admitting.md
+      - coordinate/centre.md
+      - coordinate/routine.md
+      - coordinate/status.md
+      - coordinate/changes.md
+      - coordinate/types.md
+      - coordinate/counts.md
+      - coordinate/stolen.md
+      - coordinate/lost-key.md
+      - coordinate/fork.md
+      - coordinate/*.md
+      - console/country.md
       - secure/keys.md
   - Contributor | 贡献者:
       - start/contributor.md

@@ -32,14 +32,14 @@ func (g *Gate) Swap(a *Set) *Set { return g.current.Swap(a) }
 // Admitted returns the admitted peers.
 func (g *Gate) Admitted() *Set { return g.current.Load() }
 
-func (g *Gate) admits(id peer.ID) bool { return g.Admitted().Peers[id] != nil }
-
-// InterceptPeerDial allows dialing admitted peers only.
-func (g *Gate) InterceptPeerDial(id peer.ID) bool { return g.admits(id) }
+// InterceptPeerDial allows dialing admitted and excluded peers only.
+func (g *Gate) InterceptPeerDial(id peer.ID) bool {
+	return g.Admitted().Connects(id, network.DirOutbound)
+}
 
 // InterceptAddrDial allows dialing listed addresses within the allowed ranges.
 func (g *Gate) InterceptAddrDial(id peer.ID, addr multiaddr.Multiaddr) bool {
-	return g.Admitted().mayDial(id, addr) && g.allows(addr)
+	return g.Admitted().Dialed(id).mayDial(id, addr) && g.allows(addr)
 }
 
 // InterceptAccept rejects addresses outside the allowed ranges before reading. All others may start a handshake, because provinces
@@ -60,9 +60,9 @@ func (g *Gate) allows(addr multiaddr.Multiaddr) bool {
 	return ok && slices.ContainsFunc(g.allow, func(p netip.Prefix) bool { return p.Contains(ip) })
 }
 
-// InterceptSecured rejects peers that are not admitted.
+// InterceptSecured rejects the connections that the Set forbids.
 func (g *Gate) InterceptSecured(direction network.Direction, id peer.ID, _ network.ConnMultiaddrs) bool {
-	admitted := g.admits(id)
+	admitted := g.Admitted().Connects(id, direction)
 	if !admitted && direction == network.DirInbound {
 		g.rejected(ReasonNotAdmitted)
 	}
@@ -71,7 +71,7 @@ func (g *Gate) InterceptSecured(direction network.Direction, id peer.ID, _ netwo
 
 // InterceptUpgraded checks again, because the Set may have changed during the handshake.
 func (g *Gate) InterceptUpgraded(conn network.Conn) (bool, control.DisconnectReason) {
-	return g.admits(conn.RemotePeer()), 0
+	return g.Admitted().Connects(conn.RemotePeer(), conn.Stat().Direction), 0
 }
 
 // Reasons for rejecting a connection or stream. They are metric labels.

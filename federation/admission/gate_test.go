@@ -13,7 +13,7 @@ func TestGate(t *testing.T) {
 	listed, addr := peer.ID("listed"), multiaddr.StringCast("/ip4/10.0.0.2/tcp/1")
 	refused := 0
 	g := NewGate(nil, func(string) { refused++ })
-	if g.admits(listed) {
+	if g.InterceptSecured(network.DirOutbound, listed, nil) {
 		t.Error("a gate without an admission admits somebody")
 	}
 	g.Swap(&Set{Peers: map[peer.ID]*Peer{listed: {Addrs: []multiaddr.Multiaddr{addr}}}})
@@ -109,6 +109,7 @@ type connOf struct {
 	remote multiaddr.Multiaddr
 }
 
+func (c connOf) Stat() network.ConnStats              { return network.ConnStats{} }
 func (c connOf) RemoteMultiaddr() multiaddr.Multiaddr { return c.remote }
 
 func (c connOf) RemotePeer() peer.ID { return c.id }

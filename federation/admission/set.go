@@ -5,10 +5,12 @@
 package admission
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"strings"
 
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multiaddr"
 
@@ -22,10 +24,40 @@ const maxPeers = 64
 
 // A Set lists the admitted peers and the provinces that they speak for. It is immutable.
 type Set struct {
-	Listed     bool // a list of the own province names this node
+	Listed bool // a list of the own province names this node
+	// Open is set while the node has no national list. Any peer may then connect, but only to offer the pinned list.
+	Open       bool
 	Peers      map[peer.ID]*Peer
 	ByProvince map[trust.Province][]peer.ID // in list order, entry peers first
 	Targets    []trust.Province             // provinces that receive our heads, in ascending order
+
+	excluded *Set // may be nil
+}
+
+func newSet() *Set {
+	return &Set{Peers: make(map[peer.ID]*Peer), ByProvince: make(map[trust.Province][]peer.ID)}
+}
+
+var nobody Set
+
+// Excluded returns the entry peers of suspended and withdrawn provinces. They are not admitted. A node dials them only to offer the
+// national list.
+func (a *Set) Excluded() *Set { return cmp.Or(a.excluded, &nobody) }
+
+// Dialed returns the set that decides about an outbound connection to id: a if it admits id, and otherwise the excluded peers.
+func (a *Set) Dialed(id peer.ID) *Set {
+	if a.Peers[id] != nil {
+		return a
+	}
+	return a.Excluded()
+}
+
+// Connects reports whether a connection with id may be made in that direction.
+func (a *Set) Connects(id peer.ID, direction network.Direction) bool {
+	if direction == network.DirOutbound {
+		return a.Dialed(id).Peers[id] != nil
+	}
+	return a.Open || a.Peers[id] != nil
 }
 
 // A Peer is an admitted peer.
@@ -47,10 +79,11 @@ type Peer struct {
 // peer lose nothing. Peers that the own province names are never admitted, because the nodes of a cluster use the Raft port. Thus a
 // removed node gets nothing here, and an own node cannot count as another province.
 func Derive(view *registry.View, own trust.Province, self peer.ID) *Set {
-	a := &Set{Peers: make(map[peer.ID]*Peer), ByProvince: make(map[trust.Province][]peer.ID)}
 	if view.National == nil {
-		return a
+		return &Set{Open: true}
 	}
+	a := newSet()
+	a.excluded = newSet()
 	barred := map[peer.ID]bool{self: true}
 	bar := func(code trust.Province, peers []national.Peer) {
 		for _, p := range peers {
@@ -79,6 +112,7 @@ func Derive(view *registry.View, own trust.Province, self peer.ID) *Set {
 		m.entry = true
 	}
 	for _, entry := range excluded { // only now: it may name another province's entry peer in a different spelling
+		a.excluded.addListed(entry.Peers, entry, barred)
 		bar(entry.Code, entry.Peers)
 	}
 	if p := view.Provinces[own]; p != nil && p.List != nil {

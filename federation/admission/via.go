@@ -28,6 +28,9 @@ func (v Via) Apply(a *Set) *Set {
 		gateways[strings.ToLower(listed)], _ = manet.FromNetAddr(net.TCPAddrFromAddrPort(gateway)) // an invalid one is never dialed
 	}
 	routed := *a
+	if a.excluded != nil {
+		routed.excluded = v.Apply(a.excluded)
+	}
 	routed.Peers = make(map[peer.ID]*Peer, len(a.Peers))
 	for id, listed := range a.Peers {
 		p := *listed

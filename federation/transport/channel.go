@@ -26,6 +26,7 @@ type SecureConn interface {
 // A Channel is a mutually authenticated protocol, TLCP, around all bytes of libp2p. It must be safe for concurrent use.
 type Channel interface {
 	// Secure wraps raw without I/O. The handshake must verify the peer's certificates and pass their province to verified.
+	// A server without a national list cannot verify them, and passes "".
 	Secure(raw net.Conn, server bool, verified func(trust.Province)) SecureConn
 }
 
@@ -34,7 +35,8 @@ const remedyMixed = "either both nodes have federation.tlcp (or a gateway) or ne
 // A wrapper puts the Channel between TCP and libp2p's upgrader, and thus outside the network key and Noise.
 type wrapper struct {
 	libtransport.Upgrader
-	cfg Config
+	cfg  Config
+	gate *admission.Gate
 }
 
 // Upgrade receives the outbound connections.
@@ -51,7 +53,7 @@ func (w wrapper) wrap(raw manet.Conn, server bool) manet.Conn {
 	if w.cfg.TLCP == nil {
 		return &bareConn{Conn: raw, log: w.cfg.Logger}
 	}
-	c := &channelConn{ConnMultiaddrs: raw}
+	c := &channelConn{ConnMultiaddrs: raw, gate: w.gate}
 	secure := w.cfg.TLCP.Secure(raw, server, func(p trust.Province) { c.province = p })
 	c.Conn, c.handshake = secure, sync.OnceValue(func() error {
 		err := secure.Handshake()
@@ -86,16 +88,23 @@ func (l wrappingListener) Accept() (manet.Conn, network.ConnManagementScope, err
 type channelConn struct {
 	net.Conn
 	network.ConnMultiaddrs
+	gate      *admission.Gate
 	handshake func() error
 	province  trust.Province // of the peer's certificates; proven once the handshake has succeeded
 }
 
-// Read implements net.Conn.
+var errUnverified = errors.New("the peer connected before this node had a national list, so its certificates are unverified")
+
+// Read implements net.Conn. A connection with unverified certificates delivers nothing once the node admits any peer.
 func (c *channelConn) Read(b []byte) (int, error) {
 	if err := c.handshake(); err != nil {
 		return 0, err
 	}
-	return c.Conn.Read(b)
+	n, err := c.Conn.Read(b)
+	if c.province == "" && !c.gate.Admitted().Open {
+		return 0, errUnverified
+	}
+	return n, err
 }
 
 // Write implements net.Conn.
@@ -118,7 +127,9 @@ func (g channelGate) InterceptSecured(dir network.Direction, id peer.ID, conn ne
 	if !ok || c.handshake() != nil || !g.Gate.InterceptSecured(dir, id, conn) {
 		return false
 	}
-	if !g.Admitted().InCluster(id, c.province) {
+	if a := g.Admitted(); a.Open {
+		c.province = "" // no list ties the peer to the certificates
+	} else if !a.Dialed(id).InCluster(id, c.province) {
 		g.cfg.Rejected(admission.ReasonTLCP)
 		g.cfg.Logger.Warn("a peer showed the TLCP certificates of another province", "peer", id, "certified", string(c.province))
 		return false

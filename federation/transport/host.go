@@ -133,8 +133,8 @@ func newTCP(cfg Config, g *admission.Gate, r *admission.Resources) (libtransport
 		return nil, err
 	}
 	if cfg.Network != nil {
-		return &overNetwork{cfg.Network, wrapper{u, cfg}, r}, nil
+		return &overNetwork{cfg.Network, wrapper{u, cfg, g}, r}, nil
 	}
 	// With port reuse, a second process could listen on the same port and take half of the connections, unnoticed.
-	return tcp.NewTCPTransport(wrapper{u, cfg}, r, nil, tcp.DisableReuseport())
+	return tcp.NewTCPTransport(wrapper{u, cfg, g}, r, nil, tcp.DisableReuseport())
 }

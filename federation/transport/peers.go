@@ -54,6 +54,9 @@ func (t *Transport) Update(id peer.ID, change func(*PeerState)) {
 
 // record records the result of a stream. Cancellation is not the peer's fault.
 func (t *Transport) record(id peer.ID, err error) {
+	if t.Admitted().Peers[id] == nil {
+		return
+	}
 	t.Update(id, func(p *PeerState) {
 		if err == nil {
 			p.LastOK = time.Now()

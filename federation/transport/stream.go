@@ -28,7 +28,11 @@ var ErrNoStream = errors.New("no stream")
 // or a timeout.
 const noHandshake = "failed to negotiate security protocol"
 
-// A Caller is the admitted peer that opened a stream.
+// strangers is the account of the peers that offer a node its first national list. Peer ids cost nothing, so they also share the budget
+// of one peer.
+const strangers admission.Account = "strangers"
+
+// A Caller is the peer that opened a stream. It is admitted, except in an offer to a node without a national list.
 type Caller struct {
 	ID      peer.ID
 	Home    trust.Province // see admission.Set.Home
@@ -76,15 +80,17 @@ func (t *Transport) Serve(p wire.Protocol, handle Handler) {
 func (t *Transport) serve(p wire.Protocol, s network.Stream, handle Handler) (reason string) {
 	id, a := s.Conn().RemotePeer(), t.Admitted()
 	home, admitted := a.Home(id)
-	if !admitted {
+	from, payer := Caller{id, home, strangers, s.Scope()}, peer.ID(strangers)
+	if admitted {
+		from.Account, payer = a.Peers[id].Account, id
+	} else if !a.Open || p.ID != wire.OfferProtocol.ID {
 		return admission.ReasonNotAdmitted
 	}
-	from := Caller{id, home, a.Peers[id].Account, s.Scope()}
 	budgets := &t.budgets
 	if p.ID == wire.AskProtocol.ID {
 		budgets = &t.questions
 	}
-	if !budgets.Begin(id, from.Account, time.Now()) {
+	if !budgets.Begin(payer, from.Account, time.Now()) {
 		return admission.ReasonOverBudget
 	}
 	leave, ok := t.streams.Enter(p, id, from.Account)
@@ -97,7 +103,7 @@ func (t *Transport) serve(p wire.Protocol, s network.Stream, handle Handler) (re
 	defer resetWhenDone(ctx, s)()
 	counted := &metered{Stream: s}
 	err := handle(ctx, from, counted)
-	budgets.Charge(id, from.Account, counted.bytes, time.Now())
+	budgets.Charge(payer, from.Account, counted.bytes, time.Now())
 	if err != nil {
 		reason = reasonFor(ctx, err)
 		t.log.Debug("resetting a stream", "protocol", p.ID, "peer", id, "province", home, "reason", reason, "error", err)
@@ -131,7 +137,8 @@ func resetWhenDone(ctx context.Context, s network.Stream) (stop func() bool) {
 	return context.AfterFunc(ctx, func() { _ = s.Reset() })
 }
 
-// WithStream opens a stream to id, calls fn with it, and records whether the peer responded. ctx and p.Timeout bound the stream.
+// WithStream opens a stream to id, calls fn with it, and records whether the peer responded. ctx and p.Timeout bound the stream. The peer
+// must be admitted. An offer may also go to an excluded peer, which is disconnected afterwards.
 func (t *Transport) WithStream(ctx context.Context, id peer.ID, p wire.Protocol, fn func(network.Stream) error) error {
 	if !t.begin() {
 		return ErrClosed
@@ -140,12 +147,17 @@ func (t *Transport) WithStream(ctx context.Context, id peer.ID, p wire.Protocol,
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
 	defer context.AfterFunc(t.ctx, cancel)()
-	home, admitted := t.Admitted().Home(id)
+	a := t.Admitted()
+	if p.ID == wire.OfferProtocol.ID {
+		a = a.Dialed(id)
+		defer t.disconnectUnlessAdmitted(id)
+	}
+	home, admitted := a.Home(id)
 	if !admitted {
 		return fmt.Errorf("calling %s: peer is not admitted", id)
 	}
 	err := t.runStream(ctx, id, p, fn)
-	if errors.Is(err, ErrNoHandshake) {
+	if errors.Is(err, ErrNoHandshake) && t.Admitted().Peers[id] != nil {
 		t.log.Warn("a province cannot be reached", "province", home, "why", ErrNoHandshake.Error())
 	}
 	t.record(id, err)

@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
@@ -21,6 +22,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hutong-project/hutong/federation/admission"
+	"github.com/hutong-project/hutong/federation/wire"
 )
 
 // ErrClosed is returned by operations that Close interrupted or that started after it.
@@ -131,13 +133,18 @@ func (t *Transport) Admitted() *admission.Set { return t.gate.Admitted() }
 func (t *Transport) Admit(a *admission.Set) {
 	a = t.via.Apply(a)
 	store := t.host.Peerstore()
-	for id, old := range t.gate.Swap(a).Peers {
-		if p := a.Peers[id]; p == nil || !slices.EqualFunc(old.Addrs, p.Addrs, multiaddr.Multiaddr.Equal) {
-			store.ClearAddrs(id) // another machine may have the old address now
+	before := t.gate.Swap(a)
+	for _, set := range []*admission.Set{before, before.Excluded()} {
+		for id, old := range set.Peers {
+			if p := a.Dialed(id).Peers[id]; p == nil || !slices.EqualFunc(old.Addrs, p.Addrs, multiaddr.Multiaddr.Equal) {
+				store.ClearAddrs(id) // another machine may have the old address now
+			}
 		}
 	}
-	for id, p := range a.Peers {
-		store.AddAddrs(id, p.Addrs, peerstore.PermanentAddrTTL)
+	for _, set := range []*admission.Set{a, a.Excluded()} {
+		for id, p := range set.Peers {
+			store.AddAddrs(id, p.Addrs, peerstore.PermanentAddrTTL)
+		}
 	}
 	if t.resources != nil {
 		if err := t.resources.Resize(a); err != nil {
@@ -146,18 +153,32 @@ func (t *Transport) Admit(a *admission.Set) {
 	}
 	t.budgets.Prune(a)
 	t.questions.Prune(a)
+	for id := range before.Peers {
+		if a.Peers[id] == nil && t.Connected(id) {
+			t.log.Info("disconnecting a peer that is no longer admitted", "peer", id)
+			t.disconnectUnlessAdmitted(id)
+		}
+	}
 	t.Sweep()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.peers, func(id peer.ID, _ PeerState) bool { return a.Peers[id] == nil })
 }
 
-// Sweep disconnects peers that are not admitted. Such a peer may have connected while Admit was running.
+// Sweep closes the connections of peers that are not admitted. Such a peer may have connected while Admit was running. A connection for
+// an offer of the national list stays for the time of one offer.
 func (t *Transport) Sweep() {
-	for _, id := range t.host.Network().Peers() {
-		if t.Admitted().Peers[id] == nil {
-			t.log.Info("disconnecting a peer that is not admitted", "peer", id)
-			_ = t.host.Network().ClosePeer(id)
+	for _, c := range t.host.Network().Conns() {
+		a, id, stat := t.Admitted(), c.RemotePeer(), c.Stat()
+		if a.Peers[id] == nil && (!a.Connects(id, stat.Direction) || time.Since(stat.Opened) > wire.OfferProtocol.Timeout) {
+			t.log.Debug("disconnecting a peer that is not admitted", "peer", id)
+			_ = c.Close()
 		}
+	}
+}
+
+func (t *Transport) disconnectUnlessAdmitted(id peer.ID) {
+	if t.Admitted().Peers[id] == nil {
+		_ = t.host.Network().ClosePeer(id)
 	}
 }

@@ -52,6 +52,11 @@ func (g *Gate) Admit(r *http.Request) int {
 	if !ok || !slices.ContainsFunc(g.allow, func(p netip.Prefix) bool { return p.Contains(addr) }) {
 		return http.StatusForbidden
 	}
+	for _, client := range r.Header[RelayHeader] {
+		if !g.Allows(client) {
+			return http.StatusForbidden
+		}
+	}
 	if g.perSecond > 0 && !g.limiter(addr, time.Now()).Allow() {
 		return http.StatusTooManyRequests
 	}

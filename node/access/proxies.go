@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -13,7 +14,11 @@ import (
 // Proxies lists the address ranges of the reverse proxies whose X-Forwarded-For and X-Forwarded-Proto a node believes.
 type Proxies []netip.Prefix
 
-type forwardedHTTPS struct{}
+// A forwarding is what trusted proxies say about a request. Its zero value is the key in the request's context.
+type forwarding struct {
+	https   bool
+	further bool // X-Forwarded-For goes on before the client
+}
 
 // Contains reports whether address, an IP address with an optional port, belongs to a trusted proxy.
 func (p Proxies) Contains(address string) bool {
@@ -32,20 +37,32 @@ func (p Proxies) Resolve(r *http.Request) *http.Request {
 	if schemes := listItems(r.Header, "X-Forwarded-Proto"); len(schemes) > 0 {
 		https = strings.EqualFold(schemes[len(schemes)-1], "https")
 	}
-	r = r.WithContext(context.WithValue(r.Context(), forwardedHTTPS{}, https))
-	for _, hop := range slices.Backward(listItems(r.Header, "X-Forwarded-For")) {
-		r.RemoteAddr = netip.AddrPortFrom(parseAddress(hop), 0).String()
+	client, further := r.RemoteAddr, false
+	for i, hop := range slices.Backward(listItems(r.Header, "X-Forwarded-For")) {
+		client, further = netip.AddrPortFrom(parseAddress(hop), 0).String(), i > 0
 		if !p.Contains(hop) {
 			break
 		}
 	}
+	r = r.WithContext(context.WithValue(r.Context(), forwarding{}, forwarding{https, further}))
+	r.RemoteAddr = client
 	return r
+}
+
+// Proxied reports whether the headers say that RemoteAddr is not the client, but a proxy that is not trusted. The client chooses the
+// headers, so the result may only take a right away. r must come from Proxies.Resolve.
+func Proxied(r *http.Request) bool {
+	f, trusted := r.Context().Value(forwarding{}).(forwarding)
+	if trusted && r.Header.Get("X-Forwarded-For") != "" {
+		return f.further
+	}
+	return slices.ContainsFunc([]string{"X-Forwarded-For", "Forwarded", "X-Real-Ip"}, func(name string) bool { return len(r.Header[name]) > 0 })
 }
 
 // HTTPS reports whether the client used TLS or TLCP, to this node or to a trusted proxy. r must come from Proxies.Resolve.
 func HTTPS(r *http.Request) bool {
-	if https, forwarded := r.Context().Value(forwardedHTTPS{}).(bool); forwarded {
-		return https
+	if f, trusted := r.Context().Value(forwarding{}).(forwarding); trusted {
+		return f.https
 	}
 	return encrypted(r)
 }
@@ -74,3 +91,15 @@ func parseAddress(text string) netip.Addr {
 	}
 	return addr.Unmap().WithZone("")
 }
+
+// SecureContext reports whether the browser uses HTTPS or addresses its own machine (W3C Secure Contexts, section 3.1). A client that
+// lies about the host endangers only its own secrets.
+func SecureContext(r *http.Request) bool {
+	host := (&url.URL{Host: r.Host}).Hostname()
+	addr, _ := netip.ParseAddr(host)
+	return HTTPS(r) || addr.IsLoopback() || strings.HasSuffix("."+host, ".localhost")
+}
+
+// RelayHeader names the client of a request that a mirror has passed on. A Gate admits the request only if it allows both the mirror and
+// that client. The header can only take a right away, so it needs no proof.
+const RelayHeader = "Hutong-Relayed-For"

@@ -42,12 +42,13 @@ const (
 	RoleOperator  = "operator"  // runs the cluster: takes backups of it
 	RoleHolders   = "holders"   // the holder platform: acts on behalf of holders
 	RoleAsker     = "asker"     // an office that asks questions and issues nothing
+	RoleMirror    = "mirror"    // a mirror of this province: see mirrors.go
 )
 
 // A Principal is the owner of a token or a certificate. Only an authority may push status events, and only its own.
 type Principal struct {
 	Name      string `yaml:"name"`                // for logs
-	Role      string `yaml:"role,omitempty"`      // authority (default), operator, holders or asker
+	Role      string `yaml:"role,omitempty"`      // authority (default), operator, holders, asker or mirror
 	Authority string `yaml:"authority,omitempty"` // 统一社会信用代码; empty for other roles
 	Office    string `yaml:"office,omitempty"`    // 统一社会信用代码; only with the role asker
 	Digest    string `yaml:"digest"`              // SM3 of the token or certificate, hexadecimal; a token itself is stored nowhere
@@ -55,7 +56,13 @@ type Principal struct {
 	Certificate string `yaml:"certificate,omitempty"` // DER in base64; empty for a token
 	Machine     bool   `yaml:"machine,omitempty"`     // a program: it cannot sign in to the console or decide proposals
 	Person      string `yaml:"person,omitempty"`      // another name of the owner, such as the account at the identity provider
-	enrolled    *certs.Certificate
+
+	// Only with the role mirror.
+	Region      string `yaml:"region,omitempty"`      // GB/T 2260 code of its city
+	Address     string `yaml:"address,omitempty"`     // the URL that the address list publishes; may be empty
+	SubjectKeys bool   `yaml:"subjectKeys,omitempty"` // it may fetch the subject keys of all provinces
+
+	enrolled *certs.Certificate
 }
 
 // Operator reports whether the principal runs the cluster.
@@ -79,7 +86,7 @@ func (p Principal) complete() bool {
 	switch p.Role {
 	case "", RoleAuthority:
 		return p.Authority != ""
-	case RoleOperator, RoleHolders, RoleAsker:
+	case RoleOperator, RoleHolders, RoleAsker, RoleMirror:
 		return p.Authority == ""
 	}
 	return false
@@ -127,6 +134,7 @@ type Tokens struct {
 	watch      *reload.Watch
 	failing    bool                 // the last reload failed
 	principals map[string]Principal // by digest
+	mirrors    []Principal          // by name; replaced, never changed
 	digest     trust.Digest         // of the file in force
 	observe    func(Change)         // may be nil
 }
@@ -226,7 +234,7 @@ func (t *Tokens) reload() error {
 		return err
 	}
 	defer t.report(t.principals)
-	t.digest = file.digest
+	t.digest, t.mirrors = file.digest, MirrorsOf(file.Tokens)
 	t.principals = make(map[string]Principal, len(file.Tokens))
 	for _, p := range file.Tokens {
 		t.principals[p.Digest] = p
@@ -252,7 +260,10 @@ func readTokens(path string, signed *signedfile.Verifier) (*tokenFile, error) {
 	}
 	for i, p := range file.Tokens {
 		if !p.complete() {
-			return nil, fmt.Errorf("reading the access tokens in %s: tokens[%d] needs name, the digest of a token, and either an authority or role: operator or holders, or role: asker with an office", path, i)
+			return nil, fmt.Errorf("reading the access tokens in %s: tokens[%d] needs name, the digest of a token, and either an authority or role: operator, holders or mirror, or role: asker with an office", path, i)
+		}
+		if err := p.CheckMirror(); err != nil {
+			return nil, fmt.Errorf("reading the access tokens in %s: tokens[%d]: %w", path, i, err)
 		}
 		if err := file.Tokens[i].parseCertificate(); err != nil {
 			return nil, fmt.Errorf("reading the access tokens in %s: tokens[%d].certificate: %w", path, i, err)

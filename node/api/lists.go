@@ -22,16 +22,11 @@ type ListHistory struct {
 // CompactionTime is the time limit for planning or applying a compaction. Both read the whole log.
 const CompactionTime = 10 * time.Minute
 
-// Imported is the response to one imported line.
-type Imported struct {
-	Item    string `json:"item"`
-	Adopted bool   `json:"adopted"` // false if the node already had the item, or if it is this cluster's own
-}
-
 // A PackRequest selects the content of an offline pack.
 type PackRequest struct {
-	Provinces    []PackChoice `json:"provinces"`
-	NationalList uint64       `json:"nationalList,omitzero"` // sequence of the national list that the client trusts; the pack continues it
+	Provinces    []PackChoice   `json:"provinces"`
+	NationalList uint64         `json:"nationalList,omitzero"` // sequence of the national list that the client trusts; the pack continues it
+	Have         []trust.Digest `json:"have,omitzero"`         // digests of the parts that the client has; the answer leaves them out
 }
 
 // A PackChoice selects a province for an offline pack.

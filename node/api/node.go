@@ -4,12 +4,15 @@ import (
 	"encoding/json"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
 )
 
 // A NodeState reports one node's view of the registry and how fresh it is.
 type NodeState struct {
+	Kind       string         `json:"kind"`            // KindNode or KindMirror
+	Mirror     *MirrorState   `json:"mirror,omitzero"` // present on a mirror
 	Node       string         `json:"node"`
-	Province   trust.Province `json:"province"`
+	Province   trust.Province `json:"province,omitzero"`   // a mirror may have none
 	Leader     string         `json:"leader,omitzero"`     // node id; absent if unknown
 	Leading    bool           `json:"leading"`             // this node is the leader
 	Applied    uint64         `json:"applied"`             // index of the last applied command
@@ -22,6 +25,8 @@ type NodeState struct {
 	Warnings []string `json:"warnings,omitzero"`
 	// Missing are the other nodes of the cluster that are down or far behind.
 	Missing []MissingNode `json:"missing,omitzero"`
+	// Mirrors are the mirrors that the province has admitted.
+	Mirrors []AdmittedMirror `json:"mirrors,omitzero"`
 	// Installing is present while this node installs a snapshot.
 	Installing *InstallingState `json:"installing,omitzero"`
 	// CertificateExpires is the expiry of this node's cluster certificate, if it has one.
@@ -30,6 +35,27 @@ type NodeState struct {
 	Provinces          []ProvinceState `json:"provinces"`
 	// Deadlines lists the expiring items that this node depends on.
 	Deadlines []DeadlineState `json:"deadlines,omitzero"`
+}
+
+// The kinds of servers.
+const (
+	KindNode   = "node"
+	KindMirror = "mirror"
+)
+
+// NodeOnly is the code of the problem with which a mirror refuses what only a node can do. Its status is 421. The request has had no
+// effect, so a client may send it to a node.
+const NodeOnly = "node-only"
+
+// A MirrorState reports where a mirror's data comes from and how old it is.
+type MirrorState struct {
+	Upstream    string     `json:"upstream,omitzero"`    // the one in use
+	LastContact trust.Time `json:"lastContact,omitzero"` // absent if no upstream has answered since the start
+	LastError   string     `json:"lastError,omitzero"`   // why the mirror is not following; absent while it is
+	AsOf        trust.Time `json:"asOf,omitzero"`        // time of the newest signed head of any province; absent without data
+	AgeSeconds  int64      `json:"ageSeconds"`           // of AsOf
+	Home        bool       `json:"home,omitzero"`        // it has home nodes, to which it passes questions and sign-ins
+	CatchingUp  bool       `json:"catchingUp,omitzero"`  // the mirror has never had all data, and gives no verdicts yet
 }
 
 // A DeadlineState reports when an item expires.
@@ -86,6 +112,14 @@ type ProvinceState struct {
 	LastError  string            `json:"lastError,omitzero"`
 	CatchUp    *CatchUp          `json:"catchUp,omitzero"` // while this node fetches the log
 	Silent     []SilentAuthority `json:"silent,omitzero"`  // only if Local
+
+	// NationalList is the number of the national list that its head names, or 0. Holds compares that list with this node's.
+	NationalList uint64           `json:"nationalList"`
+	Holds        registry.Holding `json:"holds"`
+
+	StatusSince  trust.Time `json:"statusSince,omitzero"`  // absent while it is admitted, like the next two
+	StatusReason string     `json:"statusReason,omitzero"` // in the coordinator's words
+	Compromised  bool       `json:"compromised,omitzero"`  // the keys of its numbering session were stolen
 }
 
 // A SilentAuthority owes a sign of life, so none of its credentials is valid.

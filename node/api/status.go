@@ -105,6 +105,7 @@ type Uses struct {
 type Use struct {
 	Time      trust.Time     `json:"time"`
 	Province  trust.Province `json:"province"`        // the verifying province, which alone vouches for the record
+	Mirror    string         `json:"mirror,omitzero"` // the name of that province's mirror, if a mirror gave the verdict
 	Asker     string         `json:"asker,omitzero"`  // 统一社会信用代码 of the requesting authority, if it sent its token
 	Authority string         `json:"authority"`       // the issuing authority
 	Result    verdict.Result `json:"result,omitzero"` // absent for a question

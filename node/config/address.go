@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/hutong-project/hutong/node/api"
 )
 
 // CheckHost returns why other machines cannot dial host, or "". It expects a DNS name or an IP address, without brackets or port.
@@ -74,4 +76,16 @@ func fixedPort(port string) (why string) {
 		return fmt.Sprintf("port %.20q, want 1 to 65535", port)
 	}
 	return ""
+}
+
+var regionCode = regexp.MustCompile(`^[0-9]{6}$`)
+
+// checkPublic checks the settings that clients see in the address list.
+func (a API) checkPublic(p *problems) {
+	if a.URL != "" && !api.PlainURL.MatchString(a.URL) { // not quoted: it may contain a password
+		p.add("api.url", "want an address in lower case such as https://node.example:8101, without a user, a query or a final slash")
+	}
+	if a.Region != "" && !regionCode.MatchString(a.Region) {
+		p.add("api.region", "%.20q, want a GB/T 2260 code in quotes, such as \"330100\"", a.Region)
+	}
 }

@@ -22,12 +22,7 @@ func (c *Config) check() error {
 	if _, err := trust.ParseProvince(c.Province); err != nil {
 		p.add("province", "%.20q, want the cluster's code in quotes, such as \"310000\"", c.Province)
 	}
-	if _, err := trust.ParseDigest(c.NationalPin); err != nil {
-		p.add("nationalPin", "%v; `hutong national sign` prints it. This is the last setting: if it is missing, the file may be truncated", err)
-	}
-	if c.DataDir == "" {
-		p.add("dataDir", "missing: name a directory that only this node uses")
-	}
+	c.checkShared(p)
 	c.checkCluster(p)
 	c.checkWires(p)
 	if c.Federation.Identity == "" {
@@ -47,33 +42,43 @@ func (c *Config) check() error {
 	}
 	within(p, "disk.limit", time.Duration(c.Disk.Limit), time.Second, 10*time.Minute, "1s to 10m")
 	within(p, "disk.reserveMiB", *c.Disk.ReserveMiB, 0, 1<<20, "0 (none) to 1048576")
-	if m := c.Disk.CacheMiB; m != 0 && (m < 8 || m > 1<<16) {
-		p.add("disk.cacheMiB", "%d, want 8 to 65536, or 0: as much as the state needs", m)
-	}
 	within(p, "disk.auditShare", c.Disk.AuditShare, 0.0001, 1, "a share from 0.0001 to 1")
-	within(p, "verify.tablesMiB", *c.Verify.TablesMiB, 0, 1<<16, "0 (none) to 65536; a key takes a quarter of a MiB")
 	c.Services.check(p)
 	c.checkStores(p)
 	c.API.Sharing.check(p)
 	c.Objections.check(p)
-	c.checkAudit(p)
-	within(p, "records.keep", time.Duration(c.Records.Keep), 24*time.Hour, 10*366*24*time.Hour, "24h to 87840h (ten years)")
-	within(p, "records.maxMiB", c.Records.MaxMiB, 64, 1<<20, "64 to 1048576; records.off: true keeps none")
 	p.ranges("statusLists.allow", c.StatusLists.Allow)
 	p.ranges("crls.allow", c.CRLs.Allow)
 	within(p, "crls.interval", time.Duration(c.CRLs.Interval), time.Second, 24*time.Hour, "1s to 24h")
-	c.checkAPI(p)
-	c.checkHTTPOverTLCP(p)
 	if len(c.Keys.Head) == 0 {
-		p.add("keys.head", "missing: name the key that signs the province's heads")
+		p.add("keys.head", "missing: name the key that signs the province's heads; to verify without that key, run `hutong mirror` (docs/operate/mirror.md)")
 	}
 	if c.Keys.Secret == "" {
 		p.add("keys.secret", "missing: name the cluster secret; `hutong province secret add` creates one")
 	}
+	return p.err()
+}
+
+// checkShared checks the settings that nodes and mirrors have.
+func (c *Config) checkShared(p *problems) {
+	if _, err := trust.ParseDigest(c.NationalPin); err != nil {
+		p.add("nationalPin", "%v; `hutong national sign` prints it. This is the last setting: if it is missing, the file may be truncated", err)
+	}
+	if c.DataDir == "" {
+		p.add("dataDir", "missing: name a directory that only this node uses")
+	}
+	if m := c.Disk.CacheMiB; m != 0 && (m < 8 || m > 1<<16) {
+		p.add("disk.cacheMiB", "%d, want 8 to 65536, or 0: as much as the state needs", m)
+	}
+	within(p, "verify.tablesMiB", *c.Verify.TablesMiB, 0, 1<<16, "0 (none) to 65536; a key takes a quarter of a MiB")
+	c.checkAudit(p)
+	within(p, "records.keep", time.Duration(c.Records.Keep), 24*time.Hour, 10*366*24*time.Hour, "24h to 87840h (ten years)")
+	within(p, "records.maxMiB", c.Records.MaxMiB, 64, 1<<20, "64 to 1048576; records.off: true keeps none")
+	c.checkAPI(p)
+	c.checkHTTPOverTLCP(p)
 	if !slices.Contains([]string{"debug", "info", "warn", "error"}, c.Log.Level) {
 		p.add("log.level", "%.20q, want debug, info, warn or error", c.Log.Level)
 	}
-	return p.err()
 }
 
 // maxMembers bounds the nodes of a cluster, including non-voters.
@@ -148,6 +153,10 @@ func (c *Config) checkAPI(p *problems) {
 		p.add("api.listen", "%.60q, want host:port: %s", c.API.Listen, why)
 	}
 	p.ranges("api.allow", c.API.Allow)
+	if c.API.Followers != nil {
+		p.ranges("api.followers", *c.API.Followers)
+	}
+	c.API.checkPublic(p)
 	within(p, "api.drain", time.Duration(c.API.Drain), 0, 30*time.Second, "0s to 30s")
 	c.API.checkSignIn(p)
 	if a := c.API.StatusLists; a != "" && (!characters.ValidHTTPS(a) || strings.ContainsAny(a, "?")) {

@@ -27,14 +27,15 @@ import (
 // MaxBytes bounds a configuration file.
 const MaxBytes = 1 << 20
 
-// A Config is the configuration of one node. Paths are relative to the directory of the file.
+// A Config is the configuration of one node or mirror. Paths are relative to the directory of the file.
 type Config struct {
-	Province    string      `yaml:"province"` // GB/T 2260 code of the cluster, such as "310000"
-	Node        string      `yaml:"node"`     // this node's id in the cluster
-	DataDir     string      `yaml:"dataDir"`  // created when absent, mode 0700
-	Cluster     Cluster     `yaml:"cluster"`
+	Province    string      `yaml:"province"`         // GB/T 2260 code of the cluster, such as "310000"
+	Node        string      `yaml:"node"`             // this node's id in the cluster
+	DataDir     string      `yaml:"dataDir"`          // created when absent, mode 0700
+	Mirror      *Mirror     `yaml:"mirror,omitempty"` // nil for a node
+	Cluster     Cluster     `yaml:"cluster,omitzero"`
 	Disk        Disk        `yaml:"disk,omitempty"`
-	Federation  Federation  `yaml:"federation"`
+	Federation  Federation  `yaml:"federation,omitzero"`
 	API         API         `yaml:"api"`
 	Verify      Verify      `yaml:"verify,omitempty"`
 	Services    Services    `yaml:"services,omitempty"`
@@ -120,6 +121,8 @@ type Federation struct {
 	TLCP *TLCP `yaml:"tlcp,omitempty"`
 	// Via maps a listed host:port to the IP address and port of a local gateway that forwards to it.
 	Via map[string]string `yaml:"via,omitempty"`
+	// Directory has files of signed data that the node follows beside its peers; see docs/operate/gate.md.
+	Directory string `yaml:"directory,omitempty"`
 	// Guests maps hosted jurisdictions to the URLs of their gateways, which receive their sealed questions.
 	Guests map[string]string `yaml:"guests,omitempty"`
 	// GuestTLCP makes the node speak only TLCP to those gateways.
@@ -139,14 +142,28 @@ func ranges(texts []string) []netip.Prefix {
 	return ranges
 }
 
+// FollowerRanges returns Followers or its default in parsed form.
+func (a API) FollowerRanges() []netip.Prefix {
+	if a.Followers == nil {
+		return ranges(nearby)
+	}
+	return ranges(*a.Followers)
+}
+
 // API configures the HTTP interface.
 type API struct {
-	Listen string   `yaml:"listen"` // host:port
-	Allow  []string `yaml:"allow"`  // address ranges of clients; default: loopback only
-	Tokens string   `yaml:"tokens"` // file of access token digests (SM3); required for pushing events
+	Listen string   `yaml:"listen"`          // host:port
+	Allow  []string `yaml:"allow,omitempty"` // address ranges of clients; default: loopback only
+	Tokens string   `yaml:"tokens"`          // file of access token digests (SM3); required for pushing events
 	Rate   Rate     `yaml:"rate"`
+	// URL is the address of this node in the province's address list. The default has the host of its cluster address and Listen's port.
+	URL string `yaml:"url,omitempty"`
+	// Region is the GB/T 2260 code of the city where this node or mirror stands. A node's default is its province.
+	Region string `yaml:"region,omitempty"`
 	// Drain is how long a stopping node keeps serving while /readyz fails, so that a load balancer can withdraw it; default 0.
 	Drain Duration `yaml:"drain,omitempty"`
+	// Followers lists the address ranges that may read the files for mirrors without a token; default: loopback and private ranges.
+	Followers *[]string `yaml:"followers,omitempty"`
 	// TrustedProxies lists the address ranges of reverse proxies. Allow and the limits then apply to the client in X-Forwarded-For.
 	TrustedProxies []string `yaml:"trustedProxies,omitempty"`
 	TLS            *HTTPS   `yaml:"tls,omitempty"`  // nil means plain HTTP
@@ -215,7 +232,7 @@ func (c CRLs) Ranges() []netip.Prefix { return ranges(c.Allow) }
 
 // Keys names the files of the signing keys that the cluster holds online.
 type Keys struct {
-	Head     []string `yaml:"head"`              // head keys of the province and of those that it hosts
+	Head     []string `yaml:"head,omitempty"`    // head keys of the province and of those that it hosts
 	Subject  []string `yaml:"subject,omitempty"` // subject keys of the province, the present one and earlier ones
 	Operator string   `yaml:"operator"`          // operator status key; none: operator-signed events are refused
 	// Secret is the cluster secret, from which the keys of sessions, holders' codes, links and objections derive. All nodes have the same.
@@ -315,11 +332,19 @@ func Parse(data []byte) (*Config, error) {
 	if err := dec.Decode(new(Config)); !errors.Is(err, io.EOF) {
 		return nil, errors.New("the file holds more than one YAML document")
 	}
-	cfg.fill()
-	if err := cfg.check(); err != nil {
+	if err := cfg.Complete(); err != nil {
 		return nil, err
 	}
 	return &cfg, nil
+}
+
+// Complete fills in the defaults and checks a configuration that was not read from a file. It must be called only once.
+func (c *Config) Complete() error {
+	if c.Mirror != nil {
+		return c.completeMirror()
+	}
+	c.fill()
+	return c.check()
 }
 
 // Code returns the province's code.
@@ -369,7 +394,7 @@ func (c *Config) fill() {
 func setDefault[T comparable](field *T, value T) { *field = cmp.Or(*field, value) }
 
 func (c *Config) resolve(dir string) {
-	for _, p := range append(c.Files(), &c.DataDir, &c.Keys.Holder, &c.Audit.Dir, &c.Audit.Checkpoint) {
+	for _, p := range slices.Concat(c.Files(), c.Mirror.directories(), []*string{&c.DataDir, &c.Federation.Directory, &c.Keys.Holder, &c.Audit.Dir, &c.Audit.Checkpoint}) {
 		if *p != "" && !filepath.IsAbs(*p) {
 			*p = filepath.Join(dir, *p)
 		}
@@ -385,6 +410,9 @@ func (c *Config) Files() []*string {
 	all = slices.Concat(all, c.Cluster.TLCP.Files(), c.Federation.TLCP.Files())
 	if t := c.Cluster.TLS; t != nil {
 		all = append(all, &t.Certificate, &t.Key, &t.CA)
+	}
+	if m := c.Mirror; m != nil {
+		all = append(all, &m.CA, &m.UpstreamTokenFile, &m.TokenFile, &m.TLCPCertificate)
 	}
 	if t := c.API.TLS; t != nil {
 		all = append(all, &t.Certificate, &t.Key)

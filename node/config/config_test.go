@@ -23,6 +23,9 @@ func TestExamplesLoad(t *testing.T) {
 			t.Errorf("Load(%s) = %v", file, err)
 			continue
 		}
+		if cfg.Mirror != nil {
+			continue // see TestMirror
+		}
 		if !filepath.IsAbs(cfg.DataDir) || !filepath.IsAbs(cfg.Keys.Head[0]) {
 			t.Errorf("Load(%s): paths are not absolute: %s, %s", file, cfg.DataDir, cfg.Keys.Head[0])
 		}

@@ -11,6 +11,9 @@ func (c *Config) ForeignSecrets() []string {
 	if t := c.API.TLS; t != nil {
 		all = append(all, t.Key)
 	}
+	if m := c.Mirror; m != nil {
+		all = append(all, m.UpstreamTokenFile, m.TokenFile)
+	}
 	for _, s := range c.Stores {
 		all = append(all, s.TokenFile)
 	}

@@ -14,6 +14,7 @@ import (
 type Services struct {
 	Rights []Right `yaml:"rights,omitempty"`
 	// OpenTypes are the credential types whose status and comparison by identifier need no right. All others are closed.
+	// So is a sensitive type, unless the trust list opens it too.
 	OpenTypes []string `yaml:"openTypes,omitempty"`
 	// IdentityType is the type code (GB/T 36902) of the credential that identity checks use. Without it they are not provided.
 	IdentityType    string `yaml:"identityType,omitempty"`
@@ -60,7 +61,7 @@ type Right struct {
 	Province   string   `yaml:"province"`        // that vouches for the authority; "*" for all, if Authority is "*"
 	Authority  string   `yaml:"authority"`       // 统一社会信用代码, or "*" for all askers of the province
 	Operations []string `yaml:"operations"`      // status, compare, identity, search, info, copy
-	Types      []string `yaml:"types,omitempty"` // default: all
+	Types      []string `yaml:"types,omitempty"` // default: all but the sensitive types that the trust list does not open
 	Law        string   `yaml:"law"`             // the legal ground, for auditors
 }
 

@@ -178,7 +178,9 @@ func (v *visit) search() {
 	find := func(province, name, want, state string) {
 		p.Fill("#name", name)
 		p.Fill("#number", citizenNumber)
-		p.Eval(fmt.Sprintf(`document.querySelector("#province").value = %q; document.querySelector("#type").value = %q`, province, nodetest.LicenceType), nil)
+		p.Eval(fmt.Sprintf(`document.querySelector("#province").value = %q`, province), nil)
+		p.Eval(`Object.assign(document.querySelector("#type"), { value: "other" }).dispatchEvent(new Event("input", { bubbles: true }))`, nil)
+		p.Fill("#typeCode", nodetest.LicenceType)
 		p.Eval(`document.querySelector("form").requestSubmit()`, nil)
 		v.seeErrand(want, "search-"+state)
 	}

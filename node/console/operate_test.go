@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp/kb"
+	"github.com/hutong-project/hutong/node/access"
 
 	"github.com/hutong-project/hutong/node/console/browsertest"
 	"github.com/hutong-project/hutong/node/localnet/nodetest"
@@ -123,6 +124,10 @@ func TestOperateStates(t *testing.T) {
 	restore = p.Intercept("*/readyz*", 503, "[-] clock: behind\nnot ready\n")
 	operateShows(p, "operate-stopped", "本节点现在不能核验")
 	restore()
+	edit("/v1/node", `Object.assign(b.provinces[0], { status: "suspended", statusSince: "2026-03-01T04:00:00Z", statusReason: "<b>审计</b>" })`)
+	operateShows(p, "operate-suspended", "本省已被暂停（2026年3月1日")
+	p.WaitText(".state", "<b>审计</b>")
+	edit("/v1/node", "")
 
 	p.Eval(`document.querySelector("a.tile").focus()`, nil)
 	p.Keys(kb.ArrowRight + kb.Enter)
@@ -153,4 +158,17 @@ func TestOperateCRLs(t *testing.T) {
 	p.Eval(`edits["../v1/crls/fetch"] = (body) => (window.fetchedBy = body.leader); 0`, nil)
 	p.Press("立即获取")
 	p.Wait(`window.fetchedBy === "node-1"`)
+}
+
+func TestOperateMirrors(t *testing.T) {
+	p, nodes := operateOpen(t, nodetest.ClusterPlan{Province: "440000", Nodes: 1})
+	if _, err := access.AddMirrorToken(nodes[0].Config.API.Tokens, access.Principal{Name: "shenzhen", Region: "440300"}); err != nil {
+		t.Fatal(err)
+	}
+	operateShows(p, "operate-mirror-new", "从未报告")
+	p.Eval(`edits["../v1/node"] = (body) => body.mirrors.push({ name: "foshan", region: "440600", standing: "current", lagSeconds: 0 },
+		{ name: "zhuhai", region: "440400", standing: "behind", lagSeconds: 420 },
+		{ name: "shantou", region: "440500", standing: "silent", heard: "2026-01-01T00:00:00Z" }); 0`, nil)
+	operateShows(p, "operate-mirrors", "2 个镜像节点需要检查")
+	p.WaitText(".ops", "4 个中 1 个数据及时")
 }

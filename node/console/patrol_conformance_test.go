@@ -173,7 +173,7 @@ func TestPatrolEqualsNode(t *testing.T) {
 	n := corpus.start(t)
 	p := openPatrol(t, browsertest.URL(n, "patrol.html"))
 	p.WaitText("button", "下载到本机")
-	p.Eval(`document.querySelectorAll("#controls input:not(:checked)").forEach((box) => box.click())`, nil)
+	p.tick("#province-all")
 	p.save("下载到本机")
 
 	read, signed := map[string]int{}, map[string]int{} // by format

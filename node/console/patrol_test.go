@@ -49,11 +49,15 @@ func (p patrolPhone) shiftClock(d time.Duration) {
 	p.Eval(fmt.Sprintf("sessionStorage.shift = %d", d.Milliseconds()), nil)
 }
 
-// scan pastes a code and waits for a verdict of the given kind that contains want.
-func (p patrolPhone) scan(code, kind, want string) {
+func (p patrolPhone) paste(code string) {
 	p.Wait(`!document.querySelector(".scan").hidden`)
 	p.Eval(fmt.Sprintf(`{ const clipboardData = new DataTransfer(); clipboardData.setData("text", %q);
 		document.dispatchEvent(Object.assign(new Event("paste", { bubbles: true }), { clipboardData })); }`, code), nil)
+}
+
+// scan pastes a code and waits for a verdict of the given kind that contains want.
+func (p patrolPhone) scan(code, kind, want string) {
+	p.paste(code)
 	p.WaitText(".verdict."+kind, want)
 }
 
@@ -200,7 +204,7 @@ func TestPatrolBadInput(t *testing.T) {
 	p.save("下载到本机")
 	p.WaitText("#stored", "200 条")
 
-	cut.Store(340) // the signature and half of the set
+	cut.Store(340) // the end of the manifest
 	p.Press("立即更新")
 	p.WaitText("#progress", "数据不完整")
 	p.Audit("patrol-cut-off")

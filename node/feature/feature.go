@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -39,14 +40,46 @@ type Feature struct {
 // answer. Clients get 404.
 var ErrOff = errors.New("the feature is off")
 
-// A Host is what a node offers to a feature. It is complete for the features after the registry.
+// A Host is what a node or a mirror offers to a feature. It is complete for the features after the registry.
 type Host struct {
 	Config     *config.Config
-	Registry   *consensus.Registry
+	Source     *state.Source       // reads the registry; a feature that needs no more can also run in a mirror
+	Registry   *consensus.Registry // nil in a mirror, like the next three
 	Members    Members
 	HeadKeys   []*sm2sig.PrivateKey
 	ListSigner *tokenstatus.Signer // nil if this node has no key for status lists
 	Clock      func() time.Time
 	Log        *slog.Logger
 	Metrics    prometheus.Registerer
+}
+
+// Step returns a feature that only opens something. name stands before its error.
+func Step(name string, open func() error) Feature {
+	return Feature{Step: name, Open: func(*Host) error { return open() }}
+}
+
+// Together runs several loops as one. If one returns, it stops the others.
+func Together(ctx context.Context, loops ...func(context.Context) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ended := make(chan error, len(loops))
+	for _, loop := range loops {
+		go func() { ended <- loop(ctx) }()
+	}
+	var all error
+	for range loops {
+		all = errors.Join(all, <-ended)
+		cancel()
+	}
+	return all
+}
+
+// Routes returns the routes of all features.
+func Routes(features []Feature, shared *route.Shared) (routes []route.Route) {
+	for _, f := range features {
+		if f.Routes != nil {
+			routes = append(routes, f.Routes(shared)...)
+		}
+	}
+	return routes
 }

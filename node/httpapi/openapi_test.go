@@ -313,7 +313,7 @@ var openAPITags = []struct{ zh, en, paths string }{
 	{"跨省服务", "Services", "^/v1/(questions|identity|holder|consents|objections)"},
 	{"现有共享接口", "GB/T 36906 and CertShare", "^/(license|CertShare|ChannelVerify|gb)/"},
 	{"证照状态", "Credential status", "^/v1/(credentials|status|feed|crls|subject|approval|proposal|authorit)"},
-	{"信任清单与各省互通", "Lists and federation", "^/v1/(national|trust|heads|compaction|federation)"},
+	{"信任清单与各省互通", "Lists and federation", "^/v1/(national|trust|heads|compaction|federation|files)"},
 	{"登录", "Sessions", "^/v1/session"},
 	{"节点与集群", "Node and cluster", ""},
 }
@@ -334,7 +334,7 @@ func security(r route.Route) []object {
 		return []object{session}
 	case r.Token == "any" || r.Token == "join token":
 		return []object{token}
-	case strings.HasSuffix(r.Token, "by identifier"):
+	case strings.HasSuffix(r.Token, "by identifier") || strings.HasSuffix(r.Token, "api.followers"):
 		return []object{{}, token, session}
 	}
 	return []object{token, session}
@@ -350,6 +350,9 @@ func responses(r route.Route, content object) object {
 	}
 	if r.Header == "If-None-Match" {
 		all["304"] = object{"description": "Not Modified"}
+	}
+	if r.Pattern == "GET /v1/files/{name}" {
+		all["204"] = object{"description": "The next delta does not exist yet"}
 	}
 	if r.Pattern == "GET /readyz" {
 		all["503"] = object{"description": "Not ready", "content": content}

@@ -4,9 +4,6 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"net/netip"
-	"net/url"
-	"strings"
 
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/access/limit"
@@ -41,17 +38,9 @@ func newSessionHandler(cfg Config) *sessionHandler {
 	}
 }
 
-// secureContext reports whether the browser uses HTTPS or addresses its own machine (W3C Secure Contexts, section 3.1). A client that
-// lies about the host endangers only its own secrets.
-func secureContext(r *http.Request) bool {
-	host := (&url.URL{Host: r.Host}).Hostname()
-	addr, _ := netip.ParseAddr(host)
-	return access.HTTPS(r) || addr.IsLoopback() || strings.HasSuffix("."+host, ".localhost")
-}
-
 // ownPages is the policy of the routes that change a session. It rejects plain HTTP, and POST requests from other origins.
 func ownPages(c *route.Call) error {
-	if !secureContext(c.R) {
+	if !access.SecureContext(c.R) {
 		return errInsecure
 	}
 	if new(http.CrossOriginProtection).Check(c.R) != nil {
@@ -76,7 +65,7 @@ func (h *sessionHandler) cookie(r *http.Request, kind, value string) *http.Cooki
 // cookieValue returns "" if the cookie is missing or came over an insecure connection.
 func (h *sessionHandler) cookieValue(r *http.Request, kind string) string {
 	c, err := r.Cookie(h.cookie(r, kind, "").Name)
-	if err != nil || !secureContext(r) {
+	if err != nil || !access.SecureContext(r) {
 		return ""
 	}
 	return c.Value
@@ -153,7 +142,7 @@ func (h *sessionHandler) store(c *route.Call, s session.Session) error {
 }
 
 func (h *sessionHandler) describe(c *route.Call, s session.Session) error {
-	state := api.SessionState{Secure: secureContext(c.R), OIDC: h.oidc != nil, Certificate: clientCertificate(c.R) != nil}
+	state := api.SessionState{Secure: access.SecureContext(c.R), OIDC: h.oidc != nil, Certificate: clientCertificate(c.R) != nil}
 	if p := s.Principal; s.Ticket != "" {
 		state.User = &api.SessionUser{
 			ID: s.User, Name: p.Name, DisplayName: s.DisplayName, Role: cmp.Or(p.Role, access.RoleAuthority), Authority: p.Asker(),

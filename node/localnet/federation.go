@@ -8,6 +8,7 @@ package localnet
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -54,6 +55,17 @@ func (f *Federation) Await(ctx context.Context, what string, within time.Duratio
 		}
 	}
 	return nil
+}
+
+// AwaitNational waits until every node has the national list with that number, or a later one.
+func (f *Federation) AwaitNational(ctx context.Context, sequence uint64) error {
+	return f.Await(ctx, "to receive the national list", Timeout, func(n *Node, ctx context.Context) error {
+		state, err := n.Client.Node(ctx)
+		if err == nil && (state.National == nil || state.National.Sequence < sequence) {
+			err = fmt.Errorf("it lacks national list %d", sequence)
+		}
+		return err
+	})
 }
 
 // Leader returns the first node that reports being the leader. It queries all nodes concurrently, so a frozen node does not delay it.

@@ -23,10 +23,11 @@ import (
 	"github.com/hutong-project/hutong/node/channel/tlcpcert"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/config/signedfile"
+	"github.com/hutong-project/hutong/node/mirror"
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Node can be started and stopped repeatedly. Start, Stop and Kill must not run concurrently with each other, and the fields may only
+// A Node is a node, or a mirror if Config has that section. It can be started and stopped repeatedly. Start, Stop and Kill must not run concurrently with each other, and the fields may only
 // change while the node is stopped. The other methods are safe for concurrent use.
 type Node struct {
 	Name       string
@@ -43,8 +44,9 @@ type Node struct {
 	Args   []string // replace the arguments, to run another server such as a licence store
 
 	// Otherwise the node runs in this process.
-	Logger *slog.Logger // required
-	Reads  int          // newest format version that the node understands, to imitate another build; 0 means this build's
+	Logger *slog.Logger     // required
+	Clock  func() time.Time // nil means the system's
+	Reads  int              // newest format version that the node understands, to imitate another build; 0 means this build's
 
 	input   string              // of the child
 	current atomic.Pointer[run] // nil while stopped
@@ -129,7 +131,12 @@ func (n *Node) open(r *run) (wait func() error, err error) {
 		return nil, err
 	}
 	cfg.Reads, cfg.Keys.Passphrase, cfg.Source.Pin = n.Reads, n.Config.Keys.Passphrase, n.Pin
-	opened, err := node.Open(cfg, n.Logger.With("node", n.Name))
+	var opened interface{ Run(context.Context) error }
+	if env, log := (node.Environment{Clock: n.Clock}), n.Logger.With("node", n.Name); cfg.Mirror != nil {
+		opened, err = mirror.Open(mirror.Config{Settings: cfg, Logger: log, Environment: env})
+	} else {
+		opened, err = node.OpenIn(env, cfg, log)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -145,6 +152,9 @@ func (n *Node) spawn(r *run) (wait func() error, err error) {
 	}
 	defer log.Close()
 	cmd := exec.Command(n.Binary, "node", "--config", n.ConfigFile)
+	if n.Config.Mirror != nil {
+		cmd.Args[1] = "mirror"
+	}
 	if n.Args != nil {
 		cmd = exec.Command(n.Binary, n.Args...)
 	}

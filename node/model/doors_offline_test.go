@@ -1,9 +1,7 @@
 package model_test
 
 import (
-	"bytes"
 	"crypto/sha256"
-	"encoding/json"
 	"slices"
 	"strings"
 	"sync"
@@ -11,15 +9,14 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"github.com/hutong-project/hutong/node/model"
-	"github.com/hutong-project/hutong/node/status/feed"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/offline"
 	"github.com/hutong-project/hutong/trust/offline/pack"
+	"github.com/hutong-project/hutong/trust/offline/pack/packtest"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// These doors hand out a copy of the data, from which the reader judges: the feed, offline packs and exports.
+// These doors hand out a copy of the data, from which the reader judges: the feed and offline packs.
 
 // A feedReader keeps a table as docs/integrate/feed.md describes. It computes the subjects of its licences anew only after a reset.
 type feedReader struct {
@@ -48,20 +45,7 @@ type feedPage struct {
 
 func (v *visit) feedPage(after string) (page feedPage, ok bool) {
 	q := request{route: strings.Replace(v.route, "{province}", v.licence.home().name(), 1) + "?after=" + after, token: v.node.home.operatorToken}
-	if !strings.HasSuffix(v.route, "/file") {
-		return page, v.send(q, &page).ok()
-	}
-	r := v.send(q, nil)
-	if !r.ok() {
-		return page, false
-	}
-	check(json.Unmarshal(must(json.Marshal(must(feed.ReadFile(r.body)).Manifest)), &page))
-	for _, line := range slices.Collect(bytes.Lines(r.body))[1:] {
-		var c feedChange
-		check(json.Unmarshal(line, &c))
-		page.Changes = append(page.Changes, c)
-	}
-	return page, true
+	return page, v.send(q, &page).ok()
 }
 
 func askFeed(v *visit) {
@@ -95,7 +79,7 @@ func askFeed(v *visit) {
 	v.hearStatus(last.Status, page.Standing == "fresh" && !slices.Contains(page.Silent, l.authority().Code))
 }
 
-// A reading is a pack or an export that has been verified. Nodes that agree hand out the same content, so they share the reading.
+// A reading is a pack that has been verified. Nodes that agree hand out the same content, so they share the reading.
 type reading func() (judge func(credential string) *verdict.Verdict, err error)
 
 // judgeBy judges a form by a document. read runs only if the content is new.
@@ -119,44 +103,17 @@ func askPack(v *visit) {
 		return
 	}
 	var signed [][]byte
-	var content pack.Pack
-	check(cbor.Unmarshal(r.body, &signed))
+	var content pack.Manifest
+	manifest, _, _, err := pack.Receive(r.body)
+	check(err)
+	check(cbor.Unmarshal(manifest, &signed))
 	check(cbor.Unmarshal(signed[0], &content))
 	content.Signer, content.Issued = "", 0
 	v.judgeBy(f, must(cbor.Marshal(content)), func() (func(string) *verdict.Verdict, error) {
-		verified, err := pack.Verify(r.body)
+		verified, err := packtest.Open(r.body)
 		received := now()
 		return func(credential string) *verdict.Verdict {
-			return verified.Judge(verdict.Request{Credential: credential}, pack.Clock{Now: now(), Received: received, Latest: now()})
+			return must(verified.Judge(verdict.Request{Credential: credential}, pack.Clock{Now: now(), Received: received, Latest: now()}))
 		}, err
 	})
-}
-
-// askExport judges the licence by the lines of its province.
-func askExport(v *visit) {
-	f, p := v.choose(v.licence.forms), v.licence.home()
-	r := v.send(request{token: v.node.home.operatorToken}, nil)
-	if !r.ok() {
-		return
-	}
-	lines := where(slices.Collect(bytes.Lines(r.body)), func(line []byte) bool {
-		return !bytes.HasPrefix(line, []byte(`{"update"`)) || bytes.HasPrefix(line, []byte(`{"update":{"province":"`+p.name()))
-	})
-	v.judgeBy(f, append(slices.Concat(lines[1:]...), byte(len(p.subjectKeys))), func() (func(string) *verdict.Verdict, error) {
-		bundle, err := offline.Read(bytes.NewReader(slices.Concat(lines...)), v.Chain[0].Digest, now())
-		if err != nil {
-			return nil, err
-		}
-		bundle.SubjectKeys = keyring(p.subjectKeys)
-		return func(credential string) *verdict.Verdict { return bundle.Judge(credential, verdict.Input{Now: now()}) }, nil
-	})
-}
-
-type keyring []*statuslog.SubjectKey
-
-func (keys keyring) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
-	if i := slices.IndexFunc(keys, func(k *statuslog.SubjectKey) bool { return k.Digest() == digest }); i >= 0 {
-		return keys[i]
-	}
-	return nil
 }

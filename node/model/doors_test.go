@@ -31,6 +31,7 @@ type door struct {
 	scope        model.Scope
 	source       source
 	neverInvalid bool
+	at           site
 	serves       func(*member, *licence) bool // nil: every node, about every licence
 	ask          func(*visit)
 }
@@ -44,24 +45,35 @@ const (
 	dated                   // a document with a date
 )
 
+// A site says who has a door.
+type site int
+
+const (
+	nodesOnly site = iota
+	everywhere
+	mirrorsOnly
+)
+
+func (s site) has(n *member) bool { return s == everywhere || (s == mirrorsOnly) == (n.mirror != nil) }
+
 var doors = []*door{
-	{name: "verify", routes: []string{"POST /v1/verify"}, scope: model.Verdict, ask: askVerify},
-	{name: "batch", routes: []string{"POST /v1/verify/batch"}, scope: model.Verdict, serves: coded, ask: askBatch},
-	{name: "status look-up", routes: []string{"GET /v1/credentials/status", "POST /v1/credentials/status"}, ask: askStatus},
+	{name: "verify", routes: []string{"POST /v1/verify"}, scope: model.Verdict, at: everywhere, ask: askVerify},
+	{name: "batch", routes: []string{"POST /v1/verify/batch"}, scope: model.Verdict, serves: coded, at: everywhere, ask: askBatch},
+	{name: "status look-up", routes: []string{"GET /v1/credentials/status", "POST /v1/credentials/status"}, at: everywhere, ask: askStatus},
 	{name: "receipt", routes: []string{"POST /v1/verify/receipt"}, scope: model.Verdict, ask: askReceipt},
-	{name: "page", routes: []string{"POST /v1/verify/pages/{number}"}, scope: model.Verdict, ask: askPage},
+	{name: "page", routes: []string{"POST /v1/verify/pages/{number}"}, scope: model.Verdict, at: everywhere, ask: askPage},
 	{name: "verifyfile", routes: []string{"verifyfile", "/certshare/verifyfile"}, scope: model.Verdict, ask: askVerifyFile},
 	{name: "verifyinfo", routes: []string{"verifyinfo", "/certshare/verifycertinfo"}, source: homeState, serves: stored, ask: askVerifyInfo},
-	{name: "questions", routes: []string{"POST /v1/questions"}, source: homeState, serves: stored, ask: askQuestion},
-	{name: "live code", routes: []string{"POST /v1/verify", "POST /v1/verify/receipt"}, source: homeState, serves: stored, ask: askCode},
+	{name: "questions", routes: []string{"POST /v1/questions"}, source: homeState, serves: stored, at: everywhere, ask: askQuestion},
+	{name: "live code", routes: []string{"POST /v1/verify", "POST /v1/verify/receipt"}, source: homeState, serves: stored, at: everywhere, ask: askCode},
 	{name: "live code, old clients", routes: []string{"/certshare/querycertinfobyqrcode", "/certshare/getdatebyqrcode", "verifyqrcode.do"}, source: homeState, serves: stored, ask: askByQRCode},
-	{name: "identity check", routes: []string{"POST /v1/identity-checks"}, source: homeState, neverInvalid: true, serves: stored, ask: askIdentity},
+	{name: "identity check", routes: []string{"POST /v1/identity-checks"}, source: homeState, neverInvalid: true, serves: stored, at: everywhere, ask: askIdentity},
 	{name: "history", routes: []string{"POST /v1/credentials/history"}, serves: inConsole, ask: askHistory},
 	{name: "own batches", routes: []string{"GET /v1/authority/batches"}, serves: atHome, ask: askOwnBatches},
 	{name: "Token Status List", routes: []string{"GET /v1/status-lists/{number}"}, source: dated, serves: placed, ask: askStatusList},
-	{name: "feed", routes: []string{"GET /v1/feed/{province}", "GET /v1/feed/{province}/file"}, ask: askFeed},
+	{name: "feed", routes: []string{"GET /v1/feed/{province}"}, at: everywhere, ask: askFeed},
 	{name: "offline pack", routes: []string{"POST /v1/offline-pack"}, scope: model.Verdict, source: dated, neverInvalid: true, ask: askPack},
-	{name: "export", routes: []string{"GET /v1/federation/export"}, scope: model.Verdict, source: dated, ask: askExport},
+	{name: "mirror's folder", routes: []string{folderRoute}, scope: model.Verdict, at: mirrorsOnly, ask: askFolder},
 }
 
 // cheapDoors need one signature check at most.
@@ -84,6 +96,7 @@ type visit struct {
 	turn    int // selects a form or a variant of the question
 
 	detail  string
+	inDoubt bool // the status look-up has found a void event
 	excused bool // the door cannot answer this question even if all is healed
 }
 
@@ -93,11 +106,14 @@ func (w *world) ask(l *licence, doors []*door) []*visit {
 	turn := w.number("turn", 720)
 	for again := false; ; again = true {
 		all, contradiction := w.visitAll(l, doors, turn), false
-		for _, n := range running(w.nodes()) {
+		for _, n := range running(w.verifiers()) {
 			var statements []model.Statement
 			visits := where(all, func(v *visit) bool { return v.node == n })
 			for _, v := range visits {
 				w.tally.add("doors", v.door.name, v.Says.String())
+				if n.mirror != nil {
+					w.tally.add("doors of mirrors", v.door.name, v.Says.String())
+				}
 				w.tally.add("routes of doors", v.door.name+": "+v.route, v.Says.String())
 				if l.truth.File {
 					w.tally.add("doors, about a PDF", v.door.name, v.Says.String())
@@ -127,14 +143,14 @@ func (w *world) ask(l *licence, doors []*door) []*visit {
 func (w *world) visitAll(l *licence, doors []*door, turn int) (all []*visit) {
 	synctest.Wait()
 	var group sync.WaitGroup
-	for i, n := range running(w.nodes()) {
+	for i, n := range running(w.verifiers()) {
 		for j, d := range doors {
-			if !l.enrolled() && d.scope == model.Status || d.serves != nil && !d.serves(n, l) {
+			if !d.at.has(n) || !l.enrolled() && d.scope == model.Status || d.serves != nil && !d.serves(n, l) {
 				continue
 			}
 			v := &visit{world: w, door: d, node: n, licence: l, turn: turn + i + j}
 			v.route = d.routes[v.turn/3%len(d.routes)]
-			v.Statement = model.Statement{Door: d.name, Scope: d.scope, Says: model.Unknown, Live: d.source == ownState || d.source == homeState && atHome(n, l)}
+			v.Statement = model.Statement{Door: d.name, Scope: d.scope, Says: model.Unknown, Live: d.source == ownState || d.source == homeState && atHome(n, l) && n.mirror == nil}
 			all = append(all, v)
 			group.Go(func() { d.ask(v) })
 		}
@@ -365,7 +381,7 @@ func askStatus(v *visit) {
 			status = s.Status
 		}
 	}
-	v.detail += out.Standing
+	v.detail, v.inDoubt = v.detail+out.Standing, status == "in-doubt"
 	v.hearStatus(status, out.Standing == "fresh" && !slices.Contains(out.Silent, l.authority().Code))
 }
 

@@ -1,6 +1,7 @@
 package model_test
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -53,7 +54,7 @@ func (w *world) heal() {
 		}
 		return w.disagreement(admitted, logs)
 	})
-	var names []string
+	names := w.healMirrors(admitted, logs)
 	for _, p := range admitted {
 		w.settle(p)
 		names = append(names, p.name())
@@ -125,15 +126,21 @@ func (w *world) disagreement(admitted []*province, logs map[*province]api.LogSta
 		}
 	}
 	for n, s := range states {
-		for _, p := range admitted {
-			got, want := provinceIn(s, p), logs[p]
-			agrees := got.Log.Root == want.Root && got.Log.Generation == want.Generation && got.ListDigest == p.list().Digest
-			if why == "" && (!agrees || got.Freshness != "fresh" || s.National == nil || s.National.Digest != w.National().Digest) {
-				why = fmt.Sprintf("%s has %+v, and the home has the log %+v", n.name, got, want)
-			}
-		}
+		why = cmp.Or(why, w.behind(n, s, admitted, logs))
 	}
 	return why
+}
+
+// behind returns what n lacks of the logs and lists of the admitted provinces, or "".
+func (w *world) behind(n *member, s api.NodeState, admitted []*province, logs map[*province]api.LogState) string {
+	for _, p := range admitted {
+		got, want := provinceIn(s, p), logs[p]
+		agrees := got.Log.Root == want.Root && got.Log.Generation == want.Generation && got.ListDigest == p.list().Digest
+		if !agrees || got.Freshness != "fresh" || s.National == nil || s.National.Digest != w.National().Digest {
+			return fmt.Sprintf("%s has %+v, and the home has the log %+v", n.name, got, want)
+		}
+	}
+	return ""
 }
 
 // label is the reason of the event that states f.
@@ -179,7 +186,7 @@ func (w *world) settle(p *province) {
 // divide assigns each node to a side of the network.
 func (w *world) divide(side func(*member) int) {
 	sides := map[*host]int{}
-	for _, n := range w.nodes() {
+	for _, n := range w.verifiers() {
 		sides[n.host] = side(n)
 	}
 	w.network.move(sides)
@@ -198,7 +205,11 @@ func (w *world) expect(l *licence) {
 				w.signOfLife(a)
 			}
 		}
-		for _, h := range w.ask(l, doors) {
+		visits := w.ask(l, doors)
+		if h := w.lostDoubt(visits); h != nil {
+			return fmt.Sprintf("about %s, the upstream has a doubt:%v", l, h)
+		}
+		for _, h := range visits {
 			want := w.truth.Healed(h.node.truth, l.truth, h.Scope, int64(now()))
 			if !h.EventsOnly {
 				want = w.truth.UnderSilence(l.truth, want, int64(now()))
@@ -210,7 +221,7 @@ func (w *world) expect(l *licence) {
 			if h.door.neverInvalid && want&model.Invalid != 0 || refused || h.excused {
 				want |= model.Unknown
 			}
-			if w.admitted(h.node.home) && h.Says&want == 0 {
+			if w.current(h.node) && h.Says&want == 0 {
 				return fmt.Sprintf("about %s, want %s:%v", l, want, h)
 			}
 		}

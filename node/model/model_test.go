@@ -97,6 +97,9 @@ var operations = []operation{
 	{"backup", 8, (*world).backup},
 	{"restore", 14, (*world).restore},
 	{"recover", 3, (*world).recoverNode},
+	{"restart-mirror", 12, (*world).restartMirror},
+	{"mirror-away", 10, (*world).mirrorAway},
+	{"replace-mirror", 8, (*world).replaceMirror},
 }
 
 func TestMain(m *testing.M) {
@@ -132,6 +135,9 @@ func TestModel(t *testing.T) {
 				t.Errorf("%s has never said valid, so nothing about it was checked", route)
 			}
 		}
+		if d.at != nodesOnly && *totalSteps**allDoors >= 100*100 && counts.counts[[3]string{"doors of mirrors", d.name, "valid"}] == 0 {
+			t.Errorf("%s has never said valid at a mirror", d.name)
+		}
 		if takesPDF := d.scope == model.Verdict && d.serves == nil && !d.neverInvalid; takesPDF && *totalSteps**allDoors >= 200*100 &&
 			counts.counts[[3]string{"doors, about a PDF", d.name, "valid"}] == 0 {
 			t.Errorf("%s has never called a PDF valid", d.name)
@@ -144,7 +150,7 @@ func TestEveryDoorIsAsked(t *testing.T) {
 	for _, d := range doors {
 		asked = append(asked, d.routes...)
 	}
-	declared := sharing.Doors()
+	declared := append(sharing.Doors(), folderRoute)
 	for _, rt := range node.Routes() {
 		if rt.Door == route.Door {
 			declared = append(declared, rt.Pattern)

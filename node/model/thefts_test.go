@@ -76,6 +76,8 @@ func (w *world) compromised() bool {
 	if p == nil {
 		return false
 	}
+	w.meanwhile(p) // the pin cuts it for good
+	time.Sleep(time.Second)
 	var history struct{ Heads [][]byte }
 	witness := where(w.provinces, func(other *province) bool { return other != p })[0].nodes[0]
 	w.write(witness, request{route: "GET /v1/trust-lists/" + p.name() + "/history"}, &history)
@@ -124,6 +126,11 @@ func (w *world) replaceStolenKeys(p *province) {
 		w.sendNational(p.nodes[0])
 		w.sendStatement(p)
 	}
-	w.calm = false
+	if w.calm = false; w.chance("a mirror that never had the cut events", 50) {
+		w.renew(pick(w, "mirror", w.mirrors))
+	}
 	w.heal()
+	for _, l := range where(w.licences, func(l *licence) bool { return l.home() == p && len(l.events) > 0 }) {
+		w.expect(l)
+	}
 }

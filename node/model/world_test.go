@@ -54,6 +54,7 @@ type world struct {
 	client  *http.Transport
 
 	provinces []*province
+	mirrors   []*member // each follows the one before; the first follows the nodes of its home
 	favourite *province // gets most operations, so that they interact
 	licences  []*licence
 	recent    []*licence // the subjects of the latest operations, the newest first
@@ -115,7 +116,7 @@ type anchor struct {
 	stolen      bool
 }
 
-// A member is one node of a cluster.
+// A member is one node of a cluster, or a mirror.
 type member struct {
 	name  string
 	home  *province
@@ -124,6 +125,8 @@ type member struct {
 	truth *model.Node
 	stop  func() error // nil while it is stopped
 	feeds map[*province]*feedReader
+
+	mirror *mirrorRole // nil for a node
 }
 
 func must[T any](v T, err error) T { return trusttest.Must(v, err) }
@@ -161,6 +164,7 @@ func (w *world) found(dir string) {
 		w.addProvince(c, f.Askers[c.Province].Token)
 	}
 	w.favourite = pick(w, "favourite", w.provinces[:2])
+	w.addMirrors(dir)
 	w.heal()
 }
 
@@ -287,7 +291,9 @@ func background(run func(context.Context) error) (stop func() error) {
 // start starts the nodes that are stopped.
 func (w *world) start(nodes ...*member) {
 	for _, n := range nodes {
-		if n.stop == nil {
+		if n.mirror != nil {
+			w.startMirror(n)
+		} else if n.stop == nil {
 			w.openStore(n.home)
 			opened, err := node.OpenIn(node.Environment{Network: n.host, KeyRounds: 1}, n.cfg, w.log.With("node", n.name))
 			if err != nil {
@@ -321,7 +327,7 @@ func (w *world) shutDown() {
 			}
 		}
 	}()
-	w.stop(w.nodes()...)
+	w.stop(w.verifiers()...)
 }
 
 func (w *world) nodes() (all []*member) {

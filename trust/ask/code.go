@@ -43,7 +43,8 @@ type CodeAnswer struct {
 type Shown struct {
 	Type          string            `json:"type"` // GB/T 36902
 	TypeName      string            `json:"typeName,omitempty"`
-	Authority     string            `json:"authority"` // 统一社会信用代码 of the issuer, or the region code in its place
+	TypeNameEN    string            `json:"typeNameEn,omitempty"` // the asker's node sets it from the national catalogue
+	Authority     string            `json:"authority"`            // 统一社会信用代码 of the issuer, or the region code in its place
 	AuthorityName string            `json:"authorityName,omitempty"`
 	Status        string            `json:"status"`               // as in Answer
 	Holder        string            `json:"holder,omitempty"`     // the masked name, such as 张**

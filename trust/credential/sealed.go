@@ -62,12 +62,29 @@ type AdditionalSeal struct {
 	Stamped func(func() SealTrust) trust.Time
 }
 
+// SealAnchors looks up trust anchors for a certificate. It returns at least those that are c or have the name of its issuer. given is false
+// only if there are no anchors at all.
+type SealAnchors func(c *certs.Certificate) (anchors []*certs.Certificate, given bool)
+
+// Among returns SealAnchors for a fixed set of certificates.
+func Among(anchors ...*certs.Certificate) SealAnchors {
+	return func(*certs.Certificate) ([]*certs.Certificate, bool) { return anchors, len(anchors) > 0 }
+}
+
+// For calls a, which may be nil.
+func (a SealAnchors) For(c *certs.Certificate) (anchors []*certs.Certificate, given bool) {
+	if a == nil {
+		return nil, false
+	}
+	return a(c)
+}
+
 // SealTrust is the trusted input for checking a sealed document.
 type SealTrust struct {
 	Now  trust.Time
 	Skew trust.Time // how many seconds a signing time may be ahead of Now
 
-	Issuers, Makers, Intermediates []*certs.Certificate
+	Issuers, Makers SealAnchors // nil: there are none
 
 	// MayMake reports whether a listed authority covers a seal maker's certificate. A chain to a listed CA is not enough, because such CAs
 	// also certify companies. MaySign does the same for the document's other signers.

@@ -2,7 +2,6 @@ package registry
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -29,125 +28,159 @@ func (p *Partition) Covers(crl *certs.CRL) bool {
 	return crl.Issuer() == p.CA && !slices.ContainsFunc(p.Anchors, func(a *list.Anchored) bool { return !crl.Scope.Covers(a.Certificate, p.points) })
 }
 
-// pointsOf returns the distribution points of an anchor with addresses: those that its certificate names. An address decides only what
-// the certificate leaves open, by naming no point or only a base above the address.
-func pointsOf(a *list.Anchored) []crladdress.Point {
-	points := a.Certificate.CRLPoints()
-	if len(points) == 0 {
-		return []crladdress.Point{pointOf(a.CRLs[0])}
+// A partitionID names a partition by its CA and its Point.
+type partitionID struct {
+	ca    certs.Name
+	point crladdress.Point
+}
+
+// idOf returns the partition of an anchor with addresses.
+func idOf(a *list.Anchored) partitionID {
+	return partitionID{a.Certificate.Issuer(), list.JoinPoints(a.CRLPoints())}
+}
+
+// partition returns a partition without anchors and addresses.
+func (x *index) partition(id partitionID) *Partition {
+	if p, known := x.series.Load(id); known {
+		return p.(*Partition)
 	}
-	for _, named := range a.Certificate.CRLAddresses() {
-		base, err := crladdress.Parse(named)
-		for _, address := range a.CRLs {
-			entry, _ := crladdress.Parse(address)
-			if _, below := base.Below(entry.DN); err == nil && below {
-				return []crladdress.Point{entry.Point()}
-			}
+	p := &Partition{CA: id.ca, Point: id.point}
+	for _, key := range x.named(id.ca).certificates {
+		p.Series = append(p.Series, statuslog.PartitionSubject(key, id.point))
+	}
+	x.series.Store(id, p)
+	return p
+}
+
+// partitions are all partitions of one trust list.
+type partitions struct {
+	all   []*Partition
+	whole *list.Evaluated // stays in memory with them, because every fetched CRL is checked against all anchors
+}
+
+func (x *index) findPartitions() (found partitions) {
+	if !x.of.HasMarked(list.WithCRLs) {
+		return found
+	}
+	found.whole = x.of.Evaluated()
+	byID, named := map[partitionID]*Partition{}, map[*Partition]map[string]bool{}
+	for _, a := range found.whole.Anchors {
+		if len(a.CRLs) == 0 {
+			continue
 		}
-	}
-	return points
-}
-
-// joined returns one name for a set of points.
-func joined(points []crladdress.Point) crladdress.Point {
-	var names []string
-	for _, p := range slices.Compact(slices.Sorted(slices.Values(points))) {
-		names = append(names, string(p))
-	}
-	return crladdress.Point(strings.Join(names, "\x00\x00"))
-}
-
-// pointOf returns the point of an address that a trust list names. Reading the list has validated it.
-func pointOf(address string) crladdress.Point {
-	a, _ := crladdress.Parse(address)
-	return a.Point()
-}
-
-// A partitionIndex finds the partitions of one trust list.
-type partitionIndex struct {
-	all           []*Partition
-	byCertificate map[trust.Subject]*Partition                   // of each anchor's certificate; nil if the anchor names no address
-	byPoint       map[certs.Name]map[crladdress.Point]*Partition // by the CA, and Point or one point that has an address
-}
-
-// addPartitions needs the paths and the keys of all CAs.
-func (x *index) addPartitions() {
-	if !slices.ContainsFunc(x.anchors, func(a *list.Anchored) bool { return len(a.CRLs) > 0 }) {
-		return
-	}
-	in := &x.partitions
-	in.byCertificate, in.byPoint = map[trust.Subject]*Partition{}, map[certs.Name]map[crladdress.Point]*Partition{}
-	named := map[*Partition]map[string]bool{}
-	for _, a := range x.anchors {
-		var p *Partition
-		if len(a.CRLs) > 0 {
-			p = x.partition(a.Certificate.Issuer(), pointsOf(a))
-			if p.Anchors = append(p.Anchors, a); named[p] == nil {
-				named[p] = map[string]bool{}
-			}
+		id := idOf(a)
+		p := byID[id]
+		if p == nil {
+			p = &Partition{CA: id.ca, Point: id.point, Series: x.partition(id).Series, points: a.CRLPoints()}
+			found.all, byID[id], named[p] = append(found.all, p), p, map[string]bool{}
 		}
+		p.Anchors = append(p.Anchors, a)
 		for _, address := range a.CRLs {
 			if !named[p][address] {
 				named[p][address], p.Addresses = true, append(p.Addresses, address)
 			}
 		}
-		if own := x.paths[a][0]; in.byCertificate[own] == nil {
-			in.byCertificate[own] = p
-		}
 	}
-	for _, p := range in.all {
+	findForeign(found.all)
+	return found
+}
+
+// findForeign fills Foreign.
+func findForeign(all []*Partition) {
+	taken := map[partitionID]bool{} // the Point of each partition, and its points that have an address
+	for _, p := range all {
+		taken[partitionID{p.CA, p.Point}] = true
 		for _, address := range p.Addresses {
-			if point := pointOf(address); in.byPoint[p.CA][point] == nil && slices.Contains(p.points, point) {
-				in.byPoint[p.CA][point] = p
+			if point := list.PointOf(address); slices.Contains(p.points, point) {
+				taken[partitionID{p.CA, point}] = true
 			}
 		}
 	}
-	for _, p := range in.all {
+	for _, p := range all {
 		for _, address := range p.Addresses {
-			point := pointOf(address)
+			point := list.PointOf(address)
 			otherEntry := point.IsEntry() && slices.ContainsFunc(p.points, crladdress.Point.IsEntry)
-			if !slices.Contains(p.points, point) && (otherEntry || in.byPoint[p.CA][point] != nil) {
+			if !slices.Contains(p.points, point) && (otherEntry || taken[partitionID{p.CA, point}]) {
 				p.Foreign = append(p.Foreign, address)
 			}
 		}
 	}
 }
 
-// partition returns the partition of a CA with these points, which it adds if necessary.
-func (x *index) partition(ca certs.Name, points []crladdress.Point) *Partition {
-	in, point := &x.partitions, joined(points)
-	if p := in.byPoint[ca][point]; p != nil {
-		return p
+// Partitions returns the partitions that p's trust list names, in anchor order. If there are any, the whole list stays in memory, so only
+// the province that fetches them should ask. The caller must not change them.
+func (p *Province) Partitions() []*Partition {
+	if p.index == nil {
+		return nil
 	}
-	p := &Partition{CA: ca, Point: point, points: points}
-	for _, key := range x.crlSigners[ca] {
-		p.Series = append(p.Series, statuslog.PartitionSubject(key, point))
-	}
-	if in.byPoint[ca] == nil {
-		in.byPoint[ca] = map[crladdress.Point]*Partition{}
-	}
-	in.all, in.byPoint[ca][point] = append(in.all, p), p
-	return p
+	return p.index.partitions().all
 }
 
-// Partitions returns the partitions that p's trust list names, in anchor order. The caller must not change them.
-func (p *Province) Partitions() []*Partition { return p.search().partitions.all }
-
-// PartitionOf returns the partition that covers c, whose status subject is s, or nil. For an anchor's certificate, the anchor decides.
-// Any other certificate is covered if it names the same points as a partition, or one of them that has an address.
-func (p *Province) PartitionOf(c *certs.Certificate, s trust.Subject) *Partition {
-	in := &p.search().partitions
-	byPoint := in.byPoint[c.Issuer()]
-	if found, listed := in.byCertificate[s]; listed || byPoint == nil {
-		return found
+// PartitionOf returns the partition that covers c, with only CA, Point and Series, or nil. For an anchor's certificate, the anchor
+// decides. Any other certificate is covered if it names the same points as a partition, or one of them that has an address.
+func (p *Province) PartitionOf(c *certs.Certificate) *Partition {
+	if p.index == nil || !p.List.HasMarked(list.WithCRLs) {
+		return nil
+	}
+	listed := false
+	for a := range p.List.Select(list.BySerial(c)).Anchors() {
+		if !a.Certificate.SameSerial(c) {
+			continue
+		}
+		if listed = true; len(a.CRLs) > 0 {
+			return p.index.partition(idOf(a))
+		}
+	}
+	if listed {
+		return nil
 	}
 	points := c.CRLPoints()
-	for _, point := range slices.Insert(points, 0, joined(points)) {
-		if found := byPoint[point]; found != nil {
-			return found
+	for _, point := range slices.Insert(points, 0, list.JoinPoints(points)) {
+		if id, found := p.index.atPoint(partitionID{c.Issuer(), point}); found {
+			return p.index.partition(id)
 		}
 	}
 	return nil
+}
+
+// atPoint returns the partition with exactly this point or else the first that has it among its points, with an address. All anchors may
+// name one address, and a stranger chooses the point. So it parses one anchor, and leaves the rest to a table that is made once.
+func (x *index) atPoint(at partitionID) (id partitionID, found bool) {
+	exact := x.of.Select(list.ByPartition(at.ca, at.point))
+	first := list.First(exact.Anchors(), func(*list.Anchored) bool { return true })
+	if first != nil && len(first.CRLs) > 0 && idOf(first) == at {
+		return at, true
+	}
+	if first != nil || x.of.Select(list.ByCRLAddress(at.ca, at.point)).Count(0) > 0 {
+		id, found = x.points()[at]
+	}
+	return id, found
+}
+
+// findPoints returns the results of atPoint for all points.
+func (x *index) findPoints() map[partitionID]partitionID {
+	var ids []partitionID
+	points, addressed := map[partitionID][]crladdress.Point{}, map[[2]partitionID]bool{}
+	for a := range x.of.Marked(list.WithCRLs).Anchors() {
+		id := idOf(a)
+		if points[id] == nil {
+			ids, points[id] = append(ids, id), a.CRLPoints()
+		}
+		for _, address := range a.CRLs {
+			addressed[[2]partitionID{id, {id.ca, list.PointOf(address)}}] = true
+		}
+	}
+	found := map[partitionID]partitionID{}
+	for _, id := range ids {
+		found[id] = id
+		for _, point := range points[id] {
+			at := partitionID{id.ca, point}
+			if _, taken := found[at]; !taken && addressed[[2]partitionID{id, at}] {
+				found[at] = id
+			}
+		}
+	}
+	return found
 }
 
 // CRLOf returns the event of the CRL by whose age a certificate of a CA is judged, or nil. That is the CRL of its partition p, which

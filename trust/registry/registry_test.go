@@ -208,18 +208,27 @@ func TestCandidates(t *testing.T) {
 		{"chain, anchor a CA that speaks for nobody", credential.Credential{Province: here, Anchor: "mute", Chain: [][]byte{a}, KIDRule: credential.KIDKey, KID: keyHint[:8]}, nil},
 		{"no chain, anchor a CA with another key", credential.Credential{Province: here, Anchor: "ca", KIDRule: credential.KIDKey, KID: keyHint[:8]}, nil},
 	} {
-		if got := ids(v.Candidates(&r.c)); !slices.Equal(got, r.want) {
+		if got := ids(candidates(v, &r.c)); !slices.Equal(got, r.want) {
 			t.Errorf("%s: Candidates = %v, want %v", r.name, got, r.want)
 		}
 	}
 	if !shanghai.HasAuthority("A-a") || shanghai.HasAuthority("A-c") {
 		t.Error("HasAuthority does not tell a listed authority from another one")
 	}
-	c := must(certs.Parse(a))
-	got := shanghai.PathSubjects(shanghai.List.Evaluated().Anchors[0])
-	if want := []trust.Subject{statuslog.CertificateSubject(c.Issuer(), c.SerialDER)}; !slices.Equal(got, want) {
-		t.Errorf("PathSubjects = %v, want %v", got, want)
+}
+
+// candidates searches as a verdict does. A carried certificate names every CA as its issuer.
+func candidates(v *registry.View, c *credential.Credential) (found []*list.Anchored) {
+	for _, p := range v.Searched(c) {
+		s := registry.Search{Credential: c}
+		for _, ca := range p.List.CAs() {
+			if len(c.Chain) > 0 {
+				s.Issuers = append(s.Issuers, ca.Subject())
+			}
+		}
+		found = append(found, p.Candidates(s)...)
 	}
+	return found
 }
 
 // TestChainedCA: a CA that chains to a national root signs no credential itself.
@@ -234,10 +243,10 @@ func TestChainedCA(t *testing.T) {
 	chained.Anchoring = national.Chained
 	p := &registry.Province{Code: here, Entry: chained, Head: headOf(here, now), List: list.Evaluate(&list.Document{List: list.List{Province: here, Anchors: []list.Anchor{a}}}, chained, []*certs.Certificate{root}).Held()}
 	v := registry.New(registry.View{National: doc(), Provinces: map[trust.Province]*registry.Province{here: p}})
-	if got := v.Candidates(&credential.Credential{Province: here}); got != nil {
+	if got := candidates(v, &credential.Credential{Province: here}); got != nil {
 		t.Errorf("Candidates of a credential without a chain = %v, want none", ids(got))
 	}
-	if got := v.Candidates(&credential.Credential{Province: here, Chain: [][]byte{{1}}}); len(got) != 1 || p.Signs(got[0], &credential.Credential{}) {
+	if got := candidates(v, &credential.Credential{Province: here, Chain: [][]byte{{1}}}); len(got) != 1 || registry.Signs(got[0], &credential.Credential{}) {
 		t.Errorf("Candidates of a credential with a chain = %v, want the CA, which does not sign itself", ids(got))
 	}
 }
@@ -283,16 +292,16 @@ func TestNextView(t *testing.T) {
 	next.Head = headOf(here, now+1)
 	second := registry.New(registry.View{National: doc(), Provinces: map[trust.Province]*registry.Province{here: &next}})
 	c := &credential.Credential{Province: here}
-	if a, b := first.Candidates(c), second.Candidates(c); len(a) != 1 || len(b) != 1 || a[0] != b[0] {
+	if a, b := candidates(first, c), candidates(second, c); len(a) != 1 || len(b) != 1 || a[0] != b[0] {
 		t.Errorf("Candidates of a copied province = %v, want those before it, %v", ids(b), ids(a))
 	}
 	third := next
 	third.List = evaluated(here, anchorOf("z", certificate(key, "z")))
 	v := registry.New(registry.View{National: doc(), Provinces: map[trust.Province]*registry.Province{here: &third}})
-	if got := ids(v.Candidates(c)); !slices.Equal(got, []string{"310000/z"}) {
+	if got := ids(candidates(v, c)); !slices.Equal(got, []string{"310000/z"}) {
 		t.Errorf("Candidates after a new list = %v, want 310000/z", got)
 	}
-	if got := ids(first.Candidates(c)); !slices.Equal(got, []string{"310000/a"}) {
+	if got := ids(candidates(first, c)); !slices.Equal(got, []string{"310000/a"}) {
 		t.Errorf("Candidates of the view before = %v, want 310000/a", got)
 	}
 }

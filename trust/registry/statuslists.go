@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"slices"
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
@@ -10,15 +11,26 @@ import (
 )
 
 // StatusLists returns the distinct status list addresses of p's trust list in anchor order. The caller must not modify the result.
-func (p *Province) StatusLists() []string { return p.search().statusLists }
+func (p *Province) StatusLists() []string {
+	if p.index == nil {
+		return nil
+	}
+	return p.index.statusLists()
+}
+
+// NamingStatusList returns the anchors of p that name the status list at an address.
+func (p *Province) NamingStatusList(address string) []*list.Anchored {
+	found := slices.Collect(p.List.Select(list.ByStatusList(address)).Anchors())
+	return slices.DeleteFunc(found, func(a *list.Anchored) bool { return a.StatusListAt(address) == nil })
+}
 
 // CheckStatusList verifies that p's trust list names t and allows its signer. Refusals: Incomplete (unlisted address), BadSignature.
 func (p *Province) CheckStatusList(t *tokenstatus.Token) error {
-	x := p.search()
-	if len(x.byStatusList[t.Address]) == 0 {
+	anchors := p.NamingStatusList(t.Address)
+	if len(anchors) == 0 {
 		return trust.Refuse(trust.Incomplete, "no anchor of %s names the status list %s", p.Code, t.Address)
 	}
-	for _, a := range x.byStatusList[t.Address] {
+	for _, a := range anchors {
 		if a.SignedStatusList(t.Address, certs.Algorithm(t.Algorithm), t.Message, t.Signature) {
 			return nil
 		}
@@ -38,7 +50,7 @@ func (p *Province) ReadStatusList(raw []byte) *tokenstatus.Token {
 // CheckStatusListSigners returns an error if l may be signed with the certificate key of an anchor whose path the national list revokes.
 // Keys that the trust list names for the address do not depend on a CA.
 func (v *View) CheckStatusListSigners(p *Province, address string, l *tokenstatus.List) error {
-	for _, a := range p.search().byStatusList[address] {
+	for _, a := range p.NamingStatusList(address) {
 		if len(a.StatusListAt(address).Keys) > 0 {
 			continue
 		}
@@ -65,11 +77,13 @@ func (v *View) StatusListUntil(p *Province, l *tokenstatus.List) trust.Time {
 	return until
 }
 
-func (x *index) addStatusLists(a *list.Anchored) {
-	for _, l := range a.StatusLists {
-		if len(x.byStatusList[l.URI]) == 0 {
-			x.statusLists = append(x.statusLists, l.URI)
+func (x *index) findStatusLists() (addresses []string) {
+	for a := range x.of.Marked(list.WithLists).Anchors() {
+		for _, l := range a.StatusLists {
+			if !slices.Contains(addresses, l.URI) {
+				addresses = append(addresses, l.URI)
+			}
 		}
-		x.byStatusList[l.URI] = append(x.byStatusList[l.URI], a)
 	}
+	return addresses
 }

@@ -5,8 +5,6 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
-	"github.com/hutong-project/hutong/trust/credential/qrcode"
-	"github.com/hutong-project/hutong/trust/credential/sdjwt"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -58,15 +56,14 @@ func (p *Province) Handle(held SubjectKeys, id string) (handle [statuslog.Handle
 
 func (p *Province) grantsCodes(id string) bool {
 	licence, _, err := identifier.ParseLicence(identifier.Canonical(id))
-	return err == nil && GrantsCodes(p.List.Evaluated().List.Anchors, licence.Type)
+	grants := func(a *list.Anchor) bool { return a.IssuesCodes(licence.Type) }
+	return err == nil && list.First(p.List.Select(list.ByCodes(licence.Type)).Entries(), grants) != nil
 }
 
 // GrantsCodes reports whether an anchor may issue a credential type in a format with a handle. Withdrawn and refused anchors count,
 // because their codes exist.
 func GrantsCodes(anchors []list.Anchor, credentialType string) bool {
-	return slices.ContainsFunc(anchors, func(a list.Anchor) bool {
-		return a.IssuesType(credentialType) && (a.AllowsFormat(qrcode.FormatHT1) || a.AllowsFormat(sdjwt.Format))
-	})
+	return slices.ContainsFunc(anchors, func(a list.Anchor) bool { return a.IssuesCodes(credentialType) })
 }
 
 func subjectKey(held SubjectKeys, digest trust.Digest) *statuslog.SubjectKey {

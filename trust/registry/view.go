@@ -212,7 +212,7 @@ func New(v View) *View {
 	for _, code := range v.codes {
 		p := v.Provinces[code]
 		if p.List != nil && (p.index == nil || p.index.of != p.List) {
-			p.index = &index{of: p.List}
+			p.index = newIndex(p.List)
 		}
 		if p.List == nil && p.index != nil {
 			p.index = nil

@@ -188,6 +188,10 @@ var (
 		"无需处理。",
 		"Nothing needs to be done.",
 	}
+	notThatType = Advice{
+		"请以核验结果中的证照类型为准，不要按证照上的名称采信。",
+		"Rely on the type that this result shows, not on the name on the credential.",
+	}
 	ignoreTheRest = Advice{
 		"请以核验结果中的内容为准，不要采信图片、邮件或压缩包中的其他内容。",
 		"Rely on what this result shows, not on anything else in the image, e-mail or archive.",

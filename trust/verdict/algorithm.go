@@ -25,8 +25,8 @@ func (j *judgement) unchecked() *Verdict {
 	}
 	o := &outsider{judgement: j, claim: j.readClaim(), v: v}
 	o.judgeRevocations()
-	for _, a := range j.view.Candidates(j.cred) {
-		if j.view.Provinces[a.Province].Signs(a, j.cred) {
+	for _, p := range j.view.Searched(j.cred) {
+		for a := range p.Signers(j.cred) {
 			o.judgeEntry(a.Province, &a.Anchor)
 		}
 	}

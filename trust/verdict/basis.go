@@ -106,6 +106,9 @@ func OfHome(view *registry.View, in Input, code HomeAnswer, q *ask.Question, a *
 	}
 	v.pass(StepStructure)
 	licences, err := a.Shown()
+	if view != nil {
+		nameShown(view.National, licences)
+	}
 	switch detail := strings.TrimSpace(string(a.Outcome) + " " + a.Reason); {
 	case a.Outcome == ask.NotFound && code.Printed:
 		v.report(RegisterSilent, "")

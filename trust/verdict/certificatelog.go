@@ -61,7 +61,7 @@ func (l certificateLog) revoked(c *certs.Certificate, authorities ...string) (si
 	if since != 0 || err != nil {
 		return since, err
 	}
-	partition := l.province.PartitionOf(c, subject)
+	partition := l.province.PartitionOf(c)
 	newest, err := l.log.CRLOf(partition, c.Issuer())
 	if err != nil {
 		return 0, errUnreadable
@@ -91,8 +91,8 @@ func (l certificateLog) crlAge(newest *statuslog.Entry, notAfter trust.Time) (st
 // timeStamper returns the certificate of a timeStamp anchor that a stamp names, if it was granted and in force at the given time. It
 // excludes CAs, and anchors compromised or revoked at any time, because the reason for a revocation is unknown.
 func (l certificateLog) timeStamper(at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
-	for _, a := range l.province.List.Evaluated().Anchors {
-		if !a.HasRole(list.RoleTimeStamp) || a.Certificate.CA || !a.CompromisedSince.IsZero() {
+	for a := range l.province.List.Marked(list.RoleTimeStamp.Mark()).Anchors() {
+		if a.Certificate.CA || !a.CompromisedSince.IsZero() {
 			continue // a thief of the key could stamp any time
 		}
 		if then, _, _ := a.StatusAt(at); then != list.Granted || !named(a.Certificate) {

@@ -18,20 +18,13 @@ type pathCertificate struct {
 
 // judgeCertificates checks the status of every certificate in the path except a national root, which the national list governs.
 func (j *judgement) judgeCertificates(v *Verdict, s *signer, f *statusFacts) {
-	subjects := s.province.PathSubjects(s.anchor)
 	for at, c := range s.path {
-		b := pathCertificate{at: at, cert: c}
+		b := pathCertificate{at: at, cert: c, subject: statuslog.CertificateSubject(c.Issuer(), c.SerialDER)}
 		if at+1 < len(s.path) {
 			b.issuer = s.path[at+1]
 		}
-		i := at - s.carried
-		switch {
-		case i > 0 && b.issuer == nil:
+		if at > s.carried && b.issuer == nil {
 			return // the national root
-		case i < 0 || s.renewed:
-			b.subject = statuslog.CertificateSubject(c.Issuer(), c.SerialDER)
-		default:
-			b.subject = subjects[i]
 		}
 		if state := nationalState(j.view.National, c, j.validAt); state.Status != 0 {
 			detail := func(status string) string {
@@ -64,7 +57,7 @@ func (j *judgement) judgeCertificate(v *Verdict, s *signer, f *statusFacts, b *p
 	}
 	// A listed CRL must have arrived, and each further one must arrive in time. Without any, only the authority's events count.
 	log := j.certificateLog(s)
-	partition := s.province.PartitionOf(b.cert, b.subject)
+	partition := s.province.PartitionOf(b.cert)
 	newest, err := log.log.CRLOf(partition, b.cert.Issuer())
 	if err != nil {
 		v.report(StatusUnavailable, "")

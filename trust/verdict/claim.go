@@ -83,7 +83,7 @@ func (j *judgement) readClaim() claim {
 				c.homes = append(c.homes, home)
 			}
 			if p := listedProvince(j.view, home); p.Counts() {
-				c.anchors = append(c.anchors, p.Known(code)...)
+				c.anchors = slices.AppendSeq(c.anchors, p.Known(code))
 			}
 		}
 		if i == 0 {

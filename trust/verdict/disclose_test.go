@@ -136,6 +136,16 @@ func TestCounterFields(t *testing.T) {
 		{"chosen for another type", func(w *world) {
 			w.lists[shanghai].Counter = []list.CounterFields{{Type: health, Fields: chosen[0].Fields}}
 		}, "[]"},
+		{"sensitive", func(w *world) { w.lists[shanghai].Counter = chosen; sensitive(w) }, "[]"},
+		{"sensitive, opened by another province", func(w *world) {
+			sensitive(w)
+			w.lists[shanghai].Counter, w.lists[zhejiang].OpenedTypes = chosen, []string{residence}
+		}, "[]"},
+		{"sensitive, opened by its home", func(w *world) {
+			sensitive(w)
+			w.lists[shanghai].Counter, w.lists[shanghai].OpenedTypes = chosen, []string{residence}
+		}, "[{ZJCX A2} {准驾车型 " + class + "}]"},
+		{"in the catalogue, and not chosen", func(w *world) { catalogued(w, residenceEntry) }, "[]"},
 		{"undecided", func(w *world) { w.lists[shanghai].Counter = chosen; is(statuslog.StatusOther)(w) }, "[{ZJCX A2} {准驾车型 " + class + "}]"},
 		{"revoked", func(w *world) { w.lists[shanghai].Counter = chosen; is(statuslog.StatusRevoked)(w) }, "[]"},
 		{"forged", func(w *world) { w.lists[shanghai].Counter = chosen; w.c.Signature[0] ^= 1 }, "[]"},

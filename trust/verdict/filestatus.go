@@ -127,8 +127,11 @@ func (j *judgement) adverseAmong(log *registry.Log, subjects []trust.Subject, al
 			continue
 		}
 		first := fileStatement{code, &entries[0]}
-		if affirmed, _ := log.Events(e.Authority, statuslog.KindAffirmation, subjects...); len(affirmed) > 0 && affirmed[0].Ref.Before(first.Ref) {
-			first.Entry = &affirmed[0]
+		affirmed, _ := log.Events(e.Authority, statuslog.KindAffirmation, subjects...)
+		for _, other := range slices.Concat(entries, affirmed) { // a void entry may have any position, and a mirror's upstream can invent one
+			if s := (fileStatement{code, &other}); s.before(first) {
+				first = s
+			}
 		}
 		if !j.affirmedBefore(issuer, first) {
 			return fmt.Sprintf("%s since %s, stated by %s of %s", state.Status, state.Since, e.Authority, code)

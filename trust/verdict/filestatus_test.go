@@ -84,6 +84,10 @@ var fileStatusRows = func() []row {
 		{"strangers revoke an affirmed file", asFile(affirmed, byNeighbour, byHarbour), verdict.Valid, nil},
 		{"a neighbour's revoked range", asFile(byNeighbour), verdict.Indeterminate, byOther},
 		{"another province's revoked range, signed again and affirmed", asFile(byHarbour, affirmed), verdict.Indeterminate, byOther},
+		{"the same, and an invented void event claims to be later", asFile(byHarbour, byHarbour, affirmed, func(w *world) {
+			invented := &w.log.entries[subjectOf{zhejiang, statuslog.KindFile, harbourFileKey.File(lastRange)}][0]
+			invented.Void, invented.Recorded = true, now
+		}), verdict.Indeterminate, byOther},
 		{"signed again and affirmed before its issuer revokes it", asFile(affirms(harbour, lastRange), affirmed, byHarbour), verdict.Indeterminate, byOther},
 		{"another's revoked revision, countersigned", asFile(states(harbour, firstRange, statuslog.StatusRevoked), affirmed), verdict.Indeterminate, byOther},
 		{"a stranger has lifted its suspension", asFile(states(harbour, lastRange, statuslog.StatusSuspended), states(harbour, lastRange, statuslog.StatusValid), affirmed), verdict.Valid, nil},

@@ -161,10 +161,10 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 	case !j.fitsRole(a):
 		v.report(RoleNotGranted, "")
 	case !j.typeGranted(a):
-		v.report(TypeNotGranted, "type "+quote(j.cred.Type))
+		v.report(TypeNotGranted, "type "+typeLabel(j.view.National, j.cred.Type))
 	}
 	if (v.Has(RoleNotGranted) || v.Has(TypeNotGranted)) && j.rulesOut(s.province) && slices.Contains(j.homesOf(a.Authority), a.Province) {
-		v.reportIn(StepGrant, IssuerRuledOut, fmt.Sprintf("%s has listed all its issuers of the type %s", a.Province, quote(j.cred.Type)))
+		v.reportIn(StepGrant, IssuerRuledOut, fmt.Sprintf("%s has listed all its issuers of the type %s", a.Province, typeLabel(j.view.National, j.cred.Type)))
 	}
 	if !a.AllowsFormat(j.neededFormat()) {
 		v.report(FormatNotGranted, "format "+quote(j.neededFormat()))

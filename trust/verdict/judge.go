@@ -49,6 +49,7 @@ func Judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 	if found.Result == Valid && c.Sealed != nil {
 		c.Sealed.CacheSharedParts()
 	}
+	found.nameByCatalogue(v.Types())
 	found.disclose(v, c, in)
 	return found
 }
@@ -86,6 +87,11 @@ func judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 		found = j.assess(&signers[0])
 	default:
 		found = j.amongSigners(signers)
+	}
+	for _, s := range signers {
+		if !s.province.Counts() { // an anchor that speaks against the credential may have been unreadable
+			return j.withoutSigner(TrustListUnavailable, "province "+string(s.province.Code))
+		}
 	}
 	if found.Result == Invalid && j.usurped(signers) {
 		return j.unlisted("its signer is listed only outside the home of its authority")
@@ -149,7 +155,7 @@ func (j *judgement) assess(s *signer) *Verdict {
 	j.judgeGrant(v, s)
 	j.judgeFormat(v, s)
 	j.judgeDates(v)
-	v.nameType(j.cred.Face)
+	v.nameByFace(j.view.National, j.cred.Face)
 	if !a.HasRole(list.RoleCopyMaker) {
 		j.judgeStatus(v, s, status)
 	} else if status.incomplete == nil {

@@ -118,6 +118,7 @@ var (
 	FormatNotGranted     = define("format-not-granted", StepGrant, Unknown, "该机构未登记以此格式签发证照", "The issuer is not listed for this format.", issuersLapse)
 	AuthorityMismatch    = define("authority-mismatch", StepGrant, Failed, "证照载明的颁发机构不是该签发机构", "The credential names an authority other than the issuer.", issuerToCorrect)
 	AuthorityNonStandard = define("authority-nonstandard", StepGrant, Passed, "证照载明的颁发机构代码不规范", "The authority code that the credential names is not a standard one.", nothing)
+	NamedAsOtherType     = define("named-as-other-type", StepGrant, Passed, "证照上的名称属于全国目录中的另一类证照", "The name on the credential belongs to another type in the national catalogue.", notThatType)
 )
 
 // The codes of step 6, rules of the format.

@@ -24,12 +24,12 @@ func nationalState(n *national.Document, c *certs.Certificate, validAt trust.Tim
 
 // withCAs extends revoked to the CAs above the anchors that cover a certificate, as CRLs and the national list have them. The paths that
 // a sealed document's check builds end at those anchors. at selects among renewed CA certificates.
-func (l certificateLog) withCAs(revoked func(*certs.Certificate) (trust.Time, error), at trust.Time, anchors ...[]*list.Anchored) func(*certs.Certificate) (trust.Time, error) {
+func (l certificateLog) withCAs(revoked func(*certs.Certificate) (trust.Time, error), at trust.Time, issuers, makers parties) func(*certs.Certificate) (trust.Time, error) {
 	return func(c *certs.Certificate) (trust.Time, error) {
 		since, err := revoked(c)
 		seen := map[trust.Digest]bool{c.Digest(): true}
-		for _, a := range slices.Concat(anchors...) {
-			if !a.SpeaksFor(c) || !l.issuedOrIs(a, c) {
+		for _, a := range slices.Concat(issuers.covering(c), makers.covering(c)) {
+			if !l.issuedOrIs(a, c) {
 				continue
 			}
 			path := a.PathAt(l.national, at, true)

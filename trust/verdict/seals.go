@@ -1,10 +1,8 @@
 package verdict
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
-	"slices"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
@@ -30,9 +28,12 @@ func (j *judgement) judgeSeals(v *Verdict, s *signer) {
 // judgeBarred reports a party to a document whose anchors were all withdrawn or compromised by the time of issue. To sealTrust it looks
 // like one that was never listed. c may be nil.
 func (j *judgement) judgeBarred(v *Verdict, s *signer, c *certs.Certificate, role list.Role, who string) {
+	if c == nil {
+		return
+	}
 	var code Code
-	for _, a := range s.province.List.Evaluated().Anchors {
-		if c == nil || !a.HasRole(role) || !a.SpeaksFor(c) {
+	for a := range s.province.List.Select(list.Covering(c)...).Marked(role.Mark()).Anchors() {
+		if !a.SpeaksFor(c) {
 			continue
 		}
 		switch then, _, _ := a.StatusAt(j.issued); {
@@ -67,22 +68,12 @@ func (j *judgement) stamped(s *signer) *judgement {
 // and issuers for its other signatures.
 func (j *judgement) sealTrust(s *signer) credential.SealTrust {
 	t := credential.SealTrust{Now: j.in.Now, Skew: j.skew, Checks: s.province.Checks(), RSA: s.province.Entry.MayUse(certs.RS256)}
-	var issuers, makers []*list.Anchored
-	for _, a := range s.province.List.Evaluated().Anchors {
-		if then, _, _ := a.StatusAt(j.issued); then != list.Granted || !a.CompromisedSince.IsZero() && j.issued >= a.CompromisedSince {
-			continue
-		}
-		if a.HasRole(list.RoleIssuer) {
-			t.Issuers, issuers = append(t.Issuers, a.Certificate), append(issuers, a)
-		}
-		if a.HasRole(list.RoleSealMaker) {
-			t.Makers, makers = append(t.Makers, a.Certificate), append(makers, a)
-		}
-	}
-	t.MaySign, t.MayMake = coveredBy(issuers), coveredBy(makers)
+	issuers, makers := trustedAt(s, j.issued, list.RoleIssuer.Mark()), trustedAt(s, j.issued, list.RoleSealMaker.Mark())
+	both := trustedAt(s, j.issued, issuers.roles|makers.roles)
+	t.Issuers, t.Makers, t.MaySign, t.MayMake = issuers.around, makers.around, issuers.cover, makers.cover
 	log := j.certificateLog(s)
 	t.Revoked = func(c *certs.Certificate) (trust.Time, error) {
-		if owner := ownerOf(c, issuers, makers); owner != "" && owner != s.anchor.Authority {
+		if owner := both.ownerOf(c); owner != "" && owner != s.anchor.Authority {
 			return log.revoked(c, s.anchor.Authority, owner)
 		}
 		return log.revoked(c, s.anchor.Authority)
@@ -90,37 +81,4 @@ func (j *judgement) sealTrust(s *signer) credential.SealTrust {
 	t.Revoked = log.withCAs(t.Revoked, j.issued, issuers, makers)
 	t.TimeStamper = log.timeStamper
 	return t
-}
-
-// ownerOf returns the authority that may withdraw c from the documents of others: the only one whose anchors rely on c or, among
-// several, the one that c names. It returns "" if there is none, as for a shared CA.
-func ownerOf(c *certs.Certificate, groups ...[]*list.Anchored) string {
-	owner, shared, named := "", false, c.OrganizationCode()
-	isC := func(listed *certs.Certificate) bool {
-		return listed.Issuer() == c.Issuer() && bytes.Equal(listed.SerialDER, c.SerialDER)
-	}
-	for _, anchors := range groups {
-		for _, a := range anchors {
-			switch {
-			case !a.SpeaksFor(c) && !slices.ContainsFunc(a.Path, isC):
-			case a.Authority == named && !c.CA:
-				return named
-			case owner == "":
-				owner = a.Authority
-			case owner != a.Authority:
-				shared = true
-			}
-		}
-	}
-	if shared {
-		return ""
-	}
-	return owner
-}
-
-// coveredBy returns a function that reports whether one of the anchors vouches for a certificate.
-func coveredBy(anchors []*list.Anchored) func(*certs.Certificate) bool {
-	return func(c *certs.Certificate) bool {
-		return slices.ContainsFunc(anchors, func(a *list.Anchored) bool { return a.SpeaksFor(c) })
-	}
 }

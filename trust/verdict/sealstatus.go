@@ -72,16 +72,8 @@ func (j *judgement) sealAuthorities(s *signer, seal *credential.Seal) []string {
 	authorities := []string{s.anchor.Authority}
 	add := func(c *certs.Certificate, role list.Role) {
 		for _, at := range [...]trust.Time{j.issued, j.in.Now} {
-			var granted []*list.Anchored
-			for _, a := range s.province.List.Evaluated().Anchors {
-				if !a.HasRole(role) {
-					continue
-				}
-				if then, _, _ := a.StatusAt(at); then == list.Granted {
-					granted = append(granted, a)
-				}
-			}
-			if owner := ownerOf(c, granted); owner != "" && !slices.Contains(authorities, owner) {
+			granted := parties{list: s.province.List, roles: role.Mark(), at: at}
+			if owner := granted.ownerOf(c); owner != "" && !slices.Contains(authorities, owner) {
 				authorities = append(authorities, owner)
 			}
 		}
@@ -90,10 +82,10 @@ func (j *judgement) sealAuthorities(s *signer, seal *credential.Seal) []string {
 		add(seal.Maker, list.RoleSealMaker)
 	}
 	if seal.MakerUnnamed {
-		for _, a := range s.province.List.Evaluated().Anchors {
+		for a := range s.province.List.Marked(list.RoleSealMaker.Mark()).Anchors() {
 			then, _, _ := a.StatusAt(j.issued)
 			now, _, _ := a.StatusAt(j.in.Now)
-			if a.HasRole(list.RoleSealMaker) && (then == list.Granted || now == list.Granted) && !slices.Contains(authorities, a.Authority) {
+			if (then == list.Granted || now == list.Granted) && !slices.Contains(authorities, a.Authority) {
 				authorities = append(authorities, a.Authority)
 			}
 		}

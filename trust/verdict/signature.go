@@ -30,7 +30,6 @@ type signer struct {
 	province *registry.Province
 	path     []*certs.Certificate // from the signing certificate to the top of the anchor's path
 	carried  int                  // number of certificates in path that the credential carries; 0 if the anchor's own key signed
-	renewed  bool                 // the rest of path differs from the anchor's Path; see at
 }
 
 // at returns the signer with the path in force at t, if there is one. Paths change when CAs renew their certificates.
@@ -40,7 +39,7 @@ func (s *signer) at(n *national.Document, t trust.Time) *signer {
 		return s
 	}
 	own := *s
-	own.path, own.renewed = slices.Concat(s.path[:s.carried], above), true
+	own.path = slices.Concat(s.path[:s.carried], above)
 	return &own
 }
 
@@ -74,15 +73,13 @@ func (s *signerSearch) run() (found []signer, why Code, detail string) {
 		return nil, code, detail
 	}
 	chain := readCarried(s.cred.Chain, s.cred.Signer)
-	candidates := s.related(s.view.Candidates(s.cred), &chain)
-	all := len(candidates)
-	candidates, dropped := withinBound(candidates)
+	candidates, all, dropped := s.candidates(&chain)
 	var wrongAlgorithm, wrongSignature, notListed bool
 	var ca *certs.Certificate
 	var path []*certs.Certificate // from the carried signer to ca, or nil
 	for _, a := range candidates {
 		p := s.view.Provinces[a.Province]
-		if p.Signs(a, s.cred) {
+		if registry.Signs(a, s.cred) {
 			switch err := s.verifyUnder(a.Certificate); err {
 			case nil:
 				found = append(found, signer{anchor: a, province: p, path: a.Path})
@@ -138,33 +135,42 @@ func (s *signerSearch) run() (found []signer, why Code, detail string) {
 	return nil, IssuerNotEnrolled, "no anchor has its key, so the signature could not be checked"
 }
 
-// related keeps the anchors whose own key may have signed, and the CAs that a carried certificate names as its issuer.
-func (s *signerSearch) related(candidates []*list.Anchored, chain *carriedChain) []*list.Anchored {
-	return slices.DeleteFunc(candidates, func(a *list.Anchored) bool {
-		return !s.view.Provinces[a.Province].Signs(a, s.cred) && !slices.ContainsFunc(chain.certificates, func(c *certs.Certificate) bool {
-			return c.Issuer() == a.Certificate.Subject()
-		})
-	})
+// candidates returns the anchors whose own key may have signed, and the CAs that a carried certificate names as its issuer. It counts all
+// of them, and loads only those of the provinces that withinBound keeps.
+func (s *signerSearch) candidates(chain *carriedChain) (kept []*list.Anchored, all int, dropped map[trust.Province]bool) {
+	search, provinces := registry.Search{Credential: s.cred}, s.view.Searched(s.cred)
+	for _, c := range chain.certificates {
+		search.Issuers = append(search.Issuers, c.Issuer())
+	}
+	of := map[trust.Province]int{}
+	for _, p := range provinces {
+		if n := p.CountCandidates(search, maxCandidates); n > 0 {
+			of[p.Code], all = n, all+n
+		}
+	}
+	dropped = withinBound(of, all)
+	for _, p := range provinces {
+		if !dropped[p.Code] {
+			kept = append(kept, p.Candidates(search)...)
+		}
+	}
+	return kept, all, dropped
 }
 
-// withinBound drops the provinces with the most candidates until at most maxCandidates remain, so that a province with hundreds of
+// withinBound drops the provinces with the most candidates until at most maxCandidates of all remain, so that a province with hundreds of
 // matching anchors cannot block another's credentials.
-func withinBound(candidates []*list.Anchored) (kept []*list.Anchored, dropped map[trust.Province]bool) {
-	if len(candidates) <= maxCandidates {
-		return candidates, nil
+func withinBound(of map[trust.Province]int, all int) (dropped map[trust.Province]bool) {
+	if all <= maxCandidates {
+		return nil
 	}
 	dropped = map[trust.Province]bool{}
-	of := map[trust.Province]int{}
-	for _, a := range candidates {
-		of[a.Province]++
-	}
-	for left := len(candidates); left > maxCandidates; {
+	for left := all; left > maxCandidates; {
 		most := slices.MaxFunc(slices.Sorted(maps.Keys(of)), func(a, b trust.Province) int { return cmp.Compare(of[a], of[b]) })
 		left -= of[most]
 		delete(of, most)
 		dropped[most] = true
 	}
-	return slices.DeleteFunc(candidates, func(a *list.Anchored) bool { return dropped[a.Province] }), dropped
+	return dropped
 }
 
 func codeOf(err error) Code {

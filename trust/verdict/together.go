@@ -42,9 +42,14 @@ func likelySigner(v *registry.View, c *credential.Credential) *certs.Certificate
 	if v == nil || c == nil || c.Algorithm != string(certs.SM2) {
 		return nil
 	}
-	for _, a := range v.Candidates(c) {
-		if a.Certificate.SM2Key() != nil && v.Provinces[a.Province].Signs(a, c) {
-			return a.Certificate
+	for _, p := range v.Searched(c) {
+		if p.CountCandidates(registry.Search{Credential: c}, maxCandidates) > maxCandidates {
+			continue // Judge does not try them either
+		}
+		for a := range p.Signers(c) {
+			if a.Certificate.SM2Key() != nil {
+				return a.Certificate
+			}
 		}
 	}
 	return nil

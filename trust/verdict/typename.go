@@ -5,7 +5,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // Names of face claims, in lower case: the Chinese, English and short names of GB/T 36903, and common variants.
@@ -36,9 +38,45 @@ func TypeName(face []credential.Claim) string {
 	return ""
 }
 
-// nameType sets the type's name if a listed issuer vouches for the face. It must run after steps 3 and 6.
-func (v *Verdict) nameType(face []credential.Claim) {
-	if v.Outcome(StepChain) == Passed && !v.Outcome(StepFormat).worseThan(Passed) {
-		v.Credential.TypeName = TypeName(face)
+// nameByFace sets the type's name if a listed issuer vouches for the face. An issuer of one type cannot give its credentials the name of
+// another. It must run after steps 3, 5 and 6.
+func (v *Verdict) nameByFace(n *national.Document, face []credential.Claim) {
+	if v.Outcome(StepChain) != Passed || v.Outcome(StepFormat).worseThan(Passed) {
+		return
 	}
+	c, name := v.Credential, TypeName(face)
+	if other, poses := n.PosesAs(c.Type, name); poses && v.Outcome(StepGrant) == Passed {
+		v.report(NamedAsOtherType, "it has the name of "+typeLabel(n, other.Code)+", and the type "+typeLabel(n, c.Type))
+		return
+	}
+	c.TypeName = name
+}
+
+// nameByCatalogue sets the names of a type that the catalogue has. They replace the name on the face.
+func (v *Verdict) nameByCatalogue(types national.Catalogue) {
+	if c := v.Credential; c != nil {
+		if t, found := types.Find(c.Type); found {
+			c.TypeName, c.TypeNameEN = t.NameZH, t.NameEN
+		}
+	}
+}
+
+// nameShown applies the rules of nameByFace and nameByCatalogue to what a home has answered.
+func nameShown(n *national.Document, licences []ask.Shown) {
+	for i := range licences {
+		l := &licences[i]
+		t, found := n.Types().Find(l.Type)
+		if _, poses := n.PosesAs(l.Type, l.TypeName); found || poses {
+			l.TypeName = t.NameZH
+		}
+		l.TypeNameEN = t.NameEN
+	}
+}
+
+// typeLabel names a type that a credential claims, for a reason's detail.
+func typeLabel(n *national.Document, code string) string {
+	if _, found := n.Types().Find(code); found {
+		return n.Types().Label(code)
+	}
+	return quote(code)
 }

@@ -3,6 +3,7 @@ package verdict
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -221,11 +222,12 @@ func (o *outsider) judgeRefused() (found bool) {
 // judgeEntry keeps what an entry that was not used says against its signer. Removing a stolen signer's root must not hide the theft.
 func (o *outsider) judgeEntry(code trust.Province, a *list.Anchor) {
 	then, since, _ := a.StatusAt(o.issued)
-	replaces := func(other list.Anchor) bool { // an operator corrects an entry by withdrawing it and listing the certificate again
+	sum := sha256.Sum256(a.Certificate)
+	replaces := func(other *list.Anchor) bool { // an operator corrects an entry by withdrawing it and listing the certificate again
 		return other.Status == list.Granted && bytes.Equal(other.Certificate, a.Certificate) && other.ID != a.ID && slices.Equal(other.Subjects, a.Subjects)
 	}
 	switch stolen := !a.CompromisedSince.IsZero(); {
-	case !stolen && (then != list.Withdrawn || slices.ContainsFunc(o.view.Provinces[code].List.Evaluated().List.Anchors, replaces)):
+	case !stolen && (then != list.Withdrawn || list.First(o.view.Provinces[code].List.Select(list.ByCertificate(sum[:])).Entries(), replaces) != nil):
 	case !slices.Contains(o.homes, code):
 		o.doubt("%s has its signer as withdrawn or compromised, in anchor %s", code, a.ID)
 	case stolen && o.issued >= a.CompromisedSince:
@@ -241,7 +243,7 @@ func (o *outsider) judgeEntry(code trust.Province, a *list.Anchor) {
 // will do if no path leads from the certificate to a root.
 func (o *outsider) refusedCA(p *registry.Province) (found list.RefusedAnchor, ok bool) {
 	tried, anyCA := 0, !o.rooted && slices.Contains(o.homes, p.Code)
-	for _, r := range p.List.Evaluated().Refused {
+	for r := range p.List.Select(list.ByName(o.leaf.Issuer())).Refused() {
 		if r.Certificate == nil || r.Certificate.Subject() != o.leaf.Issuer() {
 			continue
 		}
@@ -253,7 +255,7 @@ func (o *outsider) refusedCA(p *registry.Province) (found list.RefusedAnchor, ok
 			break
 		}
 		if o.leaf.VerifiesUnder(r.Certificate) {
-			if found, ok = r, true; covers {
+			if found, ok = *r, true; covers {
 				break
 			}
 		}
@@ -274,7 +276,7 @@ func (o *outsider) judgeClaim() {
 		p := listedProvince(o.view, code)
 		listed := renewed && slices.ContainsFunc(o.named, func(a *list.Anchored) bool { return a.IssuesType(o.cred.Type) })
 		if !listed && o.rulesOut(p) {
-			o.once(IssuerRuledOut, fmt.Sprintf("%s has listed all its issuers of the type %s", code, quote(o.cred.Type)))
+			o.once(IssuerRuledOut, fmt.Sprintf("%s has listed all its issuers of the type %s", code, typeLabel(o.view.National, o.cred.Type)))
 			return
 		}
 	}
@@ -325,8 +327,8 @@ func (o *outsider) judgeLikeness() {
 			continue
 		}
 		for _, text := range append([]string{o.leaf.CommonName(), o.leaf.SubjectDigest().String()}, o.codes...) {
-			if known := p.Known(text); len(known) > 0 {
-				o.doubt("its signer has the name or the code of %s of %s, under another certificate", known[0].ID, code)
+			for known := range p.Known(text) {
+				o.doubt("its signer has the name or the code of %s of %s, under another certificate", known.ID, code)
 				return
 			}
 		}

@@ -175,7 +175,8 @@ type Check struct {
 type Credential struct {
 	Format       string         `json:"format"`
 	Type         string         `json:"type,omitzero"`
-	TypeName     string         `json:"typeName,omitzero"`   // from the face, if the issuer's signature covers it
+	TypeName     string         `json:"typeName,omitzero"`   // from the national catalogue; for a type that it lacks, from the signed face
+	TypeNameEN   string         `json:"typeNameEn,omitzero"` // from the national catalogue
 	Identified   bool           `json:"identified,omitzero"` // it carries a 证照标识, so its home can be asked about it
 	Identifier   string         `json:"identifier,omitzero"` // that 证照标识; only with disclose
 	Province     trust.Province `json:"province,omitzero"`

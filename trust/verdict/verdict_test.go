@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -228,7 +229,7 @@ func BenchmarkJudge(b *testing.B) {
 // BenchmarkSignatureAlone is the lower bound for BenchmarkJudge.
 func BenchmarkSignatureAlone(b *testing.B) {
 	w := newWorld(b)
-	a := w.view().Candidates(w.c)[0]
+	a := w.view().Searched(w.c)[0].Candidates(registry.Search{Credential: w.c})[0]
 	for b.Loop() {
 		if !a.Certificate.Verify("SM2", w.c.Message, w.c.Signature) {
 			b.Fatal("does not verify")

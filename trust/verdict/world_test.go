@@ -299,7 +299,9 @@ func (w *world) view() *registry.View {
 			if err != nil {
 				w.t.Fatal(err)
 			}
-			p.List = list.Evaluate(must(list.Read(raw)), entry, doc.Roots).Held()
+			d := must(list.Read(raw)) // held as in a browser, with room for one anchor
+			source := list.Source{Read: func() ([]byte, error) { return raw, nil }, Cache: list.NewCache(1)}
+			p.List = list.Hold(source, d.Summary(), new(list.Survey(d, entry, doc.Roots)), doc.Roots)
 		}
 		if h := w.heads[entry.Code]; h != nil {
 			p.Head = &head.Document{Head: *h, Digest: trust.Digest{1, byte(i)}}

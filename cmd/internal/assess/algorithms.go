@@ -3,9 +3,9 @@ package assess
 import (
 	"slices"
 
-	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/trust/crypto/knownanswers"
 )
 
@@ -47,9 +47,9 @@ func algorithms(cfg *config.Config) []Algorithm {
 			all = append(all, a)
 		}
 	}
-	files := node.SecretFiles(cfg)
+	files := server.SecretFiles(cfg)
 	protects := func(p keyfile.Protection) bool {
-		return slices.ContainsFunc(files, func(f node.SecretFile) bool { return f.Protection == p })
+		return slices.ContainsFunc(files, func(f server.SecretFile) bool { return f.Protection == p })
 	}
 	add(protects(keyfile.ByHolder), Algorithm{"密钥保管程序的文件", "SM4-GCM、HMAC-SM3；PBKDF2-HMAC-SM3 或设备的 SM2", true, "派生密钥和非 SM2 密钥会进入节点内存"})
 	add(protects(keyfile.ByPassphrase), Algorithm{"口令加密的密钥文件", "PBKDF2-HMAC-SHA256、AES-256-CBC、SM4-GCM", false, ""})

@@ -13,13 +13,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/channel/connect"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/ops/auditlog"
 	"github.com/hutong-project/hutong/node/ops/release"
 	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
@@ -52,7 +52,7 @@ func Collect(ctx context.Context, cfg *config.Config, o Options) (*Report, error
 		return nil, err
 	}
 	defer os.RemoveAll(scratch)
-	guard, _ := node.Guard(cfg) // each check that needs a key reports its absence
+	guard, _ := server.Guard(cfg) // each check that needs a key reports its absence
 	defer guard.Close()
 	c := &collector{cfg: cfg, guard: guard, client: o.Client, scratch: scratch, report: &Report{
 		Notice: notice, Province: cfg.Province, Node: cfg.Node, Time: trust.TimeOf(time.Now()), Version: release.Version,

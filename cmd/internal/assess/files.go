@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/config/signedfile"
 	"github.com/hutong-project/hutong/node/ops/auditlog"
 	"github.com/hutong-project/hutong/node/ops/release"
+	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
@@ -86,7 +87,7 @@ func (c *collector) auditLog(o Options) {
 		p.skipped("未提供 --audit-trust")
 		return
 	}
-	log, err := node.AuditCheck(c.cfg, o.AuditKeys)
+	log, err := server.AuditCheck(c.cfg, o.AuditKeys)
 	if err == nil {
 		err = log.Add(o.Checkpoints...)
 	}

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/channel/tlcpcert"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/keys/keyholder"
+	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
@@ -21,7 +21,7 @@ func (c *collector) keys() {
 		c.check("keys/passphrase", "口令不与密钥放在一起", "hutong province pack --dir DIR --out OUT").setting(false, "设置 keys.passphraseFile 指向密钥旁的明文文件")
 	}
 	var outside, unread []string
-	for _, f := range node.SecretFiles(c.cfg) {
+	for _, f := range server.SecretFiles(c.cfg) {
 		key := Key{File: filepath.Base(f.Path), Protection: f.Protection}
 		content, _ := keyfile.Read(f.Path)
 		if held, err := keyholder.ParseFile(content); err == nil {

@@ -40,7 +40,10 @@ func ExactlyOne(c *cobra.Command, flags ...string) {
 
 // NodeFlag adds the required flag --node.
 func NodeFlag(c *cobra.Command) *string {
-	return RequiredFlag(c, "node", "address of a node, such as http://127.0.0.1:8101")
+	addresses := new(string)
+	nodeclient.Flag(c.Flags(), addresses, "address of a node, such as http://127.0.0.1:8101")
+	Require(c, "node")
+	return addresses
 }
 
 // caFlag adds --cacert and --tlcp-cert to c and its subcommands. They override the variables that every client reads.
@@ -49,6 +52,14 @@ func caFlag(c *cobra.Command) {
 		func(file string) error { return os.Setenv(nodeclient.CAVariable, file) })
 	c.PersistentFlags().Func("tlcp-cert", "PEM file with this client's TLCP certificate pair; its keys lie beside it (default: $HUTONG_TLCP_CERT)",
 		func(file string) error { return os.Setenv(nodeclient.CertificateVariable, file) })
+}
+
+// nearestFlags adds --region and --discover to c and its subcommands. They too override variables.
+func nearestFlags(c *cobra.Command) {
+	c.PersistentFlags().Func("region", "among several --node addresses, prefer those in this region, such as 330100 (default: $HUTONG_REGION)",
+		func(code string) error { return os.Setenv(nodeclient.RegionVariable, code) })
+	c.PersistentFlags().Func("discover", "also use the province's other nodes and mirrors in these domains or IP ranges, with commas (default: $HUTONG_DISCOVER)",
+		func(where string) error { return os.Setenv(nodeclient.DiscoverVariable, where) })
 }
 
 // OperatorToken is the kind of token that operators have, for TokenFlag and WithNode.

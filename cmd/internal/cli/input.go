@@ -16,11 +16,11 @@ import (
 	"golang.org/x/term"
 
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
-	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/keys/keyholder"
+	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -173,7 +173,7 @@ func PromptPassphrase(c *cobra.Command, terminal *os.File, prompt string, twice 
 
 // NodeGuard reads the passphrase of a node's keys into cfg, unless the node has keys.passphraseFile or a key holder.
 func NodeGuard(c *cobra.Command, cfg *config.Config) (err error) {
-	if cfg.Keys.PassphraseFile == "" && node.HolderSocket(cfg) == "" || PassphraseFile(c) != "" {
+	if cfg.Keys.PassphraseFile == "" && server.HolderSocket(cfg) == "" || PassphraseFile(c) != "" {
 		cfg.Keys.Passphrase, err = AskPassphrase(c, false)
 	}
 	return err

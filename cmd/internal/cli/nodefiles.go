@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"errors"
+
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/node"
@@ -20,6 +22,9 @@ func WithStoppedNode(c *cobra.Command, action func(cfg *config.Config, args []st
 		cfg, err := config.LoadChecked(*file)
 		if err != nil {
 			return err
+		}
+		if cfg.Mirror != nil {
+			return errors.New("this command is not for a mirror, which can fetch its data again (docs/operate/mirror.md)")
 		}
 		if err := keydir.CheckUser(cfg.DataDir); err != nil {
 			return err

@@ -43,6 +43,7 @@ func Root(commands ...*cobra.Command) *cobra.Command {
 	cobra.EnableCommandSorting = false // the lists are in the order of use
 	root := Group("hutong", "Verify electronic credentials of every province, and run a province's node", commands...)
 	caFlag(root)
+	nearestFlags(root)
 	help.Install(root)
 	show := root.HelpFunc()
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {

@@ -40,8 +40,20 @@ func (f *SignFlags) Approve(c *cobra.Command) (keyfile.Guard, error) {
 	if err != nil {
 		return guard, err
 	}
-	return guard, Confirm(c, f.yes, "Sign this?")
+	return guard, f.Confirm(c)
 }
+
+// Show prints the previews of the lists that are to be signed.
+func (f *SignFlags) Show(c *cobra.Command, previews ...*signing.Preview) error {
+	return f.page(c, func(w words.Printer) {
+		for _, p := range previews {
+			PrintPreview(w, p)
+		}
+	})
+}
+
+// Confirm asks the signer to confirm what has been shown.
+func (f *SignFlags) Confirm(c *cobra.Command) error { return Confirm(c, f.yes, "Sign this?") }
 
 // SignList shows the next list, asks for confirmation and adds one signature. nextStep is printed once the list is complete.
 func SignList[D any](c *cobra.Command, l *signing.Lifecycle[D], f *SignFlags, nextStep phrase.Text) error {
@@ -53,7 +65,7 @@ func SignList[D any](c *cobra.Command, l *signing.Lifecycle[D], f *SignFlags, ne
 	if f.All {
 		preview.Summary = nil
 	}
-	if err := f.page(c, func(w words.Printer) { PrintPreview(w, preview) }); err != nil {
+	if err := f.Show(c, preview); err != nil {
 		return err
 	}
 	guard, err := f.Approve(c)

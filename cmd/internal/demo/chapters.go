@@ -23,8 +23,11 @@ func (s *story) chapters() []chapter {
 		{s.used, phrase.New("Shanghai sees where its credential was used.")},
 		{s.visited, phrase.New("%s of Guangdong lets Shanghai take a copy. A revocation ends the copy.", holder)},
 	}
-	if s.gm == nil { // the app's part needs a store that speaks plain HTTP
-		all = append(all, chapter{s.scanned, phrase.New("The clerk scans the live code on the holder's phone. It works only once.")})
+	if s.gm == nil { // the app's part needs a store that speaks plain HTTP, and the mirror has no TLCP pair
+		all = append(all,
+			chapter{s.scanned, phrase.New("The clerk scans the live code on the holder's phone. It works only once.")},
+			chapter{s.mirrored, phrase.New("A mirror in Pudong has no key. It judges like a node and learns revocations.")},
+		)
 	}
 	all = append(all,
 		chapter{s.applied, phrase.New("A sealed PDF is valid once its issuer affirms it, and until it is revoked.")},

@@ -1,5 +1,5 @@
 // Package demo runs a whole federation for about a minute: a national coordinator that signs with two of three keys, three provinces of
-// three nodes each, their issuing authorities, a licence store, and a few credentials.
+// three nodes each, their issuing authorities, a licence store, a mirror, and a few credentials.
 //
 // The demo uses the same ceremonies as the commands. Each node is a separate process with its own data directory, and all requests use
 // HTTP on loopback. All files are in one temporary directory. The demo picks free ports, so several demos can run at once.
@@ -64,6 +64,9 @@ func newStory(o Options) *story {
 // play leaves its files in dir.
 func (s *story) play(ctx context.Context, dir string, o Options) (err error) {
 	defer func() {
+		if s.mirror != nil {
+			_ = s.mirror.Stop()
+		}
 		_ = s.Close() // after an interrupt, nodes that are still starting do not exit cleanly
 		_ = s.visit.store.Stop()
 		if s.gm != nil {
@@ -193,6 +196,7 @@ func (s *story) printNodes() {
 	if s.form == JSON || s.gm != nil {
 		return
 	}
+	s.out.Printf("  %s  %s  %s\n", s.members[0].short, s.mirror.Name, s.mirror.URL())
 	s.heading("Try:")
 	at := s.Clusters[2].Nodes[0].Client.Base()
 	if s.keep != "" {

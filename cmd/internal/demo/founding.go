@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
@@ -41,7 +42,10 @@ func (s *story) found(ctx context.Context) (err error) {
 	step(phrase.New("national list, 2 of 3 keys"), "", s.signNational)
 	step(phrase.New("the nodes run"), "", func() error { return s.launch(ctx) })
 	step(phrase.New("national list adopted"), "", func() error {
-		return localnet.Parallel(s.Clusters, func(c *localnet.Cluster) error { return c.PublishNational(ctx, s.national) })
+		if err := s.Clusters[0].PublishNational(ctx, s.national); err != nil {
+			return err
+		}
+		return s.AwaitNational(ctx, 1)
 	})
 	for _, m := range s.members {
 		step(phrase.New("%s signs its trust list", m.short), m.Code, func() error { return s.publishFirstList(ctx, m) })
@@ -64,7 +68,18 @@ func (w *world) admit(m *member) error {
 	return err
 }
 
+// catalogue names the types of the demo. It is an example, not the state's catalogue.
+var catalogue = national.Catalogue{
+	{Code: typeIdentity, NameZH: "居民身份证", NameEN: "Resident identity card", DefinedBy: "公安部", Kind: "身份证"},
+	{Code: typeDriving, NameZH: "机动车驾驶证", NameEN: "Driving licence", DefinedBy: "公安部", Kind: "驾驶证"},
+	{Code: typeBuilder, NameZH: "二级建造师注册证书", NameEN: "Builder's registration, second class", DefinedBy: "住房和城乡建设部"},
+	{Code: typeTitle, NameZH: "不动产权证书", NameEN: "Property title", DefinedBy: "自然资源部"},
+}
+
 func (w *world) signNational() (err error) {
+	if err := w.coordinator.PutTypes(catalogue, now()); err != nil {
+		return err
+	}
 	w.national, err = w.coordinator.SignList(nationalDays)
 	return err
 }

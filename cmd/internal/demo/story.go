@@ -13,6 +13,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
@@ -184,9 +185,13 @@ func (s *story) spread(ctx context.Context, step phrase.Text, p issued, expected
 
 // await polls a province until it returns the expected verdict. A timeout results in a wrong line, not in an error.
 func (s *story) await(ctx context.Context, p issued, at *member, expected expect) (Line, error) {
-	line := Line{Step: phrase.New("  → %s", at.short), From: string(p.from.Code), At: string(at.Code), Expected: expected.verdict, ExpectedReason: expected.reason}
-	counter := at.counter(ctx)
-	err := s.retry(ctx, "the verdict at "+string(at.Code), spreadWithin, func(ctx context.Context) error {
+	return s.poll(ctx, p, at.counter(ctx), Line{Step: phrase.New("  → %s", at.short), At: string(at.Code)}, expected)
+}
+
+// poll is await for any node or mirror. It completes line.
+func (s *story) poll(ctx context.Context, p issued, counter *client.Client, line Line, expected expect) (Line, error) {
+	line.From, line.Expected, line.ExpectedReason = string(p.from.Code), expected.verdict, expected.reason
+	err := s.retry(ctx, "the verdict at "+line.At, spreadWithin, func(ctx context.Context) error {
 		v, err := counter.Verify(ctx, verdict.Request{Credential: p.text})
 		if err != nil {
 			return err

@@ -55,6 +55,7 @@ type world struct {
 	national    []byte // envelope of the national list
 	members     []*member
 	visit       visit
+	mirror      *localnet.Node // nil until its chapter
 }
 
 // A member is a province with its nodes and authorities.

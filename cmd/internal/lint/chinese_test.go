@@ -15,7 +15,7 @@ import (
 var stamp = flag.Bool("stamp", false, "record that docs/zh-CN translates the current English pages")
 
 // englishOnly lists the pages for developers and evaluators. All others in docs and docs/console need a translation.
-var englishOnly = strings.Fields(`acceptance architecture conformance consensus contributor costs dependencies first-change known-keys model performance
+var englishOnly = strings.Fields(`acceptance anchors-in-memory architecture conformance consensus contributor costs dependencies first-change known-keys model performance
 	reliability soak testing verdict-matrix`)
 
 var (
@@ -31,7 +31,7 @@ var (
 // Each section of a Chinese page has a stamp: the checksum of the English section that it translates.
 func TestChinesePages(t *testing.T) {
 	pages, _ := filepath.Glob("docs/*.md")
-	for _, dir := range strings.Fields("start console operate secure integrate reference explain") {
+	for _, dir := range strings.Fields("start console coordinate operate secure integrate reference explain") {
 		more, _ := filepath.Glob("docs/" + dir + "/*.md")
 		pages = append(pages, more...)
 	}

@@ -14,7 +14,6 @@ func TestLibraryStaysSmall(t *testing.T) {
 	for dir, beyondTrust := range map[string][]string{
 		"node/api":        {"node/api"},
 		"node/api/client": {"node/api", "node/api/client"},
-		"trust/offline":   nil,
 		"trust/verdict":   nil,
 	} {
 		const form = `{{if .Module}}{{.ImportPath}} {{.Module.Path}} {{join .Imports " "}}{{end}}`

@@ -5,6 +5,7 @@ package nodeclient
 
 import (
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -14,10 +15,12 @@ import (
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 )
 
-// The environment variables that supply the CAFile and the Certificate of a connect.Config.
+// The environment variables that supply the fields of a connect.Config.
 const (
 	CAVariable          = "HUTONG_CACERT"
 	CertificateVariable = "HUTONG_TLCP_CERT"
+	RegionVariable      = "HUTONG_REGION"
+	DiscoverVariable    = "HUTONG_DISCOVER" // with commas
 )
 
 var (
@@ -41,5 +44,9 @@ func Config() connect.Config {
 	return cfg
 }
 
-// Open returns a client of the node at base with the current settings. It fails like connect.Open.
-func Open(base string) (*client.Client, error) { return connect.Open(base, Config()) }
+// Open returns a client of one address or several, with the current settings. It fails like connect.Open.
+func Open(addresses string) (*client.Client, error) {
+	cfg := Config()
+	cfg.Region, cfg.Discover = os.Getenv(RegionVariable), strings.Fields(strings.ReplaceAll(os.Getenv(DiscoverVariable), ",", " "))
+	return connect.Open(addresses, cfg)
+}

@@ -28,5 +28,5 @@ func (a *Adopter) AppendBatch(ctx context.Context, q Batch) (_ state.Reply, err 
 		}
 		return &state.AppendBatches{Now: a.cfg.Now(), Batches: [][]byte{verified.Raw()}}, nil
 	}
-	return a.backlog.Do(ctx, backlog.Signed(s), func(ctx context.Context) (state.Reply, error) { return a.leader.Proposer.Write(ctx, verify) })
+	return a.cfg.Backlog.Do(ctx, backlog.Signed(s), func(ctx context.Context) (state.Reply, error) { return a.cfg.Proposer.Write(ctx, verify) })
 }

@@ -15,7 +15,7 @@ func (a *Adopter) Compact(ctx context.Context, q Compaction) (state.Reply, error
 	if err != nil {
 		return state.Reply{}, err
 	}
-	return a.leader.Proposer.Write(ctx, func(d *state.Reading) (any, error) {
+	return a.cfg.Proposer.Write(ctx, func(d *state.Reading) (any, error) {
 		entry, p, err := d.View.Member(doc.Province)
 		if err != nil {
 			return nil, err
@@ -52,7 +52,7 @@ func (a *Adopter) adoptCompaction(ctx context.Context, u *parsedUpdate) error {
 	if doc.Province != u.Province {
 		return trust.Refuse(trust.ForeignProvince, "compaction of the log of %s, want of %s", doc.Province, u.Province)
 	}
-	_, err = a.leader.Proposer.Write(ctx, func(d *state.Reading) (any, error) {
+	_, err = a.cfg.Proposer.Write(ctx, func(d *state.Reading) (any, error) {
 		p, pinned, err := a.verifyPinned(d, u)
 		if err != nil {
 			return nil, err

@@ -1,6 +1,7 @@
 package adopt
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -75,7 +76,10 @@ func (a *Adopter) NewList(ctx context.Context, d *state.Reading, p *registry.Pro
 
 // compare records in n what doc omits from the list in force, and from the last list that omitted nothing.
 func compare(d *state.Reading, p *registry.Province, doc *list.Document, n *state.NewList) error {
-	held := p.List.Evaluated().Document
+	held, err := list.Read(p.List.Raw())
+	if err != nil {
+		return fmt.Errorf("reading the trust list of %s: %v", p.Code, cmp.Or(p.List.Damage(), err))
+	}
 	if refusal, shrunk := trust.AsRefusal(doc.CheckKeeps(held)); shrunk {
 		n.Forgets = refusal.Detail
 	}
@@ -109,7 +113,9 @@ func (a *Adopter) newFindings(ctx context.Context, d *state.Reading, n *national
 				return nil, err
 			}
 		case held != nil && held.Grounds != list.Grounds(entry, n.Roots):
-			doc = held.Evaluated().Document
+			if doc, err = list.Read(held.Raw()); err != nil {
+				return nil, fmt.Errorf("reading the trust list of %s: %v", code, cmp.Or(held.Damage(), err))
+			}
 		}
 		if doc == nil {
 			continue
@@ -117,6 +123,9 @@ func (a *Adopter) newFindings(ctx context.Context, d *state.Reading, n *national
 		f, err := a.evaluator.find(ctx, doc, entry, n)
 		if err != nil {
 			return nil, err
+		}
+		if held != nil && held.Digest == doc.Digest && held.Version == f.Version { // the indexes of all lists would not fit into a command
+			f = f.WithoutIndex()
 		}
 		all = append(all, state.NewFindings{Province: code, List: doc.Digest, Findings: f})
 	}

@@ -13,7 +13,7 @@ import (
 
 // AdoptProof verifies a proof of equivocation and proposes it, unless one is stored.
 func (a *Adopter) AdoptProof(ctx context.Context, proof evidence.Proof) (state.Reply, error) {
-	return a.leader.Proposer.Write(ctx, func(d *state.Reading) (any, error) {
+	return a.cfg.Proposer.Write(ctx, func(d *state.Reading) (any, error) {
 		entry, p, err := d.View.Member(proof.Province)
 		if err != nil {
 			return nil, err

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"runtime"
 	"sync"
-	"weak"
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
@@ -25,11 +24,14 @@ type checkedLeaf struct {
 
 // verifyLeaves verifies the signatures of leaves that h pins, and returns the indexes of those that fail under l. These leaves are
 // stored, within the quota, but do not count. A malformed leaf is a refusal.
-func (a *Adopter) verifyLeaves(d *state.Reading, p *registry.Province, h *head.Document, l *list.Document, from uint64, leaves [][]byte) ([]uint64, error) {
+func (a *Adopter) verifyLeaves(d *state.Reading, p *registry.Province, h *head.Document, l *pinnedList, from uint64, leaves [][]byte) ([]uint64, error) {
 	if len(leaves) == 0 {
 		return nil, nil
 	}
-	checked, err := checkLeaves(a.signers.of(l), leaves, d.View.National.Policy.FormatVersion)
+	checked, err := checkLeaves(l.signers(), leaves, d.View.National.Policy.FormatVersion)
+	if err == nil && l.held != nil {
+		err = l.held.Damage() // an unreadable key must not make a revocation count for nothing
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -45,23 +47,40 @@ func (a *Adopter) verifyLeaves(d *state.Reading, p *registry.Province, h *head.D
 	return unverified, nil
 }
 
-// listSigners is the index of a trust list's status keys. Its counter is only queried.
-type listSigners struct {
-	list    weak.Pointer[list.Document]
-	counter *statuslog.Counter
+// A pinnedList is the verified trust list that a head pins: the stored one, or one that came with the head.
+type pinnedList struct {
+	Digest  trust.Digest
+	held    *list.Held
+	brought *list.Document
 }
 
-// A signerCache keeps the last listSigners of each province. A list may have thousands of anchors and rarely changes.
-type signerCache struct{ last sync.Map }
+// signersOf returns a counter that knows at least the status keys of an authority and of the operator. It is only queried, and may be
+// called concurrently.
+type signersOf func(authority string) *statuslog.Counter
 
-func (c *signerCache) of(l *list.Document) *statuslog.Counter {
-	cached, _ := c.last.Load(l.Province)
-	s, _ := cached.(listSigners)
-	if s.list.Value() != l { // not the digest: only the keys of the stored copy have tables
-		s = listSigners{weak.Make(l), statuslog.NewCounter(&l.List)}
-		c.last.Store(l.Province, s)
+// signers loads the anchors of a stored list only for the authorities that it is asked about.
+func (l *pinnedList) signers() signersOf {
+	if l.brought != nil {
+		all := statuslog.NewCounter(&l.brought.List)
+		return func(string) *statuslog.Counter { return all }
 	}
-	return s.counter
+	var known sync.Map
+	return func(authority string) *statuslog.Counter {
+		counter, found := known.Load(authority)
+		if !found {
+			counter = statuslog.NewCounter(l.held.Part(authority))
+			known.Store(authority, counter)
+		}
+		return counter.(*statuslog.Counter)
+	}
+}
+
+// allSigners loads the whole list.
+func (l *pinnedList) allSigners() (*statuslog.Counter, error) {
+	if l.brought != nil {
+		return statuslog.NewCounter(&l.brought.List), nil
+	}
+	return statuslog.NewCounter(&l.held.Evaluated().List), l.held.Damage()
 }
 
 // shareLeaves is the number of leaves that justifies another goroutine.
@@ -69,7 +88,7 @@ const shareLeaves = 8
 
 // checkLeaves reads leaves and verifies their signatures, on all cores if they are many. format is the version in force. The error is
 // that of the first malformed leaf.
-func checkLeaves(signers *statuslog.Counter, leaves [][]byte, format int) ([]checkedLeaf, error) {
+func checkLeaves(signers signersOf, leaves [][]byte, format int) ([]checkedLeaf, error) {
 	checked := make([]checkedLeaf, len(leaves))
 	shares := min(runtime.GOMAXPROCS(0), 1+len(leaves)/shareLeaves)
 	errs := make([]error, shares)
@@ -87,7 +106,7 @@ func checkLeaves(signers *statuslog.Counter, leaves [][]byte, format int) ([]che
 	return checked, cmp.Or(errs...)
 }
 
-func checkLeaf(signers *statuslog.Counter, raw []byte, format int) (none checkedLeaf, _ error) {
+func checkLeaf(of signersOf, raw []byte, format int) (none checkedLeaf, _ error) {
 	leaf, err := statuslog.ReadLeaf(raw)
 	if err != nil {
 		return none, err
@@ -99,7 +118,7 @@ func checkLeaf(signers *statuslog.Counter, raw []byte, format int) (none checked
 	if err := s.CheckFormat(format); err != nil {
 		return none, err
 	}
-	meta := s.Meta(leaf.Position)
+	meta, signers := s.Meta(leaf.Position), of(s.Authority)
 	key := signers.Signer(meta)
 	_, why := signers.Key(meta)
 	signed := key != nil && s.Verify(key)

@@ -20,12 +20,12 @@ func (a *Adopter) RecordSignedLife(ctx context.Context, q SignedLife) (state.Rep
 	if err != nil {
 		return state.Reply{}, err
 	}
-	return a.leader.Proposer.Write(ctx, func(d *state.Reading) (any, error) {
+	return a.cfg.Proposer.Write(ctx, func(d *state.Reading) (any, error) {
 		own := d.View.Provinces[a.cfg.Own]
 		if own == nil || own.List == nil {
 			return nil, trust.Refuse(trust.NotReady, "%s has not published a trust list", a.cfg.Own)
 		}
-		key, err := s.VerifyUnder(&own.List.Evaluated().List)
+		key, err := s.VerifyUnder(own.List.Part(s.Authority))
 		return &state.RecordLife{Now: a.cfg.Now(), Sign: s.SignOfLife, Key: key}, err
 	})
 }
@@ -35,5 +35,5 @@ func (a *Adopter) RecordLife(ctx context.Context, s statuslog.SignOfLife) (state
 	if err := s.Check(); err != nil {
 		return state.Reply{}, err
 	}
-	return a.leader.Proposer.Commit(ctx, &state.RecordLife{Now: a.cfg.Now(), Sign: s})
+	return a.cfg.Proposer.Commit(ctx, &state.RecordLife{Now: a.cfg.Now(), Sign: s})
 }

@@ -25,7 +25,7 @@ func (a *Adopter) AdoptNational(ctx context.Context, q National) (state.Reply, e
 			return state.Reply{}, err
 		}
 	}
-	return a.leader.Proposer.Write(ctx, func(d *state.Reading) (any, error) { return a.VerifyNational(ctx, d, docs) })
+	return a.cfg.Proposer.Write(ctx, func(d *state.Reading) (any, error) { return a.VerifyNational(ctx, d, docs) })
 }
 
 // VerifyNational returns the command that adopts the new lists of a chain or records a fork, or nil if no list is new. It verifies the
@@ -116,7 +116,7 @@ func (a *Adopter) PublishList(ctx context.Context, q List) (state.Reply, error) 
 	if err != nil {
 		return state.Reply{}, err
 	}
-	return a.leader.Proposer.Write(ctx, func(d *state.Reading) (any, error) {
+	return a.cfg.Proposer.Write(ctx, func(d *state.Reading) (any, error) {
 		entry, p, err := d.View.Member(doc.Province)
 		if err != nil {
 			return nil, err
@@ -156,7 +156,7 @@ func (a *Adopter) BasisOf(d *state.Reading, p *registry.Province, l *list.Docume
 // markExcess proposes MarkLeaves commands until the remaining indexes fit into the command with the list. It returns those.
 func (a *Adopter) markExcess(ctx context.Context, p *registry.Province, verified []uint64) ([]uint64, error) {
 	for len(verified) > state.MaxMarks {
-		if _, err := a.leader.Proposer.Commit(ctx, &state.MarkLeaves{Province: p.Code, Generation: p.Log.Generation, Verified: verified[:state.MaxMarks]}); err != nil {
+		if _, err := a.cfg.Proposer.Commit(ctx, &state.MarkLeaves{Province: p.Code, Generation: p.Log.Generation, Verified: verified[:state.MaxMarks]}); err != nil {
 			return nil, fmt.Errorf("marking verified leaves of %s: %w", p.Code, err)
 		}
 		verified = verified[state.MaxMarks:]

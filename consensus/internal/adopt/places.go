@@ -25,9 +25,9 @@ func (a *Adopter) GivePlaces(ctx context.Context, q Places) (state.Reply, error)
 	case <-ctx.Done():
 		return state.Reply{}, fmt.Errorf("%w: other places are being assigned: %v", state.ErrBusy, ctx.Err())
 	}
-	reply, err := a.leader.Proposer.Write(ctx, func(d *state.Reading) (any, error) { return a.choosePlaces(d, q) })
+	reply, err := a.cfg.Proposer.Write(ctx, func(d *state.Reading) (any, error) { return a.choosePlaces(d, q) })
 	if err == nil && reply.Index > 0 {
-		if err = a.source.WaitApplied(ctx, reply.Index); err != nil { // the next request must see a newly started list
+		if err = a.cfg.Source.WaitApplied(ctx, reply.Index); err != nil { // the next request must see a newly started list
 			err = fmt.Errorf("%w: %v", state.ErrUnknownOutcome, err)
 		}
 	}
@@ -79,10 +79,7 @@ func (a *Adopter) mayPlace(v *registry.View, authority string) error {
 		return trust.Refuse(trust.NotReady, "%s has not published a trust list", a.cfg.Own)
 	}
 	known := false
-	for _, a := range own.List.Evaluated().List.Anchors {
-		if a.Authority != authority {
-			continue
-		}
+	for _, a := range own.List.Part(authority).Anchors {
 		if a.StatusCoverage.Kind == list.CoverageLog {
 			return nil
 		}

@@ -22,14 +22,14 @@ func (a *Adopter) stageLeaves(ctx context.Context, u *parsedUpdate) error {
 // dropStaged drops a province's staged leaves in several commands, so that other writes can interleave.
 func (a *Adopter) dropStaged(ctx context.Context, u *parsedUpdate) error {
 	for {
-		reply, err := a.leader.Proposer.Write(ctx, func(d *state.Reading) (any, error) { return a.verifyStage(d, u, u.From, nil) })
+		reply, err := a.cfg.Proposer.Write(ctx, func(d *state.Reading) (any, error) { return a.verifyStage(d, u, u.From, nil) })
 		if err == nil {
-			err = a.source.WaitApplied(ctx, reply.Index)
+			err = a.cfg.Source.WaitApplied(ctx, reply.Index)
 		}
 		if err != nil {
 			return err
 		}
-		d := a.source.Reading()
+		d := a.cfg.Source.Reading()
 		d.Close()
 		if p := d.View.Provinces[u.Province]; p == nil || p.Staged.Size == 0 {
 			return nil
@@ -56,7 +56,7 @@ func (a *Adopter) stageRuns(ctx context.Context, u *parsedUpdate, from uint64, r
 	retry, next := *u, from // the goroutine owns u and next
 	group.Go(func() {
 		for _, run := range runs {
-			d := a.source.Reading()
+			d := a.cfg.Source.Reading()
 			command, err := a.verifyStage(d, u, next, run)
 			next += uint64(len(run))
 			d.Close()
@@ -71,7 +71,7 @@ func (a *Adopter) stageRuns(ctx context.Context, u *parsedUpdate, from uint64, r
 	defer cancel()
 	for _, run := range runs {
 		first := true
-		_, err := a.leader.Proposer.Write(ctx, func(d *state.Reading) (any, error) {
+		_, err := a.cfg.Proposer.Write(ctx, func(d *state.Reading) (any, error) {
 			if first {
 				first = false
 				select {

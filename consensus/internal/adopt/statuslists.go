@@ -10,13 +10,23 @@ import (
 	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
 
+// StatusListAt returns the request for a status list that was fetched from address. Refusals: those of tokenstatus.Parse, and
+// Contradiction if the list names another address.
+func StatusListAt(code trust.Province, address string, raw []byte) (StatusList, error) {
+	token, err := tokenstatus.Parse(raw)
+	if err == nil && token.Address != address {
+		err = trust.Refuse(trust.Contradiction, "the status list at %s says that it is %s", address, token.Address)
+	}
+	return StatusList{Province: code, Raw: raw}, err
+}
+
 // AdoptStatusList verifies a status list and proposes to store it under the address that it names.
 func (a *Adopter) AdoptStatusList(ctx context.Context, q StatusList) (state.Reply, error) {
 	token, err := tokenstatus.Parse(q.Raw)
 	if err != nil {
 		return state.Reply{}, err
 	}
-	return a.leader.Proposer.Write(ctx, func(d *state.Reading) (any, error) { return a.newStatusList(d, q.Province, token, q.Raw) })
+	return a.cfg.Proposer.Write(ctx, func(d *state.Reading) (any, error) { return a.newStatusList(d, q.Province, token, q.Raw) })
 }
 
 func (a *Adopter) newStatusList(d *state.Reading, code trust.Province, token *tokenstatus.Token, raw []byte) (any, error) {
@@ -47,7 +57,7 @@ func (a *Adopter) newStatusList(d *state.Reading, code trust.Province, token *to
 // DropStatusLists deletes the copies of status lists that no trust list names any longer. Only the leader may call it.
 func (a *Adopter) DropStatusLists(ctx context.Context) error {
 	for {
-		reply, err := a.leader.Proposer.Write(ctx, unnamedStatusList)
+		reply, err := a.cfg.Proposer.Write(ctx, unnamedStatusList)
 		if err != nil || reply.Index == 0 {
 			return err
 		}

@@ -18,7 +18,7 @@ func (a *Adopter) ClaimNote(ctx context.Context, c state.ClaimNote) (state.Reply
 		return state.Reply{}, err
 	}
 	c.Now = a.cfg.Now()
-	return a.leader.Proposer.Commit(ctx, &c)
+	return a.cfg.Proposer.Commit(ctx, &c)
 }
 
 // CountNotes proposes to raise counters.
@@ -27,7 +27,7 @@ func (a *Adopter) CountNotes(ctx context.Context, c state.CountNotes) (state.Rep
 		return state.Reply{}, err
 	}
 	c.Now = a.cfg.Now()
-	return a.leader.Proposer.Commit(ctx, &c)
+	return a.cfg.Proposer.Commit(ctx, &c)
 }
 
 // PutObjection proposes to store or delete an objection.
@@ -35,7 +35,7 @@ func (a *Adopter) PutObjection(ctx context.Context, c state.PutObjection) (state
 	if err := checkEncoding(c, 2*state.MaxObjectionBytes); err != nil {
 		return state.Reply{}, err
 	}
-	return a.leader.Proposer.Commit(ctx, &c)
+	return a.cfg.Proposer.Commit(ctx, &c)
 }
 
 // OpenProposal proposes to store events for a second officer.
@@ -44,7 +44,7 @@ func (a *Adopter) OpenProposal(ctx context.Context, c state.OpenProposal) (state
 		return state.Reply{}, err
 	}
 	c.Now = a.cfg.Now()
-	return a.leader.Proposer.Commit(ctx, &c)
+	return a.cfg.Proposer.Commit(ctx, &c)
 }
 
 // DecideProposal proposes an officer's decision.
@@ -53,7 +53,7 @@ func (a *Adopter) DecideProposal(ctx context.Context, c state.DecideProposal) (s
 		return state.Reply{}, err
 	}
 	c.Now = a.cfg.Now()
-	return a.leader.Proposer.Commit(ctx, &c)
+	return a.cfg.Proposer.Commit(ctx, &c)
 }
 
 func checkProposal[C any](c C, authority string) error {

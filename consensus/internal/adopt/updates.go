@@ -15,7 +15,7 @@ import (
 // AdoptUpdate verifies an update and proposes it, in several commands if it is large. An own head that the cluster has lost starts a
 // recovery first.
 func (a *Adopter) AdoptUpdate(ctx context.Context, q Update) (state.Reply, error) {
-	return state.Reply{}, a.withUpdate(ctx, q, a.leader.Recoverer.NoticeLost, a.adoptUpdate)
+	return state.Reply{}, a.withUpdate(ctx, q, a.cfg.NoticeLost, a.adoptUpdate)
 }
 
 // withUpdate parses an update and calls process. It calls onHead, which may be nil, before it parses the trust list. Updates of one
@@ -52,7 +52,7 @@ func (a *Adopter) adoptUpdate(ctx context.Context, u *parsedUpdate) error {
 	if err := a.stageExcess(ctx, u); err != nil {
 		return err
 	}
-	_, err := a.leader.Proposer.Write(ctx, func(d *state.Reading) (any, error) { return a.verifyUpdate(ctx, d, u) })
+	_, err := a.cfg.Proposer.Write(ctx, func(d *state.Reading) (any, error) { return a.verifyUpdate(ctx, d, u) })
 	if err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (a *Adopter) adoptUpdate(ctx context.Context, u *parsedUpdate) error {
 
 // stillRefused returns the refusal for a head whose contradiction has just been recorded.
 func (a *Adopter) stillRefused(h *head.Document) error {
-	d := a.source.Reading()
+	d := a.cfg.Source.Reading()
 	defer d.Close()
 	p := d.View.Provinces[h.Province]
 	if p == nil || p.Equivocation == nil || p.Head != nil && p.Head.Digest == h.Digest {
@@ -153,7 +153,7 @@ func (a *Adopter) verifyHead(d *state.Reading, u *parsedUpdate) (*registry.Provi
 }
 
 // verifyPinned verifies the head and the trust list of an update that is not adopted yet, and returns the list.
-func (a *Adopter) verifyPinned(d *state.Reading, u *parsedUpdate) (*registry.Province, *list.Document, error) {
+func (a *Adopter) verifyPinned(d *state.Reading, u *parsedUpdate) (*registry.Province, *pinnedList, error) {
 	p, contradiction, err := a.verifyHead(d, u)
 	if err != nil {
 		return nil, nil, err
@@ -166,12 +166,12 @@ func (a *Adopter) verifyPinned(d *state.Reading, u *parsedUpdate) (*registry.Pro
 }
 
 // verifyList returns the list that the head pins. It verifies l, or uses the stored list if l is nil.
-func (a *Adopter) verifyList(d *state.Reading, p *registry.Province, h *head.Document, l *list.Document) (*list.Document, error) {
+func (a *Adopter) verifyList(d *state.Reading, p *registry.Province, h *head.Document, l *list.Document) (*pinnedList, error) {
 	if l == nil {
 		if p.List == nil || p.List.Digest != h.TrustList.Digest {
 			return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d (%s), which is not stored", p.Code, h.TrustList.Number, h.TrustList.Digest.Short())
 		}
-		return p.List.Evaluated().Document, nil
+		return &pinnedList{Digest: p.List.Digest, held: p.List}, nil
 	}
 	if l.Digest != h.TrustList.Digest {
 		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s", p.Code, l.Digest.Short(), h.TrustList.Digest.Short())
@@ -187,7 +187,7 @@ func (a *Adopter) verifyList(d *state.Reading, p *registry.Province, h *head.Doc
 			return nil, err
 		}
 	}
-	return l, l.CheckTime(a.cfg.Now(), d.View.National.Policy.Skew)
+	return &pinnedList{Digest: l.Digest, brought: l}, l.CheckTime(a.cfg.Now(), d.View.National.Policy.Skew)
 }
 
 // A tail is the part of an update that is not stored yet.
@@ -229,11 +229,15 @@ func tailOf(d *state.Reading, u registry.Update, h *head.Document) (*tail, error
 }
 
 // nowVerifiable returns the indexes of staged leaves that verify only under the pinned list.
-func (t *tail) nowVerifiable(d *state.Reading, pinned *list.Document, bad *state.BadLeaves) ([]uint64, error) {
+func (t *tail) nowVerifiable(d *state.Reading, pinned *pinnedList, bad *state.BadLeaves) ([]uint64, error) {
 	if t.stage.Staged == nil || t.other || t.stage.StagedList == pinned.Digest {
 		return nil, nil
 	}
-	return t.stage.StagedVerifiable(d.Store(), statuslog.NewCounter(&pinned.List), t.from, bad)
+	signers, err := pinned.allSigners()
+	if err != nil {
+		return nil, err
+	}
+	return t.stage.StagedVerifiable(d.Store(), signers, t.from, bad)
 }
 
 // after returns the leaves of u that t does not contain.
@@ -244,7 +248,7 @@ func after(u registry.Update, t *statuslog.Tree) [][]byte {
 // stageExcess reduces u to the size of one command. It drops staged leaves of a different log and stages all but the last run of
 // leaves.
 func (a *Adopter) stageExcess(ctx context.Context, u *parsedUpdate) error {
-	d := a.source.Reading()
+	d := a.cfg.Source.Reading()
 	if p := d.View.Provinces[u.Province]; p != nil && p.Staged.Size == 0 && len(split(u.Leaves, stageBytes)) <= 1 {
 		d.Close()
 		return nil

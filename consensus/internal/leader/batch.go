@@ -29,5 +29,5 @@ func VerifyBatch(v *registry.View, s *statuslog.SignedBatch, now trust.Time) (no
 	if err := s.CheckNew(); err != nil { // apply omits this check, or replicas of earlier builds would diverge
 		return none, err
 	}
-	return s.VerifyUnder(&own.List.Evaluated().List)
+	return s.VerifyUnder(own.List.Part(s.Authority))
 }

@@ -20,8 +20,9 @@ import (
 // long as every head is followed by another change.
 const (
 	minSpacing = 200 * time.Millisecond
-	// MaxSpacing is the largest spacing while the other provinces keep up.
-	MaxSpacing = time.Second
+	// MaxSpacing is the largest spacing while the other provinces keep up. A revocation must reach a mirror within a second, and only
+	// a head carries it there.
+	MaxSpacing = 750 * time.Millisecond
 	// overloadSpacing is the largest spacing while they confirm late. Each head costs every receiver a signature and a Raft entry.
 	overloadSpacing = 2 * time.Second
 

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/datadir"
+	"github.com/hutong-project/hutong/consensus/internal/generations"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/cryptfs"
 	"github.com/hutong-project/hutong/consensus/storage/disk"
@@ -31,7 +32,7 @@ type Replica struct {
 	source    *state.Source
 	readings  *state.Publisher
 	agreement *Agreement
-	maker     *maker
+	maker     *generations.Maker
 
 	heartbeats sync.RWMutex // see awaitedTransport
 
@@ -55,8 +56,10 @@ type Replica struct {
 // New returns a replica with nothing open. cfg must be filled.
 func New(cfg Config) *Replica {
 	r := &Replica{cfg: cfg, calls: transport.NewEndpoint(cfg.Calls, cfg.Link), slots: make(chan struct{}, MaxInFlight)}
-	r.life, r.agreement, r.maker = newSupervisor(r), newAgreement(r), newMaker(r)
+	r.life, r.agreement = newSupervisor(r), newAgreement(r)
 	r.source, r.readings = state.NewSource(cfg.Own, r.agreement.show)
+	r.maker = generations.NewMaker(r.source, cfg.Logger)
+	transport.Handle(r.calls.Table(), callMaking, r.serveOutcome)
 	return r
 }
 

@@ -122,13 +122,18 @@ func (b *Batch) SetApplied(index, term uint64) {
 }
 
 // Commit writes the batch atomically. It becomes durable with the next Checkpoint or flush; until then the Raft log covers it.
-func (b *Batch) Commit() error {
+func (b *Batch) Commit() error { return b.commit(false) }
+
+// CommitDurably is Commit for a state without a Raft log. It returns when the batch and all earlier ones are on the disk.
+func (b *Batch) CommitDurably() error { return b.commit(true) }
+
+func (b *Batch) commit(sync bool) error {
 	defer batchOf(b).Close()
 	if b.err != nil {
 		return fmt.Errorf("collecting a batch: %w", b.err)
 	}
 	b.flushBlind(false)
-	if err := batchOf(b).Commit(pebble.NoSync); err != nil {
+	if err := batchOf(b).Commit(&pebble.WriteOptions{Sync: sync}); err != nil {
 		return fmt.Errorf("committing a batch: %w", damage(err))
 	}
 	return nil

@@ -24,7 +24,7 @@ func TestCacheHasItsShards(t *testing.T) {
 	for _, cores := range []int{1, 2, 4, 12, 13, 64} {
 		runtime.GOMAXPROCS(cores)
 		for _, state := range []int64{0, 5 * gib, 20 * gib} {
-			cache := pebble.NewCache(defaultCache(state))
+			cache := pebble.NewCache(defaultCache(state, false))
 			shards := int64(reflect.ValueOf(cache).Elem().FieldByName("shards").Len())
 			if room := (cache.MaxSize() - 2*memTableSize) / shards; room < minShard { // Pebble takes the memtables out of the cache
 				t.Errorf("on %d cores with a state of %d bytes: %d shards of %d bytes, want at least %d bytes", cores, state, shards, room, minShard)

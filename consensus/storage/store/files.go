@@ -21,39 +21,45 @@ const (
 )
 
 // Disk is the operating system's file system. Only the owner can read the files that it creates.
-var Disk vfs.FS = privateFS{vfs.Default}
+var Disk vfs.FS = privateFS{vfs.Default, dirMode, fileMode}
 
-// privateFS restricts the files that Pebble creates to their owner.
-type privateFS struct{ vfs.FS }
+// GroupDisk is Disk, but the owner's group can read the files too.
+var GroupDisk vfs.FS = privateFS{vfs.Default, 0o750, 0o640}
+
+// privateFS restricts the permissions of the files that Pebble creates.
+type privateFS struct {
+	vfs.FS
+	dirMode, fileMode os.FileMode
+}
 
 func (fs privateFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return private(name)(fs.FS.Create(name, c))
+	return fs.private(name)(fs.FS.Create(name, c))
 }
 
 func (fs privateFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
-	return private(name)(fs.FS.OpenReadWrite(name, c, opts...))
+	return fs.private(name)(fs.FS.OpenReadWrite(name, c, opts...))
 }
 
-func (fs privateFS) MkdirAll(dir string, _ os.FileMode) error { return fs.FS.MkdirAll(dir, dirMode) }
+func (fs privateFS) MkdirAll(dir string, _ os.FileMode) error { return fs.FS.MkdirAll(dir, fs.dirMode) }
 
 func (fs privateFS) Lock(name string) (io.Closer, error) {
 	l, err := fs.FS.Lock(name)
 	if err != nil {
 		return nil, err
 	}
-	if err := os.Chmod(name, fileMode); err != nil {
+	if err := os.Chmod(name, fs.fileMode); err != nil {
 		l.Close()
 		return nil, err
 	}
 	return l, nil
 }
 
-func private(name string) func(vfs.File, error) (vfs.File, error) {
+func (fs privateFS) private(name string) func(vfs.File, error) (vfs.File, error) {
 	return func(f vfs.File, err error) (vfs.File, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := os.Chmod(name, fileMode); err != nil {
+		if err := os.Chmod(name, fs.fileMode); err != nil {
 			f.Close()
 			return nil, err
 		}

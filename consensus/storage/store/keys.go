@@ -215,6 +215,14 @@ func CutKey(lower []byte, position uint64, index uint32, recorded trust.Time) []
 	return binary.BigEndian.AppendUint64(k, uint64(recorded))
 }
 
+// ReportedCutKey turns a CutKey into that of an event which a mirror knows only from its upstream.
+func ReportedCutKey(key []byte) []byte { return append(key, 1) }
+
+// IsReportedCut reports whether a key in AllCutKeys is a ReportedCutKey.
+func IsReportedCut(key []byte) bool {
+	return len(key) > 1+provinceSize+1+len(trust.Subject{})+sha256.Size+8+4+8
+}
+
 // AllCutKeys returns the key range of all those events of a province, ordered by kind and subject.
 func AllCutKeys(p trust.Province) (lower, upper []byte) {
 	return provinceKey(tableCut, p), append(provinceKey(tableCut, p), 0xff)

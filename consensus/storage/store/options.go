@@ -35,6 +35,10 @@ func optionsOf(s *Store) *pebble.Options {
 		Logger:             logger{s.cfg.Logger, s.cfg.Fatal},
 		MaxOpenFiles:       openTables(),
 		MemTableSize:       memTableSize,
+		ReadOnly:           s.frozen != nil,
+	}
+	if s.cfg.Small {
+		o.MemTableSize /= 2
 	}
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits)

@@ -149,7 +149,7 @@ func (s *Store) checkSeal(number uint64) error {
 			return disk.Damaged(path, err)
 		}
 	}
-	if was.Closed {
+	if was.Closed && s.frozen == nil {
 		return s.reopenSeal(was)
 	}
 	return nil

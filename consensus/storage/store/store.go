@@ -39,6 +39,8 @@ type Config struct {
 	Cache   int64        // block cache size in bytes; 0: 192 MiB, and more for a state above 2.6 GiB
 	Keys    *atrest.Keys // encrypt the databases and checkpoints; nil: plain. Archives are always plain.
 
+	Small bool // halves the memtables and lowers the default cache to 80 MiB, for a process that must fit 512 MB
+
 	CompactionDelay time.Duration // from opening a database until its compactions start
 
 	// Fatal is called when a failed commit or sync leaves the disk in an unknown state. It must not return. If it does, the calling
@@ -78,11 +80,22 @@ type Store struct {
 	unwatch io.Closer // stops those reports
 
 	troubles troubles
+
+	frozen *frozenFS // nil unless OpenReadOnly made the Store
 }
 
 // Open opens the database that CURRENT names or creates an empty one. It removes leftovers of a crash. Corruption is a
 // disk.DamagedError. Keys that do not fit satisfy cryptfs.IsMismatch and change nothing.
 func Open(cfg Config) (*Store, error) {
+	s := newStore(cfg)
+	if err := s.load(); err != nil {
+		s.unwatch.Close()
+		return nil, err
+	}
+	return s, nil
+}
+
+func newStore(cfg Config) *Store {
 	if cfg.FS == nil {
 		cfg.FS = Disk
 	}
@@ -93,11 +106,7 @@ func Open(cfg Config) (*Store, error) {
 	cfg.FS = files.FS()
 	s := &Store{cfg: cfg, files: files}
 	s.watched, s.unwatch = vfs.WithDiskHealthChecks(cfg.FS, slowDisk, nil, s.diskSlow)
-	if err := s.load(); err != nil {
-		s.unwatch.Close()
-		return nil, err
-	}
-	return s, nil
+	return s
 }
 
 func (s *Store) load() error {
@@ -236,7 +245,7 @@ func (s *Store) Close() error {
 	if err := db.release(); err != nil {
 		return err
 	}
-	if db.users.Load() > 0 {
+	if db.users.Load() > 0 || s.frozen != nil {
 		return nil // a reader keeps the database open, so it may still change
 	}
 	return s.seal(true)
@@ -287,10 +296,10 @@ func openDB(s *Store, number uint64, sealed bool) (db *pebble.DB, err error) {
 		}
 	}
 	o := optionsOf(s)
-	cache := cmp.Or(s.cfg.Cache, defaultCache(s.size(path)))
+	cache := cmp.Or(s.cfg.Cache, defaultCache(s.size(path), s.cfg.Small))
 	o.Cache = pebble.NewCache(cache)
 	defer o.Cache.Unref() // the database has its own reference
-	limitGarbage(cache)
+	LimitGarbage(garbageFor(cache))
 	o.ErrorIfNotExists = true // see create
 	if err = checkGaps(s, path); err == nil {
 		db, err = pebbledb.Open(path, o, s.cfg.CompactionDelay)

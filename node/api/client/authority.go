@@ -11,12 +11,12 @@ import (
 
 // OwnBatches returns the next page of the batches of the token's authority. after is Next of the previous page; empty means the start.
 func (c *Client) OwnBatches(ctx context.Context, token, after string) (api.OwnBatches, error) {
-	return call[api.OwnBatches](ctx, c, request{path: "/v1/authority/batches?after=" + url.QueryEscape(after), token: token})
+	return call[api.OwnBatches](ctx, c, request{path: "/v1/authority/batches?after=" + url.QueryEscape(after), token: token, again: harmless})
 }
 
 // SubjectKeys returns the province's subject keys, which are secrets. It needs the token of an authority or an operator.
 func (c *Client) SubjectKeys(ctx context.Context, token string) (api.SubjectKeys, error) {
-	return call[api.SubjectKeys](ctx, c, request{path: "/v1/subject-keys", token: token})
+	return call[api.SubjectKeys](ctx, c, request{path: "/v1/subject-keys", token: token, again: harmless})
 }
 
 // PushNumbered pushes changes for the cluster to sign as the batch with the number in.Number. If that is not the authority's next number,
@@ -25,20 +25,20 @@ func (c *Client) PushNumbered(ctx context.Context, token string, in api.Events) 
 	if in.Number == 0 {
 		return api.Receipt{}, errors.New("pushing events: the batch number is 0")
 	}
-	return call[api.Receipt](ctx, c, request{path: "/v1/status-batches", token: token, json: in})
+	return call[api.Receipt](ctx, c, request{path: "/v1/status-batches", token: token, json: in, again: idempotent})
 }
 
 // Propose stores changes until a second officer decides on them. The same key and changes give the same proposal.
 func (c *Client) Propose(ctx context.Context, token, key string, in api.Events) (api.Proposal, error) {
-	return call[api.Proposal](ctx, c, request{path: "/v1/status-proposals", token: token, key: key, json: in})
+	return call[api.Proposal](ctx, c, request{path: "/v1/status-proposals", token: token, key: key, json: in, again: keyed(key)})
 }
 
 // Proposals returns the proposals of the token's authority, the newest first, each with only its first event.
 func (c *Client) Proposals(ctx context.Context, token string) ([]api.Proposal, error) {
-	return call[[]api.Proposal](ctx, c, request{path: "/v1/status-proposals", token: token})
+	return call[[]api.Proposal](ctx, c, request{path: "/v1/status-proposals", token: token, again: harmless})
 }
 
 // Proposal returns one proposal. It has all its events while it is open.
 func (c *Client) Proposal(ctx context.Context, token string, id trust.Digest) (api.Proposal, error) {
-	return call[api.Proposal](ctx, c, request{path: "/v1/status-proposals/" + id.String(), token: token})
+	return call[api.Proposal](ctx, c, request{path: "/v1/status-proposals/" + id.String(), token: token, again: harmless})
 }

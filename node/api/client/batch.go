@@ -4,10 +4,10 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
@@ -31,7 +31,7 @@ func (c *Client) VerifyBatch(ctx context.Context, defaults verdict.Request, line
 	ctx, cancel := context.WithCancel(ctx)
 	responses, out := io.Pipe()
 	context.AfterFunc(ctx, func() { _ = out.CloseWithError(ctx.Err()) }) // lines may block for ever
-	b := &batch{client: c, path: "/v1/verify/batch?" + api.VerifyQuery(defaults), out: out}
+	b := &batch{client: c, path: "/v1/verify/batch?" + api.VerifyQuery(defaults), to: verifyTarget(defaults), out: out}
 	go func() { _ = out.CloseWithError(b.run(ctx, lines)) }()
 	stream := batchStream{bufio.NewReaderSize(responses, 64<<10), cancel}
 	if _, err := stream.Peek(1); err != nil && err != io.EOF {
@@ -55,8 +55,11 @@ func (s batchStream) Close() error {
 type batch struct {
 	client   *Client
 	path     string
+	to       target
 	out      io.Writer
-	answered uint64 // lines
+	answered uint64  // lines
+	open     []*line // of the current part, from the first whose response has not been written
+	begun    bool    // the last address accepted the request, so its error has cut the batch off
 }
 
 // run sends the whole lines that have arrived, as one request each time. So a slow producer gets its responses at once.
@@ -74,7 +77,7 @@ func (b *batch) run(ctx context.Context, lines io.Reader) error {
 		return n, data[:n], nil
 	})
 	for parts.Scan() {
-		if err := b.send(ctx, bytes.Clone(parts.Bytes())); err != nil { // the transport may read a body after it has returned
+		if err := b.send(ctx, parts.Bytes()); err != nil {
 			return err
 		}
 	}
@@ -84,49 +87,89 @@ func (b *batch) run(ctx context.Context, lines io.Reader) error {
 	return nil
 }
 
-// send sends one part and copies its responses, numbered as lines of the whole batch.
-func (b *batch) send(ctx context.Context, part []byte) error {
-	body, err := b.open(ctx, part)
-	if err != nil {
-		return err
-	}
-	defer body.Close()
-	in := bufio.NewReaderSize(body, 64<<10)
-	for n := range bytes.Count(part[:len(part)-1], []byte("\n")) + 1 {
-		response, err := readResponse(in)
-		if err != nil {
-			return fmt.Errorf("reading the response of %s: %w", b.client.base, err)
-		}
-		rest, ok := bytes.CutPrefix(response, fmt.Appendf(nil, `{"line":%d,`, n+1))
-		if !ok {
-			return fmt.Errorf("calling %s: %w: no response to line %d", b.client.base, ErrResponse, b.answered+1)
-		}
-		if cause := cutOff(response); cause != nil {
-			return cause
-		}
-		if _, err := fmt.Fprintf(b.out, `{"line":%d,%s`, b.answered+1, rest); err != nil {
-			return err
-		}
-		b.answered++
-	}
-	_, _ = in.Peek(1) // the end of the body frees the connection for the next part
-	return nil
+// A line is a credential of the part that is being sent.
+type line struct {
+	text     []byte
+	response []byte // after the line's number; nil if there is none yet
+	final    bool   // no other address will be asked
 }
 
-// open posts a part. It repeats the request while the node asks for that, so that a long batch survives a short overload.
-func (b *batch) open(ctx context.Context, part []byte) (io.ReadCloser, error) {
+// send sends one part and copies its responses, numbered as lines of the whole batch. It repeats the request while the node asks for
+// that, so that a long batch survives a short overload.
+func (b *batch) send(ctx context.Context, part []byte) error {
+	for text := range bytes.Lines(part) {
+		b.open = append(b.open, &line{text: text})
+	}
+	r := request{path: b.path, contentType: api.LinesType, timeout: noTimeout, to: b.to, again: harmless}
 	for start := time.Now(); ; {
-		body, err := b.client.open(ctx, request{path: b.path, contentType: api.LinesType, body: bytes.NewReader(part), timeout: noTimeout})
-		p, refused := errors.AsType[*ProblemError](err)
-		if !refused || !IsBusy(err) && p.Status != http.StatusTooManyRequests || time.Since(start) >= busyPatience {
-			return body, err
+		err := b.client.do(ctx, r, func(ctx context.Context, a *address) error { return b.sendTo(ctx, a, r) })
+		if err := b.flush(true); err != nil || len(b.open) == 0 {
+			return err
+		}
+		if b.begun || !IsBusy(err) && statusOf(err) != http.StatusTooManyRequests || time.Since(start) >= busyPatience {
+			return err
 		}
 		select {
 		case <-time.After(time.Second): // the node's Retry-After
 		case <-ctx.Done():
-			return nil, err
+			return err
 		}
 	}
+}
+
+// sendTo sends the lines that have no final response to one address.
+func (b *batch) sendTo(ctx context.Context, a *address, r request) error {
+	asked := slices.DeleteFunc(slices.Clone(b.open), func(l *line) bool { return l.final })
+	var part []byte
+	for _, l := range asked {
+		part = append(part, l.text...)
+	}
+	r.body = bytes.NewReader(part)
+	body, err := b.client.open(ctx, a, r)
+	if b.begun = err == nil; err != nil {
+		return err
+	}
+	defer body.Close()
+	in := bufio.NewReaderSize(body, 64<<10)
+	for n, l := range asked {
+		response, err := readResponse(in)
+		if err != nil {
+			return fmt.Errorf("reading the response of %s: %w", a.base, err)
+		}
+		rest, ok := bytes.CutPrefix(response, fmt.Appendf(nil, `{"line":%d,`, n+1))
+		if !ok {
+			return fmt.Errorf("calling %s: %w: no response to line %d", a.base, ErrResponse, b.answered+1)
+		}
+		if cause := cutOff(response); cause != nil {
+			return cause
+		}
+		l.response, l.final = rest, b.client.book.single() || !lineLacks(response)
+		if err := b.flush(false); err != nil {
+			return err
+		}
+	}
+	_, _ = in.Peek(1) // the end of the body frees the connection for the next part
+	if len(b.open) > 0 {
+		return errLacking
+	}
+	return nil
+}
+
+// flush writes the responses that are next in order: the final ones, or all that there are.
+func (b *batch) flush(all bool) error {
+	for ; len(b.open) > 0 && b.open[0].response != nil && (all || b.open[0].final); b.open = b.open[1:] {
+		if _, err := fmt.Fprintf(b.out, `{"line":%d,%s`, b.answered+1, b.open[0].response); err != nil {
+			return err
+		}
+		b.answered++
+	}
+	return nil
+}
+
+// lineLacks is lacks for a response. It parses only those that have a reason.
+func lineLacks(response []byte) bool {
+	var r api.LineResponse
+	return bytes.Contains(response, []byte(`"advice"`)) && strictjson.Unmarshal(response, &r) == nil && lacks(r.Verdict)
 }
 
 // readResponse returns the next line with its newline. The end of the stream is io.ErrUnexpectedEOF.

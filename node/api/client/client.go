@@ -1,4 +1,4 @@
-// Package client calls the HTTP API of a node (docs/reference/http-api.md). It is part of the public API (docs/integrate/go.md); the commands use it too.
+// Package client calls the HTTP API of nodes and mirrors (docs/reference/http-api.md). It is part of the public API (docs/integrate/go.md); the commands use it too.
 //
 // A credential that fails a check is a verdict, not an error. An error is a [*ProblemError] if the node refused the request, wraps
 // [ErrResponse] if the server is not a node of this version, and otherwise comes from the connection or the context. A call takes at most
@@ -10,16 +10,15 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
@@ -47,31 +46,56 @@ func (e *ProblemError) Error() string {
 // Config holds what a Client needs besides the address. The zero value is usable.
 type Config struct {
 	// HTTP sends the requests, and so decides about CAs, client certificates and proxies. Nil selects a client with NewTransport. A
-	// Timeout other than zero replaces the time limits of all calls, also of streams and downloads.
+	// Timeout other than zero replaces the time limits of all calls, also of streams and downloads. Redirects are never followed.
 	HTTP *http.Client
 	// Signer signs the calls that pass ByCertificate as their token. It is optional.
 	Signer *api.Signer
+
+	// Region is where the caller is, as a GB/T 2260 code such as 330100. Addresses in that region or its city come first. It is optional.
+	Region string
+	// Discover makes the client use the province's address list too, but only the addresses in these domains or IP ranges, such as
+	// hutong.zj.example or 10.33.0.0/16. Name only what the province controls. Empty means no discovery.
+	Discover []string
+	// Patience is how long an address may be silent before it is probed, and then how long the probe may take before the call goes to
+	// another address. The default is 500 ms. A failed address is probed again after ten times that.
+	Patience time.Duration
 }
 
-// A Client calls one node. It is safe for concurrent use.
+// A Client calls the nodes and mirrors of one province. It is safe for concurrent use.
 type Client struct {
-	base      string
-	http      http.Client
-	signer    *api.Signer
-	challenge atomic.Pointer[string] // for signed requests; nil until it is needed
+	book   *book
+	http   http.Client
+	signer *api.Signer
 }
 
-// New returns a client of the node at base, such as http://127.0.0.1:8101 or, behind a proxy, https://portal.example/hutong. It opens
-// no connection, and fails only if base is not an http or https address with a host.
-func New(base string, cfg Config) (*Client, error) {
-	u, err := url.Parse(base)
-	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
-		return nil, fmt.Errorf("reading a node's address: %.80q, want http://host:port", base)
+// New returns a client of one address, such as http://127.0.0.1:8101 or, behind a proxy, https://portal.example/hutong, or of several with
+// commas between them; see MirrorPrefix. It opens no connection. It fails if an address is not http or https with a host, if the addresses
+// mix the two, or if cfg is malformed.
+//
+// With one address and no discovery, every call goes there once. Otherwise a call goes to the nearest fresh address that may have it, and
+// to the next if that fails and a repetition is safe (docs/integrate/nearest.md).
+func New(addresses string, cfg Config) (*Client, error) {
+	given, err := parseAddresses(addresses)
+	if err != nil {
+		return nil, err
+	}
+	fence, err := parseFence(cfg.Discover)
+	if err != nil {
+		return nil, err
+	}
+	if cfg.Region != "" && !regionCode.MatchString(cfg.Region) {
+		return nil, fmt.Errorf("reading the region: %.20q, want six digits such as 330100", cfg.Region)
 	}
 	if cfg.HTTP == nil {
 		cfg.HTTP = &http.Client{Transport: NewTransport()}
 	}
-	return &Client{base: strings.TrimRight(base, "/"), http: *cfg.HTTP, signer: cfg.Signer}, nil
+	c := &Client{http: *cfg.HTTP, signer: cfg.Signer}
+	c.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse } // it could lead to a stranger
+	c.book = &book{
+		given: given, all: given, region: cfg.Region, fence: fence, patience: cmp.Or(max(cfg.Patience, 0), defaultPatience), fetch: c.fetchList,
+		probes: map[*address]context.CancelFunc{}, changed: make(chan struct{}),
+	}
+	return c, nil
 }
 
 // NewTransport returns a new transport like the default one of a Client, for the caller to adjust. It trusts the system's CAs, uses no
@@ -85,11 +109,14 @@ func NewTransport() *http.Transport {
 	return t
 }
 
-// Base returns the node's address.
-func (c *Client) Base() string { return c.base }
+// Base returns the address of the first node, which gets the calls that are about one node.
+func (c *Client) Base() string { return c.book.first().base }
 
-// Close drops the idle connections of the HTTP client. The Client stays usable.
-func (c *Client) Close() { c.http.CloseIdleConnections() }
+// Close ends the probes and drops the idle connections of the HTTP client. The Client stays usable.
+func (c *Client) Close() {
+	c.book.close()
+	c.http.CloseIdleConnections()
+}
 
 // Verify returns the verdict on one credential.
 func (c *Client) Verify(ctx context.Context, in verdict.Request) (*verdict.Verdict, error) {
@@ -99,34 +126,48 @@ func (c *Client) Verify(ctx context.Context, in verdict.Request) (*verdict.Verdi
 // VerifyAs is like Verify, in the name of an asker. With in.Purpose, the node sends a province's own code to its home. The home may spend
 // the code, so do not repeat the call after an error: ask the holder for a fresh code.
 func (c *Client) VerifyAs(ctx context.Context, token string, in verdict.Request) (*verdict.Verdict, error) {
-	out, err := call[verdict.Verdict](ctx, c, verifyRequest("/v1/verify", token, in))
+	out, err := callFor(ctx, c, verifyRequest("/v1/verify", token, in), lacks)
 	return &out, err
 }
 
 // ShowPage verifies a credential and returns its fields and the page of this number, from 1. Each call leaves the record of a disclosure.
 // token names an asker in that record, and may be empty.
 func (c *Client) ShowPage(ctx context.Context, token string, in verdict.Request, number int) (*disclosure.Showing, error) {
-	out, err := call[disclosure.Showing](ctx, c, verifyRequest("/v1/verify/pages/"+strconv.Itoa(number), token, in))
+	r := verifyRequest("/v1/verify/pages/"+strconv.Itoa(number), token, in)
+	out, err := callFor(ctx, c, r, func(s *disclosure.Showing) bool { return lacks(s.Verdict) })
 	return &out, err
 }
 
 func verifyRequest(path, token string, in verdict.Request) request {
-	if kind := formats.MediaType(in.Credential); kind != formats.TextType {
-		return request{path: path + "?" + api.VerifyQuery(in), token: token, contentType: kind, body: strings.NewReader(in.Credential)}
+	r := request{path: path, token: token, to: verifyTarget(in)}
+	if in.Purpose == "" { // otherwise the home may spend a live code
+		r.again = harmless
 	}
-	return request{path: path, token: token, json: in}
+	if kind := formats.MediaType(in.Credential); kind != formats.TextType {
+		r.path, r.contentType, r.body = path+"?"+api.VerifyQuery(in), kind, bytes.NewReader([]byte(in.Credential))
+	} else {
+		r.json = in
+	}
+	return r
+}
+
+func verifyTarget(in verdict.Request) target {
+	if in.Purpose != "" || in.Index != 0 || in.Consistency == "linearizable" {
+		return anyNode
+	}
+	return anywhere
 }
 
 // PushBatch pushes a status batch that the authority signed.
 func (c *Client) PushBatch(ctx context.Context, token string, signed []byte) (api.Receipt, error) {
-	r := request{path: "/v1/status-batches", token: token, contentType: api.BatchType, body: bytes.NewReader(signed)}
+	r := request{path: "/v1/status-batches", token: token, contentType: api.BatchType, body: bytes.NewReader(signed), again: idempotent}
 	return call[api.Receipt](ctx, c, r)
 }
 
 // PushPublished is like PushBatch, but waits until another province confirms the batch. After a timeout the batch is still durable, and
 // the error is a *ProblemError with the code not-published and the receipt.
 func (c *Client) PushPublished(ctx context.Context, token string, signed []byte) (api.Receipt, error) {
-	r := request{path: "/v1/status-batches?wait=published", token: token, contentType: api.BatchType, body: bytes.NewReader(signed)}
+	r := request{path: "/v1/status-batches?wait=published", token: token, contentType: api.BatchType, body: bytes.NewReader(signed), again: idempotent}
 	return call[api.Receipt](ctx, c, r)
 }
 
@@ -143,37 +184,38 @@ func (c *Client) PushEventsOnce(ctx context.Context, token, key string, in api.E
 	if key == "" {
 		return api.Receipt{}, errors.New("pushing events: the idempotency key is empty")
 	}
-	return call[api.Receipt](ctx, c, request{path: "/v1/status-batches", token: token, key: key, json: in})
+	return call[api.Receipt](ctx, c, request{path: "/v1/status-batches", token: token, key: key, json: in, again: idempotent})
 }
 
 // Places assigns positions in the province's Token Status Lists to credentials that are about to be signed. It is idempotent.
 func (c *Client) Places(ctx context.Context, token string, in api.PlacesRequest) (api.Places, error) {
-	out, err := call[api.Places](ctx, c, request{path: "/v1/status-places", token: token, json: in})
+	out, err := call[api.Places](ctx, c, request{path: "/v1/status-places", token: token, json: in, again: idempotent})
 	if err == nil && len(out.Places) != len(in.Credentials) {
-		err = fmt.Errorf("calling %s: %w: %d places for %d credentials", c.base, ErrResponse, len(out.Places), len(in.Credentials))
+		err = fmt.Errorf("calling %s: %w: %d places for %d credentials", c.Base(), ErrResponse, len(out.Places), len(in.Credentials))
 	}
 	return out, err
 }
 
 // ImportCRL imports a CRL (DER) of the authority's CA. Repeat the call until the response is complete.
 func (c *Client) ImportCRL(ctx context.Context, token string, der []byte) (api.CRLImport, error) {
-	return call[api.CRLImport](ctx, c, request{path: "/v1/crls", token: token, contentType: api.CRLType, body: bytes.NewReader(der)})
+	r := request{path: "/v1/crls", token: token, contentType: api.CRLType, body: bytes.NewReader(der), again: idempotent}
+	return call[api.CRLImport](ctx, c, r)
 }
 
 // PublishNational submits a national list.
 func (c *Client) PublishNational(ctx context.Context, envelope []byte) (api.Adopted, error) {
-	return call[api.Adopted](ctx, c, request{path: "/v1/national-list", body: bytes.NewReader(envelope)})
+	return call[api.Adopted](ctx, c, request{path: "/v1/national-list", body: bytes.NewReader(envelope), again: idempotent})
 }
 
 // PublishList submits a trust list. The node must belong to the list's province or to its host.
 func (c *Client) PublishList(ctx context.Context, envelope []byte) (api.Adopted, error) {
-	return call[api.Adopted](ctx, c, request{path: "/v1/trust-lists", body: bytes.NewReader(envelope)})
+	return call[api.Adopted](ctx, c, request{path: "/v1/trust-lists", body: bytes.NewReader(envelope), again: idempotent})
 }
 
 // PlanCompaction returns an unsigned compaction statement for the province's log. It needs an operator's token.
 func (c *Client) PlanCompaction(ctx context.Context, token string, retention time.Duration) ([]byte, error) {
 	path := fmt.Sprintf("/v1/compaction?retention=%d", retention/time.Second)
-	return c.read(ctx, request{path: path, token: token, timeout: compactionTimeout})
+	return c.read(ctx, request{path: path, token: token, timeout: compactionTimeout, wait: api.CompactionTime, again: harmless})
 }
 
 // Compact submits a signed compaction statement to a node of its province.
@@ -181,14 +223,14 @@ func (c *Client) Compact(ctx context.Context, envelope []byte) (api.Adopted, err
 	return call[api.Adopted](ctx, c, request{path: "/v1/compaction", body: bytes.NewReader(envelope), timeout: compactionTimeout})
 }
 
-// Node returns the state of the node.
+// Node returns the state of the first node.
 func (c *Client) Node(ctx context.Context) (api.NodeState, error) {
-	return call[api.NodeState](ctx, c, request{path: "/v1/node"})
+	return call[api.NodeState](ctx, c, request{path: "/v1/node", to: firstNode})
 }
 
 // Federation returns the state of the exchange with every province. With an operator's token it includes the peers.
 func (c *Client) Federation(ctx context.Context, token string) (api.FederationState, error) {
-	return call[api.FederationState](ctx, c, request{path: "/v1/federation", token: token})
+	return call[api.FederationState](ctx, c, request{path: "/v1/federation", token: token, to: firstNode})
 }
 
 // Snapshot writes a backup to w, without a time limit, and returns its size. Only verifying the backup's digest proves it complete.
@@ -196,20 +238,9 @@ func (c *Client) Snapshot(ctx context.Context, token string, w io.Writer) (int64
 	return download(ctx, c, request{path: "/v1/snapshot", token: token, timeout: noTimeout}, w)
 }
 
-// Export writes all signed data of the node to w (docs/formats/export.md), without a time limit, and returns its size. Only the last
-// line proves it complete.
-func (c *Client) Export(ctx context.Context, token string, w io.Writer) (int64, error) {
-	return download(ctx, c, request{path: "/v1/federation/export", token: token, timeout: noTimeout}, w)
-}
-
 // OfflinePack returns a node's signed offline pack. The caller must verify it.
 func OfflinePack(ctx context.Context, c *Client, content api.PackRequest) ([]byte, error) {
-	return c.read(ctx, request{path: "/v1/offline-pack", json: content})
-}
-
-// Import submits one line of an export. It needs an operator's token.
-func (c *Client) Import(ctx context.Context, token string, line []byte) (api.Imported, error) {
-	return call[api.Imported](ctx, c, request{path: "/v1/federation/import", token: token, body: bytes.NewReader(line)})
+	return c.read(ctx, request{path: "/v1/offline-pack", json: content, again: harmless})
 }
 
 // Status looks up a credential by its status handle (32 hexadecimal digits).
@@ -219,25 +250,29 @@ func (c *Client) Status(ctx context.Context, province trust.Province, handle str
 
 // LookupStatus looks up a credential by handle or, with an access token, by identifier.
 func (c *Client) LookupStatus(ctx context.Context, token string, in api.StatusRequest) (api.CredentialStatus, error) {
-	return call[api.CredentialStatus](ctx, c, request{path: "/v1/credentials/status", token: token, json: in})
+	return callFor(ctx, c, request{path: "/v1/credentials/status", token: token, json: in, again: harmless}, isOld)
 }
 
 // Uses returns records of use from the credential's home province. It needs the token of the issuing authority or the holder platform.
 func (c *Client) Uses(ctx context.Context, token string, in api.UsesRequest) (api.Uses, error) {
-	return call[api.Uses](ctx, c, request{path: "/v1/credentials/uses", token: token, json: in})
+	return call[api.Uses](ctx, c, request{path: "/v1/credentials/uses", token: token, json: in, again: harmless})
 }
 
-// Raw returns the response body of a GET request, such as a signed envelope.
+// Raw returns the response body of a GET request, such as a signed envelope. Any node serves signed lists. All other paths go to the first node.
 func (c *Client) Raw(ctx context.Context, path string) ([]byte, error) {
-	return c.read(ctx, request{path: path})
+	if strings.HasPrefix(path, "/v1/national-list") || strings.HasPrefix(path, "/v1/trust-lists/") {
+		return c.read(ctx, request{path: path, again: harmless})
+	}
+	return c.read(ctx, request{path: path, to: firstNode})
 }
 
 // Ready reports whether the node is ready, with the result of each check as text.
 func (c *Client) Ready(ctx context.Context) (ready bool, text string, err error) {
-	resp, err := c.send(ctx, request{path: "/readyz?verbose"})
+	a, r := c.book.first(), request{path: "/readyz?verbose"}
+	resp, err := c.send(ctx, a, r)
 	if err != nil {
 		return false, "", err
 	}
-	body, err := c.readAndClose(resp.Body)
+	body, err := readAndClose(a, r, resp.Body)
 	return resp.StatusCode == http.StatusOK, string(body), err
 }

@@ -1,18 +1,18 @@
 package client
 
 import (
+	"bytes"
 	"context"
-	"strings"
 
 	"github.com/hutong-project/hutong/node/api"
 )
 
 // CRLs returns the state of the CRLs that the node's province fetches.
 func (c *Client) CRLs(ctx context.Context) (api.CRLs, error) {
-	return call[api.CRLs](ctx, c, request{path: "/v1/crls"})
+	return call[api.CRLs](ctx, c, request{path: "/v1/crls", again: harmless})
 }
 
 // FetchCRLs has the province fetch all its CRLs now. It needs an operator's token. The fetches are over once CRLs shows no pending address.
 func (c *Client) FetchCRLs(ctx context.Context, token string) (api.CRLs, error) {
-	return call[api.CRLs](ctx, c, request{path: "/v1/crls/fetch", token: token, body: strings.NewReader("")})
+	return call[api.CRLs](ctx, c, request{path: "/v1/crls/fetch", token: token, body: bytes.NewReader(nil), again: idempotent})
 }

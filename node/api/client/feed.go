@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Feed reads the status changes of one province. The cursor after is Next of the previous page or file; empty means the start.
+// A Feed reads the status changes of one province. The cursor after is Next of the previous page; empty means the start.
 type Feed struct {
 	Client   *Client
 	Token    string
@@ -20,11 +20,5 @@ type Feed struct {
 // Page returns the next page. If there is no change yet, the node waits for up to wait, which is at most api.MaxFeedWait.
 func (f Feed) Page(ctx context.Context, after string, wait time.Duration) (api.Page, error) {
 	path := fmt.Sprintf("/v1/feed/%s?after=%s&wait=%d", f.Province, url.QueryEscape(after), wait/time.Second)
-	return call[api.Page](ctx, f.Client, request{path: path, token: f.Token, timeout: wait + defaultTimeout})
-}
-
-// File returns the next signed file, for feed.ReadFile.
-func (f Feed) File(ctx context.Context, after string) ([]byte, error) {
-	path := fmt.Sprintf("/v1/feed/%s/file?after=%s", f.Province, url.QueryEscape(after))
-	return f.Client.read(ctx, request{path: path, token: f.Token, timeout: 10 * time.Minute})
+	return call[api.Page](ctx, f.Client, request{path: path, token: f.Token, timeout: wait + defaultTimeout, wait: wait, again: harmless})
 }

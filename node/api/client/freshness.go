@@ -30,5 +30,13 @@ func AtIndex(index uint64) Freshness {
 func (c *Client) StatusAt(ctx context.Context, province trust.Province, handle string, f Freshness) (api.CredentialStatus, error) {
 	query := url.Values{"province": {string(province)}, "handle": {handle}}
 	maps.Copy(query, f.query)
-	return call[api.CredentialStatus](ctx, c, request{path: "/v1/credentials/status?" + query.Encode()})
+	r := request{path: "/v1/credentials/status?" + query.Encode(), again: harmless}
+	if f.query == nil {
+		r.to = anywhere
+	}
+	return callFor(ctx, c, r, isOld)
+}
+
+func isOld(s *api.CredentialStatus) bool {
+	return s.Standing == "stale" || s.Standing == "expired" || s.Standing == "unavailable"
 }

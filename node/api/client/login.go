@@ -1,7 +1,6 @@
 package client
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/base64"
@@ -33,32 +32,22 @@ func (c *Client) signerOf(ctx context.Context) *api.Signer {
 }
 
 // open is like openOnce. It signs a request once more if the node has refused the challenge, which it does before any effect.
-func (c *Client) open(ctx context.Context, r request) (_ io.ReadCloser, err error) {
-	if r.token != ByCertificate || c.signerOf(ctx) == nil {
-		return openOnce(ctx, c, r)
+func (c *Client) open(ctx context.Context, a *address, r request) (io.ReadCloser, error) {
+	body, err := openOnce(ctx, c, a, r)
+	p, refused := errors.AsType[*ProblemError](err)
+	if !refused || r.token != ByCertificate || c.signerOf(ctx) == nil {
+		return body, err
 	}
-	if r.body != nil {
-		if r.content, err = io.ReadAll(r.body); err != nil {
-			return nil, err
-		}
+	// The transport itself replays a GET on a broken connection.
+	if p.Code == string(api.StaleChallenge) || p.Code == string(api.Replayed) && r.body == nil {
+		a.challenge.Store(nil)
+		return openOnce(ctx, c, a, r)
 	}
-	for first := true; ; first = false {
-		if r.body != nil {
-			r.body = bytes.NewReader(r.content)
-		}
-		body, err := openOnce(ctx, c, r)
-		p, refused := errors.AsType[*ProblemError](err)
-		// The transport itself replays a GET on a broken connection.
-		again := refused && (p.Code == string(api.StaleChallenge) || p.Code == string(api.Replayed) && r.body == nil && r.json == nil)
-		if !first || !again {
-			return body, err
-		}
-		c.challenge.Store(nil)
-	}
+	return nil, err
 }
 
 // authorize adds the headers for r.token to req, which must be complete otherwise.
-func authorize(c *Client, req *http.Request, r request) error {
+func authorize(c *Client, a *address, req *http.Request, r request) error {
 	switch signer := c.signerOf(req.Context()); {
 	case r.token == "":
 	case r.token != ByCertificate:
@@ -66,14 +55,14 @@ func authorize(c *Client, req *http.Request, r request) error {
 	case signer == nil:
 		req.Header.Set(api.LoginHeader, "tlcp")
 	default:
-		challenge := c.challenge.Load()
+		challenge := a.challenge.Load()
 		if challenge == nil {
-			out, err := call[api.Challenge](req.Context(), c, request{path: "/v1/session/challenge"})
+			out, err := callAt[api.Challenge](req.Context(), c, a, request{path: "/v1/session/challenge"})
 			if err != nil {
 				return err
 			}
 			challenge = &out.Challenge
-			c.challenge.Store(challenge)
+			a.challenge.Store(challenge)
 		}
 		// The signature covers the path that the node sees, without the prefix that a proxy removes. The copy shares the headers.
 		atNode := *req
@@ -81,7 +70,11 @@ func authorize(c *Client, req *http.Request, r request) error {
 		if atNode.URL, err = url.ParseRequestURI(r.path); err != nil {
 			return err
 		}
-		return signer.Sign(&atNode, r.content, *challenge, time.Now())
+		var content []byte
+		if r.body != nil {
+			content, _ = io.ReadAll(r.content()) // it reads memory
+		}
+		return signer.Sign(&atNode, content, *challenge, time.Now())
 	}
 	return nil
 }
@@ -92,12 +85,13 @@ func ConsoleCode(ctx context.Context, c *Client) (string, error) {
 	if c.signerOf(ctx) == nil {
 		return "", errors.New("a sign-in code needs a log-in certificate; pass --login")
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.base+"/v1/session", nil)
+	a := c.book.first()
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, a.base+"/v1/session", nil)
 	if err != nil {
 		return "", err
 	}
-	c.challenge.Store(nil)
-	if err := authorize(c, req, request{path: "/v1/session", token: ByCertificate}); err != nil {
+	a.challenge.Store(nil)
+	if err := authorize(c, a, req, request{path: "/v1/session", token: ByCertificate}); err != nil {
 		return "", err
 	}
 	lines := []string{req.Header.Get(api.DigestHeader), req.Header.Get(api.InputHeader), req.Header.Get(api.SignatureHeader)}

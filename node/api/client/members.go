@@ -9,32 +9,32 @@ import (
 
 // Members returns the members of the cluster. It needs an operator's token.
 func (c *Client) Members(ctx context.Context, token string) ([]api.ClusterNode, error) {
-	out, err := call[api.Cluster](ctx, c, request{path: "/v1/cluster/members", token: token})
+	out, err := call[api.Cluster](ctx, c, request{path: "/v1/cluster/members", token: token, to: firstNode})
 	return out.Nodes, err
 }
 
 // NewJoinToken creates a token with which one node may join. It needs an operator's token.
 func (c *Client) NewJoinToken(ctx context.Context, token string, life time.Duration) (api.JoinToken, error) {
 	in := api.TokenRequest{Seconds: int64(life / time.Second)}
-	return call[api.JoinToken](ctx, c, request{path: "/v1/cluster/join-tokens", token: token, json: in})
+	return call[api.JoinToken](ctx, c, request{path: "/v1/cluster/join-tokens", token: token, json: in, again: ifUnsent})
 }
 
 // Join adds a node and returns all members. It needs a join token.
 func (c *Client) Join(ctx context.Context, token string, in api.Join) ([]api.ClusterNode, error) {
-	out, err := call[api.Cluster](ctx, c, request{path: "/v1/cluster/join", token: token, json: in})
+	out, err := call[api.Cluster](ctx, c, request{path: "/v1/cluster/join", token: token, json: in, again: ifUnsent})
 	return out.Nodes, err
 }
 
 // ChangeMember applies promote, demote, remove, move or transfer-leader with an api.MemberChange, or give-up with an api.GiveUp.
 // It needs an operator's token.
 func (c *Client) ChangeMember(ctx context.Context, token, change string, in any) error {
-	_, err := call[api.Done](ctx, c, request{path: "/v1/cluster/" + change, token: token, json: in})
+	_, err := call[api.Done](ctx, c, request{path: "/v1/cluster/" + change, token: token, json: in, again: ifUnsent})
 	return err
 }
 
 // Upgrade returns the progress of an upgrade. With finalize it first raises the cluster version. It needs an operator's token.
 func (c *Client) Upgrade(ctx context.Context, token string, finalize bool) (api.Versions, error) {
-	r := request{path: "/v1/cluster/upgrade", token: token}
+	r := request{path: "/v1/cluster/upgrade", token: token, to: firstNode}
 	if finalize {
 		r.json = struct{}{}
 	}

@@ -15,20 +15,22 @@ type Objections struct {
 
 // File files an objection. The idempotency key makes a retry safe; see NewKey.
 func (o Objections) File(ctx context.Context, key string, claim api.Complaint) (api.Objection, error) {
-	return call[api.Objection](ctx, o.Client, request{path: "/v1/objections", token: o.Token, key: key, json: claim})
+	return call[api.Objection](ctx, o.Client, request{path: "/v1/objections", token: o.Token, key: key, json: claim, again: keyed(key)})
 }
 
 // List returns a page. before is empty, or Next of the previous page.
 func (o Objections) List(ctx context.Context, before string) (api.ObjectionPage, error) {
-	return call[api.ObjectionPage](ctx, o.Client, request{path: "/v1/objections?before=" + url.QueryEscape(before), token: o.Token})
+	r := request{path: "/v1/objections?before=" + url.QueryEscape(before), token: o.Token, again: harmless}
+	return call[api.ObjectionPage](ctx, o.Client, r)
 }
 
 // Find returns one objection.
 func (o Objections) Find(ctx context.Context, id string) (api.Objection, error) {
-	return call[api.Objection](ctx, o.Client, request{path: "/v1/objections/" + url.PathEscape(id), token: o.Token})
+	return call[api.Objection](ctx, o.Client, request{path: "/v1/objections/" + url.PathEscape(id), token: o.Token, again: harmless})
 }
 
 // Decide stores a step of the issuing authority. The call is idempotent.
 func (o Objections) Decide(ctx context.Context, id string, d api.Decision) (api.Objection, error) {
-	return call[api.Objection](ctx, o.Client, request{path: "/v1/objections/" + url.PathEscape(id) + "/steps", token: o.Token, json: d})
+	r := request{path: "/v1/objections/" + url.PathEscape(id) + "/steps", token: o.Token, json: d, again: idempotent}
+	return call[api.Objection](ctx, o.Client, r)
 }

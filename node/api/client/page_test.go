@@ -1,7 +1,6 @@
 package client_test
 
 import (
-	"bytes"
 	"errors"
 	"os"
 	"os/exec"
@@ -11,11 +10,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-// TestProgramsOfThePage builds the programs of docs/integrate/go.md in a module of their own, and runs them against a node and its export.
+// TestProgramsOfThePage builds the programs of docs/integrate/go.md in a module of their own, and runs them against a node and a mirror's folder.
 func TestProgramsOfThePage(t *testing.T) {
 	tier.Integration.Require(t)
 	root := trusttest.Must(filepath.Abs("../../.."))
@@ -24,9 +24,12 @@ func TestProgramsOfThePage(t *testing.T) {
 	if len(programs) != 2 {
 		t.Fatalf("the page has %d programs, want 2", len(programs))
 	}
-	// The requirements spare a download. The replacements are left out, because they do not reach an importer.
+	// The requirements spare a download. The replacements are left out, because they do not reach an importer: it has those of the page.
 	const library = "github.com/hutong-project/hutong"
 	mod := regexp.MustCompile(`(?m)^(module|replace|tool) .*`).ReplaceAllString(read("go.mod"), "")
+	for _, r := range regexp.MustCompile(`-replace (\S+)=\.\./hutong(/\S+)`).FindAllStringSubmatch(read("docs/integrate/go.md"), -1) {
+		mod += "\nreplace " + r[1] + " => " + strconv.Quote(root+r[2])
+	}
 	files := map[string]string{
 		"go.mod":          "module example.com/counter\n" + mod + "\nrequire " + library + " v0.0.0\nreplace " + library + " => " + strconv.Quote(root) + "\n",
 		"go.sum":          read("go.sum"),
@@ -43,29 +46,35 @@ func TestProgramsOfThePage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	run := func(input []byte, program string, args ...string) string {
+	run := func(program string, args ...string) string {
 		t.Helper()
 		c := exec.CommandContext(t.Context(), program, args...)
-		c.Dir, c.Stdin, c.Env = dir, bytes.NewReader(input), append(os.Environ(), "GOWORK=off")
+		c.Dir, c.Env = dir, append(os.Environ(), "GOWORK=off")
 		out, err := c.CombinedOutput()
 		if err != nil {
 			t.Fatalf("running %s: %v\n%s", program, err, out)
 		}
 		return string(out)
 	}
-	run(nil, "go", "build", "-buildvcs=false", "-o", "bin/", "./...")
+	run("go", "build", "-buildvcs=false", "-o", "bin/", "./...")
 
-	n := startNode()
-	defer n.stop()
-	c := connect(t, n.address)
-	var export bytes.Buffer
-	trusttest.Must(c.Export(t.Context(), n.operatorToken, &export))
-	pin := trusttest.Must(c.Node(t.Context())).National.Digest.String()
-	for credential, want := range map[string]string{n.credential: "valid\n", "a shopping list": "not-read\n"} {
-		if got := run(nil, filepath.Join(dir, "bin/online"), n.address, credential); got != want {
+	ctx, folder := t.Context(), t.TempDir()
+	f := trusttest.Must(nodetest.Start(ctx, nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{
+		Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
+	}}}))
+	defer f.Close()
+	address := f.Nodes()[0].URL()
+	if err := errors.Join(f.PublishAll(ctx), nodetest.Until(ctx, "the folder has a head", func() (bool, error) {
+		return nodetest.FillFolder(ctx, address, f.Chain[0].Digest, folder) == nil, nil
+	})); err != nil {
+		t.Fatal(err)
+	}
+	licence, _ := f.Provinces["310000"].Authorities[0].Issue()
+	for credential, want := range map[string]string{licence: "valid\n", "a shopping list": "not-read\n"} {
+		if got := run(filepath.Join(dir, "bin/online"), address, credential); got != want {
 			t.Errorf("online(%.15q) = %q, want %q", credential, got, want)
 		}
-		if got := run(export.Bytes(), filepath.Join(dir, "bin/offline"), pin, credential); got != want {
+		if got := run(filepath.Join(dir, "bin/offline"), folder, credential); got != want {
 			t.Errorf("offline(%.15q) = %q, want %q", credential, got, want)
 		}
 	}

@@ -37,21 +37,45 @@ type Config struct {
 	Guard func() (keyfile.Guard, error)
 	// Verifier checks CAFile at each reading.
 	Verifier *signedfile.Verifier
+	// Region and Discover are those of client.Config.
+	Region   string
+	Discover []string
 	// Dial opens the connections.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// Open returns a client of the node at base. It fails if the address is malformed or a file is unusable, and opens no connection.
-func Open(base string, cfg Config) (*client.Client, error) {
+// Open returns a client of addresses, as client.New reads them. It fails if one is malformed or a file is unusable, and opens no connection.
+func Open(addresses string, cfg Config) (*client.Client, error) {
 	transport := client.NewTransport()
 	if cfg.Dial != nil {
 		transport.DialContext = cfg.Dial
 	}
-	c, err := client.New(base, client.Config{HTTP: &http.Client{Transport: transport}})
+	c, err := client.New(addresses, client.Config{HTTP: &http.Client{Transport: transport}, Region: cfg.Region, Discover: cfg.Discover})
 	if err != nil {
 		return nil, err
 	}
-	u, _ := url.Parse(base) // New has checked it
+	u, _ := url.Parse(c.Base()) // New has checked it
+	if err := cfg.secure(transport, u); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// Transport returns a transport for the address base, with the protection that Open gives a client. It fails like Open.
+func Transport(base string, cfg Config) (*http.Transport, error) {
+	u, err := url.Parse(base)
+	if err != nil {
+		return nil, err
+	}
+	transport := client.NewTransport()
+	if cfg.Dial != nil {
+		transport.DialContext = cfg.Dial
+	}
+	return transport, cfg.secure(transport, u)
+}
+
+// secure sets up TLS or TLCP for an address.
+func (cfg Config) secure(transport *http.Transport, u *url.URL) error {
 	config, err := cfg.tlcpFor(u)
 	switch {
 	case err != nil:
@@ -60,10 +84,7 @@ func Open(base string, cfg Config) (*client.Client, error) {
 	case cfg.CAFile != "" && u.Scheme == "https":
 		transport.TLSClientConfig, err = cfg.tls()
 	}
-	if err != nil {
-		return nil, err
-	}
-	return c, nil
+	return err
 }
 
 // TLCP returns a client that speaks only TLCP to the https address base. It fails if the address is malformed.

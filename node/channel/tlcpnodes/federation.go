@@ -79,18 +79,22 @@ func (f *Federation) Warnings() []string {
 
 var errNoList = errors.New("this node has no national list yet, so it trusts no other province")
 
-// verify returns the admitted province to which a pair belongs.
+// verify returns the province to which a pair belongs. A client's province must be admitted. A server's may be suspended or withdrawn,
+// because it still receives offers of the national list. Without a list, verify accepts any node as a client, of the province "".
 func (f *Federation) verify(p *tlcp.Peer, server bool, now time.Time) (trust.Province, error) {
-	list := f.national()
-	if list == nil {
-		return "", errNoList
-	}
 	code, _, err := nodeOf(p)
 	if err != nil {
 		return "", err
 	}
+	list := f.national()
+	if list == nil {
+		if server {
+			return "", errNoList
+		}
+		return "", nil
+	}
 	entry, ok := list.Province(code)
-	if !ok || entry.Status != national.Admitted {
+	if !ok || entry.Status != national.Admitted && !server {
 		return "", fmt.Errorf("the TLCP certificates are for %s, which national list %d does not admit", code, list.Sequence)
 	}
 	// A private CA has no CAs below it, so a partner's cannot certify the nodes of a province. Paths match issuers by their canonical

@@ -18,11 +18,14 @@ import (
 	raftport "github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/federation/admission"
 	"github.com/hutong-project/hutong/federation/transport"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/channel/tlcpcert"
 	"github.com/hutong-project/hutong/node/channel/tlcpcert/tlcpcerttest"
 	"github.com/hutong-project/hutong/node/channel/tlcpnodes"
 	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -184,6 +187,40 @@ func TestFederation(t *testing.T) {
 			t.Errorf("dialing such a peer = %v, want a rejection", err)
 		}
 	})
+	t.Run("a node without a list trusts no connection later", func(t *testing.T) {
+		a, _ := open(t, 0, unchanged)
+		own := f.Nodes()[1].Config
+		files := tlcpcert.Config{Paths: *own.Federation.TLCP, LoadKey: tlcpcerttest.LoadKey}
+		b, _ := open(t, 1, func(c *transport.Config) {
+			c.TLCP = trusttest.Must(tlcpnodes.OpenFederation(files, own.Code(), own.Node, func() *national.Document { return nil }))
+		})
+		listed := b.Admitted()
+		b.Admit(admission.Derive(new(registry.View), own.Code(), b.Host().ID()))
+		if err := offer(t, a, b); err != nil {
+			t.Errorf("an offer to a node without a list = %v", err)
+		}
+		b.Admit(listed)
+		if err := offer(t, a, b); err == nil {
+			t.Error("the connection with unverified certificates still works after the node admitted the peer")
+		}
+	})
+	t.Run("a suspended province only receives", func(t *testing.T) {
+		list := trusttest.Must(national.Read(f.National().Raw))
+		list.Provinces[1].Status = national.Suspended
+		own := f.Nodes()[0].Config
+		files := tlcpcert.Config{Paths: *own.Federation.TLCP, LoadKey: tlcpcerttest.LoadKey}
+		a, _ := open(t, 0, func(c *transport.Config) {
+			c.TLCP = trusttest.Must(tlcpnodes.OpenFederation(files, own.Code(), own.Node, func() *national.Document { return list }))
+		})
+		a.Admit(admission.Derive(&registry.View{National: list}, own.Code(), a.Host().ID()))
+		b, _ := open(t, 1, unchanged)
+		if err := offer(t, b, a); err == nil {
+			t.Error("an offer by a suspended province = nil, want an error")
+		}
+		if err := offer(t, a, b); err != nil {
+			t.Errorf("an offer to a suspended province = %v", err)
+		}
+	})
 	t.Run("stalled handshakes behind a gateway", func(t *testing.T) {
 		a, _ := open(t, 0, unchanged)
 		b, log := open(t, 1, func(c *transport.Config) {
@@ -207,6 +244,12 @@ func TestFederation(t *testing.T) {
 			t.Errorf("%d handshakes started, want %d for an address with two peers", got, want)
 		}
 	})
+}
+
+// offer makes one round trip on the protocol for offers.
+func offer(t *testing.T, from, to *nodetest.FederationPort) error {
+	transport.Handle(to.Transport, wire.OfferProtocol, func(_ context.Context, _ transport.Caller, m *wire.Offer) (wire.Message, error) { return m, nil })
+	return from.Request(t.Context(), to.Host().ID(), wire.OfferProtocol, new(wire.Offer), new(wire.Offer))
 }
 
 // counted writes one byte for each handshake.

@@ -74,9 +74,15 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 	list = w.NextNational(func(l *national.List) { l.Roots = [][]byte{tlcpcerttest.New(t).Certificate.Raw} })
 	check("a pair under a dropped root", good, now, "no path")
 	list = w.NextNational(func(l *national.List) { l.Provinces[0].Status = national.Suspended })
-	check("a suspended province", issue(outside.Authority, node), now, "does not admit")
+	check("a suspended province as the server", issue(outside.Authority, node), now, "")
+	if _, err := f.verify(issue(outside.Authority, node), false, now); err == nil || !strings.Contains(err.Error(), "does not admit") {
+		t.Errorf("verify(a suspended province as the client) = %v, want an error", err)
+	}
 	list = nil
 	check("without a national list", issue(outside.Authority, node), now, "no national list")
+	if got, err := f.verify(good, false, now); got != "" || err != nil {
+		t.Errorf("verify(a client, without a national list) = %q, %v, want no province and no error", got, err)
+	}
 }
 
 func TestOpenChecksTheOwnPair(t *testing.T) {

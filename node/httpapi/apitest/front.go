@@ -82,10 +82,9 @@ func (f *Front) build(cfg Config) {
 	f.Server = httpapi.New(cfg.serverConfig)
 }
 
-// ServerOf returns a server for p that also exports and imports, for tests that need no World.
+// ServerOf returns a server for p, for tests that need no World.
 func ServerOf(p *sample.Province, tokens *access.Tokens) *httpapi.Server {
 	f, cfg := new(Front), configOf(p, tokens, slog.New(slog.DiscardHandler))
-	cfg.Lists.Bundles = p.Registry
 	f.build(cfg)
 	return f.Server
 }
@@ -106,7 +105,7 @@ func (w *World) FrontWith(t testing.TB, change func(*Config)) *Front {
 // Host returns what a node of the world would offer to a feature.
 func (w *World) Host() *feature.Host {
 	return &feature.Host{
-		Config: &config.Config{Province: string(sample.Code)}, Registry: w.Registry, Members: feature.Members{Registry: w.Registry},
+		Config: &config.Config{Province: string(sample.Code)}, Source: w.Registry.Source, Registry: w.Registry, Members: feature.Members{Registry: w.Registry},
 		HeadKeys: []*sm2sig.PrivateKey{w.HeadKey()}, Clock: time.Now, Log: slog.New(slog.DiscardHandler), Metrics: prometheus.NewRegistry(),
 	}
 }

@@ -23,11 +23,9 @@ func (h *Handler) profile(c *route.Call) error {
 func (h *Handler) profileOf(v *registry.View, authority string) api.AuthorityProfile {
 	out := api.AuthorityProfile{Province: h.Province, Authority: authority, SecondOfficer: h.approvalAbove(v) > 0}
 	if own := v.Provinces[h.Province]; own != nil && own.List != nil {
-		for _, a := range own.List.Evaluated().List.Anchors {
-			if a.Authority == authority {
-				out.Name, out.Operated = a.Name, out.Operated || a.StatusSigner == list.SignerOperator
-				out.SealMaker = out.SealMaker || a.HasRole(list.RoleSealMaker)
-			}
+		for _, a := range own.List.Part(authority).Anchors {
+			out.Name, out.Operated = a.Name, out.Operated || a.StatusSigner == list.SignerOperator
+			out.SealMaker = out.SealMaker || a.HasRole(list.RoleSealMaker)
 		}
 		life := v.Life(own, authority)
 		out.LastBatch, out.Interval, out.AsOf, out.Silent = own.LastBatches[authority], life.Interval, life.Latest, life.Silent

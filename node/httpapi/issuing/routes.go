@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/httpapi/route"
+	"github.com/hutong-project/hutong/node/httpapi/verifying"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
@@ -19,10 +20,11 @@ import (
 // Config holds the dependencies of a Handler.
 type Config struct {
 	StatusLog     StatusLog
-	Publication   Publication   // if nil, no batch is ever confirmed as published
-	Proposals     Proposals     // nil disables the routes of proposals
-	Confirmations Confirmations // nil disables the progress route
-	Lives         Lives         // nil disables the route of signs of life
+	Publication   Publication      // if nil, no batch is ever confirmed as published
+	Proposals     Proposals        // nil disables the routes of proposals
+	Confirmations Confirmations    // nil disables the progress route
+	Lives         Lives            // nil disables the route of signs of life
+	Counts        verifying.Counts // may be nil
 }
 
 // A Handler appends the status events of authorities to the log, and looks them up.

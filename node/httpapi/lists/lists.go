@@ -54,7 +54,18 @@ func (h *Handler) trustList(c *route.Call) error {
 	if p == nil || p.List == nil {
 		return route.NotFound("This node has no trust list of that province")
 	}
-	return writeEnvelope(c, p.List.Digest, p.List.Raw())
+	if c.NotModified(p.List.Digest.String()) {
+		return nil
+	}
+	raw, done, err := h.sending.open(code, p.List.Digest, func() ([]byte, error) { raw := p.List.Raw(); return raw, p.List.Damage() })
+	defer done()
+	if err != nil {
+		return err
+	}
+	if raw == nil { // the answer to a request by digest that began before the list arrived
+		return route.NotFound("This node has no trust list of that province")
+	}
+	return c.Write(route.JSONType, raw)
 }
 
 // earlierList responds with any trust list that the cluster has stored.
@@ -63,9 +74,12 @@ func (h *Handler) earlierList(c *route.Call, code trust.Province, text string) e
 	if err != nil {
 		return trust.Refuse(trust.Malformed, "digest: want the digest of a trust list")
 	}
-	reading := h.Source.Reading()
-	raw, err := state.ListRaw(reading.Store(), code, digest)
-	reading.Close()
+	raw, done, err := h.sending.open(code, digest, func() ([]byte, error) {
+		reading := h.Source.Reading()
+		defer reading.Close()
+		return state.ListRaw(reading.Store(), code, digest)
+	})
+	defer done()
 	if err != nil {
 		return err
 	}

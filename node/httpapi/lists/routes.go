@@ -1,5 +1,4 @@
-// Package lists serves the routes of signed documents: the national list, trust lists, compaction statements, and the export and import
-// of all signed data for sites without a network link.
+// Package lists serves the routes of signed documents: the national list, trust lists and compaction statements.
 //
 // Lists and compaction statements need no token: their signatures authorize them. The cluster checks those signatures.
 package lists
@@ -15,7 +14,6 @@ import (
 type Config struct {
 	Lists     Lists
 	Compactor Compactor // nil disables the compaction routes
-	Bundles   Bundles   // nil disables export and import
 }
 
 // A Handler serves and accepts signed documents.
@@ -23,6 +21,7 @@ type Handler struct {
 	*route.Shared
 	cfg      Config
 	planning sync.Mutex // allows one plan of a compaction at a time, because planning reads the whole log
+	sending  copies
 }
 
 // New returns a Handler.
@@ -63,17 +62,6 @@ func (h *Handler) Routes() []route.Route {
 			Pattern: "POST /v1/compaction", Policy: route.Anyone, Audit: route.AuditChange, Door: route.NoDoor,
 			Handle: h.compact, Off: h.cfg.Compactor == nil,
 			ZH: "压缩状态日志", EN: "Compact the province's log", Media: "application/json", Out: api.Adopted{},
-		},
-		{
-			Pattern: "GET /v1/federation/export", Policy: route.OperatorOnly, Audit: route.AuditChange, Door: route.Door,
-			Handle: h.export, Off: h.cfg.Bundles == nil,
-			ZH: "导出全部签名数据", EN: "Export all signed data", Token: "operator", Answer: "application/jsonl",
-		},
-		{
-			Pattern: "POST /v1/federation/import", Policy: route.OperatorOnly, Audit: route.AuditChange, Door: route.NoDoor,
-			Handle: h.importLine, Off: h.cfg.Bundles == nil,
-			ZH: "导入一行签名数据", EN: "Import one line of an export", Token: "operator", Media: "application/json",
-			Out: api.Imported{},
 		},
 	})
 }

@@ -54,21 +54,31 @@ func federationProvince(v *registry.View, p *registry.Province, sync, signer Pro
 		Province: p.Code, NameZH: known.NameZH, Local: p.Local, Status: known.Status, Standing: v.Standing(p.Code, now),
 		Oldest: known.Oldest, Session: known.Session, Sequence: known.Sequence, AgeSeconds: known.AgeSeconds, Log: known.Log,
 		HeadLag: sync.HeadLag, LogLag: sync.LogLag, Equivocation: known.Evidence, Diverged: p.Diverged, Shrunk: p.Shrunk,
-		FormatVersion: formatVersion(v, p, signer.Peers),
-		Refused:       known.Refused, Ending: endingAnchors(p, now),
+		NationalList: known.NationalList, Holds: known.Holds, FormatVersion: formatVersion(v, p, signer.Peers),
+		Refused: known.Refused, Ending: endingAnchors(p, now), NotCovered: p.List.Marked(list.Uncovered).Count(0),
 		Refusals: sync.Refusals, LastError: sync.LastError, LastErrorAt: sync.LastErrorAt,
-	}
-	if p.List != nil {
-		for _, a := range p.List.Evaluated().Anchors {
-			if a.Status == list.Granted && a.StatusCoverage.Kind == list.CoverageNone {
-				f.NotCovered++
-			}
-		}
 	}
 	if operator {
 		f.Source, f.LastPush, f.LastPushError, f.Peers = sync.Source, sync.LastPush, sync.LastPushError, sync.Peers
 	}
 	return f
+}
+
+// A Remark is what this node knows of a province beyond the registry.
+type Remark struct {
+	FormatVersion uint64 // see api.FederationProvince
+	LogShrunk     string // likewise
+}
+
+// Remarks returns a Remark for each province of v.
+func (h *Handler) Remarks(v *registry.View) map[trust.Province]Remark {
+	all, sync := map[trust.Province]Remark{}, h.syncStates()
+	for code, p := range v.Provinces {
+		if p.Entry != nil {
+			all[code] = Remark{formatVersion(v, p, sync[p.Entry.Signer()].Peers), logShrunk(p, h.cfg.LogShrunk)}
+		}
+	}
+	return all
 }
 
 // formatVersion returns the lowest format version announced by the peers that sign for a province.
@@ -90,12 +100,8 @@ func endingAnchors(p *registry.Province, now trust.Time) []api.EndingAnchor {
 	if p.List == nil {
 		return ending
 	}
-	for _, a := range p.List.Evaluated().Expiring(now.Add(list.ExpiryWarning)) {
-		first := a.Certificate.NotAfter
-		for _, c := range a.Path {
-			first = min(first, c.NotAfter)
-		}
-		ending = append(ending, api.EndingAnchor{ID: a.ID, NotAfter: first})
+	for _, a := range p.List.Expiring(now.Add(list.ExpiryWarning)) {
+		ending = append(ending, api.EndingAnchor{ID: a.ID, NotAfter: a.End()})
 	}
 	return ending
 }

@@ -45,15 +45,21 @@ func (h *Handler) state(c *route.Call) error {
 	v := h.Source.View()
 	leader, _, leading := h.Source.Leader()
 	state := api.NodeState{
-		Node: h.Node, Province: h.Province, Leader: leader, Leading: leading, Applied: v.Applied, Recovering: recoveryReason(v), Split: v.Split,
+		Kind: api.KindNode, Node: h.Node, Province: h.Province, Leader: leader, Leading: leading, Applied: v.Applied, Recovering: recoveryReason(v), Split: v.Split,
 		National: nationalState(v, h.Now()), Installing: h.installing(), Provinces: h.provinceStates(v), Deadlines: h.deadlines(v),
 		Clock: h.clockDoubt(v), Warnings: h.warnings(v),
+	}
+	if h.cfg.Mirror != nil {
+		state.Kind, state.Mirror = api.KindMirror, new(h.cfg.Mirror.State())
 	}
 	if h.cfg.Health != nil {
 		state.Excluded, state.Missing = h.cfg.Health.Health().Against, h.missing(c.R.Context())
 	}
 	if h.cfg.Peers != nil {
 		state.Connected = h.cfg.Peers.Connected()
+	}
+	if h.cfg.Mirrors != nil {
+		state.Mirrors = h.cfg.Mirrors()
 	}
 	if h.cfg.Certificate != nil {
 		state.CertificateExpires = trust.TimeOf(h.cfg.Certificate.Expires())
@@ -164,6 +170,9 @@ func provinceState(v *registry.View, p *registry.Province, now trust.Time) api.P
 		Local: p.Local, Freshness: age.Freshness.String(), Session: p.Entry.Session,
 		Log: route.LogState(p),
 	}
+	if !state.Admitted() {
+		state.StatusSince, state.StatusReason, state.Compromised = p.Entry.Since, p.Entry.Reason, p.Entry.InCompromisedSession()
+	}
 	if age.Freshness != registry.Fresh {
 		state.Oldest = age.Part.String()
 	}
@@ -175,6 +184,7 @@ func provinceState(v *registry.View, p *registry.Province, now trust.Time) api.P
 		state.List, state.ListDigest, state.Anchors = l.Number, l.Digest, int(l.Counting)
 		state.Refused = refusedOf(v, p, now)
 	}
+	state.NationalList, state.Holds = v.Holds(p)
 	state.Diverged, state.Shrunk = p.Diverged, p.Shrunk
 	if p.Equivocation != nil {
 		state.Evidence = p.Equivocation.Why
@@ -188,24 +198,23 @@ func silentOf(v *registry.View, p *registry.Province) (silent []api.SilentAuthor
 	if !p.Local || len(lives) == 0 {
 		return nil
 	}
-	names := map[string]string{}
-	for _, a := range p.List.Evaluated().List.Anchors {
-		names[a.Authority] = a.Name
-	}
 	for _, l := range lives {
-		silent = append(silent, api.SilentAuthority{Authority: l.Authority, Name: names[l.Authority], Interval: l.Interval, AsOf: l.Latest})
+		name := ""
+		for _, a := range p.List.Part(l.Authority).Anchors {
+			name = a.Name
+		}
+		silent = append(silent, api.SilentAuthority{Authority: l.Authority, Name: name, Interval: l.Interval, AsOf: l.Latest})
 	}
 	return silent
 }
 
-// refusedOf returns what the operator of a local province must mend. It loads another province's list, which is slow, only if that has
-// rejected anchors.
+// refusedOf returns what the operator of a local province must mend, or the rejected anchors of another province.
 func refusedOf(v *registry.View, p *registry.Province, now trust.Time) (refused []api.RefusedAnchor) {
 	var anchors []list.RefusedAnchor
 	if p.Local {
 		anchors = p.List.ToMend(v.National, now)
 	} else if p.List.Refused > 0 {
-		anchors = p.List.Evaluated().Refused
+		anchors = p.List.Refusals()
 	}
 	for _, a := range anchors {
 		refused = append(refused, api.RefusedAnchor{ID: a.ID, Code: string(a.Code), Detail: a.Detail})

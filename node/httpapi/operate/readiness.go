@@ -25,7 +25,8 @@ func livez(c *route.Call) error { return c.Write(plainText, []byte("ok\n")) }
 
 const plainText = "text/plain; charset=utf-8"
 
-// readyz responds with 200 if this node's verdicts are reliable, and with 503 otherwise. With ?verbose it lists every check.
+// readyz responds with 200 if this node's verdicts are reliable, and with 503 otherwise. With ?verbose it lists every check. A node
+// of a suspended province says so, but stays ready: see docs/decisions/0116-the-national-list-is-offered.md.
 func (h *Handler) readyz(c *route.Call) error {
 	v := h.Source.View()
 	checks := h.checks(v)
@@ -37,7 +38,7 @@ func (h *Handler) readyz(c *route.Call) error {
 		route.Translate(c.W, c.R, &checks[i].failure)
 	}
 	result := "ready"
-	if slices.ContainsFunc(checks, func(c check) bool { return c.failure != "" }) {
+	if slices.ContainsFunc(checks, check.failed) {
 		result = "not ready"
 		c.W.Header().Set("Retry-After", "1")
 		c.W.WriteHeader(http.StatusServiceUnavailable)
@@ -45,9 +46,38 @@ func (h *Handler) readyz(c *route.Call) error {
 	if c.R.URL.Query().Has("verbose") {
 		h.writeDetails(c.R.Context(), c.W, v, checks)
 	}
+	if own := suspendedOwn(v); own != nil {
+		state := provinceState(v, own, h.Now())
+		text := state.Suspension().String()
+		route.Translate(c.W, c.R, &text)
+		fmt.Fprintf(c.W, "[!] %s\n", text)
+	}
 	fmt.Fprintln(c.W, result)
 	return nil
 }
+
+// suspendedOwn returns the own province if it is suspended or withdrawn, and otherwise nil.
+func suspendedOwn(v *registry.View) *registry.Province {
+	if own := v.Provinces[v.Own]; own != nil && own.Entry != nil && own.Entry.Status != national.Admitted {
+		return own
+	}
+	return nil
+}
+
+// Ready reports whether /readyz responds with 200.
+func (h *Handler) Ready() bool { return !slices.ContainsFunc(h.checks(h.Source.View()), check.failed) }
+
+// Doubt returns why this node may show other data than its cluster has, or judge its age wrongly. It returns "" if there is no such reason.
+func (h *Handler) Doubt(v *registry.View) string {
+	for _, c := range h.checks(v) {
+		if c.failed() && !slices.Contains([]string{"national-list", "federation", "shutdown"}, c.name) {
+			return c.failure
+		}
+	}
+	return ""
+}
+
+func (c check) failed() bool { return c.failure != "" }
 
 // writeDetails writes the checks, then warnings [!] and information [i]. Only the checks affect readiness: one stale province must not
 // stop a counter.
@@ -86,6 +116,18 @@ func (h *Handler) writeDetails(ctx context.Context, w io.Writer, v *registry.Vie
 }
 
 func (h *Handler) checks(v *registry.View) []check {
+	own := h.nodeChecks
+	if h.cfg.Mirror != nil {
+		own = h.mirrorChecks
+	}
+	all := own(v)
+	if h.Draining() {
+		all = append(all, check{name: "shutdown", failure: "this node is about to stop"})
+	}
+	return all
+}
+
+func (h *Handler) nodeChecks(v *registry.View) []check {
 	now := h.Now()
 	leader := check{name: "leader"}
 	if id, _, _ := h.Source.Leader(); id == "" {
@@ -96,13 +138,9 @@ func (h *Handler) checks(v *registry.View) []check {
 		caughtUp.failure = "this node has not caught up with the cluster since it started"
 	}
 	clock := check{name: "clock", failure: h.clockDoubt(v)}
-	lists := check{name: "trust-lists"} // fails while the first requests would wait for trust lists to load
-	if h.cfg.Prepared != nil && !h.cfg.Prepared() {
-		lists.failure = "this node is still loading its trust lists"
-	}
 	all := []check{
 		leader, caughtUp, {name: "recovery", failure: recoveryReason(v)}, clock, {name: "agreement", failure: v.Split},
-		nationalCheck(v, now), othersCheck(v, now), lists,
+		nationalCheck(v, now), othersCheck(v, now),
 	}
 	if h.cfg.Health != nil {
 		health := h.cfg.Health.Health()
@@ -110,9 +148,6 @@ func (h *Handler) checks(v *registry.View) []check {
 			all[1].failure = fmt.Sprintf("this node is far behind and is installing a snapshot: %s, %d of %d bytes", i.Phase, i.Received, i.Expected)
 		}
 		all = append(all, check{name: "disk", failure: health.Disk}, check{name: "membership", failure: health.Apart})
-	}
-	if h.Draining() {
-		all = append(all, check{name: "shutdown", failure: "this node is about to stop"})
 	}
 	return all
 }
@@ -128,6 +163,9 @@ func (h *Handler) handshakeCheck() check {
 
 // clockDoubt returns why this node's clock is in doubt, or "".
 func (h *Handler) clockDoubt(v *registry.View) string {
+	if h.cfg.Mirror != nil {
+		return h.cfg.Mirror.Clock()
+	}
 	if clockBehind(v, h.Now()) {
 		return fmt.Sprintf("this node's clock is behind the newest committed time %s", v.Newest)
 	}
@@ -145,6 +183,9 @@ const MarkWarning = "the key holder refuses a number that it has passed, so revo
 
 // warnings returns the problems that need an operator although this node's verdicts are reliable.
 func (h *Handler) warnings(v *registry.View) (all []string) {
+	if h.cfg.Mirror != nil {
+		all = h.cfg.Mirror.Warnings()
+	}
 	if h.cfg.HolderWarning != nil {
 		if warning := h.cfg.HolderWarning(); warning != "" {
 			all = append(all, warning)
@@ -207,6 +248,9 @@ func othersCheck(v *registry.View, now trust.Time) check {
 	c := check{name: "federation"}
 	if v.National == nil {
 		return c // nationalCheck reports this
+	}
+	if suspendedOwn(v) != nil {
+		return c // no node of the cluster is better connected
 	}
 	others := 0
 	for _, code := range v.Codes() {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/httpapi/apitest"
+	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/head"
@@ -30,7 +31,6 @@ func TestReady(t *testing.T) {
 		{"all is well", func(*registry.View) {}, "a", ""},
 		{"no leader", func(*registry.View) {}, "", "leader"},
 		{"not caught up since its start", func(*registry.View) {}, "a", "caught-up"},
-		{"its trust lists not read yet", func(*registry.View) {}, "a", "trust-lists"},
 		{"nothing adopted", func(v *registry.View) { *v = registry.View{Own: v.Own} }, "a", "national-list"},
 		{"national list at its nextUpdate", nextUpdate(now), "a", ""},
 		{"national list stale", nextUpdate(now - 1), "a", ""},
@@ -73,7 +73,6 @@ func TestReady(t *testing.T) {
 			f := apitest.Open(t).FrontWith(t, func(cfg *apitest.Config) {
 				cfg.Reader = apitest.FixedView{View: registry.New(v), LeaderID: c.leader, Behind: c.failed == "caught-up"}
 				cfg.Clock = func() time.Time { return now.Std() }
-				cfg.Operate.Prepared = func() bool { return c.failed != "trust-lists" }
 			})
 			status, word := http.StatusOK, "ready\n"
 			if c.failed != "" {
@@ -90,7 +89,7 @@ func TestReady(t *testing.T) {
 			if verbose.Code != status || !strings.HasSuffix(verbose.Body.String(), word) {
 				t.Errorf("GET /readyz?verbose = %d %q, want %d and %q at its end", verbose.Code, verbose.Body, status, word)
 			}
-			for _, name := range []string{"leader", "caught-up", "clock", "national-list", "federation", "trust-lists"} {
+			for _, name := range []string{"leader", "caught-up", "clock", "national-list", "federation"} {
 				line := "[+] " + name + " ok\n"
 				if name == c.failed {
 					line = "[-] " + name + ": "
@@ -105,6 +104,30 @@ func TestReady(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A suspended province is cut off from all others. Its nodes say why, and keep serving verdicts on data that they know to be old.
+func TestSuspendedNodeSaysSo(t *testing.T) {
+	const now = trust.Time(1_800_000_000)
+	v := healthyView(now)
+	issued(now-3600, "330000", "440000")(&v)
+	own := v.Provinces[v.Own].Entry
+	own.Status, own.Since, own.Reason = national.Suspended, now-3600, "trust list"
+	f := apitest.Open(t).FrontWith(t, func(cfg *apitest.Config) {
+		cfg.Reader = apitest.FixedView{View: registry.New(v), LeaderID: "a"}
+		cfg.Clock = func() time.Time { return now.Std() }
+	})
+	const want = "[!] 310000 is suspended since 2027-01-15T07:00:00Z; the coordinator's reason: trust list\nready\n"
+	if got := f.Send(apitest.Request{Path: "/readyz"}); got.Code != http.StatusOK || got.Body.String() != want {
+		t.Errorf("GET /readyz = %d %q, want 200 %q", got.Code, got.Body, want)
+	}
+	if got := f.Send(apitest.Request{Path: "/readyz?verbose"}).Body.String(); !strings.Contains(got, "province 330000 stale") {
+		t.Errorf("GET /readyz?verbose = %q, want 330000 stale", got)
+	}
+	const chinese = "310000 自 2027-01-15T07:00:00Z 起被暂停；协调方说明的原因：trust list"
+	if got := words.ZH.Message(want[4:strings.Index(want, "\n")]); got != chinese {
+		t.Errorf("in Chinese: %q, want %q", got, chinese)
 	}
 }
 

@@ -21,6 +21,7 @@ type Config struct {
 	Metrics    http.Handler // nil disables the route of the metrics
 
 	// The sources of the node's state and readiness.
+	Mirror      Mirror // nil for a node
 	Peers       Peers
 	Health      Health
 	Certificate Certificate
@@ -29,7 +30,8 @@ type Config struct {
 	StatusLists StatusLists
 	Tokens      *access.Tokens
 	TLCP        *tlcp.Config // of the API
-	Prepared    func() bool  // reports whether the stored trust lists have been loaded; nil means true
+
+	Mirrors func() []api.AdmittedMirror
 
 	LogShrunk     float64         // fraction of a log that a compaction may drop without a warning; default DefaultLogShrunk
 	DoubtWarnings func() []string // about statuses in doubt

@@ -17,9 +17,6 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// BundleType is the media type of an export: one JSON object per line.
-const BundleType = "application/jsonl"
-
 // MaxSmallBody bounds a body with one credential as text, or with another small request, in bytes.
 const MaxSmallBody = 64 << 10
 

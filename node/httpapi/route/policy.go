@@ -9,15 +9,16 @@ import (
 // A Policy decides whether a call may proceed. If it checks an access token, it sets c.principal.
 type Policy func(c *Call) error
 
-// The policies that require an access token.
+// The policies that require an access token. AnyToken leaves out mirrors, whose tokens lie on less guarded machines.
 var (
-	AnyToken            = RequireToken(func(access.Principal) bool { return true }, nil)
+	AnyToken            = RequireToken(func(p access.Principal) bool { return !p.Mirror() }, Forbidden("The access token of a mirror does not allow this"))
 	OperatorOnly        = RequireToken(access.Principal.Operator, errNotOperator)
 	AuthorityOnly       = RequireToken(func(p access.Principal) bool { return p.Authority != "" }, ErrOtherAuthority)
 	AuthorityOrOperator = RequireToken(func(p access.Principal) bool { return p.Authority != "" || p.Operator() }, errOnlyUses)
 	AuthorityOrHolders  = RequireToken(access.Principal.MaySeeUses, errUsesForbidden)
 	AskersOnly          = RequireToken(func(p access.Principal) bool { return p.Asker() != "" }, Forbidden("This requires the access token of an authority or an asker"))
 	HoldersOnly         = RequireToken(access.Principal.Holders, Forbidden("This requires the access token of the holder platform"))
+	MirrorsOnly         = RequireToken(access.Principal.Mirror, Forbidden("This requires the access token of a mirror"))
 )
 
 // Anyone accepts every call.

@@ -37,6 +37,12 @@ func NewBodyQuota(limit, limitPerAddress int) *BodyQuota {
 	return &BodyQuota{limit: limit, limitPerAddress: limitPerAddress, shares: map[netip.Prefix]int{}}
 }
 
+// QuotaWithinMemory returns a quota of most bytes, of which one address may use a quarter. Where memory is short, the total shrinks to a
+// sixth of GOMEMLIMIT, but never below the share of one address.
+func QuotaWithinMemory(most int) *BodyQuota {
+	return NewBodyQuota(max(limit.Memory(most, 6), most/4), most/4)
+}
+
 // Limit returns the total limit in bytes.
 func (b *BodyQuota) Limit() int { return b.limit }
 

@@ -17,7 +17,7 @@ type Config struct {
 	Province    trust.Province
 	Reader      Reader
 	Consistency Consistency
-	HeadKeys    []*sm2sig.PrivateKey // sign receipts and files; may be nil
+	HeadKeys    []*sm2sig.PrivateKey // sign receipts; may be nil
 	SubjectKeys registry.SubjectKeys // may be nil
 	Gate        *access.Gate
 	Usage       *Usage // may be nil
@@ -54,7 +54,7 @@ func NewShared(cfg Config) *Shared {
 		HeadKeys: cfg.HeadKeys, Gate: cfg.Gate, Usage: cfg.Usage, Audit: cfg.Audit, clock: cfg.Clock,
 		TokenBodies:  NewBodyQuota(maxTokenBodies, maxTokenBodies/4),
 		ListBodies:   NewBodyQuota(maxListBodies, maxListBodies/4),
-		VerifyBodies: NewBodyQuota(maxVerifyBodies, maxVerifyBodies/4),
+		VerifyBodies: QuotaWithinMemory(maxVerifyBodies),
 	}
 	s.Stopping, s.stop = context.WithCancel(context.Background())
 	return s

@@ -31,7 +31,7 @@ const (
 // batch verifies one credential per line and streams the responses in order.
 func (h *Handler) batch(c *route.Call) error {
 	switch c.MediaType() {
-	case "", api.LinesType, route.BundleType, route.JSONType, formats.TextType, "application/x-www-form-urlencoded": // the last is curl's default
+	case "", api.LinesType, "application/jsonl", route.JSONType, formats.TextType, "application/x-www-form-urlencoded": // the last is curl's default
 	default:
 		return errFileInBatch
 	}

@@ -169,7 +169,10 @@ func TestProvokedCollisions(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	for s := p.Known.Stats(); s.Tables < s.Known || s.Known < 4; s = p.Known.Stats() { // CA, two issuers, the generator
+	for s := p.Known.Stats(); s.Tables < 4; s = p.Known.Stats() { // CA, two issuers, the generator
+		for a := range p.Registry.View().Provinces[sample.Code].List.Marked(list.RoleIssuer.Mark()).Anchors() {
+			a.Certificate.Verify(certs.SM2, nil, make([]byte, sm2sig.RawSize)) // a key gets its table through use
+		}
 		select {
 		case <-ctx.Done():
 			t.Fatalf("%d of %d keys have tables", s.Tables, s.Known)

@@ -18,7 +18,7 @@ const (
 )
 
 var (
-	MaxFiles       = maxFiles
+	MaxFiles       = maxFiles()
 	MarshalVerdict = marshalVerdict
 )
 

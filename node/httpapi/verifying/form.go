@@ -22,7 +22,7 @@ import (
 const MaxFile = photo.MaxBytes
 
 // maxFiles limits the files judged at a time. It leaves one core for cheaper requests.
-var maxFiles = limit.Files(runtime.GOMAXPROCS(0) - 1)
+func maxFiles() int { return limit.Files(runtime.GOMAXPROCS(0) - 1) }
 
 // formType is the media type of a browser form. The credential, as text or file, and each parameter are one part.
 const formType = "multipart/form-data"

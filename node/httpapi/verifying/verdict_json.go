@@ -166,6 +166,7 @@ func (w *writer) credential(c *verdict.Credential) {
 	w.text(`,"credential":{"format":`, c.Format)
 	w.textUnlessEmpty(`,"type":`, c.Type)
 	w.textUnlessEmpty(`,"typeName":`, c.TypeName)
+	w.textUnlessEmpty(`,"typeNameEn":`, c.TypeNameEN)
 	if c.Identified {
 		w.raw(`,"identified":true`)
 	}

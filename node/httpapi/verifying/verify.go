@@ -30,6 +30,7 @@ type Verifier struct {
 
 	health    Health  // may be nil
 	Records   Records // may be nil
+	Counts    Counts  // may be nil
 	requester string  // the authority to name in records of use, if any
 	usage     *route.Usage
 	Trail     *route.Trail // may be nil
@@ -51,6 +52,9 @@ func (v *Verifier) Conclude(in verdict.Input, c *credential.Credential, parseErr
 			v.Records.Judged(out, v.requester)
 		}
 	}
+	if v.Counts != nil {
+		v.Counts.Judged(v.View, out)
+	}
 	v.Trail.Judged(c, out)
 	v.usage.Judged(out.Result, format, time.Since(start))
 	return out
@@ -58,6 +62,9 @@ func (v *Verifier) Conclude(in verdict.Input, c *credential.Credential, parseErr
 
 func (h *Handler) single(c *route.Call) error {
 	v, err := h.answer(c)
+	if kept, ok := c.R.Body.(keptBody); ok && errors.Is(err, errForHome) {
+		return h.relay.Pass(c, kept.bytes)
+	}
 	if err != nil {
 		return err
 	}
@@ -143,6 +150,9 @@ func (h *Handler) judgeHere(r *http.Request, t *route.Trail, q inquiry) (*verdic
 			return nil, &scan, nil
 		}
 	}
+	if parseErr != nil && q.then == nil && h.mayRelay(r) && verdict.Unreadable(reading.View, parseErr, verdict.Input{Request: in, Now: h.Now()}).Candidates != nil {
+		return nil, nil, errForHome
+	}
 	v := h.verifier(reading, q.requester, t)
 	out := v.Conclude(verdict.Input{Request: in, Budget: work}, parsed, parseErr)
 	if q.then != nil {
@@ -191,6 +201,9 @@ func (h *Handler) readRequest(c *route.Call) (verdict.Request, error) {
 		if _, err := body.ReadFrom(http.MaxBytesReader(c.W, c.R.Body, route.MaxSmallBody)); err != nil {
 			return verdict.Request{}, route.ReadError(err)
 		}
+		if h.mayRelay(c.R) {
+			c.R.Body = keptBody{c.R.Body, bytes.Clone(body.Bytes())}
+		}
 		return readVerify(contentType, query, body.Bytes())
 	}
 	body, err := c.ReadBody(h.VerifyBodies, MaxFile+MaxFormFrame)
@@ -200,7 +213,11 @@ func (h *Handler) readRequest(c *route.Call) (verdict.Request, error) {
 	if err != nil {
 		return verdict.Request{}, err
 	}
-	defer c.Claim.Drop(len(body))
+	if h.mayRelay(c.R) {
+		c.R.Body = keptBody{c.R.Body, body}
+	} else {
+		defer c.Claim.Drop(len(body))
+	}
 	return readVerify(contentType, query, body)
 }
 

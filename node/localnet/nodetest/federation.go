@@ -33,6 +33,8 @@ type Plan struct {
 	Roots    [][]byte        // DER of the national roots; nil means the world's root, with a CA below it for each cluster
 	Policy   national.Policy // zero means the default policy with a head every 2 s
 	Logger   *slog.Logger    // for in-process nodes; nil discards their logs
+	// StandIns are further members, without clusters. The test signs their heads with SignHead, and Publish signs one with each list.
+	StandIns []trust.Province
 	// Questions gives each cluster an encryption key, which Publish adds to its trust lists, an asker and the sharing interface.
 	Questions bool
 	// Ports returns n unused ports. Nil means free ports of this machine.
@@ -80,6 +82,7 @@ type Federation struct {
 
 	SubjectKeys map[trust.Province]*statuslog.SubjectKey // with ClusterPlan.SubjectKey
 
+	standIns  *standIns
 	questions bool
 	withCodes map[trust.Province]bool
 }
@@ -100,12 +103,19 @@ func New(plan Plan) (*Federation, error) {
 	f.Stores, f.Askers = map[trust.Province]*Store{}, map[trust.Province]Asker{}
 	f.SubjectKeys = map[trust.Province]*statuslog.SubjectKey{}
 	f.withCodes = map[trust.Province]bool{}
+	if err := f.addStandIns(plan); err != nil {
+		return nil, err
+	}
 	for _, c := range plan.Clusters {
 		if err := f.addCluster(plan, c); err != nil {
 			return nil, fmt.Errorf("building the cluster of %s: %w", c.Province, errors.Join(err, f.Close()))
 		}
 	}
 	pin := f.NextNational(nil).Digest.String()
+	f.standIns.offerNational(f.World)
+	if err := f.standIns.listen(); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
 	return f, localnet.Parallel(f.Nodes(), func(n *Node) error {
 		n.Config.NationalPin = pin
 		return n.Configure()
@@ -129,6 +139,7 @@ func Start(ctx context.Context, plan Plan) (*Federation, error) {
 
 // PublishNational publishes the latest national list at every cluster.
 func (f *Federation) PublishNational(ctx context.Context) error {
+	f.standIns.offerNational(f.World)
 	return localnet.Parallel(f.Clusters, func(c *localnet.Cluster) error { return c.PublishNational(ctx, f.National().Raw) })
 }
 
@@ -153,6 +164,11 @@ func (f *Federation) Publish(ctx context.Context, l *list.List) error {
 		return fmt.Errorf("signing a trust list of %s: %w", p.Code, err)
 	}
 	i := slices.IndexFunc(f.Clusters, func(c *localnet.Cluster) bool { return c.Province == cmp.Or(p.Entry.Host, p.Code) })
+	if i < 0 {
+		p.RecordList(raw)
+		f.SignHead(p, nil)
+		return nil
+	}
 	if err := f.Clusters[i].PublishList(ctx, raw); err != nil {
 		return fmt.Errorf("publishing a trust list of %s: %w", p.Code, err)
 	}

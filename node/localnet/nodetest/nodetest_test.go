@@ -6,18 +6,19 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/localnet/nodetest"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A credential issued in one province is valid in the other.
+// A credential issued in one province is valid in the other, and so is one of a stand-in.
 func TestTwoProvinces(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	f, err := nodetest.Start(ctx, nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{
 		{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}},
 		{Province: "330000"},
-	}})
+	}, StandIns: []trust.Province{"440000"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,6 +27,7 @@ func TestTwoProvinces(t *testing.T) {
 			t.Errorf("Close() = %v, want nil", err)
 		}
 	})
+	f.Provinces["440000"].AddAuthority(trusttest.Grant{ID: "police", Types: []string{"licence"}})
 	if err := f.PublishAll(ctx); err != nil {
 		t.Fatal(err)
 	}
@@ -33,13 +35,14 @@ func TestTwoProvinces(t *testing.T) {
 	if err := f.WaitLists(ctx, there); err != nil {
 		t.Fatal(err)
 	}
-	police := f.Provinces["310000"].Authorities[0]
-	text := police.Encode(police.Claims())
-	v, err := there.Client.Verify(ctx, verdict.Request{Credential: text})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if v.Result != verdict.Valid {
-		t.Errorf("Verify() = %s %v, want valid", v.Result, v.Reasons)
+	for _, code := range []trust.Province{"310000", "440000"} {
+		police := f.Provinces[code].Authorities[0]
+		v, err := there.Client.Verify(ctx, verdict.Request{Credential: police.Encode(police.Claims())})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if v.Result != verdict.Valid {
+			t.Errorf("Verify() of %s = %s %v, want valid", code, v.Result, v.Reasons)
+		}
 	}
 }

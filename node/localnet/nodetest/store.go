@@ -106,9 +106,9 @@ func (s *Store) Issue(name, number string, more ...ofdbuild.File) (id string, fi
 	return id, file, err
 }
 
-// Close stops the nodes and the stores. Only the nodes can be started again.
+// Close stops the nodes, the stand-ins and the stores. Only the nodes can be started again.
 func (f *Federation) Close() error {
-	err := f.Federation.Close()
+	err := errors.Join(f.Federation.Close(), f.standIns.close())
 	for _, s := range f.Stores {
 		err = errors.Join(err, s.stop())
 	}

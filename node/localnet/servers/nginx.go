@@ -24,7 +24,8 @@ type NginxSite struct {
 	Port  int      // 0 means a free one
 }
 
-// Nginx is Debian's nginx with the configuration that the project ships. It connects to the nodes from 127.0.0.1.
+// Nginx is Debian's nginx with the configuration that the project ships. It connects to the nodes from 127.0.0.1, and its cache of files serves
+// only that address.
 type Nginx struct {
 	*process
 	URL         string // https://127.0.0.1:PORT, with the path
@@ -65,7 +66,7 @@ func (s NginxSite) Start(ctx context.Context) (_ *Nginx, err error) {
 	address := fmt.Sprintf("127.0.0.1:%d", s.Port)
 	n := &Nginx{URL: "https://" + address + s.Path, Certificate: filepath.Join(dir, "hutong.crt"), AccessLog: filepath.Join(dir, "hutong.log")}
 	site := strings.NewReplacer("listen 443 ", "listen "+address+" ", "/etc/nginx/", dir+"/", "/var/log/nginx/", dir+"/",
-		"location / {", "location "+s.Path+"/ {").Replace(string(shipped))
+		"/var/lib/nginx/", dir+"/", "10.31.0.0/16 ", "127.0.0.1/32 ", "location / {", "location "+s.Path+"/ {").Replace(string(shipped))
 	site = regexp.MustCompile(`(?m)(?:^ +server 10\.\S+( .*\n))+`).ReplaceAllString(site, "server "+strings.Join(s.Nodes, "${1}server ")+"${1}")
 	err = errors.Join(
 		apitls.Create(apitls.Config{Certificate: n.Certificate, Key: filepath.Join(dir, "hutong.key")}, []string{"127.0.0.1"}),

@@ -28,6 +28,12 @@ func TestFindings(t *testing.T) {
 			r.state(&api.NodeState{Deadlines: []api.DeadlineState{{What: what, Until: now + days*day, Due: due}}}, now)
 		}
 	}
+	own := func(status string) func(*Report) {
+		cutOff := state{Province: "330000", Status: "admitted", Oldest: "head", Sequence: 1}
+		return func(r *Report) {
+			r.state(&api.NodeState{Province: "440000", Provinces: []state{cutOff, {Province: "440000", Status: status, Local: true}}}, now)
+		}
+	}
 	metrics := func(text string) func(*Report) { return func(r *Report) { r.metrics(text, now) } }
 	checks := func(text string) func(*Report) { return func(r *Report) { r.notReady(text) } }
 	crl := func(standing api.CRLStanding, fault string) func(*Report) {
@@ -48,6 +54,9 @@ func TestFindings(t *testing.T) {
 		"equivocation":       {province(state{Evidence: "two heads"}), "problem equivocation " + coordinator},
 		"diverged":           {province(state{Diverged: true}), "problem diverged " + coordinator},
 		"suspended":          {province(state{Status: "suspended", Local: true}), "problem suspended " + coordinator},
+		"own suspended":      {own("suspended"), "problem suspended " + coordinator},
+		"own withdrawn":      {own("withdrawn"), "problem withdrawn " + operator},
+		"other withdrawn":    {province(state{Status: "withdrawn", Evidence: "two heads", Oldest: "head"}), ""},
 		"other suspended":    {province(state{Status: "suspended"}), ""},
 		"rejected anchor":    {province(state{Freshness: "fresh", Local: true, Refused: make([]api.RefusedAnchor, 1)}), "problem anchor " + listSigners},
 		"silent authorities": {province(state{Freshness: "fresh", Local: true, Silent: make([]api.SilentAuthority, 200)}), "problem silent " + authority},

@@ -16,7 +16,9 @@ import (
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/mirror"
 	"github.com/hutong-project/hutong/node/ops/expiry"
+	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
@@ -39,7 +41,7 @@ func (r *Report) configuration(o Options) *config.Config {
 			advice{operator, "Run `runuser -u hutong -- hutong doctor`."})
 	}
 	cfg.Keys.PassphraseFile = cmp.Or(o.PassphraseFile, cfg.Keys.PassphraseFile)
-	if decrypted, err := node.Check(cfg); errors.Is(err, sm2sig.ErrUnavailable) {
+	if decrypted, err := checkFiles(cfg); errors.Is(err, sm2sig.ErrUnavailable) {
 		r.add(Problem, "key-holder", err.Error(), startHolder)
 	} else if err != nil {
 		for line := range strings.SplitSeq(err.Error(), "\n") {
@@ -53,7 +55,7 @@ func (r *Report) configuration(o Options) *config.Config {
 		r.add(Warning, "passphrase", "there is no passphrase, so the keys were not opened",
 			advice{operator, "Set keys.passphraseFile, so that the node can restart unattended."})
 	}
-	for _, warning := range node.SecretWarnings(cfg) {
+	for _, warning := range server.SecretWarnings(cfg) {
 		r.add(Warning, "secrets", warning, advice{operator, "Follow docs/secure/key-holder.md, and pack the node's files again."})
 	}
 	if _, err := datadir.ReadIdentity(store.Disk, cfg.DataDir); errors.Is(err, state.ErrNewer) {
@@ -66,7 +68,7 @@ func (r *Report) configuration(o Options) *config.Config {
 			r.holidays(d.Text(o.Now))
 		}
 	}
-	if len(cfg.Cluster.Members) < 3 {
+	if cfg.Mirror == nil && len(cfg.Cluster.Members) < 3 {
 		r.add(Warning, "cluster-size", "cluster.members has fewer than three nodes, so one failure stops the province",
 			advice{operator, "Add nodes with `hutong province add-node` and `hutong cluster join`."})
 	}
@@ -76,6 +78,14 @@ func (r *Report) configuration(o Options) *config.Config {
 			advice{operator, "Set api.tls, or name an HTTPS front end in api.trustedProxies. Then restart the node."})
 	}
 	return cfg
+}
+
+// checkFiles is node.Check for a node or a mirror.
+func checkFiles(cfg *config.Config) (decrypted bool, err error) {
+	if cfg.Mirror != nil {
+		return true, mirror.Check(cfg)
+	}
+	return node.Check(cfg)
 }
 
 // holidays warns of the calendar's end once, although both the file and the running node may show it.

@@ -45,6 +45,7 @@ func (r *Report) running(ctx context.Context, cfg *config.Config, o Options) (re
 	if err := cmp.Or(readyErr, metricsErr); err != nil {
 		r.unreachable(err)
 	}
+	first := len(r.Findings)
 	if readyErr == nil && !ready {
 		r.notReady(checks)
 	}
@@ -52,9 +53,12 @@ func (r *Report) running(ctx context.Context, cfg *config.Config, o Options) (re
 		r.members(ctx, cfg)
 	}
 	r.state(&state, o.Now)
+	if state.Mirror != nil {
+		adviseMirror(r.Findings[first:], state.Mirror)
+	}
 	if crls, err := n.CRLs(limited); err == nil {
 		r.crls(crls)
-	} else if ready {
+	} else if ready && state.Mirror == nil { // only a node fetches CRLs
 		r.unreachable(err)
 	}
 	r.metrics(string(metrics), o.Now)

@@ -20,6 +20,8 @@ var (
 	publishList     = advice{listSigners, "Run `hutong province list sign` and `hutong province list publish`."}
 	signHeads       = advice{operator, "The cluster needs a leader, correct clocks, and a key in keys.head that the national list names. Read the leader's log."}
 	newSession      = advice{coordinator, "Save any proof with `hutong federation evidence`. Once the cause is removed, run `hutong national new-session`, sign and publish."}
+	checkMirror     = advice{operator, "Run `hutong status` against the mirror, and check its upstreams, --home and --token-file. A mirror behind a one-way gate never reports."}
+	readmit         = advice{coordinator, "Once the cause is removed, run `hutong national readmit`, sign and publish."}
 	upgrade         = advice{operator, "Install the version of hutong that the other provinces run, one node at a time."}
 )
 
@@ -28,7 +30,6 @@ var forCheck = map[string]advice{
 	"leader":        {operator, "Start the other nodes and check the network between them. A majority must run. Delete no data directory."},
 	"tlcp":          startHolder,
 	"caught-up":     wait,
-	"trust-lists":   wait,
 	"recovery":      {operator, "The cluster fetches its data from other provinces. Check with `hutong federation status` that it reaches two of them (docs/operate/backup.md)."},
 	"clock":         {administrator, "Check `timedatectl` and NTP on all nodes and correct the clock. No restart is needed."},
 	"agreement":     {operator, "Compare `hutong version` on all nodes. Stop the wrong node and run `hutong cluster resync` there (docs/operate/cluster.md)."},
@@ -91,6 +92,19 @@ func (r *Report) state(s *api.NodeState, now trust.Time) {
 			r.add(problemIf(d.Until < now+weekend), d.What, d.Detail, cmp.Or(forDeadline[expiry.Kind(d.What)], readLog))
 		}
 	}
+	for _, m := range s.Mirrors {
+		if trouble := m.Trouble(); trouble != "" { // a warning, because this node is well and clients go to another address
+			r.add(Warning, "mirror", trouble, checkMirror)
+		}
+	}
+	if own := s.Suspended(); own != nil { // it explains the age of all other provinces, and nothing can be published
+		a := readmit
+		if own.Status == string(national.Withdrawn) {
+			a = advice{operator, "A withdrawal is permanent. Send the counters elsewhere, and stop the nodes when nobody needs their records."}
+		}
+		r.add(Problem, own.Status, own.Suspension().String(), a)
+		return
+	}
 	for i := range s.Provinces {
 		r.province(&s.Provinces[i])
 	}
@@ -98,10 +112,9 @@ func (r *Report) state(s *api.NodeState, now trust.Time) {
 
 func (r *Report) province(p *api.ProvinceState) {
 	switch {
-	case p.Status != string(national.Admitted):
+	case !p.Admitted():
 		if p.Local && p.Status == string(national.Suspended) {
-			r.add(Problem, "suspended", fmt.Sprintf("the national list suspends %s", p.Province),
-				advice{coordinator, "Once the cause is removed, run `hutong national readmit`, sign and publish."})
+			r.add(Problem, "suspended", p.Suspension().String(), readmit)
 		}
 		return
 	case p.Evidence != "":

@@ -6,9 +6,12 @@ package expiry
 import (
 	"cmp"
 	"fmt"
+	"math"
+	"slices"
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -93,7 +96,7 @@ func Of(v *registry.View, now trust.Time) []Deadline {
 				Kind: TrustList, Province: code, Name: fmt.Sprintf("trust list %d of %s", l.Number, code), From: l.Issued, Until: l.NextUpdate,
 				Remedy: "without a new one every credential of the province becomes indeterminate everywhere: `hutong province list sign` and `publish`",
 			})
-			if first := firstAnchor(l.Evaluated(), now); first != nil {
+			if first := firstAnchor(l, now); first != nil {
 				all = append(all, *first)
 			}
 		}
@@ -105,34 +108,21 @@ func Of(v *registry.View, now trust.Time) []Deadline {
 const reportExpiredFor = 30 * 24 * 60 * 60
 
 // firstAnchor returns the deadline of the authority whose newest certificate expires first, or nil.
-func firstAnchor(l *list.Evaluated, now trust.Time) *Deadline {
-	newest := map[string]*Deadline{}
-	for _, a := range l.Anchors {
-		if a.Status != list.Granted || !a.HasRole(list.RoleIssuer) && !a.HasRole(list.RoleCopyMaker) || !a.MayIssueSomething() {
-			continue
+func firstAnchor(l *list.Held, now trust.Time) *Deadline {
+	signers := list.RoleIssuer.Mark() | list.RoleCopyMaker.Mark()
+	onDuty := func(a *list.Anchored) bool { return a.Status == list.Granted && a.MayIssueSomething() }
+	a := list.First(l.Marked(signers).Ending(now-reportExpiredFor, math.MaxInt64), func(a *list.Anchored) bool {
+		succeeds := func(next *list.Anchored) bool { // a copy maker does not succeed an issuer
+			return onDuty(next) && next.Authority == a.Authority && next.HasRole(list.RoleCopyMaker) == a.HasRole(list.RoleCopyMaker)
 		}
-		d := &Deadline{
-			Kind: Anchor, Province: a.Province, Name: fmt.Sprintf("certificate of anchor %s of %s", a.ID, a.Province),
-			Remedy: "list the renewed certificate (`hutong province anchor renew`), or the authority asks for a new anchor (`hutong issuer init`, `hutong province anchor add`)",
-		}
-		for _, c := range a.Path {
-			if d.Until == 0 || c.NotAfter < d.Until {
-				d.From, d.Until = c.NotBefore, c.NotAfter
-			}
-		}
-		duty := fmt.Sprint(a.Authority, a.HasRole(list.RoleCopyMaker)) // a copy maker does not succeed an issuer
-		if held := newest[duty]; held == nil || held.Until < d.Until {
-			newest[duty] = d
-		}
+		return onDuty(a) && list.First(l.Select(list.ByAuthority(a.Authority)).Marked(signers).Ending(a.End()+1, math.MaxInt64), succeeds) == nil
+	})
+	if a == nil {
+		return nil
 	}
-	var first *Deadline
-	for _, d := range newest {
-		if d.Until+reportExpiredFor < now {
-			continue
-		}
-		if first == nil || cmp.Or(cmp.Compare(d.Until, first.Until), cmp.Compare(d.Name, first.Name)) < 0 {
-			first = d
-		}
+	first := slices.MinFunc(a.Path, func(a, b *certs.Certificate) int { return cmp.Compare(a.NotAfter, b.NotAfter) })
+	return &Deadline{
+		Kind: Anchor, Province: a.Province, Name: fmt.Sprintf("certificate of anchor %s of %s", a.ID, a.Province), From: first.NotBefore, Until: first.NotAfter,
+		Remedy: "list the renewed certificate (`hutong province anchor renew`), or the authority asks for a new anchor (`hutong issuer init`, `hutong province anchor add`)",
 	}
-	return first
 }

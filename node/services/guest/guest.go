@@ -47,7 +47,10 @@ type gateway struct {
 	Config
 	started trust.Time
 	pack    atomic.Pointer[pack.Verified]
-	newest  map[trust.Province]list.Summary // only refresh uses it
+
+	// Only refresh uses these.
+	newest map[trust.Province]list.Summary
+	parts  pack.Parts
 }
 
 // Run serves on l until ctx ends. It refuses all questions until it has the trust lists.
@@ -102,11 +105,10 @@ func (g *gateway) refresh(ctx context.Context) error {
 	for _, code := range append([]trust.Province{g.Own}, g.Askers...) {
 		request.Provinces = append(request.Provinces, api.PackChoice{Province: code})
 	}
-	raw, err := client.OfflinePack(ctx, g.Node, request)
-	if err != nil {
-		return err
-	}
-	next, err := pack.Verify(raw)
+	next, parts, err := pack.Download(g.parts, func(have []trust.Digest) ([]byte, error) {
+		request.Have = have
+		return client.OfflinePack(ctx, g.Node, request)
+	})
 	if err != nil {
 		return err
 	}
@@ -122,6 +124,7 @@ func (g *gateway) refresh(ctx context.Context) error {
 		return err
 	}
 	g.pack.Store(next)
+	g.parts = parts
 	return nil
 }
 

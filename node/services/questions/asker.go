@@ -54,7 +54,7 @@ func (s *Asker) nameOf(code string) string {
 		return name
 	}
 	if p := s.cfg.Registry.View().Provinces[s.cfg.Own]; p.Counts() && p.HasAuthority(code) {
-		for _, a := range p.List.Evaluated().Anchors {
+		for a := range p.List.Select(list.ByAuthority(code)).Anchors() {
 			if a.Authority == code && !a.HasRole(list.RoleCA) && ask.IsName(a.Name) {
 				return a.Name
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -56,7 +57,7 @@ func (s *showing) released(c logged) ask.Shown {
 // listedName returns the name of a licence's issuer in the trust list, or "".
 func listedName(p *registry.Province, c logged) string {
 	if p.Counts() && p.HasAuthority(c.Issuer) {
-		for _, a := range p.List.Evaluated().Anchors {
+		for a := range p.List.Select(list.ByAuthority(c.Issuer)).Anchors() {
 			if a.Authority == c.Issuer && a.IssuesType(c.Type) {
 				return a.Name
 			}

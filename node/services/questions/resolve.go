@@ -94,7 +94,7 @@ func (in *inquiry) code(ctx context.Context) (ask.Answer, error) {
 
 // open reports whether the asker may learn that the code shows a licence of this type.
 func (s *showing) open(credentialType string) bool {
-	return s.mayCheck(credentialType) || s.allowedByLaw(credentialType, ask.Status) || slices.Contains(s.release.Types, credentialType)
+	return s.mayCheck(credentialType) || s.allowedByLaw(credentialType, ask.Status) || s.opens(s.release.Types, credentialType)
 }
 
 var errOfState = map[adapter.State]error{adapter.Expired: errCodeEnded, adapter.Used: errCodeSpent, adapter.Unknown: errNotFound}

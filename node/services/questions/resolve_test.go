@@ -257,6 +257,11 @@ func TestClosedTypesStayClosed(t *testing.T) {
 	d.restart()
 	d.wantShown("opened", typed, "same active:")
 	d.wantShown("opened for another pattern", d.about(printedCode), "not-found")
+	d.mark(closedType, true, false)
+	d.wantShown("sensitive", typed, "right-needed")
+	d.wantShown("sensitive, and not asked for", d.about(liveCode), "right-needed")
+	d.mark(closedType, true, true)
+	d.wantShown("sensitive, and opened by the trust list", typed, "same active:")
 }
 
 func TestReleasesOfACode(t *testing.T) {

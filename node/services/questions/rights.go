@@ -38,15 +38,26 @@ func (in *inquiry) checkRight() error {
 
 // mayCheck reports whether the asker may have a status or a comparison of a type. A right to an answer that reveals more includes it.
 func (in *inquiry) mayCheck(credentialType string) bool {
-	return in.allowedByLaw(credentialType, in.q.Operation, ask.Compare, ask.Info, ask.Copy) || slices.Contains(in.cfg.Settings.OpenTypes, credentialType)
+	return in.allowedByLaw(credentialType, in.q.Operation, ask.Compare, ask.Info, ask.Copy) || in.opens(in.cfg.Settings.OpenTypes, credentialType)
 }
 
-// allowedByLaw looks for a right to one of the operations, and notes it as the ground.
+// opens reports whether a setting that applies to every asker opens a type. It cannot open a closed one.
+func (in *inquiry) opens(setting []string, credentialType string) bool {
+	return slices.Contains(setting, credentialType) && !in.closed(credentialType)
+}
+
+func (in *inquiry) closed(credentialType string) bool {
+	return in.cfg.Registry.View().Closed(in.cfg.Own, credentialType)
+}
+
+// allowedByLaw looks for a right to one of the operations, and notes it as the ground. A right to all types omits the closed ones,
+// except in an identity check, which is about one type by its nature.
 func (in *inquiry) allowedByLaw(credentialType string, operations ...ask.Operation) bool {
 	wanted := func(op string) bool { return slices.Contains(operations, ask.Operation(op)) }
+	amongAll := slices.Contains(operations, ask.Identity) || !in.closed(credentialType)
 	for _, r := range in.cfg.Settings.Rights {
 		if (r.Province == "*" || r.Province == string(in.q.From)) && (r.Authority == "*" || r.Authority == string(in.q.Authority)) &&
-			slices.ContainsFunc(r.Operations, wanted) && (len(r.Types) == 0 || slices.Contains(r.Types, credentialType)) {
+			slices.ContainsFunc(r.Operations, wanted) && (len(r.Types) == 0 && amongAll || slices.Contains(r.Types, credentialType)) {
 			in.ground = groundLaw
 			return true
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 func TestRightsFollowWhatAnAnswerReveals(t *testing.T) {
@@ -49,4 +50,59 @@ func TestTheHolderOpensAClosedType(t *testing.T) {
 	f.want(status, "right-needed")
 	status.From = guangdong
 	f.want(status, "answered active")
+}
+
+// mark puts a type into the catalogue, and into the opened types of the home's trust list if opened is set.
+func (f *fixture) mark(credentialType string, sensitive, opened bool) {
+	f.view.National.Catalogue = national.Catalogue{{Code: credentialType, NameZH: "示例证", Sensitive: sensitive}}
+	rest := f.view.Provinces[guangdong].List.Rest()
+	if rest.OpenedTypes = nil; opened {
+		rest.OpenedTypes = []string{credentialType}
+	}
+}
+
+func TestOnlyTheHomeOpensASensitiveType(t *testing.T) {
+	f := newFixture(t)
+	operations := []ask.Operation{ask.Status, ask.Compare, ask.Search, ask.Info, ask.Copy, ask.Identity}
+	const all = "status compare search info copy identity"
+	toAll, named := rightTo(strings.Fields(all)...), rightTo(strings.Fields(all)...)
+	named.Types = []string{cardType}
+	for name, r := range map[string]struct {
+		settings     config.Services
+		usual, close string // the allowed operations without the mark, and with it
+	}{
+		"no setting":            {config.Services{}, "", ""},
+		"an open type":          {config.Services{OpenTypes: []string{cardType}}, "status compare", ""},
+		"a right to all types":  {config.Services{Rights: []config.Right{toAll}}, all, "identity"},
+		"a right that names it": {config.Services{Rights: []config.Right{named}}, all, all},
+	} {
+		f.cfg.Settings = r.settings
+		f.cfg.Settings.IdentityType = cardType
+		f.restart()
+		for _, state := range [][2]bool{{false, false}, {true, false}, {true, true}, {false, true}} {
+			f.mark(cardType, state[0], state[1])
+			var allowed []string
+			for _, op := range operations {
+				q, asked := f.question(op), false
+				if op == ask.Search {
+					q.Identifier, q.Fields = "", nil
+				}
+				f.store = func(q ask.Question) ask.Answer { asked = true; return f.honest(q) }
+				if a := f.home.Ask(t.Context(), q); asked || a.Outcome != ask.NotAllowed {
+					allowed = append(allowed, string(op))
+				}
+			}
+			want := r.usual
+			if state == [2]bool{true, false} {
+				want = r.close
+			}
+			if got := strings.Join(allowed, " "); got != want {
+				t.Errorf("%s, sensitive and opened %v: allowed %q, want %q", name, state, got, want)
+			}
+		}
+	}
+	f.cfg.Settings = config.Services{}
+	f.restart()
+	f.mark(cardType, true, false)
+	f.want(f.withCode(ask.Info), "answered active")
 }

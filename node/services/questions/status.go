@@ -127,15 +127,16 @@ func (c *Config) lookUp(ctx context.Context, v *registry.View, store registry.St
 
 // silentIssuer reports whether an authority that may issue the type is silent.
 func silentIssuer(log *registry.Log, credentialType string) bool {
-	return slices.ContainsFunc(log.Province.List.Evaluated().Anchors, func(a *list.Anchored) bool {
-		return a.IssuesType(credentialType) && log.Life(a.Authority).Silent
+	return slices.ContainsFunc(log.Silent(), func(authority string) bool {
+		issues := func(a *list.Anchored) bool { return a.Authority == authority && a.IssuesType(credentialType) }
+		return list.First(log.Province.List.Select(list.ByAuthority(authority)).Anchors(), issues) != nil
 	})
 }
 
 // fromSoleIssuer reports whether all entries are from the only authority that may issue the type. Any authority can log any subject.
 func fromSoleIssuer(p *registry.Province, credentialType string, entries []statuslog.Entry) bool {
 	author, granted := entries[0].Authority, false
-	for _, a := range p.List.Evaluated().Anchors {
+	for a := range p.List.Select(list.ByType(credentialType)).Anchors() {
 		if a.IssuesType(credentialType) {
 			if granted = a.Authority == author; !granted {
 				return false

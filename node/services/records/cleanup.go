@@ -30,7 +30,7 @@ func (k *Keeper) cleanupLoop(ctx context.Context) {
 // it needs the freed space.
 func (k *Keeper) cleanup(ctx context.Context, now trust.Time) error {
 	oldest := dayOf(now.Add(-k.cfg.Keep))
-	owners, err := k.store.owners(spaceKept, spaceWaiting)
+	owners, err := k.store.owners(spaceKept, spaceWaitingMirror)
 	if err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func (k *Keeper) cleanup(ctx context.Context, now trust.Time) error {
 	if err := k.shrink(ctx); err != nil {
 		return err
 	}
-	return k.store.db.Compact(ctx, []byte{spaceWaiting}, []byte{spaceWaiting + 1}, false)
+	return k.store.db.Compact(ctx, []byte{spaceWaiting}, []byte{spaceWaitingMirror + 1}, false)
 }
 
 // shrink removes the oldest day of the largest owner until the store fits into MaxBytes.
@@ -81,7 +81,7 @@ func (k *Keeper) remove(ctx context.Context, o owner, day uint32, reason string)
 	if err := k.store.commit(func(b *pebble.Batch) error { return b.DeleteRange(lower, upper, nil) }); err != nil {
 		return err
 	}
-	if reason != lostAge || o[0] == spaceWaiting {
+	if reason != lostAge || o[0] >= spaceWaiting {
 		k.metrics.lose(reason, count)
 	}
 	return k.store.db.Compact(ctx, lower, upper, false)
@@ -113,7 +113,7 @@ func (s *store) firstDay(o owner) (day uint32, err error) {
 // sizes returns the approximate bytes on disk and the largest owner.
 func (s *store) sizes() (total uint64, largest owner, err error) {
 	var most uint64
-	owners, err := s.owners(spaceKept, spaceWaiting)
+	owners, err := s.owners(spaceKept, spaceWaitingMirror)
 	if err != nil {
 		return 0, largest, err
 	}

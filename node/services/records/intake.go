@@ -10,30 +10,32 @@ import (
 const (
 	// One province may send MaxBytes/intakeShare between two cleanups, so that a flood cannot fill the disk.
 	intakeShare = 16
+	// A mirror is less guarded than a province, and a province has many.
+	mirrorShare = 64
 	// plainSize is the size in bytes of a record and its key, without variable-length texts.
 	plainSize = 160
 )
 
-// An intake counts the bytes received from each province since the last cleanup. The zero value is ready to use.
+// An intake counts the bytes received from each owner since the last cleanup. The zero value is ready to use.
 type intake struct {
 	mu    sync.Mutex
-	bytes map[trust.Province]int64
+	bytes map[owner]int64
 }
 
-// admit counts the records. It returns false if one of their verifiers has already reached the quota.
-func (i *intake) admit(uses []wire.Use, quota int64) bool {
+// admit counts the records. It returns false if one of their owners in the store of own has already reached the quota.
+func (i *intake) admit(uses []wire.Use, own trust.Province, quota int64) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for n := range uses {
-		if i.bytes[uses[n].Verifier] >= quota {
+		if i.bytes[keptOwner(&uses[n], own)] >= quota {
 			return false
 		}
 	}
 	if i.bytes == nil {
-		i.bytes = map[trust.Province]int64{}
+		i.bytes = map[owner]int64{}
 	}
 	for n := range uses {
-		i.bytes[uses[n].Verifier] += size(&uses[n])
+		i.bytes[keptOwner(&uses[n], own)] += size(&uses[n])
 	}
 	return true
 }

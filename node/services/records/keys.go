@@ -6,16 +6,21 @@ import (
 
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
 // Each key starts with a key space, a province and a day. Cleanup deletes whole days, starting with the province that has the most
-// records, so that one province's flood cannot evict the records of another.
+// records, so that one province's or mirror's flood cannot evict the records of another.
 //
 //	k verifier day subject position   a record in its home province
+//	m verifier day subject position   the same, from a mirror; each mirror of the own province has a code of its own
 //	w home     day position           a record that waits for delivery
+//	x home     day position           the same, from a mirror
 const (
-	spaceKept    = 'k'
-	spaceWaiting = 'w'
+	spaceKept          = 'k'
+	spaceKeptMirror    = 'm'
+	spaceWaiting       = 'w'
+	spaceWaitingMirror = 'x'
 
 	codeSize   = 6                 // province code, padded with zeros
 	ownerSize  = 1 + codeSize      // space and province
@@ -49,13 +54,28 @@ func dayOf(t trust.Time) uint32 { return uint32(max(t, 0) / aDay) }
 // dayIn returns the day in a key.
 func dayIn(key []byte) uint32 { return binary.BigEndian.Uint32(key[ownerSize:prefixSize]) }
 
-func keptKey(u *wire.Use) []byte {
-	key := append(ownerOf(spaceKept, u.Verifier).dayPrefix(dayOf(u.Time)), u.Subject[:]...)
+// keptOwner returns the owner of a record in the store of the province own. It also owns the quota that the record uses up.
+func keptOwner(u *wire.Use, own trust.Province) owner {
+	switch name, _ := mirrorIn(u); {
+	case name == "":
+		return ownerOf(spaceKept, u.Verifier)
+	case u.Verifier == own:
+		return ownerOf(spaceKeptMirror, trust.Province("-"+sm3.Sum([]byte(name)).String()))
+	}
+	return ownerOf(spaceKeptMirror, u.Verifier) // another province could invent any number of names
+}
+
+func keptKey(u *wire.Use, own trust.Province) []byte {
+	key := append(keptOwner(u, own).dayPrefix(dayOf(u.Time)), u.Subject[:]...)
 	position := u.Position()
 	return append(key, position[:]...)
 }
 
 func waitingKey(u *wire.Use) []byte {
+	o := ownerOf(spaceWaiting, u.Home)
+	if name, _ := mirrorIn(u); name != "" {
+		o[0] = spaceWaitingMirror
+	}
 	position := u.Position()
-	return append(ownerOf(spaceWaiting, u.Home).dayPrefix(dayOf(u.Time)), position[:]...)
+	return append(o.dayPrefix(dayOf(u.Time)), position[:]...)
 }

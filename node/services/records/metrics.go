@@ -1,6 +1,8 @@
 package records
 
 import (
+	"sync/atomic"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hutong-project/hutong/trust"
@@ -9,7 +11,7 @@ import (
 // Values of the label "event".
 const (
 	eventWritten    = "written"     // for this node's verdicts
-	eventReceived   = "received"    // from other provinces
+	eventReceived   = "received"    // from other provinces and from mirrors
 	eventHandedOver = "handed-over" // to other provinces
 )
 
@@ -23,9 +25,10 @@ const (
 )
 
 type metrics struct {
-	events *prometheus.CounterVec
-	lost   *prometheus.CounterVec
-	bytes  prometheus.Gauge
+	events  *prometheus.CounterVec
+	lost    *prometheus.CounterVec
+	bytes   prometheus.Gauge
+	allLost atomic.Uint64 // the sum of lost
 }
 
 func newMetrics() *metrics {
@@ -39,6 +42,7 @@ func newMetrics() *metrics {
 func (m *metrics) lose(reason string, n int) {
 	if n > 0 {
 		m.lost.WithLabelValues(reason).Add(float64(n))
+		m.allLost.Add(uint64(n))
 	}
 }
 
@@ -57,9 +61,25 @@ func (k *Keeper) Collect(to chan<- prometheus.Metric) {
 	k.metrics.events.Collect(to)
 	k.metrics.lost.Collect(to)
 	k.metrics.bytes.Collect(to)
-	now := k.now()
-	for home, oldest := range k.oldest.Range {
-		age := now.Sub(oldest.(trust.Time))
-		to <- prometheus.MustNewConstMetric(waitingDesc, prometheus.GaugeValue, age.Seconds(), string(home.(owner).province()))
+	for home, seconds := range k.waiting() {
+		to <- prometheus.MustNewConstMetric(waitingDesc, prometheus.GaugeValue, float64(seconds), string(home))
 	}
+}
+
+// waiting returns the age in seconds of the oldest undelivered record of each province.
+func (k *Keeper) waiting() map[trust.Province]int64 {
+	now, ages := k.now(), map[trust.Province]int64{}
+	for o, oldest := range k.oldest.Range {
+		home := o.(owner).province()
+		ages[home] = max(ages[home], int64(now-oldest.(trust.Time)))
+	}
+	return ages
+}
+
+// Backlog returns the age in seconds of the oldest undelivered record, and the number of records lost since Open.
+func (k *Keeper) Backlog() (seconds int64, lost uint64) {
+	for _, age := range k.waiting() {
+		seconds = max(seconds, age)
+	}
+	return seconds, k.metrics.allLost.Load()
 }

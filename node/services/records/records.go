@@ -52,17 +52,20 @@ type Registry interface {
 
 // Config configures a Keeper.
 type Config struct {
-	Dir       string // used only for records; created with mode 0700
-	Own       trust.Province
-	Node      string        // this node's id in its cluster
-	Keep      time.Duration // how long a record is kept
-	MaxBytes  int64         // approximate limit on disk
-	SendEvery time.Duration // interval between delivery attempts
+	Dir       string         // used only for records; created with mode 0700
+	Own       trust.Province // empty at a mirror, where all records wait for delivery
+	Node      string         // this node's id in its cluster
+	Keep      time.Duration  // how long a record is kept
+	MaxBytes  int64          // approximate limit on disk
+	SendEvery time.Duration  // interval between delivery attempts
 	Registry  Registry
 	Logger    *slog.Logger
 	Clock     func() time.Time // nil: time.Now
 	FS        vfs.FS           // nil: the system's
 	Keys      *atrest.Keys     // encrypt the store; nil: plain
+	// Stored, if set, is called concurrently with records of verdicts once they are durable here: this node's, its mirrors' and other
+	// provinces'. A repeated delivery repeats them. It must not keep the slice.
+	Stored func([]wire.Use)
 }
 
 // Files describes how the records are stored.
@@ -97,7 +100,12 @@ func Open(cfg Config) *Keeper {
 	if cfg.Clock == nil {
 		cfg.Clock = time.Now
 	}
-	return &Keeper{cfg: cfg, store: openStore(cfg.Files(), cfg.Dir, cfg.Logger), metrics: newMetrics()}
+	if cfg.Stored == nil {
+		cfg.Stored = func([]wire.Use) {}
+	}
+	s := openStore(cfg.Files(), cfg.Dir, cfg.Logger)
+	s.own = cfg.Own
+	return &Keeper{cfg: cfg, store: s, metrics: newMetrics()}
 }
 
 func (k *Keeper) now() trust.Time { return trust.TimeOf(k.cfg.Clock()) }
@@ -122,6 +130,9 @@ func (k *Keeper) Judged(v *verdict.Verdict, asker string) {
 	u := wire.Use{
 		Time: v.EvaluatedAt, Verifier: k.cfg.Own, Asker: asker, Home: v.Issuer.Province, Authority: v.Issuer.Authority,
 		Subject: v.Subject, Result: results[v.Result],
+	}
+	if u.Verifier == "" { // at a mirror: its home node sets the verifier, and would not believe an asker
+		u.Verifier, u.Asker = u.Home, ""
 	}
 	if v.Disclosed() {
 		u.Reasons = []string{disclosureMark}
@@ -181,14 +192,13 @@ func (k *Keeper) write(spare []wire.Use) []wire.Use {
 			_, _ = rand.Read(group[i].ID[:]) // never fails: crypto/rand stops the program instead
 		}
 		group = k.wellFormed(group)
-		view := k.cfg.Registry.View()
-		err := k.store.add(group, func(home trust.Province) bool { return signer(view, home) == k.cfg.Own })
-		if err != nil {
+		if err := k.store.add(group, k.keepsFor()); err != nil {
 			lost += len(group)
 			k.metrics.lose(lostDisk, len(group))
 			k.cfg.Logger.Debug("writing records of use", "error", err)
 		} else {
 			k.metrics.events.WithLabelValues(eventWritten).Add(float64(len(group)))
+			k.cfg.Stored(group)
 		}
 	}
 	if lost > 0 {
@@ -205,6 +215,14 @@ func (k *Keeper) wellFormed(group []wire.Use) []wire.Use {
 	return good
 }
 
+// keepsFor returns a function that reports whether this cluster now keeps the records of a province's credentials.
+func (k *Keeper) keepsFor() func(home trust.Province) bool {
+	view := k.cfg.Registry.View()
+	return func(home trust.Province) bool { return signer(view, home) == k.cfg.Own }
+}
+
+func always(trust.Province) bool { return true }
+
 // signer returns the province whose cluster keeps the records of a province's credentials: itself, or its host.
 func signer(view *registry.View, home trust.Province) trust.Province {
 	if view.National != nil {
@@ -217,13 +235,15 @@ func signer(view *registry.View, home trust.Province) trust.Province {
 
 // Receive implements federation.Records.
 func (k *Keeper) Receive(_ context.Context, uses []wire.Use) (int, error) {
-	return k.keep(uses, &k.verdicts)
+	return k.keep(uses, &k.verdicts, intakeShare, always)
 }
 
 // Asked durably stores the records of a question, and returns how many it stored.
-func (k *Keeper) Asked(uses []wire.Use) (int, error) { return k.keep(uses, &k.questions) }
+func (k *Keeper) Asked(uses []wire.Use) (int, error) {
+	return k.keep(uses, &k.questions, intakeShare, always)
+}
 
-func (k *Keeper) keep(uses []wire.Use, quota *intake) (int, error) {
+func (k *Keeper) keep(uses []wire.Use, quota *intake, share int64, kept func(home trust.Province) bool) (int, error) {
 	if !k.begin() {
 		return 0, errClosed
 	}
@@ -235,13 +255,16 @@ func (k *Keeper) keep(uses []wire.Use, quota *intake) (int, error) {
 			good = append(good, u)
 		}
 	}
-	if !quota.admit(good, k.cfg.MaxBytes/intakeShare) {
+	if !quota.admit(good, k.cfg.Own, k.cfg.MaxBytes/share) {
 		return 0, fmt.Errorf("%w: the province has exceeded its quota of records of use", wire.ErrBusy)
 	}
-	if err := k.store.add(good, func(trust.Province) bool { return true }); err != nil {
+	if err := k.store.add(good, kept); err != nil {
 		return 0, errors.Join(wire.ErrBusy, err)
 	}
 	k.metrics.events.WithLabelValues(eventReceived).Add(float64(len(good)))
+	if quota == &k.verdicts {
+		k.cfg.Stored(good)
+	}
 	return len(good), nil
 }
 

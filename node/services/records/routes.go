@@ -88,7 +88,9 @@ func showUse(u *wire.Use) api.Use {
 		shown.Matter, shown.Case = u.Matter, u.Case
 		return shown
 	}
-	for _, code := range u.Reasons {
+	var reasons []string
+	shown.Mirror, reasons = mirrorIn(u)
+	for _, code := range reasons {
 		if code == disclosureMark {
 			shown.Disclosed = true
 			continue

@@ -32,7 +32,7 @@ func (k *Keeper) sendAll(ctx context.Context, to Provinces) {
 		case <-ctx.Done():
 			return
 		}
-		homes, err := k.store.owners(spaceWaiting, spaceWaiting)
+		homes, err := k.store.owners(spaceWaiting, spaceWaitingMirror)
 		if err != nil {
 			continue // the store has logged why
 		}
@@ -89,8 +89,8 @@ func (k *Keeper) send(ctx context.Context, home owner, to Provinces) error {
 
 // deliver sends records, or stores them locally if this cluster has become the host of their province.
 func (k *Keeper) deliver(ctx context.Context, home trust.Province, uses []wire.Use, to Provinces) (kept int, err error) {
-	if signer(k.cfg.Registry.View(), home) == k.cfg.Own {
-		return len(uses), k.store.add(uses, func(trust.Province) bool { return true })
+	if k.keepsFor()(home) {
+		return len(uses), k.store.add(uses, always)
 	}
 	return to.SendUses(ctx, home, uses)
 }

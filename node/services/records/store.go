@@ -45,6 +45,7 @@ type store struct {
 	fs     vfs.FS
 	tables vfs.FS // fs with encryption
 	dir    string
+	own    trust.Province
 	db     *pebble.DB
 	log    *slog.Logger
 	broken atomic.Pointer[error]     // Pebble's fatal error; once it is set, db must not be used
@@ -152,7 +153,7 @@ func (s *store) add(uses []wire.Use, kept func(home trust.Province) bool) error 
 			}
 			key := waitingKey(u)
 			if kept(u.Home) {
-				key = keptKey(u)
+				key = keptKey(u, s.own)
 			}
 			if err := b.Set(key, value, nil); err != nil {
 				return err

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -22,6 +21,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/offline/pack"
+	"github.com/hutong-project/hutong/trust/offline/pack/packtest"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
@@ -246,10 +246,9 @@ func TestSlapd(t *testing.T) {
 func (w *world) wantPack(id string, later time.Duration, code verdict.Code) {
 	request := fmt.Sprintf(`{"provinces":[{"province":%q}]}`, home)
 	response := trusttest.Must(http.Post("http://"+w.visitor().API()+"/v1/offline-pack", "application/json", strings.NewReader(request)))
-	defer response.Body.Close()
-	p, now := trusttest.Must(pack.Verify(trusttest.Must(io.ReadAll(response.Body)))), trust.TimeOf(time.Now())
+	p, now := packtest.Of(response.Body), trust.TimeOf(time.Now())
 	for after, want := range map[time.Duration]bool{0: false, later: true} {
-		if v := p.Judge(verdict.Request{Credential: w.licences[id], AcceptStale: true}, pack.Clock{Now: now.Add(after), Received: now}); v.Has(code) != want {
+		if v := trusttest.Must(p.Judge(verdict.Request{Credential: w.licences[id], AcceptStale: true}, pack.Clock{Now: now.Add(after), Received: now})); v.Has(code) != want {
 			w.Errorf("offline after %s: %+v, want %s: %v", after, v, code, want)
 		}
 	}

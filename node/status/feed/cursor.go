@@ -3,6 +3,8 @@ package feed
 import (
 	"encoding/binary"
 	"fmt"
+	"strconv"
+	"strings"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
@@ -17,6 +19,7 @@ type cursor struct {
 	position            uint64 // before the first leaf: the number of cut events that the reader has passed
 	events              int    // of the leaf that the reader has, or wholeLeaf
 	check               uint64 // see cursorAt; 0 before the first leaf
+	reported            uint64 // see Log
 }
 
 const (
@@ -25,14 +28,20 @@ const (
 )
 
 func (c cursor) String() string {
-	return fmt.Sprintf(cursorFormat, c.session, c.generation, c.subjectKeys, c.position, c.events, c.check)
+	text := fmt.Sprintf(cursorFormat, c.session, c.generation, c.subjectKeys, c.position, c.events, c.check)
+	if c.reported != 0 {
+		text += fmt.Sprintf("-%x", c.reported)
+	}
+	return text
 }
 
 func parseCursor(text string) (c cursor, err error) {
 	if text == "" {
 		return c, nil
 	}
-	_, err = fmt.Sscanf(text, cursorFormat, &c.session, &c.generation, &c.subjectKeys, &c.position, &c.events, &c.check)
+	place, reported, _ := strings.Cut(text, "-")
+	c.reported, _ = strconv.ParseUint(reported, 16, 64) // a bad one gives another spelling
+	_, err = fmt.Sscanf(place, cursorFormat, &c.session, &c.generation, &c.subjectKeys, &c.position, &c.events, &c.check)
 	if err != nil || c.String() != text || c.session == 0 || c.events < 0 || c.events > wholeLeaf || c.check == 0 && c.events != 0 {
 		return c, trust.Refuse(trust.Malformed, "after: want the value of next from an earlier page")
 	}
@@ -42,7 +51,7 @@ func parseCursor(text string) (c cursor, err error) {
 // cursorAt returns the cursor in a leaf, which is nil for an empty log. The check covers the leaf and the uncounted positions up to it.
 // A compaction preserves both.
 func (l *Log) cursorAt(leaf *statuslog.Leaf, events int) cursor {
-	c := cursor{session: l.province.Entry.Session, generation: l.province.Log.Generation, subjectKeys: l.subjectKeys}
+	c := cursor{session: l.province.Entry.Session, generation: l.province.Log.Generation, subjectKeys: l.subjectKeys, reported: l.reported}
 	if leaf == nil {
 		return c
 	}
@@ -66,6 +75,8 @@ func (l *Log) resume(c cursor) (index uint64, _ api.Reset, _ error) {
 		return 0, api.ResetSession, nil
 	case c.subjectKeys != l.subjectKeys:
 		return 0, api.ResetSubjectKey, nil
+	case c.reported != l.reported:
+		return 0, api.ResetRewritten, nil
 	case c.check == 0:
 		return 0, "", nil
 	}

@@ -1,5 +1,5 @@
-// Package feed turns a province's status log into pages and signed files for platforms that keep their own tables.
-// docs/integrate/feed.md describes both.
+// Package feed turns a province's status log into pages for platforms that keep their own tables.
+// docs/integrate/feed.md describes them.
 //
 // The node stores nothing about a reader. A reader that applies every page, and clears its table at a reset, ends with the statuses
 // of the log. The feed has no verdicts: it omits signatures of credentials, trust lists and Token Status Lists.

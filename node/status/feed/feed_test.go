@@ -1,7 +1,6 @@
 package feed
 
 import (
-	"bytes"
 	"slices"
 	"testing"
 
@@ -22,6 +21,8 @@ type memory struct {
 	registry.Province
 	all []statuslog.Leaf
 	cut []statuslog.Entry
+
+	reported uint64
 }
 
 func (m *memory) leaf(index uint64) (*statuslog.Leaf, error) { return &m.all[index], nil }
@@ -83,7 +84,7 @@ func (m *memory) compact(position uint64, historyFrom trust.Time) {
 
 func (m *memory) page(after string, limit int) *api.Page {
 	m.Log.Size = uint64(len(m.all))
-	return trusttest.Must((&Log{province: &m.Province, standing: registry.StandingFresh, leaves: m}).Page(after, limit))
+	return trusttest.Must((&Log{province: &m.Province, standing: registry.StandingFresh, reported: m.reported, leaves: m}).Page(after, limit))
 }
 
 func newMemory(leaves byte) *memory {
@@ -197,6 +198,7 @@ func TestCursorAfterTheLogChanged(t *testing.T) {
 		{"a new session", func(m *memory) { m.Entry.Session++ }, api.ResetSession, 5},
 		{"a read leaf stops counting", func(m *memory) { m.NotCounting = forged(2) }, api.ResetRewritten, 4},
 		{"an unread leaf stops counting", func(m *memory) { m.NotCounting = forged(3) }, "", 1},
+		{"an upstream reports other cut events", func(m *memory) { m.reported = 7 }, api.ResetRewritten, 5},
 		{"a restore loses the leaf", func(m *memory) { m.all = m.all[:2] }, api.ResetRewritten, 2},
 		{"and its position is reused", func(m *memory) { m.all = m.all[:2]; m.add(statuslog.StatusValid, 9) }, api.ResetRewritten, 3},
 	} {
@@ -208,46 +210,6 @@ func TestCursorAfterTheLogChanged(t *testing.T) {
 			t.Errorf("%s: reset %q with %d changes, want %q once with %d", test.name, p.Reset, len(p.Changes), test.reset, test.changes)
 		}
 	}
-}
-
-func signerWith(k *sm2sig.PrivateKey) Signer {
-	entry := national.Province{Code: "330000", Status: national.Admitted, HeadKeys: []national.Key{{Key: k.Public()}}}
-	return Signer{Province: entry.Code, National: &national.List{Provinces: []national.Province{entry}}, Keys: []*sm2sig.PrivateKey{k}}
-}
-
-func TestFiles(t *testing.T) {
-	s, page := signerWith(key), newMemory(2).page("", 2)
-	good := trusttest.Must(s.File(page, "", 2000))
-	for _, test := range []struct {
-		name   string
-		file   []byte
-		signer trust.Province
-		want   trust.RefusalCode
-	}{
-		{"genuine", good, "330000", ""},
-		{"another signer", good, "310000", trust.ForeignProvince},
-		{"altered", bytes.ReplaceAll(good, []byte("revoked"), []byte("valid")), "330000", trust.DigestMismatch},
-		{"without its last line", good[:bytes.LastIndex(good, []byte("\n{"))+1], "330000", trust.DigestMismatch},
-		{"an unlisted key", trusttest.Must(signerWith(trusttest.Must(sm2sig.Generate(nil))).File(page, "", 2000)), "330000", trust.ThresholdMissed},
-	} {
-		f, err := ReadFile(test.file)
-		if err == nil {
-			err = f.Verify(s.National, test.signer)
-		}
-		if r, refused := trust.AsRefusal(err); refused != (test.want != "") || err != nil && r.Code != test.want {
-			t.Errorf("%s: %v, want %q", test.name, err, test.want)
-		}
-	}
-}
-
-func FuzzReadFile(f *testing.F) {
-	s := signerWith(key)
-	f.Add(trusttest.Must(s.File(newMemory(1).page("", 1), "", 2000)))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		if file, err := ReadFile(data); err == nil && file.Verify(s.National, s.Province) == nil && file.Count != 1 {
-			t.Errorf("a file with %d changes verifies", file.Count)
-		}
-	})
 }
 
 func FuzzCursor(f *testing.F) {

@@ -2,6 +2,7 @@ package feed
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 
 	"github.com/hutong-project/hutong/consensus/state"
@@ -16,7 +17,9 @@ type Log struct {
 	standing    registry.Standing
 	silent      []string
 	subjectKeys int // how many the trust list names; it never removes one
-	leaves      leaves
+	// reported is a digest of the cut events that a mirror has from its upstream, or 0. They may change within a session.
+	reported uint64
+	leaves   leaves
 }
 
 type leaves interface {
@@ -33,7 +36,12 @@ func Of(ctx context.Context, r *state.Reading, code trust.Province, now trust.Ti
 	if err != nil {
 		return nil, err
 	}
-	return &Log{province: log.Province, standing: log.Standing, silent: log.Silent(), subjectKeys: len(log.Province.List.SubjectKeys()), leaves: stored{r, log.Province, &log}}, nil
+	l := &Log{province: log.Province, standing: log.Standing, silent: log.Silent(), subjectKeys: len(log.Province.List.SubjectKeys()), leaves: stored{r, log.Province, &log}}
+	version, err := r.CutVersion(code)
+	if digest := version.Reported(); len(digest) >= 8 {
+		l.reported = binary.BigEndian.Uint64(digest) | 1
+	}
+	return l, err
 }
 
 type stored struct {

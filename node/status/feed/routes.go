@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
 	"net/http"
-	"slices"
 	"strconv"
 	"time"
 
@@ -18,23 +16,30 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-const maxFeedFiles = 4 // in memory at a time
-
 // Feature serves the feed of status changes (docs/integrate/feed.md).
 func Feature() feature.Feature { return feature.Feature{Routes: routes} }
 
+// MirrorFeature serves the pages on a mirror, to those whom readers admits. A mirror has no leader to consult, so it resets a reader whose
+// cursor is from a node that is further ahead.
+func MirrorFeature(readers route.Policy) feature.Feature {
+	return feature.Feature{Routes: func(s *route.Shared) []route.Route {
+		pages := (&handler{Shared: s, core: limit.NewQueue(1), alone: true}).pageRoute()
+		pages.Policy = readers
+		return []route.Route{pages}
+	}}
+}
+
+func (h *handler) pageRoute() route.Route {
+	return route.Route{
+		Pattern: "GET /v1/feed/{province}", Policy: route.AnyToken, Audit: route.AuditLookup, Door: route.Door, Handle: h.page,
+		ZH: "订阅状态变更", EN: "Read a page of status changes", Token: "any", Query: "after limit wait", Out: api.Page{},
+	}
+}
+
 func routes(s *route.Shared) []route.Route {
-	h := &handler{Shared: s, core: limit.NewQueue(1), downloads: limit.NewQueue(maxFeedFiles), addresses: limit.NewSlots(math.MaxInt, maxFeedFiles/2)}
+	h := &handler{Shared: s, core: limit.NewQueue(1)}
 	return []route.Route{
-		{
-			Pattern: "GET /v1/feed/{province}", Policy: route.AnyToken, Audit: route.AuditLookup, Door: route.Door, Handle: h.page,
-			ZH: "订阅状态变更", EN: "Read a page of status changes", Token: "any", Query: "after limit wait", Out: api.Page{},
-		},
-		{
-			Pattern: "GET /v1/feed/{province}/file", Policy: route.AnyToken, Audit: route.AuditLookup, Door: route.Door, Handle: h.file,
-			ZH: "下载签名的状态变更文件", EN: "Download a signed file of status changes", Token: "any", Query: "after",
-			Answer: api.LinesType,
-		},
+		h.pageRoute(),
 		{
 			Pattern: "GET /v1/authority/batches", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Door: route.Door, Handle: h.own,
 			ZH: "读取本机关的状态批次", EN: "Read a page of the calling authority's batches", Token: "authority", Query: "after", Out: api.OwnBatches{},
@@ -44,9 +49,8 @@ func routes(s *route.Shared) []route.Route {
 
 type handler struct {
 	*route.Shared
-	core      *limit.Queue // all readers share one core, so that they cannot starve verdicts
-	downloads *limit.Queue
-	addresses *limit.Slots // only limits each address, so that one cannot take all downloads
+	core  *limit.Queue // all readers share one core, so that they cannot starve verdicts
+	alone bool         // there is no leader
 }
 
 func (h *handler) page(c *route.Call) error {
@@ -89,7 +93,7 @@ func (h *handler) page(c *route.Call) error {
 // read returns the requested page. It consults the leader before a reset, because the cursor may be from a node that is further ahead.
 func (h *handler) read(c *route.Call, size int) (*api.Page, error) {
 	page, err := h.readAt(c, "", size)
-	if err == nil && page.Reset != "" && page.Reset != api.ResetStart {
+	if err == nil && !h.alone && page.Reset != "" && page.Reset != api.ResetStart {
 		return h.readAt(c, route.Linearizable, size)
 	}
 	return page, err
@@ -116,43 +120,4 @@ func (h *handler) readAt(c *route.Call, consistency string, size int) (*api.Page
 		return nil, err
 	}
 	return log.Page(c.R.URL.Query().Get("after"), size)
-}
-
-func (h *handler) file(c *route.Call) error {
-	slot := h.addresses.Acquire(c.R.RemoteAddr, func() {})
-	if slot == nil {
-		return fmt.Errorf("%w: this address is already receiving feed files", consensus.ErrBusy)
-	}
-	defer h.addresses.Release(slot)
-	ctx, cancel := context.WithTimeout(c.R.Context(), route.MaxWaiting)
-	defer cancel()
-	if h.downloads.Acquire(ctx, limit.Address(c.R.RemoteAddr)) != nil {
-		return fmt.Errorf("%w: other feed files are being sent", consensus.ErrBusy)
-	}
-	defer h.downloads.Release()
-	page, err := h.readAt(c, route.Linearizable, MaxFileChanges)
-	if err != nil {
-		return err
-	}
-	view := h.Source.View()
-	if err := view.CheckState(); err != nil {
-		return err
-	}
-	current := view.National
-	if current == nil {
-		return consensus.ErrClosed
-	}
-	raw, err := Signer{Province: h.Province, National: &current.List, Keys: h.HeadKeys}.File(page, c.R.URL.Query().Get("after"), h.Now())
-	if err != nil {
-		return err
-	}
-	c.W.Header().Set("Content-Type", api.LinesType)
-	c.W.Header().Set("Content-Length", strconv.Itoa(len(raw)))
-	out := c.Download()
-	for chunk := range slices.Chunk(raw, route.DownloadChunk) {
-		if _, err := out.Write(chunk); err != nil {
-			break // the client is gone
-		}
-	}
-	return nil
 }

@@ -1,7 +1,7 @@
 // Package knownkeys speeds up signature checks with precomputed tables (sm2sig.Tables) for anchors, status signers and head keys.
 //
-// When a trust list is adopted, a Keeper builds tables for its keys in the background, one at a time, and drops those of removed keys.
-// Verdicts never wait: the library verifies for a key without a table.
+// A Keeper knows the keys of the anchors that are in memory. In the background it builds a table for each key that has verified 64
+// signatures, and drops those of keys that left. Verdicts never wait: the library verifies for a key without a table.
 package knownkeys
 
 import (
@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"maps"
 	"sync"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -38,6 +39,7 @@ type Keeper struct {
 	open     func(budget int64) (*sm2sig.Tables, error)
 	lists    map[trust.Province]*list.Held // the lists whose keys are registered; owned by Run
 	tested   bool                          // the self-test has run; owned by Run
+	loaded   chan struct{}                 // notifies Run that a list has loaded keys
 	changed  chan struct{}                 // notifies Run of a new budget
 
 	mu     sync.Mutex
@@ -51,7 +53,7 @@ func New(r Registry, budget int64, log *slog.Logger) *Keeper {
 }
 
 func newKeeper(r Registry, budget int64, log *slog.Logger, open func(int64) (*sm2sig.Tables, error)) *Keeper {
-	k := &Keeper{registry: r, log: log, open: open, changed: make(chan struct{}, 1)}
+	k := &Keeper{registry: r, log: log, open: open, changed: make(chan struct{}, 1), loaded: make(chan struct{}, 1)}
 	k.SetBudget(budget)
 	return k
 }
@@ -101,9 +103,13 @@ func (k *Keeper) openTables() *sm2sig.Tables {
 	return tables
 }
 
+// loadPause limits how often the keys are collected while anchors are being loaded. That takes up to a few milliseconds.
+const loadPause = 200 * time.Millisecond
+
 // Run follows the registry until ctx ends, and returns nil. It runs a self-test of about 50 ms before it builds the first table, so the
 // test does not delay the node's start. If the test fails, Run logs an error and builds no tables.
 func (k *Keeper) Run(ctx context.Context) error {
+	var pause <-chan time.Time // while it runs, loaded keys wait
 	for {
 		changed, tables := k.registry.Changed(), k.openTables()
 		var wake <-chan struct{} // nil without tables
@@ -113,9 +119,17 @@ func (k *Keeper) Run(ctx context.Context) error {
 			}
 			wake = tables.Wake()
 		}
+		loaded := k.loaded
+		if pause != nil {
+			loaded = nil
+		}
 		select {
 		case <-ctx.Done():
 			return nil
+		case <-loaded:
+			k.lists, pause = nil, time.After(loadPause)
+		case <-pause:
+			pause = nil
 		case <-changed:
 		case <-wake:
 		case <-k.changed:
@@ -123,7 +137,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 	}
 }
 
-// follow registers the keys of v's lists if the lists have changed. Anchors have priority, because people wait for verdicts.
+// follow registers the keys that v's lists have in memory, unless k.lists has those lists.
 func (k *Keeper) follow(v *registry.View) {
 	lists := make(map[trust.Province]*list.Held, len(v.Provinces))
 	for code, p := range v.Provinces {
@@ -136,32 +150,16 @@ func (k *Keeper) follow(v *registry.View) {
 	}
 	k.lists = lists
 	var keys []*sm2sig.PublicKey
-	take := func(code trust.Province) {
-		if l := lists[code]; l != nil {
-			for _, a := range l.Evaluated().Anchors {
-				if key := a.Certificate.SM2Key(); key != nil {
-					keys = append(keys, key)
-				}
-			}
-		}
-	}
-	take(v.Own) // first, because most checked credentials are local
-	for _, code := range v.Codes() {
-		if code != v.Own {
-			take(code)
-		}
-	}
-	anchors := len(keys)
 	for _, code := range v.Codes() {
 		if p := v.Provinces[code]; p != nil && p.Entry != nil {
 			keys = append(keys, national.PublicKeys(p.Entry.HeadKeys)...)
 		}
 		if l := lists[code]; l != nil {
-			keys = append(keys, l.Evaluated().StatusSigners()...)
+			l.Watch(k.loaded)
+			keys = append(keys, l.Keys()...)
 		}
 	}
-	k.currentTables().Adopt(keys)
-	k.log.Debug("known keys", "anchors", anchors, "all", len(keys))
+	k.currentTables().Admit(keys)
 }
 
 // Stats returns the statistics of the tables, or zero if they are disabled.
@@ -179,7 +177,7 @@ func (k *Keeper) Register(r prometheus.Registerer) error {
 		return r.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return value(k.Stats()) }))
 	}
 	return errors.Join(
-		gauge("hutong_known_keys", "Keys of anchors, heads and status signers that are eligible for a table.", func(s sm2sig.TablesStats) float64 { return float64(s.Known) }),
+		gauge("hutong_known_keys", "Keys of anchors, heads and status signers that are in memory, and so eligible for a table.", func(s sm2sig.TablesStats) float64 { return float64(s.Known) }),
 		gauge("hutong_known_key_tables", "Keys that have a table.", func(s sm2sig.TablesStats) float64 { return float64(s.Tables) }),
 		gauge("hutong_known_key_table_bytes", "Bytes of the tables.", func(s sm2sig.TablesStats) float64 { return float64(s.Bytes) }),
 		gauge("hutong_known_key_table_budget_bytes", "Memory limit of the tables in bytes.", func(s sm2sig.TablesStats) float64 { return float64(s.Budget) }),

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -71,20 +72,33 @@ func view(lists map[trust.Province]*list.Held) *registry.View {
 	return registry.New(v)
 }
 
-// evaluated is a list with an anchor for each key.
-func evaluated(code trust.Province, keys ...*sm2sig.PrivateKey) *list.Held {
-	l := list.List{Province: code}
+// held is a stored list with an anchor for each key.
+func held(code trust.Province, keys ...*sm2sig.PrivateKey) *list.Held {
+	l := list.List{Version: list.FormatVersion, Province: code, Session: 1, Number: 1, Issued: now, NextUpdate: now + 1000}
 	for i, key := range keys {
 		name := fmt.Sprintf("a%d", i)
 		der := must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: name, NotBefore: now, NotAfter: now + 1000}, key))
-		l.Anchors = append(l.Anchors, list.Anchor{ID: name, Authority: "x", Roles: []list.Role{list.RoleIssuer}, Certificate: der, CredentialTypes: []string{"t"}, Status: list.Granted, Since: 1})
+		l.Anchors = append(l.Anchors, list.Anchor{
+			ID: name, Name: name, Authority: "x", Roles: []list.Role{list.RoleIssuer}, Certificate: der, Status: list.Granted, Since: 1,
+			StatusSigner: list.SignerSelf, StatusCoverage: list.Coverage{Kind: list.CoverageNone},
+		})
 	}
-	entry := &national.Province{Code: code, Status: national.Admitted, Since: 1, Anchoring: national.Pinned, Algorithms: []string{"SM2"}, Types: []string{"t"}}
-	e := list.Evaluate(&list.Document{List: l}, entry, nil)
-	if len(e.Refused) > 0 {
-		panic(e.Refused[0].Detail)
+	entry := &national.Province{Code: code, Status: national.Admitted, Since: 1, Anchoring: national.Pinned, Algorithms: []string{"SM2"}}
+	return list.Open(must(list.Read(must(l.Sign(keys[0])))), entry, nil)
+}
+
+// use verifies n signatures under the key of an anchor.
+func use(t *testing.T, l *list.Held, id string, key *sm2sig.PrivateKey, n int) {
+	t.Helper()
+	a, rs := (&registry.Province{List: l}).Anchor(id), must(key.SignRaw([]byte("m")))
+	time.Sleep(loadPause) // of the bubble
+	synctest.Wait()
+	for range n {
+		if !a.Certificate.Verify(certs.SM2, []byte("m"), rs) {
+			t.Fatal("a good signature does not verify")
+		}
 	}
-	return e.Held()
+	synctest.Wait()
 }
 
 func keys(n int) (all []*sm2sig.PrivateKey) {
@@ -112,39 +126,27 @@ func TestKeeperFollowsTheLists(t *testing.T) {
 			}
 		}
 		check("no lists", 0, 0)
-		home, other := evaluated(here, all[0], all[1]), evaluated(they, all[2], all[3], all[4])
-		f.set(view(map[trust.Province]*list.Held{here: home}))
-		check("the own list", 2, 2)
-		f.set(view(map[trust.Province]*list.Held{here: home, they: other}))
-		check("another list, for one of which there is room", 5, 3)
-
-		// A key in use gets the table of an unused key.
-		rs, message := must(all[4].SignRaw([]byte("m"))), []byte("m")
-		for range 100 {
-			if !other.Evaluated().Anchors[2].Certificate.Verify(certs.SM2, message, rs) {
-				t.Fatal("a good signature does not verify")
-			}
+		home, other := held(here, all[0], all[1]), held(they, all[2], all[3], all[4])
+		v := view(map[trust.Province]*list.Held{here: home, they: other})
+		v.Provinces[here].Entry = &national.Province{HeadKeys: []national.Key{{Key: keys(1)[0].Public()}}}
+		f.set(v)
+		check("lists that nobody uses, and a head key", 1, 0)
+		use(t, home, "a0", all[0], 1)
+		check("an anchor that was used once", 2, 0)
+		for i, key := range all[2:] {
+			use(t, other, fmt.Sprint("a", i), key, 64)
 		}
-		check("a key that is used", 5, 3)
+		check("three busy anchors", 5, 3)
+
+		use(t, home, "a1", all[1], 64)
+		check("a fourth busy anchor", 6, 3)
 		missed := k.Stats().Missed
-		if !other.Evaluated().Anchors[2].Certificate.Verify(certs.SM2, message, rs) || k.Stats().Missed != missed {
+		if use(t, home, "a1", all[1], 1); k.Stats().Missed != missed {
 			t.Error("the key that is used has no table, want one in place of another's")
 		}
 
-		// Head keys and status signers rank below anchors.
-		signing := evaluated(here, all[0])
-		signing.Evaluated().List.Anchors[0].StatusKeys = []list.StatusKey{{Key: all[1].Public()}, {Key: all[2].Public(), From: 5}}
-		signing.Evaluated().List.OperatorStatusKeys = []list.StatusKey{{Key: all[1].Public()}}
-		v := view(map[trust.Province]*list.Held{here: signing})
-		v.Provinces[here].Entry = &national.Province{HeadKeys: []national.Key{{Key: all[3].Public()}}}
-		f.set(v)
-		check("keys of heads and statuses", 4, 3)
-		if signing.Evaluated().Anchors[0].Certificate.Verify(certs.SM2, message, rs); k.Stats().Missed != missed {
-			t.Error("the anchor has no table, want that before others")
-		}
-
-		f.set(view(map[trust.Province]*list.Held{they: evaluated(they, all[4])}))
-		check("anchors that went", 1, 1)
+		f.set(view(map[trust.Province]*list.Held{here: home}))
+		check("a list that went", 2, 1)
 		f.set(view(nil))
 		check("all lists gone", 0, 0)
 		cancel()
@@ -152,27 +154,6 @@ func TestKeeperFollowsTheLists(t *testing.T) {
 			t.Errorf("Run = %v, want nil", err)
 		}
 	})
-}
-
-// TestOwnKeysFirst: with room for few, the keys of the own province get the tables, though others' codes are lower.
-func TestOwnKeysFirst(t *testing.T) {
-	all := keys(4)
-	home, other := evaluated(here, all[:2]...), evaluated(they, all[2:]...)
-	k := New(newFake(), 2*sm2sig.TableSize, slog.New(slog.DiscardHandler))
-	tables := k.openTables()
-	k.follow(view(map[trust.Province]*list.Held{here: home, they: other}))
-	for tables.BuildNext() {
-	}
-	for i, key := range all {
-		anchors := append(home.Evaluated().Anchors, other.Evaluated().Anchors...)
-		before := k.Stats().Missed
-		if !anchors[i].Certificate.Verify(certs.SM2, []byte("m"), must(key.SignRaw([]byte("m")))) {
-			t.Errorf("key %d: a good signature does not verify", i)
-		}
-		if got, want := k.Stats().Missed-before, uint64(i/2); got != want {
-			t.Errorf("key %d: %d verifications without a table, want %d", i, got, want)
-		}
-	}
 }
 
 func TestKeeperOff(t *testing.T) {
@@ -193,17 +174,14 @@ func TestKeeperOff(t *testing.T) {
 			f := newFake()
 			k := newKeeper(f, c.budget, log, c.open)
 			key := keys(1)[0]
-			l := evaluated(here, key)
+			l := held(here, key)
 			f.set(view(map[trust.Province]*list.Held{here: l}))
 			ctx, cancel := context.WithCancel(t.Context())
 			ended := make(chan error)
 			go func() { ended <- k.Run(ctx) }()
-			synctest.Wait()
+			use(t, l, "a0", key, 64)
 			if got := k.Stats(); got != (sm2sig.TablesStats{}) {
 				t.Errorf("%s: Stats = %+v, want none", c.name, got)
-			}
-			if !l.Evaluated().Anchors[0].Certificate.Verify(certs.SM2, []byte("m"), must(key.SignRaw([]byte("m")))) {
-				t.Errorf("%s: a good signature does not verify", c.name)
 			}
 			cancel()
 			<-ended
@@ -219,13 +197,17 @@ func TestSwitch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
 		k := New(f, 0, slog.New(slog.DiscardHandler))
-		f.set(view(map[trust.Province]*list.Held{here: evaluated(here, keys(3)...)}))
+		all := keys(3)
+		l := held(here, all...)
+		f.set(view(map[trust.Province]*list.Held{here: l}))
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error)
 		go func() { ended <- k.Run(ctx) }()
 		for _, c := range []struct{ budget, tables int64 }{{0, 0}, {4, 3}, {0, 0}, {2, 2}, {4, 3}, {1, 1}} {
 			k.SetBudget(c.budget * sm2sig.TableSize)
-			synctest.Wait()
+			for i, key := range all {
+				use(t, l, fmt.Sprint("a", i), key, 64)
+			}
 			if got := k.Stats(); int64(got.Tables) != c.tables || got.Bytes != c.tables*sm2sig.TableSize {
 				t.Errorf("with room for %d: %+v, want %d tables", c.budget, got, c.tables)
 			}
@@ -242,7 +224,8 @@ func TestMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 	tables := k.openTables()
-	k.follow(view(map[trust.Province]*list.Held{here: evaluated(here, keys(3)...)}))
+	all := keys(3)
+	tables.Adopt([]*sm2sig.PublicKey{all[0].Public(), all[1].Public(), all[2].Public()})
 	for tables.BuildNext() {
 	}
 	families, err := r.Gather()

@@ -2,17 +2,19 @@
 //
 // Anyone may ask for a pack, and making the sets of a province reads all its events. So a Maker reuses sets while the log is unchanged,
 // rests after each scan, and spreads a long scan over several requests.
-// Reused sets always travel with a head that they cover, so a pack never understates its age.
+// Reused sets always travel with a head that they cover, so a pack never understates its age. It compresses each trust list once.
 package packs
 
 import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -20,13 +22,13 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
-	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // Source is the node's registry; see state.Source.
 type Source interface {
 	Reading() *state.Reading
 	NationalChain(from uint64, maxBytes int) ([][]byte, error)
+	ListRaw(p trust.Province, digest trust.Digest) ([]byte, error)
 	StatusListRaw(p trust.Province, address string) ([]byte, trust.Digest, error)
 }
 
@@ -36,6 +38,8 @@ type Config struct {
 	Source   Source
 	HeadKeys []*sm2sig.PrivateKey // the first that the national list names for Own signs
 	Clock    func() time.Time
+	Dir      string // for the compressed trust lists, which are public; created when needed
+	Logger   *slog.Logger
 }
 
 // A Maker makes packs, one at a time. It is safe for concurrent use.
@@ -44,50 +48,70 @@ type Maker struct {
 
 	turn              chan struct{} // its holder owns the other fields
 	scans, unfinished map[trust.Province]*scan
+	shelf             map[trust.Province]shelved
 	budget            *budget.Budget // of the current request
+	parcel            *parcel        // of the current request
 }
 
 // New returns a Maker. It does no work until the first request.
 func New(cfg Config) *Maker {
 	return &Maker{
 		cfg: cfg, turn: make(chan struct{}, 1),
-		scans: map[trust.Province]*scan{}, unfinished: map[trust.Province]*scan{},
+		scans: map[trust.Province]*scan{}, unfinished: map[trust.Province]*scan{}, shelf: map[trust.Province]shelved{},
 	}
 }
 
-// Make returns a signed pack. chosen maps provinces to authorities, where none means all. The national lists start at sequence from;
-// 0 means the list in force. Provinces without usable data are omitted. ctx bounds only the wait for other calls.
+// Make returns an answer: a signed manifest, and the first parts that the client lacks. Each province must appear once in the request.
+// Provinces without usable data are omitted. ctx bounds only the wait for other calls.
 // Refusals: NotReady, UnknownProvince, TooLarge. After state.ErrBusy, the same call continues the work.
-func (m *Maker) Make(ctx context.Context, chosen map[trust.Province][]string, from uint64) ([]byte, error) {
+func (m *Maker) Make(ctx context.Context, in *api.PackRequest) ([]byte, error) {
 	select {
 	case m.turn <- struct{}{}:
 		defer m.pause(time.Now())
 	case <-ctx.Done():
 		return nil, trust.Refuse(trust.NotReady, "other offline packs are being made")
 	}
-	m.budget = budget.New(budget.Second, nil)
+	m.budget, m.parcel = budget.New(budget.Second, nil), newParcel(in.Have)
+	defer func() { m.parcel = nil }()
 	r := m.cfg.Source.Reading()
 	defer r.Close()
 	key, err := m.signingKey(r.View)
 	if err != nil {
 		return nil, err
 	}
-	p := pack.Pack{Version: pack.FormatVersion, Signer: m.cfg.Own, Contested: r.View.Contested}
-	if p.National, err = m.chain(from, r.View.National.Sequence); err != nil {
+	manifest, err := m.manifest(r, in)
+	if err != nil {
 		return nil, err
 	}
-	for code, authorities := range chosen {
-		part, err := m.province(r, code, authorities)
-		if err != nil {
-			return nil, fmt.Errorf("packing %s: %w", code, err)
+	signed, err := manifest.Sign(key)
+	if err != nil {
+		return nil, err
+	}
+	return pack.Answer(signed, m.parcel.parts)
+}
+
+// manifest offers each of its parts to m.parcel.
+func (m *Maker) manifest(r *state.Reading, in *api.PackRequest) (*pack.Manifest, error) {
+	out := &pack.Manifest{Version: pack.FormatVersion, Signer: m.cfg.Own, Contested: r.View.Contested}
+	chain, err := m.chain(in.NationalList, r.View.National.Sequence)
+	if err != nil {
+		return nil, err
+	}
+	for _, raw := range chain {
+		out.National = append(out.National, m.parcel.offer(partOf(raw)))
+	}
+	byCode := func(a, b api.PackChoice) int { return cmp.Compare(a.Province, b.Province) }
+	for _, choice := range slices.SortedFunc(slices.Values(in.Provinces), byCode) {
+		p, err := m.province(r, choice.Province, choice.Authorities)
+		if err := cmp.Or(err, m.parcel.err); err != nil {
+			return nil, fmt.Errorf("packing %s: %w", choice.Province, err)
 		}
-		if part != nil {
-			p.Provinces = append(p.Provinces, *part)
+		if p != nil {
+			out.Provinces = append(out.Provinces, *p)
 		}
 	}
-	slices.SortFunc(p.Provinces, func(a, b pack.Province) int { return cmp.Compare(a.Code, b.Code) })
-	p.Issued = m.now(r.View) // after the scans, because the phone compares its clock with it
-	return p.Sign(key)
+	out.Issued = m.now(r.View) // after the scans, because the phone compares its clock with it
+	return out, nil
 }
 
 // maxPause is well below the time for which a request waits.
@@ -123,9 +147,12 @@ func (m *Maker) signingKey(v *registry.View) (*sm2sig.PrivateKey, error) {
 	return nil, trust.Refuse(trust.NotReady, "this node has no head key that the national list names")
 }
 
+// maxChain bounds the national lists of one pack, in bytes.
+const maxChain = 16 << 20
+
 func (m *Maker) chain(from, last uint64) ([][]byte, error) {
 	from = min(cmp.Or(from, last), last)
-	chain, err := m.cfg.Source.NationalChain(from, pack.MaxBytes/2)
+	chain, err := m.cfg.Source.NationalChain(from, maxChain)
 	if err != nil {
 		return nil, err
 	}
@@ -156,46 +183,51 @@ func (m *Maker) province(r *state.Reading, code trust.Province, authorities []st
 			return nil, nil
 		}
 	}
+	trustList, err := m.listPart(code, p.List.Digest)
+	if err != nil {
+		return nil, err
+	}
 	s, err := m.scanned(r, p, now)
 	if err != nil {
 		return nil, err
 	}
-	part := &pack.Province{Code: code, Head: s.head, List: p.List.Raw(), Equivocating: p.Equivocation != nil, Authorities: authorities, CRLs: s.crls}
-	wanted := func(authority string) bool { return len(authorities) == 0 || slices.Contains(authorities, authority) }
-	for _, set := range s.sets {
-		if set.Kind != statuslog.KindCredential || wanted(set.Authority) { // CRLs and seal makers concern all authorities
-			part.Sets = append(part.Sets, set)
+	status := s.whole
+	if len(authorities) > 0 {
+		if status, err = layersOf(s.sets, s.crls, authorities); err != nil {
+			return nil, err
 		}
 	}
-	part.StatusLists, err = m.statusLists(p, wanted)
-	return part, err
+	out := &pack.Province{
+		Code: code, Head: s.head, List: m.parcel.offer(trustList), Equivocating: p.Equivocation != nil,
+		Authorities: authorities, Subjects: uint64(status.subjects),
+	}
+	for _, layer := range status.parts {
+		out.Layers = append(out.Layers, m.parcel.offer(layer))
+	}
+	out.StatusLists, err = m.statusLists(p, authorities)
+	return out, err
 }
 
 // listed returns the chosen authorities that are in p's trust list. The head key must not sign text that a client made up.
 func listed(p *registry.Province, chosen []string) []string {
-	known := map[string]bool{}
-	for _, a := range p.List.Evaluated().List.Anchors {
-		known[a.Authority] = true
-	}
-	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(chosen))), func(authority string) bool { return !known[authority] })
+	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(chosen))), func(authority string) bool {
+		return list.First(p.List.Select(list.ByAuthority(authority)).Entries(), func(a *list.Anchor) bool { return a.Authority == authority }) == nil
+	})
 }
 
-// statusLists returns the stored Status List Tokens of the wanted authorities.
-func (m *Maker) statusLists(p *registry.Province, wanted func(authority string) bool) (tokens [][]byte, _ error) {
-	size := 0
+// statusLists offers the stored Status List Tokens of the chosen authorities.
+func (m *Maker) statusLists(p *registry.Province, authorities []string) (tokens []pack.Ref, _ error) {
 	for _, address := range p.StatusLists() {
-		if !slices.ContainsFunc(p.List.Evaluated().Anchors, func(a *list.Anchored) bool { return a.StatusListAt(address) != nil && wanted(a.Authority) }) {
+		if !slices.ContainsFunc(p.NamingStatusList(address), func(a *list.Anchored) bool { return wanted(authorities, a.Authority) }) {
 			continue
 		}
-		raw, _, err := m.cfg.Source.StatusListRaw(p.Code, address)
+		raw, digest, err := m.cfg.Source.StatusListRaw(p.Code, address)
 		if err != nil {
 			return nil, err
 		}
-		if size += len(raw); size > pack.MaxBytes {
-			return nil, trust.Refuse(trust.TooLarge, "status lists of more than %d bytes; choose fewer authorities", pack.MaxBytes)
-		}
 		if raw != nil {
-			tokens = append(tokens, raw)
+			ref := pack.Ref{Digest: digest, Size: uint64(len(raw))}
+			tokens = append(tokens, m.parcel.offer(part{ref, func() ([]byte, error) { return raw, nil }}))
 		}
 	}
 	return tokens, nil

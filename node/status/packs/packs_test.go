@@ -5,13 +5,18 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/offline/pack"
+	"github.com/hutong-project/hutong/trust/offline/pack/packtest"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -44,18 +49,18 @@ func TestPacksFollowTheLog(t *testing.T) {
 	}
 	// expect waits for a pack with the given number of subjects, and checks the status step of a credential.
 	request := `{"provinces":[{"province":"310000"}]}`
-	expect := func(what string, subjects int, text string, want verdict.Code) (p *pack.Verified) {
+	expect := func(what string, subjects uint64, text string, want verdict.Code) (p *pack.Verified) {
 		t.Helper()
 		check(nodetest.Until(ctx, what, func() (_ bool, err error) {
 			_, raw := download(n, request)
-			if p, err = pack.Verify(raw); err != nil {
+			if p, err = packtest.Open(raw); err != nil {
 				return false, fmt.Errorf("%w: %.200q", err, raw)
 			}
 			s := p.Summary(pack.Clock{})
 			return len(s.Provinces) == 1 && s.Provinces[0].Subjects == subjects, nil
 		}))
 		now := trust.TimeOf(time.Now())
-		v := p.Judge(verdict.Request{Credential: text}, pack.Clock{Now: now, Received: now})
+		v := trusttest.Must(p.Judge(verdict.Request{Credential: text}, pack.Clock{Now: now, Received: now}))
 		if v.Checks[verdict.StepStatus-1].Code != want || (v.Result == verdict.Valid) != (want == "") {
 			t.Errorf("%s: Judge() = %s %v, want %q", what, v.Result, v.Reasons, want)
 		}
@@ -93,19 +98,50 @@ func TestPacksFollowTheLog(t *testing.T) {
 		seal("2", statuslog.StatusRevoked, f.Now()), seal("3", statuslog.StatusValid, f.Now()))
 	expect("seals", 4, permit, verdict.AskOnline)
 
+	checkUpdates(t, n)
+
 	for chosen, provinces := range map[string]int{`"made up"`: 0, `"made up","` + trade.Code + `"`: 1} {
 		_, raw := download(n, `{"provinces":[{"province":"310000","authorities":[`+chosen+`]}]}`)
-		if s := trusttest.Must(pack.Verify(raw)).Summary(pack.Clock{}); len(s.Provinces) != provinces || strings.Contains(string(raw), "made up") {
+		if s := trusttest.Must(packtest.Open(raw)).Summary(pack.Clock{}); len(s.Provinces) != provinces || strings.Contains(string(raw), "made up") {
 			t.Errorf("authorities %s: %+v, want %d provinces and no unlisted authority", chosen, s, provinces)
 		}
 	}
 	for request, want := range map[string]int{
+		`{"provinces":[{"province":"310000","authorities":[` + strings.Repeat(`"a",`, 4000) + `"a"]}]}`: http.StatusRequestEntityTooLarge,
 		`{"provinces":[]}`: http.StatusBadRequest,
 		`{"provinces":[{"province":"310000"},{"province":"310000"}]}`: http.StatusBadRequest,
 		`{"provinces":[{"province":"440000"}]}`:                       http.StatusForbidden,
 	} {
 		if status, _ := download(n, request); status != want {
-			t.Errorf("%s: status %d, want %d", request, status, want)
+			t.Errorf("%.80s: status %d, want %d", request, status, want)
 		}
+	}
+}
+
+// checkUpdates checks that n sends only the parts that a client lacks, also after its compressed trust list was damaged.
+func checkUpdates(t *testing.T, n *nodetest.Node) {
+	var arrived pack.Parts
+	ask := func(have []trust.Digest) ([]byte, error) {
+		raw, err := client.OfflinePack(t.Context(), n.Client, api.PackRequest{Provinces: []api.PackChoice{{Province: "310000"}}, Have: have})
+		if err == nil {
+			_, _, arrived, err = pack.Receive(raw)
+		}
+		return raw, err
+	}
+	shelved := filepath.Join(n.DataDir(), "packs", "310000")
+	trustList := pack.RefOf(trusttest.Must(os.ReadFile(shelved))).Digest
+	_, parts, err := pack.Download(nil, ask)
+	if err != nil || arrived[trustList] == nil {
+		t.Fatalf("the first download: %v, with %d bytes of the trust list", err, len(arrived[trustList]))
+	}
+	if _, parts, err = pack.Download(parts, ask); err != nil || len(arrived) != 0 {
+		t.Fatalf("an update without a change: %v, with %d parts, want none", err, len(arrived))
+	}
+	delete(parts, trustList)
+	if err := os.WriteFile(shelved, []byte("damaged"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err = pack.Download(parts, ask); err != nil || len(arrived) != 1 || arrived[trustList] == nil {
+		t.Errorf("an update without the trust list: %v, with %d parts, want that one", err, len(arrived))
 	}
 }

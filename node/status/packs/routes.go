@@ -3,6 +3,7 @@ package packs
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strconv"
 
@@ -16,7 +17,8 @@ import (
 )
 
 const (
-	maxPackRequest = 64 << 10
+	maxPackRequest = 1 << 20 // names the parts of 34 provinces, even if each has all 256 status lists
+	maxAuthorities = 4000    // chosen in one request; each costs the parsing of an anchor
 	maxMaking      = 4       // packs that are made at a time
 	maxPacks       = 8       // packs that are sent at a time; one address may have a quarter
 	bytesPerLine   = 1 << 10 // for Slots.Delivered: a download is slow below 100 KiB a second
@@ -27,15 +29,18 @@ func Feature() feature.Feature {
 	var m *Maker
 	return feature.Feature{
 		Open: func(host *feature.Host) error {
-			m = New(Config{Own: host.Config.Code(), Source: host.Registry, HeadKeys: host.HeadKeys, Clock: host.Clock})
+			m = New(Config{
+				Own: host.Config.Code(), Source: host.Registry, HeadKeys: host.HeadKeys, Clock: host.Clock,
+				Dir: filepath.Join(host.Config.DataDir, "packs"), Logger: host.Log,
+			})
 			return nil
 		},
 		Routes: func(s *route.Shared) []route.Route { return Routes(s, m.Make) },
 	}
 }
 
-// A MakeFunc makes a signed pack; see Maker.Make.
-type MakeFunc func(ctx context.Context, chosen map[trust.Province][]string, from uint64) ([]byte, error)
+// A MakeFunc makes an answer; see Maker.Make.
+type MakeFunc func(ctx context.Context, in *api.PackRequest) ([]byte, error)
 
 // Routes returns the route of offline packs.
 func Routes(s *route.Shared, makePack MakeFunc) []route.Route {
@@ -60,14 +65,18 @@ func (h *handler) download(c *route.Call) error {
 	if err := c.ReadJSON(nil, maxPackRequest, &in); err != nil {
 		return err
 	}
-	chosen := map[trust.Province][]string{}
+	chosen, authorities := map[trust.Province]bool{}, 0
 	for _, choice := range in.Provinces {
-		chosen[choice.Province] = choice.Authorities
+		chosen[choice.Province] = true
+		authorities += len(choice.Authorities)
 	}
 	if len(chosen) == 0 || len(chosen) != len(in.Provinces) {
 		return trust.Refuse(trust.Malformed, "provinces: want at least one, and each once")
 	}
-	raw, err := h.make(c, chosen, in.NationalList)
+	if authorities > maxAuthorities {
+		return trust.Refuse(trust.TooLarge, "authorities: %d, want at most %d; name none to get all", authorities, maxAuthorities)
+	}
+	raw, err := h.make(c, &in)
 	if err != nil {
 		return err
 	}
@@ -91,7 +100,7 @@ func (h *handler) download(c *route.Call) error {
 	return nil
 }
 
-func (h *handler) make(c *route.Call, chosen map[trust.Province][]string, from uint64) ([]byte, error) {
+func (h *handler) make(c *route.Call, in *api.PackRequest) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(c.R.Context(), route.MaxWaiting)
 	defer cancel()
 	if err := h.Source.Await(ctx, "", 0); err != nil {
@@ -101,5 +110,5 @@ func (h *handler) make(c *route.Call, chosen map[trust.Province][]string, from u
 		return nil, fmt.Errorf("%w: other offline packs are being sent", consensus.ErrBusy)
 	}
 	defer h.making.Release()
-	return h.makePack(ctx, chosen, from)
+	return h.makePack(ctx, in)
 }

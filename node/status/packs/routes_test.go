@@ -10,15 +10,15 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/httpapi/apitest"
 	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/node/status/packs"
-	"github.com/hutong-project/hutong/trust"
 )
 
 func TestMain(m *testing.M) { apitest.Main(m) }
 
-func smallPack(context.Context, map[trust.Province][]string, uint64) ([]byte, error) {
+func smallPack(context.Context, *api.PackRequest) ([]byte, error) {
 	return []byte("pack"), nil
 }
 

@@ -3,7 +3,6 @@ package packs
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -11,7 +10,6 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/offline/pack"
-	"github.com/hutong-project/hutong/trust/offline/pack/golomb"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -36,14 +34,15 @@ type scan struct {
 	events  int
 
 	// The position of an unfinished scan. Each part reads a newer state than the last, so all parts cover head.
-	kinds       []statuslog.Kind           // not yet read completely
-	next        trust.Subject              // of kinds[0]
-	builders    map[string]*golomb.Builder // of kinds[0], by authority
+	kinds       []statuslog.Kind // not yet read completely
+	next        trust.Subject    // of kinds[0]
+	history     pack.History
 	advanced    time.Time
 	credentials *state.Survey
 
-	sets []pack.Set
-	crls []pack.CRL
+	sets  [][]pack.Set // by layer
+	crls  []pack.CRL
+	whole layered // for all authorities
 }
 
 // scanned returns a current or recent scan. The applied log is never behind the published head.
@@ -63,7 +62,7 @@ func (m *Maker) scanned(r *state.Reading, published *registry.Province, now trus
 	delete(m.unfinished, p.Code)
 	if s == nil || s.lists != lists || s.log.Generation != p.Log.Generation || m.cfg.Clock().Sub(s.advanced) > maxRest {
 		s = &scan{
-			lists: lists, log: p.Log, head: published.Head.Raw, builders: map[string]*golomb.Builder{}, credentials: state.NewSurvey(p),
+			lists: lists, log: p.Log, head: published.Head.Raw, credentials: state.NewSurvey(p),
 			kinds: append(slices.Clone(pack.SetKinds), statuslog.KindCRL),
 		}
 	}
@@ -79,14 +78,19 @@ func (m *Maker) scanned(r *state.Reading, published *registry.Province, now trus
 			return nil, err
 		}
 	}
+	var err error
+	s.sets = s.history.Layers()
+	if s.whole, err = layersOf(s.sets, s.crls, nil); err != nil {
+		return nil, err
+	}
 	s.rest = m.cfg.Clock().Add(min(time.Duration(s.events)*restPerEvent, maxRest))
-	m.scans[p.Code], s.credentials = s, nil
+	m.scans[p.Code], s.credentials, s.history = s, nil, pack.History{}
 	return s, nil
 }
 
 // read adds the remaining events of one kind, until b is spent. Each authority's events count separately.
 func (s *scan) read(r *state.Reading, code trust.Province, now trust.Time, b *budget.Budget) error {
-	kind, sets := s.kinds[0], s.builders
+	kind := s.kinds[0]
 	pay := func(sequential, random int) error {
 		err := b.Err()
 		_ = b.Take(sequential+randomRead*random, budget.Element) // stops the next step, so that every request advances
@@ -100,16 +104,12 @@ func (s *scan) read(r *state.Reading, code trust.Province, now trust.Time, b *bu
 			s.pending = s.pending || e.Effective > now
 		}
 		for authority, entries := range byAuthority {
-			switch {
-			case kind == statuslog.KindCRL:
-				last := &entries[len(entries)-1]
-				s.crls = append(s.crls, pack.CRL{Subject: last.Subject, ThisUpdate: last.Effective, NextUpdate: last.Expires})
-			case !staysValid(entries, now), kind == statuslog.KindSeal && everOutOfUse(entries, now):
-				if sets[authority] == nil {
-					sets[authority] = new(golomb.Builder)
-				}
-				sets[authority].Add(all[0].Subject)
+			if kind != statuslog.KindCRL {
+				s.record(authority, all[0].Subject, entries, now)
+				continue
 			}
+			last := &entries[len(entries)-1]
+			s.crls = append(s.crls, pack.CRL{Subject: last.Subject, ThisUpdate: last.Effective, NextUpdate: last.Expires})
 		}
 	}
 	var err error
@@ -128,13 +128,24 @@ func (s *scan) read(r *state.Reading, code trust.Province, now trust.Time, b *bu
 	if err != nil {
 		return err
 	}
-	for _, authority := range slices.Sorted(maps.Keys(sets)) {
-		count, code := sets[authority].Encode()
-		s.sets = append(s.sets, pack.Set{Authority: authority, Kind: kind, Count: count, Code: code})
-	}
 	s.kinds, s.next = s.kinds[1:], trust.Subject{}
-	clear(sets)
 	return nil
+}
+
+// record adds the entries of one authority about one subject to the history. Only the state after the last entry must be exact. The
+// earlier ones keep old layers as they were, so a cheap guess serves.
+func (s *scan) record(authority string, subject trust.Subject, entries []statuslog.Entry, now trust.Time) {
+	kind, was := s.kinds[0], false
+	for i := range entries {
+		is := entries[i].Adverse()
+		if i == len(entries)-1 {
+			is = !staysValid(entries, now) || kind == statuslog.KindSeal && everOutOfUse(entries, now)
+		}
+		if is != was {
+			s.history.Record(authority, kind, subject, is, entries[i].Recorded)
+		}
+		was = is
+	}
 }
 
 // staysValid reports whether the entries leave their subject valid now and at all later times.

@@ -37,7 +37,7 @@ func TestLongScanSpansRequests(t *testing.T) {
 	}
 	want, _ := scanWith(budget.Second)
 	got, requests := scanWith(5 * budget.Element)
-	if requests != 4 || got.events != 10 || len(got.sets) != 1 || !reflect.DeepEqual(got.sets, want.sets) {
+	if requests != 4 || got.events != 10 || got.whole.subjects != 10 || !reflect.DeepEqual(got.sets, want.sets) {
 		t.Errorf("%d requests read %d events into %v, want 4, 10 and %v", requests, got.events, got.sets, want.sets)
 	}
 }

@@ -6,6 +6,7 @@
 package subjectkeys
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,8 +63,8 @@ type Keeper struct {
 	files sync.Mutex // serializes keep and forget, so that a forgotten key leaves no file; locked before mu
 
 	mu   sync.RWMutex
-	held map[trust.Digest]*statuslog.SubjectKey
-	busy map[trust.Province]bool // provinces with a running fetchAll
+	held map[trust.Digest]*statuslog.SubjectKey // nil for an unreadable file
+	busy map[trust.Province]bool                // provinces with a running fetchAll
 
 	tried map[listing]time.Time // owned by Run
 }
@@ -74,7 +75,8 @@ type listing struct {
 	digest   trust.Digest
 }
 
-// Open loads previously fetched keys. It removes unreadable ones, which Run fetches again.
+// Open loads previously fetched keys. Run fetches unreadable ones again. Until then their files stay, because a mistyped passphrase must
+// not cost a mirror without a link its keys.
 func Open(cfg Config) (*Keeper, error) {
 	k := &Keeper{
 		cfg: cfg, own: map[trust.Digest]bool{}, held: map[trust.Digest]*statuslog.SubjectKey{},
@@ -104,21 +106,18 @@ func Open(cfg Config) (*Keeper, error) {
 	return k, nil
 }
 
-// load reads a stored key, or deletes it if the file is at fault.
+// load reads a stored key, or notes that its file is unreadable.
 func (k *Keeper) load(digest trust.Digest) error {
-	key, err := keyfile.LoadSubjectKey(k.path(digest), k.cfg.Guard)
-	if err == nil && key.Digest() != digest {
-		err = errors.New("the key does not match the file name")
-	}
+	key, err := loadKey(k.path(digest), digest, k.cfg.Guard)
 	if errors.Is(err, sm2sig.ErrUnavailable) {
 		return err
 	} else if err != nil {
 		k.cfg.Logger.Warn("a stored subject key cannot be read and is fetched again", "file", filepath.Base(k.path(digest)), "error", err)
-		return k.remove(digest)
+		key = nil
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.held[digest] = key
+	k.held[digest] = cmp.Or(key, k.held[digest])
 	return nil
 }
 
@@ -232,8 +231,14 @@ func (k *Keeper) keep(digest trust.Digest, key *statuslog.SubjectKey) error {
 	k.files.Lock()
 	defer k.files.Unlock()
 	k.mu.Lock()
+	old, stored := k.held[digest]
 	k.held[digest] = key
 	k.mu.Unlock()
+	if stored && old == nil {
+		if err := k.remove(digest); err != nil {
+			return err
+		}
+	}
 	err := keyfile.SaveSubjectKey(k.path(digest), key, k.cfg.Guard)
 	if errors.Is(err, fs.ErrExist) {
 		return nil
@@ -246,7 +251,13 @@ func (k *Keeper) forget(view *registry.View) {
 	if view.National == nil {
 		return
 	}
-	named := wanted(view)
+	k.keepOnly(wanted(view))
+}
+
+// Drop deletes all fetched keys from memory and disk. Run must not be running.
+func (k *Keeper) Drop() { k.keepOnly(nil) }
+
+func (k *Keeper) keepOnly(named map[trust.Digest][]trust.Province) {
 	maps.DeleteFunc(k.tried, func(at listing, _ time.Time) bool { return named[at.digest] == nil })
 	k.files.Lock()
 	defer k.files.Unlock()

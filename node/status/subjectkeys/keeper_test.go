@@ -203,6 +203,7 @@ func TestInvalidStoredKeys(t *testing.T) {
 	if k.Missing() != 2 {
 		t.Errorf("Missing() = %d, want 2", k.Missing())
 	}
+	k.Drop()
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {
 		t.Errorf("files left = %v, %v, want the one that is no key's", left, err)
 	}
@@ -244,4 +245,29 @@ func TestStallingProvince(t *testing.T) {
 			t.Errorf("%d requests, want at most one for each of the 6 listings", s.asked)
 		}
 	})
+}
+
+func TestWrongPassphraseCostsNoKey(t *testing.T) {
+	one, dir := key(1), t.TempDir()
+	open := func(passphrase string) *Keeper {
+		t.Helper()
+		k, err := Open(Config{Dir: dir, Guard: keyfile.Under(passphrase), Logger: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return k
+	}
+	for _, passphrase := range []string{"first", "second"} { // the second replaces a file that it cannot read
+		if err := open(passphrase).keep(one.Digest(), one); err != nil {
+			t.Fatal(err)
+		}
+	}
+	mistaken := open("first")
+	if mistaken.SubjectKey(one.Digest()) != nil || open("second").SubjectKey(one.Digest()) == nil {
+		t.Error("want the key with the right passphrase only, also after a start with a wrong one")
+	}
+	mistaken.Drop()
+	if left, _ := os.ReadDir(dir); len(left) != 0 {
+		t.Errorf("Drop() left %d unreadable files, want none", len(left))
+	}
 }

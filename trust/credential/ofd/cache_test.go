@@ -113,7 +113,7 @@ func TestCacheComparesBytes(t *testing.T) {
 		t.Error("another file was taken for the known one")
 	}
 	cas := []*certs.Certificate{a.CA.Certificate}
-	found := c.Sealed.CheckSeals(credential.SealTrust{Now: ofdtest.Now, Issuers: cas, Makers: cas,
+	found := c.Sealed.CheckSeals(credential.SealTrust{Now: ofdtest.Now, Issuers: credential.Among(cas...), Makers: credential.Among(cas...),
 		Revoked: func(*certs.Certificate) (trust.Time, error) { return 0, nil }})
 	if !slices.ContainsFunc(found, func(f credential.SealFinding) bool { return f.Code == credential.ContentAltered }) {
 		t.Errorf("CheckSeals = %v, want %s", found, credential.ContentAltered)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/eseal"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
@@ -138,7 +139,7 @@ func TestConformanceOFDFiles(t *testing.T) {
 			var r *ofd.Report
 			if err == nil {
 				checkStreamed(t, data, p)
-				r, err = p.Verify(sealcheck.Trust{Now: longAfter, Issuers: pinned, Makers: pinned, Signers: pinned,
+				r, err = p.Verify(sealcheck.Trust{Now: longAfter, Issuers: credential.Among(pinned...), Makers: credential.Among(pinned...), Signers: pinned,
 					Status: func(*certs.Certificate) (sealcheck.Revocation, error) { return sealcheck.Revocation{}, nil }})
 			}
 			if err != nil && (f.Verdict == "unsigned" || f.Verdict == "tampered") {
@@ -362,7 +363,7 @@ func TestConformanceOFDStrictChain(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := p.Verify(sealcheck.Trust{Now: longAfter, Issuers: []*certs.Certificate{root}, Makers: []*certs.Certificate{root}})
+		r, err := p.Verify(sealcheck.Trust{Now: longAfter, Issuers: credential.Among(root), Makers: credential.Among(root)})
 		if err != nil {
 			t.Fatal(err)
 		}

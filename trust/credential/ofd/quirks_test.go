@@ -83,7 +83,7 @@ func withSum(want uint32) []byte {
 // sealTrust returns a SealTrust that trusts a.
 func sealTrust(a *ofdtest.Authority) credential.SealTrust {
 	cas := []*certs.Certificate{a.CA.Certificate}
-	return credential.SealTrust{Now: ofdtest.Now, Skew: 60, Issuers: cas, Makers: cas,
+	return credential.SealTrust{Now: ofdtest.Now, Skew: 60, Issuers: credential.Among(cas...), Makers: credential.Among(cas...),
 		Revoked: func(*certs.Certificate) (trust.Time, error) { return 0, nil }}
 }
 

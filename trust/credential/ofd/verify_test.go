@@ -12,6 +12,7 @@ import (
 	"golang.org/x/crypto/cryptobyte/asn1"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
@@ -38,7 +39,7 @@ func value(t testing.TB, a *ofdtest.Authority, form string) ofdtest.Value {
 
 func trusting(a *ofdtest.Authority) sealcheck.Trust {
 	cas := []*certs.Certificate{a.CA.Certificate}
-	return sealcheck.Trust{Now: ofdtest.Now, Skew: 60, Issuers: cas, Makers: cas, Signers: []*certs.Certificate{a.Signer.Certificate},
+	return sealcheck.Trust{Now: ofdtest.Now, Skew: 60, Issuers: credential.Among(cas...), Makers: credential.Among(cas...), Signers: []*certs.Certificate{a.Signer.Certificate},
 		Status: func(*certs.Certificate) (sealcheck.Revocation, error) { return sealcheck.Revocation{}, nil }}
 }
 
@@ -196,7 +197,7 @@ func TestFlow(t *testing.T) {
 		{name: "signer may only sign certificates", s: by(caAsSigner), step: sealcheck.StepSigner, want: sealcheck.Failed, code: sealcheck.CodeMayNotSign},
 		{name: "a chain of 50", s: by(deep), step: sealcheck.StepSigner, want: sealcheck.Failed, code: sealcheck.CodeNotAnchored},
 		{name: "nothing to chain to", s: with(nothing), trust: func(tr *sealcheck.Trust) { tr.Issuers = nil }, step: sealcheck.StepSigner, want: sealcheck.Unknown, code: sealcheck.CodeNoAnchors},
-		{name: "signer pinned", s: by(own), trust: func(tr *sealcheck.Trust) { tr.Issuers = []*certs.Certificate{own.Certificate} }, step: sealcheck.StepTime, want: sealcheck.Passed},
+		{name: "signer pinned", s: by(own), trust: func(tr *sealcheck.Trust) { tr.Issuers = credential.Among(own.Certificate) }, step: sealcheck.StepTime, want: sealcheck.Passed},
 		{name: "signed before the certificate", s: by(late), step: sealcheck.StepTime, want: sealcheck.Failed, code: sealcheck.CodeNotInForce},
 		{name: "signed after the certificate", s: by(early), step: sealcheck.StepTime, want: sealcheck.Failed, code: sealcheck.CodeNotInForce},
 		{name: "certificate ended since", s: by(ended), step: sealcheck.StepTime, want: sealcheck.Passed, code: sealcheck.CodeCertificateEnded},

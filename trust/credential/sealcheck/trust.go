@@ -7,6 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/eseal"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
@@ -17,8 +18,7 @@ type Trust struct {
 	Skew trust.Time // how many seconds a signing time may be ahead of Now
 
 	// Issuers are the anchors for document signers, either CAs or pinned certificates. Makers are the anchors for seal makers.
-	// Intermediates may appear in paths but are not trusted.
-	Issuers, Makers, Intermediates []*certs.Certificate
+	Issuers, Makers credential.SealAnchors
 
 	// Signers are candidates for signatures without an embedded certificate. Only the first 128 are tried.
 	Signers []*certs.Certificate
@@ -91,7 +91,8 @@ func (t *Trust) checkMaker(s *Signature, maker *certs.Certificate) {
 
 // listsItself reports whether a maker's own certificate is among the anchors.
 func (t *Trust) listsItself(maker *certs.Certificate) bool {
-	listed := slices.ContainsFunc(t.Makers, func(c *certs.Certificate) bool { return c.Digest() == maker.Digest() })
+	makers, _ := t.Makers.For(maker)
+	listed := slices.ContainsFunc(makers, func(c *certs.Certificate) bool { return c.Digest() == maker.Digest() })
 	return listed && (t.MayMake == nil || t.MayMake(maker))
 }
 
@@ -118,15 +119,16 @@ func datedBefore(seal *eseal.Seal, maker *certs.Certificate) bool {
 }
 
 // checkPath returns a path from c to an anchor, or nil. It prefers a path that was in force at the given time.
-func (t *Trust) checkPath(s *Signature, step Step, c *certs.Certificate, at trust.Time, anchors []*certs.Certificate, may func(*certs.Certificate) bool) []*certs.Certificate {
+func (t *Trust) checkPath(s *Signature, step Step, c *certs.Certificate, at trust.Time, among credential.SealAnchors, may func(*certs.Certificate) bool) []*certs.Certificate {
 	if err := c.CanSign(certs.SignDocuments); err != nil {
 		s.Record(step, Failed, CodeMayNotSign, err.Error())
 	}
-	if len(anchors) == 0 {
+	anchors, given := among.For(c)
+	if !given {
 		s.Record(step, Unknown, CodeNoAnchors, "no trust anchors are given")
 		return nil
 	}
-	pool := t.Checks.Pool(anchors, t.Intermediates)
+	pool := t.Checks.Pool(anchors, nil)
 	path, err := pool.Path(c, certs.PathOptions{At: at, Use: certs.SignDocuments}, t.budget)
 	if errors.Is(err, certs.ErrNoPath) {
 		path, err = pool.Path(c, certs.PathOptions{}, t.budget)

@@ -79,7 +79,7 @@ func Seals(all []*Signature, issuer int, covered func(i int) bool) (seals []cred
 // TrustOf converts the trusted input of a verdict.
 func TrustOf(t credential.SealTrust) Trust {
 	return Trust{
-		Now: t.Now, Skew: t.Skew, Issuers: t.Issuers, Makers: t.Makers, Intermediates: t.Intermediates, TimeStamper: t.TimeStamper,
+		Now: t.Now, Skew: t.Skew, Issuers: t.Issuers, Makers: t.Makers, TimeStamper: t.TimeStamper,
 		MaySign: t.MaySign, MayMake: t.MayMake, Checks: t.Checks, RSA: t.RSA,
 		Status: func(c *certs.Certificate) (Revocation, error) {
 			since, err := t.Revoked(c)

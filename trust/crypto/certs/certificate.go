@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"fmt"
 	"strings"
@@ -98,6 +99,11 @@ func (c *Certificate) Subject() Name { return c.subject }
 
 // Issuer returns the canonical issuer name.
 func (c *Certificate) Issuer() Name { return c.issuer }
+
+// SameSerial reports whether both certificates have one issuer and serial number, by which a revocation names them.
+func (c *Certificate) SameSerial(other *Certificate) bool {
+	return c.issuer == other.issuer && bytes.Equal(c.SerialDER, other.SerialDER)
+}
 
 // OrganizationCode returns the code in extension 1.2.156.10260.4.1.4 (组织机构代码 or 统一社会信用代码), or "".
 func (c *Certificate) OrganizationCode() string { return c.orgCode }

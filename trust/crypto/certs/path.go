@@ -27,6 +27,8 @@ type PathOptions struct {
 	// Renewed allows the path to start at any certificate with the same name and key.
 	Renewed bool
 	Avoid   func(*Certificate) bool // if not nil, the path has no certificate for which it returns true
+	// SignedBy, if not nil, is a CA whose key is known to have signed the certificate. The signature is not verified again.
+	SignedBy *Certificate
 }
 
 // Path returns a shortest path from c to a root, starting with c, by the rules of docs/formats/certificates.md. If c is a root, the
@@ -43,7 +45,7 @@ func (p *Pool) Path(c *Certificate, a PathOptions, b *budget.Budget) ([]*Certifi
 	for length := 2; length <= MaxPathLength && len(level) > 0; length++ {
 		var next []*step
 		for _, below := range level {
-			by, err := p.issuerOf(below.certificate, b)
+			by, err := s.issuerOf(below.certificate, c, b)
 			if err != nil {
 				return nil, fmt.Errorf("looking for a path: %w", err)
 			}
@@ -56,6 +58,14 @@ func (p *Pool) Path(c *Certificate, a PathOptions, b *budget.Budget) ([]*Certifi
 		level = next
 	}
 	return nil, fmt.Errorf("%w: %w", ErrNoPath, s.reason)
+}
+
+// issuerOf is Pool.issuerOf for a search that started at first.
+func (s *search) issuerOf(c, first *Certificate, b *budget.Budget) (*issuer, error) {
+	if ca := s.options.SignedBy; ca != nil && c == first {
+		return s.pool.issuers[issuerID{c.issuer, ca.key.id}], nil
+	}
+	return s.pool.issuerOf(c, b)
 }
 
 // begin returns the starting steps, or a starting step that is already a root.

@@ -63,6 +63,18 @@ func NewTables(budget int64) (*Tables, error) {
 func (t *Tables) Adopt(keys []*PublicKey) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.replace(keys)
+	t.enqueueAll()
+}
+
+// Admit is Adopt for keys that may never be used: a key gets a table only after 64 misses.
+func (t *Tables) Admit(keys []*PublicKey) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.replace(keys)
+}
+
+func (t *Tables) replace(keys []*PublicKey) {
 	before := t.known
 	t.known, t.order = make(map[trust.KeyID]*knownKey, len(keys)), nil
 	for _, k := range keys {
@@ -86,7 +98,6 @@ func (t *Tables) Adopt(keys []*PublicKey) {
 			t.drop(n)
 		}
 	}
-	t.enqueueAll()
 }
 
 // SetBudget changes the memory budget in bytes. A budget of 0 disables tables. Excess tables are dropped immediately, least recently

@@ -32,3 +32,15 @@ func FuzzReadFlat(f *testing.F) {
 		}
 	})
 }
+
+func TestItems(t *testing.T) {
+	text := `{"other":[1], "\u0061ll": [ {"all":["]"]} ,"x",[] ],"last":{}}`
+	spans, err := Items([]byte(text), "all")
+	var got []string
+	for _, s := range spans {
+		got = append(got, text[s.From:s.To])
+	}
+	if want := []string{`{"all":["]"]}`, `"x"`, `[]`}; err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("Items = %q, %v, want %q", got, err, want)
+	}
+}

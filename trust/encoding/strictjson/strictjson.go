@@ -42,6 +42,31 @@ func Unmarshal(data []byte, v any) error {
 	return nil
 }
 
+// A Span is the bytes [From, To) of a text.
+type Span struct{ From, To int }
+
+// Items returns where the items of an array are, which is a member of the object in data. Each can then be unmarshaled alone. data must
+// have passed Unmarshal.
+func Items(data []byte, member string) (spans []Span, _ error) {
+	s := scanner{text: data}
+	if s.next() != '{' {
+		return nil, s.syntax("want an object")
+	}
+	err := s.eachMember(func(name []byte) error {
+		if string(name) != member || s.next() != '[' {
+			return s.skip()
+		}
+		return s.eachItem(func(int) error {
+			s.next()
+			from := s.at
+			err := s.skip()
+			spans = append(spans, Span{from, s.at})
+			return err
+		})
+	})
+	return spans, err
+}
+
 // Marshal encodes v deterministically: fields in struct order, map keys sorted, no white space, and a nil slice as []. It writes nil
 // pointers and out-of-range numbers, although Unmarshal rejects them.
 func Marshal(v any) ([]byte, error) {

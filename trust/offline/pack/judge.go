@@ -1,6 +1,8 @@
 package pack
 
 import (
+	"cmp"
+
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential/formats"
@@ -28,18 +30,18 @@ const (
 
 // doubt returns "" if the clock is plausible.
 func (v *Verified) doubt(c Clock) Doubt {
-	policy := v.view.National.Policy
+	policy, issued := v.national.Policy, v.manifest.Issued
 	skew, life := trust.Time(policy.Skew), policy.Clocks.MaxHeadAge+policy.Clocks.Grace
-	for code := range v.status {
-		clocks := v.view.Provinces[code].Entry.ClocksOf(policy)
+	for code := range v.held {
+		clocks := v.View().Provinces[code].Entry.ClocksOf(policy)
 		life = max(life, clocks.MaxHeadAge+clocks.Grace)
 	}
 	switch {
-	case c.Received > v.issued+skew || c.Received < v.issued-skew:
+	case c.Received > issued+skew || c.Received < issued-skew:
 		return ClockWrong
-	case c.Now+skew < max(c.Latest, v.issued):
+	case c.Now+skew < max(c.Latest, issued):
 		return ClockSetBack
-	case c.Now > v.issued+trust.Time(life):
+	case c.Now > issued+trust.Time(life):
 		return ClockBeyond
 	}
 	return ""
@@ -47,19 +49,37 @@ func (v *Verified) doubt(c Clock) Doubt {
 
 // Judge returns the verdict on r.Credential, with a node's code and budget. With a clock in doubt, nothing is valid or expired.
 // r.AcceptStale covers only data that has aged on the device, not data that was already stale or disputed at the node.
-func (v *Verified) Judge(r verdict.Request, c Clock) *verdict.Verdict {
+//
+// If the judgement needs a part that is missing or bad, there is no verdict, and the error may wrap a *PartError. Other credentials may
+// still be judged, and the next call that needs the part reads it again.
+func (v *Verified) Judge(r verdict.Request, c Clock) (*verdict.Verdict, error) {
+	v.judging.Lock()
+	defer v.judging.Unlock()
+	v.failure = nil
+	out := v.judge(r, c)
+	for code := range v.held {
+		v.failure = cmp.Or(v.failure, v.View().Provinces[code].List.Damage())
+	}
+	if v.failure != nil {
+		v.view.Store(v.newView()) // the old one would pass over a bad list from now on
+		return nil, v.failure
+	}
+	return out, nil
+}
+
+func (v *Verified) judge(r verdict.Request, c Clock) *verdict.Verdict {
 	in := verdict.Input{Request: r, Now: c.Now, ClockInDoubt: v.doubt(c) != "", Offline: true, Budget: budget.New(verdict.MaxWork, nil)}
 	if in.ClockInDoubt && in.ValidAt.IsZero() {
-		in.ValidAt = v.issued
+		in.ValidAt = v.manifest.Issued
 	}
 	parsed, err := formats.ReadAs(r.Credential, r.As, in.Budget)
 	if err != nil {
-		return verdict.Unreadable(v.view, err, in)
+		return verdict.Unreadable(v.View(), err, in)
 	}
-	out := verdict.Judge(v.view, v.status, parsed, in)
+	out := verdict.Judge(v.View(), statuses{v}, parsed, in)
 	if out.Has(verdict.StaleAccepted) && out.Issuer != nil && !v.packedFresh(out.Issuer.Province) {
 		r.AcceptStale = false
-		return v.Judge(r, c)
+		return v.judge(r, c)
 	}
 	if in.ClockInDoubt {
 		out.Evidence.Head = nil // its age is unknown
@@ -68,7 +88,7 @@ func (v *Verified) Judge(r verdict.Request, c Clock) *verdict.Verdict {
 }
 
 func (v *Verified) packedFresh(code trust.Province) bool {
-	return v.view.Age(code, v.issued).Freshness == registry.Fresh
+	return v.View().Age(code, v.manifest.Issued).Freshness == registry.Fresh
 }
 
 // A Summary describes a pack to its user.
@@ -88,27 +108,24 @@ type ProvinceSummary struct {
 	Issued      trust.Time     `json:"issued"`      // of the head
 	Freshness   string         `json:"freshness"`   // fresh, stale, or expired if the data cannot make a credential valid
 	Authorities int            `json:"authorities"` // number chosen; 0 means all
-	Subjects    int            `json:"subjects"`    // in all sets
+	Subjects    uint64         `json:"subjects"`    // in all sets
 }
 
 // Summary describes the pack at the given time. With a clock in doubt, all data counts as expired.
 func (v *Verified) Summary(c Clock) Summary {
 	s := Summary{
-		Issued: v.issued, NationalList: v.view.National.Sequence, FalseHitOneIn: golomb.FalseHitOneIn, Doubt: v.doubt(c),
+		Issued: v.manifest.Issued, NationalList: v.national.Sequence, FalseHitOneIn: golomb.FalseHitOneIn, Doubt: v.doubt(c),
 		Provinces: []ProvinceSummary{},
 	}
-	for _, code := range v.view.Codes() {
-		p, status := v.view.Provinces[code], v.status[code]
-		if status == nil {
-			continue
-		}
+	for _, held := range v.manifest.Provinces {
+		code, p := held.Code, v.View().Provinces[held.Code]
 		freshness := registry.Expired
 		if s.Doubt == "" && v.packedFresh(code) {
-			freshness = v.view.Age(code, c.Now).Freshness
+			freshness = v.View().Age(code, c.Now).Freshness
 		}
 		s.Provinces = append(s.Provinces, ProvinceSummary{
 			Province: code, NameZH: p.Entry.NameZH, NameEN: p.Entry.NameEN, Issued: p.Head.Issued, Freshness: freshness.String(),
-			Authorities: len(status.authorities), Subjects: status.count,
+			Authorities: len(held.Authorities), Subjects: held.Subjects,
 		})
 	}
 	return s

@@ -1,92 +1,119 @@
 // Package pack implements offline packs: the data that a phone needs to judge credentials without a network.
 // docs/formats/offline-pack.md specifies them.
 //
-// A pack has the signed lists and heads of some provinces, and compact sets in place of their status logs. The lists carry their own
-// signatures. For the sets, the reader trusts the cluster that signed the pack, as it trusts that cluster's verdicts when it is online.
-// A pack has no subject keys and no personal data.
+// A pack is a small signed manifest and the parts that it pins by digest: the signed lists of some provinces, and compact sets in place
+// of their status logs. A reader fetches only the parts that it lacks, and reads a part when a credential first needs it. The lists
+// carry their own signatures. For the sets, the reader trusts the cluster that signed the manifest, as it trusts that cluster's verdicts
+// when it is online. A pack has no subject keys and no personal data.
 package pack
 
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/fxamacker/cbor/v2"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
-	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// MediaType is the media type of a signed pack. It is also the payload type under the signature.
+// MediaType is the media type of a node's answer. It is also the payload type under the signature of a manifest.
 const MediaType = "application/vnd.hutong.offline-pack+cbor"
 
 // FormatVersion is the only version that this package reads and writes.
 const FormatVersion = 1
 
-// MaxBytes bounds a signed pack. It is enough for 12 million revocations.
-const MaxBytes = 32 << 20
+// Size limits in bytes.
+const (
+	MaxManifest = 8 << 20
+	MaxPart     = 32 << 20 // enough for 12 million revocations of one province
+)
 
-// A Pack is the payload of a signed pack.
-type Pack struct {
+// A Manifest is the signed content of a pack.
+type Manifest struct {
 	_         struct{} `cbor:",toarray"`
 	Version   int
 	Signer    trust.Province // one of its head keys signs
 	Issued    trust.Time
-	National  [][]byte   // envelopes of consecutive national lists; the last is in force
+	National  []Ref      // envelopes of consecutive national lists; the last is in force
 	Contested bool       // the signer holds a fork that contests the last national list
 	Provinces []Province // in ascending order of Code
 }
 
-// A Province is the data of one province. Its sets cover at least the log that Head pins.
+// A Province names the data of one province. Its sets cover at least the log that Head pins.
 type Province struct {
 	_            struct{} `cbor:",toarray"`
 	Code         trust.Province
-	Head, List   []byte   // envelopes
+	Head         []byte   // the envelope
+	List         Ref      // see ListPart
 	Equivocating bool     // the signer has proof that the province contradicted itself
-	Authorities  []string // those whose credentials Sets covers; empty means all
-	Sets         []Set    // empty sets are omitted
-	CRLs         []CRL
-	StatusLists  [][]byte // signed Status List Tokens
+	Authorities  []string // those whose credentials the sets cover; empty means all
+	Subjects     uint64   // in all sets; only for display
+	Layers       []Ref    // each a Layer, oldest first
+	StatusLists  []Ref    // signed Status List Tokens
 }
 
-// A Set holds the subjects of one kind to which an authority gave a status other than valid. Package golomb defines Count and Code.
-type Set struct {
-	_         struct{} `cbor:",toarray"`
-	Authority string
-	Kind      statuslog.Kind // credential or certificate
-	Count     uint32
-	Code      []byte
+// Parts returns the parts that m pins, each once.
+func (m *Manifest) Parts() []Ref {
+	all := slices.Clone(m.National)
+	for _, p := range m.Provinces {
+		all = append(append(append(all, p.List), p.Layers...), p.StatusLists...)
+	}
+	seen := map[trust.Digest]bool{}
+	return slices.DeleteFunc(all, func(r Ref) bool {
+		again := seen[r.Digest]
+		seen[r.Digest] = true
+		return again
+	})
 }
 
-// A CRL holds the dates of the newest CRL of a series.
-type CRL struct {
-	_                      struct{} `cbor:",toarray"`
-	Subject                trust.Subject
-	ThisUpdate, NextUpdate trust.Time
-}
-
-// An envelope is binary, because base64 would add a third to the sets.
+// An envelope is a signed manifest.
 type envelope struct {
 	_                  struct{} `cbor:",toarray"`
 	Payload, Signature []byte
 }
 
-// Sign returns the signed pack. It refuses a result above MaxBytes as TooLarge.
-func (p *Pack) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
+// Sign returns the signed manifest. It refuses a manifest or a part above its limit as TooLarge.
+func (m *Manifest) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 	const framing = 128 // bytes, at most, of signature and CBOR headers
-	payload, err := encode(p)
+	payload, err := encode(m)
 	if err != nil {
 		return nil, err
 	}
-	if len(payload) > MaxBytes-framing {
-		return nil, trust.Refuse(trust.TooLarge, "offline pack: more than %d bytes; choose fewer provinces or authorities", MaxBytes)
+	if len(payload) > MaxManifest-framing || slices.ContainsFunc(m.Parts(), func(r Ref) bool { return r.Size > MaxPart }) {
+		return nil, trust.Refuse(trust.TooLarge, "offline pack: its manifest or a part is too large; choose fewer provinces or authorities")
 	}
 	signature, err := key.Sign(dsse.PAE(MediaType, payload))
 	if err != nil {
 		return nil, fmt.Errorf("signing an offline pack: %w", err)
 	}
 	return encode(envelope{Payload: payload, Signature: signature})
+}
+
+// readManifest parses a signed manifest. It verifies nothing.
+func readManifest(signed []byte) (e envelope, m Manifest, _ error) {
+	if err := checkSize(signed, MaxManifest); err != nil {
+		return e, m, err
+	}
+	if err := decode(signed, &e); err != nil {
+		return e, m, err
+	}
+	if err := decode(e.Payload, &m); err != nil {
+		return e, m, err
+	}
+	if m.Version != FormatVersion || len(m.National) == 0 {
+		return e, m, trust.Refuse(trust.Malformed, "offline pack: version %d with %d national lists", m.Version, len(m.National))
+	}
+	return e, m, nil
+}
+
+func checkSize(raw []byte, limit int) error {
+	if len(raw) > limit {
+		return trust.Refuse(trust.TooLarge, "offline pack: %d bytes, want at most %d", len(raw), limit)
+	}
+	return nil
 }
 
 func encode(v any) ([]byte, error) {

@@ -2,13 +2,15 @@ package pack_test
 
 import (
 	"bytes"
+	"maps"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
 	"github.com/hutong-project/hutong/trust/offline/pack"
-	"github.com/hutong-project/hutong/trust/offline/pack/golomb"
+	"github.com/hutong-project/hutong/trust/offline/pack/packtest"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/registry/pattern"
@@ -25,7 +27,8 @@ const (
 
 // A fixture is an unsigned pack of one province, with a good and a revoked credential.
 type fixture struct {
-	pack.Pack
+	pack.Manifest
+	parts         pack.Parts
 	part          *pack.Province
 	world         *trusttest.World
 	province      *trusttest.Province
@@ -36,27 +39,51 @@ type fixture struct {
 func newFixture() *fixture {
 	w := trusttest.NewWorld(trusttest.Config{Time: now})
 	p := w.Admit("310000")
-	f := &fixture{world: w, province: p, police: p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{"licence"}})}
+	f := &fixture{parts: pack.Parts{}, world: w, province: p, police: p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{"licence"}})}
 	w.NextNational(nil)
-	part := pack.Province{Code: p.Code, List: p.NextList(nil).Raw, Head: p.NextHead(now, nil).Raw}
-	f.Pack = pack.Pack{Version: pack.FormatVersion, Signer: p.Code, Issued: now, National: w.Raws(), Provinces: []pack.Province{part}}
+	f.Manifest = packtest.Manifest(w, f.parts, p)
 	f.part = &f.Provinces[0]
 	var handle trusttest.Handle
 	f.good, _ = f.police.Issue()
 	f.revoked, handle = f.police.Issue()
-	f.addSet(statuslog.KindCredential, statuslog.HandleSubject(handle[:]))
+	var h pack.History
+	h.Record(f.police.Code, statuslog.KindCredential, statuslog.HandleSubject(handle[:]), true, now)
+	f.addLayer(pack.Layer{Sets: h.Layers()[0]})
 	return f
 }
 
-func (f *fixture) addSet(kind statuslog.Kind, s trust.Subject) {
-	var b golomb.Builder
-	b.Add(s)
-	count, code := b.Encode()
-	f.part.Sets = append(f.part.Sets, pack.Set{Authority: f.police.Code, Kind: kind, Count: count, Code: code})
+func (f *fixture) addLayer(l pack.Layer) {
+	f.part.Layers = append(f.part.Layers, f.parts.Add(trusttest.Must(l.Marshal())))
 }
 
-func (f *fixture) signed() []byte           { return trusttest.Must(f.Sign(f.province.HeadKey())) }
-func (f *fixture) verified() *pack.Verified { return trusttest.Must(pack.Verify(f.signed())) }
+func (f *fixture) setList(d *list.Document) {
+	f.part.List = f.parts.Add(trusttest.Must(pack.ListPart(d.Raw)))
+}
+
+func (f *fixture) addNational(raws ...[]byte) {
+	for _, raw := range raws {
+		f.National = append(f.National, f.parts.Add(raw))
+	}
+}
+
+func (f *fixture) signed() []byte                  { return trusttest.Must(f.Sign(f.province.HeadKey())) }
+func (f *fixture) verify() (*pack.Verified, error) { return pack.Verify(f.signed(), f.parts) }
+func (f *fixture) verified() *pack.Verified        { return trusttest.Must(f.verify()) }
+
+// answer returns the manifest with all its parts.
+func (f *fixture) answer() []byte {
+	var parts [][]byte
+	for _, ref := range f.Parts() {
+		parts = append(parts, f.parts[ref.Digest])
+	}
+	return trusttest.Must(pack.Answer(f.signed(), parts))
+}
+
+var rightClock = pack.Clock{Now: now, Received: now}
+
+func judge(v *pack.Verified, credential string, c pack.Clock) *verdict.Verdict {
+	return trusttest.Must(v.Judge(verdict.Request{Credential: credential, AcceptStale: true}, c))
+}
 
 func codeOf(err error) trust.RefusalCode {
 	if refusal, ok := trust.AsRefusal(err); ok {
@@ -75,12 +102,12 @@ func TestUndecided(t *testing.T) {
 		verdict.StaleHead:             func(f *fixture) { f.Issued += hour },
 		verdict.CRLPastGrace: func(f *fixture) {
 			subject := statuslog.CRLSubject(f.world.Root.Certificate, nil)
-			f.part.CRLs = []pack.CRL{{Subject: subject, ThisUpdate: now - year, NextUpdate: now - year/2}}
+			f.addLayer(pack.Layer{CRLs: []pack.CRL{{Subject: subject, ThisUpdate: now - year, NextUpdate: now - year/2}}})
 		},
 	} {
 		f := newFixture()
 		change(f)
-		v := f.verified().Judge(verdict.Request{Credential: f.good, AcceptStale: true}, pack.Clock{Now: f.Issued, Received: f.Issued})
+		v := judge(f.verified(), f.good, pack.Clock{Now: f.Issued, Received: f.Issued})
 		if v.Result != verdict.Indeterminate || !v.Has(want) {
 			t.Errorf("Judge() = %s %v, want indeterminate %s", v.Result, v.Reasons, want)
 		}
@@ -94,7 +121,7 @@ func TestSealedPDF(t *testing.T) {
 	for want, file := range map[verdict.Code][]byte{
 		verdict.FormatNotGranted: file, verdict.ContentAltered: pdftest.Alter(file), verdict.FileRewritten: pdftest.Rewrite(file),
 	} {
-		if v := f.verified().Judge(verdict.Request{Credential: string(file)}, pack.Clock{Now: now, Received: now}); v.Reasons[0].Code != want {
+		if v := judge(f.verified(), string(file), rightClock); v.Reasons[0].Code != want {
 			t.Errorf("Judge() = %s %v, want %s", v.Result, v.Reasons, want)
 		}
 	}
@@ -125,7 +152,7 @@ func TestClocks(t *testing.T) {
 		if c.doubt != "" {
 			want = verdict.Indeterminate
 		}
-		v := p.Judge(verdict.Request{Credential: f.good, AcceptStale: true}, c.clock)
+		v := judge(p, f.good, c.clock)
 		if v.Result != want || v.Has(verdict.StaleAccepted) != (c.freshness == "stale") {
 			t.Errorf("%s: Judge() = %s %v, want %s on %s data", c.name, v.Result, v.Reasons, want, c.freshness)
 		}
@@ -133,15 +160,15 @@ func TestClocks(t *testing.T) {
 }
 
 func TestDamageIsRefused(t *testing.T) {
-	raw := newFixture().signed()
+	raw := newFixture().answer()
 	for i := range raw {
-		if _, err := pack.Verify(raw[:i]); codeOf(err) != trust.Malformed {
+		if _, err := packtest.Open(raw[:i]); codeOf(err) != trust.Malformed {
 			t.Fatalf("Verify(%d of %d bytes) = %v, want malformed", i, len(raw), err)
 		}
-		if i%37 == 0 || i > len(raw)-120 { // the set and the signature are at the end
+		if i%37 == 0 || i > len(raw)-60 { // the set is at the end
 			changed := bytes.Clone(raw)
 			changed[i] ^= 1
-			if _, err := pack.Verify(changed); err == nil {
+			if _, err := packtest.Open(changed); err == nil {
 				t.Fatalf("Verify accepts a change of byte %d", i)
 			}
 		}
@@ -151,20 +178,23 @@ func TestDamageIsRefused(t *testing.T) {
 func TestSignedDefectsAreRefused(t *testing.T) {
 	other := newFixture()
 	for name, change := range map[string]func(*fixture){
-		"version":         func(f *fixture) { f.Version++ },
-		"no chain":        func(f *fixture) { f.National = nil },
-		"broken chain":    func(f *fixture) { f.National = append(other.world.Raws(), f.world.NextNational(nil).Raw) },
-		"foreign key":     func(f *fixture) { f.province = other.province },
-		"foreign data":    func(f *fixture) { f.Provinces = other.Provinces },
-		"unpinned list":   func(f *fixture) { f.part.List = f.province.NextList(nil).Raw },
-		"future head":     func(f *fixture) { f.Issued -= hour },
-		"province twice":  func(f *fixture) { f.Provinces = append(f.Provinces, *f.part) },
-		"set twice":       func(f *fixture) { f.addSet(statuslog.KindCredential, trust.Subject{}) },
-		"a set cut short": func(f *fixture) { f.part.Sets[0].Count++ },
+		"version":        func(f *fixture) { f.Version++ },
+		"no chain":       func(f *fixture) { f.National = nil },
+		"broken chain":   func(f *fixture) { f.National = other.National; f.addNational(f.world.NextNational(nil).Raw) },
+		"foreign key":    func(f *fixture) { f.province = other.province },
+		"foreign data":   func(f *fixture) { f.Provinces = other.Provinces },
+		"unpinned list":  func(f *fixture) { f.setList(f.province.NextList(nil)) },
+		"future head":    func(f *fixture) { f.Issued -= hour },
+		"province twice": func(f *fixture) { f.Provinces = append(f.Provinces, *f.part) },
+		"no list":        func(f *fixture) { f.part.List = f.part.Layers[0] },
+		"list signed by the head key": func(f *fixture) {
+			f.setList(trusttest.Must(list.Read(trusttest.Must(f.province.Lists[0].List.Sign(f.province.HeadKey())))))
+		},
 	} {
 		f := newFixture()
+		maps.Copy(f.parts, other.parts)
 		change(f)
-		if _, err := pack.Verify(f.signed()); codeOf(err) == "" {
+		if _, err := f.verify(); codeOf(err) == "" {
 			t.Errorf("%s: Verify() = %v, want a refusal", name, err)
 		}
 	}
@@ -177,7 +207,7 @@ func TestCheckFollows(t *testing.T) {
 	later := f.verified()
 	f.part.Head = f.province.NextHead(now+1, nil).Raw
 	newHead := f.verified()
-	f.National = append(f.National, f.world.NextNational(nil).Raw)
+	f.addNational(f.world.NextNational(nil).Raw)
 	newList := f.verified()
 	for i, c := range []struct {
 		prev, next *pack.Verified
@@ -196,16 +226,16 @@ func TestCheckFollows(t *testing.T) {
 func TestCompromisedProvince(t *testing.T) {
 	f := newFixture()
 	stolen, other := f.province, f.world.Admit("330000")
-	f.world.NextNational(nil)
-	f.National, f.Signer, f.province = f.world.Raws(), other.Code, other
+	f.addNational(f.world.NextNational(nil).Raw)
+	f.Signer, f.province = other.Code, other
 	f.part.Head = stolen.NextHead(now, nil).Raw
 	before := f.verified()
-	f.National = append(f.National, f.world.NextNational(func(l *national.List) {
+	f.addNational(f.world.NextNational(func(l *national.List) {
 		e := &l.Provinces[0]
 		e.History = []national.Period{{Status: e.Status, Since: e.Since}}
 		e.Status, e.Since, e.Compromised = national.Suspended, now, new(stolen.Heads[0].Compromise())
 	}).Raw)
-	if _, err := pack.Verify(f.signed()); codeOf(err) != trust.WrongSuccession {
+	if _, err := f.verify(); codeOf(err) != trust.WrongSuccession {
 		t.Errorf("Verify(a later head) = %v, want %s", err, trust.WrongSuccession)
 	}
 	f.part.Head = stolen.Heads[0].Raw
@@ -213,15 +243,15 @@ func TestCompromisedProvince(t *testing.T) {
 		t.Errorf("CheckFollows(back to the pinned head) = %v, want nil", err)
 	}
 	f.Signer, f.province = stolen.Code, stolen
-	if _, err := pack.Verify(f.signed()); codeOf(err) != trust.BadSignature {
+	if _, err := f.verify(); codeOf(err) != trust.BadSignature {
 		t.Errorf("Verify(signed with a stolen key) = %v, want %s", err, trust.BadSignature)
 	}
 }
 
 func FuzzVerify(f *testing.F) {
-	f.Add(newFixture().signed())
+	f.Add(newFixture().answer())
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		if v, err := pack.Verify(raw); err == nil {
+		if v, err := packtest.Open(raw); err == nil {
 			v.Summary(pack.Clock{Now: now, Received: now})
 		} else if codeOf(err) == "" {
 			t.Errorf("Verify() = %v, want a refusal", err)
@@ -232,16 +262,37 @@ func FuzzVerify(f *testing.F) {
 func TestRecognizesCodes(t *testing.T) {
 	app := pattern.Pattern{ID: "app", Name: "随申码", Start: "https://a.example/", MinLength: 24, MaxLength: 24, Alphabet: pattern.Hex, Kind: pattern.Live}
 	f := newFixture()
-	f.world.NextNational(func(l *national.List) {
+	f.addNational(f.world.NextNational(func(l *national.List) {
 		l.Provinces[0].CodeStarts = []pattern.Grant{{Start: app.Start, Kind: app.Kind}}
-	})
-	f.National, f.part.List = f.world.Raws(), f.province.NextList(func(l *list.List) { l.Codes = []pattern.Pattern{app} }).Raw
+	}).Raw)
+	f.setList(f.province.NextList(func(l *list.List) { l.Codes = []pattern.Pattern{app} }))
 	f.part.Head = f.province.NextHead(now, nil).Raw
 	for _, name := range []string{app.Name, ""} { // without the province's list, the grant still names the home
-		v := f.verified().Judge(verdict.Request{Credential: app.Start + "123abc"}, pack.Clock{Now: now, Received: now})
+		v := judge(f.verified(), app.Start+"123abc", rightClock)
 		if c := v.Candidates; !v.Has(verdict.CodeNeedsHome) || len(c) != 1 || c[0].Province != f.province.Code || c[0].Name != name {
 			t.Errorf("Judge() = %v with %v, want code-needs-home and %q of %s", v.Reasons, c, name, f.province.Code)
 		}
 		f.Provinces = nil
+	}
+}
+
+func TestTheCatalogueHoldsOffline(t *testing.T) {
+	for _, opened := range [][]string{nil, {"licence"}} {
+		f := newFixture()
+		f.world.NextNational(func(l *national.List) {
+			l.Catalogue = national.Catalogue{{Code: "licence", NameZH: "示例证", DefinedBy: "示例部", Sensitive: true}}
+		})
+		d := f.province.NextList(func(l *list.List) {
+			l.Counter, l.OpenedTypes = []list.CounterFields{{Type: "licence", Fields: []string{"等级"}}}, opened
+		})
+		f.addNational(f.world.National().Raw)
+		f.setList(d)
+		f.part.Head = f.province.NextHead(now, nil).Raw
+		claims := f.police.Claims()
+		claims.Face = []credential.Claim{{Name: "等级", Value: "甲"}}
+		v := judge(f.verified(), f.police.Encode(claims), rightClock)
+		if c := v.Credential; v.Result != verdict.Valid || c.TypeName != "示例证" || len(c.Counter) != len(opened) {
+			t.Errorf("opened %q: %s %v, named %q, counter %v, want valid, the name, and the field only if opened", opened, v.Result, v.Reasons, c.TypeName, c.Counter)
+		}
 	}
 }

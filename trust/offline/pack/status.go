@@ -1,78 +1,136 @@
 package pack
 
 import (
+	"encoding/binary"
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/offline/pack/golomb"
-	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// SetKinds are the kinds of subjects that a pack has sets of.
-var SetKinds = []statuslog.Kind{statuslog.KindCredential, statuslog.KindCertificate, statuslog.KindSeal}
-
-// statuses implements registry.StatusReader with the sets of a pack.
-type statuses map[trust.Province]*status
-
-// A status replaces the log of one province.
-type status struct {
-	authorities []string // empty means all
-	count       int      // subjects in all sets
-	sets        map[setKey]golomb.Set
-	crls        []CRL
-	lists       map[string]*tokenstatus.List // by address
+// A layer is a Layer that has been read.
+type layer struct {
+	sets map[setKey]*set
+	crls []CRL
 }
 
-type setKey struct {
-	authority string
-	kind      statuslog.Kind
+type set struct {
+	coded          golomb.Set
+	added, removed []uint64 // ascending
 }
 
-func readStatus(p *Province, held *registry.Province) (_ *status, err error) {
-	s := &status{authorities: p.Authorities, crls: p.CRLs, sets: map[setKey]golomb.Set{}, lists: map[string]*tokenstatus.List{}}
-	for _, set := range p.Sets {
-		key := setKey{set.Authority, set.Kind}
-		if _, twice := s.sets[key]; twice || !slices.Contains(SetKinds, set.Kind) {
-			return nil, trust.Refuse(trust.Malformed, "offline pack: a set appears twice or has the wrong kind")
-		}
-		if s.sets[key], err = golomb.Decode(set.Count, set.Code); err != nil {
-			return nil, err
-		}
-		s.count += int(set.Count)
+func readLayer(raw []byte) (layer, error) {
+	var l Layer
+	if err := decode(raw, &l); err != nil {
+		return layer{}, err
 	}
-	for _, raw := range p.StatusLists {
-		if token := held.ReadStatusList(raw); token != nil { // like a node, ignore a list whose signer is no longer authorized
-			s.lists[token.Address] = &token.List
+	sets := make(map[setKey]*set, len(l.Sets))
+	for _, s := range l.Sets {
+		key := setKey{s.Authority, s.Kind}
+		if sets[key] != nil || !slices.Contains(SetKinds, s.Kind) {
+			return layer{}, trust.Refuse(trust.Malformed, "offline pack: a set appears twice or has the wrong kind")
+		}
+		coded, err := golomb.Decode(s.Count, s.Code)
+		if err != nil {
+			return layer{}, err
+		}
+		added, goodAdded := readPrefixes(s.Added)
+		removed, goodRemoved := readPrefixes(s.Removed)
+		if !goodAdded || !goodRemoved {
+			return layer{}, trust.Refuse(trust.Malformed, "offline pack: the changes of a set are cut short or out of order")
+		}
+		sets[key] = &set{coded, added, removed}
+	}
+	return layer{sets, l.CRLs}, nil
+}
+
+func readPrefixes(raw []byte) (prefixes []uint64, ok bool) {
+	for ; len(raw) >= prefixSize; raw = raw[prefixSize:] {
+		prefixes = append(prefixes, binary.BigEndian.Uint64(raw))
+	}
+	return prefixes, len(raw) == 0 && slices.IsSorted(prefixes)
+}
+
+// mayContain reports whether a subject is in a set, or is a false hit. The newest layer that knows the subject decides.
+func mayContain(layers []layer, key setKey, subject trust.Subject) bool {
+	for _, l := range slices.Backward(layers) {
+		s := l.sets[key]
+		if s == nil {
+			continue
+		}
+		if _, added := slices.BinarySearch(s.added, golomb.Prefix(subject)); added || s.coded.MayContain(subject) {
+			return true
+		}
+		if _, removed := slices.BinarySearch(s.removed, golomb.Prefix(subject)); removed {
+			return false
 		}
 	}
-	return s, nil
+	return false
 }
+
+// statuses implements registry.StatusReader with the sets of a pack. Only a judgement may use it.
+type statuses struct{ *Verified }
 
 // Events returns events only for CRLs. It reports a hit in a set as verdict.ErrMaybeRevoked.
-func (all statuses) Events(p trust.Province, authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
-	s := all[p]
-	switch {
-	case s == nil || authority == "" || kind.OfFile(), kind == statuslog.KindCredential && len(s.authorities) > 0 && !slices.Contains(s.authorities, authority):
+func (s statuses) Events(code trust.Province, authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
+	p := s.held[code]
+	if p == nil || authority == "" || kind.OfFile() || kind == statuslog.KindCredential && len(p.Authorities) > 0 && !slices.Contains(p.Authorities, authority) {
 		return nil, verdict.ErrNotKnownOffline
-	case s.sets[setKey{authority, kind}].MayContain(subject):
-		return nil, verdict.ErrMaybeRevoked
-	case kind == statuslog.KindCRL:
-		for _, crl := range s.crls {
-			if crl.Subject == subject {
-				event := statuslog.Event{Kind: kind, Subject: subject, Effective: crl.ThisUpdate, Expires: crl.NextUpdate}
-				return []statuslog.Entry{{Authority: authority, Event: event}}, nil
-			}
+	}
+	for len(p.layers) < len(p.Layers) {
+		l, err := load(s.store, p.Layers[len(p.layers)], readLayer)
+		if err != nil {
+			s.failure = err
+			return nil, err
 		}
+		p.layers = append(p.layers, l)
+	}
+	if kind == statuslog.KindCRL {
+		return crlEvent(p.layers, authority, subject), nil
+	}
+	if mayContain(p.layers, setKey{authority, kind}, subject) {
+		return nil, verdict.ErrMaybeRevoked
 	}
 	return nil, nil
 }
 
-func (all statuses) StatusList(p trust.Province, address string) (*tokenstatus.List, error) {
-	if s := all[p]; s != nil && s.lists[address] != nil {
-		return s.lists[address], nil
+func crlEvent(layers []layer, authority string, subject trust.Subject) []statuslog.Entry {
+	for _, l := range slices.Backward(layers) {
+		for _, crl := range l.crls {
+			if crl.Subject == subject {
+				event := statuslog.Event{Kind: statuslog.KindCRL, Subject: subject, Effective: crl.ThisUpdate, Expires: crl.NextUpdate}
+				return []statuslog.Entry{{Authority: authority, Event: event}}
+			}
+		}
+	}
+	return nil
+}
+
+// StatusList reads all status lists of a province on the first call.
+func (s statuses) StatusList(code trust.Province, address string) (*tokenstatus.List, error) {
+	p := s.held[code]
+	if p == nil {
+		return nil, verdict.ErrNotKnownOffline
+	}
+	if p.statusLists == nil {
+		lists, signers := map[string]*tokenstatus.List{}, s.View().Provinces[code]
+		for _, ref := range p.StatusLists {
+			token, err := load(s.store, ref, func(raw []byte) (*tokenstatus.Token, error) { return signers.ReadStatusList(raw), nil })
+			if err != nil {
+				s.failure = err
+				return nil, err
+			}
+			if token != nil { // like a node, ignore a list whose signer is no longer authorized
+				lists[token.Address] = &token.List
+			}
+		}
+		p.statusLists = lists
+	}
+	if l := p.statusLists[address]; l != nil {
+		return l, nil
 	}
 	return nil, verdict.ErrNotKnownOffline
 }

@@ -4,124 +4,139 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sync"
+	"sync/atomic"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/head"
-	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
 
-// A Verified is a pack whose signatures are good under its own national lists. It is safe for concurrent use.
+// A Verified is a pack whose signatures are good under its own national lists. It reads a trust list, a layer or a status list when
+// a credential first needs it, and checks it against the manifest then. It is safe for concurrent use.
 type Verified struct {
-	signer trust.Province
-	issued trust.Time
-	chain  []trust.Digest // of the national lists
-	view   *registry.View
-	status statuses
+	manifest Manifest
+	store    Store
+	national *national.Document
+	chain    []trust.Digest // of the national lists
+	held     map[trust.Province]*province
+
+	view atomic.Pointer[registry.View]
+
+	judging sync.Mutex
+	failure error // of a layer or status list that the running judgement needed
 }
 
-// Verify parses a signed pack and checks all of it. It needs no clock: times are compared with the pack's time of issue.
+// A province is the verified head of a province, with what has been read of its parts.
+type province struct {
+	*Province
+	head  *head.Document
+	index *index
+
+	// Under Verified.judging; nil until a judgement needs them.
+	layers      []layer
+	statusLists map[string]*tokenstatus.List // by address
+}
+
+// Verify checks a signed manifest that has just arrived, with its lists and heads. For each trust list that is new to the store, it puts an
+// index there. It needs no clock: times are compared with the pack's time of issue.
 // The caller must get its first pack over an authenticated channel, and call CheckFollows on each later one.
 //
-// Refusals: TooLarge, Malformed (also for a truncated pack), BadSignature, DigestMismatch, and those of lists and heads.
-func Verify(raw []byte) (*Verified, error) {
-	if len(raw) > MaxBytes {
-		return nil, trust.Refuse(trust.TooLarge, "offline pack: %d bytes, want at most %d", len(raw), MaxBytes)
-	}
-	var e envelope
-	var p Pack
-	if err := decode(raw, &e); err != nil {
-		return nil, err
-	}
-	if err := decode(e.Payload, &p); err != nil {
-		return nil, err
-	}
-	if p.Version != FormatVersion || len(p.National) == 0 {
-		return nil, trust.Refuse(trust.Malformed, "offline pack: version %d with %d national lists", p.Version, len(p.National))
-	}
-	n, chain, err := verifyChain(p.National)
+// Refusals: TooLarge, Malformed, BadSignature, DigestMismatch, and those of lists and heads. The error may be a *PartError.
+func Verify(signed []byte, store Store) (*Verified, error) { return open(signed, store, national.Read) }
+
+// Reopen is Verify for a manifest that this device has verified before. It skips the key proofs of the national lists, which are most
+// of the remaining work.
+func Reopen(signed []byte, store Store) (*Verified, error) {
+	return open(signed, store, national.ReadTrusted)
+}
+
+func open(signed []byte, store Store, readNational func([]byte) (*national.Document, error)) (*Verified, error) {
+	e, m, err := readManifest(signed)
 	if err != nil {
 		return nil, err
 	}
-	message := dsse.PAE(MediaType, e.Payload)
-	signer, listed := n.Province(p.Signer)
-	if !listed || !slices.ContainsFunc(signer.HeadKeys, func(k national.Key) bool { return k.Key.Verify(message, e.Signature) }) {
-		return nil, trust.Refuse(trust.BadSignature, "offline pack: no head key of %.20q signed it", p.Signer)
-	}
-	if signer.InCompromisedSession() {
-		return nil, trust.Refuse(trust.BadSignature, "offline pack: the head keys of %s are compromised", p.Signer)
-	}
-	v := &Verified{signer: p.Signer, issued: p.Issued, chain: chain, status: statuses{}}
-	if v.view, err = p.view(n); err != nil {
-		return nil, err
-	}
-	for _, part := range p.Provinces {
-		if v.status[part.Code], err = readStatus(&part, v.view.Provinces[part.Code]); err != nil {
-			return nil, fmt.Errorf("reading the sets of %s: %w", part.Code, err)
+	v := &Verified{manifest: m, store: store, held: map[trust.Province]*province{}}
+	for _, ref := range m.National {
+		if err := v.addNational(ref, readNational); err != nil {
+			return nil, err
 		}
 	}
+	message := dsse.PAE(MediaType, e.Payload)
+	signer, listed := v.national.Province(m.Signer)
+	if !listed || !slices.ContainsFunc(signer.HeadKeys, func(k national.Key) bool { return k.Key.Verify(message, e.Signature) }) {
+		return nil, trust.Refuse(trust.BadSignature, "offline pack: no head key of %.20q signed it", m.Signer)
+	}
+	if signer.InCompromisedSession() {
+		return nil, trust.Refuse(trust.BadSignature, "offline pack: the head keys of %s are compromised", m.Signer)
+	}
+	for i, p := range m.Provinces {
+		entry, listed := v.national.Province(p.Code)
+		if !listed || i > 0 && p.Code <= m.Provinces[i-1].Code {
+			return nil, trust.Refuse(trust.Malformed, "offline pack: province %.20q is unknown or out of order", p.Code)
+		}
+		if err := v.addProvince(&m.Provinces[i], entry); err != nil {
+			return nil, fmt.Errorf("checking %s: %w", p.Code, err)
+		}
+	}
+	v.view.Store(v.newView())
 	return v, nil
 }
 
-func verifyChain(envelopes [][]byte) (last *national.Document, digests []trust.Digest, _ error) {
-	for _, raw := range envelopes {
-		d, err := national.Read(raw)
-		if err != nil {
-			return nil, nil, err
-		}
-		if last == nil {
-			err = d.CheckPinned(d.Digest)
-		} else {
-			err = d.CheckFollows(last)
-		}
-		if err != nil {
-			return nil, nil, err
-		}
-		last, digests = d, append(digests, d.Digest)
+func (v *Verified) addNational(ref Ref, readNational func([]byte) (*national.Document, error)) error {
+	d, err := load(v.store, ref, readNational)
+	if err != nil {
+		return err
 	}
-	return last, digests, nil
+	if v.national == nil {
+		err = d.CheckPinned(d.Digest)
+	} else {
+		err = d.CheckFollows(v.national)
+	}
+	v.national, v.chain = d, append(v.chain, d.Digest)
+	return err
 }
 
-// view verifies the heads and trust lists. Provinces outside the pack are members without data.
-func (p *Pack) view(n *national.Document) (*registry.View, error) {
-	provinces := map[trust.Province]*registry.Province{}
-	for i, entry := range n.Provinces {
-		provinces[entry.Code] = &registry.Province{Code: entry.Code, Entry: &n.Provinces[i]}
-	}
-	for i, part := range p.Provinces {
-		if provinces[part.Code] == nil || i > 0 && part.Code <= p.Provinces[i-1].Code {
-			return nil, trust.Refuse(trust.Malformed, "offline pack: province %.20q is unknown or out of order", part.Code)
-		}
-		if err := part.fill(provinces[part.Code], n, p.Issued); err != nil {
-			return nil, fmt.Errorf("checking %s: %w", part.Code, err)
-		}
-	}
-	return registry.New(registry.View{National: n, Contested: p.Contested, Provinces: provinces, Newest: p.Issued}), nil
-}
-
-func (p *Province) fill(into *registry.Province, n *national.Document, issued trust.Time) error {
+func (v *Verified) addProvince(p *Province, entry *national.Province) error {
 	h, err := head.Read(p.Head)
 	if err != nil {
 		return err
 	}
-	l, err := list.Read(p.List)
+	if err := CheckHead(h, entry, v.national.Policy, v.manifest.Issued); err != nil {
+		return err
+	}
+	x, err := v.indexOf(p.List, entry)
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(CheckHead(h, into.Entry, n.Policy, issued), l.CheckSigned(into.Entry)); err != nil {
-		return err
+	if x.Summary.Digest != h.TrustList.Digest {
+		return trust.Refuse(trust.DigestMismatch, "trust list %s, but the head pins %s", x.Summary.Digest.Short(), h.TrustList.Digest.Short())
 	}
-	if l.Digest != h.TrustList.Digest {
-		return trust.Refuse(trust.DigestMismatch, "trust list %s, but the head pins %s", l.Digest.Short(), h.TrustList.Digest.Short())
-	}
-	into.Head, into.List = h, list.Evaluate(l, into.Entry, n.Roots).Held()
-	into.Log = registry.LogInfo{Generation: h.Log.Generation, Size: h.Log.Size, Root: h.Log.Root, HistoryFrom: issued} // sets have no history
-	if p.Equivocating {
-		into.Equivocation = &registry.Evidence{Why: "stated by the signer of the offline pack"}
-	}
+	v.held[p.Code] = &province{Province: p, head: h, index: x}
 	return nil
+}
+
+// newView returns a view that has read no trust list yet. Provinces outside the pack are members without data.
+func (v *Verified) newView() *registry.View {
+	n, issued, provinces := v.national, v.manifest.Issued, map[trust.Province]*registry.Province{}
+	for i := range n.Provinces {
+		into := &registry.Province{Code: n.Provinces[i].Code, Entry: &n.Provinces[i]}
+		provinces[into.Code] = into
+		p := v.held[into.Code]
+		if p == nil {
+			continue
+		}
+		into.Head, into.List = p.head, v.hold(p)
+		log := p.head.Log
+		into.Log = registry.LogInfo{Generation: log.Generation, Size: log.Size, Root: log.Root, HistoryFrom: issued} // sets have no history
+		if p.Equivocating {
+			into.Equivocation = &registry.Evidence{Why: "stated by the signer of the offline pack"}
+		}
+	}
+	return registry.New(registry.View{National: n, Contested: v.manifest.Contested, Provinces: provinces, Newest: issued})
 }
 
 // CheckHead checks that a pack of the given time may carry h. A head that a node adopted earlier fails if its key or session has ended.
@@ -130,7 +145,16 @@ func CheckHead(h *head.Document, entry *national.Province, policy national.Polic
 }
 
 // View returns the verified lists and heads.
-func (v *Verified) View() *registry.View { return v.view }
+func (v *Verified) View() *registry.View { return v.view.Load() }
+
+// Uses returns the names of the pack's parts and indexes. Its store may drop all others.
+func (v *Verified) Uses() []trust.Digest {
+	names := namesOf(v.manifest.Parts())
+	for _, p := range v.manifest.Provinces {
+		names = append(names, v.held[p.Code].index.Name)
+	}
+	return names
+}
 
 // Continues reports whether n is in the pack's chain of national lists.
 func (v *Verified) Continues(n *national.Document) bool { return slices.Contains(v.chain, n.Digest) }
@@ -138,17 +162,18 @@ func (v *Verified) Continues(n *national.Document) bool { return slices.Contains
 // CheckFollows checks that v may replace prev. Refusals: NotPinned (another federation or signer, or an older national list) and
 // Rollback.
 func (v *Verified) CheckFollows(prev *Verified) error {
-	if v.signer != prev.signer || !v.Continues(prev.view.National) {
-		return trust.Refuse(trust.NotPinned, "offline pack: want one from %s that continues national list %d", prev.signer, prev.view.National.Sequence)
+	now, before := &v.manifest, &prev.manifest
+	if now.Signer != before.Signer || !v.Continues(prev.national) {
+		return trust.Refuse(trust.NotPinned, "offline pack: want one from %s that continues national list %d", before.Signer, prev.national.Sequence)
 	}
-	if v.issued < prev.issued {
-		return trust.Refuse(trust.Rollback, "offline pack of %s after one of %s", v.issued, prev.issued)
+	if now.Issued < before.Issued {
+		return trust.Refuse(trust.Rollback, "offline pack of %s after one of %s", now.Issued, before.Issued)
 	}
-	for code := range v.status {
-		if prev.status[code] == nil || v.view.Provinces[code].Entry.InCompromisedSession() { // Verify accepts only the pinned head
+	for code, p := range v.held {
+		if entry, _ := v.national.Province(code); prev.held[code] == nil || entry.InCompromisedSession() { // Verify accepts only the pinned head
 			continue
 		}
-		if h, old := v.view.Provinces[code].Head, prev.view.Provinces[code].Head; h.Session == old.Session && h.Sequence < old.Sequence {
+		if h, old := p.head, prev.held[code].head; h.Session == old.Session && h.Sequence < old.Sequence {
 			return trust.Refuse(trust.Rollback, "offline pack: head %d of %s after head %d", h.Sequence, code, old.Sequence)
 		}
 	}

@@ -42,9 +42,17 @@ func whyNotChained(pool *certs.Pool, c *certs.Certificate, err error) string {
 // treat them like e.Refused.
 func (e *Evaluated) Revoked(n *national.Document, now trust.Time) (revoked []RefusedAnchor) {
 	for _, a := range e.Anchors {
-		if r, ok := trust.AsRefusal(n.CheckNotRevoked(a.PathAt(n, min(now, a.Certificate.NotAfter), false), math.MaxInt64)); ok {
-			revoked = append(revoked, RefusedAnchor{ID: a.ID, Code: r.Code, Detail: r.Detail, Certificate: a.Certificate, Entry: &a.Anchor})
+		if r := a.revoked(n, now); r != nil {
+			revoked = append(revoked, *r)
 		}
 	}
 	return revoked
+}
+
+func (a *Anchored) revoked(n *national.Document, now trust.Time) *RefusedAnchor {
+	r, ok := trust.AsRefusal(n.CheckNotRevoked(a.PathAt(n, min(now, a.Certificate.NotAfter), false), math.MaxInt64))
+	if !ok {
+		return nil
+	}
+	return &RefusedAnchor{ID: a.ID, Code: r.Code, Detail: r.Detail, Certificate: a.Certificate, Entry: &a.Anchor}
 }

@@ -36,6 +36,9 @@ func (l *List) check() error {
 	if err := checkSet("completeTypes", l.CompleteTypes, MaxCredentialTypes, national.ValidType); err != nil {
 		return err
 	}
+	if err := checkSet("openedTypes", l.OpenedTypes, MaxCredentialTypes, national.ValidType); err != nil {
+		return err
+	}
 	if len(l.Anchors) > MaxAnchors {
 		return trust.BadField("anchors", "%d, want at most %d", len(l.Anchors), MaxAnchors)
 	}

@@ -3,8 +3,10 @@ package list
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/encoding/crladdress"
 )
 
@@ -32,4 +34,40 @@ func (a *Anchor) checkCRLs(all map[string]bool) error {
 		}
 	}
 	return nil
+}
+
+// CRLPoints returns the distribution points of an anchor with addresses: those that its certificate names. An address decides only what
+// the certificate leaves open, by naming no point or only a base above the address.
+func (a *Anchored) CRLPoints() []crladdress.Point { return a.crlPoints(a.Certificate) }
+
+func (a *Anchor) crlPoints(c *certs.Certificate) []crladdress.Point {
+	points := c.CRLPoints()
+	if len(points) == 0 {
+		return []crladdress.Point{PointOf(a.CRLs[0])}
+	}
+	for _, named := range c.CRLAddresses() {
+		base, err := crladdress.Parse(named)
+		for _, address := range a.CRLs {
+			entry, _ := crladdress.Parse(address)
+			if _, below := base.Below(entry.DN); err == nil && below {
+				return []crladdress.Point{entry.Point()}
+			}
+		}
+	}
+	return points
+}
+
+// JoinPoints returns one name for a set of points.
+func JoinPoints(points []crladdress.Point) crladdress.Point {
+	var names []string
+	for _, p := range slices.Compact(slices.Sorted(slices.Values(points))) {
+		names = append(names, string(p))
+	}
+	return crladdress.Point(strings.Join(names, "\x00\x00"))
+}
+
+// PointOf returns the point of an address that a trust list names. Reading the list has validated it.
+func PointOf(address string) crladdress.Point {
+	a, _ := crladdress.Parse(address)
+	return a.Point()
 }

@@ -15,6 +15,9 @@ type Evaluated struct {
 	*Document
 	Anchors []*Anchored     // the anchors that count, in list order
 	Refused []RefusedAnchor // the other anchors, in list order
+
+	roots  []*certs.Certificate
+	pinned bool
 }
 
 // A RefusedAnchor says why one anchor does not count.
@@ -34,9 +37,10 @@ type Anchored struct {
 	Certificate *certs.Certificate
 	Path        []*certs.Certificate // the certificate first, a national root last; the certificate alone when pinned
 
-	pool     *certs.Pool // frozen; nil when pinned
-	pinned   bool
-	subjects map[string]bool
+	pool       *certs.Pool // frozen; see poolOf
+	pinned     bool
+	unverified bool // see Survey; such an anchor never leaves this package
+	subjects   map[string]bool
 }
 
 // domesticFormats may be issued by GB/T 2260 provinces only, not by partners.
@@ -60,11 +64,12 @@ const maxRenewals = 64
 //   - NotChained if the province is chained and no path leads through the list's CA certificates to a national root;
 //   - TooCostly if the list's work budget is exhausted before a path is found.
 func Evaluate(d *Document, entry *national.Province, roots []*certs.Certificate) *Evaluated {
-	return evaluate(d, entry, roots, budget.New(evaluateWork, nil))
+	return evaluate(d, entry, roots, budget.New(evaluateWork, nil), false)
 }
 
-func evaluate(d *Document, entry *national.Province, roots []*certs.Certificate, work *budget.Budget) *Evaluated {
-	e := &Evaluated{Document: d}
+// evaluate leaves signatures open where it can if lazily is set.
+func evaluate(d *Document, entry *national.Province, roots []*certs.Certificate, work *budget.Budget, lazily bool) *Evaluated {
+	e := &Evaluated{Document: d, roots: roots, pinned: entry.Anchoring == national.Pinned}
 	parsed := make([]*certs.Certificate, len(d.List.Anchors))
 	why := make([]error, len(d.List.Anchors))
 	var between []*certs.Certificate // possible intermediates
@@ -76,7 +81,10 @@ func evaluate(d *Document, entry *national.Province, roots []*certs.Certificate,
 			between = append(between, c)
 		}
 	}
-	pool := certs.NewPool(roots, between)
+	pool, seen := certs.NewPool(roots, between), witnesses{}
+	if lazily && !e.pinned {
+		seen = newWitnesses(parsed, roots, between, work)
+	}
 	for i := range d.List.Anchors {
 		a := &d.List.Anchors[i]
 		if why[i] != nil {
@@ -88,9 +96,8 @@ func evaluate(d *Document, entry *national.Province, roots []*certs.Certificate,
 			e.refuse(a, parsed[i], refusal.Code, refusal.Detail)
 			continue
 		}
-		path := []*certs.Certificate{parsed[i]}
-		pinned := entry.Anchoring == national.Pinned
-		if !pinned {
+		path, waits := []*certs.Certificate{parsed[i]}, seen.canWait(parsed[i])
+		if !e.pinned && !waits {
 			var err error
 			if path, err = pool.Path(parsed[i], certs.PathOptions{Issuer: true}, work); err != nil {
 				code := trust.NotChained
@@ -101,9 +108,11 @@ func evaluate(d *Document, entry *national.Province, roots []*certs.Certificate,
 				continue
 			}
 		}
-		e.Anchors = append(e.Anchors, anchored(a, entry.Code, path, pinned))
+		x := anchored(a, entry.Code, path, e.pinned)
+		x.unverified, e.Anchors = waits, append(e.Anchors, x)
+		seen.add(path)
 	}
-	e.buildPool(roots)
+	e.buildPool()
 	return e
 }
 
@@ -113,7 +122,9 @@ func (e *Evaluated) refuse(a *Anchor, c *certs.Certificate, code trust.RefusalCo
 
 func anchored(a *Anchor, province trust.Province, path []*certs.Certificate, pinned bool) *Anchored {
 	x := &Anchored{Anchor: *a, Province: province, Certificate: path[0], Path: path, pinned: pinned}
-	x.subjects = make(map[string]bool, len(a.Subjects))
+	if len(a.Subjects) > 0 {
+		x.subjects = make(map[string]bool, len(a.Subjects))
+	}
 	for _, s := range a.Subjects {
 		x.subjects[s] = true
 	}
@@ -162,6 +173,9 @@ func mayUse(entry *national.Province, c *certs.Certificate) bool {
 // Pinned reports whether a list vouches for the anchor's own certificate, and no CA does: it is a partner's, or a single signer among
 // the national roots. The list then decides what it may sign, whatever its usages say.
 func (a *Anchored) Pinned() bool { return a.pinned || len(a.Path) == 1 && !a.Certificate.CA }
+
+// Vouches reports whether a is a CA that covers end entities.
+func (a *Anchored) Vouches() bool { return a.Certificate.CA && len(a.Subjects) > 0 }
 
 // SpeaksFor reports whether the anchor covers the end-entity certificate leaf. It does if it is that certificate, or if it is a CA
 // whose subjects contain the leaf's organization code or the SM3 of its subject name. SpeaksFor does not check that the CA issued the

@@ -1,7 +1,49 @@
 package list
 
-// For tests that count the work.
-var (
-	EvaluateWithin = evaluate
-	EvaluateWork   = evaluateWork
+import (
+	"slices"
+	"sort"
+
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
+
+// For tests that count the work.
+const EvaluateWork = evaluateWork
+
+func EvaluateWithin(d *Document, entry *national.Province, roots []*certs.Certificate, work *budget.Budget) *Evaluated {
+	return evaluate(d, entry, roots, work, false)
+}
+
+func SurveyWithin(d *Document, entry *national.Province, roots []*certs.Certificate, work *budget.Budget) Findings {
+	return evaluate(d, entry, roots, work, true).findings(entry)
+}
+
+// Unverified counts the signatures that h's findings leave open.
+func (h *Held) Unverified() (n int) {
+	for _, outcome := range h.table().Of {
+		if outcome == unverified {
+			n++
+		}
+	}
+	return n
+}
+
+// Cached counts the parsed anchors of h.
+func (h *Held) Cached() (n int) {
+	for at := range h.table().slots {
+		if h.opened.slots[at].Load() != nil {
+			n++
+		}
+	}
+	return n
+}
+
+// Collide gives the anchor at a position another term, as a collision of the hash would.
+func (h *Held) Collide(at int, t Term) {
+	x := &h.table().index
+	t |= Term(at)
+	i := sort.Search(len(x.terms)/termSize, func(i int) bool { return x.term(i) >= t })
+	x.terms = slices.Insert(slices.Clone(x.terms), i*termSize, order.AppendUint64(nil, uint64(t))...)
+}

@@ -14,8 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-func reading(raw []byte) func() (*list.Document, error) {
-	return func() (*list.Document, error) { return list.Read(raw) }
+func reading(raw []byte) list.Source {
+	return list.Source{Read: func() ([]byte, error) { return raw, nil }}
 }
 
 // sameAs compares an evaluated list with one restored from its findings.

@@ -2,98 +2,223 @@ package list
 
 import (
 	"fmt"
+	"io"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"weak"
 
-	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
-	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// A Held is an adopted trust list with its summary and findings. The list itself is loaded on first use. It is safe for concurrent use.
+// A Held is an adopted trust list with its summary and findings. It parses an anchor when a Selection yields it, and keeps it in a Cache
+// (docs/decisions/0114). It is safe for concurrent use.
 type Held struct {
 	Summary
 	Findings
 
-	read      func() (*Document, error)
-	roots     []*certs.Certificate
-	once      sync.Once
-	evaluated *Evaluated
-	damage    atomic.Pointer[error]
-	toMend    atomic.Pointer[mending]
+	source  Source
+	roots   []*certs.Certificate
+	damage  atomic.Pointer[error]
+	watcher atomic.Pointer[chan<- struct{}]
+
+	// Each part is loaded on first use.
+	opening, chaining, resting sync.Once
+	opened                     *table
+	cas                        atomic.Pointer[authorities]
+	rest                       atomic.Pointer[List]
+	text                       func() (io.ReaderAt, error) // the payload
+
+	mu    sync.Mutex // held while the whole list is loaded
+	whole weak.Pointer[Evaluated]
+	fixed *Evaluated // set by Evaluated.Held
+
+	reports
 }
 
-// A mending is the result of ToMend under one national list in one hour. Time matters only when a CA's renewal starts or ends.
-type mending struct {
-	national trust.Digest
-	hour     trust.Time
-	anchors  []RefusedAnchor
+// A Source says where a Held finds its list.
+type Source struct {
+	// Read returns the envelope. It is called when the first anchor is needed, and by Raw and Evaluated.
+	Read func() ([]byte, error)
+	// Keep stores the payload, from which anchors are parsed. If it is nil, the payload stays in memory as it is.
+	Keep func(payload []byte) io.ReaderAt
+	// Cache keeps the parsed anchors. If it is nil, they go to a cache of CacheBytes for the whole process.
+	Cache *Cache
 }
 
-// Hold returns a Held for a list that was evaluated earlier. read loads the list on demand and is called at most once. roots are the
+// Hold returns a Held for a list that was evaluated earlier. It reads nothing. s and f must come from a trusted source. roots are the
 // national roots that the findings are based on.
-func Hold(read func() (*Document, error), s *Summary, f *Findings, roots []*certs.Certificate) *Held {
-	return &Held{Summary: *s, Findings: *f, read: read, roots: roots}
-}
-
-// Held returns e as a Held that is already loaded.
-func (e *Evaluated) Held() *Held {
-	h := &Held{Summary: *e.Summary(), evaluated: e}
-	h.Counting, h.Findings.Refused = uint64(len(e.Anchors)), uint64(len(e.Refused))
-	h.once.Do(func() {})
+func Hold(from Source, s *Summary, f *Findings, roots []*certs.Certificate) *Held {
+	if from.Cache == nil {
+		from.Cache = shared
+	}
+	h := &Held{Summary: *s, Findings: *f, source: from, roots: roots}
+	h.text = sync.OnceValues(h.payload)
 	return h
 }
 
-// Evaluated returns the list with its anchors. The first call loads them, at about 50 µs each, and concurrent calls wait. If loading
-// fails, the result has no anchors (see Damage).
-func (h *Held) Evaluated() *Evaluated {
-	h.once.Do(func() {
-		d, err := h.read()
-		if err == nil && d.Digest != h.Digest {
-			err = fmt.Errorf("it has digest %s, want %s", d.Digest.Short(), h.Digest.Short())
+// Held returns e as a Held whose anchors all stay in memory.
+func (e *Evaluated) Held() *Held {
+	o, parsed := e.outcomes()
+	f := Findings{Version: FindingsVersion, Counting: uint64(len(e.Anchors)), Refused: uint64(len(e.Refused))}
+	f.Outcomes = appendIndex(o.encode(), &e.List, parsed, make([]strictjson.Span, len(parsed)), nil)
+	h := Hold(Source{Read: func() ([]byte, error) { return e.Raw, nil }}, e.Summary(), &f, e.roots)
+	h.fixed = e
+	h.resting.Do(func() { h.rest.Store(&e.List) })
+	if t := h.table(); t != nil {
+		for at, x := range e.items() {
+			t.slots[at].Store(x)
 		}
-		if err == nil {
-			h.evaluated, err = h.restore(d, h.roots)
-		}
-		if err != nil {
-			err = fmt.Errorf("loading the stored trust list %d of %s: %w", h.Number, h.Province, err)
-			h.damage.Store(&err)
-			h.evaluated = &Evaluated{Document: &Document{List: List{Province: h.Province, Session: h.Session, Number: h.Number}, Digest: h.Digest}}
-		}
-	})
-	return h.evaluated
+		h.chaining.Do(func() {
+			cas, err := t.authorities(e.roots, func(at uint32) (*certs.Certificate, error) { return parsed[at], nil })
+			h.note(err)
+			h.cas.Store(cas)
+		})
+	}
+	return h
 }
 
-// ToMend returns the anchors that the province's operator must correct or withdraw: those that are refused, and those that
-// Evaluated.Revoked names under n, which may be nil. It omits withdrawn anchors, because no list can remove them. The result is cached
-// and must not be modified.
-func (h *Held) ToMend(n *national.Document, now trust.Time) []RefusedAnchor {
-	if n == nil || h.Refused == 0 && len(n.RevokedCertificates) == 0 {
+// Rest returns the list, possibly without its anchors. The caller must not modify it.
+func (h *Held) Rest() *List {
+	h.resting.Do(func() {
+		l := &List{Province: h.Province, Session: h.Session, Number: h.Number}
+		if t := h.table(); t != nil {
+			h.note(strictjson.Unmarshal(t.rest, l))
+		}
+		h.rest.Store(l)
+		h.loaded()
+	})
+	return h.rest.Load()
+}
+
+// Part returns the list with the anchors of one authority, whether they count or not. That suffices to verify its status batches.
+func (h *Held) Part(authority string) *List {
+	l := *h.Rest()
+	l.Anchors = nil
+	for a := range h.Select(ByAuthority(authority)).Entries() {
+		if a.Authority == authority {
+			l.Anchors = append(l.Anchors, *a)
+		}
+	}
+	return &l
+}
+
+// CAs returns the distinct CA certificates in the paths of the anchors that count, in order of appearance, and then those of the other
+// anchors. The caller must not modify them.
+func (h *Held) CAs() []*certs.Certificate { return h.authorities().all }
+
+// MayHaveCA returns false if none of CAs has this name. It loads nothing. h may be nil.
+func (h *Held) MayHaveCA(name certs.Name) bool {
+	t := h.table()
+	if t == nil {
+		return false
+	}
+	_, found := slices.BinarySearch(t.Names, ByName(name))
+	return found
+}
+
+// Evaluated returns the whole list, which takes about 70 µs and 7 KB for each anchor. It is kept only while a caller refers to it, so
+// nothing that runs for each request or in a loop may call this. If loading fails, the result has no anchors (see Damage).
+func (h *Held) Evaluated() *Evaluated {
+	if h.fixed != nil {
+		return h.fixed
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	e := h.whole.Value()
+	if e == nil {
+		e = h.restoreAll()
+		h.whole = weak.Make(e)
+	}
+	if h.Damage() != nil {
+		return &Evaluated{Document: &Document{List: List{Province: h.Province, Session: h.Session, Number: h.Number}, Digest: h.Digest}}
+	}
+	return e
+}
+
+func (h *Held) restoreAll() *Evaluated {
+	t := h.table()
+	if t == nil {
 		return nil
 	}
-	hour := now / 3600
-	if m := h.toMend.Load(); m != nil && m.national == n.Digest && m.hour == hour {
-		return m.anchors
+	d, err := Read(h.Raw())
+	if err == nil && (d.Digest != h.Digest || len(d.List.Anchors) != len(t.Of)) {
+		err = fmt.Errorf("it has digest %s and %d anchors, want %s and %d", d.Digest.Short(), len(d.List.Anchors), h.Digest.Short(), len(t.Of))
 	}
-	e := h.Evaluated()
-	withdrawn := map[string]bool{}
-	for _, a := range e.List.Anchors {
-		withdrawn[a.ID] = a.Status == Withdrawn
+	if h.note(err); err != nil {
+		return nil
 	}
-	anchors := slices.DeleteFunc(slices.Concat(e.Refused, e.Revoked(n, now)), func(r RefusedAnchor) bool { return withdrawn[r.ID] })
-	h.toMend.Store(&mending{n.Digest, hour, anchors})
-	return anchors
+	e := &Evaluated{Document: d, roots: h.roots, pinned: t.Pinned}
+	for at := range d.List.Anchors {
+		if x := h.restore(uint32(at), &d.List.Anchors[at]); x.anchored != nil {
+			e.Anchors = append(e.Anchors, x.anchored)
+		} else if x.refused != nil {
+			e.Refused = append(e.Refused, *x.refused)
+		}
+	}
+	return e
 }
 
-// Raw returns the envelope as transmitted, or nil if the list cannot be loaded.
-func (h *Held) Raw() []byte { return h.Evaluated().Raw }
+// Raw reads the envelope as transmitted, and does not keep it. It returns nil if that fails.
+func (h *Held) Raw() []byte {
+	raw, err := h.source.Read()
+	if h.note(err); err != nil {
+		return nil
+	}
+	return raw
+}
 
-// Damage returns the error from loading the list, or nil before the first load. The list was parsed before adoption, so an error means
-// corrupt memory or disk. A damaged list does not count.
+// note records the first error of loading. err may be nil.
+func (h *Held) note(err error) {
+	if err != nil {
+		h.damage.CompareAndSwap(nil, new(fmt.Errorf("loading the stored trust list %d of %s: %w", h.Number, h.Province, err)))
+	}
+}
+
+// Damage returns the first error from loading a part of the list, or nil. The list was parsed before adoption, so an error means corrupt
+// memory or disk. A damaged list does not count, and yields no further anchor.
 func (h *Held) Damage() error {
 	if err := h.damage.Load(); err != nil {
 		return *err
 	}
 	return nil
+}
+
+// Keys returns the SM2 keys of the certificates and status signers that are in memory. Some may be nil or repeated.
+func (h *Held) Keys() (keys []*sm2sig.PublicKey) {
+	if l := h.rest.Load(); l != nil {
+		keys = (&List{OperatorStatusKeys: l.OperatorStatusKeys}).StatusSigners()
+	}
+	cas := h.cas.Load()
+	if cas == nil { // no anchor is loaded before them
+		return keys
+	}
+	for _, c := range cas.all {
+		keys = append(keys, c.SM2Key())
+	}
+	for at := range h.opened.slots {
+		if x := h.opened.slots[at].Load(); x != nil {
+			if x.anchored != nil {
+				keys = append(keys, x.anchored.Certificate.SM2Key())
+			}
+			for _, k := range x.entry.StatusKeys {
+				keys = append(keys, k.Key)
+			}
+		}
+	}
+	return keys
+}
+
+// Watch makes h send to more, without blocking, whenever Keys may have grown. It replaces an earlier channel.
+func (h *Held) Watch(more chan<- struct{}) { h.watcher.Store(&more) }
+
+func (h *Held) loaded() {
+	if more := h.watcher.Load(); more != nil {
+		select {
+		case *more <- struct{}{}:
+		default: // already notified
+		}
+	}
 }

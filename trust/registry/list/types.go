@@ -40,6 +40,8 @@ type List struct {
 	// CompleteTypes are the credential types of which the province has listed all issuers among its own authorities. A credential of such
 	// a type from an unlisted one is invalid (docs/explain/unlisted.md).
 	CompleteTypes []string `json:"completeTypes,omitzero"`
+	// OpenedTypes are the sensitive types to which the province applies its general settings all the same (see registry.View.Closed).
+	OpenedTypes []string `json:"openedTypes,omitzero"`
 	// Counter has the fields that a counter sees at once, in ascending order of type. A type without an entry has none.
 	Counter []CounterFields `json:"counter,omitzero"`
 	// Codes are the shapes of the province's own codes, in ascending order of id. One whose start is not granted does not count.

@@ -66,6 +66,9 @@ func (l *List) check() ([]*certs.Certificate, error) {
 	if err := pattern.CheckOutside("outsideCodes", l.OutsideCodes); err != nil {
 		return nil, err
 	}
+	if err := l.Catalogue.check(); err != nil {
+		return nil, err
+	}
 	roots, err := l.parseRoots()
 	if err != nil {
 		return nil, err

@@ -9,13 +9,13 @@ import (
 )
 
 // Dangers describes the changes from old, which may be nil, to new that decide whose certificates count in all provinces: roots, and
-// revocations that appear, change or vanish; and those that decide who is sent live codes.
+// revocations that appear, change or vanish; those that decide who is sent live codes; and those that close or rename a credential type.
 // Diff has them too, among all others. The roots come last, next to the signer's prompt.
 func Dangers(old, new *Document) (lines []phrase.Text) {
 	if old == nil {
 		old = &Document{}
 	}
-	lines = codeDangers(old, new)
+	lines = append(catalogueDangers(old.Catalogue, new.Catalogue), codeDangers(old, new)...)
 	for _, crl := range old.RevokedCertificates {
 		for _, was := range crl.Entries {
 			if is, listed := new.revoked[certs.NameOf(crl.Issuer)][was.Serial]; !listed || is.Worse(was) != is {

@@ -32,6 +32,7 @@ func Diff(old, new *List) []phrase.Text {
 	c.value("policy skew (s)", old.Policy.Skew, new.Policy.Skew)
 	c.value("policy format version", old.Policy.FormatVersion, new.Policy.FormatVersion)
 	c.add(phrase.SetChanges("code of a ministry", pattern.Lines(old.OutsideCodes), pattern.Lines(new.OutsideCodes))...)
+	c.catalogue(old.Catalogue, new.Catalogue)
 	c.provinces(old.Provinces, new.Provinces)
 	return c.lines
 }

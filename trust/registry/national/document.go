@@ -23,6 +23,7 @@ type Document struct {
 	envelope  *dsse.Envelope
 	provinces map[trust.Province]*Province
 	revoked   revocations
+	typeNames map[string]int // see Catalogue.indexNames
 }
 
 // Read parses and validates an enveloped list, including its key proofs. It copies raw. It does not verify the envelope's signatures,
@@ -68,6 +69,7 @@ func readPayload(payload []byte) (*Document, error) {
 		return nil, checked(err, d)
 	}
 	d.Roots, d.revoked = roots, indexRevocations(d.RevokedCertificates)
+	d.typeNames = d.Catalogue.indexNames()
 	d.provinces = make(map[trust.Province]*Province, len(d.Provinces))
 	for i := range d.Provinces {
 		d.provinces[d.Provinces[i].Code] = &d.Provinces[i]

@@ -32,6 +32,8 @@ type List struct {
 	RevokedCertificates []RootCRL `json:"revokedCertificates,omitzero"` // what the roots have revoked
 
 	OutsideCodes []pattern.Outside `json:"outsideCodes,omitzero"` // codes of ministries that have not joined, in ascending order of id
+
+	Catalogue Catalogue `json:"catalogue,omitzero"` // the names of credential types
 }
 
 // Role determines which documents a key may sign.

@@ -82,6 +82,7 @@ type Record struct {
 	Issuer     string         `json:"issuer"`    // its name in the trust list
 	Type       string         `json:"type,omitzero"`
 	TypeName   string         `json:"typeName,omitzero"`
+	TypeNameEN string         `json:"typeNameEn,omitzero"`
 	Credential trust.Digest   `json:"credential"` // as in a verdict and a receipt; whoever has the credential can find its records
 	Result     verdict.Result `json:"result"`
 }
@@ -93,6 +94,7 @@ func RecordOf(v *verdict.Verdict) *Record {
 	}
 	return &Record{
 		Time: v.EvaluatedAt, Province: v.Issuer.Province, Authority: v.Issuer.Authority, Issuer: v.Issuer.Name,
-		Type: v.Credential.Type, TypeName: v.Credential.TypeName, Credential: v.Credential.Digest, Result: v.Result,
+		Type: v.Credential.Type, TypeName: v.Credential.TypeName, TypeNameEN: v.Credential.TypeNameEN,
+		Credential: v.Credential.Digest, Result: v.Result,
 	}
 }

@@ -39,7 +39,7 @@ type Receipt struct {
 	Result      verdict.Result   `json:"result"`
 	Reasons     []verdict.Code   `json:"reasons,omitzero"`
 	Credential  trust.Digest     `json:"credential,omitzero"` // absent if nothing was read
-	Type        string           `json:"type,omitzero"`       // the name that the issuer signed
+	Type        string           `json:"type,omitzero"`       // its name in the verdict; absent without an issuer
 	IssuedIn    trust.Province   `json:"issuedIn,omitzero"`
 	Issuer      string           `json:"issuer,omitzero"` // its name in the trust list
 	Home        *Home            `json:"home,omitzero"`   // present if the result rests on the answer of the province IssuedIn
@@ -75,10 +75,13 @@ func New(province trust.Province, node string, v *verdict.Verdict) Receipt {
 		}
 	}
 	if v.Credential != nil {
-		r.Credential, r.Type = v.Credential.Digest, v.Credential.TypeName
+		r.Credential = v.Credential.Digest
 	}
 	if v.Issuer != nil {
 		r.IssuedIn, r.Issuer = v.Issuer.Province, v.Issuer.Name
+	}
+	if v.Issuer != nil && v.Credential != nil {
+		r.Type = v.Credential.TypeName
 	}
 	if v.Home != nil {
 		r.IssuedIn, r.Home = v.Home.Province, homeOf(v.Home)

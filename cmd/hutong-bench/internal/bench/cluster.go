@@ -88,13 +88,16 @@ type cluster struct {
 }
 
 // withCluster calls use with a ready cluster whose nodes are processes of binary.
-func withCluster(ctx context.Context, binary string, signers int, use func(*cluster) error) error {
+func withCluster(ctx context.Context, binary string, signers int, use func(*cluster) error, configure ...func(*config.Config)) error {
 	plan := nodetest.ClusterPlan{Province: sample.Code, Nodes: clusterNodes, TLS: true, Authorities: grants("issuer-", signers+1)}
 	plan.Authorities[signers].Operated = true
 	plan.Configure = func(cfg *config.Config) {
 		cfg.Cluster.Heartbeat, cfg.Federation.Exchange = config.Duration(time.Second), config.Duration(10*time.Second)
 		cfg.Disk, cfg.Log.Level = config.Disk{}, "warn"
 		cfg.API.StatusLists = hostileLists + "/v1/status-lists"
+		for _, change := range configure {
+			change(cfg)
+		}
 	}
 	return withFederation(ctx, nodetest.Plan{Binary: binary, Clusters: []nodetest.ClusterPlan{plan}}, func(f *nodetest.Federation) error {
 		all := f.Provinces[sample.Code].Authorities

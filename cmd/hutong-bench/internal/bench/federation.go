@@ -82,8 +82,9 @@ func Federation(ctx context.Context, o FederationOptions) (*FederationReport, er
 		if err != nil {
 			return nil, fmt.Errorf("measuring propagation over %d provinces: %w", n, err)
 		}
-		o.Progress(fmt.Sprintf("%d provinces: everywhere after %.0f ms (p99 %.0f) idle, %.0f ms (p99 %.0f) with %.0f events per second; wire × %.2f",
-			s.Provinces, s.IdleP50, s.IdleP99, s.LoadedP50, s.LoadedP99, s.Loaded, s.wire()))
+		o.Progress(fmt.Sprintf("%d provinces: everywhere after %.0f ms (p99 %.0f) idle, %.0f ms (p99 %.0f) with %.0f events per second; wire × %.2f; "+
+			"a national list after %.0f ms",
+			s.Provinces, s.IdleP50, s.IdleP99, s.LoadedP50, s.LoadedP99, s.Loaded, s.wire(), s.National))
 		r.Spreads = append(r.Spreads, s)
 		r.Figures.Spread, r.Ratios.Wire = *s, s.wire()
 	}
@@ -172,6 +173,7 @@ func (r *FederationReport) Print(w io.Writer) {
 	line("  p99", "%.0f", func(s *Spread) float64 { return s.IdleP99 })
 	line(fmt.Sprintf("  at %d events per second nationwide, p50, ms", loadPerSecond), "%.0f", func(s *Spread) float64 { return s.LoadedP50 })
 	line("  p99", "%.0f", func(s *Spread) float64 { return s.LoadedP99 })
+	line("a national list from one node to all, slowest of 3, ms", "%.0f", func(s *Spread) float64 { return s.National })
 	line("events per second accepted under load", "%.0f", func(s *Spread) float64 { return s.Loaded })
 	line("bytes on the wire per event and receiver", "%.1f", func(s *Spread) float64 { return s.WirePerEvent })
 	line("  relative to the encoded event", "%.2f", (*Spread).wire)

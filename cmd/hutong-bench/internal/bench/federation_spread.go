@@ -49,6 +49,8 @@ type Spread struct {
 	LoadedP99 float64 `json:"everywhere_p99_ms_loaded"`
 	Loaded    float64 `json:"loaded_events_per_s"` // acknowledged nationwide during the loaded samples
 
+	National float64 `json:"national_list_everywhere_ms"` // from sending a list to one node until the last has it; the slowest of three
+
 	WirePerEvent    float64 `json:"wire_bytes_per_event"`    // sent under load, per event and receiver
 	EncodedPerEvent float64 `json:"encoded_bytes_per_event"` // in a leaf with 32 events
 
@@ -84,8 +86,27 @@ func measureSpread(ctx context.Context, n int, o FederationOptions) (*Spread, er
 		runtime.GC() // exclude the garbage of earlier federations
 		debug.FreeOSMemory()
 		s.RSS, s.Goroutines = mib(ownMemory().resident/int64(n)), round(float64(runtime.NumGoroutine())/float64(n), 1)
-		return nil
+		o.Progress(fmt.Sprintf("%d provinces, national lists", n))
+		return s.publishNational(ctx, f)
 	})
+}
+
+// publishNational sends three national lists, each to one province, and follows them to every node.
+func (s *Spread) publishNational(ctx context.Context, f *nodetest.Federation) error {
+	ctx, cancel := context.WithTimeout(ctx, syncWithin)
+	defer cancel()
+	for i := range 3 {
+		list, start := f.NextNational(nil), time.Now()
+		if err := f.Clusters[i%len(f.Clusters)].PublishNational(ctx, list.Raw); err != nil {
+			return err
+		}
+		if err := f.AwaitNational(ctx, list.Sequence); err != nil {
+			return err
+		}
+		s.National = max(s.National, float64(time.Since(start).Milliseconds()))
+		_ = localnet.Sleep(ctx, counterLag) // every province signs a head that names the list
+	}
+	return nil
 }
 
 // sampleAll revokes credentials one at a time, in each province in turn.

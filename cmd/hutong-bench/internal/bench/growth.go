@@ -120,12 +120,21 @@ func (s *fixture) costs(ctx context.Context, d time.Duration, verdicts ...*workl
 	return out, nil
 }
 
-// waitTables waits until all key tables that fit into the budget are built.
+// waitTables verifies codes until their issuers have as many key tables as fit into the budget.
 func (s *fixture) waitTables(ctx context.Context) error {
+	next := 0
 	return nodetest.Until(ctx, "the key tables are built", func() (bool, error) {
 		k := s.Known.Stats()
-		full := k.Bytes+sm2sig.TableSize > k.Budget && int64(k.Tables)*sm2sig.TableSize == k.Bytes
-		return k.Known > len(s.Issuers) && (k.Tables == k.Known || full), nil
+		if int64(k.Tables) >= min(int64(len(s.Issuers)), k.Budget/sm2sig.TableSize) {
+			return true, nil
+		}
+		for range 16 * len(s.Issuers) {
+			if err := s.verifyCode(s.good[next%len(s.good)]); err != nil {
+				return false, err
+			}
+			next++
+		}
+		return false, nil
 	})
 }
 
@@ -137,8 +146,8 @@ func (r *GrowthReport) measureIssuers(ctx context.Context, s *fixture, d time.Du
 	}
 	row := &IssuersRow{Issuers: len(s.Issuers), Cost: cost[0], Tables: s.Known.Stats().Tables}
 	r.Figures.Issuers = append(r.Figures.Issuers, row)
-	if keys := row.Issuers + 1; row.Tables < keys { // including the CA's key
-		s.Known.SetBudget(int64(keys) * sm2sig.TableSize)
+	if row.Tables < row.Issuers {
+		s.Known.SetBudget(int64(s.Known.Stats().Known) * sm2sig.TableSize)
 		if cost, err = s.costs(ctx, d, onAllCores(s.good, s.verifyCode)); err == nil {
 			row.AllTables = &cost[0]
 		}

@@ -5,13 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -50,7 +51,7 @@ type HostileRow struct {
 type hostileRun struct {
 	*cluster
 	leader   *client.Client
-	operator string  // access token
+	inbox    string  // the directory that the first node follows
 	idle     float64 // cores that the idle cluster uses
 	attacker *attacker
 	flooded  map[trust.Subject]bool
@@ -91,8 +92,11 @@ func Hostile(ctx context.Context, binary string, progress func(stage string)) (*
 			report.Rows = append(report.Rows, row)
 		}
 		return nil
-	})
+	}, followInbox)
 }
+
+// followInbox gives each node a directory for the data of the attacking province.
+func followInbox(cfg *config.Config) { cfg.Federation.Directory = "inbox-" + cfg.Node }
 
 // newHostileRun admits an attacking province with the given number of anchors.
 func newHostileRun(ctx context.Context, c *cluster, anchors int) (*hostileRun, error) {
@@ -102,8 +106,9 @@ func newHostileRun(ctx context.Context, c *cluster, anchors int) (*hostileRun, e
 		return nil, err
 	}
 	h.leader = leader.Client
-	h.operator, err = access.AddOperatorToken(leader.Config.API.Tokens, "operator")
-	return h, errors.Join(err, c.PublishNational(ctx))
+	first := c.own.Nodes[0]
+	h.inbox = filepath.Join(filepath.Dir(first.ConfigFile), first.Config.Federation.Directory)
+	return h, c.PublishNational(ctx)
 }
 
 // measure sends one input to measure its CPU time, and then several concurrently to measure the delay of other requests.

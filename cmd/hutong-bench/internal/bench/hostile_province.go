@@ -2,10 +2,12 @@ package bench
 
 import (
 	"context"
-	"sync/atomic"
+	"fmt"
+	"time"
 
+	"github.com/hutong-project/hutong/federation/files/filestest"
+	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/offline/bundle"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -20,13 +22,13 @@ const (
 	hostileBatches  = 4000 // new batches per head
 )
 
-// An attacker controls the keys of another admitted province. Its updates reach the cluster as bundles, which are processed like updates
-// from peers.
+// An attacker controls the keys of another admitted province. Its updates reach the cluster in a directory, and are checked like
+// updates from peers.
 type attacker struct {
 	*trusttest.Province
+	national   *national.Document
 	generation uint64
-	statement  []byte        // the compaction that started the generation
-	adopted    atomic.Uint64 // leaves of the generation that the cluster has
+	statements [][]byte // of its compactions
 	compacted  trust.Time
 	clock      trust.Time // starts days in the past, so that the events are old enough to be dropped
 }
@@ -40,6 +42,7 @@ func newAttacker(w *trusttest.World, anchors int) *attacker {
 		a.NewAnchors[i].StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 	}
 	w.NextNational(nil)
+	a.national = w.National()
 	return a
 }
 
@@ -88,32 +91,35 @@ func (a *attacker) compact() {
 	}
 	a.generation++
 	s.New = a.log()
-	a.adopted.Store(s.New.Size) // the cluster already has the remaining leaves
-	a.statement = must(s.Sign(a.ListKey()))
+	a.statements = append(a.statements, must(s.Sign(a.ListKey())))
 }
 
-// next signs a head and returns the bundle line for it.
-func (a *attacker) next() []byte {
+// next signs a head and returns it with all that it pins.
+func (a *attacker) next() filestest.Province {
 	a.clock++
-	signed, from := a.NextHead(a.clock, func(h *head.Head) { h.Log = a.log() }), a.adopted.Load()
-	return must((&bundle.Line{Update: &bundle.Update{
-		Province: hostileProvince, Head: signed.Raw, List: a.Lists[len(a.Lists)-1].Raw, Generation: a.generation,
-		From: from, Leaves: a.Leaves[from:], Compaction: a.statement, Last: true,
-	}}).Marshal())
+	return filestest.Province{
+		National: a.national, Head: a.NextHead(a.clock, func(h *head.Head) { h.Log = a.log() }),
+		List: a.Lists[len(a.Lists)-1].Raw, Leaves: a.Leaves, Statements: a.statements,
+	}
 }
 
-// foreign builds attacks that apply change to the attacker's province and import the resulting update.
+// foreign builds attacks that apply change to the attacker's province and put the result into the directory that one node follows.
 func foreign(change func(*attacker)) func(*hostileRun) attack {
 	return func(h *hostileRun) attack {
-		a := h.attacker
-		change(a)
-		line, size := a.next(), a.Tree.Size()
-		return attack{len(line), func(ctx context.Context) (string, error) {
-			if out, err := h.leader.Import(ctx, h.operator, line); err != nil || !out.Adopted {
-				return "nothing new", err
+		change(h.attacker)
+		p := h.attacker.next()
+		base := filestest.NewBase(p)
+		return attack{base.Size(), func(ctx context.Context) (string, error) {
+			if err := base.Write(h.inbox); err != nil {
+				return "", err
 			}
-			a.adopted.Store(max(a.adopted.Load(), size)) // concurrent imports can finish in either order
-			return "accepted", nil
+			return "accepted", localnet.Retry(ctx, "the attacker's head", time.Minute, func(ctx context.Context) error {
+				held, _, err := h.own.Nodes[0].ProvinceState(ctx, hostileProvince)
+				if err == nil && held.Sequence < p.Head.Sequence {
+					err = fmt.Errorf("the node has head %d, want %d", held.Sequence, p.Head.Sequence)
+				}
+				return err
+			})
 		}}
 	}
 }

@@ -4,8 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/trust/offline/bundle"
-	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/compaction"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -19,15 +17,15 @@ func TestAttackerSignsWhatIsAccepted(t *testing.T) {
 	for round := range 2 {
 		a.publish()
 		a.appendBatches(8)
-		u := must(bundle.Read(a.next())).Update
-		if h, err := head.Read(u.Head); err != nil || len(u.Leaves) != 8 || h.Log.Size != u.From+8 {
-			t.Errorf("round %d: the head covers %d batches, %v; want %d", round, h.Log.Size, err, u.From+8)
+		u := a.next()
+		if size := u.Head.Log.Size; size < 8 || size != uint64(len(u.Leaves)) {
+			t.Errorf("round %d: the head covers %d batches, want %d", round, size, len(u.Leaves))
 		}
 		if l, err := list.Read(u.List); err != nil || len(l.Anchors) != 12 {
 			t.Errorf("round %d: list.Read() = %v", round, err)
 		}
 		a.compact()
-		s, err := compaction.Read(must(bundle.Read(a.next())).Update.Compaction)
+		s, err := compaction.Read(a.next().Statements[round])
 		if err != nil || s.Leaves() == 0 {
 			t.Fatalf("round %d: compaction.Read() = %v, want a statement that drops something", round, err)
 		}
@@ -69,7 +67,7 @@ func TestClusterAcceptsReplicatedAttacks(t *testing.T) {
 			t.Errorf("waitsDuring() = %+v, want a measured revocation", waits)
 		}
 		return err
-	}); err != nil {
+	}, followInbox); err != nil {
 		t.Error(err)
 	}
 }

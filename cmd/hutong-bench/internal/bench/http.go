@@ -60,6 +60,11 @@ func (s *fixture) withServer(use func(*server) error) (err error) {
 	}()
 	h := &server{address: l.Addr().String(), batch: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: cores()}}}
 	defer h.batch.CloseIdleConnections()
+	return h.withClients(use)
+}
+
+// withClients connects the clients, calls use and disconnects them.
+func (h *server) withClients(use func(*server) error) error {
 	for range clients {
 		conn, err := net.Dial("tcp", h.address)
 		if err != nil {

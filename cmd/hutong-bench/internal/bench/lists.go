@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"runtime"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
@@ -42,6 +43,9 @@ type ListsReport struct {
 	One      float64 `json:"first_one_ms"`  // first anchor search after start-up, in one province
 	Any      float64 `json:"first_any_ms"`  // first search in all provinces
 	Again    float64 `json:"second_any_ms"` // second search in all provinces
+
+	Heap     float64 `json:"heap_mib"`      // live heap of the opened node
+	HeapUsed float64 `json:"heap_used_mib"` // after the searches
 }
 
 // Lists measures what it costs a single node to adopt the trust lists of other provinces.
@@ -114,20 +118,37 @@ func foreignLists(n, anchors int) (w *trusttest.World, updates []registry.Update
 
 // restart reopens the registry and times the first anchor searches.
 func (r *ListsReport) restart(cfg consensus.Config, one trust.Province) error {
-	start := time.Now()
+	before, start := liveMiB(), time.Now()
 	reopened, err := consensus.Open(cfg)
 	if err != nil {
 		return err
 	}
 	r.Opening = milliseconds(time.Since(start))
+	r.Heap = liveMiB() - before
 	reading := reopened.Reading()
 	search := func(code trust.Province, took *float64) error {
 		start := time.Now()
-		found := reading.View.Candidates(&credential.Credential{Province: code, KIDRule: credential.KIDNone})
+		c := &credential.Credential{Province: code, Anchor: "anchor-000000"}
+		var found []*list.Anchored
+		for _, p := range reading.View.Searched(c) {
+			if a := p.Anchor(c.Anchor); a != nil {
+				found = append(found, a)
+			}
+		}
 		*took = milliseconds(time.Since(start))
 		return require(len(found) > 0, "the adopted trust lists contain no anchors")
 	}
-	return errors.Join(search(one, &r.One), search("", &r.Any), search("", &r.Again), reading.Close(), reopened.Close())
+	err = errors.Join(search(one, &r.One), search("", &r.Any), search("", &r.Again))
+	r.HeapUsed = liveMiB() - before
+	return errors.Join(err, reading.Close(), reopened.Close())
+}
+
+// liveMiB collects the garbage and returns the size of the heap.
+func liveMiB() float64 {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&m)
+	return float64(m.HeapAlloc >> 20)
 }
 
 // Print writes the report as a table.
@@ -143,4 +164,5 @@ func (r *ListsReport) Print(w io.Writer) {
 	} {
 		fmt.Fprintf(w, "%-46s %10.1f ms\n", line.what, line.ms)
 	}
+	fmt.Fprintf(w, "\nThe opened node has a live heap of %.0f MiB, and %.0f MiB after the searches.\n", r.Heap, r.HeapUsed)
 }

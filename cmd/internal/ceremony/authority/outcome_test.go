@@ -20,7 +20,7 @@ func TestWrongSender(t *testing.T) {
 		code   string
 	}{
 		{401, "unauthorized"}, {403, "forbidden"}, {403, "unknown-key"}, {403, "unknown-authority"}, {404, "not-found"}, {405, "method-not-allowed"},
-		{415, "unsupported-media-type"}, {429, "too-many-requests"},
+		{415, "unsupported-media-type"}, {421, api.NodeOnly}, {429, "too-many-requests"},
 	} {
 		a, _ := create(t)
 		answer := authority.Outcome(&client.ProblemError{Problem: api.Problem{Status: test.status, Code: test.code}})

@@ -155,10 +155,10 @@ func (c *Coordinator) caCertificate(r *province.Request, guard keyfile.Guard, si
 		if err != nil {
 			return nil, err
 		}
-		if bytes.Equal(held[0].RawSPKI, r.CAKey.Bytes()) && !due(held[0], now) {
+		if bytes.Equal(held[0].RawSPKI, r.CAKey.Bytes()) && held[0].Issuer() == c.root.Subject() && !due(held[0], now) {
 			return held[0].Raw, nil
 		}
-		// The key has changed, or the certificate is due. Keep the old certificate, because past lists need it.
+		// The key or the root has changed, or the certificate is due. Keep the old certificate, because past lists need it.
 		aside := filepath.Join(c.dir, "certificates", fmt.Sprintf("%s-ca.%s.pem", r.Code, held[0].SerialText))
 		if err := os.Rename(path, aside); err != nil {
 			return nil, err

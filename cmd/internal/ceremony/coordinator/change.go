@@ -97,3 +97,24 @@ func (c *Coordinator) changeable(code trust.Province) (*national.Province, error
 	}
 	return e, nil
 }
+
+// SetPolicy stores the clocks and the skew for all members in the draft. Refusals: Malformed and Contradiction (limits of the format).
+func (c *Coordinator) SetPolicy(clocks national.Clocks, skew int, now trust.Time) error {
+	if err := c.CheckEditable(); err != nil {
+		return err
+	}
+	draft := c.Draft
+	draft.Policy.Clocks, draft.Policy.Skew = clocks, skew
+	return c.saveDraft(draft, now)
+}
+
+// SetClocks gives a member its own clocks in the draft. With nil it follows the policy again.
+func (c *Coordinator) SetClocks(code trust.Province, clocks *national.Clocks, now trust.Time) error {
+	old, err := c.changeable(code)
+	if err != nil {
+		return err
+	}
+	e := *old
+	e.Clocks = clocks
+	return c.saveDraft(c.Draft.with(e), now)
+}

@@ -1,6 +1,8 @@
 package coordinator
 
 import (
+	"reflect"
+
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/head"
@@ -16,24 +18,63 @@ func (c *Coordinator) Compromised(last *head.Document, reason string, now trust.
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
 	}
-	if err := c.CheckPastHead(last); err != nil {
+	if err := CheckPastHead(last, c.Last(), c.List); err != nil {
 		return nil, err
 	}
-	e := *c.entry(last.Province) // the draft has every province that was published
-	if e.Status == national.Admitted {
-		e = Change{Status: national.Suspended, Reason: reason}.applyTo(e, now)
-	}
-	e.Compromised = new(last.Compromise())
+	e := Emergency{Reason: reason, LastHead: last}.applyTo(*c.entry(last.Province), now) // the draft has every province that was published
 	return &e, c.saveSuccessor(c.Draft.with(e), now)
 }
 
-// CheckPastHead verifies h with the keys in the published national list that it names. Refusals: UnknownProvince, DigestMismatch and
-// those of head.Document.CheckSigned.
-func (c *Coordinator) CheckPastHead(h *head.Document) error {
-	if c.published(h.Province) == nil {
+// An Emergency suspends a province in a list of its own, which needs no key directory.
+type Emergency struct {
+	Province trust.Province
+	Reason   string
+	LastHead *head.Document // after a theft, the last head that counts; the caller must check it with CheckPastHead
+}
+
+func (m Emergency) applyTo(e national.Province, now trust.Time) national.Province {
+	if e.Status == national.Admitted {
+		e = Change{Status: national.Suspended, Reason: m.Reason}.applyTo(e, now)
+	}
+	if m.LastHead != nil {
+		e.Compromised = new(m.LastHead.Compromise())
+	}
+	return e
+}
+
+// After returns the unsigned list that follows before and has only this change, or nil if before has the change already.
+// Refusals: UnknownProvince and those of national.Document.CheckContinues.
+func (m Emergency) After(before *national.Document, now trust.Time, days int) (*national.Document, error) {
+	was, listed := before.Province(m.Province)
+	if !listed {
+		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in the list; admit it first", m.Province)
+	}
+	e := m.applyTo(*was, now)
+	if reflect.DeepEqual(e, *was) {
+		return nil, nil
+	}
+	d, err := draftOf(before).with(e).after(before, now, days)
+	if err != nil {
+		return nil, err
+	}
+	return d, d.CheckContinues(before)
+}
+
+// Lists returns the national list with a number.
+type Lists func(number uint64) (*national.Document, error)
+
+// List returns a published list. It implements Lists.
+func (c *Coordinator) List(number uint64) (*national.Document, error) {
+	return c.ReadPublished(0, number)
+}
+
+// CheckPastHead verifies h with the keys in the national list that it names. lists has the chain up to newest, which may be nil.
+// Refusals: UnknownProvince, DigestMismatch and those of head.Document.CheckSigned.
+func CheckPastHead(h *head.Document, newest *national.Document, lists Lists) error {
+	if newest == nil {
 		return trust.Refuse(trust.UnknownProvince, "%s is not in the list; admit it first", h.Province)
 	}
-	n, err := c.ReadPublished(0, min(h.NationalList.Sequence, c.Last().Sequence))
+	n, err := lists(min(h.NationalList.Sequence, newest.Sequence))
 	if err != nil {
 		return err
 	}

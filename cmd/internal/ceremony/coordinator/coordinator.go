@@ -1,6 +1,7 @@
 // Package coordinator manages the key directory of the national coordinator.
 //
 //	keys/national-1.pem …       sign national lists; each belongs to a different person, who may keep it elsewhere
+//	keys/national-1.memory/     what that key has signed; see package signer
 //	keys/root.pem, root.pem     the key and certificate of the coordinator's own root, unless it was founded on existing roots
 //	draft.json                  the content of the next national list
 //	pending.json                the list that is being signed
@@ -18,6 +19,7 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/signer"
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
@@ -59,6 +61,7 @@ type Draft struct {
 
 	RevokedCertificates []national.RootCRL `json:"revokedCertificates,omitzero"`
 	OutsideCodes        []pattern.Outside  `json:"outsideCodes,omitzero"`
+	Catalogue           national.Catalogue `json:"catalogue,omitzero"`
 	// Behind lists the provinces that could not read Policy.FormatVersion when it was raised. The preview shows them.
 	Behind []trust.Province `json:"behind,omitzero"`
 }
@@ -112,7 +115,7 @@ func populate(dir string, guard keyfile.Guard, o Options) error {
 	if err != nil {
 		return err
 	}
-	der, err := rootFor(o.Operator, root, o.Since)
+	der, err := rootFor(o.Operator+"根证书", o.Operator, root, o.Since)
 	if err != nil {
 		return err
 	}
@@ -153,7 +156,7 @@ func (c *Coordinator) load() (err error) {
 	}
 	c.Lifecycle, err = signing.Load(c.dir, signing.Rules[national.Document]{
 		Name: "national list", Command: "hutong national", Export: c.NewestFile(),
-		Read: national.Read, Header: header, Quorum: c.quorum,
+		Read: national.Read, Header: header, Quorum: c.quorum, Signing: signer.Note,
 		Next:   func(now trust.Time, days int) (*national.Document, error) { return c.next(c.Draft, now, days) },
 		Review: func(d *national.Document, _ trust.Time) *signing.Preview { return review(c.Last(), d, c.Draft.Behind) },
 	})

@@ -21,10 +21,16 @@ func (c *Coordinator) DiscardDraft(now trust.Time) error {
 	draft := c.Draft
 	draft.Provinces = []national.Province{}
 	if l := c.Last(); l != nil {
-		draft = Draft{Operator: l.Operator, Keys: l.Keys, Threshold: l.Threshold, Roots: l.List.Roots, Provinces: l.Provinces, Policy: l.Policy}
-		draft.RevokedCertificates, draft.OutsideCodes = l.RevokedCertificates, l.OutsideCodes
+		draft = draftOf(l)
 	}
 	return c.saveDraft(draft, now)
+}
+
+func draftOf(l *national.Document) Draft {
+	return Draft{
+		Operator: l.Operator, Keys: l.Keys, Threshold: l.Threshold, Roots: l.List.Roots, Provinces: l.Provinces, Policy: l.Policy,
+		RevokedCertificates: l.RevokedCertificates, OutsideCodes: l.OutsideCodes, Catalogue: l.Catalogue,
+	}
 }
 
 // DiscardChanges resets one province to its entry in the last published list and returns that entry. If the province was never

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/signer"
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
@@ -14,11 +15,20 @@ import (
 
 // next returns the list that follows the last published one.
 func (c *Coordinator) next(d Draft, now trust.Time, days int) (*national.Document, error) {
+	return d.after(c.Last(), now, days)
+}
+
+// after returns the unsigned list with the content of d that follows last, which may be nil.
+func (d Draft) after(last *national.Document, now trust.Time, days int) (*national.Document, error) {
+	if err := signing.CheckDays("national list", days); err != nil {
+		return nil, err
+	}
 	l := &national.List{
 		Version: national.FormatVersion, Sequence: 1, Issued: now, Operator: d.Operator, Keys: d.Keys, Threshold: d.Threshold,
 		Roots: d.Roots, Provinces: d.Provinces, Policy: d.Policy, RevokedCertificates: d.RevokedCertificates, OutsideCodes: d.OutsideCodes,
+		Catalogue: d.Catalogue,
 	}
-	if last := c.Last(); last != nil {
+	if last != nil {
 		l.Sequence, l.Previous = last.Sequence+1, last.Digest
 		l.Issued = max(now, last.Issued)
 	}
@@ -68,6 +78,9 @@ func review(last, d *national.Document, behind []trust.Province) *signing.Previe
 	}
 	p := &signing.Preview{Title: phrase.New("national list %d", d.Sequence), NextUpdate: d.NextUpdate, Changes: national.Diff(old, &d.List)}
 	p.Warnings = national.Dangers(last, d)
+	if last != nil && d.NextUpdate < last.NextUpdate {
+		p.Warnings = append(p.Warnings, phrase.New("It expires sooner than the list before it."))
+	}
 	if version := d.Policy.FormatVersion; old != nil && version > old.Policy.FormatVersion {
 		for _, code := range behind {
 			p.Changes = append(p.Changes, phrase.New("%s: NOT ALL OF ITS NODES READ format version %d: its credentials are indeterminate until they are upgraded", code, version))
@@ -112,7 +125,7 @@ func PreviewCopy(d, last *national.Document) (*signing.Preview, error) {
 }
 
 // SignCopy signs a copy of the pending list without the key directory. The key must be in that list or in last, which may be nil.
-// Refusals: UnknownKey.
+// Refusals: UnknownKey, and those of signer.Note.
 func SignCopy(d, last *national.Document, keyFile string, guard keyfile.Guard) ([]byte, error) {
 	q := ownQuorum(d)
 	if last != nil {
@@ -122,5 +135,9 @@ func SignCopy(d, last *national.Document, keyFile string, guard keyfile.Guard) (
 	if err != nil {
 		return nil, err
 	}
-	return signing.AddSignature(d.Raw, key)
+	raw, err := signing.AddSignature(d.Raw, key)
+	if err != nil {
+		return nil, err
+	}
+	return raw, signer.Note(keyFile, raw)
 }

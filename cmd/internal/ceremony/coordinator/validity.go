@@ -2,12 +2,14 @@ package coordinator
 
 import (
 	"crypto/rand"
+	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/keys/keyholder"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -28,9 +30,9 @@ func start(since, now trust.Time) trust.Time {
 
 func due(c *certs.Certificate, now trust.Time) bool { return c.NotAfter < now.Add(renewAhead) }
 
-func rootFor(operator string, key *sm2sig.PrivateKey, from trust.Time) ([]byte, error) {
+func rootFor(name, operator string, key *sm2sig.PrivateKey, from trust.Time) ([]byte, error) {
 	return certs.SelfSigned(rand.Reader, certs.Template{
-		CommonName: operator + "根证书", Organization: operator, CA: true, PathLen: -1, NotBefore: from, NotAfter: from.Add(certs.MaxValidity),
+		CommonName: name, Organization: operator, CA: true, PathLen: -1, NotBefore: from, NotAfter: from.Add(certs.MaxValidity),
 	}, key)
 }
 
@@ -43,10 +45,41 @@ func (c *Coordinator) renewRoot(guard keyfile.Guard, now trust.Time) error {
 	if err != nil {
 		return err
 	}
-	der, err := rootFor(c.Draft.Operator, key, start(now, now))
+	der, err := rootFor(c.root.CommonName(), c.Draft.Operator, key, start(now, now))
 	if err != nil {
 		return err
 	}
+	return c.useRoot(der, now)
+}
+
+// ReplaceRoot gives the coordinator's own root a new key and name, after a loss or a theft. The old root stays in the draft, for earlier
+// credentials, and its key file is renamed. Admit then issues new CA certificates.
+func (c *Coordinator) ReplaceRoot(guard keyfile.Guard, now trust.Time) (*certs.Certificate, error) {
+	if err := c.CheckEditable(); err != nil {
+		return nil, err
+	}
+	if c.root == nil {
+		return nil, trust.Refuse(trust.Contradiction, "the coordinator has no root of its own")
+	}
+	path := filepath.Join(c.dir, rootKey)
+	if keydir.Exists(path) {
+		if err := os.Rename(path, filepath.Join(c.dir, keydir.UnusedName(c.dir, "keys/root-retired-%d.pem", 1))); err != nil {
+			return nil, err
+		}
+	}
+	key, err := keydir.NewKey(path, keyholder.RoleRoot, guard)
+	if err != nil {
+		return nil, err
+	}
+	der, err := rootFor(c.Draft.Operator+"根证书 "+key.Public().ID().Short(), c.Draft.Operator, key, start(now, now))
+	if err == nil {
+		err = c.useRoot(der, now)
+	}
+	return c.root, err
+}
+
+// useRoot adds a certificate of the own root's key to the draft. Later CA certificates are issued under it.
+func (c *Coordinator) useRoot(der []byte, now trust.Time) (err error) {
 	draft := c.Draft
 	draft.Roots = append(slices.Clone(draft.Roots), der)
 	if err := c.saveDraft(draft, now); err != nil { // first: after an interruption, the root is then still due

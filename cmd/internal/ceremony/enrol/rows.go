@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/sheet"
 	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
 // DefaultInterval is the promise that a row proposes for an authority's signs of life, in seconds.
@@ -55,7 +57,7 @@ var columns = []column{
 	{"listed", "已登记", true, func(r *Row) any { return yesOrEmpty(r.Listed) }},
 	{"name", "名称", false, func(r *Row) any { return r.Name }},
 	{"authority", "机构代码", false, func(r *Row) any { return r.Authority }},
-	{"code-in-certificate", "证书中的代码", true, func(r *Row) any { return province.OwnerOf(r.Certificate).Code }},
+	{"code-in-certificate", "证书中的代码", true, func(r *Row) any { return review.OwnerOf(r.Certificate).Code }},
 	{"code-in-licences", "证照中的代码", true, func(r *Row) any { return r.Claimed }},
 	{"roles", "角色", false, func(r *Row) any { return strings.Trim(fmt.Sprint(r.Roles), "[]") }},
 	{"types", "证照类型代码", false, func(r *Row) any { return strings.Join(r.Types, " ") }},
@@ -134,15 +136,15 @@ func ReadSheet(file []byte) (rows []*Row, declined int, err error) {
 		return nil, 0, err
 	}
 	for _, record := range records {
-		r := &Row{Number: record.number}
-		r.ID, r.Name = record.text("id"), record.text("name") // every fault is reported with the name
-		consent, known := consents[strings.ToLower(record.text("consent"))]
+		r := &Row{Number: record.Number}
+		r.ID, r.Name = record.Text("id"), record.Text("name") // every fault is reported with the name
+		consent, known := consents[strings.ToLower(record.Text("consent"))]
 		switch {
 		case !known:
-			r.Err = fmt.Errorf("column consent: %.20q, want yes, no or nothing", record.text("consent"))
+			r.Err = fmt.Errorf("column consent: %.20q, want yes, no or nothing", record.Text("consent"))
 		case consent:
 			r.Consent, r.Err = true, r.read(record)
-		case record.text("certificate") != "":
+		case record.Text("certificate") != "":
 			declined++
 			continue
 		default: // an empty row, or somebody's note
@@ -154,13 +156,13 @@ func ReadSheet(file []byte) (rows []*Row, declined int, err error) {
 }
 
 // read fills the anchor, and returns the first fault of the row.
-func (r *Row) read(from record) error {
-	all, err := certs.ParseFile([]byte(from.text("certificate")))
+func (r *Row) read(from sheet.Row) error {
+	all, err := certs.ParseFile([]byte(from.Text("certificate")))
 	if err != nil {
 		return fmt.Errorf("column certificate: %w", err)
 	}
 	r.Certificate = all[0]
-	if !strings.EqualFold(from.text("fingerprint"), fingerprint(r.Certificate)) {
+	if !strings.EqualFold(from.Text("fingerprint"), fingerprint(r.Certificate)) {
 		return errors.New("the fingerprint is not that of the certificate; was only a part of the columns sorted?")
 	}
 	if strings.Contains(r.Name, "??") || r.Name == "#NAME?" {
@@ -168,16 +170,16 @@ func (r *Row) read(from record) error {
 	}
 	var faults [6]error
 	var authority, roles []string
-	authority, faults[0] = from.codes("authority")
-	roles, faults[1] = from.codes("roles")
-	r.Types, faults[2] = from.codes("types")
-	r.Formats, faults[3] = from.codes("formats")
-	r.Since, faults[4] = parseSince(from.text("since"))
+	authority, faults[0] = from.Codes("authority")
+	roles, faults[1] = from.Codes("roles")
+	r.Types, faults[2] = from.Codes("types")
+	r.Formats, faults[3] = from.Codes("formats")
+	r.Since, faults[4] = parseSince(from.Text("since"))
 	r.Authority = strings.Join(authority, " ")
 	for _, role := range roles {
 		r.Roles = append(r.Roles, list.Role(role))
 	}
-	for address := range strings.FieldsFuncSeq(from.text("crls"), func(c rune) bool { return c == '|' || c == '\n' }) {
+	for address := range strings.FieldsFuncSeq(from.Text("crls"), func(c rune) bool { return c == '|' || c == '\n' }) {
 		if address = strings.TrimSpace(address); address != "" {
 			r.CRLs = append(r.CRLs, address)
 		}
@@ -187,17 +189,17 @@ func (r *Row) read(from record) error {
 }
 
 // readStatusTerms reads the signer, the coverage and the interval. For an issuer, empty cells mean what Survey.Rows proposes.
-func (r *Row) readStatusTerms(from record) error {
-	r.Signer, r.Coverage = list.SignerKind(from.text("signer")), list.CoverageKind(from.text("coverage"))
+func (r *Row) readStatusTerms(from sheet.Row) error {
+	r.Signer, r.Coverage = list.SignerKind(from.Text("signer")), list.CoverageKind(from.Text("coverage"))
 	if len(r.Roles) == 0 || slices.Contains(r.Roles, list.RoleIssuer) {
 		r.Signer, r.Coverage = cmp.Or(r.Signer, list.SignerOperator), cmp.Or(r.Coverage, list.CoverageLog)
 	}
 	if r.Coverage != list.CoverageLog {
 		return nil
 	}
-	interval, err := time.ParseDuration(cmp.Or(from.text("interval"), intervalText(DefaultInterval)))
+	interval, err := time.ParseDuration(cmp.Or(from.Text("interval"), intervalText(DefaultInterval)))
 	if r.Interval = uint32(interval / time.Second); err != nil || interval != time.Duration(r.Interval)*time.Second {
-		return fmt.Errorf("column interval: %.20q, want a duration such as 15m or 2h, or 0 for no promise", from.text("interval"))
+		return fmt.Errorf("column interval: %.20q, want a duration such as 15m or 2h, or 0 for no promise", from.Text("interval"))
 	}
 	return nil
 }

@@ -106,8 +106,8 @@ func TestDamagedCellsAreReportedByRow(t *testing.T) {
 		}
 	}
 	for file, says := range map[string]string{
-		"PK\x03\x04…": "Save As", "\xd0\xcf\x11\xe0": "Save As", "\x81": "GB 18030", "": "names of the columns", "consent,name\n": "column authority",
-		strings.Join(cells[0], ",") + ",同意\n": "column consent",
+		"PK\x03\x04…": "Save As", "\xd0\xcf\x11\xe0": "Save As", "\x81": "GB 18030", "": "names of the columns", "consent,name\n": "once: authority",
+		strings.Join(cells[0], ",") + ",同意\n": "once: consent",
 	} {
 		if _, _, err := ReadSheet([]byte(file)); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("ReadSheet(%.20q) = %v, want an error with %q", file, err, says)

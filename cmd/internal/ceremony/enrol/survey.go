@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
@@ -22,6 +21,7 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/registry/review"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -213,7 +213,7 @@ func (s *Survey) add(x *sample) {
 			}
 		case p.Part == credential.StampedTime:
 			s.sight(x, p.Certificate, list.RoleTimeStamp, "")
-		case province.OwnerOf(p.Certificate).Certified: // any other further signer may be the holder
+		case review.OwnerOf(p.Certificate).Certified: // any other further signer may be the holder
 			s.sight(x, p.Certificate, list.RoleIssuer, "")
 		}
 	}
@@ -222,9 +222,9 @@ func (s *Survey) add(x *sample) {
 // sight counts x for the row of c in a role. If claimed is no credit code, the authority is the one that c names.
 func (s *Survey) sight(x *sample, c *certs.Certificate, role list.Role, claimed string) (sightingKey, *sighting) {
 	key := sightingKey{certificate: c.Digest(), role: role}
-	if province.IsCreditCode(claimed) {
+	if review.IsCreditCode(claimed) {
 		key.authority = claimed
-	} else if code := province.OwnerOf(c).Code; province.IsCreditCode(code) {
+	} else if code := review.OwnerOf(c).Code; review.IsCreditCode(code) {
 		key.authority = code
 	}
 	seen := s.seen[key]
@@ -235,7 +235,7 @@ func (s *Survey) sight(x *sample, c *certs.Certificate, role list.Role, claimed 
 		}
 	}
 	seen.samples++
-	seen.claimed = seen.claimed || province.IsCreditCode(claimed)
+	seen.claimed = seen.claimed || review.IsCreditCode(claimed)
 	seen.formats[x.Format] = true
 	if seen.last = max(seen.last, x.Issued); seen.first.IsZero() || !x.Issued.IsZero() && x.Issued < seen.first {
 		seen.first = x.Issued

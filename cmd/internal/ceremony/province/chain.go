@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
 // ImportAnchor adds an anchor for the certificate in file to the draft, with the CRL addresses that it names. It also adds the CAs in
@@ -54,7 +55,7 @@ func (l *TrustList) RenewAnchor(id string, file []byte, force bool, now trust.Ti
 	case force:
 	case c.NotAfter < now:
 		return nil, trust.Refuse(trust.Contradiction, "the new certificate expired %s", c.NotAfter)
-	case OwnerOf(c).Code == "" && c.Subject() != before.Subject():
+	case review.OwnerOf(c).Code == "" && c.Subject() != before.Subject():
 		return nil, trust.Refuse(trust.Contradiction, "the new certificate is for %s, the old one for %s; if that is right, add --force", c.SubjectText, before.SubjectText)
 	}
 	i := ImportedAnchor{ // status keys count for the whole authority, so they stay with the old anchor

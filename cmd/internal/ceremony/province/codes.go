@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
@@ -53,25 +52,4 @@ func withoutCode(all []pattern.Pattern, id string) (rest []pattern.Pattern) {
 		}
 	}
 	return rest
-}
-
-// compareCodes notes the patterns. A new live one can make a code valid, and so can the end of a printed one that overlapped a live one.
-func (d *difference) compareCodes(old, new []pattern.Pattern) {
-	live := slices.ContainsFunc(new, func(p pattern.Pattern) bool { return p.Kind == pattern.Live })
-	for _, p := range new {
-		if r := routine; !slices.Contains(old, p) {
-			if p.Kind == pattern.Live {
-				r = riskLiveCode
-			}
-			d.note(r, "", phrase.SetChanges("code pattern", nil, []phrase.Text{p.Describe()})...)
-		}
-	}
-	for _, p := range old {
-		if r := routine; !slices.Contains(new, p) {
-			if p.Kind == pattern.Printed && live {
-				r = riskLiveCode
-			}
-			d.note(r, "", phrase.SetChanges("code pattern", []phrase.Text{p.Describe()}, nil)...)
-		}
-	}
 }

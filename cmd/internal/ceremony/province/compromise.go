@@ -24,7 +24,7 @@ func (l *TrustList) RestorePinned(d *list.Document, now trust.Time) error {
 	draft := Draft{
 		Anchors: d.Anchors, OperatorStatusKeys: d.OperatorStatusKeys, SupplyPoints: d.SupplyPoints,
 		SubjectKeyDigest: d.SubjectKeyDigest, EarlierSubjectKeys: d.EarlierSubjectKeys, EncryptionKey: d.EncryptionKey,
-		ApprovalAbove: d.ApprovalAbove, Codes: d.Codes, CompleteTypes: d.CompleteTypes, Counter: d.Counter,
+		ApprovalAbove: d.ApprovalAbove, Codes: d.Codes, CompleteTypes: d.CompleteTypes, OpenedTypes: d.OpenedTypes, Counter: d.Counter,
 	}
 	if err := l.saveDraft(draft, now); err != nil { // first, so that checkRestored fails after an interruption
 		return err

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
 // SetCounterFields replaces the counter fields of a type in the draft. Without fields it removes them. It refuses a type that no anchor
@@ -28,7 +28,7 @@ func (l *TrustList) SetCounterFields(c list.CounterFields, now trust.Time) error
 		return fmt.Errorf("the draft has no counter fields for the type %.40q", c.Type)
 	case len(c.Fields) == 0:
 		return l.saveDraft(draft, now)
-	case issuersOf(draft.Anchors, c.Type) == 0:
+	case review.IssuersOf(draft.Anchors, c.Type) == 0:
 		return fmt.Errorf("no anchor of the draft issues the type %.40q", c.Type)
 	}
 	if err := c.Check(); err != nil {
@@ -37,22 +37,4 @@ func (l *TrustList) SetCounterFields(c list.CounterFields, now trust.Time) error
 	draft.Counter = append(draft.Counter, c)
 	slices.SortFunc(draft.Counter, func(a, b list.CounterFields) int { return strings.Compare(a.Type, b.Type) })
 	return l.saveDraft(draft, now)
-}
-
-// compareCounter notes the types whose counter fields change. Only a new field is a risk.
-func (d *difference) compareCounter(old, new *list.List) {
-	for _, c := range new.Counter {
-		was := old.CounterFieldsOf(c.Type)
-		line := phrase.New("a counter sees these fields of the type %s at once: %s", c.Type, strings.Join(c.Fields, ", "))
-		if slices.ContainsFunc(c.Fields, func(name string) bool { return !slices.Contains(was, name) }) {
-			d.note(riskCounter, "", line)
-		} else if !slices.Equal(was, c.Fields) {
-			d.note(routine, "", line)
-		}
-	}
-	for _, c := range old.Counter {
-		if new.CounterFieldsOf(c.Type) == nil {
-			d.note(routine, "", phrase.New("a counter sees no field of the type %s at once", c.Type))
-		}
-	}
 }

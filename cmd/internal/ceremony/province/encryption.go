@@ -80,10 +80,3 @@ func (c *Cluster) remaining(all []string) (files []string) {
 	}
 	return files
 }
-
-func encryptionKeyIDs(l *list.List) []string {
-	if l.EncryptionKey == nil {
-		return nil
-	}
-	return []string{l.EncryptionKey.ID().Short()}
-}

@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/registry/pattern"
+	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
 // A TrustList is the draft of the province's next trust list and the life cycle of the lists built from it.
@@ -55,6 +56,7 @@ type Draft struct {
 	EncryptionKey      *sm2sig.PublicKey    `json:"encryptionKey,omitzero"`
 	ApprovalAbove      uint32               `json:"approvalAbove,omitzero"`
 	CompleteTypes      []string             `json:"completeTypes,omitzero"`
+	OpenedTypes        []string             `json:"openedTypes,omitzero"`
 	Counter            []list.CounterFields `json:"counter,omitzero"` // in ascending order of type
 	Codes              []pattern.Pattern    `json:"codes,omitzero"`   // in ascending order of ID
 }
@@ -121,7 +123,7 @@ func (l *TrustList) SetComplete(types []string, complete bool, now trust.Time) e
 		switch {
 		case !complete && !slices.Contains(draft.CompleteTypes, t):
 			return fmt.Errorf("the draft does not state that the type %.40q is complete", t)
-		case complete && issuersOf(draft.Anchors, t) == 0:
+		case complete && review.IssuersOf(draft.Anchors, t) == 0:
 			return fmt.Errorf("no anchor of the draft issues the type %.40q", t)
 		case complete:
 			stated = append(stated, t)
@@ -132,17 +134,6 @@ func (l *TrustList) SetComplete(types []string, complete bool, now trust.Time) e
 		draft.CompleteTypes = nil
 	}
 	return l.saveDraft(draft, now)
-}
-
-// issuersOf counts the authorities with an anchor for a credential type.
-func issuersOf(anchors []list.Anchor, credentialType string) int {
-	authorities := map[string]bool{}
-	for i := range anchors {
-		if anchors[i].IssuesType(credentialType) {
-			authorities[anchors[i].Authority] = true
-		}
-	}
-	return len(authorities)
 }
 
 // saveDraft stores d if it yields a well-formed list.
@@ -163,7 +154,7 @@ func (l *TrustList) build(d Draft, now trust.Time, days int) (*list.Document, er
 		Version: list.FormatVersion, Province: l.enrollment.Request.Code, Session: 1, Number: 1, Issued: now,
 		Anchors: d.Anchors, OperatorStatusKeys: d.OperatorStatusKeys, SupplyPoints: d.SupplyPoints, Peers: l.peers(),
 		SubjectKeyDigest: d.SubjectKeyDigest, EarlierSubjectKeys: d.EarlierSubjectKeys, EncryptionKey: d.EncryptionKey,
-		ApprovalAbove: d.ApprovalAbove, Codes: d.Codes, CompleteTypes: d.CompleteTypes, Counter: d.Counter,
+		ApprovalAbove: d.ApprovalAbove, Codes: d.Codes, CompleteTypes: d.CompleteTypes, OpenedTypes: d.OpenedTypes, Counter: d.Counter,
 	}
 	if entry := l.enrollment.Entry(); entry != nil {
 		next.Session = entry.Session
@@ -211,6 +202,9 @@ func (l *TrustList) next(now trust.Time, days int) (*list.Document, error) {
 	return d, d.CheckKeeps(l.Last())
 }
 
+// fewExpiring is the number of expiring certificates that a signer reads by name.
+const fewExpiring = 4
+
 // review warns of anchors that nodes will reject, that expire soon or before the list, or whose names suggest another province.
 func (l *TrustList) review(d *list.Document, now trust.Time) *signing.Preview {
 	old := &list.List{}
@@ -218,14 +212,22 @@ func (l *TrustList) review(d *list.Document, now trust.Time) *signing.Preview {
 		old = &last.List
 	}
 	preview := &signing.Preview{Title: phrase.New("trust list %d of %s", d.Number, d.Province), NextUpdate: d.NextUpdate}
-	changes := compare(old, &d.List)
-	preview.Changes, preview.Summary = changes.lines(), changes.summarize()
+	changes, types := review.Compare(old, &d.List), l.enrollment.National.Types()
+	preview.Changes, preview.Summary = review.NameTypes(types, changes.Lines()), changes.Summarize()
+	for i := range preview.Summary {
+		preview.Summary[i].Lines = review.NameTypes(types, preview.Summary[i].Lines)
+	}
 	warn := func(format string, args ...any) {
 		preview.Warnings = append(preview.Warnings, phrase.New(format, args...))
 	}
 	evaluated := list.Evaluate(d, l.enrollment.Entry(), l.enrollment.National.Roots)
 	for _, r := range evaluated.Refused {
 		warn("every node will reject anchor %s: %s: %s", r.ID, r.Code, phrase.Message(r.Detail))
+	}
+	for _, c := range d.Counter {
+		if t, _ := types.Find(c.Type); t.Sensitive && !slices.Contains(d.OpenedTypes, c.Type) {
+			warn("%s is sensitive, so no counter sees its fields at once; `hutong province open` changes that", types.Label(c.Type))
+		}
 	}
 	for _, p := range d.Codes {
 		if l.CheckCode(p) != nil {
@@ -237,10 +239,10 @@ func (l *TrustList) review(d *list.Document, now trust.Time) *signing.Preview {
 			warn("anchor %s can sign nothing new: %s", r.ID, phrase.Message(r.Detail))
 		}
 	}
-	expiring := evaluated.Expiring(max(now.Add(list.ExpiryWarning), d.NextUpdate))
+	expiring := evaluated.Held().Expiring(max(now.Add(list.ExpiryWarning), d.NextUpdate))
 	slices.SortStableFunc(expiring, func(a, b *list.Anchored) int { return cmp.Compare(a.Certificate.NotAfter, b.Certificate.NotAfter) })
 	for i, a := range expiring {
-		if i == fewAnchors {
+		if i == fewExpiring {
 			warn("%d more certificates expire soon", len(expiring)-i)
 			break
 		}

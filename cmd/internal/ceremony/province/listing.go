@@ -39,7 +39,7 @@ type ListedAnchor struct {
 	NotBefore    trust.Time      `json:"notBefore"`
 	NotAfter     trust.Time      `json:"notAfter"`
 	Stage        Stage           `json:"stage"`
-	NeedsRenewal bool            `json:"needsRenewal"`     // see list.Evaluated.Expiring
+	NeedsRenewal bool            `json:"needsRenewal"`     // see list.Held.Expiring
 	Problem      string          `json:"problem,omitzero"` // why nodes reject it, or why it can never pass
 }
 
@@ -62,7 +62,7 @@ func (l *TrustList) Anchors(now trust.Time) ([]ListedAnchor, error) {
 			problems[a.ID] = err.Error()
 		}
 	}
-	for _, a := range evaluated.Expiring(now.Add(list.ExpiryWarning)) {
+	for _, a := range evaluated.Held().Expiring(now.Add(list.ExpiryWarning)) {
 		expiring[a.ID] = true
 	}
 	complete, _ := l.ToPublish() // nil if no list is complete

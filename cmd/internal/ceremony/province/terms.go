@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
 // AnchorTerms are changes to an anchor's grant. Empty fields change nothing.
@@ -80,7 +81,7 @@ func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list
 	if t.Interval != nil {
 		others = setPromise(draft.Anchors, a, *t.Interval)
 	}
-	changes := append(anchorChanges(&before, a), others...)
+	changes := append(review.AnchorChanges(&before, a), others...)
 	if len(changes) == 0 {
 		return nil, nil, fmt.Errorf("changing anchor %s: nothing changes", id)
 	}
@@ -151,7 +152,7 @@ func changedLists(now, add []list.StatusList, drop []string) ([]list.StatusList,
 	for _, address := range drop {
 		at := slices.IndexFunc(now, func(l list.StatusList) bool { return l.URI == address })
 		if at < 0 {
-			return nil, fmt.Errorf("there is no status list %.200q to remove; there are %s", address, strings.Join(phrase.Strings(listNames(now)), ", "))
+			return nil, fmt.Errorf("there is no status list %.200q to remove; there are %s", address, strings.Join(phrase.Strings(review.ListNames(now)), ", "))
 		}
 		now = slices.Delete(now, at, at+1)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
 // WithoutToken returns the sorted codes of the imported authorities that can state statuses and have no entry in access.yaml.
@@ -21,7 +22,7 @@ func (p *Province) WithoutToken(i *Import) (authorities []string, err error) {
 	for _, r := range i.Results {
 		a := &r.Anchor
 		states := a.StatusSigner == list.SignerOperator || a.StatusCoverage.Kind == list.CoverageLog
-		if states && a.Status == list.Granted && IsCreditCode(a.Authority) &&
+		if states && a.Status == list.Granted && review.IsCreditCode(a.Authority) &&
 			!slices.ContainsFunc(entries, func(e access.Principal) bool { return e.Authority == a.Authority }) {
 			authorities = append(authorities, a.Authority)
 		}

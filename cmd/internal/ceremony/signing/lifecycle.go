@@ -23,6 +23,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
 // DefaultDays is the default lifetime of a list. The keys are offline, and nobody fetches them during a holiday. Warnings start
@@ -57,12 +58,7 @@ type Preview struct {
 }
 
 // A Section is a group of changes in a Preview.
-type Section struct {
-	Heading   phrase.Text
-	Lines     []phrase.Text
-	Dangerous int  // number of changes, if they are dangerous
-	Shortened bool // some changes are only counted; never with Dangerous
-}
+type Section = review.Section
 
 // Rules describe one kind of list. D is its parsed form.
 type Rules[D any] struct {
@@ -76,6 +72,8 @@ type Rules[D any] struct {
 	Review func(d *D, now trust.Time) *Preview
 	// Quorum returns the keys that must sign a list. It fails if no signature can make the list acceptable.
 	Quorum func(*D) (Quorum, error)
+	// Signing, if not nil, is called with the signed envelope before Sign stores it. An error drops the signature.
+	Signing func(keyFile string, signed []byte) error
 	// Signed, if not nil, is called with the key after each Sign.
 	Signed func(*sm2sig.PrivateKey) error
 	// Export, if not empty, is the path of a file that always contains the newest fully signed list.
@@ -154,11 +152,19 @@ func (l *Lifecycle[D]) CheckEditable() error {
 	return nil
 }
 
+// CheckDays checks the lifetime of a list. See Rules for name.
+func CheckDays(name string, days int) error {
+	if days < 1 || days > 365 {
+		return fmt.Errorf("signing a %s: valid for %d days, want 1 to 365", name, days)
+	}
+	return nil
+}
+
 // toSign returns the pending list or, if there is none, builds one from the draft.
 func (l *Lifecycle[D]) toSign(now trust.Time, days int) (d *D, q Quorum, err error) {
 	if d = l.pending; d == nil {
-		if days < 1 || days > 365 {
-			return nil, q, fmt.Errorf("signing a %s: valid for %d days, want 1 to 365", l.rules.Name, days)
+		if err := CheckDays(l.rules.Name, days); err != nil {
+			return nil, q, err
 		}
 		if d, err = l.rules.Next(now, days); err != nil {
 			return nil, q, err
@@ -169,8 +175,8 @@ func (l *Lifecycle[D]) toSign(now trust.Time, days int) (d *D, q Quorum, err err
 }
 
 // Next returns the list that Sign would sign: the pending one, or else the draft.
-func (l *Lifecycle[D]) Next(now trust.Time) (*D, error) {
-	d, _, err := l.toSign(now, DefaultDays)
+func (l *Lifecycle[D]) Next(now trust.Time, days int) (*D, error) {
+	d, _, err := l.toSign(now, days)
 	return d, err
 }
 
@@ -195,6 +201,9 @@ func (l *Lifecycle[D]) Sign(keyFile string, guard keyfile.Guard, now trust.Time,
 		return nil, err
 	}
 	raw, err := AddSignature(l.rules.Header(d).Raw, key)
+	if err == nil && l.rules.Signing != nil {
+		err = l.rules.Signing(keyFile, raw)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -351,6 +360,9 @@ func (l *Lifecycle[D]) Restore(d *D) error {
 		}
 	}
 	l.last = d
+	if err := l.export(d); err != nil {
+		return err
+	}
 	return keydir.Write(publishedFile(l.dir, h.Session, h.Number), h.Raw)
 }
 

@@ -49,7 +49,7 @@ func issuerIssue() *cobra.Command {
 	c.Flags().StringVar(&holder, "holder", "", "SD-JWT only: the public key from hutong holder init, as text or as a file")
 	c.Flags().StringVar(&statusNode, "status-node", "", "SD-JWT only: a node of your province that assigns a Token Status List slot, for software that cannot read the status log")
 	c.Flags().StringVar(&id, "identifier", "", "the licence's 证照标识, if it has one, so that all its forms share one status (default: the claim 证照标识)")
-	c.Flags().StringVar(&node, "node", "", "with an identifier or --register: a node of your province (default: --status-node)")
+	nodeclient.Flag(c.Flags(), &node, "with an identifier or --register: a node of your province (default: --status-node)")
 	c.Flags().BoolVar(&register, "register", false, "log the content, so that the credential stays valid after a theft of the key")
 	c.Flags().BoolVar(&operator, "operator", false, "with --register: let the cluster sign with its operator key")
 	cli.LoginFlags(c)

@@ -42,6 +42,9 @@ func printUses(w words.Printer, uses api.Uses) {
 			continue
 		}
 		var why []string
+		if u.Mirror != "" {
+			why = append(why, w.Sprintf("reported by mirror %s", u.Mirror))
+		}
 		if u.Disclosed {
 			why = append(why, w.Sprintf("content disclosed"))
 		}

@@ -2,6 +2,7 @@ package national
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,8 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
-	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/signer"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ops/words"
@@ -20,6 +22,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
 // A pastHead is one choice of `national compromised`.
@@ -42,42 +45,69 @@ type compromisedOutput struct {
 const minHeadPrefix = 16
 
 func nationalCompromised() *cobra.Command {
-	var chosen, reason string
-	c := cli.Command("compromised --dir DIR CODE --node URL [--head DIGEST]", cobra.ExactArgs(1),
+	c := cli.Command("compromised CODE --node URL [--head DIGEST (--dir DIR | --key FILE)]", cobra.ExactArgs(1),
 		"After a theft of a province's keys: show its history, and pin the last trust list and head that count")
-	node := cli.RequiredFlag(c, "node", "address of another province's node, which has the history")
-	c.Flags().StringVar(&chosen, "head", "", "digest of the last head that counts, or a prefix of at least 16 digits (default: only show the history)")
-	c.Flags().StringVar(&reason, "reason", "keys compromised", "the reason, as free text")
-	return coordinatorDir.With(c, func(f *coordinator.Coordinator, args []string) error {
+	dir, r := c.Flags().String("dir", "", coordinatorDir.Usage), relayFlags(c)
+	nodeclient.Flag(c.Flags(), &r.node, "address of another province's node, which has the history")
+	cli.Require(c, "node")
+	chosen := c.Flags().String("head", "", "digest of the last head that counts, or a prefix of at least 16 digits (default: only show the history)")
+	reason := c.Flags().String("reason", "keys compromised", "the reason, as free text")
+	c.MarkFlagsMutuallyExclusive("dir", "key")
+	return cli.Does(c, func(args []string) error {
 		code, err := trust.ParseProvince(args[0])
 		if err != nil {
 			return err
 		}
-		heads, err := pastHeads(c.Context(), f, *node, code)
-		if err != nil {
-			return err
+		// pin shows the history under the lists up to newest, or calls action with the chosen head.
+		pin := func(newest *national.Document, lists coordinator.Lists, action func(*head.Document) error) error {
+			heads, err := pastHeads(c.Context(), newest, lists, r.node, code)
+			if err != nil {
+				return err
+			}
+			if *chosen == "" {
+				return showHistory(c, newest.Catalogue, r.node, heads)
+			}
+			at := slices.IndexFunc(heads, func(h *head.Document) bool { return strings.HasPrefix(h.Digest.String(), *chosen) })
+			if at < 0 || len(*chosen) < minHeadPrefix {
+				return fmt.Errorf("--head %.70q: want at least %d digits of a digest from the history", *chosen, minHeadPrefix)
+			}
+			return action(heads[at])
 		}
-		if chosen == "" {
-			return showHistory(c, *node, heads)
+		switch {
+		case *dir != "":
+			return coordinatorDir.Change(*dir, func(f *coordinator.Coordinator) error {
+				return pin(f.Last(), f.List, func(last *head.Document) error { return markCompromised(c, f, last, *reason) })
+			})
+		case *chosen == "":
+			newest, err := r.source().List(0)
+			if err != nil {
+				return err
+			}
+			return pin(newest, r.source().upTo(newest), nil)
+		case r.flags.Key == "":
+			return errors.New("--head needs --key to sign at once, or --dir to change the draft")
 		}
-		at := slices.IndexFunc(heads, func(h *head.Document) bool { return strings.HasPrefix(h.Digest.String(), chosen) })
-		if at < 0 || len(chosen) < minHeadPrefix {
-			return fmt.Errorf("--head %.70q: want at least %d digits of a digest from the history", chosen, minHeadPrefix)
-		}
-		last := heads[at]
-		e, err := f.Compromised(last, reason, cli.Now())
-		if err != nil {
-			return err
-		}
-		return cli.Emitf(c, compromisedOutput{e.Code, e.Status, e.Compromised},
-			"%s is compromised in the draft: nothing counts after head %d, with trust list %d and %d leaves; sign and publish it\n",
-			code, last.Sequence, last.TrustList.Number, last.Log.Size)
+		return r.run(func(s *signer.Session) error {
+			return pin(s.InForce, r.source().upTo(s.InForce), func(last *head.Document) error {
+				return r.emergency(s, coordinator.Emergency{Province: code, Reason: *reason, LastHead: last})
+			})
+		})
 	})
+}
+
+func markCompromised(c *cobra.Command, f *coordinator.Coordinator, last *head.Document, reason string) error {
+	e, err := f.Compromised(last, reason, cli.Now())
+	if err != nil {
+		return err
+	}
+	return cli.Emitf(c, compromisedOutput{e.Code, e.Status, e.Compromised},
+		"%s is compromised in the draft: nothing counts after head %d, with trust list %d and %d leaves; sign and publish it\n",
+		e.Code, last.Sequence, last.TrustList.Number, last.Log.Size)
 }
 
 // pastHeads returns the heads that a node remembers of a province's session, oldest first. It omits heads that do not verify, because a
 // thief's head may name any national list.
-func pastHeads(ctx context.Context, f *coordinator.Coordinator, node string, code trust.Province) (heads []*head.Document, _ error) {
+func pastHeads(ctx context.Context, newest *national.Document, lists coordinator.Lists, node string, code trust.Province) (heads []*head.Document, _ error) {
 	for skip := 0; ; {
 		path := fmt.Sprintf("/v1/trust-lists/%s/history?skip=%d", code, skip)
 		raw, err := cli.CallNode(node, func(n *client.Client) ([]byte, error) { return n.Raw(ctx, path) })
@@ -93,7 +123,7 @@ func pastHeads(ctx context.Context, f *coordinator.Coordinator, node string, cod
 		}
 		skip += len(page.Heads)
 		for _, envelope := range page.Heads {
-			if h, err := head.Read(envelope); err == nil && h.Province == code && f.CheckPastHead(h) == nil {
+			if h, err := head.Read(envelope); err == nil && h.Province == code && coordinator.CheckPastHead(h, newest, lists) == nil {
 				heads = append(heads, h)
 			}
 		}
@@ -105,7 +135,7 @@ func pastHeads(ctx context.Context, f *coordinator.Coordinator, node string, cod
 }
 
 // showHistory prints each head, and before it the changes of its trust list.
-func showHistory(c *cobra.Command, node string, heads []*head.Document) error {
+func showHistory(c *cobra.Command, types national.Catalogue, node string, heads []*head.Document) error {
 	var history []pastHead
 	previous := &list.Document{}
 	for _, h := range heads {
@@ -115,7 +145,7 @@ func showHistory(c *cobra.Command, node string, heads []*head.Document) error {
 			if err != nil {
 				return err
 			}
-			row.Changes, previous = province.Diff(&previous.List, &d.List), d
+			row.Changes, previous = review.NameTypes(types, review.Compare(&previous.List, &d.List).Lines()), d
 		}
 		history = append(history, row)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
@@ -26,7 +27,8 @@ type importCRLOutput struct {
 
 func nationalImportCRL() *cobra.Command {
 	c := cli.Command("import-crl --dir DIR FILE", cobra.ExactArgs(1), "Put a root's CRL into the draft; a CA that it revokes ends in every province")
-	node := c.Flags().String("node", "", "address of a node, whose trust lists show the anchors that are affected")
+	node := new(string)
+	nodeclient.Flag(c.Flags(), node, "address of a node, whose trust lists show the anchors that are affected")
 	return coordinatorDir.With(c, func(f *coordinator.Coordinator, args []string) error {
 		crl, err := keydir.Parse(args[0], parseCRL)
 		if err != nil {

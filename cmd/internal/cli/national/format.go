@@ -9,6 +9,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/trust"
@@ -25,7 +26,7 @@ func nationalFormat() *cobra.Command {
 	var leave []string
 	c := cli.Command("format --dir DIR --node URL VERSION", cobra.ExactArgs(1),
 		"Require a format version from the next list on, once all provinces can read it")
-	c.Flags().StringVar(&node, "node", "", "address of a node, which reports the versions that all provinces can read")
+	nodeclient.Flag(c.Flags(), &node, "address of a node, which reports the versions that all provinces can read")
 	c.Flags().StringArrayVar(&leave, "leave-behind", nil, "province that cannot read the version yet and is indeterminate until it can; may be repeated")
 	cli.Require(c, "node")
 	return coordinatorDir.With(c, func(f *coordinator.Coordinator, args []string) error {

@@ -20,13 +20,15 @@ func Command() *cobra.Command {
 	return cli.Group("national", "For the national coordinator: the member provinces and their keys", slices.Concat(
 		cli.Section("To found the federation:", nationalInit(), nationalAdmit(), nationalSigner(), nationalFederationKey()),
 		cli.Section("To change the draft:",
-			nationalChange("suspend", "Suspend a province; none of its credentials is valid until it is readmitted", national.Suspended),
+			nationalSuspend(),
 			nationalChange("readmit", "End the suspension of a province", national.Admitted),
 			nationalChange("withdraw", "Permanently withdraw a suspended province; the status of its credentials stays unknown", national.Withdrawn),
-			nationalCompromised(), nationalNewSession(), nationalRotate(), nationalFormat()),
+			nationalCompromised(), nationalNewSession(), nationalRotate(), nationalPolicy(), nationalFormat()),
 		cli.Section("To say which CAs count:", nationalRoot(), nationalImportCRL()),
+		cli.Section("To name the credential types:", nationalType()),
 		cli.Section("To say whose codes go where:", nationalCode()),
-		cli.Section("To sign and publish:", nationalPrepare(), nationalSign(), nationalPublish(), nationalDiscard()),
+		cli.Section("To sign and publish:", nationalShow(), nationalSign(), nationalFetch(), nationalPrepare(), nationalPublish(), nationalDiscard()),
+		cli.Section("To watch the members:", nationalStatus(), nationalChanges(), nationalCounts()),
 	)...)
 }
 
@@ -40,7 +42,8 @@ type nationalInitOutput struct {
 	Operator  string       `json:"operator"`
 	Threshold int          `json:"threshold"`
 	Keys      []keyOutput  `json:"keys"`
-	Roots     []rootOutput `json:"roots,omitzero"` // those of --root
+	Roots     []rootOutput `json:"roots,omitzero"`  // those of --root
+	Centre    string       `json:"centre,omitzero"` // its key directory
 }
 
 func nationalInit() *cobra.Command {
@@ -53,6 +56,7 @@ func nationalInit() *cobra.Command {
 	c.Flags().IntVar(&o.Keys, "keys", 3, "number of keys")
 	c.Flags().IntVar(&o.Threshold, "threshold", 2, "number of keys that must sign a list")
 	signerFlag(c, &o.Signers)
+	centre := centreFlags(c)
 	c.MarkFlagsMutuallyExclusive("keys", "signer")
 	cli.Require(c, "dir", "operator")
 	return cli.Does(c, func([]string) (err error) {
@@ -66,11 +70,11 @@ func nationalInit() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		made, err := coordinator.Create(dir, guard, o, cli.Now())
+		made, err := centre.found(dir, guard, o)
 		if err != nil {
 			return err
 		}
-		out := nationalInitOutput{Dir: dir, Operator: o.Operator, Threshold: made.Draft.Threshold}
+		out := nationalInitOutput{Dir: dir, Operator: o.Operator, Threshold: made.Draft.Threshold, Centre: centre.dir}
 		if len(o.Roots) > 0 {
 			out.Roots = describeRoots(o.Roots, &made.Draft)
 		}
@@ -83,6 +87,9 @@ func nationalInit() *cobra.Command {
 		return cli.Emit(c, out, func(w words.Printer) {
 			printRoots(w, out.Roots)
 			w.Printf("national coordinator %s: %d of %d keys sign a list\n", o.Operator, out.Threshold, len(out.Keys))
+			if out.Centre != "" {
+				w.Printf("the centre (100000) is admitted in the draft; its key directory is %s\n", out.Centre)
+			}
 			if len(o.Signers) > 0 {
 				printSigners(w, o.Signers)
 				return

@@ -7,7 +7,9 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -16,7 +18,7 @@ import (
 )
 
 func nationalRoot() *cobra.Command {
-	return cli.Group("root", "The root certificates that all provinces trust", nationalRootAdd(), nationalRootRemove(), nationalRootList())
+	return cli.Group("root", "The root certificates that all provinces trust", nationalRootAdd(), nationalRootRemove(), nationalRootReplace(), nationalRootList())
 }
 
 type rootOutput struct {
@@ -90,6 +92,21 @@ func nationalRootAdd() *cobra.Command {
 	})
 }
 
+func nationalRootReplace() *cobra.Command {
+	c := cli.Command("replace --dir DIR", cobra.NoArgs, "Give your own root a new key, after a loss or a theft; the old root stays until you remove it")
+	return coordinatorDir.WithKeys(c, func(f *coordinator.Coordinator, guard keyfile.Guard, _ []string) error {
+		root, err := f.ReplaceRoot(guard, cli.Now())
+		if err != nil {
+			return err
+		}
+		out := describeRoots([]*certs.Certificate{root}, &f.Draft)
+		return cli.Emit(c, out, func(w words.Printer) {
+			printRoots(w, out)
+			w.Printf("Admit each province's request again, to issue its new CA certificate. Then sign and publish the draft.\n")
+		})
+	})
+}
+
 func nationalRootList() *cobra.Command {
 	c := cli.Command("list --dir DIR", cobra.NoArgs, "Show the roots of the draft, and their imported CRLs")
 	return coordinatorDir.With(c, func(f *coordinator.Coordinator, _ []string) error {
@@ -109,7 +126,8 @@ type rootRemoveOutput struct {
 
 func nationalRootRemove() *cobra.Command {
 	c := cli.Command("remove --dir DIR --node URL (FILE | FINGERPRINT)", cobra.ExactArgs(1), "Remove a root from the draft, unless anchors depend on it")
-	node := c.Flags().String("node", "", "address of a node, whose trust lists show the anchors that are affected")
+	node := new(string)
+	nodeclient.Flag(c.Flags(), node, "address of a node, whose trust lists show the anchors that are affected")
 	force := c.Flags().Bool("force", false, "remove it even if anchors lose their path, or if that is unknown")
 	return coordinatorDir.With(c, func(f *coordinator.Coordinator, args []string) error {
 		n, err := f.Drafted(cli.Now())

@@ -30,7 +30,7 @@ func nationalNewSession() *cobra.Command {
 	var agreed national.LogState
 	c := cli.Command("new-session --dir DIR CODE --node URL... [--size N --root DIGEST]", cobra.ExactArgs(1),
 		"Restart a province's numbering from an agreed status log, after equivocation or a stolen head key")
-	c.Flags().StringArrayVar(&nodes, "node", nil, "address of a node; repeat it for every other province. Without --size, all must have the same log")
+	c.Flags().StringSliceVar(&nodes, "node", nil, "address of a node; repeat it for every other province. Without --size, all must have the same log")
 	c.Flags().StringSliceVar(&without, "without", nil, "comma-separated provinces that cannot be asked; revocations that only they have are cut")
 	c.Flags().Uint64Var(&agreed.Generation, "generation", 0, "generation of the agreed log")
 	c.Flags().Uint64Var(&agreed.Size, "size", 0, "number of leaves in the agreed log")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
@@ -16,21 +17,36 @@ import (
 )
 
 func nationalSign() *cobra.Command {
-	c := cli.Command("sign (--dir DIR | --list FILE) --key FILE", cobra.NoArgs, "Show the changes and add one signature; the first signature freezes the list")
+	c := cli.Command("sign --key FILE [--node URL] [--dir DIR | --list FILE]", cobra.NoArgs, "Show the changes and add one signature; the first signature freezes the list")
 	c.Long = `Shows the changes to the national list and adds the signature of one key. The first signature freezes the list.
 
-For signers on other machines, "hutong national prepare" writes list.json and before.json. Each signs with --list and
+With --node, the list travels through that node, and takes effect with its last signature. The first signer adds --dir.
+
+Without a network, "hutong national prepare" writes list.json and before.json. Each signs with --list and
 --before, and returns list.json. Merge it with --signed.`
-	flags := cli.AddSignFlags(c, true)
+	r := relayFlags(c)
+	flags := r.flags
+	nodeclient.Flag(c.Flags(), &r.node, "address of any node, through which the list travels")
+	digest := c.Flags().String("digest", "", "with --node: sign the waiting list whose digest starts like this (default: the most urgent one)")
+	rival := c.Flags().Bool("rival", false, "with --node: start this list although another one with its number waits")
 	dir := c.Flags().String("dir", "", coordinatorDir.Usage)
 	file := c.Flags().String("list", "", "sign this copy of the list in place, without the key directory")
 	before := c.Flags().String("before", "", "with --list: the previous list, to show only the changes")
 	signed := c.Flags().String("signed", "", "merge the signatures from this copy instead of signing with --key")
-	cli.ExactlyOne(c, "dir", "list")
+	c.MarkFlagsOneRequired("dir", "list", "node")
+	c.MarkFlagsMutuallyExclusive("dir", "list", "digest")
+	c.MarkFlagsMutuallyExclusive("node", "signed")
 	cli.ExactlyOne(c, "key", "signed")
 	c.MarkFlagsMutuallyExclusive("list", "signed")
 	return cli.Does(c, func([]string) error {
-		if *file != "" {
+		switch {
+		case r.node != "" && *dir != "":
+			return coordinatorDir.Change(*dir, func(f *coordinator.Coordinator) error { return r.signDraft(f, *rival) })
+		case r.node != "" && *file != "":
+			return r.signFile(*file, *rival)
+		case r.node != "":
+			return r.signWaiting(*digest)
+		case *file != "":
 			return signCopy(c, *file, *before, flags)
 		}
 		return coordinatorDir.Change(*dir, func(f *coordinator.Coordinator) error {
@@ -92,7 +108,7 @@ func signCopy(c *cobra.Command, file, before string, flags *cli.SignFlags) error
 func nationalPublish() *cobra.Command {
 	var nodes []string
 	c := cli.Command("publish --dir DIR --node URL", cobra.NoArgs, "Send the newest complete list to nodes, after any earlier lists that they lack")
-	c.Flags().StringArrayVar(&nodes, "node", nil, "address of a node, such as http://127.0.0.1:8101; may be repeated")
+	c.Flags().StringSliceVar(&nodes, "node", nil, "address of a node, such as http://127.0.0.1:8101; may be repeated")
 	cli.Require(c, "node")
 	return coordinatorDir.With(c, func(f *coordinator.Coordinator, _ []string) error {
 		return cli.PublishList(c, f.Lifecycle, nodes, func(n *client.Client, newest *national.Document) (bool, error) {
@@ -115,7 +131,7 @@ func sendNational(ctx context.Context, n *client.Client, f *coordinator.Coordina
 		from = held.Sequence + 1
 	}
 	if from > newest.Sequence {
-		return false, trust.Refuse(trust.Rollback, "%s already has national list %d; the newest in the key directory is %d", n.Base(), from-1, newest.Sequence)
+		return false, trust.Refuse(trust.Rollback, "%s already has national list %d; the newest in the key directory is %d; run `hutong national fetch`", n.Base(), from-1, newest.Sequence)
 	}
 	chain, err := f.Chain(from)
 	if err != nil {
@@ -125,8 +141,9 @@ func sendNational(ctx context.Context, n *client.Client, f *coordinator.Coordina
 	for i, raw := range chain {
 		_, err := n.PublishNational(ctx, raw)
 		var problem *client.ProblemError
-		if err != nil && !taken && i < len(chain)-1 && errors.As(err, &problem) && problem.Code == string(trust.NotPinned) {
-			continue // the node is pinned to a later list
+		if err != nil && !taken && i < len(chain)-1 && errors.As(err, &problem) &&
+			(problem.Code == string(trust.NotPinned) || problem.Code == string(trust.Rollback)) {
+			continue // the node is pinned to a later list, which a peer may have sent meanwhile
 		}
 		if err != nil {
 			return false, err

@@ -7,7 +7,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/signer"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/trust"
@@ -25,6 +27,30 @@ type changeOutput struct {
 	LastHead *national.HeadRef `json:"lastHead,omitzero"`
 }
 
+func nationalSuspend() *cobra.Command {
+	c := cli.Command("suspend (--dir DIR | --key FILE --node URL) CODE", cobra.ExactArgs(1),
+		"Suspend a province; none of its credentials is valid until it is readmitted")
+	reason := cli.RequiredFlag(c, "reason", "the reason, as free text")
+	dir, r := c.Flags().String("dir", "", coordinatorDir.Usage), relayFlags(c)
+	nodeclient.Flag(c.Flags(), &r.node, "with --key: address of a node, which passes the list to the other signers")
+	cli.ExactlyOne(c, "dir", "key")
+	c.MarkFlagsRequiredTogether("key", "node")
+	return cli.Does(c, func(args []string) error {
+		code, err := trust.ParseProvince(args[0])
+		if err != nil {
+			return err
+		}
+		if *dir == "" {
+			return r.run(func(s *signer.Session) error {
+				return r.emergency(s, coordinator.Emergency{Province: code, Reason: *reason})
+			})
+		}
+		return coordinatorDir.Change(*dir, func(f *coordinator.Coordinator) error {
+			return changeStatus(c, f, code, coordinator.Change{Status: national.Suspended, Reason: *reason})
+		})
+	})
+}
+
 func nationalChange(verb, short string, status national.Status) *cobra.Command {
 	var nodes []string
 	change := coordinator.Change{Status: status}
@@ -32,7 +58,7 @@ func nationalChange(verb, short string, status national.Status) *cobra.Command {
 	c.Flags().StringVar(&change.Reason, "reason", "", "the reason, as free text")
 	cli.Require(c, "reason")
 	if status == national.Withdrawn {
-		c.Flags().StringArrayVar(&nodes, "node", nil, "address of another province's node, which reports the last head; may be repeated, and all must agree")
+		c.Flags().StringSliceVar(&nodes, "node", nil, "address of another province's node, which reports the last head; may be repeated, and all must agree")
 		cli.Require(c, "node")
 	}
 	return coordinatorDir.With(c, func(f *coordinator.Coordinator, args []string) error {
@@ -45,13 +71,17 @@ func nationalChange(verb, short string, status national.Status) *cobra.Command {
 				return err
 			}
 		}
-		e, err := f.Change(code, change, cli.Now())
-		if err != nil {
-			return err
-		}
-		out := changeOutput{e.Code, e.Status, e.Since, e.Reason, e.LastHead}
-		return cli.Emitf(c, out, "%s is %s since %s in the draft; sign and publish it\n", out.Province, phrase.Word(out.Status), out.Since)
+		return changeStatus(c, f, code, change)
 	})
+}
+
+func changeStatus(c *cobra.Command, f *coordinator.Coordinator, code trust.Province, change coordinator.Change) error {
+	e, err := f.Change(code, change, cli.Now())
+	if err != nil {
+		return err
+	}
+	out := changeOutput{e.Code, e.Status, e.Since, e.Reason, e.LastHead}
+	return cli.Emitf(c, out, "%s is %s since %s in the draft; sign and publish it\n", out.Province, phrase.Word(out.Status), out.Since)
 }
 
 // lastHead returns the last head of a suspended province. All nodes must report the same head.

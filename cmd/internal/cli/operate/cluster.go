@@ -93,7 +93,9 @@ func clusterJoin() *cobra.Command {
 	c := cli.Command("join --config FILE --node URL", cobra.NoArgs, "Add a node to the running cluster as a non-voter")
 	c.Long = `Adds a node, created with hutong province add-node, to the running cluster and writes the current members into its
 configuration. The node joins as a non-voter. Start it afterwards. The cluster promotes it once it has caught up, unless it
-joined with --read-only or cluster.autopilot is off.`
+joined with --read-only or cluster.autopilot is off.
+
+Every node holds the key that signs for the province. To verify in a city without it, run hutong mirror.`
 	c.Flags().StringVar(&file, "config", "", "the configuration of the node that joins")
 	c.Flags().BoolVar(&readOnly, "read-only", false, "never promote the node automatically; it only replicates and verifies")
 	cli.Require(c, "config")

@@ -8,12 +8,12 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/config/signedfile"
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/node/server"
 )
 
 // uncheckedProvinceDir is cli.ProvinceDir for the commands that sign files as they are.
@@ -89,7 +89,7 @@ func configVerify() *cobra.Command {
 		}
 		cfg, err := config.Load(*file)
 		if err == nil {
-			err = node.CheckSigned(cfg)
+			err = server.CheckSigned(cfg)
 		}
 		if err != nil {
 			return err

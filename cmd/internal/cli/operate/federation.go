@@ -15,12 +15,14 @@ import (
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // FederationCommand returns `hutong federation`.
 func FederationCommand() *cobra.Command {
-	return cli.Group("federation", "Show the state of other provinces, export evidence, and transfer data offline",
-		federationStatus(), federationEvidence(), federationExport(), federationImport())
+	return cli.Group("federation", "Show the state of other provinces, and export evidence",
+		federationStatus(), federationEvidence())
 }
 
 func federationStatus() *cobra.Command {
@@ -96,6 +98,9 @@ func lagOf(p *api.FederationProvince) phrase.Text {
 func remarks(p *api.FederationProvince, newest uint64) (lines []phrase.Text) {
 	if p.FormatVersion > 0 && p.FormatVersion < newest {
 		lines = append(lines, phrase.New("not all of its nodes read format version %d, only up to %d; upgrade them before the national list requires it", newest, p.FormatVersion))
+	}
+	if p.Holds == registry.HoldsOlder && p.Status == string(national.Admitted) {
+		lines = append(lines, phrase.New("it still has national list %d", p.NationalList))
 	}
 	if p.Equivocation != "" {
 		lines = append(lines, phrase.New("contradicts itself: %s; `hutong federation evidence` exports the proof", phrase.Message(p.Equivocation)))

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/ops/words"
@@ -20,7 +21,7 @@ import (
 func federationEvidence() *cobra.Command {
 	var node, out string
 	c := cli.Command("evidence --node URL [--out FILE]", cobra.NoArgs, "Export the proofs that a province, or the coordinator, contradicted itself")
-	c.Flags().StringVar(&node, "node", "", "address of a node, such as http://127.0.0.1:8101")
+	nodeclient.Flag(c.Flags(), &node, "address of a node, such as http://127.0.0.1:8101")
 	c.Flags().StringVar(&out, "out", "", "file to write (default: standard output)")
 	c.AddCommand(federationEvidenceVerify())
 	cli.Require(c, "node")
@@ -57,6 +58,24 @@ type verifiedProof struct {
 	Why      string            `json:"why,omitzero"`
 	Code     trust.RefusalCode `json:"code,omitzero"` // why the proof is invalid
 	Detail   string            `json:"detail,omitzero"`
+	Others   []otherList       `json:"others,omitzero"`
+}
+
+// An otherList is a list in the proof of a fork, except the one that the user gave.
+type otherList struct {
+	Number  uint64        `json:"number"`
+	Digest  trust.Digest  `json:"digest"`
+	Signers []trust.KeyID `json:"signers"` // among the keys of the given list
+}
+
+func otherLists(p proof.Proof, n *national.Document) (others []otherList) {
+	for _, raw := range [][]byte{p.A, p.B} {
+		if d, err := national.ReadTrusted(raw); err == nil && d.Digest != n.Digest { // a head is no list
+			signers, _ := d.SignersAmong(n.Keys, n.Threshold) // n is well-formed
+			others = append(others, otherList{d.Sequence, d.Digest, signers})
+		}
+	}
+	return others
 }
 
 type verifiedEvidence struct {
@@ -92,7 +111,7 @@ func federationEvidenceVerify() *cobra.Command {
 			} else if err != nil {
 				return err
 			} else {
-				v.Proved, v.Why = true, why
+				v.Proved, v.Why, v.Others = true, why, otherLists(p, n)
 			}
 			out.Proofs = append(out.Proofs, v)
 		}
@@ -127,6 +146,13 @@ func printProofs(w words.Printer, out *verifiedEvidence) {
 			cli.Hanging(w, 0, "%d: PROVED, %s: %s", i+1, who, phrase.Message(p.Why))
 		} else {
 			cli.Hanging(w, 0, "%d: NOT PROVED, %s: %s: %s", i+1, who, p.Code, phrase.Message(p.Detail))
+		}
+		for _, other := range p.Others {
+			w.Printf("  digest %s\n", other.Digest)
+			w.Printf("  the other list %d is signed by\n", other.Number)
+			for _, id := range other.Signers {
+				w.Printf("    %s\n", id)
+			}
 		}
 	}
 	if len(out.Proofs) == 0 {

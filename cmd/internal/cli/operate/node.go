@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
@@ -60,7 +61,7 @@ stopped on a full disk. The node recreates the file once there is space.`
 			if err != nil {
 				return fmt.Errorf("checking the files that %s names: %w", file, err)
 			}
-			warnings := node.SecretWarnings(cfg)
+			warnings := server.SecretWarnings(cfg)
 			return cli.Emit(c, nodeCheckOutput{file, cfg.Node, cfg.Code(), opened, warnings}, func(w words.Printer) {
 				w.Printf("%s can be used: node %s of %s\n", file, cfg.Node, cfg.Province)
 				for _, warning := range warnings {

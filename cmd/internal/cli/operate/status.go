@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust/phrase"
-	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/registry"
 )
 
 type statusOutput struct {
@@ -33,7 +33,7 @@ func StatusCommand() *cobra.Command {
 	var wait time.Duration
 	var ready bool
 	c := cli.Command("status --node URL", cobra.NoArgs, "Show each node's view of the provinces and how fresh it is")
-	c.Flags().StringArrayVar(&nodes, "node", nil, "address of a node, such as http://127.0.0.1:8101; may be repeated")
+	c.Flags().StringSliceVar(&nodes, "node", nil, "address of a node, such as http://127.0.0.1:8101; may be repeated")
 	c.Flags().DurationVar(&wait, "wait", 0, "maximum time to wait until each node knows its leader or, with --ready, is ready")
 	c.Flags().BoolVar(&ready, "ready", false, "show only the readiness checks; exit with 3 unless all nodes are ready")
 	cli.Require(c, "node")
@@ -62,7 +62,18 @@ func printNode(w words.Printer, n nodeStatus) {
 	case s.Leader != "":
 		leader = phrase.New("led by %s", s.Leader)
 	}
-	w.Printf("%s: node %s of %s, %s, %d peers\n", n.Address, s.Node, s.Province, leader, s.Connected)
+	switch m := s.Mirror; {
+	case m == nil:
+		w.Printf("%s: node %s of %s, %s, %d peers\n", n.Address, s.Node, s.Province, leader, s.Connected)
+	case m.CatchingUp:
+		w.Printf("%s: a mirror of %s, fetching its first data\n", n.Address, m.Upstream)
+	default:
+		w.Printf("%s: a mirror of %s, with data of %s\n", n.Address, m.Upstream, m.AsOf)
+	}
+	if own := s.Suspended(); own != nil {
+		cli.Hanging(w, 2, "NOT ADMITTED: %s", own.Suspension())
+		cli.Hanging(w, 2, "None of its credentials is valid. It receives no data of other provinces, so their credentials become indeterminate here.")
+	}
 	if s.Excluded != "" {
 		cli.Hanging(w, 2, "EXCLUDED by other nodes of its cluster: %s", phrase.Message(s.Excluded))
 	}
@@ -98,9 +109,13 @@ func printNode(w words.Printer, n nodeStatus) {
 			p.List, p.Anchors, p.Log.Size, sourceOf(p.Local, p.Source))
 	}
 	t.Print(w)
+	printMirrors(w, s.Mirrors)
 	for _, p := range s.Provinces {
 		for _, r := range p.Refused {
 			cli.Hanging(w, 2, "%s: anchor %s is rejected: %s: %s", p.Province, r.ID, r.Code, phrase.Message(r.Detail))
+		}
+		if p.Holds == registry.HoldsOlder && p.Admitted() {
+			cli.Hanging(w, 2, "%s: %s", p.Province, phrase.New("it still has national list %d", p.NationalList))
 		}
 		if p.Evidence != "" {
 			cli.Hanging(w, 2, "%s contradicts itself: %s", p.Province, phrase.Message(p.Evidence))
@@ -120,9 +135,19 @@ func printNode(w words.Printer, n nodeStatus) {
 	}
 }
 
+func printMirrors(w words.Printer, all []api.AdmittedMirror) {
+	for _, m := range all {
+		if trouble := m.Trouble(); trouble != "" {
+			cli.Hanging(w, 2, "%s", phrase.Message(trouble))
+		} else {
+			w.Printf("  mirror %s is current, lag %d s\n", m.Name, m.LagSeconds)
+		}
+	}
+}
+
 // stateOf returns the freshness of an admitted province, or else its status.
 func stateOf(p *api.ProvinceState) string {
-	if p.Status != string(national.Admitted) {
+	if !p.Admitted() {
 		return p.Status
 	}
 	return p.Freshness

@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
 // principalFlags adds the flags that describe a new entry of access.yaml, and returns the function that reads them.
@@ -133,7 +134,7 @@ func provinceSecondOfficer() *cobra.Command {
 			return err
 		}
 		return cli.Emit(c, map[string]uint32{"approvalAbove": *above}, func(w words.Printer) {
-			w.Printf("%s\n", province.ApprovalRule(*above))
+			w.Printf("%s\n", review.ApprovalRule(*above))
 			w.Printf("The rule applies once the trust list is signed and published.\n")
 		})
 	})

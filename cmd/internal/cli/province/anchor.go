@@ -31,7 +31,7 @@ type anchorOutput struct {
 	StatusKeys []trust.KeyID `json:"statusKeys,omitzero"`
 }
 
-func emitAnchor(c *cobra.Command, x *list.Anchor) error {
+func emitAnchor(c *cobra.Command, p *province.Province, x *list.Anchor) error {
 	out := anchorOutput{x.ID, x.Name, x.Authority, x.CredentialTypes, x.Formats, x.Status, x.Since, x.Reason, nil}
 	for _, k := range x.StatusKeys {
 		if x.Status == list.Withdrawn && k.Until == nil {
@@ -41,7 +41,7 @@ func emitAnchor(c *cobra.Command, x *list.Anchor) error {
 	return cli.Emit(c, out, func(w words.Printer) {
 		w.Printf("%s %s (%s) is %s since %s in the draft\n", out.ID, out.Name, out.Authority, phrase.Word(out.Status), out.Since)
 		for _, t := range out.Types {
-			w.Printf("  may issue %s\n", t)
+			w.Printf("  may issue %s\n", p.National.Types().Label(t))
 		}
 		for _, id := range out.StatusKeys {
 			w.Printf("  its status key %s stays valid for revocations; if it was also stolen, close it with `hutong province status-key close`\n", id.Short())
@@ -72,7 +72,7 @@ func provinceAnchorAdd() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return emitAnchor(c, x)
+		return emitAnchor(c, p, x)
 	})
 }
 
@@ -111,7 +111,7 @@ func provinceAnchorChange() *cobra.Command {
 			return err
 		}
 		cli.PrintChanges(cli.PreviewWriter(c), phrase.New("In the draft:"), changes)
-		return emitAnchor(c, x)
+		return emitAnchor(c, p, x)
 	})
 }
 
@@ -169,7 +169,7 @@ func provinceAnchorStatus(verb, short string, status list.Status) *cobra.Command
 		if err != nil {
 			return err
 		}
-		return emitAnchor(c, x)
+		return emitAnchor(c, p, x)
 	})
 }
 

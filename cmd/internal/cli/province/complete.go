@@ -20,9 +20,9 @@ func provinceComplete() *cobra.Command {
 		return cli.Emit(c, map[string][]string{"completeTypes": append([]string{}, p.List.Draft.CompleteTypes...)}, func(w words.Printer) {
 			for _, t := range *types {
 				if *off {
-					w.Printf("%s: an unlisted issuer is indeterminate again\n", t)
+					w.Printf("%s: an unlisted issuer is indeterminate again\n", p.National.Types().Label(t))
 				} else {
-					w.Printf("%s: an unlisted issuer among this province's authorities is invalid\n", t)
+					w.Printf("%s: an unlisted issuer among this province's authorities is invalid\n", p.National.Types().Label(t))
 				}
 			}
 			w.Printf("The rule applies once the trust list is signed and published.\n")

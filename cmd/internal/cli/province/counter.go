@@ -25,9 +25,9 @@ func provinceCounter() *cobra.Command {
 		}
 		return cli.Emit(c, map[string][]list.CounterFields{"counter": append([]list.CounterFields{}, p.List.Draft.Counter...)}, func(w words.Printer) {
 			if len(chosen.Fields) == 0 {
-				w.Printf("%s: a verdict carries no field unless it is asked to\n", chosen.Type)
+				w.Printf("%s: a verdict carries no field unless it is asked to\n", p.National.Types().Label(chosen.Type))
 			} else {
-				w.Printf("%s: a verdict carries %s, unless it is invalid\n", chosen.Type, strings.Join(chosen.Fields, ", "))
+				w.Printf("%s: a verdict carries %s, unless it is invalid\n", p.National.Types().Label(chosen.Type), strings.Join(chosen.Fields, ", "))
 			}
 			w.Printf("The rule applies once the trust list is signed and published.\n")
 		})

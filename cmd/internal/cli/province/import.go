@@ -69,7 +69,7 @@ func provinceAnchorImport() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return emitImported(c, results)
+		return emitImported(c, p, results)
 	})
 }
 
@@ -85,12 +85,12 @@ func provinceAnchorRenew() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return emitImported(c, results)
+		return emitImported(c, p, results)
 	})
 }
 
 // emitImported prints an imported anchor, after its warnings, its CAs and the addresses that nodes will call.
-func emitImported(c *cobra.Command, results []province.Imported) error {
+func emitImported(c *cobra.Command, p *province.Province, results []province.Imported) error {
 	for n, r := range results {
 		printWarnings(cli.Stderr(c), &r)
 		if n > 0 {
@@ -100,7 +100,7 @@ func emitImported(c *cobra.Command, results []province.Imported) error {
 			cli.PreviewWriter(c).Printf("nodes will fetch the CRL for %s from %s\n", r.Anchor.ID, address)
 		}
 	}
-	return emitAnchor(c, &results[0].Anchor)
+	return emitAnchor(c, p, &results[0].Anchor)
 }
 
 func printWarnings(w words.Printer, r *province.Imported) {

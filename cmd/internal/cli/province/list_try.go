@@ -11,8 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/dryrun"
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -26,7 +28,8 @@ func provinceListTry() *cobra.Command {
 	c := cli.Command("try --dir DIR PATH...", cobra.MinimumNArgs(1),
 		"Show what the draft would change for sample credentials; exit code 0 all pass, 1 it does harm, 2 some still do not pass, 4 none was judged")
 	dir := cli.RequiredFlag(c, "dir", cli.ProvinceDir.Usage)
-	node := c.Flags().String("node", "", "address of a node, which must confirm that the key directory has the lists in force")
+	node := new(string)
+	nodeclient.Flag(c.Flags(), node, "address of a node, which must confirm that the key directory has the lists in force")
 	all := c.Flags().Bool("all", false, "show every authority and anchor")
 	return cli.Does(c, func(paths []string) error {
 		cfg := dryrun.Config{Now: cli.Now(), Progress: sampleProgress(c), Read: func(file string) (string, error) {
@@ -37,7 +40,7 @@ func provinceListTry() *cobra.Command {
 		}}
 		err := cli.ProvinceDir.Change(*dir, func(p *province.Province) (err error) { // the lock is not held while the samples are judged
 			cfg.National, cfg.InForce = p.National, p.List.Last()
-			cfg.Draft, err = p.List.Next(cfg.Now)
+			cfg.Draft, err = p.List.Next(cfg.Now, signing.DefaultDays)
 			return err
 		})
 		if err == nil && *node != "" {

@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/crladdress"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 type sheetOutput struct {
@@ -60,7 +61,7 @@ func importSheet(c *cobra.Command, p *province.Province, file []byte, tokenDir s
 			return err
 		}
 	}
-	printPlan(cli.PreviewWriter(c), plan, &out)
+	printPlan(cli.PreviewWriter(c), p.National.Types(), plan, &out)
 	if out.Unchanged == len(rows) && len(out.Tokens) == 0 {
 		return cli.Emitf(c, out, "nothing changes\n")
 	}
@@ -97,7 +98,7 @@ func reportBadRows(w words.Printer, rows []*enrol.Row) error {
 }
 
 // printPlan summarizes an import in a few lines, and then prints what needs attention: wider grants and warnings.
-func printPlan(w words.Printer, plan *province.Import, out *sheetOutput) {
+func printPlan(w words.Printer, catalogue national.Catalogue, plan *province.Import, out *sheetOutput) {
 	roles, types, hosts := tally{}, tally{}, tally{}
 	unpromised := 0
 	for _, r := range plan.Results {
@@ -108,7 +109,7 @@ func printPlan(w words.Printer, plan *province.Import, out *sheetOutput) {
 			roles[string(role)]++
 		}
 		for _, t := range r.Anchor.CredentialTypes {
-			types[t]++
+			types[catalogue.Label(t)]++
 		}
 		for _, text := range r.Anchor.CRLs {
 			address, _ := crladdress.Parse(text) // the plan has checked it

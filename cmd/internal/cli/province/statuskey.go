@@ -9,6 +9,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
@@ -64,7 +65,7 @@ func provinceStatusKeyClose() *cobra.Command {
 		"Close a stolen or replaced status key in the draft, from a log position on")
 	c.Flags().StringVar(&id, "id", "", "id of the key, or a prefix of at least 8 digits")
 	c.Flags().Uint64Var(&until, "until", 0, "the first position at which the key is invalid, such as that of the thief's first batch")
-	c.Flags().StringVar(&node, "node", "", "address of a node of the province; close the key at the current end of its log")
+	nodeclient.Flag(c.Flags(), &node, "address of a node of the province; close the key at the current end of its log")
 	cli.ExactlyOne(c, "until", "node")
 	cli.Require(c, "id")
 	return cli.ProvinceDir.With(c, func(p *province.Province, _ []string) error {

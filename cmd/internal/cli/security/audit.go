@@ -11,12 +11,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/ops/auditlog"
 	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
@@ -48,7 +48,7 @@ func withAuditLog(c *cobra.Command, action func(auditlog.Check) error) *cobra.Co
 			if err != nil {
 				return err
 			}
-			if check, err = node.AuditCheck(cfg, keys); err != nil {
+			if check, err = server.AuditCheck(cfg, keys); err != nil {
 				return err
 			}
 		}

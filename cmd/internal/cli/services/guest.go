@@ -21,7 +21,9 @@ func GuestCommand() *cobra.Command {
 	c := cli.Command("guest --dir DIR --node URL --listen ADDRESS --platform URL --askers CODES", cobra.NoArgs,
 		"Answer questions for a hosted jurisdiction, unreadably for its host")
 	dir := cli.RequiredFlag(c, "dir", "the jurisdiction's key directory; the list keys may be absent")
-	node := cli.RequiredFlag(c, "node", "address of a node that serves offline packs")
+	node := new(string)
+	nodeclient.Flag(c.Flags(), node, "address of a node that serves offline packs")
+	cli.Require(c, "node")
 	listen := cli.RequiredFlag(c, "listen", "host:port to which the host posts questions")
 	platform := cli.RequiredFlag(c, "platform", "loopback URL of the platform that answers the opened questions")
 	askers := c.Flags().StringSlice("askers", nil, "codes of the provinces that may ask")

@@ -1,2 +1,2 @@
-// Package verify has the commands of a verifier: verify, ask, feed and login.
+// Package verify has the commands of a verifier: verify, ask and login.
 package verify

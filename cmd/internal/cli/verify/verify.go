@@ -14,15 +14,11 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
-	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/formats"
-	"github.com/hutong-project/hutong/trust/offline"
-	"github.com/hutong-project/hutong/trust/phrase"
-	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 	"github.com/hutong-project/hutong/trust/verdict/disclosure"
 )
@@ -31,7 +27,7 @@ import (
 type verifyFlags struct {
 	request            verdict.Request
 	node, tokenFile    string
-	registry, national string // an exported registry and its pin
+	registry, national string // a mirror's folder and its pin
 	subjectKeys        []string
 	record             string // with registry: the file for records of disclosures
 }
@@ -49,13 +45,12 @@ func Command() *cobra.Command {
 		}
 		return cobra.MinimumNArgs(1)(c, args)
 	}
-	c := cli.Command("verify FILE|TEXT|-…|--batch FILE (--node URL | --registry FILE --national DIGEST)", arity,
+	c := cli.Command("verify FILE|TEXT|-…|--batch FILE (--node URL | --registry DIR)", arity,
 		"Verify an OFD, a PDF, an SD-JWT, or a code's text or image; exit code 0 valid, 1 invalid, 2 indeterminate, 4 not read")
 	c.AddCommand(verifyReceiptCommand())
 	f := c.Flags()
-	f.StringVar(&flags.node, "node", "", "address of a node, such as http://127.0.0.1:8101")
-	f.StringVar(&flags.registry, "registry", "", "verify offline against a file from hutong federation export")
-	f.StringVar(&flags.national, "national", "", "with --registry: a national list's digest from a separate, trusted source (64 hexadecimal digits)")
+	nodeclient.Flag(f, &flags.node, "address of a node, such as http://127.0.0.1:8101")
+	flags.addFolder(c)
 	f.StringArrayVar(&flags.subjectKeys, "subject-key", nil, "with --registry: a province's subject key file, for credentials that have only an identifier; may be repeated")
 	f.StringVar(&batch, "batch", "", "file with one credential per line, as text or {\"credential\", \"id\", …}; - for standard input")
 	cli.TimeFlag(c, &flags.request.ValidAt, "at", "verify as of this time, such as 2026-11-22T08:00:00Z (default: now)")
@@ -78,8 +73,6 @@ func Command() *cobra.Command {
 	c.MarkFlagsMutuallyExclusive("page", "batch")
 	c.MarkFlagsMutuallyExclusive("page", "purpose")
 	c.MarkFlagsMutuallyExclusive("node", "record")
-	cli.ExactlyOne(c, "node", "registry")
-	c.MarkFlagsRequiredTogether("registry", "national")
 	c.MarkFlagsMutuallyExclusive("node", "subject-key")
 	return cli.Does(c, func(args []string) error {
 		if batch != "" {
@@ -110,7 +103,7 @@ func Command() *cobra.Command {
 // A judgeFunc returns the verdict on the credential in a command-line argument.
 type judgeFunc func(ctx context.Context, argument string) (*verdict.Verdict, error)
 
-// A verdictSource is a node or an exported registry. Page 0 asks for the verdict alone.
+// A verdictSource is a node or a mirror's folder. Page 0 asks for the verdict alone.
 type verdictSource func(ctx context.Context, q verdict.Request, page int) (*disclosure.Showing, error)
 
 // A pageSource is a verdictSource for one credential.
@@ -139,8 +132,7 @@ func unreadable(q verdict.Request, err error) *disclosure.Showing {
 // judge returns the source of verdicts. The caller must call done.
 func (flags *verifyFlags) judge(c *cobra.Command) (ask verdictSource, done func(), err error) {
 	if flags.registry != "" {
-		ask, err = flags.offlineJudge(c)
-		return ask, func() {}, err
+		return flags.offlineJudge(c)
 	}
 	var token string
 	if flags.request.Purpose != "" || flags.tokenFile != "" {
@@ -165,78 +157,6 @@ func (flags *verifyFlags) judge(c *cobra.Command) (ask verdictSource, done func(
 		return &disclosure.Showing{Verdict: v}, err
 	}
 	return ask, n.Close, nil
-}
-
-// openCopy reads an exported registry. Its errors are never refusals, because a bad export must not look like an invalid credential.
-func (flags *verifyFlags) openCopy(c *cobra.Command) (*offline.Copy, error) {
-	pin, err := trust.ParseDigest(flags.national)
-	if err != nil {
-		return nil, fmt.Errorf("--national: want the digest of a national list, 64 hexadecimal digits; `hutong national sign` prints it")
-	}
-	f, err := os.Open(flags.registry)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	held, err := offline.Read(f, pin, cli.Now())
-	if err != nil {
-		return nil, fmt.Errorf("reading the registry from %s: %v", flags.registry, err) // not %w: see above
-	}
-	for _, why := range held.Refused {
-		cli.Stderr(c).Printf("hutong: skipped in %s: %s\n", flags.registry, phrase.Message(why))
-	}
-	if !held.Whole {
-		cli.Stderr(c).Printf("hutong: %s is truncated and may lack provinces; export it again\n", flags.registry)
-	}
-	held.SubjectKeys, err = loadSubjectKeys(c, flags.subjectKeys)
-	return held, err
-}
-
-func (flags *verifyFlags) offlineJudge(c *cobra.Command) (verdictSource, error) {
-	held, err := flags.openCopy(c)
-	if err != nil {
-		return nil, err
-	}
-	records := flags.recordFile()
-	return func(ctx context.Context, in verdict.Request, page int) (*disclosure.Showing, error) {
-		in.Disclose = in.Disclose || page > 0
-		v := held.Judge(in.Credential, verdict.Input{
-			Budget: budget.New(verdict.MaxWork, ctx.Done()),
-			Now:    cli.Now(), Request: in,
-		})
-		if v.Has(verdict.SubjectKeyMissing) {
-			cli.Stderr(c).Printf("hutong: an exported registry has no subject keys; pass the province's key with --subject-key, or ask a node\n")
-		}
-		if records.Judged(v, ""); page == 0 {
-			return &disclosure.Showing{Verdict: v}, records.err()
-		}
-		return disclosure.Show(v, page), records.err()
-	}, nil
-}
-
-// A keyring holds subject keys by their SM3, as trust lists name them.
-type keyring map[trust.Digest]*statuslog.SubjectKey
-
-// SubjectKey implements registry.SubjectKeys.
-func (k keyring) SubjectKey(digest trust.Digest) *statuslog.SubjectKey { return k[digest] }
-
-func loadSubjectKeys(c *cobra.Command, files []string) (keyring, error) {
-	keys := keyring{}
-	if len(files) == 0 {
-		return keys, nil
-	}
-	guard, err := cli.ReadGuard(c)
-	if err != nil {
-		return nil, err
-	}
-	for _, file := range files {
-		key, err := keyfile.LoadSubjectKey(file, guard)
-		if err != nil {
-			return nil, err
-		}
-		keys[key.Digest()] = key
-	}
-	return keys, nil
 }
 
 func verifyOne(c *cobra.Command, argument string, ask judgeFunc) error {

@@ -98,7 +98,7 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 	return cli.ResultError(sum.worst)
 }
 
-// judgeLines streams the lines to a node or to an exported registry.
+// judgeLines streams the lines to a node or to a mirror's folder.
 func judgeLines(c *cobra.Command, flags *verifyFlags, lines io.Reader) (io.ReadCloser, error) {
 	if flags.registry == "" {
 		n, err := nodeclient.Open(flags.node)
@@ -107,15 +107,16 @@ func judgeLines(c *cobra.Command, flags *verifyFlags, lines io.Reader) (io.ReadC
 		}
 		return n.VerifyBatch(c.Context(), flags.request, lines)
 	}
-	held, err := flags.openCopy(c)
+	held, keys, err := flags.openFolder(c)
 	if err != nil {
 		return nil, err
 	}
 	responses, out := io.Pipe()
 	records := flags.recordFile()
-	verifier := verifying.Verifier{View: held.View, Status: held, SubjectKeys: held.SubjectKeys, Now: cli.Now, Records: records} // that of POST /v1/verify/batch
+	verifier := verifying.Verifier{View: held.View(), Status: held.Status(), SubjectKeys: keys, Now: cli.Now, Records: records} // that of POST /v1/verify/batch
 	go func() {
-		_ = out.CloseWithError(cmp.Or(verifier.VerifyLines(c.Context(), flags.request, lines, out), records.err()))
+		err := verifier.VerifyLines(c.Context(), flags.request, lines, out)
+		_ = out.CloseWithError(cmp.Or(err, records.err(), held.Close()))
 	}()
 	return responses, nil
 }

@@ -18,7 +18,7 @@ func describeHome(w words.Printer, about *cli.Table, h *verdict.HomeAnswer) {
 		about.Field("  match", string(h.Match))
 	}
 	for _, l := range h.Licences {
-		about.Field("credential", cmp.Or(l.TypeName, l.Type))
+		about.Field("credential", typeName(w, l.Type, l.TypeName, l.TypeNameEN))
 		about.Field("  status", statusWord(w, l.Status))
 		about.Field("  issuer", cmp.Or(l.AuthorityName, l.Authority))
 		if l.Holder != "" {

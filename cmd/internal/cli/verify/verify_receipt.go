@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
@@ -30,34 +31,31 @@ var receiptOutcomes = map[receipt.Outcome]struct {
 
 func verifyReceiptCommand() *cobra.Command {
 	var flags verifyFlags
-	c := cli.Command("receipt FILE|- (--node URL | --registry FILE --national DIGEST)", cobra.ExactArgs(1),
+	c := cli.Command("receipt FILE|- (--node URL | --registry DIR)", cobra.ExactArgs(1),
 		"Check a receipt, as a file or a photo of its code; exit code 0 confirmed, 1 refused, 2 undecided, 4 not read")
-	c.Flags().StringVar(&flags.node, "node", "", "address of a node that you trust, in any province")
-	c.Flags().StringVar(&flags.registry, "registry", "", "check without a node, by a file that hutong federation export wrote")
-	c.Flags().StringVar(&flags.national, "national", "", "with --registry: the digest of a national list that you trust")
-	cli.ExactlyOne(c, "node", "registry")
-	c.MarkFlagsRequiredTogether("registry", "national")
+	nodeclient.Flag(c.Flags(), &flags.node, "address of a node that you trust, in any province")
+	flags.addFolder(c)
 	return cli.Does(c, func(args []string) error {
 		data, err := cli.CredentialText(c, args[0])
 		if err != nil {
 			return notVerified(err)
 		}
-		out, err := flags.checkReceipt(c, []byte(data))
+		l, err := flags.nationalList(c, "")
 		if err != nil {
 			return notVerified(err)
 		}
-		if err := cli.Emit(c, out, func(w words.Printer) { printReceipt(w, out) }); err != nil {
+		out, err := flags.checkReceipt(c, l, []byte(data))
+		if err != nil {
+			return notVerified(err)
+		}
+		if err := cli.Emit(c, out, func(w words.Printer) { printReceipt(w, l.Catalogue, out) }); err != nil {
 			return err
 		}
 		return cli.ResultOf(receiptOutcomes[out.Outcome].exit)
 	})
 }
 
-func (flags *verifyFlags) checkReceipt(c *cobra.Command, data []byte) (receipt.Finding, error) {
-	l, err := flags.nationalList(c, "")
-	if err != nil {
-		return receipt.Finding{}, err
-	}
+func (flags *verifyFlags) checkReceipt(c *cobra.Command, l *national.List, data []byte) (receipt.Finding, error) {
 	earlier := func(sequence uint64) (*national.List, error) {
 		if flags.node == "" {
 			return nil, nil
@@ -67,19 +65,19 @@ func (flags *verifyFlags) checkReceipt(c *cobra.Command, data []byte) (receipt.F
 	return receipt.Check(data, l, earlier, budget.New(verdict.MaxWork, c.Context().Done()))
 }
 
-// nationalList returns the list of the registry file, or the node's list that query selects.
+// nationalList returns the list of the mirror's folder, or the node's list that query selects.
 func (flags *verifyFlags) nationalList(c *cobra.Command, query string) (*national.List, error) {
 	if flags.registry != "" {
-		held, err := flags.openCopy(c)
+		held, _, err := flags.openFolder(c)
 		if err != nil {
 			return nil, err
 		}
-		return &held.View.National.List, nil
+		return &held.View().National.List, held.Close()
 	}
 	return cli.CallNode(flags.node, func(n *client.Client) (*national.List, error) { return cli.NationalListOf(c.Context(), n, query) })
 }
 
-func printReceipt(w words.Printer, out receipt.Finding) {
+func printReceipt(w words.Printer, types national.Catalogue, out receipt.Finding) {
 	w.Printf("%s\n", receiptOutcomes[out.Outcome].word)
 	if out.Detail != "" {
 		cli.Indented(w, 2, "%s", phrase.Message(out.Detail))
@@ -112,7 +110,12 @@ func printReceipt(w words.Printer, out receipt.Finding) {
 			about.Field("  match", string(h.Match)+": "+strings.Join(h.Compared, ", "))
 		}
 		for _, status := range slices.Sorted(maps.Keys(h.Types)) {
-			about.Row("  "+statusWord(w, status), strings.Join(h.Types[status], ", "))
+			var names []string
+			for _, code := range h.Types[status] {
+				t, _ := types.Find(code)
+				names = append(names, typeName(w, code, t.NameZH, t.NameEN))
+			}
+			about.Row("  "+statusWord(w, status), strings.Join(names, ", "))
 		}
 	}
 	about.Field("signed", phrase.New("%s by node %s of %s", r.EvaluatedAt, r.Node, r.Province))

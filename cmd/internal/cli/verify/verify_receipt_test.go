@@ -5,14 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/cli/clitest"
-	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
@@ -23,7 +20,6 @@ import (
 func TestVerifyReceipt(t *testing.T) {
 	f := trusttest.Must(nodetest.New(nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: "310000"}}}))
 	t.Cleanup(func() { _ = f.Close() })
-	token := trusttest.Must(access.AddOperatorToken(f.Nodes()[0].Config.API.Tokens, "operator"))
 	if err := errors.Join(f.Start(), f.PublishNational(t.Context())); err != nil {
 		t.Fatal(err)
 	}
@@ -55,10 +51,10 @@ func TestVerifyReceipt(t *testing.T) {
 	check(altered, cli.ExitRefused, "bad-signature")
 	check(genuine[:100], cli.ExitNotRead, "RECEIPT NOT READ")
 
-	var export bytes.Buffer
-	trusttest.Must(f.Nodes()[0].Client.Export(t.Context(), token, &export))
-	file := filepath.Join(t.TempDir(), "registry.jsonl")
-	if err := os.WriteFile(file, export.Bytes(), 0o600); err != nil {
+	dir := t.TempDir()
+	if err := errors.Join(f.PublishAll(t.Context()), nodetest.Until(t.Context(), "the folder has a head", func() (bool, error) {
+		return nodetest.FillFolder(t.Context(), url, f.Chain[0].Digest, dir) == nil, nil
+	})); err != nil {
 		t.Fatal(err)
 	}
 	f.NextNational(func(l *national.List) {
@@ -71,7 +67,7 @@ func TestVerifyReceipt(t *testing.T) {
 	check(altered, cli.ExitRefused, "unknown-key")
 	ask(http.StatusServiceUnavailable)
 
-	source = []string{"--registry", file, "--national", f.Chain[0].Digest.String()}
+	source = []string{"--registry", dir, "--national", f.Chain[0].Digest.String()}
 	check(genuine, cli.ExitDone, "RECEIPT CONFIRMED")
 	check(altered, cli.ExitRefused, "bad-signature")
 }

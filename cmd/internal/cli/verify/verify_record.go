@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"path/filepath"
 	"sync"
 
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
@@ -20,7 +21,7 @@ type recordFile struct {
 }
 
 func (flags *verifyFlags) recordFile() *recordFile {
-	return &recordFile{path: cmp.Or(flags.record, flags.registry+".disclosures")}
+	return &recordFile{path: cmp.Or(flags.record, filepath.Clean(flags.registry)+".disclosures")}
 }
 
 // Judged implements verifying.Records. If the record of a disclosure cannot be made durable, it takes the disclosure back.

@@ -36,7 +36,7 @@ func printVerdict(w words.Printer, v *verdict.Verdict) {
 		}
 		about.Field("credential", kind)
 		if c.Type != "" {
-			about.Field("  type", c.Type)
+			about.Field("  type", typeName(w, c.Type, c.TypeName, c.TypeNameEN))
 		}
 		about.Field("  validity", validity(c))
 		describeFields(&about, c)
@@ -183,4 +183,9 @@ func evidence(v *verdict.Verdict) phrase.Text {
 		}
 	}
 	return phrase.Join(parts...)
+}
+
+// typeName returns the name of a credential type, or else its code. An English reader gets both names, because the credential shows the Chinese one.
+func typeName(w words.Printer, code, zh, en string) string {
+	return phrase.New("%s", cmp.Or(zh, code)).Note(w.Pick("", en)).String()
 }

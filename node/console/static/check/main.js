@@ -4,7 +4,7 @@ import { offerCamera } from "../lib/camera.js";
 import { $, button, fill, h, notice, sign } from "../lib/dom.js";
 import { isSystemFile, judgeSmallFirst, listenForDrops } from "../lib/files.js";
 import { listenForScans } from "../lib/scanner.js";
-import { node, startShell, watchNode } from "../lib/shell.js";
+import { canSignIn, node, startShell, watchNode } from "../lib/shell.js";
 import { clock, t } from "../lib/text.js";
 import { textOf } from "../lib/verdict.js";
 import { listenForPaging } from "../lib/viewer.js";
@@ -68,7 +68,8 @@ async function check(source, { inputMethod } = {}) {
   if (headers && v.candidates.length === 1) return askHome(credential, served[0], headers);
   if (headers) return showResult(new Result(credential, v, { extra: choices(v.candidates, (c) => askHome(credential, c, headers)) }));
   showResult(new Result(credential, v));
-  if (served.length > 0) view.element.append(notice("open", textOf(signIn().reasons[0].advice)));
+  if (served.length > 0) view.element.append(notice("open", canSignIn() ? textOf(signIn().reasons[0].advice)
+    : t("本镜像节点不能核验这种码，请使用本省节点的核验页。", "This mirror cannot check such a code. Use the check page of a node.")));
   if (inputMethod && v.result === "not-read") {
     view.element.append(notice("open", h("strong", t("输入法处于中文状态，扫码可能出错。", "An input method is on and may garble scans. ")),
       t("请按 Shift 切换到英文，再扫一次。", "Press Shift to switch to English, and scan again.")));
@@ -132,7 +133,7 @@ function showConnection() {
   fill($("#connection"), lost
     ? notice("no", h("strong", t("连不上核验服务，现在不能核验。", "The service is unreachable. ")),
       t(`${clock(node.lostAt)} 起断开，系统每 5 秒自动重试，恢复后会提示，不用刷新。`, "This page retries every 5 s. Do not reload it. "),
-      h("a", { href: "patrol.html", target: "_blank" }, t("离线核验（需事先安装）", "Check offline (if installed)")))
+      h("a.node-only", { href: "patrol.html", target: "_blank" }, t("离线核验（需事先安装）", "Check offline (if installed)")))
     : notice("ok", t("核验服务已恢复，可以扫码了。", "The service is back. You can scan again.")));
 }
 

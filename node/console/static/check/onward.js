@@ -3,7 +3,7 @@
 import { $, button, fill, h, notice } from "../lib/dom.js";
 import { holderIn } from "../lib/fields.js";
 import { deskPurpose, t } from "../lib/text.js";
-import { isPDF, typeOf } from "../lib/verdict.js";
+import { isPDF, typeNameOf, typeOf } from "../lib/verdict.js";
 import { officeHeaders } from "./code.js";
 import { post } from "./verify.js";
 
@@ -61,9 +61,10 @@ export function onwardFrom(v, credential) {
 }
 
 /** Like onwardFrom, for one licence that a province's own code shows. The code's purpose and consent go with it. */
-export function onwardFromHome({ province }, { identifier, holderCode, holder, type, typeName = type }) {
+export function onwardFromHome({ province }, licence) {
+  const { identifier, holderCode, holder } = licence;
   if (!identifier?.startsWith("1.2.156.3005.2.")) {
     return searchInstead(t("发码省没有给出证照标识，不能由此调取加注件或提出异议。", "The home gave no identifier, so no copy or objection can start here."));
   }
-  return errandButtons(true, async () => ({ identifier, province, typeName, holder, holderCode, purpose: deskPurpose() }));
+  return errandButtons(true, async () => ({ identifier, province, typeName: typeNameOf(licence), holder, holderCode, purpose: deskPurpose() }));
 }

@@ -3,6 +3,7 @@
 import { h, notice, sign } from "../lib/dom.js";
 import { provinceName } from "../lib/shell.js";
 import { clock, date, t } from "../lib/text.js";
+import { typeNames } from "../lib/types.js";
 import { faceOf, sentenceOf, textOf } from "../lib/verdict.js";
 import { post } from "./verify.js";
 
@@ -21,14 +22,14 @@ const moment = (time) => `${date(time)} ${clock(time, true)}`;
 const pair = (name, value) => value && [h("dt", name), h("dd", value)];
 
 // The requester may have chosen validAt, so the time of signing is shown too.
-function statement({ receipt: r, reasons = [] }) {
+function statement({ receipt: r, reasons = [] }, names) {
   const [who, word] = [`${provinceName(r.province)} ${r.node}`, faceOf(r).word];
   return [
     h("p.then", t(`回执记载：${who} 节点就 ${moment(r.validAt)} 这一时刻给出的结果是“${word}”。`,
       `It says: for ${moment(r.validAt)}, node ${who} gave the result “${word}”.`)),
     h("dl.pairs",
       pair(t("当时的原因", "Reasons then"), reasons.map(sentenceOf).join(" ")),
-      pair(t("证照类型", "Type"), r.type ?? Object.values(r.home?.types ?? {}).flat().join(", ")),
+      pair(t("证照类型", "Type"), r.type ?? Object.values(r.home?.types ?? {}).flat().map((code) => names?.get(code) ?? code).join(", ")),
       pair(t("签发机关", "Issued by"), r.issuedIn && [provinceName(r.issuedIn), r.issuer].filter(Boolean).join(" · ")),
       pair(t("证照摘要", "Digest"), r.credential && h("span.mono", r.credential.slice(0, 16).match(/..../g).join(" "))),
       pair(t("答复编号", "Question"), r.home && h("span.mono", r.home.question)),
@@ -42,10 +43,11 @@ const batchStatement = (b) => h("p.then", t(`回执记载：${provinceName(b.pro
 /** Asks the node about a receipt, which is text or a Blob, and returns the element with the answer. */
 export async function checkReceipt(input) {
   const f = await post("../v1/receipts/check", input).catch(() => unanswered);
+  const names = f.receipt?.home && (await typeNames());
   const [kind, title, advice] = outcomes[f.outcome] ?? outcomes.undecided;
   return h(`section.sheet.pad.past.${f.outcome}`,
     h("div.state", sign(kind), h("div", h("h1", title), h("p", textOf(f), t("。", " "), f !== unanswered && advice))),
     notice("open", h("strong", t("回执不是证照，不说明证照现在是否有效。", "A receipt is no credential, and does not say whether one is valid now. ")),
       t("办理业务请扫描证照本身。", "To proceed, scan the credential itself.")),
-    f.receipt && statement(f), f.batch && batchStatement(f.batch));
+    f.receipt && statement(f, names), f.batch && batchStatement(f.batch));
 }

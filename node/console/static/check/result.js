@@ -1,6 +1,7 @@
 // One credential's result, with its page and the receipt on request.
 
 import { $, button, download, fill, h, notice } from "../lib/dom.js";
+import { canSignIn, onMirror } from "../lib/shell.js";
 import { t } from "../lib/text.js";
 import { renderVerdict } from "../lib/verdict.js";
 import { Viewer } from "../lib/viewer.js";
@@ -35,17 +36,22 @@ export class Result {
       this.#verdict = changed;
       this.#render();
     });
-    const receipt = button(t("打印回执", "Print a receipt"), () => this.print(), "F8");
+    const receipt = this.#hasReceipt() && button(t("打印回执", "Print a receipt"), () => this.print(), "F8");
     const sealed = v.credential?.sealedBytes && this.#credential instanceof Blob && button(t("保存签章时的版本", "Save the sealed version"),
       () => download("sealed.pdf", "application/pdf", this.#credential.slice(0, v.credential.sealedBytes)));
-    const actions = v.local ? [] : [this.viewer.button, sealed, receipt, onwardFrom(v, this.#credential)];
+    const actions = v.local ? [] : [this.viewer.button, sealed, receipt, canSignIn() && onwardFrom(v, this.#credential)];
     fill(this.element, renderVerdict(v, { actions, extra: this.#extra }), notices);
+  }
+
+  // A mirror has only the receipts that a node sent with the verdict on a code.
+  #hasReceipt() {
+    return !this.#verdict.local && (!onMirror() || Boolean(this.#signed));
   }
 
   /** Shows the receipt, or prints it if it is shown. The node signs only its own findings, so it judges again for the same moment. */
   async print() {
     if ($(".receipt", this.element)) return window.print();
-    if (this.#verdict.local) return;
+    if (!this.#hasReceipt()) return;
     try {
       const signed = this.#signed ?? (await post(`../v1/verify/receipt?validAt=${this.#verdict.validAt}`, this.#credential));
       if (!signed.envelope) throw new Error("no receipt");

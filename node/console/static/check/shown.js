@@ -3,6 +3,7 @@
 import { h, sign } from "../lib/dom.js";
 import { fieldRow, ordered } from "../lib/fields.js";
 import { t } from "../lib/text.js";
+import { typeNameOf } from "../lib/verdict.js";
 import { onwardFromHome } from "./onward.js";
 
 const statuses = {
@@ -19,7 +20,7 @@ function row(licence, home) {
   const claims = Object.entries(fields).map(([name, value]) => ({ name, value })).filter(({ value }) => value);
   const word = printed && kind === "ok" ? t("登记簿中有效", "in force in the register") : statusWord(licence.status);
   return h("li",
-    h("h3", sign(printed && kind === "ok" ? "open" : kind), licence.typeName ?? licence.type, h("span.muted", word)),
+    h("h3", sign(printed && kind === "ok" ? "open" : kind), typeNameOf(licence), h("span.muted", word)),
     h("dl", ordered(claims).map(fieldRow)),
     licence.status === "active" && h("div.buttons", onwardFromHome(home, licence)));
 }

@@ -4,7 +4,8 @@ import { $, button, fill, h, notice, sign } from "../lib/dom.js";
 import { firstButton, sheet, table } from "../lib/parts.js";
 import { provinceName } from "../lib/shell.js";
 import { date, t, when } from "../lib/text.js";
-import { disputeOf } from "../lib/verdict.js";
+import { typeNames } from "../lib/types.js";
+import { disputeOf, typeNameOf } from "../lib/verdict.js";
 import { isOpen, proposalList } from "./approval.js";
 import { ask } from "./requests.js";
 import { go, state } from "./screen.js";
@@ -17,8 +18,8 @@ export async function credentialScreen({ page, show, signal }, query) {
   show(searchForm(signal), result);
   $("#q", page).focus();
   try {
-    const [proposals, history] = await Promise.all([ask("status-proposals"), query && ask("credentials/history", query)]);
-    fill(result, history ? describe(query, history, proposals) : proposalList(proposals));
+    const [proposals, history, names] = await Promise.all([ask("status-proposals"), query && ask("credentials/history", query), query?.identifier && typeNames()]);
+    fill(result, history ? describe(query, history, proposals, names) : proposalList(proposals));
   } catch (error) {
     if (error.status === undefined) throw error;
     fill(result, notice("open", explain(error)));
@@ -27,7 +28,7 @@ export async function credentialScreen({ page, show, signal }, query) {
 
 const message = (reason) => t(reason.zh, reason.en) ?? reason.code;
 
-function describe(query, history, proposals) {
+function describe(query, history, proposals, names) {
   const { verdict, subject, events } = history;
   if (history.foreign) {
     const issuer = verdict?.issuer.name;
@@ -39,7 +40,8 @@ function describe(query, history, proposals) {
 
   const current = events.find((e) => e.inForce);
   const status = statuses[statusUnder(current)];
-  const { typeName, presentation, copy } = verdict?.credential ?? {};
+  const { presentation, copy } = verdict?.credential ?? {};
+  const typeName = verdict?.credential?.typeName ? typeNameOf(verdict.credential) : query.identifier && names.get(query.identifier.split(".")[5]);
   const { expires, issued } = presentation || copy ? {} : verdict?.credential ?? {}; // Their dates are not the licence's.
   const credential = { query, subject, typeName, current, number: numberOf(subject), revision: history.revision };
   const facts = [

@@ -19,6 +19,9 @@ const regions = [
   return { code: `${digits}0000`, long: t(zh, en.join(" ")), short };
 })]);
 
+/** Returns the name of a province without 省, 市 or 自治区, or undefined for a code that has no place in the grid. */
+export const placeName = (code) => regions.flatMap(([, row]) => row).find((p) => p.code === code)?.long;
+
 /**
  * Creates the grid. describe(code) returns { kind, note, sign, href } for a tile, or nothing for a province that is not connected.
  * kind is own, stale, gone or absent. Those of codes that have no place in the grid get rows at the end.
@@ -29,8 +32,7 @@ export function provinceGrid(describe, codes = []) {
     return h(`${d.href ? "a" : "div"}.tile.${d.kind ?? ""}`, { href: d.href },
       h("b", h("span.long", long), h("span.short", short)), h("small", d.note), d.sign && sign(d.sign));
   };
-  const others = codes.filter((code) => !regions.some(([, row]) => row.some((p) => p.code === code)))
-    .map((code) => ({ code, long: provinceName(code), short: code.slice(0, 2) }));
+  const others = codes.filter((code) => !placeName(code)).map((code) => ({ code, long: provinceName(code), short: code.slice(0, 2) }));
   const rows = [...regions];
   while (others.length > 0) rows.push([t("其他", "More"), others.splice(0, 8)]);
   return h("div.provinces", rows.map(([name, row]) => h("div.row", h("span", name), row.map(tile))));

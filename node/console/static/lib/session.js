@@ -33,7 +33,8 @@ export async function requireSession(role, ...others) {
       h("h1", t("登录", "Sign in")),
       h("p.lead", t("核验不用登录。改变证照状态和管理节点需要登录。", "Checking needs no sign-in. Changing a status and managing nodes do.")),
       signInForm(next, { role, objection, onDone }),
-      h("p", h("a.button.quiet", { href: "api.html" }, t("接口文档", "API reference"))),
+      h("p", h("a.button.quiet.node-only", { href: "country.html" }, t("全国概况", "State of the country")),
+        h("a.button.quiet", { href: "api.html" }, t("接口文档", "API reference"))),
     ]);
   }
   adopt(next);

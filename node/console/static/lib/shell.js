@@ -6,8 +6,9 @@ import { ago, clock, duration, saveSetting, setting, t, translate } from "./text
 
 const pages = [
   { name: "check", href: "./", title: t("核验", "Check") },
-  { name: "operate", href: "operate.html", title: t("运行", "Operate"), roles: ["operator"] },
-  { name: "issue", href: "issue.html", title: t("证照状态", "Credential status"), roles: ["authority"] },
+  { name: "operate", href: "operate.html", title: t("运行", "Operate"), roles: ["operator"], nodeOnly: true },
+  { name: "country", href: "country.html", title: t("全国", "Country"), roles: ["operator"], nodeOnly: true },
+  { name: "issue", href: "issue.html", title: t("证照状态", "Credential status"), roles: ["authority"], nodeOnly: true },
   { name: "services", href: "services.html", title: t("跨省服务", "Services"), roles: ["asker", "authority"] },
 ];
 
@@ -21,6 +22,12 @@ let current = {};
  * has been unreachable; both may be null. The document receives a "node" event after each attempt.
  */
 export const node = { state: null, ready: false, lostAt: null };
+
+/** Reports whether a mirror serves the page. It signs no receipts and no offline packs. */
+export const onMirror = () => Boolean(node.state?.mirror);
+
+/** Reports whether anybody can sign in here. A mirror needs a home node for that. */
+export const canSignIn = () => !onMirror() || Boolean(node.state.mirror.home);
 
 /** Returns the name of a province, or its code if the node has not named it. */
 export function provinceName(code) {
@@ -46,7 +53,7 @@ export async function startShell({ page, title, watch = true }) {
 
 /** Shows the name of a user ({ displayName, role }) and the menu of that role. null means that nobody is signed in. */
 export function showUser(user) {
-  const link = (p) => h("a", { href: p.href, "aria-current": p.name === current.page && "page" }, p.title);
+  const link = (p) => h(p.nodeOnly ? "a.node-only" : "a", { href: p.href, "aria-current": p.name === current.page && "page" }, p.title);
   const next = user
     ? h("nav", { "aria-label": t("主导航", "Main menu") }, pages.filter((p) => !p.roles || p.roles.includes(user.role)).map(link))
     : h("span.place", current.title);
@@ -100,16 +107,31 @@ export async function watchNode() {
     const [kind, name, detail] = describeNode();
     health.className = `node ${kind}`;
     fill(health, sign(kind), h("span.what", h("b", name), " ", h("span.muted", detail)));
+    account.hidden = !canSignIn();
+    document.documentElement.classList.toggle("mirror", onMirror());
   }
   document.dispatchEvent(new Event("node"));
 }
 
 function describeNode() {
   if (node.lostAt) return ["no", t("节点连不上", "Node unreachable"), t(`${clock(node.lostAt)} 起`, `since ${clock(node.lostAt)}`)];
+  if (onMirror()) return describeMirror(node.state);
   const name = provinceName(node.state.province) + t("节点", " node");
   if (!node.ready) return ["open", t("节点未就绪", "Node not ready"), name];
   const ages = node.state.provinces.filter((p) => p.freshness === "fresh").map((p) => p.ageSeconds);
   if (ages.length === 0) return ["open", t("数据滞后", "Data is stale"), name];
   const age = Math.max(...ages);
   return ["ok", name, t(`数据 ${ago(age)}更新`, `data ${duration(age)} old`)];
+}
+
+// A mirror that is cut off stays ready, so its age is always shown.
+function describeMirror({ province, provinces, mirror, clock: doubt }) {
+  const name = province ? provinceName(province) + t("镜像节点", " mirror") : t("镜像节点", "Mirror");
+  if (doubt) return ["open", t("时钟不可信", "Clock in doubt"), name];
+  if (!node.ready) return ["open", t("镜像节点未就绪", "Mirror not ready"), mirror.catchingUp && t("正在获取数据", "fetching its data")];
+  const ages = provinces.filter((p) => p.freshness === "fresh").map((p) => p.ageSeconds);
+  const age = Math.max(mirror.ageSeconds, ...ages);
+  const detail = t(`数据 ${ago(age)}更新`, `data ${duration(age)} old`);
+  if (ages.length === 0) return ["open", name + t("：数据滞后", ": data is stale"), detail];
+  return mirror.lastError ? ["open", name + t("：与上游断开", ": cut off"), detail] : ["ok", name, detail];
 }

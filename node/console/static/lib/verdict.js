@@ -25,9 +25,12 @@ export const sentenceOf = (reason) => t(`${reason.zh}。`, reason.en);
 /** Returns the reasons that ask for an action. Those of a valid verdict are its warnings. */
 export const findings = (v) => v.reasons.filter((r) => r.advice.en !== "Nothing needs to be done.");
 
+/** Returns the name of the type of a verdict's credential, a home's licence or a record, or else its code. */
+export const typeNameOf = (c) => t(c.typeName, c.typeNameEn ?? c.typeName) ?? c.type;
+
 /** Returns the credential's type, or "" if no known issuer signed it and no home named it. */
 export const typeOf = (v) =>
-  v.home?.licences?.map((l) => l.typeName ?? l.type).join(t("、", ", ")) ?? (v.issuer && (v.credential.typeName ?? v.credential.type)) ?? "";
+  v.home?.licences?.map(typeNameOf).join(t("、", ", ")) ?? (v.issuer && typeNameOf(v.credential)) ?? "";
 
 /** Returns the name of the issuer's province, or "". */
 export const provinceOf = ({ issuer, home: from = issuer }) => (from ? t(from.provinceZh, from.provinceEn) : "");

@@ -1,9 +1,10 @@
 // The CRLs that the province fetches: a task, a sheet of the overview, and a screen with every address.
 
+import { columns, headline, redraw, scrolling, sheet } from "../lib/board.js";
 import { h, notice } from "../lib/dom.js";
 import { clock, date, t } from "../lib/text.js";
 import { ask } from "./data.js";
-import { columns, crumb, headline, redraw, scrolling, sheet } from "./parts.js";
+import { crumb } from "./parts.js";
 
 const title = t("证书吊销列表", "CRLs");
 const standings = {

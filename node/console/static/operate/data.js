@@ -20,7 +20,8 @@ async function failedChecks() {
   return [...text.matchAll(/^\[-\] ([\w-]+): (.*)$/gm)].map(([, name, detail]) => ({ name, detail }));
 }
 
-/** Returns what the screens show. age(time) counts seconds by the node's clock; spare is the number of voters that may fail. */
+/** Returns what the screens show. age(time) counts seconds by the node's clock; spare is the number of voters that may fail;
+ * suspended is the own province unless it is admitted. */
 export async function load() {
   const [node, failed, federation, { nodes: members }, reports, crls] =
     await Promise.all([api("../v1/node"), failedChecks(), ask("federation"), ask("cluster/members"), ask("cluster/reports"),
@@ -29,6 +30,7 @@ export async function load() {
   const voters = members.filter((m) => m.voter);
   const healthy = voters.filter((m) => m.reachable && m.health !== "unhealthy").length;
   return {
+    suspended: node.provinces.find((p) => p.province === node.province && p.status !== "admitted"),
     node, failed, members, crls, now, healthy, voters: voters.length, spare: healthy - Math.floor(voters.length / 2) - 1,
     contested: federation.contested, reports: reports.nodes, missing: reports.missing,
     provinces: federation.provinces.map((p) => ({ ...node.provinces.find((q) => q.province === p.province), ...p })),

@@ -1,10 +1,11 @@
 // Nodes and backup: the members of the cluster, and changes to them.
 
 import { nodeAddress } from "../lib/api.js";
+import { columns, headline, pairs, redraw, scrolling } from "../lib/board.js";
 import { button, fill, h, notice, sign } from "../lib/dom.js";
 import { duration, t, when } from "../lib/text.js";
 import { ask } from "./data.js";
-import { columns, crumb, entries, headline, pairs, redraw, scrolling, size } from "./parts.js";
+import { crumb, entries, size } from "./parts.js";
 
 const names = [t("节点", "Node"), t("角色", "Role"), t("健康", "Health"), t("落后", "Behind")];
 

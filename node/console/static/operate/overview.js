@@ -1,18 +1,19 @@
 // The overview: one sentence, what is due, the provinces, the nodes and the plots.
 
+import { count, headline, linkGrid, redraw, sheet } from "../lib/board.js";
 import { h } from "../lib/dom.js";
-import { provinceGrid } from "../lib/provinces.js";
 import { clock, date, duration, t } from "../lib/text.js";
 import { crlSheet } from "./crls.js";
 import { memberTable } from "./members.js";
-import { count, headline, redraw, sheet } from "./parts.js";
+import { mirrorSheet } from "./mirrors.js";
 import { plots } from "./plots.js";
-import { standing } from "./standing.js";
+import { standing, suspension } from "./standing.js";
 import { checkName, tasks } from "./tasks.js";
 
 const later = (data, task) => task.until && data.age(task.until) < 0 && date(task.until) !== date(data.now);
 
 function sentence(data, all) {
+  if (data.suspended) return headline("no", suspension(data.suspended).title, suspension(data.suspended).text);
   const fatal = data.failed.find((check) => !["leader", "recovery"].includes(check.name));
   if (fatal) return headline("no", t("本节点现在不能核验", "This node cannot check now"), checkName(fatal));
   if (data.failed.length > 0) return headline("open", t("核验正常，但不能更新证照状态", "Checks work, but no status can change"), checkName(data.failed[0]));
@@ -42,24 +43,6 @@ function tile(p) {
   return { href, kind: p.local ? "own" : "", note: p.logLag ? t(`落后 ${count(p.logLag)} 条`, `${count(p.logLag)} behind`) : duration(p.ageSeconds) };
 }
 
-// The grid is one stop for Tab; the arrows move within it.
-function grid(data) {
-  const element = provinceGrid((code) => tile(data.provinces.find((p) => p.province === code)), data.provinces.map((p) => p.province));
-  const links = [...element.querySelectorAll("a")];
-  const rove = (current) => links.forEach((a) => (a.tabIndex = a === current ? 0 : -1));
-  rove(links[0]);
-  element.setAttribute("role", "toolbar");
-  element.setAttribute("aria-label", t("各省数据", "Provinces"));
-  element.addEventListener("focusin", (event) => rove(event.target));
-  element.addEventListener("keydown", (event) => {
-    const move = { ArrowLeft: -1, ArrowUp: -1, ArrowRight: 1, ArrowDown: 1 }[event.key];
-    if (!move) return;
-    event.preventDefault();
-    links[links.indexOf(event.target) + move]?.focus();
-  });
-  return element;
-}
-
 export function overviewScreen() {
   const element = h("div.page");
   function update(data) {
@@ -67,8 +50,9 @@ export function overviewScreen() {
     redraw(element, sentence(data, all), h("div.ops",
       h("div",
         all.length > 0 && sheet(t("要处理的事", "To do"), h("span.muted", t("最急的在上面", "most urgent first")), h("ol.todo", all.map((task) => taskRow(data, task)))),
-        sheet(t("各省数据", "Provinces"), h("span.muted", t("数据多久前更新，收到不全时显示落后条数", "age of the data, or entries behind")), grid(data)),
-        crlSheet(data)),
+        sheet(t("各省数据", "Provinces"), h("span.muted", t("数据多久前更新，收到不全时显示落后条数", "age of the data, or entries behind")),
+          linkGrid((code) => tile(data.provinces.find((p) => p.province === code)), data.provinces.map((p) => p.province))),
+        mirrorSheet(data), crlSheet(data)),
       h("div", sheet(t("本省节点", "Nodes"), h("a", { href: "#members" }, t("管理节点和备份", "Nodes and backup")), memberTable(data)), plots(data))));
   }
   return { element, update };

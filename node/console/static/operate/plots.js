@@ -1,8 +1,9 @@
 // Plots of the last 24 hours, over all nodes that responded.
 
+import { sheet } from "../lib/board.js";
 import { h, svg } from "../lib/dom.js";
 import { t } from "../lib/text.js";
-import { sheet, size } from "./parts.js";
+import { size } from "./parts.js";
 
 const step = 300_000; // milliseconds between samples
 const slots = 288;

@@ -1,10 +1,12 @@
 // One province: its standing, what to do, and its issuing authorities.
 
+import { columns, count, headline, pairs, scrolling, sheet } from "../lib/board.js";
 import { fill, h, sign } from "../lib/dom.js";
 import { date, t, when } from "../lib/text.js";
+import { namesIn } from "../lib/types.js";
 import { signedList } from "./data.js";
-import { columns, count, crumb, entries, headline, pairs, scrolling, sheet } from "./parts.js";
-import { standing } from "./standing.js";
+import { crumb, entries } from "./parts.js";
+import { standing, suspension } from "./standing.js";
 import { renewalTasks, silentTask } from "./tasks.js";
 
 const maxRows = 200;
@@ -14,7 +16,9 @@ const names = [t("登记", "Entry"), t("机关", "Authority"), t("可签发", "M
 function* steps(data, p) {
   const s = standing(p);
   if (s.disputed) yield [t("联系国家协调方", "Call the national coordinator"), p.equivocation ?? p.shrunk ?? p.logShrunk];
-  if (s.late && p.catchUp) {
+  if (data.suspended && (s.late || p.province === data.suspended.province)) {
+    yield [t("联系国家协调方", "Call the national coordinator"), suspension(data.suspended).title];
+  } else if (s.late && p.catchUp) {
     yield [t("等待状态日志收完", "Wait for its status log")];
   } else if (s.late && p.local) {
     yield [t("检查本省的领导节点和清单", "Check your leader and the lists"), p.oldest];
@@ -50,7 +54,7 @@ function certificateEnd(certificate) {
   return date(digits.padStart(14, digits < "5" ? "20" : "19").replace(/(....)(..)(..)(..)(..)(..)/, "$1-$2-$3T$4:$5:$6Z"));
 }
 
-function anchorRow(a, refusal, silent) {
+function anchorRow(a, refusal, silent, types) {
   const cell = (i, text) => h("td", { "data-h": names[i] }, text);
   const end = cell(4, certificateEnd(a.certificate));
   if (refusal) {
@@ -59,7 +63,7 @@ function anchorRow(a, refusal, silent) {
   const quiet = silent && (silent.asOf ? t(`${when(silent.asOf)} 后没有报送`, `silent since ${when(silent.asOf)}`) : t("尚未载入完毕", "not loaded yet"));
   const unlogged = a.statusLists ? t("状态列表", "status lists") : t("不发布，核验查不到吊销", "none: checks miss revocations");
   return h("tr", h("td", sign(a.status === "granted" && !silent ? "ok" : "open"), " ", statuses[a.status] ?? a.status), h("td", a.name),
-    cell(2, a.credentialTypes.map((type) => (type === "*" ? t("所有类型", "all types") : type)).join(", ") || "–"),
+    cell(2, a.credentialTypes.map((type) => (type === "*" ? t("所有类型", "all types") : types.get(type) ?? type)).join(", ") || "–"),
     cell(3, a.credentialTypes.length === 0 ? "–" : quiet ?? (a.statusCoverage.kind === "log" ? t("状态日志", "status log") : unlogged)), end);
 }
 
@@ -81,9 +85,10 @@ export function provinceScreen(code) {
     const refused = new Map(p.refusedAnchors?.map((r) => [r.id, r]));
     fill(title, t(`签发机关 ${list.anchors.length} 个`, `Authorities: ${list.anchors.length}`), refused.size > 0 && t(`，其中 ${refused.size} 个未被接受`, `, ${refused.size} refused`));
     const silent = new Map(p.silent?.map((s) => [s.authority, s]));
+    const types = namesIn(national?.catalogue);
     const found = list.anchors.filter((a) => `${a.name} ${a.id} ${a.authority}`.toLowerCase().includes(search.value.trim().toLowerCase()))
       .sort((a, b) => refused.has(b.id) - refused.has(a.id) || silent.has(b.authority) - silent.has(a.authority));
-    fill(rows, found.slice(0, maxRows).map((a) => anchorRow(a, refused.get(a.id), silent.get(a.authority))),
+    fill(rows, found.slice(0, maxRows).map((a) => anchorRow(a, refused.get(a.id), silent.get(a.authority), types)),
       found.length > maxRows && h("tr", h("td", { colspan: 5 }, t(`只显示前 ${maxRows} 个，请用查找。`, `Only the first ${maxRows} are shown. Use Find.`))));
   }
 

@@ -1,11 +1,11 @@
 // Words for the standing of a province.
 
 import { provinceName } from "../lib/shell.js";
-import { duration, t } from "../lib/text.js";
+import { duration, t, when } from "../lib/text.js";
 
 const undecided = t("恢复之前，核验该省证照的结果是“无法判定”；已知吊销的仍为“无效”。", "Its credentials are undecided for now; known revocations still count.");
 const coordinator = t("请立即联系国家协调方。", "Call the national coordinator now.");
-const decided = t("这是国家协调方的决定，本省无需处理。", "The national coordinator decided this. There is nothing to do here.");
+const decided = t("这是国家协调方的决定。该省证照均不会被判为有效。", "The national coordinator decided this. None of its credentials is valid.");
 
 const standings = {
   fresh: ["ok", t("数据及时", "fresh"), t("该省证照可以正常核验。", "Its credentials can be checked.")],
@@ -18,11 +18,23 @@ const standings = {
   diverged: ["no", t("日志分叉", "diverged"), coordinator],
 };
 
+/** Says that the own province is suspended or withdrawn, since when and why. */
+export function suspension(p) {
+  const since = when(p.statusSince);
+  let title = t(`本省已被暂停（${since} 起）`, `This province is suspended since ${since}`);
+  if (p.compromised) title = t(`本省因密钥被盗已被暂停（${since} 起）`, `This province is suspended since ${since}: its keys were stolen`);
+  if (p.status === "withdrawn") title = t(`本省已退出（${since} 起）`, `This province is withdrawn since ${since}`);
+  const reason = p.statusReason ? t(`协调方说明的原因：${p.statusReason}。`, `The coordinator's reason: ${p.statusReason}. `) : "";
+  return { title, text: reason + t("本省证照均不会被判为有效。本省收不到外省数据，外省证照在本省将“无法判定”。",
+    "None of its credentials is valid. It receives no data of other provinces, so their credentials become undecided here.") };
+}
+
 /** Describes a province. disputed means that only the coordinator can help, and late that its data does not arrive. */
 export function standing(p) {
   const shrunk = p.shrunk ?? p.logShrunk;
   const [kind, word, text] = shrunk && p.standing === "fresh" ? ["open", t("数据缩减", "shrank"), coordinator] : standings[p.standing];
   const title = provinceName(p.province) + t("：", ": ") + word + (p.standing === "stale" ? ` ${duration(p.ageSeconds)}` : "");
   const late = ["stale", "expired", "unavailable"].includes(p.standing);
-  return { kind, word, text, title, late, disputed: Boolean(shrunk) || text === coordinator, href: `#province=${p.province}` };
+  const disputed = text !== decided && (Boolean(shrunk) || text === coordinator);
+  return { kind, word, text, title, late, disputed, href: `#province=${p.province}` };
 }

@@ -3,8 +3,9 @@
 import { provinceName } from "../lib/shell.js";
 import { t } from "../lib/text.js";
 import { crlTasks } from "./crls.js";
+import { mirrorTasks } from "./mirrors.js";
 import { size } from "./parts.js";
-import { standing } from "./standing.js";
+import { standing, suspension } from "./standing.js";
 
 const day = 86400;
 
@@ -16,7 +17,6 @@ const checks = {
   agreement: t("各节点的数据不一致", "The nodes disagree"),
   "national-list": t("没有可用的国家清单", "There is no usable national list"),
   federation: t("收不到任何外省的数据", "No other province's data arrives"),
-  "trust-lists": t("正在加载信任清单", "The trust lists are loading"),
   disk: t("磁盘不能写入", "The disk cannot be written"),
   membership: t("本节点已被集群排除", "The cluster has excluded this node"),
 };
@@ -74,7 +74,11 @@ export function silentTask({ province, silent }) {
 
 function* provinceTasks(data) {
   if (data.contested) yield { title: t("出现两份同号的国家清单", "Two national lists have the same number"), text: t("请立即联系国家协调方。", "Call the coordinator now.") };
-  for (const p of data.provinces) {
+  if (data.suspended) { // it explains the age of all other provinces
+    yield { title: t("联系国家协调方", "Call the national coordinator"), text: suspension(data.suspended).title, urgent: true };
+    return;
+  }
+  for (const p of data.provinces.filter((q) => q.status === "admitted")) {
     const s = standing(p);
     if (s.disputed || (s.late && (p.standing !== "stale" || p.ageSeconds >= 900 || p.oldest !== "head"))) yield s;
     if (p.silent) yield silentTask(p);
@@ -97,7 +101,7 @@ function* storageTasks(data) {
 /** Returns all tasks, the most urgent first. */
 export const tasks = (data) => [
   ...data.failed.map((check) => ({ title: checkName(check), text: check.detail, urgent: true })),
-  ...memberTasks(data), ...provinceTasks(data), ...crlTasks(data),
+  ...memberTasks(data), ...provinceTasks(data), ...crlTasks(data), ...mirrorTasks(data),
   ...(data.node.warnings ?? []).map((text) => ({ title: t("本节点有警告", "This node has a warning"), text })),
   ...storageTasks(data), ...renewalTasks(data),
 ];

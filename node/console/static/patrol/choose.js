@@ -1,7 +1,7 @@
 // The form in which the user chooses provinces and authorities. It needs the node.
 
 import { api } from "../lib/api.js";
-import { button, fill, h } from "../lib/dom.js";
+import { $, button, fill, h } from "../lib/dom.js";
 import { t } from "../lib/text.js";
 
 const timeout = 30_000;
@@ -46,13 +46,20 @@ export async function choiceForm(choice, { onChoose, onCancel }) {
     const before = (choice ?? [{ province: node.province }]).find((c) => c.province === province);
     const picked = new Set(before?.authorities);
     const list = Object.assign(authorityList(province, picked), { hidden: !before });
-    const box = checkbox(`province-${province}`, t(nameZh, nameEn), Boolean(before), (checked) => {
-      list.hidden = !checked;
-      submit.disabled = read().length === 0;
-    });
+    const box = checkbox(`province-${province}`, t(nameZh, nameEn), Boolean(before), changed);
     return { province, picked, list, box };
   });
-  const read = () => rows.filter((r) => !r.list.hidden).map((r) => ({ province: r.province, authorities: [...r.picked] }));
+  const ticked = (r) => $("input", r.box).checked;
+  const all = checkbox("province-all", t("全部省份", "All provinces"), rows.every(ticked), (checked) => {
+    for (const r of rows) $("input", r.box).checked = checked;
+    changed();
+  });
+  function changed() {
+    for (const r of rows) r.list.hidden = !ticked(r);
+    $("input", all).checked = rows.every(ticked);
+    submit.disabled = !rows.some(ticked);
+  }
+  const read = () => rows.filter(ticked).map((r) => ({ province: r.province, authorities: [...r.picked] }));
   const submit = h("button.button.first", t("下载到本机", "Download"));
   const onsubmit = (event) => {
     event.preventDefault();
@@ -60,6 +67,7 @@ export async function choiceForm(choice, { onChoose, onCancel }) {
   };
   return h("form", { onsubmit },
     h("p", t("要核验哪些省份签发的证照？", "Which provinces' credentials will you check?")),
+    all,
     h("ul", rows.map((r) => h("li", r.box, r.list))),
     h("div.buttons", submit, choice && button(t("取消", "Cancel"), onCancel)));
 }

@@ -18,6 +18,7 @@ const failures = {
   "not-pinned": t("节点的国家清单与本机的接不上。请先向本省平台值班确认，再删除数据重新下载。",
     "The node's national list does not continue this device's. Ask the node's operator before you remove the data and start anew."),
   storage: t("本机不能保存数据。请清理存储空间，或退出无痕模式。", "This device cannot store the data. Free some space, or leave private browsing."),
+  damaged: t("本机的离线数据有缺损。请联网更新，只会补下缺损的部分。", "Some of this device's data is missing or damaged. Update online; that fetches only what is needed."),
   engine: t("核验程序没能运行，请重新打开本页。", "The verifier did not run. Open this page again."),
 };
 
@@ -27,6 +28,7 @@ export const describe = ({ code }) => failures[code] ?? t("数据没有通过验
 let onChange;
 let queue = Promise.resolve(); // keeps changes of the pack from overlapping
 let nextUpdate = 0; // by performance.now
+let saidDamaged = false;
 
 function enqueue(task) {
   const done = queue.then(task);
@@ -35,15 +37,17 @@ function enqueue(task) {
 }
 
 function showFailure(error) {
-  fill($("#progress"), notice("open", describe(error), pack.chosen() && t("原有数据不变。", " The earlier data stays.")));
+  fill($("#progress"), notice("open", describe(error), pack.chosen() && error.code !== "damaged" && t("原有数据不变。", " The earlier data stays.")));
 }
 
 // Runs a task that the user asked for.
 async function run(task, doneText) {
   $("#controls").disabled = true;
   fill($("#progress"), t("请稍候……", "Please wait…"));
+  $("#progress").scrollIntoView({ block: "nearest" }); // The form with all provinces is longer than the screen.
   try {
     await enqueue(task);
+    saidDamaged = false;
     await Promise.all([refresh(), showControls()]);
     fill($("#progress"), doneText);
     onChange();
@@ -53,9 +57,17 @@ async function run(task, doneText) {
   $("#controls").disabled = false;
 }
 
+function showProgress(text, value, max) {
+  fill($("#progress"), h("label", { for: "bar" }, text), h("progress", { id: "bar", value, max }));
+}
+
+const megabytes = (bytes) => (bytes / 1e6).toFixed(1);
+
 function update(choice) {
+  const downloaded = (done, all) => showProgress(`${t("正在下载：", "Downloading: ")}${megabytes(done)} / ${megabytes(all)} MB`, done, all);
+  const verified = (lists) => showProgress(t(`已核对 ${lists} 个省份的清单`, `Trust lists verified: ${lists}`), lists, choice.length);
   nextUpdate = performance.now() + updateInterval;
-  return run(() => pack.update(choice), t("已保存到本机。", "Saved on this device."));
+  return run(() => pack.update(choice, { downloaded, verified }), t("已保存到本机。", "Saved on this device."));
 }
 
 async function choose() {
@@ -92,7 +104,12 @@ export async function refresh() {
     showFailure(error);
   }
   showAge(summary, pack.chosen() ?? []);
-  const due = summary?.provinces.filter((p) => p.freshness === "fresh").length < pack.chosen()?.length;
+  if (pack.damaged() !== saidDamaged && !$("#controls").disabled) {
+    saidDamaged = pack.damaged();
+    if (saidDamaged) showFailure({ code: "damaged" });
+    else fill($("#progress"));
+  }
+  const due = pack.damaged() || summary?.provinces.filter((p) => p.freshness === "fresh").length < pack.chosen()?.length;
   if (!due || document.hidden || performance.now() < nextUpdate) return;
   nextUpdate = performance.now() + updateInterval;
   enqueue(() => pack.chosen() && pack.update(pack.chosen())).then(refresh, (error) => error.code === "network" || showFailure(error));

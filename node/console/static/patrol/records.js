@@ -2,7 +2,7 @@
 
 import { $, button, download, fill, h } from "../lib/dom.js";
 import { t, when } from "../lib/text.js";
-import { faceOf } from "../lib/verdict.js";
+import { faceOf, typeNameOf } from "../lib/verdict.js";
 import { storeOf } from "./store.js";
 
 const listed = 10;
@@ -21,7 +21,7 @@ async function save() {
 
 async function list() {
   const records = await all().catch(() => null);
-  const row = (r) => h("li", h("b", r.typeName ?? r.type ?? t("文件", "File")), ` · ${faceOf(r).word}`, h("p.small.muted", `${when(r.time)} · ${r.issuer}`));
+  const row = (r) => h("li", h("b", typeNameOf(r) ?? t("文件", "File")), ` · ${faceOf(r).word}`, h("p.small.muted", `${when(r.time)} · ${r.issuer}`));
   fill($("#records div"), records ? [
     h("p", t(`本机共查看 ${records.length} 次。不记姓名和证号。`, `Views on this device: ${records.length}. No names or numbers are kept.`)),
     h("ul", records.slice(-listed).reverse().map(row)),

@@ -83,6 +83,8 @@ function showOnline(blob, v) {
   showVerdict(v, [viewer.button, h("span.muted", t("这是节点的联网结果。", "This is the node's answer."))]);
 }
 
+const onlineButtons = (blob) => h("div.buttons", onlineButton(blob));
+
 function onlineButton(blob) {
   const control = button(t("联网核验", "Ask online"), async () => {
     $("#result .buttons .notice")?.remove();
@@ -101,7 +103,9 @@ export async function check(input) {
   try {
     const [[v, blob]] = await Promise.all([judgeSmallFirst(input, pack.judge), refresh()]);
     if (placeholder.isConnected) showOffline(blob, v);
-  } catch {
-    if (placeholder.isConnected) showMessage(t("没能核验，不要当作有效", "Not checked. Do not treat it as valid"), describe({ code: "engine" }));
+  } catch (error) {
+    const why = describe({ code: ["damaged", "storage"].includes(error.code) ? "damaged" : "engine" });
+    if (placeholder.isConnected) showMessage(t("没能核验，不要当作有效", "Not checked. Do not treat it as valid"), why).append(onlineButtons(input));
+    refresh();
   }
 }

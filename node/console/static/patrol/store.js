@@ -1,8 +1,14 @@
 // The offline page's databases. Each has one object store.
 
-import { Failure } from "./engine.js";
+/** An error whose code is a refusal code of package trust, or one of engine, network, busy, storage and damaged. */
+export class Failure extends Error {
+  constructor(code, detail = code) {
+    super(detail);
+    this.code = code;
+  }
+}
 
-/** Returns a function that runs one request on a store, and resolves when its effect is on disk. It throws a Failure. */
+/** Returns a function that runs a transaction on a store, and resolves to its request's result when all is on disk. It throws a Failure. */
 export const storeOf = (database, store, options) => (makeRequest) => new Promise((resolve, reject) => {
   const fail = () => reject(new Failure("storage"));
   const opening = indexedDB.open(database);
@@ -15,7 +21,7 @@ export const storeOf = (database, store, options) => (makeRequest) => new Promis
       const request = makeRequest(transaction.objectStore(store));
       transaction.oncomplete = () => resolve(request.result);
     } catch {
-      fail();
+      transaction.abort();
     }
     opening.result.close();
   };

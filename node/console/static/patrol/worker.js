@@ -3,16 +3,32 @@
 
 importScripts("wasm_exec.js");
 
+// The verdict code keeps the parts of its pack in the page's store.
+const askPage = (method) => (...args) => new Promise((resolve, reject) => {
+  const { port1, port2 } = new MessageChannel();
+  port1.onmessage = ({ data }) => {
+    port1.close();
+    (data.failed ? reject : resolve)(data.value);
+  };
+  postMessage({ method, args }, [port2]);
+});
+self.hutongStore = { get: askPage("get"), put: askPage("put") };
+
 const go = new Go();
 const started = WebAssembly.instantiateStreaming(fetch("verdict.wasm"), go.importObject).then(({ instance }) => {
   go.run(instance); // defines hutong, and never ends
 });
 
+const open = new Set(); // the ports of unanswered calls
+const answer = (port, message) => open.delete(port) && port.postMessage(message);
+go.exit = () => open.forEach((port) => answer(port, { code: "engine", detail: "the verdict code has ended" }));
+
 onmessage = async ({ data: { name, argument }, ports: [port] }) => {
+  open.add(port);
   try {
     await started;
-    port.postMessage(JSON.parse(hutong[name](argument)));
+    hutong[name](argument, (text) => answer(port, JSON.parse(text)));
   } catch (error) {
-    port.postMessage({ code: "engine", detail: error.message });
+    answer(port, { code: "engine", detail: error.message });
   }
 };

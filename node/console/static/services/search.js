@@ -3,25 +3,16 @@
 import { $, button, fill, h, notice } from "../lib/dom.js";
 import { node, provinceName } from "../lib/shell.js";
 import { deskPurpose, t } from "../lib/text.js";
+import { typeNames } from "../lib/types.js";
 import { startErrand } from "./errand.js";
 import { answerSheet, ask, listField, matterFields, matterOf, plain, questionForm, questionNumber, showField, textField, unanswered, watch } from "./form.js";
 
-// Type codes (GB/T 36902) whose meaning deployed systems confirm. No catalogue of them is published.
-const knownTypes = new Map([
-  ["11100000000013127D001", t("居民身份证", "Resident identity card")],
-  ["11100000MB03271699001", t("不动产权证", "Property title")],
-  ["11100000MB03271699022", t("不动产登记证明", "Property registration certificate")],
-  ["11100000000013338W001", t("二级建造师注册证书", "Builder's registration, second class")],
-  ["11100000000013338W011", t("安管人员考核合格证", "Safety manager's certificate")],
-  ["11100000000013338W032", t("特种作业人员操作资格证", "Special operator's certificate")],
-]);
-
-// Returns the types that a province's trust list grants, each with the name of an issuer. They are only suggestions, so nothing is verified.
-async function listedTypes(province) {
+// Returns the types that a province's trust list grants, each with its name or else that of an issuer. They are only suggestions, so nothing is verified.
+async function listedTypes(province, names) {
   try {
     const { payload } = await ask(`trust-lists/${province}`);
     const { anchors } = JSON.parse(new TextDecoder().decode(Uint8Array.from(atob(payload), (c) => c.charCodeAt(0))));
-    return anchors.flatMap((a) => a.credentialTypes.filter((code) => code.length === 21).map((code) => [code, `${a.name} · ${code}`]));
+    return anchors.flatMap((a) => a.credentialTypes.filter((code) => code.length === 21).map((code) => [code, names.get(code) ?? `${a.name} · ${code}`]));
   } catch {
     return [];
   }
@@ -30,6 +21,7 @@ async function listedTypes(province) {
 /** Returns the content of the screen. */
 export async function searchScreen() {
   const state = node.state ?? (await ask("node"));
+  const names = await typeNames();
   const [form, answer] = questionForm([
     listField("province", t("签发省", "Issuing province"), [["", t("请选择", "Choose")], ...state.provinces.map(({ province }) => [province, provinceName(province)])]),
     listField("type", t("证照类型", "Type"), []),
@@ -38,17 +30,17 @@ export async function searchScreen() {
     textField("number", t("公民身份号码", "Citizen's number")),
     textField("purpose", t("用途", "Purpose"), { maxlength: 200, value: deskPurpose() }),
     matterFields(),
-  ], t("查找", "Search"), send);
+  ], t("查找", "Search"), (values, result) => send(values, result, names));
   const { province, type, typeCode } = form.elements;
   function offer(listed) {
     const chosen = type.value;
-    const types = new Map([["", t("请选择", "Choose")], ...listed, ...knownTypes, ["other", t("其他类型", "Another type")]]);
+    const types = new Map([["", t("请选择", "Choose")], ...listed, ["other", t("其他类型", "Another type")]]);
     fill(type, [...types].map(([value, text]) => h("option", { value }, text)));
     type.value = types.has(chosen) ? chosen : "";
   }
   offer([]);
   province.onchange = async ({ target: { value } }) => {
-    const listed = value ? await listedTypes(value) : [];
+    const listed = value ? await listedTypes(value, names) : [];
     if (province.value === value) offer(listed);
   };
   watch(form, () => showField(typeCode, type.value === "other"));
@@ -58,12 +50,12 @@ export async function searchScreen() {
   ];
 }
 
-async function send(values, result) {
+async function send(values, result, names) {
   const { province, name, purpose } = values;
   const type = plain(values.typeCode ?? values.type).toUpperCase();
   const common = { province, purpose, ...matterOf(values) };
   const a = await ask("questions", { ...common, operation: "search", type, holder: { name, number: plain(values.number).toUpperCase() } });
-  if (a.outcome === "answered" && a.found) return fill(result, hits(a, { ...common, holder: name, typeName: knownTypes.get(type) ?? type }));
+  if (a.outcome === "answered" && a.found) return fill(result, hits(a, { ...common, holder: name, typeName: names.get(type) ?? type }));
   fill(result, a.outcome === "not-found" ? nothingFound(a) : a.reason === "right-needed" ? noRight(province) : unanswered(a));
 }
 

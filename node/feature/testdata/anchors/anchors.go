@@ -37,5 +37,5 @@ func (h handler) count(c *route.Call) error {
 	if p == nil || p.List == nil {
 		return errNoList
 	}
-	return c.WriteJSON(AnchorCount{Province: code, Anchors: len(p.List.Evaluated().Anchors)})
+	return c.WriteJSON(AnchorCount{Province: code, Anchors: int(p.List.Counting)})
 }

@@ -143,7 +143,7 @@ func (f *masterFile) create(dir string) error {
 	if err != nil {
 		return err
 	}
-	defer lock.Close()
+	defer unlockDir(lock)
 	if entries, err := os.ReadDir(dir); err != nil || len(entries) > 0 {
 		return cmp.Or(err, fmt.Errorf("creating a key holder: %s already has files", dir))
 	}

@@ -108,7 +108,7 @@ func (s *Server) Close() (err error) {
 			s.device.Close()
 		}
 		if s.lock != nil {
-			s.lock.Close()
+			unlockDir(s.lock)
 		}
 	})
 	return err

@@ -13,7 +13,7 @@ import (
 // Harden forbids core dumps of this process, and debuggers without root.
 func Harden() error { return unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) }
 
-// lockDir takes exclusive use of dir until the result is closed. Two holders on one record would forget each other's marks.
+// lockDir takes exclusive use of dir until unlockDir. Two holders on one record would forget each other's marks.
 func lockDir(dir string) (*os.File, error) {
 	f, err := os.Open(dir)
 	if err != nil {
@@ -24,6 +24,13 @@ func lockDir(dir string) (*os.File, error) {
 		return nil, fmt.Errorf("another key holder uses %s; stop it first: %w", dir, err)
 	}
 	return f, nil
+}
+
+// unlockDir ends the lock at once and closes f. Closing alone is not enough: a child process has a copy of f from its fork to its
+// exec, and a lock lasts until the last copy is closed (flock(2)).
+func unlockDir(f *os.File) {
+	_ = unix.Flock(int(f.Fd()), unix.LOCK_UN)
+	f.Close()
 }
 
 // peerUID returns the user at the other end of conn, or -1.

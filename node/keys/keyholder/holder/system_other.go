@@ -16,6 +16,8 @@ func Harden() error { return errSystem }
 
 func lockDir(string) (*os.File, error) { return nil, errSystem }
 
+func unlockDir(*os.File) {}
+
 func peerUID(net.Conn) int { return -1 }
 
 func restrict(string, string, syscall.RawConn) error { return errSystem }

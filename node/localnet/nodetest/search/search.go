@@ -3,6 +3,7 @@ package search
 
 import (
 	"bytes"
+	"cmp"
 	"compress/flate"
 	"encoding/base64"
 	"encoding/binary"
@@ -14,6 +15,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -136,9 +138,12 @@ func (s *Search) InDir(t *testing.T, dir string) map[string][]string {
 	return found
 }
 
+// registryComparer matches the name of the state database's comparer, which changes with the layout of its keys.
+var registryComparer = regexp.MustCompile(`hutong\.registry\.[0-9]+`)
+
 func tableEntries(t *testing.T, file []byte) (entries []byte) {
 	registry := *pebble.DefaultComparer
-	registry.Name = "hutong.registry.2"
+	registry.Name = cmp.Or(string(registryComparer.Find(file)), registry.Name)
 	for _, comparer := range []*pebble.Comparer{pebble.DefaultComparer, &registry} {
 		options := &pebble.Options{Comparer: comparer}
 		options.EnsureDefaults()

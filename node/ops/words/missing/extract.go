@@ -22,13 +22,14 @@ var (
 	forDevelopers = regexp.MustCompile(`(^|/)(testdata|\w+test|sample|model|costly|freeports|localnet|words|boltdb|pdfdraw|zstd)$|_test\.go$|/(openapi|metrics|draw/svg|fonts/subset)\.go$`)
 	// forMachines matches functions whose arguments are not shown to people.
 	forMachines = regexp.MustCompile(`^(panic|regexp\.\w+|prometheus\.\w+|(strings|bytes)\.(Has|Cut|Trim|Contains|Index)\w*|\[\]byte|.*\.Header(\(\))?\.\w+)$`)
+	bilingual   = regexp.MustCompile(`^(define|say|warn)$`) // they take both languages
 	logs        = regexp.MustCompile(`(?i)log(ger)?(\(\))?\.(Debug|Info|Warn|Error|Log)(Context)?$`)
 	prints      = regexp.MustCompile(`^(fmt\.(Errorf|Fprint\w*)|(errors|phrase)\.New|(cli\.)?Emitf|.*\.(Printf|Header|Field))$`)
 	flags       = regexp.MustCompile(`(Flags\(\)|^flags)\.\w+$|[a-z]Flag$`)
 
 	verbs    = regexp.MustCompile(`%[-+#0-9.\[\]]*[a-zA-Z]`)
 	word     = regexp.MustCompile(`(^|[ (])([A-Za-z][a-z']+|[A-Z]{5,}:)($|[ ,:;)]|\.$)`)
-	notProse = regexp.MustCompile(`^[<{#]|^hutong [a-z -]+ --|^hutong(:|( [a-z]+){0,2})$|^[a-z]+ --dir DIR|="|^(GET|POST|PUT|DELETE) /\S*$`)
+	notProse = regexp.MustCompile(`^[<{#]|^hutong [a-z -]+( CODE)? --|^hutong(:|( [a-z]+){0,2})$|^[a-z]+ --dir DIR|="|^(GET|POST|PUT|DELETE) /\S*$`)
 	chinese  = regexp.MustCompile(`^[^A-Za-z]*\p{Han}`)
 )
 
@@ -108,7 +109,7 @@ func (x *extractor) call(c *ast.CallExpr) {
 		x.add(c, []string{x.format(args[0])}, true, " (log)")
 		args = args[1:]
 	}
-	if slices.ContainsFunc(args, isMetric) || name == "define" { // a reason is defined in both languages
+	if slices.ContainsFunc(args, isMetric) || bilingual.MatchString(name) {
 		return
 	}
 	if flags.MatchString(name) { // help is looked up whole, so TestHelpInChinese checks a text that is put together

@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/offline/pack"
+	"github.com/hutong-project/hutong/trust/offline/pack/packtest"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -43,9 +44,9 @@ func newProvince(t *testing.T) *province {
 	x := &province{T: t, stranger: ofdtest.NewAuthority(t, "")}
 	x.issuer, x.second, x.maker = listed("issuer", list.RoleIssuer), listed("second", list.RoleIssuer), listed("maker", list.RoleSealMaker)
 	w.NextNational(nil)
-	part := pack.Province{Code: p.Code, List: p.NextList(nil).Raw, Head: p.NextHead(now, nil).Raw}
-	unsigned := pack.Pack{Version: pack.FormatVersion, Signer: p.Code, Issued: now, National: w.Raws(), Provinces: []pack.Province{part}}
-	x.pack = must(pack.Verify(must(unsigned.Sign(p.HeadKey()))))
+	parts := pack.Parts{}
+	manifest := packtest.Manifest(w, parts, p)
+	x.pack = must(pack.Verify(must(manifest.Sign(p.HeadKey())), parts))
 	return x
 }
 
@@ -67,7 +68,7 @@ func (x *province) issue(f ofdtest.Files, except ...string) ofdtest.Files {
 
 func (x *province) judge(f ofdtest.Files) (*credential.Credential, *verdict.Verdict) {
 	file := f.Zip(x)
-	return must(ofd.Read(file, nil)), x.pack.Judge(verdict.Request{Credential: string(file)}, pack.Clock{Now: now, Received: now})
+	return must(ofd.Read(file, nil)), must(x.pack.Judge(verdict.Request{Credential: string(file)}, pack.Clock{Now: now, Received: now}))
 }
 
 func (x *province) page(f ofdtest.Files) (*draw.Page, error) {

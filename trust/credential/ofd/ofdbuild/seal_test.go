@@ -3,6 +3,7 @@ package ofdbuild_test
 import (
 	"testing"
 
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
@@ -29,7 +30,7 @@ func TestSealedDocumentVerifies(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := p.Verify(sealcheck.Trust{Now: ofdtest.Now, Issuers: roots, Makers: roots, Status: notRevoked})
+		r, err := p.Verify(sealcheck.Trust{Now: ofdtest.Now, Issuers: credential.Among(roots...), Makers: credential.Among(roots...), Status: notRevoked})
 		if err != nil || r.Outcome() != want || len(r.Signatures[0].Defects) > 0 {
 			t.Errorf("Verify = %+v, %v, want %v without defects", r, err, want)
 		}

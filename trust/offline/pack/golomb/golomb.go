@@ -22,10 +22,11 @@ const remainderBits = 19
 // A Builder collects subjects, in 8 bytes each. The zero value is empty.
 type Builder struct{ prefixes []uint64 }
 
-// Add adds a subject.
-func (b *Builder) Add(s trust.Subject) {
-	b.prefixes = append(b.prefixes, binary.BigEndian.Uint64(s[:]))
-}
+// Prefix returns the first 8 bytes of a subject. A set depends on nothing else.
+func Prefix(s trust.Subject) uint64 { return binary.BigEndian.Uint64(s[:]) }
+
+// Add adds the subject with this Prefix.
+func (b *Builder) Add(prefix uint64) { b.prefixes = append(b.prefixes, prefix) }
 
 // Encode returns the number of subjects and their code. The order of the calls to Add does not matter.
 func (b *Builder) Encode() (count uint32, code []byte) {
@@ -81,7 +82,7 @@ func Decode(count uint32, code []byte) (Set, error) {
 
 // MayContain reports whether s was added or is a false hit.
 func (set Set) MayContain(s trust.Subject) bool {
-	_, found := slices.BinarySearch(set.values, scale(binary.BigEndian.Uint64(s[:]), len(set.values)))
+	_, found := slices.BinarySearch(set.values, scale(Prefix(s), len(set.values)))
 	return found
 }
 

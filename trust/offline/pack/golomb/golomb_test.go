@@ -21,7 +21,7 @@ func roundTrip(t *testing.T, n int) (Set, []byte) {
 	var b Builder
 	random := rand.NewPCG(1, 1)
 	for range n {
-		b.Add(subject(random.Uint64()))
+		b.Add(random.Uint64())
 	}
 	count, code := b.Encode()
 	set, err := Decode(count, code)
@@ -67,8 +67,8 @@ func TestFalseHitRate(t *testing.T) {
 // The values are 0 and 784931 = 2^19 + 0x3fa23.
 func TestKnownAnswer(t *testing.T) {
 	var b Builder
-	b.Add(subject(1 << 63))
-	b.Add(subject(0))
+	b.Add(1 << 63)
+	b.Add(0)
 	if _, code := b.Encode(); hex.EncodeToString(code) != "000009fd1180" {
 		t.Errorf("Encode() = %x, want 000009fd1180", code)
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/draw"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild/specimen"
@@ -43,7 +44,7 @@ func TestSpecimenVerifiesAndKeepsMarkupAsText(t *testing.T) {
 	}
 	roots := []*certs.Certificate{a.CA.Certificate}
 	notRevoked := func(*certs.Certificate) (sealcheck.Revocation, error) { return sealcheck.Revocation{}, nil }
-	r, err := p.Verify(sealcheck.Trust{Now: ofdtest.Now, Issuers: roots, Makers: roots, Status: notRevoked})
+	r, err := p.Verify(sealcheck.Trust{Now: ofdtest.Now, Issuers: credential.Among(roots...), Makers: credential.Among(roots...), Status: notRevoked})
 	if err != nil || r.Outcome() != sealcheck.Passed || len(r.Signatures[0].Defects) > 0 {
 		t.Fatalf("Verify = %+v, %v, want passed without defects", r, err)
 	}

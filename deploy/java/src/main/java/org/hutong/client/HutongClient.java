@@ -2,42 +2,59 @@ package org.hutong.client;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import java.io.ByteArrayOutputStream;
 import java.io.IOException;
-import java.io.InputStream;
 import java.io.InterruptedIOException;
-import java.io.OutputStream;
-import java.net.HttpURLConnection;
-import java.net.URI;
 import java.net.URLEncoder;
+import java.util.Arrays;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.StringJoiner;
 import java.util.stream.Collectors;
+import org.hutong.client.Request.Again;
 
 /**
- * Calls a Hutong node (docs/reference/http-api.md). It is safe for concurrent use.
+ * Calls the nodes and mirrors of one province (docs/reference/http-api.md). It is safe for concurrent use.
  *
  * <p>An error response throws ProblemException. Any IOException means "unknown", never "invalid". Every call may be repeated with the
- * same arguments. While the node responds with busy, a push waits for Retry-After and tries up to 15 times, about a minute.
+ * same arguments, except verify with a purpose: the home may have spent the code. While the node responds with busy, a push waits for
+ * Retry-After and tries up to 15 times, about a minute.
+ *
+ * <p>With several addresses, a call goes to the nearest fresh one, and to the next if that fails and a repetition is safe
+ * (docs/integrate/nearest.md). A client with a token then uses only nodes.
  */
-public final class HutongClient {
-    private static final int CONNECT_MILLIS = 5_000;
-    private static final int READ_MILLIS = 35_000; // the node responds within 30 s
-    private static final int MAX_RESPONSE = 32 << 20;
+public final class HutongClient implements AutoCloseable {
+    private static final int PATIENCE_MILLIS = 500;
     private static final int BUSY_ATTEMPTS = 15;
     private static final int MAX_PAUSE_SECONDS = 10;
+    private static final List<String> OLD_STANDINGS = Arrays.asList("stale", "expired", "unavailable");
 
-    private final String base;
+    private final AddressBook book;
     private final String token;
 
-    /** The address has the form https://host:port. The token may be null for verify and status. */
-    public HutongClient(String address, String token) {
-        if (!address.matches("https?://[^?#]+")) {
-            throw new IllegalArgumentException("want an address such as https://host:port");
-        }
-        this.base = address.replaceAll("/+$", "");
+    /**
+     * Opens no connection.
+     *
+     * @param addresses https://host:port, or several with commas; a mirror's has the form mirror:https://host:port
+     * @param token may be null for verify and status
+     */
+    public HutongClient(String addresses, String token) {
+        this(addresses, token, null, null);
+    }
+
+    /**
+     * Also finds the nearest address. 就近访问
+     *
+     * @param region where the caller is, as a GB/T 2260 code such as 330100; may be null
+     * @param discover the province's domains or IP ranges, with commas: the client also uses the addresses in them that the province's
+     *     address list names; null for no discovery
+     */
+    public HutongClient(String addresses, String token, String region, String discover) {
+        this(new AddressBook(addresses, region, discover, PATIENCE_MILLIS), token);
+    }
+
+    HutongClient(AddressBook book, String token) {
+        this.book = book;
         this.token = token == null ? null : token.trim();
     }
 
@@ -53,17 +70,23 @@ public final class HutongClient {
 
     /** Verifies with parameters such as validAt, disclose, nonce and audience. */
     public Verdict verify(byte[] credential, Map<String, String> parameters) throws IOException {
-        return new Verdict(post(open("/v1/verify" + query(parameters)), "application/octet-stream", credential, "result"));
+        Request r = new Request("/v1/verify" + query(parameters), "result").post("application/octet-stream", credential);
+        if (!parameters.containsKey("purpose")) { // otherwise the home may spend a live code
+            r.again = Again.HARMLESS;
+            r.anywhere = !parameters.containsKey("index") && !"linearizable".equals(parameters.get("consistency"));
+            r.lacking = response -> new Verdict(response).lacks();
+        }
+        return new Verdict(call(r));
     }
 
     /** Returns standing and statuses, which has one entry per authority. An empty list does not prove validity. 查询状态 */
     public Json status(String province, String handle) throws IOException {
-        return postJson(open("/v1/credentials/status"), Json.map("province", province, "handle", handle), "statuses");
+        return lookUp(Json.map("province", province, "handle", handle), true);
     }
 
     /** Returns the same for a 证照标识. It needs the token of an authority or an operator. */
     public Json statusByIdentifier(String province, String identifier) throws IOException {
-        return postJson(open("/v1/credentials/status"), Json.map("province", province, "identifier", identifier), "statuses");
+        return lookUp(Json.map("province", province, "identifier", identifier), false);
     }
 
     /**
@@ -86,87 +109,67 @@ public final class HutongClient {
 
     /** Returns the changes after a cursor, which is null at first. The node waits 0 to 30 seconds for a change. 订阅状态变更 */
     public FeedPage feed(String province, String after, int waitSeconds) throws IOException {
-        HttpURLConnection c = open("/v1/feed/" + escape(province) + query(Json.map("after", after, "wait", waitSeconds)));
-        c.setReadTimeout(READ_MILLIS + 1000 * waitSeconds);
-        return new FeedPage(response(c, "next"));
+        Request r = new Request("/v1/feed/" + escape(province) + query(Json.map("after", after, "wait", waitSeconds)), "next");
+        r.again = Again.HARMLESS;
+        r.waitSeconds = waitSeconds;
+        return new FeedPage(call(r));
+    }
+
+    /** Ends the threads of a client with several addresses, and waits for them. A connection that is being opened delays that by up to 5 s. */
+    @Override
+    public void close() {
+        try {
+            book.workers.close();
+        } catch (InterruptedException interrupted) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    private Json lookUp(Object body, boolean anywhere) throws IOException {
+        Request r = new Request("/v1/credentials/status", "statuses").post("application/json", Json.write(body).getBytes(UTF_8));
+        r.again = Again.HARMLESS;
+        r.anywhere = anywhere;
+        r.lacking = response -> OLD_STANDINGS.contains(response.text("standing"));
+        return call(r);
     }
 
     private Json pushWhileBusy(String type, String key, byte[] body) throws IOException {
+        Request r = new Request("/v1/status-batches", "position").post(type, body);
+        r.again = Again.IDEMPOTENT; // by its key or its bytes
+        r.key = key;
         for (int attempt = 1; ; attempt++) {
-            HttpURLConnection c = open("/v1/status-batches");
-            if (key != null) {
-                c.setRequestProperty("Idempotency-Key", key);
-            }
+            int seconds;
             try {
-                return post(c, type, body, "position");
+                return call(r);
             } catch (ProblemException problem) {
                 if (!"busy".equals(problem.code) || attempt == BUSY_ATTEMPTS) {
                     throw problem;
                 }
+                seconds = Math.max(0, Math.min(problem.retryAfter, MAX_PAUSE_SECONDS));
             }
-            int seconds = Math.max(0, Math.min(c.getHeaderFieldInt("Retry-After", 1), MAX_PAUSE_SECONDS));
             try {
                 Thread.sleep((long) (seconds * (1000 + 500 * Math.random())));
-            } catch (InterruptedException interrupted) {
-                Thread.currentThread().interrupt();
-                throw new InterruptedIOException("interrupted while the node was busy");
+            } catch (InterruptedException e) {
+                throw interrupted();
             }
         }
     }
 
-    private HttpURLConnection open(String path) throws IOException {
-        HttpURLConnection c = (HttpURLConnection) URI.create(base + path).toURL().openConnection();
-        c.setConnectTimeout(CONNECT_MILLIS);
-        c.setReadTimeout(READ_MILLIS);
-        c.setInstanceFollowRedirects(false); // a redirect could send the token elsewhere
-        c.setRequestProperty("Accept", "application/json");
-        if (token != null) {
-            c.setRequestProperty("Authorization", "Bearer " + token);
+    private Json call(Request r) throws IOException {
+        r.token = token;
+        if (book.only() != null && !(token != null && book.only().untrusted)) { // Failover finds no node for that token
+            return new Exchange(book.only().base, r, Exchange.READ_MILLIS).call();
         }
-        return c;
+        try {
+            return new Failover(book, r).run();
+        } catch (InterruptedException e) {
+            throw interrupted();
+        }
     }
 
-    private static Json postJson(HttpURLConnection c, Object body, String required) throws IOException {
-        return post(c, "application/json", Json.write(body).getBytes(UTF_8), required);
-    }
-
-    private static Json post(HttpURLConnection c, String type, byte[] body, String required) throws IOException {
-        c.setDoOutput(true);
-        c.setRequestProperty("Content-Type", type);
-        try (OutputStream out = c.getOutputStream()) {
-            out.write(body);
-        }
-        return response(c, required);
-    }
-
-    /** Demands a member, because gateways report their own errors with status 200. */
-    private static Json response(HttpURLConnection c, String required) throws IOException {
-        int status = c.getResponseCode();
-        Json json;
-        try (InputStream in = status < 400 ? c.getInputStream() : c.getErrorStream()) {
-            json = Json.parse(in == null ? "" : new String(readAll(in), UTF_8));
-        } catch (IllegalArgumentException notJson) {
-            json = new Json(Json.map());
-        }
-        if (status != HttpURLConnection.HTTP_OK) {
-            throw new ProblemException(status, json);
-        }
-        if (!json.members.containsKey(required)) {
-            throw new IOException("the response is truncated or not from a Hutong node");
-        }
-        return json;
-    }
-
-    static byte[] readAll(InputStream in) throws IOException {
-        ByteArrayOutputStream out = new ByteArrayOutputStream();
-        byte[] buffer = new byte[8192];
-        for (int n = in.read(buffer); n >= 0; n = in.read(buffer)) {
-            out.write(buffer, 0, n);
-            if (out.size() > MAX_RESPONSE) {
-                throw new IOException("the response has more than " + MAX_RESPONSE + " bytes");
-            }
-        }
-        return out.toByteArray();
+    private static InterruptedIOException interrupted() {
+        Thread.currentThread().interrupt();
+        return new InterruptedIOException("interrupted while waiting for a node");
     }
 
     private static String query(Map<?, ?> parameters) throws IOException {

@@ -13,9 +13,12 @@ public final class ProblemException extends IOException {
     /** With wrong-number, the batch number that the node expects; otherwise null. */
     public final Long expected;
 
-    ProblemException(int status, Json problem) {
+    final int retryAfter; // seconds
+
+    ProblemException(int status, Json problem, int retryAfter) {
         super("HTTP " + status + " " + problem);
         this.status = status;
+        this.retryAfter = retryAfter;
         this.code = problem.members.get("code") instanceof String ? problem.text("code") : null;
         this.expected = "wrong-number".equals(code) ? problem.number("expected") : null;
     }

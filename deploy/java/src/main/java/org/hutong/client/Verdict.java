@@ -1,11 +1,21 @@
 package org.hutong.client;
 
+import java.util.Arrays;
 import java.util.List;
 
 /** The verdict on a credential 核验结论 (docs/reference/verdicts.md). */
 public final class Verdict extends Json {
     /** Only VALID accepts a credential, and only INVALID counts against its holder. */
     public enum Result { VALID, INVALID, INDETERMINATE, NOT_READ }
+
+    /** The reasons that describe the data of the address that judged, and not the credential. */
+    private static final List<String> LACKS = Arrays.asList(
+        "stale-head", "stale-national-list", "stale-trust-list", "stale-accepted", "past-grace", "national-list-behind",
+        "evidence-unavailable", "not-configured", "trust-list-unavailable", "issuer-unknown-in-old-list", "status-unavailable",
+        "status-not-configured", "credential-suspended-past-grace", "certificate-suspended-past-grace", "seal-suspended-past-grace",
+        "status-list-missing", "status-list-old", "subject-key-missing", "clock-in-doubt", "cluster-disagrees", "format-not-read");
+    /** These are final, because the next address may only not have seen the fork. */
+    private static final List<String> FORKS = Arrays.asList("province-equivocating", "national-list-contested");
 
     Verdict(Json json) {
         super(json.members);
@@ -24,5 +34,15 @@ public final class Verdict extends Json {
     /** Returns the reasons, each with code, zh, en and advice. */
     public List<Json> reasons() {
         return objects("reasons");
+    }
+
+    /** Reports whether an address with newer data or with subject keys might judge otherwise. */
+    boolean lacks() {
+        boolean unknown = result() == Result.INDETERMINATE && !"indeterminate".equals(members.get("result")); // a gateway's own "result"
+        return unknown || result() != Result.INVALID && has(LACKS) && !has(FORKS);
+    }
+
+    private boolean has(List<String> codes) {
+        return reasons().stream().anyMatch(reason -> codes.contains(reason.text("code")));
     }
 }

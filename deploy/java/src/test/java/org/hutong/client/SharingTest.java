@@ -12,7 +12,7 @@ import java.util.regex.Pattern;
 /** Plays the golden exchanges on standard input like an existing platform, with Java's default headers. Argument: node. */
 final class SharingTest {
     public static void main(String[] args) throws IOException {
-        String[] lines = new String(HutongClient.readAll(System.in), UTF_8).split("\n");
+        String[] lines = new String(Exchange.readAll(System.in, Integer.MAX_VALUE), UTF_8).split("\n");
         for (int i = 0; i < lines.length; i += 2) {
             String[] request = lines[i].split(" ", 2);
             String got = new String(send(args[0] + request[0], request[1]), UTF_8).trim();
@@ -34,6 +34,6 @@ final class SharingTest {
             c.setDoOutput(true);
             c.getOutputStream().write(body.getBytes(UTF_8));
         }
-        return HutongClient.readAll(c.getInputStream());
+        return Exchange.readAll(c.getInputStream(), Integer.MAX_VALUE);
     }
 }

@@ -1,0 +1,54 @@
+package bench
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+)
+
+// A cgroup is the directory of a memory cgroup. The caller removes it after its processes have ended.
+type cgroup string
+
+// newCgroup creates a cgroup with a limit in bytes and without swap. In version 1 it lies below that of this process. In version 2 it lies
+// beside it, because a cgroup with processes cannot limit its children.
+func newCgroup(limit int) (cgroup, error) {
+	text, err := os.ReadFile("/proc/self/cgroup")
+	if err != nil {
+		return "", err
+	}
+	own := map[string]string{} // by controller
+	for line := range strings.Lines(string(text)) {
+		if fields := strings.SplitN(strings.TrimSpace(line), ":", 3); len(fields) == 3 {
+			own[fields[1]] = fields[2]
+		}
+	}
+	parent, limitFile, swapFile := filepath.Dir(own[""]), "memory.max", "memory.swap.max"
+	if path, ok := own["memory"]; ok {
+		parent, limitFile, swapFile = "memory"+path, "memory.limit_in_bytes", "memory.swappiness"
+	}
+	dir := filepath.Join("/sys/fs/cgroup", parent, fmt.Sprint("hutong-bench-", os.Getpid()))
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		return "", err
+	}
+	set := func(name string, value int) error {
+		file, err := os.OpenFile(filepath.Join(dir, name), os.O_WRONLY, 0) // only a real cgroup has the file
+		if err != nil {
+			return err
+		}
+		_, err = file.WriteString(strconv.Itoa(value))
+		return errors.Join(err, file.Close())
+	}
+	if err := set(limitFile, limit); err != nil {
+		return "", errors.Join(err, os.Remove(dir))
+	}
+	_ = set(swapFile, 0) // a kernel without swap has no such file
+	return cgroup(dir), nil
+}
+
+// enter returns the start of a command line that runs the rest in the cgroup, with the same process ID.
+func (c cgroup) enter() []string {
+	return []string{"/bin/sh", "-c", `echo $$ > "$0" && exec "$@"`, filepath.Join(string(c), "cgroup.procs")}
+}

@@ -1,0 +1,217 @@
+package netlab
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
+	"github.com/hutong-project/hutong/federation/files/filestest"
+	"github.com/hutong-project/hutong/node/api/client"
+	settings "github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// The hosts of a country: three nodes of 上海, one of 浙江, the clients, and then the mirrors of 上海.
+const (
+	foreignHost = 4
+	clientHost  = 5
+	mirrors     = 16
+)
+
+var labGuard = keyfile.Under(strings.TrimPrefix(passphrase, "HUTONG_PASSPHRASE="))
+
+// A machine is a node or a mirror on its own host.
+type machine struct {
+	*localnet.Node
+	host        int
+	url, region string
+	only        *client.Client // asks this machine and no other
+}
+
+// A country is two provinces and sixteen mirrors. Each province has one authority.
+type country struct {
+	*bed
+	nodes, mirrors []*machine // of 上海
+	issuers        []issuer
+	gate           func() filestest.GateCounts // stops the gate
+}
+
+// An issuer is an authority with a client of all nodes of its province.
+type issuer struct {
+	*authority.Authority
+	nodes *client.Client
+	token string
+}
+
+func newCountry(t *testing.T) *country {
+	c := &country{bed: newBed(t, clientHost+mirrors)}
+	provinces := []struct {
+		code  string
+		hosts []int
+	}{{"310000", []int{1, 2, 3}}, {"330000", []int{foreignHost}}}
+
+	c.run("national init --dir national --operator netlab")
+	for _, p := range provinces {
+		var ips []string
+		for _, host := range p.hosts {
+			ips = append(ips, IP(host))
+		}
+		c.run("province init --dir %[1]s --code %[1]s --nodes %d --host %s", p.code, len(ips), strings.Join(ips, ","))
+		c.run("national admit --dir national %s/request.json", p.code)
+	}
+	c.run("national sign --dir national --key national/keys/national-1.pem --yes")
+	c.run("national sign --dir national --key national/keys/national-2.pem --yes")
+	c.nodes = c.startProvince(provinces[0].code, provinces[0].hosts)
+	c.startProvince(provinces[1].code, provinces[1].hosts)
+	c.startMirrors()
+	return c
+}
+
+// run runs a command on the clients' host.
+func (c *country) run(format string, args ...any) string {
+	c.t.Helper()
+	return c.on(clientHost, strings.Fields(fmt.Sprintf(format, args...))...)
+}
+
+// startProvince starts the nodes of a province, and publishes its lists.
+func (c *country) startProvince(code string, hosts []int) (nodes []*machine) {
+	uscc := trusttest.Must(identifier.MakeUSCC("11", code, "00000001"))
+	c.run("province nodes --dir %[1]s --national national/national.json --ca national/certificates/%[1]s-ca.pem", code)
+	c.run("issuer init --dir %[1]s-issuer --authority %s --name 机构 --province %[1]s --id police", code, uscc)
+	c.run("province anchor add --dir %[1]s %[1]s-issuer/issuer.json --type %s", code, licence)
+	c.run("province list sign --dir %[1]s --key %[1]s/keys/list-1.pem --yes", code)
+	token := c.run("province token add --dir %s --authority %s --name police", code, uscc)
+	for i, host := range hosts {
+		file := filepath.Join(c.dir, code, fmt.Sprintf("node-%d.yaml", i+1))
+		opened := strings.NewReplacer("exchange: 10s", "exchange: 1s", "- 127.0.0.0/8", "- 10.77.0.0/24").Replace(string(trusttest.Must(os.ReadFile(file))))
+		c.must(os.WriteFile(file, []byte(opened), 0o600))
+		url := fmt.Sprintf("http://%s:%d", IP(host), 8101+i)
+		nodes = append(nodes, &machine{Node: c.startNode(host, file), host: host, url: url, only: c.client(url, client.Config{})})
+	}
+	c.eventually("a leader of "+code, func(context.Context) error {
+		_, err := c.try(clientHost, "national", "publish", "--dir", "national", "--node", nodes[0].url)
+		return err
+	})
+	c.run("province list publish --dir %s --node %s", code, addresses(nodes))
+	a := trusttest.Must(authority.Load(filepath.Join(c.dir, code+"-issuer"), labGuard))
+	c.issuers = append(c.issuers, issuer{a, c.client(addresses(nodes), client.Config{}), token})
+	return nodes
+}
+
+// startMirrors starts four groups of four. A group's first mirror follows all nodes. The second follows it, and so on.
+// The very last mirror follows only a directory, which a faulty gate copies from the one before. No mirror gets a passphrase.
+func (c *country) startMirrors() {
+	pin := trusttest.Must(settings.Parse(trusttest.Must(os.ReadFile(c.nodes[0].ConfigFile)))).NationalPin
+	outside, inside := filepath.Join(c.dir, "outside"), filepath.Join(c.dir, "inside")
+	c.startGate(outside, inside)
+	for i := range mirrors {
+		name, host := filepath.Join(c.dir, fmt.Sprint("mirror-", i)), clientHost+1+i
+		m := &machine{host: host, url: "http://" + IP(host) + ":8201", region: fmt.Sprint(310101 + i)}
+		args := []string{"mirror", "--national", pin, "--dir", name, "--listen", IP(host) + ":8201", "--region", m.region}
+		switch {
+		case i == mirrors-1:
+			args = append(args, "--upstream", inside)
+		case i%4 > 0:
+			args = append(args, "--upstream", c.mirrors[i-1].url)
+		default:
+			for _, n := range c.nodes {
+				args = append(args, "--upstream", n.url)
+			}
+		}
+		if i == mirrors-2 {
+			args = append(args, "--publish", outside)
+		}
+		m.Node, m.only = &localnet.Node{Name: filepath.Base(name), ConfigFile: name, Binary: c.binary, Args: args}, c.client(m.url, client.Config{})
+		c.mirrors = append(c.mirrors, m)
+		c.start(m)
+		c.t.Cleanup(func() {
+			if m.Running() {
+				c.kill(m)
+			}
+		})
+	}
+}
+
+func (c *country) startGate(from, to string) {
+	c.must(os.Mkdir(from, 0o755))
+	c.must(os.Mkdir(to, 0o755))
+	gate := filestest.NewGate(filestest.GateConfig{From: from, To: to, Seed: 1, Lose: 0.15, Repeat: 0.15, Delay: 0.2, Truncate: 0.15})
+	ctx, stop := context.WithCancel(c.t.Context())
+	ended := make(chan error, 1)
+	go func() { ended <- gate.Run(ctx, 100*time.Millisecond) }()
+	c.gate = func() filestest.GateCounts {
+		stop()
+		c.must(<-ended)
+		return gate.Counts()
+	}
+}
+
+// client returns a client on the clients' host.
+func (c *country) client(addresses string, cfg client.Config) *client.Client {
+	if cfg.HTTP == nil {
+		cfg.HTTP = c.httpClient()
+	}
+	cl := trusttest.Must(client.New(addresses, cfg))
+	c.t.Cleanup(cl.Close)
+	return cl
+}
+
+// addresses joins the addresses of machines for client.New.
+func addresses(machines []*machine) string {
+	var all []string
+	for _, m := range machines {
+		if m.region != "" {
+			all = append(all, "mirror:"+m.url)
+		} else {
+			all = append(all, m.url)
+		}
+	}
+	return strings.Join(all, ",")
+}
+
+func (c *country) all() []*machine { return slices.Concat(c.nodes, c.mirrors) }
+
+func (c *country) start(machines ...*machine) {
+	for _, m := range machines {
+		c.must(c.lab.Host(m.host).Do(m.Start))
+	}
+}
+
+func (c *country) kill(machines ...*machine) {
+	for _, m := range machines {
+		c.must(m.Kill())
+	}
+}
+
+func (c *country) leader() (leader *machine) {
+	c.eventually("a leader", func(ctx context.Context) error {
+		for _, leader = range c.nodes {
+			if state, err := leader.only.Node(ctx); err == nil && state.Leading {
+				return nil
+			}
+		}
+		return fmt.Errorf("none of %d nodes leads", len(c.nodes))
+	})
+	return leader
+}
+
+func (c *country) eventually(what string, try func(context.Context) error) {
+	c.t.Helper()
+	c.must(localnet.Retry(c.t.Context(), what, limit, try))
+}
+
+func (c *country) must(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}

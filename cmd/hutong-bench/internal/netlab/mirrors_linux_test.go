@@ -1,0 +1,262 @@
+package netlab
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/localnet/nodetest/search"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// Clients ask without pause while mirrors and nodes are killed. No answer is wrong, and no call fails while one fresh address is left.
+func TestSixteenMirrors(t *testing.T) {
+	tier.E2E.Require(t)
+	c := newCountry(t)
+	d := newDrill(c)
+	m, behindGate := c.mirrors, c.mirrors[mirrors-1]
+	d.settle()
+	stop := d.startClients(m[0], m[3], m[6], behindGate)
+
+	d.phase("all is well", d.revoke)
+	d.settle()
+	for _, near := range []*machine{m[0], m[3], m[6], behindGate} {
+		if d.served(near) == 0 {
+			t.Errorf("%s gave no verdict, although it is nearest to a client", near.Name)
+		}
+	}
+
+	down := []*machine{c.leader(), m[0], m[5], m[mirrors-2]}
+	d.phase("the leader, the head and the middle of a chain, and the gate's sender are killed", func() { c.kill(down...); d.revoke() })
+	c.start(down...)
+	d.settle()
+
+	d.phase("the nearest mirrors swallow all packets", func() {
+		for _, near := range []*machine{m[0], m[3], m[6]} {
+			c.lab.SetBoth(clientHost, near.host, Link{Cut: true})
+		}
+		d.revoke()
+	})
+	c.lab.SetAll(Link{})
+	d.settle()
+
+	last, others := m[9], slices.Concat(m[:9], m[10:])
+	d.phase("one mirror is left", func() { c.kill(others...); c.kill(c.nodes...) })
+	c.start(others...)
+	d.settle() // without any node
+	d.phase("only mirrors are left that restarted while they were cut off", func() { c.kill(last) })
+	c.start(last)
+	c.start(c.nodes...)
+
+	d.phase("the nodes are back", d.revoke)
+	d.settle()
+	stop()
+
+	if g := c.gate(); g.Lost == 0 || g.Repeated == 0 || g.Delayed == 0 || g.Truncated == 0 {
+		t.Errorf("the gate counts %+v, want each kind of fault", g)
+	}
+	findNoKeys(c)
+}
+
+// How far the revocation of a paper has come.
+const (
+	inForce  = iota
+	revoking // either verdict is right: a mirror may be behind
+	known    // every machine has shown it; none may forget it
+)
+
+type paper struct {
+	text   string
+	handle []byte
+	by     issuer
+	stage  atomic.Int32
+}
+
+// A drill revokes papers, and judges what the clients are told.
+type drill struct {
+	*country
+	papers  []*paper
+	next    int // the first paper that is in force
+	calls   []*atomic.Int64
+	answers sync.Map // *atomic.Int64 by host and port
+}
+
+func newDrill(c *country) *drill {
+	d, now := &drill{country: c}, trust.TimeOf(time.Now())
+	for range 6 {
+		for _, by := range c.issuers {
+			text, handle, err := by.Issue(authority.Claims{Type: licence, Issued: now, Expires: now.Add(24 * time.Hour)})
+			c.must(err)
+			d.papers = append(d.papers, &paper{text: text, handle: handle[:], by: by})
+		}
+	}
+	return d
+}
+
+// revoke revokes one paper of each province.
+func (d *drill) revoke() {
+	for range d.issuers {
+		p, now := d.papers[d.next], trust.TimeOf(time.Now())
+		d.next++
+		p.stage.Store(revoking)
+		event := statuslog.Event{Kind: statuslog.KindCredential, Subject: statuslog.HandleSubject(p.handle), Status: statuslog.StatusRevoked, Effective: now}
+		d.eventually("a revocation", func(ctx context.Context) error {
+			_, err := p.by.Push([]statuslog.Event{event}, now, func(signed []byte) error {
+				_, err := p.by.nodes.PushBatch(ctx, p.by.token, signed)
+				return authority.Outcome(err)
+			})
+			return err
+		})
+	}
+}
+
+// settle waits until each running machine by itself gives the latest verdict on every paper.
+func (d *drill) settle() {
+	d.t.Helper()
+	began := time.Now()
+	for _, m := range d.all() {
+		for i, p := range d.papers {
+			if !m.Running() {
+				break
+			}
+			d.eventually(fmt.Sprintf("%s to catch up with paper %d", m.Name, i), func(ctx context.Context) error {
+				v, err := m.only.Verify(ctx, verdict.Request{Credential: p.text})
+				if err == nil && (i < d.next && !revoked(v) || i >= d.next && v.Result != verdict.Valid) {
+					err = fmt.Errorf("%s %v", v.Result, v.Reasons)
+				}
+				return err
+			})
+		}
+	}
+	for _, p := range d.papers[:d.next] {
+		p.stage.Store(known)
+	}
+	d.t.Logf("all agree after %s", time.Since(began).Round(100*time.Millisecond))
+}
+
+func revoked(v *verdict.Verdict) bool {
+	return v.Result == verdict.Invalid && v.Reasons[0].Code == "credential-revoked"
+}
+
+// phase causes trouble, and waits until each client has asked about every paper several times since.
+func (d *drill) phase(name string, trouble func()) {
+	d.t.Helper()
+	d.t.Log(name)
+	trouble()
+	for _, calls := range d.calls {
+		want := calls.Load() + int64(10*len(d.papers))
+		d.eventually("the calls of a client", func(context.Context) error {
+			if got := calls.Load(); got < want && !d.t.Failed() {
+				return fmt.Errorf("%d of %d", got, want)
+			}
+			return nil
+		})
+	}
+	if d.t.Failed() {
+		d.t.FailNow()
+	}
+}
+
+// startClients starts one client in the region of each given mirror. All know all addresses.
+func (d *drill) startClients(near ...*machine) (stop func()) {
+	ctx, cancel := context.WithCancel(d.t.Context())
+	var group sync.WaitGroup
+	for _, m := range near {
+		counting := &http.Client{Transport: counter{d.httpClient().Transport, d}}
+		c, calls := d.client(addresses(d.all()), client.Config{HTTP: counting, Region: m.region}), new(atomic.Int64)
+		d.calls = append(d.calls, calls)
+		group.Go(func() {
+			for ctx.Err() == nil {
+				if err := ask(ctx, c, d.papers[calls.Load()%int64(len(d.papers))]); err != nil && ctx.Err() == nil {
+					d.t.Errorf("the client near %s, call %d: %v", m.Name, calls.Load(), err)
+					return
+				}
+				calls.Add(1)
+			}
+			d.t.Logf("the client near %s made %d calls", m.Name, calls.Load())
+		})
+	}
+	stop = func() { cancel(); group.Wait() }
+	d.t.Cleanup(stop)
+	return stop
+}
+
+// ask makes one call. It returns an error if the call fails or the answer is wrong.
+func ask(ctx context.Context, c *client.Client, p *paper) error {
+	before := p.stage.Load()
+	v, err := c.Verify(ctx, verdict.Request{Credential: p.text})
+	after := p.stage.Load()
+	if err != nil || v.Result == verdict.Valid && before != known || revoked(v) && after != inForce {
+		return err
+	}
+	return fmt.Errorf("a paper in stage %d to %d is %s %v", before, after, v.Result, v.Reasons)
+}
+
+func (c *country) httpClient() *http.Client {
+	transport := client.NewTransport()
+	transport.Proxy, transport.DialContext = nil, c.lab.Host(clientHost).Dial
+	return &http.Client{Transport: transport}
+}
+
+// A counter counts the verdicts that each address gives.
+type counter struct {
+	http.RoundTripper
+	d *drill
+}
+
+func (c counter) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := c.RoundTripper.RoundTrip(r)
+	if err == nil && r.Method == http.MethodPost && response.StatusCode == http.StatusOK {
+		c.d.count("http://" + r.URL.Host).Add(1)
+	}
+	return response, err
+}
+
+func (d *drill) count(url string) *atomic.Int64 {
+	n, _ := d.answers.LoadOrStore(url, new(atomic.Int64))
+	return n.(*atomic.Int64)
+}
+
+func (d *drill) served(m *machine) int64 { return d.count(m.url).Load() }
+
+// findNoKeys searches the disk and the memory of mirrors for every SM2 key of the country. The same search must find a node's keys.
+func findNoKeys(c *country) {
+	var keys search.Search
+	for _, file := range trusttest.Must(filepath.Glob(filepath.Join(c.dir, "*", "keys", "*.pem"))) {
+		key, err := keyfile.LoadSM2(file, labGuard)
+		if err != nil {
+			continue // not an SM2 key
+		}
+		scalar := trusttest.Must(key.Scalar())
+		keys.Add(file, scalar)
+		limbs := slices.Clone(scalar) // as big numbers lie in memory
+		slices.Reverse(limbs)
+		keys.Add(file, limbs)
+	}
+	headKey := filepath.Join(c.dir, "310000", "keys", "head.pem")
+	if found := keys.InMemory(c.nodes[0].Process()); !slices.Contains(found, headKey) {
+		c.t.Errorf("a node's memory has %q, want %s: the search shows nothing", found, headKey)
+	}
+	for _, m := range []*machine{c.mirrors[0], c.mirrors[mirrors-1]} {
+		if found := keys.InMemory(m.Process()); found != nil {
+			c.t.Errorf("the memory of %s has %q", m.Name, found)
+		}
+		c.must(m.Stop())
+		if found := keys.InDir(c.t, m.ConfigFile); len(found) > 0 {
+			c.t.Errorf("the folder of %s has %q", m.Name, found)
+		}
+	}
+}

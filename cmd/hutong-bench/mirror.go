@@ -1,0 +1,53 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/hutong-bench/internal/bench"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/cli/operate"
+	verifying "github.com/hutong-project/hutong/cmd/internal/cli/verify"
+)
+
+func mirrorCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "mirror",
+		Short: "Memory, first verdict, rate and delay of a mirror and its upstream, beside an older build",
+		Long: `Starts a node with the trust lists and revocations of many provinces, and a mirror of it, as child processes.
+The mirror runs in a memory cgroup, which needs root or a delegated cgroup. The older build gets the same lists.
+To compile it needs git, tar and go, and a clone of Hutong as the working directory.
+A cgroup or an older build that cannot be had is left out, and the report says so.
+10,000,000 events need about 3 GB in the temporary directory (TMPDIR). The files are removed at the end.`,
+		Example: "  hutong-bench mirror --events 10000000",
+	}
+	o := bench.MirrorOptions{Progress: progress}
+	c.Flags().IntVar(&o.Lists, "lists", 31, "number of trust lists, one per province")
+	c.Flags().IntVar(&o.Anchors, "anchors", 2000, "number of anchors per list")
+	c.Flags().IntVar(&o.Events, "events", 500_000, "number of revocations in all provinces")
+	c.Flags().IntVar(&o.Followers, "followers", 100, "number of idle followers")
+	c.Flags().IntVar(&o.LimitMB, "limit-mb", 512, "memory of the mirror's cgroup, in millions of bytes")
+	c.Flags().DurationVar(&o.Duration, "duration", 4*time.Second, "how long to measure each rate")
+	c.Flags().IntVar(&o.HeadInterval, "head-interval", 30, "seconds between the heads of a province; idle costs are measured over one interval")
+	c.Flags().StringVar(&o.Baseline, "baseline", "ef91f5c3", "the commit of the older build, or the path of its hutong; empty for none")
+	return measuring(c, func(ctx context.Context) (report, error) {
+		self, err := os.Executable()
+		if err != nil {
+			return nil, fmt.Errorf("finding this program: %w", err)
+		}
+		o.Hutong = []string{self, asHutong}
+		return bench.Mirror(ctx, o)
+	})
+}
+
+// asHutong is the first argument of the child processes of mirror.
+const asHutong = "hutong"
+
+// runHutong runs hutong's own commands, so that the benchmark needs no second program. It returns the exit code.
+func runHutong(args []string) int {
+	return cli.Run(cli.Root(operate.NodeCommand(), operate.MirrorCommand(), verifying.Command()), args, os.Stdin, os.Stdout, os.Stderr)
+}

@@ -1,0 +1,31 @@
+package province
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/review"
+)
+
+// SetOpened adds a credential type to list.List.OpenedTypes in the draft, or removes it. It refuses to add a type that no anchor issues,
+// which is likely a typing error, and to remove one that is not there.
+func (l *TrustList) SetOpened(credentialType string, opened bool, now trust.Time) error {
+	if err := l.CheckEditable(); err != nil {
+		return err
+	}
+	draft := l.Draft.clone()
+	draft.OpenedTypes = slices.DeleteFunc(slices.Clone(draft.OpenedTypes), func(t string) bool { return t == credentialType })
+	switch {
+	case !opened && len(draft.OpenedTypes) == len(l.Draft.OpenedTypes):
+		return fmt.Errorf("the draft does not open the type %.40q", credentialType)
+	case opened && review.IssuersOf(draft.Anchors, credentialType) == 0:
+		return fmt.Errorf("no anchor of the draft issues the type %.40q", credentialType)
+	case opened:
+		draft.OpenedTypes = append(draft.OpenedTypes, credentialType)
+	}
+	if slices.Sort(draft.OpenedTypes); len(draft.OpenedTypes) == 0 {
+		draft.OpenedTypes = nil
+	}
+	return l.saveDraft(draft, now)
+}

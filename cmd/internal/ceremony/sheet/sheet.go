@@ -1,0 +1,146 @@
+// Package sheet reads CSV files as spreadsheet programs save them: in UTF-8, UTF-16 or GB 18030, with columns in any order.
+package sheet
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust/encoding/charset"
+)
+
+// ByteOrderMark starts a file that Excel is to open as UTF-8.
+const ByteOrderMark = "\ufeff"
+
+// TextMark before a cell makes a spreadsheet program treat it as text. In a CSV file the program shows the mark and saves it again.
+const TextMark = "'"
+
+// Errors of Read.
+var (
+	ErrTooManyRows = errors.New("the spreadsheet has too many rows")
+	ErrColumn      = errors.New("the first row must name each column once")
+)
+
+// rounded matches what a spreadsheet program makes of a long code without the mark.
+var rounded = regexp.MustCompile(`^\d(?:[.,]\d+)?[Ee]\+\d+$|^\d{15}0{3,}$`)
+
+// A Column has a name in each language. Read finds it by either.
+type Column struct {
+	EN, ZH   string
+	Optional bool // if it is absent, its cells are empty
+}
+
+// A Row is a row of a spreadsheet.
+type Row struct {
+	Number  int               // as the program shows it, from 1
+	cells   map[string]string // by the English name of the column
+	columns []Column
+}
+
+// Text returns a cell without its TextMark.
+func (r Row) Text(column string) string {
+	return strings.TrimSpace(strings.TrimPrefix(r.cells[column], TextMark))
+}
+
+// Codes returns the codes in a cell, and fails if the program has turned one into a number.
+func (r Row) Codes(column string) ([]string, error) {
+	if cell := r.cells[column]; rounded.MatchString(cell) {
+		at := slices.IndexFunc(r.columns, func(c Column) bool { return c.EN == column })
+		return nil, fmt.Errorf("column %s (%s): the spreadsheet program has rounded the code to %s; type it again with ' in front", column, r.columns[at].ZH, cell)
+	}
+	return strings.FieldsFunc(r.Text(column), func(c rune) bool { return strings.ContainsRune(" \t\r\n,;|，；、\u3000", c) }), nil
+}
+
+// Empty reports whether all cells of the known columns are empty.
+func (r Row) Empty() bool {
+	return !slices.ContainsFunc(r.columns, func(c Column) bool { return r.cells[c.EN] != "" })
+}
+
+// isWorkbook reports whether file is in a spreadsheet program's own format: .xlsx, .xls or .et.
+func isWorkbook(file []byte) bool {
+	return bytes.HasPrefix(file, []byte("PK\x03\x04")) || bytes.HasPrefix(file, []byte("\xd0\xcf\x11\xe0"))
+}
+
+// decode returns the text of a file in UTF-8, UTF-16 or GB 18030.
+func decode(file []byte) (string, error) {
+	if isWorkbook(file) {
+		return "", errors.New("this is a workbook; in the spreadsheet program, choose Save As and the type CSV")
+	}
+	text, ok := charset.Guess(file).Decode(file)
+	if bytes.HasPrefix(file, []byte("\xff\xfe")) {
+		text, ok = charset.DecodeUTF16(file, binary.LittleEndian)
+	} else if bytes.HasPrefix(file, []byte("\xfe\xff")) {
+		text, ok = charset.DecodeUTF16(file, binary.BigEndian)
+	}
+	if !ok {
+		return "", errors.New("the spreadsheet is neither UTF-8 nor GB 18030; save it as CSV UTF-8")
+	}
+	return strings.TrimPrefix(text, ByteOrderMark), nil
+}
+
+// Read returns up to maxRows rows below the header. It accepts commas, semicolons or tabs, and ignores unknown columns.
+func Read(file []byte, columns []Column, maxRows int) (records []Row, err error) {
+	text, err := decode(file)
+	if err != nil {
+		return nil, err
+	}
+	first, _, _ := strings.Cut(text, "\n")
+	r := csv.NewReader(strings.NewReader(text))
+	r.FieldsPerRecord = -1
+	r.Comma = slices.MaxFunc([]rune(",;\t"), func(a, b rune) int { return strings.Count(first, string(a)) - strings.Count(first, string(b)) })
+	header, err := r.Read()
+	if err != nil {
+		return nil, fmt.Errorf("reading the names of the columns: %w", err)
+	}
+	at, err := findColumns(header, columns)
+	if err != nil {
+		return nil, err
+	}
+	for breaks := 0; ; { // line breaks within cells, which start no row
+		cells, err := r.Read()
+		if err == io.EOF {
+			return records, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		if len(records) == maxRows {
+			return nil, ErrTooManyRows
+		}
+		line, _ := r.FieldPos(0)
+		row := Row{line - breaks, map[string]string{}, columns}
+		for name, i := range at {
+			if i < len(cells) {
+				row.cells[name] = strings.TrimSpace(cells[i])
+			}
+		}
+		breaks += strings.Count(strings.Join(cells, ""), "\n")
+		records = append(records, row)
+	}
+}
+
+// findColumns returns the position of each column.
+func findColumns(header []string, columns []Column) (map[string]int, error) {
+	at := map[string]int{}
+	for _, c := range columns {
+		named := func(name string) bool {
+			name = strings.TrimSpace(name)
+			return strings.EqualFold(name, c.EN) || strings.EqualFold(name, c.ZH)
+		}
+		i := slices.IndexFunc(header, named)
+		if i < 0 && c.Optional {
+			continue
+		}
+		if i < 0 || slices.ContainsFunc(header[i+1:], named) {
+			return nil, fmt.Errorf("%w: %s (%s)", ErrColumn, c.EN, c.ZH)
+		}
+		at[c.EN] = i
+	}
+	return at, nil
+}

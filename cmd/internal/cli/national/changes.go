@@ -1,0 +1,74 @@
+package national
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust"
+)
+
+func nationalChanges() *cobra.Command {
+	c := cli.Command("changes --node URL [CODE]", cobra.MaximumNArgs(1), "Show what looks wrong in the members' trust lists, and the history of their changes")
+	node := new(string)
+	nodeclient.Flag(c.Flags(), node, "address of any node")
+	cli.Require(c, "node")
+	return cli.Does(c, func(args []string) (err error) {
+		var code trust.Province
+		if len(args) == 1 {
+			if code, err = trust.ParseProvince(args[0]); err != nil {
+				return err
+			}
+		}
+		all, err := cli.CallNode(*node, func(n *client.Client) (api.CountryChanges, error) { return n.CountryChanges(c.Context(), code) })
+		if err != nil {
+			return err
+		}
+		return cli.Emit(c, all, func(w words.Printer) { printChanges(w, all, code != "") })
+	})
+}
+
+// printChanges prints the warnings and then the history. The lines of an entry appear only for one member: those of 34 would fill screens.
+func printChanges(w words.Printer, all api.CountryChanges, oneMember bool) {
+	w.Printf("%s\n", say(w, all.Summary))
+	if len(all.Behind) > 0 {
+		cli.Hanging(w, 0, "not fully examined yet: %s", joinCodes(all.Behind))
+	}
+	for _, warning := range all.Warnings {
+		w.Printf("\n")
+		if warning.Recent {
+			w.Printf("WARNING about %s %s, noticed %s\n", warning.Province, say(w, warning.Name), warning.Time)
+		} else {
+			w.Printf("earlier warning about %s %s, noticed %s\n", warning.Province, say(w, warning.Name), warning.Time)
+		}
+		cli.Hanging(w, 2, "%s", say(w, warning.Text))
+		if warning.More > 0 {
+			w.Printf("  further warnings of this kind: %d\n", warning.More)
+		}
+		if b := warning.Before; b != nil {
+			w.Printf("  came with trust list %d; the head before it is %.32s\n", warning.List, b.Digest)
+		} else if warning.List > 0 {
+			w.Printf("  came with trust list %d\n", warning.List)
+		}
+	}
+	for i, e := range all.History {
+		if oneMember || i == 0 {
+			w.Printf("\n")
+		}
+		cli.Hanging(w, 0, "%s  %s %s: %s", e.Time.Std().Local().Format("2006-01-02 15:04"), e.Province, say(w, e.Name), say(w, e.Title))
+		if oneMember {
+			for _, line := range e.Lines {
+				cli.Hanging(w, 2, "%s", say(w, line))
+			}
+		}
+	}
+	if all.Dropped > 0 {
+		w.Printf("\nolder lists that this node no longer describes: %d\n", all.Dropped)
+	}
+	if !oneMember && len(all.History) > 0 {
+		w.Printf("\nAdd a member's code to see its whole history, with the changes.\n")
+	}
+}

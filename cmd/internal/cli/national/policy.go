@@ -1,0 +1,119 @@
+package national
+
+import (
+	"errors"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+func nationalPolicy() *cobra.Command {
+	c := cli.Command("policy --dir DIR [CODE]", cobra.MaximumNArgs(1), "Show or change how old data may be, for all members or for one")
+	given := map[string]int{} // seconds, by flag
+	seconds := func(name, usage string) {
+		c.Flags().Func(name, usage, func(text string) error {
+			d, err := time.ParseDuration(text)
+			if err != nil || d%time.Second != 0 {
+				return errors.New("want whole seconds, such as 30s, 5m or 24h")
+			}
+			given[name] = int(d / time.Second)
+			return nil
+		})
+	}
+	seconds("head-interval", "a member signs a head at least this often, such as 30s")
+	seconds("max-head-age", "a member whose newest head is older is stale")
+	seconds("grace", "a verifier may choose to accept stale data for this long")
+	seconds("skew", "signed times may be this far ahead; only for all members")
+	reset := c.Flags().Bool("reset", false, "let the member follow the common policy again")
+	return coordinatorDir.With(c, func(f *coordinator.Coordinator, args []string) error {
+		changed, err := len(given) > 0 || *reset, error(nil)
+		if changed {
+			err = changePolicy(f, args, given, *reset)
+		}
+		if err != nil {
+			return err
+		}
+		out := policyOf(f.Draft.Policy, f.Draft.Provinces)
+		return cli.Emit(c, out, func(w words.Printer) {
+			if out.print(w); changed {
+				w.Printf("This is the draft; sign and publish it.\n")
+			}
+		})
+	})
+}
+
+func changePolicy(f *coordinator.Coordinator, args []string, given map[string]int, reset bool) error {
+	set := func(name string, field *int) {
+		if n, ok := given[name]; ok {
+			*field = n
+		}
+	}
+	with := func(c national.Clocks) national.Clocks {
+		set("head-interval", &c.HeadInterval)
+		set("max-head-age", &c.MaxHeadAge)
+		set("grace", &c.Grace)
+		return c
+	}
+	p := policyOf(f.Draft.Policy, f.Draft.Provinces)
+	_, skew := given["skew"]
+	switch {
+	case reset && (len(args) == 0 || len(given) > 0):
+		return errors.New("--reset needs a member's code, and no other change")
+	case len(args) == 0:
+		set("skew", &p.Skew)
+		return f.SetPolicy(with(p.Clocks), p.Skew, cli.Now())
+	case skew:
+		return errors.New("--skew applies to all members; omit the code")
+	}
+	code, err := trust.ParseProvince(args[0])
+	if err != nil {
+		return err
+	}
+	if reset {
+		return f.SetClocks(code, nil, cli.Now())
+	}
+	for _, own := range p.Own {
+		if own.Province == code {
+			p.Clocks = own.Clocks
+		}
+	}
+	return f.SetClocks(code, new(with(p.Clocks)), cli.Now())
+}
+
+type policyOutput struct {
+	national.Policy
+	Own []ownClocks `json:"own,omitzero"`
+}
+
+type ownClocks struct {
+	Province trust.Province  `json:"province"`
+	Clocks   national.Clocks `json:"clocks"`
+}
+
+func policyOf(p national.Policy, members []national.Province) policyOutput {
+	out := policyOutput{Policy: p}
+	for _, m := range members {
+		if m.Clocks != nil {
+			out.Own = append(out.Own, ownClocks{m.Code, *m.Clocks})
+		}
+	}
+	return out
+}
+
+func (p policyOutput) print(w words.Printer) {
+	var t cli.Table
+	t.Header("in seconds", "head interval", "max head age", "grace")
+	t.Row(phrase.New("all members"), p.Clocks.HeadInterval, p.Clocks.MaxHeadAge, p.Clocks.Grace)
+	for _, own := range p.Own {
+		t.Row(own.Province, own.Clocks.HeadInterval, own.Clocks.MaxHeadAge, own.Clocks.Grace)
+	}
+	t.Print(w)
+	w.Printf("skew %d s, format version %d\n", p.Skew, p.FormatVersion)
+}

@@ -1,0 +1,215 @@
+package national
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+func nationalType() *cobra.Command {
+	return cli.Group("type", "The catalogue that names the credential types", nationalTypeAdd(), nationalTypeImport(), nationalTypeRemove(), nationalTypeList())
+}
+
+func nationalTypeAdd() *cobra.Command {
+	var given national.CredentialType
+	c := cli.Command("add --dir DIR CODE --name NAME --defined-by BODY", cobra.ExactArgs(1), "Add a credential type to the draft, or change the given fields of one")
+	c.Flags().StringVar(&given.NameZH, "name", "", "Chinese name of the type")
+	c.Flags().StringVar(&given.NameEN, "name-en", "", "English name of the type")
+	c.Flags().StringVar(&given.DefinedBy, "defined-by", "", "name of the body that defines the type")
+	c.Flags().BoolVar(&given.Sensitive, "sensitive", false, "close the type in every province that does not open it; --sensitive=false removes the mark")
+	c.Flags().StringVar(&given.Kind, "nationwide", "", "which of the ten nationally recognized kinds it is, such as 驾驶证")
+	return coordinatorDir.With(c, func(f *coordinator.Coordinator, args []string) error {
+		t, _ := f.Draft.Catalogue.Find(args[0])
+		t.Code = args[0]
+		for flag, set := range map[string]func(){
+			"name": func() { t.NameZH = given.NameZH }, "name-en": func() { t.NameEN = given.NameEN }, "defined-by": func() { t.DefinedBy = given.DefinedBy },
+			"sensitive": func() { t.Sensitive = given.Sensitive }, "nationwide": func() { t.Kind = given.Kind },
+		} {
+			if c.Flags().Changed(flag) {
+				set()
+			}
+		}
+		if t.NameZH == "" || t.DefinedBy == "" {
+			return trust.Refuse(trust.Malformed, "a credential type needs --name and --defined-by")
+		}
+		if err := f.PutTypes([]national.CredentialType{t}, cli.Now()); err != nil {
+			return err
+		}
+		return cli.Emitf(c, t, "the type %s is in the draft; sign and publish it\n", f.Draft.Catalogue.Label(t.Code))
+	})
+}
+
+type typeImportOutput struct {
+	Added     int `json:"added"`
+	Changed   int `json:"changed"`
+	Unchanged int `json:"unchanged"`
+}
+
+func nationalTypeImport() *cobra.Command {
+	c := cli.Command("import --dir DIR FILE.csv", cobra.ExactArgs(1), "Add the credential types of a spreadsheet to the draft; types that it lacks stay")
+	return coordinatorDir.With(c, func(f *coordinator.Coordinator, args []string) error {
+		before := f.Draft.Catalogue
+		entries, err := keydir.Parse(args[0], func(file []byte) ([]national.CredentialType, error) { return coordinator.ReadTypes(file, before) })
+		if err != nil {
+			return err
+		}
+		if err := f.PutTypes(entries, cli.Now()); err != nil {
+			return err
+		}
+		var out typeImportOutput
+		for _, t := range entries {
+			switch was, listed := before.Find(t.Code); {
+			case !listed:
+				out.Added++
+			case was != t:
+				out.Changed++
+			default:
+				out.Unchanged++
+			}
+		}
+		return cli.Emitf(c, out, "credential types in the draft: %d new, %d changed, %d unchanged; sign and publish it\n", out.Added, out.Changed, out.Unchanged)
+	})
+}
+
+func nationalTypeRemove() *cobra.Command {
+	c := cli.Command("remove --dir DIR --node URL CODE", cobra.ExactArgs(1), "Remove a credential type from the draft, unless it is in use or sensitive")
+	node := new(string)
+	nodeclient.Flag(c.Flags(), node, "address of a node, which knows who issues the type")
+	force := c.Flags().Bool("force", false, "remove it even if it is sensitive or in use, or if that is unknown")
+	return coordinatorDir.With(c, func(f *coordinator.Coordinator, args []string) error {
+		t, listed := f.Draft.Catalogue.Find(args[0])
+		if !listed {
+			return fmt.Errorf("the draft has no credential type %.40q", args[0])
+		}
+		if published, is := f.Last().Types().Find(t.Code); is && !*force {
+			if err := checkUnused(c.Context(), *node, published); err != nil {
+				return err
+			}
+		}
+		if err := f.RemoveType(t.Code, cli.Now()); err != nil {
+			return err
+		}
+		return cli.Emitf(c, t, "the type %s is removed from the draft; its credentials stay valid\n", t.NameZH)
+	})
+}
+
+// checkUnused returns a refusal unless nobody would miss a published type. It trusts the node, which can at worst cost the type its name.
+func checkUnused(ctx context.Context, node string, t national.CredentialType) error {
+	if t.Sensitive {
+		return trust.Refuse(trust.Contradiction, "%s is sensitive, and would lose that protection; to accept that, add --force", t.NameZH)
+	}
+	unknown := trust.Refuse(trust.Incomplete, "it is unknown whether %s is in use; give a --node that has all trust lists, or add --force", t.NameZH)
+	if node == "" {
+		return unknown
+	}
+	all, err := typesAt(ctx, node)
+	if err != nil {
+		return err
+	}
+	for _, other := range append(all.Types, all.Uncatalogued...) {
+		if other.Code == t.Code && len(other.IssuedIn) > 0 {
+			return trust.Refuse(trust.Contradiction, "%s is issued in %s, whose verdicts would lose the name; to accept that, add --force", t.NameZH, joinCodes(other.IssuedIn))
+		}
+	}
+	for _, m := range all.Members {
+		if !m.Known {
+			return unknown
+		}
+	}
+	return nil
+}
+
+func typesAt(ctx context.Context, node string) (api.CredentialTypes, error) {
+	return cli.CallNode(node, func(n *client.Client) (api.CredentialTypes, error) { return n.CredentialTypes(ctx) })
+}
+
+func joinCodes(members []trust.Province) string { return strings.Trim(fmt.Sprint(members), "[]") }
+
+func nationalTypeList() *cobra.Command {
+	c := cli.Command("list (--dir DIR | --node URL)", cobra.NoArgs, "Show the credential types of the draft, or those in force and who issues them")
+	dir, node := c.Flags().String("dir", "", coordinatorDir.Usage), new(string)
+	nodeclient.Flag(c.Flags(), node, "address of a node, which knows who issues the type")
+	c.MarkFlagsMutuallyExclusive("dir", "node")
+	return cli.Does(c, func([]string) error {
+		if *dir == "" && *node == "" {
+			return trust.Refuse(trust.Malformed, "give --dir or --node")
+		}
+		if *dir == "" {
+			all, err := typesAt(c.Context(), *node)
+			if err != nil {
+				return err
+			}
+			return cli.Emit(c, all, func(w words.Printer) { printIssued(w, all) })
+		}
+		f, err := coordinator.Load(*dir)
+		if err != nil {
+			return err
+		}
+		return cli.Emit(c, map[string]national.Catalogue{"types": append(national.Catalogue{}, f.Draft.Catalogue...)}, func(w words.Printer) {
+			var table cli.Table
+			for _, t := range f.Draft.Catalogue {
+				table.Row(t.Code, typeName(w, t.NameZH, t.NameEN, t.Sensitive), t.DefinedBy)
+			}
+			table.Print(w)
+			w.Printf("credential types in the draft: %d\n", len(f.Draft.Catalogue))
+		})
+	})
+}
+
+func typeName(w words.Printer, zh, en string, sensitive bool) phrase.Text {
+	name := phrase.New("%s", zh).Note(w.Pick("", en))
+	if sensitive {
+		return phrase.Join(name, phrase.New("sensitive"))
+	}
+	return name
+}
+
+func printIssued(w words.Printer, all api.CredentialTypes) {
+	issued := func(in []trust.Province) phrase.Text {
+		if len(in) == 0 || len(in) > 4 {
+			return phrase.New("issued in %d of %d", len(in), len(all.Members))
+		}
+		return phrase.New("issued in %s", joinCodes(in))
+	}
+	var kinds, types cli.Table
+	for _, k := range all.Nationwide {
+		state := issued(k.IssuedIn)
+		if len(k.Types) == 0 {
+			state = phrase.New("not in the catalogue")
+		}
+		kinds.Row(w.Pick(k.Name.ZH, k.Name.EN), state)
+	}
+	for _, t := range all.Types {
+		types.Row(t.Code, typeName(w, t.NameZH, t.NameEN, t.Sensitive), issued(t.IssuedIn))
+		if len(t.OpenedIn) > 0 {
+			types.Row("", "", phrase.New("opened in %s", joinCodes(t.OpenedIn)))
+		}
+	}
+	for _, t := range all.Uncatalogued {
+		types.Row(t.Code, phrase.New("not in the catalogue"), issued(t.IssuedIn))
+	}
+	kinds.Print(w)
+	w.Printf("\n")
+	types.Print(w)
+	if all.MoreUncatalogued > 0 {
+		w.Printf("further types that the catalogue lacks: %d\n", all.MoreUncatalogued)
+	}
+	for _, m := range all.Members {
+		if !m.Known {
+			w.Printf("%s: the node has no trust list that counts, so its types are unknown\n", m.Code)
+		}
+	}
+}

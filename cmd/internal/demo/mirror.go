@@ -1,0 +1,83 @@
+package demo
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
+	"github.com/hutong-project/hutong/consensus/transport/freeports"
+	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// The demo's mirror stands in 浦东新区, a district of 上海.
+const mirrorName, mirrorRegion = "pudong", "310115"
+
+// mirrored starts a mirror, and shows that a revocation in another province counts there.
+func (s *story) mirrored(ctx context.Context) error {
+	s.heading("A mirror without a key")
+	home, from := s.members[0], s.members[2]
+	start := time.Now()
+	if err := s.startMirror(ctx, home); err != nil {
+		return fmt.Errorf("starting the mirror: %w", err)
+	}
+	s.add(Line{Step: phrase.New("the mirror has all data"), At: mirrorRegion, MS: ms(time.Since(start))})
+	p, err := s.issue(from, authority.Claims{})
+	if err != nil {
+		return err
+	}
+	judge := func(step phrase.Text, expected expect) error {
+		start := time.Now()
+		line, err := s.poll(ctx, p, s.mirror.Client, Line{Step: step, At: mirrorRegion}, expected)
+		if line.MS = ms(time.Since(start)); err == nil {
+			s.add(line)
+		}
+		return err
+	}
+	if err := judge(phrase.New("%s %s → mirror", from.short, from.title), expect{"valid", ""}); err != nil {
+		return err
+	}
+	event := statuslog.Event{Kind: statuslog.KindCredential, Subject: statuslog.HandleSubject(p.handle), Status: statuslog.StatusRevoked, Effective: now()}
+	if err := s.push(ctx, from, event); err != nil {
+		return err
+	}
+	return judge(phrase.New("%s revokes → mirror", from.short), expect{"invalid", "credential-revoked"})
+}
+
+// startMirror admits a mirror to m, starts it and waits until it is ready. It gets the national digest and its token, and no key.
+func (w *world) startMirror(ctx context.Context, m *member) error {
+	ports, err := freeports.Take(1)
+	if err != nil {
+		return err
+	}
+	var nodes []string
+	for _, n := range m.cluster.Nodes {
+		nodes = append(nodes, n.URL())
+	}
+	like := m.cluster.Nodes[0]
+	mirror := localnet.NewMirror(m.Dir(), mirrorName, fmt.Sprint("127.0.0.1:", ports[0]), like.Config.Pin(), nodes...)
+	mirror.Binary, mirror.Config.Province = like.Binary, string(m.Code)
+	settings := mirror.Config.Mirror
+	settings.Home, settings.TokenFile, settings.ReportEvery = nodes, mirrorName+".token", config.Duration(exchange)
+
+	token, err := access.AddMirrorToken(m.TokensFile(), access.Principal{Name: mirrorName, Region: mirrorRegion, Address: mirror.URL()})
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(m.path(settings.TokenFile), []byte(token), 0o600); err != nil {
+		return err
+	}
+	if err := mirror.Configure(); err != nil {
+		return err
+	}
+	w.mirror = mirror
+	if err := mirror.Start(); err != nil {
+		return err
+	}
+	return localnet.Retry(ctx, "the mirror to be ready", localnet.Timeout, mirror.Ready, mirror)
+}

@@ -1,0 +1,163 @@
+package standalone
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/evidence"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/compaction"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/status/tokenstatus"
+)
+
+func TestALyingUpstreamChangesNothing(t *testing.T) {
+	w, ctx := newWorld(t), t.Context()
+	r := w.open()
+	old := w.revoke()
+	w.check(r.AdoptUpdate(ctx, w.revoke("a")))
+	next := w.revoke("b")
+
+	changed, short, forged := next, next, next
+	changed.Leaves = [][]byte{next.Leaves[0], slices.Clone(next.Leaves[1])}
+	changed.Leaves[1][len(changed.Leaves[1])-1] ^= 1
+	short.Leaves = next.Leaves[:1]
+	forged.Head = must(w.p.Heads[2].Sign(consensustest.Key("stranger")))
+	w.wantRefusal("an older head", r.AdoptUpdate(ctx, old), trust.Rollback)
+	w.wantRefusal("a changed byte", r.AdoptUpdate(ctx, changed), trust.RootMismatch)
+	w.wantRefusal("a missing leaf", r.AdoptUpdate(ctx, short), trust.RootMismatch)
+	if err := r.AdoptUpdate(ctx, forged); err == nil {
+		t.Error("a stranger's head is adopted")
+	}
+	wantStatus(t, r, "a", statuslog.StatusRevoked)
+	wantStatus(t, r, "b", 0)
+
+	w.check(r.StageLeaves(ctx, next))
+	wantStatus(t, r, "b", 0)
+	w.check(r.AdoptUpdate(ctx, registry.Update{Province: code, Head: next.Head, From: 2}))
+	wantStatus(t, r, "b", statuslog.StatusRevoked)
+	if got := r.View().Age(code, start); got.Freshness != registry.Fresh {
+		t.Errorf("Age() = %+v, want fresh", got)
+	}
+}
+
+func TestAnotherFederationIsRefused(t *testing.T) {
+	w := newWorld(t)
+	w.cfg.Pin[0] ^= 1
+	r := must(Open(w.cfg))
+	defer r.Close()
+	w.wantRefusal("its national list", r.AdoptNational(t.Context(), w.Raws()), trust.NotPinned)
+	w.wantRefusal("its head", r.AdoptUpdate(t.Context(), w.revoke()), trust.NotReady)
+}
+
+func TestContradictionsAreKept(t *testing.T) {
+	for name, present := range map[string]func(w *world, r *Registry, a, b []byte){
+		"a second head": func(w *world, r *Registry, _, b []byte) {
+			w.wantRefusal("it", r.AdoptUpdate(w.t.Context(), registry.Update{Province: code, Head: b}), trust.Equivocation)
+		},
+		"a proof": func(w *world, r *Registry, a, b []byte) {
+			w.check(r.AdoptProof(w.t.Context(), evidence.Proof{Kind: evidence.Heads, Province: code, A: a, B: b}))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.NextNational(nil)
+			r, first := w.open(), w.revoke("a")
+			w.check(r.AdoptUpdate(t.Context(), first))
+			present(w, r, first.Head, w.p.Restart().NextHead(start, func(h *head.Head) { h.Sequence = 1 }).Raw)
+			rival := w.Rival(func(l *national.List) { l.NextUpdate++ })
+			w.wantRefusal("a rival national list", r.AdoptNational(t.Context(), [][]byte{rival.Raw}), trust.Equivocation)
+			w.check(r.Close())
+			if v := w.open().View(); v.Provinces[code].Equivocation == nil || !v.Contested {
+				t.Errorf("after a restart: equivocation %v, contested %t; want both", v.Provinces[code].Equivocation, v.Contested)
+			}
+		})
+	}
+}
+
+func TestCompaction(t *testing.T) {
+	w := newWorld(t)
+	lifted := consensustest.Revoked("old")
+	lifted.Status, lifted.Effective = statuslog.StatusValid, start-3*day
+	w.p.Append(start-3*day, w.p.Batch(1, lifted))
+	r := w.open()
+	w.check(r.AdoptUpdate(t.Context(), w.revoke("a")))
+	kept := statuslog.NewTree()
+	kept.Append(w.p.Leaves[1])
+	s := compaction.Statement{
+		Version: 1, Province: code, Session: 1, Issued: start, Retention: day, HistoryFrom: start - day, Dropped: []compaction.Range{{Until: 1}},
+		Old: w.p.Heads[0].Log, New: national.LogState{Generation: 1, Size: 1, Root: kept.Root()},
+	}
+	h := w.p.NextHead(start, func(h *head.Head) { h.Log = s.New })
+	u := registry.Update{Province: code, Head: h.Raw, Generation: 1, From: 1, Compaction: must(s.Sign(w.p.ListKey()))}
+	w.check(r.AdoptCompaction(t.Context(), u))
+	w.check(r.AdoptUpdate(t.Context(), u))
+	w.check(r.Wait(t.Context(), func(v *registry.View) bool { return v.Provinces[code].Next == nil }))
+	wantStatus(t, r, "old", 0)
+	wantStatus(t, r, "a", statuslog.StatusRevoked)
+}
+
+func TestStatusList(t *testing.T) {
+	const address = "https://status.example/1"
+	w := newWorld(t)
+	w.p.NextList(func(l *list.List) { l.Anchors[1].StatusLists = []list.StatusList{{URI: address}} })
+	r := w.open()
+	w.check(r.AdoptUpdate(t.Context(), w.revoke()))
+	adopt := func(at string, issued trust.Time, key string) error {
+		l := &tokenstatus.List{Address: address, Issued: issued, TTL: time.Hour, Bits: 2, Packed: make([]byte, 4)}
+		return r.AdoptStatusList(t.Context(), code, at, must(l.JWT(tokenstatus.SM2Signer(consensustest.Key(key)))))
+	}
+	const police = string(code) + " police certificate"
+	w.wantRefusal("a stranger's list", adopt(address, start, "stranger"), trust.BadSignature)
+	w.wantRefusal("another address", adopt(address+"0", start, police), trust.Contradiction)
+	w.check(adopt(address, start, police))
+	w.wantRefusal("an older list", adopt(address, start-1, police), trust.Rollback)
+}
+
+func TestNothingIsAdoptedUnderAnUnknownFormat(t *testing.T) {
+	w := newWorld(t)
+	w.NextNational(func(l *national.List) { l.Policy.FormatVersion = national.NewestFormat + 1 })
+	r := w.open()
+	w.wantRefusal("a head", r.AdoptUpdate(t.Context(), w.revoke("a")), trust.NotReady)
+	w.wantRefusal("the log", r.View().CheckLog(code, start), trust.NotReady)
+}
+
+func TestAWrongClockLeavesNoTrace(t *testing.T) {
+	w := newWorld(t)
+	w.ahead.Store(day)
+	r := w.open()
+	w.check(r.AdoptUpdate(t.Context(), w.revoke("a")))
+	if got := r.View().Newest; got != start {
+		t.Errorf("with a clock that is a day ahead, Newest = %s, want %s", got, start)
+	}
+
+	w.ahead.Store(-day)
+	next := w.revoke("b")
+	w.wantRefusal("a head, with a clock that is a day behind", r.AdoptUpdate(t.Context(), next), trust.FromFuture)
+	w.check(r.Close())
+	r = w.open()
+	if got := r.View().Newest; got != start {
+		t.Errorf("with a clock that is a day behind, Newest = %s, want %s, which shows the error", got, start)
+	}
+
+	w.ahead.Store(0)
+	w.check(r.AdoptUpdate(t.Context(), next))
+	wantStatus(t, r, "b", statuslog.StatusRevoked)
+}
+
+// A head may be dated a little ahead. That must not move the time of all verdicts.
+func TestOneProvinceCannotAdvanceTheTime(t *testing.T) {
+	w := newWorld(t)
+	r := w.open()
+	h := w.p.NextHead(start+trust.Time(w.National().Policy.Skew), nil)
+	w.check(r.AdoptUpdate(t.Context(), registry.Update{Province: code, Head: h.Raw, List: w.p.Lists[0].Raw}))
+	if got := r.View().Newest; got != start {
+		t.Errorf("Newest = %s, want %s", got, start)
+	}
+}

@@ -1,0 +1,267 @@
+package standalone
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/datadir"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// The power fails before each operation on the disk. What a reader had seen by then is still there.
+func TestPowerLossUnlearnsNothing(t *testing.T) {
+	w := newWorld(t)
+	type crash struct {
+		disk *vfs.MemFS
+		seen uint64 // leaves
+	}
+	var crashes []crash
+	var running atomic.Pointer[Registry]
+	note := func() {
+		c := crash{}
+		if r := running.Load(); r != nil {
+			c.seen = r.View().Provinces[code].Log.Size
+		}
+		c.disk = w.disk.CrashClone(vfs.CrashCloneCfg{})
+		crashes = append(crashes, c)
+	}
+	var mu sync.Mutex
+	w.cfg.FS = consensustest.NewFaultyFS(w.disk, func(op consensustest.Op) consensustest.Fault {
+		mu.Lock()
+		defer mu.Unlock()
+		if op.Kind == "sync" {
+			note()
+		}
+		return consensustest.None
+	})
+	r := w.open()
+	running.Store(r)
+	old := w.revoke()
+	for i := range 3 {
+		w.check(r.AdoptUpdate(t.Context(), w.revoke(fmt.Sprint(i))))
+	}
+	mu.Lock()
+	note()
+	all := crashes
+	running.Store(nil)
+	mu.Unlock()
+	for _, c := range all {
+		w.cfg.FS = c.disk
+		r := w.open()
+		if c.seen > 0 {
+			wantStatus(t, r, fmt.Sprint(c.seen-1), statuslog.StatusRevoked)
+			w.wantRefusal("an older head", r.AdoptUpdate(t.Context(), old), trust.Rollback)
+		}
+		w.check(r.Close())
+	}
+}
+
+func TestAFailedSyncExitsBeforeAnybodySeesTheWrite(t *testing.T) {
+	w := newWorld(t)
+	var broken atomic.Bool
+	w.cfg.FS = consensustest.NewFaultyFS(w.disk, func(consensustest.Op) consensustest.Fault {
+		if broken.Load() {
+			return consensustest.Failed
+		}
+		return consensustest.None
+	})
+	exits := make(chan int, 8)
+	w.cfg.Exit = func(code int) { exits <- code }
+	r := must(Open(w.cfg)) // never closed, like the database of a process that exits
+	w.check(r.AdoptNational(t.Context(), w.Raws()))
+	broken.Store(true)
+	go func() { t.Errorf("AdoptUpdate() returned %v", r.AdoptUpdate(t.Context(), w.revoke("a"))) }()
+	var stop *replica.StopError
+	if code, err := <-exits, r.Run(t.Context()); code != replica.ExitStorage || !errors.As(err, &stop) || r.View().National != nil {
+		t.Errorf("exit code %d, Run() = %v, national list %v; want %d, a StopError and none", code, err, r.View().National, replica.ExitStorage)
+	}
+}
+
+// A tightFS reports the free space that the test sets, and accepts no change if that is zero.
+type tightFS struct {
+	vfs.FS
+	free *atomic.Uint64
+}
+
+func tight(disk vfs.FS, free *atomic.Uint64) tightFS {
+	return tightFS{consensustest.NewFaultyFS(disk, func(consensustest.Op) consensustest.Fault {
+		if free.Load() == 0 {
+			return consensustest.Failed
+		}
+		return consensustest.None
+	}), free}
+}
+
+func (fs tightFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	return vfs.DiskUsage{AvailBytes: fs.free.Load()}, nil
+}
+
+func TestAFullDiskStopsOnlyTheWrites(t *testing.T) {
+	w := newWorld(t)
+	var free atomic.Uint64
+	free.Store(2 * leastRoom)
+	w.cfg.FS = tight(w.disk, &free)
+	r := w.open()
+	w.check(r.AdoptUpdate(t.Context(), w.revoke("a")))
+	next := w.revoke("b")
+	wantFull := func() {
+		t.Helper()
+		if err := r.AdoptUpdate(t.Context(), next); !errors.Is(err, ErrFull) || r.Health().Disk == "" {
+			t.Errorf("AdoptUpdate() = %v with health %q, want %v", err, r.Health().Disk, ErrFull)
+		}
+		wantStatus(t, r, "a", statuslog.StatusRevoked)
+	}
+	free.Store(leastRoom - 1)
+	wantFull()
+	w.check(r.Close())
+
+	free.Store(0)
+	r = w.open()
+	wantFull()
+	before := r.Reading()
+	defer before.Close()
+
+	free.Store(2 * leastRoom)
+	w.check(r.AdoptUpdate(t.Context(), next))
+	wantStatus(t, r, "b", statuslog.StatusRevoked)
+	if leaves, err := before.Events(code, "", statuslog.KindCredential, consensustest.Revoked("a").Subject); len(leaves) != 1 || r.Health().Disk != "" {
+		t.Errorf("with room again: an earlier reading has %d events, error %v, health %q; want 1 and no problem", len(leaves), err, r.Health().Disk)
+	}
+}
+
+func TestWrongFolders(t *testing.T) {
+	w := newWorld(t)
+	w.check(w.open().Close())
+	must(datadir.Claim(w.disk, "/node", datadir.Identity{Province: code, Node: "n1", Pin: w.cfg.Pin, Version: 1}))
+	for name, change := range map[string]func(*Config){
+		"another pin":   func(c *Config) { c.Pin[0] ^= 1 },
+		"a node's":      func(c *Config) { c.Dir = "/node" },
+		"a part of one": func(c *Config) { c.Dir = "/mirror/registry" },
+	} {
+		cfg := w.cfg
+		change(&cfg)
+		_, openErr := Open(cfg)
+		if _, readErr := Read(cfg.Dir, cfg); !errors.Is(openErr, datadir.ErrWrong) || !errors.Is(readErr, datadir.ErrWrong) {
+			t.Errorf("%s: Open() = %v, Read() = %v; want %v", name, openErr, readErr, datadir.ErrWrong)
+		}
+	}
+	if _, err := Read("/nothing", w.cfg); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("Read() of no folder = %v, want %v", err, fs.ErrNotExist)
+	}
+	w.open()
+	if _, err := Open(w.cfg); err == nil {
+		t.Error("two mirrors open one folder")
+	}
+}
+
+func TestMistypedPinIsCorrected(t *testing.T) {
+	w := newWorld(t)
+	mistyped := w.cfg
+	mistyped.Pin[0] ^= 1
+	r := must(Open(mistyped))
+	w.wantRefusal("the national lists under a mistyped pin", r.AdoptNational(t.Context(), w.Raws()), trust.NotPinned)
+	if _, err := Open(w.cfg); !errors.Is(err, datadir.ErrWrong) {
+		t.Errorf("Open() beside the running mirror = %v, want %v", err, datadir.ErrWrong)
+	}
+	w.check(r.Close())
+	w.check(w.open().Close())
+	w.check(must(Read(w.cfg.Dir, w.cfg)).Close())
+}
+
+func TestDamagedFiles(t *testing.T) {
+	for _, pattern := range []string{"CURRENT", "SEAL", "*/MANIFEST-*", "*/*.log", "*/*.sst"} {
+		t.Run(pattern, func(t *testing.T) {
+			w := newWorld(t)
+			w.cfg.FS, w.cfg.Dir, w.cfg.Exit = nil, t.TempDir(), func(int) {}
+			for _, handle := range []string{"in a table", "in the log"} {
+				r := w.open()
+				w.check(r.AdoptUpdate(t.Context(), w.revoke(handle)))
+				w.check(r.Close())
+			}
+			for _, path := range must(filepath.Glob(filepath.Join(w.cfg.Dir, "registry", "state", pattern))) {
+				raw := must(os.ReadFile(path))
+				raw[len(raw)/8] ^= 1
+				w.check(os.WriteFile(path, raw, 0o600))
+			}
+			_, readErr := Read(w.cfg.Dir, w.cfg)
+			_, openErr := Open(w.cfg)
+			for _, err := range []error{readErr, openErr} {
+				if stop := new(replica.StopError); !errors.As(err, &stop) || stop.Code != replica.ExitState || !strings.Contains(err.Error(), "restart the mirror") {
+					t.Errorf("got %v, want exit code %d and advice for a mirror", err, replica.ExitState)
+				}
+			}
+		})
+	}
+}
+
+// Readers open the folder while the mirror writes, restarts and thereby replaces its files. Each sees all that was adopted before.
+func TestReadWhileTheMirrorWrites(t *testing.T) {
+	for name, keys := range map[string]*atrest.Keys{"plain": nil, "encrypted": must(atrest.NewKeys(consensustest.Key("storage")))} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.cfg.FS, w.cfg.Dir, w.cfg.Storage = nil, t.TempDir(), keys
+			r := w.open()
+			w.check(r.AdoptUpdate(t.Context(), w.revoke("0")))
+			first := must(Read(w.cfg.Dir, Config{Storage: keys}))
+			defer first.Close()
+			var adopted atomic.Int64
+			const last = 24
+			var readers sync.WaitGroup
+			for range 2 {
+				readers.Go(func() {
+					for n := int64(0); n < last && !t.Failed(); runtime.Gosched() {
+						n = adopted.Load()
+						reader, err := Read(w.cfg.Dir, w.cfg)
+						if err != nil {
+							t.Error(err)
+							return
+						}
+						wantStatus(t, reader, fmt.Sprint(n), statuslog.StatusRevoked)
+						reader.Close()
+					}
+				})
+			}
+			for n := int64(1); n <= last; n++ {
+				w.check(r.AdoptUpdate(t.Context(), w.revoke(fmt.Sprint(n))))
+				if adopted.Store(n); n%4 == 0 {
+					w.check(r.Close())
+					r = w.open()
+				}
+			}
+			readers.Wait()
+			wantStatus(t, first, "0", statuslog.StatusRevoked)
+			wantStatus(t, first, "1", 0)
+		})
+	}
+}
+
+func TestReadChangesNothing(t *testing.T) {
+	w := newWorld(t)
+	r := w.open()
+	w.check(r.AdoptUpdate(t.Context(), w.revoke("a")))
+	w.check(r.Close())
+	w.cfg.FS = consensustest.NewFaultyFS(w.disk, func(op consensustest.Op) consensustest.Fault {
+		t.Errorf("Read() causes %s", op)
+		return consensustest.Failed
+	})
+	r = must(Read(w.cfg.Dir, w.cfg))
+	wantStatus(t, r, "a", statuslog.StatusRevoked)
+	if err := r.AdoptUpdate(t.Context(), w.revoke("b")); !errors.Is(err, ErrReadOnly) {
+		t.Errorf("AdoptUpdate() = %v, want %v", err, ErrReadOnly)
+	}
+	w.check(r.Close())
+}

@@ -1,0 +1,100 @@
+package standalone
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/hutong-project/hutong/consensus/internal/replica"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/storage/store"
+)
+
+// ErrReadOnly is returned for a write to a registry that Read has opened.
+var ErrReadOnly = errors.New("the mirror's folder is open for reading only")
+
+const (
+	// maxAttempts bounds how often a write is verified again because the state changed concurrently.
+	maxAttempts = 16
+	// term is the Raft term of all entries.
+	term = 1
+)
+
+// A proposer applies commands at once. It implements adopt.Proposer.
+type proposer struct{ r *Registry }
+
+// Write implements adopt.Proposer. It verifies without a lock, so a large trust list does not delay the heads of other provinces.
+func (p proposer) Write(ctx context.Context, verify func(*state.Reading) (any, error)) (state.Reply, error) {
+	for range maxAttempts {
+		if err := cmp.Or(context.Cause(p.r.life), ctx.Err()); err != nil {
+			return state.Reply{}, err
+		}
+		d := p.r.Reading()
+		command, err := verify(d)
+		d.Close()
+		if err != nil || command == nil {
+			return state.Reply{}, err
+		}
+		if reply, err := p.r.apply(command); err != nil || reply.Outcome != state.Moved {
+			return reply, cmp.Or(err, reply.Err())
+		}
+	}
+	return state.Reply{}, fmt.Errorf("%w: the state changed %d times", state.ErrBusy, maxAttempts)
+}
+
+// Commit implements adopt.Proposer.
+func (p proposer) Commit(ctx context.Context, command any) (state.Reply, error) {
+	return p.Write(ctx, func(*state.Reading) (any, error) { return command, nil })
+}
+
+func (r *Registry) apply(command any) (state.Reply, error) {
+	data, err := state.Encode(command)
+	if err != nil {
+		return state.Reply{}, err
+	}
+	commit := (*store.Batch).CommitDurably
+	switch command.(type) {
+	case *state.StageLeaves, *state.MarkLeaves, *state.SweepLog: // no verdict depends on them before the next durable commit
+		commit = (*store.Batch).Commit
+	}
+	return r.write(commit, func(b *store.Batch, index uint64) (state.Reply, error) { return r.machine.Apply(b, index, term, data) })
+}
+
+// write makes the next entry: change fills a batch, commit stores it, and only then do readers see it. An error of either stops the
+// registry, because the machine no longer matches the database.
+func (r *Registry) write(commit func(*store.Batch) error, change func(b *store.Batch, index uint64) (state.Reply, error)) (state.Reply, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err := r.prepare(); err != nil {
+		return state.Reply{}, err
+	}
+	b := r.store.Load().NewBatch()
+	reply, err := change(b, r.machine.AppliedIndex()+1)
+	if err != nil {
+		b.Drop()
+	} else if err = commit(b); err == nil {
+		err = r.publish()
+	}
+	if err != nil {
+		return state.Reply{}, r.stop(err)
+	}
+	return reply, nil
+}
+
+// prepare returns nil if a write may begin. The caller holds mu.
+func (r *Registry) prepare() error {
+	if err := context.Cause(r.life); err != nil {
+		return err
+	}
+	if r.access == readOnly {
+		return ErrReadOnly
+	}
+	if err := cmp.Or(replica.Outdated(r.View()), r.checkRoom()); err != nil || r.access == writable {
+		return err
+	}
+	if err := r.openWritable(); err != nil {
+		return r.stop(err)
+	}
+	return nil
+}

@@ -1,0 +1,149 @@
+package org.hutong.client;
+
+import java.io.IOException;
+import java.util.Arrays;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import org.hutong.client.Address.Health;
+import org.hutong.client.Request.Again;
+
+/** One call of a client with several addresses (docs/integrate/nearest.md). */
+final class Failover {
+    /** The problems with which an address says that it did nothing, and that another one may not have. */
+    private static final List<String> NO_EFFECT =
+        Arrays.asList("no-leader", "busy", "not-ready", "stopping", "audit-unavailable", "subject-key-missing", "home-unreachable");
+
+    private final AddressBook book;
+    private final Request request;
+    private final AddressBook.Search search = new AddressBook.Search();
+    private final long deadline;
+    private long patience;
+
+    private Json fallback; // a response that lacks data
+    private int lackingNodes;
+    private IOException doubt; // of the first write whose outcome is unknown
+    private ProblemException refusal; // the first problem
+    private IOException failure; // the first other error
+
+    Failover(AddressBook book, Request request) {
+        this.book = book;
+        this.request = request;
+        search.anywhere = request.anywhere && request.token == null;
+        deadline = search.start + Exchange.READ_MILLIS + 1000L * request.waitSeconds;
+        patience = book.patience;
+    }
+
+    Json run() throws IOException, InterruptedException {
+        while (true) {
+            Address a;
+            search.answered = fallback != null || refusal != null;
+            try {
+                a = book.pick(search, deadline);
+            } catch (IOException none) {
+                return result(refusal != null ? refusal : failure != null ? failure : none);
+            }
+            search.tried.add(a);
+            Exchange exchange = new Exchange(a.base, request, Exchange.READ_MILLIS);
+            try {
+                Json response = watched(a, exchange);
+                if (request.again != Again.HARMLESS || !lacks(response) || book.isNode(a) && ++lackingNodes == 2) {
+                    return response; // if two nodes lack it, the province does
+                }
+                fallback = response;
+                search.nodesNext = true;
+            } catch (IOException e) {
+                if (!goesOn(a, exchange.withhold(), e)) {
+                    return result(e);
+                }
+            }
+        }
+    }
+
+    private boolean lacks(Json response) throws IOException {
+        try {
+            return request.lacking.test(response);
+        } catch (RuntimeException malformed) { // a member has the wrong type
+            throw new IOException("the response is not from a Hutong node", malformed);
+        }
+    }
+
+    /** After a write with an unknown outcome it never throws a refusal, which would say that nothing happened. */
+    private Json result(IOException e) throws IOException {
+        if (fallback != null) {
+            return fallback;
+        }
+        throw doubt != null ? doubt : e;
+    }
+
+    /** Records a failed attempt, and reports whether another address may get the request. */
+    private boolean goesOn(Address a, boolean unsent, IOException e) {
+        if (e instanceof ProblemException) {
+            ProblemException p = (ProblemException) e;
+            boolean gateway = p.code == null && p.status != 429 && p.status != 401; // the JDK may drop the body of a 401
+            if (p.status < 500 && p.status != 421 && !gateway && !(search.anywhere && (p.status == 401 || p.status == 403))) {
+                return fallback != null; // another address would say the same, and a rate limit is the caller's to obey
+            }
+            unsent = p.status == 421 || NO_EFFECT.contains(p.code);
+            refusal = refusal == null ? p : refusal;
+            if (p.status != 421 && !"busy".equals(p.code)) {
+                book.set(a, Health.STALE, null);
+            }
+        } else {
+            failure = failure == null ? e : failure;
+            book.set(a, Health.DOWN, e);
+        }
+        if (!unsent && request.again != Again.HARMLESS && doubt == null) {
+            doubt = e;
+        }
+        return unsent || request.again != Again.IF_UNSENT;
+    }
+
+    /** Tells a slow response from a dead address by probes. So a large file or a long poll is not sent twice. */
+    private Json watched(Address a, Exchange exchange) throws IOException, InterruptedException {
+        CompletableFuture<Json> done = new CompletableFuture<>();
+        book.workers.start(exchange, (response, error) -> {
+            if (error == null) {
+                done.complete(response);
+            } else {
+                done.completeExceptionally(error);
+            }
+        });
+        long halfTime = (AddressBook.now() + deadline + 1000L * request.waitSeconds) / 2;
+        try {
+            for (long pause = patience; AddressBook.now() < deadline; pause = Math.min(2 * pause, 8 * patience)) {
+                try {
+                    return done.get(pause, TimeUnit.MILLISECONDS);
+                } catch (ExecutionException e) {
+                    throw (IOException) e.getCause();
+                } catch (TimeoutException e) {
+                    boolean silent = !book.responds(a, patience);
+                    if (!done.isDone() && (silent || AddressBook.now() > halfTime) && book.hasOther(search, a) && mayLeave(exchange)) {
+                        giveAnotherTurn(a, silent);
+                        break;
+                    }
+                }
+            }
+            throw new IOException("no response from " + a.base);
+        } finally {
+            if (!done.isDone()) {
+                book.workers.abandon(exchange);
+            }
+        }
+    }
+
+    private boolean mayLeave(Exchange exchange) {
+        return request.again != Again.IF_UNSENT || exchange.withhold();
+    }
+
+    /** A silent address may be only slow. It gets the request again once its probe returns. */
+    private void giveAnotherTurn(Address a, boolean silent) {
+        if (silent) {
+            search.tried.remove(a);
+            patience *= 2;
+            book.doubtAll();
+        }
+    }
+}

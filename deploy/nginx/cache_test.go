@@ -1,0 +1,86 @@
+package nginx_test
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/localnet/nodetest"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// sentFile matches a line of the access log with the name of a file that never changes, and the node that sent it or "-".
+var sentFile = regexp.MustCompile(`(?m) GET \S*/v1/files/(\S+\.\w+) 200 \d+ \S+ (\S+)$`)
+
+func TestMirrorsShareTheCache(t *testing.T) {
+	const mirrors = 3
+	f, ctx := startNodes(t, 1, config.Rate{}), t.Context()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	check(errors.Join(f.PublishAll(ctx), f.WaitLists(ctx, f.Nodes()[0])))
+	police, nginx := f.Provinces["310000"].Authorities[0], startNginx(t, f, "/hutong")
+	var all []*nodetest.Node
+	for i := range mirrors {
+		m := trusttest.Must(f.StartMirror(fmt.Sprint("mirror-", i), func(m *nodetest.Node) { m.Config.Mirror.CA = nginx.Certificate }, nginx.URL))
+		t.Cleanup(func() { _ = m.Stop() })
+		check(nodetest.WaitReady(ctx, m))
+		all = append(all, m)
+	}
+	for range 3 {
+		code, handle := police.Issue()
+		trusttest.Must(f.Nodes()[0].Client.PushBatch(ctx, police.Token, police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked))))
+		for _, m := range all {
+			check(nodetest.Until(ctx, m.Name+" knows the revocation", func() (bool, error) {
+				v, err := m.Client.Verify(ctx, verdict.Request{Credential: code})
+				return err == nil && v.Has(verdict.CredentialRevoked), err
+			}))
+		}
+	}
+
+	log := string(trusttest.Must(os.ReadFile(nginx.AccessLog)))
+	fromNode, fromCache, document := map[string]int{}, map[string]int{}, ""
+	for _, line := range sentFile.FindAllStringSubmatch(log, -1) {
+		name := line[1]
+		if line[2] == "-" {
+			fromCache[name[strings.LastIndex(name, "."):]]++
+		} else if fromNode[name]++; fromNode[name] > 1 {
+			t.Errorf("the node sent %s again", name)
+		}
+		if strings.HasSuffix(name, ".doc") {
+			document = "/v1/files/" + name
+		}
+	}
+	if fromCache[".doc"] < 2*(mirrors-1) || fromCache[".delta"] < mirrors-1 {
+		t.Fatalf("the cache sent %v, want both lists and deltas for all mirrors but one:\n%s", fromCache, log)
+	}
+
+	// The document is in the cache now.
+	for _, c := range []struct {
+		who, address, token string
+		want                int
+	}{
+		{"a mirror", "127.0.0.1", "", http.StatusOK},
+		{"an office with a token", otherDesk, police.Token, http.StatusOK},
+		{"an office without one", otherDesk, "", http.StatusUnauthorized},
+		{"a stranger", stranger, "", http.StatusForbidden},
+	} {
+		header := []string{"X-Forwarded-For", "127.0.0.1"}
+		if c.token != "" {
+			header = append(header, "Authorization", "Bearer "+c.token)
+		}
+		if got := nginx.get(c.address, document, header...).StatusCode; got != c.want {
+			t.Errorf("%s gets status %d, want %d", c.who, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,82 @@
+//go:build unix
+
+package files
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/offline/delta"
+)
+
+func TestDirectoryReadsOnlyIntactRegularFiles(t *testing.T) {
+	document := []byte("a signed list")
+	name, good := delta.DocumentName(sm3.Sum(document)), delta.MarshalDocument(document)
+	elsewhere := filepath.Join(t.TempDir(), name)
+	if err := os.WriteFile(elsewhere, good, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for what, put := range map[string]func(path string) error{
+		"a link":      func(path string) error { return os.Symlink(elsewhere, path) },
+		"a FIFO":      func(path string) error { return syscall.Mkfifo(path, 0o600) },
+		"a directory": func(path string) error { return os.Mkdir(path, 0o700) },
+		"half a file": func(path string) error { return os.WriteFile(path, good[:len(good)/2], 0o600) },
+		"64 GiB": func(path string) error {
+			return errors.Join(os.WriteFile(path, good, 0o600), os.Truncate(path, 64<<30))
+		},
+	} {
+		dir := t.TempDir()
+		for _, file := range []string{name, "again-9-" + name, delta.BaseName(delta.Series{}, 1), delta.PointerName, "junk\n"} {
+			if err := put(filepath.Join(dir, file)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		d := Dir(dir)
+		for _, wanted := range []string{name, delta.PointerName} {
+			if _, err := d.Fetch(t.Context(), wanted); !errors.Is(err, ErrMissing) {
+				t.Errorf("%s: Fetch(%s) = %v, want ErrMissing", what, wanted, err)
+			}
+		}
+		if err := os.WriteFile(filepath.Join(dir, "again-1-"+name), good, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := d.Fetch(t.Context(), name); !bytes.Equal(got, good) {
+			t.Errorf("%s: Fetch() = %q, %v, want the intact copy", what, got, err)
+		}
+	}
+	if got, err := Dir(t.TempDir()).Fetch(t.Context(), "../"+name); err == nil {
+		t.Errorf("Fetch(a path) = %q", got)
+	}
+}
+
+// A subtree that has not arrived may need any file within it, and no other.
+func TestFilesWithinAMissingSubtreeAreNeeded(t *testing.T) {
+	subtree := func(generation uint64, level uint, index uint64) delta.Name {
+		n := delta.Name{Kind: delta.KindSubtree, Province: "310000", Generation: generation}
+		n.Node.Level, n.Node.Index = level, index
+		return n
+	}
+	n := needs{gaps: []delta.Name{subtree(1, 4, 1)}}
+	for name, want := range map[delta.Name]bool{
+		subtree(1, 4, 1): true, subtree(1, 0, 16): true, subtree(1, 0, 31): true,
+		subtree(1, 0, 15): false, subtree(1, 0, 32): false, subtree(0, 0, 16): false, {Kind: delta.KindDocument}: false,
+	} {
+		if got := n.has(name.String()); got != want {
+			t.Errorf("has(%s) = %v, want %v", name, got, want)
+		}
+	}
+}
+
+func FuzzNameInADirectory(f *testing.F) {
+	f.Add("again-17-" + delta.BaseName(delta.Series{1}, 2))
+	f.Fuzz(func(t *testing.T, file string) {
+		if n, ok := contentOf(file); ok && (filepath.Base(file) != file || !bytes.HasSuffix([]byte(file), []byte(n.String()))) {
+			t.Errorf("contentOf(%q) = %s", file, n)
+		}
+	})
+}

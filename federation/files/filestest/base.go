@@ -1,0 +1,92 @@
+package filestest
+
+import (
+	"os"
+	"path/filepath"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// The file of a subtree has leaves only up to this level and size.
+const (
+	runLevel = 10
+	runBytes = 1 << 20
+)
+
+// A Province is signed data that no registry has checked.
+type Province struct {
+	National   *national.Document
+	Head       *head.Document
+	List       []byte   // the envelope that Head pins
+	Leaves     [][]byte // the whole log
+	Statements [][]byte // of compactions, ascending
+}
+
+// A Base is the files of a base and its parts.
+type Base struct {
+	Manifest delta.Manifest
+	parts    map[string][]byte
+}
+
+// NewBase returns a base with one province. Its number is the sequence of the head.
+func NewBase(p Province) *Base {
+	b := &Base{parts: map[string][]byte{}}
+	entry := delta.Province{Code: p.Head.Province, Head: p.Head.Compact(), List: b.addDocument(p.List)}
+	for _, statement := range p.Statements {
+		entry.Statements = append(entry.Statements, b.addDocument(statement))
+	}
+	for _, n := range delta.EdgeOf(uint64(len(p.Leaves))) {
+		entry.Edge = append(entry.Edge, b.addSubtree(p, n))
+	}
+	b.Manifest = delta.Manifest{
+		Version: delta.FormatVersion, Number: p.Head.Sequence, Base: true, Written: p.Head.Issued, Provinces: []delta.Province{entry},
+		National: &delta.National{First: p.National.Sequence, Lists: delta.Digests{b.addDocument(p.National.Raw)}, Payloads: delta.Digests{p.National.Digest}},
+	}
+	return b
+}
+
+func (b *Base) addDocument(raw []byte) trust.Digest {
+	digest := sm3.Sum(raw)
+	b.parts[delta.DocumentName(digest)] = delta.MarshalDocument(raw)
+	return digest
+}
+
+func (b *Base) addSubtree(p Province, n statuslog.Node) trust.Digest {
+	var file delta.Subtree
+	if run := delta.Leaves(p.Leaves[n.Start() : n.Start()+1<<n.Level]); n.Level == 0 || n.Level <= runLevel && run.Bytes() <= runBytes {
+		file.Leaves = run
+	} else {
+		for half := range uint64(2) {
+			file.Roots = append(file.Roots, b.addSubtree(p, statuslog.Node{Level: n.Level - 1, Index: 2*n.Index + half}))
+		}
+	}
+	n.Hash = file.Root(n, n.Level, n.Index)
+	b.parts[delta.SubtreeName(p.Head.Province, p.Head.Log.Generation, n)] = file.Marshal()
+	return n.Hash
+}
+
+// Size returns the bytes of all parts.
+func (b *Base) Size() (n int) {
+	for _, raw := range b.parts {
+		n += len(raw)
+	}
+	return n
+}
+
+// Write writes the parts and then the base into a directory, which it creates if necessary.
+func (b *Base) Write(dir string) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	for name, raw := range b.parts {
+		if err := os.WriteFile(filepath.Join(dir, name), raw, 0o644); err != nil {
+			return err
+		}
+	}
+	return os.WriteFile(filepath.Join(dir, b.Manifest.Name()), b.Manifest.Marshal(), 0o644)
+}

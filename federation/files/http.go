@@ -1,0 +1,156 @@
+package files
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"path"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/hutong-project/hutong/trust/offline/delta"
+)
+
+// Path is where nodes and mirrors serve the files.
+const Path = "/v1/files/"
+
+// MediaType is the type of every file.
+const MediaType = "application/octet-stream"
+
+const (
+	// A response must deliver stallBytes in each stallTimeout, which exceeds maxWait.
+	stallTimeout = maxWait + 10*time.Second
+	stallBytes   = 64 << 10
+
+	// A request that meets a rate limit is repeated rateRetries times, rateDelay apart.
+	rateRetries = 8
+	rateDelay   = 250 * time.Millisecond
+)
+
+var errStalled = errors.New("the upstream answers too slowly")
+
+type httpSource struct {
+	base, token string
+	client      http.Client
+	date        atomic.Int64 // of the last response, in Unix seconds
+}
+
+// HTTP returns the Source at an address such as https://node.example:8100. client may be nil; its timeout is not used, and redirects
+// are not followed. token may be empty.
+func HTTP(base string, client *http.Client, token string) Source {
+	s := &httpSource{base: strings.TrimRight(base, "/"), token: token}
+	if client != nil {
+		s.client.Transport = client.Transport
+	}
+	s.client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	return s
+}
+
+func (s *httpSource) String() string {
+	u, err := url.Parse(s.base)
+	if err != nil {
+		return "a malformed address"
+	}
+	return u.Redacted()
+}
+
+func (s *httpSource) upstreamTime() time.Time {
+	if date := s.date.Load(); date != 0 {
+		return time.Unix(date, 0)
+	}
+	return time.Time{}
+}
+
+func (s *httpSource) Fetch(ctx context.Context, name string) ([]byte, error) {
+	n, err := delta.ParseName(name)
+	if err != nil {
+		return nil, err
+	}
+	for attempt := 0; ; attempt++ {
+		raw, status, err := s.get(ctx, n)
+		switch {
+		case err != nil || status == http.StatusOK:
+			return raw, err
+		case status == http.StatusNotFound || status == http.StatusNoContent:
+			return nil, ErrMissing
+		case status == http.StatusUnauthorized || status == http.StatusForbidden:
+			return nil, fmt.Errorf("status %d: the upstream must list this address in api.allow, and also in api.followers unless it gets a token", status)
+		case status != http.StatusTooManyRequests || attempt == rateRetries || pause(ctx, rateDelay) != nil:
+			return nil, fmt.Errorf("status %d (%s)", status, http.StatusText(status))
+		}
+	}
+}
+
+func (s *httpSource) get(ctx context.Context, n delta.Name) (raw []byte, status int, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stall := time.AfterFunc(stallTimeout, func() { cancel(errStalled) })
+	defer stall.Stop()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.base+Path+n.String(), nil)
+	if err != nil {
+		return nil, 0, err
+	}
+	request.Header.Set("Accept-Encoding", "identity")
+	if s.token != "" {
+		request.Header.Set("Authorization", "Bearer "+s.token)
+	}
+	response, err := s.client.Do(request)
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		err = failed.Err // the caller names the file
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	defer response.Body.Close()
+	if date, err := http.ParseTime(response.Header.Get("Date")); err == nil && response.Header.Get("Age") == "" { // not from a cache
+		s.date.Store(date.Unix())
+	}
+	if response.StatusCode != http.StatusOK {
+		_, _ = io.CopyN(io.Discard, response.Body, 4<<10) // keeps the connection
+		return nil, response.StatusCode, nil
+	}
+	for len(raw) <= n.Limit() {
+		chunk, err := io.ReadAll(io.LimitReader(response.Body, stallBytes))
+		if raw = append(raw, chunk...); err != nil || len(chunk) < stallBytes {
+			return raw, http.StatusOK, err
+		}
+		stall.Reset(stallTimeout)
+	}
+	return nil, 0, fmt.Errorf("%w: more than %d bytes", errDamaged, n.Limit())
+}
+
+// ServeHTTP serves the file that the last element of the path names, to anybody.
+func (p *Publisher) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	name, err := delta.ParseName(path.Base(r.URL.Path))
+	var raw []byte
+	if err == nil {
+		raw, err = p.Fetch(r.Context(), name.String())
+	}
+	w.Header().Set("Cache-Control", "no-store")
+	switch {
+	case err == nil:
+		SetHeader(w.Header(), name, len(raw))
+		_, _ = w.Write(raw)
+	case errors.Is(err, ErrNotYet):
+		w.WriteHeader(http.StatusNoContent)
+	case errors.Is(err, ErrMissing) || name.Kind == 0:
+		w.WriteHeader(http.StatusNotFound)
+	default:
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}
+}
+
+// SetHeader sets the header of a response with a file of size bytes.
+func SetHeader(h http.Header, name delta.Name, size int) {
+	h.Set("Content-Type", MediaType)
+	h.Set("Content-Length", strconv.Itoa(size))
+	h.Set("Cache-Control", "max-age=31536000, immutable")
+	if name.Kind == delta.KindPointer {
+		h.Set("Cache-Control", "no-store")
+	}
+}

@@ -1,0 +1,86 @@
+package files_test
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hutong-project/hutong/federation/files"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/offline/delta"
+)
+
+type roundTrip func(*http.Request) (*http.Response, error)
+
+func (f roundTrip) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// An endlessBody delivers size bytes after each delay, until its request ends.
+type endlessBody struct {
+	request    *http.Request
+	delay      time.Duration
+	size, read int
+}
+
+func (b *endlessBody) Read(p []byte) (int, error) {
+	select {
+	case <-time.After(b.delay):
+	case <-b.request.Context().Done():
+		return 0, b.request.Context().Err()
+	}
+	n := min(len(p), b.size)
+	b.read += n
+	return n, nil
+}
+
+func TestEndlessResponsesEnd(t *testing.T) {
+	for name, body := range map[string]*endlessBody{
+		"fast": {size: 1 << 20}, "dripping": {size: 1, delay: time.Second}, "silent": {delay: time.Hour},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			client := &http.Client{Transport: roundTrip(func(r *http.Request) (*http.Response, error) {
+				body.request = r
+				return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(body)}, nil
+			})}
+			raw, err := files.HTTP("https://upstream.example", client, "").Fetch(t.Context(), delta.BaseName(delta.Series{}, 1))
+			if err == nil || body.read > delta.MaxManifestBytes+64<<10 {
+				t.Errorf("%s: Fetch() = %d bytes, %v after reading %d; want an error within the limit", name, len(raw), err, body.read)
+			}
+		})
+	}
+}
+
+func TestStatusesOfAnUpstream(t *testing.T) {
+	name := delta.DocumentName(trust.Digest{})
+	for _, test := range []struct {
+		statuses []int
+		want     string // in the error
+	}{
+		{[]int{http.StatusOK}, ""},
+		{[]int{http.StatusTooManyRequests, http.StatusOK}, ""},
+		{[]int{http.StatusNoContent}, files.ErrMissing.Error()},
+		{[]int{http.StatusNotFound}, files.ErrMissing.Error()},
+		{[]int{http.StatusTemporaryRedirect}, "307"},
+		{[]int{http.StatusUnauthorized}, "api.followers"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			left := test.statuses
+			client := &http.Client{Transport: roundTrip(func(r *http.Request) (*http.Response, error) {
+				if len(left) == 0 || r.URL.String() != "https://upstream.example/v1/files/"+name || r.Header.Get("Authorization") != "Bearer secret" {
+					t.Errorf("%v: an unexpected request for %s", test.statuses, r.URL)
+					return nil, errors.ErrUnsupported
+				}
+				response := &http.Response{StatusCode: left[0], Header: http.Header{"Location": {"https://stranger.example"}}, Body: http.NoBody}
+				left = left[1:]
+				return response, nil
+			})}
+			_, err := files.HTTP("https://upstream.example/", client, "secret").Fetch(t.Context(), name)
+			if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
+				t.Errorf("%v: Fetch() = %v, want %q", test.statuses, err, test.want)
+			}
+		})
+	}
+}

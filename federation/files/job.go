@@ -1,0 +1,233 @@
+package files
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/evidence"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/status/tokenstatus"
+)
+
+// recheck is how long a status list or a statement that the registry has seen is left alone. It may have been refused by a wrong clock.
+const recheck = time.Minute
+
+// A job is one attempt to adopt what one source offers for a province. It is also the Source of that attempt's parts.
+type job struct {
+	*province
+	from      *upstream
+	impatient bool // another source could do the job
+
+	began    time.Time // without the wait for a slot
+	fetching bool      // it has one of upstream.slots
+	waited   time.Duration
+	slow     bool // the source has used up the patience, or had no free slot in time
+
+	seen *registry.Province // see held
+
+	*step
+	update registry.Update // the head of step, with its list if the registry lacks it
+}
+
+func (j *job) run(ctx context.Context, steps []*step) (err error) {
+	j.began = time.Now()
+	for _, j.step = range steps {
+		if err = j.adopt(ctx); j.slow || ctx.Err() != nil {
+			err = cmp.Or(err, ctx.Err(), errSlow)
+			break
+		}
+	}
+	if j.fetching {
+		<-j.from.slots
+	}
+	return err
+}
+
+func (j *job) String() string { return j.from.source.String() }
+
+// Fetch takes a slot before the first part. A job without parts thus never waits for a long download of another province.
+func (j *job) Fetch(ctx context.Context, name string) ([]byte, error) {
+	if j.slow {
+		return nil, errSlow
+	}
+	if !j.fetching {
+		var turnOver <-chan time.Time
+		if j.impatient {
+			turnOver = time.After(minPatience)
+		}
+		select {
+		case j.from.slots <- struct{}{}:
+			j.fetching, j.began = true, time.Now()
+		case <-turnOver:
+			j.slow = true
+			return nil, errSlow
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	if !j.impatient {
+		return j.from.source.Fetch(ctx, name)
+	}
+	began := time.Now()
+	ctx, cancel := context.WithTimeoutCause(ctx, j.patience-j.waited, errSlow)
+	defer cancel()
+	raw, err := j.from.source.Fetch(ctx, name)
+	if j.waited += time.Since(began); err != nil && errors.Is(context.Cause(ctx), errSlow) {
+		j.slow = true
+	}
+	return raw, err
+}
+
+// held returns the registry's state of the province, or nil if the national list lacks it. A registry that has stopped shows no
+// province; held then returns the last state that the job has seen.
+func (j *job) held() *registry.Province {
+	j.seen = cmp.Or(j.cfg.Registry.View().Provinces[j.code], j.seen)
+	return j.seen
+}
+
+// adopt adopts the current step. An old head is no error.
+func (j *job) adopt(ctx context.Context) error {
+	if j.step.err != nil {
+		return j.step.err
+	}
+	view, h := j.cfg.Registry.View(), j.head
+	entry, held, err := view.Member(j.code)
+	if err != nil {
+		return err
+	}
+	j.seen, j.update = held, registry.Update{Province: j.code, Head: h.Raw, Generation: h.Log.Generation}
+	isHeld := held.Head != nil && held.Head.Digest == h.Digest
+	if held.Local && view.Recovering == nil || h.Session < entry.Session {
+		return j.adoptStatusLists(ctx)
+	}
+	if !isHeld {
+		if j.update.Verified, err = h.Verify(entry, nil); err != nil {
+			return err
+		}
+	}
+	// A head must not count without the proof and the cut events that come with it.
+	proof, err := j.fetchProof(ctx, held)
+	if err != nil {
+		return err
+	}
+	if err := j.adoptCut(ctx, held); err != nil {
+		return err
+	}
+	switch {
+	case isHeld || held.Equivocation != nil || precedes(h, held.Head):
+	case h.CheckFollows(held.Head, entry, trust.TimeOf(j.cfg.Clock()), view.National.Policy) != nil:
+		err = j.cfg.Registry.AdoptUpdate(ctx, j.update) // it gives the reason, and records a contradiction
+	default:
+		if err = j.adoptHead(ctx, held); err == nil {
+			j.patience = minPatience
+		}
+	}
+	if now := j.held().Head; proof != nil && now != nil && now.Session == h.Session { // no head is adopted after the proof
+		err = cmp.Or(j.cfg.Registry.AdoptProof(ctx, *proof), err)
+	}
+	if err != nil {
+		return err
+	}
+	return j.adoptStatusLists(ctx)
+}
+
+// precedes reports whether h is an earlier head than held, which may be nil, and does not contradict it.
+func precedes(h, held *head.Document) bool {
+	if held == nil || h.Session != held.Session || h.Sequence >= held.Sequence {
+		return false
+	}
+	_, contradicts := head.Contradicts(h, held)
+	return !contradicts
+}
+
+func (j *job) adoptHead(ctx context.Context, held *registry.Province) (err error) {
+	if held.List == nil || held.List.Digest != j.head.TrustList.Digest || held.ListKeysRevoked {
+		if j.update.List, err = fetchDocument(ctx, j, j.List); err != nil {
+			return err
+		}
+	}
+	if err := j.followGenerations(ctx); err != nil {
+		return err
+	}
+	j.renewStatement(ctx)
+	return j.adoptLog(ctx)
+}
+
+// fetchProof returns the step's proof of equivocation, or nil if there is none or the registry has one.
+func (j *job) fetchProof(ctx context.Context, held *registry.Province) (*evidence.Proof, error) {
+	if len(j.Proof) == 0 || held.Equivocation != nil || held.Local {
+		return nil, nil
+	}
+	raw, err := fetchDocument(ctx, j, j.Proof[0])
+	if err != nil {
+		return nil, err
+	}
+	file, err := evidence.Read(raw)
+	if err != nil {
+		return nil, err
+	}
+	if len(file.Proofs) != 1 || file.Proofs[0].Province != j.code {
+		return nil, trust.Refuse(trust.Malformed, "evidence of %d proofs, want one about %s", len(file.Proofs), j.code)
+	}
+	return &file.Proofs[0], nil
+}
+
+// due reports whether the registry has not seen a document lately.
+func (j *job) due(digest trust.Digest) bool { return time.Since(j.checked[digest]) > recheck }
+
+// noteChecked records that the registry has seen a document.
+func (j *job) noteChecked(digest trust.Digest) {
+	if len(j.checked) >= 4*delta.MaxStatusLists {
+		clear(j.checked)
+	}
+	j.checked[digest] = time.Now()
+}
+
+// adoptStatusLists adopts the status lists of the step that the registry lacks. One that fails does not stop the others.
+func (j *job) adoptStatusLists(ctx context.Context) error {
+	if !slices.ContainsFunc(j.StatusLists, j.due) {
+		return nil
+	}
+	byAddress, err := j.cfg.Registry.StatusListDigests(j.code)
+	if err != nil {
+		return err
+	}
+	held := slices.Collect(maps.Values(byAddress))
+	for _, digest := range j.StatusLists {
+		if !j.due(digest) {
+			continue
+		}
+		if !slices.Contains(held, digest) {
+			if failed := j.adoptStatusList(ctx, digest); failed != nil {
+				err = cmp.Or(err, fmt.Errorf("adopting a status list: %w", failed))
+				continue
+			}
+		}
+		j.noteChecked(digest)
+	}
+	return err
+}
+
+func (j *job) adoptStatusList(ctx context.Context, digest trust.Digest) error {
+	raw, err := fetchDocument(ctx, j, digest)
+	if err != nil {
+		return err
+	}
+	token, err := tokenstatus.Parse(raw)
+	if err != nil {
+		return err
+	}
+	err = j.cfg.Registry.AdoptStatusList(ctx, j.code, token.Address, raw)
+	if code := refusalCode(err); code == trust.Rollback || code == trust.Expired || code == trust.Incomplete {
+		return nil // an honest source may hold a list that is old or no longer named
+	}
+	return err
+}

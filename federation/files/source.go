@@ -1,0 +1,72 @@
+// Package files carries signed data to mirrors as a base and numbered deltas (docs/formats/files.md). A Publisher makes the files from a
+// registry, a Source delivers them, and a Follower has another registry adopt them.
+//
+// A Follower trusts no Source. The registry verifies every document as if it came from a peer.
+package files
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/offline/delta"
+)
+
+// A Source delivers files by name. It must be safe for concurrent use.
+type Source interface {
+	// Fetch returns a file, which may be damaged. It reads no more than the limit of the name, and gives up on a stalled transfer. It may
+	// wait for a delta that does not exist yet. The caller must not change the result.
+	Fetch(ctx context.Context, name string) ([]byte, error)
+	// String names the source for people. It contains no secret.
+	String() string
+}
+
+// A liveSource is a Source that answers from a running publisher: its pointer names the newest state, and it waits for the next delta.
+type liveSource interface {
+	// upstreamTime returns the publisher's time at its last answer, or zero.
+	upstreamTime() time.Time
+}
+
+// ErrMissing is returned when a source does not have a file, or not yet.
+var ErrMissing = errors.New("the file is missing")
+
+// errDamaged is returned when a file does not fit its name. It is no refusal, because it says nothing about a province.
+var errDamaged = errors.New("the file is damaged")
+
+// fetch fetches a file and parses it with read.
+func fetch[T any](ctx context.Context, s Source, name string, read func([]byte) (T, error)) (v T, err error) {
+	raw, err := s.Fetch(ctx, name)
+	if err != nil {
+		return v, fmt.Errorf("fetching %s: %w", name, err)
+	}
+	if v, err = read(raw); err != nil {
+		return v, fmt.Errorf("reading %s: %w: %v", name, errDamaged, err)
+	}
+	return v, nil
+}
+
+func fetchManifest(ctx context.Context, s Source, name string) (*delta.Manifest, error) {
+	return fetch(ctx, s, name, func(raw []byte) (*delta.Manifest, error) { return delta.ReadNamed(name, raw) })
+}
+
+func fetchDocument(ctx context.Context, s Source, digest trust.Digest) ([]byte, error) {
+	return fetch(ctx, s, delta.DocumentName(digest), func(raw []byte) ([]byte, error) { return delta.ReadDocument(digest, raw) })
+}
+
+func refusalCode(err error) trust.RefusalCode {
+	if refusal, ok := trust.AsRefusal(err); ok {
+		return refusal.Code
+	}
+	return ""
+}
+
+// pause waits for d, or returns the error of ctx.
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,290 @@
+package files
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/evidence"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// A state describes a registry as a base does. It is immutable, and shares what has not changed with the state before.
+type state struct {
+	national  *chain
+	provinces []*entry // by ascending code
+
+	described map[trust.Province]*registry.Province // what the entries were made from; the next call of describe takes it away
+}
+
+// A chain describes the national lists.
+type chain struct {
+	delta.National
+	rivals []registry.Fork // for each of National.Rivals
+	forks  int             // of the view
+}
+
+// An entry describes one province.
+type entry struct {
+	delta.Province
+	head      *head.Document
+	addresses []string // for each of StatusLists
+	proof     []byte
+	cut       [][]byte
+	cutFrom   any // Store.CutVersion
+}
+
+// errMoved is returned when the registry has changed during a look at it. A new look follows that change.
+var errMoved = errors.New("the registry has changed")
+
+// describe returns the state of a registry. A province without complete data keeps its entry of the state before.
+func describe(s Store, before *state, now trust.Time) (*state, error) {
+	v := s.View()
+	if v.National == nil {
+		return nil, errors.New("no national list has been adopted")
+	}
+	if err := v.CheckState(); err != nil {
+		return nil, err
+	}
+	lists, err := describeChain(s, v, before.national)
+	if err != nil {
+		return nil, err
+	}
+	next := &state{national: lists, described: map[trust.Province]*registry.Province{}}
+	for _, code := range v.Codes() {
+		p, e := v.Provinces[code], before.entry(code)
+		last := before.described[code]
+		if p != last && pinned(p) && v.CheckLog(code, now) == nil {
+			switch changed, err := describeProvince(s, p, last, e); {
+			case err == nil:
+				e, last = changed, p
+			case !errors.Is(err, errMoved):
+				return nil, fmt.Errorf("describing %s: %w", code, err)
+			}
+		}
+		next.described[code] = last
+		if e != nil {
+			next.provinces = append(next.provinces, e)
+		}
+	}
+	before.described = nil // old states must not keep trust lists in memory
+	return next, nil
+}
+
+// pinned reports whether p has a head of its session for the stored generation.
+func pinned(p *registry.Province) bool {
+	return p.Head != nil && p.List != nil && p.Head.Session == p.Entry.Session && p.Head.Log.Generation == p.Log.Generation
+}
+
+func (s *state) entry(code trust.Province) *entry {
+	if i := slices.IndexFunc(s.provinces, func(e *entry) bool { return e.Code == code }); i >= 0 {
+		return s.provinces[i]
+	}
+	return nil
+}
+
+// describeChain reads only the national lists that before lacks. before may be nil.
+func describeChain(s Store, v *registry.View, before *chain) (*chain, error) {
+	c := &chain{forks: len(v.Forks), rivals: v.Forks[max(0, len(v.Forks)-delta.MaxRivals):]}
+	if before != nil {
+		if before.forks == c.forks && before.Payloads[len(before.Payloads)-1] == v.National.Digest {
+			return before, nil
+		}
+		c.First, c.Lists, c.Payloads = before.First, slices.Clone(before.Lists), slices.Clone(before.Payloads)
+	}
+	for c.First+uint64(len(c.Lists)) <= v.National.Sequence {
+		raw, doc, err := storedNational(s, c.First+uint64(len(c.Lists)))
+		if err != nil {
+			return nil, err
+		}
+		c.Lists, c.Payloads = append(c.Lists, sm3.Sum(raw)), append(c.Payloads, doc.Digest)
+		old := max(0, len(c.Lists)-delta.MaxNational)
+		c.Lists, c.Payloads = c.Lists[old:], c.Payloads[old:]
+		c.First = doc.Sequence + 1 - uint64(len(c.Lists))
+	}
+	for _, fork := range c.rivals {
+		raw, err := s.Rival(fork.Rival)
+		if err != nil {
+			return nil, err
+		}
+		c.Rivals = append(c.Rivals, sm3.Sum(raw))
+	}
+	return c, nil
+}
+
+type nationalReader interface {
+	NationalChain(from uint64, maxBytes int) ([][]byte, error)
+}
+
+// storedNational returns the first stored national list whose sequence is at least from.
+func storedNational(r nationalReader, from uint64) ([]byte, *national.Document, error) {
+	lists, err := r.NationalChain(from, 1)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(lists) == 0 {
+		return nil, nil, fmt.Errorf("national list %d is not stored", from)
+	}
+	doc, err := national.ReadTrusted(lists[0])
+	return lists[0], doc, err
+}
+
+// describeProvince returns the entry of p. It reuses parts of before, the entry of last. Both may be nil.
+func describeProvince(s Store, p, last *registry.Province, before *entry) (*entry, error) {
+	e := new(entry)
+	if before != nil {
+		*e = *before
+	}
+	fresh := last == nil || before == nil
+	e.Code, e.head, e.Head = p.Code, p.Head, p.Head.Compact()
+	for _, step := range []struct {
+		needed bool
+		do     func(Store, *registry.Province) error
+	}{
+		{fresh || p.List != last.List || p.Head.TrustList != last.Head.TrustList, e.describeList},
+		{fresh || p.Compaction != last.Compaction, e.describeStatements},
+		{fresh || p.Head.Log != last.Head.Log, e.describeLog},
+		{fresh || p.Equivocation != last.Equivocation, e.describeProof},
+		{true, e.describeStatusLists},
+		{true, e.describeCut},
+	} {
+		if !step.needed {
+			continue
+		}
+		if err := step.do(s, p); err != nil {
+			return nil, err
+		}
+	}
+	if before != nil && e.head.Digest == before.head.Digest && slices.Equal(e.Documents(), before.Documents()) {
+		return before, nil
+	}
+	return e, nil
+}
+
+func (e *entry) describeList(s Store, p *registry.Province) error {
+	raw, err := s.ListRaw(p.Code, p.Head.TrustList.Digest)
+	if err == nil && raw == nil {
+		return errMoved
+	}
+	e.List = sm3.Sum(raw)
+	return err
+}
+
+func (e *entry) describeLog(s Store, p *registry.Province) error {
+	e.Edge = nil
+	for _, n := range delta.EdgeOf(p.Head.Log.Size) {
+		root, err := s.SubtreeRoot(p.Code, p.Head.Log.Generation, n.Level, n.Index)
+		if err != nil {
+			return err
+		}
+		e.Edge = append(e.Edge, root)
+	}
+	if _, _, err := e.Open(); err != nil {
+		return errMoved
+	}
+	return nil
+}
+
+func (e *entry) describeStatements(s Store, p *registry.Province) error {
+	e.Statements = nil
+	for generation := p.Log.Generation; generation > 0 && len(e.Statements) < delta.MaxStatements; generation-- {
+		raw, err := s.Compaction(p.Code, generation)
+		if err != nil || raw == nil {
+			return err
+		}
+		e.Statements = slices.Insert(e.Statements, 0, sm3.Sum(raw))
+	}
+	return nil
+}
+
+func (e *entry) describeProof(_ Store, p *registry.Province) (err error) {
+	if e.Proof, e.proof = nil, nil; p.Equivocation != nil {
+		e.proof, err = (&evidence.File{Version: evidence.FormatVersion, Proofs: []evidence.Proof{p.Equivocation.Proof()}}).Marshal()
+		e.Proof = delta.Digests{sm3.Sum(e.proof)}
+	}
+	return err
+}
+
+func (e *entry) describeStatusLists(s Store, p *registry.Province) error {
+	digests, err := s.StatusListDigests(p.Code)
+	e.StatusLists, e.addresses = nil, slices.Sorted(maps.Keys(digests))
+	for _, address := range e.addresses[:min(len(e.addresses), delta.MaxStatusLists)] {
+		e.StatusLists = append(e.StatusLists, digests[address])
+	}
+	return err
+}
+
+func (e *entry) describeCut(s Store, p *registry.Province) error {
+	version, err := s.CutVersion(p.Code)
+	if err != nil || version == e.cutFrom {
+		return err
+	}
+	events, err := s.CutEvents(p.Code)
+	if err != nil {
+		return err
+	}
+	if e.Cut, e.cut, e.cutFrom = nil, delta.MarshalCut(events), version; len(e.cut) > delta.MaxCutDocuments {
+		return errMoved // a head without its cut events could make a revoked credential valid
+	}
+	for _, document := range e.cut {
+		e.Cut = append(e.Cut, sm3.Sum(document))
+	}
+	return nil
+}
+
+// news says how soon followers should learn of a change.
+type news uint8
+
+const (
+	nothing news = iota
+	headsOnly
+	urgent
+)
+
+func (s *state) since(before *state) (n news) {
+	if s.national != before.national {
+		return urgent
+	}
+	for _, e := range s.provinces {
+		switch old := before.entry(e.Code); {
+		case old == e:
+		case old == nil || old.head.Log != e.head.Log || old.head.Session != e.head.Session || !slices.Equal(old.Documents(), e.Documents()):
+			return urgent
+		default:
+			n = headsOnly
+		}
+	}
+	return n
+}
+
+// changes returns the content of the delta from before to s.
+func (s *state) changes(store Store, before *state) (lists *delta.National, provinces []delta.Province) {
+	if s.national != before.national {
+		lists = &s.national.National
+	}
+	room := delta.MaxInlineBytes
+	for _, e := range s.provinces {
+		old, p, log := before.entry(e.Code), e.Province, e.head.Log
+		if old == e {
+			continue
+		}
+		if old != nil && old.head.Session == e.head.Session && old.head.Log.Generation == log.Generation {
+			p.From = min(old.head.Log.Size, log.Size)
+		}
+		if count := log.Size - p.From; count > 0 && count <= delta.MaxElements {
+			// After an error the followers fetch subtrees.
+			leaves, _ := store.Leaves(e.Code, log.Generation, p.From, log.Size, room)
+			if size := delta.Leaves(leaves).Bytes(); uint64(len(leaves)) == count && size <= room {
+				p.Leaves, room = leaves, room-size
+			}
+		}
+		provinces = append(provinces, p)
+	}
+	return lists, provinces
+}

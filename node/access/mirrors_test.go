@@ -1,0 +1,50 @@
+package access
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"testing"
+)
+
+func TestMirrorEntries(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "access.yaml")
+	token, err := AddMirrorToken(path, Principal{Name: "suzhou", Region: "320500", Address: "https://suzhou.example/"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, bad := range []Principal{
+		{Name: "suzhou", Region: "320500"}, {Name: "Wu Xi", Region: "320200"}, {Name: "wuxi", Region: "3202"},
+		{Name: "wuxi", Region: "320200", Address: "wuxi.example"}, {Name: "wuxi", Region: "320200", Address: "https://a:b@wuxi.example"},
+	} {
+		if _, err := AddMirrorToken(path, bad); err == nil {
+			t.Errorf("AddMirrorToken(%+v) = nil, want an error", bad)
+		}
+	}
+	if _, err := Add(path, Principal{Name: "li", Role: RoleOperator, SubjectKeys: true}); err == nil {
+		t.Error("an operator got the choice of subject keys")
+	}
+	tokens, err := OpenTokens(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := tokens.Principal(token)
+	if err != nil || !p.Mirror() || !p.Machine || p.SubjectKeys || p.Asker() != "" || p.Address != "https://suzhou.example" || len(tokens.Mirrors()) != 1 {
+		t.Errorf("Principal = %+v, %v, want the one mirror, without subject keys", p, err)
+	}
+}
+
+func TestGateChecksBothMirrorAndClient(t *testing.T) {
+	gate, _ := NewGate([]string{"10.0.0.0/8"}, 0, 0)
+	for _, c := range []struct {
+		from, client string
+		want         int
+	}{{"10.0.0.1:1", "10.0.0.2", 0}, {"10.0.0.1:1", "192.0.2.1", 403}, {"10.0.0.1:1", "", 403}, {"192.0.2.1:1", "10.0.0.2", 403}} {
+		r := httptest.NewRequest(http.MethodGet, "/", nil)
+		r.RemoteAddr = c.from
+		r.Header.Set(RelayHeader, c.client)
+		if got := gate.Admit(r); got != c.want {
+			t.Errorf("Admit(from %s for %q) = %d, want %d", c.from, c.client, got, c.want)
+		}
+	}
+}

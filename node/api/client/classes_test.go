@@ -1,0 +1,104 @@
+package client
+
+import (
+	"context"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// classes says where each call goes, as docs/integrate/nearest.md does. A new call needs a decision here.
+var classes = map[string]string{
+	"any address, repeated": "Verify VerifyBatch Status StatusAt",
+	"any node, repeated": "VerifyAs ShowPage LookupStatus Uses OwnBatches SubjectKeys Proposals Proposal CRLs Profile Preview Consents " +
+		"PlanCompaction OfflinePack Page List Find CountryChanges CredentialTypes " + // reads
+		"PushBatch PushPublished PushEvents PushEventsOnce PushNumbered Places ImportCRL PublishNational PublishList FetchCRLs PushLife " +
+		"PostNationalDraft PushSignedLife Propose File Decide DecideConsent", // writes that count once
+	"any node, only if unsent": "Ask CheckIdentity HolderCode Compact NewJoinToken Join ChangeMember Import",
+	"the first node": "NationalDrafts NationalDraft Node Ready Raw Addresses Federation Country CountryMember Counts CountsCSV Members Upgrade " +
+		"Snapshot Export AuditCheckpoint ConsoleCode",
+}
+
+// exportedCalls returns the names of the exported functions and methods that take a context and can send a request.
+func exportedCalls() (names []string) {
+	for _, path := range trusttest.Must(filepath.Glob("*.go")) {
+		for _, d := range trusttest.Must(parser.ParseFile(token.NewFileSet(), path, nil, 0)).Decls {
+			f, ok := d.(*ast.FuncDecl)
+			if !ok || !f.Name.IsExported() || strings.HasSuffix(path, "_test.go") || f.Name.Name == "WhileBusy" || f.Name.Name == "WithSigner" {
+				continue
+			}
+			if params := f.Type.Params.List; len(params) > 0 && params[0].Names[0].Name == "ctx" {
+				names = append(names, f.Name.Name)
+			}
+		}
+	}
+	return names
+}
+
+// invoke makes the call of this name with plausible arguments.
+func invoke(ctx context.Context, c *Client, name string) {
+	f := reflect.ValueOf(map[string]any{"OfflinePack": OfflinePack, "AuditCheckpoint": AuditCheckpoint, "ConsoleCode": ConsoleCode}[name])
+	for _, receiver := range []any{c, Feed{Client: c, Token: "token"}, Objections{Client: c, Token: "token"}} {
+		if m := reflect.ValueOf(receiver).MethodByName(name); m.IsValid() {
+			f = m
+		}
+	}
+	values := []any{
+		WithSigner(ctx, &api.Signer{}), c, "/text", trust.Province("330000"), api.Events{Number: 1}, verdict.Request{}, strings.NewReader("line\n"), io.Discard,
+	}
+	var args []reflect.Value
+	for in := range f.Type().Ins() {
+		arg := reflect.Zero(in)
+		if in == reflect.TypeFor[any]() {
+			arg = reflect.ValueOf(struct{}{})
+		} else if i := slices.IndexFunc(values, func(v any) bool { return reflect.TypeOf(v).AssignableTo(in) }); i >= 0 {
+			arg = reflect.ValueOf(values[i])
+		}
+		args = append(args, arg)
+	}
+	f.Call(args)
+}
+
+// TestEveryCallIsClassified observes where each call goes: after a response was lost, and after a refusal without effect.
+func TestEveryCallIsClassified(t *testing.T) {
+	mirror := newSite(t, api.Responder{Mirror: true, Fresh: true, Region: "330100"})
+	first, second := newSite(t, api.Responder{Fresh: true, Region: "330101"}), newSite(t, api.Responder{Fresh: true, Region: "330200"})
+	mirror.does(resets)
+	second.does(resets)
+	reaches := func(name string) (toMirror, toSecond bool) {
+		c := openAt(t, Config{Region: "330100"}, MirrorPrefix+mirror.URL, first.URL, second.URL)
+		defer c.Close()
+		m, f, s := mirror.called(), first.contacts(), second.called()
+		if invoke(t.Context(), c, name); first.contacts() == f {
+			t.Errorf("%s sent nothing", name)
+		}
+		return mirror.called() > m, second.called() > s
+	}
+	for _, name := range exportedCalls() {
+		first.does(resets)
+		toMirror, repeated := reaches(name)
+		first.does(refuses(503, "no-leader"))
+		_, moved := reaches(name)
+		class := map[[3]bool]string{
+			{true, true, true}: "any address, repeated", {false, true, true}: "any node, repeated",
+			{false, false, true}: "any node, only if unsent", {false, false, false}: "the first node",
+		}[[3]bool{toMirror, repeated, moved}]
+		if !slices.Contains(strings.Fields(classes[class]), name) {
+			t.Errorf("%s behaves as %q, and classes does not list it there", name, class)
+		}
+	}
+	if mirror.tokens != 0 {
+		t.Errorf("the mirror got %d tokens", mirror.tokens)
+	}
+}

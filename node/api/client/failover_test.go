@@ -1,0 +1,244 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+const hasty = 20 * time.Millisecond
+
+func TestVerifyFailsOver(t *testing.T) {
+	failures := map[string]func(*site){
+		"refused":    (*site).kill,
+		"black hole": func(s *site) { s.with(func() { s.hung = true }) },
+	}
+	for name, h := range map[string]http.HandlerFunc{
+		"reset": resets, "not ready": refuses(503, "not-ready"), "busy": refuses(503, "busy"), "node only": refuses(421, "node-only"),
+		"not allowed": refuses(403, "forbidden"), "a gateway's page": http.NotFound,
+		"a gateway's JSON": says(200, "{}"), "null": says(200, "null"), "a gateway's error": says(404, "{}"), "a gateway's result": says(200, `{"result":"fail"}`),
+		"stale": judges(verdict.Indeterminate, verdict.StaleHead), "no subject key": judges(verdict.Indeterminate, verdict.SubjectKeyMissing),
+	} {
+		failures[name] = func(s *site) { s.does(h) }
+	}
+	for name, fail := range failures {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a, b, good := newMirror(t), newMirror(t), newMirror(t)
+			cfg := Config{Patience: 5 * hasty}
+			running := near(t, cfg, a, b, good)
+			fail(a)
+			fail(b)
+			verifies(t, running, verdict.Valid)
+			verifies(t, open(t, cfg, a, b, good), verdict.Valid)
+		})
+	}
+}
+
+func TestCallThatHangsGetsHalfOfTheTime(t *testing.T) {
+	t.Parallel()
+	c := near(t, Config{}, newNode(t).does(hangs), newNode(t))
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+	defer cancel()
+	if _, err := c.Verify(ctx, verdict.Request{}); err != nil {
+		t.Errorf("Verify() = %v, want the second node's verdict", err)
+	}
+}
+
+func TestSlowCallIsNotRepeated(t *testing.T) {
+	t.Parallel()
+	slow, other := newNode(t), newNode(t)
+	slow.does(func(w http.ResponseWriter, r *http.Request) {
+		for before := slow.contacts(); slow.contacts() < before+2 && r.Context().Err() == nil; { // until the client has probed twice
+			<-time.After(hasty)
+		}
+		judges(verdict.Valid)(w, r)
+	})
+	if verifies(t, near(t, Config{Patience: 400 * time.Millisecond}, slow, other), verdict.Valid); other.called() != 0 {
+		t.Error("a call to a slow node went to another one too")
+	}
+}
+
+func TestFinalAnswers(t *testing.T) {
+	for name, h := range map[string]http.HandlerFunc{
+		"invalid":    judges(verdict.Invalid, verdict.StaleHead),
+		"undecided":  judges(verdict.Indeterminate, verdict.IssuerNotEnrolled),
+		"a fork":     judges(verdict.Indeterminate, verdict.StaleHead, verdict.ProvinceEquivocating),
+		"malformed":  refuses(400, "malformed"),
+		"rate limit": refuses(429, "too-many-requests"),
+	} {
+		other := newNode(t)
+		if v, _ := near(t, Config{}, newNode(t).does(h), other).Verify(t.Context(), verdict.Request{}); v.Result == verdict.Valid || other.called() > 0 {
+			t.Errorf("%s: the client asked on for a better answer", name)
+		}
+	}
+}
+
+func TestStaleEverywhere(t *testing.T) {
+	sites := []*site{newMirror(t), newMirror(t), newNode(t), newNode(t), newNode(t)}
+	for _, s := range sites {
+		s.does(judges(verdict.Indeterminate, verdict.StaleHead))
+	}
+	verifies(t, near(t, Config{}, sites...), verdict.Indeterminate)
+	if mirror, nodes := sites[1].called(), sites[2].called()+sites[3].called()+sites[4].called(); mirror != 0 || nodes != 2 {
+		t.Errorf("the client went on to %d mirrors and %d nodes, want two nodes", mirror, nodes)
+	}
+	sites[1].kill()
+	verifies(t, near(t, Config{}, sites[:2]...), verdict.Indeterminate)
+}
+
+func TestRefusalDoesNotEndTheWaitForASlowAddress(t *testing.T) {
+	t.Parallel()
+	slow := newNode(t)
+	slow.with(func() { slow.delay = 900 * time.Millisecond })
+	verifies(t, open(t, Config{Patience: 300 * time.Millisecond}, newMirror(t).does(refuses(503, "not-ready")), slow), verdict.Valid)
+}
+
+func TestPrefersNearAndFresh(t *testing.T) {
+	in := func(region string, fresh bool) *site { return newSite(t, api.Responder{Region: region, Fresh: fresh}) }
+	far, city, cutOff := in("330200", true), in("330100", true), in("330106", false)
+	if verifies(t, open(t, Config{Region: "330106"}, far, cutOff, city), verdict.Valid); city.called() != 1 {
+		t.Error("the fresh address in the caller's city was not chosen")
+	}
+	far.with(func() { far.delay = 500 * time.Millisecond })
+	c := open(t, Config{}, far, city)
+	settle(t, c)
+	c.book.used = true
+	if verifies(t, c, verdict.Valid); city.called() != 2 {
+		t.Error("the address with the shorter round trip was not chosen")
+	}
+}
+
+func TestRecoveredAddressIsUsedAgain(t *testing.T) {
+	t.Parallel()
+	own, other := newMirror(t), newNode(t)
+	c := near(t, Config{Patience: hasty}, own, other)
+	own.with(func() { own.hung = true })
+	eventually(t, c, func() bool { return other.called() > 0 })
+	own.with(func() { own.hung, own.calls = false, nil })
+	eventually(t, c, func() bool { return own.called() > 0 })
+}
+
+func TestFirstCallDoesNotProbe(t *testing.T) {
+	a, b := newNode(t), newNode(t)
+	if verifies(t, open(t, Config{}, a, b), verdict.Valid); a.contacts() != 1 || b.contacts() != 0 {
+		t.Errorf("the first call made %d and %d requests, want 1 and 0", a.contacts(), b.contacts())
+	}
+}
+
+func TestCloseEndsTheProbes(t *testing.T) {
+	hole := newNode(t)
+	c := open(t, Config{}, newNode(t), hole.with(func() { hole.hung = true }))
+	verifies(t, c, verdict.Valid)
+	verifies(t, c, verdict.Valid)
+	running := func() int {
+		c.book.mu.Lock()
+		defer c.book.mu.Unlock()
+		return len(c.book.probes)
+	}
+	before := running()
+	if c.Close(); before == 0 || running() != 0 {
+		t.Errorf("%d probes ran before Close and %d after it, want some and none", before, running())
+	}
+}
+
+func TestNoCallFailsWhileOneIsLeft(t *testing.T) {
+	t.Parallel()
+	var sites []*site
+	for range 16 {
+		sites = append(sites, newMirror(t))
+	}
+	c := near(t, Config{Patience: 10 * hasty}, sites...)
+	for i, s := range sites[:15] {
+		var callers sync.WaitGroup
+		for range 8 {
+			callers.Go(func() {
+				if _, err := c.Verify(t.Context(), verdict.Request{}); err != nil {
+					t.Errorf("Verify() while mirror %d dies = %v", i, err)
+				}
+			})
+		}
+		if i%7 == 0 {
+			s.with(func() { s.hung = true })
+		} else {
+			s.kill()
+		}
+		callers.Wait()
+	}
+}
+
+func TestLiveCodeIsSpentOnce(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		fail   func(*site)
+		second int
+	}{
+		"refused":         {(*site).kill, 1},
+		"no leader":       {func(s *site) { s.does(refuses(503, "no-leader")) }, 1},
+		"no audit log":    {func(s *site) { s.does(refuses(503, "audit-unavailable")) }, 1},
+		"unknown outcome": {func(s *site) { s.does(refuses(503, "unknown-outcome")) }, 0},
+		"reset":           {func(s *site) { s.does(resets) }, 0},
+		"silent after it": {func(s *site) {
+			s.does(func(w http.ResponseWriter, r *http.Request) { s.with(func() { s.hung = true }); hangs(w, r) })
+		}, 0},
+	} {
+		first, second := newNode(t), newNode(t)
+		client := near(t, Config{}, first, second)
+		client.Close() // a connection that has just died would leave the outcome unknown
+		c.fail(first)
+		ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
+		_, err := client.VerifyAs(ctx, "token", verdict.Request{Credential: "code", Purpose: "p"})
+		if cancel(); second.called() != c.second || (err == nil) != (c.second == 1) {
+			t.Errorf("%s: VerifyAs() = %v with %d calls of the second node, want %d", name, err, second.called(), c.second)
+		}
+	}
+}
+
+// A refusal would tell the caller that nothing was logged, although the first node may have logged it.
+func TestRefusalDoesNotHideAnUnknownOutcome(t *testing.T) {
+	for status, code := range map[int]string{409: "wrong-number", 503: "busy", 401: "unauthorized"} {
+		second := newNode(t).does(refuses(status, code))
+		_, err := near(t, Config{}, newNode(t).does(resets), second).PushNumbered(t.Context(), "token", api.Events{Number: 1})
+		if err == nil || errors.As(err, new(*ProblemError)) || second.called() != 1 {
+			t.Errorf("PushNumbered(a reset, then %s) = %v, want the reset", code, err)
+		}
+	}
+}
+
+func TestBatchFailsOver(t *testing.T) {
+	// The site answers each line with its text as the id. It lacks data for "old", and dies at "fatal".
+	batchSite := func(weak bool) *site {
+		return newMirror(t).does(func(w http.ResponseWriter, r *http.Request) {
+			for n, text := range strings.Fields(string(trusttest.Must(io.ReadAll(r.Body)))) {
+				v := verdictJSON(verdict.Valid)
+				if weak && text == "old" {
+					v = verdictJSON(verdict.Indeterminate, verdict.StaleHead)
+				} else if weak && text == "fatal" {
+					resets(w, r)
+				}
+				fmt.Fprintf(w, `{"line":%d,"id":%q,"verdict":%s}`+"\n", n+1, text, bytes.TrimSpace(v))
+			}
+		})
+	}
+	good, texts, want := batchSite(false), []string{"a", "old", "b", "fatal", "c"}, ""
+	for n, text := range texts {
+		want += fmt.Sprintf(`{"line":%d,"id":%q,"verdict":%s}`+"\n", n+1, text, bytes.TrimSpace(verdictJSON(verdict.Valid)))
+	}
+	stream := trusttest.Must(near(t, Config{}, batchSite(true), good).VerifyBatch(t.Context(), verdict.Request{}, strings.NewReader(strings.Join(texts, "\n")+"\n")))
+	defer stream.Close()
+	if got, err := io.ReadAll(stream); err != nil || string(got) != want || !slices.Equal(good.calls, []string{"old\nfatal\nc\n"}) {
+		t.Errorf("VerifyBatch() = %s, %v after sending on %q, want five valid lines and only the open ones sent on", got, err, good.calls)
+	}
+}

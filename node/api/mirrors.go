@@ -1,0 +1,89 @@
+package api
+
+import (
+	"fmt"
+	"net/http"
+
+	"github.com/hutong-project/hutong/trust"
+)
+
+// The problem codes of a request that a mirror should have passed to a home node.
+const (
+	HomeUnreachable = "home-unreachable" // nothing was sent, so the request may go to another address
+	HomeUnanswered  = "home-unanswered"  // the request may have taken effect, and a live code may be spent
+)
+
+// HasCredential reports whether r claims a token, a signature, a session or a certificate. It checks none.
+func HasCredential(r *http.Request) bool {
+	return r.Header.Get("Authorization") != "" || Signed(r) || r.Header.Get(SessionHeader) != "" || r.Header.Get(LoginHeader) != ""
+}
+
+// A MirrorReport is what a mirror regularly tells a home node. The node computes the lag, so the mirror's clock does not matter.
+type MirrorReport struct {
+	Heads          []HeldHead `json:"heads"`
+	WaitingSeconds int64      `json:"waitingSeconds"` // age of the oldest undelivered record of use
+	RecordsLost    uint64     `json:"recordsLost"`    // since the mirror started
+}
+
+// A HeldHead names the newest head that a mirror holds of a province.
+type HeldHead struct {
+	Province trust.Province `json:"province"`
+	Session  uint64         `json:"session"`
+	Sequence uint64         `json:"sequence"`
+	Issued   trust.Time     `json:"issued"`
+}
+
+// A MirrorGrant answers a MirrorReport.
+type MirrorGrant struct {
+	SubjectKeys bool `json:"subjectKeys"` // if false, the mirror deletes those that it holds
+}
+
+// KeptUses answers a mirror's records of use.
+type KeptUses struct {
+	Kept int `json:"kept"` // stored durably; the others must not be sent again
+}
+
+// A MirrorStanding says whether a mirror keeps up.
+type MirrorStanding string
+
+// The standings.
+const (
+	MirrorCurrent    MirrorStanding = "current"
+	MirrorBehind     MirrorStanding = "behind" // it lags by over a minute, or lacks a province
+	MirrorSilent     MirrorStanding = "silent" // it has not reported for over a minute
+	MirrorNeverHeard MirrorStanding = "never-heard"
+)
+
+// An AdmittedMirror is what a cluster knows about one of its mirrors. All figures are those of the last report.
+type AdmittedMirror struct {
+	Name           string         `json:"name"`
+	Region         string         `json:"region"`
+	Standing       MirrorStanding `json:"standing"`
+	Heard          trust.Time     `json:"heard,omitzero"` // absent if no node has had a report
+	LagSeconds     int64          `json:"lagSeconds"`     // behind the node, in the province where it lags most
+	Lacking        int            `json:"lacking"`        // number of provinces of which it has no head
+	WaitingSeconds int64          `json:"waitingSeconds"` // see MirrorReport
+	RecordsLost    uint64         `json:"recordsLost"`
+}
+
+// maxWaiting is how long records of use may wait at a mirror that reports, in seconds.
+const maxWaiting = 3600
+
+// Trouble describes what is wrong with the mirror, for operators. It returns "" if nothing is.
+func (m AdmittedMirror) Trouble() string {
+	switch {
+	case m.Standing == MirrorNeverHeard:
+		return fmt.Sprintf("mirror %s has never reported", m.Name)
+	case m.Standing == MirrorSilent:
+		return fmt.Sprintf("mirror %s has been silent since %s", m.Name, m.Heard)
+	case m.Lacking > 0:
+		return fmt.Sprintf("mirror %s has no data of %d provinces", m.Name, m.Lacking)
+	case m.Standing == MirrorBehind:
+		return fmt.Sprintf("mirror %s lags by %d seconds", m.Name, m.LagSeconds)
+	case m.WaitingSeconds > maxWaiting:
+		return fmt.Sprintf("records of use have waited at mirror %s for %d seconds", m.Name, m.WaitingSeconds)
+	case m.RecordsLost > 0:
+		return fmt.Sprintf("mirror %s has lost %d records of use since it started", m.Name, m.RecordsLost)
+	}
+	return ""
+}

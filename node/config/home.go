@@ -1,0 +1,41 @@
+package config
+
+import (
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+)
+
+// ValidHome reports whether a mirror may send credentials and questions to an address: https, or http on this machine.
+func ValidHome(address string) bool {
+	u, err := url.Parse(address)
+	if err != nil || u.Hostname() == "" || u.User != nil || u.RawQuery+u.Fragment != "" {
+		return false
+	}
+	return u.Scheme == "https" || u.Scheme == "http" && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback())
+}
+
+func (m *Mirror) checkHome(p *problems) {
+	for i, address := range m.Home {
+		if !ValidHome(address) { // not quoted: it may contain a password
+			p.add(fmt.Sprintf("mirror.home[%d]", i), "want an address such as https://node.example:8101; questions and tokens travel there, so http is allowed only on this machine")
+		}
+	}
+	within(p, "mirror.reportEvery", time.Duration(m.ReportEvery), 100*time.Millisecond, 30*time.Second, "100ms to 30s")
+	if m.TokenFile != "" && len(m.Home) == 0 {
+		p.add("mirror.home", "missing: name the nodes that the mirror's token is for")
+	}
+}
+
+// TokenFileFor returns the file with the token for an upstream, or "". The mirror's own token goes only to a home node, because any other
+// upstream could use it to forge records or fetch subject keys.
+func (m *Mirror) TokenFileFor(upstream string) string {
+	same := func(home string) bool { return strings.TrimRight(home, "/") == strings.TrimRight(upstream, "/") }
+	if m.TokenFile != "" && slices.ContainsFunc(m.Home, same) {
+		return m.TokenFile
+	}
+	return m.UpstreamTokenFile
+}

@@ -1,0 +1,51 @@
+package config
+
+import (
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"strings"
+	"testing"
+)
+
+func mirrorText(more string) []byte {
+	return []byte(more + "\nnationalPin: \"" + strings.Repeat("1", 64) + "\"\n")
+}
+
+func TestMirror(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(400 << 20))
+	dir := t.TempDir()
+	file := filepath.Join(dir, "mirror.yaml")
+	if err := os.WriteFile(file, mirrorText("mirror: {upstreams: ['https://a.example', gate]}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cfg, err := Load(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if up := cfg.Mirror.Upstreams; up[0] != "https://a.example" || up[1] != filepath.Join(dir, "gate") || cfg.DataDir != filepath.Join(dir, MirrorDir) {
+		t.Errorf("upstreams %q and dataDir %s, want only the directories resolved", up, cfg.DataDir)
+	}
+	if cfg.Disk.CacheMiB != 100 || *cfg.Verify.TablesMiB != 64 {
+		t.Errorf("with 400 MiB the caches have %d and %d MiB, want 100 and 64", cfg.Disk.CacheMiB, *cfg.Verify.TablesMiB)
+	}
+}
+
+func TestMirrorRefusals(t *testing.T) {
+	const good = "mirror: {upstreams: [gate]}\n"
+	for text, want := range map[string]string{
+		"mirror: {upstreams: []}":                                        "mirror.upstreams: want 1",
+		"mirror: {upstreams: ['node.example:8100']}":                     "mirror.upstreams[0]",
+		"mirror: {upstreams: ['ftp://a']}":                               "mirror.upstreams[0]",
+		"mirror: {upstreams: [a, 'https://u:secret@a/']}":                "mirror.upstreams[1]",
+		"mirror: {upstreams: ['http://10.0.0.1'], upstreamTokenFile: t}": "want https",
+		good + "keys: {head: [head.pem]}":                                "keys.head: only a node",
+		good + "cluster: {bootstrap: true}":                              "cluster: only a node",
+		good + "province: '31'":                                          "province",
+		good + "api: {listen: nowhere}":                                  "api.listen",
+	} {
+		if _, err := Parse(mirrorText(text)); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret@") {
+			t.Errorf("Parse(%q) = %v, want an error about %s", text, err, want)
+		}
+	}
+}

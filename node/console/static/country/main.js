@@ -1,0 +1,45 @@
+// The coordinator's page. The fragment selects a screen, which is { element, parts }; see part in parts.js. The page changes nothing.
+
+import { $, fill, h } from "../lib/dom.js";
+import { startShell } from "../lib/shell.js";
+import { t } from "../lib/text.js";
+import { changesScreen } from "./changes.js";
+import { countsScreen } from "./counts.js";
+import { memberScreen } from "./member.js";
+import { overviewScreen } from "./overview.js";
+import { typesScreen } from "./types.js";
+
+const screens = [
+  { name: "", title: t("现状", "State"), create: overviewScreen },
+  { name: "changes", title: t("变更", "Changes"), create: changesScreen },
+  { name: "types", title: t("证照类型", "Types"), create: typesScreen },
+  { name: "counts", title: t("互认情况", "Recognition"), create: countsScreen },
+];
+
+const tabs = screens.map(({ name, title }) => h("a", { href: `#${name}` }, title));
+const content = h("div");
+let screen, timer;
+
+/** Loads the screen's parts now, and again every 10 s. */
+export async function refresh() {
+  await Promise.all(screen.parts.map((part) => part.load()));
+  clearTimeout(timer);
+  timer = setTimeout(refresh, 10_000);
+}
+
+function route() {
+  const query = new URLSearchParams(location.hash.slice(1));
+  const chosen = screens.find(({ name }) => query.has(name)) ?? screens[0];
+  const member = /^\w+$/.test(query.get("member") ?? "");
+  screen = member ? memberScreen(query) : chosen.create(query);
+  tabs.forEach((tab, i) => tab.setAttribute("aria-current", !member && screens[i] === chosen));
+  fill(content, screen.element);
+  scrollTo(0, 0);
+  refresh();
+}
+
+startShell({ page: "country" }).then(() => {
+  fill($("#main"), h("div.page", h("nav.tabs", { "aria-label": t("全国概况", "State of the country") }, tabs), content));
+  addEventListener("hashchange", route);
+  route();
+});

@@ -1,0 +1,40 @@
+// The province's mirrors: a task, and a sheet of the overview.
+
+import { columns, count, scrolling, sheet } from "../lib/board.js";
+import { h } from "../lib/dom.js";
+import { clock, date, duration, t } from "../lib/text.js";
+
+const title = t("镜像节点", "Mirrors");
+const moment = (time) => `${date(time)} ${clock(time)}`;
+
+// Says what is wrong, in the order of api.AdmittedMirror.Trouble.
+function trouble(m) {
+  if (m.standing === "silent") return t(`自 ${moment(m.heard)} 起没有报告`, `silent since ${moment(m.heard)}`);
+  if (m.lacking > 0) return t(`缺少 ${m.lacking} 个省的数据`, `provinces without data: ${m.lacking}`);
+  if (m.standing === "behind") return t(`落后 ${duration(m.lagSeconds)}`, `${duration(m.lagSeconds)} behind`);
+  if (m.waitingSeconds > 3600) return t(`用证记录已积压 ${duration(m.waitingSeconds)}`, `records of use have waited ${duration(m.waitingSeconds)}`);
+  if (m.recordsLost > 0) return t(`丢失 ${count(m.recordsLost)} 条用证记录`, `records of use lost: ${count(m.recordsLost)}`);
+  return "";
+}
+
+/** Returns one task for all mirrors in trouble, and names the first five. A mirror behind a one-way gate never reports, so that is none. */
+export function mirrorTasks({ node: { mirrors = [] } }) {
+  const bad = mirrors.filter(trouble);
+  if (bad.length === 0) return [];
+  const named = bad.slice(0, 5).map((m) => m.name + t("：", ": ") + trouble(m)).join(t("；", "; "));
+  return [{ title: t(`${bad.length} 个镜像节点需要检查`, `Mirrors to check: ${bad.length}`), text: named + (bad.length > 5 ? " …" : "") }];
+}
+
+function row(m) {
+  const never = m.standing === "never-heard";
+  const state = never ? t("从未报告", "never heard of") : trouble(m) || t("正常", "current");
+  return h("tr", h("td", m.name), h("td", m.region), h("td", never || m.standing === "silent" ? "—" : duration(m.lagSeconds)), h("td", trouble(m) ? h("b", state) : state));
+}
+
+/** Lists the mirrors, those in trouble first. */
+export function mirrorSheet({ node: { mirrors = [] } }) {
+  const current = mirrors.filter((m) => m.standing === "current").length;
+  return mirrors.length > 0 && sheet(title, h("span.muted", t(`${mirrors.length} 个中 ${current} 个数据及时`, `${current} of ${mirrors.length} keep up`)),
+    scrolling(title, h("table", columns(t("名称", "Name"), t("地区", "Region"), t("落后", "Lag"), t("状态", "Standing")),
+      h("tbody", [...mirrors.filter(trouble), ...mirrors.filter((m) => !trouble(m))].map(row)))));
+}

@@ -1,0 +1,187 @@
+package changes
+
+import (
+	"context"
+	"slices"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/review"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+const (
+	maxLines  = 20 // of one entry
+	maxOfList = 5  // warnings of one kind from one list; the last one counts the rest
+)
+
+// An examination is one step of work on a member. It changes its own copy of the record.
+type examination struct {
+	*record
+	d      *state.Reading
+	member *registry.Province
+	now    trust.Time
+	news   bool // the record has a new entry or warning
+}
+
+// A finding is a warning before it is stored.
+type finding struct {
+	kind api.WarningKind
+	text phrase.Text
+}
+
+func (x *examination) raise(w api.ChangeWarning, text phrase.Text) {
+	w.Province, w.Time, w.Text = x.member.Code, x.now, oneLine(text)
+	x.warn(w)
+	x.news = true
+}
+
+// behind reports whether the member has a trust list or leaves that r does not cover.
+func (r *record) behind(p *registry.Province) bool { return r.lacksList(p) || r.Log.lacksLeaves(p) }
+
+func (r *record) lacksList(p *registry.Province) bool {
+	h := p.Head
+	return h != nil && (h.Session > r.Session || h.Session == r.Session && h.TrustList.Number > r.List)
+}
+
+// nextList examines the trust list that followed the last examined one, even if others have replaced it since.
+func (x *examination) nextList(ctx context.Context) error {
+	if !x.lacksList(x.member) {
+		return nil
+	}
+	before, h, err := state.NextListHead(x.d.Store(), x.member.Code, x.Session, x.List)
+	if err != nil {
+		return err
+	}
+	if h == nil { // a head that the coordinator has pinned is not among the remembered ones
+		before, h = nil, x.member.Head
+	}
+	old, err := x.read(x.predecessor(h))
+	if err != nil {
+		return err
+	}
+	next, err := x.read(h.TrustList.Digest)
+	if err != nil {
+		return err
+	}
+	e := api.HistoryEntry{Province: h.Province, Session: h.Session, List: h.TrustList.Number, Digest: h.TrustList.Digest, Time: h.Issued}
+	if e.Skipped = e.List - 1; h.Session == x.Session {
+		e.Skipped -= x.List
+		if before != nil {
+			e.Before = &api.CutPoint{Digest: before.Digest, Sequence: before.Sequence, Issued: before.Issued, Leaves: before.Log.Size}
+		}
+	}
+	found, err := x.inspect(ctx, old, next, h.Issued)
+	if err != nil {
+		return err
+	}
+	e.Title, e.Warnings, e.Lines = oneLine(title(e, old)), len(found), x.describe(old, next)
+	x.raiseAll(found, e)
+	x.add(e)
+	x.Session, x.List, x.Digest, x.news = e.Session, e.List, e.Digest, true
+	return nil
+}
+
+// predecessor returns the digest of the list that the list of h replaces. After a theft that is the pinned list, not the thief's last.
+func (x *examination) predecessor(h *head.Document) trust.Digest {
+	if c := x.member.Entry.Compromised; c != nil && c.Head.Session == x.Session && h.Session > x.Session {
+		return c.TrustList
+	}
+	return x.Digest
+}
+
+// read returns a stored list, or an empty one if the cluster does not have it. It bypasses the cache of anchors.
+func (x *examination) read(digest trust.Digest) (*list.List, error) {
+	raw, err := state.ListRaw(x.d.Store(), x.member.Code, digest)
+	if err != nil || raw == nil {
+		return new(list.List), err
+	}
+	d, err := list.Read(raw)
+	if err != nil {
+		return nil, err
+	}
+	return &d.List, nil
+}
+
+// inspect returns what looks wrong in a list that appeared at a time. A first list covers the licences of the past, so only its names count.
+func (x *examination) inspect(ctx context.Context, old, next *list.List, appeared trust.Time) ([]finding, error) {
+	found := foreignNames(x.member.Entry, old, next)
+	if old.Number == 0 {
+		return found, nil
+	}
+	found = append(found, changesOfThePast(old, next, appeared)...)
+	was, is := statuslog.NewCounter(old), statuslog.NewCounter(next)
+	var lost int
+	var first statuslog.LeafMeta
+	err := state.StoredLog(x.d.Store(), x.member).Marks(func(_ uint64, m statuslog.LeafMeta, verified bool) error {
+		_, before := was.Key(m)
+		if _, after := is.Key(m); verified && before == statuslog.Counts && after != statuslog.Counts {
+			if lost++; lost == 1 {
+				first = m
+			}
+		}
+		return ctx.Err()
+	})
+	if lost > 0 {
+		found = slices.Insert(found, 0, finding{api.WarnClosedKey, phrase.New(
+			"status key %s of %s is closed from log position %d on; logged batches that no longer count: %d", first.KeyID.Short(), first.Authority, first.Position, lost)})
+	}
+	return found, err
+}
+
+func (x *examination) raiseAll(found []finding, e api.HistoryEntry) {
+	for _, kind := range kinds {
+		same := slices.DeleteFunc(slices.Clone(found), func(f finding) bool { return f.kind != kind })
+		for i, f := range same[:min(len(same), maxOfList)] {
+			w := api.ChangeWarning{Kind: kind, List: e.List, Before: e.Before}
+			if i == maxOfList-1 {
+				w.More = len(same) - maxOfList
+			}
+			x.raise(w, f.text)
+		}
+	}
+}
+
+func title(e api.HistoryEntry, old *list.List) phrase.Text {
+	switch {
+	case old.Number == 0 && e.Skipped > 0:
+		return phrase.New("trust list %d, the first that this cluster had", e.List)
+	case old.Number == 0:
+		return phrase.New("trust list %d, the first", e.List)
+	case old.Session != e.Session:
+		return phrase.New("trust list %d of the new session %d, compared with list %d of session %d", e.List, e.Session, old.Number, old.Session)
+	case e.Skipped > 0:
+		return phrase.New("trust list %d, compared with list %d; this cluster never had those between", e.List, old.Number)
+	}
+	return phrase.New("trust list %d", e.List)
+}
+
+// describe returns the changes as the list's signers saw them, the dangerous ones first.
+func (x *examination) describe(old, next *list.List) (sentences []api.Sentence) {
+	var lines []phrase.Text
+	for _, s := range review.Compare(old, next).Summarize() {
+		for _, line := range s.Lines {
+			if s.Dangerous > 0 {
+				line = phrase.New("%s: %s", s.Heading, line)
+			}
+			lines = append(lines, line)
+		}
+	}
+	if len(lines) == 0 {
+		lines = append(lines, phrase.New("nothing changes but the dates of the list"))
+	} else if len(lines) > maxLines {
+		lines = append(lines[:maxLines-1], phrase.New("further lines: %d", len(lines)-maxLines+1))
+	}
+	for i := range lines {
+		lines[i] = pruned(lines[i], maxDepth)
+	}
+	for _, line := range review.NameTypes(x.d.View.Types(), lines) {
+		sentences = append(sentences, oneLine(line))
+	}
+	return sentences
+}

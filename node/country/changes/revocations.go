@@ -1,0 +1,118 @@
+package changes
+
+import (
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A day is unusual with more than fewRevocations, and more than unusualFactor times the average of the usualDays before it.
+const (
+	fewRevocations = 100
+	unusualFactor  = 10
+	usualDays      = 28
+
+	beijing   = 8 * 3600 // a day is one of Beijing time
+	stepBytes = 1 << 20  // of leaves
+)
+
+// A logCount has the revocations of a member's last days, and says which leaves they cover.
+type logCount struct {
+	Session    uint64 `json:"session"`
+	Generation uint64 `json:"generation"`
+	Index      uint64 `json:"index"`    // of the next leaf to read
+	Position   uint64 `json:"position"` // leaves below it are counted; a compaction changes indexes, but no positions
+
+	Began trust.Time `json:"began,omitzero"` // when the node first read the log; what was no longer recent then raises nothing
+	Today int64      `json:"today"`          // the day of the last counted leaf, in days since 1970
+	Days  []uint64   `json:"days"`           // Days[n] is the count of n days before Today
+
+	backlog bool // the last step left leaves unread
+}
+
+func (c *logCount) lacksLeaves(p *registry.Province) bool {
+	return p.Log.Size > 0 && (c.Index < p.Log.Size || c.Generation != p.Log.Generation || c.Session != p.Entry.Session)
+}
+
+// follow moves to the member's current log. A new session may cut leaves and use their positions again.
+func (c *logCount) follow(p *registry.Province) {
+	if c.Session != p.Entry.Session {
+		kept := uint64(0)
+		if s := p.Entry.LogState; s != nil {
+			kept = s.Size
+		}
+		if c.Index > kept {
+			c.Index, c.Position = kept, 0
+		}
+	}
+	if c.Generation != p.Log.Generation {
+		c.Index = 0
+	}
+	c.Session, c.Generation = p.Entry.Session, p.Log.Generation
+}
+
+// add counts n revocations. It reports whether they make their day unusual, which happens once a day at most.
+func (c *logCount) add(recorded trust.Time, n uint64) (limit uint64, crossed bool) {
+	if today := int64(recorded+beijing) / day; today > c.Today || c.Days == nil {
+		days := make([]uint64, usualDays+1)
+		copy(days[min(today-c.Today, usualDays+1):], c.Days)
+		c.Today, c.Days = today, days
+	}
+	var past uint64
+	for _, count := range c.Days[1:] {
+		past += count
+	}
+	limit, c.Days[0] = max(fewRevocations, unusualFactor*past/usualDays), c.Days[0]+n
+	return limit, c.Days[0] > limit && c.Days[0]-n <= limit
+}
+
+// nextLeaves counts the revocations in the next leaves of the member's log. Every adverse event is one, whatever its status.
+func (x *examination) nextLeaves() error {
+	c, p := &x.Log, x.member
+	defer func() { c.backlog = c.lacksLeaves(p) }()
+	if !c.lacksLeaves(p) {
+		return nil
+	}
+	if c.follow(p); c.Began.IsZero() {
+		c.Began = x.now
+	}
+	leaves, err := state.Leaves(x.d.Store(), p.Code, c.Generation, c.Index, p.Log.Size, stepBytes)
+	if err != nil {
+		return err
+	}
+	for _, raw := range leaves {
+		leaf, err := statuslog.ReadLeaf(raw)
+		if err != nil {
+			return err
+		}
+		if c.Index++; leaf.Position < c.Position {
+			continue
+		}
+		if c.Position = leaf.Position + 1; leaf.Recorded < c.Began-recent-usualDays*day {
+			continue
+		}
+		if limit, crossed := c.add(leaf.Recorded, adverseEvents(leaf)); crossed && leaf.Recorded > c.Began-recent {
+			x.raise(api.ChangeWarning{Kind: api.WarnRevocations}, phrase.New("%d or more revocations on %s; up to %d a day would be usual",
+				c.Days[0], time.Unix(c.Today*day, 0).UTC().Format(time.DateOnly), limit))
+		}
+	}
+	return nil
+}
+
+func adverseEvents(leaf statuslog.Leaf) (n uint64) {
+	batch, err := statuslog.ReadBatch(leaf.Signed)
+	if err != nil {
+		return 0 // it revokes nothing
+	}
+	for i := range batch.Events {
+		if batch.Events[i].Adverse() {
+			n++
+		}
+	}
+	return n
+}

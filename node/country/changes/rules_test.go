@@ -1,0 +1,219 @@
+package changes
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+const centre, shanghai, zhejiang trust.Province = "100000", "310000", "330000"
+
+func TestOwnerOfName(t *testing.T) {
+	for _, c := range []struct {
+		lister trust.Province
+		names  string
+		want   trust.Province
+	}{
+		{shanghai, "公安部|中华人民共和国公安部|公安部交通管理局|公安部上海分局|上海市公安部|公 安·部|公\u200b安\u3164部|國務院|ＭＩＮＩＳＴＲＹ of Public Security|国家税务总局", centre},
+		{shanghai, "浙江省公安厅|浙江公安厅|杭州市公安局|国家税务总局浙江省税务局", zhejiang},
+		{shanghai, "上海市公安局|国家税务总局上海市税务局|中国人民银行上海市分行|中华人民共和国上海海关局|上海市浙江商会", shanghai},
+		{shanghai, "黄浦区民政部门|市场监督管理局|南京东路街道办事处|北京路市场监督管理局|浙江大学上海研究院|朝阳市场监督管理所", ""},
+		{"630000", "海南藏族自治州公安局|海南州民政局|河南蒙古族自治县公安局", ""},
+		{"120000", "河北区教育局", ""},
+		{"340000", "马鞍山市公安局", "340000"},
+		{centre, "公安部|北京大学|国家税务总局浙江省税务局|上海海事局", ""},
+		{centre, "浙江省公安厅", zhejiang},
+		{"AT", "Ministry of the Interior", ""},
+		{"AT", "公安部", centre},
+	} {
+		for name := range strings.SplitSeq(c.names, "|") {
+			if got := ownerOfName(name, c.lister); got != c.want {
+				t.Errorf("ownerOfName(%q, %s) = %q, want %q", name, c.lister, got, c.want)
+			}
+		}
+	}
+}
+
+func kindsOf(found []finding) (all []api.WarningKind) {
+	for _, f := range found {
+		all = append(all, f.kind)
+	}
+	return all
+}
+
+func TestForeignNames(t *testing.T) {
+	p := trusttest.NewWorld(trusttest.Config{}).Admit(shanghai)
+	own, other, ministry := trusttest.AuthorityCode(shanghai, 1), trusttest.AuthorityCode(zhejiang, 1), trusttest.AuthorityCode(centre, 1)
+	certificate := func(name, code string) []byte {
+		return p.CA.Certify(certs.Template{CommonName: name, OrganizationCode: code}, trusttest.NewKey().Public()).Raw
+	}
+	old := trusttest.BareAnchor("a", certificate("上海市公安局", own))
+	old.Authority = own
+	stamper := []list.Role{list.RoleTimeStamp}
+	for name, c := range map[string]struct {
+		change  func(*list.Anchor)
+		granted []string
+		want    string // in the warning; empty for none
+	}{
+		"a new anchor":            {change: func(a *list.Anchor) { a.ID = "b" }},
+		"renamed":                 {change: func(a *list.Anchor) { a.Name = "公安部" }, want: "the name 公安部"},
+		"another's code":          {change: func(a *list.Anchor) { a.Authority = other }, want: "浙江省"},
+		"a ministry's code":       {change: func(a *list.Anchor) { a.Authority = ministry }, want: "a ministry"},
+		"vouches for another":     {change: func(a *list.Anchor) { a.Subjects = []string{other} }, want: other},
+		"name in the certificate": {change: func(a *list.Anchor) { a.Certificate = certificate("教育部", own) }, want: "a certificate for 教育部"},
+		"code in the certificate": {change: func(a *list.Anchor) { a.Certificate = certificate("x", other) }, want: other},
+		"granted by the list":     {change: func(a *list.Anchor) { a.Name, a.Authority = "公安部", ministry }, granted: []string{ministry}},
+		"an outside time stamper": {change: func(a *list.Anchor) { a.Name, a.Authority, a.Roles = "杭州市时间戳公司", other, stamper }},
+		"a stamper as a ministry": {change: func(a *list.Anchor) { a.Name, a.Roles = "公安部", stamper }, want: "a ministry"},
+	} {
+		next := &list.List{Anchors: []list.Anchor{old}}
+		c.change(&next.Anchors[0])
+		member := &national.Province{Code: shanghai, Authorities: c.granted}
+		found := foreignNames(member, &list.List{Anchors: []list.Anchor{old}}, next)
+		if (len(found) == 0) != (c.want == "") || len(found) > 0 && !strings.Contains(found[0].text.String(), c.want) {
+			t.Errorf("%s: found %v, want %q", name, found, c.want)
+		}
+		if again := foreignNames(member, next, next); again != nil {
+			t.Errorf("%s: the next list repeats %v", name, again)
+		}
+	}
+}
+
+func TestChangesOfThePast(t *testing.T) {
+	w := trusttest.NewWorld(trusttest.Config{})
+	p, now := w.Admit(shanghai), w.Now()
+	anchor := func(id, authority string, certified, granted trust.Time) list.Anchor {
+		a := trusttest.Anchor(id, authority, p.CA.Certify(certs.Template{CommonName: id, NotBefore: now - certified*day}, trusttest.NewKey().Public()))
+		a.Since = now - granted*day
+		return a
+	}
+	become := func(a list.Anchor, s list.Status, daysAgo trust.Time) list.Anchor {
+		a.History = append(slices.Clone(a.History), list.Period{Status: a.Status, Since: a.Since})
+		a.Status, a.Since = s, now-daysAgo*day
+		return a
+	}
+	a := anchor("a", "police", 300, 300)
+	suspended, earlier, later, stolen, ca := become(a, list.Suspended, 100), a, a, a, anchor("ca", "ca", 300, 300)
+	earlier.Since, later.Since, stolen.CompromisedSince, ca.Roles = a.Since-day, a.Since+day, now-1, []list.Role{list.RoleCA}
+	type anchors = []list.Anchor
+	for name, c := range map[string]struct {
+		old  list.Anchor
+		next anchors
+		want []api.WarningKind
+	}{
+		"nothing":                   {a, anchors{a}, nil},
+		"a slow ceremony":           {a, anchors{a, anchor("b", "school", 6, 6)}, nil},
+		"a renewal":                 {a, anchors{become(a, list.Withdrawn, 1), anchor("b", "police", 20, 20)}, nil},
+		"an old CA":                 {a, anchors{a, ca}, nil},
+		"granted again":             {suspended, anchors{become(suspended, list.Granted, 1)}, nil},
+		"a backdated authority":     {a, anchors{a, anchor("b", "school", 20, 20)}, kinds[1:2]},
+		"a backdated renewal":       {a, anchors{a, anchor("b", "police", 40, 40)}, kinds[1:2]},
+		"before its certificate":    {a, anchors{a, anchor("b", "police", 10, 20)}, kinds[1:2]},
+		"backdated, then withdrawn": {a, anchors{a, become(anchor("b", "school", 90, 90), list.Withdrawn, 1)}, kinds[1:2]},
+		"an earlier start":          {a, anchors{earlier}, kinds[1:2]},
+		"a suspension erased":       {suspended, anchors{a}, kinds[1:2]},
+		"a theft erased":            {stolen, anchors{a}, kinds[1:2]},
+		"a later start":             {a, anchors{later}, kinds[2:3]},
+		"suspended for the past":    {a, anchors{suspended}, kinds[2:3]},
+		"stolen":                    {a, anchors{stolen}, kinds[2:3]},
+		"removed":                   {a, nil, kinds[2:3]},
+		"another certificate":       {a, anchors{anchor("a", "police", 300, 300)}, kinds[1:3]},
+	} {
+		found := changesOfThePast(&list.List{Anchors: anchors{c.old}}, &list.List{Anchors: c.next}, now)
+		if !slices.Equal(kindsOf(found), c.want) {
+			t.Errorf("%s: found %v, want %v", name, found, c.want)
+		}
+	}
+}
+
+func TestUnusualDays(t *testing.T) {
+	const first = 20_000 * day
+	var c logCount
+	steady := func(from, to, n int) (unusual []int) {
+		for d := from; d < to; d++ {
+			for range 10 {
+				if _, crossed := c.add(trust.Time(first+d*day), uint64(n/10)); crossed {
+					unusual = append(unusual, d)
+				}
+			}
+		}
+		return unusual
+	}
+	for _, step := range []struct {
+		from, to, n int
+		want        []int
+	}{{0, 5, 100, nil}, {5, 40, 1000, []int{5, 6, 7}}, {40, 41, 10_000, nil}, {41, 42, 20_000, []int{41}}, {200, 201, 110, []int{200}}} {
+		if got := steady(step.from, step.to, step.n); !slices.Equal(got, step.want) {
+			t.Errorf("%d a day from day %d: unusual days = %v, want %v", step.n, step.from, got, step.want)
+		}
+	}
+}
+
+func TestCountFollowsTheLog(t *testing.T) {
+	member := func(session, generation uint64) *registry.Province {
+		entry := &national.Province{Session: session, LogState: &national.LogState{Size: 4}}
+		return &registry.Province{Entry: entry, Log: registry.LogInfo{Generation: generation, Size: 6}}
+	}
+	for name, c := range map[string]struct {
+		p               *registry.Province
+		index, position uint64
+	}{"a compaction": {member(1, 1), 0, 9}, "a session that cuts leaves": {member(2, 0), 4, 0}} {
+		count := logCount{Session: 1, Index: 9, Position: 9}
+		lacks := count.lacksLeaves(c.p)
+		if count.follow(c.p); !lacks || count.Index != c.index || count.Position != c.position {
+			t.Errorf("after %s: %+v, want index %d and position %d", name, count, c.index, c.position)
+		}
+	}
+}
+
+func TestFloodHidesNoWarning(t *testing.T) {
+	var r record
+	r.warn(api.ChangeWarning{Kind: api.WarnBackdated, List: 1})
+	for n := range uint64(1000) {
+		r.warn(api.ChangeWarning{Kind: api.WarnForeignName, List: 2 + n, Time: trust.Time(n)})
+		r.add(api.HistoryEntry{Province: shanghai, List: 2 + n, Lines: []api.Sentence{{ZH: strings.Repeat("长", 10_000)}}})
+	}
+	last := r.Warnings[len(r.Warnings)-1]
+	if len(r.Warnings) != 1+maxOfKind || r.Warnings[0].List != 1 || r.Warnings[1].List != 2 || last.List != 1001 || last.More != 1000-maxOfKind {
+		t.Errorf("warnings = %+v, want the first ones and the last, which counts the others", r.Warnings)
+	}
+	if size := len(trusttest.Must(json.Marshal(r.History))); size > maxHistoryBytes || int(r.Dropped)+len(r.History) != 1000 {
+		t.Errorf("%d entries in %d bytes, and %d dropped", len(r.History), size, r.Dropped)
+	}
+	if r.warn(api.ChangeWarning{Kind: api.WarnForeignName, Time: recent}); r.Warnings[1].List != 3 || r.Warnings[maxOfKind].More != 0 {
+		t.Errorf("a week later, warnings = %+v, want the oldest of the kind replaced", r.Warnings)
+	}
+}
+
+func TestLastingBacklogIsAWarning(t *testing.T) {
+	x := examination{record: new(record), member: &registry.Province{Code: shanghai, Entry: new(national.Province), Log: registry.LogInfo{Size: 1}}}
+	var p progress
+	for _, step := range [][2]trust.Time{{1, 0}, {patience, 0}, {2 * patience, 1}, {day, 1}, {2 * day, 2}} {
+		x.now = step[0]
+		if x.noteBacklog(&p); len(x.Warnings) != int(step[1]) {
+			t.Errorf("after %d s: %d warnings, want %d", step[0], len(x.Warnings), step[1])
+		}
+	}
+}
+
+func TestHostileText(t *testing.T) {
+	parts := make([]phrase.Text, list.MaxSubjects)
+	for i := range parts {
+		parts[i] = phrase.New("%s", fmt.Sprintf("%064d", i))
+	}
+	s := oneLine(pruned(phrase.New("%s %s", "a\x1b[2J\n\u202eb", phrase.Join(parts...)), maxDepth))
+	if !strings.HasPrefix(s.EN, "a�[2J��b …") || len([]rune(s.ZH)) != maxRunes+1 {
+		t.Errorf("sentence = %q", s)
+	}
+}

@@ -1,0 +1,130 @@
+package overview
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+// An authority is one that may issue, or could until recently.
+type authority struct {
+	list.Issuer
+	silent, ending bool
+}
+
+// authoritiesOf returns p's authorities. It omits those whose last certificate expired more than list.ExpiryWarning ago.
+func authoritiesOf(v *registry.View, p *registry.Province, now trust.Time) []authority {
+	const warning = trust.Time(list.ExpiryWarning / time.Second)
+	silent := map[list.Term]bool{}
+	for _, life := range v.Silent(p) {
+		silent[list.ByAuthority(life.Authority)] = true
+	}
+	issuers := p.List.Issuers()
+	all := make([]authority, 0, len(issuers))
+	for _, is := range issuers {
+		if is.Until >= now-warning {
+			all = append(all, authority{is, silent[is.Term], is.Until < now+warning})
+		}
+	}
+	return all
+}
+
+func count(all []authority) (n api.AuthorityCounts) {
+	for _, a := range all {
+		n.Total, n.Silent, n.Ending = n.Total+1, n.Silent+one(a.silent), n.Ending+one(a.ending)
+		n.None, n.Log, n.FirstEnd = n.None+one(a.Uncovered), n.Log+one(!a.Unlogged), earlier(n.FirstEnd, a.Until)
+	}
+	n.Lists = n.Total - n.Log - n.None
+	return n
+}
+
+func one(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+func (a *authority) coverage() string {
+	switch {
+	case a.Uncovered:
+		return "none"
+	case a.Unlogged:
+		return "lists"
+	}
+	return "log"
+}
+
+// labels keeps the codes and names of the authorities that somebody has asked for, so that no caller makes the node read an anchor twice.
+// It has at most one list of each member. The zero value is ready to use.
+type labels struct {
+	mu sync.Mutex // held while anchors are read, so that strangers occupy one core at most
+	of map[trust.Province]*listLabels
+}
+
+type listLabels struct {
+	list, grounds trust.Digest
+	byTerm        map[list.Term]label
+}
+
+type label struct{ code, name string }
+
+// fill adds the page of authorities that starts at from, and the rejected anchors. v's national list must have the member.
+func (l *labels) fill(d *api.MemberDetail, v *registry.View, from int) {
+	d.Authorities, d.Refused = []api.MemberAuthority{}, []api.RefusedAnchor{}
+	p := provinceOf(v, d.Member.Province)
+	if p.List == nil {
+		return
+	}
+	all := authoritiesOf(v, p, d.Now)
+	slices.SortFunc(all, func(a, b authority) int {
+		return cmp.Or(one(b.silent)-one(a.silent), one(b.ending)-one(a.ending), one(b.Uncovered)-one(a.Uncovered),
+			cmp.Compare(a.Until, b.Until), cmp.Compare(a.Term, b.Term))
+	})
+	page := all[min(from, len(all)):]
+	if len(page) > api.MaxAuthorities {
+		page, d.Next = page[:api.MaxAuthorities], from+api.MaxAuthorities
+	}
+	for i, named := range l.read(p, page) {
+		a, life := &page[i], v.Life(p, named.code)
+		d.Authorities = append(d.Authorities, api.MemberAuthority{
+			Authority: named.code, Name: named.name, Anchors: a.Anchors, Coverage: a.coverage(), Until: a.Until, Ending: a.ending,
+			Interval: life.Interval, Silent: a.silent, AsOf: life.Latest,
+		})
+	}
+	refused := p.List.Refusals()
+	for _, r := range refused[:min(len(refused), api.MaxAuthorities)] {
+		d.Refused = append(d.Refused, api.RefusedAnchor{ID: r.ID, Code: string(r.Code), Detail: r.Detail})
+	}
+}
+
+// read returns the label of each of p's authorities in page. It stops early if the list is damaged.
+func (l *labels) read(p *registry.Province, page []authority) (all []label) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.of == nil {
+		l.of = map[trust.Province]*listLabels{}
+	}
+	known := l.of[p.Code]
+	if known == nil || known.list != p.List.Digest || known.grounds != p.List.Grounds {
+		known = &listLabels{p.List.Digest, p.List.Grounds, map[list.Term]label{}}
+		l.of[p.Code] = known
+	}
+	for _, a := range page {
+		if _, found := known.byTerm[a.Term]; !found {
+			anchor := p.List.Longest(a.Issuer)
+			if anchor == nil {
+				break
+			}
+			known.byTerm[a.Term] = label{anchor.Authority, anchor.Name}
+		}
+		all = append(all, known.byTerm[a.Term])
+	}
+	return all
+}

@@ -1,0 +1,163 @@
+package overview
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// levels orders the levels, the least important first.
+var levels = []api.Level{api.LevelOK, api.LevelNotice, api.LevelWarning, api.LevelUrgent, api.LevelUnknown}
+
+func rank(l api.Level) int { return slices.Index(levels, l) }
+
+// Country returns the state of the country under v at now, without the node's name. It takes time proportional to the number of anchors,
+// and parses none.
+func (c Config) Country(v *registry.View, now trust.Time) api.Country {
+	out := api.Country{Now: now, Province: v.Own, Due: []api.Due{}, Members: []api.Member{}}
+	members := c.members(v, now)
+	if v.National != nil {
+		out.National = listOf(v)
+	}
+	own, unreliable := c.doubt(v, now)
+	if unreliable {
+		out.Due = append(out.Due, own)
+		members = withoutBlame(members)
+	}
+	out.Due = append(out.Due, forkDue(v)...)
+	if !unreliable {
+		out.Due = slices.Concat(out.Due, c.draftsDue(), c.warningsDue(members), listDue(out.National, now))
+	}
+	out.Due = append(out.Due, membersDue(members)...)
+	slices.SortStableFunc(out.Due, func(a, b api.Due) int { return cmp.Compare(rank(b.Level), rank(a.Level)) })
+	for _, m := range members {
+		out.Members = append(out.Members, m.judged(unreliable))
+	}
+	out.Level, out.Headline, out.Summary = api.LevelOK, say("一切正常，没有要处理的事", "All is well; nothing is due"), summary(&out)
+	if len(out.Due) > 0 {
+		out.Level, out.Headline = out.Due[0].Level, out.Due[0].Title
+	}
+	if unreliable {
+		out.Summary = say("因此本节点不评判其他成员，所示数据可能已过时。请改问其他节点。",
+			"So it does not judge the other members, and its figures may be old. Ask another node.")
+	}
+	return out
+}
+
+func (c Config) members(v *registry.View, now trust.Time) (all []*member) {
+	if v.National == nil {
+		return nil
+	}
+	remarks := c.Node().Remarks(v)
+	for i := range v.National.Provinces {
+		code := v.National.Provinces[i].Code
+		all = append(all, examine(v, provinceOf(v, code), remarks[code], now))
+	}
+	return all
+}
+
+// provinceOf returns the state of a member of v's national list, which is empty if v has no data of it.
+func provinceOf(v *registry.View, code trust.Province) *registry.Province {
+	if p := v.Provinces[code]; p != nil && p.Entry != nil {
+		return p
+	}
+	entry, _ := v.National.Province(code)
+	return &registry.Province{Code: code, Entry: entry}
+}
+
+func listOf(v *registry.View) *api.CountryList {
+	n := v.National
+	l := &api.CountryList{
+		Sequence: n.Sequence, Digest: n.Digest, Issued: n.Issued, NextUpdate: n.NextUpdate, FormatVersion: n.Policy.FormatVersion,
+		Contested: v.Contested, Roots: []api.RootEnd{},
+	}
+	for _, f := range v.Forks {
+		l.Forks = append(l.Forks, f.Sequence)
+	}
+	for _, root := range n.Roots {
+		l.Roots = append(l.Roots, api.RootEnd{Name: root.CommonName(), Until: root.NotAfter})
+	}
+	slices.SortStableFunc(l.Roots, func(a, b api.RootEnd) int { return cmp.Compare(a.Until, b.Until) })
+	return l
+}
+
+func summary(c *api.Country) api.Sentence {
+	if c.National == nil {
+		return api.Sentence{}
+	}
+	var admitted, holding, authorities int
+	for _, m := range c.Members {
+		if m.Standing == registry.StandingSuspended || m.Standing == registry.StandingWithdrawn {
+			continue
+		}
+		admitted, authorities = admitted+1, authorities+m.Authorities.Total
+		if m.Holds == registry.HoldsSame {
+			holding++
+		}
+	}
+	return say("已接入的 %[3]d 个成员中，%[2]d 个持有第 %[1]d 号国家清单。共有 %[4]d 个签发机关。", "National list %d is held by %d of %d admitted members, with %d authorities in all.",
+		c.National.Sequence, holding, admitted, authorities)
+}
+
+// doubt reports whether the node's own data is unreliable, and what to do about it.
+func (c Config) doubt(v *registry.View, now trust.Time) (d api.Due, unreliable bool) {
+	d = api.Due{Kind: "node", Level: api.LevelUnknown, Who: ownOperator, Command: "hutong doctor --config FILE"}
+	reason := c.Node().Doubt(v)
+	if err := v.CheckState(); reason == "" && err != nil {
+		reason = err.Error()
+	}
+	own := v.Provinces[v.Own]
+	switch {
+	case reason != "":
+		d.Title, d.Text = say("本节点自身的数据不可靠", "This node's own data is unreliable"), quote(reason)
+	case v.National == nil:
+		d.Kind, d.Who, d.Command = "no-list", coordinator, "hutong national publish --dir DIR --node URL"
+		d.Title = say("本节点还没有国家清单", "This node has no national list yet")
+		d.Text = say("收到国家清单之前，本节点不能核验。", "It gives no verdicts until it has one.")
+	case own != nil && own.Entry != nil && own.Entry.Status != national.Admitted:
+		d.Kind, d.Who, d.Command, d.Since = "not-admitted", coordinator, "", own.Entry.Since
+		d.Title, d.Text = say("本节点所属的成员收不到其他成员的数据", "This node's member receives no data of the others"), exclusion(own.Entry).Text
+	case v.NewerList(headsOf(v)) > 0:
+		d.Title = say("本节点缺少最新的国家清单", "This node lacks the newest national list")
+		d.Text = say("许多成员已持有第 %d 号国家清单。", "Many members hold national list %d.", v.NewerList(headsOf(v)))
+	case cutOff(v, now):
+		d.Kind, d.Command = "cut-off", "hutong federation status --node URL"
+		d.Title = say("本节点收不到任何其他成员的数据", "This node hears no other member")
+		d.Text = say("问题多半在本节点的网络或时钟。", "The fault is probably in its own network or clock.")
+	default:
+		return api.Due{}, false
+	}
+	return d, true
+}
+
+func headsOf(v *registry.View) (heads []*head.Document) {
+	for _, p := range v.Provinces {
+		if p.Head != nil {
+			heads = append(heads, p.Head)
+		}
+	}
+	return heads
+}
+
+// cutOff reports whether the head of another member is stale, and those of all other clusters, at least two, are halfway there.
+// After a cut, the heads become stale one by one, and the first must not be blamed. A single other cluster may itself be down.
+func cutOff(v *registry.View, now trust.Time) bool {
+	clusters, stale := map[trust.Province]bool{}, false
+	for _, p := range v.Provinces {
+		if p.Local || p.Entry == nil || p.Entry.Status != national.Admitted || p.Head == nil {
+			continue
+		}
+		clocks := p.Entry.ClocksOf(v.National.Policy)
+		age := int(now - p.Head.Issued)
+		if age <= (clocks.MaxHeadAge+clocks.HeadInterval)/2 {
+			return false
+		}
+		clusters[p.Entry.Signer()], stale = true, stale || age > clocks.MaxHeadAge
+	}
+	return stale && len(clusters) > 1
+}

@@ -1,0 +1,174 @@
+package overview
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/httpapi/operate"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// A member is the state of one member with what is wrong with it.
+type member struct {
+	api.Member
+	findings []finding
+}
+
+// A finding is one trouble of one member.
+type finding struct {
+	*trouble
+	level        api.Level
+	since, until trust.Time
+}
+
+func (m *member) find(t *trouble, since, until trust.Time) {
+	m.findings = append(m.findings, finding{t, t.level, since, until})
+}
+
+func examine(v *registry.View, p *registry.Province, remark operate.Remark, now trust.Time) *member {
+	m := &member{Member: api.Member{
+		Province: p.Code, Name: api.Sentence{ZH: p.Entry.NameZH, EN: p.Entry.NameEN}, Host: p.Entry.Host, Partner: p.Code.Partner(),
+		Local: p.Local, Standing: v.Standing(p.Code, now), FormatVersion: remark.FormatVersion,
+	}}
+	m.NationalList, m.Holds = v.Holds(p)
+	if p.Head != nil {
+		m.Issued, m.AgeSeconds = p.Head.Issued, max(0, int64(now-p.Head.Issued))
+	}
+	if l := p.List; l != nil {
+		m.TrustList, m.TrustListUntil, m.Anchors = l.Number, l.NextUpdate, int(l.Counting)
+		m.Authorities = count(authoritiesOf(v, p, now))
+	}
+	m.Evidence = evidenceOf(p, m.Holds, remark)
+	if p.Entry.Status != national.Admitted { // the coordinator has acted, and its data no longer arrives
+		m.Standing = registry.Standing(p.Entry.Status)
+		if t := proven[m.Evidence[0].Kind]; t != nil {
+			m.find(t, p.Entry.Since, 0)
+		}
+		return m
+	}
+	for _, e := range m.Evidence {
+		if t := proven[e.Kind]; t != nil {
+			m.find(t, e.Since, 0)
+		}
+	}
+	m.examineData(v, p, now)
+	m.examineBuild(v)
+	if m.Authorities.Silent > 0 {
+		m.find(silent, 0, 0)
+	}
+	if m.Authorities.Ending > 0 {
+		m.find(ending, 0, m.Authorities.FirstEnd)
+	}
+	return m
+}
+
+// examineData judges the age of an admitted member's own data, and the national list that it holds.
+func (m *member) examineData(v *registry.View, p *registry.Province, now trust.Time) {
+	if p.Equivocation != nil { // its later heads are not adopted
+		return
+	}
+	if v.OwnAge(p, now).Freshness == registry.Unavailable {
+		m.find(noData, 0, 0)
+	} else {
+		if int(m.AgeSeconds) > p.Entry.ClocksOf(v.National.Policy).MaxHeadAge {
+			m.find(stale, m.Issued, 0)
+		}
+		if level := renewal(p.List.Issued, p.List.NextUpdate, now); level != api.LevelOK {
+			t := listEnding
+			if now > p.List.NextUpdate {
+				t = listExpired
+			}
+			m.findings = append(m.findings, finding{t, level, 0, p.List.NextUpdate})
+		}
+	}
+	switch m.Holds {
+	case registry.HoldsOlder:
+		m.find(olderList, 0, 0)
+	case registry.HoldsNewer:
+		m.find(newerList, 0, 0)
+	default:
+	}
+}
+
+func (m *member) examineBuild(v *registry.View) {
+	switch reads := int(m.FormatVersion); {
+	case reads == 0:
+	case reads < v.National.Policy.FormatVersion:
+		m.find(unfitBuild, 0, 0)
+	case reads < cmp.Or(v.Reads, national.NewestFormat):
+		m.find(oldBuild, 0, 0)
+	}
+}
+
+// judged returns the member with the level and the word of its worst finding.
+func (m *member) judged(unreliable bool) api.Member {
+	out := m.Member
+	out.Level, out.State = api.LevelOK, say("正常", "well")
+	switch {
+	case m.Standing == registry.StandingWithdrawn:
+		out.State = say("已退出", "withdrawn")
+	case unreliable && len(m.findings) == 0:
+		out.Level, out.State = api.LevelUnknown, say("无法判断", "unknown")
+	}
+	for _, f := range m.findings {
+		if rank(f.level) > rank(out.Level) {
+			out.Level, out.State = f.level, f.word
+		}
+	}
+	return out
+}
+
+// withoutBlame keeps only the findings that signed documents prove, however old the node's data is.
+func withoutBlame(members []*member) []*member {
+	for _, m := range members {
+		m.findings = slices.DeleteFunc(m.findings, func(f finding) bool { return proven[f.kind] == nil })
+	}
+	return members
+}
+
+// exclusion returns the coordinator's decision about a member that is not admitted.
+func exclusion(e *national.Province) api.MemberEvidence {
+	out := api.MemberEvidence{Kind: string(e.Status), Since: e.Since, Text: say("协调方已暂停该成员。", "The coordinator has suspended it.")}
+	switch {
+	case e.Status == national.Withdrawn:
+		out.Text = say("该成员已永久退出。", "It is withdrawn for good.")
+	case e.InCompromisedSession():
+		out.Kind = compromised.kind
+		out.Text = say("其密钥被盗，第 %d 号声明之后的数据一律不予采信。", "Its keys were stolen, and nothing after its head %d counts.", e.Compromised.Head.Sequence)
+	}
+	if e.Reason != "" {
+		out.Text = say("%s原因：%s", "%s Reason: %s", out.Text, e.Reason)
+	}
+	return out
+}
+
+// evidenceOf returns the facts against p. If it is not admitted, that comes first.
+func evidenceOf(p *registry.Province, holds registry.Holding, remark operate.Remark) (all []api.MemberEvidence) {
+	add := func(kind string, text api.Sentence) { all = append(all, api.MemberEvidence{Kind: kind, Text: text}) }
+	if p.Entry.Status != national.Admitted {
+		all = append(all, exclusion(p.Entry))
+	}
+	if e := p.Equivocation; e != nil {
+		add(equivocation.kind, say("它签署了两份互相矛盾的声明：%s", "It signed two heads that contradict each other: %s", quote(e.Why)))
+	}
+	if holds == registry.HoldsRival {
+		ref := p.Head.NationalList
+		add(rivalList.kind, say("其声明指向另一份第 %d 号国家清单，摘要为 %s。", "Its head names another national list %d, with digest %s.", ref.Sequence, ref.Digest.Short()))
+	}
+	if p.Diverged {
+		add(diverged.kind, say("本节点保存的该成员状态日志与国家清单指定的不同。", "Its status log at this node differs from the one that the national list names."))
+	}
+	if p.Shrunk != "" {
+		add(shrunk.kind, say("其信任清单删去了原有内容：%s", "Its trust list dropped earlier content: %s", quote(p.Shrunk)))
+	}
+	if remark.LogShrunk != "" {
+		add(logShrunk.kind, say("其状态日志大幅缩减：%s", "Its status log shrank a lot: %s", quote(remark.LogShrunk)))
+	}
+	if p.List != nil && p.List.Refused > 0 { // nothing is due, because no list can remove an anchor
+		add("refused-anchors", say("其信任清单中有 %d 个信任锚未被接受。", "In its trust list, %d anchors are rejected.", p.List.Refused))
+	}
+	return all
+}

@@ -1,0 +1,22 @@
+package node
+
+import (
+	"github.com/hutong-project/hutong/node/country/drafts"
+	"github.com/hutong-project/hutong/node/feature"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// draftsFeature opens s.drafts.
+func (s *startup) draftsFeature() feature.Feature {
+	return feature.Feature{
+		Step: "opening the drafts of the national list",
+		Open: func(h *feature.Host) error {
+			return s.drafts.Open(drafts.Config{
+				Bulletins: s.bulletins, Adopt: h.Registry.AdoptNational, Log: h.Log.With("part", "drafts"),
+				InForce: func() *national.Document { return h.Source.View().National },
+			})
+		},
+		Routes: s.drafts.Routes,
+		Run:    s.drafts.Run,
+	}
+}

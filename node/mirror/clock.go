@@ -1,0 +1,152 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/standalone"
+	"github.com/hutong-project/hutong/federation/files"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+)
+
+// lateBy is the age at which a head that has just arrived puts the clock in doubt, unless an upstream's clock agrees with it. No working
+// gate is that slow, and a wrong time zone is off by more.
+const lateBy = 55 * time.Minute
+
+// A clockWatch decides whether the mirror's clock is in doubt. A node asks its cluster's voters. A mirror has the times of signed heads,
+// and the unsigned clocks of its upstreams. Neither ever sets the time of a verdict. It is safe for concurrent use.
+type clockWatch struct {
+	now      func() time.Time
+	view     func() *registry.View
+	upstream func() files.Status
+
+	cached atomic.Pointer[finding] // nil: find again; written under mu
+
+	mu      sync.Mutex
+	ahead   map[trust.Province]trust.Time // of the last head that was well signed but from the future
+	arrived time.Time                     // when the newest signed time last rose, by the system's monotonic clock
+}
+
+// A finding holds for one second of the clock.
+type finding struct {
+	at    trust.Time
+	doubt string
+}
+
+func newClockWatch(now func() time.Time, view func() *registry.View, upstream func() files.Status) *clockWatch {
+	return &clockWatch{now: now, view: view, upstream: upstream, ahead: map[trust.Province]trust.Time{}}
+}
+
+// ClockInDoubt implements verifying.Health.
+func (w *clockWatch) ClockInDoubt() bool { return w.doubt() != "" }
+
+// doubt returns why the clock is in doubt, or "".
+func (w *clockWatch) doubt() string {
+	now := w.now()
+	if f := w.cached.Load(); f != nil && f.at == trust.TimeOf(now) {
+		return f.doubt
+	}
+	status := w.upstream()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	contradiction, suspicion := w.find(now, w.view(), status)
+	f := &finding{trust.TimeOf(now), cmp.Or(contradiction, suspicion)}
+	w.cached.Store(f)
+	return f.doubt
+}
+
+// contradiction is doubt without the suspicion that old files alone raise.
+func (w *clockWatch) contradiction() string {
+	status := w.upstream()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	contradiction, _ := w.find(w.now(), w.view(), status)
+	return contradiction
+}
+
+// find weighs the evidence. The caller holds mu.
+func (w *clockWatch) find(now time.Time, v *registry.View, status files.Status) (contradiction, suspicion string) {
+	skew, maxHeadAge := time.Minute, time.Duration(0) // until a national list is adopted
+	if n := v.National; n != nil {
+		skew, maxHeadAge = time.Duration(n.Policy.Skew)*time.Second, time.Duration(n.Policy.Clocks.MaxHeadAge)*time.Second
+	}
+	wall := now.Round(0)
+	if signed := max(v.Newest, w.outvoted(trust.TimeOf(now), v, maxHeadAge)); signed.Std().Sub(wall) > skew || signed > v.Newest {
+		return fmt.Sprintf("this mirror's clock is behind: it shows %s, and provinces have signed heads at %s", trust.TimeOf(now), signed), ""
+	}
+	for _, u := range status.Upstreams {
+		// now.Sub uses the monotonic clock, so a step of this machine's clock since the contact shows as a difference.
+		switch theirs := u.Clock.Add(now.Sub(u.ClockAt)); {
+		case u.Clock.IsZero() || v.Newest.Std().Sub(theirs) > skew: // unknown, or the heads refute it
+		case theirs.Sub(wall).Abs() <= skew: // one that agrees is enough, or any upstream could stop the mirror
+			return "", ""
+		default:
+			contradiction = fmt.Sprintf("this mirror's clock shows %s, and that of its upstream %s: correct the wrong one", trust.TimeOf(now), trust.TimeOf(theirs))
+		}
+	}
+	if contradiction != "" {
+		return contradiction, ""
+	}
+	if time.Since(w.arrived) < maxHeadAge && wall.Sub(v.Newest.Std()) > max(lateBy, maxHeadAge) {
+		return "", fmt.Sprintf("this mirror's clock shows %s, and the head that has just arrived is from %s: the clock is ahead, or the files are late",
+			trust.TimeOf(now), v.Newest)
+	}
+	return "", ""
+}
+
+// outvoted returns the latest time that was refused as from the future, if more provinces have signed such a time than had a fresh head
+// when the last data came. One province with a wrong clock thus harms only itself, also once the mirror is cut off. Otherwise it returns
+// zero. The caller holds mu.
+func (w *clockWatch) outvoted(now trust.Time, v *registry.View, maxHeadAge time.Duration) (latest trust.Time) {
+	votes := 0
+	for _, code := range v.Codes() {
+		if w.ahead[code] > now {
+			votes, latest = votes+1, max(latest, w.ahead[code])
+		} else if h := v.Provinces[code].Head; h != nil && min(now, v.Newest) <= h.Issued.Add(maxHeadAge) {
+			votes--
+		}
+	}
+	if votes <= 0 {
+		return 0
+	}
+	return latest
+}
+
+// observe runs a write of an update and notes what it says about the clock. The registry verifies a head's signature before its time.
+func (w *clockWatch) observe(u registry.Update, write func() error) error {
+	before := w.view().Newest
+	err := write()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.view().Newest > before {
+		w.arrived = time.Now()
+	}
+	if r, refused := trust.AsRefusal(err); refused && r.Code == trust.FromFuture {
+		if h, err := u.ReadHead(); err == nil {
+			w.ahead[u.Province] = max(w.ahead[u.Province], h.Issued)
+		}
+	}
+	w.cached.Store(nil)
+	return err
+}
+
+// A witnessed registry shows its updates to a clockWatch.
+type witnessed struct {
+	*standalone.Registry
+	clock *clockWatch
+}
+
+// AdoptUpdate implements files.Registry.
+func (r witnessed) AdoptUpdate(ctx context.Context, u registry.Update) error {
+	return r.clock.observe(u, func() error { return r.Registry.AdoptUpdate(ctx, u) })
+}
+
+// StageLeaves implements files.Registry.
+func (r witnessed) StageLeaves(ctx context.Context, u registry.Update) error {
+	return r.clock.observe(u, func() error { return r.Registry.StageLeaves(ctx, u) })
+}

@@ -1,0 +1,100 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"syscall"
+
+	"github.com/hutong-project/hutong/consensus/standalone"
+	"github.com/hutong-project/hutong/node/access/limit"
+	"github.com/hutong-project/hutong/node/country/catalogue"
+	"github.com/hutong-project/hutong/node/country/overview"
+	"github.com/hutong-project/hutong/node/feature"
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/httpapi/route"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/server"
+	"github.com/hutong-project/hutong/node/status/feed"
+)
+
+// following returns the parts that keep the folder up to date, in the order in which they open.
+func (m *Mirror) following() []feature.Feature {
+	return []feature.Feature{
+		feature.Step("checking the signed files", m.server.CheckSignature),
+		m.server.GuardFeature(false),
+		feature.Step("opening the keys", m.openKeys),
+		m.registryFeature(),
+		m.followerFeature(),
+	}
+}
+
+// list returns all parts of a mirror in the order in which they open. A new feature is one more line before the HTTP interface.
+func (m *Mirror) list() []feature.Feature {
+	return append(m.following(),
+		feature.Step("setting up access control", m.server.OpenAccess),
+		feature.Step("listening for HTTP on api.listen", m.server.Listen),
+		feature.Step("setting up api.tls", m.server.OpenHTTPS),
+		feature.Step("setting up TLCP for HTTP, api.console and api.monitor", m.server.OpenListeners),
+		feature.Step("opening the audit log", func() error { return m.server.OpenAudit(m.auditKey, reader{m.registry, m}) }),
+		m.knownKeysFeature(),
+		m.homeFeature(),
+		m.verifyingFeature(),
+		m.afterCatchUp(m.files.Feature()),
+		m.publishFeature(),
+		feed.MirrorFeature(m.files.Admit), // its pages say no more than the files
+		statusFeature(),
+		listsFeature(),
+		catalogue.Feature(),
+		m.operateFeature(),
+		overview.Feature(overview.Config{Node: func() overview.Node { return m.operate }}),
+		m.addressesFeature(),
+		nodeOnlyFeature(),
+		m.server.HTTPFeature(m.completeHTTP),
+	)
+}
+
+// openKeys opens the only keys that a mirror can have. They protect its own files, and no list names them.
+func (m *Mirror) openKeys() (err error) {
+	if m.storage, err = server.OpenStorageKeys(m.cfg, m.server.Guard); err != nil {
+		return err
+	}
+	m.server.HideNames(m.storage)
+	if file := m.cfg.Keys.Audit; file != "" {
+		m.auditKey, err = keyfile.LoadSM2(file, m.server.Guard)
+	}
+	return err
+}
+
+// registryFeature has no Close: Mirror.Close closes the registry last.
+func (m *Mirror) registryFeature() feature.Feature {
+	f := feature.Step("opening the folder", func() (err error) {
+		m.registry, err = standalone.Open(standalone.Config{
+			Dir: m.cfg.DataDir, Pin: m.cfg.Pin(), Storage: m.storage, Cache: int64(m.cfg.Disk.CacheMiB) << 20,
+			Logger: m.server.Log.With("part", "registry"), Clock: m.server.Clock, Reads: m.cfg.Reads,
+		})
+		if errors.Is(err, syscall.EAGAIN) { // the database's lock
+			return fmt.Errorf("another mirror uses %s: %w", m.cfg.DataDir, err)
+		} else if err != nil {
+			return err
+		}
+		return m.loadCaughtUp()
+	})
+	f.Run = func(ctx context.Context) error { return m.registry.Run(ctx) }
+	return f
+}
+
+func (m *Mirror) knownKeysFeature() feature.Feature {
+	f := feature.Step("setting up the caches", func() error { return m.server.OpenKnownKeys(m.registry) })
+	f.Run = func(ctx context.Context) error { return m.server.Known.Run(ctx) }
+	return f
+}
+
+func (m *Mirror) completeHTTP(common *route.Config, c *httpapi.Config) {
+	r := reader{m.registry, m}
+	common.Reader, common.Consistency, common.SubjectKeys = r, r, m.home
+	c.Connections = max(limit.Memory(4096*connectionMemory, 4)/connectionMemory, 64)
+}
+
+// connectionMemory is about what an open HTTPS connection takes, in bytes.
+const connectionMemory = 48 << 10

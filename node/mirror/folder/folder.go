@@ -1,0 +1,96 @@
+// Package folder verifies credentials without a node, from the folder that `hutong mirror` keeps.
+//
+// The mirror has verified the data, so opening it is fast, and the caller must trust whoever can write to the folder. The verdicts are
+// those of the mirror. The package writes nothing and uses no network.
+//
+// It is part of the public API (docs/integrate/go.md).
+package folder
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/standalone"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// Config configures Open. Its zero value is usable.
+type Config struct {
+	Pin         trust.Digest         // the national list from which the mirror must have started; zero accepts any
+	SubjectKeys registry.SubjectKeys // for credentials that have only an identifier; may be nil
+}
+
+// A Registry is a snapshot of a mirror's data. It is safe for concurrent use.
+type Registry struct {
+	db      *standalone.Registry
+	reading *state.Reading
+	keys    registry.SubjectKeys
+}
+
+// Open takes a snapshot of the folder that a mirror has as --dir, also while that mirror runs. It fails if the mirror has no data yet.
+// The caller must call Close.
+func Open(dir string, cfg Config) (*Registry, error) {
+	if info, err := os.Stat(dir); err != nil {
+		return nil, err
+	} else if !info.IsDir() {
+		return nil, fmt.Errorf("%s is a file, want the folder of a mirror; make one with `hutong mirror --once --upstream URL --national DIGEST --dir DIR`", dir)
+	}
+	db, err := standalone.Read(dir, standalone.Config{Pin: cfg.Pin})
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, noMirror(dir)
+	} else if err != nil {
+		return nil, err
+	}
+	r := &Registry{db: db, reading: db.Reading(), keys: cfg.SubjectKeys}
+	if r.View().National == nil {
+		return nil, errors.Join(fmt.Errorf("the mirror in %s has no data yet; check its upstream and its national digest", dir), r.Close())
+	}
+	return r, nil
+}
+
+// noMirror says what to do with a directory that has no registry.
+func noMirror(dir string) error {
+	if bases, _ := fs.Glob(os.DirFS(filepath.Clean(dir)), "*.base"); len(bases) > 0 { // the pattern is well-formed
+		return fmt.Errorf("%s has unverified bases and deltas; read them into a folder with `hutong mirror --once --upstream %s --national DIGEST --dir DIR`", dir, dir)
+	}
+	return fmt.Errorf("%s is not the folder of a mirror; make one with `hutong mirror --once --upstream URL --national DIGEST --dir DIR`", dir)
+}
+
+// Judge returns the verdict on a credential, given as text or file content. Unreadable input also gets a verdict. If q.Now is zero, it is
+// the present. q.Credential is ignored, and q.SubjectKeys is replaced by those of the Config.
+func (r *Registry) Judge(credential string, q verdict.Input) *verdict.Verdict {
+	q.Now, q.SubjectKeys = cmp.Or(q.Now, trust.TimeOf(time.Now())), r.keys
+	read, err := formats.ReadAs(credential, q.As, q.Budget)
+	if err != nil {
+		return verdict.Unreadable(r.View(), err, q)
+	}
+	return verdict.Judge(r.View(), r.reading, read, q)
+}
+
+// View returns the lists and heads of the snapshot. The caller must not modify them.
+func (r *Registry) View() *registry.View { return r.reading.View }
+
+// Status returns the status logs of the snapshot.
+func (r *Registry) Status() registry.StatusReader { return r.reading }
+
+// Signed returns when the oldest and the newest of the provinces' heads were signed. Both are zero if there is none.
+func (r *Registry) Signed() (oldest, newest trust.Time) {
+	for _, p := range r.View().Provinces {
+		if p.Head != nil {
+			oldest, newest = min(cmp.Or(oldest, p.Head.Issued), p.Head.Issued), max(newest, p.Head.Issued)
+		}
+	}
+	return oldest, newest
+}
+
+// Close releases the snapshot. It is idempotent.
+func (r *Registry) Close() error { return errors.Join(r.reading.Close(), r.db.Close()) }

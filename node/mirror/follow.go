@@ -1,0 +1,181 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/hutong-project/hutong/federation/files"
+	"github.com/hutong-project/hutong/node/channel/connect"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/config/atomicfile"
+	"github.com/hutong-project/hutong/node/feature"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+)
+
+// caughtUpFile marks a folder that has had all data at some time. Without it, a mirror that was stopped during its first catch-up would
+// be ready with a part of the provinces.
+const caughtUpFile = "caught-up"
+
+const (
+	// progressEvery is the interval between the log's lines about the first catch-up.
+	progressEvery = 5 * time.Second
+	// lastProvincesWithin is how long the first catch-up waits for provinces that have failed. One must not keep the others out of service.
+	lastProvincesWithin = 30 * time.Second
+)
+
+func (m *Mirror) followerFeature() feature.Feature {
+	f := feature.Step("setting up mirror.upstreams", m.openFollower)
+	f.Run = func(ctx context.Context) error {
+		loops := []func(context.Context) error{m.follower.Run, m.watchCatchUp, m.watchClock}
+		for _, dir := range m.dirs {
+			loops = append(loops, func(ctx context.Context) error { return dir.Tidy(ctx, m.server.Log) })
+		}
+		return feature.Together(ctx, loops...)
+	}
+	return f
+}
+
+func (m *Mirror) openFollower() error {
+	sources, err := m.sources()
+	if err != nil {
+		return err
+	}
+	m.clock = newClockWatch(m.server.Clock, m.registry.View, func() files.Status { return m.follower.Status() })
+	m.follower, err = files.NewFollower(files.FollowerConfig{
+		Sources: sources, Registry: witnessed{m.registry, m.clock}, Pin: m.cfg.Pin(), Clock: m.server.Clock, Logger: m.server.Log.With("part", "follower"),
+	})
+	return err
+}
+
+func (m *Mirror) sources() (all []files.Source, err error) {
+	for _, upstream := range m.cfg.Mirror.Upstreams {
+		if !config.IsAddress(upstream) {
+			dir := files.Dir(upstream)
+			all, m.dirs = append(all, dir), append(m.dirs, dir)
+			continue
+		}
+		client, err := m.client(upstream)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", upstream, err)
+		}
+		token, err := m.token(m.cfg.Mirror.TokenFileFor(upstream))
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, files.HTTP(upstream, client, token))
+	}
+	return all, nil
+}
+
+// token returns the access token in a file, or "" without a file.
+func (m *Mirror) token(file string) (string, error) {
+	if file == "" {
+		return "", nil
+	}
+	token, err := keyfile.LoadSecret(file, m.server.Guard)
+	return strings.TrimSpace(string(token)), err
+}
+
+// client returns a client for an address, with the settings mirror.ca and mirror.tlcpCertificate.
+func (m *Mirror) client(address string) (*http.Client, error) {
+	c := connect.Config{
+		CAFile: m.cfg.Mirror.CA, Certificate: m.cfg.Mirror.TLCPCertificate, Verifier: m.cfg.Source.Signed,
+		Guard: func() (keyfile.Guard, error) { return m.server.Guard, nil },
+	}
+	if network := m.server.Network; network != nil {
+		c.Dial = func(ctx context.Context, _, address string) (net.Conn, error) { return network.Dial(ctx, address) }
+	}
+	transport, err := connect.Transport(address, c)
+	if err != nil {
+		return nil, err
+	}
+	client := &http.Client{Transport: transport}
+	m.clients = append(m.clients, client)
+	return client, nil
+}
+
+// loadCaughtUp reads the mark. It removes one that has outlived the registry.
+func (m *Mirror) loadCaughtUp() error {
+	mark := filepath.Join(m.cfg.DataDir, caughtUpFile)
+	_, err := os.Stat(mark)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	case m.registry.View().National == nil:
+		return os.Remove(mark)
+	}
+	m.caughtUp.Store(true)
+	return nil
+}
+
+func (m *Mirror) markCaughtUp() error {
+	if m.caughtUp.Swap(true) {
+		return nil
+	}
+	return atomicfile.Replace(filepath.Join(m.cfg.DataDir, caughtUpFile), nil, func(string) error { return nil })
+}
+
+// watchCatchUp waits for the first catch-up and reports its progress. It returns nil when ctx ends.
+func (m *Mirror) watchCatchUp(ctx context.Context) error {
+	log, reported, busy := m.server.Log, time.Now(), time.Now()
+	for !m.caughtUp.Load() && pause(ctx, 20*time.Millisecond) {
+		status := m.follower.Status()
+		if !status.Loaded || len(status.Progress) > 0 {
+			busy = time.Now()
+		}
+		if !m.registry.View().Newest.IsZero() && (!status.Synced.IsZero() || time.Since(busy) > lastProvincesWithin) {
+			if err := m.markCaughtUp(); err != nil {
+				log.Warn("marking the folder as complete: after a restart the mirror needs an upstream to become ready", "error", err)
+			}
+			log.Info("the mirror has its first data and gives verdicts", "upstream", status.Source)
+		} else if time.Since(reported) >= progressEvery {
+			reported = time.Now()
+			logProgress(log, status)
+		}
+	}
+	<-ctx.Done()
+	return nil
+}
+
+// watchClock logs when a doubt about the clock begins and ends. It returns nil when ctx ends.
+func (m *Mirror) watchClock(ctx context.Context) error {
+	for before := ""; pause(ctx, time.Second); {
+		doubt := m.Clock()
+		if doubt != "" && before == "" {
+			m.server.Log.Error("the clock is in doubt, so verdicts are indeterminate", "error", doubt)
+		} else if doubt == "" && before != "" {
+			m.server.Log.Info("the clock is no longer in doubt")
+		}
+		before = doubt
+	}
+	return nil
+}
+
+// pause waits for d. It returns false if ctx ends first.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
+
+func logProgress(log *slog.Logger, status files.Status) {
+	var have, of uint64
+	for _, p := range status.Progress {
+		have, of = have+p.Have, of+p.Of
+	}
+	log.Info("the mirror is fetching its first data and is not ready", "upstream", status.Source, "leaves", have, "of", of, "error", status.Error)
+}

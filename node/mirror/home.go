@@ -1,0 +1,79 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/feature"
+	"github.com/hutong-project/hutong/node/httpapi/route"
+	"github.com/hutong-project/hutong/node/mirror/home"
+	"github.com/hutong-project/hutong/node/services/records"
+)
+
+// homeFeature opens before the verifier, which needs its subject keys, its records and its relay.
+func (m *Mirror) homeFeature() feature.Feature {
+	var keeper *records.Keeper
+	return feature.Feature{
+		Step: "setting up mirror.home",
+		Open: func(h *feature.Host) error {
+			c, err := m.homeConfig()
+			if err != nil {
+				return err
+			}
+			if keeper = m.openRecords(c); keeper != nil {
+				c.Records, m.verifying.Records = keeper, keeper
+				h.Metrics.MustRegister(keeper)
+			}
+			m.home = home.New(c)
+			m.verifying.Relay = m.home
+			return nil
+		},
+		Routes: func(shared *route.Shared) []route.Route { return m.home.Routes(shared) },
+		Run:    func(ctx context.Context) error { return m.home.Run(ctx) },
+		Close: func() error {
+			if keeper == nil {
+				return nil
+			}
+			return keeper.Close()
+		},
+	}
+}
+
+// homeConfig reads the files that the link needs. The result lacks Records.
+func (m *Mirror) homeConfig() (c home.Config, err error) {
+	c = home.Config{
+		Dir: m.cfg.DataDir, Guard: m.server.Guard, Registry: m.registry, Every: time.Duration(m.cfg.Mirror.ReportEvery), Logger: m.server.Log.With("part", "home"),
+	}
+	for _, address := range m.cfg.Mirror.Home {
+		client, err := m.client(address)
+		if err != nil {
+			return c, fmt.Errorf("%s: %w", address, err)
+		}
+		c.Nodes = append(c.Nodes, home.Node{Address: strings.TrimRight(address, "/"), Transport: client.Transport})
+	}
+	file := m.cfg.Mirror.TokenFile
+	if c.Token, err = m.token(file); err == nil && file != "" && (!strings.HasPrefix(c.Token, access.TokenPrefix) || strings.ContainsAny(c.Token, " \r\n")) {
+		err = fmt.Errorf("%s does not hold an access token", file)
+	}
+	return c, err
+}
+
+// openRecords returns nil if the mirror keeps no records of use. Without a token it could not deliver them.
+func (m *Mirror) openRecords(link home.Config) *records.Keeper {
+	dir, log := filepath.Join(m.cfg.DataDir, "records"), m.server.Log.With("part", "records")
+	if m.cfg.Records.Off {
+		records.Remove(store.Disk, dir, log)
+	}
+	if m.cfg.Records.Off || link.Token == "" {
+		return nil
+	}
+	return records.Open(records.Config{
+		Dir: dir, Keep: time.Duration(m.cfg.Records.Keep), MaxBytes: m.cfg.Records.Bytes(), SendEvery: link.Every,
+		Registry: m.registry, Logger: log, Clock: m.server.Clock, FS: store.Disk, Keys: m.storage,
+	})
+}

@@ -1,0 +1,40 @@
+package home
+
+import (
+	"context"
+
+	"github.com/hutong-project/hutong/node/status/subjectkeys"
+)
+
+// A keyGrant runs the keeper of subject keys while the operator allows them. Link.Run owns it.
+type keyGrant struct {
+	link   *Link
+	keeper *subjectkeys.Keeper
+	cancel func() // ends the keeper's Run and waits for it; nil unless it runs
+}
+
+// set starts fetching keys, or stops it and deletes them.
+func (g *keyGrant) set(ctx context.Context, granted bool) {
+	if !granted {
+		g.stop()
+		g.keeper.Drop()
+		return
+	}
+	if g.cancel != nil {
+		return
+	}
+	if guard := g.link.cfg.Guard; len(guard.Passphrase) == 0 && guard.Holder == nil {
+		g.link.cfg.Logger.Warn("without a passphrase the subject keys stay in memory, and a restart needs a home node")
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	ended := make(chan error)
+	go func() { ended <- g.keeper.Run(ctx, courier{g.link}) }()
+	g.cancel = func() { cancel(); <-ended }
+}
+
+func (g *keyGrant) stop() {
+	if g.cancel != nil {
+		g.cancel()
+		g.cancel = nil
+	}
+}

@@ -1,0 +1,166 @@
+// Package home is a mirror's link to the nodes of its province. Package mirrors is the node's side.
+//
+// It passes on questions and live codes with the office's own credential, and keeps nothing of them. Under the mirror's token it
+// delivers records of use, reports the mirror's heads, and fetches subject keys if the operator chose so. It never talks to an upstream,
+// and no verdict waits for a node. See docs/operate/mirror.md and docs/decisions/0112.
+package home
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/feature"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/services/mirrors"
+	"github.com/hutong-project/hutong/node/services/records"
+	"github.com/hutong-project/hutong/node/status/subjectkeys"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// Config configures a Link.
+type Config struct {
+	Nodes    []Node // may be empty
+	Token    string // the mirror's own; without it the link only passes requests on
+	Dir      string // the mirror's folder
+	Guard    keyfile.Guard
+	Records  *records.Keeper // with an empty Own; nil if the mirror keeps none
+	Registry subjectkeys.Registry
+	Every    time.Duration // interval between reports
+	Logger   *slog.Logger
+}
+
+// A Link connects a mirror to its home nodes. It is safe for concurrent use.
+type Link struct {
+	cfg   Config
+	nodes nodes
+	// keys opens the stored subject keys. Each takes a key derivation, so only a verdict that needs one waits for them.
+	keys    func() (*subjectkeys.Keeper, error)
+	trouble atomic.Pointer[string] // why the last report failed; nil if it did not
+}
+
+// New returns a Link. Mirrors spread over the nodes, because each starts with one at random.
+func New(cfg Config) *Link {
+	l := &Link{cfg: cfg}
+	l.nodes.all = cfg.Nodes
+	l.nodes.first.Store(rand.Int32N(int32(max(len(cfg.Nodes), 1))))
+	l.keys = sync.OnceValues(func() (*subjectkeys.Keeper, error) {
+		return subjectkeys.Open(subjectkeys.Config{Dir: filepath.Join(cfg.Dir, subjectkeys.Folder), Guard: cfg.Guard, Registry: cfg.Registry, Logger: cfg.Logger})
+	})
+	return l
+}
+
+// SubjectKey implements registry.SubjectKeys.
+func (l *Link) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
+	keeper, err := l.keys()
+	if err != nil { // Run returns it
+		return nil
+	}
+	return keeper.SubjectKey(digest)
+}
+
+// Run delivers records, reports and keeps the subject keys until ctx ends.
+func (l *Link) Run(ctx context.Context) error {
+	if l.cfg.Records == nil {
+		return l.keepInTouch(ctx)
+	}
+	return feature.Together(ctx, l.keepInTouch, func(ctx context.Context) error { return l.cfg.Records.Run(ctx, courier{l}) })
+}
+
+// keepInTouch reports and follows the answers. A mirror without a token cannot learn that the operator has taken the keys back, so it
+// deletes them.
+func (l *Link) keepInTouch(ctx context.Context) error {
+	keeper, err := l.keys()
+	if err != nil {
+		return err
+	}
+	if l.cfg.Token == "" {
+		keeper.Drop()
+		<-ctx.Done()
+		return nil
+	}
+	keys := keyGrant{link: l, keeper: keeper}
+	defer keys.stop()
+	for {
+		grant, err := l.report(ctx)
+		if err == nil || errors.Is(err, errNotAdmitted) { // a mirror that is only cut off keeps its keys
+			keys.set(ctx, grant.SubjectKeys)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(l.cfg.Every):
+		}
+	}
+}
+
+func (l *Link) report(ctx context.Context) (grant api.MirrorGrant, err error) {
+	r := api.MirrorReport{Heads: mirrors.Heads(l.cfg.Registry.View())}
+	if l.cfg.Records != nil {
+		r.WaitingSeconds, r.RecordsLost = l.cfg.Records.Backlog()
+	}
+	switch err = l.callJSON(ctx, mirrors.ReportPath, r, &grant); {
+	case ctx.Err() != nil:
+	case err == nil && l.trouble.Swap(nil) != nil:
+		l.cfg.Logger.Info("a home node answers again")
+	case err != nil && l.trouble.Swap(new(warning(err))) == nil:
+		l.cfg.Logger.Warn("no home node takes the mirror's report", "error", err)
+	}
+	return grant, err
+}
+
+func warning(err error) string {
+	if errors.Is(err, errNotAdmitted) {
+		return "the home nodes do not know this mirror's token: records of use wait, and subject keys are deleted"
+	}
+	return "no home node answers: questions and live codes fail, and records of use wait"
+}
+
+// Warnings describes trouble with the link, for the mirror's operator.
+func (l *Link) Warnings() []string {
+	if text := l.trouble.Load(); text != nil {
+		return []string{*text}
+	}
+	return nil
+}
+
+// A courier takes the place of the federation for the mirror's records and keys.
+type courier struct{ link *Link }
+
+// SendUses implements records.Provinces. The node finds the province in each record.
+func (c courier) SendUses(ctx context.Context, _ trust.Province, uses []wire.Use) (int, error) {
+	var frame bytes.Buffer
+	if err := wire.Write(&frame, &wire.UseRequest{Uses: uses}); err != nil {
+		return 0, err
+	}
+	answer, err := c.link.call(ctx, mirrors.UsesPath, mirrors.BytesType, frame.Bytes())
+	if err != nil {
+		return 0, err
+	}
+	var out api.KeptUses
+	if err := strictjson.Unmarshal(answer, &out); err != nil || out.Kept < 0 || out.Kept > len(uses) {
+		return 0, cmp.Or(err, fmt.Errorf("%d of %d records kept", out.Kept, len(uses)))
+	}
+	return out.Kept, nil
+}
+
+// SubjectKey implements subjectkeys.Source. The keeper checks the key against the digest from the trust list.
+func (c courier) SubjectKey(ctx context.Context, _ trust.Province, digest trust.Digest) (*statuslog.SubjectKey, error) {
+	raw, err := c.link.call(ctx, mirrors.KeyPath+digest.String(), "", nil)
+	if err != nil {
+		return nil, err
+	}
+	return statuslog.ReadSubjectKey(raw)
+}

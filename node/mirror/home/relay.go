@@ -1,0 +1,206 @@
+package home
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/httpapi/route"
+	"github.com/hutong-project/hutong/node/httpapi/verifying"
+	"github.com/hutong-project/hutong/node/services/objections"
+	"github.com/hutong-project/hutong/node/services/questions"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+)
+
+const (
+	// relayWithin leaves time to answer the client within route.WriteTimeout.
+	relayWithin = route.WriteTimeout - 3*time.Second
+	// maxAnswer bounds a relayed answer, in bytes. It passes through without being held.
+	maxAnswer = 64 << 20
+)
+
+var (
+	errNoHome      = route.NewProblem(http.StatusMisdirectedRequest, api.NodeOnly, "This mirror has no home node; ask a node of the province", "")
+	errCertificate = route.NewProblem(http.StatusMisdirectedRequest, api.NodeOnly, "A TLCP client certificate does not pass a mirror; sign the request, or ask a node", "")
+	errSecondHop   = route.NewProblem(http.StatusMisdirectedRequest, api.NodeOnly, "The home of a mirror must be a node, but this one is another mirror", "")
+	errReceipt     = route.NewProblem(http.StatusMisdirectedRequest, api.NodeOnly, "A mirror signs no receipts; ask a node of the province", "")
+	errUnreachable = route.Unavailable(api.HomeUnreachable, "This mirror cannot reach a node of its province; nothing was sent")
+	errUnanswered  = route.NewProblem(http.StatusGatewayTimeout, api.HomeUnanswered, "The node of the province did not answer; the request may have taken effect", "")
+)
+
+// Only these headers pass. None of them says anything about the mirror.
+var (
+	requestHeaders = []string{
+		"Authorization", api.InputHeader, api.SignatureHeader, api.DigestHeader, api.SessionHeader, api.IdempotencyKey,
+		"Content-Type", "Accept-Language", "Sec-Fetch-Site",
+	}
+	responseHeaders = []string{"Content-Type", "Content-Length", "Content-Language", "Retry-After", "Www-Authenticate"}
+)
+
+// Routes returns the routes that a mirror passes on: questions, objections, and the sessions with which the console sends them. Single
+// sign-on is left out, because the identity provider returns the browser to a node.
+func (l *Link) Routes(shared *route.Shared) []route.Route {
+	routes := slices.Concat(questions.Routes(shared, nil, nil), objections.Routes(shared, nil))
+	for _, rt := range verifying.New(shared, verifying.Config{}).Routes() {
+		if rt.Pattern == receipt {
+			routes = append(routes, rt)
+		}
+	}
+	for i := range routes {
+		routes[i].Policy = claimsCredential
+	}
+	for _, rt := range httpapi.Routes() { // their policies check the browser's connection, which only the mirror sees
+		if strings.Contains(rt.Pattern, "/v1/session") && !strings.Contains(rt.Pattern, "/oidc") {
+			routes = append(routes, rt)
+		}
+	}
+	for i := range routes {
+		rt := &routes[i]
+		rt.Off, rt.Note, rt.Audit = false, nil, route.AuditLookup
+		switch rt.Pattern {
+		case "GET /v1/session":
+			rt.Handle = l.session
+		case receipt:
+			rt.Policy, rt.Handle = officesOnly, l.passing(shared.VerifyBodies, verifying.MaxFile+verifying.MaxFormFrame)
+		default:
+			rt.Handle = l.passing(shared.TokenBodies, route.MaxSmallBody)
+		}
+	}
+	return routes
+}
+
+// receipt is the route on which the check page sends a live code. A mirror signs nothing, so it passes on an office's request whatever
+// that holds.
+const receipt = "POST /v1/verify/receipt"
+
+func officesOnly(c *route.Call) error {
+	if !api.HasCredential(c.R) {
+		return errReceipt
+	}
+	return nil
+}
+
+// passing returns a handler that passes on a request whose body has at most limit bytes.
+func (l *Link) passing(quota *route.BodyQuota, limit int64) func(*route.Call) error {
+	return func(c *route.Call) error {
+		body, err := c.ReadBody(quota, limit)
+		if err != nil {
+			return err
+		}
+		return l.Pass(c, body)
+	}
+}
+
+// claimsCredential keeps anonymous calls from using up the mirror's rate limit at the node. Only the node can check the credential.
+func claimsCredential(c *route.Call) error {
+	if !api.HasCredential(c.R) {
+		return access.ErrUnknownToken
+	}
+	return nil
+}
+
+// Pass implements verifying.Relay.
+func (l *Link) Pass(c *route.Call, body []byte) error {
+	return l.relay(c, body, func(resp *http.Response) error {
+		for _, name := range responseHeaders {
+			if values := resp.Header.Values(name); values != nil {
+				c.W.Header()[name] = values
+			}
+		}
+		for _, cookie := range resp.Cookies() {
+			cookie.Secure = cookie.Secure || access.HTTPS(c.R) // a node on the same machine may see plain HTTP
+			http.SetCookie(c.W, cookie)
+		}
+		c.W.Header().Set("Cache-Control", "no-store")
+		c.W.WriteHeader(resp.StatusCode)
+		_, _ = io.Copy(c.W, io.LimitReader(resp.Body, maxAnswer)) // the client notices an answer that is cut off
+		return nil
+	})
+}
+
+// relay sends the request of c to a node and calls use with the response. It tries another node only if nothing has been sent, or for a GET.
+func (l *Link) relay(c *route.Call, body []byte, use func(*http.Response) error) error {
+	c.Trail.Routine() // the node's audit log has the call
+	switch {
+	case len(l.nodes.all) == 0:
+		return errNoHome
+	case c.R.Header.Get(api.LoginHeader) != "":
+		return errCertificate
+	case c.R.Header.Get(access.RelayHeader) != "": // it would hide the client from the node's address filter, and could loop
+		return errSecondHop
+	}
+	ctx, cancel := context.WithTimeout(c.R.Context(), relayWithin)
+	defer cancel()
+	r, failure := request{c.R.Method, c.R.URL.RequestURI(), relayedHeader(c.R), body}, errUnreachable
+	for node := range l.nodes.inTurn {
+		if failure == errUnanswered { // the loop has come this far, so the next request prefers this node
+			break
+		}
+		resp, err := node.send(ctx, r)
+		if err == nil {
+			defer resp.Body.Close()
+			return use(resp)
+		}
+		if !errors.Is(err, errUnsent) && r.method != http.MethodGet {
+			failure = errUnanswered
+		}
+		if c.R.Context().Err() != nil { // the client has gone, which says nothing about the node
+			break
+		}
+	}
+	return failure
+}
+
+// relayedHeader returns the header for the node. It names the client, so that the node's address filter applies to the client as well.
+func relayedHeader(r *http.Request) http.Header {
+	client, _, _ := net.SplitHostPort(r.RemoteAddr) // the gate has admitted it
+	h := http.Header{access.RelayHeader: {client}, "X-Forwarded-For": {client}}
+	for _, name := range requestHeaders {
+		if values := r.Header.Values(name); values != nil {
+			h[name] = values
+		}
+	}
+	if cookies := sessionCookies(r); cookies != "" {
+		h.Set("Cookie", cookies)
+	}
+	return h
+}
+
+// sessionCookies returns the value of a Cookie header with only the console's sessions. Like a node, a mirror ignores them on an insecure
+// connection.
+func sessionCookies(r *http.Request) string {
+	var kept []string
+	for _, c := range r.Cookies() {
+		if strings.HasPrefix(strings.TrimPrefix(c.Name, "__Host-"), "hutong-session-") && access.SecureContext(r) {
+			kept = append(kept, c.String())
+		}
+	}
+	return strings.Join(kept, "; ")
+}
+
+// session says who is signed in. The node knows the user, and only the mirror knows the ways of signing in here. Without a cookie it asks
+// nobody, so the check page opens as fast when the link is down.
+func (l *Link) session(c *route.Call) error {
+	var atNode api.SessionState
+	if sessionCookies(c.R) != "" && len(l.nodes.all) > 0 {
+		err := l.relay(c, nil, func(resp *http.Response) error {
+			body, err := io.ReadAll(io.LimitReader(resp.Body, maxOwnAnswer))
+			if err != nil || resp.StatusCode != http.StatusOK || strictjson.Unmarshal(body, &atNode) != nil {
+				return errUnreachable
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return c.WritePrivateJSON(api.SessionState{Secure: access.SecureContext(c.R), User: atNode.User})
+}

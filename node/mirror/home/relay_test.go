@@ -1,0 +1,155 @@
+package home
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/httpapi/route"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+const (
+	question    = `{"purpose":"居住证"}`
+	mirrorToken = "ht_mirror"
+)
+
+// A fakeNode counts its requests.
+type fakeNode struct {
+	*httptest.Server
+	calls atomic.Int32
+}
+
+func startNode(t *testing.T, handle http.HandlerFunc) *fakeNode {
+	n := new(fakeNode)
+	n.Server = httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		n.calls.Add(1)
+		handle(w, r)
+	}))
+	t.Cleanup(n.Close)
+	return n
+}
+
+func answering(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "{}") }
+
+func hangingUp(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
+
+// front serves the routes of a link that tries the nodes in order. The test fails if the mirror logs anything.
+func front(t *testing.T, nodes ...*fakeNode) http.Handler {
+	var log bytes.Buffer
+	t.Cleanup(func() {
+		if log.Len() > 0 {
+			t.Errorf("the mirror logged %s", &log)
+		}
+	})
+	cfg := Config{Token: mirrorToken, Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))}
+	for _, n := range nodes {
+		cfg.Nodes = append(cfg.Nodes, Node{n.URL, n.Client().Transport})
+	}
+	l := New(cfg)
+	l.nodes.first.Store(0)
+	shared := route.NewShared(route.Config{Gate: trusttest.Must(access.NewGate([]string{"0.0.0.0/0"}, 0, 0)), Clock: time.Now})
+	return httpapi.New(httpapi.Config{Shared: shared, Routes: l.Routes(shared), Tokens: trusttest.Must(access.OpenTokens("")), Logger: cfg.Logger})
+}
+
+// send makes a request from 192.0.2.1. header has names and values in turn.
+func send(h http.Handler, method, url string, header ...string) *httptest.ResponseRecorder {
+	r, w := httptest.NewRequest(method, url, nil), httptest.NewRecorder()
+	if method == http.MethodPost {
+		r = httptest.NewRequest(method, url, strings.NewReader(question))
+	}
+	for i := 0; i < len(header); i += 2 {
+		r.Header.Set(header[i], header[i+1])
+	}
+	h.ServeHTTP(w, r)
+	return w
+}
+
+func ask(h http.Handler) *httptest.ResponseRecorder {
+	return send(h, http.MethodPost, "https://mirror/v1/questions", "Authorization", "Bearer ht_office")
+}
+
+func want(t *testing.T, what string, w *httptest.ResponseRecorder, status int, text string) {
+	t.Helper()
+	if w.Code != status || !strings.Contains(w.Body.String(), text) {
+		t.Errorf("%s = %d %s, want %d with %s", what, w.Code, w.Body, status, text)
+	}
+}
+
+func TestRelayCarriesOnlyTheOfficesCredential(t *testing.T) {
+	node := startNode(t, func(w http.ResponseWriter, r *http.Request) {
+		for name, value := range map[string]string{
+			"Authorization": "", api.SessionHeader: "user", "Cookie": "__Host-hutong-session-320000=ticket",
+			"X-Forwarded-For": "192.0.2.1", access.RelayHeader: "192.0.2.1", "X-Forwarded-Proto": "",
+		} {
+			if got := strings.Join(r.Header.Values(name), ","); got != value {
+				t.Errorf("the node got %s: %q, want %q", name, got, value)
+			}
+		}
+		w.WriteHeader(http.StatusForbidden)
+		_, _ = io.Copy(w, r.Body)
+	})
+	w := send(front(t, node), http.MethodPost, "https://mirror/v1/questions", api.SessionHeader, "user", "Cookie", "other=1; __Host-hutong-session-320000=ticket",
+		"X-Forwarded-For", "127.0.0.1", "X-Forwarded-Proto", "https")
+	want(t, "the node's answer", w, http.StatusForbidden, question)
+}
+
+func TestRelayKeepsASessionOffPlainHTTP(t *testing.T) {
+	const cookie = "hutong-session-320000=; Path=/; Max-Age=0; HttpOnly; %sSameSite=Strict"
+	h := front(t, startNode(t, func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Set-Cookie", fmt.Sprintf(cookie, "")) }))
+	for mirror, added := range map[string]string{"https://mirror": "Secure; ", "http://localhost": ""} {
+		if got := send(h, "POST", mirror+"/v1/session/end").Header().Get("Set-Cookie"); got != fmt.Sprintf(cookie, added) {
+			t.Errorf("%s sets the cookie %q, want %q", mirror, got, fmt.Sprintf(cookie, added))
+		}
+	}
+}
+
+func TestWhatNeverReachesANode(t *testing.T) {
+	node := startNode(t, answering)
+	h, token := front(t, node), []string{"Authorization", "Bearer ht_office"}
+	want(t, "no credential", send(h, "POST", "https://mirror/v1/questions"), 401, "unauthorized")
+	want(t, "an anonymous receipt", send(h, "POST", "https://mirror/v1/verify/receipt"), 421, api.NodeOnly)
+	want(t, "a TLCP certificate", send(h, "POST", "https://mirror/v1/questions", api.LoginHeader, "tlcp"), 421, api.NodeOnly)
+	want(t, "a sign-in in clear", send(h, "POST", "http://mirror/v1/session", token...), 403, "insecure")
+	want(t, "a sign-in from another site", send(h, "POST", "https://mirror/v1/session", "Sec-Fetch-Site", "cross-site"), 403, "cross-origin")
+	want(t, "another mirror's question", send(h, "POST", "https://mirror/v1/questions", append(token, access.RelayHeader, "10.0.0.1")...), 421, api.NodeOnly)
+	want(t, "a write", send(h, "POST", "https://mirror/v1/status-batches", token...), 404, "not-found")
+	want(t, "no session", send(h, "GET", "https://mirror/v1/session"), 200, `"secure":true`)
+	want(t, "no home", ask(front(t)), 421, api.NodeOnly)
+	if n := node.calls.Load(); n != 0 {
+		t.Errorf("the node got %d requests, want none", n)
+	}
+}
+
+func TestFailoverRepeatsNoQuestion(t *testing.T) {
+	down, mute, well := startNode(t, answering), startNode(t, hangingUp), startNode(t, answering)
+	down.Close()
+	want(t, "all down", ask(front(t, down)), 503, api.HomeUnreachable)
+	want(t, "one down", ask(front(t, down, well)), 200, "{}")
+
+	h := front(t, mute, well)
+	want(t, "no answer", ask(h), 504, api.HomeUnanswered)
+	if m, w := mute.calls.Load(), well.calls.Load(); m != 1 || w != 1 {
+		t.Errorf("the nodes got %d and %d requests, want 1 and only the earlier one", m, w)
+	}
+	want(t, "the next question", ask(h), 200, "{}")
+	want(t, "a GET", send(front(t, mute, well), "GET", "https://mirror/v1/session/challenge"), 200, "{}")
+}
+
+func TestRelayFollowsNoRedirect(t *testing.T) {
+	stranger := startNode(t, answering)
+	w := ask(front(t, startNode(t, http.RedirectHandler(stranger.URL, http.StatusTemporaryRedirect).ServeHTTP)))
+	if stranger.calls.Load() != 0 || w.Header().Get("Location") != "" {
+		t.Errorf("the redirect was followed or passed on: %v", w.Header())
+	}
+}

@@ -1,0 +1,43 @@
+package mirror
+
+import (
+	"context"
+	"time"
+
+	"github.com/hutong-project/hutong/federation/files"
+	"github.com/hutong-project/hutong/node/feature"
+	"github.com/hutong-project/hutong/node/status/publish"
+)
+
+// publishFeature keeps mirror.publish filled (docs/operate/gate.md).
+func (m *Mirror) publishFeature() feature.Feature {
+	if m.cfg.Mirror.Publish == "" {
+		return feature.Feature{}
+	}
+	return feature.Feature{Run: func(ctx context.Context) error {
+		for !m.caughtUp.Load() { // a follower would take a part of the data for all
+			select {
+			case <-ctx.Done():
+				return nil
+			case <-time.After(100 * time.Millisecond):
+			}
+		}
+		return m.publish(ctx, (*files.Writer).Run)
+	}}
+}
+
+// publishOnce brings mirror.publish up to date, if the folder has ever had all data.
+func (m *Mirror) publishOnce(ctx context.Context) error {
+	if m.cfg.Mirror.Publish == "" || !m.caughtUp.Load() {
+		return nil
+	}
+	return m.publish(ctx, (*files.Writer).Once)
+}
+
+// publish calls write with a writer of mirror.publish.
+func (m *Mirror) publish(ctx context.Context, write func(*files.Writer, context.Context) error) error {
+	log := m.server.Log.With("part", "directory")
+	publisher := files.NewPublisher(files.PublisherConfig{Registry: publish.Store(m.registry.Source), Clock: m.server.Clock, Logger: log})
+	w := files.NewWriter(files.WriterConfig{Dir: m.cfg.Mirror.Publish, Source: publisher, Rate: int64(m.cfg.Mirror.PublishRateKiB) << 10, Logger: log})
+	return feature.Together(ctx, publisher.Run, func(ctx context.Context) error { return write(w, ctx) })
+}

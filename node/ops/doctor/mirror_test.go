@@ -1,0 +1,27 @@
+package doctor
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+)
+
+func TestMirrorGetsItsOwnAdvice(t *testing.T) {
+	for lastError, want := range map[string][]advice{
+		"":           {wait, publishNational, mendMirror},
+		"not-pinned": {mendUpstream, mendUpstream, mendMirror},
+	} {
+		var r Report
+		r.notReady("[-] caught-up: no data\n[-] national-list: none adopted yet")
+		r.state(&api.NodeState{Warnings: []string{"no home node answers"}}, 0)
+		adviseMirror(r.Findings, &api.MirrorState{LastError: lastError})
+		var got []advice
+		for _, f := range r.Findings {
+			got = append(got, advice{f.Who, f.Remedy})
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("with the error %q, the advice is %v, want %v", lastError, got, want)
+		}
+	}
+}

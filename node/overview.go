@@ -1,0 +1,16 @@
+package node
+
+import (
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/country/overview"
+	"github.com/hutong-project/hutong/node/feature"
+)
+
+// overviewFeature joins the state of the country with the features that know parts of it.
+func (s *startup) overviewFeature() feature.Feature {
+	return overview.Feature(overview.Config{
+		Node:     func() overview.Node { return s.operate },
+		Drafts:   func() []api.NationalDraft { return s.drafts.Waiting().Drafts },
+		Warnings: s.changes.Recent,
+	})
+}

@@ -1,0 +1,133 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keys/keyholder"
+	"github.com/hutong-project/hutong/node/ops/auditlog"
+	"github.com/hutong-project/hutong/node/ops/release"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/registry"
+)
+
+func auditName(cfg *config.Config) string { return cfg.Province + "/" + cfg.Node }
+
+// Audited is what the audit log needs of the registry.
+type Audited interface {
+	View() *registry.View
+	ClockInDoubt() bool
+}
+
+// OpenAudit opens the audit log, unless key is nil. The registry must be open: its lock keeps a second process away from the log.
+func (s *Server) OpenAudit(key *sm2sig.PrivateKey, r Audited) error {
+	if key == nil {
+		return nil
+	}
+	mark, err := auditMark(s.Config)
+	if err != nil {
+		return err
+	}
+	a := s.Config.AuditSettings()
+	s.Audit, err = auditlog.Open(auditlog.Config{
+		Dir: a.Dir, Name: auditName(s.Config), Checkpoint: a.Checkpoint, Mark: mark, Key: key, Readers: a.ReaderKeys(),
+		Keep: time.Duration(a.KeepDays) * 24 * time.Hour, Anonymous: int64(a.AnonymousMiB) << 20, MinFree: uint64(a.MinFreeMiB) << 20,
+		Now: s.Now, ClockInDoubt: r.ClockInDoubt, Logger: s.Log.With("part", "auditlog"),
+		Secret: func(kind, value string) bool {
+			codes := r.View().Patterns()
+			return codes.HoldsLive(value) || kind == "purpose" && codes.IsLiveNumber(value)
+		},
+		Free: func() uint64 {
+			if usage, err := store.Disk.GetDiskUsage(a.Dir); err == nil {
+				return usage.AvailBytes
+			}
+			return math.MaxUint64
+		},
+	})
+	if err != nil {
+		return err
+	}
+	s.Tokens.Observe(s.auditAccess)
+	s.auditOwn("start", s.Config)
+	return s.Metrics.Register(s.Audit)
+}
+
+// auditMark returns the key holder's mark. It returns the zero Witness if the audit key is not held.
+func auditMark(cfg *config.Config) (mark auditlog.Witness, err error) {
+	file, err := os.ReadFile(cfg.Keys.Audit)
+	if err != nil || !keyholder.IsFile(file) {
+		return mark, err
+	}
+	holder := keyholder.New(keyholder.Config{Socket: HolderSocket(cfg)})
+	defer holder.Close()
+	key, err := holder.Open(file)
+	if err != nil {
+		return mark, err
+	}
+	held, err := keyholder.MarkOf(key, "audit/"+auditName(cfg))
+	return auditlog.Witness{Number: held.Number, Digest: held.Payload}, err
+}
+
+// AuditCheck describes the audit log of a node on this machine for auditlog.Verify and auditlog.Export. Its witnesses are the checkpoint
+// file and the key holder's mark. The node may be running. trusted must not come from the node.
+func AuditCheck(cfg *config.Config, trusted []*sm2sig.PublicKey) (auditlog.Check, error) {
+	a := cfg.AuditSettings()
+	c := auditlog.Check{Dir: a.Dir, Log: auditName(cfg), Keys: trusted, Now: trust.TimeOf(time.Now())}
+	if cfg.Keys.Audit == "" {
+		return c, errors.New("the node has no audit log: keys.audit is not set")
+	}
+	kept, err := auditlog.ReadCheckpoint(a.Checkpoint)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return c, fmt.Errorf("reading %s: %w", a.Checkpoint, err)
+	}
+	mark, err := auditMark(cfg)
+	c.Witnesses = []auditlog.Witness{kept, mark}
+	return c, err
+}
+
+func (s *Server) ownEntry(action string) auditlog.Entry {
+	return auditlog.Entry{Action: action, Who: s.Config.Node, Role: "node"}
+}
+
+// auditOwn records an event in the node's life. The log reports its own failures.
+func (s *Server) auditOwn(action string, cfg *config.Config) {
+	if s.Audit != nil {
+		e := s.ownEntry(action)
+		e.Note("version", release.Version)
+		e.Note("configuration", sm3.Sum(cfg.Source.Text).String())
+		_ = s.Audit.Commit(e)
+	}
+}
+
+func (s *Server) auditAccess(change access.Change) {
+	e := s.ownEntry("access")
+	e.Note("file", change.File.String())
+	note := func(kind string, principals []access.Principal) {
+		for _, p := range principals {
+			e.Note(kind, strings.Join([]string{p.Name, p.Role, p.Asker()}, ","))
+			if p.Enrolled() != nil {
+				e.Note("certificate", p.Digest)
+			}
+		}
+	}
+	note("withdrawn", change.Withdrawn)
+	note("granted", change.Granted)
+	s.Audit.Announce(e)
+}
+
+func (s *Server) closeAudit() {
+	if s.Audit != nil {
+		s.auditOwn("stop", s.Config)
+		s.Audit.Close()
+	}
+}

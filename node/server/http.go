@@ -1,0 +1,57 @@
+package server
+
+import (
+	"context"
+	"os"
+
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/hutong-project/hutong/node/channel/tlcp"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/console"
+	"github.com/hutong-project/hutong/node/feature"
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/httpapi/operate"
+	"github.com/hutong-project/hutong/node/httpapi/route"
+)
+
+// APITLCP returns nil without api.tlcp.
+func (s *Server) APITLCP() *tlcp.Config {
+	return s.Pairs[config.APITLCP].ServerConfig(s.Config.API.RequireClientCertificate)
+}
+
+// OperateConfig returns the sources of /v1/node, /readyz and /metrics that belong to the Server.
+func (s *Server) OperateConfig() operate.Config {
+	return operate.Config{
+		Metrics: promhttp.HandlerFor(s.Metrics, promhttp.HandlerOpts{}), Tokens: s.Tokens, TLCP: s.APITLCP(), Pairs: s.PairDeadlines,
+		HolderWarning: s.holder.warning,
+	}
+}
+
+// HTTPFeature serves the routes of all earlier features. Run stops it first. complete adds the registry and whatever else only the
+// owner has.
+func (s *Server) HTTPFeature(complete func(*route.Config, *httpapi.Config)) feature.Feature {
+	f := feature.Step("setting up the HTTP interface", func() error {
+		s.openHTTP(complete)
+		return nil
+	})
+	f.Run = func(context.Context) error { return s.api.Serve(s.listener) }
+	return f
+}
+
+func (s *Server) openHTTP(complete func(*route.Config, *httpapi.Config)) {
+	common := route.Config{Node: s.Config.Node, Province: s.Config.Code(), Gate: s.gate, Usage: route.NewUsage(s.Metrics), Clock: s.Clock}
+	if s.Audit != nil {
+		common.Audit = s.Audit
+	}
+	c := httpapi.Config{
+		Tokens: s.Tokens, Logger: s.Log, TLCP: s.APITLCP(), Console: console.NewWithBuilder(os.Getenv(console.BuilderVariable)), Proxies: s.Config.API.Proxies(),
+	}
+	if s.https != nil {
+		c.TLS = s.https.ServerConfig()
+	}
+	complete(&common, &c)
+	c.Shared = route.NewShared(common)
+	c.Routes = feature.Routes(s.features, c.Shared)
+	s.api = httpapi.New(c)
+}

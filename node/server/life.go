@@ -1,0 +1,177 @@
+package server
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"os"
+	"reflect"
+	"sync"
+	"time"
+
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/ops/sdnotify"
+)
+
+// drainWithin bounds the wait for running requests at shutdown. stopWithin is the time requested from the service manager; it also
+// covers transferring leadership and closing the stores.
+const (
+	drainWithin = 5 * time.Second
+	stopWithin  = 40 * time.Second
+)
+
+// Run serves until ctx ends or a component fails, and then closes the owner. It returns nil after a clean shutdown.
+func (s *Server) Run(ctx context.Context) error {
+	// The components get their own context, so that they stop in order and their exit is not mistaken for a failure.
+	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	var parts []func() error
+	for _, f := range s.features {
+		if f.Run != nil {
+			parts = append(parts, func() error { return f.Run(work) })
+		}
+	}
+	for _, side := range s.sides {
+		parts = append(parts, func() error { return side.serve(s.api, side.Listener) })
+	}
+	ended := make(chan error, len(parts))
+	for _, part := range parts {
+		go func() { ended <- part() }()
+	}
+	watch, unwatch := context.WithCancel(ctx)
+	defer unwatch()
+	watching := make(chan struct{})
+	go func() { s.service.Serving(watch, s.alive); close(watching) }()
+	s.Log.Info("serving", append([]any{"http", s.Addr()}, s.owner.Details()...)...)
+
+	var failure error
+	running := len(parts)
+	select {
+	case <-ctx.Done():
+	case failure = <-ended: // a healthy component never returns
+		running--
+		if failure == nil {
+			failure = errors.New("a component of the node stopped unexpectedly")
+		}
+	}
+	unwatch()
+	notice := time.Duration(s.Config.API.Drain)
+	s.service.Stopping(notice + stopWithin)
+	if failure == nil && notice > 0 {
+		s.api.Drain()
+		select {
+		case <-time.After(notice):
+		case failure = <-ended:
+			running--
+		}
+	}
+	drain, stop := context.WithTimeout(context.WithoutCancel(ctx), drainWithin)
+	defer stop()
+	if err := s.api.Shutdown(drain); err != nil {
+		s.Log.Warn("draining HTTP requests", "error", err)
+	}
+	cancel()
+	await := func() error { return awaitParts(ended, running, watching) }
+	if s.owner.CloseLast {
+		return errors.Join(failure, await(), s.owner.Close())
+	}
+	return errors.Join(failure, s.owner.Close(), await())
+}
+
+// awaitParts returns the errors of the parts that are still running, and then waits for the watchdog.
+func awaitParts(ended <-chan error, running int, watching <-chan struct{}) (failure error) {
+	late := time.NewTimer(drainWithin)
+	defer late.Stop()
+	for range running {
+		select {
+		case err := <-ended:
+			failure = errors.Join(failure, err)
+		case <-late.C: // the process is exiting; do not hang
+			return errors.Join(failure, fmt.Errorf("stopping: a component of the node did not stop within %s", drainWithin))
+		}
+	}
+	<-watching
+	return failure
+}
+
+// Reconfigure applies the settings that can change at run time. It reports whether other settings changed and need a restart.
+func (s *Server) Reconfigure(cfg *config.Config) (restart bool) {
+	s.auditOwn("reload", cfg)
+	s.Known.SetBudget(cfg.Verify.Tables())
+	same := *cfg
+	same.Source = s.Config.Source
+	same.Verify.TablesMiB, same.Log, same.Keys.PassphraseFile = s.Config.Verify.TablesMiB, s.Config.Log, s.Config.Keys.PassphraseFile
+	same.Keys.Passphrase = s.Config.Keys.Passphrase
+	return !reflect.DeepEqual(&same, s.Config)
+}
+
+// Serve calls open and serves until ctx ends. It notifies the service manager, if there is one. It passes configurations from changes,
+// which may be nil, to Reconfigure.
+func Serve(ctx context.Context, log *slog.Logger, changes <-chan *config.Config, open func() (*Server, error)) error {
+	service, err := sdnotify.Connect(os.Getenv, os.Getpid(), log.With("part", "notify"))
+	if err != nil {
+		return err
+	}
+	defer service.Close()
+	opened := service.Starting()
+	s, err := open()
+	opened()
+	if err != nil {
+		return err
+	}
+	s.service = service
+	following, stop := context.WithCancel(ctx)
+	var group sync.WaitGroup
+	group.Go(func() {
+		for {
+			select {
+			case <-following.Done():
+				return
+			case changed := <-changes:
+				if err := s.Config.Source.Signed.Check(changed.Source.Path, s.Config.Subject(), changed.Source.Text); err != nil { // stores the serial
+					log.Error("reloading the configuration: keeping the current one", "error", err)
+					continue
+				}
+				restart := s.Reconfigure(changed)
+				log.Info("reloaded the configuration", "tablesMiB", *changed.Verify.TablesMiB, "restartForTheRest", restart)
+			}
+		}
+	})
+	err = s.Run(ctx)
+	stop()
+	group.Wait()
+	return err
+}
+
+// alive is the watchdog's probe. It sends an HTTP request to the node and calls Owner.Probe, so it fails or hangs
+// if they do. It ignores readiness: a restart fixes a hung node, but not a missing leader or a partition.
+func (s *Server) alive(ctx context.Context) error {
+	if err := s.probeHTTP(ctx); err != nil {
+		return fmt.Errorf("probing this node: %w", err)
+	}
+	s.owner.Probe()
+	return nil
+}
+
+func (s *Server) probeHTTP(ctx context.Context) error {
+	if s.Config.API.TLCP != nil {
+		return probePort(ctx, s.Addr())
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+s.Addr()+"/livez", nil)
+	if err != nil {
+		return err
+	}
+	transport := &http.Transport{DisableKeepAlives: true}
+	if s.https != nil { // the probe carries no data, and a restart would not fix a bad certificate
+		req.URL.Scheme, transport.TLSClientConfig = "https", &tls.Config{InsecureSkipVerify: true}
+	}
+	// A new connection also tests the listener. Any status counts, because api.allow may exclude the node's own address.
+	resp, err := transport.RoundTrip(req)
+	if err != nil {
+		return err
+	}
+	return resp.Body.Close()
+}

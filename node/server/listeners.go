@@ -1,0 +1,155 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+
+	"github.com/hutong-project/hutong/consensus/transport"
+	"github.com/hutong-project/hutong/node/channel/apitls"
+	"github.com/hutong-project/hutong/node/channel/tlcpcert"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/ops/expiry"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+)
+
+// Pairs has the TLCP files of the HTTP listeners and clients, by the name of their setting.
+type Pairs map[string]*tlcpcert.Files
+
+func openPairs(cfg *config.Config, guard keyfile.Guard, log *slog.Logger) (Pairs, error) {
+	pairs := Pairs{}
+	for _, s := range cfg.HTTPOverTLCP() {
+		c := Pair(cfg, s.TLCP, guard, log)
+		c.Setting = s.Name
+		files, err := tlcpcert.Open(c)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", s.Name, err)
+		}
+		pairs[s.Name] = files
+	}
+	return pairs, nil
+}
+
+// Pair returns the settings with which the files of t are opened.
+func Pair(cfg *config.Config, t *config.TLCP, guard keyfile.Guard, log *slog.Logger) tlcpcert.Config {
+	return tlcpcert.Config{Paths: *t, Signed: cfg.Source.Signed, Logger: log, LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, guard) }}
+}
+
+// CheckPairs reads the files of TLCP for HTTP.
+func CheckPairs(cfg *config.Config, guard keyfile.Guard) error {
+	pairs, err := openPairs(cfg, guard, slog.New(slog.DiscardHandler))
+	for _, files := range pairs {
+		err = errors.Join(err, files.CheckValidity())
+	}
+	return err
+}
+
+// CheckHTTPS reads the files of api.tls, and creates none.
+func CheckHTTPS(cfg *config.Config, guard keyfile.Guard) (err error) {
+	if t := cfg.API.TLS; t != nil {
+		files := apitls.Config{Certificate: t.Certificate, Key: t.Key, Guard: guard, Logger: slog.New(slog.DiscardHandler)}
+		if len(t.SelfSigned) == 0 || !files.Missing() {
+			_, err = apitls.Open(files)
+		}
+	}
+	return err
+}
+
+// PairDeadlines returns the expiry of the TLCP certificates for HTTP.
+func (s *Server) PairDeadlines() (all []expiry.Deadline) {
+	for _, setting := range s.Config.HTTPOverTLCP() {
+		all = append(all, s.Pairs[setting.Name].Deadlines(s.Config.Code())...)
+	}
+	return all
+}
+
+// HTTPSDeadlines returns the expiry of api.tls, if there is one.
+func (s *Server) HTTPSDeadlines() []expiry.Deadline {
+	if s.https == nil {
+		return nil
+	}
+	return []expiry.Deadline{s.https.Deadline(s.Config.Code())}
+}
+
+// A sideListener is an HTTP listener beside api.listen.
+type sideListener struct {
+	net.Listener
+	serve func(*httpapi.Server, net.Listener) error
+}
+
+// Listen listens on api.listen.
+func (s *Server) Listen() (err error) {
+	s.listener, err = transport.OrTCP(s.Network).Listen(s.Config.API.Listen)
+	return err
+}
+
+// OpenHTTPS reads api.tls, and creates a self-signed certificate if that is asked for.
+func (s *Server) OpenHTTPS() (err error) {
+	t := s.Config.API.TLS
+	if t == nil {
+		return nil
+	}
+	files := apitls.Config{Certificate: t.Certificate, Key: t.Key, Guard: s.Guard, Logger: s.Log}
+	if len(t.SelfSigned) > 0 && files.Missing() {
+		if err := apitls.Create(files, t.SelfSigned); err != nil {
+			return err
+		}
+	}
+	s.https, err = apitls.Open(files)
+	return err
+}
+
+// OpenListeners opens the TLCP files for HTTP, and listens on api.console and api.monitor.
+func (s *Server) OpenListeners() (err error) {
+	if s.Pairs, err = openPairs(s.Config, s.Guard, s.Log); err != nil {
+		return err
+	}
+	listen := func(address string, serve func(*httpapi.Server, net.Listener) error) error {
+		l, err := transport.OrTCP(s.Network).Listen(address)
+		if err == nil {
+			s.sides = append(s.sides, sideListener{l, serve})
+		}
+		return err
+	}
+	if c := s.Config.API.Console; c != nil {
+		settings := s.Pairs[config.ConsoleTLCP].ServerConfig(c.RequireClientCertificate)
+		err = listen(c.Listen, func(api *httpapi.Server, l net.Listener) error { return api.ServeConsole(l, settings) })
+	}
+	if err == nil && s.Config.API.Monitor != "" {
+		err = listen(s.Config.API.Monitor, (*httpapi.Server).ServeMonitor)
+	}
+	return err
+}
+
+func (s *Server) closeListeners() error {
+	for _, side := range s.sides {
+		_ = side.Close() // Shutdown may have closed it
+	}
+	if s.listener != nil {
+		if err := s.listener.Close(); !errors.Is(err, net.ErrClosed) {
+			return err
+		}
+	}
+	return nil
+}
+
+// probePort checks that the server at address accepts a connection and closes it when the client has nothing to say. It avoids the TLCP
+// handshake, which needs the key holder: a restart of the node would not bring that back.
+func probePort(ctx context.Context, address string) error {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	if err := conn.(*net.TCPConn).CloseWrite(); err != nil {
+		return err
+	}
+	_, err = io.Copy(io.Discard, conn)
+	return err
+}

@@ -1,0 +1,112 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/feature"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/keys/keyholder"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
+)
+
+// GuardFeature opens Guard and watches the key holder. Unless it is required, a missing passphrase only fails where a key needs it.
+func (s *Server) GuardFeature(required bool) feature.Feature {
+	f := feature.Step("opening the keys", func() (err error) {
+		s.holder = newHolderWatch(s.Log, s.Metrics)
+		s.Guard, err = observedGuard(s.Config, s.holder.observe)
+		if err != nil && (required || !errors.Is(err, keyfile.ErrNoPassphrase)) {
+			return err
+		}
+		s.Guard.Rounds = s.KeyRounds
+		files := SecretFiles(s.Config)
+		s.holder.probe = func() error { return CheckHeld(s.Guard, files) }
+		return nil
+	})
+	f.Run = func(ctx context.Context) error { return s.holder.run(ctx) }
+	return f
+}
+
+// Guard returns what opens the keys of a node. The caller closes it.
+func Guard(cfg *config.Config) (keyfile.Guard, error) { return observedGuard(cfg, nil) }
+
+func observedGuard(cfg *config.Config, observe func(string, time.Duration, error)) (guard keyfile.Guard, err error) {
+	if guard.Passphrase = cfg.Keys.Passphrase; guard.Passphrase == nil {
+		guard.Passphrase, err = keyfile.Passphrase(cfg.Keys.PassphraseFile)
+	}
+	if socket := HolderSocket(cfg); socket != "" && (err == nil || errors.Is(err, keyfile.ErrNoPassphrase)) {
+		guard.Holder, err = keyholder.New(keyholder.Config{Socket: socket, Observe: observe}), nil
+	}
+	return guard, err
+}
+
+// HolderSocket returns keys.holder, or else the socket that the environment names. It is empty for a node without a key holder.
+func HolderSocket(cfg *config.Config) string {
+	return cmp.Or(cfg.Keys.Holder, os.Getenv(keyfile.HolderVariable))
+}
+
+// A SecretFile is a key or another secret that a configuration names.
+type SecretFile struct {
+	Path       string
+	Protection keyfile.Protection
+	content    []byte
+}
+
+// SecretFiles lists the keys and other secrets of a node, without its passphrase. It omits unreadable files, which Check reports.
+func SecretFiles(cfg *config.Config) (all []SecretFile) {
+	for _, path := range cfg.Files() {
+		content, err := keyfile.Read(*path)
+		if err != nil || slices.ContainsFunc(all, func(f SecretFile) bool { return f.Path == *path }) {
+			continue
+		}
+		if p := keyfile.ProtectionOf(content); p != keyfile.InClear {
+			all = append(all, SecretFile{*path, p, content})
+		} else if slices.Contains(cfg.ForeignSecrets(), *path) {
+			all = append(all, SecretFile{Path: *path, Protection: p})
+		}
+	}
+	return all
+}
+
+// SecretWarnings names a passphrase beside the keys, and the secrets of a node with a key holder that are outside of it.
+func SecretWarnings(cfg *config.Config) (all []string) {
+	if cfg.PassphraseBesideKeys() {
+		all = append(all, fmt.Sprintf("the passphrase lies in clear beside the keys, in %s", cfg.Keys.PassphraseFile))
+	}
+	for _, f := range SecretFiles(cfg) {
+		if f.Protection != keyfile.ByHolder && HolderSocket(cfg) != "" {
+			all = append(all, fmt.Sprintf("the key holder does not protect %s", f.Path))
+		}
+	}
+	return all
+}
+
+// CheckHeld returns an error unless the guard's holder, if any, can use all held files now.
+func CheckHeld(guard keyfile.Guard, files []SecretFile) error {
+	for _, f := range files {
+		if guard.Holder != nil && f.Protection == keyfile.ByHolder {
+			if err := guard.Holder.Check(f.content); err != nil {
+				return fmt.Errorf("opening key file %s: %w", f.Path, err)
+			}
+		}
+	}
+	return nil
+}
+
+// OpenStorageKeys opens keys.storage. It returns nil without that setting.
+func OpenStorageKeys(cfg *config.Config, guard keyfile.Guard) (_ *atrest.Keys, err error) {
+	all := make([]*sm2sig.PrivateKey, len(cfg.Keys.Storage))
+	for i, file := range cfg.Keys.Storage {
+		if all[i], err = keyfile.LoadSM2(file, guard); err != nil {
+			return nil, err
+		}
+	}
+	return atrest.NewKeys(all...)
+}

@@ -1,0 +1,220 @@
+package delta_test
+
+import (
+	"bytes"
+	"encoding/hex"
+	"os"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+var series = delta.Series{0x5e, 15: 1}
+
+func leaves(n int) (all delta.Leaves, root trust.Digest) {
+	tree := statuslog.NewTree()
+	for i := range n {
+		all = append(all, bytes.Repeat([]byte{byte(i)}, 64))
+		tree.Append(all[i])
+	}
+	return all, tree.Root()
+}
+
+func manifest() *delta.Manifest {
+	one, _ := leaves(1)
+	return &delta.Manifest{
+		Version: delta.FormatVersion, Series: series, Number: 7, Written: 1,
+		National:  &delta.National{First: 1, Lists: delta.Digests{{1}}, Payloads: delta.Digests{{2}}},
+		Provinces: []delta.Province{{Code: "310000", Head: []byte("head"), From: 2, Leaves: one}, {Code: "AT"}},
+	}
+}
+
+// samples returns an intact file of each kind, by name.
+func samples() map[string][]byte {
+	four, root := leaves(4)
+	node := statuslog.Node{Level: 2, Hash: root}
+	inner := &delta.Subtree{Leaves: four}
+	return map[string][]byte{
+		delta.PointerName: (&delta.Pointer{Series: series, Base: 7}).Marshal(),
+		manifest().Name(): manifest().Marshal(),
+		delta.DocumentName(sm3.Sum([]byte("text"))): delta.MarshalDocument([]byte("text")),
+		delta.SubtreeName("310000", 0, node):        inner.Marshal(),
+		delta.SubtreeName("AT", 1, node):            (&delta.Subtree{Roots: delta.Digests{inner.Root(node, 1, 0), inner.Root(node, 1, 1)}}).Marshal(),
+	}
+}
+
+func TestEveryDamageIsNoticed(t *testing.T) {
+	for name, raw := range samples() {
+		if err := delta.Check(name, raw); err != nil {
+			t.Fatalf("Check(%s) = %v", name, err)
+		}
+		for i := range raw {
+			changed := slices.Clone(raw)
+			changed[i] ^= 1
+			framing := strings.HasSuffix(name, ".doc") && i < 10 // gzip's header has fields without meaning
+			if delta.Check(name, raw[:i]) == nil || !framing && delta.Check(name, changed) == nil {
+				t.Errorf("Check(%s) accepts damage at byte %d", name, i)
+			}
+		}
+		for other := range samples() {
+			if !strings.HasSuffix(other, ".log") && other != name && delta.Check(other, raw) == nil {
+				t.Errorf("Check(%s) accepts the content of %s", other, name)
+			}
+		}
+		if delta.Check(name, append(raw, 0)) == nil {
+			t.Errorf("Check(%s) accepts a further byte", name)
+		}
+	}
+	if delta.Check(delta.DeltaName(series, 8), manifest().Marshal()) == nil {
+		t.Error("Check accepts delta 7 as delta 8")
+	}
+}
+
+func TestRejectedManifests(t *testing.T) {
+	for name, change := range map[string]func(*delta.Manifest){
+		"another version":         func(m *delta.Manifest) { m.Version++ },
+		"a number without a next": func(m *delta.Manifest) { m.Number = statuslog.MaxNumber },
+		"a base with leaves":      func(m *delta.Manifest) { m.Base = true },
+		"a base without lists":    func(m *delta.Manifest) { m.Base, m.National, m.Provinces = true, nil, nil },
+		"a list without payload":  func(m *delta.Manifest) { m.National.Payloads = nil },
+		"no lists":                func(m *delta.Manifest) { m.National = &delta.National{First: 1} },
+		"a province twice":        func(m *delta.Manifest) { m.Provinces[1].Code = "310000" },
+		"a path as province":      func(m *delta.Manifest) { m.Provinces[0].Code = "../x" },
+		"a tiny leaf":             func(m *delta.Manifest) { m.Provinces[0].Leaves[0] = nil },
+		"too many leaves":         func(m *delta.Manifest) { m.Provinces[0].Leaves[0] = make([]byte, delta.MaxInlineBytes+1) },
+		"two proofs":              func(m *delta.Manifest) { m.Provinces[0].Proof = make(delta.Digests, 2) },
+		"a huge head":             func(m *delta.Manifest) { m.Provinces[0].Head = make([]byte, 1<<20) },
+	} {
+		m := manifest()
+		change(m)
+		if _, err := delta.ReadManifest(m.Marshal()); err == nil {
+			t.Errorf("ReadManifest accepts %s", name)
+		}
+	}
+	raw := manifest().Marshal()
+	long := slices.Concat(raw[:1], []byte{0x18}, raw[1:len(raw)-trust.HashSize])
+	sum := sm3.Sum(long)
+	if _, err := delta.ReadManifest(append(long, sum[:]...)); err == nil {
+		t.Error("ReadManifest accepts a number that is not in its shortest form")
+	}
+}
+
+func TestRejectedNames(t *testing.T) {
+	s, d := series.String(), trust.Digest{0xab}.String()
+	for _, name := range []string{
+		"", "../latest", "latest.", s + "-07.base", s + "-+7.base", s + "--7.delta", s + "00-7.base", strings.ToUpper(s) + "-7.base",
+		s + "-9007199254740992.base", strings.ToUpper(d) + ".doc", d + ".doc/", "31-0-0-0-" + d + ".log", "310000-0-53-0-" + d + ".log",
+		"310000-0-52-2-" + d + ".log",
+	} {
+		if _, err := delta.ParseName(name); err == nil {
+			t.Errorf("ParseName accepts %q", name)
+		}
+	}
+}
+
+func TestADocumentCannotInflateWithoutBound(t *testing.T) {
+	huge := make([]byte, delta.MaxDocumentBytes+1)
+	_, err := delta.ReadDocument(trust.Digest{}, delta.MarshalDocument(huge))
+	if refusal, ok := trust.AsRefusal(err); !ok || refusal.Code != trust.TooLarge {
+		t.Errorf("ReadDocument() = %v, want %s", err, trust.TooLarge)
+	}
+}
+
+func TestAnEntryMustFitItsHead(t *testing.T) {
+	w := trusttest.NewWorld(trusttest.Config{})
+	p := w.Admit("310000")
+	p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{"1"}})
+	w.NextNational(nil)
+	p.NextList(nil)
+	three, _ := leaves(3)
+	_, left := leaves(2)
+	for _, leaf := range three {
+		p.Tree.Append(leaf)
+	}
+	good := delta.Province{Code: p.Code, Head: p.NextHead(w.Now(), nil).Compact(), Edge: delta.Digests{left, statuslog.LeafHash(three[2])}}
+	if _, edge, err := good.Open(); err != nil || edge[1] != (statuslog.Node{Index: 2, Hash: good.Edge[1]}) {
+		t.Fatalf("Open() = %v, %v; want leaf 2 as the second subtree", edge, err)
+	}
+	for name, change := range map[string]func(*delta.Province){
+		"another province":          func(p *delta.Province) { p.Code = "330000" },
+		"a short edge":              func(p *delta.Province) { p.Edge = p.Edge[:1] },
+		"another edge":              func(p *delta.Province) { p.Edge = delta.Digests{p.Edge[1], p.Edge[0]} },
+		"leaves beyond the log":     func(p *delta.Province) { p.From = 4 },
+		"too few leaves":            func(p *delta.Province) { p.Leaves = three[:2] },
+		"a statement of no history": func(p *delta.Province) { p.Statements = make(delta.Digests, 1) },
+	} {
+		bad := good
+		change(&bad)
+		if _, _, err := bad.Open(); err == nil {
+			t.Errorf("Open accepts %s", name)
+		}
+	}
+}
+
+var cut = []statuslog.Entry{{
+	Ref: statuslog.EventRef{Position: 3, Index: 1}, Authority: "A", Recorded: 9, Number: 2, Void: true,
+	Event: statuslog.Event{Kind: statuslog.KindCredential, Subject: trust.Subject{1}, Status: statuslog.StatusRevoked, Effective: 8},
+}}
+
+func TestCutEventsRoundTrip(t *testing.T) {
+	documents := delta.MarshalCut(slices.Repeat(cut, delta.MaxElements+1))
+	if got, err := delta.ReadCut(documents[1]); err != nil || !reflect.DeepEqual(got, cut) {
+		t.Errorf("ReadCut() = %v, %v; want %v", got, err, cut)
+	}
+}
+
+// TestFormatPage checks that each example of the page is an intact file of its name, and that the delta has what the page says.
+func TestFormatPage(t *testing.T) {
+	page := trusttest.Must(os.ReadFile("../../../docs/formats/files.md"))
+	examples := regexp.MustCompile("(?s)```text example\n(\\S+)\n(.*?)```").FindAllSubmatch(page, -1)
+	if len(examples) != 3 {
+		t.Fatalf("%d examples, want 3", len(examples))
+	}
+	for _, example := range examples {
+		name := string(example[1])
+		raw := trusttest.Must(hex.DecodeString(regexp.MustCompile(`#.*|\s`).ReplaceAllString(string(example[2]), "")))
+		if err := delta.Check(name, raw); err != nil {
+			t.Errorf("Check(%s) = %v", name, err)
+		}
+		if m, err := delta.ReadManifest(raw); err == nil {
+			if h, _, err := m.Provinces[0].Open(); err != nil || h.Log.Size != 2 {
+				t.Errorf("Open() = %v, %v; want a head that pins two leaves", h, err)
+			}
+		}
+	}
+}
+
+func FuzzFile(f *testing.F) {
+	for name, raw := range samples() {
+		f.Add(name, raw)
+	}
+	f.Add("", delta.MarshalCut(cut)[0])
+	f.Add("", manifest().Marshal()[:len(manifest().Marshal())-trust.HashSize])
+	f.Fuzz(func(t *testing.T, name string, raw []byte) {
+		_ = delta.Check(name, raw)
+		if events, err := delta.ReadCut(raw); err == nil && len(events) > 0 && !bytes.Equal(delta.MarshalCut(events)[0], raw) {
+			t.Error("cut events have two encodings")
+		}
+		sum := sm3.Sum(raw)
+		raw = slices.Concat(raw, sum[:])
+		if p, err := delta.ReadPointer(raw); err == nil && !bytes.Equal(p.Marshal(), raw) {
+			t.Error("a pointer has two encodings")
+		}
+		if m, err := delta.ReadManifest(raw); err == nil {
+			for i := range m.Provinces {
+				_, _, _ = m.Provinces[i].Open()
+			}
+			if !bytes.Equal(m.Marshal(), raw) {
+				t.Error("a manifest has two encodings")
+			}
+		}
+	})
+}

@@ -1,0 +1,113 @@
+package delta
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/fxamacker/cbor/v2"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// MaxElements bounds every array in a file.
+const MaxElements = 1 << 12
+
+var (
+	encoding = must(cbor.EncOptions{IndefLength: cbor.IndefLengthForbidden, NilContainers: cbor.NilContainerAsEmpty}.EncMode())
+	decoding = must(cbor.DecOptions{
+		IndefLength: cbor.IndefLengthForbidden, TagsMd: cbor.TagsForbidden, MaxNestedLevels: 4, MaxArrayElements: MaxElements,
+	}.DecMode())
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(fmt.Sprintf("delta: %v", err)) // the options and the types are constant
+	}
+	return v
+}
+
+// decode accepts only the deterministic encoding of v.
+func decode(raw []byte, v any) error {
+	if err := decoding.Unmarshal(raw, v); err != nil {
+		return trust.Refuse(trust.Malformed, "%.200s", err)
+	}
+	if !bytes.Equal(must(encoding.Marshal(v)), raw) {
+		return trust.Refuse(trust.Malformed, "not in deterministic encoding")
+	}
+	return nil
+}
+
+// encodeSummed returns the encoding of v, followed by its SM3.
+func encodeSummed(v any) []byte {
+	raw := must(encoding.Marshal(v))
+	sum := sm3.Sum(raw)
+	return append(raw, sum[:]...)
+}
+
+func decodeSummed(raw []byte, limit int, v any) error {
+	if len(raw) > limit {
+		return trust.Refuse(trust.TooLarge, "%d bytes, want at most %d", len(raw), limit)
+	}
+	end := len(raw) - trust.HashSize
+	if end < 0 || sm3.Sum(raw[:end]) != trust.Digest(raw[end:]) {
+		return trust.Refuse(trust.DigestMismatch, "wrong checksum: the file is truncated or damaged")
+	}
+	return decode(raw[:end], v)
+}
+
+// Digests are encoded as one byte string, so that they never take more memory than the file.
+type Digests []trust.Digest
+
+// MarshalBinary joins the digests.
+func (d Digests) MarshalBinary() ([]byte, error) {
+	raw := make([]byte, 0, len(d)*trust.HashSize)
+	for i := range d {
+		raw = append(raw, d[i][:]...)
+	}
+	return raw, nil
+}
+
+// UnmarshalCBOR splits a byte string into digests.
+func (d *Digests) UnmarshalCBOR(item []byte) error {
+	var raw cbor.ByteString
+	if err := decoding.Unmarshal(item, &raw); err != nil {
+		return err
+	}
+	if len(raw)%trust.HashSize != 0 {
+		return fmt.Errorf("digests of %d bytes", len(raw))
+	}
+	for digest := range slices.Chunk(raw.Bytes(), trust.HashSize) {
+		*d = append(*d, trust.Digest(digest))
+	}
+	return nil
+}
+
+// Leaves are consecutive encoded leaves of a status log.
+type Leaves [][]byte
+
+// minLeafBytes is the size of a signature alone. Shorter leaves would take much more memory than the file.
+const minLeafBytes = 64
+
+// UnmarshalCBOR reads an array of byte strings, each of a size that a leaf can have.
+func (l *Leaves) UnmarshalCBOR(item []byte) error {
+	if err := decoding.Unmarshal(item, (*[][]byte)(l)); err != nil {
+		return err
+	}
+	for _, leaf := range *l {
+		if len(leaf) < minLeafBytes || len(leaf) > statuslog.MaxLeafBytes {
+			return fmt.Errorf("a leaf of %d bytes", len(leaf))
+		}
+	}
+	return nil
+}
+
+// Bytes returns the total size of the leaves.
+func (l Leaves) Bytes() (n int) {
+	for _, leaf := range l {
+		n += len(leaf)
+	}
+	return n
+}

@@ -1,0 +1,148 @@
+// Package delta implements the files that carry signed data to mirrors (docs/formats/files.md): a pointer, bases and deltas, and the
+// parts that they name.
+//
+// The files have no signature of their own. This package tells whether a file is intact. The reader must still verify every document
+// in it as if it came from a peer.
+package delta
+
+import (
+	"encoding/hex"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A Series identifies one sequence of bases and deltas. A publisher picks a random one each time it starts.
+type Series [16]byte
+
+// String returns the series in hexadecimal.
+func (s Series) String() string { return hex.EncodeToString(s[:]) }
+
+// A Kind is a type of file.
+type Kind uint8
+
+// The kinds of file. Only the pointer ever changes. Documents and subtrees are called parts.
+const (
+	KindPointer Kind = iota + 1
+	KindBase
+	KindDelta
+	KindDocument
+	KindSubtree
+)
+
+// PointerName is the name of the pointer.
+const PointerName = "latest"
+
+// A Name is a parsed file name. It has only the fields of its kind.
+type Name struct {
+	Kind Kind
+
+	Series Series // of a base or a delta
+	Number uint64
+
+	Digest trust.Digest // SM3 of a document
+
+	Province   trust.Province // of a subtree
+	Generation uint64
+	Node       statuslog.Node
+}
+
+// BaseName returns the name of the base that has the state after delta n.
+func BaseName(s Series, n uint64) string { return fmt.Sprintf("%s-%d.base", s, n) }
+
+// DeltaName returns the name of delta n.
+func DeltaName(s Series, n uint64) string { return fmt.Sprintf("%s-%d.delta", s, n) }
+
+// DocumentName returns the name of the document with this SM3.
+func DocumentName(d trust.Digest) string { return d.String() + ".doc" }
+
+// SubtreeName returns the name of a subtree of a province's status log.
+func SubtreeName(p trust.Province, generation uint64, n statuslog.Node) string {
+	return fmt.Sprintf("%s-%d-%d-%d-%s.log", p, generation, n.Level, n.Index, n.Hash)
+}
+
+// String returns the file name.
+func (n Name) String() string {
+	switch n.Kind {
+	case KindBase:
+		return BaseName(n.Series, n.Number)
+	case KindDelta:
+		return DeltaName(n.Series, n.Number)
+	case KindDocument:
+		return DocumentName(n.Digest)
+	case KindSubtree:
+		return SubtreeName(n.Province, n.Generation, n.Node)
+	default:
+		return PointerName
+	}
+}
+
+// Limit returns the maximum size of the file in bytes.
+func (n Name) Limit() int {
+	switch n.Kind {
+	case KindBase, KindDelta:
+		return MaxManifestBytes
+	case KindDocument:
+		return MaxDocumentBytes + 1<<16 // gzip adds a little to data that it cannot compress
+	case KindSubtree:
+		return MaxRunBytes + 1<<16
+	default:
+		return maxPointerBytes
+	}
+}
+
+// ParseName parses a file name. Each file has one spelling, which has no slash and is safe as a path. Refusal: Malformed.
+func ParseName(name string) (Name, error) {
+	stem, extension, _ := strings.Cut(name, ".")
+	fields := strings.SplitN(stem, "-", 6)
+	number := func(i int) uint64 {
+		v, _ := strconv.ParseUint(fields[i], 10, 53)
+		return v
+	}
+	n := Name{Kind: KindPointer}
+	switch { // a field that does not parse gives another spelling
+	case len(fields) == 2 && (extension == "base" || extension == "delta"):
+		n.Kind, n.Number = KindDelta, number(1)
+		if extension == "base" {
+			n.Kind = KindBase
+		}
+		series, _ := hex.DecodeString(fields[0])
+		copy(n.Series[:], series)
+	case len(fields) == 1 && extension == "doc":
+		n.Kind = KindDocument
+		n.Digest, _ = trust.ParseDigest(stem)
+	case len(fields) == 5 && extension == "log":
+		level := min(number(2), statuslog.MaxLevel)
+		n.Generation, n.Node = number(1), statuslog.Node{Level: uint(level), Index: min(number(3), statuslog.MaxNumber>>level)}
+		n.Node.Hash, _ = trust.ParseDigest(fields[4])
+		if code, err := trust.ParseProvince(fields[0]); err == nil {
+			n.Kind, n.Province = KindSubtree, code
+		}
+	}
+	if n.String() != name {
+		return Name{}, trust.Refuse(trust.Malformed, "%.40q is not the name of a file", name)
+	}
+	return n, nil
+}
+
+// Check returns nil if raw is an intact file of this name. Refusals: TooLarge, Malformed, DigestMismatch.
+func Check(name string, raw []byte) error {
+	n, err := ParseName(name)
+	if err != nil {
+		return err
+	}
+	switch n.Kind {
+	case KindBase, KindDelta:
+		_, err = ReadNamed(name, raw)
+	case KindDocument:
+		_, err = ReadDocument(n.Digest, raw)
+	case KindSubtree:
+		_, err = ReadSubtree(n.Node, raw)
+	default:
+		_, err = ReadPointer(raw)
+	}
+	return err
+}

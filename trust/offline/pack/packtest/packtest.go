@@ -1,0 +1,36 @@
+// Package packtest makes and opens offline packs for tests. Its functions panic on errors.
+package packtest
+
+import (
+	"io"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/offline/pack"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// Manifest returns a manifest with the next trust list and head of each province, and puts its parts into parts. The first province is
+// its signer.
+func Manifest(w *trusttest.World, parts pack.Parts, provinces ...*trusttest.Province) pack.Manifest {
+	m := pack.Manifest{Version: pack.FormatVersion, Signer: provinces[0].Code, Issued: w.Now()}
+	for _, raw := range w.Raws() {
+		m.National = append(m.National, parts.Add(raw))
+	}
+	for _, p := range provinces {
+		list := parts.Add(trusttest.Must(pack.ListPart(p.NextList(nil).Raw)))
+		m.Provinces = append(m.Provinces, pack.Province{Code: p.Code, List: list, Head: p.NextHead(w.Now(), nil).Raw})
+	}
+	return m
+}
+
+// Open verifies an answer that has all parts of its pack. It returns the errors of pack.Download.
+func Open(answer []byte) (*pack.Verified, error) {
+	v, _, err := pack.Download(nil, func([]trust.Digest) ([]byte, error) { return answer, nil })
+	return v, err
+}
+
+// Of is Open for the body of a node's response, which it closes.
+func Of(body io.ReadCloser) *pack.Verified {
+	defer body.Close()
+	return trusttest.Must(Open(trusttest.Must(io.ReadAll(body))))
+}

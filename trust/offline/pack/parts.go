@@ -1,0 +1,183 @@
+package pack
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+// A Ref pins a part.
+type Ref struct {
+	_      struct{}     `cbor:",toarray"`
+	Digest trust.Digest `json:"digest"` // SM3 of its bytes
+	Size   uint64       `json:"size"`   // in bytes
+}
+
+// RefOf returns the Ref of a part.
+func RefOf(part []byte) Ref { return Ref{Digest: sm3.Sum(part), Size: uint64(len(part))} }
+
+func namesOf(refs []Ref) (names []trust.Digest) {
+	for _, ref := range refs {
+		names = append(names, ref.Digest)
+	}
+	return names
+}
+
+// A Store is a device's own storage. It has each part under its digest, and the indexes that the device has made of trust lists. It may
+// lose or damage them, but nobody else may write to it.
+type Store interface {
+	// Get returns nil if nothing has this name. It must be safe for concurrent use.
+	Get(name trust.Digest) ([]byte, error)
+	// Put is called only by Verify and Reopen.
+	Put(name trust.Digest, content []byte) error
+}
+
+// A PartError is returned when the Store cannot read a part, lacks it, or has other bytes under its digest. The caller may delete that
+// entry. An intact part never causes it: a forged manifest could otherwise have the parts of the pack in use deleted.
+type PartError struct {
+	Digest trust.Digest
+	Err    error // a refusal, or the Store's error
+}
+
+// Error names the part and the cause.
+func (e *PartError) Error() string { return fmt.Sprintf("part %s: %v", e.Digest.Short(), e.Err) }
+
+// Unwrap returns the cause.
+func (e *PartError) Unwrap() error { return e.Err }
+
+// load reads a part, checks it against ref, and parses it. Errors: a *PartError, DigestMismatch (a wrong size), and those of parse.
+func load[T any](store Store, ref Ref, parse func([]byte) (T, error)) (content T, _ error) {
+	raw, err := store.Get(ref.Digest)
+	switch {
+	case err != nil:
+	case raw == nil:
+		err = trust.Refuse(trust.Incomplete, "offline pack: a part is missing")
+	case RefOf(raw).Digest != ref.Digest:
+		err = trust.Refuse(trust.DigestMismatch, "offline pack: a part is not the one that the manifest pins")
+	case len(raw) > MaxPart || uint64(len(raw)) != ref.Size:
+		return content, trust.Refuse(trust.DigestMismatch, "offline pack: a part has %d bytes, but the manifest pins %d", len(raw), ref.Size)
+	default:
+		return parse(raw)
+	}
+	return content, &PartError{Digest: ref.Digest, Err: err}
+}
+
+// AnswerBytes is the size of parts after which an answer gets no further part. A broken connection loses no more than one answer.
+const AnswerBytes = 4 << 20
+
+// maxAnswer leaves room for a full manifest, and for a last part of any size.
+const maxAnswer = MaxManifest + 2*AnswerBytes + MaxPart
+
+// An answer is what a node sends.
+type answer struct {
+	_        struct{} `cbor:",toarray"`
+	Manifest []byte   // signed
+	Parts    [][]byte
+}
+
+// Answer returns a node's answer: a signed manifest, and some of its parts.
+func Answer(signed []byte, parts [][]byte) ([]byte, error) {
+	return encode(answer{Manifest: signed, Parts: parts})
+}
+
+// Receive splits an answer. It returns the signed manifest, all parts that the manifest pins, and those that came with it. It verifies
+// no signature: the caller asks again until it has all parts, and then calls Verify on the last manifest.
+//
+// Refusals: TooLarge, Malformed (also for a truncated answer), DigestMismatch (the manifest does not pin a part).
+func Receive(raw []byte) (signed []byte, pinned []Ref, arrived Parts, _ error) {
+	var a answer
+	if err := checkSize(raw, maxAnswer); err != nil {
+		return nil, nil, nil, err
+	}
+	if err := decode(raw, &a); err != nil {
+		return nil, nil, nil, err
+	}
+	_, m, err := readManifest(a.Manifest)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	pinned, all := m.Parts(), Parts{}
+	for _, part := range a.Parts {
+		all.Add(part)
+	}
+	if arrived = all.only(namesOf(pinned)); len(arrived) != len(a.Parts) {
+		return nil, nil, nil, trust.Refuse(trust.DigestMismatch, "offline pack: a part is not the one that the manifest pins")
+	}
+	return a.Manifest, pinned, arrived, nil
+}
+
+// Parts is a Store in memory.
+type Parts map[trust.Digest][]byte
+
+// Add stores a part and returns its Ref.
+func (p Parts) Add(part []byte) Ref {
+	ref := RefOf(part)
+	p[ref.Digest] = part
+	return ref
+}
+
+// Get implements Store.
+func (p Parts) Get(name trust.Digest) ([]byte, error) { return p[name], nil }
+
+// Put implements Store.
+func (p Parts) Put(name trust.Digest, content []byte) error {
+	p[name] = content
+	return nil
+}
+
+// only returns what p has under these names.
+func (p Parts) only(names []trust.Digest) Parts {
+	kept := Parts{}
+	for _, name := range names {
+		if part, ok := p[name]; ok {
+			kept[name] = part
+		}
+	}
+	return kept
+}
+
+// maxRequests bounds one download. It is enough for 400 MiB.
+const maxRequests = 100
+
+// Download asks a node until it has all parts of a pack, and verifies the pack. had may be nil, and is not changed. ask returns the answer
+// to a request that names the parts at hand. The returned parts are those of the new pack, for the next call; they must not be changed.
+//
+// Errors: those of ask, Receive and Verify, and the refusal Incomplete if the node withholds parts.
+func Download(had Parts, ask func(have []trust.Digest) ([]byte, error)) (*Verified, Parts, error) {
+	parts := Parts{}
+	maps.Copy(parts, had)
+	for range maxRequests {
+		raw, err := ask(slices.Collect(maps.Keys(parts)))
+		if err != nil {
+			return nil, nil, err
+		}
+		signed, pinned, arrived, err := Receive(raw)
+		if err != nil {
+			return nil, nil, err
+		}
+		before := len(parts)
+		maps.Copy(parts, arrived)
+		if len(parts.only(namesOf(pinned))) == len(pinned) {
+			return parts.verify(signed)
+		}
+		if len(parts) == before {
+			break
+		}
+	}
+	return nil, nil, trust.Refuse(trust.Incomplete, "offline pack: a part is missing")
+}
+
+// verify verifies a pack that p holds, and drops all else from p.
+func (p Parts) verify(signed []byte) (*Verified, Parts, error) {
+	v, err := Verify(signed, p)
+	if err != nil {
+		return nil, nil, err
+	}
+	used := p.only(v.Uses())
+	clear(p)
+	maps.Copy(p, used)
+	return v, p, nil
+}

@@ -1,0 +1,145 @@
+// Package draft merges the signatures of national lists that are not in force yet, and says when a signer may give up one such list for
+// another. docs/formats/national-drafts.md specifies the rules.
+//
+// Nodes and signers use the same functions, and neither trusts its input. The package stores nothing and does not verify key proofs.
+package draft
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// Format is the envelope of a draft, which is that of a national list.
+var Format = dsse.Format{Name: "national list", PayloadType: national.PayloadType, MaxBytes: national.MaxBytes}
+
+// A Draft is a national list that would follow Before if it had enough signatures. It must not be modified.
+type Draft struct {
+	*national.Document                    // its envelope has only valid signatures, one for each key in Signed
+	Before             *national.Document // the list in force, or another draft
+	Signed, Unsigned   []trust.KeyID      // the keys of both lists, those of Before first
+}
+
+// Collect returns the drafts that follow inForce, and then those that follow one of these. Of one number, emergencies come first, and then
+// later drafts. It merges envelopes with the same payload. It omits whatever is malformed, breaks the rules of succession, or has no
+// signature by a key of its predecessor.
+func Collect(inForce *national.Document, envelopes [][]byte) []*Draft {
+	copies := map[trust.Digest][]*dsse.Envelope{}
+	for _, raw := range envelopes {
+		if e, err := Format.Parse(raw); err == nil {
+			copies[e.Digest()] = append(copies[e.Digest()], e)
+		}
+	}
+	following := map[trust.Digest][]*national.Document{}
+	for _, same := range copies {
+		if d, err := read(same[0]); err == nil {
+			following[d.Previous] = append(following[d.Previous], d)
+		}
+	}
+	after := func(before *national.Document) (drafts []*Draft) {
+		for _, d := range following[before.Digest] {
+			if merged := merge(before, d, copies[d.Digest]); merged != nil {
+				drafts = append(drafts, merged)
+			}
+		}
+		return drafts
+	}
+	drafts := after(inForce)
+	for _, d := range slices.Clone(drafts) {
+		drafts = append(drafts, after(d.Document)...)
+	}
+	routine := map[bool]int{false: 1}
+	slices.SortFunc(drafts, func(a, b *Draft) int {
+		return cmp.Or(cmp.Compare(a.Sequence, b.Sequence), routine[a.Emergency()]-routine[b.Emergency()], Compare(b.Document, a.Document))
+	})
+	return drafts
+}
+
+func read(e *dsse.Envelope) (*national.Document, error) {
+	raw, err := e.Marshal()
+	if err != nil {
+		return nil, err
+	}
+	return national.ReadTrusted(raw)
+}
+
+// merge returns d with the valid signatures of its copies, or nil if it is no draft after before.
+func merge(before, d *national.Document, copies []*dsse.Envelope) *Draft {
+	if d.CheckContinues(before) != nil {
+		return nil
+	}
+	merged, e := &Draft{Before: before}, dsse.New(national.PayloadType, copies[0].Payload)
+	message := dsse.PAE(e.PayloadType, e.Payload)
+	for _, k := range slices.Concat(before.Keys, d.Keys) {
+		id := k.Key.ID()
+		if slices.Contains(merged.Signed, id) || slices.Contains(merged.Unsigned, id) {
+			continue
+		}
+		at := slices.IndexFunc(copies, func(c *dsse.Envelope) bool {
+			s, found := SignatureOf(c, id)
+			return found && k.Key.Verify(message, s.Sig)
+		})
+		if at < 0 {
+			merged.Unsigned = append(merged.Unsigned, id)
+			continue
+		}
+		s, _ := SignatureOf(copies[at], id)
+		merged.Signed, e.Signatures = append(merged.Signed, id), append(e.Signatures, s)
+	}
+	var err error
+	if merged.Document, err = read(e); err != nil || among(before.Keys, merged.Signed) == 0 {
+		return nil
+	}
+	return merged
+}
+
+// SignatureOf returns the first signature that names a key. It is not verified. Ignoring the others bounds the work.
+func SignatureOf(e *dsse.Envelope, id trust.KeyID) (s dsse.Signature, found bool) {
+	at := slices.IndexFunc(e.Signatures, func(s dsse.Signature) bool { return s.KeyID == id.String() })
+	if at < 0 {
+		return s, false
+	}
+	return e.Signatures[at], true
+}
+
+// among counts the keys that have one of the ids.
+func among(keys []national.Key, ids []trust.KeyID) (n int) {
+	for _, k := range keys {
+		if slices.Contains(ids, k.Key.ID()) {
+			n++
+		}
+	}
+	return n
+}
+
+// Missing returns the least number of further signatures that complete d.
+func (d *Draft) Missing() int {
+	old := max(d.Before.Threshold-among(d.Before.Keys, d.Signed), 0)
+	own := max(d.Threshold-among(d.Keys, d.Signed), 0)
+	inBoth := among(d.Before.Keys, d.Unsigned) + among(d.Keys, d.Unsigned) - len(d.Unsigned)
+	return old + own - min(old, own, inBoth)
+}
+
+// Emergency reports whether d suspends members or marks them as compromised, and changes nothing else but its dates.
+func (d *Draft) Emergency() bool {
+	rest, changed := d.List, false
+	rest.Sequence, rest.Previous, rest.Issued, rest.NextUpdate = d.Before.Sequence, d.Before.Previous, d.Before.Issued, d.Before.NextUpdate
+	rest.Provinces = slices.Clone(rest.Provinces)
+	for i := range rest.Provinces {
+		p := &rest.Provinces[i]
+		was, listed := d.Before.Province(p.Code)
+		if !listed {
+			return false
+		}
+		changed = changed || !reflect.DeepEqual(p.Compromised, was.Compromised)
+		p.Compromised = was.Compromised
+		if was.Status == national.Admitted && p.Status == national.Suspended && len(p.History) == len(was.History)+1 {
+			p.Status, p.Since, p.Reason, p.History, changed = was.Status, was.Since, was.Reason, was.History, true
+		}
+	}
+	return changed && len(national.Diff(&d.Before.List, &rest)) == 0
+}

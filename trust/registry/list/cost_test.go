@@ -1,0 +1,84 @@
+package list_test
+
+import (
+	"bytes"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// A crowd is a pinned list of ten anchors with room for one. It counts how often one is parsed.
+type crowd struct {
+	*registry.Province
+	payload io.ReaderAt
+	parsed  int
+}
+
+func (c *crowd) ReadAt(p []byte, offset int64) (int, error) {
+	c.parsed++
+	return c.payload.ReadAt(p, offset)
+}
+
+func selfSigned(serial, n int, ca bool, crls ...string) *certs.Certificate {
+	t := certs.Template{CommonName: "office", CA: ca, Serial: []byte{byte(serial + 1)}, NotBefore: start, NotAfter: start + day, CRLs: crls}
+	return must(certs.Parse(must(certs.SelfSigned(rand.Reader, t, key(n)))))
+}
+
+func newCrowd(t *testing.T, fill func(i int, a *list.Anchor)) *crowd {
+	l, e := list1(), entry()
+	l.Anchors, e.Anchoring = nil, national.Pinned
+	for i := range 10 {
+		l.Anchors = append(l.Anchors, anchor(fmt.Sprint("a", i), nil))
+		fill(i, &l.Anchors[i])
+	}
+	d, c := signed(t, l, 0, 1), new(crowd)
+	source := reading(d.Raw)
+	source.Cache = list.NewCache(1)
+	source.Keep = func(payload []byte) io.ReaderAt { c.payload = bytes.NewReader(payload); return c }
+	c.Province = &registry.Province{List: list.Hold(source, d.Summary(), new(list.Find(d, e, nil)), nil)}
+	registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{"": c.Province}})
+	if c.List.Counting != 10 {
+		t.Fatalf("refused: %v", c.List.Refusals())
+	}
+	c.List.CAs()
+	c.parsed = 0
+	return c
+}
+
+// A province must not get past the limit on candidates, with which it could make another's credentials too costly.
+func TestCountCoversWhatASearchParses(t *testing.T) {
+	victim := selfSigned(0, 15, false).KeyID()
+	search := registry.Search{Credential: &credential.Credential{KIDRule: credential.KIDKey, KID: victim[:]}}
+	behindCollision := newCrowd(t, func(i int, a *list.Anchor) { a.Certificate = selfSigned(i, 16-min(i, 1), false).Raw })
+	behindCollision.List.Collide(0, list.ByKey(victim[:]))
+	asCAs := newCrowd(t, func(i int, a *list.Anchor) {
+		a.Certificate, a.Roles, a.StatusCoverage = selfSigned(i, 15, true).Raw, []list.Role{list.RoleCA}, list.Coverage{Kind: list.CoverageNone}
+		a.CredentialTypes, a.Formats = nil, nil
+	})
+	for name, c := range map[string]*crowd{"behind a collision": behindCollision, "as CAs": asCAs} {
+		counted := c.CountCandidates(search, 128)
+		if c.Candidates(search); c.parsed > counted {
+			t.Errorf("the key is listed %s: %d anchors were parsed, but %d counted", name, c.parsed, counted)
+		}
+	}
+}
+
+// Anybody can make a certificate that names one of the addresses that all anchors of a CA share.
+func TestPartitionOfParsesTheAnchorsOnce(t *testing.T) {
+	both := sampleAddresses[:2]
+	c := newCrowd(t, func(i int, a *list.Anchor) { a.Certificate, a.CRLs = selfSigned(i, 15, false, both...).Raw, both })
+	stranger := selfSigned(20, 16, false, both[0])
+	c.PartitionOf(stranger)
+	c.parsed = 0
+	if p := c.PartitionOf(stranger); p == nil || c.parsed > 1 {
+		t.Errorf("the second PartitionOf() = %v after parsing %d anchors, want a partition after at most one", p, c.parsed)
+	}
+}

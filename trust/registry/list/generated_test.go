@@ -1,0 +1,110 @@
+package list_test
+
+import (
+	crand "crypto/rand"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// A sample is a random list. Its names, keys and addresses come from small sets, so that they meet in every combination.
+type sample struct {
+	*rand.Rand
+	doc          *list.Document
+	entry        *national.Province
+	roots        []*certs.Certificate
+	cas          []issuer
+	certificates []*certs.Certificate // all that were made, listed or not
+}
+
+type issuer struct {
+	*certs.Certificate
+	key int
+}
+
+var (
+	sampleCodes     = []string{"11310000MB0000000A", "11310000MB0000000B", "11310000MB0000000C", "11330000MB0000000D"}
+	sampleAddresses = []string{"http://crl.example/a.crl", "http://crl.example/b.crl", "http://crl.example/c.crl", "ldap://crl.example/cn=a,o=ca"}
+	sampleTypes     = []string{"11100001", "11100002", "11100003", "11100001", "11100002", "11100003", "99900001"}
+	sampleLists     = []string{"https://status.example/1", "https://status.example/2"}
+)
+
+func oneOf[T any](s *sample, all ...T) T { return all[s.IntN(len(all))] }
+
+func someOf[T any](s *sample, all ...T) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(T) bool { return s.IntN(3) > 0 })
+}
+
+// issue makes a certificate for a key. by may be nil. One in eight has a wrong signature.
+func (s *sample) issue(name string, ca bool, n int, by *issuer) *certs.Certificate {
+	t := certs.Template{CommonName: name, CA: ca, PathLen: oneOf(s, -1, -1, -1, 0), NotBefore: start - 100*day, NotAfter: start + oneOf[trust.Time](s, -50, 10, 20, 500)*day}
+	if !ca {
+		t.OrganizationCode, t.CRLs = oneOf(s, append(sampleCodes, "")...), someOf(s, sampleAddresses...)
+	}
+	t.Serial = []byte{byte(1 + s.IntN(40))}
+	var der []byte
+	if by == nil {
+		der = must(certs.SelfSigned(crand.Reader, t, key(n)))
+	} else {
+		careless := *by.Certificate // it ignores its own path length
+		careless.PathLen = -1
+		if der = must(certs.Issue(crand.Reader, t, key(n).Public(), &careless, key(by.key))); s.IntN(8) == 0 {
+			der[len(der)-1]++
+		}
+	}
+	c := must(certs.Parse(der))
+	if s.certificates = append(s.certificates, c); ca {
+		s.cas = append(s.cas, issuer{c, n})
+	}
+	return c
+}
+
+func newSample(t testing.TB, seed uint64) *sample {
+	s := &sample{Rand: rand.New(rand.NewPCG(seed, 0)), entry: entry()}
+	s.roots = []*certs.Certificate{s.issue("root", true, 10, nil), s.issue("single signer", false, 11, nil), s.issue(oneOf(s, "root", "other"), true, 12, nil)}
+	if seed%6 == 5 {
+		s.entry.Anchoring = national.Pinned
+	}
+	for range 5 { // renewals, new keys and cross-certificates
+		s.issue(oneOf(s, "CA 1", "CA 2"), true, oneOf(s, 13, 13, 14), new(oneOf(s, s.cas...)))
+	}
+	for range 30 {
+		s.issue(oneOf(s, "office 1", "office 2"), false, 15+s.IntN(8), new(oneOf(s, s.cas...)))
+	}
+	l := list1()
+	l.Anchors = nil
+	listed := slices.Concat(s.certificates[:len(s.certificates)-4], someOf(s, s.certificates[:12]...))
+	s.Shuffle(len(listed), func(i, j int) { listed[i], listed[j] = listed[j], listed[i] })
+	for i, c := range listed {
+		l.Anchors = append(l.Anchors, s.anchor(fmt.Sprintf("a%02d", i), c))
+	}
+	s.doc = signed(t, l, 0, 1)
+	return s
+}
+
+func (s *sample) anchor(id string, c *certs.Certificate) list.Anchor {
+	a := anchor(id, oneOf(s, append(slices.Repeat([][]byte{c.Raw}, 20), []byte("no certificate"))...))
+	a.Name, a.Authority = oneOf(s, "office 1", "bureau"), oneOf(s, append(sampleCodes, sampleCodes[:3]...)...)
+	a.Roles = oneOf(s, a.Roles, a.Roles, []list.Role{list.RoleSealMaker}, []list.Role{list.RoleIssuer, list.RoleTimeStamp})
+	a.CredentialTypes, a.Formats = []string{oneOf(s, sampleTypes...)}, someOf(s, "HT1", "OFD")
+	a.Status, a.Since = oneOf(s, list.Granted, list.Granted, list.Withdrawn), start-oneOf[trust.Time](s, 50, 5)*day
+	if s.IntN(2) == 0 {
+		a.CRLs = someOf(s, sampleAddresses...)
+	}
+	switch none := (list.Coverage{Kind: list.CoverageNone}); {
+	case c.CA && s.IntN(3) == 0:
+		a.Roles, a.CredentialTypes, a.Formats, a.StatusCoverage = []list.Role{list.RoleCA}, nil, nil, none
+	case c.CA || s.IntN(20) == 0:
+		a.Subjects = someOf(s, append(sampleCodes, c.SubjectDigest().String(), oneOf(s, s.certificates...).SubjectDigest().String())...)
+		a.Subjects = slices.Compact(a.Subjects)
+	case s.IntN(5) == 0:
+		a.StatusLists, a.StatusCoverage = []list.StatusList{{URI: oneOf(s, sampleLists...)}}, none
+	}
+	return a
+}

@@ -1,0 +1,117 @@
+package list_test
+
+import (
+	"bytes"
+	"io"
+	"math"
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// If the budget may run out, each signature decides about the later anchors, so a survey verifies them all.
+func TestSurveyKeepsTheBudget(t *testing.T) {
+	s := newSample(t, 0)
+	for _, signatures := range []budget.Work{5, 20, 35, 1000} {
+		work := signatures * budget.Signature
+		h := s.hold(list.SurveyWithin(s.doc, s.entry, s.roots, budget.New(work, nil)), nil)
+		want := list.EvaluateWithin(s.doc, s.entry, s.roots, budget.New(work, nil))
+		if got := shown(h.Evaluated()); !slices.Equal(got, shown(want)) {
+			t.Errorf("with %d signatures: the survey gives %v, want %v", signatures, got, shown(want))
+		}
+	}
+}
+
+// Searches that find nothing, and counts, read only the index.
+func TestSearchesLoadOnlyWhatTheyFind(t *testing.T) {
+	s, reads := newSample(t, 1), 0
+	f := list.Find(s.doc, s.entry, s.roots)
+	p := &registry.Province{List: list.Hold(list.Source{Read: func() ([]byte, error) { reads++; return s.doc.Raw, nil }}, s.doc.Summary(), &f, s.roots)}
+	registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{"": p}})
+	unknown := &credential.Credential{KIDRule: credential.KIDKey, KID: []byte("12345678")}
+	p.Candidates(registry.Search{Credential: unknown, Issuers: []certs.Name{"nobody"}})
+	p.Refused(unknown, nil)
+	p.CAs("nobody")
+	p.HasAuthority("nobody")
+	if n := p.CountCandidates(registry.Search{Credential: &credential.Credential{}}, 1); n < 2 || p.List.Rest().SupplyPoints == nil || reads > 0 {
+		t.Errorf("%d candidates, and the list was read %d times; want several, and never", n, reads)
+	}
+	for _, a := range list.Evaluate(s.doc, s.entry, s.roots).Anchors[:2] {
+		p.Anchor(a.ID)
+	}
+	if reads != 1 || p.List.Cached() != 2 {
+		t.Errorf("after two anchors the list was read %d times and %d are parsed, want 1 and 2", reads, p.List.Cached())
+	}
+}
+
+// A list whose payload becomes unreadable yields no anchor any more, not even from the cache.
+func TestDamageAfterFirstUse(t *testing.T) {
+	s := newSample(t, 1)
+	f, source := list.Find(s.doc, s.entry, s.roots), reading(s.doc.Raw)
+	var kept []byte
+	source.Keep = func(payload []byte) io.ReaderAt { kept = payload; return bytes.NewReader(payload) }
+	p := &registry.Province{List: list.Hold(source, s.doc.Summary(), &f, s.roots)}
+	all := list.Evaluate(s.doc, s.entry, s.roots).Anchors
+	if p.Anchor(all[0].ID) == nil {
+		t.Fatal("the intact list lacks its first anchor")
+	}
+	clear(kept)
+	if p.Anchor(all[1].ID) != nil || p.List.Damage() == nil || p.Anchor(all[0].ID) != nil {
+		t.Errorf("the damaged list still has anchors; Damage() = %v", p.List.Damage())
+	}
+}
+
+// A walk over many anchors leaves a busy one in the cache.
+func TestCacheKeepsBusyAnchors(t *testing.T) {
+	s := newSample(t, 1)
+	p := &registry.Province{List: s.hold(list.Find(s.doc, s.entry, s.roots), list.NewCache(30_000))}
+	all := list.Evaluate(s.doc, s.entry, s.roots).Anchors
+	busy := p.Anchor(all[0].ID)
+	for _, a := range all {
+		if p.Anchor(a.ID); p.Anchor(busy.ID) != busy || p.List.Cached() > 8 {
+			t.Fatalf("after %s the busy anchor was parsed again, or %d anchors are kept; want at most 8", a.ID, p.List.Cached())
+		}
+	}
+}
+
+// Findings without the index, as a new national list brings them, are complete with the earlier index.
+func TestFindingsWithoutIndex(t *testing.T) {
+	s := newSample(t, 1)
+	earlier, want := list.Find(s.doc, s.entry, s.roots), list.Find(s.doc, s.entry, s.roots[1:])
+	short := want.WithoutIndex()
+	if got := short.WithIndexOf(&earlier); !reflect.DeepEqual(got, want) || !reflect.DeepEqual(want.WithIndexOf(&earlier), want) || short.Check(&want) == nil {
+		t.Error("WithIndexOf does not reverse WithoutIndex")
+	}
+	want.Outcomes = slices.Clone(want.Outcomes)
+	want.Outcomes[len(short.Outcomes)+9]++
+	if again := list.Find(s.doc, s.entry, s.roots[1:]); want.Check(&again) == nil {
+		t.Error("Check accepts a changed index")
+	}
+}
+
+// No stored findings make a search panic.
+func FuzzFindings(f *testing.F) {
+	d, roots := signed(f, list1(), 0, 1), []*certs.Certificate{root()}
+	good := list.Survey(d, entry(), roots)
+	f.Add(good.Outcomes)
+	f.Fuzz(func(_ *testing.T, outcomes []byte) {
+		found := good
+		found.Outcomes = outcomes
+		h := list.Hold(reading(d.Raw), d.Summary(), &found, roots)
+		for a := range h.Marked(math.MaxUint16).Or(h.Select(list.ByID("leaf"))).Or(h.Below(root().SameSerial)).Ending(0, math.MaxInt64) {
+			a.PathAt(&national.Document{}, start+2000*day, true)
+		}
+		h.Evaluated()
+		h.Refusals()
+		h.Part("")
+		h.Keys()
+	})
+}

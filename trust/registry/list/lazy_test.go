@@ -1,0 +1,227 @@
+package list_test
+
+import (
+	"fmt"
+	"math"
+	"reflect"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/encoding/crladdress"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+func (s *sample) hold(f list.Findings, cache *list.Cache) *list.Held {
+	source := reading(s.doc.Raw)
+	source.Cache = cache
+	return list.Hold(source, s.doc.Summary(), &f, s.roots)
+}
+
+// Every search of a stored or surveyed list finds what a walk over the evaluated list finds, also from several goroutines, and also
+// with room for one anchor.
+func TestLazyListsAnswerLikeEvaluatedOnes(t *testing.T) {
+	unverified, forged, tiny := 0, 0, list.NewCache(1)
+	for seed := range uint64(18) {
+		s := newSample(t, seed)
+		e, found, surveyed := list.Evaluate(s.doc, s.entry, s.roots), list.Find(s.doc, s.entry, s.roots), list.Survey(s.doc, s.entry, s.roots)
+		helds := map[string]*list.Held{"stored": s.hold(found, nil), "surveyed": s.hold(surveyed, nil)}
+		if seed < 2 {
+			helds["stored, room for one"] = s.hold(found, tiny)
+		}
+		var group sync.WaitGroup
+		for name, h := range helds {
+			p := &registry.Province{List: h}
+			registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{"": p}})
+			c := comparison{t, fmt.Sprintf("seed %d, %s", seed, name), s, e, p}
+			group.Go(c.lists)
+			group.Go(c.texts)
+			group.Go(c.certificates)
+		}
+		group.Wait()
+		if h := helds["stored, room for one"]; h != nil && h.Cached() > 1 {
+			t.Errorf("seed %d: %d anchors are in a cache for one", seed, h.Cached())
+		}
+		unverified, forged = unverified+helds["surveyed"].Unverified(), forged+int(found.Refused-surveyed.Refused)
+	}
+	if unverified < 20 || forged == 0 {
+		t.Errorf("surveys left %d signatures open, %d of them bad; want 20, and some bad ones", unverified, forged)
+	}
+}
+
+type comparison struct {
+	t    *testing.T
+	name string
+	*sample
+	e *list.Evaluated
+	p *registry.Province
+}
+
+func (c comparison) same(what string, got, want any) {
+	if fmt.Sprint(got) != fmt.Sprint(want) {
+		c.t.Errorf("%s: %s = %v, want %v", c.name, what, got, want)
+	}
+}
+
+func idsWhere(all []*list.Anchored, wanted func(*list.Anchored) bool) (ids []string) {
+	for _, a := range all {
+		if wanted == nil || wanted(a) {
+			ids = append(ids, a.ID)
+		}
+	}
+	return ids
+}
+
+// finds checks that a selection has all anchors for which wanted holds.
+func (c comparison) finds(what string, s list.Selection, wanted func(*list.Anchored) bool) {
+	c.same(what, idsWhere(slices.Collect(s.Anchors()), wanted), idsWhere(c.e.Anchors, wanted))
+}
+
+// exactly checks that a selection has no others.
+func (c comparison) exactly(what string, s list.Selection, wanted func(*list.Anchored) bool) {
+	c.same(what, idsWhere(slices.Collect(s.Anchors()), nil), idsWhere(c.e.Anchors, wanted))
+	c.same("the number of "+what, s.Count(math.MaxInt), len(idsWhere(c.e.Anchors, wanted)))
+}
+
+func digests(all []*certs.Certificate) (short []string) {
+	for _, c := range all {
+		if d := c.Digest().Short(); !slices.Contains(short, d) {
+			short = append(short, d)
+		}
+	}
+	return short
+}
+
+func (c comparison) lists() {
+	h, n := c.p.List, &national.Document{}
+	c.same("the whole list", shown(h.Evaluated()), shown(c.e))
+	var cas []*certs.Certificate
+	for _, want := range c.e.Anchors {
+		got := c.p.Anchor(want.ID)
+		if got == nil || !reflect.DeepEqual(got.Anchor, want.Anchor) || got.Pinned() != want.Pinned() {
+			c.t.Errorf("%s: Anchor(%s) = %v, want %v", c.name, want.ID, got, want)
+			return
+		}
+		for _, at := range []trust.Time{start - 60*day, start, start + 15*day, start + 100*day} {
+			c.same("PathAt", digests(got.PathAt(n, at, false)), digests(want.PathAt(n, at, false)))
+			c.same("PathAt above", digests(got.PathAt(n, at, true)), digests(want.PathAt(n, at, true)))
+		}
+		cas = append(cas, slices.DeleteFunc(slices.Clone(want.Path), func(c *certs.Certificate) bool { return !c.CA })...)
+	}
+	for i, want := range c.e.Refused {
+		got, _ := c.p.Refused(&credential.Credential{Anchor: want.ID}, nil)
+		c.same("Refused", []any{got.ID, got.Code, h.Refusals()[i].ID, c.p.Anchor(want.ID)}, []any{want.ID, want.Code, want.ID, nil})
+		if want.Certificate != nil && want.Certificate.CA {
+			cas = append(cas, want.Certificate)
+		}
+	}
+	c.same("CAs", digests(h.CAs()), digests(cas))
+	c.exactly("Direct", h.Marked(list.Direct), func(a *list.Anchored) bool { return a.SpeaksFor(a.Certificate) })
+	c.exactly("seal makers", h.Marked(list.RoleSealMaker.Mark()).ListedBy(start-10*day), func(a *list.Anchored) bool {
+		status, _, _ := a.StatusAt(start - 10*day)
+		return a.HasRole(list.RoleSealMaker) && status != ""
+	})
+	ending := func(a *list.Anchored) bool {
+		return a.HasRole(list.RoleIssuer) && a.End() >= start && a.End() < start+30*day
+	}
+	got := idsWhere(slices.Collect(h.Marked(list.RoleIssuer.Mark()).Ending(start, start+30*day)), nil)
+	c.same("Ending", slices.Sorted(slices.Values(got)), idsWhere(c.e.Anchors, ending))
+	c.same("Damage", h.Damage(), nil)
+}
+
+func (c comparison) texts() {
+	h := c.p.List
+	for _, text := range slices.Concat(sampleCodes, []string{"", "office 1", "bureau", c.sample.certificates[20].SubjectDigest().String()}) {
+		c.same("Known "+text, idsWhere(slices.Collect(c.p.Known(text)), nil), idsWhere(c.e.Anchors, func(a *list.Anchored) bool {
+			texts := append([]string{a.Authority, a.Name}, a.Subjects...)
+			if a.SpeaksFor(a.Certificate) {
+				texts = append(texts, a.Certificate.OrganizationCode(), a.Certificate.SubjectDigest().String())
+			}
+			return a.HasRole(list.RoleIssuer) && text != "" && slices.Contains(texts, text)
+		}))
+		c.same("HasAuthority "+text, c.p.HasAuthority(text), slices.ContainsFunc(c.e.Anchors, func(a *list.Anchored) bool {
+			return a.Authority == text && !a.HasRole(list.RoleCA)
+		}))
+		own := slices.DeleteFunc(slices.Clone(c.doc.List.Anchors), func(a list.Anchor) bool { return a.Authority != text })
+		c.same("Part "+text, h.Part(text).Anchors, own)
+	}
+	for _, name := range sampleTypes {
+		c.finds("ByType", h.Select(list.ByType(name)), func(a *list.Anchored) bool { return a.IssuesType(name) })
+		first := list.First(h.Select(list.ByCodes(name)).Entries(), func(a *list.Anchor) bool { return a.IssuesCodes(name) })
+		c.same("ByCodes", first != nil, registry.GrantsCodes(c.doc.List.Anchors, name))
+	}
+	for _, address := range sampleLists {
+		want := idsWhere(c.e.Anchors, func(a *list.Anchored) bool { return a.StatusListAt(address) != nil })
+		c.same("NamingStatusList", idsWhere(c.p.NamingStatusList(address), nil), want)
+		c.same("StatusLists", slices.Contains(c.p.StatusLists(), address), len(want) > 0)
+	}
+}
+
+func (c comparison) certificates() {
+	h, partitions := c.p.List, c.p.Partitions()
+	for _, x := range c.sample.certificates {
+		c.finds("Covering", h.Select(list.Covering(x)...), func(a *list.Anchored) bool { return a.SpeaksFor(x) })
+		c.finds("BySerial or Below", h.Select(list.BySerial(x)).Or(h.Below(x.SameSerial)), func(a *list.Anchored) bool {
+			return slices.ContainsFunc(a.Path, x.SameSerial)
+		})
+		c.same("CAs by name", len(c.p.CAs(x.Subject())) > 0, slices.ContainsFunc(h.CAs(), func(ca *certs.Certificate) bool { return ca.Subject() == x.Subject() }))
+		got, want := c.p.PartitionOf(x), c.partitionOf(partitions, x)
+		if (got == nil) != (want == nil) || got != nil && (got.Point != want.Point || !slices.Equal(got.Series, want.Series)) {
+			c.t.Errorf("%s: PartitionOf(%s) = %v, want %v", c.name, x.SerialText, got, want)
+		}
+		key, sum := x.KeyID(), x.SHA256()
+		c.candidates(x, &[]credential.Credential{
+			{KIDRule: credential.KIDKey, KID: key[:]}, {KIDRule: credential.KIDKey, KID: append(key[:8:8], ^key[8])},
+			{KIDRule: credential.KIDCertificateSHA256, KID: sum[:8]}, {},
+		}[x.SerialDER[2]%4])
+	}
+}
+
+func (c comparison) candidates(carried *certs.Certificate, cred *credential.Credential) {
+	signs := func(a *list.Anchored) bool {
+		return a.SpeaksFor(a.Certificate) && registry.HintFits(cred, a.Certificate)
+	}
+	want := append(idsWhere(c.e.Anchors, signs), idsWhere(c.e.Anchors, func(a *list.Anchored) bool {
+		return a.Certificate.CA && len(a.Subjects) > 0 && a.Certificate.Subject() == carried.Issuer() && !signs(a)
+	})...)
+	search := registry.Search{Credential: cred, Issuers: []certs.Name{carried.Issuer()}}
+	c.same("Candidates", idsWhere(c.p.Candidates(search), nil), want)
+	if len(cred.KID) == list.HintSize+1 { // it fits no key, but the index knows only its start
+		c.same("CountCandidates is not too low", c.p.CountCandidates(search, 128) >= len(want), true)
+		return
+	}
+	c.same("CountCandidates", c.p.CountCandidates(search, 128), len(want))
+	c.same("more than one candidate", c.p.CountCandidates(search, 1) > 1, len(want) > 1)
+}
+
+// partitionOf is the rule of PartitionOf as a walk over all anchors and partitions.
+func (c comparison) partitionOf(all []*registry.Partition, x *certs.Certificate) *registry.Partition {
+	first := func(wanted func(*registry.Partition) bool) *registry.Partition {
+		return list.First(slices.Values(all), func(p *registry.Partition) bool { return p.CA == x.Issuer() && wanted(p) })
+	}
+	if listed := idsWhere(c.e.Anchors, func(a *list.Anchored) bool { return a.Certificate.SameSerial(x) }); len(listed) > 0 {
+		for _, id := range listed {
+			if p := first(func(p *registry.Partition) bool { return slices.Contains(idsWhere(p.Anchors, nil), id) }); p != nil {
+				return p
+			}
+		}
+		return nil
+	}
+	for _, point := range append([]crladdress.Point{list.JoinPoints(x.CRLPoints())}, x.CRLPoints()...) {
+		if p := first(func(p *registry.Partition) bool { return p.Point == point }); p != nil {
+			return p
+		}
+		addressed := func(address string) bool { return list.PointOf(address) == point }
+		if p := first(func(p *registry.Partition) bool {
+			return slices.Contains(p.Anchors[0].CRLPoints(), point) && slices.ContainsFunc(p.Addresses, addressed)
+		}); p != nil {
+			return p
+		}
+	}
+	return nil
+}

@@ -1,0 +1,94 @@
+package national_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// catalogue returns n examples with texts of a usual length: a name of 10 characters, 36 in English, and a body of 8.
+func catalogue(n int) (all national.Catalogue) {
+	for i := range n {
+		all = append(all, national.CredentialType{
+			Code: fmt.Sprintf("11990000000000%07d", i), NameZH: "示例经营许可证第" + string(rune('一'+i)) + "类",
+			NameEN: fmt.Sprintf("Example licence to operate, no. %04d", i), DefinedBy: "示例监督管理总局",
+		})
+	}
+	return all
+}
+
+func TestCatalogueIsChecked(t *testing.T) {
+	for name, spoil := range map[string]func(*national.Catalogue){
+		"too many":          func(c *national.Catalogue) { *c = catalogue(national.MaxCatalogue + 1) },
+		"out of order":      func(c *national.Catalogue) { slices.Reverse(*c) },
+		"a code twice":      func(c *national.Catalogue) { (*c)[1].Code = (*c)[0].Code },
+		"a pattern":         func(c *national.Catalogue) { (*c)[1].Code = "2*" },
+		"no name":           func(c *national.Catalogue) { (*c)[0].NameZH = "" },
+		"no body":           func(c *national.Catalogue) { (*c)[0].DefinedBy = "" },
+		"a long name":       func(c *national.Catalogue) { (*c)[0].NameZH = strings.Repeat("证", national.MaxTypeNameRunes+1) },
+		"markup":            func(c *national.Catalogue) { (*c)[0].NameEN = "<img src=x>" },
+		"a terminal escape": func(c *national.Catalogue) { (*c)[0].NameZH = "证\x1b[2J" },
+		"a direction mark":  func(c *national.Catalogue) { (*c)[0].DefinedBy = "部\u202e" },
+		"none of the ten":   func(c *national.Catalogue) { (*c)[0].Kind = "借书证" },
+		"too much text": func(c *national.Catalogue) {
+			*c = catalogue(1000)
+			for i := range *c {
+				(*c)[i].DefinedBy = strings.Repeat("部", national.MaxTextRunes)
+			}
+		},
+	} {
+		l := list1()
+		l.Catalogue = catalogue(2)
+		spoil(&l.Catalogue)
+		if _, err := l.Payload(); codeOf(err) != trust.Malformed {
+			t.Errorf("%s: Payload() = %v, want malformed", name, err)
+		}
+	}
+}
+
+// Decision 0121 quotes these sizes.
+func TestCatalogueLeavesRoom(t *testing.T) {
+	l := list1()
+	bare := len(signed(t, l, 0, 1).Raw)
+	for _, n := range []int{1000, national.MaxCatalogue} {
+		l.Catalogue = catalogue(n)
+		d := signed(t, l, 0, 1)
+		t.Logf("%d types add %d bytes", n, len(d.Raw)-bare)
+		if last := l.Catalogue[n-1]; d.Types().Label(last.Code) != last.NameZH+" ("+last.Code+")" || len(d.Raw) > national.MaxBytes/3 {
+			t.Errorf("%d types: the last is %q in %d bytes, want its name in a third of the limit", n, d.Types().Label(last.Code), len(d.Raw))
+		}
+	}
+}
+
+func TestPreviewOfTheCatalogue(t *testing.T) {
+	with := func(c national.Catalogue) *national.Document {
+		return &national.Document{List: national.List{Catalogue: c}}
+	}
+	text := func(lines []phrase.Text) string { return strings.Join(phrase.Strings(lines), "\n") }
+	large := with(catalogue(1000))
+	large.Catalogue[999].Sensitive = true
+	if got := national.Diff(nil, &large.List); len(got) != 21 || !strings.Contains(text(got), "980 more") {
+		t.Errorf("Diff of an import = %s, want 20 types and a count", text(got))
+	}
+	if got := national.Dangers(nil, large); len(got) != 1 || !strings.Contains(text(got), large.Catalogue[999].NameZH) {
+		t.Errorf("Dangers of an import = %s, want the sensitive type", text(got))
+	}
+	changed := with(slices.Clone(large.Catalogue[1:]))
+	changed.Catalogue[997].NameZH, changed.Catalogue[998].Sensitive = "居民身份证", false
+	if got := national.Diff(&large.List, &changed.List); len(got) != 3 {
+		t.Errorf("Diff = %s, want three changes", text(got))
+	}
+	for _, want := range []string{"stop being sensitive", "→ 居民身份证", "leave the catalogue"} {
+		if got := text(national.Dangers(large, changed)); !strings.Contains(got, want) {
+			t.Errorf("Dangers = %s, want %q", got, want)
+		}
+	}
+	if got := national.Dangers(large, large); got != nil {
+		t.Errorf("Dangers without a change = %s", text(got))
+	}
+}

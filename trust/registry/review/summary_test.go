@@ -1,0 +1,200 @@
+package review
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+const ownCRL = "ldap://ca.example/cn=crl1"
+
+var (
+	summaryCA   = sync.OnceValue(func() *trusttest.CA { return trusttest.NewWorld(trusttest.Config{}).Root })
+	summaryKeys = sync.OnceValue(func() (keys [5]*sm2sig.PublicKey) {
+		for i := range keys {
+			keys[i] = trusttest.NewKey().Public()
+		}
+		return keys
+	})
+	firstCertificate = sync.OnceValue(func() *certs.Certificate { return certificateFor(1, 0) })
+)
+
+func certificateFor(authority, key int) *certs.Certificate {
+	template := certs.Template{CommonName: "某局", OrganizationCode: trusttest.AuthorityCode("310000", authority), CRLs: []string{ownCRL}}
+	return summaryCA().Certify(template, summaryKeys()[key])
+}
+
+// fullList returns a list in which every field has a value.
+func fullList() *list.List {
+	keys := summaryKeys()
+	return &list.List{
+		Number: 1, SubjectKeyDigest: trust.Digest{1}, EarlierSubjectKeys: []trust.Digest{{2}}, SupplyPoints: []string{"https://a.example"},
+		OperatorStatusKeys: []list.StatusKey{{Key: keys[1], Until: new(uint64(9))}}, EncryptionKey: keys[2], ApprovalAbove: 50,
+		Peers:         []national.Peer{{ID: "peer", Addrs: []string{"/ip4/10.0.0.1/tcp/1"}}},
+		CompleteTypes: []string{"u"},
+		OpenedTypes:   []string{"u"},
+		Counter:       []list.CounterFields{{Type: "t", Fields: []string{"f"}}},
+		Codes:         []pattern.Pattern{{ID: "c", Name: "码", Start: "https://c.example/", MinLength: 30, MaxLength: 40, Alphabet: pattern.Digits, End: "#", Kind: pattern.Live}},
+		Anchors: []list.Anchor{{
+			ID: "a", Name: "某局", Authority: trusttest.AuthorityCode("310000", 1), Roles: []list.Role{list.RoleIssuer}, Certificate: firstCertificate().Raw,
+			Subjects: []string{"s"}, CredentialTypes: []string{"t"}, Formats: []string{"OFD"},
+			Status: list.Suspended, Since: 2000, Reason: "r", History: []list.Period{{Status: list.Granted, Since: 1000, Reason: "q"}},
+			CompromisedSince: 1500, LastTrustedIndex: new(uint64(5)),
+			StatusKeys: []list.StatusKey{{Key: keys[3], Until: new(uint64(9))}}, StatusSigner: list.SignerSelf,
+			StatusCoverage: list.Coverage{Kind: list.CoverageLog, Since: 1000, Interval: 600},
+			StatusLists:    []list.StatusList{{URI: "https://l.example", Keys: [][]byte{{1}}}}, CRLs: []string{ownCRL},
+		}},
+	}
+}
+
+// leaves calls visit with a function that changes one value below v, for each value.
+func leaves(t *testing.T, v reflect.Value, path string, visit func(path string, change func())) {
+	switch value := v.Interface().(type) {
+	case *sm2sig.PublicKey:
+		visit(path, func() { v.Set(reflect.ValueOf(summaryKeys()[4])) })
+		return
+	case trust.Digest:
+		visit(path, func() { v.Set(reflect.ValueOf(trust.Digest{9})) })
+		return
+	case []byte:
+		visit(path, func() { v.SetBytes(append(slices.Clone(value), 0)) })
+		return
+	}
+	switch {
+	case v.Kind() == reflect.Struct:
+		for i := range v.NumField() {
+			leaves(t, v.Field(i), path+"."+v.Type().Field(i).Name, visit)
+		}
+	case v.Kind() == reflect.Pointer && !v.IsNil():
+		leaves(t, v.Elem(), path, visit)
+	case v.Kind() == reflect.Slice && v.Len() > 0:
+		leaves(t, v.Index(0), path, visit)
+		visit(path+" emptied", v.SetZero)
+	case v.Kind() == reflect.String:
+		visit(path, func() { v.SetString(v.String() + "x") })
+	case v.CanInt():
+		visit(path, func() { v.SetInt(v.Int() + 1) })
+	case v.CanUint():
+		visit(path, func() { v.SetUint(v.Uint() + 1) })
+	default:
+		t.Fatalf("%s has no value in fullList, or a kind that this test cannot change", path)
+	}
+}
+
+func summaryText(d *Difference) (text string) {
+	for _, s := range d.Summarize() {
+		text += fmt.Sprintln(s.Heading, phrase.Strings(s.Lines))
+	}
+	return text
+}
+
+// A new field of a list fails this test until the signer sees it, in a listed anchor and in a new one.
+func TestNoFieldChangesUnseen(t *testing.T) {
+	header := []string{".Version", ".Province", ".Session", ".Number", ".Issued", ".NextUpdate", ".Previous"} // the operator does not choose them
+	var paths []string
+	leaves(t, reflect.ValueOf(fullList()).Elem(), "", func(path string, _ func()) { paths = append(paths, path) })
+	if len(paths) < 50 || len(Compare(fullList(), fullList()).Lines()) > 0 {
+		t.Fatalf("%d values were found, and an unchanged list has the changes %q", len(paths), Compare(fullList(), fullList()).Lines())
+	}
+	for _, path := range without(paths, header) {
+		changed := fullList()
+		leaves(t, reflect.ValueOf(changed).Elem(), "", func(p string, change func()) {
+			if p == path {
+				change()
+			}
+		})
+		if d := Compare(fullList(), changed); len(d.Lines()) == 0 || summaryText(d) == "" {
+			t.Errorf("a change of %s is not shown", path)
+		}
+		if slices.Equal(phrase.Strings(Compare(&list.List{}, changed).Lines()), phrase.Strings(Compare(&list.List{}, fullList()).Lines())) {
+			t.Errorf("%s is not shown in a first list", path)
+		}
+	}
+}
+
+func newAnchor(id string, authority int, c *certs.Certificate) list.Anchor {
+	a := trusttest.Anchor(id, trusttest.AuthorityCode("310000", authority), c)
+	a.CredentialTypes, a.StatusCoverage.Interval = []string{"t"}, 600
+	return a
+}
+
+// Each dangerous change is named before 200 routine ones.
+func TestDangerousChanges(t *testing.T) {
+	var crowd []list.Anchor
+	plain := summaryCA().Certify(certs.Template{CommonName: "x"}, summaryKeys()[4])
+	for i := range 200 {
+		crowd = append(crowd, newAnchor(fmt.Sprint("n", i), 100+i, plain))
+	}
+	own, foreign := certificateFor(1, 4), certificateFor(2, 4)
+	edit := func(f func(*list.Anchor)) func(*list.List) { return func(l *list.List) { f(&l.Anchors[0]) } }
+	add := func(authority int, c *certs.Certificate, f func(*list.Anchor)) func(*list.List) {
+		return func(l *list.List) {
+			l.Anchors = append(l.Anchors, newAnchor("b", authority, c))
+			f(&l.Anchors[len(l.Anchors)-1])
+		}
+	}
+	asItIs := func(*list.Anchor) {}
+	then := func(a *list.Anchor, s list.Status) { a.History, a.Status, a.Since = periodsOf(a), s, a.Since+1 }
+	for name, c := range map[string]struct {
+		change func(*list.List)
+		want   risk
+		says   string
+	}{
+		"a CA with subjects":     {add(2, summaryCA().Certificate, func(a *list.Anchor) { a.Subjects = []string{"victim"} }), riskVouching, "anchor b + subject victim"},
+		"a further subject":      {edit(func(a *list.Anchor) { a.Subjects = []string{"s", "victim"} }), riskVouching, "victim"},
+		"another authority":      {add(3, foreign, asItIs), riskOtherAuthority, "CN=某局"},
+		"an earlier grant":       {edit(func(a *list.Anchor) { a.History[0].Since-- }), riskDates, "00:16:39"},
+		"a later suspension":     {edit(func(a *list.Anchor) { a.Since++ }), riskDates, "00:33:21"},
+		"a later compromise":     {edit(func(a *list.Anchor) { a.CompromisedSince++ }), riskCompromise, "it was"},
+		"a re-grant":             {edit(func(a *list.Anchor) { then(a, list.Granted) }), riskRegrant, "suspended → granted"},
+		"a re-grant in between":  {edit(func(a *list.Anchor) { then(a, list.Granted); then(a, list.Suspended) }), riskRegrant, "suspended → granted"},
+		"a stolen key anew":      {add(2, certificateFor(2, 0), asItIs), riskRegrant, "has the key of anchor a"},
+		"operator signing":       {edit(func(a *list.Anchor) { a.StatusSigner = list.SignerOperator }), riskStatusSigner, "self → operator"},
+		"the same by a sibling":  {add(1, own, func(a *list.Anchor) { a.StatusSigner = list.SignerOperator }), riskStatusSigner, "self → operator"},
+		"a sibling's status key": {add(1, own, func(a *list.Anchor) { a.StatusKeys = []list.StatusKey{{Key: summaryKeys()[4]}} }), riskStatusSigner, "+ status key"},
+		"a sibling":              {add(1, own, asItIs), riskFurtherCertificate, own.Digest().String()},
+		"a sibling's silence":    {add(1, own, func(a *list.Anchor) { a.StatusCoverage.Interval = 0 }), riskCoverage, "no longer promises"},
+		"no coverage":            {edit(func(a *list.Anchor) { a.StatusCoverage = list.Coverage{Kind: list.CoverageNone} }), riskCoverage, "→ none"},
+		"a longer interval":      {edit(func(a *list.Anchor) { a.StatusCoverage.Interval = 3600 }), riskCoverage, "1h"},
+		"no CRL":                 {edit(func(a *list.Anchor) { a.CRLs = nil }), riskCRL, "− CRL address " + ownCRL},
+		"a foreign CRL":          {add(2, foreign, func(a *list.Anchor) { a.CRLs = []string{"http://x.example"} }), riskCRL, "http://x.example"},
+		"no second officer":      {func(l *list.List) { l.ApprovalAbove = 0 }, riskOfficer, "was 50"},
+		"a counter field":        {func(l *list.List) { l.Counter[0].Fields = []string{"f", "姓名"} }, riskCounter, "type t at once: f, 姓名"},
+		"a type is opened":       {func(l *list.List) { l.OpenedTypes = []string{"t"} }, riskOpened, "the type t is opened"},
+		"all issuers listed":     {func(l *list.List) { l.CompleteTypes = []string{"t"} }, riskComplete, "all issuers of the type t"},
+		"a higher limit":         {func(l *list.List) { l.ApprovalAbove = 51 }, riskOfficer, "was 50"},
+		"a lower limit":          {func(l *list.List) { l.ApprovalAbove = 49 }, routine, "49"},
+		"a shorter interval":     {edit(func(a *list.Anchor) { a.StatusCoverage.Interval = 60 }), routine, "every 1m"},
+		"a new authority":        {add(2, foreign, func(a *list.Anchor) { a.CRLs = []string{ownCRL} }), routine, "201"},
+	} {
+		next := fullList()
+		next.Anchors = append(next.Anchors, crowd...)
+		c.change(next)
+		d := Compare(fullList(), next)
+		first, text := d.Summarize()[0], summaryText(d)
+		if c.want == routine && first.Dangerous > 0 || c.want != routine && first.Heading.Format != riskHeadings[c.want].Format || !strings.Contains(text, c.says) {
+			t.Errorf("%s: the summary is\n%swant risk %d first, and %q", name, text, c.want, c.says)
+		}
+	}
+
+	old, next := &list.List{Number: 1, Anchors: crowd}, &list.List{Anchors: slices.Clone(crowd)}
+	for i := range next.Anchors {
+		next.Anchors[i].StatusCoverage.Interval = 0
+	}
+	s := Compare(old, next).Summarize()
+	if len(s) != 1 || s[0].Dangerous != 200 || len(s[0].Lines) != 1 || strings.Count(s[0].Lines[0].String(), "n1") != 111 {
+		t.Errorf("200 dropped promises give %v, want one line that names every anchor", s)
+	}
+}

@@ -1,0 +1,100 @@
+package verdict_test
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/verdict"
+	"github.com/hutong-project/hutong/trust/verdict/receipt"
+)
+
+var (
+	residenceEntry = national.CredentialType{Code: residence, NameZH: "居住证", NameEN: "Residence permit", DefinedBy: "示例部"}
+	healthEntry    = national.CredentialType{Code: health, NameZH: "健康证", NameEN: "Health certificate", DefinedBy: "示例部"}
+)
+
+func catalogued(w *world, entries ...national.CredentialType) {
+	w.national.Catalogue = slices.SortedFunc(slices.Values(entries), func(a, b national.CredentialType) int { return strings.Compare(a.Code, b.Code) })
+}
+
+func titled(w *world, name string) {
+	w.c.Face = append(w.c.Face, credential.Claim{Name: "证照类型名称", Value: name})
+}
+
+func sensitive(w *world) {
+	entry := residenceEntry
+	entry.Sensitive = true
+	catalogued(w, entry)
+}
+
+func TestTheCatalogueNamesTheType(t *testing.T) {
+	both, other := []national.CredentialType{residenceEntry, healthEntry}, []national.CredentialType{healthEntry}
+	for _, r := range []struct {
+		entries    []national.CredentialType
+		face, want string
+		noted      bool
+	}{
+		{both, "", "居住证/Residence permit", false},
+		{both, "上海市居住证", "居住证/Residence permit", false},
+		{both, "中华人民共和国居住证", "居住证/Residence permit", false},
+		{both, "健康证", "居住证/Residence permit", true},
+		{other, "上海市居住证", "上海市居住证/", false},
+		{other, "健康证", "/", true},
+		{other, "中华人民共和国 健\u200b康证", "/", true},
+		{other, "HEALTH certificate", "/", true},
+		{nil, "健康证", "健康证/", false},
+	} {
+		w := newWorld(t)
+		catalogued(w, r.entries...)
+		titled(w, r.face)
+		v := w.judge()
+		if got := v.Credential.TypeName + "/" + v.Credential.TypeNameEN; got != r.want || v.Has(verdict.NamedAsOtherType) != r.noted || v.Result != verdict.Valid {
+			t.Errorf("%d entries, face %q: %s, named %q with %v, want valid and %q", len(r.entries), r.face, v.Result, got, codesOf(v), r.want)
+		}
+		if got := receipt.New(shanghai, "node", v).Type; got != v.Credential.TypeName {
+			t.Errorf("face %q: the receipt's type = %q, want %q", r.face, got, v.Credential.TypeName)
+		}
+	}
+}
+
+func TestDetailsNameTheType(t *testing.T) {
+	w := newWorld(t)
+	catalogued(w, residenceEntry)
+	w.police().CredentialTypes = []string{health}
+	if v := w.judge(); !v.Has(verdict.TypeNotGranted) || !strings.Contains(v.Reasons[0].Detail, "居住证") {
+		t.Errorf("reasons = %v, want type-not-granted with the type's name", v.Reasons)
+	}
+}
+
+func TestAReceiptDoesNotNameAForgery(t *testing.T) {
+	w := newWorld(t)
+	catalogued(w, residenceEntry)
+	w.c.Signature[0] ^= 1
+	if got := receipt.New(shanghai, "node", w.judge()).Type; got != "" {
+		t.Errorf("the receipt's type = %q, want none", got)
+	}
+}
+
+func TestTheCatalogueNamesWhatAHomeShows(t *testing.T) {
+	const listed, local = "11100000000013127D001", "11100000000013127D999"
+	w := newWorld(t)
+	catalogued(w, national.CredentialType{Code: listed, NameZH: "居民身份证", NameEN: "Identity card", DefinedBy: "公安部"})
+	shown := func(code, name string) ask.Shown {
+		return ask.Shown{Type: code, TypeName: name, TypeNameEN: "Passport", Authority: "440100", Status: "active"}
+	}
+	body := ask.CodeAnswer{Licences: []ask.Shown{shown(listed, "护照"), shown(local, "居民身份证"), shown(local, "借书证")}}
+	view := w.view()
+	v := verdict.OfHome(view, verdict.Input{Now: now}, verdict.HomeAnswer{}, &ask.Question{Home: shanghai}, &ask.Answer{Outcome: ask.Answered, Body: must(json.Marshal(body))})
+	var got []string
+	for _, l := range v.Home.Licences {
+		got = append(got, l.TypeName+"/"+l.TypeNameEN)
+	}
+	if want := []string{"居民身份证/Identity card", "/", "借书证/"}; !slices.Equal(got, want) {
+		t.Errorf("names = %q, want %q", got, want)
+	}
+}
