@@ -173,7 +173,7 @@ func (r *FederationReport) Print(w io.Writer) {
 	line("  p99", "%.0f", func(s *Spread) float64 { return s.IdleP99 })
 	line(fmt.Sprintf("  at %d events per second nationwide, p50, ms", loadPerSecond), "%.0f", func(s *Spread) float64 { return s.LoadedP50 })
 	line("  p99", "%.0f", func(s *Spread) float64 { return s.LoadedP99 })
-	line("a national list from one node to all, slowest of 3, ms", "%.0f", func(s *Spread) float64 { return s.National })
+	line("a national list, last signature to all, slowest of 3, ms", "%.0f", func(s *Spread) float64 { return s.National })
 	line("events per second accepted under load", "%.0f", func(s *Spread) float64 { return s.Loaded })
 	line("bytes on the wire per event and receiver", "%.1f", func(s *Spread) float64 { return s.WirePerEvent })
 	line("  relative to the encoded event", "%.2f", (*Spread).wire)

@@ -49,7 +49,7 @@ type Spread struct {
 	LoadedP99 float64 `json:"everywhere_p99_ms_loaded"`
 	Loaded    float64 `json:"loaded_events_per_s"` // acknowledged nationwide during the loaded samples
 
-	National float64 `json:"national_list_everywhere_ms"` // from sending a list to one node until the last has it; the slowest of three
+	National float64 `json:"national_list_everywhere_ms"` // from its last signature until the last node has it; the slowest of three
 
 	WirePerEvent    float64 `json:"wire_bytes_per_event"`    // sent under load, per event and receiver
 	EncodedPerEvent float64 `json:"encoded_bytes_per_event"` // in a leaf with 32 events
@@ -91,14 +91,18 @@ func measureSpread(ctx context.Context, n int, o FederationOptions) (*Spread, er
 	})
 }
 
-// publishNational sends three national lists, each to one province, and follows them to every node.
+// publishNational signs three national lists, each through one province, and follows them to every node.
 func (s *Spread) publishNational(ctx context.Context, f *nodetest.Federation) error {
 	ctx, cancel := context.WithTimeout(ctx, syncWithin)
 	defer cancel()
 	for i := range 3 {
-		list, start := f.NextNational(nil), time.Now()
-		if err := f.Clusters[i%len(f.Clusters)].PublishNational(ctx, list.Raw); err != nil {
-			return err
+		list, n, start := f.NextNational(nil), f.Clusters[i%len(f.Clusters)].Nodes[0], time.Time{}
+		for _, key := range f.NationalKeys[:list.Threshold] {
+			signed := must(list.Sign(key))
+			start = time.Now()
+			if _, err := n.Client.PostNationalDraft(ctx, signed); err != nil {
+				return err
+			}
 		}
 		if err := f.AwaitNational(ctx, list.Sequence); err != nil {
 			return err

@@ -1,0 +1,144 @@
+package drafts_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/country/bulletin"
+	"github.com/hutong-project/hutong/node/country/drafts"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry/draft"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// A node has a board, and adopts lists by the rules of the registry.
+type node struct {
+	*trusttest.World
+	*drafts.Board
+	t       *testing.T
+	dir     string
+	store   *bulletin.Store
+	inForce *national.Document
+	failure error // of Adopt
+}
+
+func newNode(t *testing.T) *node {
+	n := &node{World: trusttest.NewWorld(trusttest.Config{Time: 1_800_000_000}), t: t, dir: t.TempDir()}
+	n.Admit("310000")
+	n.inForce = n.NextNational(nil)
+	n.open()
+	return n
+}
+
+func (n *node) open() {
+	n.Board, n.store = new(drafts.Board), trusttest.Must(bulletin.Open(n.dir))
+	err := n.Open(drafts.Config{
+		Bulletins: n.store, Log: slog.New(slog.DiscardHandler), InForce: func() *national.Document { return n.inForce },
+		Adopt: func(_ context.Context, chain [][]byte) error {
+			d := trusttest.Must(national.Read(chain[0]))
+			if err := errors.Join(n.failure, d.CheckFollows(n.inForce)); err != nil {
+				return err
+			}
+			n.inForce = d
+			return nil
+		},
+	})
+	if err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+func (n *node) post(d *national.Document, keys ...*sm2sig.PrivateKey) error {
+	return n.Post(n.t.Context(), trusttest.Must(d.Sign(keys...)))
+}
+
+func (n *node) mustPost(d *national.Document, key *sm2sig.PrivateKey, inForce uint64, missing ...int) {
+	n.t.Helper()
+	err, got := n.post(d, key), []int(nil)
+	for _, d := range n.Waiting().Drafts {
+		got = append(got, d.Missing)
+	}
+	if err != nil || n.inForce.Sequence != inForce || fmt.Sprint(got) != fmt.Sprint(missing) {
+		n.t.Fatalf("Post() = %v, with list %d in force and %v missing, want list %d and %v", err, n.inForce.Sequence, got, inForce, missing)
+	}
+}
+
+func (n *node) stored() int {
+	return strings.Count(string(trusttest.Must(n.store.Serve("", trust.Digest{}))), "\n")
+}
+
+func TestLastSignaturePublishes(t *testing.T) {
+	n := newNode(t)
+	second := n.Successor(n.inForce, nil)
+	third := n.Successor(second, nil)
+	n.mustPost(second, n.NationalKeys[0], 1, 1)
+	n.mustPost(second, n.NationalKeys[0], 1, 1)
+	n.mustPost(third, n.NationalKeys[0], 1, 1, 1)
+	n.open() // a restart
+	n.mustPost(third, n.NationalKeys[1], 1, 1, 0)
+
+	n.failure = errors.New("no leader")
+	if err := n.post(second, n.NationalKeys[2]); !errors.Is(err, n.failure) {
+		t.Fatalf("Post() = %v, want the failure to adopt", err)
+	}
+	n.failure = nil
+	n.mustPost(second, n.NationalKeys[2], 3)
+}
+
+func TestNewKeysSignToo(t *testing.T) {
+	n := newNode(t)
+	a, b := trusttest.Must(sm2sig.Generate(nil)), trusttest.Must(sm2sig.Generate(nil))
+	d := n.Successor(n.inForce, func(l *national.List) {
+		l.Keys[0], l.Keys[1] = trusttest.Must(national.NewKey(a, national.RoleNational, "")), trusttest.Must(national.NewKey(b, national.RoleNational, ""))
+	})
+	if err := n.post(d, a, b); err == nil || n.stored() > 0 {
+		t.Fatalf("Post() = %v for a list that only its own new keys have signed", err)
+	}
+	n.mustPost(d, n.NationalKeys[0], 1, 2)
+	n.mustPost(d, a, 1, 1)
+	n.mustPost(d, b, 1, 1)
+	n.mustPost(d, n.NationalKeys[1], 2)
+}
+
+func TestStrangerStoresNothing(t *testing.T) {
+	n := newNode(t)
+	stranger, d := trusttest.Must(sm2sig.Generate(nil)), n.Successor(n.inForce, nil)
+	forged := trusttest.Must(draft.Format.Parse(trusttest.Must(d.Sign(stranger))))
+	forged.Signatures[0].KeyID = n.NationalKeys[0].Public().ID().String()
+	for name, c := range map[string]struct {
+		raw  []byte
+		want trust.RefusalCode
+	}{
+		"text":     {[]byte("hello"), trust.Malformed},
+		"huge":     {make([]byte, national.MaxBytes+1), trust.TooLarge},
+		"unsigned": {trusttest.Must(d.Sign()), trust.UnknownKey},
+		"own key":  {trusttest.Must(d.Sign(stranger)), trust.UnknownKey},
+		"forged":   {trusttest.Must(forged.Marshal()), trust.BadSignature},
+		"far":      {n.Successor(n.Successor(d, nil), nil).Raw, trust.Incomplete},
+		"rival":    {n.Successor(nil, func(l *national.List) { l.Operator = "other" }).Raw, trust.Rollback},
+	} {
+		err := n.Post(t.Context(), c.raw)
+		if r, _ := trust.AsRefusal(err); r == nil || r.Code != c.want || n.stored() > 0 {
+			t.Errorf("Post(%s) = %v, with %d stored, want %s and none", name, err, n.stored(), c.want)
+		}
+	}
+}
+
+func TestSignerFillsOnlyTheirOwnSlot(t *testing.T) {
+	n := newNode(t)
+	honest := n.Successor(n.inForce, nil)
+	n.mustPost(honest, n.NationalKeys[0], 1, 1)
+	for i := range 10 {
+		n.mustPost(n.Successor(n.inForce, func(l *national.List) { l.Issued += trust.Time(i + 1) }), n.NationalKeys[1], 1, 1, 1)
+	}
+	if n.stored() != 2 {
+		t.Errorf("%d bulletins are stored, want 2", n.stored())
+	}
+	n.mustPost(honest, n.NationalKeys[2], 2)
+}
