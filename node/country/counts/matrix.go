@@ -133,7 +133,7 @@ func (p period) describe(out *api.Counts) {
 		}
 		for _, cell := range m.Cells {
 			if c := cell.Compared; c != nil && c.Differs {
-				warn("%[1]s称核验了%[2]s的证照 %[3]d 次，其中 %[4]d 次未通过；%[2]s收到的使用记录为 %[5]d 条，其中 %[6]d 条未通过。",
+				warn("%[1]s称核验了%[2]s的证照 %[3]d 次，其中 %[4]d 次未通过；%[2]s收到的用证记录为 %[5]d 条，其中 %[6]d 条未通过。",
 					"%[1]s reports %[3]d checks of licences of %[2]s, of which %[4]d failed. %[2]s has records of %[5]d, of which %[6]d failed.",
 					name(m.Code), name(cell.Home), c.Sent.Checks, c.Sent.Failed, c.Received.Checks, c.Received.Failed)
 			}
