@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/console/browsertest"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -87,9 +89,9 @@ func (c *country) testCounts(t *testing.T, p *browsertest.Page) {
 	for i := range week.Members {
 		m := &week.Members[i]
 		if m.Code == guizhou {
-			m.Missing = []string{week.From, week.Until}
 			continue
 		}
+		m.Missing = nil
 		for j, home := range week.Members {
 			checks, failed := uint64(100*(1+i*j%97)), uint64(1)
 			if home.Code == qinghai {
@@ -99,6 +101,7 @@ func (c *country) testCounts(t *testing.T, p *browsertest.Page) {
 			m.Reported, m.Total.Checks, m.Total.Failed = 7, m.Total.Checks+checks, m.Total.Failed+failed
 		}
 	}
+	week.Warnings = nil
 	week.Summary = api.Sentence{ZH: "34 个成员中有 33 个日报齐全。", EN: "33 of 34 members have reported in full."}
 	defer p.Intercept("*/v1/country/counts?days=7", 200, string(trusttest.Must(strictjson.Marshal(week))))()
 	p.Press("7 天")
@@ -160,7 +163,8 @@ func (c *country) testFrozen(t *testing.T, p *browsertest.Page) {
 // A thief lists a ministry in Guangdong. The page warns, and names the head to which the coordinator then goes back.
 func (c *country) testCompromised(t *testing.T, p *browsertest.Page) {
 	stolen := c.Provinces[guangdong]
-	honest := stolen.Heads[len(stolen.Heads)-1]
+	// A node remembers no head that only repeats the list and the log of the one before.
+	honest := stolen.Heads[slices.IndexFunc(stolen.Heads, func(h *head.Document) bool { return h.TrustList.Number == uint64(len(stolen.Lists)) })]
 	c.grant(stolen, "thief", "公安部", "test-driving")
 	c.publish(t, stolen)
 	countryShows(p, ".warnings", "公安部")
@@ -172,6 +176,7 @@ func (c *country) testCompromised(t *testing.T, p *browsertest.Page) {
 
 	c.NextNational(func(l *national.List) {
 		e := entry(l, guangdong)
+		e.History = []national.Period{{Status: e.Status, Since: e.Since}}
 		e.Status, e.Since = national.Suspended, c.Now()
 		e.Compromised = &national.Compromise{
 			Head: national.HeadRef{Session: honest.Session, Sequence: honest.Sequence, Digest: honest.Digest}, TrustList: honest.TrustList.Digest, Log: honest.Log,
