@@ -16,6 +16,7 @@ const (
 	LineChanged    Code = "line-changed"
 	LinesReordered Code = "lines-reordered"
 	SegmentRemoved Code = "segment-removed"
+	StartCutOff    Code = "start-cut-off"
 	EndCutOff      Code = "end-cut-off"
 	Rewritten      Code = "rewritten"
 	UntrustedSeal  Code = "untrusted-seal"
@@ -30,6 +31,7 @@ var explanations = map[Code]string{
 	LineChanged:    "a line of the audit log was changed or inserted",
 	LinesReordered: "lines of the audit log were reordered or repeated",
 	SegmentRemoved: "a segment of the audit log was removed",
+	StartCutOff:    "the audit log lacks earlier lines that cannot have expired",
 	EndCutOff:      "the end of the audit log was cut off",
 	Rewritten:      "the audit log differs from what its witness saw",
 	UntrustedSeal:  "no trusted key signed a seal of the audit log",
@@ -67,7 +69,8 @@ type Report struct {
 	Segments  uint64     `json:"segments"`
 	Entries   uint64     `json:"entries"`
 	Seals     uint64     `json:"seals"`
-	Witnessed uint64     `json:"witnessed"` // the last line that a witness confirms; 0 if none does
+	Witnessed uint64     `json:"witnessed"`          // the last line that a witness confirms; 0 if none does
+	Expired   uint64     `json:"expiredCheckpoints"` // whose lines are gone, and which were fetched at least MinKeep ago
 
 	Findings []Finding `json:"findings,omitempty"` // the first of each segment, and those about the ends
 	Crashes  []Crash   `json:"crashes,omitempty"`

@@ -51,7 +51,28 @@ func verify(c Check, out *exporter) (*Report, error) {
 			s.Findings = append(s.Findings, Finding{ExpiredEarly, numbers[0] - 1, s.Lines.From})
 		}
 	}
+	s.checkStart(numbers)
 	return &s.Report, nil
+}
+
+// checkStart accounts for the lines before the first one. Each witness of such a line has expired by its auditor's date, or is a finding.
+func (s *scanner) checkStart(numbers []uint64) {
+	if len(numbers) == 0 || len(s.Findings) > 0 && s.Findings[0].Segment <= numbers[0] {
+		return
+	}
+	missing := numbers[0] == 1 && s.Lines.From > 1
+	for _, w := range s.check.Witnesses {
+		switch {
+		case w.Number == 0 || w.Number >= s.Lines.From:
+		case !w.fetched.IsZero() && w.fetched.Add(MinKeep) <= s.check.Now:
+			s.Expired++
+		default:
+			missing = true
+		}
+	}
+	if missing {
+		s.Findings = append(s.Findings, Finding{StartCutOff, numbers[0], s.Lines.From})
+	}
 }
 
 // A scanner follows the chain. After a finding it continues from the values that the files state, so one fault hides no later segment.

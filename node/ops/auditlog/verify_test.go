@@ -2,12 +2,14 @@ package auditlog
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
@@ -196,6 +198,40 @@ func TestAddRefusesCheckpointOfAnotherLog(t *testing.T) {
 		c := Check{Log: name}
 		if err := c.Add(must(ReadCheckpoint(s.cfg.Checkpoint))); (err == nil) != want || (len(c.Witnesses) == 1) != want {
 			t.Errorf("Add for log %q = %v with %d witnesses, want added: %t", name, err, len(c.Witnesses), want)
+		}
+	}
+}
+
+// An administrator with the audit key empties the log, and starts one above the auditor's checkpoint, with a false date.
+func TestLogBeginsAboveTheCheckpoint(t *testing.T) {
+	for _, first := range []uint64{1, 7} {
+		s := newSite(t)
+		s.run()
+		file := s.cfg.Checkpoint + ".kept"
+		check(os.WriteFile(file, must(Date(must(os.ReadFile(s.cfg.Checkpoint)), s.cfg.Now())), 0o600))
+		dated, undated := must(ReadCheckpoint(file)), must(ReadCheckpoint(s.cfg.Checkpoint))
+
+		check(errors.Join(os.RemoveAll(s.cfg.Dir), os.Mkdir(s.cfg.Dir, 0o700)))
+		cfg := s.cfg
+		cfg.Key, cfg.Now = sm2sig.Held(s.key.Public(), s), func() trust.Time { return s.cfg.Now().Add(-2 * MinKeep) }
+		w := writer{cfg: &cfg, number: dated.Number + 1}
+		check(w.begin(header{Segment: first, Start: true}))
+		w.add(kindExpire, encode(expiry{first}))
+		check(w.write())
+		check(errors.Join(os.WriteFile(s.cfg.Checkpoint, must(w.seal()), 0o600), w.write()))
+		w.closeFile()
+
+		with := func(kept Witness) Check {
+			c := s.check()
+			check(c.Add(kept))
+			return c
+		}
+		s.days.Store(179)
+		s.want(with(dated), StartCutOff)
+		s.days.Store(180)
+		s.want(with(undated), StartCutOff)
+		if r := must(Verify(with(dated))); r.Proven() != (first > 1) || r.Expired != 1 {
+			t.Errorf("from segment %d, after 180 days: got %+v, want an expired checkpoint, and a finding only for segment 1", first, r)
 		}
 	}
 }

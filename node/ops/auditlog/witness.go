@@ -35,7 +35,8 @@ type Witness struct {
 
 	// checkpoint is nil for a mark. A mark precedes the line of its seal, so a crash may lose that line. A checkpoint follows it.
 	checkpoint *dsse.Envelope
-	log        string // that the checkpoint names
+	log        string     // that the checkpoint names
+	fetched    trust.Time // by the auditor's clock; zero if the witness is the node's own
 }
 
 // ParseCheckpoint parses the result of Log.Checkpoint. Verify checks its signature.
@@ -48,16 +49,34 @@ func ParseCheckpoint(text []byte) (Witness, error) {
 	if strictjson.Unmarshal(envelope.Payload, &s) != nil || s.Number == 0 || s.Number >= 1<<51 {
 		return Witness{}, trust.Refuse(trust.Malformed, "the payload is not an audit seal")
 	}
-	return Witness{s.Number, envelope.Digest(), envelope, s.Log}, nil
+	return Witness{s.Number, envelope.Digest(), envelope, s.Log, 0}, nil
 }
 
-// ReadCheckpoint is ParseCheckpoint for a file.
+// A dated checkpoint is what the auditor keeps. The node's word on time proves nothing, because its administrator can set the clock.
+type dated struct {
+	Fetched trust.Time `json:"fetched"`
+	Seal    []byte     `json:"seal"`
+}
+
+// Date checks the form of a checkpoint that the auditor has fetched now, and returns the file to keep.
+func Date(checkpoint []byte, now trust.Time) ([]byte, error) {
+	_, err := ParseCheckpoint(checkpoint)
+	return encode(dated{now, checkpoint}), err
+}
+
+// ReadCheckpoint reads a node's checkpoint file, or the result of Date.
 func ReadCheckpoint(path string) (Witness, error) {
-	text, err := readStart(path, sealFormat.MaxBytes+1)
+	text, err := readStart(path, 2*sealFormat.MaxBytes)
 	if err != nil {
 		return Witness{}, err
 	}
-	return ParseCheckpoint(text)
+	var d dated
+	if strictjson.Unmarshal(text, &d) != nil {
+		return ParseCheckpoint(text)
+	}
+	w, err := ParseCheckpoint(d.Seal)
+	w.fetched = d.Fetched
+	return w, err
 }
 
 // Add adds checkpoints that the auditor has kept. It fails if one is not for c.Log, because that mix-up would look like tampering.

@@ -100,6 +100,9 @@ func printAuditReport(w words.Printer, r *auditlog.Report) {
 	if r.Torn > 0 {
 		w.Printf("unsigned: the last %d bytes are an incomplete write\n", r.Torn)
 	}
+	if r.Expired > 0 {
+		w.Printf("checkpoints whose lines have expired, 180 days after you fetched them: %d\n", r.Expired)
+	}
 	if r.Witnessed == 0 {
 		w.Printf("no witness: a missing end would go unnoticed; give a recent --checkpoint\n")
 	} else if r.Proven() {
@@ -207,7 +210,7 @@ func auditCheckpoint() *cobra.Command {
 	return cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
 		seal, err := client.AuditCheckpoint(c.Context(), n, token)
 		if err == nil {
-			_, err = auditlog.ParseCheckpoint(seal)
+			seal, err = auditlog.Date(seal, cli.Now())
 		}
 		if err == nil {
 			_, err = fmt.Fprintf(c.OutOrStdout(), "%s\n", seal)
