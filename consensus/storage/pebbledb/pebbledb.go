@@ -5,6 +5,8 @@
 package pebbledb
 
 import (
+	"cmp"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,10 +22,17 @@ func Open(dir string, o *pebble.Options, delay time.Duration) (*pebble.DB, error
 	s := &scheduler{CompactionScheduler: pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()}
 	o = o.Clone()
 	o.Experimental.CompactionScheduler = s
+	o.EventListener = new(*cmp.Or(o.EventListener, &pebble.EventListener{}))
+	o.EventListener.EnsureDefaults(cmp.Or[pebble.Logger](o.Logger, pebble.DefaultLogger))
+	report := o.EventListener.BackgroundError
+	o.EventListener.BackgroundError = func(err error) { s.failed(); report(err) }
 	db, err := pebble.Open(dir, o)
 	if err != nil {
 		return nil, err
 	}
+	s.mu.Lock()
+	s.db = db
+	s.mu.Unlock()
 	if delay > 0 {
 		time.AfterFunc(delay, s.start) // Pebble's scheduler has no permits after Close
 	} else {
@@ -36,6 +45,43 @@ func Open(dir string, o *pebble.Options, delay time.Duration) (*pebble.DB, error
 type scheduler struct {
 	pebble.CompactionScheduler
 	started atomic.Bool
+	wakes   atomic.Int32 // that are still due
+
+	mu sync.Mutex
+	db *pebble.DB // nil unless it is open
+}
+
+// After a compaction fails, Pebble 2.1.7 avoids its tables for 30 s, or for 5 minutes if they are corrupt (tableCompaction.RecordError).
+// It sets no timer for the end of that time. If writes have stalled meanwhile, no flush starts another compaction, and they wait for ever.
+const (
+	wakeEvery = 5 * time.Second
+	wakeFor   = 6 * time.Minute
+)
+
+// failed makes the database look for a compaction from time to time. Pebble calls it under its own lock.
+func (s *scheduler) failed() {
+	if s.wakes.Swap(int32(wakeFor/wakeEvery)) == 0 {
+		time.AfterFunc(wakeEvery, s.wake)
+	}
+}
+
+func (s *scheduler) wake() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.db != nil {
+		_ = s.db.NewSnapshot().Close() // closing the oldest snapshot schedules compactions
+	}
+	if s.wakes.Add(-1) > 0 {
+		time.AfterFunc(wakeEvery, s.wake)
+	}
+}
+
+// Unregister implements pebble.CompactionScheduler. It is the first step of closing the database.
+func (s *scheduler) Unregister() {
+	s.mu.Lock()
+	s.db = nil
+	s.mu.Unlock()
+	s.CompactionScheduler.Unregister()
 }
 
 // TrySchedule implements pebble.CompactionScheduler.

@@ -2,6 +2,8 @@ package pebbledb
 
 import (
 	"fmt"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 func must(t *testing.T, err error) {
@@ -138,4 +141,39 @@ func TestErrorOfPebbleIsReturned(t *testing.T) {
 	if db, err := Open("db", &pebble.Options{FS: vfs.NewMem(), ErrorIfNotExists: true}, 0); db != nil || err == nil {
 		t.Errorf("Open(missing database) = %v, %v, want an error", db, err)
 	}
+}
+
+// One compaction fails, and writes stall. The test takes 35 s, because Pebble's clock for that ignores fake time.
+func TestWritesResumeAfterAFailedCompaction(t *testing.T) {
+	tier.Integration.Require(t)
+	fs := &failingCompaction{FS: vfs.NewMem()}
+	db, err := Open("db", &pebble.Options{FS: fs, L0CompactionThreshold: 1, L0StopWritesThreshold: 2}, 0)
+	must(t, err)
+	overwrite(t, db, 1)
+	must(t, db.Compact(t.Context(), []byte("a"), []byte("z"), false))
+	fs.fail.Store(true)
+	done := make(chan struct{})
+	go func() { defer close(done); overwrite(t, db, 6) }()
+	select {
+	case <-done:
+	case <-time.After(2 * time.Minute):
+		t.Fatal("the writes are still stalled")
+	}
+	if fs.fail.Load() {
+		t.Error("no compaction has failed")
+	}
+	must(t, db.Close())
+}
+
+// A failingCompaction fails the next table that a compaction creates, once fail is set.
+type failingCompaction struct {
+	vfs.FS
+	fail atomic.Bool
+}
+
+func (f *failingCompaction) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if category == "pebble-compaction" && f.fail.CompareAndSwap(true, false) {
+		return nil, syscall.EIO
+	}
+	return f.FS.Create(name, category)
 }
