@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/hutong-project/hutong/consensus/internal/members"
+	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -55,6 +56,12 @@ func (c *Cluster) TransferLeader(ctx context.Context, id string) error {
 // missing. Refusals: UnknownProvince, ForeignProvince (it is the own one), state.Conflict (the cluster is not recovering).
 func (c *Cluster) GiveUp(ctx context.Context, code trust.Province) error {
 	return c.of.write(ctx, members.GiveUp{Province: code})
+}
+
+// AcknowledgeLoss records that the operator by has read the report of the recovery that ended at finished. It may be repeated.
+// Refusals: state.Conflict (there is no such report, or a later one), NotReady.
+func (c *Cluster) AcknowledgeLoss(ctx context.Context, finished trust.Time, by string) error {
+	return c.of.write(ctx, state.AcknowledgeLoss{Finished: finished, By: by})
 }
 
 // FinalizeUpgrade puts the target of Versions in force. Older builds cannot run in the cluster afterwards. It may be repeated.

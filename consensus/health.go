@@ -105,6 +105,9 @@ func (w *watcher) status() Health {
 		s.Apart = "other nodes exclude this one, and no majority of the cluster accepts it: " + s.Against
 	default:
 		s.Apart = "this node has not been admitted to its cluster yet"
+		if absent := w.peers.Unreached(); len(absent) > 0 {
+			s.Apart = "this node has not been admitted to its cluster yet: " + absent[0].Text
+		}
 	}
 	switch t := s.Trouble; {
 	case s.Disk != "":

@@ -48,7 +48,7 @@ func TestOldNodeIsRejected(t *testing.T) {
 	if err := cmp.Or(sendFrame(conn, reply[4:]), readFrame(conn, &got)); err != nil {
 		t.Fatal(err)
 	}
-	if want := (handshakeResult{Answer: 2, Text: `"n2" uses cluster protocol 1, n1 uses 3: install the same version of hutong on all nodes`}); got != want {
+	if want := (handshakeResult{Answer: 2, Text: `"n2" uses cluster protocol 1, n1 uses 4: install the same version of hutong on all nodes`}); got != want {
 		t.Errorf("result = %+v, want %+v", got, want)
 	}
 	if _, err := conn.Read(make([]byte, 1)); err != io.EOF {

@@ -55,6 +55,7 @@ var requests = []request{
 	define[members.Move](46, clusterOperator, notIdempotent, onManager((*members.Manager).Move)),
 	define[members.Finalize](47, clusterOperator, notIdempotent, onManager((*members.Manager).Finalize)),
 	define[members.GiveUp](48, clusterOperator, notIdempotent, onManager((*members.Manager).GiveUp)),
+	define[state.AcknowledgeLoss](49, clusterOperator, idempotent, onManager((*members.Manager).AcknowledgeLoss)),
 
 	// What nodes ask for themselves.
 	define[members.Register](60, confirmedByItsNode, idempotent, registerDirectory),

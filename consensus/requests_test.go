@@ -88,6 +88,7 @@ var sampleRequests = []struct {
 	{members.AddToken{}, []string{operatorToken}, false},
 	{members.Move{}, []string{operatorToken}, false},
 	{members.Finalize{}, []string{operatorToken}, false},
+	{state.AcknowledgeLoss{}, []string{operatorToken}, true},
 	{members.GiveUp{}, []string{operatorToken}, false},
 	{members.Register{ID: "n9"}, nil, true}, // no such node confirms it; see TestDirectoryIsConfirmedByItsNode
 	{commitIndex{}, allTokens, true},

@@ -3,6 +3,7 @@ package consensus
 import (
 	"bytes"
 	"errors"
+	"io"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -16,6 +17,29 @@ import (
 )
 
 // A foreign, damaged or older backup leaves the directory unchanged.
+// The first restore is still reading its file when the second one starts.
+func TestTwoRestoresAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, nil)
+		c.begin()
+		m := c.published()
+		saved := backupOf(t, m)
+		c.stop(m)
+		file, feed := io.Pipe()
+		first := make(chan error)
+		go func() { _, err := repair.Restore(c.config(m), file, repair.RestoreOptions{Force: true}); first <- err }()
+		_, _ = feed.Write(saved[:len(saved)/2])
+		synctest.Wait()
+		if _, err := repair.Restore(c.config(m), bytes.NewReader(saved), repair.RestoreOptions{Force: true}); !errors.Is(err, repair.ErrRestore) {
+			t.Errorf("the second Restore() = %v, want ErrRestore", err)
+		}
+		_, _ = feed.Write(saved[len(saved)/2:])
+		if err := errors.Join(feed.Close(), <-first); err != nil {
+			t.Errorf("the first Restore() = %v", err)
+		}
+	})
+}
+
 func TestRestoreRefuses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 
+	"github.com/hutong-project/hutong/federation/admission"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/feature"
 	"github.com/hutong-project/hutong/node/httpapi"
@@ -13,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/node/httpapi/verifying"
 	"github.com/hutong-project/hutong/node/ops/expiry"
 	"github.com/hutong-project/hutong/node/services/addresses"
+	"github.com/hutong-project/hutong/trust/registry"
 )
 
 func (s *startup) verifyingFeature() feature.Feature {
@@ -72,10 +74,20 @@ func (s *startup) operateConfig() operate.Config {
 	c.Mirrors = s.mirrors.States
 	c.Pairs, c.StatusLists, c.Holidays = s.pairDeadlines, s.lists, s.cfg.HolidayDeadlines
 	c.LogShrunk, c.DoubtWarnings, c.PairWarnings = s.cfg.Federation.LogShrunk, s.cluster.operations.doubts.warnings, s.federationTLCP.Warnings
+	c.RecoveryWarning = s.unlistedWarning
 	if s.certificate != nil {
 		c.Certificate = s.certificate
 	}
 	return c
+}
+
+// unlistedWarning tells a recovering node that no other province will talk to it, as after a restore onto new node ids.
+func (s *startup) unlistedWarning(v *registry.View) string {
+	if v.Recovering.NoOtherProvince || v.National == nil || admission.Derive(v, v.Own, s.federation.ID()).Listed {
+		return ""
+	}
+	return "no restored list names this node, so other provinces may refuse it and the recovery waits; " +
+		"send request.json to the coordinator, and publish the new national list here"
 }
 
 func (s *startup) completeHTTP(common *route.Config, c *httpapi.Config) {

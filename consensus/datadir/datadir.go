@@ -53,6 +53,8 @@ type Identity struct {
 	// Founding is set if the directory was created by a bootstrap or a restore. Package members describes admission.
 	Founding bool `json:"founding"`
 	Admitted bool `json:"admitted"`
+	// Origin names the backup and the members of a restore. Founders with different origins do not admit each other.
+	Origin trust.Digest `json:"origin,omitzero"`
 	// Met lists the directories of the other founders by id. The map is replaced, never modified.
 	Met map[string]state.Incarnation `json:"met,omitempty"`
 	// Diverged is why the node stopped after it diverged from the majority. It cannot start before a resync.

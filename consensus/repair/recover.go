@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -44,7 +46,7 @@ func Recover(ctx context.Context, cfg replica.Config, how RecoverOptions) (Inspe
 		return Inspection{}, fmt.Errorf("undoing an interrupted recovery: %w", err)
 	}
 	return inspect(cfg, func(servers []raft.Server) error {
-		if err := how.check(cfg.NodeID, replica.IDs(servers)); err != nil {
+		if err := cmp.Or(how.check(cfg.NodeID, replica.IDs(servers)), checkSilent(ctx, cfg.NodeID, servers)); err != nil {
 			return err
 		}
 		files, before, copied := cfg.Disk(), cfg.Dir+datadir.BeforeRecover, cfg
@@ -102,6 +104,28 @@ func (how RecoverOptions) check(self string, ids []string) error {
 	return nil
 }
 
+// checkSilent refuses if anything listens at the address of another member. A majority that still runs would go on beside the recovered
+// node, and both would sign heads. A partition hides it, so this catches only a mistake.
+func checkSilent(ctx context.Context, self string, servers []raft.Server) error {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	running := make([]error, len(servers))
+	var dials sync.WaitGroup
+	for i, s := range servers {
+		dials.Go(func() {
+			if string(s.ID) == self {
+				return
+			}
+			if conn, err := new(net.Dialer).DialContext(ctx, "tcp", string(s.Address)); err == nil {
+				_ = conn.Close()
+				running[i] = fmt.Errorf("%w: something still listens at %s, the address of %s; stop that node first, or use it if its cluster works", ErrRecover, s.Address, s.ID)
+			}
+		})
+	}
+	dials.Wait()
+	return cmp.Or(running...)
+}
+
 // recoverCopy creates cfg.Dir from the directory from: it replays the log, replaces Raft's configuration and audits the state.
 func recoverCopy(ctx context.Context, from string, cfg replica.Config, how RecoverOptions) error {
 	if err := cfg.Disk().RemoveAll(cfg.Dir); err != nil {
@@ -143,7 +167,10 @@ func (how RecoverOptions) mark(cfg replica.Config, core *replica.Replica, alone 
 		return err
 	}
 	why := fmt.Sprintf("its cluster permanently lost %s and was recovered from this node alone", strings.Join(how.Lost, ", "))
-	state.MarkRecovering(b, cfg.Now(), why, how.NoOtherProvince)
+	if err := state.MarkRecovering(b, core.Source().View(), cfg.Now(), why, how.NoOtherProvince); err != nil {
+		b.Drop()
+		return err
+	}
 	return b.Commit()
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/backup"
@@ -16,6 +17,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
@@ -49,6 +52,11 @@ func Restore(cfg replica.Config, file io.Reader, how RestoreOptions) (label back
 	}
 	files, fresh := cfg.Disk(), cfg
 	fresh.Dir += datadir.Restoring
+	unlock, err := lockBeside(files, cfg.Dir)
+	if err != nil {
+		return label, err
+	}
+	defer unlock()
 	err = how.build(fresh, file, label)
 	existing, listErr := files.List(cfg.Dir)
 	if err == nil && !errors.Is(listErr, fs.ErrNotExist) {
@@ -66,6 +74,20 @@ func Restore(cfg replica.Config, file io.Reader, how RestoreOptions) (label back
 		}
 	}
 	return label, replaceDir(files, fresh.Dir, cfg.Dir)
+}
+
+// lockBeside excludes a second restore of dir, which would build in the same place.
+func lockBeside(files vfs.FS, dir string) (unlock func(), _ error) {
+	if err := files.MkdirAll(files.PathDir(dir), 0o700); err != nil {
+		return nil, err
+	}
+	lock, err := files.Lock(dir + ".lock")
+	if inUse(err) {
+		return nil, fmt.Errorf("%w: another restore of %s is running", ErrRestore, dir)
+	} else if err != nil {
+		return nil, err
+	}
+	return func() { _, _ = files.Remove(dir+".lock"), lock.Close() }, nil
 }
 
 // checkLabel rejects the backup of another province, federation or cluster.
@@ -96,8 +118,12 @@ func (how RestoreOptions) build(cfg replica.Config, file io.Reader, label backup
 	if err != nil {
 		return err
 	}
+	var origin trust.Digest
 	if err = markVersion(cfg, dir, s); err == nil {
 		err = how.mark(cfg, s, label)
+	}
+	if err == nil {
+		origin, err = how.origin(s, label)
 	}
 	if err := errors.Join(err, s.Close()); err != nil {
 		return err
@@ -110,7 +136,17 @@ func (how RestoreOptions) build(cfg replica.Config, file io.Reader, label backup
 		return fmt.Errorf("creating the Raft log of the restored state: %w", err)
 	}
 	// Restored nodes admit each other like the founders of a new cluster.
-	return dir.Change(func(id *datadir.Identity) { id.Begun, id.Founding = true, true })
+	return dir.Change(func(id *datadir.Identity) { id.Begun, id.Founding, id.Origin = true, true, origin })
+}
+
+// origin names all that decides the restored state in s: the backup, the members in any order, and the operator's statement.
+func (how RestoreOptions) origin(s *store.Store, label backup.Label) (trust.Digest, error) {
+	at, err := replica.Describe(s)
+	if err != nil {
+		return trust.Digest{}, err
+	}
+	servers := slices.SortedFunc(slices.Values(at.Configuration.Servers), func(a, b raft.Server) int { return cmp.Compare(a.ID, b.ID) })
+	return sm3.Sum(fmt.Appendln(nil, label.Term, label.Index, label.Made, servers, how.NoOtherProvince)), nil
 }
 
 // mark writes the members of the restored cluster to the state and marks it as recovering.
@@ -119,7 +155,8 @@ func (how RestoreOptions) mark(cfg replica.Config, s *store.Store, label backup.
 	if at == nil {
 		return cmp.Or(err, fmt.Errorf("%w: it contains no entry", backup.ErrInvalid))
 	}
-	if _, err := backup.LoadView(s, cfg.Own); err != nil {
+	view, err := backup.LoadView(s, cfg.Own)
+	if err != nil {
 		return fmt.Errorf("%w: %v; restore it with the version of hutong that wrote it", backup.ErrInvalid, err)
 	}
 	next, gone, err := replaceMembers(at.Configuration, how.Members)
@@ -128,8 +165,8 @@ func (how RestoreOptions) mark(cfg replica.Config, s *store.Store, label backup.
 	}
 	b := s.NewBatch()
 	replica.SetMembers(b, label.Index, raft.EncodeConfiguration(next))
-	state.MarkRecovering(b, label.Made, fmt.Sprintf("its state was restored from a backup of %s", label.Made), how.NoOtherProvince)
-	if err := cmp.Or(state.ForgetIncarnations(b), checkNotRemoved(b, replica.IDs(next.Servers)), state.MarkGone(b, gone)); err != nil {
+	err = state.MarkRecovering(b, view, label.Made, fmt.Sprintf("its state was restored from a backup of %s", label.Made), how.NoOtherProvince)
+	if err := cmp.Or(err, state.ForgetIncarnations(b), checkNotRemoved(b, replica.IDs(next.Servers)), state.MarkGone(b, gone)); err != nil {
 		b.Drop()
 		return err
 	}

@@ -84,6 +84,7 @@ func TestSummaryHasEveryField(t *testing.T) {
 
 // A pair of machines applies the same commands; the second may decide otherwise.
 type pair struct {
+	reply  Reply // to the last entry
 	t      *testing.T
 	stores [2]*store.Store
 	nodes  [2]*Machine
@@ -117,7 +118,8 @@ func (p *pair) apply(body any) (same bool) {
 	p.index++
 	for i, m := range p.nodes {
 		b := p.stores[i].NewBatch()
-		if _, err := m.Apply(b, p.index, 1, consensustest.Must(Encode(body))); err != nil {
+		var err error
+		if p.reply, err = m.Apply(b, p.index, 1, consensustest.Must(Encode(body))); err != nil {
 			p.t.Fatal(err)
 		}
 		if err := b.Commit(); err != nil {
@@ -183,8 +185,10 @@ func TestDigestCoversTables(t *testing.T) {
 func TestFloorSurvivesRestart(t *testing.T) {
 	w, p := consensustest.New(), newPair(t)
 	for i, s := range p.stores {
-		b := s.NewBulkBatch()
-		MarkRecovering(b, consensustest.Start, "restored", false)
+		b := s.NewBatch()
+		if err := MarkRecovering(b, &registry.View{}, consensustest.Start, "restored", false); err != nil {
+			t.Fatal(err)
+		}
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}

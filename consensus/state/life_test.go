@@ -147,7 +147,7 @@ func TestLostChangesEndTheEpoch(t *testing.T) {
 		"a restore": {func(r *replicas) {
 			for _, m := range r.all {
 				b := m.store.NewBatch()
-				MarkRecovering(b, later, "restored", true)
+				consensustest.Must(0, MarkRecovering(b, &registry.View{}, later, "restored", true))
 				consensustest.Must(0, b.Commit())
 				m.reload()
 			}

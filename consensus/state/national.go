@@ -186,7 +186,7 @@ func (p *province) setEntry(n *national.Document, own trust.Province) {
 func (m *Machine) startSession(b *store.Batch, p *province, entry *national.Province) error {
 	p.session, p.lives.lost = entry.Session, true
 	if u := m.recovery.status; u != nil && entry.Signer() == m.own && u.Stuck {
-		m.recovery.set(b, registry.Recovering{Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Without: u.Without})
+		m.recovery.set(b, registry.Recovering{Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Without: u.Without, From: u.From})
 	}
 	if err := dropUnadopted(b, p); err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 // Limits of notes.
 const (
 	MaxNoteBytes = 4096
+	NoteLife     = 600      // seconds from making a code, a link or a request for consent until it expires
 	maxNoteLife  = 2 * 3600 // seconds
 	maxCounters  = 8        // in one command
 )
@@ -41,7 +42,7 @@ type NoteKey struct {
 func (k NoteKey) bytes() []byte { return store.NoteKey(byte(k.Space), k.Expires, k.Name) }
 
 // ClaimNote stores a note. The first value wins, and repeating it has no effect. An expired key is refused, so a deleted note cannot be
-// claimed again.
+// claimed again. So is one that was made before the last recovery ended, which may have lost its note.
 type ClaimNote struct {
 	_     struct{} `cbor:",toarray"`
 	Now   trust.Time
@@ -64,7 +65,8 @@ func claimNote(m *Machine, b *store.Batch, c *ClaimNote) error {
 	if err != nil {
 		return err
 	}
-	if c.Key.Expires < m.newest || held != nil && !bytes.Equal(held, c.Value) {
+	forgotten := m.recovery.loss != nil && c.Key.Expires-NoteLife <= m.recovery.loss.Finished
+	if forgotten || c.Key.Expires < m.newest || held != nil && !bytes.Equal(held, c.Value) {
 		return trust.Refuse(Conflict, "the note has expired or has another value")
 	}
 	b.Set(c.Key.bytes(), c.Value)

@@ -28,7 +28,7 @@ const (
 // A Stage is the state of a proposal.
 type Stage string
 
-// The stages. Pending leads to rejected, or through approved to recorded or outdated. Expired is never stored.
+// The stages. Pending leads to rejected, or through approved to recorded or outdated. Only a recovery stores expired.
 const (
 	StagePending  Stage = "pending"
 	StageApproved Stage = "approved"

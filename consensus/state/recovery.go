@@ -25,17 +25,19 @@ type recoveryRecord struct {
 	Without         []trust.Province
 	Trouble         string
 	Stuck           bool
+	From            registry.Extent
 }
 
 // MarkRecovering marks a restored database before its cluster starts. noPeers is the operator's statement that no other province has
-// its data.
-func MarkRecovering(b *store.Batch, since trust.Time, why string, noPeers bool) {
-	b.Set(recoveryKey, encode(recoveryRecord{Since: since, Why: why, NoOtherProvince: noPeers}))
+// its data. v shows that database.
+func MarkRecovering(b *store.Batch, v *registry.View, since trust.Time, why string, noPeers bool) error {
+	return new(recovery).begin(b, registry.Recovering{Since: since, Why: why, NoOtherProvince: noPeers}, v.Provinces[v.Own])
 }
 
 // recovery tracks whether the cluster is recovering.
 type recovery struct {
 	status *registry.Recovering // nil: not recovering. Views share it, so it is never modified
+	loss   *registry.Loss       // likewise
 }
 
 func (r *recovery) load(v *store.View) error {
@@ -43,9 +45,22 @@ func (r *recovery) load(v *store.View) error {
 	found, err := loadOptional(v, recoveryKey, &u)
 	if found {
 		r.status = &registry.Recovering{
-			Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Without: u.Without, Trouble: u.Trouble, Stuck: u.Stuck,
+			Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Without: u.Without, Trouble: u.Trouble, Stuck: u.Stuck, From: u.From,
 		}
 	}
+	if err != nil {
+		return err
+	}
+	var l registry.Loss
+	if found, err = loadOptional(v, lossKey, &l); found {
+		r.loss = &l
+	}
+	return err
+}
+
+func (r *recovery) begin(b *store.Batch, u registry.Recovering, own *registry.Province) error {
+	err := beginLoss(b, &u, own)
+	r.set(b, u)
 	return err
 }
 
@@ -54,7 +69,7 @@ func (r *recovery) active() bool { return r.status != nil }
 func (r *recovery) set(b *store.Batch, u registry.Recovering) {
 	r.status = &u
 	b.Set(recoveryKey, encode(recoveryRecord{
-		Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Without: u.Without, Trouble: u.Trouble, Stuck: u.Stuck,
+		Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Without: u.Without, Trouble: u.Trouble, Stuck: u.Stuck, From: u.From,
 	}))
 }
 
@@ -139,10 +154,9 @@ func (m *Machine) checkLost(b *store.Batch, c *StartRecovery) error {
 			return nil // stored meanwhile, or superseded
 		}
 	}
-	m.recovery.set(b, registry.Recovering{
+	return m.recovery.begin(b, registry.Recovering{
 		Since: c.Now, Why: fmt.Sprintf("a peer has head %d of %s, which this cluster signed and has lost", h.Sequence, h.Province),
-	})
-	return nil
+	}, m.ownView())
 }
 
 func giveUp(m *Machine, b *store.Batch, c *GiveUp) error {
@@ -195,6 +209,7 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 			return err
 		}
 	}
+	m.reportLoss(b)
 	m.recovery.status = nil
 	b.Delete(recoveryKey)
 	return closeLists(b)

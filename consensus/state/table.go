@@ -31,6 +31,7 @@ var commands = []definition{
 	define[KeepStatusList](18, nil, onProvince((*Machine).member, (*province).keepStatusList)),
 	define[GivePlaces](19, checks{notRecovering}, func(_ *Machine, b *store.Batch, c *GivePlaces) error { return givePlaces(b, c) }),
 	define[GiveUp](20, nil, giveUp),
+	define[AcknowledgeLoss](21, checks{notRecovering}, acknowledgeLoss),
 	define[AddToken](24, nil, onRoster(roster.addToken)),
 	define[Enroll](25, nil, onRoster(roster.enroll)),
 	define[Retire](26, nil, onRoster(roster.retire)),

@@ -56,6 +56,11 @@ type MemberChange struct {
 	Address string `json:"address,omitzero"` // for move: the new host:port of its Raft traffic
 }
 
+// A LossRead acknowledges the report of the recovery that ended at Finished.
+type LossRead struct {
+	Finished trust.Time `json:"finished"`
+}
+
 // A GiveUp is a request to finish the current recovery without an answer of a province.
 type GiveUp struct {
 	Province trust.Province `json:"province"`

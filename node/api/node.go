@@ -2,6 +2,7 @@ package api
 
 import (
 	"encoding/json"
+	"fmt"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -21,6 +22,8 @@ type NodeState struct {
 	Split      string         `json:"split,omitzero"`      // how the nodes disagree without a majority; writes and verdicts are suspended meanwhile
 	Excluded   string         `json:"excluded,omitzero"`   // which members want this node excluded, and why
 	Clock      string         `json:"clock,omitzero"`      // why this node's clock is in doubt
+	// Loss is present from the end of a recovery until an operator acknowledges its report.
+	Loss *LossPeriod `json:"loss,omitzero"`
 	// Warnings describe problems that need an operator but leave the node ready.
 	Warnings []string `json:"warnings,omitzero"`
 	// Missing are the other nodes of the cluster that are down or far behind.
@@ -35,6 +38,16 @@ type NodeState struct {
 	Provinces          []ProvinceState `json:"provinces"`
 	// Deadlines lists the expiring items that this node depends on.
 	Deadlines []DeadlineState `json:"deadlines,omitzero"`
+}
+
+// A LossPeriod is the time from which a restored cluster may lack changes.
+type LossPeriod struct {
+	Since trust.Time `json:"since"`
+	Until trust.Time `json:"until"`
+}
+
+func (p LossPeriod) String() string {
+	return fmt.Sprintf("the cluster was restored, and changes from %s to %s may be lost", p.Since, p.Until)
 }
 
 // The kinds of servers.

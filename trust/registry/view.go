@@ -30,6 +30,7 @@ type View struct {
 
 	// Recovering is set while the cluster may lack data that it published. It then accepts no events and signs nothing.
 	Recovering *Recovering
+	Loss       *Loss // the report of the latest recovery that has finished, or nil
 
 	// CatchingUp is set from a node's start until it has reached the cluster's commit index. The View may be older than one that the
 	// node has shown before.
@@ -156,6 +157,7 @@ type Recovering struct {
 	Without         []trust.Province // an operator gave up waiting for these provinces
 	Trouble         string           // the obstacle, if one is known
 	Stuck           bool             // only a new session helps
+	From            Extent           // when it began
 }
 
 // Evidence is two heads of one session, both signed by the province, that cannot both be true.

@@ -26,7 +26,7 @@ func (n *Peers) hello(p purpose) hello {
 	id := n.cfg.Data.Identity()
 	h := hello{
 		Version: protocolVersion, Purpose: p, Cluster: id.Cluster, ID: id.Node, Address: n.cfg.Address(id.Node), Incarnation: id.Incarnation,
-		Process: n.process, Founding: id.Founding, Admitted: id.Admitted, Nonce: newNonce(),
+		Process: n.process, Founding: id.Founding, Admitted: id.Admitted, Origin: id.Origin, Nonce: newNonce(),
 	}
 	if s, err := replica.Find(n.agreed(), h.ID); err == nil && string(s.Address) == h.Address {
 		h.Agreed = n.agreedIndex()
@@ -54,6 +54,8 @@ func (n *Peers) decide(h hello) result {
 		return resultf(statusUnknown, "%.100q is not a member of the cluster", h.ID)
 	case err == nil && !n.addresses.mayBeAt(agreed, at) && h.Agreed <= n.agreedIndex():
 		return resultf(statusElsewhere, "the cluster knows %s at %s, this process claims to be at %.100q", h.ID, n.addresses.of(agreed), at)
+	case h.Founding && own.Founding && !h.Admitted && known.IsZero() && h.Origin != own.Origin:
+		return resultf(statusUnknown, "%s and %s were not restored from the same backup with the same options; restore one file on all nodes", h.ID, own.Node)
 	case !known.IsZero() && known != h.Incarnation:
 		return resultf(statusWiped, "%s knows %s with another data directory", own.Node, h.ID)
 	case n.processes.observe(h.ID, h.Process):

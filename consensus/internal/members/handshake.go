@@ -23,7 +23,7 @@ import (
 
 const (
 	// protocolVersion changes whenever nodes of two builds can no longer form a cluster.
-	protocolVersion = 3
+	protocolVersion = 4
 	maxFrame        = 1 << 10
 )
 
@@ -71,7 +71,8 @@ type hello struct {
 	Founding    bool
 	Admitted    bool
 	Nonce       [16]byte
-	Agreed      uint64 // index of the dialer's latest Raft configuration if that has it at Address, else 0
+	Agreed      uint64       // index of the dialer's latest Raft configuration if that has it at Address, else 0
+	Origin      trust.Digest // see datadir.Identity
 }
 
 type helloReply struct {

@@ -78,6 +78,12 @@ func (m *Manager) Finalize(ctx context.Context, _ Finalize) error {
 	return m.change(ctx, func() error { return m.finalize(ctx) })
 }
 
+// AcknowledgeLoss records that a person has read the report of a recovery.
+func (m *Manager) AcknowledgeLoss(ctx context.Context, q state.AcknowledgeLoss) error {
+	q.Now = m.cfg.Now()
+	return m.commit(ctx, &q)
+}
+
 // GiveUp lets the current recovery finish without a province.
 func (m *Manager) GiveUp(ctx context.Context, q GiveUp) error {
 	return m.change(ctx, func() error { return m.commit(ctx, &state.GiveUp{Province: q.Province}) })

@@ -328,5 +328,8 @@ func Proposals(authority trust.Digest) (lower, upper []byte) {
 	return lower, append(bytes.Clone(lower), bytes.Repeat([]byte{0xff}, trust.HashSize+1)...)
 }
 
+// AllProposals returns the key range of the proposals of all authorities.
+func AllProposals() (lower, upper []byte) { return []byte{tableProposal}, []byte{tableProposal + 1} }
+
 // ProposedKey returns the key of a proposal's events.
 func ProposedKey(id trust.Digest) []byte { return append([]byte{tableProposed}, id[:]...) }

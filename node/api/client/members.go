@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
 )
 
 // Members returns the members of the cluster. It needs an operator's token.
@@ -39,4 +41,14 @@ func (c *Client) Upgrade(ctx context.Context, token string, finalize bool) (api.
 		r.json = struct{}{}
 	}
 	return call[api.Versions](ctx, c, r)
+}
+
+// Loss returns the report of the cluster's latest recovery. It needs an operator's token.
+func (c *Client) Loss(ctx context.Context, token string) (registry.Loss, error) {
+	return call[registry.Loss](ctx, c, request{path: "/v1/cluster/loss", token: token, to: firstNode})
+}
+
+// AcknowledgeLoss records that the token's owner has read the report of the recovery that ended at finished, and returns the report.
+func (c *Client) AcknowledgeLoss(ctx context.Context, token string, finished trust.Time) (registry.Loss, error) {
+	return call[registry.Loss](ctx, c, request{path: "/v1/cluster/loss", token: token, json: api.LossRead{Finished: finished}, to: firstNode})
 }

@@ -27,6 +27,7 @@ type Members interface {
 	Versions(ctx context.Context) (consensus.Versions, error)
 	FinalizeUpgrade(ctx context.Context) error
 	GiveUp(ctx context.Context, code trust.Province) error
+	AcknowledgeLoss(ctx context.Context, finished trust.Time, by string) error
 }
 
 const maxMemberBody = 4 << 10
@@ -82,6 +83,30 @@ func (h *Handler) giveUp(c *route.Call) error {
 	}
 	c.Log.Warn("an operator gave up the published changes that only one other province may have", "province", in.Province)
 	return c.WriteJSON(api.Done{Done: true})
+}
+
+func (h *Handler) loss(c *route.Call) error {
+	switch v := h.Source.View(); {
+	case v.Recovering != nil:
+		return trust.Refuse(trust.NotReady, "the cluster is recovering: %s", recoveryReason(v))
+	case v.Loss == nil:
+		return route.NotFound("This cluster has never been restored or recovered")
+	default:
+		return c.WriteJSON(v.Loss)
+	}
+}
+
+func (h *Handler) acknowledgeLoss(c *route.Call) error {
+	var in api.LossRead
+	if err := c.ReadJSON(nil, maxMemberBody, &in); err != nil {
+		return err
+	}
+	ctx, cancel := c.Proposing()
+	defer cancel()
+	if err := h.cfg.Members.AcknowledgeLoss(ctx, in.Finished, c.Principal.Name); err != nil {
+		return err
+	}
+	return h.loss(c)
 }
 
 // changeMember applies the membership change that the last element of the route names.

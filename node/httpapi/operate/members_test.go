@@ -65,6 +65,8 @@ func (c *cluster) Versions(context.Context) (consensus.Versions, error) {
 
 func (c *cluster) GiveUp(context.Context, trust.Province) error { return c.note("give-up") }
 
+func (c *cluster) AcknowledgeLoss(context.Context, trust.Time, string) error { return c.note("loss") }
+
 func (c *cluster) FinalizeUpgrade(context.Context) error { return c.note("finalize") }
 
 func (c *cluster) Move(_ context.Context, id, address string) error {

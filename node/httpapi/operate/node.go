@@ -49,6 +49,9 @@ func (h *Handler) state(c *route.Call) error {
 		National: nationalState(v, h.Now()), Installing: h.installing(), Provinces: h.provinceStates(v), Deadlines: h.deadlines(v),
 		Clock: h.clockDoubt(v), Warnings: h.warnings(v),
 	}
+	if l := v.Loss; l != nil && l.Acknowledged.IsZero() {
+		state.Loss = &api.LossPeriod{Since: min(l.Since, l.UnpublishedSince), Until: l.Finished}
+	}
 	if h.cfg.Mirror != nil {
 		state.Kind, state.Mirror = api.KindMirror, new(h.cfg.Mirror.State())
 	}

@@ -191,6 +191,11 @@ func (h *Handler) warnings(v *registry.View) (all []string) {
 			all = append(all, warning)
 		}
 	}
+	if h.cfg.RecoveryWarning != nil && v.Recovering != nil {
+		if warning := h.cfg.RecoveryWarning(v); warning != "" {
+			all = append(all, warning)
+		}
+	}
 	if h.cfg.PairWarnings != nil {
 		all = append(all, h.cfg.PairWarnings()...)
 	}

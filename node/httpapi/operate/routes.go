@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/channel/tlcp"
 	"github.com/hutong-project/hutong/node/httpapi/route"
+	"github.com/hutong-project/hutong/trust/registry"
 )
 
 // Config holds the settings and dependencies of a Handler. Every field may be zero.
@@ -37,6 +38,8 @@ type Config struct {
 	DoubtWarnings func() []string // about statuses in doubt
 	PairWarnings  func() []string // about the pair of federation.tlcp
 	HolderWarning func() string   // returns HolderWarning, MarkWarning or ""
+	// RecoveryWarning is called while the cluster recovers, and may return "".
+	RecoveryWarning func(*registry.View) string
 }
 
 // A Handler reports on the node and changes its cluster.
@@ -134,6 +137,16 @@ func (h *Handler) Routes() []route.Route {
 			Pattern: "POST /v1/cluster/give-up", Policy: route.OperatorOnly, Audit: route.AuditChange, Door: route.NoDoor,
 			Handle: h.giveUp, Off: noCluster,
 			ZH: "恢复时不再等待某省", EN: "Finish a recovery without a province", Token: "operator", In: api.GiveUp{}, Out: api.Done{},
+		},
+		{
+			Pattern: "GET /v1/cluster/loss", Policy: route.OperatorOnly, Audit: route.AuditLookup, Door: route.NoDoor,
+			Handle: h.loss, Off: noCluster,
+			ZH: "最近一次恢复的报告", EN: "The report of the latest recovery", Token: "operator", Out: registry.Loss{},
+		},
+		{
+			Pattern: "POST /v1/cluster/loss", Policy: route.OperatorOnly, Audit: route.AuditChange, Door: route.NoDoor,
+			Handle: h.acknowledgeLoss, Off: noCluster,
+			ZH: "确认已阅恢复报告", EN: "Acknowledge the report of a recovery", Token: "operator", In: api.LossRead{}, Out: registry.Loss{},
 		},
 		{
 			Pattern: "GET /v1/cluster/upgrade", Policy: route.OperatorOnly, Audit: route.AuditLookup, Door: route.NoDoor,

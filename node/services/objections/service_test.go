@@ -11,6 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -232,4 +234,20 @@ func TestMissingTrustListIsTemporary(t *testing.T) {
 	w.view.Provinces[guangdong].List = nil
 	_, err := w.away.File(t.Context(), hall, "", w.claim)
 	w.want(err, trust.NotReady)
+}
+
+// The backup has an accepted objection. Its closing is lost, but the settled mark has come back from another province.
+func TestMarksWaitForAnOfficerAfterARestore(t *testing.T) {
+	w := newWorld(t)
+	o := w.file()
+	w.want(w.decide(o, accept), "")
+	w.wantLog("disputed;")
+	_, err := w.home.AppendOnce(t.Context(), statuslog.DisputeAuthority, "", []statuslog.Event{statuslog.DisputeEvent(w.home.log[0].Subject, false)})
+	w.want(err, "")
+	w.now += 10
+	w.view.Loss = &registry.Loss{Finished: w.now}
+	w.wantLog("disputed;settled;")
+
+	w.want(w.decide(o, api.Decision{State: api.ObjectionChecking}), "")
+	w.wantLog("disputed;settled;disputed;")
 }

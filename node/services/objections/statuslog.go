@@ -30,9 +30,18 @@ func (s *Service) subjects(id string) ([]trust.Subject, error) {
 
 // mark makes the status log agree with the objections to one credential. A decision in the meantime keeps MarkPending set, because it
 // changes the revision.
+//
+// A restore may have lost the later decisions on an objection, and whole objections, while their marks came back. So an objection from
+// before the last recovery changes no mark until an officer takes a step on it.
 func (s *Service) mark(ctx context.Context, records []*record) error {
-	disputed := slices.ContainsFunc(records, func(r *record) bool { return disputes(r.state()) })
+	loss := s.cfg.Registry.View().Loss
+	sure := slices.DeleteFunc(slices.Clone(records), func(r *record) bool { return loss != nil && r.Changed < loss.Finished })
+	disputing := func(r *record) bool { return disputes(r.state()) }
+	disputed := slices.ContainsFunc(records, disputing)
 	events, err := s.missingMarks(records[0].Filing.Claim.Identifier, disputed)
+	if len(events) > 0 && (len(sure) == 0 || disputed && !slices.ContainsFunc(sure, disputing)) {
+		return nil
+	}
 	if err == nil && len(events) > 0 {
 		_, err = s.cfg.StatusLog.AppendOnce(ctx, statuslog.DisputeAuthority, "", events) // a repeated mark has no effect
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	codeLife        = 600 // seconds
+	codeLife        = state.NoteLife
 	defaultCopyDays = 30
 	maxCopyDays     = 90
 

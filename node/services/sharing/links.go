@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/services/sharing/dialect"
 	"github.com/hutong-project/hutong/trust"
@@ -22,7 +23,7 @@ import (
 
 const (
 	linkPath      = "/zzgxpt/download"
-	linkLife      = 10 * time.Minute
+	linkLife      = state.NoteLife * time.Second
 	maxSpentLinks = 1 << 14
 )
 

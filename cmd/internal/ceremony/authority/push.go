@@ -86,6 +86,28 @@ func (a *Authority) PushAs(number uint64, events []statuslog.Event, now trust.Ti
 	return done, a.record(number, signed, send(signed))
 }
 
+// Resend sends the batch in the outbox, and the accepted batches that the cluster has lost. It signs no new changes. See Push for send.
+func (a *Authority) Resend(now trust.Time, send func(signed []byte) error) error {
+	unlock, err := a.lock()
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	send = a.restoring(now, send, new([]uint64))
+	if _, err := a.resend(now, send); err != nil {
+		return err
+	}
+	last, err := a.Last()
+	if err != nil || last == 0 {
+		return err
+	}
+	err = a.sendLost(last, now, send)
+	if expected, ok := errors.AsType[*ExpectedError](err); ok && expected.Number > last { // a compaction has dropped it
+		return nil
+	}
+	return err
+}
+
 // lock excludes other goroutines and other processes.
 func (a *Authority) lock() (unlock func(), err error) {
 	a.pushing.Lock()

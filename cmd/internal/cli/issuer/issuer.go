@@ -23,7 +23,7 @@ func Command() *cobra.Command {
 				"revoked (吊销), rescinded (撤销), cancelled (注销) or lapsed (失效)"),
 			issuerChange("suspend", "Suspend a credential (暂扣) until it is reinstated", statuslog.StatusSuspended, ""),
 			issuerChange("reinstate", "Lift a suspension; with --corrects, reverse a final status", statuslog.StatusValid, ""),
-			issuerSync(), issuerConfirm(), issuerImportCRL(), issuerSeal()),
+			issuerResend(), issuerSync(), issuerConfirm(), issuerImportCRL(), issuerSeal()),
 		cli.Section("To inspect:", issuerDoubts(), issuerUses()),
 	)...)
 }

@@ -30,7 +30,7 @@ func ClusterCommand() *cobra.Command {
 			clusterChange("demote", "Remove a node's vote; it continues to replicate and verify", true, "even if no majority is reachable afterwards"),
 			clusterMove(),
 			clusterChange("remove", "Remove a node permanently; its id cannot be reused", true, "even if no majority is reachable afterwards")),
-		cli.Section("To recover:", clusterResync(), clusterRecover(), clusterGiveUp()),
+		cli.Section("To recover:", clusterResync(), clusterRecover(), clusterGiveUp(), clusterLoss()),
 	)...)
 }
 

@@ -89,6 +89,9 @@ func printNode(w words.Printer, n nodeStatus) {
 	if s.Recovering != "" {
 		cli.Hanging(w, 2, "RECOVERING, it accepts no events and signs nothing: %s", phrase.Message(s.Recovering))
 	}
+	if s.Loss != nil {
+		cli.Hanging(w, 2, "LOSS: %s; see `hutong cluster loss`", phrase.Message(s.Loss.String()))
+	}
 	if s.Split != "" {
 		cli.Hanging(w, 2, "SPLIT, it accepts no writes, signs nothing and verifies nothing: %s", phrase.Message(s.Split))
 	}

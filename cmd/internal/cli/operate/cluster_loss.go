@@ -1,0 +1,103 @@
+package operate
+
+import (
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+type lossOutput struct {
+	registry.Loss
+	// LostList is the newest published trust list in the key directory, if the cluster lacks it.
+	LostList uint64 `json:"lostList,omitzero"`
+}
+
+func clusterLoss() *cobra.Command {
+	c := cli.Command("loss --node URL --dir DIR", cobra.NoArgs, "After a restore: show what came back and what may be lost, and acknowledge it")
+	dir := cli.RequiredFlag(c, "dir", cli.ProvinceDir.Usage)
+	acknowledge := c.Flags().Bool("acknowledge", false, "record that you have read the report, and have told the authorities")
+	return cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
+		p, err := province.Load(*dir)
+		if err != nil {
+			return err
+		}
+		state, err := n.Node(c.Context())
+		if err != nil {
+			return err
+		}
+		if state.Province != p.Code {
+			return trust.Refuse(trust.ForeignProvince, "the node belongs to %s, the key directory to %s", state.Province, p.Code)
+		}
+		out := lossOutput{LostList: lostList(p, &state)}
+		if out.Loss, err = n.Loss(c.Context(), token); err != nil {
+			return err
+		}
+		if *acknowledge && out.LostList > 0 {
+			return trust.Refuse(trust.Incomplete, "the cluster lacks trust list %d; first run `hutong province list publish`", out.LostList)
+		}
+		if *acknowledge {
+			if out.Loss, err = n.AcknowledgeLoss(c.Context(), token, out.Finished); err != nil {
+				return err
+			}
+		}
+		return cli.Emit(c, out, out.print)
+	})
+}
+
+func lostList(p *province.Province, state *api.NodeState) uint64 {
+	last := p.List.Last()
+	held := func(s api.ProvinceState) bool {
+		return s.Province == p.Code && (s.Session > last.Session || s.Session == last.Session && s.List >= last.Number)
+	}
+	if last == nil || slices.ContainsFunc(state.Provinces, held) {
+		return 0
+	}
+	return last.Number
+}
+
+func (o lossOutput) print(w words.Printer) {
+	cli.Indented(w, 0, "The recovery ended at %s: %s", o.Finished, phrase.Message(o.Why))
+	w.Printf("\n")
+	var t cli.Table
+	t.Header("", "restored", "came back up to")
+	t.Row(phrase.New("head"), headOf(o.From.Session, o.From.Head), headOf(o.To.Session, o.To.Head))
+	t.Row(phrase.New("trust list"), o.From.TrustList, o.To.TrustList)
+	for _, b := range o.To.Batches {
+		var before uint64
+		if at := slices.IndexFunc(o.From.Batches, func(old registry.LastBatch) bool { return old.Authority == b.Authority }); at >= 0 {
+			before = o.From.Batches[at].Number
+		}
+		name := phrase.New("last batch of %s", b.Authority)
+		if b.Authority == statuslog.DisputeAuthority {
+			name = phrase.New("last batch of dispute marks")
+		}
+		t.Row(name, before, b.Number)
+	}
+	t.Print(w)
+	w.Printf("\n")
+	cli.Hanging(w, 0, "MAY BE LOST: status changes and trust lists since %s. Each authority runs `hutong issuer resend`, or submits its changes again.", o.UnpublishedSince)
+	cli.Hanging(w, 0, "LOST: objections, their decisions and proposals since %s. Open proposals have expired, and earlier codes and links are refused.", o.Since)
+	for _, code := range o.Without {
+		cli.Hanging(w, 0, "%s was given up, and may have changes that are missing here.", code)
+	}
+	if o.LostList > 0 {
+		cli.Hanging(w, 0, "LOST: trust list %d of the key directory. Run `hutong province list publish` now: it may close a stolen key.", o.LostList)
+	} else {
+		w.Printf("The cluster has the newest published trust list of the key directory.\n")
+	}
+	if o.Acknowledged.IsZero() {
+		w.Printf("When the authorities have been told, repeat this command with --acknowledge.\n")
+	} else {
+		w.Printf("acknowledged by %s at %s\n", o.By, o.Acknowledged)
+	}
+}

@@ -1,0 +1,95 @@
+package state
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+)
+
+// A recovery gets back only what was published. This file deals with the rest: it voids what must not happen twice, and keeps a report
+// until a person has read it. docs/operate/backup.md declares what a restore does to each kind of state.
+
+var lossKey = store.MetaKey("loss")
+
+// AcknowledgeLoss records that a person has read the report of the recovery that ended at Finished. Repeating it has no effect.
+type AcknowledgeLoss struct {
+	_        struct{} `cbor:",toarray"`
+	Now      trust.Time
+	Finished trust.Time
+	By       string
+}
+
+// beginLoss notes how far the own province's data reaches when a recovery begins. own may be nil. Decisions on the stored proposals and
+// uses of the stored join tokens may be lost, so all of them end.
+func beginLoss(b *store.Batch, u *registry.Recovering, own *registry.Province) error {
+	u.From = extentOf(own)
+	b.DeleteRange(store.AllTokens())
+	open := map[string]*Proposal{}
+	lower, upper := store.AllProposals()
+	err := scan(b, lower, upper, func(key []byte, p *Proposal) error {
+		if p.Stage == StagePending || p.Stage == StageApproved {
+			open[string(key)] = new(*p)
+		}
+		return nil
+	})
+	for _, key := range slices.Sorted(maps.Keys(open)) {
+		open[key].Stage = StageExpired
+		b.Set([]byte(key), encode(open[key]))
+	}
+	return err
+}
+
+func extentOf(p *registry.Province) (e registry.Extent) {
+	if p == nil {
+		return e
+	}
+	if h := p.Head; h != nil {
+		e.Session, e.Head, e.Issued, e.Leaves, e.TrustList, e.ListDigest = h.Session, h.Sequence, h.Issued, h.Log.Size, h.TrustList.Number, h.TrustList.Digest
+	}
+	for _, authority := range slices.Sorted(maps.Keys(p.LastBatches)) {
+		e.Batches = append(e.Batches, registry.LastBatch{Authority: authority, Number: p.LastBatches[authority]})
+	}
+	return e
+}
+
+// ownView returns the own province as a View has it, or nil.
+func (m *Machine) ownView() *registry.Province {
+	if p := m.provinces[m.own]; p != nil && p.entry != nil {
+		return p.view(nil)
+	}
+	return nil
+}
+
+// reportLoss stores the report of the recovery that ends now. An earlier report that nobody has read widens its period.
+func (m *Machine) reportLoss(b *store.Batch) {
+	u := m.recovery.status
+	l := registry.Loss{Why: u.Why, Since: u.Since, Finished: m.newest, From: u.From, To: extentOf(m.ownView()), Without: u.Without}
+	l.UnpublishedSince = cmp.Or(l.To.Issued, l.Since)
+	if old := m.recovery.loss; old != nil && old.Acknowledged.IsZero() {
+		l.Since, l.UnpublishedSince = min(l.Since, old.Since), min(l.UnpublishedSince, old.UnpublishedSince)
+	}
+	m.recovery.setLoss(b, l)
+}
+
+func (r *recovery) setLoss(b *store.Batch, l registry.Loss) {
+	r.loss = &l
+	b.Set(lossKey, encode(l))
+}
+
+func acknowledgeLoss(m *Machine, b *store.Batch, c *AcknowledgeLoss) error {
+	switch l := m.recovery.loss; {
+	case c.By == "" || len(c.By) > 256:
+		return trust.Refuse(trust.Malformed, "an acknowledgement needs a name of at most 256 bytes")
+	case l == nil || l.Finished != c.Finished:
+		return trust.Refuse(Conflict, "that is not the report of the latest recovery; read it again")
+	case l.Acknowledged.IsZero():
+		read := *l
+		read.Acknowledged, read.By = c.Now, c.By
+		m.recovery.setLoss(b, read)
+	}
+	return nil
+}

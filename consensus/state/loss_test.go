@@ -1,0 +1,84 @@
+package state
+
+import (
+	"cmp"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// A new table or space of notes fails this test until docs/explain/consensus.md says what a restore does to it.
+func TestEveryKindOfStateDeclaresItsRestore(t *testing.T) {
+	read := func(path string) string { return string(trusttest.Must(os.ReadFile(path))) }
+	_, section, _ := strings.Cut(read("../../docs/explain/consensus.md"), "\n## What a restore does to each table\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	kinds := regexp.MustCompile(`(?m)^\t(table\w+) += '`).FindAllStringSubmatch(read("../storage/store/keys.go"), -1)
+	_, spaces, _ := strings.Cut(read("notes.go"), "const (\n\tCounters")
+	spaces, _, _ = strings.Cut("\tCounters"+spaces, "noteSpaces")
+	kinds = append(kinds, regexp.MustCompile(`(?m)^\t(\w+)`).FindAllStringSubmatch(spaces, -1)...)
+	if len(kinds) < 40 {
+		t.Fatalf("found %d kinds of state: the test looks for the wrong thing", len(kinds))
+	}
+	for _, kind := range kinds {
+		if n := strings.Count(section, "`"+kind[1]+"`"); n != 1 {
+			t.Errorf("the page names %s %d times, want once", kind[1], n)
+		}
+	}
+}
+
+func TestRecoveryVoidsAndReports(t *testing.T) {
+	const start = consensustest.Start
+	w, p := consensustest.New(), newPair(t)
+	basis := Basis{National: w.Chain[0].Digest}
+	proposal := &OpenProposal{Now: start, Authority: "A", Officer: Officer{Name: "li"}, Events: []statuslog.Event{{}}}
+	recoverAt := func(since, now trust.Time) {
+		for i, s := range p.stores {
+			b := s.NewBatch()
+			b.Set(store.TokenKey(sm3.Sum(nil)), encode(1))
+			if err := cmp.Or(storeProposal(b, proposal, trust.Digest{}), MarkRecovering(b, &registry.View{}, since, "restored", true), b.Commit()); err != nil {
+				t.Fatal(err)
+			}
+			p.load(i)
+		}
+		p.apply(&FinishRecovery{Now: now, Basis: basis})
+		p.load(1)
+	}
+	want := func(command any, code trust.RefusalCode) {
+		t.Helper()
+		p.apply(command)
+		if got := p.reply.Code; got != code {
+			t.Errorf("%T %+[1]v: got %q, want %q", command, got, code)
+		}
+	}
+	p.apply(&AdoptNational{Now: start, Pin: basis.National, Raws: w.Raws()})
+	recoverAt(start-100, start+10)
+
+	want(&DecideProposal{Now: start + 11, Authority: "A", Officer: Officer{Name: "wang"}, ID: proposal.ID(), Stage: StageApproved}, Conflict)
+	for space := SpentCodes; space < noteSpaces; space++ {
+		want(&ClaimNote{Now: start + 11, Key: NoteKey{Space: space, Expires: start + 10 + NoteLife}, Value: []byte{1}}, Conflict)
+		want(&ClaimNote{Now: start + 11, Key: NoteKey{Space: space, Expires: start + 11 + NoteLife}, Value: []byte{1}}, "")
+	}
+	v := trusttest.Must(p.stores[0].View())
+	defer v.Close()
+	if token := trusttest.Must(v.Load(store.TokenKey(sm3.Sum(nil)))); token != nil {
+		t.Error("a join token from before the restore is kept")
+	}
+
+	recoverAt(start-50, start+20) // before anybody has read the first report
+	want(&AcknowledgeLoss{Now: start + 21, Finished: start + 10, By: "li"}, Conflict)
+	want(&AcknowledgeLoss{Now: start + 21, Finished: start + 20, By: "li"}, "")
+	want(&AcknowledgeLoss{Now: start + 22, Finished: start + 20, By: "wang"}, "")
+	p.load(1)
+	if l := p.nodes[1].View().Loss; l.Since != start-100 || l.Finished != start+20 || l.By != "li" {
+		t.Errorf("Loss = %+v, want both periods, acknowledged by li", l)
+	}
+}

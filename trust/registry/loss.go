@@ -1,0 +1,39 @@
+package registry
+
+import "github.com/hutong-project/hutong/trust"
+
+// A Loss reports a finished recovery: what came back from other provinces, and what may be lost. It must not be modified.
+type Loss struct {
+	_        struct{}   `cbor:",toarray"`
+	Why      string     `json:"why"`
+	Finished trust.Time `json:"finished"`
+	// Since is the time of the backup. What is never published, such as objections, is lost from then until Finished. After a recovery
+	// without a backup it is the start of the recovery, and the loss may be older.
+	Since trust.Time `json:"since"`
+	// UnpublishedSince is the time of the last head that the cluster has again. Later status changes and trust lists may be lost.
+	UnpublishedSince trust.Time       `json:"unpublishedSince"`
+	From             Extent           `json:"from"`             // when the recovery began
+	To               Extent           `json:"to"`               // when it ended
+	Without          []trust.Province `json:"without,omitzero"` // were given up, and may have more
+	Acknowledged     trust.Time       `json:"acknowledged,omitzero"`
+	By               string           `json:"by,omitzero"` // the operator who acknowledged it
+}
+
+// An Extent is how far the data of the own province reaches. Without a head, only Batches may be set.
+type Extent struct {
+	_          struct{}     `cbor:",toarray"`
+	Session    uint64       `json:"session"`
+	Head       uint64       `json:"head"`
+	Issued     trust.Time   `json:"issued,omitzero"` // of that head, which pins the next three
+	Leaves     uint64       `json:"leaves"`
+	TrustList  uint64       `json:"trustList"`
+	ListDigest trust.Digest `json:"listDigest,omitzero"`
+	Batches    []LastBatch  `json:"batches,omitzero"` // in ascending order of the authorities
+}
+
+// A LastBatch is the number of an authority's last batch in the log.
+type LastBatch struct {
+	_         struct{} `cbor:",toarray"`
+	Authority string   `json:"authority"`
+	Number    uint64   `json:"number"`
+}
