@@ -38,7 +38,7 @@ func BenchmarkWrite(b *testing.B) {
 	if err := k.store.db.Flush(); err != nil {
 		b.Fatal(err)
 	}
-	size, _, err := k.store.sizes()
+	size, _, err := k.store.sizes(false)
 	if err != nil {
 		b.Fatal(err)
 	}

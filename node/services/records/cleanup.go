@@ -39,35 +39,35 @@ func (k *Keeper) cleanup(ctx context.Context, now trust.Time) error {
 			return err
 		}
 	}
-	if err := k.shrink(ctx); err != nil {
+	others, errOthers := k.shrink(ctx, false)
+	questions, err := k.shrink(ctx, true)
+	k.metrics.bytes.Set(float64(others + questions))
+	if err := errors.Join(errOthers, err); err != nil {
 		return err
 	}
+	k.verdicts.reset()
+	k.questions.reset()
 	return k.store.db.Compact(ctx, []byte{spaceWaiting}, []byte{spaceWaitingMirror + 1}, false)
 }
 
-// shrink removes the oldest day of the largest owner until the store fits into MaxBytes.
-func (k *Keeper) shrink(ctx context.Context) error {
+// shrink removes the oldest day of the largest owner until the records of questions, or all others, fit into MaxBytes. It returns their
+// size. Anybody can cause other records, and must not erase the trace of a question with them.
+func (k *Keeper) shrink(ctx context.Context, questions bool) (uint64, error) {
 	for ctx.Err() == nil {
-		total, largest, err := k.store.sizes()
-		k.metrics.bytes.Set(float64(total))
-		if err != nil {
-			return err
-		}
-		if total <= uint64(k.cfg.MaxBytes) {
-			k.verdicts.reset()
-			k.questions.reset()
-			return nil
+		total, largest, err := k.store.sizes(questions)
+		if err != nil || total <= uint64(k.cfg.MaxBytes) {
+			return total, err
 		}
 		first, err := k.store.firstDay(largest)
 		if err != nil {
-			return err
+			return total, err
 		}
 		if err := k.remove(ctx, largest, first+1, lostSize); err != nil {
-			return err
+			return total, err
 		}
 		k.cfg.Logger.Warn("removed records of use early because they exceed records.maxMiB", "province", largest.province())
 	}
-	return ctx.Err()
+	return 0, ctx.Err()
 }
 
 // remove deletes an owner's records before day and compacts the range. Records that expired in their home province do not count as
@@ -110,14 +110,17 @@ func (s *store) firstDay(o owner) (day uint32, err error) {
 	return day, errors.Join(it.Error(), it.Close())
 }
 
-// sizes returns the approximate bytes on disk and the largest owner.
-func (s *store) sizes() (total uint64, largest owner, err error) {
+// sizes returns the approximate bytes on disk and the largest owner, of the records of questions or of all others.
+func (s *store) sizes(questions bool) (total uint64, largest owner, err error) {
 	var most uint64
 	owners, err := s.owners(spaceKept, spaceWaitingMirror)
 	if err != nil {
 		return 0, largest, err
 	}
 	for _, o := range owners {
+		if (o[0] == spaceQuestions) != questions {
+			continue
+		}
 		size, err := s.db.EstimateDiskUsage(o[:], o.end())
 		if err != nil {
 			return 0, largest, err

@@ -55,11 +55,11 @@ const maxSkipped = 1 << 16
 
 // held returns the newest records that match q.
 func (s *store) held(ctx context.Context, q wire.UseQuery, now trust.Time) ([]wire.Use, error) {
-	verifiers, err := s.owners(spaceKept, spaceKeptMirror)
+	verifiers, err := s.owners(spaceKept, spaceQuestions)
 	if err != nil {
 		return nil, err
 	}
-	it, err := s.iterate([]byte{spaceKept}, []byte{spaceKeptMirror + 1})
+	it, err := s.iterate([]byte{spaceKept}, []byte{spaceQuestions + 1})
 	if err != nil {
 		return nil, err
 	}

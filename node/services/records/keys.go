@@ -14,11 +14,13 @@ import (
 //
 //	k verifier day subject position   a record in its home province
 //	m verifier day subject position   the same, from a mirror; each mirror of the own province has a code of its own
+//	q verifier day subject position   the record of a question; these have a size limit of their own
 //	w home     day position           a record that waits for delivery
 //	x home     day position           the same, from a mirror
 const (
 	spaceKept          = 'k'
 	spaceKeptMirror    = 'm'
+	spaceQuestions     = 'q'
 	spaceWaiting       = 'w'
 	spaceWaitingMirror = 'x'
 
@@ -65,8 +67,12 @@ func keptOwner(u *wire.Use, own trust.Province) owner {
 	return ownerOf(spaceKeptMirror, u.Verifier) // another province could invent any number of names
 }
 
-func keptKey(u *wire.Use, own trust.Province) []byte {
-	key := append(keptOwner(u, own).dayPrefix(dayOf(u.Time)), u.Subject[:]...)
+func keptKey(u *wire.Use, own trust.Province) []byte { return keptOwner(u, own).key(u) }
+
+func questionKey(u *wire.Use) []byte { return ownerOf(spaceQuestions, u.Verifier).key(u) }
+
+func (o owner) key(u *wire.Use) []byte {
+	key := append(o.dayPrefix(dayOf(u.Time)), u.Subject[:]...)
 	position := u.Position()
 	return append(key, position[:]...)
 }

@@ -49,5 +49,5 @@ func (k *Keeper) FromMirror(name string, uses []wire.Use) (int, error) {
 		u.Reasons = slices.Concat([]string{mirrorMark, name}, u.Reasons[:min(len(u.Reasons), wire.MaxUseReasons-2)])
 		good = append(good, u)
 	}
-	return k.keep(good, &k.verdicts, mirrorShare, k.keepsFor())
+	return k.keep(good, &k.verdicts, mirrorShare, k.keptOrWaiting())
 }

@@ -56,7 +56,7 @@ type Config struct {
 	Own       trust.Province // empty at a mirror, where all records wait for delivery
 	Node      string         // this node's id in its cluster
 	Keep      time.Duration  // how long a record is kept
-	MaxBytes  int64          // approximate limit on disk
+	MaxBytes  int64          // approximate limit on disk, for the records of questions and for all others
 	SendEvery time.Duration  // interval between delivery attempts
 	Registry  Registry
 	Logger    *slog.Logger
@@ -103,9 +103,7 @@ func Open(cfg Config) *Keeper {
 	if cfg.Stored == nil {
 		cfg.Stored = func([]wire.Use) {}
 	}
-	s := openStore(cfg.Files(), cfg.Dir, cfg.Logger)
-	s.own = cfg.Own
-	return &Keeper{cfg: cfg, store: s, metrics: newMetrics()}
+	return &Keeper{cfg: cfg, store: openStore(cfg.Files(), cfg.Dir, cfg.Logger), metrics: newMetrics()}
 }
 
 func (k *Keeper) now() trust.Time { return trust.TimeOf(k.cfg.Clock()) }
@@ -192,7 +190,7 @@ func (k *Keeper) write(spare []wire.Use) []wire.Use {
 			_, _ = rand.Read(group[i].ID[:]) // never fails: crypto/rand stops the program instead
 		}
 		group = k.wellFormed(group)
-		if err := k.store.add(group, k.keepsFor()); err != nil {
+		if err := k.store.add(group, k.keptOrWaiting()); err != nil {
 			lost += len(group)
 			k.metrics.lose(lostDisk, len(group))
 			k.cfg.Logger.Debug("writing records of use", "error", err)
@@ -221,7 +219,19 @@ func (k *Keeper) keepsFor() func(home trust.Province) bool {
 	return func(home trust.Province) bool { return signer(view, home) == k.cfg.Own }
 }
 
-func always(trust.Province) bool { return true }
+// kept returns the key of a record that stays in this cluster.
+func (k *Keeper) kept(u *wire.Use) []byte { return keptKey(u, k.cfg.Own) }
+
+// keptOrWaiting returns a function that gives a record the key under which it stays, or waits for delivery.
+func (k *Keeper) keptOrWaiting() func(*wire.Use) []byte {
+	keeps := k.keepsFor()
+	return func(u *wire.Use) []byte {
+		if keeps(u.Home) {
+			return k.kept(u)
+		}
+		return waitingKey(u)
+	}
+}
 
 // signer returns the province whose cluster keeps the records of a province's credentials: itself, or its host.
 func signer(view *registry.View, home trust.Province) trust.Province {
@@ -235,15 +245,15 @@ func signer(view *registry.View, home trust.Province) trust.Province {
 
 // Receive implements federation.Records.
 func (k *Keeper) Receive(_ context.Context, uses []wire.Use) (int, error) {
-	return k.keep(uses, &k.verdicts, intakeShare, always)
+	return k.keep(uses, &k.verdicts, intakeShare, k.kept)
 }
 
 // Asked durably stores the records of a question, and returns how many it stored.
 func (k *Keeper) Asked(uses []wire.Use) (int, error) {
-	return k.keep(uses, &k.questions, intakeShare, always)
+	return k.keep(uses, &k.questions, intakeShare, questionKey)
 }
 
-func (k *Keeper) keep(uses []wire.Use, quota *intake, share int64, kept func(home trust.Province) bool) (int, error) {
+func (k *Keeper) keep(uses []wire.Use, quota *intake, share int64, place func(*wire.Use) []byte) (int, error) {
 	if !k.begin() {
 		return 0, errClosed
 	}
@@ -258,7 +268,7 @@ func (k *Keeper) keep(uses []wire.Use, quota *intake, share int64, kept func(hom
 	if !quota.admit(good, k.cfg.Own, k.cfg.MaxBytes/share) {
 		return 0, fmt.Errorf("%w: the province has exceeded its quota of records of use", wire.ErrBusy)
 	}
-	if err := k.store.add(good, kept); err != nil {
+	if err := k.store.add(good, place); err != nil {
 		return 0, errors.Join(wire.ErrBusy, err)
 	}
 	k.metrics.events.WithLabelValues(eventReceived).Add(float64(len(good)))

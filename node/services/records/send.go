@@ -90,7 +90,7 @@ func (k *Keeper) send(ctx context.Context, home owner, to Provinces) error {
 // deliver sends records, or stores them locally if this cluster has become the host of their province.
 func (k *Keeper) deliver(ctx context.Context, home trust.Province, uses []wire.Use, to Provinces) (kept int, err error) {
 	if k.keepsFor()(home) {
-		return len(uses), k.store.add(uses, always)
+		return len(uses), k.store.add(uses, k.kept)
 	}
 	return to.SendUses(ctx, home, uses)
 }

@@ -19,7 +19,6 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/cryptfs"
 	"github.com/hutong-project/hutong/consensus/storage/pebbledb"
 	"github.com/hutong-project/hutong/federation/wire"
-	"github.com/hutong-project/hutong/trust"
 )
 
 const (
@@ -45,7 +44,6 @@ type store struct {
 	fs     vfs.FS
 	tables vfs.FS // fs with encryption
 	dir    string
-	own    trust.Province
 	db     *pebble.DB
 	log    *slog.Logger
 	broken atomic.Pointer[error]     // Pebble's fatal error; once it is set, db must not be used
@@ -135,8 +133,8 @@ func (s *store) checkSpace() error {
 	return nil
 }
 
-// add writes records atomically and durably. Records for which kept returns false wait for delivery.
-func (s *store) add(uses []wire.Use, kept func(home trust.Province) bool) error {
+// add writes records atomically and durably, under the keys that place gives them.
+func (s *store) add(uses []wire.Use, place func(*wire.Use) []byte) error {
 	if len(uses) == 0 {
 		return nil
 	}
@@ -151,11 +149,7 @@ func (s *store) add(uses []wire.Use, kept func(home trust.Province) bool) error 
 			if err != nil {
 				return err
 			}
-			key := waitingKey(u)
-			if kept(u.Home) {
-				key = keptKey(u, s.own)
-			}
-			if err := b.Set(key, value, nil); err != nil {
+			if err := b.Set(place(u), value, nil); err != nil {
 				return err
 			}
 		}

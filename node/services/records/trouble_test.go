@@ -2,6 +2,7 @@ package records
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"slices"
@@ -235,7 +236,7 @@ func TestFlood(t *testing.T) {
 		if err := d.store.db.Flush(); err != nil {
 			t.Fatal(err)
 		}
-		before, _, err := d.store.sizes()
+		before, _, err := d.store.sizes(false)
 		if err != nil || before == 0 {
 			t.Fatalf("the flood has %d bytes, %v", before, err)
 		}
@@ -243,7 +244,7 @@ func TestFlood(t *testing.T) {
 		if err := d.cleanup(t.Context(), now); err != nil {
 			t.Fatal(err)
 		}
-		after, _, err := d.store.sizes()
+		after, _, err := d.store.sizes(false)
 		if err != nil || after > uint64(d.cfg.MaxBytes) || after == 0 {
 			t.Errorf("%d bytes are left, %v, want some and at most %d", after, err, d.cfg.MaxBytes)
 		}
@@ -381,4 +382,30 @@ func TestRemove(t *testing.T) {
 			t.Errorf("Remove leaves %v, %v, want the state alone", left, err)
 		}
 	}
+}
+
+// A province sends records of verdicts until the home has evicted some, to erase the record of its question.
+func TestFloodErasesNoQuestion(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		later(200 * 24 * time.Hour)
+		d := open(t, sh, func(cfg *Config) { cfg.MaxBytes = 256 << 10 })
+		now := trust.TimeOf(time.Now())
+		if kept, err := d.Asked([]wire.Use{told(zj, one, 1, now-aDay)}); kept != 1 || err != nil {
+			t.Fatal(kept, err)
+		}
+		for round := 0; d.counted("hutong_use_records_lost_total", lostSize) == 0; round++ {
+			flood := make([]wire.Use, wire.MaxUses)
+			for i := range flood {
+				flood[i] = told(zj, two, 0, now)
+				_, _ = rand.Read(flood[i].Subject[:])
+			}
+			_, err := d.Receive(t.Context(), flood)
+			if err := errors.Join(err, d.store.db.Flush(), d.cleanup(t.Context(), now)); err != nil || round > 100 {
+				t.Fatalf("round %d of the flood: %v", round, err)
+			}
+		}
+		if len(d.ask(sh, one, 10)) == 0 {
+			t.Error("the record of yesterday's question is gone")
+		}
+	})
 }
