@@ -187,6 +187,11 @@ func (c *Client) PushEventsOnce(ctx context.Context, token, key string, in api.E
 	return call[api.Receipt](ctx, c, request{path: "/v1/status-batches", token: token, key: key, json: in, again: idempotent})
 }
 
+// PushEventsPublished is PushEventsOnce, and waits as PushPublished does. key must not be empty.
+func (c *Client) PushEventsPublished(ctx context.Context, token, key string, in api.Events) (api.Receipt, error) {
+	return call[api.Receipt](ctx, c, request{path: "/v1/status-batches?wait=published", token: token, key: key, json: in, again: keyed(key)})
+}
+
 // Places assigns positions in the province's Token Status Lists to credentials that are about to be signed. It is idempotent.
 func (c *Client) Places(ctx context.Context, token string, in api.PlacesRequest) (api.Places, error) {
 	out, err := call[api.Places](ctx, c, request{path: "/v1/status-places", token: token, json: in, again: idempotent})

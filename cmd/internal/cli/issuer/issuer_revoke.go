@@ -48,6 +48,9 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 			return err
 		}
 		if len(file.digests) > 0 || isPDF(which.text) {
+			if *wait && s.operator {
+				return errors.New("for a PDF, --wait-replicated needs the authority's own key")
+			}
 			return s.changeFile(c, file, which.text, e, *wait)
 		}
 		if _, err := which.resolve(c, s.authority); err != nil {
@@ -60,7 +63,7 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 			s.notices.Printf("WARNING: a status under a local name does not reach files and codes that carry a 证照标识. If the licence has one, run the command with that too\n")
 		}
 		if s.operator && !s.tokenOnly {
-			return s.pushUnsigned(c, e)
+			return s.pushUnsigned(c, e, *wait)
 		}
 		out, err := s.send(c.Context(), []statuslog.Event{e}, *wait)
 		if out == nil {
@@ -68,7 +71,6 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 		}
 		return errors.Join(out.emit(c, e.Status), err)
 	})
-	c.MarkFlagsMutuallyExclusive("operator", "wait-replicated")
 	return c
 }
 
@@ -172,7 +174,7 @@ func (s *sender) pushSigned(ctx context.Context, events []statuslog.Event, waitR
 }
 
 // pushUnsigned asks the cluster to sign e. The cluster fills in a zero effective time, so a repeated command makes the same request.
-func (s *sender) pushUnsigned(c *cobra.Command, e statuslog.Event) (err error) {
+func (s *sender) pushUnsigned(c *cobra.Command, e statuslog.Event, waitReplicated bool) (err error) {
 	in := api.Event{Subject: &e.Subject, Status: e.Status.String(), Reason: e.Reason, SourceCode: e.SourceCode}
 	if !e.Effective.IsZero() {
 		in.Effective = &e.Effective
@@ -181,9 +183,12 @@ func (s *sender) pushUnsigned(c *cobra.Command, e statuslog.Event) (err error) {
 		in.Corrects = &api.Position{Position: ref.Position, Index: ref.Index}
 	}
 	var out pushedOutput
-	var nodeErr error
+	var nodeErr, unreplicated error
 	out.ResentEvents, err = s.authority.PushEvents([]api.Event{in}, func(key string, in api.Events) error {
-		out.Receipt, nodeErr = s.postEvents(c.Context(), key, in)
+		if out.Receipt, nodeErr = s.postEvents(c.Context(), key, in); nodeErr == nil && waitReplicated {
+			_, unreplicated = s.node.PushEventsPublished(c.Context(), s.token, key, in) // the same key, so it only waits
+			out.Published = unreplicated == nil
+		}
 		return authority.Outcome(nodeErr)
 	})
 	if _, refused := trust.AsRefusal(err); refused && nodeErr != nil {
@@ -192,7 +197,7 @@ func (s *sender) pushUnsigned(c *cobra.Command, e statuslog.Event) (err error) {
 	if err != nil {
 		return err
 	}
-	return out.emit(c, e.Status)
+	return errors.Join(out.emit(c, e.Status), unreplicated)
 }
 
 func (out *pushedOutput) emit(c *cobra.Command, status statuslog.Status) error {
