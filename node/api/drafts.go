@@ -16,7 +16,7 @@ type NationalDraft struct {
 	Previous  trust.Digest  `json:"previous"`
 	Issued    trust.Time    `json:"issued"`
 	Emergency bool          `json:"emergency"` // it only suspends members or marks them as compromised
-	Changes   []Sentence    `json:"changes"`   // since Previous
+	Changes   []Sentence    `json:"changes"`   // since Previous, besides the number and dates
 	Warnings  []Sentence    `json:"warnings"`
 	Signed    []trust.KeyID `json:"signed"`   // the coordinator's keys, old and new, that have signed it
 	Unsigned  []trust.KeyID `json:"unsigned"` // the others

@@ -59,6 +59,7 @@ type HistoryEntry struct {
 // A CutPoint is the last head before a change. `hutong national compromised --head DIGEST` drops everything after it.
 type CutPoint struct {
 	Digest   trust.Digest `json:"digest"`
+	Session  uint64       `json:"session"`
 	Sequence uint64       `json:"sequence"`
 	Issued   trust.Time   `json:"issued"`
 	Leaves   uint64       `json:"leaves"`

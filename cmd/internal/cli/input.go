@@ -216,7 +216,7 @@ func Confirm(c *cobra.Command, yes bool, question string) error {
 		fmt.Fprintln(c.ErrOrStderr())
 		return cmp.Or(c.Context().Err(), errUnconfirmed)
 	}
-	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
+	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" && answer != "是" {
 		return errors.New("not confirmed; nothing was changed")
 	}
 	return nil

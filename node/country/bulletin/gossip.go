@@ -158,7 +158,7 @@ func (st *Store) Run(ctx context.Context, network Network, interval time.Duratio
 		if !network.Current() {
 			return
 		}
-		if err := st.prune(); err != nil {
+		if err := st.prune(""); err != nil {
 			log.Warn("cannot delete an old bulletin", "error", err)
 		}
 	})

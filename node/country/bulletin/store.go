@@ -102,6 +102,7 @@ func (st *Store) Shelf(kind string, rule Rule) (*Shelf, error) {
 func (s *Shelf) Put(name string, raw []byte) (stored bool, err error) {
 	if stored, err = s.store.put(s.kind+"/"+name, raw); stored {
 		signal(s.store.changed)
+		err = s.store.prune(s.kind + "/") // it may have ended the names of others
 	}
 	return stored, err
 }
@@ -191,12 +192,12 @@ func (st *Store) paths() []string {
 	return slices.Sorted(maps.Keys(st.digests))
 }
 
-// prune deletes the documents whose names are no longer wanted.
-func (st *Store) prune() error {
+// prune deletes the documents under a prefix whose names are no longer wanted.
+func (st *Store) prune(prefix string) error {
 	st.writing.Lock()
 	defer st.writing.Unlock()
 	for _, path := range st.paths() {
-		if _, _, wanted := st.rule(path); wanted {
+		if _, _, wanted := st.rule(path); wanted || !strings.HasPrefix(path, prefix) {
 			continue
 		}
 		if err := os.Remove(st.file(path)); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -100,6 +100,7 @@ var branch = regexp.MustCompile(`^(国家税务总局.{2,}税务分?局|中国�
 
 // ownerOfName returns the member that a name points to when lister lists it, or "".
 func ownerOfName(name string, lister trust.Province) trust.Province {
+	written := name
 	name = strings.TrimPrefix(plain(name), republic)
 	if lister == identifier.CentralBodies { // its bodies are all over the country, as 北京大学 is
 		return placeAtStart(name, false)
@@ -110,14 +111,25 @@ func ownerOfName(name string, lister trust.Province) trust.Province {
 	for _, body := range centralBodies {
 		_, rest, found := strings.Cut(name, body)
 		switch {
-		case !found, strings.HasSuffix(body, "部") && startsWithAny(rest, "门队"): // 民政部门 is any office of civil affairs
+		case !found:
+		case strings.HasSuffix(body, "部") && strings.Count(name, body) == strings.Count(written, body+"门")+strings.Count(written, body+"队"):
+			// 民政部门 is any office of civil affairs
 		case branch.MatchString(name) && strings.HasPrefix(name, body):
 			return placeAtStart(rest, true)
 		default:
 			return identifier.CentralBodies
 		}
 	}
-	return placeAtStart(strings.TrimPrefix(name, "中国"), true)
+	if p := placeAtStart(strings.TrimPrefix(name, "中国"), true); p != "" {
+		return p
+	}
+	for at := range name { // a prefix must not hide a province's name
+		p := placeAtStart(name[at:], false)
+		if zh, _, _ := identifier.ProvinceName(p); p != "" && strings.HasPrefix(name[at:], zh) {
+			return p
+		}
+	}
+	return ""
 }
 
 func startsWithAny(s, runes string) bool {

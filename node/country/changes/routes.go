@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // lastEntries is the number of each member's entries in the response for all members.
@@ -90,7 +91,7 @@ func (w *Watcher) warnings(v *registry.View, only trust.Province) []api.ChangeWa
 	all, now := []api.ChangeWarning{}, w.now()
 	for _, p := range members(v, only) {
 		for _, warning := range w.record(p.Code).Warnings {
-			if warning.Name, warning.Recent = nameOf(p), isRecent(warning, now); warning.Recent || only != "" {
+			if warning.Name, warning.Recent = nameOf(p), isRecent(warning, now) && !settled(warning, p.Entry); warning.Recent || only != "" {
 				all = append(all, warning)
 			}
 		}
@@ -99,6 +100,12 @@ func (w *Watcher) warnings(v *registry.View, only trust.Province) []api.ChangeWa
 		return cmp.Or(cmp.Compare(slices.Index(kinds, a.Kind), slices.Index(kinds, b.Kind)), cmp.Compare(b.Time, a.Time))
 	})
 	return all
+}
+
+// settled reports whether the coordinator has withdrawn the member, or has pinned a head before the change.
+func settled(w api.ChangeWarning, e *national.Province) bool {
+	pin, before := e.Compromised, w.Before
+	return e.Status == national.Withdrawn || pin != nil && before != nil && pin.Head.Session == before.Session && pin.Head.Sequence <= before.Sequence
 }
 
 func members(v *registry.View, only trust.Province) (all []*registry.Province) {

@@ -144,7 +144,7 @@ func (p period) describe(out *api.Counts) {
 	}
 	switch {
 	case p.running:
-		out.Summary = say("本集群 %s 至今的核验，尚未签名。", "The verdicts of this cluster on %s so far, not yet signed.", p.until)
+		out.Summary = say("本集群 %s 截至目前的核验，尚未签名。", "The verdicts of this cluster on %s so far, not yet signed.", p.until)
 	case owing == 0:
 		out.Summary = say("%s 至 %s 没有应报的日报。", "No report is due for %s to %s.", p.from, p.until)
 	default:

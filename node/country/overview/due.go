@@ -115,6 +115,7 @@ func (c Config) draftsDue() (all []api.Due) {
 		if len(draft.Changes) > 0 {
 			d.Text = andMore(draft.Changes[0], len(draft.Changes)-1)
 		}
+		d.Command += " --digest " + draft.Digest.String()[:16]
 		all = append(all, d)
 	}
 	return all
@@ -148,7 +149,9 @@ func (c Config) warningsDue(members []*member) []api.Due {
 		total, d.Since = total+1+w.More, earlier(d.Since, w.Time)
 		if !slices.Contains(d.Members, m.Province) {
 			concerned, d.Members = append(concerned, &m.Member), append(d.Members, m.Province)
-			m.find(suspect, w.Time, 0)
+			if m.Standing != registry.StandingSuspended {
+				m.find(suspect, w.Time, 0)
+			}
 		}
 	}
 	if total == 0 {

@@ -51,10 +51,10 @@ var diverged = &trouble{
 }
 
 var compromised = &trouble{
-	kind: "compromised", level: api.LevelWarning, who: coordinator, command: newSession,
+	kind: "compromised", level: api.LevelWarning, who: coordinator, command: "hutong national admit --dir DIR --replace-keys REQUEST.json",
 	word: say("密钥被盗", "compromised"), title: say("密钥被盗，已暂停", "suspended because keys were stolen"),
-	text: say("其证照均不会被判为有效。该成员换用新密钥后，请开始新的编号会话并恢复其接入。",
-		"None of its credentials is valid. When it has new keys, start a new numbering session and readmit it."),
+	text: say("其证照均不会被判为有效。请接纳该成员的新密钥，开始新的编号会话并恢复其接入。",
+		"None of its credentials is valid. Admit its new keys, start a new numbering session and readmit it."),
 }
 
 var suspended = &trouble{

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
@@ -124,22 +125,40 @@ func (d *Draft) Missing() int {
 	return old + own - min(old, own, inBoth)
 }
 
-// Emergency reports whether d suspends members or marks them as compromised, and changes nothing else but its dates.
-func (d *Draft) Emergency() bool {
-	rest, changed := d.List, false
-	rest.Sequence, rest.Previous, rest.Issued, rest.NextUpdate = d.Before.Sequence, d.Before.Previous, d.Before.Issued, d.Before.NextUpdate
+// undated returns d with the number and dates of its predecessor.
+func (d *Draft) undated() *national.List {
+	l := d.List
+	l.Sequence, l.Previous, l.Issued, l.NextUpdate = d.Before.Sequence, d.Before.Previous, d.Before.Issued, d.Before.NextUpdate
+	return &l
+}
+
+// Changes describes what d changes besides its number and dates.
+func (d *Draft) Changes() []phrase.Text { return national.Diff(&d.Before.List, d.undated()) }
+
+// Emergency reports whether Stops returns any member.
+func (d *Draft) Emergency() bool { return d.Stops() != nil }
+
+// Stops returns the members that d suspends or marks as compromised, if it changes nothing else but its dates.
+func (d *Draft) Stops() (members []trust.Province) {
+	rest := d.undated()
 	rest.Provinces = slices.Clone(rest.Provinces)
 	for i := range rest.Provinces {
 		p := &rest.Provinces[i]
 		was, listed := d.Before.Province(p.Code)
 		if !listed {
-			return false
+			return nil
 		}
-		changed = changed || !reflect.DeepEqual(p.Compromised, was.Compromised)
+		changed := !reflect.DeepEqual(p.Compromised, was.Compromised)
 		p.Compromised = was.Compromised
 		if was.Status == national.Admitted && p.Status == national.Suspended && len(p.History) == len(was.History)+1 {
 			p.Status, p.Since, p.Reason, p.History, changed = was.Status, was.Since, was.Reason, was.History, true
 		}
+		if changed {
+			members = append(members, p.Code)
+		}
 	}
-	return changed && len(national.Diff(&d.Before.List, &rest)) == 0
+	if len(national.Diff(&d.Before.List, rest)) > 0 {
+		return nil
+	}
+	return members
 }

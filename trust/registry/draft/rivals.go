@@ -3,6 +3,7 @@ package draft
 import (
 	"bytes"
 	"cmp"
+	"slices"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -17,18 +18,14 @@ func Compare(a, b *national.Document) int {
 // list for each number prevent a fork.
 func Majority(l *national.List) bool { return 2*l.Threshold > len(l.Keys) }
 
-// Defeated reports whether d can never be completed: so many keys of its predecessor have signed later rivals that the others miss the
-// threshold. That holds if no signer goes back to an earlier list, and each goes on to a later one only from a defeated one.
-func Defeated(d *national.Document, drafts []*Draft) bool {
-	var gone []trust.KeyID
+// Defeated reports whether d, which follows before, can never be completed: so many keys are lost or have signed later rivals that the
+// others miss the threshold. That holds only if no signer goes back to an earlier list.
+func Defeated(d, before *national.Document, drafts []*Draft, lost []trust.KeyID) bool {
+	gone := slices.Clone(lost)
 	for _, rival := range drafts {
-		if rival.Previous != d.Previous || Compare(rival.Document, d) <= 0 {
-			continue
-		}
-		gone = append(gone, rival.Signed...)
-		if keys := rival.Before.Keys; len(keys)-among(keys, gone) < rival.Before.Threshold {
-			return true
+		if rival.Previous == d.Previous && Compare(rival.Document, d) > 0 {
+			gone = append(gone, rival.Signed...)
 		}
 	}
-	return false
+	return len(before.Keys)-among(before.Keys, gone) < before.Threshold
 }

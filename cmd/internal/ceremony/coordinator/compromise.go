@@ -2,9 +2,11 @@ package coordinator
 
 import (
 	"reflect"
+	"slices"
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/draft"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
@@ -58,6 +60,17 @@ func (m Emergency) After(before *national.Document, now trust.Time, days int) (*
 		return nil, err
 	}
 	return d, d.CheckContinues(before)
+}
+
+// Is reports whether d makes this change and no other. Its time and reason may differ.
+func (m Emergency) Is(d *draft.Draft) bool {
+	if !slices.Equal(d.Stops(), []trust.Province{m.Province}) {
+		return false
+	}
+	was, _ := d.Before.Province(m.Province)
+	is, _ := d.Province(m.Province)
+	want := m.applyTo(*was, is.Since)
+	return is.Status == want.Status && reflect.DeepEqual(is.Compromised, want.Compromised)
 }
 
 // Lists returns the national list with a number.

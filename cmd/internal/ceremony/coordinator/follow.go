@@ -27,7 +27,7 @@ func (c *Coordinator) Changed() bool {
 func (c *Coordinator) CheckEditable() error {
 	err := c.Lifecycle.CheckEditable()
 	if err != nil && c.Last() != nil {
-		return fmt.Errorf("%w; if it was signed through a node, run `hutong national fetch`", err)
+		return fmt.Errorf("%w; if it went through a node, wait for its last signature and run `hutong national fetch`", err)
 	}
 	return err
 }

@@ -20,6 +20,7 @@ import (
 // stored is the content of memory.json.
 type stored struct {
 	InForce []byte        `json:"inForce,omitzero"` // envelope
+	Floor   uint64        `json:"floor,omitzero"`
 	Signed  []storedEntry `json:"signed"`
 }
 
@@ -39,6 +40,7 @@ type memory struct {
 	dir     string
 	close   func()
 	inForce *national.Document // the newest list that the key's owner has seen in force; nil before the first use of a node
+	floor   uint64             // the highest number that the key has signed as a file; the lists below it are in force
 	signed  []entry
 }
 
@@ -71,7 +73,7 @@ func (m *memory) load() (err error) {
 	if err := keydir.ReadJSON(m.file(), &s); err != nil {
 		return err
 	}
-	if s.InForce != nil {
+	if m.floor = s.Floor; s.InForce != nil {
 		if m.inForce, err = national.ReadTrusted(s.InForce); err != nil {
 			return err
 		}
@@ -87,7 +89,7 @@ func (m *memory) load() (err error) {
 }
 
 func (m *memory) save() error {
-	s := stored{Signed: []storedEntry{}}
+	s := stored{Floor: m.floor, Signed: []storedEntry{}}
 	if m.inForce != nil {
 		s.InForce = m.inForce.Raw
 	}
@@ -103,7 +105,7 @@ func (m *memory) put(e entry) {
 }
 
 // Note records that the key in keyFile has signed a list that travels as a file. The coordinator's directory orders such lists, so a
-// later one replaces an earlier one. Note refuses with Equivocation a list that could contradict one that went through a node.
+// later one replaces an earlier one. Refusals: Rollback (an old number), Equivocation (it could contradict a list that went through a node).
 func Note(keyFile string, signed []byte) error {
 	d, err := national.ReadTrusted(signed)
 	if err != nil {
@@ -117,6 +119,9 @@ func Note(keyFile string, signed []byte) error {
 	if known := m.inForce; known != nil && (d.Sequence <= known.Sequence || d.Contradicts(known)) {
 		return trust.Refuse(trust.Equivocation, "this key has seen national list %d in force, which this list does not follow; the coordinator must run `hutong national fetch`", known.Sequence)
 	}
+	if d.Sequence < m.floor {
+		return trust.Refuse(trust.Rollback, "this key has signed national list %d, so list %d is old", m.floor, d.Sequence)
+	}
 	for _, e := range m.signed {
 		switch {
 		case !e.sent || e.Sequence != d.Sequence:
@@ -126,7 +131,8 @@ func Note(keyFile string, signed []byte) error {
 			return trust.Refuse(trust.Equivocation, "this key has signed another national list %d through a node; go on with --node", d.Sequence)
 		}
 	}
-	m.signed = slices.DeleteFunc(m.signed, func(e entry) bool { return !e.sent }) // the directory has one pending list
+	m.signed = slices.DeleteFunc(m.signed, func(e entry) bool { return !e.sent || e.Sequence < d.Sequence })
+	m.floor = d.Sequence
 	m.put(entry{Document: d})
 	return m.save()
 }

@@ -14,8 +14,12 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// ErrNothingWaits is returned when there is no list to sign.
-var ErrNothingWaits = errors.New("no national list waits for a signature at this node")
+var (
+	// ErrNothingWaits is returned when there is no list to sign.
+	ErrNothingWaits = errors.New("no national list waits for a signature at this node")
+	// ErrSeveralWait is returned when the signer must choose among lists.
+	ErrSeveralWait = errors.New("several national lists wait; ask the other signers which one is right, and name it with --digest")
+)
 
 // A Node is a source of lists. It is not trusted.
 type Node interface {
@@ -60,6 +64,13 @@ func Follow(n Node, from *national.Document, step func(*national.Document) error
 type Session struct {
 	InForce *national.Document
 	Waiting []*draft.Draft // at the node or in the key's memory, in the order of draft.Collect
+	// Voided are the lists that the key has sent, and that another list has made impossible since.
+	Voided []*national.Document
+
+	// Abandon lets the key sign a later rival of a defeated list that it has signed. Lost has keys, by a prefix of their ids, that count
+	// towards that defeat. Both are statements of the key's owner.
+	Abandon bool
+	Lost    []string
 
 	key       *sm2sig.PrivateKey
 	memory    *memory
@@ -88,20 +99,34 @@ func Open(keyFile string, guard keyfile.Guard, n Node, now trust.Time) (_ *Sessi
 func (s *Session) Close() { s.memory.close() }
 
 func (s *Session) read(n Node) (err error) {
+	chain := map[trust.Digest]bool{}
 	if known := s.memory.inForce; known != nil {
-		s.InForce, err = Follow(n, known, func(*national.Document) error { return nil })
+		s.InForce, err = Follow(n, known, func(d *national.Document) error { chain[d.Digest] = true; return nil })
 	} else if s.InForce, err = n.List(0); err == nil {
-		// A false list does no harm: a signature names its predecessor, so no other node would accept it.
+		// An invented list does no harm, because a signature names its predecessor. The floor excludes an old one.
 		err = s.InForce.CheckPinned(s.InForce.Digest)
 	}
 	if err != nil {
 		return err
+	}
+	if floor := s.memory.floor; s.InForce.Sequence+1 < floor {
+		return trust.Refuse(trust.Rollback, "the node has national list %d, and list %d is in force; ask another node", s.InForce.Sequence, floor-1)
+	}
+	for _, e := range s.memory.signed {
+		if e.sent && s.past(e) && !chain[e.Digest] {
+			s.Voided = append(s.Voided, e.Document)
+		}
 	}
 	if s.envelopes, err = n.Drafts(); err != nil {
 		return err
 	}
 	s.collect()
 	return nil
+}
+
+// past reports whether e is in force or can no longer be.
+func (s *Session) past(e entry) bool {
+	return e.Sequence <= s.InForce.Sequence || e.Contradicts(s.InForce)
 }
 
 func (s *Session) collect() {
@@ -137,44 +162,48 @@ func (s *Session) first(match func(*draft.Draft) bool) *draft.Draft {
 	return nil
 }
 
-func (s *Session) hasSigned(d *draft.Draft) bool {
+// HasSigned reports whether the key has signed d.
+func (s *Session) HasSigned(d *draft.Draft) bool {
 	return slices.Contains(d.Signed, s.key.Public().ID())
 }
 
-// Choose returns the waiting list whose digest starts with prefix. Without one it prefers a list that this key may sign, and among those
-// an emergency. It fails with ErrNothingWaits.
+// Choose returns the waiting list whose digest starts with prefix. It prefers an emergency, and then a list that this key may sign. Of a
+// list and its successor it returns the successor. Errors: ErrNothingWaits, and ErrSeveralWait if the choice is the signer's.
 func (s *Session) Choose(prefix string) (*national.Document, error) {
-	named := func(d *draft.Draft) bool { return strings.HasPrefix(d.Digest.String(), prefix) }
-	allowed := func(d *draft.Draft) bool { _, err := s.Plan(d.Document); return named(d) && err == nil }
-	urgent := func(d *draft.Draft) bool { return named(d) && d.Emergency() }
-	// An emergency that this key must not sign comes before a routine list, so that its owner hears of it.
-	for _, match := range []func(*draft.Draft) bool{func(d *draft.Draft) bool { return urgent(d) && allowed(d) }, urgent, allowed, named} {
-		if d := s.first(match); d != nil {
-			return d.Document, nil
+	found := slices.DeleteFunc(slices.Clone(s.Waiting), func(d *draft.Draft) bool { return !strings.HasPrefix(d.Digest.String(), prefix) })
+	prefer := func(match func(*draft.Draft) bool) {
+		if slices.ContainsFunc(found, match) {
+			found = slices.DeleteFunc(found, func(d *draft.Draft) bool { return !match(d) })
 		}
 	}
-	return nil, ErrNothingWaits
+	prefer((*draft.Draft).Emergency) // even if the key must not sign it, so that its owner hears of it
+	prefer(func(d *draft.Draft) bool { _, err := s.Plan(d.Document); return err == nil })
+	all := slices.Clone(found)
+	prefer(func(d *draft.Draft) bool {
+		return !slices.ContainsFunc(all, func(next *draft.Draft) bool { return next.Previous == d.Digest })
+	})
+	switch len(found) {
+	case 0:
+		return nil, ErrNothingWaits
+	case 1:
+		return found[0].Document, nil
+	}
+	return nil, ErrSeveralWait
 }
 
-// Base returns the list on which an emergency builds: a waiting one that this key has signed, or else a waiting emergency, or else the
-// list in force.
+// Base returns the list on which this key's emergency builds: the next one if it has signed that, or else the one in force.
 func (s *Session) Base() *national.Document {
-	next := func(d *draft.Draft) bool {
-		return d.Previous == s.InForce.Digest && !draft.Defeated(d.Document, s.Waiting)
-	}
-	if d := s.first(func(d *draft.Draft) bool { return next(d) && s.hasSigned(d) }); d != nil {
-		return d.Document
-	}
-	if d := s.first(func(d *draft.Draft) bool { return next(d) && d.Emergency() }); d != nil {
+	if d := s.first(func(d *draft.Draft) bool { return d.Previous == s.InForce.Digest && s.HasSigned(d) }); d != nil {
 		return d.Document
 	}
 	return s.InForce
 }
 
-// Rivals returns the other waiting lists with the predecessor of d that can still be completed.
+// Rivals returns the waiting lists that d would void: the others with its predecessor, and their successors.
 func (s *Session) Rivals(d *national.Document) (rivals []*draft.Draft) {
+	rival := func(r *national.Document) bool { return r.Previous == d.Previous && r.Digest != d.Digest }
 	for _, r := range s.Waiting {
-		if r.Previous == d.Previous && r.Digest != d.Digest && !draft.Defeated(r.Document, s.Waiting) {
+		if rival(r.Document) || rival(r.Before) {
 			rivals = append(rivals, r)
 		}
 	}
@@ -237,14 +266,18 @@ func (s *Session) checkMaySign(before, d *national.Document) error {
 	}
 	own := slices.Clone(s.memory.signed)
 	for _, w := range s.Waiting { // a copy of the key may have another memory
-		if s.hasSigned(w) && !s.OnlyAsFile(w.Document) {
+		if s.HasSigned(w) && !s.OnlyAsFile(w.Document) {
 			own = append(own, entry{w.Document, true})
 		}
 	}
 	for _, e := range own {
 		switch {
 		case e.Previous != d.Previous || e.Digest == d.Digest:
-		case draft.Compare(d, e.Document) > 0 && draft.Defeated(e.Document, s.Waiting):
+		case draft.Compare(d, e.Document) > 0 && draft.Defeated(e.Document, before, s.Waiting, s.lost(before)):
+			if !s.Abandon { // a stolen key could take part in the defeat, and then complete that list all the same
+				return trust.Refuse(trust.Equivocation, "this key has signed another national list %d, with digest %s, which the other keys have given up; if their owners confirm that by telephone, add --abandon",
+					e.Sequence, e.Digest.Short())
+			}
 		case e.sent:
 			return trust.Refuse(trust.Equivocation, "this key has signed another national list %d, with digest %s; signing this one too could fork the country, so other signers must sign it",
 				e.Sequence, e.Digest.Short())
@@ -254,6 +287,19 @@ func (s *Session) checkMaySign(before, d *national.Document) error {
 		}
 	}
 	return nil
+}
+
+// lost returns the keys of l that s.Lost names.
+func (s *Session) lost(l *national.Document) (ids []trust.KeyID) {
+	const shortest = 8
+	for _, k := range l.Keys {
+		if slices.ContainsFunc(s.Lost, func(prefix string) bool {
+			return len(prefix) >= shortest && strings.HasPrefix(k.Key.ID().String(), prefix)
+		}) {
+			ids = append(ids, k.Key.ID())
+		}
+	}
+	return ids
 }
 
 // Sign signs the result of Plan, and records it durably. It returns the lists with all known signatures, to be posted in this order.
@@ -278,6 +324,6 @@ func (s *Session) Sign(plan []Step) (signed []*draft.Draft, _ error) {
 		signed = append(signed, d)
 	}
 	s.memory.inForce = s.InForce
-	s.memory.signed = slices.DeleteFunc(s.memory.signed, func(e entry) bool { return e.Sequence <= s.InForce.Sequence })
+	s.memory.signed = slices.DeleteFunc(s.memory.signed, s.past)
 	return signed, s.memory.save()
 }

@@ -44,10 +44,12 @@ func (n node) Drafts() ([][]byte, error) { return n.drafts, nil }
 // A country has three signers, of whom two must sign.
 type country struct {
 	*trusttest.World
-	t     *testing.T
-	files []string
-	first *national.Document
-	sent  [][]byte // every signature that has left a machine
+	t       *testing.T
+	files   []string
+	first   *national.Document
+	abandon bool
+	lost    []string
+	sent    [][]byte // every signature that has left a machine
 }
 
 func newCountry(t *testing.T) *country {
@@ -77,6 +79,7 @@ func (c *country) sign(who int, n node, d *national.Document) error {
 		return err
 	}
 	defer s.Close()
+	s.Abandon, s.Lost = c.abandon, c.lost
 	plan, err := s.Plan(d)
 	if err != nil {
 		return err
@@ -120,6 +123,8 @@ func TestDefeatedListFreesItsSigner(t *testing.T) {
 		c.want("", c.sign(who, c.silent(), c.list(c.first, who)))
 	}
 	latest := c.list(c.first, zhao)
+	c.want(trust.Equivocation, c.sign(wang, c.honest(), latest))
+	c.abandon = true
 	c.want(trust.Equivocation, c.sign(li, c.honest(), latest)) // Wang might have completed Li's list
 	c.want(trust.Equivocation, c.sign(wang, c.silent(), latest))
 	c.want("", c.sign(wang, c.honest(), latest))
@@ -134,6 +139,7 @@ func TestNoOrderCompletesTwoLists(t *testing.T) {
 	for seed := range uint64(12) {
 		c, r := newCountry(t), rand.New(rand.NewPCG(seed, 0))
 		lists := []*national.Document{c.list(c.first, 0), c.list(c.first, 1), c.list(c.first, 2), c.list(c.first, 3)}
+		c.abandon = true
 		for range 14 {
 			n := c.honest()
 			n.drafts = slices.DeleteFunc(slices.Clone(n.drafts), func([]byte) bool { return r.IntN(4) == 0 })
@@ -161,6 +167,29 @@ func TestNodeShowsAnotherChain(t *testing.T) {
 	short := trusttest.Must(national.Read(trusttest.Must(third.Sign(c.NationalKeys[wang]))))
 	c.want(trust.ThresholdMissed, c.sign(zhao, node{chain: []*national.Document{c.first, second, short}}, c.list(third, 5)))
 	c.want(trust.ThresholdMissed, c.sign(li, node{chain: []*national.Document{short}}, c.list(third, 5)))
+}
+
+// Wang and Li have signed rivals, and Zhao's key is lost. Only the signer of the earlier one may move.
+func TestLostKeyHelpsToDefeat(t *testing.T) {
+	c := newCountry(t)
+	a, b := c.list(c.first, 1), c.list(c.first, 2)
+	c.want("", errors.Join(c.sign(wang, c.silent(), a), c.sign(li, c.silent(), b)))
+	c.abandon = true
+	c.want(trust.Equivocation, c.sign(wang, c.honest(), b))
+	c.lost = []string{c.NationalKeys[zhao].Public().ID().Short()}
+	c.want(trust.Equivocation, c.sign(li, c.honest(), a))
+	c.want("", c.sign(wang, c.honest(), b))
+}
+
+// Wang has signed the lists 2 and 3 as files, and has never used a node. A node shows him list 1 as the one in force.
+func TestNodeShowsAnOldList(t *testing.T) {
+	c := newCountry(t)
+	second, rival := c.list(c.first, 1), c.list(c.first, 2)
+	c.want("", signer.Note(c.files[wang], second.Raw))
+	c.want(trust.Equivocation, c.sign(wang, c.silent(), rival))
+	c.want("", signer.Note(c.files[wang], c.list(second, 3).Raw))
+	c.want(trust.Rollback, c.sign(wang, c.silent(), rival))
+	c.want(trust.Rollback, signer.Note(c.files[wang], rival.Raw))
 }
 
 func TestPlanRefuses(t *testing.T) {
@@ -225,6 +254,10 @@ func TestChoose(t *testing.T) {
 		p.Status, p.Since = national.Suspended, now
 	})
 	c.want("", c.sign(wang, c.silent(), c.list(c.first, 5)))
+	c.want("", c.sign(zhao, c.silent(), c.list(c.first, 6)))
+	if _, err := choose(li); !errors.Is(err, signer.ErrSeveralWait) {
+		t.Errorf("Choose() = %v, want ErrSeveralWait", err)
+	}
 	c.want("", c.sign(li, c.silent(), emergency))
 	if got, err := choose(zhao); err != nil || got.Digest != emergency.Digest {
 		t.Errorf("Choose() = another list, %v, want the emergency", err)

@@ -218,7 +218,7 @@ func (l *Lifecycle[D]) Sign(keyFile string, guard keyfile.Guard, now trust.Time,
 // A copy of a different list is rejected with Contradiction.
 func (l *Lifecycle[D]) Merge(signed []byte) (*Progress, error) {
 	if l.pending == nil {
-		return nil, fmt.Errorf("%w here; make the first signature with --key", ErrNothingPending)
+		return nil, fmt.Errorf("%w here, so this copy is old; start again with `prepare`", ErrNothingPending)
 	}
 	if _, err := l.rules.Read(signed); err != nil {
 		return nil, err

@@ -47,11 +47,11 @@ const minHeadPrefix = 16
 func nationalCompromised() *cobra.Command {
 	c := cli.Command("compromised CODE --node URL [--head DIGEST (--dir DIR | --key FILE)]", cobra.ExactArgs(1),
 		"After a theft of a province's keys: show its history, and pin the last trust list and head that count")
-	dir, r := c.Flags().String("dir", "", coordinatorDir.Usage), relayFlags(c)
+	dir, r := c.Flags().String("dir", "", coordinatorDir.Usage), emergencyFlags(c)
 	nodeclient.Flag(c.Flags(), &r.node, "address of another province's node, which has the history")
 	cli.Require(c, "node")
 	chosen := c.Flags().String("head", "", "digest of the last head that counts, or a prefix of at least 16 digits (default: only show the history)")
-	reason := c.Flags().String("reason", "keys compromised", "the reason, as free text")
+	reason := c.Flags().String("reason", "密钥失窃", "the reason, as free text")
 	c.MarkFlagsMutuallyExclusive("dir", "key")
 	return cli.Does(c, func(args []string) error {
 		code, err := trust.ParseProvince(args[0])
@@ -69,7 +69,7 @@ func nationalCompromised() *cobra.Command {
 			}
 			at := slices.IndexFunc(heads, func(h *head.Document) bool { return strings.HasPrefix(h.Digest.String(), *chosen) })
 			if at < 0 || len(*chosen) < minHeadPrefix {
-				return fmt.Errorf("--head %.70q: want at least %d digits of a digest from the history", *chosen, minHeadPrefix)
+				return fmt.Errorf("--head %.70q: want at least %d digits of the digest in a line of the history that starts with head", *chosen, minHeadPrefix)
 			}
 			return action(heads[at])
 		}

@@ -1,9 +1,11 @@
 package national
 
 import (
-	"context"
 	"errors"
 	"fmt"
+	"reflect"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -17,21 +19,33 @@ import (
 	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/draft"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // A relay signs national lists through a node.
 type relay struct {
-	c         *cobra.Command
-	flags     *cli.SignFlags
-	node      string
-	discarded bool
+	c                         *cobra.Command
+	flags                     *cli.SignFlags
+	node                      string
+	discarded, rival, abandon bool
+	lost                      []string
+	after                     string
 }
 
 // relayFlags adds the flags of a signer. The caller adds --node.
 func relayFlags(c *cobra.Command) *relay {
 	r := &relay{c: c, flags: cli.AddSignFlags(c, true)}
 	c.Flags().BoolVar(&r.discarded, "discarded", false, "the coordinator has discarded the list that this key last signed as a file")
+	c.Flags().BoolVar(&r.rival, "rival", false, "start this list although it voids another one that waits")
+	return r
+}
+
+// emergencyFlags is relayFlags for a command that makes a list of its own.
+func emergencyFlags(c *cobra.Command) *relay {
+	r := relayFlags(c)
+	c.Flags().StringVar(&r.after, "after", "", "also sign the waiting list whose digest starts like this, and build on it")
+	c.MarkFlagsMutuallyExclusive("after", "rival")
 	return r
 }
 
@@ -51,35 +65,38 @@ func (r *relay) run(action func(*signer.Session) error) error {
 	if r.discarded {
 		s.ForgetFiles(trust.Digest{})
 	}
+	s.Abandon, s.Lost = r.abandon, r.lost
+	for _, d := range s.Voided {
+		cli.Hanging(cli.PreviewWriter(r.c), 0, "! National list %d with digest %s, which you signed, did not take effect. Check whether its changes are still needed.", d.Sequence, d.Digest.Short())
+	}
 	return action(s)
 }
 
 func (r *relay) signWaiting(prefix string) error {
 	return r.run(func(s *signer.Session) error {
 		d, err := s.Choose(prefix)
-		if err != nil {
-			return fmt.Errorf("%w; national list %d is in force", err, s.InForce.Sequence)
+		if errors.Is(err, signer.ErrNothingWaits) {
+			return fmt.Errorf("%w, and list %d is in force; a list needs up to a minute from another province, so try the first signer's node", err, s.InForce.Sequence)
+		} else if err != nil {
+			r.describe(s.Waiting)
+			return err
 		}
 		return r.sign(s, d, nil)
 	})
 }
 
-func (r *relay) signFile(file string, rival bool) error {
+func (r *relay) signFile(file string) error {
 	d, err := keydir.Parse(file, national.Read)
 	if err != nil {
 		return err
 	}
-	return r.run(func(s *signer.Session) error { return r.start(s, d, rival, nil) })
+	return r.run(func(s *signer.Session) error { return r.start(s, d, nil) })
 }
 
 // signDraft signs the next list of the coordinator's directory, once that has caught up with the node.
-func (r *relay) signDraft(f *coordinator.Coordinator, rival bool) error {
-	pending, _ := f.Pending()
+func (r *relay) signDraft(f *coordinator.Coordinator) error {
 	if err := fetch(r.c, f, r.source()); err != nil {
 		return err
-	}
-	if pending != nil && f.CheckEditable() == nil && !f.Changed() { // nobody wants a further list without changes
-		return fmt.Errorf("%w; national list %d is in force", signer.ErrNothingWaits, f.Last().Sequence)
 	}
 	return r.run(func(s *signer.Session) error {
 		now := cli.Now()
@@ -92,7 +109,7 @@ func (r *relay) signDraft(f *coordinator.Coordinator, rival bool) error {
 		if err != nil {
 			return err
 		}
-		return r.start(s, d, rival, &ownDraft{own, func(signed []byte) error {
+		return r.start(s, d, &ownDraft{own, func(signed []byte) error {
 			if _, err := f.Freeze(now, r.flags.Days); err != nil {
 				return err
 			}
@@ -109,23 +126,29 @@ type ownDraft struct {
 }
 
 // start signs a list that the node may not have yet.
-func (r *relay) start(s *signer.Session, d *national.Document, rival bool, own *ownDraft) error {
-	others, known := s.Rivals(d), s.Find(d.Digest)
-	switch {
-	case len(others) == 0 || rival:
-	case others[0].Emergency() && (known == nil || !known.Emergency()):
-		return trust.Refuse(trust.Contradiction, "an emergency waits for signatures, and this list would void it; sign it first, with only --key and --node, or add --rival")
-	case known == nil:
-		return trust.Refuse(trust.Contradiction, "another national list %d waits for signatures, with digest %s; sign it first, with only --key and --node, or add --rival",
-			d.Sequence, others[0].Digest.Short())
+func (r *relay) start(s *signer.Session, d *national.Document, own *ownDraft) error {
+	if others := s.Rivals(d); !r.rival && (len(others) > 0 && s.Find(d.Digest) == nil || slices.ContainsFunc(others, (*draft.Draft).Emergency)) {
+		r.describe(others)
+		return trust.Refuse(trust.Contradiction, "this list would void another one that waits; complete that first, with only --key and --node, or add --rival")
 	}
 	return r.sign(s, d, own)
 }
 
-func (r *relay) emergency(s *signer.Session, m coordinator.Emergency) error {
+// emergency signs a list with the change m. It signs or voids the list of another signer only if told to.
+func (r *relay) emergency(s *signer.Session, m coordinator.Emergency) (err error) {
 	base, now := s.Base(), cli.Now()
-	for _, w := range s.Waiting { // it must be later than its rivals
-		now = max(now, w.Issued+1)
+	if r.after != "" {
+		if base, err = s.Choose(r.after); err != nil {
+			return err
+		}
+	}
+	for _, w := range s.Waiting {
+		if _, err := s.Plan(w.Document); w.Previous == base.Digest && m.Is(w) && err == nil && !r.rival { // another signer was first
+			return r.sign(s, w.Document, nil)
+		}
+		if w.Issued == now { // only a later list can defeat it
+			now++
+		}
 	}
 	d, err := m.After(base, now, r.flags.Days)
 	switch {
@@ -134,14 +157,36 @@ func (r *relay) emergency(s *signer.Session, m coordinator.Emergency) error {
 	case d == nil && base == s.InForce:
 		return fmt.Errorf("national list %d has this change of %s already", base.Sequence, m.Province)
 	case d == nil:
-		d = base
+		return r.sign(s, base, nil)
 	}
-	for _, w := range s.Waiting { // another signer may have started the same emergency
-		if again, err := m.After(w.Document, now, r.flags.Days); d != base && w.Previous == base.Digest && w.Emergency() && again == nil && err == nil {
-			d = w.Document
-		}
+	if others := s.Rivals(d); len(others) > 0 && !r.rival {
+		r.describe(others)
+		return trust.Refuse(trust.Contradiction, "another list waits. With --after DIGEST you sign it too, and any signer can complete both. "+
+			"With --rival you void it, and need signers who have not signed it")
 	}
 	return r.sign(s, d, nil)
+}
+
+// describe prints waiting lists in brief.
+func (r *relay) describe(waiting []*draft.Draft) {
+	for _, d := range waiting {
+		cli.Hanging(cli.PreviewWriter(r.c), 0, "%s", brief(d))
+	}
+}
+
+func brief(d *draft.Draft) phrase.Text {
+	if stopped := d.Stops(); stopped != nil {
+		return phrase.New("national list %d, digest %s: an emergency about %s, signed by %s", d.Sequence, d.Digest.Short(), joinCodes(stopped), joinKeys(d.Signed))
+	}
+	return phrase.New("national list %d, digest %s: a routine list, signed by %s", d.Sequence, d.Digest.Short(), joinKeys(d.Signed))
+}
+
+func joinKeys(ids []trust.KeyID) string {
+	var short []string
+	for _, id := range ids {
+		short = append(short, id.Short())
+	}
+	return strings.Join(short, " ")
 }
 
 type relayedList struct {
@@ -158,7 +203,7 @@ func (r *relay) sign(s *signer.Session, d *national.Document, own *ownDraft) err
 	if err != nil {
 		return err
 	}
-	previews, err := previewsOf(s, plan, own)
+	previews, err := r.previews(s, plan, own)
 	if err != nil {
 		return err
 	}
@@ -187,13 +232,16 @@ func (r *relay) sign(s *signer.Session, d *national.Document, own *ownDraft) err
 			if inForce = err == nil && held.Digest == d.Digest; !inForce {
 				return errors.Join(err, fmt.Errorf("another national list %d took effect first; repeat the change", d.Sequence))
 			}
+			if err := held.CheckFollows(d.Before); err != nil {
+				return fmt.Errorf("the node calls national list %d in force, but: %w; use another node", d.Sequence, err)
+			}
 		}
 		out = append(out, relayedList{d.Sequence, d.Digest, previews[i].Changes, d.Missing(), inForce})
 	}
-	return cli.Emit(r.c, out, func(w words.Printer) { printRelayed(w, out) })
+	return cli.Emit(r.c, out, func(w words.Printer) { printRelayed(w, out, r.node) })
 }
 
-func previewsOf(s *signer.Session, plan []signer.Step, own *ownDraft) (previews []*signing.Preview, _ error) {
+func (r *relay) previews(s *signer.Session, plan []signer.Step, own *ownDraft) (previews []*signing.Preview, _ error) {
 	for i, step := range plan {
 		p, err := coordinator.PreviewCopy(step.List, step.Before)
 		if err != nil {
@@ -206,15 +254,37 @@ func previewsOf(s *signer.Session, plan []signer.Step, own *ownDraft) (previews 
 			p.Warnings = append(p.Warnings, phrase.New("You signed this list as a file. If the coordinator has discarded it, stop and add --discarded."))
 		}
 		for _, rival := range s.Rivals(step.List) {
-			p.Warnings = append(p.Warnings, phrase.New("Another list %d waits, with digest %s. Its signers may be unable to sign this one, and you cannot sign it afterwards.",
-				rival.Sequence, rival.Digest.Short()))
+			p.Warnings = append(p.Warnings, phrase.New("This voids %s.", brief(rival)))
 		}
+		if d := s.Find(step.List.Digest); d != nil && s.HasSigned(d) {
+			p.Warnings = append(p.Warnings, phrase.New("You have signed this list already, and your key counts once."))
+		}
+		p.Warnings = append(p.Warnings, r.doubtPins(step)...)
 		previews = append(previews, p)
 	}
 	return previews, nil
 }
 
-func printRelayed(w words.Printer, out []relayedList) {
+// doubtPins asks the node whether a newly pinned head comes after a change that looks wrong. That is only advice, so an error is ignored.
+func (r *relay) doubtPins(step signer.Step) (doubts []phrase.Text) {
+	for _, p := range step.List.Provinces {
+		if was, listed := step.Before.Province(p.Code); !listed || p.Compromised == nil || reflect.DeepEqual(p.Compromised, was.Compromised) {
+			continue
+		}
+		if state, _ := cli.NodeState(r.c.Context(), r.node); state.Province == p.Code {
+			doubts = append(doubts, phrase.New("This node belongs to %s itself. Use a node of another province.", p.Code))
+		}
+		all, _ := cli.CallNode(r.node, func(n *client.Client) (api.CountryChanges, error) { return n.CountryChanges(r.c.Context(), p.Code) })
+		for _, w := range all.Warnings {
+			if pin := p.Compromised.Head; w.Recent && w.Before != nil && w.Before.Session == pin.Session && w.Before.Sequence < pin.Sequence {
+				doubts = append(doubts, phrase.New("The pinned head keeps trust list %d, in which %s", w.List, say(cli.PreviewWriter(r.c), w.Text)))
+			}
+		}
+	}
+	return doubts
+}
+
+func printRelayed(w words.Printer, out []relayedList, node string) {
 	for _, l := range out {
 		w.Printf("digest %s\n", l.Digest)
 		switch {
@@ -227,94 +297,6 @@ func printRelayed(w words.Printer, out []relayedList) {
 		}
 	}
 	if out[len(out)-1].Missing > 0 {
-		w.Printf("The next signer runs `hutong national sign --key FILE --node URL`.\n")
-	}
-}
-
-func nationalFetch() *cobra.Command {
-	c := cli.Command("fetch --dir DIR --node URL", cobra.NoArgs, "Bring the key directory up to date with the lists that were signed through nodes")
-	node := cli.NodeFlag(c)
-	return coordinatorDir.With(c, func(f *coordinator.Coordinator, _ []string) error {
-		if err := fetch(c, f, source{c.Context(), *node}); err != nil {
-			return err
-		}
-		out := struct {
-			Number uint64       `json:"number"`
-			Digest trust.Digest `json:"digest"`
-		}{f.Last().Sequence, f.Last().Digest}
-		return cli.Emitf(c, out, "%s has national list %d\n", f.NewestFile(), out.Number)
-	})
-}
-
-// fetch records the node's newer lists in f, and prints what that costs the draft.
-func fetch(c *cobra.Command, f *coordinator.Coordinator, n source) error {
-	if f.Last() == nil {
-		return coordinator.ErrNoList
-	}
-	_, err := signer.Follow(n, f.Last(), func(d *national.Document) error {
-		dropped, err := f.Follow(d)
-		for _, line := range dropped {
-			cli.Hanging(cli.PreviewWriter(c), 0, "! %s", line)
-		}
-		return err
-	})
-	return err
-}
-
-// A source is a node's lists. It implements signer.Node.
-type source struct {
-	ctx  context.Context
-	node string
-}
-
-func (s source) List(number uint64) (*national.Document, error) {
-	path := "/v1/national-list"
-	if number > 0 {
-		path += fmt.Sprint("?sequence=", number)
-	}
-	raw, err := cli.CallNode(s.node, func(n *client.Client) ([]byte, error) { return n.Raw(s.ctx, path) })
-	if err != nil {
-		return nil, err
-	}
-	return national.Read(raw)
-}
-
-// maxDrafts is the most that an honest node has: two for each of the nine keys of a list and the nine of its successor.
-const maxDrafts = 36
-
-func (s source) Drafts() ([][]byte, error) {
-	return cli.CallNode(s.node, func(n *client.Client) (envelopes [][]byte, _ error) {
-		all, err := n.NationalDrafts(s.ctx)
-		if err != nil {
-			return nil, err
-		}
-		for _, d := range all.Drafts[:min(len(all.Drafts), maxDrafts)] {
-			raw, err := n.NationalDraft(s.ctx, d.Digest)
-			if err != nil {
-				return nil, err
-			}
-			envelopes = append(envelopes, raw)
-		}
-		return envelopes, nil
-	})
-}
-
-// upTo returns the chain that ends with newest. Each list is verified by the digest in its successor.
-func (s source) upTo(newest *national.Document) coordinator.Lists {
-	chain, failure := []*national.Document{newest}, error(nil)
-	return func(number uint64) (*national.Document, error) {
-		for oldest := chain[len(chain)-1]; oldest.Sequence > max(number, 1); oldest = chain[len(chain)-1] {
-			if failure != nil {
-				return nil, failure
-			}
-			d, err := s.List(oldest.Sequence - 1)
-			if err == nil && d.Digest != oldest.Previous {
-				err = trust.Refuse(trust.DigestMismatch, "the node's national list %d is not on the chain of list %d with digest %s; ask another node", d.Sequence, newest.Sequence, newest.Digest)
-			}
-			if failure = err; err == nil {
-				chain = append(chain, d)
-			}
-		}
-		return chain[min(newest.Sequence-number, uint64(len(chain)-1))], nil
+		w.Printf("The next signer runs `hutong national sign --key FILE --node %s`.\n", node)
 	}
 }

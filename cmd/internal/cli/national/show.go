@@ -33,6 +33,7 @@ type shownDraft struct {
 	Digest  trust.Digest  `json:"digest,omitzero"` // absent until the first signature freezes it
 	Missing int           `json:"missing"`         // signatures
 	Changes []phrase.Text `json:"changes"`
+	Signers []trust.KeyID `json:"signers,omitzero"` // only from a node
 
 	preview *signing.Preview
 }
@@ -107,7 +108,7 @@ func (o *showOutput) fromNode(n source, number uint64) (err error) {
 		if err != nil {
 			return err
 		}
-		o.Drafts = append(o.Drafts, shownDraft{d.Sequence, d.Digest, d.Missing(), preview.Changes, preview})
+		o.Drafts = append(o.Drafts, shownDraft{d.Sequence, d.Digest, d.Missing(), preview.Changes, d.Signed, preview})
 	}
 	return nil
 }
@@ -129,6 +130,9 @@ func (o *showOutput) print(w words.Printer, all bool) {
 			w.Printf("\nDRAFT, not signed yet\n")
 		} else {
 			w.Printf("\nDRAFT %s; missing signatures: %d\n", d.Digest.Short(), d.Missing)
+		}
+		for _, id := range d.Signers {
+			w.Printf("  key %s has signed\n", id.Short())
 		}
 		cli.PrintPreview(w, d.preview)
 	}

@@ -28,7 +28,8 @@ Without a network, "hutong national prepare" writes list.json and before.json. E
 	flags := r.flags
 	nodeclient.Flag(c.Flags(), &r.node, "address of any node, through which the list travels")
 	digest := c.Flags().String("digest", "", "with --node: sign the waiting list whose digest starts like this (default: the most urgent one)")
-	rival := c.Flags().Bool("rival", false, "with --node: start this list although another one with its number waits")
+	c.Flags().BoolVar(&r.abandon, "abandon", false, "with --node: give up the list that you signed before; the other signers must have given it up first")
+	c.Flags().StringArrayVar(&r.lost, "lost", nil, "with --abandon: id of a key that is destroyed and can never sign that list; may be repeated")
 	dir := c.Flags().String("dir", "", coordinatorDir.Usage)
 	file := c.Flags().String("list", "", "sign this copy of the list in place, without the key directory")
 	before := c.Flags().String("before", "", "with --list: the previous list, to show only the changes")
@@ -41,9 +42,9 @@ Without a network, "hutong national prepare" writes list.json and before.json. E
 	return cli.Does(c, func([]string) error {
 		switch {
 		case r.node != "" && *dir != "":
-			return coordinatorDir.Change(*dir, func(f *coordinator.Coordinator) error { return r.signDraft(f, *rival) })
+			return coordinatorDir.Change(*dir, func(f *coordinator.Coordinator) error { return r.signDraft(f) })
 		case r.node != "" && *file != "":
-			return r.signFile(*file, *rival)
+			return r.signFile(*file)
 		case r.node != "":
 			return r.signWaiting(*digest)
 		case *file != "":
@@ -154,7 +155,15 @@ func sendNational(ctx context.Context, n *client.Client, f *coordinator.Coordina
 }
 
 func nationalDiscard() *cobra.Command {
-	return cli.DiscardCommand(coordinatorDir, "CODE", (*coordinator.Coordinator).Discard, func(f *coordinator.Coordinator, args []string) (phrase.Text, error) {
+	var c *cobra.Command
+	discard := func(f *coordinator.Coordinator, neverPublished bool) error {
+		err := f.Discard(neverPublished)
+		if err == nil && f.Last() != nil {
+			cli.Hanging(cli.Stderr(c), 0, "WARNING: if a signer has sent this list to a node, it still waits there and can take effect. Tell all signers not to sign it.")
+		}
+		return err
+	}
+	c = cli.DiscardCommand(coordinatorDir, "CODE", discard, func(f *coordinator.Coordinator, args []string) (phrase.Text, error) {
 		if len(args) == 0 {
 			return phrase.New("every change in the draft is reverted"), f.DiscardDraft(cli.Now())
 		}
@@ -168,4 +177,5 @@ func nationalDiscard() *cobra.Command {
 		}
 		return phrase.New("%s is reset to the last published list: %s since %s", code, phrase.Word(published.Status), published.Since), err
 	})
+	return c
 }

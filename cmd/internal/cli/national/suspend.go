@@ -31,7 +31,7 @@ func nationalSuspend() *cobra.Command {
 	c := cli.Command("suspend (--dir DIR | --key FILE --node URL) CODE", cobra.ExactArgs(1),
 		"Suspend a province; none of its credentials is valid until it is readmitted")
 	reason := cli.RequiredFlag(c, "reason", "the reason, as free text")
-	dir, r := c.Flags().String("dir", "", coordinatorDir.Usage), relayFlags(c)
+	dir, r := c.Flags().String("dir", "", coordinatorDir.Usage), emergencyFlags(c)
 	nodeclient.Flag(c.Flags(), &r.node, "with --key: address of a node, which passes the list to the other signers")
 	cli.ExactlyOne(c, "dir", "key")
 	c.MarkFlagsRequiredTogether("key", "node")
