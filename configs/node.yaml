@@ -50,7 +50,8 @@ federation:
 records:                             # records of use (docs/integrate/records.md)
   # off: true                        # keep none; use the same value on all nodes
   keep: 4320h                        # 180 days
-  maxMiB: 4096                       # approximate limit; beyond it the largest province loses its oldest records
+  # maxMiB: 32768                    # default: a quarter of the disk; beyond it the largest province loses its oldest records
+  # postgres: postgres://hutong@db.example/records?sslmode=verify-full&passfile=/etc/hutong/pgpass   # docs/operate/records.md
 
 # services:                          # answers about this province's credentials (docs/integrate/services.md); the same on all nodes
 #   identityType: 11990000000000001G001   # the credential type that identity checks use

@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/httpapi/issuing"
 	"github.com/hutong-project/hutong/node/httpapi/operate"
+	"github.com/hutong-project/hutong/node/services/records"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -66,7 +67,10 @@ func (w *witnesses) QueryHeads(ctx context.Context, connected bool) (all []conse
 }
 
 // membership implements operate.Members.
-type membership struct{ *consensus.Cluster }
+type membership struct {
+	*consensus.Cluster
+	records *records.Keeper // nil if records are off
+}
 
 // Nodes returns the members of the cluster.
 func (m membership) Nodes(ctx context.Context) ([]api.ClusterNode, error) {

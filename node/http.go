@@ -21,7 +21,7 @@ func (s *startup) verifyingFeature() feature.Feature {
 	return feature.Feature{Routes: func(shared *route.Shared) []route.Route {
 		c := verifying.Config{Health: s.registry, Counts: s.counter}
 		if s.records != nil {
-			c.Records = s.records
+			c.Records, c.Leaving = s.records, s.records.Leaving
 		}
 		if s.services.asker != nil {
 			c.Asker = s.services.asker
@@ -69,7 +69,7 @@ func (s *startup) addressesFeature() feature.Feature {
 
 func (s *startup) operateConfig() operate.Config {
 	c := s.server.OperateConfig()
-	c.Members, c.Backups, c.Operations = membership{s.registry.Cluster()}, s.cluster.operations.journal, &s.cluster.operations
+	c.Members, c.Backups, c.Operations = membership{s.registry.Cluster(), s.records}, s.cluster.operations.journal, &s.cluster.operations
 	c.Peers, c.Health = peerStatus{s.federation}, s.registry
 	c.Mirrors = s.mirrors.States
 	c.Pairs, c.StatusLists, c.Holidays = s.pairDeadlines, s.lists, s.cfg.HolidayDeadlines

@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/node/services/records"
+	"github.com/hutong-project/hutong/node/services/records/local"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
@@ -73,7 +74,7 @@ func SurveyStorage(cfg *config.Config) (r StorageReport, err error) {
 	state, uses := databasesOf(cfg, nil)
 	for _, dir := range []string{
 		cfg.DataDir + datadir.BeforeRestore, cfg.DataDir + datadir.BeforeRecover, cfg.DataDir + datadir.Restoring, cfg.DataDir + datadir.Recovering,
-		uses.dir + records.DamagedSuffix,
+		uses.dir + local.DamagedSuffix,
 	} {
 		if _, err := os.Stat(dir); err == nil {
 			r.Copies = append(r.Copies, dir)

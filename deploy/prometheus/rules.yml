@@ -229,3 +229,23 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "A mirror cannot deliver its records of use.", summary_zh: "有镜像节点的用证记录无法送达。"}
+
+      - alert: HutongRecordsOnOneNode
+        expr: hutong_use_records_single_seconds > 60 or ignoring (event) increase(hutong_use_records_total{event="alone"}[10m]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "Records of use have no second copy.", summary_zh: "有用证记录没有第二份副本。"}
+
+      - alert: HutongRecordsLost
+        expr: >
+          sum without (reason) (increase(hutong_use_records_lost_total[1h])) > 0
+          or (hutong_use_records_room_days > 0) < hutong_use_records_keep_days
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Records of use are lost, or will not fit.", summary_zh: "用证记录已有丢失，或空间将不足。"}
+
+      - alert: HutongRecordsDatabase
+        expr: hutong_use_records_database_failing_seconds > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "PostgreSQL takes no records of use.", summary_zh: "用证记录无法写入 PostgreSQL。"}

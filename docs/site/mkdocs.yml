@@ -64,6 +64,7 @@ nav:
           - operate/gate.md
           - operate/planning.md
           - operate/backup.md
+          - operate/records.md
           - operate/*.md
       - The console | 控制台:
           - console/*.md

@@ -65,6 +65,11 @@ func UsesUntil(t trust.Time) (p UsePosition) {
 	return p
 }
 
+// Time returns the time in p.
+func (p UsePosition) Time() trust.Time {
+	return trust.Time(min(binary.BigEndian.Uint64(p[:]), maxInteger))
+}
+
 // Compare orders positions from earliest to latest.
 func (p UsePosition) Compare(q UsePosition) int { return bytes.Compare(p[:], q[:]) }
 

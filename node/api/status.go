@@ -96,9 +96,33 @@ type UsesRequest struct {
 type Uses struct {
 	Province trust.Province `json:"province"`
 	Since    trust.Time     `json:"since"`            // older records are not kept
-	Missing  []string       `json:"missing,omitzero"` // members that did not respond; records that only they store are absent
+	Missing  []string       `json:"missing,omitzero"` // members, or PostgreSQL, that did not respond
+	Gaps     []UseGap       `json:"gaps,omitzero"`    // within the period asked for, the newest first
 	Uses     []Use          `json:"uses"`
 	Next     string         `json:"next,omitzero"` // present if there may be more records; pass it as before
+}
+
+// A UseGap is a period in which records may be missing. It includes both ends.
+type UseGap struct {
+	From     trust.Time     `json:"from"`
+	Until    trust.Time     `json:"until"`
+	Province trust.Province `json:"province,omitzero"` // whose checks it concerns; absent: anybody's
+	Cause    string         `json:"cause"`             // crash, not-written, not-delivered, misdated, evicted, lost or unavailable
+}
+
+// RecordsState describes one node's records of use.
+type RecordsState struct {
+	Bytes         int64 `json:"bytes"`
+	MaxBytes      int64 `json:"maxBytes"` // for the records of verdicts, and again for those of questions
+	KeepDays      int64 `json:"keepDays"`
+	RoomDays      int64 `json:"roomDays,omitzero"` // that fit at the present rate; absent without records, and with a database
+	SingleSeconds int64 `json:"singleSeconds"`     // how long only this node has had some records
+	DaysToCopy    int   `json:"daysToCopy"`        // of which this node lacks records that a responding member has
+
+	Database       bool   `json:"database"`   // records.postgres is set
+	DaysToMove     int    `json:"daysToMove"` // of which the database lacks records that this node has
+	DatabaseError  string `json:"databaseError,omitzero"`
+	FailingSeconds int64  `json:"failingSeconds,omitzero"`
 }
 
 // A Use records one verification of a credential, or one question about it.

@@ -73,7 +73,14 @@ func (c *Config) checkShared(p *problems) {
 	within(p, "verify.tablesMiB", *c.Verify.TablesMiB, 0, 1<<16, "0 (none) to 65536; a key takes a quarter of a MiB")
 	c.checkAudit(p)
 	within(p, "records.keep", time.Duration(c.Records.Keep), 24*time.Hour, 10*366*24*time.Hour, "24h to 87840h (ten years)")
-	within(p, "records.maxMiB", c.Records.MaxMiB, 64, 1<<20, "64 to 1048576; records.off: true keeps none")
+	if c.Records.MaxMiB != 0 {
+		within(p, "records.maxMiB", c.Records.MaxMiB, 64, 1<<20, "64 to 1048576; records.off: true keeps none")
+	}
+	if u, err := url.Parse(c.Records.Postgres); c.Records.Postgres != "" && (err != nil || u.Scheme != "postgres" && u.Scheme != "postgresql") {
+		p.add("records.postgres", "want an address such as postgres://hutong@db.example/records?sslmode=verify-full")
+	} else if c.Records.Postgres != "" && c.Mirror != nil {
+		p.add("records.postgres", "a mirror sends its records to a node, and has no database")
+	}
 	c.checkAPI(p)
 	c.checkHTTPOverTLCP(p)
 	if !slices.Contains([]string{"debug", "info", "warn", "error"}, c.Log.Level) {

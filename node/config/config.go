@@ -205,7 +205,9 @@ func (v Verify) Tables() int64 { return int64(*v.TablesMiB) << 20 }
 type Records struct {
 	Off    bool     `yaml:"off,omitempty"`    // create, store and send none; must be the same on all nodes
 	Keep   Duration `yaml:"keep,omitempty"`   // retention; default 4320h (180 days)
-	MaxMiB int      `yaml:"maxMiB,omitempty"` // approximate limit on disk; default 4096
+	MaxMiB int      `yaml:"maxMiB,omitempty"` // approximate limit on disk; default: a quarter of the disk
+	// Postgres is the URL of a PostgreSQL database that keeps the records; must be the same on all nodes. It can name a passfile.
+	Postgres string `yaml:"postgres,omitempty"`
 }
 
 // Bytes returns MaxMiB in bytes.
@@ -237,7 +239,7 @@ type Keys struct {
 	Operator string   `yaml:"operator"`          // operator status key; none: operator-signed events are refused
 	// Secret is the cluster secret, from which the keys of sessions, holders' codes, links and objections derive. All nodes have the same.
 	Secret         string   `yaml:"secret"`
-	EarlierSecrets []string `yaml:"earlierSecrets,omitempty"` // for stored objections only, until they are encrypted for Secret
+	EarlierSecrets []string `yaml:"earlierSecrets,omitempty"` // for stored objections and the key of records.postgres, until they are encrypted for Secret
 	// Storage lists the keys of the data directory and of backups. The first encrypts, and all decrypt. Without one, the data is plain.
 	Storage []string `yaml:"storage,omitempty"`
 	Audit   string   `yaml:"audit,omitempty"` // signs the audit log; none: there is no audit log
@@ -383,7 +385,6 @@ func (c *Config) fill() {
 	setDefault(&c.Verify.TablesMiB, new(64))
 	setDefault(&c.Federation.Exchange, Duration(10*time.Second))
 	setDefault(&c.Records.Keep, Duration(180*24*time.Hour))
-	setDefault(&c.Records.MaxMiB, 4096)
 	setDefault(&c.CRLs.Interval, Duration(time.Minute))
 	setDefault(&c.Log.Level, "info")
 	if c.API.Allow == nil {

@@ -47,10 +47,21 @@ func (m Members) Others() []string {
 	return ids
 }
 
-// Ask sends a call to one member and returns its response. It waits for at most 4 seconds, and returns the errors of transport.Ask.
-func Ask[A any](ctx context.Context, m Members, to, kind string, request any) (A, error) {
+// Leads reports whether this node is the leader.
+func (m Members) Leads() bool {
+	_, _, self := m.Registry.Leader()
+	return self
+}
+
+// Call implements transport.Link. It waits for at most 4 seconds.
+func (m Members) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	link, _ := m.Registry.Cluster().Others()
-	return transport.Ask[A](ctx, link, to, kind, request)
+	return link.Call(ctx, to, kind, request)
+}
+
+// Ask sends a call to one member and returns its response. It returns the errors of transport.Ask.
+func Ask[A any](ctx context.Context, m Members, to, kind string, request any) (A, error) {
+	return transport.Ask[A](ctx, m, to, kind, request)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/node/mirror/home"
 	"github.com/hutong-project/hutong/node/services/records"
+	"github.com/hutong-project/hutong/node/services/records/local"
 )
 
 // homeFeature opens before the verifier, which needs its subject keys, its records and its relay.
@@ -67,7 +68,7 @@ func (m *Mirror) homeConfig() (c home.Config, err error) {
 func (m *Mirror) openRecords(link home.Config) *records.Keeper {
 	dir, log := filepath.Join(m.cfg.DataDir, "records"), m.server.Log.With("part", "records")
 	if m.cfg.Records.Off {
-		records.Remove(store.Disk, dir, log)
+		local.Remove(store.Disk, dir, log)
 	}
 	if m.cfg.Records.Off || link.Token == "" {
 		return nil

@@ -52,3 +52,8 @@ func (c *Client) Loss(ctx context.Context, token string) (registry.Loss, error) 
 func (c *Client) AcknowledgeLoss(ctx context.Context, token string, finished trust.Time) (registry.Loss, error) {
 	return call[registry.Loss](ctx, c, request{path: "/v1/cluster/loss", token: token, json: api.LossRead{Finished: finished}, to: firstNode})
 }
+
+// Records describes the node's records of use. It needs an operator's token.
+func (c *Client) Records(ctx context.Context, token string) (api.RecordsState, error) {
+	return call[api.RecordsState](ctx, c, request{path: "/v1/cluster/records", token: token, to: firstNode})
+}

@@ -75,7 +75,7 @@ func (h *Handler) lineHandler(c *route.Call, defaults verdict.Request) *lineHand
 		defaults: defaults, log: c.Log, route: c.R.Pattern,
 		admit: func(ctx context.Context, lines int) error { return h.Gate.Wait(ctx, c.R, lines) },
 		open: func(ctx context.Context) (Verifier, func(), error) {
-			err := h.Source.Await(ctx, defaults.Consistency, defaults.Index) // may take seconds, so it must not occupy a core
+			err := h.await(ctx, defaults.Consistency, defaults.Index) // may take seconds, so it must not occupy a core
 			h.cores <- struct{}{}
 			if err != nil {
 				return Verifier{}, func() { <-h.cores }, err

@@ -40,6 +40,7 @@ type Counts interface {
 type Config struct {
 	Health  Health
 	Records Records
+	Leaving func() bool // whether the node has handed over its records, and must add none
 	Counts  Counts
 	Asker   Asker // of the homes of provinces' own codes
 	Relay   Relay // replaces Asker at a mirror
@@ -51,6 +52,7 @@ type Handler struct {
 	base        Verifier // copied and completed for each request
 	asker       Asker
 	relay       Relay
+	leaving     func() bool
 	signer      receiptSigner
 	files       *limit.Queue // limits the files being judged; text credentials never wait
 	batches     *limit.Slots
@@ -61,7 +63,7 @@ type Handler struct {
 // New returns a Handler.
 func New(s *route.Shared, cfg Config) *Handler {
 	return &Handler{
-		Shared: s, asker: cfg.Asker, relay: cfg.Relay,
+		Shared: s, asker: cfg.Asker, relay: cfg.Relay, leaving: cfg.Leaving,
 		base:   Verifier{SubjectKeys: s.Keys.Held, Now: s.Now, health: cfg.Health, Records: cfg.Records, Counts: cfg.Counts, usage: s.Usage},
 		signer: receiptSigner{s.Province, s.Node, s.HeadKeys, limit.NewQueue(maxSigning)},
 		files:  limit.NewQueue(maxFiles()), batches: limit.NewSlots(maxBatches, maxBatches/4), cores: make(chan struct{}, runtime.GOMAXPROCS(0)),

@@ -124,10 +124,18 @@ func (h *Handler) JudgeFor(r *http.Request, t *route.Trail, requester string, in
 	return v, err
 }
 
+// await waits until the node may give verdicts with this consistency.
+func (h *Handler) await(ctx context.Context, consistency string, index uint64) error {
+	if h.leaving != nil && h.leaving() {
+		return trust.Refuse(trust.NotReady, "this node is being removed from its cluster: ask another")
+	}
+	return h.Source.Await(ctx, consistency, index)
+}
+
 // judgeHere returns a verdict, or else a code to send home. Waiting for the home must hold neither a file's slot nor a reading.
 func (h *Handler) judgeHere(r *http.Request, t *route.Trail, q inquiry) (*verdict.Verdict, *verdict.Scan, error) {
 	in, parseErr := q.Request, q.parseErr
-	if err := h.Source.Await(r.Context(), in.Consistency, in.Index); err != nil {
+	if err := h.await(r.Context(), in.Consistency, in.Index); err != nil {
 		return nil, nil, err
 	}
 	if formats.IsFile(in.Credential) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"os/exec"
 )
 
 // DatabasePassword is the password in the Address of every Database.
@@ -21,6 +22,19 @@ type Database struct {
 // Exec runs SQL statements, separated by semicolons.
 func (d *Database) Exec(ctx context.Context, statements string) error {
 	_, err := d.DB.ExecContext(ctx, statements)
+	return err
+}
+
+// Stop ends the server abruptly and keeps its files.
+func (d *Database) Stop() { d.server.end() }
+
+// Start starts the server again after Stop.
+func (d *Database) Start(ctx context.Context) error {
+	was := d.server.cmd
+	server, err := run(ctx, d.server.dir, &exec.Cmd{Path: was.Path, Args: was.Args, Dir: was.Dir, SysProcAttr: was.SysProcAttr}, d.server.stop, d.DB.PingContext)
+	if err == nil {
+		d.server = server
+	}
 	return err
 }
 

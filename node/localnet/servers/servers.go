@@ -90,6 +90,11 @@ func run(ctx context.Context, dir string, cmd *exec.Cmd, stop os.Signal, ready f
 
 // Close stops the server and removes its files.
 func (p *process) Close() error {
+	p.end()
+	return os.RemoveAll(p.dir)
+}
+
+func (p *process) end() {
 	_ = p.cmd.Process.Signal(p.stop) // it may have ended already
 	select {
 	case <-p.ended:
@@ -97,5 +102,4 @@ func (p *process) Close() error {
 		_ = p.cmd.Process.Kill()
 		<-p.ended
 	}
-	return os.RemoveAll(p.dir)
 }

@@ -48,6 +48,8 @@ type Finding struct {
 type Report struct {
 	Examined []string  `json:"examined"` // the configuration file and the node's address
 	Findings []Finding `json:"findings"` // problems first
+	// RecordDays is how many days of records of use fit at the present rate. It is absent without records, and with PostgreSQL.
+	RecordDays int64 `json:"recordDays,omitzero"`
 }
 
 // Problems counts the findings of that level.

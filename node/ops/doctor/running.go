@@ -143,6 +143,7 @@ func (r *Report) metrics(text string, now trust.Time) {
 			m[name] = value
 		}
 	}
+	r.records(m)
 	if free, ok := m["hutong_disk_free_bytes"]; ok {
 		r.disk(free, m["hutong_disk_size_bytes"])
 	}

@@ -1,7 +1,6 @@
 package records
 
 import (
-	"crypto/rand"
 	"testing"
 
 	"github.com/hutong-project/hutong/federation/wire"
@@ -18,29 +17,4 @@ func BenchmarkJudged(b *testing.B) {
 			k.pending = k.pending[:0]
 		}
 	}
-}
-
-// BenchmarkWrite measures the background time and disk space of a record, in batches of a thousand.
-func BenchmarkWrite(b *testing.B) {
-	k := Open(Config{Dir: b.TempDir(), Own: sh, Registry: noLists{}, Logger: discard})
-	defer k.Close()
-	var spare []wire.Use
-	v := judged(sh, one, verdict.Valid)
-	n := 0
-	for b.Loop() {
-		_, _ = rand.Read(v.Subject[:])
-		k.Judged(v, "")
-		if n++; n%10000 == 0 {
-			spare = k.write(spare)
-		}
-	}
-	k.write(spare)
-	if err := k.store.db.Flush(); err != nil {
-		b.Fatal(err)
-	}
-	size, _, err := k.store.sizes(false)
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.ReportMetric(float64(size)/float64(n), "bytes/record")
 }

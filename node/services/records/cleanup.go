@@ -1,134 +1,126 @@
 package records
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
-
-	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/node/services/records/ledger"
+	"github.com/hutong-project/hutong/node/services/records/local"
 )
 
-func (k *Keeper) cleanupLoop(ctx context.Context) {
-	pace := time.NewTicker(cleanupInterval)
-	defer pace.Stop()
-	for {
-		now := k.now()
-		if err := errors.Join(k.cleanup(ctx, now), k.store.expireDamaged(now.Add(-k.cfg.Keep))); err != nil && ctx.Err() == nil {
-			k.cfg.Logger.Warn("cannot remove old records of use", "error", err)
-		}
-		select {
-		case <-pace.C:
-		case <-ctx.Done():
-			return
-		}
-	}
-}
+const (
+	// bufferDays is how many closed days the nodes keep of what the database has. They refill a database that returns to a backup.
+	bufferDays = 2
+	// logWait is how long the log waits for a store that is away. That store then copies whole shelves.
+	logWait = time.Hour
+	// memory is how long the ledger outlives expired records. If a clock was ahead or Keep grows, answers name them as a gap.
+	memory = 400 * 24 * time.Hour
+)
 
-// cleanup removes the days older than Keep, enforces MaxBytes, and compacts delivered records off the disk. Compaction is last because
-// it needs the freed space.
-func (k *Keeper) cleanup(ctx context.Context, now trust.Time) error {
-	oldest := dayOf(now.Add(-k.cfg.Keep))
-	owners, err := k.store.owners(spaceKept, spaceWaitingMirror)
-	if err != nil {
-		return err
-	}
-	for _, o := range owners {
-		if err := k.remove(ctx, o, oldest, lostAge); err != nil {
-			return err
-		}
-	}
-	others, errOthers := k.shrink(ctx, false)
-	questions, err := k.shrink(ctx, true)
-	k.metrics.bytes.Set(float64(others + questions))
-	if err := errors.Join(errOthers, err); err != nil {
-		return err
-	}
+// Cleanup drops the days that have expired or are in the database, turns closed days into files and enforces MaxBytes. Run calls it
+// every ten minutes; nobody else may meanwhile.
+func (k *Keeper) Cleanup(ctx context.Context) error {
 	k.verdicts.reset()
 	k.questions.reset()
-	return k.store.db.Compact(ctx, []byte{spaceWaiting}, []byte{spaceWaitingMirror + 1}, false)
-}
-
-// shrink removes the oldest day of the largest owner until the records of questions, or all others, fit into MaxBytes. It returns their
-// size. Anybody can cause other records, and must not erase the trace of a question with them.
-func (k *Keeper) shrink(ctx context.Context, questions bool) (uint64, error) {
-	for ctx.Err() == nil {
-		total, largest, err := k.store.sizes(questions)
-		if err != nil || total <= uint64(k.cfg.MaxBytes) {
-			return total, err
+	since, today := k.Since(), ledger.DayOf(k.now())
+	database, _ := k.readDatabase(ctx) // empty if it is away
+	err := errors.Join(k.store.ExpireDamaged(since), k.limitOutgoing(), k.trim(database))
+	marks := k.store.Marks()
+	for _, s := range k.store.Stocks() {
+		switch day := s.Shelf.Day; {
+		case day.Last() < since:
+			err = errors.Join(err, k.store.Drop(ctx, s.Shelf, nil))
+		case day+bufferDays < today && len(database) > 0 && database.Covers(marks.Of(s.Shelf)):
+			err = errors.Join(err, k.store.Drop(ctx, s.Shelf, database))
+		case day < today && s.Open && s.Damaged.IsZero():
+			err = errors.Join(err, k.rewrite(ctx, s.Shelf, ""))
 		}
-		first, err := k.store.firstDay(largest)
-		if err != nil {
-			return total, err
+	}
+	k.mu.Lock()
+	maps.DeleteFunc(k.gapCounts, func(s gapSource, _ int) bool { return s.day.Last() < since })
+	k.mu.Unlock()
+	return errors.Join(err, k.shrink(ctx, ledger.Verdicts, database), k.shrink(ctx, ledger.Questions, database), k.store.Purge(ctx))
+}
+
+// trim deletes the batches that the other stores have copied, and forgets old streams.
+func (k *Keeper) trim(database ledger.Marks) (err error) {
+	var readers []ledger.Marks
+	for _, id := range k.cfg.Members.Others() {
+		if _, p := k.peer(id); time.Since(cmp.Or(p.heard, k.opened)) < logWait {
+			readers = append(readers, p.marks)
 		}
-		if err := k.remove(ctx, largest, first+1, lostSize); err != nil {
-			return total, err
+	}
+	if d := k.databaseState(); k.cfg.Database != nil && (d.err == nil || time.Since(d.failing) < logWait) {
+		readers = append(readers, database)
+	}
+	today := ledger.DayOf(k.now())
+	for s, m := range k.store.Marks() {
+		if m.Until < k.Since().Add(-memory) {
+			err = cmp.Or(err, k.store.Forget(s))
 		}
-		k.cfg.Logger.Warn("removed records of use early because they exceed records.maxMiB", "province", largest.province())
-	}
-	return 0, ctx.Err()
-}
-
-// remove deletes an owner's records before day and compacts the range. Records that expired in their home province do not count as
-// lost.
-func (k *Keeper) remove(ctx context.Context, o owner, day uint32, reason string) error {
-	count, err := k.store.count(o, day)
-	if err != nil || count == 0 {
-		return err
-	}
-	lower, upper := o[:], o.dayPrefix(day)
-	if err := k.store.commit(func(b *pebble.Batch) error { return b.DeleteRange(lower, upper, nil) }); err != nil {
-		return err
-	}
-	if reason != lostAge || o[0] >= spaceWaiting {
-		k.metrics.lose(reason, count)
-	}
-	return k.store.db.Compact(ctx, lower, upper, false)
-}
-
-// count returns the number of an owner's records before day.
-func (s *store) count(o owner, day uint32) (n int, err error) {
-	it, err := s.iterate(o[:], o.dayPrefix(day))
-	if err != nil {
-		return 0, err
-	}
-	for ok := it.First(); ok; ok = it.Next() {
-		n++
-	}
-	return n, errors.Join(it.Error(), it.Close())
-}
-
-func (s *store) firstDay(o owner) (day uint32, err error) {
-	it, err := s.iterate(o[:], o.end())
-	if err != nil {
-		return 0, err
-	}
-	if it.First() {
-		day = dayIn(it.Key())
-	}
-	return day, errors.Join(it.Error(), it.Close())
-}
-
-// sizes returns the approximate bytes on disk and the largest owner, of the records of questions or of all others.
-func (s *store) sizes(questions bool) (total uint64, largest owner, err error) {
-	var most uint64
-	owners, err := s.owners(spaceKept, spaceWaitingMirror)
-	if err != nil {
-		return 0, largest, err
-	}
-	for _, o := range owners {
-		if (o[0] == spaceQuestions) != questions {
+		if s.Shelf.Outgoing() || m.Held == m.Dropped {
 			continue
 		}
-		size, err := s.db.EstimateDiskUsage(o[:], o.end())
-		if err != nil {
-			return 0, largest, err
+		for _, r := range readers {
+			if s.Shelf.Day+1 >= today { // a store that responds but takes nothing must not fill this disk
+				m.Held = min(m.Held, r[s].Held)
+			}
 		}
-		total += size
-		if size >= most {
-			most, largest = size, o
+		err = cmp.Or(err, k.store.Trim(s, m.Held))
+	}
+	return err
+}
+
+// shrink makes the records of one kind fit into MaxBytes. It first drops what the database has and packs what is open. Then it evicts the
+// oldest day of the largest sender, so that a flood evicts only its sender's records.
+func (k *Keeper) shrink(ctx context.Context, kind ledger.Kind, database ledger.Marks) (err error) {
+	var stocks []local.Stock
+	tooLarge := func() bool {
+		var total int64
+		stocks = slices.DeleteFunc(k.store.Stocks(), func(s local.Stock) bool { return s.Shelf.Kind != kind })
+		for _, s := range stocks {
+			total += s.FileBytes + s.OpenBytes
+		}
+		return total > k.cfg.MaxBytes && err == nil
+	}
+	if tooLarge() && len(database) > 0 {
+		for _, s := range stocks {
+			err = cmp.Or(err, k.store.Drop(ctx, s.Shelf, database))
 		}
 	}
-	return total, largest, nil
+	if tooLarge() {
+		for _, s := range stocks {
+			if s.Open {
+				err = cmp.Or(err, k.rewrite(ctx, s.Shelf, ""))
+			}
+		}
+	}
+	for tooLarge() {
+		sender := largestSender(stocks)
+		i := slices.IndexFunc(stocks, func(s local.Stock) bool { return s.Shares[sender].Rows > 0 })
+		if i < 0 {
+			break
+		}
+		if err = k.rewrite(ctx, stocks[i].Shelf, sender); err == nil {
+			k.metrics.lose(lostSize, int(stocks[i].Shares[sender].Rows))
+			k.cfg.Logger.Warn("removed records of use early because they exceed records.maxMiB", "sender", sender)
+		}
+	}
+	return err
+}
+
+func largestSender(stocks []local.Stock) (largest string) {
+	sizes := map[string]int64{}
+	for _, s := range stocks {
+		for sender, share := range s.Shares {
+			if sizes[sender] += share.Bytes; sizes[sender] > sizes[largest] {
+				largest = sender
+			}
+		}
+	}
+	return largest
 }

@@ -2,11 +2,13 @@ package records
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -17,6 +19,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -26,6 +29,9 @@ const (
 	sh trust.Province = "310000"
 	zj trust.Province = "330000"
 	gd trust.Province = "440000"
+
+	aDay    = trust.Time(86400)
+	minFree = 256 << 20
 
 	police  = "11310000002420084Y"
 	welfare = "11310000002420164J"
@@ -138,6 +144,55 @@ func (d *testKeeper) ask(home trust.Province, subject trust.Subject, limit uint6
 		d.t.Fatal(err)
 	}
 	return held
+}
+
+// Held returns this node's own records.
+func (d *testKeeper) Held(ctx context.Context, q wire.UseQuery) ([]wire.Use, error) {
+	q.From = max(q.From, d.Since())
+	found, err := d.held(ctx, q)
+	return found.Uses, err
+}
+
+// find returns the cluster's answer about a credential of sh.
+func (d *testKeeper) find(subject trust.Subject) Answer {
+	d.t.Helper()
+	a, err := d.Find(d.t.Context(), about(sh, subject, wire.MaxUses))
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	return a
+}
+
+// names reports whether a gap covers a province's check at a time. An empty cause matches any.
+func (a Answer) names(verifier trust.Province, at trust.Time, cause string) bool {
+	return slices.ContainsFunc(a.Gaps, func(g api.UseGap) bool {
+		return g.From <= at && at <= g.Until && cmp.Or(g.Province, verifier) == verifier && cmp.Or(cause, g.Cause) == g.Cause
+	})
+}
+
+func (d *testKeeper) receive(uses ...wire.Use) {
+	d.t.Helper()
+	if kept, err := d.Receive(d.t.Context(), uses); kept != len(uses) || err != nil {
+		d.t.Fatalf("Receive = %d, %v, want %d", kept, err, len(uses))
+	}
+}
+
+func (d *testKeeper) cleanup() {
+	d.t.Helper()
+	if err := d.Cleanup(d.t.Context()); err != nil {
+		d.t.Fatal(err)
+	}
+}
+
+// outgoing returns the records that wait for delivery.
+func (d *testKeeper) outgoing() (uses []wire.Use) {
+	for s, m := range d.store.Marks() {
+		batches, _ := d.store.Batches(s, m.Dropped)
+		for i := 0; i < len(batches) && s.Shelf.Outgoing(); i++ {
+			uses = append(uses, batches[i].Uses...)
+		}
+	}
+	return uses
 }
 
 func about(home trust.Province, subject trust.Subject, limit uint64) wire.UseQuery {

@@ -16,26 +16,26 @@ const (
 	plainSize = 160
 )
 
-// An intake counts the bytes received from each owner since the last cleanup. The zero value is ready to use.
+// An intake counts the bytes received from each sender since the last cleanup. The zero value is ready to use.
 type intake struct {
 	mu    sync.Mutex
-	bytes map[owner]int64
+	bytes map[string]int64
 }
 
-// admit counts the records. It returns false if one of their owners in the store of own has already reached the quota.
+// admit counts the records. It returns false if one of their senders in the store of own has already reached the quota.
 func (i *intake) admit(uses []wire.Use, own trust.Province, quota int64) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for n := range uses {
-		if i.bytes[keptOwner(&uses[n], own)] >= quota {
+		if i.bytes[senderOf(&uses[n], own)] >= quota {
 			return false
 		}
 	}
 	if i.bytes == nil {
-		i.bytes = map[owner]int64{}
+		i.bytes = map[string]int64{}
 	}
 	for n := range uses {
-		i.bytes[keptOwner(&uses[n], own)] += size(&uses[n])
+		i.bytes[senderOf(&uses[n], own)] += size(&uses[n])
 	}
 	return true
 }
@@ -53,4 +53,16 @@ func size(u *wire.Use) int64 {
 		n += len(reason)
 	}
 	return int64(n)
+}
+
+// senderOf returns whose quota and space a record uses up in the store of the province own: its verifier, followed by a slash for that
+// province's mirrors, and by a name for a mirror of own. Another province could invent any number of names.
+func senderOf(u *wire.Use, own trust.Province) string {
+	switch name, _ := mirrorIn(u); {
+	case name == "":
+		return string(u.Verifier)
+	case u.Verifier == own:
+		return string(own) + "/" + name
+	}
+	return string(u.Verifier) + "/"
 }

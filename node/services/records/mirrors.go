@@ -5,6 +5,7 @@ import (
 
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/services/questions"
+	"github.com/hutong-project/hutong/node/services/records/ledger"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
@@ -49,5 +50,5 @@ func (k *Keeper) FromMirror(name string, uses []wire.Use) (int, error) {
 		u.Reasons = slices.Concat([]string{mirrorMark, name}, u.Reasons[:min(len(u.Reasons), wire.MaxUseReasons-2)])
 		good = append(good, u)
 	}
-	return k.keep(good, &k.verdicts, mirrorShare, k.keptOrWaiting())
+	return k.keep(good, ledger.Verdicts, &k.verdicts, mirrorShare)
 }

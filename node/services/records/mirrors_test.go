@@ -107,7 +107,7 @@ func TestMirrorForgesNothing(t *testing.T) {
 func TestMirrorFloodHarmsOnlyItself(t *testing.T) {
 	now, subject := trust.TimeOf(time.Now()), trust.Subject{1}
 	node := open(t, sh, func(c *Config) { listed(c); c.MaxBytes = 64 << 10 })
-	flood := make([]wire.Use, wire.MaxUses*2)
+	flood := make([]wire.Use, wire.MaxUses*4)
 	for i := range flood {
 		flood[i] = told(sh, trust.Subject{}, 0, now)
 		_, _ = rand.Read(flood[i].Subject[:])
@@ -121,7 +121,7 @@ func TestMirrorFloodHarmsOnlyItself(t *testing.T) {
 	}
 	_, err := node.FromMirror("pudong", []wire.Use{told(sh, subject, 1, now-aDay)})
 	_, err2 := node.Receive(t.Context(), []wire.Use{told(sh, subject, 2, now-aDay)})
-	if err := errors.Join(err, err2, node.store.db.Flush(), node.cleanup(t.Context(), now)); err != nil {
+	if err := errors.Join(err, err2, node.store.Purge(t.Context()), node.Cleanup(t.Context())); err != nil {
 		t.Fatal(err)
 	}
 	if others, own := node.ask(sh, subject, 10), node.ask(sh, flood[0].Subject, 10); len(others) != 2 || len(own) != 0 {

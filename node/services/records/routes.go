@@ -15,15 +15,15 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A Finder finds records of use in the whole cluster; see Cluster.
+// A Finder finds records of use in the whole cluster; see Keeper.
 type Finder interface {
-	// Find returns the newest records in the cluster that match q. missing lists the nodes that did not respond.
-	Find(ctx context.Context, q wire.UseQuery) (found []wire.Use, missing []string, err error)
+	Find(ctx context.Context, q wire.UseQuery) (Answer, error)
+	Progress(ctx context.Context) api.RecordsState
 	// Since returns the start of the retention period.
 	Since() trust.Time
 }
 
-// Routes returns the route that looks up records of use.
+// Routes returns the routes that look up records of use and describe their store.
 func Routes(s *route.Shared, records Finder) []route.Route {
 	h := &handler{s, records}
 	return route.Noting(noteBody, []route.Route{
@@ -32,6 +32,11 @@ func Routes(s *route.Shared, records Finder) []route.Route {
 			Handle: h.find,
 			ZH:     "查询用证记录", EN: "Look up where a credential was verified", Token: "authority or holder platform",
 			In: api.UsesRequest{}, Out: api.Uses{},
+		},
+		{
+			Pattern: "GET /v1/cluster/records", Policy: route.OperatorOnly, Audit: route.AuditLookup, Door: route.NoDoor,
+			Handle: func(c *route.Call) error { return c.WriteJSON(records.Progress(c.R.Context())) },
+			ZH:     "用证记录的存储状况", EN: "The state of the records of use", Token: "operator", Out: api.RecordsState{},
 		},
 	})
 }
@@ -66,11 +71,12 @@ func (h *handler) find(c *route.Call) error {
 	}
 	// The log names the token, but not the credential.
 	c.Log.Info("looking up records of use", "token", c.Principal.Name)
-	found, missing, err := h.records.Find(c.R.Context(), q)
+	answer, err := h.records.Find(c.R.Context(), q)
 	if err != nil {
 		return err
 	}
-	resp := api.Uses{Province: q.Home, Since: h.records.Since(), Missing: missing, Uses: make([]api.Use, len(found))}
+	found := answer.Uses
+	resp := api.Uses{Province: q.Home, Since: h.records.Since(), Missing: answer.Missing, Gaps: answer.Gaps, Uses: make([]api.Use, len(found))}
 	for i := range found {
 		resp.Uses[i] = showUse(&found[i])
 	}

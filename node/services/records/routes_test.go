@@ -13,6 +13,7 @@ import (
 
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/httpapi/apitest"
 	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/node/localnet/sample"
@@ -40,12 +41,14 @@ func (n *fakeRecords) Judged(v *verdict.Verdict, asker string) {
 	n.judged = append(n.judged, fmt.Sprintf("%s %q %s", v.Result, asker, v.Subject))
 }
 
-func (n *fakeRecords) Find(_ context.Context, q wire.UseQuery) ([]wire.Use, []string, error) {
+func (n *fakeRecords) Find(_ context.Context, q wire.UseQuery) (records.Answer, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.asked = append(n.asked, q)
-	return n.found, n.missing, nil
+	return records.Answer{Uses: n.found, Missing: n.missing}, nil
 }
+
+func (*fakeRecords) Progress(context.Context) api.RecordsState { return api.RecordsState{} }
 
 func (*fakeRecords) Since() trust.Time { return 1_800_000_000 }
 

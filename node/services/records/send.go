@@ -1,15 +1,14 @@
 package records
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
-	"sync"
-	"time"
-
-	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/node/services/records/ledger"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -19,94 +18,138 @@ type Provinces interface {
 	SendUses(ctx context.Context, home trust.Province, uses []wire.Use) (kept int, err error)
 }
 
-// sendAll periodically sends the waiting records until ctx ends. An unresponsive province delays no other.
+// sendAll periodically sends the outgoing records until ctx ends. An unresponsive province delays no other. A node sends what it has
+// written in this run, and the leader also what no responding node sends.
 func (k *Keeper) sendAll(ctx context.Context, to Provinces) {
-	var sending sync.Map // owners with a running send
-	var group sync.WaitGroup
-	defer group.Wait()
-	pace := time.NewTicker(k.cfg.SendEvery)
-	defer pace.Stop()
-	for {
-		select {
-		case <-pace.C:
-		case <-ctx.Done():
-			return
-		}
-		homes, err := k.store.owners(spaceWaiting, spaceWaitingMirror)
-		if err != nil {
-			continue // the store has logged why
-		}
-		for home := range k.oldest.Range {
-			if !slices.Contains(homes, home.(owner)) { // a cleanup removed its records
-				k.oldest.Delete(home)
-			}
-		}
-		for _, home := range homes {
-			if _, busy := sending.LoadOrStore(home, true); busy {
-				continue
-			}
-			group.Go(func() {
-				defer sending.Delete(home)
-				if err := k.send(ctx, home, to); err != nil && ctx.Err() == nil {
-					k.cfg.Logger.Debug("sending records of use", "province", home.province(), "error", err)
+	var sending tasks
+	defer sending.Wait()
+	every(ctx, k.cfg.SendEvery, func() {
+		peers, _ := k.responding()
+		due, leads := map[ledger.Shelf]ledger.Marks{}, k.cfg.Members.Leads()
+		for s, m := range k.store.Marks() {
+			if s.Shelf.Outgoing() && m.Held > m.Dropped && (s.Run == k.store.Run() || leads && !writes(peers, s.Run)) {
+				if due[s.Shelf] == nil {
+					due[s.Shelf] = ledger.Marks{}
 				}
+				due[s.Shelf][s] = m
+			}
+		}
+		for shelf := range k.oldest.Range {
+			if due[shelf.(ledger.Shelf)] == nil {
+				k.oldest.Delete(shelf)
+			}
+		}
+		for shelf, streams := range due {
+			sending.start(shelf, func() {
+				for _, s := range oldestFirst(streams) {
+					if err := k.send(ctx, s, streams[s], to); err != nil {
+						k.cfg.Logger.Debug("sending records of use", "province", shelf.Home, "error", err)
+						return
+					}
+				}
+				k.oldest.Delete(shelf)
 			})
 		}
-	}
+	})
 }
 
-// send sends all waiting records of a province, oldest first.
-func (k *Keeper) send(ctx context.Context, home owner, to Provinces) error {
-	for {
-		keys, uses, err := k.store.first(home, wire.MaxUses)
-		if err != nil {
-			return err
-		}
-		if len(uses) == 0 {
-			k.oldest.Delete(home)
-			return nil
-		}
-		k.oldest.Store(home, uses[0].Time)
-		kept, err := k.deliver(ctx, home.province(), uses, to)
-		if err != nil {
-			return err
-		}
-		err = k.store.commit(func(b *pebble.Batch) error {
-			for _, key := range keys {
-				if err := b.Delete(key, nil); err != nil {
-					return err
-				}
+func oldestFirst(marks ledger.Marks) []ledger.Stream {
+	return slices.SortedFunc(maps.Keys(marks), func(a, b ledger.Stream) int { return cmp.Compare(marks[a].From, marks[b].From) })
+}
+
+// send sends the batches of a stream that m holds, oldest first.
+func (k *Keeper) send(ctx context.Context, s ledger.Stream, m ledger.Mark, to Provinces) (err error) {
+	var batches []ledger.Batch
+	for sent := m.Dropped; sent < m.Held; {
+		if len(batches) == 0 {
+			if batches, err = k.store.Batches(s, sent); len(batches) == 0 {
+				return err
 			}
-			return nil
-		})
+		}
+		var uses []wire.Use
+		for ; len(batches) > 0 && len(uses)+len(batches[0].Uses) <= wire.MaxUses; batches = batches[1:] {
+			uses, sent = append(uses, batches[0].Uses...), batches[0].Number
+		}
+		k.oldest.Store(s.Shelf, uses[0].Time)
+		kept, err := k.deliver(ctx, s.Shelf.Home, uses, to)
+		if err == nil {
+			err = k.dropOutgoing(s, sent)
+		}
 		if err != nil {
 			return err
 		}
 		k.metrics.events.WithLabelValues(eventHandedOver).Add(float64(kept))
 		k.metrics.lose(lostRefused, len(uses)-kept)
 	}
+	return nil
 }
 
 // deliver sends records, or stores them locally if this cluster has become the host of their province.
 func (k *Keeper) deliver(ctx context.Context, home trust.Province, uses []wire.Use, to Provinces) (kept int, err error) {
 	if k.keepsFor()(home) {
-		return len(uses), k.store.add(uses, k.kept)
+		return len(uses), k.addNow(uses)
 	}
 	return to.SendUses(ctx, home, uses)
 }
 
-// first returns the first records of an owner, with their keys.
-func (s *store) first(o owner, limit int) (keys [][]byte, uses []wire.Use, err error) {
-	it, err := s.iterate(o[:], o.end())
-	if err != nil {
-		return nil, nil, err
-	}
-	for ok := it.First(); ok && len(uses) < limit; ok = it.Next() {
-		u, err := read(it)
-		if err != nil {
-			return nil, nil, errors.Join(err, it.Close())
+// dropOutgoing deletes a stream's batches up to a number. The other nodes follow.
+func (k *Keeper) dropOutgoing(s ledger.Stream, number uint64) error {
+	return cmp.Or(k.store.Learn(ledger.Marks{s: {Dropped: number}}, nil), k.store.Sync())
+}
+
+// limitOutgoing gives up the outgoing records that have expired. If the rest exceed a quarter of MaxBytes, it gives up the older half of
+// the largest stream.
+func (k *Keeper) limitOutgoing() (err error) {
+	var total, most int64
+	var largest ledger.Stream
+	marks, since := k.store.Marks(), k.Since()
+	for s, m := range marks {
+		if !s.Shelf.Outgoing() || m.Held == m.Dropped {
+			continue
 		}
-		keys, uses = append(keys, append([]byte(nil), it.Key()...)), append(uses, u)
+		err = errors.Join(err, k.giveUp(s, m.Dropped, lostAge, func(b ledger.Mark) bool { return b.Until < since }))
+		size := k.store.LogBytes(s)
+		if total += size; size > most {
+			most, largest = size, s
+		}
 	}
-	return keys, uses, errors.Join(it.Error(), it.Close())
+	if m := marks[largest]; total > k.cfg.MaxBytes/4 {
+		err = errors.Join(err, k.giveUp(largest, m.Dropped, lostSize, func(b ledger.Mark) bool { return b.Held <= (m.Dropped+m.Held+1)/2 }))
+	}
+	return err
+}
+
+// giveUp replaces the batches after a number with a gap, as long as they are unwanted.
+func (k *Keeper) giveUp(s ledger.Stream, after uint64, reason string, unwanted func(ledger.Mark) bool) error {
+	var lost period
+	count := 0
+	for more := true; more; {
+		batches, err := k.store.Batches(s, after)
+		if more = len(batches) > 0; err != nil {
+			return err
+		}
+		for _, b := range batches {
+			m := b.Mark()
+			if more = unwanted(m); !more {
+				break
+			}
+			after, count, lost = b.Number, count+len(b.Uses), lost.with(period{m.From, m.Until})
+		}
+	}
+	if count == 0 {
+		return nil
+	}
+	if k.metrics.lose(reason, count); reason == lostAge { // the home would not show them either
+		return k.dropOutgoing(s, after)
+	}
+	return k.abandon(s, after, lost)
+}
+
+// abandon tells a province of a gap instead of a stream's batches up to a number. They may include gaps, which end with their day.
+func (k *Keeper) abandon(s ledger.Stream, number uint64, p period) error {
+	p.until = ledger.DayOf(p.until).Last()
+	if err := k.addNow(k.gap(k.cfg.Own, s.Shelf.Home, p, gapNotDelivered)); err != nil {
+		return err
+	}
+	return k.dropOutgoing(s, number)
 }

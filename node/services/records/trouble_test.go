@@ -15,6 +15,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/node/services/records/ledger"
+	"github.com/hutong-project/hutong/node/services/records/local"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -52,7 +54,7 @@ func TestFailingDisk(t *testing.T) {
 	failing.Store(true)
 	for range 3 {
 		d.Judged(judged(sh, one, verdict.Valid), "")
-		d.write(nil)
+		d.flush(false)
 	}
 	if got := d.counted("hutong_use_records_lost_total", lostDisk); got != 3 {
 		t.Errorf("%v records are lost for the disk, want 3", got)
@@ -103,6 +105,9 @@ func TestFullDisk(t *testing.T) {
 		if got := again.ask(sh, one, 10); len(got) != 1 {
 			t.Errorf("%d records once there is room again, want 1", len(got))
 		}
+		if a := again.find(one); !a.names(sh, now, "") {
+			t.Errorf("gaps = %v, want the run without a store", a.Gaps)
+		}
 	})
 }
 
@@ -116,8 +121,8 @@ func TestRoomyDiskIsExaminedOnceASecond(t *testing.T) {
 			t.Errorf("Asked within the second = %v, want no new examination", err)
 		}
 		later(time.Second)
-		if _, err := d.Asked(uses); !errors.Is(err, errNoSpace) {
-			t.Errorf("Asked a second later = %v, want %v", err, errNoSpace)
+		if _, err := d.Asked(uses); !errors.Is(err, local.ErrNoSpace) {
+			t.Errorf("Asked a second later = %v, want %v", err, local.ErrNoSpace)
 		}
 	})
 }
@@ -134,9 +139,12 @@ func TestMoreThanTheDiskTakes(t *testing.T) {
 			t.Errorf("%d records wait, want %d", got, maxPending)
 		}
 		d.pending = d.pending[:1] // writing them all takes its time
-		d.write(nil)
+		d.flush(false)
 		if got := d.counted("hutong_use_records_lost_total", lostQueue); got != 5 {
 			t.Errorf("%v records are lost for the queue, want 5", got)
+		}
+		if a := d.find(two); !a.names(sh, v.EvaluatedAt, gapNotWritten) {
+			t.Errorf("gaps = %v, want the lost records' second", a.Gaps)
 		}
 	})
 }
@@ -179,7 +187,7 @@ func TestDamagedStore(t *testing.T) {
 			at    trust.Time
 			there bool
 		}{{now.Add(anew.cfg.Keep) - 1, true}, {now.Add(anew.cfg.Keep), false}} {
-			if err := anew.store.expireDamaged(c.at.Add(-anew.cfg.Keep)); err != nil {
+			if err := anew.store.ExpireDamaged(c.at.Add(-anew.cfg.Keep)); err != nil {
 				t.Fatal(err)
 			}
 			if _, err := fs.Stat("records.damaged"); (err == nil) != c.there {
@@ -203,11 +211,13 @@ func TestRetention(t *testing.T) {
 		if got := d.ask(sh, one, 10); len(got) != 1 || got[0].ID[0] != 2 {
 			t.Errorf("records %v, want the recent one alone: the other is past its time", got)
 		}
-		if err := d.cleanup(t.Context(), now+aDay); err != nil {
-			t.Fatal(err)
+		d.cfg.Clock = func() time.Time { return time.Now().Add(24 * time.Hour) }
+		d.cleanup()
+		if files, err := d.cfg.FS.List("records/days"); len(files) != 1 || len(d.store.Stocks()) != 1 || len(d.find(one).Gaps) != 0 {
+			t.Errorf("files %v, %v, gaps %v, want one day and no gap", files, err, d.find(one).Gaps)
 		}
-		if first, err := d.store.firstDay(ownerOf(spaceKept, zj)); err != nil || first != dayOf(now) {
-			t.Errorf("the oldest day on the disk is %d, %v, want %d", first, err, dayOf(now))
+		if d.cfg.Keep *= 2; !d.find(one).names(zj, old.Time, gapUnavailable) {
+			t.Error("with a longer retention, no gap names the expired record")
 		}
 		if got := d.counted("hutong_use_records_lost_total", lostAge); got != 0 {
 			t.Errorf("%v records count as lost, want none: they had reached their age at home", got)
@@ -233,26 +243,20 @@ func TestFlood(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := d.store.db.Flush(); err != nil {
-			t.Fatal(err)
+		d.opened = d.opened.Add(-240 * time.Hour)
+		bytes := func() int64 { d.cleanup(); d.measure(d.store.Stocks()); return d.State().Bytes }
+		d.cfg.MaxBytes = bytes() / 2
+		if after := bytes(); after > d.cfg.MaxBytes || after == 0 {
+			t.Errorf("%d bytes are left, want some and at most %d", after, d.cfg.MaxBytes)
 		}
-		before, _, err := d.store.sizes(false)
-		if err != nil || before == 0 {
-			t.Fatalf("the flood has %d bytes, %v", before, err)
-		}
-		d.cfg.MaxBytes = int64(before / 2)
-		if err := d.cleanup(t.Context(), now); err != nil {
-			t.Fatal(err)
-		}
-		after, _, err := d.store.sizes(false)
-		if err != nil || after > uint64(d.cfg.MaxBytes) || after == 0 {
-			t.Errorf("%d bytes are left, %v, want some and at most %d", after, err, d.cfg.MaxBytes)
+		if room := d.State().RoomDays; room < 3 || room > 6 {
+			t.Errorf("RoomDays = %d, want about half of ten", room)
 		}
 		if got := d.ask(sh, one, 10); len(got) != 1 {
 			t.Errorf("%d records of another province are left, want its one", len(got))
 		}
-		if first, err := d.store.firstDay(ownerOf(spaceKept, zj)); err != nil || first <= dayOf(now-9*aDay) {
-			t.Errorf("the flood's oldest day is %d, %v, want a later one than %d", first, err, dayOf(now-9*aDay))
+		if a := d.find(one); !a.names(zj, now-9*aDay, gapEvicted) || a.names(gd, now-9*aDay, "") || a.names(zj, now, "") {
+			t.Errorf("gaps = %v, want the flood's oldest days", a.Gaps)
 		}
 		if d.counted("hutong_use_records_lost_total", lostSize) == 0 {
 			t.Error("no record counts as lost")
@@ -279,7 +283,7 @@ func TestQuestionsHaveTheirOwnQuota(t *testing.T) {
 		if _, err := d.Asked(flood); !errors.Is(err, wire.ErrBusy) {
 			t.Errorf("Asked beyond the quota = %v, want %v", err, wire.ErrBusy)
 		}
-		if err := d.cleanup(t.Context(), now); err != nil {
+		if err := d.Cleanup(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := d.Asked(flood); err != nil {
@@ -310,7 +314,7 @@ func TestFloodBetweenCleanups(t *testing.T) {
 		if kept, err := d.Receive(t.Context(), []wire.Use{told(gd, one, 1, now)}); kept != 1 || err != nil {
 			t.Errorf("Take of another province's record = %d, %v, want 1", kept, err)
 		}
-		if err := d.cleanup(t.Context(), now); err != nil {
+		if err := d.Cleanup(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if kept, err := d.Receive(t.Context(), flood); kept != len(flood) || err != nil {
@@ -319,12 +323,13 @@ func TestFloodBetweenCleanups(t *testing.T) {
 	})
 }
 
-// Records with an invented authority hide only records from the same province. A query stops when it is canceled.
+// Records with an invented authority hide no others in silence. A query stops when it is canceled.
 func TestInventedAuthority(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		d := open(t, sh, asIs)
+		later(time.Minute)
 		now := trust.TimeOf(time.Now())
-		flood := make([]wire.Use, maxSkipped)
+		flood := make([]wire.Use, ledger.MaxExamined)
 		for i := range flood {
 			flood[i] = told(zj, one, 0, now)
 			binary.BigEndian.PutUint32(flood[i].ID[:], uint32(i))
@@ -337,8 +342,8 @@ func TestInventedAuthority(t *testing.T) {
 		}
 		q := about(sh, one, 10)
 		q.Authority = police
-		if got, err := d.Held(t.Context(), q); err != nil || len(got) != 1 || got[0].Verifier != gd {
-			t.Errorf("Held = %v, %v, want the record of %s", got, err, gd)
+		if a, err := d.Find(t.Context(), q); err != nil || !a.names(gd, now-1, gapUnavailable) {
+			t.Errorf("Find = %v, %v, want a gap", a, err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
@@ -351,17 +356,14 @@ func TestInventedAuthority(t *testing.T) {
 // The waiting metric disappears when the waiting records expire.
 func TestWaitingEnds(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		d := open(t, zj, asIs)
+		d := open(t, zj, func(c *Config) { c.Keep = 5 * time.Minute })
 		d.run(&provinces{err: errors.New("out of reach")})
 		d.Judged(judged(sh, one, verdict.Valid), "")
 		later(time.Minute)
 		if got := d.counted("hutong_use_records_waiting_seconds", string(sh)); got == 0 {
 			t.Fatal("no record waits for a province that is out of reach")
 		}
-		if err := d.cleanup(t.Context(), trust.TimeOf(time.Now()).Add(d.cfg.Keep)+aDay); err != nil {
-			t.Fatal(err)
-		}
-		later(time.Minute)
+		later(cleanupInterval)
 		if got := d.counted("hutong_use_records_waiting_seconds", string(sh)); got != 0 {
 			t.Errorf("a record waits for %v s, want none", got)
 		}
@@ -377,7 +379,7 @@ func TestRemove(t *testing.T) {
 		}
 	}
 	for range 2 { // the second time there is nothing to remove
-		Remove(fs, "data/records", discard)
+		local.Remove(fs, "data/records", discard)
 		if left, err := fs.List("data"); err != nil || !slices.Equal(left, []string{"state"}) {
 			t.Errorf("Remove leaves %v, %v, want the state alone", left, err)
 		}
@@ -400,7 +402,7 @@ func TestFloodErasesNoQuestion(t *testing.T) {
 				_, _ = rand.Read(flood[i].Subject[:])
 			}
 			_, err := d.Receive(t.Context(), flood)
-			if err := errors.Join(err, d.store.db.Flush(), d.cleanup(t.Context(), now)); err != nil || round > 100 {
+			if err := errors.Join(err, d.Cleanup(t.Context())); err != nil || round > 100 {
 				t.Fatalf("round %d of the flood: %v", round, err)
 			}
 		}

@@ -26,6 +26,7 @@ type gauge struct {
 var gauges = []gauge{
 	{"goroutines", "go_goroutines", 1, 25, 0},
 	{"open files: Pebble's", openTables, 1, 0, 64},           // the records merge at 16 files, and the state at 4 for each of three key ranges
+	{"open files: days", openDays, 1, 0, 3 * 92},             // three for each day that is kept, a quarter of the year
 	{"open files: other", openOthers, 1, 15, 0},              // calls inside the cluster leave connections open for a minute
 	{"heap: Pebble's, KiB", heapPebble, 1024, 0, 80 << 10},   // two databases, each with two memtables of 16 MiB and a cache of 8 MiB
 	{"heap: key tables, KiB", heapTables, 1024, 11 * 256, 0}, // five new authorities with two keys each, and a margin for sampling
@@ -53,7 +54,7 @@ func (w *world) sample(ctx context.Context) error {
 	}
 	var values []int
 	for _, g := range gauges {
-		if sum[g.source] == 0 && g.source != openTables {
+		if sum[g.source] == 0 && g.source != openTables && g.source != openDays {
 			return fmt.Errorf("measuring %s: no value", g.name)
 		}
 		values = append(values, int(sum[g.source]/g.unit)/len(nodes))

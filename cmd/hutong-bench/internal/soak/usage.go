@@ -13,6 +13,7 @@ import (
 // The parts of a process's open files and of its live heap.
 const (
 	openTables = "open_tables" // Pebble's sstables
+	openDays   = "open_days"   // of the records of use
 	openOthers = "open_others"
 	heapPebble = "heap_pebble" // memtables and block caches
 	heapTables = "heap_tables" // for verifying under known keys
@@ -36,6 +37,8 @@ func openFiles() map[string]float64 {
 	for _, link := range links {
 		if target, _ := os.Readlink(link); strings.HasSuffix(target, ".sst") {
 			parts[openTables]++
+		} else if strings.HasSuffix(target, ".day") {
+			parts[openDays]++
 		} else {
 			parts[openOthers]++
 		}

@@ -1,6 +1,7 @@
 package issuer
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -34,6 +35,12 @@ func issuerUses() *cobra.Command {
 	})
 }
 
+var gapCauses = map[string]string{
+	"crash": "a node crashed", "not-written": "a node could not write them", "not-delivered": "they could not be delivered",
+	"misdated": "they were dated in the future", "evicted": "they were removed for lack of space", "lost": "a disk or a file was lost",
+	"unavailable": "no responding store has them",
+}
+
 func printUses(w words.Printer, uses api.Uses) {
 	var rows cli.Table
 	for _, u := range uses.Uses {
@@ -54,8 +61,15 @@ func printUses(w words.Printer, uses api.Uses) {
 		rows.Row(u.Time, u.Province, u.Asker, cli.ResultWords[u.Result], strings.Join(why, ", "))
 	}
 	rows.Print(w)
-	if len(uses.Uses) == 0 {
+	if len(uses.Uses)+len(uses.Gaps) == 0 {
 		w.Printf("no uses since %s\n", uses.Since)
+	}
+	for _, g := range uses.Gaps {
+		if cause := phrase.Word(cmp.Or(gapCauses[g.Cause], g.Cause)); g.Province == "" {
+			w.Printf("incomplete: records from %s to %s may be missing: %s\n", g.From, g.Until, cause)
+		} else {
+			w.Printf("incomplete: records of checks in %s from %s to %s may be missing: %s\n", g.Province, g.From, g.Until, cause)
+		}
 	}
 	if len(uses.Missing) > 0 {
 		w.Printf("incomplete: %s did not respond; try again later\n", strings.Join(uses.Missing, ", "))

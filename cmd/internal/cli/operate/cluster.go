@@ -21,7 +21,7 @@ import (
 func ClusterCommand() *cobra.Command {
 	return cli.Group("cluster", "Show and change the members of a cluster", slices.Concat(
 		cli.Section("To run the cluster:",
-			clusterMembers(),
+			clusterMembers(), clusterRecords(),
 			clusterChange("transfer-leader", "Transfer leadership to a node (default: the most up-to-date one)", false, ""),
 			clusterUpgrade()),
 		cli.Section("To change nodes:",
@@ -29,7 +29,7 @@ func ClusterCommand() *cobra.Command {
 			clusterChange("promote", "Give a node a vote, once it has caught up", true, "even if the node is unreachable or behind"),
 			clusterChange("demote", "Remove a node's vote; it continues to replicate and verify", true, "even if no majority is reachable afterwards"),
 			clusterMove(),
-			clusterChange("remove", "Remove a node permanently; its id cannot be reused", true, "even if no majority is reachable afterwards")),
+			clusterChange("remove", "Remove a node permanently; its id cannot be reused", true, "even if no majority is reachable afterwards, and without a handover of its records of use")),
 		cli.Section("To recover:", clusterResync(), clusterRecover(), clusterGiveUp(), clusterLoss()),
 	)...)
 }

@@ -52,6 +52,9 @@ func printFindings(w words.Printer, r *doctor.Report) {
 	for _, target := range r.Examined {
 		w.Printf("examined %s\n", target)
 	}
+	if r.RecordDays > 0 {
+		w.Printf("at the present rate there is room for %d days of records of use\n", r.RecordDays)
+	}
 	for _, f := range r.Findings {
 		if f.Level == doctor.Problem {
 			w.Printf("\nPROBLEM [%s]\n", f.Check)

@@ -106,25 +106,30 @@ function useRow({ time, province, result, reasons, operation, outcome }) {
   return [when(time), provinceName(province), [sign(kind), " ", word, kind !== "ok" && reasons[0] && t("：", ": ") + message(reasons[0])]];
 }
 
+const gapRow = ({ from, until, province }) => [when(from), when(until), province ? provinceName(province) : t("各地", "anywhere")];
+
 // The records load by themselves, because a silent node delays them for seconds.
 function uses(query) {
   const [note, body] = [h("span"), h("div", h("p.pad.muted", t("正在读取…", "Loading…")))];
-  async function load(earlier, silent, before) {
+  async function load(earlier, silent, named, before) {
     try {
       const page = await ask("credentials/uses", { ...query, before });
       const [all, missing] = [[...earlier, ...page.uses], new Set([...silent, ...(page.missing ?? [])])];
+      const gaps = [...named, ...(page.gaps ?? []).filter((g) => !named.some((n) => n.province === g.province && n.from <= g.from && n.until >= g.until))];
       const [days, n] = [Math.round((Date.now() - new Date(page.since)) / 86_400_000), all.length + (page.next ? "+" : "")];
       fill(note, t(`最近 ${days} 天 ${n} 次，其他机关看不到`, `${n} in the last ${days} days; hidden from other authorities`));
       fill(body,
         missing.size > 0 && notice("open", t(`${missing.size} 个节点没有应答，记录可能不全`, `${missing.size} of the nodes did not respond; records may be missing`)),
         all.length > 0 && table([t("时间", "Time"), t("核验地", "Checked in"), t("结果", "Result")], all.map(useRow)),
-        page.next && h("p.pad", button(t("更早的记录", "Earlier records"), () => load(all, missing, page.next))));
+        gaps.length > 0 && notice("open", t("以下时段的记录可能不全", "Records of these periods may be missing")),
+        gaps.length > 0 && table([t("自", "From"), t("至", "Until"), t("核验地", "Checked in")], gaps.map(gapRow)),
+        page.next && h("p.pad", button(t("更早的记录", "Earlier records"), () => load(all, missing, gaps, page.next))));
     } catch (error) {
       if (error.status === undefined) throw error;
       fill(body, h("p.pad", error.status === 404 ? t("本省不保存用证记录。", "This province keeps no records of use.") : explain(error)));
     }
   }
-  load([], []);
+  load([], [], []);
   return sheet(t("用证记录", "Records of use"), note, body,
     h("p.pad.muted.small", t("记录不含姓名和具体地点。查看本页会留下查询日志。", "Records contain no names or exact places. Opening this page is logged.")));
 }

@@ -1,12 +1,10 @@
-package records
+package local
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"log/slog"
 	"runtime"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -14,11 +12,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/fxamacker/cbor/v2"
 
 	"github.com/hutong-project/hutong/consensus/storage/cryptfs"
 	"github.com/hutong-project/hutong/consensus/storage/pebbledb"
-	"github.com/hutong-project/hutong/federation/wire"
 )
 
 const (
@@ -35,12 +31,13 @@ const (
 )
 
 var (
-	errNoSpace = errors.New("too little disk space for records")
+	// ErrNoSpace is returned when only the space for the registry is left.
+	ErrNoSpace = errors.New("too little disk space for records")
 	errBroken  = errors.New("the record store failed")
 )
 
-// A store keeps records in a Pebble database of its own. It may be used concurrently.
-type store struct {
+// A database is a Pebble database whose failure does not stop the node. It may be used concurrently.
+type database struct {
 	fs     vfs.FS
 	tables vfs.FS // fs with encryption
 	dir    string
@@ -50,11 +47,11 @@ type store struct {
 	roomy  atomic.Pointer[time.Time] // when the disk last had twice minFree
 }
 
-// openStore opens the database in dir. It moves a damaged one aside, replacing any earlier damaged copy. On other errors it returns a
+// openDatabase opens the database in dir. It moves a damaged one aside, replacing any earlier damaged copy. On other errors it returns a
 // broken store.
-func openStore(files cryptfs.Database, dir string, log *slog.Logger) *store {
+func openDatabase(files cryptfs.Database, dir string, log *slog.Logger) *database {
 	fs := files.Disk
-	s := &store{fs: fs, tables: files.FS(), dir: dir, log: log}
+	s := &database{fs: fs, tables: files.FS(), dir: dir, log: log}
 	err := errors.Join(fs.MkdirAll(dir, 0o700), s.checkSpace(), files.Check(dir))
 	if err == nil {
 		err = s.open()
@@ -75,10 +72,10 @@ func openStore(files cryptfs.Database, dir string, log *slog.Logger) *store {
 // isSystemError reports whether opening failed because of a lock, disk space or permissions. A missing file counts as damage.
 func isSystemError(err error) bool {
 	var number syscall.Errno
-	return errors.Is(err, errNoSpace) || errors.As(err, &number) && number != syscall.ENOENT || strings.Contains(err.Error(), "lock held")
+	return errors.Is(err, ErrNoSpace) || errors.As(err, &number) && number != syscall.ENOENT || strings.Contains(err.Error(), "lock held")
 }
 
-func (s *store) open() (err error) {
+func (s *database) open() (err error) {
 	ended := make(chan struct{})
 	go func() { // logger.Fatalf exits the goroutine
 		defer close(ended)
@@ -110,55 +107,31 @@ type cleaner struct {
 type needsContents struct{ pebble.ArchiveCleaner } // nested, so that only the marker method is promoted
 
 // failure returns why the store is broken, or nil.
-func (s *store) failure() error {
+func (s *database) failure() error {
 	if why := s.broken.Load(); why != nil {
 		return *why
 	}
 	return nil
 }
 
-// checkSpace returns errNoSpace if less than minFree is available. Opening the store also needs space. Every question waits for this
+// checkSpace returns ErrNoSpace if less than minFree is available. Opening the store also needs space. Every question waits for this
 // check, so a roomy disk is examined only once a second.
-func (s *store) checkSpace() error {
+func (s *database) checkSpace() error {
 	if last := s.roomy.Load(); last != nil && time.Since(*last) < time.Second {
 		return nil
 	}
 	switch usage, err := s.fs.GetDiskUsage(s.dir); {
 	case err != nil:
 	case usage.AvailBytes < minFree:
-		return errNoSpace
+		return ErrNoSpace
 	case usage.AvailBytes >= 2*minFree:
 		s.roomy.Store(new(time.Now()))
 	}
 	return nil
 }
 
-// add writes records atomically and durably, under the keys that place gives them.
-func (s *store) add(uses []wire.Use, place func(*wire.Use) []byte) error {
-	if len(uses) == 0 {
-		return nil
-	}
-	if err := s.checkSpace(); err != nil {
-		return err
-	}
-	slices.SortFunc(uses, func(a, b wire.Use) int { return bytes.Compare(a.Subject[:], b.Subject[:]) })
-	return s.commit(func(b *pebble.Batch) error {
-		for i := range uses {
-			u := &uses[i]
-			value, err := cbor.Marshal(u)
-			if err != nil {
-				return err
-			}
-			if err := b.Set(place(u), value, nil); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-// commit writes a batch durably. It uses a new goroutine, because logger.Fatalf exits the writing goroutine when the disk fails.
-func (s *store) commit(fill func(*pebble.Batch) error) error {
+// commit writes a batch. It uses a new goroutine, because logger.Fatalf exits the writing goroutine when the disk fails.
+func (s *database) commit(how *pebble.WriteOptions, fill func(*pebble.Batch) error) error {
 	if err := s.failure(); err != nil {
 		return err
 	}
@@ -172,53 +145,40 @@ func (s *store) commit(fill func(*pebble.Batch) error) error {
 			return
 		}
 		err = errBroken // until Commit returns
-		err = b.Commit(pebble.Sync)
+		err = b.Commit(how)
 	}()
 	return <-ended
 }
 
-func (s *store) close() error {
+func (s *database) close() error {
 	if s.failure() != nil {
 		return nil // Close might hang, and the node is stopping
 	}
 	return s.db.Close()
 }
 
-// iterate returns an iterator over the keys in [lower, upper).
-func (s *store) iterate(lower, upper []byte) (*pebble.Iterator, error) {
+// sync makes all earlier commits durable. Concurrent calls share one sync of the disk.
+func (s *database) sync() error {
+	return s.commit(pebble.Sync, func(b *pebble.Batch) error { return b.LogData(nil, nil) })
+}
+
+// scan calls f with the keys in [lower, upper) and their values until it returns false. Both are valid only during the call.
+func (s *database) scan(lower, upper []byte, f func(key, value []byte) bool) error {
 	if err := s.failure(); err != nil {
-		return nil, err
+		return err
 	}
-	return s.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
-}
-
-// owners returns the owners that have records in the key spaces first to last.
-func (s *store) owners(first, last byte) (all []owner, err error) {
-	it, err := s.iterate([]byte{first}, []byte{last + 1})
+	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	for ok := it.First(); ok; {
-		o := owner(it.Key()[:ownerSize])
-		all = append(all, o)
-		ok = it.SeekGE(o.end())
+	for ok := it.First(); ok && f(it.Key(), it.Value()); {
+		ok = it.Next()
 	}
-	return all, errors.Join(it.Error(), it.Close())
-}
-
-func read(it *pebble.Iterator) (u wire.Use, err error) {
-	value, err := it.ValueAndErr()
-	if err == nil {
-		err = cbor.Unmarshal(value, &u)
-	}
-	if err != nil {
-		err = fmt.Errorf("reading a record of use: %w", err)
-	}
-	return u, err
+	return it.Close()
 }
 
 // A logger forwards Pebble's messages. A fatal one marks the store as broken but does not stop the node.
-type logger struct{ s *store }
+type logger struct{ s *database }
 
 func (l logger) Infof(string, ...any) {}
 

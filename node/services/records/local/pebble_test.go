@@ -1,4 +1,4 @@
-package records
+package local
 
 import (
 	"errors"
@@ -24,7 +24,7 @@ func TestOpenDoesNotWaitForACompaction(t *testing.T) {
 			}
 			fs := consensustest.HoldCompactions(vfs.Default)
 			release := time.AfterFunc(time.Second, func() { close(fs.Proceed) }) // when all goroutines are blocked
-			s := openStore(cryptfs.Database{Disk: fs}, dir, slog.New(slog.DiscardHandler))
+			s := openDatabase(cryptfs.Database{Disk: fs}, dir, slog.New(slog.DiscardHandler))
 			if err := s.failure(); err != nil {
 				t.Fatal(err)
 			}

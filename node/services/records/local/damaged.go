@@ -1,4 +1,4 @@
-package records
+package local
 
 import (
 	"errors"
@@ -27,8 +27,8 @@ func Remove(disk vfs.FS, dir string, log *slog.Logger) {
 	}
 }
 
-// expireDamaged deletes a damaged store if none of its files was modified after last.
-func (s *store) expireDamaged(last trust.Time) error {
+// ExpireDamaged deletes a damaged store if none of its files was modified after last.
+func (s *database) ExpireDamaged(last trust.Time) error {
 	aside := s.dir + DamagedSuffix
 	names, err := s.fs.List(aside)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -1,0 +1,186 @@
+package chaos
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/transport/freeports"
+	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/node/localnet/nodetest"
+	"github.com/hutong-project/hutong/node/localnet/servers"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+var outage = flag.Duration("chaos.outage", 3*time.Second, "how long TestRecords stops PostgreSQL")
+
+// A check is one verdict on a credential of its own.
+type check struct {
+	handle string
+	at     trust.Time
+	risky  bool // its node was killed right afterwards
+}
+
+type recordsTrial struct {
+	*nodetest.Federation
+	t        *testing.T
+	operator string
+	checks   []check
+}
+
+// Real nodes are killed, wiped and all replaced. Every verdict then has exactly one record. Only the last ones before a kill may have a gap instead.
+func TestRecords(t *testing.T) {
+	tier.E2E.Require(t)
+	for _, store := range []string{"embedded", "postgres"} {
+		t.Run(store, func(t *testing.T) {
+			t.Parallel()
+			var database *servers.Database
+			plan := nodetest.ClusterPlan{Province: code, Nodes: nodes, Authorities: []trusttest.Grant{{ID: "issuer-1", Types: []string{"11100000000013127D001"}}}}
+			if store == "postgres" {
+				database = servers.ForTest(t, servers.StartPostgreSQL)
+				plan.Configure = func(c *config.Config) { c.Records.Postgres = database.Address }
+			}
+			f, err := nodetest.New(nodetest.Plan{Dir: t.TempDir(), Binary: tier.Program(t), Clusters: []nodetest.ClusterPlan{plan}})
+			r := &recordsTrial{Federation: f, t: t}
+			r.must(err)
+			defer f.Close()
+			r.operator, err = access.AddOperatorToken(r.Nodes()[0].Config.API.Tokens, "operator")
+			r.must(errors.Join(err, r.Start(), r.PublishNational(t.Context()), r.PublishAll(t.Context())))
+			r.play(database)
+		})
+	}
+}
+
+func (r *recordsTrial) play(database *servers.Database) {
+	ctx := r.t.Context()
+	for i := range nodes {
+		r.replace(i)
+	}
+	r.compare(false)
+	if database != nil {
+		database.Stop()
+		for start := time.Now(); time.Since(start) < *outage; {
+			r.verify(r.Nodes()[len(r.checks)%nodes], false)
+			r.must(localnet.Sleep(ctx, time.Second)) // the pace of the load
+		}
+		r.must(database.Start(ctx))
+		r.compare(false)
+	}
+	for i, n := range append(r.Nodes(), r.Nodes()[0]) {
+		r.retry("the second copies", r.copied)
+		r.verify(n, true)
+		if r.must(n.Kill()); i > 0 {
+			r.must(os.RemoveAll(filepath.Join(n.DataDir(), "records")))
+		}
+		r.must(n.Start())
+		r.compare(true)
+	}
+	if database != nil { // it alone has the records
+		r.retry("the database", r.copied)
+		r.must(localnet.Parallel(r.Nodes(), (*localnet.Node).Kill))
+		for _, n := range r.Nodes() {
+			r.must(errors.Join(os.RemoveAll(filepath.Join(n.DataDir(), "records")), n.Start()))
+		}
+		r.compare(true)
+	}
+	r.t.Logf("%d verdicts", len(r.checks))
+}
+
+func (r *recordsTrial) must(err error) {
+	r.t.Helper()
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r *recordsTrial) retry(what string, try func(context.Context) error) {
+	r.t.Helper()
+	r.must(localnet.Retry(r.t.Context(), what, time.Minute, try))
+}
+
+func (r *recordsTrial) copied(ctx context.Context) error {
+	for _, n := range r.Nodes() {
+		if s, err := n.Client.Records(ctx, r.operator); err != nil || s.DaysToCopy+s.DaysToMove > 0 || s.DatabaseError != "" {
+			return fmt.Errorf("%s: %+v, %v", n.Name, s, err)
+		}
+	}
+	return nil
+}
+
+func (r *recordsTrial) verify(n *localnet.Node, risky bool) {
+	issuer := r.Provinces[code].Authorities[0]
+	r.retry("a ready node", n.Ready)
+	for range 5 {
+		claims := issuer.Claims()
+		v, err := n.Client.Verify(r.t.Context(), verdict.Request{Credential: issuer.Encode(claims)})
+		r.must(err)
+		r.checks = append(r.checks, check{hex.EncodeToString(claims.Handle[:]), v.EvaluatedAt, risky})
+	}
+}
+
+// replace adds a node with an empty disk, and removes node i right after its last verdicts.
+func (r *recordsTrial) replace(i int) {
+	old, other := r.Nodes()[i], r.Nodes()[(i+1)%nodes]
+	ports, err := freeports.Take(3)
+	r.must(err)
+	n := &localnet.Node{Name: old.Name + "b", ConfigFile: old.ConfigFile + ".b", Config: old.Config, Binary: old.Binary, Env: old.Env}
+	c, self := &n.Config, config.Member{ID: old.Config.Node + "b", Address: fmt.Sprint("127.0.0.1:", ports[0]), Joined: true}
+	c.Node, c.DataDir, c.API.Listen = self.ID, c.DataDir+"b", fmt.Sprint("127.0.0.1:", ports[1])
+	c.Cluster.Bootstrap, c.Cluster.Listen, c.Cluster.Members = false, "", []config.Member{self}
+	c.Federation.Listen = fmt.Sprint("127.0.0.1:", ports[2])
+	for _, member := range r.Nodes() {
+		c.Cluster.Members = append(c.Cluster.Members, member.Config.Self())
+	}
+	var token api.JoinToken
+	r.retry("a join token", func(ctx context.Context) (err error) {
+		token, err = other.Client.NewJoinToken(ctx, r.operator, time.Hour)
+		return err
+	})
+	r.retry("the join", func(ctx context.Context) error {
+		_, err := other.Client.Join(ctx, token.Token, api.Join{ID: self.ID, Address: self.Address})
+		return err
+	})
+	r.must(errors.Join(n.Configure(), n.Start()))
+	r.Clusters[0].Nodes[i] = n
+	defer old.Kill()
+	change := func(what string, n *localnet.Node) {
+		r.retry(what, func(context.Context) error {
+			return other.Client.ChangeMember(r.t.Context(), r.operator, what, api.MemberChange{ID: n.Config.Node})
+		})
+	}
+	change("promote", n)
+	r.verify(old, false)
+	change("remove", old)
+}
+
+// compare looks up every check. It waits only for stores that are starting, and for the first write of a record.
+func (r *recordsTrial) compare(gapsAllowed bool) {
+	r.t.Helper()
+	for i, c := range r.checks {
+		var uses api.Uses
+		r.retry("the record "+c.handle, func(ctx context.Context) (err error) {
+			uses, err = r.Nodes()[i%nodes].Client.Uses(ctx, r.Provinces[code].Authorities[0].Token, api.UsesRequest{Handle: c.handle})
+			if err == nil && (len(uses.Missing) > 0 || len(uses.Uses) == 0 && !c.risky) {
+				err = fmt.Errorf("the answer is %+v", uses)
+			}
+			return err
+		})
+		named := slices.ContainsFunc(uses.Gaps, func(g api.UseGap) bool { return g.From <= c.at && c.at <= g.Until })
+		if len(uses.Uses) > 1 || len(uses.Uses) == 0 && !named || len(uses.Gaps) > 0 && !gapsAllowed {
+			r.t.Fatalf("check %d, %+v: the answer is %+v", i, c, uses)
+		}
+	}
+}

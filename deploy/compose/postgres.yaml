@@ -1,0 +1,23 @@
+# Gives 上海 a PostgreSQL for its records of use (docs/operate/records.md). After `up.sh DIR`, in this directory:
+#
+#   set -a; . DIR/compose.env; HUTONG_POSTGRES_PASSWORD=$(od -An -N16 -tx4 /dev/urandom | tr -d ' '); set +a
+#   for f in DIR/nodes/shanghai-?/node.yaml; do echo 'records: {postgres: "postgres://hutong@postgres/records"}' >>$f; done
+#   docker compose -p $HUTONG_PROJECT -f compose.yaml -f postgres.yaml up -d
+#
+# To remove it, run the last command with `down --volumes` in place of `up -d`, and then `up.sh down DIR`.
+services:
+  postgres:
+    image: postgres:15
+    restart: on-failure
+    environment: {POSTGRES_USER: hutong, POSTGRES_DB: records, POSTGRES_PASSWORD: "${HUTONG_POSTGRES_PASSWORD:?}"}
+    volumes: ["postgres:/var/lib/postgresql/data"]
+    networks:
+      shanghai: {ipv4_address: "${HUTONG_NET}.31.20"}
+
+  shanghai-1: &client
+    environment: {PGPASSWORD: "${HUTONG_POSTGRES_PASSWORD}"}
+  shanghai-2: *client
+  shanghai-3: *client
+
+volumes:
+  postgres:

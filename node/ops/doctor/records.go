@@ -1,0 +1,20 @@
+package doctor
+
+import "fmt"
+
+// records checks the metrics of the records of use.
+func (r *Report) records(m map[string]float64) {
+	r.RecordDays = int64(m["hutong_use_records_room_days"])
+	if keep := int64(m["hutong_use_records_keep_days"]); r.RecordDays > 0 && r.RecordDays < keep {
+		r.add(Warning, "records-room", fmt.Sprintf("records of use are to be kept for %d days, but only %d fit", keep, r.RecordDays),
+			advice{operator, "Raise records.maxMiB, enlarge the disk or set records.postgres (docs/operate/records.md)."})
+	}
+	if seconds := int64(m["hutong_use_records_single_seconds"]); seconds > 300 {
+		r.add(Warning, "records-single", fmt.Sprintf("only this node has had some records of use for %d s", seconds),
+			advice{operator, "Start or add another node. Until then, keep this node's disk."})
+	}
+	if seconds := int64(m["hutong_use_records_database_failing_seconds"]); seconds > 0 {
+		r.add(problemIf(seconds > 300), "records-database", fmt.Sprintf("PostgreSQL has failed for %d s; the records of use wait on the nodes", seconds),
+			advice{administrator, "`hutong cluster records` shows the database's error (docs/operate/records.md)."})
+	}
+}
