@@ -6,6 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
 )
 
 // Limits of notes.
@@ -41,6 +42,11 @@ type NoteKey struct {
 
 func (k NoteKey) bytes() []byte { return store.NoteKey(byte(k.Space), k.Expires, k.Name) }
 
+// MayBeLost reports whether k was made before the end of the recovery that l reports. l may be nil.
+func (k NoteKey) MayBeLost(l *registry.Loss) bool {
+	return l != nil && k.Expires-NoteLife <= l.Finished
+}
+
 // ClaimNote stores a note. The first value wins, and repeating it has no effect. An expired key is refused, so a deleted note cannot be
 // claimed again. So is one that was made before the last recovery ended, which may have lost its note.
 type ClaimNote struct {
@@ -65,8 +71,7 @@ func claimNote(m *Machine, b *store.Batch, c *ClaimNote) error {
 	if err != nil {
 		return err
 	}
-	forgotten := m.recovery.loss != nil && c.Key.Expires-NoteLife <= m.recovery.loss.Finished
-	if forgotten || c.Key.Expires < m.newest || held != nil && !bytes.Equal(held, c.Value) {
+	if c.Key.MayBeLost(m.recovery.loss) || c.Key.Expires < m.newest || held != nil && !bytes.Equal(held, c.Value) {
 		return trust.Refuse(Conflict, "the note has expired or has another value")
 	}
 	b.Set(c.Key.bytes(), c.Value)

@@ -104,7 +104,7 @@ func (h *Home) openCode(q *ask.Question, operations ...ask.Operation) (code open
 		return code, errCodeExpired
 	}
 	spent, err := h.cfg.note(code.key)
-	if spent != nil {
+	if spent != nil || code.key.MayBeLost(h.cfg.Registry.View().Loss) {
 		return code, errCodeUsed
 	}
 	return code, err

@@ -38,6 +38,9 @@ func TestHolderCode(t *testing.T) {
 		"601 s old":         {func(f *fixture, _ *ask.Question) { f.now += 601 }, "code-expired"},
 		"no leader":         {func(f *fixture, _ *ask.Question) { f.ledgerErr = state.ErrNoLeader }, "unavailable"},
 		"no record":         {func(f *fixture, _ *ask.Question) { f.recordsErr = wire.ErrBusy }, "unavailable"},
+		"from before a restore": {func(f *fixture, _ *ask.Question) {
+			f.view.Loss = &registry.Loss{Finished: f.now} // the ledger does not know, and a question that spends no code never asks it
+		}, "code-used"},
 		"twice, respelt": {func(f *fixture, q *ask.Question) {
 			f.want(*q, "answered active")
 			f.restart()
