@@ -241,6 +241,7 @@ func (w *world) propose(n *member, d *draft, f *model.Fact) *proposal {
 		return nil
 	}
 	p := &proposal{draft: d, id: out.ID, stated: f}
+	n.home.proposed = append(n.home.proposed, p)
 	if d.licence != nil {
 		p.seen = len(d.licence.events)
 	}

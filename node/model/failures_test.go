@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/model"
+	"github.com/hutong-project/hutong/trust"
 )
 
 // The failures of machines and networks, and the operators' remedies.
@@ -120,6 +121,7 @@ func (w *world) reconnect() bool {
 type backup struct {
 	file  []byte
 	facts model.Knowledge
+	made  trust.Time
 }
 
 func (w *world) backUp(n *member) bool {
@@ -128,7 +130,7 @@ func (w *world) backUp(n *member) bool {
 	}
 	facts := n.truth.Knowledge()
 	if r := w.write(n, request{route: "GET /v1/snapshot", token: n.home.operatorToken}, nil); r.ok() {
-		n.home.backups = append(n.home.backups, backup{r.body, facts})
+		n.home.backups = append(n.home.backups, backup{r.body, facts, now()})
 	}
 	return true
 }
@@ -156,7 +158,7 @@ func (w *world) disaster() *province {
 		})
 	}
 	w.meanwhile(p)
-	w.stop(p.nodes...)
+	w.lose(p)
 	if side := p.nodes[0].host.side; w.chance("its neighbours fail too", 60) {
 		w.notef("the provinces that %s reached are cut off, and it reaches the others", p.Code)
 		w.divide(func(n *member) int {
@@ -177,16 +179,22 @@ func (w *world) restore() bool {
 	}
 	i := w.number("backup", len(p.backups))
 	w.notef("%s is restored from its backup %d", p.Code, i)
+	w.restoreFrom(p, p.backups[i])
+	time.Sleep(time.Duration(w.number("elections", 4)) * election)
+	return true
+}
+
+// restoreFrom restores and starts a cluster that is lost.
+func (w *world) restoreFrom(p *province, b backup) {
+	p.loss.period.Since = b.made
 	for _, n := range p.nodes {
 		check(os.RemoveAll(n.cfg.DataDir))
-		if _, err := node.Restore(n.cfg, bytes.NewReader(p.backups[i].file), repair.RestoreOptions{}, w.log); err != nil {
+		if _, err := node.Restore(n.cfg, bytes.NewReader(b.file), repair.RestoreOptions{}, w.log); err != nil {
 			w.failf("restoring %s: %v", n.name, err)
 		}
 	}
-	w.truth.Restore(p.name(), p.backups[i].facts)
+	w.truth.Restore(p.name(), b.facts)
 	w.start(p.nodes...)
-	time.Sleep(time.Duration(w.number("elections", 4)) * election)
-	return true
 }
 
 // recoverNode continues a cluster with one of its nodes. The others are lost for good.

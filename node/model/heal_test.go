@@ -64,6 +64,9 @@ func (w *world) heal() {
 		log := national.LogState{Generation: logs[p].Generation, Size: logs[p].Size, Root: logs[p].Root}
 		p.checkpoints, p.inCeremony = append(p.checkpoints, checkpoint{log, p.nodes[0].truth.Knowledge()}), false
 	}
+	for _, p := range where(admitted, func(p *province) bool { return p.loss != nil }) {
+		w.checkLoss(p)
+	}
 	for _, p := range where(admitted, func(p *province) bool { return p.backups == nil }) {
 		w.backUp(p.nodes[0])
 	}

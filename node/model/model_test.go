@@ -108,15 +108,21 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestModel drives a federation through random histories, and checks every door against the model after each step. See docs/evidence/model.md.
-func TestModel(t *testing.T) {
-	for name, value := range map[string]string{"rapid.checks": "1", "rapid.nofailfile": "true", "rapid.shrinktime": "0s"} {
-		defer flag.Set(name, flag.Lookup(name).Value.String())
+// checkOnce makes each rapid.Check of t run one history, with a fixed seed.
+func checkOnce(t *testing.T) {
+	for name, value := range map[string]string{"rapid.checks": "1", "rapid.seed": "1", "rapid.nofailfile": "true", "rapid.shrinktime": "0s"} {
+		before := flag.Lookup(name).Value.String()
+		t.Cleanup(func() { check(flag.Set(name, before)) })
 		check(flag.Set(name, value))
 	}
 	if testing.Short() {
 		check(flag.Set("rapid.checks", "5")) // rapid divides by five
 	}
+}
+
+// TestModel drives a federation through random histories, and checks every door against the model after each step. See docs/evidence/model.md.
+func TestModel(t *testing.T) {
+	checkOnce(t)
 	counts, start := new(tally), time.Now()
 	defer func() { t.Logf("%d steps in %v\n%s", counts.steps, time.Since(start).Round(time.Second), counts) }()
 	for seed := cmp.Or(*firstSeed, uint64(rand.Uint32())); counts.steps < *totalSteps; seed++ {
@@ -124,7 +130,7 @@ func TestModel(t *testing.T) {
 		rapid.Check(t, func(r *rapid.T) {
 			// Goroutines and timers of the nodes are not deterministic, so a failure is reported as it happened instead of being shrunk.
 			w := &world{rapid: r, tally: counts, log: slog.New(slog.DiscardHandler)}
-			if failure := w.live(t); failure != nil {
+			if failure := w.live(t, w.run); failure != nil {
 				t.Errorf("the history with -seed %d:\n%s\nfails at step %d of the run: %v", seed, strings.Join(w.history, "\n"), counts.steps, failure)
 			}
 		})
@@ -176,7 +182,7 @@ func (w *world) notef(format string, args ...any) {
 }
 
 // live runs one history in a bubble, and returns what ended it early.
-func (w *world) live(t *testing.T) (failed any) {
+func (w *world) live(t *testing.T, history func()) (failed any) {
 	dir, err := os.MkdirTemp("/dev/shm", "hutong-model") // memory, where fsync is free
 	if err != nil {
 		dir = t.TempDir()
@@ -201,15 +207,14 @@ func (w *world) live(t *testing.T) (failed any) {
 	}
 	synctest.Test(t, func(*testing.T) {
 		time.Sleep(time.Until(time.Date(2026, 11, 2, 8, 0, 0, 0, time.UTC)))
-		guarded(func() { w.run(dir) })
+		guarded(func() { w.found(dir); history() })
 		guarded(w.shutDown)
 		time.Sleep(time.Hour) // for the last timeouts
 	})
 	return failed
 }
 
-func (w *world) run(dir string) {
-	w.found(dir)
+func (w *world) run() {
 	var urn []operation
 	for i, o := range operations {
 		named := func(list string) bool { return slices.Contains(strings.Split(list, ","), o.name) }

@@ -79,7 +79,7 @@ type province struct {
 	listKey     *sm2sig.PrivateKey
 	subjectKeys []*statuslog.SubjectKey // the current one is last
 
-	operatorToken, askerToken string
+	operatorToken, askerToken, holdersToken string
 
 	store     *licences.Store
 	stopStore func()
@@ -88,9 +88,11 @@ type province struct {
 	statement   []byte            // payload of the latest compaction
 	backups     []backup
 	checkpoints []checkpoint
-	pinned      int  // in a compromised session, the number of its trust lists that count; otherwise 0
-	inCeremony  bool // it has a new session or new keys since the last heal
-	oldSession  bool // the cluster may not know yet that a new session has begun
+	proposed    []*proposal // decided or not
+	loss        *loss       // may be nil
+	pinned      int         // in a compromised session, the number of its trust lists that count; otherwise 0
+	inCeremony  bool        // it has a new session or new keys since the last heal
+	oldSession  bool        // the cluster may not know yet that a new session has begun
 }
 
 func (p *province) name() string { return string(p.Code) }
@@ -175,6 +177,7 @@ func (w *world) addProvince(c *localnet.Cluster, askerToken string) {
 	p.listKey, p.ListLifetime = p.ListKey(), year
 	tokens := c.Nodes[0].Config.API.Tokens
 	p.operatorToken = must(access.AddOperatorToken(tokens, "operator"))
+	p.holdersToken = must(access.AddHoldersToken(tokens, "platform"))
 	for i, a := range p.Authorities {
 		p.authorities = append(p.authorities, &authority{
 			Authority: a, home: p, secondToken: must(access.AddToken(tokens, "second-"+a.ID, a.Code)), ownType: fmt.Sprint("own-type-", i), covered: i < 2,
