@@ -16,8 +16,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/repair"
 )
 
-// A foreign, damaged or older backup leaves the directory unchanged.
-// The first restore is still reading its file when the second one starts.
+// The first restore is still reading its file when the second one starts. The third comes just after it.
 func TestTwoRestoresAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -37,9 +36,13 @@ func TestTwoRestoresAtOnce(t *testing.T) {
 		if err := errors.Join(feed.Close(), <-first); err != nil {
 			t.Errorf("the first Restore() = %v", err)
 		}
+		if _, err := repair.Restore(c.config(m), bytes.NewReader(saved), repair.RestoreOptions{Force: true}); !errors.Is(err, repair.ErrRestore) {
+			t.Errorf("the third Restore() = %v, want ErrRestore, because it would delete the original directory", err)
+		}
 	})
 }
 
+// A foreign, damaged or older backup leaves the directory unchanged.
 func TestRestoreRefuses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)

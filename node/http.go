@@ -87,7 +87,7 @@ func (s *startup) unlistedWarning(v *registry.View) string {
 		return ""
 	}
 	return "no restored list names this node, so other provinces may refuse it and the recovery waits; " +
-		"send request.json to the coordinator, and publish the new national list here"
+		"send request.json to the coordinator, who must publish the new national list in another province"
 }
 
 func (s *startup) completeHTTP(common *route.Config, c *httpapi.Config) {

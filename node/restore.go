@@ -3,17 +3,24 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"log/slog"
 	"path/filepath"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/consensus/datadir"
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/federation/admission"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/server"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // Restore rebuilds the data directory of a stopped node from a backup. It needs only the storage keys. It keeps the node's records of use and its
@@ -37,6 +44,35 @@ func Restore(cfg *config.Config, file io.Reader, how repair.RestoreOptions, log 
 		log.Warn("cannot move the counts into the restored data directory; move them before starting the node", "counts", before, "error", err)
 	}
 	return label, nil
+}
+
+// CheckListed fails unless the lists of a backup, or the newer national list, name the peer key of this node. Other provinces would
+// refuse it, and its recovery would never end. newer may be nil. It is not adopted, and its chain is not verified.
+func CheckListed(cfg *config.Config, saved *registry.View, newer *national.Document) error {
+	guard, err := server.Guard(cfg)
+	if err != nil {
+		return err
+	}
+	key, err := keyfile.LoadIdentity(cfg.Federation.Identity, cfg.Node, guard)
+	if err != nil {
+		return err
+	}
+	self, err := peer.IDFromPrivateKey(key)
+	if err != nil {
+		return err
+	}
+	lists := &registry.View{National: saved.National, Provinces: saved.Provinces}
+	if newer != nil && (saved.National == nil || newer.Sequence > saved.National.Sequence) {
+		if err := newer.CheckPinned(newer.Digest); err != nil { // it still lacks signatures
+			return err
+		}
+		lists.National = newer
+	}
+	if !admission.Derive(lists, saved.Own, self).Listed {
+		return fmt.Errorf("no list names the new node %s, so other provinces would refuse it; keep the old ids (`hutong province move-node`), "+
+			"or have the coordinator admit request.json and give the new list with --national", cfg.Node)
+	}
+	return nil
 }
 
 // Recover makes a cluster of one from a stopped node whose cluster permanently lost its majority: see repair.Recover.

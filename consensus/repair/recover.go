@@ -46,7 +46,7 @@ func Recover(ctx context.Context, cfg replica.Config, how RecoverOptions) (Inspe
 		return Inspection{}, fmt.Errorf("undoing an interrupted recovery: %w", err)
 	}
 	return inspect(cfg, func(servers []raft.Server) error {
-		if err := cmp.Or(how.check(cfg.NodeID, replica.IDs(servers)), checkSilent(ctx, cfg.NodeID, servers)); err != nil {
+		if err := cmp.Or(how.check(cfg.NodeID, replica.IDs(servers)), checkSilent(ctx, cfg.NodeID, servers, ErrRecover)); err != nil {
 			return err
 		}
 		files, before, copied := cfg.Disk(), cfg.Dir+datadir.BeforeRecover, cfg
@@ -104,9 +104,9 @@ func (how RecoverOptions) check(self string, ids []string) error {
 	return nil
 }
 
-// checkSilent refuses if anything listens at the address of another member. A majority that still runs would go on beside the recovered
+// checkSilent wraps refusal if anything listens at the address of another member. A majority that still runs would go on beside the recovered
 // node, and both would sign heads. A partition hides it, so this catches only a mistake.
-func checkSilent(ctx context.Context, self string, servers []raft.Server) error {
+func checkSilent(ctx context.Context, self string, servers []raft.Server, refusal error) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	running := make([]error, len(servers))
@@ -118,7 +118,7 @@ func checkSilent(ctx context.Context, self string, servers []raft.Server) error 
 			}
 			if conn, err := new(net.Dialer).DialContext(ctx, "tcp", string(s.Address)); err == nil {
 				_ = conn.Close()
-				running[i] = fmt.Errorf("%w: something still listens at %s, the address of %s; stop that node first, or use it if its cluster works", ErrRecover, s.Address, s.ID)
+				running[i] = fmt.Errorf("%w: something still listens at %s, the address of %s; stop that node first, or use it if its cluster works", refusal, s.Address, s.ID)
 			}
 		})
 	}

@@ -2,6 +2,7 @@ package repair
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -24,13 +25,17 @@ import (
 
 // RestoreOptions are the operator's statements for Restore.
 type RestoreOptions struct {
-	Force           bool // accept a backup of another cluster of the province, or one that is older than the existing state
+	Force           bool // accept a backup of another cluster of the province, one that is older than the existing state, or a minority of its voters
 	NoOtherProvince bool // no other province has data of this one
 	FromPlain       bool // accept a plain backup, which nothing authenticates, although the node has storage keys
 
 	// Members are the nodes of the restored cluster and must be the same on each of them. An empty address or an empty list defaults to
 	// the backup. The configuration is not used for this, because it may be older than the backup.
 	Members []replica.Member
+
+	// CheckNewNode is called with the backup's state if this node is not a member there, unless NoOtherProvince is set. Its error rejects
+	// the restore. It may be nil.
+	CheckNewNode func(*registry.View) error
 }
 
 // Restore creates the data directory of a stopped node from a backup. All members that are restored from the same backup get the same
@@ -163,6 +168,14 @@ func (how RestoreOptions) mark(cfg replica.Config, s *store.Store, label backup.
 	if err := cmp.Or(err, how.checkSelf(cfg, next.Servers)); err != nil {
 		return err
 	}
+	if _, unknown := replica.Find(at.Configuration.Servers, cfg.NodeID); unknown != nil && how.CheckNewNode != nil && !how.NoOtherProvince {
+		if err := how.CheckNewNode(view); err != nil {
+			return fmt.Errorf("%w: %w", ErrRestore, err)
+		}
+	}
+	if err := how.checkOmitted(cfg.NodeID, at.Configuration.Servers, next.Servers); err != nil {
+		return err
+	}
 	b := s.NewBatch()
 	replica.SetMembers(b, label.Index, raft.EncodeConfiguration(next))
 	err = state.MarkRecovering(b, view, label.Made, fmt.Sprintf("its state was restored from a backup of %s", label.Made), how.NoOtherProvince)
@@ -190,6 +203,20 @@ func (how RestoreOptions) checkSelf(cfg replica.Config, servers []raft.Server) e
 		return fmt.Errorf("%w: --members has %s at %s, its configuration at %s; both must match (`hutong province move-node` changes configurations)", ErrRestore, self.ID, self.Address, want)
 	}
 	return fmt.Errorf("%w: it has %s at %s, the configuration at %s; if nodes have moved, %s", ErrRestore, self.ID, self.Address, want, remedy)
+}
+
+// checkOmitted keeps two operators from making two clusters of one, which would both sign heads. Two majorities of the old voters share a
+// node, and a restored cluster starts only if all its nodes have the same origin.
+func (how RestoreOptions) checkOmitted(self string, old, next []raft.Server) error {
+	voters := replica.Voters(old)
+	if omitted := replica.Without(voters, replica.IDs(next)...); 2*len(omitted) >= len(voters) && !how.Force {
+		return fmt.Errorf("%w: --members omits %s, which could form a second cluster; make sure that nobody restores or starts them, and use --force",
+			ErrRestore, strings.Join(omitted, ", "))
+	}
+	left := slices.DeleteFunc(slices.Clone(old), func(s raft.Server) bool {
+		return slices.ContainsFunc(next, func(n raft.Server) bool { return n.ID == s.ID || n.Address == s.Address })
+	})
+	return checkSilent(context.Background(), self, left, ErrRestore)
 }
 
 // replaceMembers returns the configuration of the given members and the ids that it drops from old. New members are voters.
@@ -231,8 +258,15 @@ func checkNotRemoved(v store.Reader, ids []string) error {
 
 // checkExisting decides whether fresh may replace the directory of cfg, which contains names.
 func (how RestoreOptions) checkExisting(cfg, fresh replica.Config, names []string) error {
-	if _, err := datadir.Claim(cfg.Disk(), cfg.Dir, cfg.Identity()); err != nil && !how.Force {
+	dir, err := datadir.Claim(cfg.Disk(), cfg.Dir, cfg.Identity())
+	if err != nil && !how.Force {
 		return err
+	}
+	if err == nil && !dir.Identity().Origin.IsZero() && !dir.Identity().Admitted {
+		before := cfg.Dir + datadir.BeforeRestore // has the last data that this node really had
+		if _, err := cfg.Disk().Stat(before); err == nil {
+			return fmt.Errorf("%w: %s was restored already, and another restore would delete %s; move that away first", ErrRestore, cfg.Dir, before)
+		}
 	}
 	if !slices.Contains(names, "state") {
 		return nil

@@ -162,7 +162,7 @@ func TestRestoreWithOtherNodes(t *testing.T) {
 		t.Errorf("restoring a node that the backup does not know = %v, want an error that names --members", err)
 	}
 	for _, i := range []int{5, 6} {
-		h.on(i, "snapshot", "restore", "--config", config(i), "--no-other-province", "--members", "310000-5="+IP(5)+":7105,310000-6="+IP(6)+":7106", "sh.backup")
+		h.on(i, "snapshot", "restore", "--config", config(i), "--no-other-province", "--force", "--members", "310000-5="+IP(5)+":7105,310000-6="+IP(6)+":7106", "sh.backup")
 		h.start(i, i)
 	}
 	if got, want := h.members(5, 5), []string{"310000-5", "310000-6"}; !slices.Equal(got, want) {

@@ -33,25 +33,31 @@ func (a *Authority) PushEvents(events []api.Event, send func(key string, in api.
 
 	path := filepath.Join(a.dir, eventsFile)
 	now := unsignedRequest{Key: client.NewKey(), Events: api.Events{Authority: a.Authority, Events: events}}
-	if keydir.Exists(path) {
-		var before unsignedRequest
-		if err := keydir.ReadJSON(path, &before); err != nil {
-			return false, err
-		}
-		outcome := send(before.Key, before.Events)
-		if isSenderError(outcome) { // the first attempt may have succeeded
-			return true, outcome
-		}
-		err := finishRequest(path, outcome)
-		if err != nil || reflect.DeepEqual(before.Events, now.Events) {
-			return true, err
-		}
-		resent = true
+	before, err := a.resendRequest(send)
+	if resent = before != nil; err != nil || reflect.DeepEqual(before, &now.Events) {
+		return resent, err
 	}
 	if err := keydir.WriteJSON(path, now); err != nil {
 		return resent, err
 	}
 	return resent, finishRequest(path, send(now.Key, now.Events))
+}
+
+// resendRequest sends the request in the outbox and returns it, or nil if there is none.
+func (a *Authority) resendRequest(send func(key string, in api.Events) error) (*api.Events, error) {
+	path := filepath.Join(a.dir, eventsFile)
+	if !keydir.Exists(path) {
+		return nil, nil
+	}
+	var before unsignedRequest
+	if err := keydir.ReadJSON(path, &before); err != nil {
+		return nil, err
+	}
+	outcome := send(before.Key, before.Events)
+	if isSenderError(outcome) { // the first attempt may have succeeded
+		return &before.Events, outcome
+	}
+	return &before.Events, finishRequest(path, outcome)
 }
 
 // finishRequest removes the request from the outbox unless its outcome is unknown.

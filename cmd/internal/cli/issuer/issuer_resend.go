@@ -1,13 +1,17 @@
 package issuer
 
 import (
+	"context"
 	"errors"
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
 type resendOutput struct {
@@ -17,35 +21,87 @@ type resendOutput struct {
 
 func issuerResend() *cobra.Command {
 	c := cli.Command("resend --dir DIR --node URL", cobra.NoArgs, "Send the batches that the key directory has and the status log lacks, as after a restore")
-	withSender(c, func(s *sender, _ []string) (err error) {
+	withSender(c, func(s *sender, _ []string) error {
 		if err := s.connect(); err != nil {
 			return err
 		}
-		last := func() (uint64, error) {
-			profile, err := s.node.Profile(c.Context(), s.token)
-			if err == nil && profile.Operated {
-				err = errors.New("the cluster signs for this authority, so its key directory has no batches; submit the changes again")
-			}
-			return profile.LastBatch, err
-		}
-		var out resendOutput
-		if out.Before, err = last(); err != nil {
+		profile, err := s.node.Profile(c.Context(), s.token)
+		if err != nil {
 			return err
 		}
-		if err := s.authority.Resend(cli.Now(), s.post(c.Context(), new(api.Receipt))); err != nil {
-			return err
+		if profile.Operated {
+			return s.resendEvents(c)
 		}
-		if out.Last, err = last(); err != nil {
-			return err
-		}
-		return cli.Emit(c, out, func(w words.Printer) {
-			if out.Last > out.Before {
-				w.Printf("the log lacked the batches %d to %d, and has them now\n", out.Before+1, out.Last)
-			} else {
-				w.Printf("the log has all batches, up to %d\n", out.Last)
-			}
-		})
+		return s.resendBatches(c, profile.LastBatch)
 	})
 	cli.Require(c, "dir")
 	return c
+}
+
+// resendBatches serves an authority that signs. before is its last batch in the log.
+func (s *sender) resendBatches(c *cobra.Command, before uint64) error {
+	if err := s.authority.Resend(cli.Now(), s.post(c.Context(), new(api.Receipt))); err != nil {
+		return err
+	}
+	profile, err := s.node.Profile(c.Context(), s.token)
+	if err != nil {
+		return err
+	}
+	out := resendOutput{Before: before, Last: profile.LastBatch}
+	return cli.Emit(c, out, func(w words.Printer) {
+		if out.Last > out.Before {
+			w.Printf("the log lacked the batches %d to %d, and has them now\n", out.Before+1, out.Last)
+		} else {
+			w.Printf("the log has all batches, up to %d\n", out.Last)
+		}
+	})
+}
+
+type resentEventsOutput struct {
+	Events int `json:"events"`
+}
+
+// resendEvents serves an authority for which the cluster signs.
+func (s *sender) resendEvents(c *cobra.Command) error {
+	sent, err := s.authority.ResendEvents(eventLog{c.Context(), s})
+	if err != nil && sent == 0 {
+		return err
+	}
+	return errors.Join(err, cli.Emitf(c, resentEventsOutput{sent},
+		"events resent: %d. Changes that were made without this directory or approved in the console must be submitted again\n", sent))
+}
+
+// An eventLog implements authority.EventLog for one command.
+type eventLog struct {
+	ctx context.Context
+	*sender
+}
+
+// Read lists the authority's batches.
+func (l eventLog) Read() (logged authority.Logged, err error) {
+	logged.Batches = map[trust.Digest]bool{}
+	for page := (api.OwnBatches{More: true}); page.More; {
+		if page, err = l.node.OwnBatches(l.ctx, l.token, page.Next); err != nil {
+			return logged, err
+		}
+		if page.Reset != "" {
+			clear(logged.Batches)
+		}
+		for _, b := range page.Batches {
+			logged.Batches[sm3.Sum(b.Signed)] = true
+		}
+	}
+	state, err := l.node.Node(l.ctx) // afterwards, so that it knows of a compaction in between
+	for _, p := range state.Provinces {
+		if p.Province == l.authority.Province {
+			logged.HistoryFrom = p.Log.HistoryFrom
+		}
+	}
+	return logged, err
+}
+
+// Send posts events and stores the receipt.
+func (l eventLog) Send(key string, in api.Events) (api.Receipt, error) {
+	r, err := l.postUnsigned(l.ctx, key, in)
+	return r, authority.Outcome(err)
 }

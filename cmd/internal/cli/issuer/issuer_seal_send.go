@@ -29,7 +29,7 @@ func withSealSender(c *cobra.Command, action func(s *eventSender, args []string)
 	dir := c.Flags().String("dir", "", "the authority's key directory (default: the cluster signs for the token's authority)")
 	address, tokenFile := cli.NodeFlag(c), cli.TokenFlag(c, authorityToken)
 	return cli.Does(c, func(args []string) error {
-		s := &eventSender{sender: &sender{operator: *dir == "", notices: cli.Stderr(c), address: *address, tokenFile: *tokenFile}}
+		s := &eventSender{sender: &sender{operator: *dir == "", tokenOnly: *dir == "", notices: cli.Stderr(c), address: *address, tokenFile: *tokenFile}}
 		defer s.close()
 		if err := s.connect(); err != nil {
 			return err
@@ -91,7 +91,7 @@ func (s *eventSender) submit(ctx context.Context, events []statuslog.Event, prev
 		out.Proposals = append(out.Proposals, proposal.ID)
 		return err
 	default:
-		receipt, err = whileBusy(ctx, s.notices, func() (api.Receipt, error) { return s.node.PushEventsOnce(ctx, s.token, key, s.request(events)) })
+		receipt, err = s.postEvents(ctx, key, s.request(events))
 	}
 	out.Receipts = append(out.Receipts, receipt)
 	return err

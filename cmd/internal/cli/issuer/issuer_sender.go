@@ -29,7 +29,7 @@ const authorityToken = "the authority's access token for its province's nodes"
 type sender struct {
 	authority          *authority.Authority
 	operator           bool // the cluster signs, and the authority's keys stay closed
-	tokenOnly          bool // there is no key directory, and authority has only its province and code
+	tokenOnly          bool // there is no key directory, and authority has at most its province and code
 	notices            words.Printer
 	address, tokenFile string
 
@@ -122,8 +122,19 @@ func (s *sender) postBatch(ctx context.Context, signed []byte) (api.Receipt, err
 	return r, err
 }
 
-// postEvents posts events for the cluster to sign.
+// postEvents is postUnsigned, and keeps the events for `issuer resend`. Like keep, it only warns if that fails.
 func (s *sender) postEvents(ctx context.Context, key string, in api.Events) (api.Receipt, error) {
+	r, err := s.postUnsigned(ctx, key, in)
+	if err == nil && !s.tokenOnly {
+		if err := s.authority.KeepEvents(in.Events, r); err != nil {
+			s.notices.Printf("batch %d was accepted, but cannot be resent after a restore: %v\n", r.Number, err)
+		}
+	}
+	return r, err
+}
+
+// postUnsigned posts events for the cluster to sign.
+func (s *sender) postUnsigned(ctx context.Context, key string, in api.Events) (api.Receipt, error) {
 	r, err := whileBusy(ctx, s.notices, func() (api.Receipt, error) { return s.node.PushEventsOnce(ctx, s.token, key, in) })
 	if err == nil {
 		s.keep(ctx, &r, nil)

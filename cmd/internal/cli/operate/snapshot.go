@@ -18,10 +18,12 @@ import (
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // SnapshotCommand returns `hutong snapshot`.
@@ -152,13 +154,21 @@ every node in the snapshot from the same file, then start the nodes. If some nod
 nodes of the restored cluster with --members, identically on each node. The cluster starts in recovery: it accepts no events
 and signs nothing until it has fetched its published data from the other provinces.`
 	c.Flags().StringSliceVar(&members, "members", nil, "comma-separated nodes of the restored cluster, each ID=HOST:PORT, or ID to keep the address in the snapshot")
-	c.Flags().BoolVar(&how.Force, "force", false, "accept a backup of another cluster of the same province, or one that is older than the existing state")
+	c.Flags().BoolVar(&how.Force, "force", false, "accept a backup of another cluster of the same province, one that is older than the existing state, or members that are no majority of its voters")
 	c.Flags().BoolVar(&how.NoOtherProvince, "no-other-province", false, "declare that no other province has data of this one, and do not ask them")
 	c.Flags().BoolVar(&how.FromPlain, "from-plain", false, "accept unencrypted data, whose origin cannot be verified")
+	listFile := c.Flags().String("national", "", "for a node with a new id: the signed national list that names it")
 	return cli.WithStoppedNode(c, func(cfg *config.Config, args []string) (err error) {
 		if how.Members, err = readMembers(members); err != nil {
 			return err
 		}
+		var newer *national.Document
+		if *listFile != "" {
+			if newer, err = keydir.Parse(*listFile, national.Read); err != nil {
+				return err
+			}
+		}
+		how.CheckNewNode = func(v *registry.View) error { return node.CheckListed(cfg, v, newer) }
 		snapshot, err := os.Open(args[0])
 		if err != nil {
 			return fmt.Errorf("restoring a snapshot: %w", err)
