@@ -108,7 +108,7 @@ func (r *recordsTrial) must(err error) {
 
 func (r *recordsTrial) retry(what string, try func(context.Context) error) {
 	r.t.Helper()
-	r.must(localnet.Retry(r.t.Context(), what, time.Minute, try))
+	r.must(localnet.Retry(r.t.Context(), what, time.Minute, try, r.Nodes()...))
 }
 
 func (r *recordsTrial) copied(ctx context.Context) error {
