@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/node/localnet/servers"
@@ -51,7 +53,11 @@ func TestRecords(t *testing.T) {
 			plan := nodetest.ClusterPlan{Province: code, Nodes: nodes, Authorities: []trusttest.Grant{{ID: "issuer-1", Types: []string{"11100000000013127D001"}}}}
 			if store == "postgres" {
 				database = servers.ForTest(t, servers.StartPostgreSQL)
-				plan.Configure = func(c *config.Config) { c.Records.Postgres = database.Address }
+			}
+			plan.Configure = func(c *config.Config) {
+				if c.Cluster.ID = strings.Repeat("ab", 16); database != nil {
+					c.Records.Postgres = database.Address
+				}
 			}
 			f, err := nodetest.New(nodetest.Plan{Dir: t.TempDir(), Binary: tier.Program(t), Clusters: []nodetest.ClusterPlan{plan}})
 			r := &recordsTrial{Federation: f, t: t}
@@ -141,6 +147,9 @@ func (r *recordsTrial) replace(i int) {
 	c.Node, c.DataDir, c.API.Listen = self.ID, c.DataDir+"b", fmt.Sprint("127.0.0.1:", ports[1])
 	c.Cluster.Bootstrap, c.Cluster.Listen, c.Cluster.Members = false, "", []config.Member{self}
 	c.Federation.Listen = fmt.Sprint("127.0.0.1:", ports[2])
+	c.Federation.Identity = n.ConfigFile + ".pem"
+	_, err = keyfile.NewIdentity(c.Federation.Identity, c.Node, nodetest.Guard)
+	r.must(err)
 	for _, member := range r.Nodes() {
 		c.Cluster.Members = append(c.Cluster.Members, member.Config.Self())
 	}
