@@ -39,6 +39,8 @@ func TestSnapshotUnderLoad(t *testing.T) {
 		c.begin()
 		time.Sleep(time.Minute) // the lists exceed the limit, so a follower may need a snapshot already
 		c.settle()
+		time.Sleep(2 * time.Minute) // until its pin has expired, the leader would keep the entries that the next snapshot is to replace
+		c.settle()
 		behind, largest := c.follower(), 0
 		earlier, _ := behind.core.Snapshots().Stats()
 		c.cut(behind)
