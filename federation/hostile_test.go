@@ -124,6 +124,8 @@ func TestSuspendedProvinceIsDisconnected(t *testing.T) {
 		}
 		later(time.Second)
 		w.holds(sh, gd)
+		conns := func(at trust.Province) []network.Conn { return w.at[at].host.Network().ConnsToPeer(w.at[gd].id) }
+		earlier := append(conns(sh), conns(zj)...)
 		second := w.publishNational(suspend(gd))
 		if err := w.at[sh].reg.AdoptNational(t.Context(), [][]byte{second}); err != nil {
 			t.Fatal(err)
@@ -133,8 +135,11 @@ func TestSuspendedProvinceIsDisconnected(t *testing.T) {
 		}
 		synctest.Wait()
 		for _, at := range []trust.Province{sh, zj} {
-			if got := w.at[at].host.Network().Connectedness(w.at[gd].id); got == network.Connected {
-				t.Errorf("%s is still connected with a suspended province", at)
+			for _, c := range conns(at) {
+				// The province is offered the list, and dials again to offer it in turn. A real host's gate refuses that; mocknet has none.
+				if slices.Contains(earlier, c) || c.Stat().Direction != network.DirInbound {
+					t.Errorf("%s is still connected with a suspended province", at)
+				}
 			}
 		}
 		before := w.at[sh].reg.View().Provinces[gd].Head.Sequence
