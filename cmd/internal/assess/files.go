@@ -88,13 +88,11 @@ func (c *collector) auditLog(o Options) {
 		return
 	}
 	log, err := server.AuditCheck(c.cfg, o.AuditKeys)
-	if err == nil {
-		err = log.Add(o.Checkpoints...)
-	}
 	if err != nil {
 		p.skipped(say(err))
 		return
 	}
+	log.Witnesses = append(log.Witnesses, o.Checkpoints...)
 	r, err := auditlog.Verify(log)
 	if err == nil {
 		err = r.Err()

@@ -114,8 +114,8 @@ func clip(s string) string {
 	}, s[:min(len(s), maxText)])
 }
 
-// parts returns the JSON of e within the bounds of a stored entry.
-func (e Entry) parts() (texts [][]byte) {
+// appendParts appends e as one or more entries within the bounds of a stored entry.
+func (e Entry) appendParts(parts []Entry) []Entry {
 	e.About = slices.Clone(e.About)
 	for i := range e.About {
 		e.About[i] = clip(e.About[i])
@@ -123,18 +123,20 @@ func (e Entry) parts() (texts [][]byte) {
 	for _, s := range []*string{&e.Action, &e.Outcome, &e.Request, &e.Who, &e.Role, &e.Office, &e.Address} {
 		*s = clip(*s)
 	}
-	for rest := e.About; len(rest) > 0 || texts == nil; rest = rest[len(e.About):] {
-		e.About = rest[:min(len(rest), maxAbout)]
-		texts = append(texts, encode(&e))
+	if len(e.About) == 0 {
+		return append(parts, e)
 	}
-	return texts
+	for e.About = range slices.Chunk(e.About, maxAbout) {
+		parts = append(parts, e)
+	}
+	return parts
 }
 
-// size estimates the bytes of e on the disk.
+// size estimates the bytes of e on the disk if none of its texts has a number yet.
 func (e *Entry) size() int {
-	n := len(e.Action) + len(e.Outcome) + len(e.Request) + len(e.Who) + len(e.Role) + len(e.Office) + len(e.Address)
+	n := 24 + len(e.Action) + len(e.Outcome) + len(e.Request) + len(e.Who) + len(e.Role) + len(e.Office) + len(e.Address)
 	for _, item := range e.About {
-		n += len(item) + 3 + strings.Count(item, `"`) + strings.Count(item, `\`)
+		n += len(item) + 4
 	}
-	return 270 + n*4/3
+	return n * 4 / 3
 }

@@ -6,19 +6,18 @@ import (
 
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm4"
-	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
 // A Record is a decrypted entry with its place.
 type Record struct {
 	Log    string `json:"log"`
-	Line   uint64 `json:"line"`
+	Line   uint64 `json:"line"`   // the entries of a block share it
 	Signed bool   `json:"signed"` // an unbroken chain leads from it to a trusted seal of the same process
 	Entry  Entry  `json:"entry"`
 }
 
 // Export is like Verify, and also passes each entry to emit, in order. It stops at emit's first error. unreadable counts the entries
-// that none of the readers' keys decrypts. The entries between two seals stay in memory.
+// that none of the readers' keys decrypts, or that follow a damaged block in its run. The entries between two seals stay in memory.
 func Export(c Check, readers []*sm2sig.PrivateKey, emit func(*Record) error) (r *Report, unreadable int, err error) {
 	x := &exporter{readers: readers, emit: emit}
 	r, err = verify(c, x)
@@ -32,7 +31,8 @@ type exporter struct {
 
 	log        string
 	cipher     *sm4.Cipher // nil if the segment is for other readers
-	waiting    []*Record   // for their seal
+	unpacker   unpacker
+	waiting    []*Record // for their seal
 	unreadable int
 	err        error
 }
@@ -41,7 +41,7 @@ func (x *exporter) begin(h *header) {
 	if x == nil {
 		return
 	}
-	x.log, x.cipher = h.Log, nil
+	x.log, x.cipher, x.unpacker = h.Log, nil, unpacker{}
 	for _, reader := range x.readers {
 		for _, wrapped := range h.Keys {
 			if wrapped.Reader != reader.Public().ID() {
@@ -57,18 +57,24 @@ func (x *exporter) begin(h *header) {
 	}
 }
 
-func (x *exporter) take(l *line) {
+// take reads the block of a line, as parseEntries returns it.
+func (x *exporter) take(line uint64, count int, text []byte) {
 	if x == nil {
 		return
 	}
-	if sealed, err := base64.StdEncoding.AppendDecode(nil, l.body); err == nil && x.cipher != nil {
-		r := &Record{Log: x.log, Line: l.number}
-		if text, err := x.cipher.Open(sealed, numberBytes(l.number)); err == nil && strictjson.Unmarshal(text, &r.Entry) == nil {
-			x.waiting = append(x.waiting, r)
-			return
+	var entries []Entry
+	if sealed, err := base64.StdEncoding.Strict().AppendDecode(nil, text); err == nil && x.cipher != nil {
+		if block, err := x.cipher.Open(sealed, numberBytes(line)); err == nil {
+			entries = x.unpacker.unpack(line, block)
 		}
 	}
-	x.unreadable++
+	if len(entries) != count {
+		x.unreadable += count
+		return
+	}
+	for _, e := range entries {
+		x.waiting = append(x.waiting, &Record{Log: x.log, Line: line, Entry: e})
+	}
 }
 
 func (x *exporter) release(signed bool) {

@@ -85,9 +85,7 @@ func (f *flusher) flush() {
 	}
 	f.mu.Unlock()
 	if err == nil {
-		for i := range g.entries {
-			f.w.addEntry(&g.entries[i])
-		}
+		f.w.addEntries(g.entries)
 		err = f.w.write()
 	}
 	if g.err = err; err == nil && !f.w.sealed && !time.Now().Before(f.sealAfter) {

@@ -24,13 +24,13 @@ import (
 // MinKeep is the shortest retention. 网络安全法 requires six months.
 const MinKeep = 180 * 24 * time.Hour
 
-// maxLine bounds a line in bytes. It fits the largest entry that Entry.parts returns.
+// maxLine bounds a line in bytes. It fits a full block that ends in the largest entry.
 const maxLine = 1 << 20
 
 // The kinds of lines.
 const (
 	kindSegment = "segment"
-	kindEntry   = "entry"
+	kindEntries = "entries"
 	kindSeal    = "seal"
 	kindExpire  = "expire"
 	kindStop    = "stop"
@@ -65,6 +65,16 @@ func parseLine(text []byte) (l line, ok bool) {
 	number, badNumber := strconv.ParseUint(string(fields[0]), 10, 52)
 	chain, badChain := trust.ParseDigest(string(fields[1]))
 	return line{number, chain, string(fields[2]), fields[3]}, badNumber == nil && badChain == nil && text[0] != '0'
+}
+
+// parseEntries splits the body of a line of entries into their count and the block in base64. The count is 0 if it is malformed.
+func parseEntries(body []byte) (count int, block []byte) {
+	digits, block, ok := bytes.Cut(body, []byte(" "))
+	n, err := strconv.ParseUint(string(digits), 10, 16)
+	if !ok || err != nil || digits[0] == '0' {
+		return 0, nil
+	}
+	return int(n), block
 }
 
 // A header is the body of a segment's first line.

@@ -22,7 +22,8 @@ var ErrUnavailable = errors.New("the audit log cannot be written")
 
 const (
 	maxQueued    = 16 << 20 // bytes of waiting look-ups; anonymous ones get half, and changes twice as much
-	sealBytes    = 600      // of a seal's line, rounded up
+	queuedBytes  = 240      // of memory that a waiting entry needs beyond its size
+	flushBytes   = 750      // of a seal's line and the frame of a block, rounded up
 	commitWithin = 5 * time.Second
 )
 
@@ -128,7 +129,7 @@ func (l *Log) Begin(e Entry) error {
 	e.Outcome = Begun
 	l.mu.Lock()
 	unwritable := l.state.Unwritable
-	skip := !unwritable && e.Who == "" && !l.admit(&e, e.size()+sealBytes)
+	skip := !unwritable && e.Who == "" && !l.admit(&e, e.size()+flushBytes)
 	l.mu.Unlock()
 	switch {
 	case unwritable:
@@ -203,7 +204,7 @@ func (l *Log) omit(e *Entry) {
 
 func (l *Log) enqueue(e *Entry, size int) {
 	g := l.next
-	g.entries, g.bytes, g.named = append(g.entries, *e), g.bytes+size, g.named || e.Who != ""
+	g.entries, g.bytes, g.named = append(g.entries, *e), g.bytes+size+queuedBytes, g.named || e.Who != ""
 }
 
 func (l *Log) hurry() {

@@ -285,7 +285,7 @@ func TestALogLeavesADisplacedSegment(t *testing.T) {
 		"deleted":   os.Remove,
 		"truncated": func(path string) error { return os.Truncate(path, 0) },
 		"replaced": func(path string) error {
-			text := bytes.Replace(must(os.ReadFile(path)), []byte(" entry "), []byte(" other "), 1)
+			text := bytes.Replace(must(os.ReadFile(path)), []byte(" entries "), []byte(" another "), 1)
 			return errors.Join(os.Remove(path), os.WriteFile(path, text, 0o600))
 		},
 	} {

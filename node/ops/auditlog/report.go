@@ -12,33 +12,35 @@ type Code string
 
 // The codes. docs/secure/audit.md explains them.
 const (
-	LineRemoved    Code = "line-removed"
-	LineChanged    Code = "line-changed"
-	LinesReordered Code = "lines-reordered"
-	SegmentRemoved Code = "segment-removed"
-	StartCutOff    Code = "start-cut-off"
-	EndCutOff      Code = "end-cut-off"
-	Rewritten      Code = "rewritten"
-	UntrustedSeal  Code = "untrusted-seal"
-	RetiredKey     Code = "retired-key"
-	ExpiredEarly   Code = "expired-early"
-	WitnessMissing Code = "witness-missing"
-	OtherLog       Code = "other-log"
+	LineRemoved     Code = "line-removed"
+	LineChanged     Code = "line-changed"
+	LinesReordered  Code = "lines-reordered"
+	SegmentRemoved  Code = "segment-removed"
+	StartCutOff     Code = "start-cut-off"
+	EndCutOff       Code = "end-cut-off"
+	Rewritten       Code = "rewritten"
+	UntrustedSeal   Code = "untrusted-seal"
+	RetiredKey      Code = "retired-key"
+	ExpiredEarly    Code = "expired-early"
+	WitnessMissing  Code = "witness-missing"
+	OtherLog        Code = "other-log"
+	OtherCheckpoint Code = "other-checkpoint"
 )
 
 var explanations = map[Code]string{
-	LineRemoved:    "a line of the audit log was taken out",
-	LineChanged:    "a line of the audit log was changed or inserted",
-	LinesReordered: "lines of the audit log were reordered or repeated",
-	SegmentRemoved: "a segment of the audit log was removed",
-	StartCutOff:    "the audit log lacks earlier lines that cannot have expired",
-	EndCutOff:      "the end of the audit log was cut off",
-	Rewritten:      "the audit log differs from what its witness saw",
-	UntrustedSeal:  "no trusted key signed a seal of the audit log",
-	RetiredKey:     "a replaced key signed the audit log after its successor",
-	ExpiredEarly:   "segments of the audit log were deleted within 180 days",
-	WitnessMissing: "the node started without a witness of its audit log",
-	OtherLog:       "a segment belongs to the audit log of another node",
+	LineRemoved:     "a line of the audit log was taken out",
+	LineChanged:     "a line of the audit log was changed or inserted",
+	LinesReordered:  "lines of the audit log were reordered or repeated",
+	SegmentRemoved:  "a segment of the audit log was removed",
+	StartCutOff:     "the audit log lacks earlier lines that cannot have expired",
+	EndCutOff:       "the end of the audit log was cut off",
+	Rewritten:       "the audit log differs from what its witness saw",
+	UntrustedSeal:   "no trusted key signed a seal of the audit log",
+	RetiredKey:      "a replaced key signed the audit log after its successor",
+	ExpiredEarly:    "segments of the audit log were deleted within 180 days",
+	WitnessMissing:  "the node started without a witness of its audit log",
+	OtherLog:        "a segment belongs to the audit log of another node",
+	OtherCheckpoint: "a checkpoint belongs to the audit log of another node",
 }
 
 // A Finding locates tampering.

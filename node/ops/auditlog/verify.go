@@ -52,7 +52,17 @@ func verify(c Check, out *exporter) (*Report, error) {
 		}
 	}
 	s.checkStart(numbers)
+	for _, w := range c.Witnesses {
+		if s.foreign(w) {
+			s.Findings = append(s.Findings, Finding{OtherCheckpoint, s.segment, w.Number})
+		}
+	}
 	return &s.Report, nil
+}
+
+// foreign reports whether an auditor gave the checkpoint of another log. It has its own finding, and says nothing about these lines.
+func (s *scanner) foreign(w Witness) bool {
+	return s.check.Keys != nil && w.checkpoint != nil && s.Log != "" && w.log != s.Log
 }
 
 // checkStart accounts for the lines before the first one. Each witness of such a line has expired by its auditor's date, or is a finding.
@@ -63,7 +73,7 @@ func (s *scanner) checkStart(numbers []uint64) {
 	missing := numbers[0] == 1 && s.Lines.From > 1
 	for _, w := range s.check.Witnesses {
 		switch {
-		case w.Number == 0 || w.Number >= s.Lines.From:
+		case w.Number == 0 || w.Number >= s.Lines.From || s.foreign(w):
 		case !w.fetched.IsZero() && w.fetched.Add(MinKeep) <= s.check.Now:
 			s.Expired++
 		default:
@@ -105,7 +115,7 @@ func (s *scanner) scan(numbers []uint64) error {
 	}
 	s.endProcess()
 	for _, w := range s.check.Witnesses {
-		if w.last() > s.Lines.To {
+		if w.last() > s.Lines.To && !s.foreign(w) {
 			s.contradicted = EndCutOff
 			s.Findings = append(s.Findings, Finding{EndCutOff, s.segment, s.Lines.To + 1})
 			break
@@ -178,9 +188,11 @@ func (s *scanner) take(text []byte) {
 	case kindSegment, kindStop:
 	case kindSeal:
 		s.takeSeal(&l)
-	case kindEntry:
-		s.Entries++
-		s.out.take(&l)
+	case kindEntries:
+		count, block := parseEntries(l.body)
+		intact = intact && count > 0
+		s.Entries += uint64(count)
+		s.out.take(l.number, count, block)
 	case kindExpire:
 		var e expiry
 		intact = intact && strictjson.Unmarshal(l.body, &e) == nil
@@ -270,6 +282,7 @@ func (s *scanner) takeSeal(l *line) {
 func (s *scanner) consultWitnesses() {
 	for _, w := range s.check.Witnesses {
 		switch n := s.Lines.To; {
+		case s.foreign(w):
 		case n == w.Number && w.Digest == (seal{s.Log, n, s.chain}).digest():
 			s.Witnessed = max(s.Witnessed, n)
 		case n == w.Number, n == w.last() && s.unsigned > 0:

@@ -27,7 +27,7 @@ func TestTamperingIsNamed(t *testing.T) {
 		"seal out":              {drop(2, 3, 4), LineRemoved},
 		"header out":            {drop(1, 0, 1), LineRemoved},
 		"end of a segment out":  {drop(2, 6, 10), LineRemoved},
-		"changed":               {edit(2, func(l []string) []string { l[2] = strings.Replace(l[2], "entry ", "entry AAAA", 1); return l }), LineChanged},
+		"changed":               {edit(2, func(l []string) []string { l[2] = strings.Replace(l[2], "entries 1 ", "entries 1 AAAA", 1); return l }), LineChanged},
 		"changed and rechained": {edit(3, func(l []string) []string { l[2] = l[4]; return rechain(l) }), LineChanged},
 		"swapped":               {edit(2, func(l []string) []string { l[2], l[6] = l[6], l[2]; return l }), LinesReordered},
 		"repeated":              {edit(2, func(l []string) []string { return slices.Insert(l, 2, l[2]) }), LinesReordered},
@@ -136,7 +136,7 @@ func TestRestartSignsNoForgedTail(t *testing.T) {
 	s.run()
 	forger := writer{cfg: &s.cfg}
 	must(forger.resume())
-	forger.addEntry(&Entry{Action: "forged"})
+	forger.addEntries([]Entry{{Action: "forged"}})
 	forger.add(kindStop, []byte("{}"))
 	check(forger.write())
 	forger.closeFile()
@@ -175,7 +175,7 @@ func FuzzSegment(f *testing.F) {
 	key := must(sm2sig.Generate(nil))
 	w := writer{cfg: &Config{Key: key}}
 	w.add(kindSegment, encode(header{Segment: 1, Time: 1800000000, Keys: []wrappedKey{{key.Public().ID(), []byte{4}}}}))
-	w.add(kindEntry, []byte("AAAA"))
+	w.add(kindEntries, []byte("1 AAAA"))
 	w.add(kindExpire, encode(expiry{2}))
 	must(w.seal())
 	f.Add(w.pending)
@@ -191,13 +191,28 @@ func FuzzSegment(f *testing.F) {
 	})
 }
 
-func TestAddRefusesCheckpointOfAnotherLog(t *testing.T) {
+// The checkpoint has a trusted key and is old enough to have expired. Its line is before, within or after the log.
+func TestCheckpointOfAnotherNode(t *testing.T) {
 	s := newSite(t)
-	s.run()
-	for name, want := range map[string]bool{s.cfg.Name: true, "": true, "another": false} {
-		c := Check{Log: name}
-		if err := c.Add(must(ReadCheckpoint(s.cfg.Checkpoint))); (err == nil) != want || (len(c.Witnesses) == 1) != want {
-			t.Errorf("Add for log %q = %v with %d witnesses, want added: %t", name, err, len(c.Witnesses), want)
+	s.cfg.Key = s.key
+	check(os.Mkdir(s.cfg.Dir, 0o700))
+	w := writer{cfg: &s.cfg, number: 10}
+	check(w.begin(header{Segment: 2, Start: true}))
+	w.add(kindExpire, encode(expiry{2}))
+	check(w.write())
+	check(errors.Join(os.WriteFile(s.cfg.Checkpoint, must(w.seal()), 0o600), w.write()))
+	w.closeFile()
+	s.days.Store(200)
+	s.wantProven()
+	for _, name := range []string{s.cfg.Name, ""} {
+		for _, number := range []uint64{5, 12, 99} {
+			other := must(ParseCheckpoint(must(sealFormat.Sign(encode(seal{"310000/b", number, w.chain}), s.key))))
+			other.fetched = w.header.Time
+			c := s.check()
+			c.Log, c.Witnesses = name, append(c.Witnesses, other)
+			if r, want := must(Verify(c)), []Finding{{OtherCheckpoint, 2, number}}; !slices.Equal(r.Findings, want) || r.Expired > 0 {
+				t.Errorf("Verify(log %q) = %+v, want %v", name, r, want)
+			}
 		}
 	}
 }
@@ -223,7 +238,7 @@ func TestLogBeginsAboveTheCheckpoint(t *testing.T) {
 
 		with := func(kept Witness) Check {
 			c := s.check()
-			check(c.Add(kept))
+			c.Witnesses = append(c.Witnesses, kept)
 			return c
 		}
 		s.days.Store(179)

@@ -79,17 +79,6 @@ func ReadCheckpoint(path string) (Witness, error) {
 	return w, err
 }
 
-// Add adds checkpoints that the auditor has kept. It fails if one is not for c.Log, because that mix-up would look like tampering.
-func (c *Check) Add(kept ...Witness) error {
-	for _, w := range kept {
-		if c.Log != "" && w.log != c.Log {
-			return fmt.Errorf("the checkpoint belongs to the audit log %q, not to %q", w.log, c.Log)
-		}
-		c.Witnesses = append(c.Witnesses, w)
-	}
-	return nil
-}
-
 // last returns the number of the last line that must exist.
 func (w Witness) last() uint64 {
 	if w.checkpoint != nil {

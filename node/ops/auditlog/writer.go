@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -34,6 +35,7 @@ type writer struct {
 
 	header  header
 	cipher  *sm4.Cipher
+	packer  packer
 	file    *os.File // nil until the segment's first write
 	durable int64    // bytes of file
 	pending []byte   // lines that are not durable yet
@@ -122,7 +124,7 @@ func (w *writer) begin(h header) error {
 	}
 	h.Log, h.Time, h.Previous = w.cfg.Name, w.cfg.Now(), w.chain
 	w.closeFile()
-	w.header, w.cipher, w.durable = h, sm4.New(key), 0
+	w.header, w.cipher, w.packer, w.durable = h, sm4.New(key), packer{}, 0
 	w.add(kindSegment, encode(h))
 	return nil
 }
@@ -162,9 +164,20 @@ func (w *writer) add(kind string, body []byte) {
 	w.number, w.chain, w.sealed, w.pending = l.number, l.chain, kind == kindSeal, l.appendTo(w.pending)
 }
 
-func (w *writer) addEntry(e *Entry) {
-	for _, text := range e.parts() {
-		w.add(kindEntry, base64.StdEncoding.AppendEncode(nil, w.cipher.Seal(text, numberBytes(w.number+1))))
+// addEntries adds a line for each block that the entries fill.
+func (w *writer) addEntries(entries []Entry) {
+	parts := make([]Entry, 0, len(entries))
+	for i := range entries {
+		parts = entries[i].appendParts(parts)
+	}
+	for len(parts) > 0 {
+		if w.packer.full() {
+			w.packer = packer{}
+		}
+		block, n := w.packer.pack(w.number+1, parts)
+		sealed := w.cipher.Seal(block, numberBytes(w.number+1))
+		w.add(kindEntries, base64.StdEncoding.AppendEncode(fmt.Appendf(nil, "%d ", n), sealed))
+		parts = parts[n:]
 	}
 }
 

@@ -54,12 +54,10 @@ func withAuditLog(c *cobra.Command, action func(auditlog.Check) error) *cobra.Co
 		}
 		for _, path := range *checkpoints {
 			w, err := auditlog.ReadCheckpoint(path)
-			if err == nil {
-				err = check.Add(w)
-			}
 			if err != nil {
 				return fmt.Errorf("reading %s: %w", path, err)
 			}
+			check.Witnesses = append(check.Witnesses, w)
 		}
 		return action(check)
 	})
@@ -201,6 +199,9 @@ func exportAudit(c *cobra.Command, check auditlog.Check, readers []*sm2sig.Priva
 	}
 	if unreadable > 0 && r.Err() == nil {
 		return fmt.Errorf("no --key decrypts %d of the entries", unreadable)
+	}
+	if unreadable > 0 {
+		cli.Stderr(c).Printf("entries that could not be read: %d\n", unreadable)
 	}
 	return auditResult(r)
 }

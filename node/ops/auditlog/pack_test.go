@@ -1,0 +1,142 @@
+package auditlog
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+// The example of docs/formats/audit-log.md.
+var exampleBlock = "\x00" +
+	"\x80\xc8\xce\xb4\x0d\x00\x02a\x00\x04200\x00\x02w\x00\x01\x04\x01\x00\x03h:\x0380\x02\x00\x09subject:\x00" + strings.Repeat("\xab", 32) +
+	"\x01\x01\x00\x04403\x03\x04\x04\x01\x05\x0381\x01"
+
+func TestKnownBlock(t *testing.T) {
+	entries := []Entry{
+		{Time: 1800000000, Action: "a", Outcome: "200", Who: "w", Address: "h:80", About: []string{"subject:" + strings.Repeat("ab", 32)}},
+		{Time: 1799999999, Action: "a", Outcome: "403", Who: "w", Address: "h:81", Refused: true},
+	}
+	if got, _ := new(packer).pack(1, entries); string(got) != exampleBlock {
+		t.Errorf("pack = %x, want %x", got, exampleBlock)
+	}
+	if got := new(unpacker).unpack(1, []byte(exampleBlock)); !reflect.DeepEqual(got, entries) {
+		t.Errorf("unpack = %+v, want %+v", got, entries)
+	}
+}
+
+func TestUnpackRejects(t *testing.T) {
+	with := func(old, other string) string { return strings.Replace(exampleBlock, old, other, 1) }
+	for name, block := range map[string]string{
+		"empty":             "",
+		"no entry":          "\x00",
+		"cut":               exampleBlock[:len(exampleBlock)-1],
+		"a further byte":    exampleBlock + "\x00",
+		"unknown run":       "\x01" + exampleBlock[1:],
+		"padded number":     "\x80" + exampleBlock,
+		"before 1970":       with("\x80", "\x81"),
+		"unknown text":      with("403\x03", "403\x08"),
+		"text twice":        with("403", "200"),
+		"control character": with("w", "\n"),
+		"not UTF-8":         with("w", "\xff"),
+		"long string":       with("\x02w", "\x82\x06"+strings.Repeat("w", maxStored+1)),
+		"digest in digits":  with("\x02w", "\x41"+strings.Repeat("a", 64)),
+		"split elsewhere":   with("h:", ":h"),
+		"too many items":    with("81\x01", "81\x82\x04"+strings.Repeat("\x04\x01", maxAbout+1)),
+		"too many entries":  exampleBlock + strings.Repeat("\x00\x04\x04\x04\x04\x04\x01\x04\x01\x00", blockBytes/10),
+	} {
+		if got := new(unpacker).unpack(2, []byte(block)); got != nil {
+			t.Errorf("unpack(%s) = %d entries, want none", name, len(got))
+		}
+	}
+}
+
+func TestLengthHidesRepeatedValues(t *testing.T) {
+	length := func(other string) int {
+		block, _ := new(packer).pack(1, []Entry{{About: []string{"holder:1:1"}}, {About: []string{other}}})
+		return len(block)
+	}
+	if same, different := length("holder:1:1"), length("holder:2:2"); same != different {
+		t.Errorf("%d bytes for one holder and %d for two, want the same", same, different)
+	}
+}
+
+func TestEntriesSpanBlocksRunsAndSegments(t *testing.T) {
+	s := newSite(t)
+	l := s.open()
+	var want []Entry
+	for day := range int64(2) {
+		s.days.Store(day)
+		for i := range runBytes / 40 {
+			subject := Item("subject", sm3.Sum(numberBytes(uint64(i))).String())
+			e := Entry{Time: s.cfg.Now(), Who: fmt.Sprint(i % 999), Address: fmt.Sprint("[::1]:", i), About: []string{subject}}
+			l.Add(e)
+			want = append(want, e)
+		}
+		check(l.Commit(want[len(want)-1]))
+		want = append(want, want[len(want)-1])
+	}
+	l.Close()
+	r, got := s.export()
+	if !r.Proven() || r.Entries != uint64(len(want)) || !slices.EqualFunc(got, want, func(r *Record, e Entry) bool { return reflect.DeepEqual(r.Entry, e) }) {
+		t.Errorf("%d entries and %+v, want the %d that were written", len(got), r, len(want))
+	}
+}
+
+func TestALostBlockCostsTheRestOfItsRun(t *testing.T) {
+	s := newSite(t)
+	l := s.open()
+	for i := range runBlocks + 2 {
+		check(l.Commit(Entry{Who: fmt.Sprint(i)}))
+	}
+	l.Close()
+	s.edit(1, func(l []string) []string { return slices.Delete(l, 4, 5) }) // the second block
+	var got []string
+	r, unreadable, err := Export(s.check(), []*sm2sig.PrivateKey{s.reader}, func(r *Record) error { got = append(got, r.Entry.Who); return nil })
+	if want := []string{"0", "256", "257"}; err != nil || r.Err() == nil || unreadable != runBlocks-2 || !slices.Equal(got, want) {
+		t.Errorf("Export = %q, %d unreadable, %v, want %q, the others unreadable, and a finding", got, unreadable, err, want)
+	}
+}
+
+func TestAFalseCountIsNotExported(t *testing.T) {
+	for _, count := range []string{"2", "0", "01", "+1", ""} {
+		s := newSite(t)
+		s.run()
+		text := bytes.ReplaceAll(must(os.ReadFile(s.path(1))), []byte(" entries 1 "), []byte(" entries "+count+" "))
+		check(os.WriteFile(s.path(1), text, 0o600))
+		if r, all := s.export(); r.Err() == nil || all != nil {
+			t.Errorf("count %q: %d entries, %v, want none and a finding", count, len(all), r.Err())
+		}
+	}
+}
+
+func FuzzUnpack(f *testing.F) {
+	f.Add([]byte(exampleBlock), []byte("\x01\x00\x04\x04\x04\x04\x04\x01\x04\x01\x00"))
+	f.Fuzz(func(_ *testing.T, first, second []byte) {
+		var u unpacker
+		for _, e := range append(u.unpack(1, first), u.unpack(2, second)...) {
+			encode(e) // panics if the export could not print it
+		}
+	})
+}
+
+// Whatever a client sends, its entry must stay readable, or it would take the rest of the run with it.
+func FuzzPack(f *testing.F) {
+	for _, s := range []string{"", ":", "\xff\n", strings.Repeat("0", 64), strings.Repeat("A", 64), strings.Repeat("甲", 99), strings.Repeat("\xff", 999)} {
+		f.Add(uint32(1), s, s+":"+s)
+	}
+	f.Fuzz(func(t *testing.T, at uint32, a, b string) {
+		want := Entry{trust.Time(at), a, b, at%2 == 1, a, b, a, b, a, []string{a, b}}.appendParts(nil)
+		block, _ := new(packer).pack(1, want)
+		if got := new(unpacker).unpack(1, block); !reflect.DeepEqual(got, want) {
+			t.Errorf("unpack(pack(%+v)) = %+v", want, got)
+		}
+	})
+}
