@@ -1,0 +1,97 @@
+// Package auditprobe writes audit logs for `hutong-bench records`. That command also compiles this file into an older build, so it must
+// use only what that build has.
+package auditprobe
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+
+	"github.com/hutong-project/hutong/node/ops/auditlog"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+)
+
+// The load: verdicts for service counters, each with its own name, office and address.
+const entries, perSecond, counters = 100_000, 200, 2000
+
+// A Result is the bytes of a log divided by its entries, so it includes seals and headers.
+type Result struct {
+	Bytes           float64 // each verdict names a subject
+	IdentifierBytes float64 // each also names an identifier
+}
+
+// Run measures in dir, which must be empty.
+func Run(ctx context.Context, dir string) (r Result, err error) {
+	if r.Bytes, err = measure(ctx, filepath.Join(dir, "subjects"), false); err == nil {
+		r.IdentifierBytes, err = measure(ctx, filepath.Join(dir, "identifiers"), true)
+	}
+	return r, err
+}
+
+func measure(ctx context.Context, dir string, identifiers bool) (float64, error) {
+	key, err := sm2sig.Generate(nil)
+	if err != nil {
+		return 0, err
+	}
+	var second atomic.Int64
+	log, err := auditlog.Open(auditlog.Config{
+		Dir: dir, Checkpoint: dir + ".checkpoint", Name: "310000/310000-1", Key: key, Readers: []*sm2sig.PublicKey{key.Public()},
+		Keep: auditlog.MinKeep, Free: func() uint64 { return 1 }, Logger: slog.Default(), ClockInDoubt: func() bool { return false },
+		Now: func() trust.Time { return trust.Time(1_800_000_000 + second.Load()) },
+	})
+	if err != nil {
+		return 0, err
+	}
+	defer log.Close()
+	for random := rand.New(rand.NewPCG(1, 1)); second.Load() < entries/perSecond; second.Add(1) {
+		if err := ctx.Err(); err != nil {
+			return 0, err
+		}
+		for range perSecond - 1 {
+			log.Add(verdict(random, identifiers))
+		}
+		if err := log.Commit(verdict(random, identifiers)); err != nil { // writes and seals, as the end of a real second does
+			return 0, err
+		}
+	}
+	log.Close()
+	r, err := auditlog.Verify(auditlog.Check{Dir: dir, Keys: []*sm2sig.PublicKey{key.Public()}})
+	if err != nil {
+		return 0, err
+	}
+	if r.Entries != entries || r.Findings != nil {
+		return 0, fmt.Errorf("the log has %d entries and the findings %v, want %d and none", r.Entries, r.Findings, entries)
+	}
+	bytes, err := size(dir)
+	return float64(bytes) / entries, err
+}
+
+func verdict(random *rand.Rand, identifier bool) auditlog.Entry {
+	n := random.IntN(counters)
+	e := auditlog.Entry{
+		Action: "POST /v1/verify", Outcome: "valid", Who: fmt.Sprintf("hall-huangpu-%04d", n), Role: "asker",
+		Office: fmt.Sprintf("1131000000%07dX", n), Address: fmt.Sprintf("10.31.%d.%d:%d", n/250, n%250, 32768+random.IntN(28000)),
+	}
+	if identifier {
+		e.Note("identifier", fmt.Sprintf("1.2.156.3005.2.11100000000013127D001.11310000MB0000000A.%09d.001.X", random.IntN(1e9)))
+	}
+	e.Note("subject", fmt.Sprintf("%016x%016x%016x%016x", random.Uint64(), random.Uint64(), random.Uint64(), random.Uint64()))
+	return e
+}
+
+func size(dir string) (bytes int64, err error) {
+	files, err := os.ReadDir(dir)
+	for _, f := range files {
+		info, err := f.Info()
+		if err != nil {
+			return 0, err
+		}
+		bytes += info.Size()
+	}
+	return bytes, err
+}

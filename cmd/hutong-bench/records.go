@@ -1,0 +1,22 @@
+package main
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/hutong-bench/internal/records"
+)
+
+func recordsCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "records",
+		Short: "The cost of what a node keeps of each check, beside an older build",
+		Long: `Writes the audit entries of 100,000 verdicts for 2,000 service counters, 200 in each simulated second, and measures the files.
+The older build does the same. It needs git, tar and go, and a clone of Hutong as the working directory.`,
+		Example: "  hutong-bench records --json",
+	}
+	o := records.Options{Progress: progress}
+	c.Flags().StringVar(&o.Baseline, "baseline", "ef91f5c3", "the commit of the older build; empty for none")
+	return measuring(c, func(ctx context.Context) (report, error) { return records.Measure(ctx, o) })
+}
