@@ -55,7 +55,7 @@ func TestRecords(t *testing.T) {
 				database = servers.ForTest(t, servers.StartPostgreSQL)
 			}
 			plan.Configure = func(c *config.Config) {
-				if c.Cluster.ID = strings.Repeat("ab", 16); database != nil {
+				if c.Cluster.ID = strings.Repeat("ab", 32); database != nil {
 					c.Records.Postgres = database.Address
 				}
 			}

@@ -23,6 +23,10 @@ type probe[R any] struct {
 var oldPaths = strings.NewReplacer(
 	"/node/ops/auditlog", "/node/auditlog",
 	"/trust/crypto/", "/trust/",
+	"/trust/credential/identifier", "/trust/identifier",
+	"/node/services/", "/node/",
+	"/node/keys/", "/node/",
+	"/node/localnet/", "/node/",
 )
 
 var packageClause = regexp.MustCompile(`(?m)^package \w+$`)

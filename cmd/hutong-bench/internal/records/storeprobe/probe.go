@@ -1,0 +1,112 @@
+// Package storeprobe fills and queries a store of records of use for `hutong-bench records`. That command also compiles this file into an
+// older build.
+package storeprobe
+
+import (
+	"context"
+	crand "crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/node/services/records"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+const (
+	days, perDay, offices = 180, 8000, 2000
+
+	home trust.Province = "310000"
+)
+
+// A Result describes one node's encrypted store, in which all days have ended.
+type Result struct {
+	Bytes   float64 // of all files, for each record
+	QueryMS float64 // the median CPU time of a query over all days
+}
+
+// Uses returns n records of the day that starts at first. A fifth come from 31 provinces, and all name an asker.
+func Uses(first trust.Time, n int) []wire.Use {
+	uses, provinces := make([]wire.Use, n), identifier.Provinces()[:31]
+	office := func() string { return trusttest.AuthorityCode(home, rand.IntN(offices)) }
+	for i := range uses {
+		u := wire.Use{Time: first + rand.N[trust.Time](86400), Verifier: home, Asker: office(), Home: home, Authority: office(), Result: wire.UseValid}
+		if i%5 == 0 {
+			u.Verifier = provinces[rand.IntN(len(provinces))]
+		}
+		_, _ = crand.Read(u.ID[:])
+		_, _ = crand.Read(u.Subject[:])
+		uses[i] = u
+	}
+	return uses
+}
+
+type noLists struct{}
+
+func (noLists) View() *registry.View { return new(registry.View) }
+
+// Run measures in dir, which must be empty.
+func Run(ctx context.Context, dir string) (r Result, _ error) {
+	cfg := records.Config{
+		Dir: dir, Own: home, Keep: (days + 2) * 24 * time.Hour, MaxBytes: 1 << 40, Registry: noLists{}, Logger: slog.Default(),
+		Keys: trusttest.Must(atrest.NewKeys(trusttest.NewKey())),
+	}
+	wanted, err := fill(ctx, records.Open(cfg))
+	if err != nil {
+		return r, err
+	}
+	k := records.Open(cfg) // empties Pebble's write-ahead log
+	defer k.Close()
+	for busy := true; busy; { // compactions
+		before := cpu()
+		time.Sleep(time.Second)
+		busy = cpu()-before > 20*time.Millisecond
+	}
+	var times []time.Duration
+	for _, subject := range wanted {
+		start := cpu()
+		found, err := k.Find(ctx, wire.UseQuery{Home: home, Subjects: []trust.Subject{subject}, Limit: 100, Before: wire.UsesUntil(trust.TimeOf(time.Now()))})
+		if times = append(times, cpu()-start); err != nil || len(found.Uses) != 1 {
+			return r, fmt.Errorf("a query found %d records, want 1: %v", len(found.Uses), err)
+		}
+	}
+	slices.Sort(times)
+	r.QueryMS = times[len(times)/2].Seconds() * 1000
+	err = filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
+		if err == nil && !info.IsDir() {
+			r.Bytes += float64(info.Size()) / (days * perDay)
+		}
+		return err
+	})
+	return r, err
+}
+
+// fill closes k and returns some of the subjects.
+func fill(ctx context.Context, k *records.Keeper) (wanted []trust.Subject, err error) {
+	for day := 0; day < days && err == nil; day++ {
+		uses := Uses(trust.TimeOf(time.Now().Truncate(24*time.Hour))-trust.Time(days-day)*86400, perDay)
+		if day%12 == 0 {
+			wanted = append(wanted, uses[0].Subject)
+		}
+		_, err = k.Receive(ctx, uses)
+		err = errors.Join(err, ctx.Err(), k.Cleanup(ctx))
+	}
+	return wanted, errors.Join(err, k.Close())
+}
+
+func cpu() time.Duration {
+	var u syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}

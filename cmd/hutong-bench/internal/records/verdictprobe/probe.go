@@ -1,0 +1,82 @@
+// Package verdictprobe loads a cluster that keeps records of use and audit logs, for `hutong-bench records`. That command also compiles
+// this file into an older build.
+package verdictprobe
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/keys/keyholder"
+	"github.com/hutong-project/hutong/node/localnet/nodetest"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+const clients, each, credentials = 16, 5000, 4000
+
+// Run returns the microseconds for each verdict, while three nodes and their HTTP clients share this process. dir must be empty.
+func Run(ctx context.Context, dir string) (float64, error) {
+	key := filepath.Join(dir, "audit.pem")
+	if err := keyfile.SaveSM2(key, keyholder.RoleAudit, trusttest.NewKey(), nodetest.Guard); err != nil {
+		return 0, err
+	}
+	f, err := nodetest.Start(ctx, nodetest.Plan{Dir: dir, Clusters: []nodetest.ClusterPlan{{
+		Province: "310000", Nodes: 3, Authorities: []trusttest.Grant{{ID: "issuer", Types: []string{"11100000000013127D001"}}},
+		Configure: func(c *config.Config) {
+			c.Keys.Audit, c.Audit.Readers = key, []string{string(trusttest.Must(trusttest.NewKey().Public().MarshalText()))}
+		},
+	}}})
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	err = f.PublishAll(ctx)
+	for _, n := range f.Nodes() {
+		err = errors.Join(err, f.WaitLists(ctx, n))
+	}
+	if err != nil {
+		return 0, err
+	}
+	issuer, texts := f.Provinces["310000"].Authorities[0], make([]string, credentials)
+	for i := range texts {
+		texts[i] = issuer.Encode(issuer.Claims())
+	}
+	link := &http.Transport{MaxIdleConnsPerHost: clients}
+	defer link.CloseIdleConnections()
+	var group errgroup.Group
+	start := time.Now()
+	for c := range clients {
+		group.Go(func() (err error) {
+			url := "http://" + f.Nodes()[c%3].API() + "/v1/verify"
+			for i := 0; i < each && err == nil; i++ {
+				request := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader(texts[(c*each+i)%credentials])))
+				request.Header = http.Header{"Authorization": {"Bearer " + issuer.Token}, "Content-Type": {"text/plain"}}
+				err = wantValid(link.RoundTrip(request))
+			}
+			return err
+		})
+	}
+	err = group.Wait()
+	return float64(time.Since(start).Microseconds()) / (clients * each), err
+}
+
+func wantValid(response *http.Response, err error) error {
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if body, err := io.ReadAll(response.Body); err != nil || !bytes.Contains(body, []byte(`"result":"valid"`)) {
+		return fmt.Errorf("the verdict is %.300s, %v, want valid", body, err)
+	}
+	return nil
+}
