@@ -33,7 +33,11 @@ func (s *startup) verifyingFeature() feature.Feature {
 
 func (s *startup) issuingFeature() feature.Feature {
 	return feature.Feature{Routes: func(shared *route.Shared) []route.Route {
-		return issuing.New(shared, issuing.Config{StatusLog: s.registry, Publication: &s.cluster, Proposals: s.registry, Lives: s.registry, Confirmations: &s.cluster, Counts: s.counter}).Routes()
+		c := issuing.Config{StatusLog: s.registry, Publication: &s.cluster, Proposals: s.registry, Lives: s.registry, Confirmations: &s.cluster, Counts: s.counter}
+		if s.records != nil {
+			c.Records = s.records
+		}
+		return issuing.New(shared, c).Routes()
 	}}
 }
 

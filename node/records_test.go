@@ -50,6 +50,16 @@ func TestUsesComeHome(t *testing.T) {
 		t.Error("the other province shows uses of a credential that is not its own")
 	}
 
+	if _, err := p.here.Client.History(ctx, p.hospital.Token, api.HistoryRequest{Credential: text}); err != nil {
+		t.Fatal(err)
+	}
+	if err := nodetest.Until(ctx, "another authority's look has a record", func() (bool, error) {
+		uses, err := p.here.Client.Uses(ctx, p.police.Token, question)
+		return slices.ContainsFunc(uses.Uses, func(u api.Use) bool { return u.Asker == p.hospital.Code }), err
+	}); err != nil {
+		t.Error(err)
+	}
+
 	down := p.Clusters[0].Nodes[2]
 	if err := down.Stop(); err != nil {
 		t.Fatal(err)

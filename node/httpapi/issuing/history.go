@@ -87,6 +87,8 @@ func (h *Handler) identify(c *route.Call, log *route.OwnLog, in api.HistoryReque
 	if issuer := resp.Verdict.Issuer; issuer != nil {
 		if resp.Foreign = issuer.Province != h.Province || issuer.Authority != c.Principal.Authority; !resp.Foreign {
 			resp.Subject = resp.Verdict.Subject
+		} else if h.cfg.Records != nil { // only the issuer may look without a record
+			h.cfg.Records.Judged(resp.Verdict, c.Principal.Authority)
 		}
 	}
 	if !resp.Subject.IsZero() && parsed.Identifier != "" { // its events may be under an earlier subject key

@@ -20,11 +20,12 @@ import (
 // Config holds the dependencies of a Handler.
 type Config struct {
 	StatusLog     StatusLog
-	Publication   Publication      // if nil, no batch is ever confirmed as published
-	Proposals     Proposals        // nil disables the routes of proposals
-	Confirmations Confirmations    // nil disables the progress route
-	Lives         Lives            // nil disables the route of signs of life
-	Counts        verifying.Counts // may be nil
+	Publication   Publication       // if nil, no batch is ever confirmed as published
+	Proposals     Proposals         // nil disables the routes of proposals
+	Confirmations Confirmations     // nil disables the progress route
+	Lives         Lives             // nil disables the route of signs of life
+	Counts        verifying.Counts  // may be nil
+	Records       verifying.Records // may be nil
 }
 
 // A Handler appends the status events of authorities to the log, and looks them up.

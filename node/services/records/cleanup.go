@@ -26,6 +26,9 @@ const (
 func (k *Keeper) Cleanup(ctx context.Context) error {
 	k.verdicts.reset()
 	k.questions.reset()
+	if k.cfg.ClockInDoubt() {
+		return nil
+	}
 	since, today := k.Since(), ledger.DayOf(k.now())
 	database, _ := k.readDatabase(ctx) // empty if it is away
 	err := errors.Join(k.store.ExpireDamaged(since), k.limitOutgoing(), k.trim(database))

@@ -197,7 +197,7 @@ func TestReplaceAllNodes(t *testing.T) {
 			}
 			return refusal
 		})
-		if !errors.Is(err, refusal) || c.at("b2").Leaving() {
+		if later(5 * time.Second); !errors.Is(err, refusal) || c.at("b2").Leaving() {
 			t.Errorf("HandOver = %v, want the refusal, and a node that goes on", err)
 		}
 		c.isolate("a2", true)

@@ -19,13 +19,14 @@ import (
 // A gap is itself a record, with ledger.GapSubject. So it is copied, delivered and expired like the records that it stands for.
 // These are its causes.
 const (
-	gapCrash        = "crash"         // a node stopped before it had written its queue
-	gapNotWritten   = "not-written"   // the queue or the disk was full, or the disk failed
-	gapNotDelivered = "not-delivered" // the verifying province gave them up
-	gapMisdated     = "misdated"      // they were dated in the future
-	gapEvicted      = "evicted"       // for lack of space
-	gapLost         = "lost"          // with a disk, a file or the database
-	gapUnavailable  = "unavailable"   // no responding store can show them; never stored
+	gapCrash        = "crash"          // a node stopped before it had written its queue
+	gapNotWritten   = "not-written"    // the queue or the disk was full, or the disk failed
+	gapNotDelivered = "not-delivered"  // the verifying province gave them up
+	gapMisdated     = "misdated"       // they were dated in the future
+	gapEvicted      = "evicted"        // for lack of space
+	gapLost         = "lost"           // with a disk, a file or the database
+	gapElsewhere    = "kept-elsewhere" // by the province that sends the gap, which was the host
+	gapUnavailable  = "unavailable"    // no responding store can show them; never stored
 )
 
 const (
@@ -57,11 +58,29 @@ type loss struct {
 	cause string
 }
 
+// loseAfter notes that this node's records after a sign of life may be lost.
+func (k *Keeper) loseAfter(d ledger.Disk, cause string) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, home := range k.homes() {
+		k.losses[loss{home, cause}] = k.after(d)
+	}
+}
+
+// noteHosting tells a province's new keeper that its earlier records are here. The caller holds flushing and mu.
+func (k *Keeper) noteHosting() {
+	keeps := k.keepsFor()
+	for _, home := range slices.DeleteFunc(k.kept, keeps) {
+		k.losses[loss{home, gapElsewhere}] = period{k.Since(), k.now()}
+	}
+	k.kept = slices.DeleteFunc(k.homes(), func(home trust.Province) bool { return !keeps(home) })
+}
+
 func isGap(u wire.Use) bool { return u.Subject == ledger.GapSubject }
 
-// gap returns a record for each day of p that is kept. verifier is empty at a mirror.
+// gap returns a record for each day of p. The home may keep records for longer than this node. verifier is empty at a mirror.
 func (k *Keeper) gap(verifier, home trust.Province, p period, cause string) (uses []wire.Use) {
-	for from, until := max(p.from, k.Since(), 1), min(p.until, k.now().Add(maxSkew)); from <= until; from = ledger.DayOf(from).Last() + 1 {
+	for from, until := max(p.from, k.Since().Add(-memory), 1), min(p.until, k.now().Add(maxSkew)); from <= until; from = ledger.DayOf(from).Last() + 1 {
 		u := gapRecord(cmp.Or(verifier, home), home, period{from, min(until, ledger.DayOf(from).Last())}, cause)
 		_, _ = rand.Read(u.ID[:])
 		uses = append(uses, u)
@@ -80,7 +99,7 @@ func gapRecord(verifier, home trust.Province, p period, cause string) wire.Use {
 func gapIn(u *wire.Use) (p period, cause string) {
 	p, cause = period{u.Time, ledger.DayOf(u.Time).Last()}, gapLost
 	if _, r := mirrorIn(u); len(r) == 2 {
-		if slices.Contains([]string{gapCrash, gapNotWritten, gapNotDelivered, gapMisdated, gapEvicted}, r[0]) {
+		if slices.Contains([]string{gapCrash, gapNotWritten, gapNotDelivered, gapMisdated, gapEvicted, gapElsewhere}, r[0]) {
 			cause = r[0]
 		}
 		if seconds, err := strconv.ParseUint(r[1], 10, 32); err == nil {
@@ -125,7 +144,10 @@ func (k *Keeper) bounded(u wire.Use) wire.Use {
 		p = wholeDay(source.day)
 	}
 	k.mu.Unlock()
-	u = gapRecord(u.Verifier, k.cfg.Own, p, cause)
+	if name, _ := mirrorIn(&u); name != "" && cause != gapCrash && cause != gapNotDelivered { // a mirror speaks only of its own verdicts
+		cause = gapNotWritten
+	}
+	u = gapRecord(u.Verifier, u.Home, p, cause)
 	id := sm3.Sum(ledger.RowOf(&u).Texts[2])
 	u.ID = [16]byte(id[:])
 	return u

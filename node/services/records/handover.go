@@ -1,6 +1,7 @@
 package records
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -16,7 +17,29 @@ const leavingFor = 30 * time.Second
 func (k *Keeper) Leaving() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return !k.leavingUntil.IsZero() && time.Now().Before(k.leavingUntil)
+	return !k.leavingUntil.IsZero()
+}
+
+// stay ends Leaving after a handover that was canceled or has expired, once a member knows that this node goes on.
+func (k *Keeper) stay() {
+	k.mu.Lock()
+	until := k.leavingUntil
+	k.mu.Unlock()
+	if until.IsZero() || time.Now().Before(until) {
+		return
+	}
+	written := k.flush(true)
+	disks, own := k.store.Disks()
+	peers, silent := k.responding()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.leavingUntil != until {
+		return
+	}
+	k.stayBeat = cmp.Or(k.stayBeat, disks[own].Beat)
+	if !written || len(peers)+len(silent) == 0 || slices.ContainsFunc(peers, func(p peerState) bool { return p.disks[own].Beat >= k.stayBeat }) {
+		k.leavingUntil = time.Time{}
+	}
 }
 
 // HandOver calls remove once two other members, or all that respond, have the records of the member id. It refuses if that takes until ctx
@@ -57,12 +80,14 @@ func (k *Keeper) HandOver(ctx context.Context, id string, remove func() error) (
 func (k *Keeper) serveLeave(ctx context.Context, leave bool) (done bool, _ error) {
 	setLeaving := func(until time.Time) {
 		k.mu.Lock()
-		k.leavingUntil = until
+		k.leavingUntil, k.stayBeat = until, 0
 		k.mu.Unlock()
 		k.flush(true)
 	}
 	if !leave {
-		setLeaving(time.Time{})
+		if k.Leaving() {
+			setLeaving(time.Now())
+		}
 		return false, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
@@ -73,17 +98,17 @@ func (k *Keeper) serveLeave(ctx context.Context, leave bool) (done bool, _ error
 		for i := range peers {
 			peers[i], _ = k.refresh(ctx, peers[i].id) // one that fails knows no disk
 		}
-		copies := min(max(len(peers), 1), 2)
-		if done || len(k.withFewerCopies(open, copies)) > 0 {
+		copies := min(len(peers), 2)
+		if done || len(peers) == 0 || len(k.withFewerCopies(open, copies)) > 0 {
 			return
 		}
 		k.flush(false)
 		disks, own := k.store.Disks()
-		if !disks[own].Settled || !k.Leaving() {
+		if !disks[own].Settled {
 			setLeaving(time.Now().Add(leavingFor))
 			return
 		}
-		knows := len(peers) > 0 && !slices.ContainsFunc(peers, func(p peerState) bool { return p.disks[own] != disks[own] })
+		knows := !slices.ContainsFunc(peers, func(p peerState) bool { return p.disks[own] != disks[own] })
 		if done = knows && len(k.withFewerCopies(k.store.Marks(), copies)) == 0; done {
 			cancel()
 		}

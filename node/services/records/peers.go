@@ -85,6 +85,9 @@ func (k *Keeper) refresh(ctx context.Context, id string) (s peerState, err error
 		s.version, s.disk, s.disks, more = c.Version, c.Disk, c.Disks, c.More
 	}
 	if err == nil {
+		if _, own := k.store.Disks(); k.stopped.from < s.disks[own].Seen && s.disks[own].Seen < k.stopped.until { // this disk is an older copy
+			k.setBack.Do(func() { k.loseAfter(s.disks[own], gapLost) })
+		}
 		_ = k.store.Learn(news, s.disks) // a store that fails here has logged why, and answers nobody
 	}
 	if len(news) > 0 {
@@ -116,6 +119,7 @@ func (k *Keeper) followAll(ctx context.Context) {
 				}
 			})
 		}
+		k.stay()
 		if single = k.withFewerCopies(single, 1); len(single) == 0 && k.cfg.Own != "" {
 			single, since = k.withFewerCopies(k.store.Marks(), 1), time.Now()
 		}

@@ -51,20 +51,21 @@ type Registry interface {
 
 // Config configures a Keeper.
 type Config struct {
-	Dir       string         // used only for records; created with mode 0700
-	Own       trust.Province // empty at a mirror, where all records wait for delivery
-	Node      string         // this node's id in its cluster
-	Joined    bool           // the cluster ran before this node
-	Keep      time.Duration  // how long a record is kept
-	MaxBytes  int64          // approximate limit on disk, for the records of questions and for all others; 0: a quarter of the disk
-	SendEvery time.Duration  // interval between delivery attempts
-	Registry  Registry
-	Members   Members         // nil: there are no other nodes
-	Database  *postgres.Store // may be nil; the Keeper closes it
-	Logger    *slog.Logger
-	Clock     func() time.Time // nil: time.Now
-	FS        vfs.FS           // nil: the system's
-	Keys      *atrest.Keys     // encrypt the store; nil: plain
+	Dir          string         // used only for records; created with mode 0700
+	Own          trust.Province // empty at a mirror, where all records wait for delivery
+	Node         string         // this node's id in its cluster
+	Joined       bool           // the cluster ran before this node
+	Keep         time.Duration  // how long a record is kept
+	MaxBytes     int64          // approximate limit on disk, for the records of questions and for all others; 0: a quarter of the disk
+	SendEvery    time.Duration  // interval between delivery attempts
+	Registry     Registry
+	Members      Members         // nil: there are no other nodes
+	Database     *postgres.Store // may be nil; the Keeper closes it
+	Logger       *slog.Logger
+	Clock        func() time.Time // nil: time.Now
+	ClockInDoubt func() bool      // while it is true, nothing expires and no delivery is taken; may be nil
+	FS           vfs.FS           // nil: the system's
+	Keys         *atrest.Keys     // encrypt the store; nil: plain
 	// Stored, if set, is called concurrently with records of verdicts once they are durable here: this node's, its mirrors' and other
 	// provinces'. A repeated delivery repeats them. It must not keep the slice.
 	Stored func([]wire.Use)
@@ -81,11 +82,14 @@ type Keeper struct {
 	store   *local.Store
 	metrics *metrics
 	opened  time.Time // by the system's clock
+	stopped period    // from the last sign of life on this disk until Open
+	setBack sync.Once
 
 	flushing sync.Mutex // orders the flushes; taken before mu
 	spare    []wire.Use // the next queue
 	lastBeat time.Time
-	securing chan struct{} // held during a push, so that the waiting writers share the next one
+	kept     []trust.Province // whose records this cluster kept at the last flush
+	securing chan struct{}    // held during a push, so that the waiting writers share the next one
 
 	mu           sync.Mutex
 	pending      []wire.Use      // not written yet
@@ -93,7 +97,8 @@ type Keeper struct {
 	gapCounts    map[gapSource]int
 	peers        map[string]*peer
 	database     databaseState
-	leavingUntil time.Time
+	leavingUntil time.Time // zero unless the node refuses verdicts
+	stayBeat     uint64    // the first sign of life that took a handover back
 
 	closed  bool
 	running sync.WaitGroup // users of the store; grows only while !closed
@@ -115,6 +120,9 @@ func Open(cfg Config) *Keeper {
 	if cfg.Stored == nil {
 		cfg.Stored = func([]wire.Use) {}
 	}
+	if cfg.ClockInDoubt == nil {
+		cfg.ClockInDoubt = func() bool { return false }
+	}
 	if cfg.Members == nil {
 		cfg.Members = alone{}
 	}
@@ -126,10 +134,9 @@ func Open(cfg Config) *Keeper {
 		usage, _ := cfg.FS.GetDiskUsage(cfg.Dir) // zero if unknown
 		k.cfg.MaxBytes = cmp.Or(int64(usage.TotalBytes/4), 4<<30)
 	}
-	if disks, own := k.store.Disks(); !k.store.Clean() && disks[own].Beat > 0 {
-		for _, home := range k.homes() {
-			k.losses[loss{home, gapCrash}] = k.after(disks[own])
-		}
+	disks, own := k.store.Disks()
+	if k.stopped = (period{cmp.Or(disks[own].Seen, k.now()), k.now()}); !k.store.Clean() && disks[own].Beat > 0 {
+		k.loseAfter(disks[own], gapCrash)
 	}
 	k.flush(true)
 	return k

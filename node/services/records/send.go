@@ -18,21 +18,17 @@ type Provinces interface {
 	SendUses(ctx context.Context, home trust.Province, uses []wire.Use) (kept int, err error)
 }
 
-// sendAll periodically sends the outgoing records until ctx ends. An unresponsive province delays no other. A node sends what it has
-// written in this run, and the leader also what no responding node sends.
+// sendAll periodically sends the outgoing records until ctx ends. An unresponsive province delays no other.
 func (k *Keeper) sendAll(ctx context.Context, to Provinces) {
 	var sending tasks
 	defer sending.Wait()
 	every(ctx, k.cfg.SendEvery, func() {
-		peers, _ := k.responding()
-		due, leads := map[ledger.Shelf]ledger.Marks{}, k.cfg.Members.Leads()
-		for s, m := range k.store.Marks() {
-			if s.Shelf.Outgoing() && m.Held > m.Dropped && (s.Run == k.store.Run() || leads && !writes(peers, s.Run)) {
-				if due[s.Shelf] == nil {
-					due[s.Shelf] = ledger.Marks{}
-				}
-				due[s.Shelf][s] = m
+		due := map[ledger.Shelf]ledger.Marks{}
+		for s, m := range k.toSend() {
+			if due[s.Shelf] == nil {
+				due[s.Shelf] = ledger.Marks{}
 			}
+			due[s.Shelf][s] = m
 		}
 		for shelf := range k.oldest.Range {
 			if due[shelf.(ledger.Shelf)] == nil {
@@ -51,6 +47,16 @@ func (k *Keeper) sendAll(ctx context.Context, to Provinces) {
 			})
 		}
 	})
+}
+
+// toSend returns the outgoing streams that this node answers for: those of this run, and at the leader those of no responding node.
+func (k *Keeper) toSend() ledger.Marks {
+	peers, _ := k.responding()
+	marks, leads := k.store.Marks(), k.cfg.Members.Leads()
+	maps.DeleteFunc(marks, func(s ledger.Stream, m ledger.Mark) bool {
+		return !s.Shelf.Outgoing() || m.Held == m.Dropped || s.Run != k.store.Run() && (!leads || writes(peers, s.Run))
+	})
+	return marks
 }
 
 func oldestFirst(marks ledger.Marks) []ledger.Stream {
@@ -102,11 +108,8 @@ func (k *Keeper) dropOutgoing(s ledger.Stream, number uint64) error {
 func (k *Keeper) limitOutgoing() (err error) {
 	var total, most int64
 	var largest ledger.Stream
-	marks, since := k.store.Marks(), k.Since()
+	marks, since := k.toSend(), k.Since()
 	for s, m := range marks {
-		if !s.Shelf.Outgoing() || m.Held == m.Dropped {
-			continue
-		}
 		err = errors.Join(err, k.giveUp(s, m.Dropped, lostAge, func(b ledger.Mark) bool { return b.Until < since }))
 		size := k.store.LogBytes(s)
 		if total += size; size > most {
@@ -133,15 +136,13 @@ func (k *Keeper) giveUp(s ledger.Stream, after uint64, reason string, unwanted f
 			if more = unwanted(m); !more {
 				break
 			}
-			after, count, lost = b.Number, count+len(b.Uses), lost.with(period{m.From, m.Until})
+			after, count, lost = b.Number, count+len(slices.DeleteFunc(b.Uses, isGap)), lost.with(period{m.From, m.Until})
 		}
 	}
-	if count == 0 {
+	if lost.until == 0 || count == 0 && reason == lostAge && lost.until >= k.Since().Add(-memory) { // gaps wait longer
 		return nil
 	}
-	if k.metrics.lose(reason, count); reason == lostAge { // the home would not show them either
-		return k.dropOutgoing(s, after)
-	}
+	k.metrics.lose(reason, count)
 	return k.abandon(s, after, lost)
 }
 

@@ -3,6 +3,7 @@ package records
 import (
 	"bytes"
 	"errors"
+	"math"
 	"reflect"
 	"regexp"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/localnet/servers"
+	"github.com/hutong-project/hutong/node/services/records/ledger"
 	"github.com/hutong-project/hutong/node/services/records/postgres"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -214,6 +216,37 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		s.sql(`UPDATE hutong_records SET sealed = sealed || 'x'` + records)
 		if a := s.find(subject); len(a.Uses) != 0 || !a.names(zj, then, "") {
 			t.Errorf("with altered rows the answer is %+v, want gaps", a)
+		}
+	},
+	"a day begins during a backup": func(t *testing.T, s suite) {
+		trusttest.Must(0, s.move())
+		backup := trusttest.Must(s.server.DB.Begin())
+		defer backup.Rollback()
+		trusttest.Must(backup.Exec(`LOCK TABLE hutong_records IN ACCESS SHARE MODE`))
+		s.receive(told(zj, one, 1, present()))
+		wantAll(t, s.settled().find(one), 1)
+	},
+	"the order of rows hides their subjects": func(t *testing.T, s suite) {
+		for _, n := range []int{2000, 70_000} { // shuffled by the node, and sorted by the database
+			uses, then := make([]wire.Use, n), present()-2*aDay-trust.Time(n)*10
+			for i := range uses {
+				uses[i] = told(zj, trust.Subject{1, byte(i >> 16), byte(i >> 8), byte(i)}, 1, then)
+				if i < n/2 { // the lower subjects have longer rows
+					uses[i].Case = strings.Repeat("x", wire.MaxUseText)
+				}
+			}
+			s.receive(uses...)
+			s.cleanup()
+			var correlation float64
+			err := s.settled().server.DB.QueryRow(`SELECT corr(length(sealed), (ctid::text::point)[0]) FROM hutong_records WHERE day = $1`, int(ledger.DayOf(then))).Scan(&correlation)
+			if wantAll(t, s.find(uses[n-1].Subject), 1); err != nil || math.Abs(correlation) > 0.3 {
+				t.Errorf("%d rows: place and subject correlate by %.2f, %v", n, correlation, err)
+			}
+		}
+	},
+	"errors have no password": func(t *testing.T, _ suite) {
+		if _, err := postgres.New("postgres://hutong:un@127.0.0.1/escaped@127.0.0.1/records", nil); !errors.Is(err, postgres.ErrAddress) {
+			t.Errorf("New = %v, want %v", err, postgres.ErrAddress)
 		}
 	},
 	"the secret changes": func(t *testing.T, s suite) {

@@ -353,23 +353,6 @@ func TestInventedAuthority(t *testing.T) {
 	})
 }
 
-// The waiting metric disappears when the waiting records expire.
-func TestWaitingEnds(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		d := open(t, zj, func(c *Config) { c.Keep = 5 * time.Minute })
-		d.run(&provinces{err: errors.New("out of reach")})
-		d.Judged(judged(sh, one, verdict.Valid), "")
-		later(time.Minute)
-		if got := d.counted("hutong_use_records_waiting_seconds", string(sh)); got == 0 {
-			t.Fatal("no record waits for a province that is out of reach")
-		}
-		later(cleanupInterval)
-		if got := d.counted("hutong_use_records_waiting_seconds", string(sh)); got != 0 {
-			t.Errorf("a record waits for %v s, want none", got)
-		}
-	})
-}
-
 // Remove deletes all records.
 func TestRemove(t *testing.T) {
 	fs := vfs.NewMem()

@@ -67,14 +67,15 @@ func (k *Keeper) flush(evenIfIdle bool) bool {
 	defer k.flushing.Unlock()
 	now := k.now()
 	k.mu.Lock()
-	group, losses := k.pending, maps.Clone(k.losses)
+	k.noteHosting()
+	group, losses, leaving := k.pending, maps.Clone(k.losses), time.Now().Before(k.leavingUntil)
 	k.pending = k.spare
 	k.mu.Unlock()
 	defer func() { clear(group); k.spare = group[:0] }()
 	if len(group)+len(losses) == 0 && !evenIfIdle && time.Since(k.lastBeat) < idleBeat {
 		return true
 	}
-	beat := ledger.Disk{Node: k.cfg.Node, Created: now, Late: k.cfg.Joined || k.cfg.Registry.View().National != nil, Seen: now, Settled: len(group) == 0 && k.Leaving()}
+	beat := ledger.Disk{Node: k.cfg.Node, Created: now, Late: k.cfg.Joined || k.cfg.Registry.View().National != nil, Seen: now, Settled: len(group) == 0 && leaving}
 	for i := range group {
 		_, _ = rand.Read(group[i].ID[:]) // never fails: crypto/rand stops the program instead
 	}
@@ -144,6 +145,9 @@ func (k *Keeper) keep(uses []wire.Use, kind ledger.Kind, quota *intake, share in
 		return 0, errClosed
 	}
 	defer k.running.Done()
+	if kind == ledger.Verdicts && k.cfg.ClockInDoubt() { // it would take good records for misdated
+		return 0, wire.ErrBusy
+	}
 	if !quota.admit(uses, k.cfg.Own, k.cfg.MaxBytes/share) {
 		return 0, fmt.Errorf("%w: the province has exceeded its quota of records of use", wire.ErrBusy)
 	}
@@ -180,7 +184,7 @@ func (k *Keeper) timely(uses []wire.Use) (good, gaps []wire.Use) {
 			good = append(good, u)
 		case !misdated[route]:
 			misdated[route] = true
-			gaps = append(gaps, k.gap(u.Verifier, u.Home, period{now.Add(-24 * time.Hour), now}, gapMisdated)...)
+			gaps = append(gaps, k.gap(u.Verifier, u.Home, period{now.Add(-24 * time.Hour), now.Add(maxSkew)}, gapMisdated)...)
 		}
 	}
 	return good, gaps

@@ -97,6 +97,9 @@ func (l eventLog) Read() (logged authority.Logged, err error) {
 			logged.HistoryFrom = p.Log.HistoryFrom
 		}
 	}
+	if !logged.HistoryFrom.IsZero() {
+		l.notices.Printf("the log is compacted, so changes until %s are not compared; if the restore is older, check them yourself\n", logged.HistoryFrom)
+	}
 	return logged, err
 }
 

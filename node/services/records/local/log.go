@@ -21,10 +21,10 @@ const maxRead = 1 << 20
 func (s *Store) Write(shelves map[ledger.Shelf][]wire.Use) (ledger.Marks, error) {
 	var batches []ledger.Batch
 	for shelf, uses := range shelves {
-		if !shelf.Outgoing() { // Pebble takes sorted keys faster
-			slices.SortFunc(uses, func(a, b wire.Use) int { return bytes.Compare(a.Subject[:], b.Subject[:]) })
-		}
 		for some := range slices.Chunk(uses, wire.MaxUses) {
+			if !shelf.Outgoing() { // Pebble takes sorted keys faster
+				slices.SortFunc(some, func(a, b wire.Use) int { return bytes.Compare(a.Subject[:], b.Subject[:]) })
+			}
 			batches = append(batches, ledger.Batch{Stream: ledger.Stream{Shelf: shelf, Run: s.run}, Uses: some})
 		}
 	}

@@ -53,14 +53,20 @@ func openDatabase(files cryptfs.Database, dir string, log *slog.Logger) *databas
 	fs := files.Disk
 	s := &database{fs: fs, tables: files.FS(), dir: dir, log: log}
 	err := errors.Join(fs.MkdirAll(dir, 0o700), s.checkSpace(), files.Check(dir))
-	if err == nil {
+	if _, intact := fs.Stat(fs.PathJoin(dir, damagedFile)); err == nil && intact == nil {
+		err = errBroken
+	} else if err == nil {
 		err = s.open()
 	}
 	if err != nil && !isSystemError(err) && !cryptfs.IsMismatch(err) {
+		if s.db != nil { // it met the damage right after opening
+			_ = s.db.Close()
+		}
 		aside := dir + DamagedSuffix
 		log.Error("the record store is damaged; moving it aside and starting a new one", "aside", fs.PathBase(aside), "error", err)
 		s.broken.Store(nil)
 		err = errors.Join(fs.RemoveAll(aside), fs.Rename(dir, aside), fs.MkdirAll(dir, 0o700), s.open())
+		_ = fs.Rename(fs.PathJoin(aside, daysDir), fs.PathJoin(dir, daysDir)) // there may be none
 	}
 	if err != nil {
 		log.Error("cannot open the record store; no records of use are kept until a restart", "error", err)
@@ -87,14 +93,25 @@ func (s *database) open() (err error) {
 		s.db, err = pebbledb.Open(s.dir, &pebble.Options{
 			FS: s.tables, CacheSize: cacheSize, FormatMajorVersion: pebble.FormatTableFormatV6, Logger: logger{s},
 			MemTableSize: memTableSize, L0CompactionThreshold: mergeFrom, L0StopWritesThreshold: stopWritesFrom, LBaseMaxBytes: baseSize,
-			Cleaner: cleaner{},
-			EventListener: &pebble.EventListener{DataCorruption: func(info pebble.DataCorruptionInfo) {
-				s.log.Error("a file of the records of use is damaged", "error", info.Details)
-			}},
+			Cleaner:       cleaner{},
+			EventListener: &pebble.EventListener{DataCorruption: s.corrupted},
 		}, 0)
 	}()
 	<-ended
 	return errors.Join(err, s.failure())
+}
+
+// damagedFile tells the next start to move the database aside.
+const damagedFile = "DAMAGED"
+
+// corrupted gives the database up. Pebble can neither skip nor compact a damaged block, so deliveries and cleanups would stop there.
+func (s *database) corrupted(info pebble.DataCorruptionInfo) {
+	if f, err := s.fs.Create(s.fs.PathJoin(s.dir, damagedFile), vfs.WriteCategoryUnspecified); err == nil { // or else the next run meets the block
+		_ = f.Close()
+	}
+	if s.broken.CompareAndSwap(nil, &errBroken) {
+		s.log.Error("no more records of use are kept until a restart", "error", info.Details)
+	}
 }
 
 // A cleaner deletes obsolete files. By default Pebble recycles its logs, which would leave delivered records on disk. It does not

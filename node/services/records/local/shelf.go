@@ -58,7 +58,9 @@ func (s *Store) shelf(id ledger.Shelf) *shelf {
 	return s.shelves[id]
 }
 
-func (s *Store) daysDir() string { return s.fs.PathJoin(s.dir, "days") }
+const daysDir = "days"
+
+func (s *Store) daysDir() string { return s.fs.PathJoin(s.dir, daysDir) }
 
 func (s *Store) path(id ledger.Shelf, generation uint64) string {
 	return s.fs.PathJoin(s.daysDir(), fmt.Sprintf("%.10s-%c%d.day", id.Day.First(), id.Kind, generation))

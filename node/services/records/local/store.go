@@ -110,7 +110,10 @@ func (s *Store) load() error {
 	if err := cmp.Or(err, malformed); err != nil {
 		return err
 	}
-	return cmp.Or(s.get([]byte{spaceDisks}, &s.disks), s.loadShelves())
+	if err := cmp.Or(s.get([]byte{spaceDisks}, &s.disks), s.adoptFiles()); err != nil {
+		return err
+	}
+	return s.loadShelves()
 }
 
 // get leaves v alone if the key is absent.

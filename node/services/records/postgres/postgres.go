@@ -46,7 +46,7 @@ type Store struct {
 // error is ErrAddress.
 func New(address string, secrets [][sm4.KeySize]byte) (*Store, error) {
 	cfg, err := pgxpool.ParseConfig(address)
-	if err != nil {
+	if err != nil || strings.Contains(cfg.ConnConfig.Database, "@") { // the rest of a password that is not escaped
 		return nil, ErrAddress
 	}
 	if cfg.ConnConfig.ConnectTimeout == 0 {
@@ -138,7 +138,7 @@ func (s *Store) Expire(ctx context.Context, day ledger.Day, keep time.Duration) 
 		for _, name := range names {
 			n, malformed := strconv.ParseUint(strings.TrimPrefix(name, partitionPrefix), 10, 32)
 			if d := ledger.Day(n); err == nil && malformed == nil && d < day && int64(d.Last()) < now.Add(-keep).Unix() {
-				_, err = tx.Exec(ctx, `DROP TABLE `+partition(d))
+				_, err = tx.Exec(ctx, `SET LOCAL lock_timeout = '200ms'; DROP TABLE `+partition(d)) // queries wait behind it
 			}
 		}
 		return err

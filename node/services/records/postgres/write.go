@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math/rand/v2"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -12,7 +13,11 @@ import (
 	"github.com/hutong-project/hutong/node/services/records/ledger"
 )
 
-const uniqueViolation = "23505"
+const (
+	uniqueViolation = "23505"
+	// maxShuffled bounds the rows that Write holds in memory.
+	maxShuffled = 1 << 16
+)
 
 // ErrBehind is returned when the database lacks the batches before those of a Write.
 var ErrBehind = errors.New("the database has lost records that it had")
@@ -20,36 +25,33 @@ var ErrBehind = errors.New("the database has lost records that it had")
 // Write adds rows to a shelf, and the batches that they come from to its ledger, in one transaction. It returns the shelf's new marks.
 // The rows need no order, and repeated ones add nothing. Write may range over them twice.
 func (s *Store) Write(ctx context.Context, shelf ledger.Shelf, rows ledger.Rows, from ledger.Marks) (marks ledger.Marks, _ error) {
-	// This locks the whole table, so it has a short transaction of its own.
-	err := s.transact(ctx, func(tx pgx.Tx, _ []byte) error {
-		_, err := tx.Exec(ctx, fmt.Sprintf(`CREATE TABLE IF NOT EXISTS %s PARTITION OF hutong_records FOR VALUES FROM (%d) TO (%d)`, partition(shelf.Day), shelf.Day, shelf.Day+1))
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	write := func(insert func(context.Context, pgx.Tx, string, pgx.CopyFromSource) error) error {
+	write := func(insert func(context.Context, pgx.Tx, *sealer, ledger.Rows) error) error {
 		return s.transact(ctx, func(tx pgx.Tx, key []byte) (err error) {
 			sealer := newSealer(key, shelf)
-			if marks, err = advance(ctx, tx, sealer, from); err != nil {
+			if err = attach(ctx, tx, shelf.Day); err == nil {
+				marks, err = advance(ctx, tx, sealer, from)
+			}
+			if err != nil {
 				return err
 			}
-			next, stop := iter.Pull2(rows)
-			defer stop()
-			return insert(ctx, tx, partition(shelf.Day), pgx.CopyFromFunc(func() ([]any, error) {
-				row, err, more := next()
-				if err != nil || !more {
-					return nil, err
-				}
-				return sealer.columns(&row), nil
-			}))
+			return insert(ctx, tx, sealer, rows)
 		})
 	}
-	err = write(copyRows)
+	err := write(copyFew)
 	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok && refusal.Code == uniqueViolation {
-		err = write(copyNewRows)
+		err = write(copyAny)
 	}
 	return marks, err
+}
+
+// attach makes a day's partition if there is none. Unlike PARTITION OF, this waits for no backup and holds up no query.
+func attach(ctx context.Context, tx pgx.Tx, day ledger.Day) error {
+	var exists bool
+	err := tx.QueryRow(ctx, `SELECT to_regclass($1) IS NOT NULL`, partition(day)).Scan(&exists)
+	if err == nil && !exists {
+		_, err = tx.Exec(ctx, fmt.Sprintf(`CREATE TABLE %[1]s (LIKE hutong_records); ALTER TABLE hutong_records ATTACH PARTITION %[1]s FOR VALUES FROM (%d) TO (%d)`, partition(day), day, day+1))
+	}
+	return err
 }
 
 // advance locks and updates the ledger of a shelf.
@@ -72,19 +74,41 @@ func advance(ctx context.Context, tx pgx.Tx, s *sealer, from ledger.Marks) (ledg
 	return marks, err
 }
 
-func copyRows(ctx context.Context, tx pgx.Tx, table string, rows pgx.CopyFromSource) error {
-	_, err := tx.CopyFrom(ctx, pgx.Identifier{table}, []string{"tag", "id", "day", "sealed"}, rows)
+var columns = []string{"tag", "id", "day", "sealed"}
+
+// copyFew copies new rows straight into their partition. It shuffles them, because a row's rank would reveal the start of its subject.
+func copyFew(ctx context.Context, tx pgx.Tx, s *sealer, rows ledger.Rows) error {
+	var all []ledger.Row
+	for row, err := range rows {
+		if all = append(all, row); err != nil {
+			return err
+		} else if len(all) > maxShuffled {
+			return copyAny(ctx, tx, s, rows)
+		}
+	}
+	order := rand.Perm(len(all))
+	_, err := tx.CopyFrom(ctx, pgx.Identifier{partition(s.shelf.Day)}, columns, pgx.CopyFromSlice(len(all), func(i int) ([]any, error) {
+		return s.columns(&all[order[i]]), nil
+	}))
 	return err
 }
 
-// copyNewRows is the slower way, which skips the rows that the table has.
-func copyNewRows(ctx context.Context, tx pgx.Tx, table string, rows pgx.CopyFromSource) error {
-	if _, err := tx.Exec(ctx, `CREATE TEMPORARY TABLE hutong_incoming (LIKE `+table+`) ON COMMIT DROP`); err != nil {
+// copyAny is the slower way. It skips the rows that the table has, and lets the database reorder them.
+func copyAny(ctx context.Context, tx pgx.Tx, s *sealer, rows ledger.Rows) error {
+	if _, err := tx.Exec(ctx, `CREATE TEMPORARY TABLE hutong_incoming (LIKE hutong_records) ON COMMIT DROP`); err != nil {
 		return err
 	}
-	if err := copyRows(ctx, tx, "hutong_incoming", rows); err != nil {
-		return err
+	next, stop := iter.Pull2(rows)
+	defer stop()
+	_, err := tx.CopyFrom(ctx, pgx.Identifier{"hutong_incoming"}, columns, pgx.CopyFromFunc(func() ([]any, error) {
+		row, err, more := next()
+		if err != nil || !more {
+			return nil, err
+		}
+		return s.columns(&row), nil
+	}))
+	if err == nil {
+		_, err = tx.Exec(ctx, `INSERT INTO `+partition(s.shelf.Day)+` SELECT * FROM hutong_incoming ORDER BY 1 ON CONFLICT DO NOTHING`)
 	}
-	_, err := tx.Exec(ctx, `INSERT INTO `+table+` SELECT * FROM hutong_incoming ON CONFLICT DO NOTHING`)
 	return err
 }

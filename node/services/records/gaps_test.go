@@ -1,0 +1,134 @@
+package records
+
+import (
+	"errors"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+func TestSenderKeepsLessThanTheHome(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		home, abroad := open(t, sh, asIs), open(t, zj, func(c *Config) { c.Keep = 5 * time.Minute })
+		to, then := &provinces{at: map[trust.Province]*testKeeper{sh: home}, err: errors.New("out of reach")}, present()
+		abroad.run(to)
+		abroad.Judged(judged(sh, one, verdict.Valid), "")
+		later(3 * cleanupInterval)
+		to.fail(nil)
+		later(time.Minute)
+		if seconds, lost := abroad.Backlog(); seconds != 0 || lost != 1 || !home.find(one).names(zj, then, gapNotDelivered) {
+			t.Errorf("Backlog() = %d s, %d lost, answer %+v, want 0, 1 and a gap", seconds, lost, home.find(one))
+		}
+	})
+}
+
+func TestDoubtedClockDeletesNothing(t *testing.T) {
+	d := open(t, sh, asIs)
+	d.receive(told(zj, one, 1, present()))
+	d.cfg.Clock, d.cfg.ClockInDoubt = func() time.Time { return time.Now().AddDate(1, 0, 0) }, func() bool { return true }
+	d.cleanup()
+	if _, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 2, present())}); !errors.Is(err, wire.ErrBusy) {
+		t.Errorf("Receive = %v, want %v", err, wire.ErrBusy)
+	}
+	d.cfg.Clock = time.Now
+	wantAll(t, d.find(one), 1)
+}
+
+type fixedView registry.View
+
+func (v *fixedView) View() *registry.View { return (*registry.View)(v) }
+
+func TestHostingEnds(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		hosting := trusttest.Must(national.Read(listOfTwo.Raw))
+		entry, _ := hosting.Province(sh)
+		entry.Host = zj
+		home, host := open(t, sh, asIs), open(t, zj, func(c *Config) { c.Registry = &fixedView{National: hosting} })
+		host.cfg.Registry = twoProvinces{}
+		host.run(&provinces{at: map[trust.Province]*testKeeper{sh: home}})
+		later(time.Minute)
+		if a := home.find(one); !a.names(zj, present()-100*aDay, gapElsewhere) {
+			t.Errorf("gaps = %v, want the time of the hosting", a.Gaps)
+		}
+	})
+}
+
+// The others believe that the node has left, so it must add nothing until they know better.
+func TestCutOffAfterTheHandover(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := startCluster(t, sh, nil, asIs)
+		_ = c.at("a").HandOver(t.Context(), "c", func() error { c.isolate("c", true); return errors.New("no quorum") })
+		for _, cut := range []bool{true, false} {
+			c.isolate("c", cut)
+			if later(2 * leavingFor); c.at("c").Leaving() != cut {
+				t.Errorf("Leaving() = %t, want %t", !cut, cut)
+			}
+		}
+	})
+}
+
+func TestDiskIsSetBack(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := startCluster(t, sh, nil, asIs)
+		c.stop("c")
+		old := c.disks["c"].CrashClone(vfs.CrashCloneCfg{})
+		c.start("c")
+		later(time.Minute)
+		c.isolate("c", true)
+		later(time.Minute)
+		trusttest.Must(c.at("c").Asked([]wire.Use{told(zj, one, 1, present())}))
+		c.kill("c")
+		c.disks["c"] = old
+		c.isolate("c", false)
+		c.start("c")
+		later(time.Minute)
+		if a := c.at("a").find(one); !a.names(zj, present()-60, "") {
+			t.Errorf("gaps = %v, want the question's time", a.Gaps)
+		}
+	})
+}
+
+func TestMirrorNamesOnlyItsOwnGaps(t *testing.T) {
+	d, then := open(t, sh, asIs), present()-aDay
+	d.cfg.Registry = twoProvinces{}
+	trusttest.Must(d.FromMirror("pudong", d.gap(sh, sh, period{then, then}, gapLost)))
+	if a := d.find(one); !a.names(sh, then, "") || a.names(zj, then, "") {
+		t.Errorf("gaps = %v, want one of the mirror's province", a.Gaps)
+	}
+}
+
+// A damaged block of Pebble costs the open day, but no day file. Not in a bubble: a failed store is never closed.
+func TestDamagedOpenDay(t *testing.T) {
+	fs, now := vfs.NewCrashableMem(), present()
+	d := open(t, sh, func(c *Config) { c.FS, c.Logger = fs, discard })
+	d.receive(told(zj, one, 1, now-9*aDay))
+	d.cleanup()
+	d.receive(told(zj, one, 2, now))
+	trusttest.Must(0, d.store.Purge(t.Context()))
+	d.close()
+	for _, name := range trusttest.Must(fs.List("records")) {
+		if strings.HasSuffix(name, ".sst") {
+			f := trusttest.Must(fs.OpenReadWrite("records/"+name, vfs.WriteCategoryUnspecified))
+			trusttest.Must(f.WriteAt([]byte("rot"), 10))
+			f.Close()
+		}
+	}
+	open(t, sh, func(c *Config) { listed(c); c.FS, c.Logger = fs, discard }).find(one)
+	again := open(t, sh, func(c *Config) {
+		listed(c)
+		c.FS = fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
+	})
+	if a := again.find(one); len(a.Uses) != 1 || len(a.Missing) != 0 || !a.names(zj, now, gapLost) {
+		t.Errorf("after a restart the answer is %+v, want the old record and a gap", a)
+	}
+}
