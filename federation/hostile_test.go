@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -236,6 +237,10 @@ func TestLyingSource(t *testing.T) {
 				lie(liar, w.at[sh].reg)
 				w.at[sh].start()
 				w.at[zj].start()
+				answerWith(w.at[sh], wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
+					time.Sleep(hedgeAfter * 3 / 2) // if the honest source wins the race for the leaves, the liar is asked as well
+					return w.at[sh].reg.answerLog(q)
+				})
 				later(time.Second)
 				doc := w.at[sh].reg.View().Provinces[sh].Head
 				go func() {
@@ -276,9 +281,10 @@ func TestLyingSourceOfALargeLog(t *testing.T) {
 		}
 		w.linkAll()
 		liar.serveListsOf(truth)
+		var lied atomic.Bool // two workers may ask the liar
 		answerWith(liar, wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
 			m := truth.answerLog(q).(*wire.LogResponse)
-			if q.Index == 0 {
+			if q.Index == 0 && !lied.Swap(true) {
 				m.Leaves = slices.Clone(m.Leaves)
 				m.Leaves[1] = leaf(77, 1000<<10)
 			}
@@ -286,7 +292,10 @@ func TestLyingSourceOfALargeLog(t *testing.T) {
 		})
 		w.at[sh].start()
 		w.at[zj].start()
+		w.cut(sh, zj) // the sources race for the first leaves, and the liar must win
 		r := w.at[zj].node.receiveRelayed(liar.id, truth.View().Provinces[sh].Head.Raw)
+		synctest.Wait()
+		w.linkAll()
 		later(time.Minute)
 		<-r.done
 		w.holds(zj, sh)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -114,6 +115,7 @@ func TestStrangerOffersOnlyThePinnedList(t *testing.T) {
 		offer(bytes.ReplaceAll(first, []byte(`"sig":"ME`), []byte(`"sig":"MF`)))
 		w.holdsNational(0, zj)
 		offer(first, []byte("junk"))
+		synctest.Wait() // for Run, which shuts strangers out when it sees the list
 		w.holdsNational(1, zj)
 		if got := offer(second); len(got) > 0 {
 			t.Errorf("a node with a list sent %d bytes to a stranger, want none", len(got))
