@@ -48,8 +48,9 @@ const (
 
 // Connection purposes and handshake results; see docs/operate/cluster.md.
 const (
-	forRoll, forCall               = 2, 3
-	welcome, firstFatal, lastFatal = 0, 3, 6 // removed, wiped, twin, elsewhere
+	forRoll, forCall          = 2, 3
+	welcome, stranger         = 0, 2
+	removed, wiped, elsewhere = 3, 4, 6 // all results in this range are fatal
 )
 
 // newLiar takes over the address of a node that has not been started, and moves the node's listener.
@@ -218,7 +219,7 @@ func (l *liar) relayHandshake(peer, backend net.Conn) (purpose, result uint64, e
 	f.read(backend, &last)
 	result = last.Code
 	if f.err == nil && first.Purpose == forRoll && l.lying.Load() {
-		last.Code, last.Text = firstFatal+rand.Uint64N(lastFatal-firstFatal+1), "a lie"
+		last.Code, last.Text = removed+rand.Uint64N(elsewhere-removed+1), "a lie"
 		l.told.Add(1)
 	}
 	f.write(peer, last)

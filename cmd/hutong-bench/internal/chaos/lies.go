@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -15,12 +16,17 @@ import (
 
 	"github.com/fxamacker/cbor/v2"
 
-	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
+
+// The liar has its own copy of the cluster protocol, as an attacker would. The control in liar_control.go fails when the copy is outdated.
+const protocolVersion = 4
+
+// Numbers of forwarded requests; see consensus/requests.go.
+const askBatch, askEvents, askRemove, askRegister, askCommitIndex = 3, 20, 43, 60, 61
 
 // A hello is the first message of a handshake; see docs/operate/cluster.md.
 type hello struct {
@@ -36,19 +42,22 @@ type hello struct {
 	Admitted    bool
 	Nonce       [16]byte
 	Agreed      uint64
+	Origin      trust.Digest
 }
 
-// A forwarded is a request to the leader. One of Input, Events, Change and Directory is set.
-type forwarded struct {
-	_         struct{} `cbor:",toarray"`
-	Input     []any
-	Position  bool
-	Authority string
-	Events    []statuslog.Event
-	Change    []any
-	Key       string
-	Directory []any
-	Access    string
+// An envelope carries a request to the leader.
+type envelope struct {
+	_      struct{} `cbor:",toarray"`
+	Number uint8
+	Body   []byte
+	Access string
+}
+
+// An attempt is a lie and the response to it.
+type attempt struct {
+	what string
+	got  error // nil if the lie was accepted
+	seen bool  // it was rejected for what is false in it
 }
 
 // tellAll sends false handshakes and unauthorized requests to the other nodes. It returns an error for each one that is accepted.
@@ -59,7 +68,7 @@ func (l *liar) tellAll() (err error) {
 	}
 	for _, n := range l.nodes {
 		if n != l.node {
-			err = errors.Join(err, l.falseHandshakes(n, honest), l.falseRequests(n, honest))
+			err = errors.Join(err, l.judge(n, l.falseHandshakes(n, honest)), l.judge(n, l.falseRequests(n, honest)))
 		}
 	}
 	return err
@@ -80,48 +89,68 @@ func (t *injector) lie(ctx context.Context) error {
 	return nil
 }
 
-func (l *liar) falseHandshakes(n *node, honest hello) (wrong error) {
-	for what, falsify := range map[string]func(*hello){
-		"another data directory": func(g *hello) { g.Incarnation = state.Incarnation(newHandle()) },
-		"another cluster":        func(g *hello) { g.Cluster[0]++ },
-		"another node":           func(g *hello) { g.ID = n.Config.Node },
-		"another address":        func(g *hello) { g.Address = "192.0.2.1:7000" },
-	} {
-		g := honest
-		falsify(&g)
-		if conn, err := l.connect(n, g); err == nil {
-			conn.Close()
-			wrong = errors.Join(wrong, fmt.Errorf("node %s accepted a handshake with %s", n.Name, what))
-		} else if errors.Is(err, errRejected) {
+// judge counts the lies that n saw through, and returns an error for each one that it accepted. Under faults, the others prove nothing.
+func (l *liar) judge(n *node, attempts []attempt) (wrong error) {
+	for _, a := range attempts {
+		if a.got == nil {
+			wrong = errors.Join(wrong, fmt.Errorf("node %s accepted %s from the liar", n.Name, a.what))
+		} else if a.seen {
 			l.told.Add(1)
 		}
 	}
 	return wrong
 }
 
-// falseRequests sends requests that neither a leader nor a follower may accept.
-func (l *liar) falseRequests(n *node, honest hello) (wrong error) {
-	forged := l.signer.Batch(1, revocation(newHandle()))
-	forged[len(forged)-1]++ // in the signature
-	for what, request := range map[string]forwarded{
-		"events with another authority's token": {Authority: l.operated.Code, Events: []statuslog.Event{revocation(newHandle())}, Access: l.signer.Token},
-		"a forged batch":                        {Input: []any{3, [][]byte{forged}, nil, nil}},
-		"the removal of a node":                 {Change: []any{4, consensus.NewMember{ID: n.Config.Node}, trust.Digest{}, true, 0}, Access: l.signer.Token},
-		"another data directory of a node":      {Directory: []any{n.Config.Node, state.Incarnation(newHandle())}},
+// falseHandshakes sends handshakes that differ from the honest one in one field.
+func (l *liar) falseHandshakes(n *node, honest hello) (attempts []attempt) {
+	for _, h := range []struct {
+		what    string
+		falsify func(*hello)
+		want    error
+	}{
+		{"another data directory", func(g *hello) { g.Incarnation = state.Incarnation(newHandle()) }, rejection(wiped)},
+		{"another cluster", func(g *hello) { g.Cluster[0]++ }, rejection(stranger)},
+		{"another node", func(g *hello) { g.ID = n.Config.Node }, io.EOF}, // contradicts the certificate, and gets no reply
+		{"another address", func(g *hello) { g.Address = "192.0.2.1:7000" }, rejection(elsewhere)},
 	} {
-		accepted, err := l.forward(n, honest, request)
-		if err != nil {
-			continue // the node is down or unreachable, or rejected the handshake
+		g := honest
+		h.falsify(&g)
+		conn, err := l.connect(n, g)
+		if err == nil {
+			conn.Close()
 		}
-		l.told.Add(1)
-		if accepted {
-			wrong = errors.Join(wrong, fmt.Errorf("node %s accepted %s from the liar", n.Name, what))
-		}
+		attempts = append(attempts, attempt{"a handshake with " + h.what, err, errors.Is(err, h.want)})
 	}
-	return wrong
+	return attempts
 }
 
-var errRejected = errors.New("the handshake was rejected")
+// falseRequests sends requests that neither a leader nor a follower may accept.
+func (l *liar) falseRequests(n *node, honest hello) (attempts []attempt) {
+	forged := l.signer.Batch(1, revocation(newHandle()))
+	forged[len(forged)-1]++ // in the signature
+	for _, q := range []struct {
+		what   string
+		number uint8
+		body   []any
+		want   trust.RefusalCode
+	}{
+		{"events with another authority's token", askEvents, []any{l.operated.Code, "", []statuslog.Event{revocation(newHandle())}, 0}, trust.BadToken},
+		{"a forged batch", askBatch, []any{forged}, trust.BadSignature},
+		{"the removal of a node", askRemove, []any{n.Config.Node, true}, trust.BadToken},
+		{"another data directory of a node", askRegister, []any{n.Config.Node, state.Incarnation(newHandle())}, trust.Contradiction},
+	} {
+		err := l.forward(n, honest, q.number, q.body)
+		refusal, refused := trust.AsRefusal(err)
+		attempts = append(attempts, attempt{q.what, err, refused && refusal.Code == q.want})
+	}
+	return attempts
+}
+
+// A rejection is the result of a handshake that was not accepted.
+type rejection uint64
+
+// Error implements error.
+func (r rejection) Error() string { return fmt.Sprintf("handshake result %d", uint64(r)) }
 
 // connect performs a handshake with n. It claims to be a new process each time.
 func (l *liar) connect(n *node, g hello) (net.Conn, error) {
@@ -139,22 +168,35 @@ func (l *liar) connect(n *node, g hello) (net.Conn, error) {
 	f.read(conn, &result)
 	if f.err != nil || result.Code != welcome {
 		conn.Close()
-		return nil, cmp.Or(f.err, errRejected)
+		return nil, cmp.Or(f.err, fmt.Errorf("%w: %s", rejection(result.Code), result.Text))
 	}
 	return conn, nil
 }
 
-// forward sends a request on a new connection and reports whether n accepted it.
-func (l *liar) forward(n *node, g hello, request forwarded) (accepted bool, err error) {
+// call makes a call on a new connection. A rejection by n is a *trust.Refusal.
+func (l *liar) call(n *node, g hello, path string, request any) ([]byte, error) {
 	dial := func(context.Context, string, string) (net.Conn, error) { return l.connect(n, g) }
 	c := http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
-	resp, err := c.Post("http://node/forward", "application/cbor", bytes.NewReader(trusttest.Must(cbor.Marshal(request))))
+	resp, err := c.Post("http://node"+path, "application/cbor", bytes.NewReader(trusttest.Must(cbor.Marshal(request))))
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return false, nil
+	body, err := io.ReadAll(resp.Body)
+	switch {
+	case err != nil || resp.StatusCode == http.StatusOK:
+		return body, err
+	case resp.StatusCode == http.StatusUnprocessableEntity:
+		return nil, trust.Refuse(trust.RefusalCode(resp.Header.Get("Refusal")), "%s", body)
+	}
+	return nil, fmt.Errorf("%s: %s", resp.Status, body)
+}
+
+// forward sends a request with the signing authority's access token. It returns nil if n accepted it.
+func (l *liar) forward(n *node, g hello, number uint8, body []any) error {
+	raw, err := l.call(n, g, "/forward", envelope{Number: number, Body: trusttest.Must(cbor.Marshal(body)), Access: l.signer.Token})
+	if err != nil {
+		return err
 	}
 	var response struct {
 		_     struct{} `cbor:",toarray"`
@@ -162,11 +204,17 @@ func (l *liar) forward(n *node, g hello, request forwarded) (accepted bool, err 
 		Text  string
 		Reply []byte
 	}
-	if err := cbor.NewDecoder(resp.Body).Decode(&response); err != nil || response.Fault != 0 {
-		return false, err
+	if err := cbor.Unmarshal(raw, &response); err != nil {
+		return err
+	}
+	if response.Fault != 0 {
+		return fmt.Errorf("fault %d: %s", response.Fault, response.Text)
 	}
 	reply, err := state.DecodeReply(response.Reply)
-	return err == nil && reply.Err() == nil, nil
+	if err != nil {
+		return err
+	}
+	return reply.Err()
 }
 
 // hello returns the message that the liar's own node would send.
@@ -182,7 +230,7 @@ func (l *liar) hello() (g hello, err error) {
 	if err := json.Unmarshal(raw, &id); err != nil {
 		return g, err
 	}
-	g = hello{Version: 2, Purpose: forCall, Cluster: id.Cluster, ID: l.node.Config.Node, Address: l.node.member().Address, Admitted: true}
+	g = hello{Version: protocolVersion, Purpose: forCall, Cluster: id.Cluster, ID: l.node.Config.Node, Address: l.node.member().Address, Admitted: true}
 	_, err = hex.Decode(g.Incarnation[:], []byte(id.Incarnation))
 	return g, err
 }

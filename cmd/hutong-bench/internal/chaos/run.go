@@ -99,6 +99,11 @@ func Run(ctx context.Context, o Options) (report Report, err error) {
 	if err := c.start(ctx); err != nil {
 		return report, fmt.Errorf("starting the province: %w", err)
 	}
+	if o.Liar {
+		if err := c.liar.control(ctx); err != nil {
+			return report, err
+		}
+	}
 	h := newHistory()
 	if o.Restore {
 		o.For = o.For * 3 / 4 // before the restore, and again after it
