@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/server"
+	"github.com/hutong-project/hutong/node/services/records/postgres"
 )
 
 // Check opens the files that a configuration names and starts nothing. The error lists each file that is unreadable or exposed to other
@@ -31,6 +32,11 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 	}
 	if err := errors.Join(readable(cfg), checkSignIn(cfg, guard)); err != nil {
 		return false, err
+	}
+	if address := cfg.Records.Postgres; address != "" {
+		if err := postgres.Check(address); err != nil {
+			return false, fmt.Errorf("records.postgres: %w", err)
+		}
 	}
 	if _, err := access.OpenTokens(cfg.API.Tokens); err != nil {
 		return false, err

@@ -3,6 +3,7 @@ package node_test
 import (
 	"context"
 	"encoding/hex"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -50,7 +51,7 @@ func TestUsesComeHome(t *testing.T) {
 		t.Error("the other province shows uses of a credential that is not its own")
 	}
 
-	if _, err := p.here.Client.History(ctx, p.hospital.Token, api.HistoryRequest{Credential: text}); err != nil {
+	if err := post(ctx, p.here, "/v1/credentials/history", p.hospital.Token, "application/json", fmt.Appendf(nil, `{"credential":%q}`, text)); err != nil {
 		t.Fatal(err)
 	}
 	if err := nodetest.Until(ctx, "another authority's look has a record", func() (bool, error) {

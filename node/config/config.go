@@ -328,6 +328,9 @@ func Parse(data []byte) (*Config, error) {
 		if errors.Is(err, io.EOF) {
 			return nil, errors.New("the file is empty")
 		}
+		if bytes.Contains(data, []byte("postgres")) { // the quoted lines may have a password
+			err = errors.New(yaml.FormatError(err, false, false))
+		}
 		return nil, err
 	}
 	// A second document after "---" would be silently ignored.

@@ -34,7 +34,7 @@ var importers = map[string][]string{
 	"github.com/hashicorp/raft":           {"consensus"},
 	"github.com/hashicorp/raft-autopilot": {"consensus"},
 	"github.com/cockroachdb/pebble":       {"consensus", "node/services/records", "node/services/licences", "node/status/connector", "node/localnet/nodetest"},
-	"github.com/jackc/pgx":                {"node/status/connector/source", "node/localnet/servers"},
+	"github.com/jackc/pgx":                {"node/services/records/postgres", "node/status/connector/source", "node/localnet/servers"},
 	"github.com/go-sql-driver/mysql":      {"node/status/connector/source", "node/localnet/servers"},
 	"go.etcd.io/bbolt":                    {"consensus"},
 	"github.com/klauspost/compress":       {"consensus", "node/localnet/nodetest", "trust/credential/ofd"},

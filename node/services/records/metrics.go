@@ -128,7 +128,7 @@ func (k *Keeper) measure(stocks []local.Stock) {
 	}
 	thisRun := k.store.Added() * typicalRow * 24 / int64(max(time.Since(k.opened).Hours(), 24))
 	if daily := max(busiest, thisRun); daily > 0 && k.cfg.Database == nil {
-		s.RoomDays = max(1, k.cfg.MaxBytes/daily)
+		s.RoomDays = min(max(1, k.cfg.MaxBytes/daily), 9999)
 	}
 	k.metrics.stock.Store(&s)
 }

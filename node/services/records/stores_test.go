@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"math"
+	"os"
+	"path/filepath"
 	"reflect"
 	"regexp"
 	"slices"
@@ -242,6 +244,18 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 			if wantAll(t, s.find(uses[n-1].Subject), 1); err != nil || math.Abs(correlation) > 0.3 {
 				t.Errorf("%d rows: place and subject correlate by %.2f, %v", n, correlation, err)
 			}
+		}
+	},
+	"the passfile appears later": func(t *testing.T, s suite) {
+		file := filepath.Join(t.TempDir(), "pgpass")
+		address := strings.Replace(s.server.Address, ":"+servers.DatabasePassword, "", 1) + "?passfile=" + file
+		store := trusttest.Must(postgres.New(address, [][16]byte{secret}))
+		defer store.Close()
+		if postgres.Check(address) == nil || store.Prepare(t.Context()) == nil {
+			t.Error("no error without the file")
+		}
+		if err := errors.Join(os.WriteFile(file, []byte("*:*:*:*:"+servers.DatabasePassword), 0o600), postgres.Check(address), store.Prepare(t.Context())); err != nil {
+			t.Error(err)
 		}
 	},
 	"errors have no password": func(t *testing.T, _ suite) {

@@ -33,6 +33,9 @@ existing records. --wait shows the progress and ends when the database has them.
 			case !wait || state.DaysToMove == 0:
 				return cli.Emit(c, state, func(w words.Printer) { printRecords(w, state) })
 			case state.DaysToMove != shown:
+				if shown == 0 {
+					cli.Stderr(c).Printf("the leader moves the records, and needs records.postgres too\n")
+				}
 				shown = state.DaysToMove
 				cli.Stderr(c).Printf("days that PostgreSQL lacks: %d\n", shown)
 			}

@@ -10,6 +10,8 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"net/url"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -49,6 +51,12 @@ func New(address string, secrets [][sm4.KeySize]byte) (*Store, error) {
 	if err != nil || strings.Contains(cfg.ConnConfig.Database, "@") { // the rest of a password that is not escaped
 		return nil, ErrAddress
 	}
+	cfg.BeforeConnect = func(_ context.Context, c *pgx.ConnConfig) error {
+		if again, err := pgx.ParseConfig(address); err == nil { // the passfile may have changed
+			c.Password = again.Password
+		}
+		return nil
+	}
 	if cfg.ConnConfig.ConnectTimeout == 0 {
 		cfg.ConnConfig.ConnectTimeout = 5 * time.Second
 	}
@@ -60,6 +68,19 @@ func New(address string, secrets [][sm4.KeySize]byte) (*Store, error) {
 		return nil, ErrAddress
 	}
 	return s, nil
+}
+
+// Check returns an error if the address is malformed or its passfile is unreadable. It does not connect.
+func Check(address string) error {
+	s, err := New(address, nil)
+	if err != nil {
+		return err
+	}
+	s.Close()
+	if u, malformed := url.Parse(address); malformed == nil && u.Query().Has("passfile") {
+		_, err = os.ReadFile(u.Query().Get("passfile")) // the driver would go on without a password
+	}
+	return err
 }
 
 // Close waits for running calls.
