@@ -39,8 +39,8 @@ func (n *Peers) incarnationOf(id string) state.Incarnation {
 	return cmp.Or(n.records.Registrations()[id].Incarnation, n.cfg.Data.Identity().Met[id])
 }
 
-// decide returns the result for a hello whose sender has been authenticated.
-func (n *Peers) decide(h hello) result {
+// decide returns the result for a hello whose sender has been authenticated. For since, see processes.observe.
+func (n *Peers) decide(h hello, since uint64) result {
 	own, known, at := n.cfg.Data.Identity(), n.incarnationOf(h.ID), raft.ServerAddress(h.Address)
 	switch agreed, err := replica.Find(n.agreed(), h.ID); {
 	case h.Version != protocolVersion:
@@ -58,7 +58,7 @@ func (n *Peers) decide(h hello) result {
 		return resultf(statusUnknown, "%s and %s were not restored from the same backup with the same options; restore one file on all nodes", h.ID, own.Node)
 	case !known.IsZero() && known != h.Incarnation:
 		return resultf(statusWiped, "%s knows %s with another data directory", own.Node, h.ID)
-	case n.processes.observe(h.ID, h.Process):
+	case n.processes.observe(h.ID, h.Process, since):
 		return resultf(statusTwin, "two processes run as %s", h.ID)
 	}
 	n.addresses.meet(h.ID, at)

@@ -193,7 +193,7 @@ func (n *Peers) dial(to raft.ServerAddress, p purpose, timeout time.Duration) (_
 		}
 	}()
 	conn.SetDeadline(time.Now().Add(timeout))
-	ours := n.hello(p)
+	ours, since := n.hello(p), n.processes.now()
 	err = roundTrip(conn, ours, &theirs)
 	switch known := n.incarnationOf(want); {
 	case err != nil:
@@ -207,7 +207,7 @@ func (n *Peers) dial(to raft.ServerAddress, p purpose, timeout time.Duration) (_
 	if err != nil {
 		return nil, theirs, res, fmt.Errorf("handshake with %s: %w", want, err)
 	}
-	n.processes.observe(want, theirs.Process)
+	n.processes.observe(want, theirs.Process, since)
 	n.addresses.meet(want, to)
 	return conn, theirs, res, conn.SetDeadline(time.Time{})
 }
@@ -224,6 +224,7 @@ func (n *Peers) accept(conn net.Conn) (hello, error) {
 		return theirs, fmt.Errorf("%w: %.100q claims to be %.100q", transport.ErrWrongPeer, c.PeerID(), theirs.ID)
 	}
 	ours := helloReply{ID: n.cfg.NodeID, Incarnation: n.cfg.Data.Identity().Incarnation, Process: n.process, Echo: theirs.Nonce, Nonce: newNonce()}
+	since := n.processes.now()
 	var c confirmation
 	if err := roundTrip(conn, ours, &c); err != nil {
 		return theirs, err
@@ -231,7 +232,7 @@ func (n *Peers) accept(conn net.Conn) (hello, error) {
 	if c.Echo != ours.Nonce {
 		return theirs, fmt.Errorf("%w: it does not echo the nonce", transport.ErrWrongPeer)
 	}
-	res := n.decide(theirs)
+	res := n.decide(theirs, since)
 	if res.Status.accepts() {
 		n.core.Met(theirs.ID)
 	} else if res.Status != statusLater {

@@ -11,8 +11,7 @@ const maxProcesses = 16
 // processes detects two processes that run under one node id.
 //
 // A restarted node appears as run 1, then as run 2, and never as run 1 again, because one process at a time locks its directory. Two
-// copies of a directory alternate. One reappearance could come from a local goroutine that stalled across a restart. A run is a duplicate
-// if it has reappeared, and so has another run that was seen after its start.
+// copies of a directory alternate. A run is a duplicate if it has reappeared, and so has another run that was seen after its start.
 type processes struct {
 	mu        sync.Mutex
 	sightings uint64
@@ -25,10 +24,29 @@ type run struct {
 	returned    bool   // it was seen again after another run
 }
 
-// observe records a live run of node id and reports whether it is a duplicate.
-func (p *processes) observe(id string, seen process) bool {
+// now returns the number of the latest sighting. A handshake reads it before it sends its nonce.
+func (p *processes) now() uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	return p.sightings
+}
+
+// observe records that a run of node id was live at some time after the sighting since, and reports whether it is a duplicate. It records
+// nothing if another run has appeared in that time, because any number of handshakes can stall across a restart.
+func (p *processes) observe(id string, seen process, since uint64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !slices.ContainsFunc(p.runs[id], func(o run) bool { return o.process != seen && o.first > since }) {
+		p.record(id, seen)
+	}
+	runs := p.runs[id]
+	at := slices.IndexFunc(runs, func(o run) bool { return o.process == seen })
+	return at >= 0 && runs[at].returned &&
+		slices.ContainsFunc(runs, func(o run) bool { return o.process != seen && o.returned && o.last > runs[at].first })
+}
+
+// record notes a sighting. The caller holds mu.
+func (p *processes) record(id string, seen process) {
 	if p.runs == nil {
 		p.runs = map[string][]run{}
 	}
@@ -43,5 +61,4 @@ func (p *processes) observe(id string, seen process) bool {
 	}
 	r.last = p.sightings
 	p.runs[id] = append(others, r)
-	return r.returned && slices.ContainsFunc(others, func(o run) bool { return o.returned && o.last > r.first })
 }

@@ -22,10 +22,10 @@ func TestProcesses(t *testing.T) {
 		var p processes
 		got := -1
 		for i, run := range test.seen {
-			if p.observe("n1", run) && got < 0 {
+			if p.observe("n1", run, p.now()) && got < 0 {
 				got = i
 			}
-			if p.observe("n2", process{9}) {
+			if p.observe("n2", process{9}, p.now()) {
 				t.Errorf("%s: n2, which runs once, is one of two", test.name)
 			}
 		}
@@ -35,9 +35,22 @@ func TestProcesses(t *testing.T) {
 	}
 	var p processes
 	for i := range 1000 {
-		p.observe("n1", process{byte(i), byte(i >> 8)})
+		p.observe("n1", process{byte(i), byte(i >> 8)}, p.now())
 	}
 	if got := len(p.runs["n1"]); got > maxProcesses {
 		t.Errorf("remembers %d runs, want at most %d", got, maxProcesses)
+	}
+}
+
+// A node that was frozen while another restarted completes its handshakes with both runs in any order.
+func TestStalledHandshakesAreNoDuplicate(t *testing.T) {
+	var p processes
+	old, restarted := process{1}, process{2}
+	p.observe("n1", old, p.now())
+	frozen := p.now()
+	for i := range 3 {
+		if p.observe("n1", restarted, p.now()) || p.observe("n1", old, frozen) {
+			t.Fatalf("observe() = true after %d stalled handshakes, want false", i)
+		}
 	}
 }
