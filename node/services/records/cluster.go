@@ -65,24 +65,24 @@ func (k *Keeper) serveLedger(_ context.Context, after local.Version) (local.Chan
 }
 
 // A logPart has batches that a store lacks.
-type logPart struct {
+type logPart[B local.Encoded | ledger.Batch] struct {
 	_       struct{} `cbor:",toarray"`
-	Batches []ledger.Batch
+	Batches []B
 	Trimmed []ledger.Stream // the log no longer has their next batch
 }
 
 // serveBatches returns some of the batches that follow the marks.
-func (k *Keeper) serveBatches(_ context.Context, after ledger.Marks) (part logPart, _ error) {
-	var bytes int64
+func (k *Keeper) serveBatches(_ context.Context, after ledger.Marks) (part logPart[local.Encoded], _ error) {
+	bytes := 0
 	for s, m := range after {
-		batches, err := k.store.Batches(s, m.Held)
-		if err != nil || len(batches) == 0 { // the rows may still be readable
+		batches, err := k.store.Log(s, m.Held)
+		if err != nil {
+			return part, err
+		} else if len(batches) == 0 {
 			part.Trimmed = append(part.Trimmed, s)
 		}
 		for _, b := range batches {
-			for i := range b.Uses {
-				bytes += size(&b.Uses[i])
-			}
+			bytes += len(b.Uses)
 			if part.Batches = append(part.Batches, b); bytes > maxResponse {
 				return part, nil
 			}

@@ -117,7 +117,7 @@ func (k *Keeper) feedShelf(ctx context.Context, shelf ledger.Shelf, database led
 	mine := k.store.Marks().Of(shelf)
 	for s, m := range mine {
 		for k.movable(s, m, database[s]) {
-			batches, _ := k.store.Batches(s, database[s].Held) // the rows may still be readable
+			batches, _ := k.store.Batches(s, database[s].Held) // reading the rows reports a failed store
 			if len(batches) == 0 {
 				break
 			}

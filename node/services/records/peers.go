@@ -159,9 +159,9 @@ func (k *Keeper) follow(ctx context.Context, id string) error {
 		if len(lacking) == 0 {
 			break
 		}
-		var part logPart
+		var part logPart[ledger.Batch]
 		var taken ledger.Marks
-		if part, err = transport.Ask[logPart](ctx, k.cfg.Members, id, callBatches, lacking); len(part.Batches) > 0 {
+		if part, err = transport.Ask[logPart[ledger.Batch]](ctx, k.cfg.Members, id, callBatches, lacking); len(part.Batches) > 0 {
 			taken, err = k.servePush(ctx, part.Batches)
 		}
 		before := len(trimmed)
@@ -214,7 +214,7 @@ func (k *Keeper) push(ctx context.Context, p *peer, state peerState, written led
 		for s := range written {
 			after[s] = p.pushed[s]
 		}
-		part, _ := k.serveBatches(ctx, after) // never fails
+		part, _ := k.serveBatches(ctx, after) // an empty push fails
 		marks, err := transport.Ask[ledger.Marks](ctx, k.cfg.Members, state.id, callPush, part.Batches)
 		if err != nil || len(marks) == 0 {
 			return false

@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/node/services/records/ledger"
 )
 
-// maxRead is the size in bytes after which Batches stops. With one more batch, it still fits into a response.
+// maxRead is the size in bytes after which Log stops. With one more batch, it still fits into a response.
 const maxRead = 1 << 20
 
 // Write adds well-formed records as the next batches of this run, and returns the new marks of their streams. Sync must follow.
@@ -70,20 +70,35 @@ func (s *Store) putRows(b *pebble.Batch, batch *ledger.Batch) (err error) {
 // Added counts the rows that Write and Append have added in this run.
 func (s *Store) Added() int64 { return s.added.Load() }
 
-// Batches returns about 1 MiB of the batches that follow a number. It returns none if the log no longer has the first of them.
-func (s *Store) Batches(stream ledger.Stream, after uint64) (batches []ledger.Batch, _ error) {
-	var malformed error
+// An Encoded is a ledger.Batch as the log has it. Both have the same CBOR.
+type Encoded struct {
+	_      struct{} `cbor:",toarray"`
+	Stream ledger.Stream
+	Number uint64
+	Uses   cbor.RawMessage
+}
+
+// Log returns about 1 MiB of the batches that follow a number. It returns none if the log no longer has the first of them.
+func (s *Store) Log(stream ledger.Stream, after uint64) (batches []Encoded, _ error) {
 	size := 0
 	err := s.scan(logKey(stream, after+1), logKey(stream, math.MaxUint64), func(key, value []byte) bool {
 		if after++; !bytes.Equal(key, logKey(stream, after)) {
 			return false
 		}
-		b := ledger.Batch{Stream: stream, Number: after}
-		malformed = cbor.Unmarshal(value, &b.Uses)
-		batches, size = append(batches, b), size+len(key)+len(value)
-		return malformed == nil && size < maxRead
+		batches, size = append(batches, Encoded{Stream: stream, Number: after, Uses: bytes.Clone(value)}), size+len(key)+len(value)
+		return size < maxRead
 	})
-	if err := cmp.Or(err, malformed); err != nil {
+	return batches, err
+}
+
+// Batches is like Log, and decodes the records.
+func (s *Store) Batches(stream ledger.Stream, after uint64) ([]ledger.Batch, error) {
+	encoded, err := s.Log(stream, after)
+	batches := make([]ledger.Batch, len(encoded))
+	for i, e := range encoded {
+		batches[i].Stream, batches[i].Number, err = stream, e.Number, cmp.Or(err, cbor.Unmarshal(e.Uses, &batches[i].Uses))
+	}
+	if err != nil {
 		return nil, err
 	}
 	return batches, nil
