@@ -177,7 +177,8 @@ func (b *Board) Post(ctx context.Context, raw []byte) error {
 	if err == nil {
 		_, err = b.store(b.state(), e, digest) // the keys that this draft adds have slots only now
 	}
-	if err != nil {
+	// Run or another node may have published the list meanwhile, and even its successor. Its slots are then gone.
+	if now := b.cfg.InForce(); err != nil && digest != now.Digest && digest != now.Previous {
 		return err
 	}
 	return b.publish(ctx)

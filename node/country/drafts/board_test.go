@@ -25,11 +25,12 @@ type node struct {
 	dir     string
 	store   *bulletin.Store
 	inForce *national.Document
-	failure error // of Adopt
+	failure error  // of Adopt
+	asked   func() // runs whenever the board asks for the list in force
 }
 
 func newNode(t *testing.T) *node {
-	n := &node{World: trusttest.NewWorld(trusttest.Config{Time: 1_800_000_000}), t: t, dir: t.TempDir()}
+	n := &node{World: trusttest.NewWorld(trusttest.Config{Time: 1_800_000_000}), t: t, dir: t.TempDir(), asked: func() {}}
 	n.Admit("310000")
 	n.inForce = n.NextNational(nil)
 	n.open()
@@ -39,7 +40,7 @@ func newNode(t *testing.T) *node {
 func (n *node) open() {
 	n.Board, n.store = new(drafts.Board), trusttest.Must(bulletin.Open(n.dir))
 	err := n.Open(drafts.Config{
-		Bulletins: n.store, Log: slog.New(slog.DiscardHandler), InForce: func() *national.Document { return n.inForce },
+		Bulletins: n.store, Log: slog.New(slog.DiscardHandler), InForce: func() *national.Document { n.asked(); return n.inForce },
 		Adopt: func(_ context.Context, chain [][]byte) error {
 			d := trusttest.Must(national.Read(chain[0]))
 			if err := errors.Join(n.failure, d.CheckFollows(n.inForce)); err != nil {
@@ -89,6 +90,28 @@ func TestLastSignaturePublishes(t *testing.T) {
 	}
 	n.failure = nil
 	n.mustPost(second, n.NationalKeys[2], 3)
+}
+
+// Run, or another node, may publish the list and its successor at any step of Post. The signer has succeeded all the same.
+func TestPublishedDuringPost(t *testing.T) {
+	for step, reached := 0, true; reached; step++ {
+		for last := range 2 {
+			n := newNode(t)
+			second := n.Successor(n.inForce, nil)
+			lists := []*national.Document{second, n.Successor(second, nil)}
+			n.mustPost(second, n.NationalKeys[0], 1, 1)
+			left := step
+			n.asked = func() {
+				if left--; left == -1 {
+					n.inForce = lists[last]
+				}
+			}
+			if err := n.post(second, n.NationalKeys[:2]...); err != nil {
+				t.Errorf("Post() = %v when list %d takes effect at step %d, want nil", err, lists[last].Sequence, step)
+			}
+			reached = left < 0
+		}
+	}
 }
 
 func TestNewKeysSignToo(t *testing.T) {
