@@ -58,7 +58,7 @@ func (st *Store) differing(index []byte) (paths []string, _ error) {
 		}
 		last = path
 		if _, _, wanted := st.rule(path); wanted && digest != st.digest(path) {
-			paths = append(paths, path)
+			paths = append(paths, strings.Clone(path)) // a stored path must not keep the whole index alive
 		}
 	}
 	return paths, nil
