@@ -33,6 +33,7 @@ type testCluster struct {
 	running map[string]*testKeeper
 	disks   map[string]*vfs.MemFS
 	cut     map[string]bool
+	failing string // a kind of call that reaches nobody
 }
 
 func startCluster(t *testing.T, own trust.Province, to Provinces, change func(*Config)) *testCluster {
@@ -121,7 +122,7 @@ func (m member) Leads() (leads bool) {
 func (m member) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
 	var d *testKeeper
 	m.locked(func() {
-		if !m.cut[m.id] && !m.cut[to] {
+		if !m.cut[m.id] && !m.cut[to] && kind != m.failing {
 			d = m.running[to]
 		}
 	})
@@ -203,6 +204,20 @@ func TestReplaceAllNodes(t *testing.T) {
 		c.isolate("a2", true)
 		if err := c.remove("a2", "a2"); err == nil {
 			t.Error("a node left although nobody took its records")
+		}
+	})
+}
+
+func TestSlowNodeIsNotTakenForDead(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := startCluster(t, sh, nil, asIs)
+		c.locked(func() { c.failing = callLeave })
+		if err := c.remove("a", "c"); err == nil {
+			t.Fatal("a node that responds was removed without a handover")
+		}
+		c.kill("c")
+		if err := c.remove("a", "c"); err != nil {
+			t.Errorf("removing a dead node = %v, want nil", err)
 		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/transport"
+	"github.com/hutong-project/hutong/node/services/records/local"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -58,11 +59,15 @@ func (k *Keeper) HandOver(ctx context.Context, id string, remove func() error) (
 	if others := k.cfg.Members.Others(); len(others) == 0 || id != k.cfg.Node && !slices.Contains(others, id) {
 		return remove()
 	}
-	done, err := leave(ctx, true)
-	if err != nil {
-		k.cfg.Logger.Warn("a node that is being removed cannot hand over its records of use", "node", id, "error", err)
-		return remove()
+	if id != k.cfg.Node {
+		// A cheap call tells whether it is alive. The handover itself can time out on a slow disk.
+		_, known := k.peer(id)
+		if _, err := transport.Ask[local.Changes](ctx, k.cfg.Members, id, callLedger, known.version); err != nil && ctx.Err() == nil {
+			k.cfg.Logger.Warn("a node that is being removed cannot hand over its records of use", "node", id, "error", err)
+			return remove()
+		}
 	}
+	done := false
 	for !done && err == nil && ctx.Err() == nil {
 		done, err = leave(ctx, true)
 	}
@@ -75,7 +80,7 @@ func (k *Keeper) HandOver(ctx context.Context, id string, remove func() error) (
 	return err
 }
 
-// serveLeave starts or cancels a handover, and reports whether it was complete within three seconds. The node gives verdicts until the
+// serveLeave starts or cancels a handover, and reports whether it was complete within two seconds. The node gives verdicts until the
 // others have caught up.
 func (k *Keeper) serveLeave(ctx context.Context, leave bool) (done bool, _ error) {
 	setLeaving := func(until time.Time) {
@@ -90,7 +95,7 @@ func (k *Keeper) serveLeave(ctx context.Context, leave bool) (done bool, _ error
 		}
 		return false, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	open := k.store.Marks()
 	every(ctx, 100*time.Millisecond, func() {
