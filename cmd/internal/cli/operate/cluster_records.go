@@ -1,8 +1,8 @@
 package operate
 
 import (
+	"cmp"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -28,8 +28,8 @@ existing records. --wait shows the progress and ends when the database has them.
 				return err
 			case wait && !state.Database:
 				return errors.New("records.postgres is not set on this node")
-			case wait && state.DatabaseError != "":
-				return fmt.Errorf("moving the records to PostgreSQL: %w", errors.New(state.DatabaseError))
+			case state.DatabaseError != "":
+				return cmp.Or[error](cli.Emit(c, state, func(w words.Printer) { printRecords(w, state) }), cli.ResultError(cli.ExitCouldNotRun))
 			case !wait || state.DaysToMove == 0:
 				return cli.Emit(c, state, func(w words.Printer) { printRecords(w, state) })
 			case state.DaysToMove != shown:
