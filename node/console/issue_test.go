@@ -307,4 +307,6 @@ func (o *issueOffice) outages(code string) {
 	}
 	li.Press("返回证照")
 	issueSee(li, "1 个节点没有应答", "uses-missing")
+	li.WaitText("#main", "以下时段的记录可能不全")
+	li.Wait(`[...document.querySelectorAll("td")].some((cell) => cell.textContent === "各地")`)
 }
