@@ -20,12 +20,6 @@ const (
 	StandingFresh        Standing = "fresh"
 )
 
-// Standings lists all standings in order.
-var Standings = []Standing{
-	StandingWithdrawn, StandingSuspended, StandingEquivocating, StandingDiverged, StandingUnavailable, StandingExpired,
-	StandingStale, StandingFresh,
-}
-
 // Standing returns the standing of a province at now.
 func (v *View) Standing(code trust.Province, now trust.Time) Standing {
 	p := v.Provinces[code]

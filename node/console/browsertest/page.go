@@ -67,9 +67,6 @@ func (p *Page) takeFaults() (faults []string) {
 	return faults
 }
 
-// Context returns the window's chromedp context.
-func (p *Page) Context() context.Context { return p.window.context() }
-
 // Run runs chromedp actions. Firefox takes only those that firefox.go translates.
 func (p *Page) Run(actions ...chromedp.Action) {
 	p.t.Helper()

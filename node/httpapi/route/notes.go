@@ -24,13 +24,6 @@ func (t *Trail) Note(kind, value string) {
 // NoteTicket links the use of a random secret to its issue.
 func (t *Trail) NoteTicket(secret string) { t.Note("ticket", sm3.Sum([]byte(secret)).Short()) }
 
-// NoteDocument notes the digest of a signed document.
-func (t *Trail) NoteDocument(raw []byte) {
-	if t != nil {
-		t.Note("document", sm3.Sum(raw).String())
-	}
-}
-
 // NoteSubjects notes the subjects that are not zero.
 func (t *Trail) NoteSubjects(subjects ...trust.Subject) {
 	for _, s := range subjects {
