@@ -77,7 +77,7 @@ func playPage(t *testing.T, page string, setup func(*testscript.Env) error, step
 		t.Fatal(err)
 	}
 	commands := scriptCommands()
-	var again []string // the last command, if it is read-only
+	var again []string // the last command, if it only reads from a node
 	eventually, code := commands["eventually"], commands["code"]
 	commands["eventually"] = func(ts *testscript.TestScript, neg bool, args []string) {
 		again = args
@@ -118,7 +118,7 @@ var (
 	exitNote   = regexp.MustCompile(`^(.*?) +# exit code (\d)$`)
 	intoFile   = regexp.MustCompile(`^(hutong .*) > (\S+)$`)
 	background = regexp.MustCompile(`^(hutong .*) &$`)
-	readOnly   = regexp.MustCompile(`^hutong (verify|status|(crl|federation) status|national (type list|status|changes|counts|show)) `)
+	readOnly   = regexp.MustCompile(`^hutong (verify|status|(crl|federation) status|national (type list|status|changes|counts|show|fetch)) `)
 	onFiles    = regexp.MustCompile(`^(cat|cp|cp -r|mkdir|mv|rm)( \w[\w./-]*)+$|^curl -s --data-binary @[\w./]+ http://127\.0\.0\.1:[\w/-]+$`)
 	assignment = regexp.MustCompile(`^export (\w+)=('[^']*'|[^$' ]\S*)$`)
 	variable   = regexp.MustCompile(`\$[A-Z_]+`)
