@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"fmt"
 	"log/slog"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -51,8 +53,7 @@ func tomorrow() time.Time {
 // leaves NODE PROVINCE OUT writes the leaves of a province's log that a node publishes, one per line.
 func leaves(ts *testscript.TestScript, _ bool, args []string) {
 	ctx, node := context.Background(), files.HTTP(args[0], nil, "")
-	pointer := trusttest.Must(delta.ReadPointer(trusttest.Must(node.Fetch(ctx, delta.PointerName))))
-	base := trusttest.Must(delta.ReadManifest(trusttest.Must(node.Fetch(ctx, delta.BaseName(pointer.Series, pointer.Base)))))
+	base := currentBase(ts, args[0], trust.Province(args[1]))
 	var out strings.Builder
 	ts.Check(new(files.Walker).EachPart(ctx, node, base, func(name string, fetch func() ([]byte, error)) error {
 		if n := trusttest.Must(delta.ParseName(name)); n.Province == trust.Province(args[1]) {
@@ -63,6 +64,31 @@ func leaves(ts *testscript.TestScript, _ bool, args []string) {
 		return nil
 	}))
 	ts.Check(os.WriteFile(ts.MkAbs(args[2]), []byte(out.String()), 0o600))
+}
+
+// currentBase waits for a base with the log that a node has of a province. The files follow the node's registry a moment later.
+func currentBase(ts *testscript.TestScript, address string, code trust.Province) (base *delta.Manifest) {
+	ctx, node, c := context.Background(), files.HTTP(address, nil, ""), trusttest.Must(nodeclient.Open(address))
+	defer c.Close()
+	met := within(time.Minute, func() bool {
+		state, err := c.Node(ctx)
+		raw, notReady := node.Fetch(ctx, delta.PointerName)
+		if err != nil || notReady != nil {
+			ts.Logf("asking %s: %v", address, cmp.Or(err, notReady))
+			return false
+		}
+		pointer, held := trusttest.Must(delta.ReadPointer(raw)), logOf(&state, code)
+		base = trusttest.Must(delta.ReadManifest(trusttest.Must(node.Fetch(ctx, delta.BaseName(pointer.Series, pointer.Base)))))
+		return slices.ContainsFunc(base.Provinces, func(p delta.Province) bool {
+			h, _, err := p.Open()
+			ts.Check(err)
+			return p.Code == code && h.Log.Generation == held.Generation && h.Log.Root == held.Root
+		})
+	})
+	if !met {
+		ts.Fatalf("%s does not publish its log of %s within a minute", address, code)
+	}
+	return base
 }
 
 // carry NODE DIR writes the files of a node to a directory. Unlike a mirror it needs no clock that agrees with the node's.
