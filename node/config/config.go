@@ -93,7 +93,7 @@ type TLS struct {
 type Disk struct {
 	Limit      Duration `yaml:"limit,omitempty"`      // how long it may hang or fail before the node exits; default 5s
 	ReserveMiB *int     `yaml:"reserveMiB,omitempty"` // emergency space; default 64, 0 for none; opening the state may need 40
-	CacheMiB   int      `yaml:"cacheMiB,omitempty"`   // read cache, of which memtables take 32; 0: 192, and more for a state above 2.6 GiB
+	CacheMiB   int      `yaml:"cacheMiB,omitempty"`   // read cache, of which memtables take 32, so under 40 means 40; 0: 192, and more for a state above 2.6 GiB
 	AuditShare float64  `yaml:"auditShare,omitempty"` // share of one core for re-verifying stored data; default 0.03
 }
 

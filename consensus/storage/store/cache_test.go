@@ -82,6 +82,35 @@ func settled(t *testing.T, s *Store) *View {
 	return v
 }
 
+// Pebble v2.1.7 charges its memtables to the cache (DB.newMemTable). A cache that is smaller than they are keeps no block.
+func TestSmallCacheStillCaches(t *testing.T) {
+	cfg := openAt(t, vfs.NewMem()).cfg
+	cfg.FS, cfg.Cache = vfs.NewMem(), 8<<20
+	s, err := Open(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { s.Close() })
+	for position := range uint64(3 * memTableSize / 4000) { // lets the memtables reach their full size
+		b := s.NewBatch()
+		b.Set(PartKey("310000", position, 0), make([]byte, 4000))
+		if err := b.Commit(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	v := settled(t, s)
+	_, missed := blocksRead(s, func() {
+		for i := range uint64(1000) {
+			if _, err := v.Load(PartKey("310000", i%10*100, 0)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+	if missed > 500 {
+		t.Errorf("1000 reads of 10 keys missed the cache %d times, want a few", missed)
+	}
+}
+
 // One filter for this many keys would be larger than a shard, and every look-up would read it again.
 func TestFiltersStayInTheCache(t *testing.T) {
 	const events, asked = 1_800_000, 1000

@@ -36,7 +36,7 @@ type Config struct {
 	Dir     string // contains CURRENT and the databases; created if missing
 	Cluster trust.Digest
 	Logger  *slog.Logger
-	Cache   int64        // block cache size in bytes; 0: 192 MiB, and more for a state above 2.6 GiB
+	Cache   int64        // block cache size in bytes, at least pebbledb.LeastCache; 0: 192 MiB, and more for a state above 2.6 GiB
 	Keys    *atrest.Keys // encrypt the databases and checkpoints; nil: plain. Archives are always plain.
 
 	Small bool // halves the memtables and lowers the default cache to 80 MiB, for a process that must fit 512 MB
@@ -296,7 +296,7 @@ func openDB(s *Store, number uint64, sealed bool) (db *pebble.DB, err error) {
 		}
 	}
 	o := optionsOf(s)
-	cache := cmp.Or(s.cfg.Cache, defaultCache(s.size(path), s.cfg.Small))
+	cache := max(cmp.Or(s.cfg.Cache, defaultCache(s.size(path), s.cfg.Small)), pebbledb.LeastCache(o.MemTableSize))
 	o.Cache = pebble.NewCache(cache)
 	defer o.Cache.Unref() // the database has its own reference
 	LimitGarbage(garbageFor(cache))

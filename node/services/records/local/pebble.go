@@ -19,8 +19,7 @@ import (
 
 const (
 	// minFree is the disk space left to the registry, which stops the node when the disk is full.
-	minFree   = 256 << 20
-	cacheSize = 8 << 20
+	minFree = 256 << 20
 
 	// Records are written often, in random order, and rarely read. Large memtables and late compaction cost less than half of Pebble's
 	// defaults.
@@ -91,7 +90,7 @@ func (s *database) open() (err error) {
 			}
 		}()
 		s.db, err = pebbledb.Open(s.dir, &pebble.Options{
-			FS: s.tables, CacheSize: cacheSize, FormatMajorVersion: pebble.FormatTableFormatV6, Logger: logger{s},
+			FS: s.tables, CacheSize: pebbledb.LeastCache(memTableSize), FormatMajorVersion: pebble.FormatTableFormatV6, Logger: logger{s},
 			MemTableSize: memTableSize, L0CompactionThreshold: mergeFrom, L0StopWritesThreshold: stopWritesFrom, LBaseMaxBytes: baseSize,
 			Cleaner:       cleaner{},
 			EventListener: &pebble.EventListener{DataCorruption: s.corrupted},
