@@ -21,7 +21,7 @@ const (
 // A peer is another node of the cluster.
 type peer struct {
 	reading chan struct{} // held while its ledger is read
-	pushed  ledger.Marks  // its responses to pushes; guarded by Keeper.securing
+	pushed  ledger.Marks  // its responses to pushes, until state has them; guarded by Keeper.securing
 	state   peerState     // guarded by Keeper.mu
 }
 
@@ -206,6 +206,7 @@ func (k *Keeper) secure(written ledger.Marks) bool {
 func (k *Keeper) push(ctx context.Context, p *peer, state peerState, written ledger.Marks) bool {
 	ctx, cancel := context.WithTimeout(ctx, pushWithin)
 	defer cancel()
+	maps.DeleteFunc(p.pushed, func(s ledger.Stream, m ledger.Mark) bool { return state.marks[s].Held >= m.Held })
 	for s := range written {
 		p.pushed[s] = p.pushed[s].Holding(state.marks[s])
 	}
