@@ -35,8 +35,7 @@ func TestAProvincesOwnCode(t *testing.T) {
 	p.Go(browsertest.URL(v.here, "signin.html"))
 	p.SignIn(f.Askers["310000"].Token)
 	p.Press("开始工作")
-	p.Wait(`!location.pathname.endsWith("signin.html") && document.readyState === "complete"`) // a navigation that crosses this one can hang in Firefox
-	p.Go(browsertest.URL(v.here, ""))
+	p.Wait(`!location.pathname.endsWith("signin.html") && document.readyState === "complete"`)
 	p.WaitText("#result", "结果会显示在这里")
 	counterPaste(p, code)
 	see("所示证照目前有效", "valid", 1)

@@ -35,9 +35,8 @@ func TestServices(t *testing.T) {
 	var err error
 	v.identifier, v.original, err = v.store.Issue(citizen, citizenNumber)
 	v.must(err)
-	v.clerk = browsertest.Open(t, browsertest.URL(v.here, "signin.html"), browsertest.Script(keepDownloads))
+	v.clerk = browsertest.Open(t, browsertest.URL(v.here, "services.html"), browsertest.Script(keepDownloads))
 	v.clerk.SignIn(f.Askers["310000"].Token)
-	v.clerk.Press("开始工作")
 	v.officer = browsertest.Open(t, browsertest.URL(v.home, "services.html#objections"))
 	v.officer.SignIn(v.store.Authority.Token)
 	v.see(v.officer, "没有异议", "no-objections")
