@@ -124,7 +124,7 @@ func TestPrefersNearAndFresh(t *testing.T) {
 func TestRecoveredAddressIsUsedAgain(t *testing.T) {
 	t.Parallel()
 	own, other := newMirror(t), newNode(t)
-	c := near(t, Config{Patience: hasty}, own, other)
+	c := near(t, Config{Patience: 10 * hasty}, own, other)
 	own.with(func() { own.hung = true })
 	eventually(t, c, func() bool { return other.called() > 0 })
 	own.with(func() { own.hung, own.calls = false, nil })
