@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -105,7 +106,7 @@ func (w *world) launch(m *member, since trust.Time) error {
 		c := m.Cluster.NodeConfig(i)
 		c.Cluster.Heartbeat, c.Federation.Exchange = config.Duration(500*time.Millisecond), config.Duration(time.Second)
 		c.Disk.Limit, c.Disk.ReserveMiB, c.API.Rate = config.Duration(patience), new(0), config.Rate{}
-		c.Disk.CacheMiB, c.Records.Keep = 8, config.Duration(time.Duration(w.Days/4)*day)
+		c.Disk.CacheMiB, c.Records.Keep = 40, config.Duration(time.Duration(w.Days/4)*day)
 		s.Name, s.ConfigFile, s.Config = m.State.Nodes[i].ID, files[i], c
 		if err := errors.Join(s.Configure(), s.start()); err != nil {
 			return err
@@ -121,7 +122,12 @@ func (w *world) addIssuer(m *member, since trust.Time) (err error) {
 	if m.authority, err = m.CreateAuthority(w.guard, 1, id, "住房和城乡建设厅"); err != nil {
 		return err
 	}
-	_, err = m.Grant(id, province.AnchorGrant{Types: []string{credentialType}, Formats: formats, Since: since})
+	request, err := os.ReadFile(filepath.Join(m.Dir(), id, authority.RequestFile))
+	if err != nil {
+		return err
+	}
+	// A certificate's life counts from its issuance, so that is dated back too.
+	_, err = m.List.AddAnchor(request, province.AnchorGrant{Types: []string{credentialType}, Formats: formats}, w.guard, since)
 	return err
 }
 

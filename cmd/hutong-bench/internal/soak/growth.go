@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -31,11 +32,15 @@ var gauges = []gauge{
 	{"heap: Pebble's, KiB", heapPebble, 1024, 0, 80 << 10},   // two databases, each with two memtables of 16 MiB and a cache of 8 MiB
 	{"heap: key tables, KiB", heapTables, 1024, 11 * 256, 0}, // five new authorities with two keys each, and a margin for sampling
 	{"heap: Raft's, KiB", heapRaft, 1024, 0, 4 << 10},        // three connections to and from each of two members, with 256 KiB each
+	{"heap: records, KiB", heapUses, 1024, 0, 2 << 10},       // three ledgers, with a few streams for each day
 	{"heap: other, KiB", heapOthers, 1024, 1 << 10, 0},
 	{"resident memory, KiB", "process_resident_memory_bytes", 1024, 128 << 10, 0}, // four memtables of 16 MiB, and as much garbage
 	{"disk: state, KiB", "state", 1024, 32 << 10, 0},
 	{"disk: Raft, KiB", "raft", 1024, 64 << 10, 0},
 	{"disk: records, KiB", "records", 1024, 32 << 10, 0},
+	{"disk: changes, KiB", "changes", 1024, 0, 5 * 256}, // a bounded history of each member's trust list
+	{"disk: counts, KiB", "counts", 1024, 0, 256},       // of forty days
+	{"disk: bulletins, KiB", "bulletins", 1024, 0, 512}, // each member's reports of those days
 	{"disk: other, KiB", "other", 1024, 16, 0},
 	{"log, KiB", "log", 1024, 1 << 10, 0},
 }
@@ -112,7 +117,7 @@ func (s *server) measureFiles(sum map[string]float64) error {
 			return err
 		}
 		part, _, _ := strings.Cut(path, "/")
-		if part != "state" && part != "raft" && part != "records" {
+		if !slices.ContainsFunc(gauges, func(g gauge) bool { return g.source == part }) {
 			part = "other"
 		}
 		sum[part] += float64(info.Size())

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/node/ops/expiry"
 )
 
 // Options configure a run.
@@ -63,6 +64,11 @@ func Run(ctx context.Context, o Options) (_ *Report, err error) {
 	}
 	if len(w.plan) > 0 {
 		return nil, fmt.Errorf("no working day was left for %s", w.plan[0].name)
+	}
+	for _, kind := range []expiry.Kind{expiry.Anchor, expiry.ClusterCertificate} { // the founding has dated them back
+		if w.report.Done["renewal: "+string(kind)] == 0 {
+			return nil, fmt.Errorf("no %s became due, so its renewal was not tried", kind)
+		}
 	}
 	if err := w.verifyAll(ctx); err != nil {
 		return nil, fmt.Errorf("after the last day: %w", cmp.Or(context.Cause(ctx), err))

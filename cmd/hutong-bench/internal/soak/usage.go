@@ -18,6 +18,7 @@ const (
 	heapPebble = "heap_pebble" // memtables and block caches
 	heapTables = "heap_tables" // for verifying under known keys
 	heapRaft   = "heap_raft"   // buffers of connections
+	heapUses   = "heap_uses"   // the ledgers of the records of use, and the indexes of their days
 	heapOthers = "heap_others"
 )
 
@@ -77,6 +78,8 @@ func heapPart(stack []uintptr) string {
 			return heapTables
 		case strings.Contains(f.Function, "raft.(*NetworkTransport)") && strings.HasPrefix(callee, "bufio.New"):
 			return heapRaft
+		case strings.Contains(f.Function, "services/records/local."), strings.HasSuffix(f.Function, "records.(*Keeper).refresh"):
+			return heapUses
 		}
 	}
 	return heapOthers
