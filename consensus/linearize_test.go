@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 )
@@ -46,7 +49,7 @@ func TestLinearizeOnADeposedLeader(t *testing.T) {
 		if err := old.Linearize(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(10 * time.Second) // no response is in transit any more
+		synctest.Wait()
 		c.cut(old)
 		for _, wait := range []time.Duration{0, 5 * time.Second} {
 			time.Sleep(wait)
@@ -64,6 +67,45 @@ func TestLinearizeOnADeposedLeader(t *testing.T) {
 		if got := old.View().Provinces[own].Log.Size; got != 1 {
 			t.Errorf("the node that came back shows %d batches after Linearize(), want 1", got)
 		}
+	})
+}
+
+// lateResponses delays each response until the gate opens, if there is one.
+type lateResponses struct {
+	*raft.InmemTransport
+	gate *atomic.Pointer[chan struct{}]
+}
+
+func (l lateResponses) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+	err := l.InmemTransport.AppendEntries(id, to, q, r)
+	if gate := l.gate.Load(); gate != nil {
+		<-*gate
+	}
+	return err
+}
+
+// A leader that was frozen finds responses from before its pause. They do not prove that it still leads.
+func TestLinearizeCountsNoEarlierResponse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var gate atomic.Pointer[chan struct{}]
+		c := startCluster(t, 3, func(cfg *Config) { cfg.Transport = lateResponses{cfg.Transport.(*raft.InmemTransport), &gate} })
+		c.begin()
+		old := c.leader()
+		if err := old.Linearize(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		gate.Store(new(make(chan struct{})))
+		time.Sleep(old.cfg.Raft().HeartbeatTimeout / 5) // the longest pause between two heartbeats
+		synctest.Wait()
+		c.cut(old)
+		result := make(chan error, 1)
+		go func() { result <- old.Linearize(t.Context()) }()
+		synctest.Wait()
+		close(*gate.Swap(nil))
+		if err := <-result; !errors.Is(err, ErrNoLeader) {
+			t.Errorf("Linearize() = %v although no voter has heard from the node since, want ErrNoLeader", err)
+		}
+		c.join(old)
 	})
 }
 

@@ -24,7 +24,7 @@ type patientTransport struct {
 
 // AppendEntries implements raft.Transport.
 func (t patientTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
-	heartbeat := q.PrevLogEntry == 0 && len(q.Entries) == 0
+	heartbeat := isHeartbeat(q)
 	err := t.fullTransport.AppendEntries(id, to, q, r)
 	switch {
 	case heartbeat && err == nil:
@@ -54,7 +54,7 @@ func (t patientTransport) awaits(id string, term uint64) bool {
 func (r *Replica) Met(id string) {
 	if _, wasAbsent := r.absent.LoadAndDelete(id); wasAbsent && r.Raft() != nil && r.Leads() {
 		r.life.Go(func() error {
-			_ = r.VerifyLeader(r.life.Context()) // Raft's only way to ask for heartbeats; the result does not matter
+			_ = r.Await(r.life.Context(), (*raft.Raft).VerifyLeader) // Raft's only way to ask for heartbeats; the result does not matter
 			return nil
 		})
 	}

@@ -135,11 +135,6 @@ func (r *Replica) Barrier(ctx context.Context) error {
 	return noLeader(r.Await(ctx, func(running *raft.Raft) raft.Future { return running.Barrier(r.cfg.Timeout()) }))
 }
 
-// VerifyLeader waits until a majority confirms that this node is the leader. Errors wrap state.ErrNoLeader.
-func (r *Replica) VerifyLeader(ctx context.Context) error {
-	return noLeader(r.Await(ctx, (*raft.Raft).VerifyLeader))
-}
-
 func noLeader(err error) error {
 	if err != nil {
 		return fmt.Errorf("%w: %v", state.ErrNoLeader, err)
@@ -151,8 +146,7 @@ func noLeader(err error) error {
 //
 // The order matters. The index is read before leadership is confirmed. Otherwise this process could pause in between, lose leadership,
 // and return an index that another leader has passed. A new leader does not know the commit index until it has applied an entry of its
-// own term. If the term changed, the confirmation belongs to another term. Raft counts a response that was already in transit as a
-// confirmation, so it may be one round trip old.
+// own term. If the term changed, the confirmation belongs to another term.
 func (r *Replica) CommitIndex(ctx context.Context) (uint64, error) {
 	term := r.Raft().CurrentTerm()
 	if r.readyTerm.Load() != term {

@@ -48,6 +48,10 @@ type Replica struct {
 	queued    atomic.Int64              // writes that wait for a slot
 	readyTerm atomic.Uint64             // the last term in which this node, as leader, applied an entry of that term
 
+	// For VerifyLeader.
+	verifications atomic.Uint64 // its calls so far
+	accepted      sync.Map      // member id → heartbeatStamp
+
 	// For patientTransport.
 	absent       sync.Map      // has the ids of the members whose last heartbeat failed
 	transferTerm atomic.Uint64 // the last term in which a leadership transfer began
@@ -154,6 +158,7 @@ func (r *Replica) Start(traffic raft.Transport) error {
 		return err
 	}
 	r.fsm.retention = &retention{log: log, limit: r.cfg.LogBytes, sync: r.snapshots.sync}
+	full = stampingTransport{full, r}
 	running, err := raft.NewRaft(r.cfg.Raft(), r.fsm, log, log, r.snapshots, patientTransport{boundedTransport{awaitedTransport{full, &r.heartbeats}}, r})
 	if err != nil {
 		return fmt.Errorf("starting Raft: %w", err)
