@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -47,7 +48,7 @@ const (
 	warmWithin = 20 * time.Second
 	healWithin = 30 * time.Second
 	least      = 20 // acknowledged writes required before the first fault, and again after it
-	maxStretch = 4  // faults last up to this multiple of Options.For while too few writes are acknowledged
+	maxStretch = 4  // faults last up to this multiple of Options.For while too few writes are acknowledged, or a backup is still wanted
 )
 
 // A Report summarizes a run.
@@ -217,13 +218,14 @@ func (c *cluster) inject(ctx context.Context, o Options, h *history, t *tally) e
 			group.Go(func() error { return newInjector(1000+i).repeat(ctx, f.least, f.most, f.inject) })
 		}
 	}
+	var saved atomic.Bool
 	if o.Restore {
-		t.pending.Go(func() { newInjector(2000).save(ctx, o.For/2) })
+		t.pending.Go(func() { newInjector(2000).save(ctx, o.For/2); saved.Store(true) })
 	}
 	start := time.Now()
 	poll(ctx, o.For/10, maxStretch*o.For, func() bool {
 		_, after := t.acknowledged(h)
-		return time.Since(start) >= o.For && after >= least
+		return time.Since(start) >= o.For && after >= least && (!o.Restore || saved.Load())
 	})
 	cancel()
 	return group.Wait()
