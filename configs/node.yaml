@@ -27,8 +27,8 @@ cluster:
 disk:
   limit: 5s                            # how long the disk may hang or fail before the node transfers leadership and exits
   reserveMiB: 64                       # a file to remove when the disk is full (hutong node --free-reserve); 0: none; opening the state may take 40
-  cacheMiB: 0                          # read cache; may use twice as much memory. 0: 192, and more for a state above 2.6 GiB. Less slows lookups in large logs; under 40 means 40.
-                                       # Writes take up to 32 MiB of it, so 32 or less caches nothing
+  cacheMiB: 0                          # read cache; may use twice as much memory. 0: 192, and more for a state above 2.6 GiB. Less slows lookups in large logs.
+                                       # Writes take up to 32 MiB of it, so under 40 means 40
   auditShare: 0.03                     # share of one core for re-verifying stored data; starts a minute after startup
 
 verify:
