@@ -88,13 +88,6 @@ per event. It then compares a province's catch-up rate with its own write rate.
 	})
 }
 
-func lists() *cobra.Command {
-	c := &cobra.Command{Use: "lists", Short: "Cost of other provinces' trust lists: when applied, at start-up and at the first request"}
-	provinces := c.Flags().Int("lists", 31, "number of trust lists, one per province")
-	anchors := c.Flags().Int("anchors", 2000, "number of anchors per list")
-	return measuring(c, func(ctx context.Context) (report, error) { return bench.Lists(ctx, *provinces, *anchors, progress) })
-}
-
 func hostile() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "hostile",
@@ -112,31 +105,12 @@ two inputs are in flight. It runs for at most three minutes.`,
 	})
 }
 
-func services() *cobra.Command {
-	c := &cobra.Command{
-		Use:   "services",
-		Short: "Questions to another province's store: latency, rate, and the cost of a hanging home",
-		Long: `Starts four single-node provinces in this process, with TCP on loopback. One has the store of "hutong store".
-Each kind of question to it is compared with the same call of that store alone. A question is sealed, answered
-over GB/T 36906, and recorded durably at home. A second store answers from memory, which takes the store's time
-out of the rate; then it takes 200 ms, as real ones do. A third store hangs.
-The clients and the stores share the nodes' cores.`,
-	}
-	duration := c.Flags().Duration("duration", 2*time.Second, "how long to measure each workload")
-	return measuring(c, func(ctx context.Context) (report, error) {
-		if *duration < 100*time.Millisecond || *duration > time.Minute {
-			return nil, fmt.Errorf("--duration %s, want 100ms to 1m", *duration)
-		}
-		return bench.Services(ctx, *duration)
-	})
-}
-
 func compare() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "compare --with PROGRAM",
 		Short: "Every figure of this build over that of another, with the spread",
 		Long: `Runs benchmarks with this program and another in turns, and prints the median, lowest and highest ratio of each
-figure. PROGRAM is another hutong-bench, a hutong that has "hutong bench", or etcd. etcd runs only the writes of registry.`,
+figure. PROGRAM is another hutong-bench, or etcd. etcd runs only the writes of registry.`,
 		Example: "  hutong-bench compare --with old/hutong-bench --bench 'registry --events 5000000'",
 	}
 	o := bench.CompareOptions{Progress: progress}

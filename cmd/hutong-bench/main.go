@@ -45,7 +45,7 @@ func root() *cobra.Command {
 		}
 		return nil
 	}
-	c.AddCommand(verify(), registry(), federation(), lists(), mirrorCommand(), countryCommand(), hostile(), services(), codes(), photosCommand(), patrolCommand(), readPhotos(), recordsCommand(), syncCommand(), tlcpCommand(), compare(), soakCommand(), node(), soakNode(), issuerProcess())
+	c.AddCommand(verify(), registry(), federation(), mirrorCommand(), hostile(), recordsCommand(), syncCommand(), compare(), soakCommand(), node(), soakNode(), issuerProcess())
 	return c
 }
 

@@ -17,11 +17,9 @@ import (
 func mirrorCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "mirror",
-		Short: "Memory, first verdict, rate and delay of a mirror and its upstream, beside an older build",
+		Short: "Memory, first verdict, rate and delay of a mirror and its upstream",
 		Long: `Starts a node with the trust lists and revocations of many provinces, and a mirror of it, as child processes.
-The mirror runs in a memory cgroup, which needs root or a delegated cgroup. The older build gets the same lists.
-To compile it needs git, tar and go, and a clone of Hutong as the working directory.
-A cgroup or an older build that cannot be had is left out, and the report says so.
+The mirror runs in a memory cgroup, which needs root or a delegated cgroup. Without either, the report says so.
 10,000,000 events need about 3 GB in the temporary directory (TMPDIR). The files are removed at the end.`,
 		Example: "  hutong-bench mirror --events 10000000",
 	}
@@ -33,7 +31,6 @@ A cgroup or an older build that cannot be had is left out, and the report says s
 	c.Flags().IntVar(&o.LimitMB, "limit-mb", 512, "memory of the mirror's cgroup, in millions of bytes")
 	c.Flags().DurationVar(&o.Duration, "duration", 4*time.Second, "how long to measure each rate")
 	c.Flags().IntVar(&o.HeadInterval, "head-interval", 30, "seconds between the heads of a province; idle costs are measured over one interval")
-	c.Flags().StringVar(&o.Baseline, "baseline", "ef91f5c3", "the commit of the older build, or the path of its hutong; empty for none")
 	return measuring(c, func(ctx context.Context) (report, error) {
 		self, err := os.Executable()
 		if err != nil {

@@ -11,14 +11,12 @@ import (
 func recordsCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "records",
-		Short: "The cost of what a node keeps of each check, beside an older build",
+		Short: "The cost of what a node keeps of each check",
 		Long: `Writes the audit entries of 100,000 verdicts for 2,000 service counters, 200 in each simulated second, and measures the files.
-Stores and queries 180 days of records of use, and loads a cluster with verdicts. Writes to PostgreSQL, in turns with psql.
-The older build does the same, without PostgreSQL. It needs git, tar and go, and a clone of Hutong as the working directory.`,
+Stores and queries 180 days of records of use, and loads a cluster with verdicts. Writes to PostgreSQL, in turns with psql.`,
 		Example: "  hutong-bench records --json",
 	}
 	o := records.Options{Progress: progress}
-	c.Flags().StringVar(&o.Baseline, "baseline", "ef91f5c3", "the commit of the older build; empty for none")
 	c.Flags().IntVar(&o.Rounds, "rounds", 3, "turns of the verdicts and of PostgreSQL; the median counts")
 	return measuring(c, func(ctx context.Context) (report, error) { return records.Measure(ctx, o) })
 }

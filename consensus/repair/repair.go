@@ -1,5 +1,5 @@
 // Package repair works on the data directory of a stopped node: it restores a backup, recovers a cluster that lost its majority, replaces
-// a diverged state, and inspects, compacts or replays the Raft log. docs/operate/backup.md and docs/operate/cluster.md describe the procedures.
+// a diverged state, and inspects or compacts the Raft log. docs/operate/backup.md and docs/operate/cluster.md describe the procedures.
 package repair
 
 import (

@@ -9,15 +9,15 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 )
 
-// UpdateGap is the shortest interval between two groups of foreign heads. With 34 busy provinces a head arrives every few milliseconds,
+// updateGap is the shortest interval between two groups of foreign heads. With 34 busy provinces a head arrives every few milliseconds,
 // and each one alone would cost an fsync on every node, a write to the state and a new view.
-const UpdateGap = 100 * time.Millisecond
+const updateGap = 100 * time.Millisecond
 
 // maxUpdateGap bounds the interval on a busy node.
 const maxUpdateGap = 500 * time.Millisecond
 
 // An updateBatcher releases foreign heads in groups, which Raft writes with one fsync and applies in one batch. The first head after
-// a pause passes immediately. If an adoption takes longer than UpdateGap, the next group collects heads for as long. The zero value is
+// a pause passes immediately. If an adoption takes longer than updateGap, the next group collects heads for as long. The zero value is
 // ready to use.
 type updateBatcher struct {
 	mu      sync.Mutex
@@ -34,7 +34,7 @@ func (b *updateBatcher) adopted(start time.Time) {
 
 func (b *updateBatcher) wait(ctx context.Context) error {
 	b.mu.Lock()
-	now, gap := time.Now(), min(max(b.took, UpdateGap), maxUpdateGap)
+	now, gap := time.Now(), min(max(b.took, updateGap), maxUpdateGap)
 	if since := now.Sub(b.release); since >= gap {
 		b.release = now
 	} else if since >= 0 {

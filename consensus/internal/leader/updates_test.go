@@ -40,16 +40,16 @@ func TestUpdateBatcher(t *testing.T) {
 		}
 		arrive(1, t.Context())
 		expect(0, 1) // immediately after a pause
-		time.Sleep(UpdateGap / 4)
+		time.Sleep(updateGap / 4)
 		arrive(2, t.Context())
-		time.Sleep(UpdateGap / 4)
+		time.Sleep(updateGap / 4)
 		arrive(1, t.Context())
-		expect(UpdateGap, 3)
+		expect(updateGap, 3)
 		arrive(1, t.Context())
-		expect(2*UpdateGap, 1)
-		time.Sleep(2 * UpdateGap)
+		expect(2*updateGap, 1)
+		time.Sleep(2 * updateGap)
 		arrive(1, t.Context())
-		expect(4*UpdateGap, 1)
+		expect(4*updateGap, 1)
 
 		impatient, cancel := context.WithCancel(t.Context())
 		arrive(1, impatient)
@@ -58,17 +58,17 @@ func TestUpdateBatcher(t *testing.T) {
 		if err := c.wait(impatient); !errors.Is(err, state.ErrBusy) {
 			t.Errorf("wait with an ended context = %v, want ErrBusy", err)
 		}
-		time.Sleep(2 * UpdateGap)
+		time.Sleep(2 * updateGap)
 		arrive(1, t.Context())
-		expect(6*UpdateGap, 1)
+		expect(6*updateGap, 1)
 
-		c.adopted(time.Now().Add(-3 * UpdateGap)) // slow adoptions make larger groups
+		c.adopted(time.Now().Add(-3 * updateGap)) // slow adoptions make larger groups
 		arrive(1, t.Context())
-		time.Sleep(2 * UpdateGap)
+		time.Sleep(2 * updateGap)
 		arrive(1, t.Context())
-		expect(9*UpdateGap, 2)
+		expect(9*updateGap, 2)
 		c.adopted(time.Now().Add(-time.Hour))
 		arrive(1, t.Context())
-		expect(9*UpdateGap+maxUpdateGap, 1)
+		expect(9*updateGap+maxUpdateGap, 1)
 	})
 }

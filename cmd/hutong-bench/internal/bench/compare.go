@@ -11,7 +11,7 @@ import (
 
 // CompareOptions configures Compare.
 type CompareOptions struct {
-	This, Other string   // programs: hutong-bench, a hutong with `hutong bench`, or etcd
+	This, Other string   // programs: hutong-bench or etcd
 	Benches     []string // each a benchmark with its flags, separated by spaces
 	Rounds      int      // 1 to 100
 	Progress    func(stage string)
@@ -66,7 +66,7 @@ func Compare(ctx context.Context, o CompareOptions) (*CompareReport, error) {
 	}
 	r := &CompareReport{Bench: "compare", Other: name, Rounds: o.Rounds}
 	for _, command := range o.Benches {
-		pairs, err := runRounds(ctx, command, [2]contender{other, program{o.This}.run}, o)
+		pairs, err := runRounds(ctx, command, [2]contender{other, program(o.This).run}, o)
 		if err != nil {
 			return nil, err
 		}

@@ -32,19 +32,16 @@ func identify(ctx context.Context, path string) (string, contender, error) {
 		return "etcd " + version, etcdProgram(path).run, nil
 	}
 	if strings.Contains(output("registry", "--help"), "hutong-bench registry") {
-		return path, program{path}.run, nil
+		return path, program(path).run, nil
 	}
-	if strings.Contains(output("bench", "registry", "--help"), "hutong bench registry") {
-		return path, program{path, "bench"}.run, nil
-	}
-	return "", nil, fmt.Errorf("--with %s has no benchmarks, want hutong-bench, a hutong with `hutong bench`, or etcd", path)
+	return "", nil, fmt.Errorf("--with %s has no benchmarks, want hutong-bench or etcd", path)
 }
 
-// A program is the command line that precedes the name of a benchmark.
-type program []string
+// A program is the path of a hutong-bench.
+type program string
 
 func (p program) run(ctx context.Context, args []string) (figures, error) {
-	cmd := exec.CommandContext(ctx, p[0], slices.Concat(p[1:], args, []string{"--json"})...)
+	cmd := exec.CommandContext(ctx, string(p), slices.Concat(args, []string{"--json"})...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // it stops its nodes and removes its files
 	var out bytes.Buffer
 	cmd.Stdout, cmd.WaitDelay = &out, time.Minute

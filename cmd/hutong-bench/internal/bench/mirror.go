@@ -16,10 +16,12 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
+// maxAnchors bounds the anchors of each trust list, so that the list stays within its size limit.
+const maxAnchors = 8000
+
 // MirrorOptions configures Mirror.
 type MirrorOptions struct {
 	Hutong         []string      // command line that stands for hutong
-	Baseline       string        // commit or path of the older build; empty for none
 	Lists, Anchors int           // provinces, and the anchors of each
 	Events         int           // of the other provinces
 	Followers      int           // idle ones
@@ -33,7 +35,6 @@ type mirrorRun struct {
 	*country
 	*MirrorReport
 	options   MirrorOptions
-	dir       string
 	interval  time.Duration // between heads
 	hutong    []string      // for the mirror, in its cgroup
 	mirror    *localnet.Node
@@ -44,7 +45,7 @@ type mirrorRun struct {
 // Mirror measures a node and its mirror, which are child processes.
 func Mirror(ctx context.Context, o MirrorOptions) (*MirrorReport, error) {
 	if err := cmp.Or(
-		inRange("lists", 2, MaxProvinces, o.Lists), inRange("anchors", 1, MaxAnchors, o.Anchors), inRange("events", 1000, MaxEvents, o.Events),
+		inRange("lists", 2, MaxProvinces, o.Lists), inRange("anchors", 1, maxAnchors, o.Anchors), inRange("events", 1000, MaxEvents, o.Events),
 		inRange("followers", 1, 1000, o.Followers), inRange("limit-mb", 64, 1<<20, o.LimitMB), inRange("head-interval", 1, 120, o.HeadInterval),
 	); err != nil {
 		return nil, err
@@ -56,7 +57,8 @@ func Mirror(ctx context.Context, o MirrorOptions) (*MirrorReport, error) {
 	m := &mirrorRun{MirrorReport: r, options: o, interval: time.Duration(o.HeadInterval) * time.Second, hutong: o.Hutong}
 	m.stopHeads = func() error { return nil }
 	if group, err := newCgroup(o.LimitMB * 1e6); err != nil {
-		m.leaveOut("the cgroup", err)
+		r.Notes = []string{fmt.Sprintf("without the cgroup (%v)", err)}
+		o.Progress(r.Notes[0])
 	} else {
 		defer os.Remove(string(group))
 		m.hutong, r.CgroupMB = slices.Concat(group.enter(), o.Hutong), o.LimitMB
@@ -64,15 +66,8 @@ func Mirror(ctx context.Context, o MirrorOptions) (*MirrorReport, error) {
 	return r, withTempDir(func(dir string) error { return m.run(ctx, dir) })
 }
 
-func (m *mirrorRun) leaveOut(what string, why error) {
-	note := fmt.Sprintf("without %s (%v)", what, why)
-	m.Notes = append(m.Notes, note)
-	m.options.Progress(note)
-}
-
 func (m *mirrorRun) run(ctx context.Context, dir string) (err error) {
 	m.options.Progress(fmt.Sprintf("making %d trust lists of %d anchors", m.Lists, m.Anchors))
-	m.dir = dir
 	if m.country, err = newCountry(dir, m.options); err != nil {
 		return err
 	}
@@ -88,7 +83,7 @@ func (m *mirrorRun) run(ctx context.Context, dir string) (err error) {
 		name string
 		run  func(context.Context) error
 	}{
-		{"the older build", m.measureBaseline}, {"an idle node", m.startNode}, {"the download of the lists", m.fetchLists},
+		{"an idle node", m.startNode}, {"the download of the lists", m.fetchLists},
 		{"writing the events", m.writeEvents}, {"the download of the events", m.fetchEvents}, {"verdicts", m.load},
 		{"first verdicts", m.firstVerdicts}, {"revocations", m.revoke}, {"idle followers", m.idle},
 	} {
@@ -109,7 +104,7 @@ func (m *mirrorRun) startNode(ctx context.Context) (err error) {
 		}
 	}
 	m.stopHeads = sample.Background(func(ctx context.Context) error { return m.signHeads(ctx, m.interval) }, func() error { return nil })
-	if m.NodeRSS, err = m.idleNode(ctx, m.interval, func() error { return m.awaitData(ctx, m.node) }); err != nil {
+	if m.NodeRSS, err = m.idleNode(ctx, m.interval); err != nil {
 		return err
 	}
 	m.node.Config.Records.Off = true // the mirror has no home and keeps none, so both do the same work for a verdict

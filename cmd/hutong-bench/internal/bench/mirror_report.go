@@ -38,9 +38,8 @@ type MirrorReport struct {
 	DiskPerEvent   float64  `json:"disk_bytes_per_event"`
 	EventsPerCPU   float64  `json:"events_per_cpu_s"`
 
-	Baseline *MirrorBaseline `json:"baseline,omitzero"`
-	Aims     []MirrorAim     `json:"aims"`
-	Notes    []string        `json:"notes,omitzero"` // what was left out, and why
+	Aims  []MirrorAim `json:"aims"`
+	Notes []string    `json:"notes,omitzero"` // what was left out, and why
 }
 
 // Rates are verdicts on single codes over HTTP, per second and per second of the server's CPU time.
@@ -84,11 +83,6 @@ func (r *MirrorReport) judge() {
 	atMost := func(name string, value, limit float64) {
 		aim(name, value, fmt.Sprint("≤ ", limit), value > 0 && value <= limit) // 0 was not measured
 	}
-	if b := r.Baseline; b != nil {
-		atMost("node_rss_over_baseline", ratio(r.NodeRSS, b.NodeRSS), 0.3)
-		atMost("first_verdict_over_baseline", ratio(r.FirstVerdict, b.Verify.Seconds), 0.1)
-		atMost("first_verdict_cpu_over_baseline", ratio(max(r.Restart.CPU, r.Verify.CPU), b.Verify.CPU), 0.1)
-	}
 	if r.CgroupMB > 0 { // a mirror that the kernel kills fails the run
 		atMost("mirror_rss_in_cgroup_mb", round(r.MirrorRSS*(1<<20)/1e6, 0), 512)
 	}
@@ -114,10 +108,6 @@ func (r *MirrorReport) Print(w io.Writer) {
 	line("peak memory of the mirror", "%.0f MiB", r.MirrorRSS)
 	start("first verdict, mirror", r.Restart)
 	start("first verdict, verify --registry", r.Verify)
-	if b := r.Baseline; b != nil {
-		line("older build: idle node", "%.0f MiB", b.NodeRSS)
-		start("older build: verify --registry", b.Verify)
-	}
 	line("verdicts per CPU second, busy", "mirror %.0f, node %.0f", r.Busy.MirrorPerCPU, r.Busy.NodePerCPU)
 	line("  each of another anchor", "mirror %.0f, node %.0f", r.Cold.MirrorPerCPU, r.Cold.NodePerCPU)
 	line("delay of a revocation", "%.0f ms, busy %.0f ms, at most %.0f ms", r.Revocation, r.RevocationBusy, r.RevocationMax)

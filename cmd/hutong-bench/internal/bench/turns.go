@@ -38,9 +38,8 @@ type workload struct {
 }
 
 type worker struct {
-	call    func() error // an error aborts the measurement
-	prepare func() error // may be nil; runs before each call, and counts in the rate but not in the latency
-	took    latencies
+	call func() error // an error aborts the measurement
+	took latencies
 }
 
 func newWorkload(workers, pieces int, newCall func(worker int) func() error) *workload {
@@ -75,12 +74,6 @@ func (l *workload) turn(d time.Duration) error {
 	err := localnet.Parallel(l.workers, func(w *worker) error {
 		before := len(w.took)
 		for last := time.Since(start); last < d; {
-			if w.prepare != nil {
-				if err := w.prepare(); err != nil {
-					return err
-				}
-				last = time.Since(start)
-			}
 			if err := w.call(); err != nil {
 				return err
 			}

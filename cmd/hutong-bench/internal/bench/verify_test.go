@@ -147,10 +147,3 @@ func BenchmarkVerdict(b *testing.B) {
 		}
 	})
 }
-
-func TestLists(t *testing.T) {
-	r, err := Lists(t.Context(), 2, 3, func(string) {})
-	if err != nil || r.Bytes == 0 || r.Adopting <= 0 || r.Opening <= 0 {
-		t.Errorf("Lists() = %+v, %v, want measured figures", r, err)
-	}
-}

@@ -1,4 +1,4 @@
-// Package records is `hutong-bench records`: it measures what a node keeps of each check, beside an older build.
+// Package records is `hutong-bench records`: it measures what a node keeps of each check.
 package records
 
 import (
@@ -6,78 +6,59 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"slices"
 )
 
 // Options are the settings of Measure.
 type Options struct {
-	Rounds   int                // of the measurements that take turns; at least 1
-	Baseline string             // the commit of the older build, with the packages of ef91f5c3; empty for none
+	Rounds   int                // of the verdicts and of PostgreSQL; at least 1
 	Progress func(stage string) // required
 }
 
-// Figures are what both builds measure.
-type Figures struct {
-	QueryCPU             float64 `json:"query_cpu_ms,omitzero"`           // of one node, for 180 days and 31 provinces
-	RecordBytes          float64 `json:"record_bytes,omitzero"`           // of each copy
-	Verdict              float64 `json:"verdict_us,omitzero"`             // the inverse of the rate of three nodes with records and audit logs
-	AuditBytes           float64 `json:"audit_bytes,omitzero"`            // of a verdict's audit entry, at 200 a second
-	AuditIdentifierBytes float64 `json:"audit_identifier_bytes,omitzero"` // the same if the credential states its identifier
-}
-
-// Ratios compare figures of one run. Those that were not measured are zero.
-type Ratios struct {
-	Figures                  // this build over the older one
-	PostgresOverCopy float64 `json:"postgres_over_copy,omitzero"`
-}
-
-// A Report is the output of `hutong-bench records`.
+// A Report is the output of `hutong-bench records`. The figures of PostgreSQL are zero if it is not installed.
 type Report struct {
-	Figures
-	PostgresRate  float64 `json:"postgres_per_s,omitzero"`
-	CopyRate      float64 `json:"copy_per_s,omitzero"`
-	PostgresBytes float64 `json:"postgres_bytes,omitzero"` // of a row and its index
-	Baseline      string  `json:"baseline,omitzero"`
-	Old           Figures `json:"old,omitzero"` // of the baseline
-	Ratios        Ratios  `json:"ratios"`
+	QueryCPU             float64 `json:"query_cpu_ms"`           // the median of one node, for 180 days and 31 provinces
+	RecordBytes          float64 `json:"record_bytes"`           // of all files of one copy, for each record
+	Verdict              float64 `json:"verdict_us"`             // the inverse of the rate of three nodes with records and audit logs
+	AuditBytes           float64 `json:"audit_bytes"`            // of a verdict's audit entry that names a subject, at 200 a second
+	AuditIdentifierBytes float64 `json:"audit_identifier_bytes"` // the same if the credential also states its identifier
+
+	PostgresRate     float64 `json:"postgres_per_s,omitzero"`
+	CopyRate         float64 `json:"copy_per_s,omitzero"`
+	PostgresOverCopy float64 `json:"postgres_over_copy,omitzero"`
+	PostgresBytes    float64 `json:"postgres_bytes,omitzero"` // of a row and its index
 }
 
-// Measure runs the measurements in turn. It fails if the baseline cannot be built. A missed aim is no error.
+// Measure runs the measurements in turn, each in an empty directory that it removes afterwards. A missed aim is no error.
 func Measure(ctx context.Context, o Options) (*Report, error) {
-	r := &Report{Baseline: o.Baseline}
 	if o.Rounds < 1 {
 		return nil, errors.New("--rounds: want at least 1")
 	}
-	for _, measure := range []func(context.Context, Options) error{r.measureAudit, r.measureStore, r.measurePostgres, r.measureVerdicts} {
-		if err := measure(ctx, o); err != nil {
+	r := new(Report)
+	for _, measure := range []func(context.Context, Options, string) error{r.measureAudit, r.measureStore, r.measurePostgres, r.measureVerdicts} {
+		dir, err := os.MkdirTemp("", "hutong-bench-records-")
+		if err != nil {
+			return nil, err
+		}
+		if err := errors.Join(measure(ctx, o, dir), os.RemoveAll(dir)); err != nil {
 			return nil, err
 		}
 	}
 	return r, nil
 }
 
-// compare returns both figures and their ratio, which is zero if old is.
-func compare(this, old float64) (_, _, ratio float64) {
-	if old > 0 {
-		ratio = this / old
-	}
-	return this, old, ratio
-}
+func median(all []float64) float64 { return slices.Sorted(slices.Values(all))[len(all)/2] }
 
 // Print writes a line for each figure.
 func (r *Report) Print(w io.Writer) {
-	row := func(name string, this, old, ratio float64, aim string) {
-		fmt.Fprintf(w, "%-42s %7.1f", name, this)
-		if old > 0 {
-			fmt.Fprintf(w, "   %s: %7.1f   ratio %.3f (%s)", r.Baseline, old, ratio, aim)
-		}
-		fmt.Fprintln(w)
-	}
-	row("bytes of an audit entry at 200 a second", r.AuditBytes, r.Old.AuditBytes, r.Ratios.AuditBytes, "aim: at most 0.2")
-	row("the same with an identifier", r.AuditIdentifierBytes, r.Old.AuditIdentifierBytes, r.Ratios.AuditIdentifierBytes, "aim: at most 0.2")
-	row("bytes of a record, each copy", r.RecordBytes, r.Old.RecordBytes, r.Ratios.RecordBytes, "aim: at most 0.3")
-	row("CPU of a query over 180 days, ms", r.QueryCPU, r.Old.QueryCPU, r.Ratios.QueryCPU, "aim: at most 0.05")
-	row("a verdict with records and audit log, µs", r.Verdict, r.Old.Verdict, r.Ratios.Verdict, "aim: level")
+	row := func(name string, value float64) { fmt.Fprintf(w, "%-42s %7.1f\n", name, value) }
+	row("bytes of an audit entry at 200 a second", r.AuditBytes)
+	row("the same with an identifier", r.AuditIdentifierBytes)
+	row("bytes of a record, each copy", r.RecordBytes)
+	row("CPU of a query over 180 days, ms", r.QueryCPU)
+	row("a verdict with records and audit log, µs", r.Verdict)
 	if r.CopyRate > 0 {
-		fmt.Fprintf(w, "PostgreSQL: %.0f records a second, of %.0f bytes; psql: %.0f; ratio %.2f (aim: at least 0.5)\n", r.PostgresRate, r.PostgresBytes, r.CopyRate, r.Ratios.PostgresOverCopy)
+		fmt.Fprintf(w, "PostgreSQL: %.0f records a second, of %.0f bytes; psql: %.0f; ratio %.2f (aim: at least 0.5)\n", r.PostgresRate, r.PostgresBytes, r.CopyRate, r.PostgresOverCopy)
 	}
 }

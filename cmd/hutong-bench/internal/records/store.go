@@ -1,6 +1,4 @@
-// Package storeprobe fills and queries a store of records of use for `hutong-bench records`. That command also compiles this file into an
-// older build.
-package storeprobe
+package records
 
 import (
 	"context"
@@ -30,14 +28,8 @@ const (
 	home trust.Province = "310000"
 )
 
-// A Result describes one node's encrypted store, in which all days have ended.
-type Result struct {
-	Bytes   float64 // of all files, for each record
-	QueryMS float64 // the median CPU time of a query over all days
-}
-
-// Uses returns n records of the day that starts at first. A fifth come from 31 provinces, and all name an asker.
-func Uses(first trust.Time, n int) []wire.Use {
+// randomUses returns n records of the day that starts at first. A fifth come from 31 provinces, and all name an asker.
+func randomUses(first trust.Time, n int) []wire.Use {
 	uses, provinces := make([]wire.Use, n), identifier.Provinces()[:31]
 	office := func() string { return trusttest.AuthorityCode(home, rand.IntN(offices)) }
 	for i := range uses {
@@ -56,15 +48,16 @@ type noLists struct{}
 
 func (noLists) View() *registry.View { return new(registry.View) }
 
-// Run measures in dir, which must be empty.
-func Run(ctx context.Context, dir string) (r Result, _ error) {
+// measureStore fills and queries one node's encrypted store, in which all days have ended.
+func (r *Report) measureStore(ctx context.Context, o Options, dir string) error {
+	o.Progress("180 days of records")
 	cfg := records.Config{
 		Dir: dir, Own: home, Keep: (days + 2) * 24 * time.Hour, MaxBytes: 1 << 40, Registry: noLists{}, Logger: slog.Default(),
 		Keys: trusttest.Must(atrest.NewKeys(trusttest.NewKey())),
 	}
 	wanted, err := fill(ctx, records.Open(cfg))
 	if err != nil {
-		return r, err
+		return err
 	}
 	k := records.Open(cfg) // empties Pebble's write-ahead log
 	defer k.Close()
@@ -78,24 +71,23 @@ func Run(ctx context.Context, dir string) (r Result, _ error) {
 		start := cpu()
 		found, err := k.Find(ctx, wire.UseQuery{Home: home, Subjects: []trust.Subject{subject}, Limit: 100, Before: wire.UsesUntil(trust.TimeOf(time.Now()))})
 		if times = append(times, cpu()-start); err != nil || len(found.Uses) != 1 {
-			return r, fmt.Errorf("a query found %d records, want 1: %v", len(found.Uses), err)
+			return fmt.Errorf("a query found %d records, want 1: %v", len(found.Uses), err)
 		}
 	}
 	slices.Sort(times)
-	r.QueryMS = times[len(times)/2].Seconds() * 1000
-	err = filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
+	r.QueryCPU = times[len(times)/2].Seconds() * 1000
+	return filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
 		if err == nil && !info.IsDir() {
-			r.Bytes += float64(info.Size()) / (days * perDay)
+			r.RecordBytes += float64(info.Size()) / (days * perDay)
 		}
 		return err
 	})
-	return r, err
 }
 
 // fill closes k and returns some of the subjects.
 func fill(ctx context.Context, k *records.Keeper) (wanted []trust.Subject, err error) {
 	for day := 0; day < days && err == nil; day++ {
-		uses := Uses(trust.TimeOf(time.Now().Truncate(24*time.Hour))-trust.Time(days-day)*86400, perDay)
+		uses := randomUses(trust.TimeOf(time.Now().Truncate(24*time.Hour))-trust.Time(days-day)*86400, perDay)
 		if day%12 == 0 {
 			wanted = append(wanted, uses[0].Subject)
 		}

@@ -1,6 +1,4 @@
-// Package verdictprobe loads a cluster that keeps records of use and audit logs, for `hutong-bench records`. That command also compiles
-// this file into an older build.
-package verdictprobe
+package records
 
 import (
 	"bytes"
@@ -9,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -24,8 +23,23 @@ import (
 
 const clients, each, credentials = 16, 5000, 4000
 
-// Run returns the microseconds for each verdict, while three nodes and their HTTP clients share this process. dir must be empty.
-func Run(ctx context.Context, dir string) (float64, error) {
+func (r *Report) measureVerdicts(ctx context.Context, o Options, dir string) (err error) {
+	rounds := make([]float64, o.Rounds)
+	for i := 0; i < o.Rounds && err == nil; i++ {
+		o.Progress(fmt.Sprintf("verdicts, round %d of %d", i+1, o.Rounds))
+		rounds[i], err = verdictMicroseconds(ctx, dir)
+	}
+	r.Verdict = median(rounds)
+	return err
+}
+
+// verdictMicroseconds returns the microseconds for each verdict, while three nodes and their HTTP clients share this process. They keep
+// records of use and audit logs in a new directory below parent.
+func verdictMicroseconds(ctx context.Context, parent string) (float64, error) {
+	dir, err := os.MkdirTemp(parent, "")
+	if err != nil {
+		return 0, err
+	}
 	key := filepath.Join(dir, "audit.pem")
 	if err := keyfile.SaveSM2(key, keyholder.RoleAudit, trusttest.NewKey(), nodetest.Guard); err != nil {
 		return 0, err

@@ -1,35 +1,10 @@
-package photos
+package photo
 
 import (
-	"bytes"
-	"fmt"
-	"image/jpeg"
 	"math"
-	"math/rand/v2"
 
 	"rsc.io/qr"
 )
-
-// simulate returns a JPEG of a code, and the code's text. The text is as long as a credential's: 69 modules a side.
-func simulate(k kind, width int, rng *rand.Rand) (file []byte, text string, err error) {
-	const base45 = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ $%*+-./:"
-	letters := []byte("HT1:")
-	for range 450 {
-		letters = append(letters, base45[rng.IntN(len(base45))])
-	}
-	code, err := qr.Encode(string(letters), qr.M)
-	if err != nil {
-		return nil, "", fmt.Errorf("drawing a code: %w", err)
-	}
-	pose := newPose(k, rng)
-	pitch := pose.size * float64(width) * 3 / 4 / float64(code.Size) // pixels along a module
-	paper := newPaper(code, max(k.blur, 0.45/pitch))                 // no lens is sharper than its pixels
-	var out bytes.Buffer
-	if err := jpeg.Encode(&out, pose.shoot(paper, width, rng), &jpeg.Options{Quality: 90}); err != nil {
-		return nil, "", fmt.Errorf("encoding a photo: %w", err)
-	}
-	return out.Bytes(), string(letters), nil
-}
 
 const (
 	border    = 10  // white modules around the code

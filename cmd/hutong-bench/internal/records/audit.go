@@ -1,6 +1,4 @@
-// Package auditprobe writes audit logs for `hutong-bench records`. That command also compiles this file into an older build, so it must
-// use only what that build has.
-package auditprobe
+package records
 
 import (
 	"context"
@@ -19,21 +17,16 @@ import (
 // The load: verdicts for service counters, each with its own name, office and address.
 const entries, perSecond, counters = 100_000, 200, 2000
 
-// A Result is the bytes of a log divided by its entries, so it includes seals and headers.
-type Result struct {
-	Bytes           float64 // each verdict names a subject
-	IdentifierBytes float64 // each also names an identifier
-}
-
-// Run measures in dir, which must be empty.
-func Run(ctx context.Context, dir string) (r Result, err error) {
-	if r.Bytes, err = measure(ctx, filepath.Join(dir, "subjects"), false); err == nil {
-		r.IdentifierBytes, err = measure(ctx, filepath.Join(dir, "identifiers"), true)
+// measureAudit divides the bytes of a log by its entries, so the figures include seals and headers.
+func (r *Report) measureAudit(ctx context.Context, o Options, dir string) (err error) {
+	o.Progress("the audit log")
+	if r.AuditBytes, err = auditEntryBytes(ctx, filepath.Join(dir, "subjects"), false); err == nil {
+		r.AuditIdentifierBytes, err = auditEntryBytes(ctx, filepath.Join(dir, "identifiers"), true)
 	}
-	return r, err
+	return err
 }
 
-func measure(ctx context.Context, dir string, identifiers bool) (float64, error) {
+func auditEntryBytes(ctx context.Context, dir string, identifiers bool) (float64, error) {
 	key, err := sm2sig.Generate(nil)
 	if err != nil {
 		return 0, err
