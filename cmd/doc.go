@@ -1,2 +1,2 @@
-// Package cmd groups the programs: hutong, its companions for Kafka, devices and browsers, and the benchmarks.
+// Package cmd groups the programs: hutong, its companions for devices and browsers, and the benchmarks.
 package cmd

@@ -7,14 +7,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/cmd/internal/help"
 	"github.com/hutong-project/hutong/node/ops/loglimit"
 	"github.com/hutong-project/hutong/node/ops/words"
 )
 
 // Stdout and Stderr return the streams for text that people read.
-func Stdout(c *cobra.Command) words.Printer { return help.Language(c).To(c.OutOrStdout()) }
-func Stderr(c *cobra.Command) words.Printer { return help.Language(c).To(c.ErrOrStderr()) }
+func Stdout(c *cobra.Command) words.Printer { return language(c).To(c.OutOrStdout()) }
+func Stderr(c *cobra.Command) words.Printer { return language(c).To(c.ErrOrStderr()) }
 
 // printError prints the error that ended the command line args of c. A translation is followed by its English, which is what logs, pages
 // and other provinces quote.
@@ -23,7 +22,7 @@ func printError(c *cobra.Command, args []string, err error) {
 	if english == "" {
 		return
 	}
-	text := help.LanguageOf(args).Message(english, append(typed(c, args), words.Paths(err)...)...)
+	text := languageOf(args).Message(english, append(typed(c, args), words.Paths(err)...)...)
 	fmt.Fprintln(c.ErrOrStderr(), "hutong:", text)
 	if text != english {
 		fmt.Fprintln(c.ErrOrStderr(), "English:", english)
@@ -50,10 +49,10 @@ func typed(c *cobra.Command, args []string) (values []string) {
 
 // ServiceLog returns the JSON log of a command that serves until it is stopped.
 func ServiceLog(c *cobra.Command, level slog.Leveler) *slog.Logger {
-	return slog.New(loglimit.New(help.Language(c).Log(slog.NewJSONHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: level}))))
+	return slog.New(loglimit.New(language(c).Log(slog.NewJSONHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: level}))))
 }
 
 // CommandLog returns the text log of a command that a person waits for.
 func CommandLog(c *cobra.Command, level slog.Level) *slog.Logger {
-	return slog.New(help.Language(c).Log(slog.NewTextHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: level})))
+	return slog.New(language(c).Log(slog.NewTextHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: level})))
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/cmd/internal/help"
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
@@ -44,7 +43,7 @@ func Root(commands ...*cobra.Command) *cobra.Command {
 	root := Group("hutong", "Verify electronic credentials of every province, and run a province's node", commands...)
 	caFlag(root)
 	nearestFlags(root)
-	help.Install(root)
+	installHelp(root)
 	show := root.HelpFunc()
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {
 		if !misspelled(c) {

@@ -49,7 +49,6 @@ var importers = map[string][]string{
 	"github.com/go-jose/go-jose":          {"node/access/openid"},
 	"golang.org/x/oauth2":                 {"node/access/openid"},
 	"github.com/ebitengine/purego":        {"cmd/hutong-sdf"},
-	"github.com/twmb/franz-go":            {"cmd/hutong-kafka"},
 	"github.com/go-ldap/ldap":             {"node/status/crls", "node/localnet/servers"},
 	"github.com/spf13/cobra":              {"cmd"},
 	"github.com/tjfoc/gmsm":               {"node/channel/tlcp"},

@@ -8,7 +8,7 @@ import (
 )
 
 // properNames are the products, formats and programs that have no Chinese name.
-var properNames = strings.Fields(`Raft Linux Unix Kafka Go OpenID Connect Noise Office Word Excel Pod Service Secret
+var properNames = strings.Fields(`Raft Linux Unix Go OpenID Connect Noise Office Word Excel Pod Service Secret
 	http https zip gzip zlib pcap pcapng systemd root shell bash zsh fish powershell zh en
 	chmod rm dmesg smartctl iostat tcpdump tshark openssl icacls`)
 

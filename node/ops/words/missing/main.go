@@ -15,7 +15,7 @@ import (
 )
 
 // program lists the directories whose texts need Chinese.
-var program = []string{"cmd/hutong", "cmd/hutong-kafka", "cmd/internal/cli", "cmd/internal/ceremony", "cmd/internal/help", "node", "consensus", "federation", "trust"}
+var program = []string{"cmd/hutong", "cmd/internal/cli", "cmd/internal/ceremony", "node", "consensus", "federation", "trust"}
 
 func main() {
 	dirs := os.Args[1:]

@@ -1,5 +1,4 @@
-// Package help gives a program the flag --lang and shows its help in the chosen language.
-package help
+package cli
 
 import (
 	"errors"
@@ -28,16 +27,16 @@ func (l *languageFlag) Set(value string) error {
 	return nil
 }
 
-// Language returns the language of --lang, or else that of the environment.
-func Language(c *cobra.Command) words.Language {
+// language returns the language of --lang, or else that of the environment.
+func language(c *cobra.Command) words.Language {
 	if f := c.Flag("lang"); f != nil && f.Changed {
 		return words.Language(f.Value.String())
 	}
 	return words.Choose(os.Getenv)
 }
 
-// LanguageOf is like Language, for a command line that may be faulty. Parsing stops at the first fault, so it can miss --lang.
-func LanguageOf(args []string) words.Language {
+// languageOf is like language, for a command line that may be faulty. Parsing stops at the first fault, so it can miss --lang.
+func languageOf(args []string) words.Language {
 	l := languageFlag(words.Choose(os.Getenv))
 	for i := 0; i < len(args) && args[i] != "--"; i++ {
 		if value, ok := strings.CutPrefix(args[i], "--lang="); ok {
@@ -49,24 +48,24 @@ func LanguageOf(args []string) words.Language {
 	return words.Language(l)
 }
 
-// Install adds --lang to root and translates the help of all its commands.
-func Install(root *cobra.Command) {
+// installHelp adds --lang to root and translates the help of all its commands.
+func installHelp(root *cobra.Command) {
 	root.PersistentFlags().Var(new(languageFlag), "lang", "zh or en (default: $HUTONG_LANG, or the locale)")
 	english := root.HelpFunc()
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {
-		if Language(c) == words.EN {
+		if language(c) == words.EN {
 			english(c, args)
 			return
 		}
-		_, _ = io.WriteString(c.OutOrStdout(), chinese(c))
+		_, _ = io.WriteString(c.OutOrStdout(), chineseHelp(c))
 	})
 }
 
 // frame matches what cobra and pflag add to a usage text: headings and default values.
 var frame = regexp.MustCompile(`(?m)^[A-Z].*:$|\(default (.*)\)$`)
 
-// chinese returns the help of c. It translates the texts of its flags and subcommands in place, before cobra lays them out.
-func chinese(c *cobra.Command) string {
+// chineseHelp returns the help of c. It translates the texts of its flags and subcommands in place, before cobra lays them out.
+func chineseHelp(c *cobra.Command) string {
 	zh := words.ZH
 	about := c.Short
 	if c.Long != "" {
