@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 var writePages = flag.Bool("pages", false, "write the reference of all commands, in both languages")
@@ -38,16 +39,24 @@ you have, or that an earlier command printed. All commands accept these flags:
 `, "| 选项 | 含义 |",
 }}
 
+// The pages are not in git: the manual's build runs this test with -pages (docs/site/hooks.py). They are made from the printed help, so a
+// change of its layout must not lose a flag.
 func TestCommandPages(t *testing.T) {
 	for _, page := range commandPages {
-		want := page.render(t)
+		text := page.top + "\n<!-- Do not edit. The manual's build writes this page from the help. -->\n"
+		for _, c := range allCommands(rootCommand()) {
+			section := page.section(t, c)
+			c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+				if !f.Hidden && !strings.Contains(section, "--"+f.Name+"` |") {
+					t.Errorf("%s: %s has no row for --%s", page.path, c.CommandPath(), f.Name)
+				}
+			})
+			text += section
+		}
 		if *writePages {
-			if err := os.WriteFile(page.path, []byte(want), 0o644); err != nil {
+			if err := os.WriteFile(page.path, []byte(text), 0o644); err != nil {
 				t.Fatal(err)
 			}
-		}
-		if got, err := os.ReadFile(page.path); string(got) != want {
-			t.Errorf("%s differs from the help (%v); run go test ./cmd/hutong -run TestCommandPages -pages", page.path, err)
 		}
 	}
 }
@@ -58,29 +67,25 @@ var (
 	markup       = strings.NewReplacer("|", `\|`, "*", `\*`, "<", "&lt;")
 )
 
-func (p commandPage) render(t *testing.T) string {
+func (p commandPage) section(t *testing.T, c *cobra.Command) string {
 	var b strings.Builder
-	root := rootCommand()
-	b.WriteString(p.top + "\n<!-- Do not edit. go test ./cmd/hutong -run TestCommandPages -pages writes this page. -->\n")
-	for _, c := range allCommands(root) {
-		help := p.help(t, c)
-		if c != root {
-			level := "###"
-			if c.Parent() == root {
-				level = "##"
-			}
-			fmt.Fprintf(&b, "\n%s %s\n\n%s\n", level, c.CommandPath(), markup.Replace(strings.TrimSpace(usageHeading.Split(help, 2)[0])))
+	help := p.help(t, c)
+	if c.HasParent() {
+		level := "###"
+		if c.Parent() == c.Root() {
+			level = "##"
 		}
-		if !isGroup(c) {
-			examples := strings.ReplaceAll(strings.TrimSpace(c.Example), "\n  ", "\n")
-			fmt.Fprintf(&b, "\n`%s %s`\n\n```sh\n%s\n```\n", c.Parent().CommandPath(), c.Use, examples)
-		}
-		header := "\n" + p.flagsHeader + "\n|---|---|\n"
-		for _, m := range flagLine.FindAllStringSubmatch(help, -1) {
-			if c.LocalFlags().Lookup(m[2]) != nil { // not the inherited flags, and not --help
-				fmt.Fprintf(&b, "%s| `%s` | %s |\n", header, m[1], markup.Replace(m[3]))
-				header = ""
-			}
+		fmt.Fprintf(&b, "\n%s %s\n\n%s\n", level, c.CommandPath(), markup.Replace(strings.TrimSpace(usageHeading.Split(help, 2)[0])))
+	}
+	if !isGroup(c) {
+		examples := strings.ReplaceAll(strings.TrimSpace(c.Example), "\n  ", "\n")
+		fmt.Fprintf(&b, "\n`%s %s`\n\n```sh\n%s\n```\n", c.Parent().CommandPath(), c.Use, examples)
+	}
+	header := "\n" + p.flagsHeader + "\n|---|---|\n"
+	for _, m := range flagLine.FindAllStringSubmatch(help, -1) {
+		if c.LocalFlags().Lookup(m[2]) != nil { // not the inherited flags, and not --help
+			fmt.Fprintf(&b, "%s| `%s` | %s |\n", header, m[1], markup.Replace(m[3]))
+			header = ""
 		}
 	}
 	return b.String()

@@ -40,7 +40,7 @@ func TestChinesePages(t *testing.T) {
 		if slices.Contains(englishOnly, strings.TrimSuffix(filepath.Base(name), ".md")) {
 			continue
 		}
-		if name == "reference/commands.md" { // generated in both languages
+		if name == "reference/commands.md" { // the manual's build generates both languages
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
