@@ -82,11 +82,6 @@ records:                             # records of use (docs/integrate/records.md
 #   keepDays: 180                    # after the last step
 #   quota: 10000                     # stored objections per filing province; one filer may use half
 
-# statusLists:                       # of partners and central authorities (docs/formats/status-list.md), fetched by the leader from public addresses
-#   allow: [10.0.0.0/8]              # and from these ranges, such as the province's intranet
-#   ca: keys/intranet-ca.pem         # trusted server CAs; default: the system's
-#   tlcp: {ca: intranet-sm2-ca.pem}  # instead of ca: fetch all lists over TLCP only
-
 # crls:                              # that the trust list names, fetched by the leader from public and private addresses: docs/operate/crls.md
 #   interval: 1m                     # between two fetches of an address; 1s to 24h
 #   allow: [100.64.0.0/10]           # further ranges
@@ -96,7 +91,6 @@ api:
   allow: [127.0.0.0/8, 10.31.0.0/16] # allowed clients; default: loopback only
   tokens: access.yaml                # of the authorities that push status changes: `hutong province token add`
   # machineTokensOnly: true          # people must sign in with SM2 certificates, the same on all nodes: docs/secure/login.md
-  # statusLists: https://status.example/v1/status-lists # public address of this route, the same on all nodes: docs/formats/status-list.md
   rate: {perSecond: 200, burst: 400} # by client address, IPv6 by /56; perSecond 0: no limit
   # followers: [10.31.8.0/24]        # may read the files for mirrors without a token; default: loopback and private ranges; []: nobody
   # drain: 5s                        # behind a load balancer: fail /readyz for this long before stopping (docs/operate/upgrades.md)
@@ -128,7 +122,6 @@ keys:
   # encryption: [keys/encryption-1.pem]   # decrypt questions and answers; `hutong province encryption-key add` creates them
   # audit: keys/audit-1.pem          # signs the audit log and switches it on; `hutong province audit-key add` creates it
   operator: keys/operator.pem        # signs CRL imports, and for authorities that cannot; leave out to refuse both
-  # statusLists: keys/lists.pem      # signs the lists of api.statusLists, with SM2 or on P-256; default: the operator's
   passphraseFile: /run/hutong/passphrase # mode 0600, never beside the keys; else the environment's HUTONG_PASSPHRASE
   # holder: /run/hutong-keys/socket  # a key holder in place of passphraseFile (docs/secure/key-holder.md); else HUTONG_KEY_HOLDER
 

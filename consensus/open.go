@@ -60,7 +60,7 @@ func assemble(cfg Config) (*Registry, error) {
 	r.manager = members.NewManager(cfg, core, r.leader.Proposer, r.cluster.Monitor)
 	r.adopter = adopt.New(adopt.Config{
 		Pin: cfg.Pin, Now: cfg.Now, Source: r.Source, Proposer: r.leader.Proposer,
-		Own: cfg.Own, PublicLists: cfg.PublicLists, Backlog: r.backlog, NoticeLost: r.leader.Recoverer.NoticeLost,
+		Own: cfg.Own, Backlog: r.backlog, NoticeLost: r.leader.Recoverer.NoticeLost,
 	})
 
 	stopServing := repair.ServeState(core, cfg.Logger)

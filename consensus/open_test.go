@@ -276,7 +276,7 @@ func FuzzCommand(f *testing.F) {
 		&state.AdoptNational{Raws: [][]byte{{1}, nil}}, &state.StageLeaves{Province: foreign, Unverified: []uint64{1}},
 		&state.PublishList{Raw: []byte("x")}, &state.SignHead{Raw: []byte("y")}, &state.AdoptUpdate{}, &state.RecordEquivocation{},
 		&state.AddToken{Now: 1}, &state.Enroll{Member: state.Member{ID: "n4"}}, &state.Retire{ID: "n4"}, &state.Relocate{ID: "n4"}, &state.RaiseVersion{To: 1},
-		&state.GivePlaces{List: 1, Places: []state.NewPlace{{Index: 1}}}, &state.OpenProposal{Officer: state.Officer{Name: "a"}}, &state.DecideProposal{},
+		&state.OpenProposal{Officer: state.Officer{Name: "a"}}, &state.DecideProposal{},
 		&state.RecordLife{Now: 1},
 	} {
 		f.Add(consensustest.Must(state.Encode(body)))

@@ -289,7 +289,7 @@ func TestRandomCommands(t *testing.T) {
 	}
 	for _, body := range []any{
 		&state.AdoptNational{}, &state.PublishList{}, &state.AppendBatches{}, &state.CutHead{}, &state.SignHead{}, &state.AdoptUpdate{},
-		&state.StageLeaves{}, &state.RecordEquivocation{}, &state.StartRecovery{}, &state.FinishRecovery{}, &state.GivePlaces{}, &state.AddToken{}, &state.Enroll{}, &state.Retire{},
+		&state.StageLeaves{}, &state.RecordEquivocation{}, &state.StartRecovery{}, &state.FinishRecovery{}, &state.AddToken{}, &state.Enroll{}, &state.Retire{},
 	} {
 		if seen[fmt.Sprintf("%T true", body)] == 0 {
 			t.Errorf("of %d commands no %T was applied: the test shows nothing of it", total, body)
@@ -305,7 +305,7 @@ func (d *driver) actions() map[string]func(*rapid.T) {
 		"cut": d.cutHead, "sign": d.signHead, "sign again": d.signHead, "foreign": d.foreignGrows, "update": d.adoptUpdate,
 		"another update": d.adoptUpdate, "stage": d.stageLeaves, "equivocation": d.recordEquivocation, "unsettle": d.unsettle,
 		"take back": d.takeBack, "settle": d.settleCluster, "settle again": d.settleCluster, "third batches": d.appendBatches,
-		"places": d.givePlaces, "token": d.addToken, "enroll": d.enroll, "retire": d.retire,
+		"token": d.addToken, "enroll": d.enroll, "retire": d.retire,
 		"configuration": d.configuration, "follow": d.follow, "disturb": d.disturb,
 	}
 }

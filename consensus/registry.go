@@ -34,17 +34,12 @@ type (
 	Reading     = state.Reading       // a View with its events
 	Receipt     = state.Receipt       // the position of a status batch in the log
 	NumberError = state.NumberError   // a status batch has an unexpected number
-	PublicList  = state.PublicList    // a Token Status List that the province publishes
-	Place       = state.PublicPlace   // a credential's slot in such a list
-	Placed      = state.Placed        // the credential in a slot
 )
 
 // Limits that the subpackages document.
 const (
-	PublicListSize = state.PublicListSize
-	MaxPlaces      = state.MaxPlaces
-	MaxKeyBytes    = state.MaxKeyBytes
-	MaxTokenLife   = members.MaxTokenLife
+	MaxKeyBytes  = state.MaxKeyBytes
+	MaxTokenLife = members.MaxTokenLife
 )
 
 // The codes of a StopError, with which the process exits. docs/reference/cli.md explains them.

@@ -30,12 +30,10 @@ var requests = []request{
 	define[adopt.Leaves](6, anyMember, idempotent, onAdopter((*adopt.Adopter).StageLeaves)),
 	define[adopt.ForeignCompaction](7, anyMember, idempotent, onAdopter((*adopt.Adopter).AdoptCompaction)),
 	define[evidence.Proof](8, anyMember, idempotent, onAdopter((*adopt.Adopter).AdoptProof)),
-	define[adopt.StatusList](9, anyMember, idempotent, onAdopter((*adopt.Adopter).AdoptStatusList)),
 	define[adopt.SignedLife](15, anyMember, idempotent, onAdopter((*adopt.Adopter).RecordSignedLife)),
 
 	// Unsigned requests in the name of an authority.
 	define[leader.Events](20, authorityOfEvents, idempotentWithKey, signEvents),
-	define[adopt.Places](21, authorityOfPlaces, idempotent, onAdopter((*adopt.Adopter).GivePlaces)),
 	define[state.OpenProposal](22, proposingOfficer, idempotent, onAdopter((*adopt.Adopter).OpenProposal)),
 	define[state.DecideProposal](23, decidingOfficer, idempotent, onAdopter((*adopt.Adopter).DecideProposal)),
 	define[statuslog.SignOfLife](25, authorityOfLife, idempotent, onAdopter((*adopt.Adopter).RecordLife)),

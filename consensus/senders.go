@@ -3,7 +3,6 @@ package consensus
 import (
 	"reflect"
 
-	"github.com/hutong-project/hutong/consensus/internal/adopt"
 	"github.com/hutong-project/hutong/consensus/internal/leader"
 	"github.com/hutong-project/hutong/consensus/internal/members"
 	"github.com/hutong-project/hutong/consensus/state"
@@ -22,10 +21,6 @@ func anyMember[Q any](*Registry, string, Q) error { return nil }
 func clusterOperator[Q any](r *Registry, token string, _ Q) error { return r.permit(token, "") }
 
 func authorityOfEvents(r *Registry, token string, q leader.Events) error {
-	return r.permitAuthority(token, q.Authority)
-}
-
-func authorityOfPlaces(r *Registry, token string, q adopt.Places) error {
 	return r.permitAuthority(token, q.Authority)
 }
 

@@ -11,7 +11,6 @@ import (
 
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/evidence"
 	"github.com/hutong-project/hutong/trust/registry/head"
@@ -45,7 +44,6 @@ type fakeRegistry struct {
 	adopted     []uint64               // sequences adopted from elsewhere, in order
 	largest     int                    // bytes of leaves in the largest single call
 	proved      int                    // proofs taken
-	statusLists map[string][]byte      // by address
 	// hold, when set, is called without the lock at the start of each AdoptUpdate.
 	hold func(ctx context.Context, u registry.Update) error
 	// confirmed, when set, is called without the lock by PeerConfirmed.
@@ -160,16 +158,6 @@ func (r *fakeRegistry) NationalChain(from uint64, maxBytes int) ([][]byte, error
 }
 
 func (r *fakeRegistry) Rival(digest trust.Digest) ([]byte, error) { return r.ListRaw("", digest) }
-
-func (r *fakeRegistry) StatusListRaw(_ trust.Province, address string) ([]byte, trust.Digest, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	raw := r.statusLists[address]
-	if raw == nil {
-		return nil, trust.Digest{}, nil
-	}
-	return raw, sm3.Sum(raw), nil
-}
 
 func (r *fakeRegistry) ListRaw(_ trust.Province, digest trust.Digest) ([]byte, error) {
 	r.mu.Lock()

@@ -30,8 +30,6 @@ type Store interface {
 	Rival(digest trust.Digest) ([]byte, error)
 	// ListRaw returns the envelope of p's trust list with that digest.
 	ListRaw(p trust.Province, digest trust.Digest) ([]byte, error)
-	// StatusListRaw returns the copy of p's status list at an address, as its issuer signed it, and its SM3.
-	StatusListRaw(p trust.Province, address string) ([]byte, trust.Digest, error)
 	// Compaction returns the statement that started a generation of p's log.
 	Compaction(p trust.Province, generation uint64) ([]byte, error)
 	// Leaves returns a prefix of the leaves [from, to) of p's log, up to maxBytes but at least one.

@@ -3,7 +3,6 @@ package federation
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -46,27 +45,6 @@ func (n *Node) subjectKeyFrom(ctx context.Context, id peer.ID, code trust.Provin
 		return nil, err
 	}
 	return key, nil
-}
-
-// StatusList fetches the newest copy of a province's status list from its peers, or else from others. It returns nil if the province
-// has no copy other than the one with the SM3 held. The caller must verify the copy.
-func (n *Node) StatusList(ctx context.Context, code trust.Province, address string, held trust.Digest) ([]byte, error) {
-	err := fmt.Errorf("fetching a status list of %s: %w", code, ErrNotHeld)
-	own := n.net.PeersOf(code)
-	for _, id := range n.net.Holders(code) {
-		var reply wire.StatusListResponse
-		failure := n.net.Request(ctx, id, wire.StatusListProtocol, &wire.StatusListRequest{Province: code, Address: address, Held: held}, &reply)
-		switch {
-		case failure != nil:
-			err = fmt.Errorf("fetching a status list of %s: %w", code, failure)
-		case len(reply.List) > 0 || slices.Contains(own, id) && !held.IsZero():
-			return reply.List, nil
-		}
-		if ctx.Err() != nil {
-			break
-		}
-	}
-	return nil, err
 }
 
 // SendUses sends up to wire.MaxUses records to a node of their home province or its host, and returns how many it stored durably.

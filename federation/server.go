@@ -65,14 +65,6 @@ func (s *server) evidence(_ context.Context, from transport.Caller, q *wire.Evid
 	return &wire.EvidenceResponse{File: raw}, cmp.Or(err, wire.Reserve(from.Scope, len(raw)))
 }
 
-func (s *server) statusList(_ context.Context, _ transport.Caller, q *wire.StatusListRequest) (wire.Message, error) {
-	raw, digest, err := s.registry.StatusListRaw(q.Province, q.Address)
-	if digest == q.Held {
-		raw = nil
-	}
-	return &wire.StatusListResponse{List: raw}, err
-}
-
 // subjectKey returns a key only if the province's adopted trust list names it. The stream is encrypted and the peer is admitted.
 func (s *server) subjectKey(_ context.Context, _ transport.Caller, q *wire.SubjectKeyRequest) (wire.Message, error) {
 	p := s.registry.View().Provinces[q.Province]

@@ -7,7 +7,6 @@ import (
 	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/node/status/crls"
 	"github.com/hutong-project/hutong/node/status/feed"
-	"github.com/hutong-project/hutong/node/status/ownlists"
 	"github.com/hutong-project/hutong/node/status/packs"
 	"github.com/hutong-project/hutong/node/status/publish"
 )
@@ -28,7 +27,6 @@ func (s *startup) list() []feature.Feature {
 		s.registryFeature(),
 		feature.Step("opening the audit log", s.openAudit),
 		s.cachesFeature(),
-		s.statusListsFeature(),
 		s.changes.Feature(),
 		s.bulletinsFeature(),
 		s.draftsFeature(),
@@ -53,7 +51,6 @@ func (s *startup) list() []feature.Feature {
 		feed.Feature(),
 		packs.Feature(),
 		publish.Feature(),
-		ownlists.Feature(),
 		s.server.HTTPFeature(s.completeHTTP),
 	}
 }
@@ -75,7 +72,7 @@ func (s *startup) openFeatures() error {
 }
 
 func (s *startup) offer(h *feature.Host) {
-	h.Registry, h.Members, h.HeadKeys, h.ListSigner = s.registry, s.cluster.Members, s.keys.head, s.keys.lists
+	h.Registry, h.Members, h.HeadKeys = s.registry, s.cluster.Members, s.keys.head
 	if s.registry != nil {
 		h.Source = s.registry.Source
 	}

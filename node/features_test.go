@@ -17,10 +17,10 @@ func TestFeaturesThatAreOff(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	f := start(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Configure: func(c *config.Config) {
-		c.Records.Off, c.API.StatusLists, c.API.Sharing = true, "", nil
+		c.Records.Off, c.API.Sharing = true, nil
 	}}}})
 	for path, want := range map[string]int{
-		"/v1/credentials/uses": http.StatusNotFound, "/v1/status-places": http.StatusNotFound, "/license/national/query": http.StatusNotFound,
+		"/v1/credentials/uses": http.StatusNotFound, "/license/national/query": http.StatusNotFound,
 		"/v1/objections": http.StatusUnauthorized, "/v1/questions": http.StatusUnauthorized, "/v1/offline-pack": http.StatusBadRequest,
 	} {
 		resp, err := http.Post("http://"+f.Clusters[0].Nodes[0].API()+path, "application/json", strings.NewReader("{}"))

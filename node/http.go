@@ -76,7 +76,7 @@ func (s *startup) operateConfig() operate.Config {
 	c.Members, c.Backups, c.Operations = membership{s.registry.Cluster(), s.records}, s.cluster.operations.journal, &s.cluster.operations
 	c.Peers, c.Health = peerStatus{s.federation}, s.registry
 	c.Mirrors = s.mirrors.States
-	c.Pairs, c.StatusLists, c.Holidays = s.pairDeadlines, s.lists, s.cfg.HolidayDeadlines
+	c.Pairs, c.Holidays = s.pairDeadlines, s.cfg.HolidayDeadlines
 	c.LogShrunk, c.DoubtWarnings, c.PairWarnings = s.cfg.Federation.LogShrunk, s.cluster.operations.doubts.warnings, s.federationTLCP.Warnings
 	c.RecoveryWarning = s.unlistedWarning
 	if s.certificate != nil {

@@ -2,7 +2,6 @@ package node
 
 import (
 	"cmp"
-	"crypto/elliptic"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -20,7 +19,6 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
-	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
 
 // keys are the private keys that a node holds.
@@ -33,8 +31,7 @@ type keys struct {
 	audit          *sm2sig.PrivateKey
 	encryption     []*sm2sig.PrivateKey
 	subject        []*statuslog.SubjectKey
-	lists          *tokenstatus.Signer // nil: none
-	storage        *atrest.Keys        // nil: none
+	storage        *atrest.Keys // nil: none
 }
 
 // openKeys opens the files in parallel, because each derivation from a passphrase is slow on purpose.
@@ -73,10 +70,7 @@ func openKeys(cfg *config.Config, guard keyfile.Guard) (held keys, err error) {
 	if slices.ContainsFunc(held.head, func(k *sm2sig.PrivateKey) bool { return k.Public().Equal(held.secret.Public()) }) {
 		return held, errors.New("keys.secret is also a head key; run `hutong province secret add`")
 	}
-	if held.storage, err = server.OpenStorageKeys(cfg, guard); err != nil {
-		return held, err
-	}
-	held.lists, err = listSigner(cfg, guard, held)
+	held.storage, err = server.OpenStorageKeys(cfg, guard)
 	return held, err
 }
 
@@ -90,31 +84,6 @@ func loadLater[K any](tasks *[]func() error, files []string, guard keyfile.Guard
 		})
 	}
 	return all
-}
-
-// listSigner returns the signer of the public status lists: keys.statusLists, or else the operator key.
-func listSigner(cfg *config.Config, guard keyfile.Guard, held keys) (*tokenstatus.Signer, error) {
-	var s tokenstatus.Signer
-	switch file := cfg.Keys.StatusLists; {
-	case file != "":
-		if key, err := keyfile.LoadECDSA(file, guard); err == nil {
-			if key.Curve != elliptic.P256() {
-				return nil, fmt.Errorf("opening %s, which keys.statusLists names: its key is on %s, want P-256 or SM2", file, key.Curve.Params().Name)
-			}
-			s = tokenstatus.ES256Signer(key, "")
-			break
-		}
-		key, err := keyfile.LoadSM2(file, guard)
-		if err != nil {
-			return nil, err
-		}
-		s = tokenstatus.SM2Signer(key)
-	case held.operator != nil:
-		s = tokenstatus.SM2Signer(held.operator)
-	default:
-		return nil, nil
-	}
-	return &s, nil
 }
 
 // openCertificate opens the files of cluster.tls. It returns nil if there are none.

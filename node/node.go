@@ -17,7 +17,6 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/ops/expiry"
 	"github.com/hutong-project/hutong/node/server"
-	"github.com/hutong-project/hutong/node/status/statuslists"
 	"github.com/hutong-project/hutong/node/status/subjectkeys"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -32,7 +31,6 @@ type Node struct {
 	federation  *federation.Node
 	cluster     cluster
 	subjects    *subjectkeys.Keeper
-	lists       *statuslists.Keeper
 	certificate clusterCertificate // nil for plain TCP
 
 	federationTLCP *tlcpnodes.Federation // nil without federation.tlcp
@@ -51,8 +49,7 @@ func (n *Node) deadlines() []expiry.Deadline {
 		all = append(all, n.certificate.Deadlines()...)
 	}
 	all = append(all, n.pairDeadlines()...)
-	all = append(all, n.cfg.HolidayDeadlines(n.now())...)
-	return append(all, n.lists.Deadlines()...)
+	return append(all, n.cfg.HolidayDeadlines(n.now())...)
 }
 
 // Run serves until ctx ends or a component fails, and then stops the node. It returns nil after a clean shutdown.

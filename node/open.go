@@ -29,7 +29,6 @@ import (
 	"github.com/hutong-project/hutong/node/services/objections"
 	"github.com/hutong-project/hutong/node/services/records"
 	"github.com/hutong-project/hutong/node/services/upstream"
-	"github.com/hutong-project/hutong/node/status/statuslists"
 	"github.com/hutong-project/hutong/node/status/subjectkeys"
 )
 
@@ -128,7 +127,7 @@ func registryConfig(cfg *config.Config, held keys, w *witnesses, log *slog.Logge
 	c := consensus.Config{
 		Dir: cfg.DataDir, NodeID: cfg.Node, Bind: cmp.Or(cfg.Cluster.Listen, cfg.Self().Address), Advertise: cfg.Self().Address, Bootstrap: cfg.Cluster.Bootstrap,
 		Reads: cfg.Reads, Own: cfg.Code(), Pin: cfg.Pin(), Founded: cfg.Founded(), HeadKeys: held.head, OperatorKey: held.operator,
-		PublicLists: cfg.API.StatusLists, Storage: held.storage,
+		Storage:   held.storage,
 		Witnesses: w, PeerClock: w.peerClock, PeerProgress: w.peerProgress, Logger: log.With("part", "consensus"),
 		HeartbeatTimeout: heartbeat, ElectionTimeout: heartbeat,
 		DiskLimit: time.Duration(cfg.Disk.Limit), Reserve: cfg.Disk.Reserve(), Cache: int64(cfg.Disk.CacheMiB) << 20, AuditShare: cfg.Disk.AuditShare,
@@ -164,23 +163,6 @@ func (s *startup) openCaches() (err error) {
 		return err
 	}
 	return errors.Join(s.server.OpenKnownKeys(registry), s.metrics.Register(s.subjects.Collector()))
-}
-
-func (s *startup) statusListsFeature() feature.Feature {
-	return feature.Feature{
-		Step: "setting up the status lists", Open: opening(s.openStatusLists),
-		Run: func(ctx context.Context) error { return s.lists.Run(ctx, s.federation) },
-	}
-}
-
-func (s *startup) openStatusLists() (err error) {
-	settings := statuslists.Config{Registry: registryAdapter{s.registry}, Allow: s.cfg.StatusLists.Ranges(), Logger: s.log.With("part", "statuslists")}
-	if settings.Roots, err = readRoots(s.cfg, "statusLists.ca", s.cfg.StatusLists.CA); err != nil {
-		return err
-	}
-	settings.TLCP = s.server.Pairs[config.StatusListsTLCP].ClientConfig()
-	s.lists = statuslists.New(settings)
-	return nil
 }
 
 // federationFeature has no Close: Node.Close closes the federation before the features that it calls.

@@ -25,7 +25,7 @@ func TestScriptsWithAHolder(t *testing.T) {
 	files := []string{"testdata/import-and-pack.txtar"}
 	for _, name := range []string{
 		"compaction", "documents", "encryption-key", "issue", "network-key", "partner", "recover", "rotate", "rotate-head",
-		"snapshot", "status-list", "stolen-status-key", "storage", "subject-key", "tlcp-request",
+		"snapshot", "stolen-status-key", "storage", "subject-key", "tlcp-request",
 	} {
 		files = append(files, "testdata/script/"+name+".txtar")
 	}

@@ -137,8 +137,6 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		"follows": follows,
 		"leaves":  leaves,
 		"without": without,
-		// listed NODE URI IDX STATUS
-		"listed": listed,
 		// crl OUT DIR NUMBER ARG…
 		"crl": makeCRL,
 		// setenv NAME: sets $NAME to what the last command printed.

@@ -66,18 +66,6 @@ func (r *Registry) AdoptProof(ctx context.Context, proof evidence.Proof) error {
 	return nil
 }
 
-// AdoptStatusList stores a copy of the status list that a province's trust list names at address.
-func (r *Registry) AdoptStatusList(ctx context.Context, code trust.Province, address string, raw []byte) error {
-	q, err := adopt.StatusListAt(code, address, raw)
-	if err == nil {
-		_, err = r.adopter.AdoptStatusList(ctx, q)
-	}
-	if err != nil {
-		return fmt.Errorf("adopting a status list of %s: %w", code, err)
-	}
-	return nil
-}
-
 // AdoptCut replaces the events that an upstream reports as cut from a province's log: see state.Reading.CutEvents. They can only leave
 // a status in doubt. Events that this registry has cut itself stay. Call it before the upstream's head is adopted, and with nil if the
 // upstream reports none. It writes nothing if the set is unchanged. Refusals: those of state.NewCutReport, NotReady and UnknownProvince.

@@ -3,18 +3,15 @@ package standalone
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/evidence"
 	"github.com/hutong-project/hutong/trust/registry/head"
-	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/compaction"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
-	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
 
 func TestALyingUpstreamChangesNothing(t *testing.T) {
@@ -101,23 +98,6 @@ func TestCompaction(t *testing.T) {
 	w.check(r.Wait(t.Context(), func(v *registry.View) bool { return v.Provinces[code].Next == nil }))
 	wantStatus(t, r, "old", 0)
 	wantStatus(t, r, "a", statuslog.StatusRevoked)
-}
-
-func TestStatusList(t *testing.T) {
-	const address = "https://status.example/1"
-	w := newWorld(t)
-	w.p.NextList(func(l *list.List) { l.Anchors[1].StatusLists = []list.StatusList{{URI: address}} })
-	r := w.open()
-	w.check(r.AdoptUpdate(t.Context(), w.revoke()))
-	adopt := func(at string, issued trust.Time, key string) error {
-		l := &tokenstatus.List{Address: address, Issued: issued, TTL: time.Hour, Bits: 2, Packed: make([]byte, 4)}
-		return r.AdoptStatusList(t.Context(), code, at, must(l.JWT(tokenstatus.SM2Signer(consensustest.Key(key)))))
-	}
-	const police = string(code) + " police certificate"
-	w.wantRefusal("a stranger's list", adopt(address, start, "stranger"), trust.BadSignature)
-	w.wantRefusal("another address", adopt(address+"0", start, police), trust.Contradiction)
-	w.check(adopt(address, start, police))
-	w.wantRefusal("an older list", adopt(address, start-1, police), trust.Rollback)
 }
 
 func TestNothingIsAdoptedUnderAnUnknownFormat(t *testing.T) {

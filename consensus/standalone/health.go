@@ -25,8 +25,8 @@ const (
 	mostRoom  = 256 << 20
 )
 
-// tidyEvery is how often Run seals the database's manifest and deletes the status lists that no trust list names.
-const tidyEvery = time.Minute
+// sealEvery is how often Run seals the database's manifest.
+const sealEvery = time.Minute
 
 // What the operator of a mirror should do, by exit code. A mirror has nothing that it cannot fetch again.
 var remedies = map[int]string{
@@ -53,7 +53,7 @@ func (r *Registry) Health() Health {
 	return h
 }
 
-// Run audits the stored signatures in the background, as a node does, and tidies the database. It returns nil when ctx is done or the
+// Run audits the stored signatures in the background, as a node does, and seals the manifest. It returns nil when ctx is done or the
 // registry is closed, and a *consensus.StopError when the registry stops. Readings are empty from then on. Call it at most once.
 func (r *Registry) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
@@ -63,9 +63,9 @@ func (r *Registry) Run(ctx context.Context) error {
 	for sealed := r.View().Applied; ctx.Err() == nil; {
 		select {
 		case <-ctx.Done():
-		case <-time.After(tidyEvery):
+		case <-time.After(sealEvery):
 			if applied := r.View().Applied; applied != sealed {
-				r.tidy(ctx)
+				r.seal()
 				sealed = applied
 			}
 		}
@@ -89,10 +89,7 @@ func (r *Registry) audit(ctx context.Context) {
 	}
 }
 
-func (r *Registry) tidy(ctx context.Context) {
-	if err := r.adopter.DropStatusLists(ctx); err != nil {
-		r.cfg.Logger.Debug("deleting the status lists that no trust list names", "error", err)
-	}
+func (r *Registry) seal() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.prepare() != nil {

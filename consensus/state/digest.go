@@ -62,15 +62,12 @@ var covered = [256]covering{
 	'H': bySummary, // each earlier head was in the summary
 	'a': bySummary, // each digest includes the previous one
 	'c': byMembers, 't': byMembers, 'y': byMembers,
-	'L': byCommand,                 // copies of status lists
 	'N': byCommand,                 // notes
 	'O': byCommand,                 // objections
 	'j': byCommand,                 // pieces of a command that has no effect yet
 	'u': byCommand,                 // leaves that are set aside
 	'C': byCommand,                 // events that a new session removed
 	'A': byCommand, 'E': byCommand, // proposals
-	// The command lists the places, and the outcome shows whether they were assigned.
-	'T': byCommand, 'P': byCommand, 'S': byCommand,
 	'e': byDecision, 'k': byDecision, 'o': byDecision,
 }
 

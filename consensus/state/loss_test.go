@@ -25,7 +25,7 @@ func TestEveryKindOfStateDeclaresItsRestore(t *testing.T) {
 	_, spaces, _ := strings.Cut(read("notes.go"), "const (\n\tCounters")
 	spaces, _, _ = strings.Cut("\tCounters"+spaces, "noteSpaces")
 	kinds = append(kinds, regexp.MustCompile(`(?m)^\t(\w+)`).FindAllStringSubmatch(spaces, -1)...)
-	if len(kinds) < 40 {
+	if len(kinds) < 30 {
 		t.Fatalf("found %d kinds of state: the test looks for the wrong thing", len(kinds))
 	}
 	for _, kind := range kinds {

@@ -19,7 +19,7 @@ func (w *Publisher) Announce() {
 // Publish makes applied and v the newest snapshot, and takes ownership of v. It returns the error from closing the previous snapshot.
 func (w *Publisher) Publish(applied *registry.View, v *store.View) error {
 	limitGarbage(applied)
-	next := newSnapshot(applied, v, &w.s.lists)
+	next := newSnapshot(applied, v)
 	w.s.mu.Lock()
 	old := w.s.newest
 	w.s.newest = next

@@ -24,12 +24,10 @@ type snapshot struct {
 	// Cache of events about certificates and CRLs. Verdicts look up the same few again and again, and rarely find an event.
 	mu           sync.RWMutex
 	certificates map[certificate][]statuslog.Entry
-
-	lists *statusLists // shared by all snapshots
 }
 
-func newSnapshot(applied *registry.View, v *store.View, lists *statusLists) *snapshot {
-	m := &snapshot{applied: applied, view: applied, published: applied, store: v, certificates: map[certificate][]statuslog.Entry{}, lists: lists}
+func newSnapshot(applied *registry.View, v *store.View) *snapshot {
+	m := &snapshot{applied: applied, view: applied, published: applied, store: v, certificates: map[certificate][]statuslog.Entry{}}
 	m.users.Store(1)
 	return m
 }
@@ -65,7 +63,7 @@ var _ registry.StatusReader = (*Reading)(nil)
 
 // ReadingOf returns a reading without a source, for tests. Close closes v.
 func ReadingOf(view *registry.View, v *store.View) *Reading {
-	return &Reading{View: view, published: view, snapshot: newSnapshot(view, v, new(statusLists))}
+	return &Reading{View: view, published: view, snapshot: newSnapshot(view, v)}
 }
 
 // Published returns the View that other provinces may see. For local provinces it has the last head whose payload a majority of the

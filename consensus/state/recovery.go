@@ -212,7 +212,7 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 	m.reportLoss(b)
 	m.recovery.status = nil
 	b.Delete(recoveryKey)
-	return closeLists(b)
+	return nil
 }
 
 // raiseFloor makes a foreign head the floor. A local head must already be adopted, or recovery cannot finish.

@@ -10,7 +10,6 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
-	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
 
 // A Source provides the readings of one node. Its other read methods use the newest reading. It is safe for concurrent use.
@@ -26,7 +25,6 @@ type Source struct {
 	caughtUp atomic.Bool // written under mu
 
 	ended chan struct{} // closed by Publisher.End
-	lists statusLists
 }
 
 // NewSource returns an empty source and its Publisher. show derives two views from the applied state: one for this node's verdicts and one for
@@ -184,33 +182,4 @@ func (s *Source) CutEvents(p trust.Province) ([]statuslog.Entry, error) {
 	d := s.Reading()
 	defer d.Close()
 	return d.CutEvents(p)
-}
-
-// StatusListRaw returns the stored, signed copy of a province's status list and its SM3, or nil.
-func (s *Source) StatusListRaw(p trust.Province, address string) (raw []byte, digest trust.Digest, err error) {
-	d := s.Reading()
-	defer d.Close()
-	held, err := StatusListAt(d.Store(), p, address)
-	return held.Raw, held.Digest, err
-}
-
-// StatusListDigests returns the SM3 of each stored status list of a province, by address.
-func (s *Source) StatusListDigests(p trust.Province) (map[string]trust.Digest, error) {
-	d := s.Reading()
-	defer d.Close()
-	all := map[string]trust.Digest{}
-	lower, upper := store.StatusLists(p)
-	return all, d.Store().Scan(lower, upper, func(key, value []byte) error {
-		var digest trust.Digest
-		copy(digest[:], value)
-		all[store.StatusListAddress(key)] = digest
-		return nil
-	})
-}
-
-// StatusList is like Reading.StatusList and also returns the SM3 of the stored copy, even if that copy is no longer valid.
-func (s *Source) StatusList(p trust.Province, address string) (*tokenstatus.List, trust.Digest, error) {
-	d := s.Reading()
-	defer d.Close()
-	return d.statusList(p, address)
 }

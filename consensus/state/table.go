@@ -28,8 +28,6 @@ var commands = []definition{
 	define[MarkLeaves](15, nil, (*Machine).markLeaves),
 	define[StartRecovery](16, nil, (*Machine).startRecovery),
 	define[FinishRecovery](17, nil, (*Machine).finishRecovery),
-	define[KeepStatusList](18, nil, onProvince((*Machine).member, (*province).keepStatusList)),
-	define[GivePlaces](19, checks{notRecovering}, func(_ *Machine, b *store.Batch, c *GivePlaces) error { return givePlaces(b, c) }),
 	define[GiveUp](20, nil, giveUp),
 	define[AcknowledgeLoss](21, checks{notRecovering}, acknowledgeLoss),
 	define[AddToken](24, nil, onRoster(roster.addToken)),

@@ -125,10 +125,10 @@ groups:
         annotations: {summary: "The holiday calendar ends. Add the next year.", summary_zh: "节假日表即将用完，请补充下一年。"}
 
       - alert: HutongOverdue
-        expr: hutong:due:days{what=~"backup|head|status-list"} < 0
+        expr: hutong:due:days{what=~"backup|head"} < 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "A backup, head or status list is overdue.", summary_zh: "备份、声明或状态列表已逾期。"}
+        annotations: {summary: "A backup or a head is overdue.", summary_zh: "备份或声明已逾期。"}
 
       # The value is the last success. hutong_crl_next_update_timestamp_seconds has the next update of the same address.
       - alert: HutongCRLFailing

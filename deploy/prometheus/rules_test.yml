@@ -238,7 +238,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: warning, what: backup}
-            exp_annotations: {summary: "A backup, head or status list is overdue.", summary_zh: "备份、声明或状态列表已逾期。"}
+            exp_annotations: {summary: "A backup or a head is overdue.", summary_zh: "备份或声明已逾期。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_disk_free_bytes{job="hutong"}', values: 20x59 19x60}

@@ -21,16 +21,12 @@ type Registry interface {
 	View() *registry.View
 	NationalChain(from uint64, maxBytes int) ([][]byte, error)
 	Subtree(p trust.Province, generation, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error)
-	// StatusListDigests is that of Store.
-	StatusListDigests(p trust.Province) (map[string]trust.Digest, error)
 
 	AdoptNational(ctx context.Context, chain [][]byte) error
 	AdoptUpdate(ctx context.Context, update registry.Update) error
 	AdoptCompaction(ctx context.Context, update registry.Update) error
 	StageLeaves(ctx context.Context, update registry.Update) error
 	AdoptProof(ctx context.Context, proof evidence.Proof) error
-	// AdoptStatusList verifies a status list and stores it, unless the stored copy is newer.
-	AdoptStatusList(ctx context.Context, p trust.Province, address string, raw []byte) error
 }
 
 // FollowerConfig holds the settings and dependencies of a Follower.

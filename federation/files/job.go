@@ -4,9 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
@@ -14,10 +11,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/evidence"
 	"github.com/hutong-project/hutong/trust/registry/head"
-	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
 
-// recheck is how long a status list or a statement that the registry has seen is left alone. It may have been refused by a wrong clock.
+// recheck is how long a statement that the registry has seen is left alone. It may have been refused by a wrong clock.
 const recheck = time.Minute
 
 // A job is one attempt to adopt what one source offers for a province. It is also the Source of that attempt's parts.
@@ -106,7 +102,7 @@ func (j *job) adopt(ctx context.Context) error {
 	j.seen, j.update = held, registry.Update{Province: j.code, Head: h.Raw, Generation: h.Log.Generation}
 	isHeld := held.Head != nil && held.Head.Digest == h.Digest
 	if held.Local && view.Recovering == nil || h.Session < entry.Session {
-		return j.adoptStatusLists(ctx)
+		return nil
 	}
 	if !isHeld {
 		if j.update.Verified, err = h.Verify(entry, nil); err != nil {
@@ -133,10 +129,7 @@ func (j *job) adopt(ctx context.Context) error {
 	if now := j.held().Head; proof != nil && now != nil && now.Session == h.Session { // no head is adopted after the proof
 		err = cmp.Or(j.cfg.Registry.AdoptProof(ctx, *proof), err)
 	}
-	if err != nil {
-		return err
-	}
-	return j.adoptStatusLists(ctx)
+	return err
 }
 
 // precedes reports whether h is an earlier head than held, which may be nil, and does not contradict it.
@@ -185,49 +178,8 @@ func (j *job) due(digest trust.Digest) bool { return time.Since(j.checked[digest
 
 // noteChecked records that the registry has seen a document.
 func (j *job) noteChecked(digest trust.Digest) {
-	if len(j.checked) >= 4*delta.MaxStatusLists {
+	if len(j.checked) >= delta.MaxStatements {
 		clear(j.checked)
 	}
 	j.checked[digest] = time.Now()
-}
-
-// adoptStatusLists adopts the status lists of the step that the registry lacks. One that fails does not stop the others.
-func (j *job) adoptStatusLists(ctx context.Context) error {
-	if !slices.ContainsFunc(j.StatusLists, j.due) {
-		return nil
-	}
-	byAddress, err := j.cfg.Registry.StatusListDigests(j.code)
-	if err != nil {
-		return err
-	}
-	held := slices.Collect(maps.Values(byAddress))
-	for _, digest := range j.StatusLists {
-		if !j.due(digest) {
-			continue
-		}
-		if !slices.Contains(held, digest) {
-			if failed := j.adoptStatusList(ctx, digest); failed != nil {
-				err = cmp.Or(err, fmt.Errorf("adopting a status list: %w", failed))
-				continue
-			}
-		}
-		j.noteChecked(digest)
-	}
-	return err
-}
-
-func (j *job) adoptStatusList(ctx context.Context, digest trust.Digest) error {
-	raw, err := fetchDocument(ctx, j, digest)
-	if err != nil {
-		return err
-	}
-	token, err := tokenstatus.Parse(raw)
-	if err != nil {
-		return err
-	}
-	err = j.cfg.Registry.AdoptStatusList(ctx, j.code, token.Address, raw)
-	if code := refusalCode(err); code == trust.Rollback || code == trust.Expired || code == trust.Incomplete {
-		return nil // an honest source may hold a list that is old or no longer named
-	}
-	return err
 }

@@ -49,10 +49,6 @@ func (s *state) document(store Store, digest trust.Digest) ([]byte, error) {
 		if i := slices.Index(e.Statements, digest); i >= 0 {
 			return store.Compaction(e.Code, e.head.Log.Generation-uint64(len(e.Statements)-1-i))
 		}
-		if i := slices.Index(e.StatusLists, digest); i >= 0 {
-			raw, _, err := store.StatusListRaw(e.Code, e.addresses[i])
-			return raw, err
-		}
 		if i := slices.Index(e.Cut, digest); i >= 0 {
 			return e.cut[i], nil
 		}

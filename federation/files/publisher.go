@@ -39,7 +39,7 @@ var (
 // A Store is the registry as a Publisher reads it. Missing data yields an empty result and no error. Successive calls may see different
 // states. It must be safe for concurrent use. The methods without a comment are those of federation.Store.
 type Store interface {
-	// View returns the view that other provinces may see. A Province is a new value after each change, also of its status lists.
+	// View returns the view that other provinces may see. A Province is a new value after each change.
 	View() *registry.View
 	// Changed returns a channel that is closed at the next change of View.
 	Changed() <-chan struct{}
@@ -50,9 +50,6 @@ type Store interface {
 	Leaves(p trust.Province, generation, from, to uint64, maxBytes int) ([][]byte, error)
 	// SubtreeRoot returns the root of the leaves from index·2^level to the next such index.
 	SubtreeRoot(p trust.Province, generation uint64, level uint, index uint64) (trust.Digest, error)
-	// StatusListDigests returns the SM3 of each stored status list of p, by address.
-	StatusListDigests(p trust.Province) (map[string]trust.Digest, error)
-	StatusListRaw(p trust.Province, address string) ([]byte, trust.Digest, error)
 	// CutEvents returns the events that new sessions removed from p's log.
 	CutEvents(p trust.Province) ([]statuslog.Entry, error)
 	// CutVersion returns a comparable value that changes with CutEvents.

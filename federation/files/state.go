@@ -3,7 +3,6 @@ package files
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
@@ -33,11 +32,10 @@ type chain struct {
 // An entry describes one province.
 type entry struct {
 	delta.Province
-	head      *head.Document
-	addresses []string // for each of StatusLists
-	proof     []byte
-	cut       [][]byte
-	cutFrom   any // Store.CutVersion
+	head    *head.Document
+	proof   []byte
+	cut     [][]byte
+	cutFrom any // Store.CutVersion
 }
 
 // errMoved is returned when the registry has changed during a look at it. A new look follows that change.
@@ -151,7 +149,6 @@ func describeProvince(s Store, p, last *registry.Province, before *entry) (*entr
 		{fresh || p.Compaction != last.Compaction, e.describeStatements},
 		{fresh || p.Head.Log != last.Head.Log, e.describeLog},
 		{fresh || p.Equivocation != last.Equivocation, e.describeProof},
-		{true, e.describeStatusLists},
 		{true, e.describeCut},
 	} {
 		if !step.needed {
@@ -207,15 +204,6 @@ func (e *entry) describeProof(_ Store, p *registry.Province) (err error) {
 	if e.Proof, e.proof = nil, nil; p.Equivocation != nil {
 		e.proof, err = (&evidence.File{Version: evidence.FormatVersion, Proofs: []evidence.Proof{p.Equivocation.Proof()}}).Marshal()
 		e.Proof = delta.Digests{sm3.Sum(e.proof)}
-	}
-	return err
-}
-
-func (e *entry) describeStatusLists(s Store, p *registry.Province) error {
-	digests, err := s.StatusListDigests(p.Code)
-	e.StatusLists, e.addresses = nil, slices.Sorted(maps.Keys(digests))
-	for _, address := range e.addresses[:min(len(e.addresses), delta.MaxStatusLists)] {
-		e.StatusLists = append(e.StatusLists, digests[address])
 	}
 	return err
 }

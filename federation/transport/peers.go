@@ -120,7 +120,7 @@ func (t *Transport) Sources(entry *national.Province, sender peer.ID) []peer.ID 
 	return t.limitSources(append(good, blamed...))
 }
 
-// Holders returns the peers to ask for a province's subject key or status list: its own peers, then connected peers of other provinces.
+// Holders returns the peers to ask for a province's subject key: its own peers, then connected peers of other provinces.
 func (t *Transport) Holders(code trust.Province) []peer.ID {
 	ids := t.PeersOf(code)
 	for _, other := range t.Admitted().Targets {

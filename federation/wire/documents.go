@@ -4,12 +4,10 @@ import (
 	"cmp"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/encoding/characters"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/compaction"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
-	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
 
 // A NationalRequest asks for the national lists starting at a number, or for the rival of a fork.
@@ -159,38 +157,6 @@ type EvidenceResponse struct {
 func (*EvidenceResponse) limit() int { return maxEvidence + overhead }
 
 func (*EvidenceResponse) check() error { return nil }
-
-// A StatusListRequest asks for the newest copy of one of a province's status lists.
-type StatusListRequest struct {
-	_        struct{} `cbor:",toarray"`
-	Province trust.Province
-	Address  string
-	Held     trust.Digest // SM3 of the requester's copy; zero if it has none
-}
-
-func (*StatusListRequest) limit() int { return tokenstatus.MaxAddress + 64 }
-
-func (m *StatusListRequest) check() error {
-	if len(m.Address) > tokenstatus.MaxAddress || !characters.ValidHTTPS(m.Address) {
-		return trust.Refuse(trust.Malformed, "status list address is not an https address of at most %d bytes", tokenstatus.MaxAddress)
-	}
-	return checkProvince(m.Province)
-}
-
-// A StatusListResponse contains the copy. It is empty if the peer has none or has the same one.
-type StatusListResponse struct {
-	_    struct{} `cbor:",toarray"`
-	List []byte
-}
-
-func (*StatusListResponse) limit() int { return tokenstatus.MaxSize + overhead }
-
-func (m *StatusListResponse) check() error {
-	if n := len(m.List); n > tokenstatus.MaxSize {
-		return trust.Refuse(trust.TooLarge, "a status list of %d bytes, at most %d", n, tokenstatus.MaxSize)
-	}
-	return nil
-}
 
 // A SubjectKeyRequest asks for a province's subject key by its SM3.
 type SubjectKeyRequest struct {

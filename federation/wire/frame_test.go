@@ -50,8 +50,6 @@ var samples = []struct {
 	{&SubjectKeyResponse{}, "8140"},
 	{&BulletinRequest{Path: "a/b"}, "8263612f625820" + strings.Repeat("00", 32)},
 	{&BulletinResponse{Document: []byte{1}}, "814101"},
-	{&StatusListRequest{Province: "AT", Address: "https://a.example/1", Held: trust.Digest{1}}, "836241547368747470733a2f2f612e6578616d706c652f31582001" + strings.Repeat("00", 31)},
-	{&StatusListResponse{List: []byte{1, 2}}, "81420102"},
 	{&SubjectKeyResponse{Key: bytes.Repeat([]byte{7}, 32)}, "815820" + strings.Repeat("07", 32)},
 }
 

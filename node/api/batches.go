@@ -96,26 +96,3 @@ type CRLImport struct {
 
 	Receipts []Receipt `json:"receipts"` // one per appended batch
 }
-
-// A PlacesRequest requests positions in the province's Token Status Lists for credentials that are about to be signed.
-type PlacesRequest struct {
-	Authority   string        `json:"authority"`   // 统一社会信用代码
-	Credentials []NewlyIssued `json:"credentials"` // 1 to 1,024
-}
-
-// A NewlyIssued is a credential that is about to be signed. Exactly one of Handle and Subject is given.
-type NewlyIssued struct {
-	Handle  string         `json:"handle,omitzero"`  // 32 hexadecimal digits: the credential's status handle
-	Subject *trust.Subject `json:"subject,omitzero"` // 64 hexadecimal digits
-}
-
-// Places lists the assigned positions in the order of the request. A credential always gets the same position.
-type Places struct {
-	Places []StatusPlace `json:"places"`
-}
-
-// A StatusPlace is the value of a credential's status.status_list claim.
-type StatusPlace struct {
-	Index   uint32 `json:"idx"` // index in the list
-	Address string `json:"uri"` // URI of the list
-}

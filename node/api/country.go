@@ -88,11 +88,10 @@ type Member struct {
 	Evidence       []MemberEvidence `json:"evidence,omitzero"`
 }
 
-// AuthorityCounts counts the authorities of a member that may issue. Log, Lists and None add up to Total.
+// AuthorityCounts counts the authorities of a member that may issue. Log and None add up to Total.
 type AuthorityCounts struct {
 	Total    int        `json:"total"`
 	Log      int        `json:"log"`    // their revocations reach the status log
-	Lists    int        `json:"lists"`  // they publish status lists instead
 	None     int        `json:"none"`   // verdicts miss their revocations
 	Silent   int        `json:"silent"` // they owe a sign of life
 	Ending   int        `json:"ending"` // their last certificate, or a CA above it, expires within 30 days or has just expired
@@ -126,7 +125,7 @@ type MemberAuthority struct {
 	Authority string     `json:"authority"`
 	Name      string     `json:"name"`     // of its anchor that lasts longest
 	Anchors   int        `json:"anchors"`  // with which it may issue
-	Coverage  string     `json:"coverage"` // log, lists or none: the worst among those anchors
+	Coverage  string     `json:"coverage"` // log or none: the worst among those anchors
 	Until     trust.Time `json:"until"`    // when the last of them expires
 	Ending    bool       `json:"ending,omitzero"`
 	Interval  uint32     `json:"interval,omitzero"` // its promise of signs of life, in seconds

@@ -73,7 +73,7 @@ type MirrorState struct {
 
 // A DeadlineState reports when an item expires.
 type DeadlineState struct {
-	What     string         `json:"what"` // national-list, trust-list, head, anchor, cluster-certificate, cluster-ca, tlcp-certificate or status-list
+	What     string         `json:"what"` // national-list, trust-list, head, anchor, cluster-certificate, cluster-ca or tlcp-certificate
 	Province trust.Province `json:"province,omitzero"`
 	Until    trust.Time     `json:"until"`
 	Due      bool           `json:"due"` // less than a third of its lifetime remains

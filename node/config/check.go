@@ -8,12 +8,10 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/encoding/characters"
 )
 
 // check reports all problems at once.
@@ -47,7 +45,6 @@ func (c *Config) check() error {
 	c.checkStores(p)
 	c.API.Sharing.check(p)
 	c.Objections.check(p)
-	p.ranges("statusLists.allow", c.StatusLists.Allow)
 	p.ranges("crls.allow", c.CRLs.Allow)
 	within(p, "crls.interval", time.Duration(c.CRLs.Interval), time.Second, 24*time.Hour, "1s to 24h")
 	if len(c.Keys.Head) == 0 {
@@ -166,9 +163,6 @@ func (c *Config) checkAPI(p *problems) {
 	c.API.checkPublic(p)
 	within(p, "api.drain", time.Duration(c.API.Drain), 0, 30*time.Second, "0s to 30s")
 	c.API.checkSignIn(p)
-	if a := c.API.StatusLists; a != "" && (!characters.ValidHTTPS(a) || strings.ContainsAny(a, "?")) {
-		p.add("api.statusLists", "%.60q, want an https address such as https://status.example/v1/status-lists", a)
-	}
 	if r := c.API.Rate; r.PerSecond < 0 || r.Burst < 0 || (r.PerSecond > 0 && r.Burst == 0) {
 		p.add("api.rate", "perSecond %v with burst %d, want both positive, or perSecond 0 for no limit", r.PerSecond, r.Burst)
 	}

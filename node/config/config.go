@@ -29,24 +29,23 @@ const MaxBytes = 1 << 20
 
 // A Config is the configuration of one node or mirror. Paths are relative to the directory of the file.
 type Config struct {
-	Province    string      `yaml:"province"`         // GB/T 2260 code of the cluster, such as "310000"
-	Node        string      `yaml:"node"`             // this node's id in the cluster
-	DataDir     string      `yaml:"dataDir"`          // created when absent, mode 0700
-	Mirror      *Mirror     `yaml:"mirror,omitempty"` // nil for a node
-	Cluster     Cluster     `yaml:"cluster,omitzero"`
-	Disk        Disk        `yaml:"disk,omitempty"`
-	Federation  Federation  `yaml:"federation,omitzero"`
-	API         API         `yaml:"api"`
-	Verify      Verify      `yaml:"verify,omitempty"`
-	Services    Services    `yaml:"services,omitempty"`
-	Stores      []Store     `yaml:"stores,omitempty"`
-	Objections  Objections  `yaml:"objections,omitempty"`
-	Records     Records     `yaml:"records,omitempty"`
-	Audit       Audit       `yaml:"audit,omitempty"`
-	StatusLists StatusLists `yaml:"statusLists,omitempty"`
-	CRLs        CRLs        `yaml:"crls,omitempty"`
-	Keys        Keys        `yaml:"keys"`
-	Log         Log         `yaml:"log"`
+	Province   string     `yaml:"province"`         // GB/T 2260 code of the cluster, such as "310000"
+	Node       string     `yaml:"node"`             // this node's id in the cluster
+	DataDir    string     `yaml:"dataDir"`          // created when absent, mode 0700
+	Mirror     *Mirror    `yaml:"mirror,omitempty"` // nil for a node
+	Cluster    Cluster    `yaml:"cluster,omitzero"`
+	Disk       Disk       `yaml:"disk,omitempty"`
+	Federation Federation `yaml:"federation,omitzero"`
+	API        API        `yaml:"api"`
+	Verify     Verify     `yaml:"verify,omitempty"`
+	Services   Services   `yaml:"services,omitempty"`
+	Stores     []Store    `yaml:"stores,omitempty"`
+	Objections Objections `yaml:"objections,omitempty"`
+	Records    Records    `yaml:"records,omitempty"`
+	Audit      Audit      `yaml:"audit,omitempty"`
+	CRLs       CRLs       `yaml:"crls,omitempty"`
+	Keys       Keys       `yaml:"keys"`
+	Log        Log        `yaml:"log"`
 
 	// NationalPin is the SM3 of the payload of the national list to start from. It is required, has a fixed length and is written last, so
 	// a truncated file is always rejected.
@@ -168,9 +167,6 @@ type API struct {
 	TrustedProxies []string `yaml:"trustedProxies,omitempty"`
 	TLS            *HTTPS   `yaml:"tls,omitempty"`  // nil means plain HTTP
 	OIDC           *OIDC    `yaml:"oidc,omitempty"` // nil means that people sign in only with tokens
-	// StatusLists is the public https address of the cluster's GET /v1/status-lists, without a list number. If it is empty, credentials get
-	// no slots in such lists. It must be the same on all nodes.
-	StatusLists string `yaml:"statusLists,omitempty"`
 	// MachineTokensOnly refuses tokens that are not marked as a machine's, so that people must use certificates. It must be the same on
 	// all nodes.
 	MachineTokensOnly bool `yaml:"machineTokensOnly,omitempty"`
@@ -213,16 +209,6 @@ type Records struct {
 // Bytes returns MaxMiB in bytes.
 func (r Records) Bytes() int64 { return int64(r.MaxMiB) << 20 }
 
-// StatusLists configures fetching the status lists that the own trust list names; see docs/formats/status-list.md.
-type StatusLists struct {
-	Allow []string `yaml:"allow,omitempty"` // allowed non-public address ranges, such as the province's intranet
-	CA    string   `yaml:"ca,omitempty"`    // PEM file of trusted server CAs; default: the system's
-	TLCP  *TLCP    `yaml:"tlcp,omitempty"`  // fetch all lists over TLCP only
-}
-
-// Ranges returns Allow in parsed form.
-func (s StatusLists) Ranges() []netip.Prefix { return ranges(s.Allow) }
-
 // CRLs configures fetching the CRLs that the own trust list names; see docs/operate/crls.md.
 type CRLs struct {
 	Interval Duration `yaml:"interval,omitempty"` // between two fetches of an address; default 1m
@@ -244,10 +230,8 @@ type Keys struct {
 	Storage []string `yaml:"storage,omitempty"`
 	Audit   string   `yaml:"audit,omitempty"` // signs the audit log; none: there is no audit log
 	// Encryption lists the keys that decrypt questions and answers: the one in the trust list, and its neighbors during a rotation.
-	Encryption []string `yaml:"encryption,omitempty"`
-	// StatusLists is the SM2 or P-256 key that signs the lists of api.statusLists. The default is Operator.
-	StatusLists    string `yaml:"statusLists,omitempty"`
-	PassphraseFile string `yaml:"passphraseFile"` // else the environment's HUTONG_PASSPHRASE
+	Encryption     []string `yaml:"encryption,omitempty"`
+	PassphraseFile string   `yaml:"passphraseFile"` // else the environment's HUTONG_PASSPHRASE
 	// Holder is the socket of the key holder. The default is the environment's HUTONG_KEY_HOLDER.
 	Holder string `yaml:"holder,omitempty"`
 	// Passphrase is set by a command that has already read or prompted for it. It is never part of the file.
@@ -408,7 +392,7 @@ func (c *Config) resolve(dir string) {
 // Files returns the settings that name a file. It omits empty ones.
 func (c *Config) Files() []*string {
 	all := []*string{
-		&c.Federation.Identity, &c.Federation.NetworkKey, &c.API.Tokens, &c.StatusLists.CA, &c.Keys.Operator, &c.Keys.StatusLists, &c.Keys.PassphraseFile,
+		&c.Federation.Identity, &c.Federation.NetworkKey, &c.API.Tokens, &c.Keys.Operator, &c.Keys.PassphraseFile,
 		&c.Keys.Audit, &c.Keys.Secret,
 	}
 	all = slices.Concat(all, c.Cluster.TLCP.Files(), c.Federation.TLCP.Files())

@@ -62,11 +62,10 @@ func TestRefusals(t *testing.T) {
 		{"a federation address that is none", "listen: 10.31.0.1:7200", "listen: nowhere", "federation.listen"},
 		{"a name to listen on", "  bootstrap: true", "  listen: node.example:7100\n  bootstrap: true", "cluster.listen"},
 		{"bad range", "10.31.0.0/16", "10.31.0.0/99", "api.allow[1]"},
-		{"status lists without TLS", "  tokens: access.yaml", "  tokens: access.yaml\n  statusLists: http://status.example", "api.statusLists"},
 		{"rate without burst", "burst: 400", "burst: 0", "api.rate"},
 		{"bad duration", "exchange: 10s", "exchange: 10", "duration"},
 		{"too fast an exchange", "exchange: 10s", "exchange: 1ms", "federation.exchange"},
-		{"bad range of status lists", "log:", "statusLists: {allow: [10.0.0.1]}\nlog:", "statusLists.allow[0]"},
+		{"bad range of CRLs", "log:", "crls: {allow: [10.0.0.1]}\nlog:", "crls.allow[0]"},
 		{"bad range of peers", "exchange: 10s", "exchange: 10s\n  allow: [10.0.0.0/99]", "federation.allow[0]"},
 		{"fewer tables than none", "tablesMiB: 64", "tablesMiB: -1", "verify.tablesMiB"},
 		{"tables beyond all memory", "tablesMiB: 64", "tablesMiB: 70000", "verify.tablesMiB"},
@@ -121,19 +120,12 @@ func TestChangesKeepTheRest(t *testing.T) {
 	if err := SetAllowed(path, ranges); err != nil {
 		t.Fatal(err)
 	}
-	const public = "https://status.example/v1/status-lists"
-	for _, from := range [][]string{{"10.0.0.0/8", "172.16.0.0/12"}, {"10.0.0.0/8"}, nil} { // the section is not there at first
-		if err := SetStatusLists(path, public, from); err != nil {
-			t.Fatal(err)
-		}
-	}
 	after, err := Load(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := *before
 	want.Source = after.Source
-	want.API.StatusLists, want.StatusLists.Allow = public, []string{"10.0.0.0/8"}
 	want.API.Allow = ranges
 	want.Cluster.Members, want.Cluster.Listen, want.Federation.Listen, want.API.Listen = members, l.Cluster, l.Federation, l.API
 	if !reflect.DeepEqual(after, &want) {
@@ -146,8 +138,8 @@ func TestChangesKeepTheRest(t *testing.T) {
 	if err := SetMembers(path, nil); err == nil {
 		t.Error("SetMembers(none) = nil, want an error")
 	}
-	if err := SetStatusLists(path, "http://status.example", nil); err == nil {
-		t.Error("SetStatusLists(no https) = nil, want an error")
+	if err := SetAllowed(path, []string{"10.31.0.4"}); err == nil {
+		t.Error("SetAllowed(no range) = nil, want an error")
 	}
 	if again, err := Load(path); err != nil || !reflect.DeepEqual(again, after) {
 		t.Errorf("after a refused change Load() = %+v, %v, want the configuration from before", again, err)
@@ -227,7 +219,8 @@ func TestANewSectionComesBeforeThePin(t *testing.T) {
 	if err := os.WriteFile(path, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := SetStatusLists(path, "", []string{"10.9.0.0/16"}); err != nil {
+	const reader = "MFkwEwYHKoZIzj0CAQYIKoEcz1UBgi0DQgAEmUPmRlemKy5M4osf88Oog96SNGMkACg7aKDLaf0n1+hm43gRy/lP57ahEimuGqjAPiMR4mUwZhuuwNRhMKZqyQ=="
+	if err := SetAudit(path, "keys/audit-1.pem", []string{reader}); err != nil {
 		t.Fatal(err)
 	}
 	changed, err := os.ReadFile(path)
@@ -235,7 +228,7 @@ func TestANewSectionComesBeforeThePin(t *testing.T) {
 		t.Fatal(err)
 	}
 	before, _, _ := strings.Cut(string(changed), "# Keep this required setting last")
-	if !strings.Contains(before, "10.9.0.0/16") || strings.Contains(before, "nationalPin:") {
+	if !strings.Contains(before, reader) || strings.Contains(before, "nationalPin:") {
 		t.Errorf("the file is\n%s\nwant the new section, then the comment and nationalPin", changed)
 	}
 	if _, err := Parse(changed); err != nil {

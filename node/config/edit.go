@@ -52,21 +52,6 @@ func SetSecrets(path, secret string, earlier []string) error {
 	return Replace(path, "keys", map[string]any{"secret": secret, "earlierSecrets": earlier})
 }
 
-// SetStatusLists sets api.statusLists to published and statusLists.allow to from in the file at path. It skips empty arguments.
-func SetStatusLists(path, published string, from []string) error {
-	return change(path, func(whole *ast.File) error {
-		if published != "" {
-			if err := set(whole, "api", "statusLists", published); err != nil {
-				return err
-			}
-		}
-		if len(from) == 0 {
-			return nil
-		}
-		return set(whole, "statusLists", "allow", from)
-	})
-}
-
 // Replace replaces keys of a section in the file at path, all at once. A nil value removes the key.
 func Replace(path, section string, values map[string]any) error {
 	return change(path, func(whole *ast.File) error {

@@ -16,10 +16,9 @@ type Console struct {
 
 // The settings that switch an HTTP connection to TLCP.
 const (
-	APITLCP         = "api.tlcp"
-	ConsoleTLCP     = "api.console.tlcp"
-	GuestTLCP       = "federation.guestTLCP"
-	StatusListsTLCP = "statusLists.tlcp"
+	APITLCP     = "api.tlcp"
+	ConsoleTLCP = "api.console.tlcp"
+	GuestTLCP   = "federation.guestTLCP"
 )
 
 // A TLCPSetting is one of those settings with its value.
@@ -30,7 +29,7 @@ type TLCPSetting struct {
 
 // HTTPOverTLCP returns those of the settings that are present, in a fixed order.
 func (c *Config) HTTPOverTLCP() []TLCPSetting {
-	all := []TLCPSetting{{APITLCP, c.API.TLCP}, {GuestTLCP, c.Federation.GuestTLCP}, {StatusListsTLCP, c.StatusLists.TLCP}}
+	all := []TLCPSetting{{APITLCP, c.API.TLCP}, {GuestTLCP, c.Federation.GuestTLCP}}
 	if c.API.Console != nil {
 		all = append(all, TLCPSetting{ConsoleTLCP, c.API.Console.TLCP})
 	}
@@ -61,7 +60,6 @@ func (c *Config) checkHTTPOverTLCP(p *problems) {
 		}
 	}
 	exclude(APITLCP, c.API.TLCP != nil && c.API.TLS != nil, "api.tls")
-	exclude(StatusListsTLCP, c.StatusLists.TLCP != nil && c.StatusLists.CA != "", "statusLists.ca")
 	for i, s := range c.Stores {
 		if s.TLCP != nil {
 			exclude(StoreTLCP(i), s.CA != "", StoreSetting(i)+".ca")

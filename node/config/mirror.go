@@ -128,10 +128,10 @@ func (c *Config) refuseNodeSettings(p *problems) {
 		value any
 	}{
 		{"cluster", c.Cluster}, {"federation", c.Federation}, {"services", c.Services}, {"stores", c.Stores}, {"objections", c.Objections},
-		{"statusLists", c.StatusLists}, {"crls", c.CRLs}, {"api.url", c.API.URL}, {"api.oidc", c.API.OIDC}, {"api.statusLists", c.API.StatusLists}, {"api.sharing", c.API.Sharing},
+		{"crls", c.CRLs}, {"api.url", c.API.URL}, {"api.oidc", c.API.OIDC}, {"api.sharing", c.API.Sharing},
 		{"disk.limit", c.Disk.Limit}, {"disk.reserveMiB", c.Disk.ReserveMiB}, {"disk.auditShare", c.Disk.AuditShare},
 		{"keys.head", k.Head}, {"keys.subject", k.Subject}, {"keys.operator", k.Operator}, {"keys.secret", k.Secret},
-		{"keys.earlierSecrets", k.EarlierSecrets}, {"keys.encryption", k.Encryption}, {"keys.statusLists", k.StatusLists},
+		{"keys.earlierSecrets", k.EarlierSecrets}, {"keys.encryption", k.Encryption},
 	} {
 		if !reflect.ValueOf(s.value).IsZero() {
 			p.add(s.key, "only a node has this setting; remove it from a mirror")

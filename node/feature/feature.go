@@ -16,7 +16,6 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
-	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
 
 // A Feature is one part of a node. Every field may be zero. Making a Feature must have no effect: that is the task of Open.
@@ -42,15 +41,14 @@ var ErrOff = errors.New("the feature is off")
 
 // A Host is what a node or a mirror offers to a feature. It is complete for the features after the registry.
 type Host struct {
-	Config     *config.Config
-	Source     *state.Source       // reads the registry; a feature that needs no more can also run in a mirror
-	Registry   *consensus.Registry // nil in a mirror, like the next three
-	Members    Members
-	HeadKeys   []*sm2sig.PrivateKey
-	ListSigner *tokenstatus.Signer // nil if this node has no key for status lists
-	Clock      func() time.Time
-	Log        *slog.Logger
-	Metrics    prometheus.Registerer
+	Config   *config.Config
+	Source   *state.Source       // reads the registry; a feature that needs no more can also run in a mirror
+	Registry *consensus.Registry // nil in a mirror, like the next two
+	Members  Members
+	HeadKeys []*sm2sig.PrivateKey
+	Clock    func() time.Time
+	Log      *slog.Logger
+	Metrics  prometheus.Registerer
 }
 
 // Step returns a feature that only opens something. name stands before its error.

@@ -26,13 +26,6 @@ func (w *world) issue(codes, file bool) bool {
 	p := w.someProvince()
 	a := pick(w, "anchor", p.anchors)
 	l := w.newLicence(a, now(), codes, file)
-	if nodes := running(p.nodes); len(nodes) > 0 && codes && a.authority.covered {
-		var out api.Places
-		body := object{"authority": a.authority.Code, "credentials": []object{l.name(false)}}
-		if w.write(pick(w, "node", nodes), request{route: "POST /v1/status-places", token: a.authority.Token, body: body}, &out).ok() {
-			l.place = out.Places[0]
-		}
-	}
 	l.sign()
 	if l.identifier != "" {
 		must(p.store.Add(l.forms[len(l.forms)-1].data))

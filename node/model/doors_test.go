@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing/synctest"
@@ -17,7 +16,6 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/pdf"
-	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -70,7 +68,6 @@ var doors = []*door{
 	{name: "identity check", routes: []string{"POST /v1/identity-checks"}, source: homeState, neverInvalid: true, serves: stored, at: everywhere, ask: askIdentity},
 	{name: "history", routes: []string{"POST /v1/credentials/history"}, serves: inConsole, ask: askHistory},
 	{name: "own batches", routes: []string{"GET /v1/authority/batches"}, serves: atHome, ask: askOwnBatches},
-	{name: "Token Status List", routes: []string{"GET /v1/status-lists/{number}"}, source: dated, serves: placed, ask: askStatusList},
 	{name: "feed", routes: []string{"GET /v1/feed/{province}"}, at: everywhere, ask: askFeed},
 	{name: "offline pack", routes: []string{"POST /v1/offline-pack"}, scope: model.Verdict, source: dated, neverInvalid: true, ask: askPack},
 	{name: "mirror's folder", routes: []string{folderRoute}, scope: model.Verdict, at: mirrorsOnly, ask: askFolder},
@@ -83,7 +80,6 @@ func coded(_ *member, l *licence) bool     { return l.hasCodes() }
 func stored(_ *member, l *licence) bool    { return l.identifier != "" }
 func atHome(n *member, l *licence) bool    { return n.home == l.home() }
 func inConsole(n *member, l *licence) bool { return atHome(n, l) && !l.truth.File }
-func placed(n *member, l *licence) bool    { return atHome(n, l) && l.place.Address != "" }
 
 // A visit is one question at one door, and its answer.
 type visit struct {
@@ -407,18 +403,4 @@ func askHistory(v *visit) {
 	}
 	v.EventsOnly = true // the authority reads what it has reported itself
 	v.hearStatus(status, true)
-}
-
-func askStatusList(v *visit) {
-	place := v.licence.place
-	r := v.send(request{route: "GET /v1/status-lists/" + path.Base(place.Address)}, nil)
-	v.excused = r.refused() // a restore has lost the list
-	if !r.ok() {
-		return
-	}
-	token := must(tokenstatus.Parse(r.body))
-	status := must(token.At(uint64(place.Index)))
-	v.detail, v.AsOf = strconv.Itoa(int(status)), int64(token.Issued)
-	v.Says = []model.Answer{model.Valid, model.Invalid, model.Invalid, model.Unknown}[status]
-	v.excused = status == 3 // a restore has lost the slot
 }

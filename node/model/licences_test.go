@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/model"
@@ -34,7 +33,6 @@ type licence struct {
 	identifier     string           // empty if it has no OFD form
 	handle         trusttest.Handle // zero if it has no codes
 	signed         trust.Digest     // of the signed range; zero unless it is a PDF, which has no other form
-	place          api.StatusPlace  // in a Token Status List; may be zero
 	forms          []form
 
 	events []loggedEvent
@@ -128,10 +126,6 @@ func (l *licence) signCodes() {
 		Province: p.Code, Anchor: a.id, Type: licenceType, Authority: a.authority.Code, Handle: l.handle, Issued: issued,
 		Hidden: []strictjson.Member{text("姓名", l.holder)},
 	}
-	if l.place.Address != "" {
-		index := strictjson.Member{Name: "idx", Value: strictjson.Value{Kind: strictjson.Number, Text: strconv.Itoa(int(l.place.Index))}}
-		contents.Open = []strictjson.Member{nested("status", nested("status_list", index, text("uri", l.place.Address)))}
-	}
 	l.forms = []form{{qrcode.FormatHT1, []byte(code)}, {sdjwt.Format, []byte(must(sdjwt.Issue(rand.Reader, contents, a.key)))}}
 }
 
@@ -149,10 +143,6 @@ func (l *licence) sealFile() {
 
 func text(name, value string) strictjson.Member {
 	return strictjson.Member{Name: name, Value: strictjson.Value{Kind: strictjson.String, Text: value}}
-}
-
-func nested(name string, members ...strictjson.Member) strictjson.Member {
-	return strictjson.Member{Name: name, Value: strictjson.Value{Kind: strictjson.Object, Members: members}}
 }
 
 // subjects returns the subjects under which a reader with these keys looks for l in the log.

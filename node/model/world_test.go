@@ -220,7 +220,6 @@ func (w *world) addProvince(c *localnet.Cluster, askerToken string) {
 func configure(cfg *config.Config, p *province) {
 	cfg.Cluster.Heartbeat, cfg.Federation.Exchange = config.Duration(time.Second), config.Duration(10*time.Second)
 	cfg.Disk.ReserveMiB, cfg.Disk.CacheMiB, cfg.Verify.TablesMiB = new(0), 8, new(0)
-	cfg.API.StatusLists = "https://status.example/v1/status-lists"
 	cfg.Stores = licences.NodeConfig(p.storeDir(), "http://"+p.storeAddress(), "gbt36906")
 	cfg.Services = config.Services{IdentityType: licenceType, MissesPerPerson: 1_000_000, MissesPerAsker: 1_000_000}
 	cfg.Stores = append(cfg.Stores, nodetest.ResolvingStore(p.storeDir(), "http://"+p.storeAddress()))

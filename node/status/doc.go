@@ -1,2 +1,2 @@
-// Package status groups the features that publish, fetch or index statuses: the feed, offline packs, CRLs, Token Status Lists and their keys.
+// Package status groups the features that publish, fetch or index statuses: the feed, offline packs, CRLs and subject keys.
 package status

@@ -37,12 +37,6 @@ func (r KIDRule) String() string {
 // A Claim is a field that a credential displays. It is personal data and must not appear in logs, metrics or errors.
 type Claim struct{ Name, Value string }
 
-// A StatusReference points to an entry of a Token Status List (docs/formats/status-list.md).
-type StatusReference struct {
-	Address string // of the list
-	Index   uint64
-}
-
 // A Defect is a tolerated deviation from the format. It is reported but does not affect the verdict.
 type Defect struct {
 	Code   string // a short lower-case name from the format's bounded set
@@ -62,12 +56,6 @@ type Credential struct {
 	// Identifier is the unmodified identifier that the credential states, or "". The status lookup derives the handle from it with the
 	// province's subject key. It may contain a citizen number and must not appear in logs, metrics or errors.
 	Identifier string
-
-	// StatusNamed reports that the credential has a status claim. Its status is then unknown unless the status log or that source provides
-	// it.
-	StatusNamed bool
-	// StatusList is the source named by the status claim, or nil if that source is unsupported.
-	StatusList *StatusReference
 
 	// Issued, NotBefore and Expires are zero if absent. A credential without Expires never expires (长期).
 	Issued, NotBefore, Expires trust.Time

@@ -16,15 +16,14 @@ type index struct {
 	checks certs.SignatureCache // signatures verified under this list
 	series sync.Map             // *Partition without anchors, by partitionID
 
-	cas         func() map[certs.Name]namesakes
-	statusLists func() []string
-	partitions  func() partitions
-	points      func() map[partitionID]partitionID
+	cas        func() map[certs.Name]namesakes
+	partitions func() partitions
+	points     func() map[partitionID]partitionID
 }
 
 func newIndex(l *list.Held) *index {
 	x := &index{of: l}
-	x.cas, x.statusLists, x.partitions = sync.OnceValue(x.findCAs), sync.OnceValue(x.findStatusLists), sync.OnceValue(x.findPartitions)
+	x.cas, x.partitions = sync.OnceValue(x.findCAs), sync.OnceValue(x.findPartitions)
 	x.points = sync.OnceValue(x.findPoints)
 	return x
 }

@@ -6,7 +6,6 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
-	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
 
 // A Log is a province's complete status log, open for one request. It is the only way to read a status: see View.Log.
@@ -118,10 +117,4 @@ func (l *Log) Events(authority string, kind statuslog.Kind, subjects ...trust.Su
 func (l *Log) DisputedSince(subjects []trust.Subject, at trust.Time) (trust.Time, error) {
 	entries, err := l.Events(statuslog.DisputeAuthority, statuslog.KindDispute, subjects...)
 	return statuslog.DisputedSince(entries, at), err
-}
-
-// StatusList returns the newest stored status list at an address that the province's trust list names, or nil. The caller must not
-// modify it.
-func (l *Log) StatusList(address string) (*tokenstatus.List, error) {
-	return l.store.StatusList(l.Province.Code, address)
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/compaction"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
-	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
 
 // A View is the state of a cluster after one applied command. It is created by New and is read-only.
@@ -266,7 +265,4 @@ type StatusReader interface {
 	// authority selects all authorities. A history that is too long is replaced by a statuslog.Overflow. After an error the status is
 	// unknown. It is safe for concurrent use. Of kind crl, it returns only the last event.
 	Events(p trust.Province, authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error)
-	// StatusList returns the newest stored status list at an address that p's trust list names, or nil. The list is signed by an allowed
-	// signer. The caller must not modify it. It is safe for concurrent use.
-	StatusList(p trust.Province, address string) (*tokenstatus.List, error)
 }

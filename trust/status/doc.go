@@ -1,2 +1,2 @@
-// Package status groups the formats that say whether a credential is still in force: the status log, its compaction, CRLs and Token Status Lists.
+// Package status groups the formats that say whether a credential is still in force: the status log, its compaction and CRLs.
 package status

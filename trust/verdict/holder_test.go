@@ -7,7 +7,6 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/sdjwt"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
-	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -30,16 +29,6 @@ func (w *world) sdjwt(change func(c *sdjwt.Contents)) []byte {
 	return token
 }
 
-// named makes the credential an SD-JWT with a status claim, from an issuer with the given coverage.
-func (w *world) named(coverage list.CoverageKind) {
-	if coverage == list.CoverageNone {
-		w.police().StatusCoverage = list.Coverage{Kind: coverage}
-	}
-	w.sdjwt(func(c *sdjwt.Contents) {
-		c.Open = []strictjson.Member{{Name: "status", Value: strictjson.Value{Kind: strictjson.Object}}}
-	})
-}
-
 func (w *world) show(token []byte) { w.c = must(must(sdjwt.Parse(token)).Credential()) }
 
 // prove presents the bound credential with a proof made at the given time.
@@ -59,12 +48,6 @@ func demandProof(w *world) { w.q.Nonce, w.q.Audience = "n-1", "hall" }
 var holderRows = []row{
 	{"dates that may be withheld", func(w *world) { w.c.DatesWithheld = true }, verdict.Indeterminate, codes{verdict.DatesWithheld}},
 	{"an SD-JWT, bound to nobody", func(w *world) { w.sdjwt(func(*sdjwt.Contents) {}) }, verdict.Valid, nil},
-	{"a status list that the credential names, and no status log", func(w *world) { w.named(list.CoverageNone) }, verdict.Indeterminate, codes{verdict.StatusNotLookedUp}},
-	{"a status list that the credential names, beside the status log", func(w *world) { w.named(list.CoverageLog) }, verdict.Valid, nil},
-	{"a status list that the credential names, beside the log that revokes it", func(w *world) {
-		w.named(list.CoverageLog)
-		w.state(statuslog.StatusRevoked, now-day)
-	}, verdict.Invalid, codes{verdict.CredentialRevoked}},
 	{"bound to nobody, a proof asked for", func(w *world) { w.sdjwt(func(*sdjwt.Contents) {}); demandProof(w) }, verdict.Invalid, codes{verdict.HolderProofAbsent}},
 	{"a code, a proof asked for", demandProof, verdict.Invalid, codes{verdict.HolderProofAbsent}},
 	{"bound, nothing proved, nothing asked", func(w *world) { w.bound() }, verdict.Valid, codes{verdict.HolderNotProved}},

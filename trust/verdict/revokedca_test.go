@@ -7,7 +7,6 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
-	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -112,12 +111,6 @@ var revokedCARows = []row{
 		}
 		w.rootRevokes(k.ca, certs.CACompromise, now-1)
 	}, verdict.Valid, codes{verdict.TimeStampIgnored, verdict.CoverageNone}},
-	{"above the signer of a status list", underRevokedCA(certs.CessationOfOperation, now-day, func(w *world) { w.listed(tokenstatus.Valid) }),
-		verdict.Indeterminate, codes{verdict.StatusListMissing, verdict.CertificateRevokedLater}},
-	{"a status list with a key of its own", underRevokedCA(certs.CessationOfOperation, now-day, func(w *world) {
-		w.listed(tokenstatus.Valid)
-		w.police().StatusLists[0].Keys = [][]byte{keys().secondKey.Public().Bytes()}
-	}), verdict.Valid, codes{verdict.CertificateRevokedLater}},
 
 	{"the role ca links a path, whatever its status", func(w *world) {
 		k := keys()

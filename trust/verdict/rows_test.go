@@ -32,7 +32,6 @@ var tables = map[string][]row{
 	"grant":              grantRows,
 	"dates":              dateRows,
 	"holder":             holderRows,
-	"status list":        statusListRows,
 	"seals":              sealRows,
 	"PDF":                pdfRows,
 	"seal status":        sealStatusRows,

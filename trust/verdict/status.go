@@ -111,15 +111,9 @@ func (j *judgement) judgeStatus(v *Verdict, s *signer, f *statusFacts) {
 	if f.strayHandle {
 		v.report(HandleMismatch, "")
 	}
-	logged := s.anchor.StatusCoverage.Kind == list.CoverageLog
-	named := j.cred.StatusNamed && !logged || j.hasListedStatusList(s)
-	if named {
-		j.judgeStatusList(v, s, &f.log)
-	}
-	switch {
-	case state.Status != 0:
+	if state.Status != 0 {
 		j.judgeState(v, s, f, state)
-	case !named || logged:
+	} else {
 		j.judgeCoverage(v, s.anchor, f)
 	}
 }

@@ -34,6 +34,10 @@ var statusRows = []row{
 	{"not active", is(statuslog.StatusNotActive), verdict.Invalid, codes{verdict.CredentialNotActive}},
 	{"a revocation that no longer counts", func(w *world) { w.state(statuslog.StatusRevoked, now-day); w.void() }, verdict.Indeterminate, codes{verdict.StatusInDoubt}},
 	{"other", is(statuslog.StatusOther), verdict.Indeterminate, codes{verdict.CredentialStatusOther}},
+	{"in a set of an offline pack", func(w *world) {
+		w.q.Offline = true
+		w.log.broken = map[subjectOf]error{{shanghai, statuslog.KindCredential, credentialSubject()}: verdict.ErrMaybeRevoked}
+	}, verdict.Indeterminate, codes{verdict.AskOnline}},
 
 	{"revoked a second after the requested time", func(w *world) { w.state(statuslog.StatusRevoked, now+1) }, verdict.Valid, nil},
 	{"asked about the second before the revocation", func(w *world) { w.state(statuslog.StatusRevoked, now-day); w.q.ValidAt = now - day - 1 }, verdict.Valid, nil},

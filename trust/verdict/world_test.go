@@ -25,7 +25,6 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
-	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -346,21 +345,13 @@ type subjectOf struct {
 // logs is a registry.StatusReader over a map.
 type logs struct {
 	entries map[subjectOf][]statuslog.Entry
-	broken  map[subjectOf]bool
-	lists   map[string]*tokenstatus.List // by address
-}
-
-func (l *logs) StatusList(p trust.Province, address string) (*tokenstatus.List, error) {
-	if p != shanghai {
-		return nil, errors.New("asked for a list of another province")
-	}
-	return l.lists[address], nil
+	broken  map[subjectOf]error
 }
 
 func (l *logs) Events(p trust.Province, authority string, k statuslog.Kind, s trust.Subject) (found []statuslog.Entry, err error) {
 	at := subjectOf{p, k, s}
-	if l.broken[at] {
-		return nil, errors.New("reading the disk")
+	if err := l.broken[at]; err != nil {
+		return nil, err
 	}
 	for _, e := range l.entries[at] {
 		if authority == "" || e.Authority == authority {
@@ -390,7 +381,7 @@ func (w *world) state(s statuslog.Status, effective trust.Time) {
 }
 
 func (w *world) breakLog(p trust.Province, k statuslog.Kind, s trust.Subject) {
-	w.log.broken = map[subjectOf]bool{{p, k, s}: true}
+	w.log.broken = map[subjectOf]error{{p, k, s}: errors.New("reading the disk")}
 }
 
 func credentialSubject() trust.Subject { return statuslog.HandleSubject(handle[:]) }

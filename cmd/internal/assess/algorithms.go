@@ -28,7 +28,6 @@ func algorithms(cfg *config.Config) []Algorithm {
 		either("集群通道", cfg.Cluster.TLCP != nil, tlcp, pick(cfg.Cluster.TLS != nil, tls, none)),
 		either("省际通道外层", cfg.Federation.TLCP != nil, tlcp, none),
 		{"省际通道内层", "Noise：Ed25519、X25519、ChaCha20-Poly1305、SHA-256", false, pick(cfg.Federation.TLCP != nil, "始终存在，位于 TLCP 之内", "节点仅以此保护该通道")},
-		either("获取外部状态列表", cfg.StatusLists.TLCP != nil, tlcp, tls),
 		{"清单、声明、状态批次、回执", "SM2、SM3", true, ""},
 		{"状态日志及其中的证照标识", "SM3、HMAC-SM3", true, "日志按设计公开"},
 		{"跨省查询及应答", "SM2、SM4-GCM", true, ""},
@@ -54,7 +53,6 @@ func algorithms(cfg *config.Config) []Algorithm {
 	add(protects(keyfile.ByHolder), Algorithm{"密钥保管程序的文件", "SM4-GCM、HMAC-SM3；PBKDF2-HMAC-SM3 或设备的 SM2", true, "派生密钥和非 SM2 密钥会进入节点内存"})
 	add(protects(keyfile.ByPassphrase), Algorithm{"口令加密的密钥文件", "PBKDF2-HMAC-SHA256、AES-256-CBC、SM4-GCM", false, ""})
 	add(cfg.Federation.NetworkKey != "", Algorithm{"省际网络密钥", "XSalsa20", false, "位于 Noise 之外"})
-	add(cfg.Keys.StatusLists != "", Algorithm{"公开状态列表", "SM2 或 ECDSA P-256、SHA-256", false, "取决于 keys.statusLists"})
 	add(cfg.API.OIDC != nil, Algorithm{"统一身份认证", tls, false, "令牌的签名算法由身份提供方决定"})
 	add(cfg.API.Monitor != "", Algorithm{"监控端口", none, false, "仅限本机回环地址"})
 	add(len(cfg.Federation.Guests) > 0, either("托管方网关通道", cfg.Federation.GuestTLCP != nil, tlcp, "明文或 TLS"))

@@ -195,11 +195,6 @@ func (c *collector) outgoing() {
 	if f := c.cfg.Federation; len(f.Guests) > 0 {
 		need(config.GuestTLCP, "托管方的网关", f.GuestTLCP)
 	}
-	if t := c.cfg.StatusLists.TLCP; t != nil {
-		need(config.StatusListsTLCP, "状态列表", t)
-	} else {
-		c.check("http/"+config.StatusListsTLCP, "经 TLCP 访问状态列表", "").manual("未设置 statusLists.tlcp。如信任清单登记了外部状态列表，节点获取时不使用 TLCP")
-	}
 }
 
 func (c *collector) capture(ctx context.Context, file string) error {

@@ -22,7 +22,6 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/compaction"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
-	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
@@ -76,9 +75,6 @@ func samples() (all []sample) {
 
 	c := a.Claims()
 	add("operator status", "", must(a.DraftBatch(1, trusttest.Event(c.Handle, statuslog.StatusRevoked)).Sign(key)))
-	statuses := tokenstatus.List{Address: "https://example.cn/1", Issued: now, Bits: 1, Packed: []byte{0}}
-	add("operator status-lists", "", must(statuses.JWT(tokenstatus.SM2Signer(key))))
-	add("operator status-lists", "", must(statuses.CWT(tokenstatus.SM2Signer(key))))
 	l.EncryptionKey = key.Public()
 	add("operator", "", must(ask.NewSealer("440000", key).SealAnswer(&ask.Answer{Outcome: ask.NotFound}, &ask.Message{Raw: make([]byte, sm2sig.RawSize)}, &l)))
 

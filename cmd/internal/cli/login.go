@@ -27,8 +27,7 @@ func LoginFlags(c *cobra.Command) {
 	c.Flags().Func("login-province", "code of the province whose node receives the signed requests (default: $HUTONG_LOGIN_PROVINCE)",
 		func(code string) error { return os.Setenv(audienceVariable, code) })
 	c.PreRunE = func(*cobra.Command, []string) error {
-		offline := c.Flag("status-node") != nil && !c.Flags().Changed("status-node") && !c.Flags().Changed("node")
-		if os.Getenv(loginVariable) == "" || os.Getenv(TokenVariable) != "" || c.Flags().Changed("token-file") || offline {
+		if os.Getenv(loginVariable) == "" || os.Getenv(TokenVariable) != "" || c.Flags().Changed("token-file") {
 			return nil
 		}
 		audience, err := trust.ParseProvince(os.Getenv(audienceVariable))

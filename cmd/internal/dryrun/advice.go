@@ -52,8 +52,6 @@ func (g *Group) correction(code verdict.Code) phrase.Text {
 		return phrase.New("add a subject key with `hutong province subject-key add`")
 	case verdict.StatusNotCovered:
 		return phrase.New("the anchor's status coverage has not started yet")
-	case verdict.StatusListUnlisted:
-		return phrase.New("add the status list that the samples name with `hutong province anchor change`")
 	case verdict.SignatureInvalid, verdict.SealInvalid, verdict.OtherSignatureBad, verdict.ContentAltered:
 		return phrase.New("do not change the list for this: the sample may be forged")
 	}

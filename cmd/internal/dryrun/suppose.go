@@ -17,7 +17,6 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
-	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -63,8 +62,6 @@ type noEvents struct{}
 func (noEvents) Events(trust.Province, string, statuslog.Kind, trust.Subject) ([]statuslog.Entry, error) {
 	return nil, nil
 }
-
-func (noEvents) StatusList(trust.Province, string) (*tokenstatus.List, error) { return nil, nil }
 
 // A finding is what may be told of a verdict under a supposition.
 type finding struct {
@@ -131,7 +128,7 @@ func (s *supposition) judge(ctx context.Context, file, content string) (f findin
 
 // lacksData reports whether a reason says only that the dry run lacks what a node has.
 func (s *supposition) lacksData(code verdict.Code) bool {
-	return code == verdict.StatusListMissing || code == verdict.FileStatusNotStated || code == verdict.SubjectKeyMissing && len(s.list.SubjectKeys()) > 0
+	return code == verdict.FileStatusNotStated || code == verdict.SubjectKeyMissing && len(s.list.SubjectKeys()) > 0
 }
 
 // foreign reports whether a credential claims to be of another member of the federation.

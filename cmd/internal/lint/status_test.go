@@ -9,11 +9,10 @@ import (
 
 // rawReaders maps the functions that read events without knowing whether the log is complete to the files that may call them.
 var rawReaders = map[string][]string{
-	"(trust/registry.StatusReader).Events":     {"registry/log.go"},
-	"(trust/registry.StatusReader).StatusList": {"registry/log.go"},
-	"(*consensus/state.Reading).Events":        nil,
-	"(*trust/offline.Copy).Events":             nil,
-	"consensus/state.Events":                   {"state/reading.go", "state/doubts.go"}, // the latter finds only doubts, never a valid status
+	"(trust/registry.StatusReader).Events": {"registry/log.go"},
+	"(*consensus/state.Reading).Events":    nil,
+	"(*trust/offline.Copy).Events":         nil,
+	"consensus/state.Events":               {"state/reading.go", "state/doubts.go"}, // the latter finds only doubts, never a valid status
 	// These scan a whole log. Their callers have checked it first.
 	"(*consensus/state.Reading).Subjects": {"packs/scan.go", "crlimport/crlimport.go"},
 	"consensus/state.Subjects":            {"state/reading.go"},

@@ -33,18 +33,16 @@ type Config struct {
 	Proposer Proposer
 
 	// Only a province's own cluster has these.
-	Own         trust.Province
-	PublicLists string                                      // the URL of its Token Status Lists, without the list number
-	Backlog     *backlog.Gate                               // admits the batches of authorities
-	NoticeLost  func(context.Context, *head.Document) error // starts a recovery if the head is an own one that the cluster has lost
+	Own        trust.Province
+	Backlog    *backlog.Gate                               // admits the batches of authorities
+	NoticeLost func(context.Context, *head.Document) error // starts a recovery if the head is an own one that the cluster has lost
 }
 
 // An Adopter verifies input and proposes it. It runs on the leader and is safe for concurrent use.
 type Adopter struct {
 	cfg Config
 
-	updating  sync.Map      // by province, a chan struct{} that is full while an update is adopted
-	placing   chan struct{} // full while places in status lists are assigned
+	updating  sync.Map // by province, a chan struct{} that is full while an update is adopted
 	evaluator evaluator
 	baseless  baselessQuota
 	badLeaves state.BadLeaves
@@ -53,6 +51,6 @@ type Adopter struct {
 // New returns an adopter.
 func New(cfg Config) *Adopter {
 	return &Adopter{
-		cfg: cfg, placing: make(chan struct{}, 1), evaluator: evaluator{turn: make(chan struct{}, 1), known: map[findingsKey]list.Findings{}},
+		cfg: cfg, evaluator: evaluator{turn: make(chan struct{}, 1), known: map[findingsKey]list.Findings{}},
 	}
 }

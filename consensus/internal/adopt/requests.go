@@ -84,17 +84,3 @@ type Leaves Update
 
 // ForeignCompaction asks to follow the compaction in an update without adopting its head.
 type ForeignCompaction Update
-
-// Places asks for slots in the province's public status lists.
-type Places struct {
-	_         struct{} `cbor:",toarray"`
-	Authority string
-	Subjects  []trust.Subject
-}
-
-// StatusList asks to store a copy of a status list.
-type StatusList struct {
-	_        struct{}       `cbor:",toarray"`
-	Province trust.Province // whose trust list names it
-	Raw      []byte
-}

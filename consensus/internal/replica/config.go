@@ -61,7 +61,6 @@ type Config struct {
 	HeadKeys    []*sm2sig.PrivateKey // for the own and hosted provinces; used once the national list names them
 	OperatorKey *sm2sig.PrivateKey   // signs status events for authorities that cannot; may be nil
 	Storage     *atrest.Keys         // encrypt the state, the Raft log and backups; nil: plain
-	PublicLists string               // public https URL of the Token Status Lists, without the list number; empty: none are published
 
 	// Witnesses report which of this province's heads the other provinces have. If it is nil, a recovery finishes only if an operator
 	// stated that there is no other province.

@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// minShard is the room, in bytes, that a shard of the cache needs for eight filters, a national list or a status list.
+// minShard is the room, in bytes, that a shard of the cache needs for eight filters or a national list.
 const minShard = 3 << 20
 
 // Pebble derives the number of shards from the number of cores, and does not cache a block that is larger than a shard.

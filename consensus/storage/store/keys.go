@@ -37,14 +37,10 @@ const (
 	tablePiece        = 'j' // index → piece of an incomplete large command
 	tableCount        = 'I' // province → how the leaves of its log count
 	tableDecided      = 'a' // ring slot → digest of the decisions up to an entry
-	tableStatus       = 'L' // province, address → status list that the province's trust list names
 	tableNote         = 'N' // space, expiry, name → short-lived note
 	tableObjection    = 'O' // 0, id → objection; 1, province, filer → number of objections
-	tablePublic       = 'T' // number → Token Status List that the province publishes
 	tableProposal     = 'A' // digest of authority, id → proposal for a second officer
 	tableProposed     = 'E' // id → events of an open proposal
-	tablePlace        = 'P' // number, index → owner of that slot in the list
-	tablePlaced       = 'S' // digest of authority and subject → its slot
 	tableUsed         = 'k' // digest of authority and idempotency key → the write that used it
 	tableKeyQueue     = 'o' // digest of authority (→ the queue's ends), serial (→ keys of one batch)
 )
@@ -101,19 +97,6 @@ func CountKey(p trust.Province) []byte { return provinceKey(tableCount, p) }
 func Lists(p trust.Province) (lower, upper []byte) {
 	lower = provinceKey(tableList, p)
 	return lower, append(append([]byte(nil), lower...), bytes.Repeat([]byte{0xff}, trust.HashSize+1)...)
-}
-
-// StatusListKey returns the key of a province's status list at an address.
-func StatusListKey(p trust.Province, address string) []byte {
-	return append(provinceKey(tableStatus, p), address...)
-}
-
-// StatusListAddress returns the address in a StatusListKey.
-func StatusListAddress(key []byte) string { return string(key[1+provinceSize:]) }
-
-// StatusLists returns the key range of a province's status lists, ordered by their ASCII addresses.
-func StatusLists(p trust.Province) (lower, upper []byte) {
-	return provinceKey(tableStatus, p), append(provinceKey(tableStatus, p), 0xff)
 }
 
 // ProvinceKey returns the key of a province's record.
@@ -276,33 +259,6 @@ func TokenKey(d trust.Digest) []byte { return append([]byte{tableToken}, d[:]...
 
 // AllTokens returns the key range of the join tokens.
 func AllTokens() (lower, upper []byte) { return []byte{tableToken}, []byte{tableToken + 1} }
-
-// PublicListKey returns the key of a Token Status List that the province publishes.
-func PublicListKey(number uint64) []byte {
-	return binary.BigEndian.AppendUint64([]byte{tablePublic}, number)
-}
-
-// PublicListNumber returns the number in a PublicListKey.
-func PublicListNumber(key []byte) uint64 { return binary.BigEndian.Uint64(key[1:]) }
-
-// AllPublicLists returns the key range of the published lists.
-func AllPublicLists() (lower, upper []byte) { return []byte{tablePublic}, []byte{tablePublic + 1} }
-
-// PlaceKey returns the key of a slot in a published list.
-func PlaceKey(number uint64, index uint32) []byte {
-	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64([]byte{tablePlace}, number), index)
-}
-
-// Places returns the key range of a list's assigned slots, ordered by index.
-func Places(number uint64) (lower, upper []byte) {
-	return PlaceKey(number, 0), append(PlaceKey(number, 1<<32-1), 0)
-}
-
-// PlaceIndex returns the index in a PlaceKey.
-func PlaceIndex(key []byte) uint32 { return binary.BigEndian.Uint32(key[len(key)-4:]) }
-
-// PlacedKey returns the key that finds a subject's slot. d is the digest of the authority and the subject.
-func PlacedKey(d trust.Digest) []byte { return append([]byte{tablePlaced}, d[:]...) }
 
 // UsedKey returns the key under which the use of an idempotency key is found.
 func UsedKey(d trust.Digest) []byte { return append([]byte{tableUsed}, d[:]...) }

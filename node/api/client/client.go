@@ -192,15 +192,6 @@ func (c *Client) PushEventsPublished(ctx context.Context, token, key string, in 
 	return call[api.Receipt](ctx, c, request{path: "/v1/status-batches?wait=published", token: token, key: key, json: in, again: keyed(key)})
 }
 
-// Places assigns positions in the province's Token Status Lists to credentials that are about to be signed. It is idempotent.
-func (c *Client) Places(ctx context.Context, token string, in api.PlacesRequest) (api.Places, error) {
-	out, err := call[api.Places](ctx, c, request{path: "/v1/status-places", token: token, json: in, again: idempotent})
-	if err == nil && len(out.Places) != len(in.Credentials) {
-		err = fmt.Errorf("calling %s: %w: %d places for %d credentials", c.Base(), ErrResponse, len(out.Places), len(in.Credentials))
-	}
-	return out, err
-}
-
 // ImportCRL imports a CRL (DER) of the authority's CA. Repeat the call until the response is complete.
 func (c *Client) ImportCRL(ctx context.Context, token string, der []byte) (api.CRLImport, error) {
 	r := request{path: "/v1/crls", token: token, contentType: api.CRLType, body: bytes.NewReader(der), again: idempotent}

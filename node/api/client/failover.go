@@ -56,7 +56,7 @@ var lackCodes = []verdict.Code{
 	verdict.StaleHead, verdict.StaleNationalList, verdict.StaleTrustList, verdict.StaleAccepted, verdict.PastGrace,
 	verdict.NationalListBehind, verdict.EvidenceUnavailable, verdict.NotConfigured, verdict.TrustListUnavailable,
 	verdict.IssuerUnknownInOldList, verdict.StatusUnavailable, verdict.StatusNotConfigured, verdict.CredentialSuspendedPastGrace,
-	verdict.CertificateSuspendedPastGrace, verdict.SealSuspendedPastGrace, verdict.StatusListMissing, verdict.StatusListOld,
+	verdict.CertificateSuspendedPastGrace, verdict.SealSuspendedPastGrace,
 	verdict.SubjectKeyMissing, verdict.ClockInDoubt, verdict.ClusterDisagrees, verdict.FormatNotRead,
 }
 

@@ -38,9 +38,8 @@ func authoritiesOf(v *registry.View, p *registry.Province, now trust.Time) []aut
 func count(all []authority) (n api.AuthorityCounts) {
 	for _, a := range all {
 		n.Total, n.Silent, n.Ending = n.Total+1, n.Silent+one(a.silent), n.Ending+one(a.ending)
-		n.None, n.Log, n.FirstEnd = n.None+one(a.Uncovered), n.Log+one(!a.Unlogged), earlier(n.FirstEnd, a.Until)
+		n.None, n.Log, n.FirstEnd = n.None+one(a.Uncovered), n.Log+one(!a.Uncovered), earlier(n.FirstEnd, a.Until)
 	}
-	n.Lists = n.Total - n.Log - n.None
 	return n
 }
 
@@ -52,11 +51,8 @@ func one(b bool) int {
 }
 
 func (a *authority) coverage() string {
-	switch {
-	case a.Uncovered:
+	if a.Uncovered {
 		return "none"
-	case a.Unlogged:
-		return "lists"
 	}
 	return "log"
 }

@@ -38,9 +38,6 @@ type Holidays func(now trust.Time) []expiry.Deadline
 // Pairs returns the expiry of the TLCP certificates other than the cluster's.
 type Pairs func() []expiry.Deadline
 
-// StatusLists reports the status lists that are missing or expiring.
-type StatusLists interface{ Deadlines() []expiry.Deadline }
-
 func (h *Handler) state(c *route.Call) error {
 	v := h.Source.View()
 	leader, _, leading := h.Source.Leader()
@@ -128,9 +125,6 @@ func (h *Handler) deadlines(v *registry.View) []api.DeadlineState {
 	}
 	if h.cfg.Holidays != nil {
 		all = append(all, h.cfg.Holidays(now)...)
-	}
-	if l := h.cfg.StatusLists; l != nil {
-		all = append(all, l.Deadlines()...)
 	}
 	states := make([]api.DeadlineState, 0, len(all))
 	for _, d := range all {

@@ -28,7 +28,6 @@ type Config struct {
 	Certificate Certificate
 	Pairs       Pairs
 	Holidays    Holidays
-	StatusLists StatusLists
 	Tokens      *access.Tokens
 	TLCP        *tlcp.Config // of the API
 

@@ -14,7 +14,6 @@ const (
 	RoleHead          Role = "head"
 	RoleOperator      Role = "operator"
 	RoleEncryption    Role = "encryption"
-	RoleStatusLists   Role = "status-lists"
 	RoleTLCPSign      Role = "tlcp-sign"
 	RoleTLCPEncrypt   Role = "tlcp-encrypt"
 	RoleAudit         Role = "audit"
@@ -41,7 +40,7 @@ const (
 // Sets of roles. They must not be modified.
 var (
 	NodeRoles = []Role{
-		RoleHead, RoleOperator, RoleEncryption, RoleStatusLists, RoleTLCPSign, RoleTLCPEncrypt, RoleAudit, RoleStorage, RoleClusterSecret, RoleSecret,
+		RoleHead, RoleOperator, RoleEncryption, RoleTLCPSign, RoleTLCPEncrypt, RoleAudit, RoleStorage, RoleClusterSecret, RoleSecret,
 	}
 	AllRoles = slices.Concat(NodeRoles, []Role{
 		RoleNational, RoleRoot, RoleList, RoleCA, RoleCredential, RoleStatus, RoleWallet, RoleLogin, RoleConfig, RoleAuditReader, RoleOfflineSecret,

@@ -144,10 +144,6 @@ func (*standIns) AdoptCompaction(context.Context, registry.Update) error {
 func (*standIns) StageLeaves(context.Context, registry.Update) error { return errors.ErrUnsupported }
 func (*standIns) AdoptProof(context.Context, evidence.Proof) error   { return errors.ErrUnsupported }
 
-func (*standIns) StatusListRaw(trust.Province, string) ([]byte, trust.Digest, error) {
-	return nil, trust.Digest{}, nil
-}
-
 func (*standIns) Leaves(trust.Province, uint64, uint64, uint64, int) ([][]byte, error) {
 	return nil, nil
 }

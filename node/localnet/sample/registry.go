@@ -20,7 +20,7 @@ func RegistryConfig(dir string, w *trusttest.World) consensus.Config {
 	own := w.Provinces[Code]
 	return consensus.Config{
 		Dir: dir, NodeID: "sample", Bind: address, Bootstrap: true, Members: []consensus.Member{{ID: "sample", Address: address}},
-		Own: Code, Pin: w.Chain[0].Digest, HeadKeys: []*sm2sig.PrivateKey{own.HeadKey()}, OperatorKey: own.OperatorKey(), PublicLists: PublicLists,
+		Own: Code, Pin: w.Chain[0].Digest, HeadKeys: []*sm2sig.PrivateKey{own.HeadKey()}, OperatorKey: own.OperatorKey(),
 		Logger: slog.New(slog.DiscardHandler), HeartbeatTimeout: heartbeat,
 	}
 }

@@ -35,8 +35,7 @@ type Config struct {
 const (
 	Code trust.Province = "310000" // 上海
 
-	CredentialType = "11310000000000000X001"                  // the only type that its issuers are granted
-	PublicLists    = "https://status.example/v1/status-lists" // base URL of its Token Status Lists
+	CredentialType = "11310000000000000X001" // the only type that its issuers are granted
 )
 
 // A Province is the running sample. Its methods are safe for concurrent use.

@@ -48,7 +48,6 @@ var forDeadline = map[expiry.Kind]advice{
 	expiry.ClusterCA:          {operator, "Replace the cluster's CA as docs/operate/cluster.md describes."},
 	expiry.APICertificate:     {operator, "Replace the files of api.tls. No restart is needed."},
 	expiry.TLCPCertificate:    {operator, "Run `hutong province renew` and copy each certificate to its node. No restart is needed."},
-	expiry.StatusList:         {authority, "Serve a current status list. If the server is in the intranet, ask the operator to add it to statusLists.allow."},
 }
 
 // notReady reports the failed checks in the text of /readyz?verbose. It always reports a problem, even for an unknown check.

@@ -30,7 +30,6 @@ const (
 	ClusterCA          Kind = "cluster-ca"
 	APICertificate     Kind = "api-certificate"
 	TLCPCertificate    Kind = "tlcp-certificate"
-	StatusList         Kind = "status-list"
 	Holidays           Kind = "holidays"
 )
 
@@ -39,7 +38,7 @@ type Deadline struct {
 	Kind     Kind
 	Province trust.Province // the owner; empty for the national list
 	Name     string         // for people, such as "trust list 12 of 310000"
-	From     trust.Time     // start of its lifetime; zero if the item is missing
+	From     trust.Time     // start of its lifetime
 	Until    trust.Time
 	Remedy   string // how to renew it
 }
@@ -50,8 +49,6 @@ func (d *Deadline) Due(now trust.Time) bool { return now >= d.Until-(d.Until-d.F
 // Text describes the deadline. It includes the remedy once the item is due.
 func (d *Deadline) Text(now trust.Time) string {
 	switch {
-	case d.From == 0:
-		return fmt.Sprintf("%s is missing; %s", d.Name, d.Remedy)
 	case now >= d.Until:
 		return fmt.Sprintf("%s expired at %s; %s", d.Name, d.Until, d.Remedy)
 	case d.Due(now):

@@ -18,7 +18,6 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
-	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -140,13 +139,12 @@ func (p *province) restart(keys ...[32]byte) {
 	p.Service = New(p.cfg)
 }
 
-func (p *province) View() *registry.View                                         { return p.w.view }
-func (p *province) Read(read func(*registry.View, registry.StatusReader))        { read(p.w.view, p) }
-func (p *province) SubjectKey(trust.Digest) *statuslog.SubjectKey                { return p.w.key }
-func (p *province) Linearize(context.Context) error                              { return nil }
-func (p *province) Leader() (string, string, bool)                               { return "", "", true }
-func (p *province) ReadNotes(read func(store.Reader) error) error                { return read(p.batch) }
-func (p *province) StatusList(trust.Province, string) (*tokenstatus.List, error) { return nil, nil }
+func (p *province) View() *registry.View                                  { return p.w.view }
+func (p *province) Read(read func(*registry.View, registry.StatusReader)) { read(p.w.view, p) }
+func (p *province) SubjectKey(trust.Digest) *statuslog.SubjectKey         { return p.w.key }
+func (p *province) Linearize(context.Context) error                       { return nil }
+func (p *province) Leader() (string, string, bool)                        { return "", "", true }
+func (p *province) ReadNotes(read func(store.Reader) error) error         { return read(p.batch) }
 
 func (p *province) PutObjection(_ context.Context, put *state.PutObjection) error {
 	data := trusttest.Must(state.Encode(put))

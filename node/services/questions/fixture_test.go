@@ -19,7 +19,6 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
-	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -145,11 +144,10 @@ func (f *fixture) want(q ask.Question, want string) ask.Answer {
 	return a
 }
 
-func (f *fixture) View() *registry.View                                         { return f.view }
-func (f *fixture) Read(read func(*registry.View, registry.StatusReader))        { read(f.view, f) }
-func (f *fixture) SubjectKey(trust.Digest) *statuslog.SubjectKey                { return f.key }
-func (f *fixture) Linearize(context.Context) error                              { return f.ledgerErr }
-func (f *fixture) StatusList(trust.Province, string) (*tokenstatus.List, error) { return nil, nil }
+func (f *fixture) View() *registry.View                                  { return f.view }
+func (f *fixture) Read(read func(*registry.View, registry.StatusReader)) { read(f.view, f) }
+func (f *fixture) SubjectKey(trust.Digest) *statuslog.SubjectKey         { return f.key }
+func (f *fixture) Linearize(context.Context) error                       { return f.ledgerErr }
 
 func (f *fixture) Events(_ trust.Province, authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
 	if f.logged == 0 || s != f.key.Subject(f.id) || authority != "" && authority != f.police.Code {

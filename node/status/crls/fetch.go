@@ -35,7 +35,7 @@ type fetcher struct {
 }
 
 func newFetcher(g download.Guard, timeout time.Duration) *fetcher {
-	return &fetcher{guard: g, client: g.Client(nil), timeout: timeout, large: make(chan struct{}, 1)}
+	return &fetcher{guard: g, client: g.Client(), timeout: timeout, large: make(chan struct{}, 1)}
 }
 
 // fetch returns at least one CRL, or an error. It tries an HTTP address in LDAP's syntax with both protocols.

@@ -107,7 +107,7 @@ func TestHostileServers(t *testing.T) {
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		err := fetchFrom(t, download.Guard{Allow: loopback, Setting: "crls.allow"}, time.Minute, c.address)
+		err := fetchFrom(t, download.Guard{Allow: loopback}, time.Minute, c.address)
 		runtime.ReadMemStats(&after)
 		if mib := (after.TotalAlloc - before.TotalAlloc) >> 20; err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "SECRET") || mib > c.mib {
 			t.Errorf("%s: fetch() = %v with %d MiB, want %q with at most %d", c.name, err, mib, c.want, c.mib)

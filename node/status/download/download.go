@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -19,7 +18,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/hutong-project/hutong/node/channel/tlcp"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -60,8 +58,7 @@ func public(a netip.Addr) bool {
 
 // A Guard connects only to public addresses and those in Allow. It checks the resolved address, which defeats DNS rebinding.
 type Guard struct {
-	Allow   []netip.Prefix
-	Setting string // of the configuration that extends Allow, for errors
+	Allow []netip.Prefix
 }
 
 // Dial is like net.Dialer.DialContext.
@@ -73,7 +70,7 @@ func (g Guard) Dial(ctx context.Context, network, address string) (net.Conn, err
 		}
 		a := to.Addr().Unmap().WithZone("")
 		if !public(a) && !slices.ContainsFunc(g.Allow, func(p netip.Prefix) bool { return p.Contains(a) }) {
-			return fmt.Errorf("%w; add the range of %s to %s", ErrNotPublic, a, g.Setting)
+			return fmt.Errorf("%w; add the range of %s to crls.allow", ErrNotPublic, a)
 		}
 		return nil
 	}}
@@ -88,13 +85,11 @@ func (g Guard) Dial(ctx context.Context, network, address string) (net.Conn, err
 	return conn, err
 }
 
-// Client returns an HTTP client without a proxy that dials through g. It follows redirects only within the server. With nil roots, it
-// trusts those of the system.
-func (g Guard) Client(roots *x509.CertPool) *http.Client {
+// Client returns an HTTP client without a proxy that dials through g. It follows redirects only within the server. It trusts the
+// system's CAs.
+func (g Guard) Client() *http.Client {
 	return &http.Client{
-		Transport: &http.Transport{
-			DialContext: g.Dial, TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeader,
-		},
+		Transport: &http.Transport{DialContext: g.Dial, DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeader},
 		CheckRedirect: func(r *http.Request, via []*http.Request) error {
 			if len(via) > maxRedirects || r.URL.User != nil || !sameServer(via[len(via)-1].URL, r.URL) {
 				return errRedirect
@@ -120,8 +115,6 @@ func ownWords(ctx context.Context, err error) error {
 		return ctx.Err()
 	case errors.As(err, &dial):
 		return dial
-	case errors.Is(err, tlcp.ErrHandshake):
-		return tlcp.ErrHandshake
 	case errors.Is(err, errRedirect):
 		return errRedirect
 	case errors.As(err, new(*tls.CertificateVerificationError)):

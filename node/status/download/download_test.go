@@ -1,8 +1,15 @@
 package download
 
 import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"net/url"
+	"strings"
 	"testing"
 )
 
@@ -28,5 +35,65 @@ func TestSameServer(t *testing.T) {
 		if to, _ := url.Parse(address); sameServer(from, to) != want {
 			t.Errorf("sameServer(%s, %s) = %v, want %v", from, address, !want, want)
 		}
+	}
+}
+
+func TestGet(t *testing.T) {
+	const mediaType = "application/pkix-crl"
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/crl":
+			if got := r.Header.Get("Accept"); got != mediaType {
+				t.Errorf("Accept = %q, want %s", got, mediaType)
+			}
+			_, _ = w.Write([]byte("content"))
+		case "/moved":
+			http.Redirect(w, r, "/crl", http.StatusFound)
+		case "/circle":
+			http.Redirect(w, r, "/circle", http.StatusFound)
+		case "/plain":
+			http.Redirect(w, r, "http://"+r.Host+"/crl", http.StatusFound)
+		case "/endless":
+			chunk := make([]byte, 64<<10)
+			for {
+				if _, err := w.Write(chunk); err != nil {
+					return
+				}
+			}
+		default:
+			http.NotFound(w, r)
+		}
+	}))
+	server.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
+	server.StartTLS()
+	defer server.Close()
+	roots := x509.NewCertPool()
+	roots.AddCert(server.Certificate())
+	get := func(g Guard, roots *x509.CertPool, address string) ([]byte, error) {
+		client := g.Client()
+		client.Transport.(*http.Transport).TLSClientConfig = &tls.Config{RootCAs: roots}
+		return Get(t.Context(), client, address, mediaType, 1<<20)
+	}
+
+	loopback := Guard{Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}}
+	for _, path := range []string{"/crl", "/moved"} {
+		if got, err := get(loopback, roots, server.URL+path); err != nil || string(got) != "content" {
+			t.Errorf("Get(%s) = %q, %v, want the content", path, got, err)
+		}
+	}
+	for _, path := range []string{"/circle", "/plain", "/endless", "/none"} {
+		if got, err := get(loopback, roots, server.URL+path); err == nil {
+			t.Errorf("Get(%s) = %d bytes, want an error", path, len(got))
+		}
+	}
+	// Private addresses are rejected, whether literal or resolved, unless the configuration allows them.
+	port := server.URL[strings.LastIndex(server.URL, ":"):]
+	for _, inside := range []string{server.URL, "https://localhost" + port, "https://[::1]" + port, "https://169.254.169.254"} {
+		if got, err := get(Guard{}, roots, inside+"/crl"); !errors.Is(err, ErrNotPublic) {
+			t.Errorf("Get(%s) = %q, %v, want %v", inside, got, err, ErrNotPublic)
+		}
+	}
+	if got, err := get(loopback, x509.NewCertPool(), server.URL+"/crl"); !errors.Is(err, errCertificate) {
+		t.Errorf("Get from a server with an untrusted certificate = %q, %v, want %v", got, err, errCertificate)
 	}
 }

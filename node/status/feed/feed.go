@@ -2,7 +2,7 @@
 // docs/integrate/feed.md describes them.
 //
 // The node stores nothing about a reader. A reader that applies every page, and clears its table at a reset, ends with the statuses
-// of the log. The feed has no verdicts: it omits signatures of credentials, trust lists and Token Status Lists.
+// of the log. The feed has no verdicts: it omits signatures of credentials and trust lists.
 package feed
 
 import (

@@ -29,7 +29,6 @@ type Source interface {
 	Reading() *state.Reading
 	NationalChain(from uint64, maxBytes int) ([][]byte, error)
 	ListRaw(p trust.Province, digest trust.Digest) ([]byte, error)
-	StatusListRaw(p trust.Province, address string) ([]byte, trust.Digest, error)
 }
 
 // Config holds the dependencies of a Maker.
@@ -204,8 +203,7 @@ func (m *Maker) province(r *state.Reading, code trust.Province, authorities []st
 	for _, layer := range status.parts {
 		out.Layers = append(out.Layers, m.parcel.offer(layer))
 	}
-	out.StatusLists, err = m.statusLists(p, authorities)
-	return out, err
+	return out, nil
 }
 
 // listed returns the chosen authorities that are in p's trust list. The head key must not sign text that a client made up.
@@ -213,22 +211,4 @@ func listed(p *registry.Province, chosen []string) []string {
 	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(chosen))), func(authority string) bool {
 		return list.First(p.List.Select(list.ByAuthority(authority)).Entries(), func(a *list.Anchor) bool { return a.Authority == authority }) == nil
 	})
-}
-
-// statusLists offers the stored Status List Tokens of the chosen authorities.
-func (m *Maker) statusLists(p *registry.Province, authorities []string) (tokens []pack.Ref, _ error) {
-	for _, address := range p.StatusLists() {
-		if !slices.ContainsFunc(p.NamingStatusList(address), func(a *list.Anchored) bool { return wanted(authorities, a.Authority) }) {
-			continue
-		}
-		raw, digest, err := m.cfg.Source.StatusListRaw(p.Code, address)
-		if err != nil {
-			return nil, err
-		}
-		if raw != nil {
-			ref := pack.Ref{Digest: digest, Size: uint64(len(raw))}
-			tokens = append(tokens, m.parcel.offer(part{ref, func() ([]byte, error) { return raw, nil }}))
-		}
-	}
-	return tokens, nil
 }

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	maxPackRequest = 1 << 20 // names the parts of 34 provinces, even if each has all 256 status lists
+	maxPackRequest = 1 << 20 // names the parts of 34 provinces
 	maxAuthorities = 4000    // chosen in one request; each costs the parsing of an anchor
 	maxMaking      = 4       // packs that are made at a time
 	maxPacks       = 8       // packs that are sent at a time; one address may have a quarter

@@ -16,7 +16,6 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/compaction"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
-	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
 
 func TestChangesPassAlongAChain(t *testing.T) {
@@ -37,20 +36,10 @@ func TestChangesPassAlongAChain(t *testing.T) {
 			t.Errorf("three revocations took %v, want only deltas", link.fetched)
 		}
 
-		const address = "https://status.example/1"
 		w.nextEntry(w.a, func(*national.Province) {})
-		w.a.NextList(func(l *list.List) { l.Anchors[1].StatusLists = []list.StatusList{{URI: address}} })
+		w.a.NextList(nil)
 		w.revoke(w.a)
 		w.await("a trust list", time.Second, county.has(w.a))
-		for i := range trust.Time(2) {
-			l := &tokenstatus.List{Address: address, Issued: w.now() + i, TTL: time.Hour, Bits: 2, Packed: make([]byte, 4)}
-			token := must(l.JWT(tokenstatus.SM2Signer(consensustest.Key(string(w.a.Code) + " police certificate"))))
-			w.check(w.origin.AdoptStatusList(t.Context(), w.a.Code, address, token))
-			w.await("a status list", time.Second, func() bool {
-				raw, _, _ := county.StatusListRaw(w.a.Code, address)
-				return string(raw) == string(token)
-			})
-		}
 		if s := f.Status(); county.View().National.Sequence != 2 || !s.Loaded || s.Synced.IsZero() || s.Error != "" || s.Upstreams[0].Clock.IsZero() || !s.Upstreams[0].Clock.Equal(s.Upstreams[0].ClockAt) {
 			t.Errorf("national list %d, Status() = %+v; want 2, and all well", county.View().National.Sequence, s)
 		}

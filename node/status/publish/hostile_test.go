@@ -103,7 +103,7 @@ func TestABadUpstreamOnlyMakesStale(t *testing.T) {
 	}
 }
 
-// The liar names status lists that never come, for as many provinces as may fetch at a time.
+// The liar names proofs that never come, for as many provinces as may fetch at a time.
 func TestAStallingUpstreamDoesNotStarveAnother(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		codes := []trust.Province{"510000", "520000", "530000"}
@@ -120,7 +120,7 @@ func TestAStallingUpstreamDoesNotStarveAnother(t *testing.T) {
 		never := trust.Digest{1}
 		liar := &stalling{name: delta.DocumentName(never), Source: new(tap).set(w.origin.publisher, forging(func(p *delta.Province) {
 			if slices.Contains(codes, p.Code) {
-				p.StatusLists = delta.Digests{never}
+				p.Proof = delta.Digests{never}
 			}
 		}))}
 		m := w.site()

@@ -16,8 +16,7 @@ import (
 const (
 	algorithmES256 = -7
 	algorithmPS256 = -37
-	claimHealth    = -260  // hcert: {1: certificate}
-	claimStatus    = 65535 // {"status_list": {"idx", "uri"}}
+	claimHealth    = -260 // hcert: {1: certificate}
 	healthV1       = 1
 
 	maxKID       = 64  // bytes of a key hint; the specification uses 8
@@ -243,22 +242,7 @@ func readHealthClaims(c *credential.Credential, claims map[any]any) string {
 		}
 		*date.to = t
 	}
-	if status, named := label(claims, claimStatus); named {
-		c.StatusNamed, c.StatusList = true, readStatusReference(status)
-	}
 	return readHealth(c, claims)
-}
-
-// readStatusReference parses the status claim of a CWT. It returns nil for other mechanisms and for malformed claims.
-func readStatusReference(status any) *credential.StatusReference {
-	ways, _ := status.(map[any]any)
-	place, _ := ways["status_list"].(map[any]any)
-	index, hasIndex := place["idx"].(uint64)
-	address, hasAddress := place["uri"].(string)
-	if !hasIndex || !hasAddress {
-		return nil
-	}
-	return &credential.StatusReference{Address: address, Index: index}
 }
 
 // numericDate reads RFC 8392's NumericDate: an integer, or a float, whose fraction of a second is dropped.

@@ -61,9 +61,6 @@ func (t *Token) Credential() (*credential.Credential, error) {
 	if c.Type = stringField(&t.Claims, "vct"); !credential.IsVisibleASCII(c.Type, 256) {
 		return nil, trust.Refuse(trust.Malformed, "vct is not 1 to 256 visible ASCII characters")
 	}
-	if status, named := t.Claims.Member("status"); named {
-		c.StatusNamed, c.StatusList = true, readStatusReference(status)
-	}
 	if err := t.readTimes(c); err != nil {
 		return nil, err
 	}
@@ -104,24 +101,6 @@ func (t *Token) readIdentifier(c *credential.Credential) error {
 		return trust.Refuse(trust.Malformed, "the claims state two identifiers")
 	}
 	return nil
-}
-
-// readStatusReference parses {"status_list":{"idx":…,"uri":…}}. It returns nil for other mechanisms and for malformed claims.
-func readStatusReference(status *strictjson.Value) *credential.StatusReference {
-	place, _ := status.Member("status_list")
-	if place == nil {
-		return nil
-	}
-	index, hasIndex := place.Member("idx")
-	uri, hasURI := place.Member("uri")
-	if !hasIndex || index.Kind != strictjson.Number || !hasURI || uri.Kind != strictjson.String {
-		return nil
-	}
-	at, err := strconv.ParseUint(index.Text, 10, 64)
-	if err != nil {
-		return nil
-	}
-	return &credential.StatusReference{Address: uri.Text, Index: at}
 }
 
 func (t *Token) readTimes(c *credential.Credential) error {

@@ -84,16 +84,3 @@ func (k publicKey) verify(alg Algorithm, message, signature []byte) bool {
 	}
 	return false
 }
-
-// VerifyUnder is like Certificate.Verify for a DER SubjectPublicKeyInfo. It returns false for an unusable key.
-func VerifyUnder(spki []byte, alg Algorithm, message, signature []byte) bool {
-	key, _ := parseKey(spki)
-	return key.verify(alg, message, signature)
-}
-
-// UsableKey reports whether VerifyUnder supports the DER SubjectPublicKeyInfo.
-func UsableKey(spki []byte) bool {
-	key, _ := parseKey(spki)
-	_, ok := key.algorithm()
-	return ok
-}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/head"
-	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -22,7 +21,6 @@ const (
 	MaxRivals        = 64
 	MaxStatements    = 64 // of one province; the newest
 	MaxCutDocuments  = 64 // of one province
-	MaxStatusLists   = list.MaxStatusLists
 
 	maxPointerBytes = 128
 )
@@ -92,11 +90,10 @@ type Province struct {
 	// From is the index of the first leaf that is new in a delta, and 0 in a base.
 	From uint64
 	// Leaves are all leaves from From on, or none. If there are none, subtrees provide them.
-	Leaves      Leaves
-	Statements  Digests // of compactions, ascending; the last one started the head's generation
-	Proof       Digests // at most one file with a proof of equivocation
-	StatusLists Digests
-	Cut         Digests // for ReadCut
+	Leaves     Leaves
+	Statements Digests // of compactions, ascending; the last one started the head's generation
+	Proof      Digests // at most one file with a proof of equivocation
+	Cut        Digests // for ReadCut
 }
 
 // Name returns the name of the manifest's file.
@@ -169,7 +166,7 @@ func (p *Province) check(base bool) error {
 	case base && (p.From > 0 || len(p.Leaves) > 0):
 		return trust.Refuse(trust.Malformed, "a base with new leaves of %s", p.Code)
 	case len(p.Head) > head.MaxBytes || len(p.Edge) > statuslog.MaxPath || len(p.Statements) > MaxStatements || len(p.Proof) > 1 ||
-		len(p.StatusLists) > MaxStatusLists || len(p.Cut) > MaxCutDocuments:
+		len(p.Cut) > MaxCutDocuments:
 		return trust.Refuse(trust.TooLarge, "a field of %s exceeds its limit", p.Code)
 	}
 	return nil
@@ -177,7 +174,7 @@ func (p *Province) check(base bool) error {
 
 // Documents returns the digests of all documents that p names.
 func (p *Province) Documents() Digests {
-	return slices.Concat(Digests{p.List}, p.Statements, p.Proof, p.StatusLists, p.Cut)
+	return slices.Concat(Digests{p.List}, p.Statements, p.Proof, p.Cut)
 }
 
 // Open parses the head and checks that the entry fits it. It verifies no signature. The subtrees of edge make up the log that the head

@@ -52,14 +52,13 @@ type Province struct {
 	Authorities  []string // those whose credentials the sets cover; empty means all
 	Subjects     uint64   // in all sets; only for display
 	Layers       []Ref    // each a Layer, oldest first
-	StatusLists  []Ref    // signed Status List Tokens
 }
 
 // Parts returns the parts that m pins, each once.
 func (m *Manifest) Parts() []Ref {
 	all := slices.Clone(m.National)
 	for _, p := range m.Provinces {
-		all = append(append(append(all, p.List), p.Layers...), p.StatusLists...)
+		all = append(append(all, p.List), p.Layers...)
 	}
 	seen := map[trust.Digest]bool{}
 	return slices.DeleteFunc(all, func(r Ref) bool {

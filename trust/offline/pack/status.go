@@ -7,7 +7,6 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/offline/pack/golomb"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
-	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -107,30 +106,4 @@ func crlEvent(layers []layer, authority string, subject trust.Subject) []statusl
 		}
 	}
 	return nil
-}
-
-// StatusList reads all status lists of a province on the first call.
-func (s statuses) StatusList(code trust.Province, address string) (*tokenstatus.List, error) {
-	p := s.held[code]
-	if p == nil {
-		return nil, verdict.ErrNotKnownOffline
-	}
-	if p.statusLists == nil {
-		lists, signers := map[string]*tokenstatus.List{}, s.View().Provinces[code]
-		for _, ref := range p.StatusLists {
-			token, err := load(s.store, ref, func(raw []byte) (*tokenstatus.Token, error) { return signers.ReadStatusList(raw), nil })
-			if err != nil {
-				s.failure = err
-				return nil, err
-			}
-			if token != nil { // like a node, ignore a list whose signer is no longer authorized
-				lists[token.Address] = &token.List
-			}
-		}
-		p.statusLists = lists
-	}
-	if l := p.statusLists[address]; l != nil {
-		return l, nil
-	}
-	return nil, verdict.ErrNotKnownOffline
 }

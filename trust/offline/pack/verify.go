@@ -12,10 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/national"
-	"github.com/hutong-project/hutong/trust/status/tokenstatus"
 )
 
-// A Verified is a pack whose signatures are good under its own national lists. It reads a trust list, a layer or a status list when
+// A Verified is a pack whose signatures are good under its own national lists. It reads a trust list or a layer when
 // a credential first needs it, and checks it against the manifest then. It is safe for concurrent use.
 type Verified struct {
 	manifest Manifest
@@ -27,7 +26,7 @@ type Verified struct {
 	view atomic.Pointer[registry.View]
 
 	judging sync.Mutex
-	failure error // of a layer or status list that the running judgement needed
+	failure error // of a layer that the running judgement needed
 }
 
 // A province is the verified head of a province, with what has been read of its parts.
@@ -36,9 +35,7 @@ type province struct {
 	head  *head.Document
 	index *index
 
-	// Under Verified.judging; nil until a judgement needs them.
-	layers      []layer
-	statusLists map[string]*tokenstatus.List // by address
+	layers []layer // under Verified.judging; nil until a judgement needs them
 }
 
 // Verify checks a signed manifest that has just arrived, with its lists and heads. For each trust list that is new to the store, it puts an

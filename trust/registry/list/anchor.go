@@ -30,7 +30,6 @@ func (a *Anchor) check() error {
 		checkSet(at+".credentialTypes", a.CredentialTypes, MaxCredentialTypes, national.ValidType),
 		checkSet(at+".formats", a.Formats, MaxFormats, validFormat),
 		a.checkStatus(),
-		a.checkStatusLists(),
 		a.checkSigner(),
 		a.checkCA(),
 	)
@@ -109,8 +108,8 @@ func (a *Anchor) checkSigner() error {
 	case c.Interval != 0 && (c.Interval < MinInterval || c.Interval > MaxInterval):
 		return trust.BadField(a.at()+".statusCoverage.interval", "%d s, want %d to %d", c.Interval, MinInterval, MaxInterval)
 	}
-	if a.HasRole(RoleCopyMaker) && (len(a.StatusKeys)+len(a.StatusLists) > 0 || a.StatusSigner != SignerSelf || a.StatusCoverage.Kind != CoverageNone) {
-		return trust.Inconsistent(a.at(), "a copyMaker states no status: want no status keys or lists, the signer self and the coverage none")
+	if a.HasRole(RoleCopyMaker) && (len(a.StatusKeys) > 0 || a.StatusSigner != SignerSelf || a.StatusCoverage.Kind != CoverageNone) {
+		return trust.Inconsistent(a.at(), "a copyMaker states no status: want no status keys, the signer self and the coverage none")
 	}
 	return nil
 }

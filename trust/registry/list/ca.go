@@ -12,11 +12,11 @@ import (
 
 // checkCA rejects any grant to an anchor with RoleCA.
 func (a *Anchor) checkCA() error {
-	grants := len(a.Subjects) + len(a.CredentialTypes) + len(a.Formats) + len(a.StatusKeys) + len(a.StatusLists)
+	grants := len(a.Subjects) + len(a.CredentialTypes) + len(a.Formats) + len(a.StatusKeys)
 	switch {
 	case !a.HasRole(RoleCA):
 	case grants > 0 || a.StatusSigner != SignerSelf || a.StatusCoverage.Kind != CoverageNone:
-		return trust.Inconsistent(a.at(), "the role ca only links paths: want no subjects, types, formats, status keys or status lists, the signer self and the coverage none")
+		return trust.Inconsistent(a.at(), "the role ca only links paths: want no subjects, types, formats or status keys, the signer self and the coverage none")
 	case !a.CompromisedSince.IsZero():
 		return trust.Inconsistent(a.at(), "the role ca has no compromisedSince, which would stop nothing: mark the anchors below it, or import the CRL that revokes it")
 	}

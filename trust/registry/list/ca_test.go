@@ -24,7 +24,6 @@ func TestRoleCAGrantsNothing(t *testing.T) {
 		"type":         func(a *list.Anchor) { a.CredentialTypes = []string{"seal"} },
 		"format":       func(a *list.Anchor) { a.Formats = []string{"OFD"} },
 		"status key":   func(a *list.Anchor) { a.StatusKeys = []list.StatusKey{{Key: key(23).Public()}} },
-		"status list":  func(a *list.Anchor) { a.StatusLists = []list.StatusList{{URI: "https://status.example/1"}} },
 		"operator":     func(a *list.Anchor) { a.StatusSigner = list.SignerOperator },
 		"coverage":     func(a *list.Anchor) { a.StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: start} },
 		"compromise":   func(a *list.Anchor) { a.CompromisedSince, a.LastTrustedIndex = start, new(uint64(0)) },

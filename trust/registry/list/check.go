@@ -42,7 +42,7 @@ func (l *List) check() error {
 	if len(l.Anchors) > MaxAnchors {
 		return trust.BadField("anchors", "%d, want at most %d", len(l.Anchors), MaxAnchors)
 	}
-	keys, lists, crls := make(map[trust.KeyID]string), 0, map[string]bool{}
+	keys, crls := make(map[trust.KeyID]string), map[string]bool{}
 	if err := checkStatusKeys("operatorStatusKeys", l.OperatorStatusKeys, keys); err != nil {
 		return err
 	}
@@ -59,9 +59,6 @@ func (l *List) check() error {
 		}
 		if err := a.checkCRLs(crls); err != nil {
 			return err
-		}
-		if lists += len(a.StatusLists); lists > MaxStatusLists {
-			return trust.BadField(a.at()+".statusLists", "%d including those of earlier anchors, want at most %d", lists, MaxStatusLists)
 		}
 	}
 	if k := l.EncryptionKey; k != nil && keys[k.ID()] != "" {

@@ -3,7 +3,6 @@ package list_test
 import (
 	"bytes"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -34,10 +33,6 @@ func TestListsThatArePermitted(t *testing.T) {
 		}},
 		{"not covered", func(l *list.List) { l.Anchors[0].StatusCoverage = list.Coverage{Kind: list.CoverageNone} }},
 		{"grants nothing", func(l *list.List) { l.Anchors[0].CredentialTypes, l.Anchors[0].Formats = nil, nil }},
-		{"status lists", func(l *list.List) {
-			l.Anchors[0].StatusLists = []list.StatusList{{URI: "https://a.example/1"}, {URI: "https://a.example/2", Keys: [][]byte{{1}, {2}}}}
-			l.Anchors[1].StatusLists = l.Anchors[0].StatusLists
-		}},
 		{"begins later", func(l *list.List) { l.Anchors[0].Since = start + 90*day }},
 	} {
 		l := list1()
@@ -129,25 +124,6 @@ func TestListsThatAreRefused(t *testing.T) {
 			for i := range list.MaxCRLs + 1 {
 				l.Anchors[0].CRLs = append(l.Anchors[0].CRLs, fmt.Sprintf("http://a.example/%d", i))
 			}
-		}},
-		{"status list over http", malformed, "statusLists[0]", func(l *list.List) { l.Anchors[0].StatusLists = []list.StatusList{{URI: "http://a.example/1"}} }},
-		{"status list twice", malformed, "statusLists[1]", func(l *list.List) {
-			l.Anchors[0].StatusLists = []list.StatusList{{URI: "https://a.example/1"}, {URI: "https://a.example/1"}}
-		}},
-		{"status list at a long address", malformed, "statusLists[0]", func(l *list.List) {
-			l.Anchors[0].StatusLists = []list.StatusList{{URI: "https://a.example/" + strings.Repeat("a", list.MaxURLBytes)}}
-		}},
-		{"status list with an empty key", malformed, "statusLists[0]", func(l *list.List) {
-			l.Anchors[0].StatusLists = []list.StatusList{{URI: "https://a.example/1", Keys: [][]byte{{}}}}
-		}},
-		{"status list with many keys", malformed, "statusLists[0]", func(l *list.List) {
-			l.Anchors[0].StatusLists = []list.StatusList{{URI: "https://a.example/1", Keys: slices.Repeat([][]byte{{1}}, list.MaxStatusListKeys+1)}}
-		}},
-		{"too many status lists", malformed, "anchor ca.sub", func(l *list.List) {
-			for i := range list.MaxStatusLists {
-				l.Anchors[0].StatusLists = append(l.Anchors[0].StatusLists, list.StatusList{URI: fmt.Sprintf("https://a.example/%d", i)})
-			}
-			l.Anchors[1].StatusLists = l.Anchors[0].StatusLists[:1]
 		}},
 		{"coverage without a begin", contradiction, "statusCoverage", func(l *list.List) { l.Anchors[0].StatusCoverage.Since = 0 }},
 		{"no coverage with a begin", contradiction, "statusCoverage", func(l *list.List) { l.Anchors[0].StatusCoverage.Kind = list.CoverageNone }},

@@ -32,7 +32,6 @@ var (
 	sampleCodes     = []string{"11310000MB0000000A", "11310000MB0000000B", "11310000MB0000000C", "11330000MB0000000D"}
 	sampleAddresses = []string{"http://crl.example/a.crl", "http://crl.example/b.crl", "http://crl.example/c.crl", "ldap://crl.example/cn=a,o=ca"}
 	sampleTypes     = []string{"11100001", "11100002", "11100003", "11100001", "11100002", "11100003", "99900001"}
-	sampleLists     = []string{"https://status.example/1", "https://status.example/2"}
 )
 
 func oneOf[T any](s *sample, all ...T) T { return all[s.IntN(len(all))] }
@@ -104,7 +103,7 @@ func (s *sample) anchor(id string, c *certs.Certificate) list.Anchor {
 		a.Subjects = someOf(s, append(sampleCodes, c.SubjectDigest().String(), oneOf(s, s.certificates...).SubjectDigest().String())...)
 		a.Subjects = slices.Compact(a.Subjects)
 	case s.IntN(5) == 0:
-		a.StatusLists, a.StatusCoverage = []list.StatusList{{URI: oneOf(s, sampleLists...)}}, none
+		a.StatusCoverage = none
 	}
 	return a
 }

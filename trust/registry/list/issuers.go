@@ -8,8 +8,8 @@ type Issuer struct {
 	Term    Term       // ByAuthority of its code
 	Until   trust.Time // the latest End of the anchors
 	Anchors int
-	// Unlogged is true if the status log does not cover one of the anchors, and Uncovered if that anchor names no status list either.
-	Unlogged, Uncovered bool
+	// Uncovered is true if the status log does not cover one of the anchors.
+	Uncovered bool
 
 	longest uint32 // position of the anchor that lasts until Until
 }
@@ -37,8 +37,7 @@ func (h *Held) Issuers() []Issuer {
 			is.Until, is.longest = end, at
 		}
 		is.Anchors++
-		is.Unlogged = is.Unlogged || m&Uncovered != 0
-		is.Uncovered = is.Uncovered || m&(Uncovered|WithLists) == Uncovered
+		is.Uncovered = is.Uncovered || m&Uncovered != 0
 	}
 	return all
 }

@@ -155,11 +155,6 @@ func (c comparison) texts() {
 		first := list.First(h.Select(list.ByCodes(name)).Entries(), func(a *list.Anchor) bool { return a.IssuesCodes(name) })
 		c.same("ByCodes", first != nil, registry.GrantsCodes(c.doc.List.Anchors, name))
 	}
-	for _, address := range sampleLists {
-		want := idsWhere(c.e.Anchors, func(a *list.Anchored) bool { return a.StatusListAt(address) != nil })
-		c.same("NamingStatusList", idsWhere(c.p.NamingStatusList(address), nil), want)
-		c.same("StatusLists", slices.Contains(c.p.StatusLists(), address), len(want) > 0)
-	}
 }
 
 func (c comparison) certificates() {

@@ -63,17 +63,14 @@ func ByType(credentialType string) Term { return termOf(7, credentialType) }
 // ByCodes finds the first anchor that IssuesCodes of a credential type.
 func ByCodes(credentialType string) Term { return termOf(8, credentialType) }
 
-// ByStatusList finds the anchors that name a status list.
-func ByStatusList(address string) Term { return termOf(9, address) }
-
 // ByPartition finds the anchors under a CA whose CRLPoints, joined, are point.
 func ByPartition(ca certs.Name, point crladdress.Point) Term {
-	return termOf(10, string(ca), string(point))
+	return termOf(9, string(ca), string(point))
 }
 
 // ByCRLAddress finds the anchors under a CA that name a CRL address with this point.
 func ByCRLAddress(ca certs.Name, point crladdress.Point) Term {
-	return termOf(11, string(ca), string(point))
+	return termOf(10, string(ca), string(point))
 }
 
 // Covering finds the anchors for which SpeaksFor(c) may hold.
@@ -109,9 +106,6 @@ func (a *Anchor) terms(c *certs.Certificate, coded map[string]bool) []Term {
 			terms = append(terms, ByText(text))
 		}
 	}
-	for _, l := range a.StatusLists {
-		terms = append(terms, ByStatusList(l.URI))
-	}
 	if len(a.CRLs) > 0 {
 		terms = append(terms, ByPartition(c.Issuer(), JoinPoints(a.crlPoints(c))))
 	}
@@ -129,7 +123,6 @@ const (
 	Direct      Marks = 1 << iota // it speaks for its own certificate
 	Vouching                      // it is a CA with subjects
 	WithCRLs                      // it names addresses of CRLs
-	WithLists                     // it names status lists
 	Uncovered                     // it is granted, and the status log does not cover it
 	Watched                       // Expiring may name it
 	linkingOnly                   // RoleCA
@@ -163,7 +156,6 @@ func (a *Anchor) marks(c *certs.Certificate, l *List) (m Marks) {
 	set(Direct, x.SpeaksFor(c))
 	set(Vouching, x.Vouches())
 	set(WithCRLs, len(a.CRLs) > 0)
-	set(WithLists, len(a.StatusLists) > 0)
 	set(Uncovered, a.Status == Granted && a.StatusCoverage.Kind == CoverageNone)
 	set(Watched, x.watched(l.Issued))
 	return m

@@ -112,23 +112,22 @@ type Period struct {
 
 // An Anchor grants one certificate some roles for some credential types. Several anchors may share an authority.
 type Anchor struct {
-	ID               string       `json:"id"`        // unique in the list forever, 1–64 of [a-z0-9.-]
-	Name             string       `json:"name"`      // display name
-	Authority        string       `json:"authority"` // 统一社会信用代码, or a partner's own code
-	Roles            []Role       `json:"roles"`
-	Certificate      []byte       `json:"certificate"` // DER; CA or end entity
-	Subjects         []string     `json:"subjects"`    // CA only: organization codes or hex SM3 of subject names; empty covers nobody
-	CredentialTypes  []string     `json:"credentialTypes"`
-	Formats          []string     `json:"formats"` // "HT1", "HC1", …
-	Status           Status       `json:"status"`
-	Since            trust.Time   `json:"since"`
-	Reason           string       `json:"reason,omitzero"`
-	CompromisedSince trust.Time   `json:"compromisedSince,omitzero"`
-	LastTrustedIndex *uint64      `json:"lastTrustedIndex,omitzero"` // log position; present exactly with CompromisedSince
-	StatusKeys       []StatusKey  `json:"statusKeys"`
-	StatusSigner     SignerKind   `json:"statusSigner"`
-	StatusCoverage   Coverage     `json:"statusCoverage"`
-	StatusLists      []StatusList `json:"statusLists,omitzero"` // status lists that its credentials may refer to
-	CRLs             []string     `json:"crls,omitzero"`        // addresses from which the province fetches the CRLs of the certificate's CA
-	History          []Period     `json:"history"`              // past statuses, oldest first
+	ID               string      `json:"id"`        // unique in the list forever, 1–64 of [a-z0-9.-]
+	Name             string      `json:"name"`      // display name
+	Authority        string      `json:"authority"` // 统一社会信用代码, or a partner's own code
+	Roles            []Role      `json:"roles"`
+	Certificate      []byte      `json:"certificate"` // DER; CA or end entity
+	Subjects         []string    `json:"subjects"`    // CA only: organization codes or hex SM3 of subject names; empty covers nobody
+	CredentialTypes  []string    `json:"credentialTypes"`
+	Formats          []string    `json:"formats"` // "HT1", "HC1", …
+	Status           Status      `json:"status"`
+	Since            trust.Time  `json:"since"`
+	Reason           string      `json:"reason,omitzero"`
+	CompromisedSince trust.Time  `json:"compromisedSince,omitzero"`
+	LastTrustedIndex *uint64     `json:"lastTrustedIndex,omitzero"` // log position; present exactly with CompromisedSince
+	StatusKeys       []StatusKey `json:"statusKeys"`
+	StatusSigner     SignerKind  `json:"statusSigner"`
+	StatusCoverage   Coverage    `json:"statusCoverage"`
+	CRLs             []string    `json:"crls,omitzero"` // addresses from which the province fetches the CRLs of the certificate's CA
+	History          []Period    `json:"history"`       // past statuses, oldest first
 }

@@ -95,7 +95,7 @@ func (a addition) describe() []phrase.Text {
 	}
 	terms := slices.Concat([]phrase.Text{a.grants()}, standing,
 		phrase.SetChanges("subject", nil, a.Subjects), phrase.SetChanges("status key", nil, keyIDs(a.StatusKeys)),
-		phrase.SetChanges("status list", nil, ListNames(a.StatusLists)), phrase.SetChanges("CRL address", nil, a.CRLs))
+		phrase.SetChanges("CRL address", nil, a.CRLs))
 	lines := []phrase.Text{phrase.New("+ anchor %s: %s (%s), %s", a.ID, a.Name, a.Authority, phrase.Join(terms...))}
 	if c := a.certificate; c != nil {
 		lines = append(lines, phrase.New("  certificate of %s, from %s to %s", c.SubjectText, day(c.NotBefore), day(c.NotAfter)))

@@ -41,7 +41,6 @@ func (d *Difference) compareAnchor(old, new *list.Anchor) {
 	}
 	d.note(riskStatusSigner, id, phrase.SetChanges("status key", keyIDs(old.StatusKeys), keyIDs(new.StatusKeys))...)
 	d.compareCoverage(id, old.StatusCoverage, new.StatusCoverage)
-	d.compareStatusLists(old, new)
 	d.note(riskCRL, id, phrase.SetChanges("CRL address", without(old.CRLs, new.CRLs), nil)...)
 	if added := without(new.CRLs, old.CRLs); len(added) > 0 {
 		c, _ := certs.Parse(new.Certificate) // nodes reject an anchor without one
@@ -140,19 +139,6 @@ func intervalText(c list.Coverage) phrase.Text {
 		return phrase.New("no sign of life promised")
 	}
 	return phrase.New("a sign of life every %d s", c.Interval)
-}
-
-func (d *Difference) compareStatusLists(old, new *list.Anchor) {
-	d.note(riskStatusSigner, new.ID, phrase.SetChanges("status list", ListNames(old.StatusLists), ListNames(new.StatusLists))...)
-	for _, l := range old.StatusLists {
-		switch {
-		case new.StatusListAt(l.URI) != nil:
-		case new.StatusCoverage.Kind == list.CoverageLog:
-			d.note(riskCoverage, new.ID, phrase.New("credentials that name %s are judged by the status log alone from now on, everywhere", l.URI))
-		default:
-			d.note(riskHolders, new.ID, phrase.New("credentials that name %s are indeterminate from now on, everywhere", l.URI))
-		}
-	}
 }
 
 // noteForeignCRLs notes and returns the addresses that c does not name. c may be nil.

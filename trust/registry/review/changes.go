@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
@@ -189,16 +187,4 @@ func keyIDs(keys []list.StatusKey) []phrase.Text {
 		}
 	}
 	return ids
-}
-
-// ListNames describes status lists with their signers, so that a new key appears as a change.
-func ListNames(lists []list.StatusList) []phrase.Text {
-	names := make([]phrase.Text, len(lists))
-	for i, l := range lists {
-		names[i] = phrase.New("%s", l.URI)
-		for _, key := range l.Keys {
-			names[i] = phrase.New("%s signed by %s", names[i], trust.KeyID(sm3.Sum(key)).Short())
-		}
-	}
-	return names
 }

@@ -190,9 +190,6 @@ func (a addition) traits() (traits []phrase.Text) {
 	if a.HasRole(list.RoleIssuer) && a.statesStatuses() {
 		traits = append(traits, phrase.New("signer %s, coverage %s, %s", a.StatusSigner, a.StatusCoverage.Kind, intervalText(a.StatusCoverage)))
 	}
-	if len(a.StatusLists) > 0 {
-		traits = append(traits, phrase.New("with status lists"))
-	}
 	if len(a.History) > 0 || a.Status != list.Granted || a.LastTrustedIndex != nil {
 		traits = append(traits, phrase.New("suspended, withdrawn or compromised at some time"))
 	}

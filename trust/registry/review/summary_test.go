@@ -54,7 +54,7 @@ func fullList() *list.List {
 			CompromisedSince: 1500, LastTrustedIndex: new(uint64(5)),
 			StatusKeys: []list.StatusKey{{Key: keys[3], Until: new(uint64(9))}}, StatusSigner: list.SignerSelf,
 			StatusCoverage: list.Coverage{Kind: list.CoverageLog, Since: 1000, Interval: 600},
-			StatusLists:    []list.StatusList{{URI: "https://l.example", Keys: [][]byte{{1}}}}, CRLs: []string{ownCRL},
+			CRLs:           []string{ownCRL},
 		}},
 	}
 }

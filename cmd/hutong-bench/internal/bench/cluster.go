@@ -94,7 +94,6 @@ func withCluster(ctx context.Context, binary string, signers int, use func(*clus
 	plan.Configure = func(cfg *config.Config) {
 		cfg.Cluster.Heartbeat, cfg.Federation.Exchange = config.Duration(time.Second), config.Duration(10*time.Second)
 		cfg.Disk, cfg.Log.Level = config.Disk{}, "warn"
-		cfg.API.StatusLists = hostileLists + "/v1/status-lists"
 		for _, change := range configure {
 			change(cfg)
 		}

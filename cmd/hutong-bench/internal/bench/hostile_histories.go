@@ -2,8 +2,6 @@ package bench
 
 import (
 	"context"
-	"fmt"
-	"strings"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
@@ -15,7 +13,6 @@ import (
 const (
 	hostileVerdicts = 2000    // enough for the resolution of CPU times
 	hostileFlood    = 1 << 16 // final events about one subject
-	hostileLists    = "https://status.example"
 )
 
 // about returns n events about one subject, each with its own effective time.
@@ -68,18 +65,6 @@ func verdicts(flooded bool) func(*hostileRun) attack {
 			return string(v.Result), nil
 		}}
 	}
-}
-
-// floodedList requests the status list of a flooded credential.
-func floodedList(h *hostileRun) attack {
-	subject := trust.Subject{3}
-	places := must(h.leader.Places(h.ctx, h.operated.Token, api.PlacesRequest{Authority: h.operated.Code, Credentials: []api.NewlyIssued{{Subject: &subject}}}))
-	h.flood("credential", subject)
-	path := strings.TrimPrefix(places.Places[0].Address, hostileLists)
-	return attack{len(path), func(ctx context.Context) (string, error) {
-		list, err := h.leader.Raw(ctx, path)
-		return fmt.Sprintf("%d bytes", len(list)), err
-	}}
 }
 
 // oneSubject is a full batch about one subject, with as many events that are not final as the cluster accepts.

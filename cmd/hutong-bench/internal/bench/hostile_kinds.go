@@ -76,7 +76,6 @@ var hostileKinds = []hostileKind{
 	{name: "batch about one subject", build: oneSubject, replicated: true},
 	{name: "2,000 ordinary verdicts", build: verdicts(false)},
 	{name: "2,000 verdicts after floods", build: verdicts(true)},
-	{name: "status list after a flood", build: floodedList},
 }
 
 // presenting builds attacks that present a credential for verification.

@@ -18,7 +18,6 @@ import (
 	"path/filepath"
 	"sync"
 
-	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/keys/keyholder"
@@ -118,7 +117,6 @@ type Claims struct {
 	Handle       [qrcode.HandleSize]byte // zero: random, for a licence without an identifier; all forms of a licence share it
 	Face         []credential.Claim      // the visible claims; the holder of an SD-JWT may withhold each but the 证照标识
 	Holder       *sdjwt.HolderKey        // SD-JWT only: the key to bind it to, or nil
-	Place        *api.StatusPlace        // SD-JWT only: its slot in a Token Status List, or nil
 }
 
 // NewHandle returns a new random status handle.

@@ -3,9 +3,7 @@ package authority
 import (
 	"crypto/rand"
 	"errors"
-	"strconv"
 
-	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/credential/sdjwt"
@@ -21,9 +19,6 @@ func (a *Authority) issueSDJWT(c Claims, handle [qrcode.HandleSize]byte, key *sm
 		Province: a.Province, Anchor: a.ID, Type: c.Type, Authority: a.Authority, Handle: handle,
 		Issued: c.Issued, NotBefore: c.NotBefore, Expires: c.Expires, Holder: c.Holder,
 	}
-	if p := c.Place; p != nil {
-		contents.Open = append(contents.Open, statusClaim(p))
-	}
 	for _, claim := range c.Face {
 		member := strictjson.Member{Name: claim.Name, Value: strictjson.Value{Kind: strictjson.String, Text: claim.Value}}
 		if credential.NamesIdentifier(claim.Name) {
@@ -34,15 +29,4 @@ func (a *Authority) issueSDJWT(c Claims, handle [qrcode.HandleSize]byte, key *sm
 	}
 	token, err := sdjwt.Issue(rand.Reader, contents, key)
 	return string(token), err
-}
-
-// statusClaim refers to a slot in a Token Status List (section 6.2 of draft-ietf-oauth-status-list).
-func statusClaim(p *api.StatusPlace) strictjson.Member {
-	object := func(members ...strictjson.Member) strictjson.Value {
-		return strictjson.Value{Kind: strictjson.Object, Members: members}
-	}
-	return strictjson.Member{Name: "status", Value: object(strictjson.Member{Name: "status_list", Value: object(
-		strictjson.Member{Name: "idx", Value: strictjson.Value{Kind: strictjson.Number, Text: strconv.FormatUint(uint64(p.Index), 10)}},
-		strictjson.Member{Name: "uri", Value: strictjson.Value{Kind: strictjson.String, Text: p.Address}},
-	)})}
 }

@@ -60,7 +60,7 @@ func (l *TrustList) RenewAnchor(id string, file []byte, force bool, now trust.Ti
 	}
 	i := ImportedAnchor{ // status keys count for the whole authority, so they stay with the old anchor
 		Certificate: c, ID: AnchorID(fingerprintSuffix.ReplaceAllString(id, ""), c), Name: old.Name, Authority: old.Authority,
-		Subjects: old.Subjects, Lists: old.StatusLists, coveredSince: old.StatusCoverage.Since,
+		Subjects: old.Subjects, coveredSince: old.StatusCoverage.Since,
 		AnchorGrant: AnchorGrant{
 			Types: old.CredentialTypes, Roles: old.Roles, Formats: old.Formats, Force: force,
 			Signer: old.StatusSigner, Coverage: old.StatusCoverage.Kind, Interval: old.StatusCoverage.Interval,

@@ -102,9 +102,6 @@ func (c *Cluster) inheritSettings(cfg *config.Config) error {
 		}
 	}
 	inheritTLCP(cfg, others)
-	inherit(cfg, others, func(cfg *config.Config) *string { return &cfg.API.StatusLists })
-	inherit(cfg, others, func(cfg *config.Config) *string { return &cfg.Keys.StatusLists })
-	inherit(cfg, others, func(cfg *config.Config) *config.StatusLists { return &cfg.StatusLists })
 	inherit(cfg, others, func(cfg *config.Config) *config.CRLs { return &cfg.CRLs })
 	inherit(cfg, others, func(cfg *config.Config) *string { return &cfg.Federation.NetworkKey })
 	inherit(cfg, others, func(cfg *config.Config) *map[string]string { return &cfg.Federation.Guests })
@@ -148,21 +145,6 @@ func (c *Cluster) ConfigFiles() (files []string) {
 		}
 	}
 	return files
-}
-
-// SetStatusLists updates every node's configuration and returns the files. published is the public address of the province's status
-// lists. from lists the non-public ranges from which nodes may fetch issuers' lists. An empty argument keeps the setting.
-func (c *Cluster) SetStatusLists(published string, from []string) (changed []string, err error) {
-	if published == "" && len(from) == 0 {
-		return nil, nil
-	}
-	for _, path := range c.ConfigFiles() {
-		if err := config.SetStatusLists(path, published, from); err != nil {
-			return changed, err
-		}
-		changed = append(changed, path)
-	}
-	return changed, nil
 }
 
 // allowed returns the default api.allow: loopback, and each node's host if it is an IP address. A local request to a node's address has

@@ -18,12 +18,11 @@ import (
 // An ImportedAnchor is an anchor whose certificate was issued by a licensed CA or a partner.
 type ImportedAnchor struct {
 	Certificate         *certs.Certificate
-	ID, Name, Authority string            // default: the values in Request
-	Request             []byte            // the authority's request, with its status key; nil if it signs no batches
-	Subjects            []string          // for a CA: the end entities that it vouches for
-	Lists               []list.StatusList // the status lists that its credentials refer to
-	CRLs                []string          // addresses of the CRL that covers Certificate
-	AnchorGrant                           // Coverage defaults to none, and Since to the start of Certificate
+	ID, Name, Authority string   // default: the values in Request
+	Request             []byte   // the authority's request, with its status key; nil if it signs no batches
+	Subjects            []string // for a CA: the end entities that it vouches for
+	CRLs                []string // addresses of the CRL that covers Certificate
+	AnchorGrant                  // Coverage defaults to none, and Since to the start of Certificate
 
 	coveredSince trust.Time // zero: now
 }
@@ -140,7 +139,7 @@ func (p *Import) place(r *Imported, c *certs.Certificate) {
 func sameTerms(a, b *list.Anchor) bool {
 	return a.Name == b.Name && a.GrantedSince()/60 == b.Since/60 && a.StatusSigner == b.StatusSigner && slices.Equal(a.CRLs, b.CRLs) &&
 		a.StatusCoverage.Kind == b.StatusCoverage.Kind && a.StatusCoverage.Interval == b.StatusCoverage.Interval &&
-		len(b.StatusKeys)+len(b.StatusLists)+len(b.Subjects) == 0
+		len(b.StatusKeys)+len(b.Subjects) == 0
 }
 
 // statusKeys returns the request's status key and fills empty fields of i from the request.
@@ -196,7 +195,7 @@ func (l *TrustList) anchorOf(i ImportedAnchor, now trust.Time) (a list.Anchor, e
 		ID: i.ID, Name: i.Name, Authority: i.Authority, Roles: rolesOrIssuer(i.Roles), Certificate: i.Certificate.Raw,
 		Subjects: i.Subjects, CredentialTypes: slices.Clone(i.Types), Formats: i.Formats,
 		Status: list.Granted, Since: cmp.Or(i.Since, max(i.Certificate.NotBefore, 1)), StatusKeys: keys, StatusSigner: cmp.Or(i.Signer, list.SignerSelf),
-		StatusCoverage: list.Coverage{Kind: cmp.Or(i.Coverage, list.CoverageNone), Interval: i.Interval}, StatusLists: i.Lists, CRLs: i.CRLs,
+		StatusCoverage: list.Coverage{Kind: cmp.Or(i.Coverage, list.CoverageNone), Interval: i.Interval}, CRLs: i.CRLs,
 	}
 	if i.Coverage == list.CoverageLog {
 		a.StatusCoverage.Since = cmp.Or(i.coveredSince, now) // the log may lack what happened to a credential before

@@ -382,16 +382,13 @@ func TestAllowListFollowsNodes(t *testing.T) {
 func TestNewNodesInheritSettings(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	files := w.join()
-	const public = "https://status.example/v1/status-lists"
-	if changed, err := w.province.Cluster.SetStatusLists(public, []string{"10.0.0.0/8"}); err != nil || !slices.Equal(changed, files) {
-		t.Fatalf("SetStatusLists() = %q, %v, want %q", changed, err, files)
-	}
 	for i, file := range files {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
 		changed := strings.Replace(string(text), "exchange: 10s", "exchange: 10s\n  networkKey: federation.key", 1)
+		changed = strings.Replace(changed, "crls:\n", "crls:\n  allow: [100.64.0.0/10]\n", 1)
 		if i == 0 {
 			changed += "records:\n  off: true\n" // not on all nodes
 		}
@@ -410,9 +407,9 @@ func TestNewNodesInheritSettings(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if cfg.API.StatusLists != public || !slices.Equal(cfg.StatusLists.Allow, []string{"10.0.0.0/8"}) || cfg.Federation.NetworkKey != filepath.Join(filepath.Dir(file), "federation.key") || cfg.Records.Off {
-			t.Errorf("%s has status lists at %q, fetches from %q, has network key %q and records off: %v; want what all others have",
-				filepath.Base(file), cfg.API.StatusLists, cfg.StatusLists.Allow, cfg.Federation.NetworkKey, cfg.Records.Off)
+		if !slices.Equal(cfg.CRLs.Allow, []string{"100.64.0.0/10"}) || cfg.Federation.NetworkKey != filepath.Join(filepath.Dir(file), "federation.key") || cfg.Records.Off {
+			t.Errorf("%s fetches CRLs from %q, has network key %q and records off: %v; want what all others have",
+				filepath.Base(file), cfg.CRLs.Allow, cfg.Federation.NetworkKey, cfg.Records.Off)
 		}
 	}
 }

@@ -22,11 +22,9 @@ type AnchorTerms struct {
 	Since                   trust.Time // the corrected start of the current status
 	Signer                  list.SignerKind
 	Coverage                list.CoverageKind
-	Interval                *uint32           // seconds between signs of life, for the whole authority; 0 drops the promise
-	AddLists                []list.StatusList // each replaces a list with the same address
-	DropLists               []string          // addresses
-	AddCRLs, DropCRLs       []string          // addresses
-	Force                   bool              // add types that the national list does not grant, or that look misspelt
+	Interval                *uint32  // seconds between signs of life, for the whole authority; 0 drops the promise
+	AddCRLs, DropCRLs       []string // addresses
+	Force                   bool     // add types that the national list does not grant, or that look misspelt
 }
 
 // ChangeTerms changes an anchor's grant in the draft. It returns one line per change, with the effect on existing credentials. It fails
@@ -67,9 +65,6 @@ func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list
 		if t.Coverage == list.CoverageLog {
 			a.StatusCoverage.Since = now
 		}
-	}
-	if a.StatusLists, err = changedLists(a.StatusLists, t.AddLists, t.DropLists); err != nil {
-		return nil, nil, err
 	}
 	if a.CRLs, err = changedSet("CRL", a.CRLs, t.AddCRLs, t.DropCRLs); err != nil {
 		return nil, nil, err
@@ -145,20 +140,4 @@ func (l *TrustList) DiscardAnchors(id string, now trust.Time) error {
 		}
 	}
 	return l.saveDraft(draft, now)
-}
-
-func changedLists(now, add []list.StatusList, drop []string) ([]list.StatusList, error) {
-	now = slices.Clone(now)
-	for _, address := range drop {
-		at := slices.IndexFunc(now, func(l list.StatusList) bool { return l.URI == address })
-		if at < 0 {
-			return nil, fmt.Errorf("there is no status list %.200q to remove; there are %s", address, strings.Join(phrase.Strings(review.ListNames(now)), ", "))
-		}
-		now = slices.Delete(now, at, at+1)
-	}
-	for _, l := range add {
-		now = slices.DeleteFunc(now, func(old list.StatusList) bool { return old.URI == l.URI })
-		now = append(now, l)
-	}
-	return now, nil
 }

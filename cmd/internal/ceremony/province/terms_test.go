@@ -29,14 +29,6 @@ func TestAnchorTerms(t *testing.T) {
 	}) {
 		t.Errorf("AnchorTerms = %q, %v, want three changes, one of them with what becomes of issued credentials", changes, err)
 	}
-	const address = "https://lists.example.org/1"
-	if _, _, err := w.province.List.ChangeTerms("police", province.AnchorTerms{AddLists: []list.StatusList{{URI: address}}}, now+1); err != nil {
-		t.Fatal(err)
-	}
-	_, changes, err = w.province.List.ChangeTerms("police", province.AnchorTerms{DropLists: []string{address}}, now+1)
-	if err != nil || len(changes) != 2 || !strings.Contains(changes[1].String(), "credentials that name "+address+" are indeterminate") {
-		t.Errorf("AnchorTerms without the status list = %q, %v, want what becomes of credentials that name it", changes, err)
-	}
 	if _, _, err := w.province.List.ChangeTerms("police", province.AnchorTerms{Signer: list.SignerSelf}, now+1); codeOf(err) != trust.WrongSuccession {
 		t.Errorf("AnchorTerms(signer self) = %v, want %s", err, trust.WrongSuccession)
 	}

@@ -31,12 +31,11 @@ type issueOutput struct {
 	Issued       trust.Time `json:"issued"`
 	Expires      trust.Time `json:"expires,omitzero"` // none: 长期
 
-	Issuance trust.Subject    `json:"issuance"`        // the subject of an event of kind issuance
-	Status   *api.StatusPlace `json:"status,omitzero"` // its slot in a Token Status List
+	Issuance trust.Subject `json:"issuance"` // the subject of an event of kind issuance
 }
 
 func issuerIssue() *cobra.Command {
-	var dir, handle, id, holder, image, node, statusNode, tokenFile string
+	var dir, handle, id, holder, image, node, tokenFile string
 	var register, operator bool
 	var days int
 	var presentation time.Duration
@@ -47,13 +46,19 @@ func issuerIssue() *cobra.Command {
 	c.Flags().StringVar(&claims.Type, "type", "", "code of the credential type")
 	c.Flags().StringVar(&claims.Format, "format", "qr", "qr (or HT1) for the text of a QR code, or sd-jwt (or dc+sd-jwt) for selective disclosure")
 	c.Flags().StringVar(&holder, "holder", "", "SD-JWT only: the public key from hutong holder init, as text or as a file")
-	c.Flags().StringVar(&statusNode, "status-node", "", "SD-JWT only: a node of your province that assigns a Token Status List slot, for software that cannot read the status log")
 	c.Flags().StringVar(&id, "identifier", "", "the licence's 证照标识, if it has one, so that all its forms share one status (default: the claim 证照标识)")
-	nodeclient.Flag(c.Flags(), &node, "with an identifier or --register: a node of your province (default: --status-node)")
+	nodeclient.Flag(c.Flags(), &node, "with an identifier or --register: a node of your province")
 	c.Flags().BoolVar(&register, "register", false, "log the content, so that the credential stays valid after a theft of the key")
 	c.Flags().BoolVar(&operator, "operator", false, "with --register: let the cluster sign with its operator key")
 	cli.LoginFlags(c)
-	c.Flags().StringVar(&tokenFile, "token-file", "", "with --node or --status-node: file with the access token (default: $"+cli.TokenVariable+")")
+	openLoginKey := c.PreRunE
+	c.PreRunE = func(c *cobra.Command, args []string) error {
+		if !c.Flags().Changed("node") { // the command then sends no request
+			return nil
+		}
+		return openLoginKey(c, args)
+	}
+	c.Flags().StringVar(&tokenFile, "token-file", "", "with --node: file with the access token (default: $"+cli.TokenVariable+")")
 	c.Flags().StringVar(&image, "png", "", "QR code only: also write the image to this new file")
 	c.Flags().IntVar(&days, "days", 365, "days of validity; 0 means no expiry")
 	c.Flags().DurationVar(&presentation, "presentation", 0, "issue a presentation code with this lifetime, such as 5m, instead of a credential")
@@ -62,7 +67,7 @@ func issuerIssue() *cobra.Command {
 	cli.Require(c, "dir", "type")
 	c.MarkFlagsMutuallyExclusive("handle", "identifier")
 	return cli.Does(c, func([]string) error {
-		if register && node == "" && statusNode == "" {
+		if register && node == "" {
 			return errors.New("--register needs --node")
 		}
 		guard, err := cli.ReadGuard(c)
@@ -93,12 +98,7 @@ func issuerIssue() *cobra.Command {
 			return errors.New("--identifier differs from the claim 证照标识")
 		}
 		if id != "" && handle == "" {
-			if claims.Handle, err = licenceHandle(c.Context(), f, id, cmp.Or(node, statusNode), tokenFile); err != nil {
-				return err
-			}
-		}
-		if statusNode != "" {
-			if err := reserveSlot(c.Context(), f, &claims, statusNode, tokenFile); err != nil {
+			if claims.Handle, err = licenceHandle(c.Context(), f, id, node, tokenFile); err != nil {
 				return err
 			}
 		}
@@ -111,7 +111,7 @@ func issuerIssue() *cobra.Command {
 			return err
 		}
 		if register {
-			s := &sender{authority: f, operator: operator, notices: cli.Stderr(c), address: cmp.Or(node, statusNode), tokenFile: tokenFile}
+			s := &sender{authority: f, operator: operator, notices: cli.Stderr(c), address: node, tokenFile: tokenFile}
 			defer s.close()
 			if _, err := s.register(c, []statuslog.Event{issuance}); err != nil {
 				return err
@@ -122,7 +122,7 @@ func issuerIssue() *cobra.Command {
 				return err
 			}
 		}
-		out := issueOutput{text, hex.EncodeToString(given[:]), claims.Presentation, claims.Issued, claims.Expires, issuance.Subject, claims.Place}
+		out := issueOutput{text, hex.EncodeToString(given[:]), claims.Presentation, claims.Issued, claims.Expires, issuance.Subject}
 		return cli.Emit(c, out, func(w words.Printer) { w.Printf("%s\n", text) })
 	})
 }
@@ -145,32 +145,6 @@ func licenceHandle(ctx context.Context, f *authority.Authority, id, url, tokenFi
 		return handle, errors.New("the node returned no handle: it needs your province's authority token, a grant of the identifier's type as HT1 or SD-JWT, and no events from before that grant under a later subject key")
 	}
 	return parseHandle(status.Handle)
-}
-
-// reserveSlot asks a node for the credential's slot in a Token Status List.
-func reserveSlot(ctx context.Context, f *authority.Authority, claims *authority.Claims, url, tokenFile string) error {
-	if claims.Format != authority.FormatSDJWT {
-		return errors.New("--status-node: only an SD-JWT names a status list; add --format sd-jwt")
-	}
-	access, err := cli.ReadToken(tokenFile)
-	if err != nil {
-		return err
-	}
-	node, err := nodeclient.Open(url)
-	if err != nil {
-		return err
-	}
-	defer node.Close()
-	if claims.Handle == [qrcode.HandleSize]byte{} {
-		claims.Handle = authority.NewHandle()
-	}
-	// The node needs only the subject, which reveals less than the handle.
-	subject := statuslog.HandleSubject(claims.Handle[:])
-	given, err := node.Places(ctx, access, api.PlacesRequest{Authority: f.Authority, Credentials: []api.NewlyIssued{{Subject: &subject}}})
-	if err == nil {
-		claims.Place = &given.Places[0]
-	}
-	return err
 }
 
 // applyFormat normalizes the format and checks the flags that depend on it.

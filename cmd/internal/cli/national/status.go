@@ -122,7 +122,7 @@ func ageOf(m api.Member) any {
 	return known(!m.Issued.IsZero(), age.String())
 }
 
-var coverageWords = map[string]phrase.Text{"log": phrase.New("status log"), "lists": phrase.New("status lists"), "none": phrase.New("not reported")}
+var coverageWords = map[string]phrase.Text{"log": phrase.New("status log"), "none": phrase.New("not reported")}
 
 func printMember(w words.Printer, d api.MemberDetail) {
 	m := d.Member

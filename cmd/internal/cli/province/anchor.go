@@ -1,9 +1,7 @@
 package province
 
 import (
-	"encoding/pem"
 	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -13,7 +11,6 @@ import (
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
@@ -77,10 +74,9 @@ func provinceAnchorAdd() *cobra.Command {
 }
 
 func provinceAnchorChange() *cobra.Command {
-	var lists, listKeys []string
 	var t province.AnchorTerms
 	c := cli.Command("change --dir DIR ID", cobra.ExactArgs(1),
-		"Change an anchor's types, formats, name, status signer, coverage or status lists in the draft")
+		"Change an anchor's types, formats, name, status signer, coverage or CRLs in the draft")
 	c.Flags().StringArrayVar(&t.AddTypes, "add-type", nil, "credential type to grant; may be repeated")
 	c.Flags().StringArrayVar(&t.DropTypes, "drop-type", nil, "credential type that was listed by mistake; may be repeated")
 	c.Flags().StringArrayVar(&t.AddFormats, "add-format", nil, "format to grant: HT1, HC1, OFD, PDF or sd-jwt; may be repeated")
@@ -92,19 +88,12 @@ func provinceAnchorChange() *cobra.Command {
 	var interval uint32
 	intervalFlag(c, &interval)
 	c.Flags().BoolVar(&t.Force, "force", false, "add types that nodes will reject or that look misspelt")
-	c.Flags().StringArrayVar(&lists, "add-status-list", nil, "https address of a Token Status List that its credentials name; may be repeated")
-	c.Flags().StringArrayVar(&listKeys, "status-list-key", nil, "file with a public key or certificate that signs the added lists (default: the anchor's own); may be repeated")
-	c.Flags().StringArrayVar(&t.DropLists, "drop-status-list", nil, "address of a status list that the credentials no longer name; may be repeated")
 	c.Flags().StringArrayVar(&t.AddCRLs, "add-crl", nil, "ldap or http address of the CRL that covers its certificate; may be repeated for other addresses of the same CRL")
 	c.Flags().StringArrayVar(&t.DropCRLs, "drop-crl", nil, "address from which the CRL is no longer fetched; may be repeated")
-	c.MarkFlagsOneRequired("add-crl", "drop-crl", "add-type", "drop-type", "add-format", "drop-format", "name", "since", "signer", "coverage", "interval", "add-status-list", "drop-status-list")
+	c.MarkFlagsOneRequired("add-crl", "drop-crl", "add-type", "drop-type", "add-format", "drop-format", "name", "since", "signer", "coverage", "interval")
 	return cli.ProvinceDir.With(c, func(p *province.Province, args []string) error {
 		if c.Flags().Changed("interval") {
 			t.Interval = &interval
-		}
-		var err error
-		if t.AddLists, err = readStatusLists(lists, listKeys); err != nil {
-			return err
 		}
 		x, changes, err := p.List.ChangeTerms(args[0], t, cli.Now())
 		if err != nil {
@@ -113,40 +102,6 @@ func provinceAnchorChange() *cobra.Command {
 		cli.PrintChanges(cli.PreviewWriter(c), phrase.New("In the draft:"), changes)
 		return emitAnchor(c, p, x)
 	})
-}
-
-// readStatusLists returns the lists at these addresses, each signed by one of the keys in files.
-func readStatusLists(addresses, files []string) (lists []list.StatusList, err error) {
-	if len(files) > 0 && len(addresses) == 0 {
-		return nil, errors.New("--status-list-key requires the address of a status list")
-	}
-	var keys [][]byte
-	for _, file := range files {
-		key, err := keydir.Parse(file, publicKey)
-		if err != nil {
-			return nil, err
-		}
-		keys = append(keys, key)
-	}
-	for _, address := range addresses {
-		lists = append(lists, list.StatusList{URI: address, Keys: keys})
-	}
-	return lists, nil
-}
-
-// publicKey returns the SubjectPublicKeyInfo, in DER, of a public key in PEM or of the first certificate in a file.
-func publicKey(data []byte) ([]byte, error) {
-	if block, _ := pem.Decode(data); block != nil && block.Type == "PUBLIC KEY" {
-		if !certs.UsableKey(block.Bytes) {
-			return nil, errors.New("unsupported public key, want SM2, P-256, or RSA with 2,048 to 8,192 bits")
-		}
-		return block.Bytes, nil
-	}
-	certificates, err := certs.ParseFile(data)
-	if err != nil {
-		return nil, fmt.Errorf("neither a public key in PEM nor a certificate: %w", err)
-	}
-	return certificates[0].RawSPKI, nil
 }
 
 func provinceAnchorStatus(verb, short string, status list.Status) *cobra.Command {

@@ -20,7 +20,6 @@ import (
 var spreadsheetExtensions = []string{".csv", ".tsv", ".txt", ".xlsx", ".xls", ".et", ".ods"}
 
 func provinceAnchorImport() *cobra.Command {
-	var lists, listKeys []string
 	var i province.ImportedAnchor
 	c := cli.Command("import --dir DIR (ANCHORS.csv [--tokens DIR] | CERT.pem (--request ISSUER.json | --id ID --name NAME --authority CODE) [--type TYPE | --role ROLE] --format FORMAT)",
 		cobra.ExactArgs(1), "Add the rows of a spreadsheet, or one certificate from a licensed CA or a partner, to the draft")
@@ -35,8 +34,6 @@ func provinceAnchorImport() *cobra.Command {
 	roleFlag(c, &i.Roles)
 	c.Flags().StringArrayVar(&i.Formats, "format", nil, "format that it may issue in, such as HC1; may be repeated")
 	c.Flags().StringArrayVar(&i.Subjects, "subject", nil, "CA only: organisation code, or SM3 of the subject name, of an end entity that it vouches for; may be repeated")
-	c.Flags().StringArrayVar(&lists, "status-list", nil, "https address of a Token Status List that its credentials name; may be repeated")
-	c.Flags().StringArrayVar(&listKeys, "status-list-key", nil, "file with a public key or certificate that signs these lists (default: the certificate itself); may be repeated")
 	cli.TimeFlag(c, &i.Since, "since", "start of the grant, such as 2026-11-22T08:00:00Z (default: the start of the certificate)")
 	c.Flags().BoolVar(&i.Force, "force", false, "list it even if nodes will reject it, it names another authority, or it can never pass in its role")
 	var ofCertificate []string
@@ -61,9 +58,6 @@ func provinceAnchorImport() *cobra.Command {
 			return fmt.Errorf("--%s is for one certificate; a spreadsheet has its terms in its rows", ofCertificate[at])
 		case *tokens != "":
 			return errors.New("--tokens is for a spreadsheet; `hutong province token add` creates one token")
-		}
-		if i.Lists, err = readStatusLists(lists, listKeys); err != nil {
-			return err
 		}
 		results, err := p.List.ImportAnchor(file, i, cli.Now())
 		if err != nil {

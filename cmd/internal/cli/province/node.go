@@ -18,22 +18,18 @@ type nodesOutput struct {
 	Digest   trust.Digest `json:"digest"` // of that list
 	Pin      trust.Digest `json:"pin"`    // of the list that the cluster starts from
 	Written  []string     `json:"written"`
-	Repinned []string     `json:"repinned,omitzero"`    // configurations that pinned a list that was dropped
-	Lists    []string     `json:"statusLists,omitzero"` // configurations with new status list settings
+	Repinned []string     `json:"repinned,omitzero"` // configurations that pinned a list that was dropped
 }
 
 func provinceNodes() *cobra.Command {
-	var nationalFile, lists string
+	var nationalFile string
 	var ca []byte
-	var listsFrom []string
 	var repin bool
 	c := cli.Command("nodes --dir DIR --national LIST.json [--ca CERT.pem]", cobra.NoArgs,
 		"Import the national list and the CA certificate, and write the nodes' configurations")
 	c.Flags().StringVar(&nationalFile, "national", "", "the signed national list")
 	cli.ParsedFlag(c, &ca, keydir.Read, "ca", "", "the province's CA certificate, if the coordinator has issued one")
 	c.Flags().BoolVar(&repin, "repin", false, "pin this list, because the coordinator dropped the pinned one before any node had it")
-	c.Flags().StringVar(&lists, "status-lists", "", "also publish the status log as status lists, at this public https address of GET /v1/status-lists")
-	c.Flags().StringSliceVar(&listsFrom, "status-lists-from", nil, "non-public address range, such as 10.0.0.0/8, from which nodes may fetch issuers' status lists")
 	cli.Require(c, "national")
 	return cli.ProvinceDir.With(c, func(p *province.Province, _ []string) error {
 		list, err := keydir.Read(nationalFile)
@@ -50,11 +46,7 @@ func provinceNodes() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		told, err := p.Cluster.SetStatusLists(lists, listsFrom)
-		if err != nil {
-			return err
-		}
-		out := nodesOutput{p.National.Sequence, p.National.Digest, p.Pin, written, repinned, told}
+		out := nodesOutput{p.National.Sequence, p.National.Digest, p.Pin, written, repinned}
 		return cli.Emit(c, out, func(w words.Printer) {
 			w.Printf("national list %d, digest\n  %s\n", out.National, out.Digest)
 			for _, file := range written {
@@ -63,10 +55,7 @@ func provinceNodes() *cobra.Command {
 			for _, file := range repinned {
 				w.Printf("%s pins this list now; nothing else in it changed\n", file)
 			}
-			for _, file := range told {
-				w.Printf("%s has the status list settings; restart the node to apply them\n", file)
-			}
-			if len(written)+len(repinned)+len(told) == 0 {
+			if len(written)+len(repinned) == 0 {
 				w.Printf("the nodes' configurations are unchanged; delete one to regenerate it\n")
 			}
 		})

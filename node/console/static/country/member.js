@@ -9,7 +9,7 @@ import { get, listNumber, muted, nothing, part, say, signs } from "./parts.js";
 
 const unknown = t("未知", "unknown");
 const comparisons = { older: t("（不是最新的）", " (not the newest)"), newer: t("（比本节点的新）", " (newer than this node's)"), rival: t("（内容不同）", " (with other content)") };
-const coverages = { log: t("写入状态日志", "in the status log"), lists: t("发布状态列表", "in status lists"), none: t("不报送", "not reported") };
+const coverages = { log: t("写入状态日志", "in the status log"), none: t("不报送", "not reported") };
 
 /** Says which national list a member holds. */
 export function held(m) {

@@ -61,10 +61,9 @@ function anchorRow(a, refusal, silent, types) {
     return h("tr.no", h("td", sign("no"), t(" 未被接受", " refused")), h("td", a.name), h("td", { colspan: 2 }, refusal.detail, " ", h("code", refusal.code)), end);
   }
   const quiet = silent && (silent.asOf ? t(`${when(silent.asOf)} 后没有报送`, `silent since ${when(silent.asOf)}`) : t("尚未载入完毕", "not loaded yet"));
-  const unlogged = a.statusLists ? t("状态列表", "status lists") : t("不发布，核验查不到吊销", "none: checks miss revocations");
   return h("tr", h("td", sign(a.status === "granted" && !silent ? "ok" : "open"), " ", statuses[a.status] ?? a.status), h("td", a.name),
     cell(2, a.credentialTypes.map((type) => (type === "*" ? t("所有类型", "all types") : types.get(type) ?? type)).join(", ") || "–"),
-    cell(3, a.credentialTypes.length === 0 ? "–" : quiet ?? (a.statusCoverage.kind === "log" ? t("状态日志", "status log") : unlogged)), end);
+    cell(3, a.credentialTypes.length === 0 ? "–" : quiet ?? (a.statusCoverage.kind === "log" ? t("状态日志", "status log") : t("不发布，核验查不到吊销", "none: checks miss revocations"))), end);
 }
 
 export function provinceScreen(code) {

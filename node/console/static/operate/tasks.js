@@ -35,7 +35,6 @@ const renewals = {
   "cluster-ca": [30, t("更换集群根证书", "Renew the cluster's CA"), apart],
   "tlcp-certificate": [30, t("更换 TLCP 证书", "Renew the TLCP certificates"), t("到期后对端拒绝连接。", "Peers refuse connections after they expire.")],
   "api-certificate": [30, t("更换 HTTPS 证书", "Renew the HTTPS certificate"), t("到期后浏览器打不开本页。", "Browsers refuse this page after it expires.")],
-  "status-list": [0, t("状态列表缺失或过期", "A status list is missing or expired"), t("引用它的证照“无法判定”。", "Credentials that refer to it are undecided.")],
 };
 
 /** Returns the renewals that are due, each once although every node reports it. */

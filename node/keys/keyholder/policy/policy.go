@@ -15,20 +15,19 @@ import (
 
 // kinds lists the statements that each role signs. The other roles sign nothing.
 var kinds = map[keyholder.Role][]string{
-	keyholder.RoleNational:    {"national-list", "key-proof-national"},
-	keyholder.RoleRoot:        {"certificate", "crl"},
-	keyholder.RoleList:        {"trust-list", "compaction", "province-request", "key-proof-list"},
-	keyholder.RoleCA:          {"certificate", "crl", "province-request"},
-	keyholder.RoleHead:        {"head", "receipt", "feed", "offline-pack", "daily-counts", "province-request", "key-proof-head"},
-	keyholder.RoleOperator:    {"status-batch", "sealed-message", "status-list"},
-	keyholder.RoleStatusLists: {"status-list"},
-	keyholder.RoleCredential:  {"code", "sd-jwt", "seal", "sealed-file", "issuer-request", "certificate-request"},
-	keyholder.RoleStatus:      {"status-batch", "sign-of-life", "issuer-request"},
-	keyholder.RoleWallet:      {"key-binding"},
-	keyholder.RoleTLCPSign:    {"tlcp-server", "tlcp-client", "certificate-request"},
-	keyholder.RoleLogin:       {"http-request", "certificate"}, // its own certificate is self-signed
-	keyholder.RoleAudit:       {"audit-seal"},
-	keyholder.RoleConfig:      {"signed-file"},
+	keyholder.RoleNational:   {"national-list", "key-proof-national"},
+	keyholder.RoleRoot:       {"certificate", "crl"},
+	keyholder.RoleList:       {"trust-list", "compaction", "province-request", "key-proof-list"},
+	keyholder.RoleCA:         {"certificate", "crl", "province-request"},
+	keyholder.RoleHead:       {"head", "receipt", "feed", "offline-pack", "daily-counts", "province-request", "key-proof-head"},
+	keyholder.RoleOperator:   {"status-batch", "sealed-message"},
+	keyholder.RoleCredential: {"code", "sd-jwt", "seal", "sealed-file", "issuer-request", "certificate-request"},
+	keyholder.RoleStatus:     {"status-batch", "sign-of-life", "issuer-request"},
+	keyholder.RoleWallet:     {"key-binding"},
+	keyholder.RoleTLCPSign:   {"tlcp-server", "tlcp-client", "certificate-request"},
+	keyholder.RoleLogin:      {"http-request", "certificate"}, // its own certificate is self-signed
+	keyholder.RoleAudit:      {"audit-seal"},
+	keyholder.RoleConfig:     {"signed-file"},
 }
 
 // A Statement describes a message without its content.

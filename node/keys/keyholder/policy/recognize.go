@@ -37,17 +37,11 @@ var (
 		"application/vnd.hutong.audit-seal+json":       "audit-seal",
 		"application/vnd.hutong.signed-file+json":      "signed-file",
 	}
-	coseKinds = map[[2]string]string{ // by type and external data
-		{batchType, batchType}:             "status-batch",
-		{codeType, codeType}:               "code",
-		{"application/statuslist+cwt", ""}: "status-list",
+	coseKinds = map[string]string{ // the external data repeats the type
+		"application/vnd.hutong.status-batch+cbor": "status-batch",
+		"application/vnd.hutong.qr+cwt":            "code",
 	}
-	jwsKinds = map[string]string{"dc+sd-jwt": "sd-jwt", "kb+jwt": "key-binding", "statuslist+jwt": "status-list"}
-)
-
-const (
-	batchType = "application/vnd.hutong.status-batch+cbor"
-	codeType  = "application/vnd.hutong.qr+cwt"
+	jwsKinds = map[string]string{"dc+sd-jwt": "sd-jwt", "kb+jwt": "key-binding"}
 )
 
 // recognize returns the kind of message and, for an envelope, its payload. TLCP is last, because the peer chooses its first bytes.
@@ -101,7 +95,10 @@ func cose(message []byte) string {
 	if !bytes.HasPrefix(message, []byte("\x84\x6aSignature1")) || cbor.Unmarshal(message, &s) != nil || strictCBOR.Unmarshal(s.Protected, &header) != nil {
 		return ""
 	}
-	return coseKinds[[2]string{header.Type, string(s.External)}]
+	if string(s.External) != header.Type {
+		return ""
+	}
+	return coseKinds[header.Type]
 }
 
 var strictCBOR, _ = cbor.DecOptions{DupMapKey: cbor.DupMapKeyEnforcedAPF}.DecMode() // constant, valid options

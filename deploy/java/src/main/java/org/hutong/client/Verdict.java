@@ -13,7 +13,7 @@ public final class Verdict extends Json {
         "stale-head", "stale-national-list", "stale-trust-list", "stale-accepted", "past-grace", "national-list-behind",
         "evidence-unavailable", "not-configured", "trust-list-unavailable", "issuer-unknown-in-old-list", "status-unavailable",
         "status-not-configured", "credential-suspended-past-grace", "certificate-suspended-past-grace", "seal-suspended-past-grace",
-        "status-list-missing", "status-list-old", "subject-key-missing", "clock-in-doubt", "cluster-disagrees", "format-not-read");
+        "subject-key-missing", "clock-in-doubt", "cluster-disagrees", "format-not-read");
     /** These are final, because the next address may only not have seen the fork. */
     private static final List<String> FORKS = Arrays.asList("province-equivocating", "national-list-contested");
 
