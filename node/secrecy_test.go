@@ -109,7 +109,7 @@ func TestStrayCodes(t *testing.T) {
 	for _, field := range []string{"purpose", "clerk", "matter", "matterName", "case", "holderName", "holderNumber"} {
 		post("/v1/verify", object{"credential": number, "purpose": "办事", field: "甲" + strings.ToUpper(code)}, "live code")
 	}
-	for _, field := range []string{"type", "numberType", "province", "pattern", "as", "nonce", "consistency", "validAt", code} {
+	for _, field := range []string{"type", "numberType", "province", "pattern", "as", "consistency", "validAt", code} {
 		post("/v1/verify", object{"credential": "111122223333", "purpose": "办事", "province": counter, field: code}, "")
 	}
 	for text, want := range map[string]string{

@@ -27,7 +27,7 @@ With --issuers or --events, it instead measures how the cost of a verdict grows 
 	}
 	o := bench.GrowthOptions{Progress: progress}
 	c.Flags().DurationVar(&o.Duration, "duration", 3*time.Second, "how long to measure each workload")
-	format := c.Flags().String("format", "", "measure only by format: qr, sd-jwt, ofd, pdf or all")
+	format := c.Flags().String("format", "", "measure only by format: qr, ofd, pdf or all")
 	c.Flags().IntSliceVar(&o.Issuers, "issuers", nil, "numbers of issuers to measure, up to 1000")
 	c.Flags().IntSliceVar(&o.Events, "events", nil, "numbers of status events to measure, 1000 to 1000000000")
 	c.Flags().String("plot", "", "with --issuers or --events: write diagrams to this SVG file")

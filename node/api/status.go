@@ -32,8 +32,8 @@ type CredentialStatus struct {
 	DisputedSince trust.Time `json:"disputedSince,omitzero"`
 	// Subject is the subject to use in events about the credential. Only an authority gets it, in a lookup by identifier or file, with only its own status.
 	Subject trust.Subject `json:"subject,omitzero"`
-	// Handle is the handle for all codes and SD-JWTs of the credential. It accompanies the subject, unless no anchor may issue the type in
-	// these formats, or the credential has events that such a code would miss.
+	// Handle is the handle for all codes of the credential. It accompanies the subject, unless no anchor may issue the type as
+	// a code, or the credential has events that such a code would miss.
 	Handle string `json:"handle,omitzero"`
 }
 
@@ -53,7 +53,7 @@ type AuthorityStatus struct {
 
 // A HistoryRequest names one credential of the calling authority. Exactly one field is given.
 type HistoryRequest struct {
-	Credential string         `json:"credential,omitzero"` // the text of its code, or an SD-JWT
+	Credential string         `json:"credential,omitzero"` // the text of its code
 	Handle     string         `json:"handle,omitzero"`     // 32 hexadecimal digits
 	Identifier string         `json:"identifier,omitzero"` // 证照标识, with its check character
 	Subject    *trust.Subject `json:"subject,omitzero"`

@@ -127,6 +127,12 @@ func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
 		p.WaitText(".verdict.ok", "有效")
 		return
 	}
+	// A text without the prefix of a code keeps its case.
+	p.Eval(`{ const send = fetch; window.sentBodies = []; fetch = (path, init) => (sentBodies.push(init?.body), send(path, init)); }`, nil)
+	p.Keys("aB_-.c" + kb.Enter)
+	p.Wait(`sentBodies.includes("aB_-.c")`)
+	p.WaitText(".verdict.unread", "没有读到证照")
+
 	p.Press("设置与帮助") // moves the focus away from the field
 	counterScan(p, c.valid, inputMethod)
 	p.Eval("elapse(20)", nil) // a complete code needs neither Enter nor the long pause
@@ -148,12 +154,12 @@ func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
 	p.Eval("elapse(20); elapse(100)", nil)
 	p.WaitText(".verdict.no", "吊销")
 
-	// The next code follows at once and must not be joined to the last one. An SD-JWT keeps its case.
+	// The next code follows at once and must not be joined to the last one.
 	p.Eval(`{ const send = fetch; fetch = (path, init) => send(path, (window.lastRequest = init)); hold(); }`, nil)
-	p.Keys("eyJaB_-.c~")
+	p.Keys("HT1:AB")
 	p.WaitText(".wait", "正在读取")
 	p.Audit("check-reading")
-	p.Wait(`lastRequest.body === "eyJaB_-.c~"`)
+	p.Wait(`lastRequest.body === "HT1:AB"`)
 
 	// A late "valid" must not replace the next person's result.
 	counterPaste(p, c.valid)

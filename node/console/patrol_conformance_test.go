@@ -3,12 +3,7 @@ package console_test
 import (
 	"bytes"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/sha256"
-	"crypto/x509"
-	"crypto/x509/pkix"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -16,7 +11,6 @@ import (
 	"maps"
 	"net/http"
 	"os"
-	"path"
 	"reflect"
 	"slices"
 	"strings"
@@ -46,7 +40,6 @@ type patrolCorpus struct {
 func readPatrolCorpus(t *testing.T) *patrolCorpus {
 	c := &patrolCorpus{requests: map[string]verdict.Request{}, anchors: map[trust.Province]map[string]list.Anchor{}}
 	data := os.DirFS(conformance.Dir(t))
-	tokenSigner := patrolTokenSigner(t, data)
 	err := fs.WalkDir(data, ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
@@ -56,12 +49,9 @@ func readPatrolCorpus(t *testing.T) *patrolCorpus {
 			Prefix  string
 			TestCtx struct{ Certificate []byte }
 		}
-		switch {
-		case json.Unmarshal(bytes.TrimPrefix(content, []byte("\xEF\xBB\xBF")), &dcc) == nil && dcc.Prefix != "":
+		if json.Unmarshal(bytes.TrimPrefix(content, []byte("\xEF\xBB\xBF")), &dcc) == nil && dcc.Prefix != "" {
 			c.add(name, dcc.Prefix, dcc.TestCtx.Certificate)
-		case path.Ext(name) == ".txt":
-			c.add(name, string(content), tokenSigner)
-		default:
+		} else {
 			c.add(name, string(content), nil)
 		}
 		return err
@@ -96,22 +86,6 @@ func (c *patrolCorpus) add(name, text string, signer []byte) {
 	a := trusttest.BareAnchor(id, signer)
 	a.Authority, a.Formats, a.CredentialTypes = string(code), []string{read.Format}, patrolTypes
 	c.anchors[code][id] = a
-}
-
-// patrolTokenSigner wraps the issuer key of the SD-JWT examples in a certificate. It returns nil if the data has no such key.
-func patrolTokenSigner(t *testing.T, data fs.FS) []byte {
-	var keys struct{ Issuer struct{ X, Y string } }
-	text, err := fs.ReadFile(data, "sdjwt/keys.json")
-	if err != nil {
-		return nil
-	}
-	if err := json.Unmarshal(text, &keys); err != nil {
-		t.Fatal(err)
-	}
-	decode := func(s string) []byte { return trusttest.Must(base64.RawURLEncoding.DecodeString(s)) }
-	key := trusttest.Must(ecdsa.ParseUncompressedPublicKey(elliptic.P256(), slices.Concat([]byte{4}, decode(keys.Issuer.X), decode(keys.Issuer.Y))))
-	c := &x509.Certificate{Subject: pkix.Name{CommonName: "issuer"}, NotBefore: time.Unix(1e9, 0), NotAfter: time.Now().Add(patrolYear)}
-	return trusttest.Must(x509.CreateCertificate(rand.Reader, c, c, key, trusttest.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))))
 }
 
 // start starts a node that hosts the jurisdictions of the corpus.
@@ -152,17 +126,7 @@ func patrolAskNode(t *testing.T, n *nodetest.Node, r verdict.Request) (v *verdic
 // patrolComparable returns the parts of v that depend neither on the status step nor on the moment of the request.
 func patrolComparable(v *verdict.Verdict) verdict.Verdict {
 	reasons := slices.DeleteFunc(slices.Clone(v.Reasons), func(r verdict.Reason) bool { return r.Step == verdict.StepStatus })
-	for i := range reasons {
-		if reasons[i].Code == verdict.HolderProofTime {
-			reasons[i].Detail = "" // it depends on the current second
-		}
-	}
 	checks := slices.DeleteFunc(slices.Clone(v.Checks), func(c verdict.Check) bool { return c.Step == verdict.StepStatus })
-	for i := range checks {
-		if checks[i].Code == verdict.HolderProofTime {
-			checks[i].Detail = ""
-		}
-	}
 	return verdict.Verdict{Credential: v.Credential, Issuer: v.Issuer, Checks: checks, Reasons: reasons}
 }
 

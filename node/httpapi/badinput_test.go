@@ -120,7 +120,7 @@ func TestBadInput(t *testing.T) {
 		{"unknown field", post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`,"now":"`+apitest.Secret+`"}`), 400, "malformed"},
 		{"unknown field that is odd", post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`,"`+apitest.Secret+`, ":1}`), 400, "malformed"},
 		{"member in other letters", post(apitest.VerifyPath, route.JSONType, `{"Credential":`+quoted+`}`), 400, "malformed"},
-		{"a parameter in a sharing interface's answer", post(apitest.VerifyPath, route.JSONType, `{"head":{},"data":`+quoted+`,"nonce":"n"}`), 400, "malformed"},
+		{"a parameter in a sharing interface's answer", post(apitest.VerifyPath, route.JSONType, `{"head":{},"data":`+quoted+`,"clerk":"n"}`), 400, "malformed"},
 		{"missing member", post(apitest.VerifyPath, route.JSONType, `{"disclose":true}`), 400, "malformed"},
 		{"null", post(apitest.VerifyPath, route.JSONType, `{"credential":null}`), 400, "malformed"},
 		{"null beside", post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`,"validAt":null}`), 400, "malformed"},

@@ -16,13 +16,11 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
-	"github.com/hutong-project/hutong/trust/credential/sdjwt"
-	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-var formats = []string{qrcode.FormatHT1, sdjwt.Format, ofd.Format, pdf.Format}
+var formats = []string{qrcode.FormatHT1, ofd.Format, pdf.Format}
 
 // A licence is one credential in its forms.
 type licence struct {
@@ -97,7 +95,7 @@ func (l *licence) hasCodes() bool { return l.handle != trusttest.Handle{} }
 // sign makes the forms of a licence. The file is the last.
 func (l *licence) sign() {
 	if l.forms = nil; l.hasCodes() {
-		l.signCodes()
+		l.signCode()
 	}
 	if l.identifier != "" {
 		l.sealFile()
@@ -116,17 +114,13 @@ func (l *licence) copies() []form {
 	return []form{{pdfCopy, file}, {printout, []byte(must(qrcode.EncodeCopy(must(pdf.Read(file, nil)), l.anchor.key)))}}
 }
 
-func (l *licence) signCodes() {
+func (l *licence) signCode() {
 	a, p, issued := l.anchor, l.home(), trust.Time(l.truth.Issued)
 	code := must(qrcode.Encode(qrcode.Claims{
 		Province: p.Code, Anchor: a.id, Type: licenceType, Authority: a.authority.Code, Handle: l.handle, Issued: issued,
 		Face: []credential.Claim{{Name: "姓名", Value: l.holder}},
 	}, a.key, nil))
-	contents := sdjwt.Contents{
-		Province: p.Code, Anchor: a.id, Type: licenceType, Authority: a.authority.Code, Handle: l.handle, Issued: issued,
-		Hidden: []strictjson.Member{text("姓名", l.holder)},
-	}
-	l.forms = []form{{qrcode.FormatHT1, []byte(code)}, {sdjwt.Format, []byte(must(sdjwt.Issue(rand.Reader, contents, a.key)))}}
+	l.forms = []form{{qrcode.FormatHT1, []byte(code)}}
 }
 
 func (l *licence) seal() []byte {
@@ -139,10 +133,6 @@ func (l *licence) sealFile() {
 	a, issued := l.anchor, trust.Time(l.truth.Issued)
 	document := ofdbuild.Document("证照标识", l.identifier, "证照名称", "居民身份证", "持证主体", l.holder, "持证主体代码", l.number)
 	l.forms = append(l.forms, form{ofd.Format, must(must(document.Seal(l.seal(), a.key, a.certificate.Raw, issued)).Zip())})
-}
-
-func text(name, value string) strictjson.Member {
-	return strictjson.Member{Name: name, Value: strictjson.Value{Kind: strictjson.String, Text: value}}
 }
 
 // subjects returns the subjects under which a reader with these keys looks for l in the log.

@@ -59,8 +59,6 @@ type Credential struct {
 
 	// Issued, NotBefore and Expires are zero if absent. A credential without Expires never expires (长期).
 	Issued, NotBefore, Expires trust.Time
-	// DatesWithheld reports that Issued or Expires is absent and may be among the claims that the holder withholds.
-	DatesWithheld bool
 
 	// CopyUntil is the expiry of an annotated copy (加注件), which the credential itself may outlive. It is zero for originals.
 	CopyUntil trust.Time
@@ -85,9 +83,6 @@ type Credential struct {
 	// HT1 guarantees 64 bytes, but HC1 passes on any length, so verifiers must check it.
 	Message, Signature []byte
 
-	// Holder checks the holder's proof. It is nil if the credential has neither a holder key nor a proof.
-	Holder Holder
-
 	// Sealed performs the additional checks of a sealed document. It is nil for other formats.
 	Sealed Sealed
 	// Seals are the electronic seals of a sealed document, starting with that of the issuer's signature if it has one.
@@ -102,7 +97,7 @@ type Credential struct {
 	Face    []Claim  // displayed claims, in the issuer's order
 	Defects []Defect // tolerated deviations from the format
 
-	// Digest identifies the token in caches and records. It is an SM3 over the COSE_Sign1, the SD-JWT text, the files of the OFD package,
+	// Digest identifies the token in caches and records. It is an SM3 over the COSE_Sign1, the files of the OFD package,
 	// or the range, value and later bytes of a PDF.
 	Digest trust.Digest
 }
@@ -117,26 +112,3 @@ type Original struct {
 
 // IsCopy reports whether c is an annotated copy (加注件).
 func (c *Credential) IsCopy() bool { return !c.CopyUntil.IsZero() || len(c.CopyCauses) > 0 }
-
-// MaxAnchorID is the maximum length of an anchor ID in bytes, as in trust lists.
-const MaxAnchorID = 64
-
-// IsAnchorID reports whether s consists of 1 to MaxAnchorID characters from [a-z0-9.-].
-func IsAnchorID(s string) bool {
-	for _, c := range []byte(s) {
-		if (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '.' && c != '-' {
-			return false
-		}
-	}
-	return len(s) >= 1 && len(s) <= MaxAnchorID
-}
-
-// IsVisibleASCII reports whether s consists of 1 to limit printable ASCII characters other than space.
-func IsVisibleASCII(s string, limit int) bool {
-	for _, c := range []byte(s) {
-		if c <= ' ' || c > '~' {
-			return false
-		}
-	}
-	return len(s) >= 1 && len(s) <= limit
-}

@@ -32,7 +32,7 @@ var (
 // Errors for input that does not contain exactly one signed credential.
 var (
 	ErrUnsigned = errors.New("the file has no signature")
-	ErrUnknown  = errors.New("not an OFD or PDF file, an SD-JWT, or the text or image of a QR code")
+	ErrUnknown  = errors.New("not an OFD or PDF file, or the text or image of a QR code")
 	ErrSeveral  = errors.New("the input contains more than one credential")
 )
 

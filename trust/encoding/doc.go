@@ -1,2 +1,2 @@
-// Package encoding groups the strict readers and writers of general encodings and envelopes: JSON, DSSE, JWS, DER and character sets.
+// Package encoding groups the strict readers and writers of general encodings and envelopes: JSON, DSSE, DER and character sets.
 package encoding

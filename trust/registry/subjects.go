@@ -43,8 +43,8 @@ func (p *Province) NamesOtherAuthority(id, authority string) bool {
 	return err == nil && licence.Issuer != authority && p.HasAuthority(licence.Issuer)
 }
 
-// Handle returns the handle that every code and SD-JWT of the licence with an identifier must carry. It belongs to the first of its
-// Subjects. ok is false if no anchor may issue the licence's type in these formats, or if held lacks the key.
+// Handle returns the handle that every code of the licence with an identifier must carry. It belongs to the first of its
+// Subjects. ok is false if no anchor may issue the licence's type as a code, or if held lacks the key.
 func (p *Province) Handle(held SubjectKeys, id string) (handle [statuslog.HandleSize]byte, ok bool) {
 	if digests := p.List.SubjectKeys(); len(digests) > 0 && p.grantsCodes(id) {
 		if key := subjectKey(held, digests[len(digests)-1]); key != nil {

@@ -104,10 +104,6 @@ var (
 		"请联网核验，或请能联网的同事代查。不要仅凭这个结果认定证照无效。",
 		"Check it online, or ask a colleague who has a network. This result alone does not make it invalid.",
 	}
-	discloseDates = Advice{
-		"请持证人重新出示，并披露签发时间和有效期。结果仍相同时，请向发证机关核实。",
-		"Ask the holder to present it again with its dates. If the answer is the same, ask the authority that issued the credential.",
-	}
 	transferring = Advice{
 		"请稍后再试，或向转出地和转入地的机关核实。",
 		"Try again later, or ask the authorities on both sides of the transfer.",
@@ -135,10 +131,6 @@ var (
 	reissue = Advice{
 		"不予接受。请持证人向现在的发证机关申请重新签发。",
 		"Do not accept it. The holder can have it reissued by the authority that is now responsible.",
-	}
-	showFromApp = Advice{
-		"请持证人在自己的证照应用中针对本次核验重新出示，不要使用截图或转发的内容。",
-		"Ask the holder to present it again from their own app, for this check. Screenshots and forwarded copies do not work.",
 	}
 	refreshCode = Advice{
 		"请持证人在自己的证照应用中刷新证照码，再扫一次。",
@@ -195,10 +187,6 @@ var (
 	ignoreTheRest = Advice{
 		"请以核验结果中的内容为准，不要采信图片、邮件或压缩包中的其他内容。",
 		"Rely on what this result shows, not on anything else in the image, e-mail or archive.",
-	}
-	compareHolder = Advice{
-		"请核对出示者是否为持证人本人。",
-		"Check that the person presenting it is the person it names.",
 	}
 	statusByOtherMeans = Advice{
 		"重要事项请向发证机关核实证照现状。",

@@ -15,9 +15,6 @@ func (j *judgement) judgeDates(v *Verdict) {
 		return
 	}
 	v.pass(StepDates)
-	if j.cred.DatesWithheld {
-		v.report(DatesWithheld, "")
-	}
 	if begin := max(j.cred.Issued, j.cred.NotBefore); j.validAt+j.skew < begin {
 		v.report(NotYetValid, fmt.Sprintf("from %s, requested time %s", begin, j.validAt))
 	}

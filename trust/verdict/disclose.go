@@ -16,8 +16,7 @@ import (
 // besideContent lists the findings of step 6 that leave no doubt about what the issuer signed. Any other finding that does not pass
 // withholds the content, so a new code withholds it until it is added here.
 var besideContent = []Code{
-	PresentationUnbounded, HolderProofAbsent, HolderProofForOther, HolderProofTime, ClockInDoubt,
-	SealMakerLapse, SealMakerRevoked, SealNotInForce, SealOfOthers, SealUndecided, OtherSignatureRevoked, OtherSignatureOpen,
+	PresentationUnbounded, SealMakerLapse, SealMakerRevoked, SealNotInForce, SealOfOthers, SealUndecided, OtherSignatureRevoked, OtherSignatureOpen,
 }
 
 // signerInDoubt lists the findings by which somebody other than the named issuer may have signed, such as the thief of its key. The

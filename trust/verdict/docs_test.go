@@ -107,7 +107,6 @@ var about = map[verdict.Step]string{
 	verdict.StepGrant: "The anchor must be allowed to issue this credential and must be the authority that the credential names.\n" +
 		"A `copyMaker` anchor may seal only [copies](../formats/copy.md#copy-makers) of what an issuer of its authority may issue.",
 	verdict.StepFormat: "- A QR code that is itself a credential has no further rules. A presentation code is valid for at most 24 hours.\n" +
-		"- A holder's proof must verify if it is present. It is required if the request has a nonce or an audience.\n" +
 		"- In a sealed document (OFD), the signature must reference all displayed content and the metadata, and every referenced part must be unchanged. All other signatures in the file must be valid too.\n" +
 		"- The seal must be valid at the signing time, list the signer, and be made under a `sealMaker` anchor of the issuer's province.\n" +
 		"- A time stamp over the issuer's signature counts if a `timeStamp` anchor of the province made it. That anchor must be an end entity, granted and in force at that time, and never revoked. An untrusted time stamp has no effect.",

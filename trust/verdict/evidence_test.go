@@ -17,7 +17,7 @@ type proof struct {
 // evidence lists the codes that make a credential invalid, by what proves it. A gap in a list or a lapse of the issuer proves nothing, so
 // its code must be Unknown. Only the first three kinds may suspect a forgery.
 var evidence = []proof{
-	{"a broken signature", true, "signature-invalid algorithm-mismatch seal-invalid time-stamp-invalid other-signature-bad holder-proof-invalid"},
+	{"a broken signature", true, "signature-invalid algorithm-mismatch seal-invalid time-stamp-invalid other-signature-bad"},
 	{"altered content", true, "content-altered seal-file-differs"},
 	{"an impersonation", true, "issuer-impersonated authority-mismatch"},
 	{"a revocation", false, `anchor-withdrawn key-compromised province-withdrawn certificate-revoked certificate-suspended seal-maker-revoked
@@ -25,7 +25,7 @@ var evidence = []proof{
 		credential-lapsed credential-revoked credential-superseded credential-transferred credential-not-active`},
 	{"a province's statement", false, "issuer-ruled-out"},
 	{"a signed limit", false, `expired not-yet-valid code-ended copy-ended certificate-not-in-force seal-not-in-force seal-of-others
-		presentation-unbounded holder-proof-absent holder-proof-for-other holder-proof-time`},
+		presentation-unbounded`},
 }
 
 func TestInvalidNeedsEvidence(t *testing.T) {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
-	"github.com/hutong-project/hutong/trust/credential/sdjwt"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -19,11 +18,10 @@ import (
 
 // Sets of columns to which a defect does not apply.
 const (
-	partners  = "HC1"     // carry no certificate, no anchor
-	logless   = "OFD HC1" // have no handle
-	onlyOFD   = "HT1 dc+sd-jwt HC1"
-	onlyHT1   = "dc+sd-jwt OFD HC1"
-	onlySDJWT = "HT1 OFD HC1"
+	partners = "HC1"     // carry no certificate, no anchor
+	logless  = "OFD HC1" // have no handle
+	onlyOFD  = "HT1 HC1"
+	onlyHT1  = "OFD HC1"
 )
 
 // validity returns the certificate of the format's anchor with another validity.
@@ -41,7 +39,6 @@ func carrying(chain func(k *keyring) [][]byte) func(w *world, f *column, at trus
 	return func(w *world, f *column, at trust.Time) {
 		k := keys()
 		brought := chain(k)
-		ca := w.anchor(shanghai, "ca")
 		switch f.format {
 		case "HT1":
 			c := claims()
@@ -49,12 +46,6 @@ func carrying(chain func(k *keyring) [][]byte) func(w *world, f *column, at trus
 			w.c = w.issue(c, k.leafKey, brought...)
 		case "OFD":
 			w.sealed(func(x *sealing) { x.at, x.by = at, ofdtest.Holder{Certificate: holderOf(brought[0]), Key: k.leafKey} })
-		default:
-			ca.Formats = []string{sdjwt.Format}
-			contents := sdjwt.Contents{
-				Province: shanghai, Anchor: "ca", Type: residence, Authority: police, Handle: handle, Issued: at, Expires: now + day, Chain: brought,
-			}
-			w.show(must(sdjwt.Issue(rand.Reader, contents, k.leafKey)))
 		}
 	}
 }
@@ -198,11 +189,6 @@ func defects() []defect {
 
 		{name: "#Rules of the format"},
 		{name: "presentation code without expiry", not: onlyHT1, after: func(w *world, _ *column) { w.c.Presentation, w.c.Expires = true, 0 }},
-		{name: "a requested proof is missing", after: func(w *world, _ *column) { demandProof(w) }},
-		{name: "the holder's proof is good", not: onlySDJWT, make: func(w *world, _ *column, _ at) { w.prove("hall", "n-1", now-60, keys().leafKey); demandProof(w) }},
-		{name: "the holder's proof is for another verifier", not: onlySDJWT, make: func(w *world, _ *column, _ at) { w.prove("bank", "n-1", now, keys().leafKey); demandProof(w) }},
-		{name: "the holder's proof is that of another credential", not: onlySDJWT, make: func(w *world, _ *column, _ at) { w.prove("hall", "n-1", now, keys().secondKey); demandProof(w) }},
-		{name: "the holder's proof is old", not: onlySDJWT, make: func(w *world, _ *column, _ at) { w.prove("hall", "n-1", now-600, keys().leafKey); demandProof(w) }},
 		seal("seal expires", true, func(x *sealing) { x.seal.Until = moment }),
 		seal("seal begins", true, func(x *sealing) { x.seal.From = moment }),
 		seal("maker of the seal revoked before it made it", false, func(*sealing) {}).with(func(w *world, _ *column) { w.aboutMaker(statuslog.StatusRevoked, grant) }),

@@ -10,7 +10,6 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/credential/qrcode/qrcodetest"
-	"github.com/hutong-project/hutong/trust/credential/sdjwt"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -30,7 +29,6 @@ var columns = []column{
 		c.Issued = at
 		w.c = w.issue(c, keys().policeKey)
 	}},
-	{sdjwt.Format, shanghai, "police", police, func(w *world, at trust.Time) { w.sdjwt(func(c *sdjwt.Contents) { c.Issued = at }) }},
 	{"OFD", shanghai, "police", police, func(w *world, at trust.Time) { w.sealed(func(x *sealing) { x.at = at }) }},
 	{"HC1", austria, "at", "AT-MOH", func(w *world, at trust.Time) {
 		code := qrcodetest.HC1{
@@ -80,7 +78,7 @@ func TestMatrix(t *testing.T) {
 	for _, d := range defects() {
 		if title, isTitle := strings.CutPrefix(d.name, "#"); isTitle {
 			part = title
-			lines = append(lines, fmt.Sprintf("\n## %s\n\n| defect | times | HT1 | dc+sd-jwt | OFD | HC1 |\n|---|---|---|---|---|---|", title))
+			lines = append(lines, fmt.Sprintf("\n## %s\n\n| defect | times | HT1 | OFD | HC1 |\n|---|---|---|---|---|", title))
 			continue
 		}
 		times := untimed

@@ -11,7 +11,6 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/credential/qrcode/qrcodetest"
-	"github.com/hutong-project/hutong/trust/credential/sdjwt"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -83,30 +82,6 @@ func TestNeverValidCodes(t *testing.T) {
 			if s.result(text[:n]) == verdict.Valid {
 				t.Errorf("%s: valid with %d of %d characters", format, n, len(text))
 			}
-		}
-	}
-}
-
-// TestNeverValidSDJWT flips each character of the issuer's JWT, the disclosures and the holder's proof. It also truncates the
-// presentation at each length, which yields a presentation without a proof.
-func TestNeverValidSDJWT(t *testing.T) {
-	w := newWorld(t)
-	token := must(sdjwt.Bind(w.bound(), "hall", "n-1", now-60, keys().leafKey))
-	demandProof(w)
-	s := w.shown()
-	s.never(t, "SD-JWT", token, everyStep(7), func(b []byte) string { return string(b) })
-	for n := range token {
-		if s.result(string(token[:n])) == verdict.Valid {
-			t.Errorf("valid with %d of %d characters", n, len(token))
-		}
-	}
-	parts := strings.Split(string(token), "~")
-	for i := range parts {
-		if without := strings.Join(append(append([]string{}, parts[:i]...), parts[i+1:]...), "~"); s.result(without) == verdict.Valid {
-			t.Errorf("valid without its part %d", i)
-		}
-		if twice := strings.Join(append(append([]string{}, parts[:i+1]...), parts[i:]...), "~"); s.result(twice) == verdict.Valid {
-			t.Errorf("valid with its part %d twice", i)
 		}
 	}
 }

@@ -50,7 +50,7 @@ var (
 	BadClaims          = define("bad-claims", StepStructure, Unread, "证照声明不符合格式", "The signed claims break the rules of the format.", scanAgain)
 	Malformed          = define("malformed", StepStructure, Unread, "内容不符合格式", "The content breaks the rules of its format.", scanAgain)
 	Unsigned           = define("unsigned", StepStructure, Unread, "文件没有签名或电子签章", "The file has no signature and no electronic seal.", sealedOriginal)
-	NotACredential     = define("not-a-credential", StepStructure, Unread, "不是可核验的证照文件、证照码或其图片", "This is not an OFD or PDF file, an SD-JWT, the text of a code, or an image of a code.", showCredential)
+	NotACredential     = define("not-a-credential", StepStructure, Unread, "不是可核验的证照文件、证照码或其图片", "This is not an OFD or PDF file, the text of a code, or an image of a code.", showCredential)
 	IsAReceipt         = define("is-a-receipt", StepStructure, Unread, "这是回执，不是证照", "This is a receipt, not a credential.", notForReceipt)
 	NoCode             = define("no-code", StepStructure, Unread, "图片中没有能识读的二维码", "No QR code can be read in the image.", photographAgain)
 	SeveralCodes       = define("several-codes", StepStructure, Unread, "图片中有多个二维码", "The image shows more than one QR code.", oneCode)
@@ -124,11 +124,6 @@ var (
 // The codes of step 6, rules of the format.
 var (
 	PresentationUnbounded = define("presentation-unbounded", StepFormat, Failed, "展示码没有期限或期限过长", "The presentation code has no expiry or lives too long.", issuerToCorrect)
-	HolderProofAbsent     = define("holder-proof-absent", StepFormat, Failed, "要求出示者证明持有，而未见证明", "A holder's proof was requested but is missing.", showFromApp)
-	HolderProofInvalid    = define("holder-proof-invalid", StepFormat, Failed, "持有证明无效", "The holder's proof does not belong to this credential and presentation.", showFromApp)
-	HolderProofForOther   = define("holder-proof-for-other", StepFormat, Failed, "持有证明是为另一次核验或另一核验方所作", "The holder's proof was made for another request or another verifier.", showFromApp)
-	HolderProofTime       = define("holder-proof-time", StepFormat, Failed, "持有证明已过时或时间超前", "The holder's proof is too old, or from the future.", showFromApp)
-	HolderNotProved       = define("holder-not-proved", StepFormat, Passed, "证照绑定持有者密钥，出示者未作证明", "The credential is bound to a holder's key, but was presented without a proof.", compareHolder)
 
 	SealInvalid       = define(Code(credential.SealInvalid), StepFormat, Failed, "电子印章无效", "The maker's signature on the seal does not verify.", suspectForgery)
 	SealMakerLapse    = define(Code(credential.SealMakerLapse), StepFormat, Unknown, "制章时制章者的证书不在有效期内，或用途不符", "The certificate of the seal's maker was not in force, or is meant for another use.", issuersLapse)
@@ -159,7 +154,6 @@ var (
 	PrintedCopy   = define("printed-copy", StepDates, Passed, "仅核验了加注件上的核验码，未核验纸面内容", "Only the code on the copy was judged, not what is printed around it.", comparePrintout)
 	CopyEnded     = define("copy-ended", StepDates, Failed, "这份加注件已过有效期；证照本身没有到期", "This single-purpose copy has expired; the credential itself has not.", newCopy)
 	Expired       = define("expired", StepDates, Failed, "证照已过有效期", "The credential has expired.", renew)
-	DatesWithheld = define("dates-withheld", StepDates, Unknown, "未出示签发时间或有效期，且持证人隐去了部分内容", "The time of issue or the expiry is not shown, and the holder withholds claims.", discloseDates)
 	NotYetValid   = define("not-yet-valid", StepDates, Failed, "证照尚未生效", "The credential is not yet valid.", waitUntilValid)
 	ClockInDoubt  = define("clock-in-doubt", StepDates, Unknown, "本节点时钟不可信", "This node's clock is in doubt.", askOperator)
 )

@@ -186,7 +186,7 @@ var scanRows = map[string]struct {
 	"a damaged HT1":         {"ht1:" + secret, nil, verdict.BadBase45, "", 0},
 	"HT1 after a key":       {"xHT1:" + secret, nil, verdict.NotAQRPayload, "", 0},
 	"HT1 in base64":         {base64.StdEncoding.EncodeToString([]byte("HT1:" + secret)), nil, verdict.BadBase45, "", 0},
-	"a damaged SD-JWT":      {"eyJ" + secret + "~", nil, verdict.Malformed, "", 0},
+	"a JWT":                 {"eyJhbGciOiJub25lIn0." + strings.Repeat("e30", pattern.MaxBare) + "." + secret + "~", nil, verdict.NotAQRPayload, "", 0},
 	"JSON":                  {`{"a":"` + secret + `"}`, nil, verdict.NotACredential, "", 0},
 	"without national list": {appCode, func(w *world) { w.noNational = true }, verdict.NotACredential, "", 0},
 }

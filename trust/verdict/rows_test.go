@@ -31,7 +31,6 @@ var tables = map[string][]row{
 	"compromise":         compromiseRows,
 	"grant":              grantRows,
 	"dates":              dateRows,
-	"holder":             holderRows,
 	"seals":              sealRows,
 	"PDF":                pdfRows,
 	"seal status":        sealStatusRows,

@@ -85,13 +85,11 @@ const MaxWork = budget.Second
 // A Request is what a client asks to have verified. It travels unchanged from the command line or the HTTP API to Judge.
 // The JSON tags are the only list of parameters: queries, forms and batch lines use the same names.
 type Request struct {
-	Credential  string     `json:"credential"`           // the text of a QR code, an SD-JWT, or a file (base64 in JSON); Judge gets it parsed
+	Credential  string     `json:"credential"`           // the text of a QR code, or a file (base64 in JSON); Judge gets it parsed
 	As          string     `json:"as,omitzero"`          // the extension under which a person opens the file: zip, eml and json are unwrapped; pdf and html must match
 	ValidAt     trust.Time `json:"validAt,omitzero"`     // the time to judge at; default: now, or the newest committed time if that is later
 	AcceptStale bool       `json:"acceptStale,omitzero"` // accept stale evidence within its grace period; the verdict notes it
 	Disclose    bool       `json:"disclose,omitzero"`    // include the face claims (personal data) if the credential is intact; this leaves a record
-	Nonce       string     `json:"nonce,omitzero"`       // demands a holder's proof that names this nonce
-	Audience    string     `json:"audience,omitzero"`    // demands a holder's proof that names this verifier
 
 	// CauseOnly limits Disclose to the cause of an annotated copy. It is no parameter: the sharing interfaces set it.
 	CauseOnly bool `json:"-"`

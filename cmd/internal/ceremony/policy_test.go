@@ -13,7 +13,6 @@ import (
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
-	"github.com/hutong-project/hutong/trust/credential/sdjwt"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
@@ -86,11 +85,6 @@ func samples() (all []sample) {
 	add("tlcp-sign", "", must(key.Sign(slices.Concat(make([]byte, 65), []byte{byte(len(certificate) >> 8), byte(len(certificate))}, certificate))))
 
 	add("credential", "", must(qrcode.Encode(c, key, nil)))
-	token := must(sdjwt.Issue(rand.Reader, sdjwt.Contents{
-		Province: c.Province, Anchor: c.Anchor, Type: c.Type, Authority: c.Authority, Handle: c.Handle, Issued: now, Holder: sdjwt.HolderSM2(key.Public()),
-	}, key))
-	add("credential", "", token)
-	add("wallet", "", must(sdjwt.Bind(token, "counter", "nonce", now, key)))
 	seal := must(ofdbuild.Sign(ofdbuild.SealInfo{Version: 4, Created: now, From: now, Until: now}.DER(), key, certificate))
 	add("credential", "", seal)
 	add("credential", "", must(ofdbuild.Document().Seal(seal, key, certificate, now)))

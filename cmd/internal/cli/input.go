@@ -84,12 +84,12 @@ func IsFileName(argument string) bool {
 
 var likeFile = regexp.MustCompile(`^\.\.?/|\.[a-zA-Z]{2,5}$`)
 
-// IsText reports whether an argument looks like a credential's text: a code's prefix, an SD-JWT, an address or a long number.
+// IsText reports whether an argument looks like a credential's text: a code's prefix, an address or a long number.
 func IsText(argument string) bool {
 	if strings.Contains(argument, "://") || len(argument) >= pattern.MinCode && strings.Trim(argument, "0123456789") == "" {
 		return true
 	}
-	return len(argument) > 3 && (argument[3] == ':' || strings.HasPrefix(argument[3:], "：")) || strings.Contains(argument, "~")
+	return len(argument) > 3 && (argument[3] == ':' || strings.HasPrefix(argument[3:], "："))
 }
 
 func readCredential(r io.Reader) (string, error) {

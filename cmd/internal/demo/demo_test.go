@@ -2,7 +2,6 @@ package demo
 
 import (
 	"bytes"
-	"crypto/rand"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -10,7 +9,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/ops/words"
 	"github.com/hutong-project/hutong/trust/credential/formats"
-	"github.com/hutong-project/hutong/trust/credential/sdjwt"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
@@ -114,14 +113,14 @@ func TestForgedCredentialReadsAndDoesNotVerify(t *testing.T) {
 		t.Fatal(err)
 	}
 	expiry := now() - 1
-	text, err := sdjwt.Issue(rand.Reader, sdjwt.Contents{
+	text, err := qrcode.Encode(qrcode.Claims{
 		Province: "310000", Anchor: "issuer-1", Type: typeIdentity, Authority: "11310000000000003L", Handle: [16]byte{1},
 		Issued: expiry - 60, Expires: expiry,
-	}, key)
+	}, key, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	forged, err := prolong(string(text), expiry)
+	forged, err := prolong(text, expiry)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,17 +13,14 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
-	"github.com/hutong-project/hutong/trust/credential/sdjwt"
-	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// documents verifies a photo, an SD-JWT and an OFD file in another province.
+// documents verifies a photo and an OFD file in another province.
 func (s *story) documents(ctx context.Context) error {
-	s.heading("A photo, a selective disclosure, a sealed document")
+	s.heading("A photo and a sealed document")
 	from, at := s.members[0], s.members[1]
 	photo, err := photograph(s.valid[from].text)
 	if err != nil {
@@ -36,9 +33,6 @@ func (s *story) documents(ctx context.Context) error {
 		return err
 	}
 	if err := s.verify(ctx, phrase.New("only a link"), from, verdict.Request{Credential: "https://example.org/licence"}, at, expect{"not-read", ""}); err != nil {
-		return err
-	}
-	if err := s.presented(ctx, from, at); err != nil {
 		return err
 	}
 	good, altered, err := s.sealedDocuments(from)
@@ -63,41 +57,6 @@ func (s *story) keepDocument(name, content string) error {
 		return err
 	}
 	return os.WriteFile(filepath.Join(s.keep, name), []byte(content), 0o600)
-}
-
-// presented discloses one of two claims and proves possession to one verifier.
-func (s *story) presented(ctx context.Context, from, at *member) error {
-	const nonce, hall, other = "n-20261122", "service-hall", "somebody-else"
-	key, err := sm2sig.Generate(nil)
-	if err != nil {
-		return err
-	}
-	p, err := s.issue(from, authority.Claims{Format: authority.FormatSDJWT, Holder: sdjwt.HolderSM2(key.Public())})
-	if err != nil {
-		return err
-	}
-	shown, err := sdjwt.Present([]byte(p.text), "证照名称")
-	if err != nil {
-		return err
-	}
-	if shown, err = sdjwt.Bind(shown, hall, nonce, now(), key); err != nil {
-		return err
-	}
-	for _, c := range []struct {
-		step           phrase.Text
-		text, audience string
-		expected       expect
-	}{
-		{phrase.New("SD-JWT shown in part"), string(shown), hall, expect{"valid", ""}},
-		{phrase.New("shown to another"), string(shown), other, expect{"invalid", "holder-proof-for-other"}},
-		{phrase.New("without a proof"), p.text, hall, expect{"invalid", "holder-proof-absent"}},
-	} {
-		q := verdict.Request{Credential: c.text, Nonce: nonce, Audience: c.audience}
-		if err := s.verify(ctx, c.step, from, q, at, c.expected); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // photograph returns a JPEG of the code on an off-white desk.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
 	"github.com/hutong-project/hutong/node/config"
@@ -14,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/pdf"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -137,7 +137,7 @@ func (w *world) launch(ctx context.Context) error {
 // publishFirstList grants the authorities of m. The sealed documents of 上海 have no status log, which their verdicts report.
 func (w *world) publishFirstList(ctx context.Context, m *member) error {
 	types, sealed := []string{m.typeCode}, []string{ofd.Format, pdf.Format}
-	grants := map[*issuer]province.AnchorGrant{m.authority: {Types: types, Formats: []string{authority.FormatCode, authority.FormatSDJWT}}}
+	grants := map[*issuer]province.AnchorGrant{m.authority: {Types: types, Formats: []string{qrcode.FormatHT1}}}
 	if m.sealer != nil {
 		grants[m.sealer] = province.AnchorGrant{Types: types, Formats: sealed, Coverage: list.CoverageNone}
 		grants[m.sealMaker] = province.AnchorGrant{Roles: []list.Role{list.RoleSealMaker}, Formats: sealed, Coverage: list.CoverageNone}

@@ -1,13 +1,13 @@
 package demo
 
 import (
+	"bytes"
 	"cmp"
 	"context"
-	"encoding/base64"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -116,7 +117,7 @@ func (s *story) rejected(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	forged, err := s.issue(shanghai, authority.Claims{Format: authority.FormatSDJWT, Issued: now() - 60, Expires: expiry})
+	forged, err := s.issue(shanghai, authority.Claims{Issued: now() - 60, Expires: expiry})
 	if err != nil {
 		return err
 	}
@@ -140,16 +141,15 @@ func (s *story) rejected(ctx context.Context) error {
 	return nil
 }
 
-// prolong forges a later expiry into an SD-JWT. Only the signature reveals the change.
+// prolong forges a later expiry into a code. Only the signature reveals the change.
 func prolong(text string, expiry trust.Time) (string, error) {
-	part := strings.Split(text, ".") // header, payload, signature with disclosures
-	payload, err := base64.RawURLEncoding.DecodeString(part[1])
+	const prefix = qrcode.FormatHT1 + ":"
+	signed, err := qrcode.Unpack(prefix, text)
 	if err != nil {
-		return "", fmt.Errorf("forging an SD-JWT: %w", err)
+		return "", fmt.Errorf("forging a code: %w", err)
 	}
-	forged := strings.Replace(string(payload), fmt.Sprintf(`"exp":%d`, expiry), fmt.Sprintf(`"exp":%d`, expiry.Add(year)), 1)
-	part[1] = base64.RawURLEncoding.EncodeToString([]byte(forged))
-	return strings.Join(part, "."), nil
+	inCBOR := func(t trust.Time) []byte { return binary.BigEndian.AppendUint32([]byte{0x1a}, uint32(t)) } // RFC 8949, 3.1
+	return qrcode.Pack(prefix, bytes.Replace(signed, inCBOR(expiry), inCBOR(expiry.Add(year)), 1)), nil
 }
 
 // change pushes a status change and waits for the expected verdict in every other province. Delays are measured from the

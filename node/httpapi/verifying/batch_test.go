@@ -79,7 +79,7 @@ func TestVerifyBatch(t *testing.T) {
 		{good, ``, "valid"},
 		{`{"credential":"` + bad + `","id":"revoked"}`, `"revoked"`, "invalid"},
 		{`{"credential":"` + good + `","validAt":"` + before + `"}`, ``, "invalid"},
-		{`{"credential":"` + good + `","nonce":"n"}`, ``, "invalid"},
+		{`{"credential":"` + good + `","as":"pdf"}`, ``, "not-read"},
 		{`HT1:NO CREDENTIAL`, ``, "not-read"},
 		{``, ``, "malformed"},
 		{`{"id":1}`, `1`, "malformed"},

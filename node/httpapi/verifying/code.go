@@ -20,7 +20,7 @@ type Asker interface {
 }
 
 var (
-	errOnlyNow   = trust.Refuse(trust.Malformed, "validAt, nonce and audience do not apply to a province's own code")
+	errOnlyNow   = trust.Refuse(trust.Malformed, "validAt does not apply to a province's own code")
 	errStrayScan = trust.Refuse(trust.Malformed, "a parameter contains a live code; remove it and scan again")
 )
 
@@ -31,7 +31,7 @@ func (h *Handler) askHome(ctx context.Context, t *route.Trail, authority string,
 	in.HolderName, in.HolderNumber = names.Tidy(in.HolderName), names.Tidy(in.HolderNumber)
 	kept := strings.Join([]string{in.Purpose, in.Clerk, in.Matter, in.MatterName, in.Case, in.HolderName, in.HolderNumber}, "\n") // in logs
 	switch {
-	case !in.ValidAt.IsZero() || in.Nonce+in.Audience != "":
+	case !in.ValidAt.IsZero():
 		return nil, errOnlyNow
 	case view.Patterns().HoldsLive(kept) || p.Kind == pattern.Live && strings.Contains(kept, code):
 		return nil, errStrayScan

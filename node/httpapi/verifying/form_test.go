@@ -109,7 +109,6 @@ func TestVerifyForm(t *testing.T) {
 		{"a picture", []part{{name: "credential", file: "code.png", value: drawn}}, verdict.Valid, ""},
 		{"a file without a signature", []part{{name: "credential", file: "a.ofd", value: string(ofdtest.Document().Zip(t))}}, verdict.NotRead, verdict.Unsigned},
 		{"a large credential", []part{{name: "credential", value: strings.Repeat("P", verifying.MaxFile+1)}}, verdict.NotRead, verdict.TooLarge},
-		{"with a nonce", []part{credential, {name: "nonce", value: "n-1"}}, verdict.Invalid, verdict.HolderProofAbsent},
 		{"before it was issued", []part{{name: "validAt", value: "2020-01-01T00:00:00Z"}, credential}, verdict.Invalid, verdict.NotYetValid},
 	} {
 		kind, body := form(t, c.parts...)
@@ -128,12 +127,12 @@ func TestVerifyForm(t *testing.T) {
 		parts []part
 		code  string
 	}{
-		{"no credential", []part{{name: "nonce", value: "n"}}, "malformed"},
+		{"no credential", []part{{name: "clerk", value: "n"}}, "malformed"},
 		{"two credentials", []part{credential, credential}, "malformed"},
-		{"a parameter twice", []part{credential, {name: "nonce", value: "n"}, {name: "nonce", value: "n"}}, "malformed"},
+		{"a parameter twice", []part{credential, {name: "clerk", value: "n"}, {name: "clerk", value: "n"}}, "malformed"},
 		{"an unknown part", []part{credential, {name: "nonsense", value: "n"}}, "malformed"},
 		{"a part without a name", []part{credential, {value: "n"}}, "malformed"},
-		{"a long parameter", []part{credential, {name: "nonce", value: strings.Repeat("n", verifying.MaxFormValue+1)}}, "too-large"},
+		{"a long parameter", []part{credential, {name: "clerk", value: strings.Repeat("n", verifying.MaxFormValue+1)}}, "too-large"},
 		{"too many parts", append(many, credential), "malformed"},
 		{"base64", []part{{name: "credential", value: good, encoding: "base64"}}, "malformed"},
 	} {
@@ -150,7 +149,7 @@ func TestVerifyForm(t *testing.T) {
 	for _, r := range []apitest.Request{
 		{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: kind, Body: body[:len(body)-8]},
 		{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: verifying.FormType, Body: body},
-		{Method: http.MethodPost, Path: apitest.VerifyPath + "?nonce=n", Kind: kind, Body: body},
+		{Method: http.MethodPost, Path: apitest.VerifyPath + "?clerk=n", Kind: kind, Body: body},
 	} {
 		apitest.WantProblem(t, f.Send(r).Result(), http.StatusBadRequest, "malformed")
 	}

@@ -24,7 +24,7 @@ func FuzzReadVerify(f *testing.F) {
 	f.Add("", "disclose=1&%zz", []byte("HT1:"))
 	f.Add(formats.TextType, "consistency=linearizable&index=7", []byte("HT1:"))
 	f.Add("image/png", "", []byte("\x89PNG\r\n\x1a\n"))
-	f.Add("multipart/form-data; boundary=x", "", []byte("--x\r\nContent-Disposition: form-data; name=\"credential\"; filename=\"c.txt\"\r\n\r\nHT1:ABC\r\n--x\r\nContent-Disposition: form-data; name=\"nonce\"\r\n\r\nn\r\n--x--\r\n"))
+	f.Add("multipart/form-data; boundary=x", "", []byte("--x\r\nContent-Disposition: form-data; name=\"credential\"; filename=\"c.txt\"\r\n\r\nHT1:ABC\r\n--x\r\nContent-Disposition: form-data; name=\"clerk\"\r\n\r\nn\r\n--x--\r\n"))
 	f.Fuzz(func(t *testing.T, kind, query string, body []byte) {
 		in, err := readVerify(kind, query, body)
 		if err != nil {
@@ -49,11 +49,11 @@ func FuzzReadVerify(f *testing.F) {
 
 // FuzzReadLine checks that any line is parsed or rejected as malformed.
 func FuzzReadLine(f *testing.F) {
-	for _, line := range []string{`HT1:ABC`, `{"credential":"a","id":"x"}`, `{"id":7,"credential":"a","validAt":"2026-01-01T00:00:00Z","disclose":true,"acceptStale":false,"nonce":"n","audience":"u"}`, `{`, ``, `{"id":{}}`} {
+	for _, line := range []string{`HT1:ABC`, `{"credential":"a","id":"x"}`, `{"id":7,"credential":"a","validAt":"2026-01-01T00:00:00Z","disclose":true,"acceptStale":false,"as":"zip"}`, `{`, ``, `{"id":{}}`} {
 		f.Add([]byte(line))
 	}
 	f.Fuzz(func(t *testing.T, line []byte) {
-		in, id, err := readLine(line, verdict.Request{Audience: "a"})
+		in, id, err := readLine(line, verdict.Request{As: "a"})
 		if err != nil {
 			if p, log := route.ProblemOf(err); log || p.Status != 400 || in != (verdict.Request{}) {
 				t.Errorf("readLine(%q) = %+v, %v", line, in, err)

@@ -78,7 +78,7 @@ func (h *Handler) Routes() []route.Route {
 		{
 			Pattern: "POST /v1/verify", Policy: route.Anyone, Audit: route.AuditVerdicts, Door: route.Door, Handle: h.single,
 			ZH: "核验一份证照", EN: "Verify one credential", Query: query,
-			Media: "text/plain application/dc+sd-jwt application/ofd application/pdf image/png image/jpeg image/webp application/zip message/rfc822 multipart/form-data",
+			Media: "text/plain application/ofd application/pdf image/png image/jpeg image/webp application/zip message/rfc822 multipart/form-data",
 			In:    verdict.Request{}, Out: verdict.Verdict{},
 		},
 		{

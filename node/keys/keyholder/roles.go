@@ -30,7 +30,6 @@ const (
 	RoleCA            Role = "ca"
 	RoleCredential    Role = "credential"
 	RoleStatus        Role = "status"
-	RoleWallet        Role = "wallet"
 	RoleLogin         Role = "login"
 	RoleConfig        Role = "config"
 	RoleAuditReader   Role = "audit-reader"
@@ -43,7 +42,7 @@ var (
 		RoleHead, RoleOperator, RoleEncryption, RoleTLCPSign, RoleTLCPEncrypt, RoleAudit, RoleStorage, RoleClusterSecret, RoleSecret,
 	}
 	AllRoles = slices.Concat(NodeRoles, []Role{
-		RoleNational, RoleRoot, RoleList, RoleCA, RoleCredential, RoleStatus, RoleWallet, RoleLogin, RoleConfig, RoleAuditReader, RoleOfflineSecret,
+		RoleNational, RoleRoot, RoleList, RoleCA, RoleCredential, RoleStatus, RoleLogin, RoleConfig, RoleAuditReader, RoleOfflineSecret,
 	})
 )
 

@@ -46,5 +46,5 @@ func readScans(codes credential.ManyForeign) error {
 // a code.
 func containsCredential(text string) bool {
 	typed := strings.Map(toBase45, text)
-	return strings.Contains(typed, "HT1:") || strings.Contains(typed, "HC1:") || strings.Contains(text, "eyJ") && strings.Contains(text, "~")
+	return strings.Contains(typed, "HT1:") || strings.Contains(typed, "HC1:")
 }

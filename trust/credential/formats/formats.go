@@ -18,7 +18,6 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/credential/photo"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
-	"github.com/hutong-project/hutong/trust/credential/sdjwt"
 )
 
 // MaxFile is the maximum file size of any format, in bytes.
@@ -26,10 +25,9 @@ const MaxFile = ofd.MaxPackage
 
 // Media types of the input to Read. Package photo defines the image types.
 const (
-	OFDType   = "application/ofd"
-	PDFType   = "application/pdf"
-	SDJWTType = "application/" + sdjwt.Format
-	TextType  = "text/plain" // the text of a QR code
+	OFDType  = "application/ofd"
+	PDFType  = "application/pdf"
+	TextType = "text/plain" // the text of a QR code
 
 	UnknownType = "application/octet-stream"
 )
@@ -37,8 +35,7 @@ const (
 // zipMagic starts every OFD file.
 const zipMagic = "PK\x03\x04"
 
-// MediaType guesses the media type of text or of a file from its first bytes and from "~", which occurs in every SD-JWT and in no QR
-// code. It returns UnknownType for unrecognized binary data.
+// MediaType guesses the media type of text or of a file from its first bytes. It returns UnknownType for unrecognized binary data.
 func MediaType(text string) string {
 	if strings.HasPrefix(text, zipMagic) {
 		return OFDType
@@ -54,14 +51,12 @@ func MediaType(text string) string {
 		return TextType
 	case strings.ContainsFunc(text, func(r rune) bool { return r == utf8.RuneError || r < ' ' && r != '\t' && r != '\r' && r != '\n' }):
 		return UnknownType
-	case strings.Contains(text, "~"):
-		return SDJWTType
 	}
 	return TextType
 }
 
 // IsFile reports whether text is a file or may wrap one. Such input can be large and needs memory in proportion. IsFile is false for QR
-// texts and SD-JWTs.
+// texts.
 func IsFile(text string) bool {
 	return strings.HasPrefix(text, zipMagic) || strings.HasPrefix(text, pdfMagic) || photo.Kind(text) != "" || wrapped(strings.TrimFunc(text, blank))
 }
@@ -69,7 +64,7 @@ func IsFile(text string) bool {
 // Read is ReadAs without a declared kind of file.
 func Read(text string, b *budget.Budget) (*credential.Credential, error) { return ReadAs(text, "", b) }
 
-// ReadAs parses an SD-JWT, an OFD file, a sealed PDF, or the text or image of a QR code. as is the kind of file that the caller takes text
+// ReadAs parses an OFD file, a sealed PDF, or the text or image of a QR code. as is the kind of file that the caller takes text
 // for, as a file name's extension without the dot. It permits the wrappers AsZip, AsMail and AsJSON. Input that is not of a declared
 // kind is rejected, because a viewer for that kind would display something else. Other values of as have no effect.
 //
@@ -177,21 +172,13 @@ func (r reader) readArchive(file string) (*credential.Credential, error) {
 	return r.unwrap(AsZip, func() (string, error) { return inner, nil })
 }
 
-// readText parses a QR text or an SD-JWT. It never treats text as a file, so a QR code cannot contain one.
+// readText parses a QR text. It never treats text as a file, so a QR code cannot contain one.
 func readText(text string) (*credential.Credential, error) {
 	if what := describeText(text); what != nil {
 		return nil, what
 	}
-	switch MediaType(text) {
-	case SDJWTType:
-	case UnknownType:
+	if MediaType(text) == UnknownType {
 		return nil, credential.ErrUnknown
-	default:
-		return qrcode.Decode(text)
 	}
-	token, err := sdjwt.Parse([]byte(text))
-	if err != nil {
-		return nil, err
-	}
-	return token.Credential()
+	return qrcode.Decode(text)
 }

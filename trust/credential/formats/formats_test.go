@@ -21,13 +21,12 @@ func TestMediaType(t *testing.T) {
 	}{
 		{"nothing", "", TextType, false},
 		{"a code", "HT1:ABC", TextType, false},
-		{"an SD-JWT", "a.b.c~", SDJWTType, false},
-		{"a package", "PK\x03\x04~", OFDType, true},
+		{"a package", "PK\x03\x04", OFDType, true},
 		{"an image", string(picture), photo.PNG, true},
-		{"a JPEG's beginning", "\xff\xd8\xff~", photo.JPEG, true},
+		{"a JPEG's beginning", "\xff\xd8\xff", photo.JPEG, true},
 		{"half a PNG's beginning", "\x89PNG", UnknownType, false},
-		{"a seal alone", "\x30\x82~", UnknownType, false},
-		{"a program", "\x7fELF\x00~", UnknownType, false},
+		{"a seal alone", "\x30\x82", UnknownType, false},
+		{"a program", "\x7fELF\x00", UnknownType, false},
 		{"Chinese text", "证照", TextType, false},
 	} {
 		if got := MediaType(c.text); got != c.want || IsFile(c.text) != c.file {
@@ -38,7 +37,7 @@ func TestMediaType(t *testing.T) {
 
 // Read distinguishes other input from damaged credentials.
 func TestReadOthers(t *testing.T) {
-	if _, err := Read("\x30\x82\x01\x00~", nil); !errors.Is(err, credential.ErrUnknown) {
+	if _, err := Read("\x30\x82\x01\x00", nil); !errors.Is(err, credential.ErrUnknown) {
 		t.Errorf("Read of DER = %v, want %v", err, credential.ErrUnknown)
 	}
 	if _, err := Read(string(ofdtest.Document().Zip(t)), nil); !errors.Is(err, credential.ErrUnsigned) {

@@ -7,17 +7,13 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
-	"github.com/hutong-project/hutong/trust/credential/sdjwt"
 )
 
 // Names lists the supported formats as they appear in trust list anchors.
-var Names = []string{qrcode.FormatHT1, qrcode.FormatHC1, ofd.Format, pdf.Format, sdjwt.Format}
+var Names = []string{qrcode.FormatHT1, qrcode.FormatHC1, ofd.Format, pdf.Format}
 
-// Named returns the element of Names that matches name, ignoring case. It accepts the alias "sd-jwt". The error lists all formats.
+// Named returns the element of Names that matches name, ignoring case. The error lists all formats.
 func Named(name string) (string, error) {
-	if strings.EqualFold(name, "sd-jwt") {
-		return sdjwt.Format, nil
-	}
 	for _, known := range Names {
 		if strings.EqualFold(name, known) {
 			return known, nil

@@ -3,7 +3,7 @@ package formats
 import "testing"
 
 func TestNamed(t *testing.T) {
-	for name, want := range map[string]string{"HT1": "HT1", "ofd": "OFD", "sd-jwt": "dc+sd-jwt", "DC+SD-JWT": "dc+sd-jwt", "": "", "pdf": "PDF", "DOCX": ""} {
+	for name, want := range map[string]string{"HT1": "HT1", "ofd": "OFD", "": "", "pdf": "PDF", "DOCX": ""} {
 		if got, err := Named(name); got != want || (err == nil) != (want != "") {
 			t.Errorf("Named(%q) = %q, %v, want %q", name, got, err, want)
 		}

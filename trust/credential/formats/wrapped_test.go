@@ -15,14 +15,13 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
-	"github.com/hutong-project/hutong/trust/credential/sdjwt"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
 const issued trust.Time = 1_795_334_400
 
-// samples returns a QR text, an SD-JWT and an unsigned OFD file.
-func samples(t testing.TB) (code, token, file string) {
+// samples returns a QR text and an unsigned OFD file.
+func samples(t testing.TB) (code, file string) {
 	t.Helper()
 	key, err := sm2sig.Generate(nil)
 	if err != nil {
@@ -34,13 +33,7 @@ func samples(t testing.TB) (code, token, file string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	signed, err := sdjwt.Issue(nil, sdjwt.Contents{
-		Province: "310000", Anchor: "police", Type: "11100000000013127D001", Authority: "11310000002420011X", Handle: [16]byte{1}, Issued: issued,
-	}, key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return code, string(signed), string(ofdtest.Document().Zip(t))
+	return code, string(ofdtest.Document().Zip(t))
 }
 
 // archive builds a zip archive of the given files.
@@ -100,9 +93,9 @@ func readDeclared(text string, b *budget.Budget) (*credential.Credential, error)
 
 // An unambiguously wrapped credential gives the same result as the bare one.
 func TestReadWrapped(t *testing.T) {
-	code, token, file := samples(t)
+	code, file := samples(t)
 	for !strings.Contains(code, " ") { // most have one
-		code, token, file = samples(t)
+		code, file = samples(t)
 	}
 	fullWidth := strings.Map(func(r rune) rune {
 		if r == ' ' {
@@ -110,28 +103,28 @@ func TestReadWrapped(t *testing.T) {
 		}
 		return r + '！' - '!'
 	}, code)
-	for _, c := range []struct{ name, plain, text string }{
-		{"lower case", code, strings.ToLower(code)},
-		{"a full-width colon", code, strings.Replace(code, ":", "：", 1)},
-		{"typed with a Chinese input method", code, strings.NewReplacer(":", "：", "$", "￥", ".", "。", "/", "、").Replace(code)},
-		{"full-width characters", code, fullWidth},
-		{"copied out of a web page", code, strings.ReplaceAll(code, " ", "\u00a0")},
-		{"blanks around", code, "\ufeff \u3000" + code + " \r\n"},
-		{"a code from a scanner that says what it read", code, "]Q1" + code},
-		{"a Data Matrix code from such a scanner", code, "]d2" + code + "\r"},
-		{"an SD-JWT from such a scanner", token, "]Q3" + token},
-		{"typed by such a scanner with a Chinese input method", code, "】Ｑ１" + strings.Replace(code, ":", "：", 1)},
-		{"a code as a JSON string", code, `"` + code + `"`},
-		{"a code in base64", code, in64(code)},
-		{"an SD-JWT in base64, without padding", token, strings.TrimRight(in64(token), "=")},
-		{"an SD-JWT in JSON", token, `{"credentials":[{"credential":"` + token + `"}]}`},
-		{"a code in JSON inside JSON", code, `{"data":"{\"name\":\"eyJ\",\"qrcode\":\"` + code + `\"}","n":1e999,"x":null}`},
-		{"the same code twice in JSON", code, `["` + code + `","` + code + `"]`},
+	want, err := Read(code, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct{ name, text string }{
+		{"lower case", strings.ToLower(code)},
+		{"a full-width colon", strings.Replace(code, ":", "：", 1)},
+		{"typed with a Chinese input method", strings.NewReplacer(":", "：", "$", "￥", ".", "。", "/", "、").Replace(code)},
+		{"full-width characters", fullWidth},
+		{"copied out of a web page", strings.ReplaceAll(code, " ", "\u00a0")},
+		{"blanks around", "\ufeff \u3000" + code + " \r\n"},
+		{"a code from a scanner that says what it read", "]Q1" + code},
+		{"a Data Matrix code from such a scanner", "]d2" + code + "\r"},
+		{"a code with another modifier from such a scanner", "]Q3" + code},
+		{"typed by such a scanner with a Chinese input method", "】Ｑ１" + strings.Replace(code, ":", "：", 1)},
+		{"a code as a JSON string", `"` + code + `"`},
+		{"a code in base64", in64(code)},
+		{"a code in base64, without padding", strings.TrimRight(in64(code), "=")},
+		{"a code in JSON", `{"credentials":[{"credential":"` + code + `"}]}`},
+		{"a code in JSON inside JSON", `{"data":"{\"name\":\"x\",\"qrcode\":\"` + code + `\"}","n":1e999,"x":null}`},
+		{"the same code twice in JSON", `["` + code + `","` + code + `"]`},
 	} {
-		want, err := Read(c.plain, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
 		if got, err := readDeclared(c.text, nil); err != nil || got.Digest != want.Digest {
 			t.Errorf("%s: Read = %+v, %v, want the credential", c.name, got, err)
 		}
@@ -165,30 +158,18 @@ func TestReadWrapped(t *testing.T) {
 
 // Base64 with spaces in place of + is accepted with a defect.
 func TestFormEncoded(t *testing.T) {
-	_, _, file := samples(t)
-	key, err := sm2sig.Generate(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	token := ""
-	for n := 1; n < 9 && !strings.Contains(in64(token), "+"); n++ { // depends on the position of ~
-		signed, err := sdjwt.Issue(nil, sdjwt.Contents{
-			Province: "310000", Anchor: strings.Repeat("a", n), Type: "11100000000013127D001", Authority: "11310000002420011X", Handle: [16]byte{1}, Issued: issued,
-		}, key)
-		if err != nil {
-			t.Fatal(err)
-		}
-		token = string(signed) + "\n"
-	}
-	if !strings.Contains(in64(token), "+") || !strings.Contains(in64(file), "+") {
+	_, file := samples(t)
+	signer := ofdtest.NewAuthority(t, "").Signer
+	sealed := string(ofdtest.Document().Sign(t, ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: signer}}).Zip(t))
+	if !strings.Contains(in64(sealed), "+") || !strings.Contains(in64(file), "+") {
 		t.Fatal("the base64 of the credentials has no +")
 	}
 	lost := func(s string) string { return strings.ReplaceAll(s, "+", " ") }
-	c, err := Read(lost(in64(token)), nil)
+	c, err := Read(lost(in64(sealed)), nil)
 	if err != nil || !slices.ContainsFunc(c.Defects, func(d credential.Defect) bool { return d.Code == DefectBlanks }) {
-		t.Errorf("an SD-JWT: Read = %+v, %v, want it with the defect %s", c, err, DefectBlanks)
+		t.Errorf("a signed file: Read = %+v, %v, want it with the defect %s", c, err, DefectBlanks)
 	}
-	if c, err := Read(strings.ReplaceAll(mime76(token), "\r\n", " "), nil); err != nil || len(c.Defects) > 0 {
+	if c, err := Read(strings.ReplaceAll(mime76(sealed), "\r\n", " "), nil); err != nil || len(c.Defects) > 0 {
 		t.Errorf("lines joined with blanks: Read = %+v, %v, want the credential without a defect", c, err)
 	}
 	for name, text := range map[string]string{
@@ -205,8 +186,8 @@ func TestFormEncoded(t *testing.T) {
 
 // Read rejects unrelated, damaged and ambiguous input.
 func TestReadRejects(t *testing.T) {
-	code, token, file := samples(t)
-	other, _, _ := samples(t)
+	code, file := samples(t)
+	other, _ := samples(t)
 	damaged := []byte(in64(file))
 	damaged[len(damaged)/2] = '*'
 	deep := file
@@ -249,7 +230,7 @@ func TestReadRejects(t *testing.T) {
 		{"an e-mail without any", email(), credential.ErrUnknown, "an e-mail without"},
 		{"JSON without any", `{"name":"x"}`, credential.ErrUnknown, "JSON without"},
 		{"JSON of two", `["` + code + `","` + other + `"]`, credential.ErrSeveral, ""},
-		{"JSON cut off", `{"credential":"` + token, nil, "JSON"},
+		{"JSON cut off", `{"credential":"` + code, nil, "JSON"},
 		{"base64 with a wrong character", string(damaged), nil, "base64"},
 		{"a blank inside", code[:40] + " " + code[40:], nil, ""},
 		{"a break inside", code[:40] + "\n" + code[40:], nil, ""},
@@ -280,7 +261,7 @@ func TestCostlyWrappings(t *testing.T) {
 
 // Read returns within its budget for any input.
 func FuzzWrapped(f *testing.F) {
-	code, _, file := samples(f)
+	code, file := samples(f)
 	for _, text := range []string{code, in64(file), `{"a":["` + code + `"]}`, archive(f, "a.ofd", file), email(file)} {
 		f.Add(text)
 	}
@@ -302,7 +283,7 @@ func TestMailHeadersDrawFromTheBudget(t *testing.T) {
 
 // A file of two formats is read only as the declared wrapper, and then as a part.
 func TestTwoFormatsAtOnce(t *testing.T) {
-	code, _, _ := samples(t)
+	code, _ := samples(t)
 	a := ofdtest.NewAuthority(t, "")
 	signed := ofdtest.Document().Sign(t, ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: a.Signer}})
 	file := string(signed.Zip(t))

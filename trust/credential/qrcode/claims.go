@@ -15,12 +15,12 @@ const (
 	HandleSize = 16 // of the status handle
 	KIDSize    = 8  // of the key hint: the first bytes of the key id
 
-	MaxAnchor    = credential.MaxAnchorID // of [a-z0-9.-]
-	MaxType      = 64                     // of visible ASCII
-	MaxAuthority = 64                     // of visible ASCII
-	MaxFace      = 16                     // face claims
-	MaxFaceName  = 64                     // of UTF-8
-	MaxFaceValue = 256                    // of UTF-8
+	MaxAnchor    = 64  // as in trust lists; of [a-z0-9.-]
+	MaxType      = 64  // of visible ASCII
+	MaxAuthority = 64  // of visible ASCII
+	MaxFace      = 16  // face claims
+	MaxFaceName  = 64  // of UTF-8
+	MaxFaceValue = 256 // of UTF-8
 
 	MaxChain       = 3       // certificates carried
 	MaxCertificate = 2 << 10 // of one certificate's DER
@@ -54,11 +54,11 @@ func (c *Claims) fault() string {
 	switch {
 	case !c.Province.Valid():
 		return "iss is not a province code"
-	case !credential.IsAnchorID(c.Anchor):
+	case !isAnchorID(c.Anchor):
 		return fmt.Sprintf("the anchor id is not 1 to %d of [a-z0-9.-]", MaxAnchor)
-	case !credential.IsVisibleASCII(c.Type, MaxType):
+	case !isVisibleASCII(c.Type, MaxType):
 		return fmt.Sprintf("the credential type is not 1 to %d visible ASCII characters", MaxType)
-	case !credential.IsVisibleASCII(c.Authority, MaxAuthority):
+	case !isVisibleASCII(c.Authority, MaxAuthority):
 		return fmt.Sprintf("the authority is not 1 to %d visible ASCII characters", MaxAuthority)
 	case c.Handle == [HandleSize]byte{}:
 		return "the handle is all zero, not random"
@@ -132,4 +132,24 @@ func altersLayout(c rune) bool {
 		return true
 	}
 	return false
+}
+
+// isAnchorID reports whether s consists of 1 to MaxAnchor characters from [a-z0-9.-].
+func isAnchorID(s string) bool {
+	for _, c := range []byte(s) {
+		if (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '.' && c != '-' {
+			return false
+		}
+	}
+	return len(s) >= 1 && len(s) <= MaxAnchor
+}
+
+// isVisibleASCII reports whether s consists of 1 to limit printable ASCII characters other than space.
+func isVisibleASCII(s string, limit int) bool {
+	for _, c := range []byte(s) {
+		if c <= ' ' || c > '~' {
+			return false
+		}
+	}
+	return len(s) >= 1 && len(s) <= limit
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Pack returns other data than a credential as the text of a code: prefix, and then the data compressed with zlib, in base45. Such a
+// Pack returns data as the text of a code: prefix, and then the data compressed with zlib, in base45. Such a
 // text survives Caps Lock and input methods.
 func Pack(prefix string, data []byte) string {
 	var compressed bytes.Buffer

@@ -34,7 +34,7 @@ func (k Kind) String() string {
 	return "no value"
 }
 
-// A Value is a JSON tree without a schema, such as the claims of a token. The zero Value means none.
+// A Value is a JSON tree without a schema, such as a line of a batch. The zero Value means none.
 type Value struct {
 	Kind    Kind
 	Text    string   // the content of a String, or the literal of a Number or Boolean

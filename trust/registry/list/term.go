@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"slices"
 
-	"github.com/hutong-project/hutong/trust/credential/sdjwt"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/encoding/crladdress"
 )
@@ -79,12 +78,10 @@ func Covering(c *certs.Certificate) []Term {
 	return []Term{ByCertificate(sum[:]), ByText(c.OrganizationCode()), ByText(c.SubjectDigest().String())}
 }
 
-// IssuesCodes reports whether the anchor may issue a credential type in a format with a handle.
+// IssuesCodes reports whether the anchor may issue a credential type as HT1, the format with a handle.
 func (a *Anchor) IssuesCodes(credentialType string) bool {
-	return a.IssuesType(credentialType) && a.allowsCodes()
+	return a.IssuesType(credentialType) && a.AllowsFormat("HT1")
 }
-
-func (a *Anchor) allowsCodes() bool { return a.AllowsFormat("HT1") || a.AllowsFormat(sdjwt.Format) }
 
 // terms returns the terms of an anchor. c is its certificate, or nil if that cannot be parsed. coded has the types for which an earlier
 // anchor has the term ByCodes.
@@ -92,7 +89,7 @@ func (a *Anchor) terms(c *certs.Certificate, coded map[string]bool) []Term {
 	sum := sha256.Sum256(a.Certificate)
 	terms := []Term{ByID(a.ID), ByAuthority(a.Authority), ByCertificate(sum[:])}
 	for _, t := range a.CredentialTypes {
-		if terms = append(terms, ByType(t)); !coded[t] && a.HasRole(RoleIssuer) && a.allowsCodes() {
+		if terms = append(terms, ByType(t)); !coded[t] && a.HasRole(RoleIssuer) && a.AllowsFormat("HT1") {
 			coded[t], terms = true, append(terms, ByCodes(t))
 		}
 	}

@@ -15,7 +15,7 @@ import (
 
 // A Showing is a verdict with one page of the credential. It is personal data. Its JSON form is part of the HTTP API.
 //
-// It has only the verdict if that disclosed nothing, or if the credential is a code or an SD-JWT, which have fields and no page.
+// It has only the verdict if that disclosed nothing, or if the credential is a code, which has fields and no page.
 type Showing struct {
 	Verdict *verdict.Verdict `json:"verdict"`          // its credential.face has the signed fields
 	Pages   int              `json:"pages,omitzero"`   // of an OFD file

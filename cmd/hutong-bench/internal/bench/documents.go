@@ -2,10 +2,8 @@ package bench
 
 import (
 	"archive/zip"
-	"bytes"
 	"context"
 	"crypto/rand"
-	"encoding/base64"
 	"fmt"
 	"strings"
 	"time"
@@ -17,37 +15,27 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/pdf"
-	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/credential/qrcode/qrcodetest"
-	"github.com/hutong-project/hutong/trust/credential/sdjwt"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
-	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // documentsEach is the number of documents per format.
-var documentsEach = map[string]int{"qr": 512, "sd-jwt": 512, "ofd": 32, "pdf": issuers, "pdf-z": issuers}
-
-// The verifier's challenge for an SD-JWT.
-const (
-	benchNonce    = "n-0001"
-	benchAudience = "https://hall.example"
-)
+var documentsEach = map[string]int{"qr": 512, "ofd": 32, "pdf": issuers, "pdf-z": issuers}
 
 // A document is a credential of any format, with the inputs of the operations that no verdict on it can avoid.
 type document struct {
-	text            string           // as presented: a text, or the bytes of a file
-	digest          []byte           // as it appears in a verdict
-	handle          trusttest.Handle // of an HT1 code
-	nonce, audience string           // for the holder's proof
-	signatures      []*signature     // the issuer's is first
-	hashed          [][]byte         // in addition to the signed and the deflated data
-	deflated        []deflated
-	uncompressed    int          // bytes
-	undecided       verdict.Code // if set, the one reason of its indeterminate verdict
+	text         string           // as presented: a text, or the bytes of a file
+	digest       []byte           // as it appears in a verdict
+	handle       trusttest.Handle // of an HT1 code
+	signature    *signature       // the issuer's
+	hashed       []byte           // in addition to the signed and the deflated data
+	deflated     []deflated
+	uncompressed int          // bytes
+	undecided    verdict.Code // if set, the one reason of its indeterminate verdict
 }
 
 type deflated struct {
@@ -58,7 +46,7 @@ type deflated struct {
 func newDocument(text string, issuer *sm2sig.PrivateKey) *document {
 	d := &document{text: text}
 	c := d.parse()
-	d.digest, d.signatures = []byte(c.Digest.String()), []*signature{newSignature(issuer.Public(), c.Message, c.Signature)}
+	d.digest, d.signature = []byte(c.Digest.String()), newSignature(issuer.Public(), c.Message, c.Signature)
 	return d
 }
 
@@ -70,28 +58,6 @@ func makeQR(a *trusttest.Authority) *document {
 	compressed := must(qrcodetest.FromBase45(strings.TrimPrefix(text, "HT1:")))
 	d := newDocument(text, a.Key)
 	d.handle, d.deflated = handle, []deflated{{data: string(compressed[zlibHeader : len(compressed)-zlibSum])}}
-	return d
-}
-
-// makeSDJWT returns a presentation that discloses two of four claims, with the holder's proof for one verifier.
-func makeSDJWT(a *trusttest.Authority) *document {
-	holder, c := trusttest.NewKey(), a.Claims()
-	contents := sdjwt.Contents{
-		Province: c.Province, Anchor: c.Anchor, Type: c.Type, Authority: c.Authority, Handle: c.Handle,
-		Issued: c.Issued, Expires: c.Expires, Holder: sdjwt.HolderSM2(holder.Public()),
-	}
-	for name, value := range map[string]string{"name": "张三", "number": "310***********0011", "address": "上海市黄浦区", "born": "1990-01-01"} {
-		contents.Hidden = append(contents.Hidden, strictjson.Member{Name: name, Value: strictjson.Value{Kind: strictjson.String, Text: value}})
-	}
-	shown := must(sdjwt.Present(must(sdjwt.Issue(rand.Reader, contents, a.Key)), "name", "born"))
-	token := must(sdjwt.Bind(shown, benchAudience, benchNonce, now(), holder))
-	d := newDocument(string(token), a.Key)
-	d.nonce, d.audience = benchNonce, benchAudience
-	proof := token[len(shown):]
-	dot := bytes.LastIndexByte(proof, '.')
-	d.signatures = append(d.signatures, newSignature(holder.Public(), proof[:dot], must(base64.RawURLEncoding.DecodeString(string(proof[dot+1:])))))
-	parts := bytes.Split(shown, []byte("~"))
-	d.hashed = append(parts[1:len(parts)-1], shown) // the disclosures, and sd_hash
 	return d
 }
 
@@ -108,7 +74,7 @@ type sealing struct {
 	values  map[*trusttest.Authority]ofdtest.Value
 }
 
-// grantFormats publishes a trust list that also allows SD-JWTs and sealed files. The seal maker is listed directly, and each signer
+// grantFormats publishes a trust list that also allows sealed files. The seal maker is listed directly, and each signer
 // through the provincial CA. OFD files have no status handle, so their anchors claim no coverage.
 func (s *fixture) grantFormats(ctx context.Context) (*sealing, error) {
 	certify := func(name, code string) ofdtest.Holder {
@@ -128,17 +94,12 @@ func (s *fixture) grantFormats(ctx context.Context) (*sealing, error) {
 		a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 		anchors = append(anchors, a)
 	}
-	return x, s.Publish(ctx, func(l *list.List) {
-		for i := range l.Anchors {
-			l.Anchors[i].Formats = []string{qrcode.FormatHT1, sdjwt.Format}
-		}
-		l.Anchors = append(l.Anchors, anchors...)
-	})
+	return x, s.Publish(ctx, func(l *list.List) { l.Anchors = append(l.Anchors, anchors...) })
 }
 
 // documents builds the documents of the named formats.
 func (x *sealing) documents(names []string) map[string][]*document {
-	builders := map[string]func(*trusttest.Authority) *document{"qr": makeQR, "sd-jwt": makeSDJWT, "ofd": x.makeOFD, "pdf": x.pdfMaker(false), "pdf-z": x.pdfMaker(true)}
+	builders := map[string]func(*trusttest.Authority) *document{"qr": makeQR, "ofd": x.makeOFD, "pdf": x.pdfMaker(false), "pdf-z": x.pdfMaker(true)}
 	all := map[string][]*document{}
 	for _, name := range names {
 		for n := range documentsEach[name] {

@@ -79,21 +79,21 @@ func (s *fixture) fill(ctx context.Context) (err error) {
 	return s.WaitHead(ctx)
 }
 
-// judge returns the verdict on c, which was parsed from d.
-func (s *fixture) judge(d *document, c *credential.Credential) *verdict.Verdict {
+// judge returns the verdict on c.
+func (s *fixture) judge(c *credential.Credential) *verdict.Verdict {
 	reading := s.Registry.Reading()
 	defer reading.Close()
-	return verdict.Judge(reading.View, reading, c, verdict.Input{Now: now(), Request: verdict.Request{Nonce: d.nonce, Audience: d.audience}})
+	return verdict.Judge(reading.View, reading, c, verdict.Input{Now: now()})
 }
 
 // verifyCode decodes and judges an HT1 code, which must be valid.
 func (s *fixture) verifyCode(d *document) error {
-	return expectValid(s.judge(d, must(qrcode.Decode(d.text))), "")
+	return expectValid(s.judge(must(qrcode.Decode(d.text))), "")
 }
 
 // verifyDocument parses and judges a document of any format, which must be valid or undecided as it says.
 func (s *fixture) verifyDocument(d *document) error {
-	v := s.judge(d, d.parse())
+	v := s.judge(d.parse())
 	if d.undecided == "" {
 		return expectValid(v, verdict.CoverageNone)
 	}
@@ -128,7 +128,7 @@ func newSignature(key *sm2sig.PublicKey, message, raw []byte) *signature {
 // signatures returns the signatures of the good codes.
 func (s *fixture) signatures() (all []*signature) {
 	for _, d := range s.good {
-		all = append(all, d.signatures[0])
+		all = append(all, d.signature)
 	}
 	return all
 }

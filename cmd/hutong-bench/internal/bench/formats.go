@@ -1,13 +1,11 @@
 package bench
 
 import (
-	"cmp"
 	"compress/flate"
 	"context"
 	"fmt"
 	"io"
 	"runtime"
-	"slices"
 	"strings"
 	"time"
 
@@ -16,7 +14,7 @@ import (
 )
 
 // Formats lists the measured formats in report order. pdf-z is a PDF in the patent office's shape.
-var Formats = []string{"qr", "sd-jwt", "ofd", "pdf", "pdf-z"}
+var Formats = []string{"qr", "ofd", "pdf", "pdf-z"}
 
 // FormatFigures is the result for one format.
 type FormatFigures struct {
@@ -25,9 +23,8 @@ type FormatFigures struct {
 	P50     float64 `json:"p50_us"`
 	P99     float64 `json:"p99_us"`
 
-	Bytes        int `json:"bytes"`      // of the first document
-	Signatures   int `json:"signatures"` // SM2 verifications per document
-	Hashed       int `json:"sm3_bytes"`  // in addition to the signed messages
+	Bytes        int `json:"bytes"`     // of the first document
+	Hashed       int `json:"sm3_bytes"` // in addition to the signed messages
 	Uncompressed int `json:"unpacked_bytes,omitzero"`
 }
 
@@ -45,7 +42,7 @@ func (r *VerifyReport) printFormats(w io.Writer) {
 	for _, mix := range mixes {
 		row("ofd licences, "+string(mix), r.Figures.Licences[mix], *r.Ratios.of(mix))
 	}
-	fmt.Fprintln(w, "raw: the document's own SM2 verifications, SM3 and decompression.")
+	fmt.Fprintln(w, "raw: the document's own SM2 verification, SM3 and decompression.")
 	if r.Figures.OFDMemory > 0 {
 		fmt.Fprintf(w, "Parsing an OFD file allocates %.2f times its uncompressed size.\n", r.Figures.OFDMemory)
 	}
@@ -84,15 +81,15 @@ func (s *fixture) measureDocuments(ctx context.Context, documents []*document, d
 	first := documents[0]
 	forged := first.parse()
 	forged.Signature = flipped(forged.Signature)
-	if err := expectInvalid(s.judge(first, forged), verdict.SignatureInvalid); err != nil {
+	if err := expectInvalid(s.judge(forged), verdict.SignatureInvalid); err != nil {
 		return f, 0, fmt.Errorf("testing the checks: %w", err)
 	}
 	raw, verdicts := rawOperations(documents), onAllCores(documents, s.verifyDocument)
 	if err := alternate(ctx, d, raw, verdicts); err != nil {
 		return f, 0, err
 	}
-	f = FormatFigures{Raw: raw.rate(), Verdict: verdicts.rate(), Bytes: len(first.text), Signatures: len(first.signatures), Uncompressed: first.uncompressed}
-	f.Hashed = len(slices.Concat(first.hashed...))
+	f = FormatFigures{Raw: raw.rate(), Verdict: verdicts.rate(), Bytes: len(first.text), Uncompressed: first.uncompressed}
+	f.Hashed = len(first.hashed)
 	for _, part := range first.deflated {
 		f.Hashed += part.hashed
 	}
@@ -101,13 +98,13 @@ func (s *fixture) measureDocuments(ctx context.Context, documents []*document, d
 }
 
 // rawOperations performs only the operations that no verdict can avoid: decompression, SM3 over referenced data, and the document's own SM2
-// verifications. It calls the libraries directly and reuses buffers. Certificate chains and seal makers are excluded, because all
+// verification. It calls the libraries directly and reuses buffers. Certificate chains and seal makers are excluded, because all
 // documents of an issuer share them.
 func rawOperations(documents []*document) *workload {
 	return newWorkload(cores(), 1, func(worker int) func() error {
 		var source strings.Reader
 		inflater, buffer := flate.NewReader(&source), make([]byte, 64<<10)
-		return cycle(documents, worker*stride, func(d *document) (err error) {
+		return cycle(documents, worker*stride, func(d *document) error {
 			for _, part := range d.deflated {
 				source.Reset(part.data)
 				h := sm3.New()
@@ -125,13 +122,10 @@ func rawOperations(documents []*document) *workload {
 					h.Sum(buffer[:0])
 				}
 			}
-			for _, data := range d.hashed {
-				buffer[0] ^= sm3.Sum(data)[0]
+			if d.hashed != nil {
+				buffer[0] ^= sm3.Sum(d.hashed)[0]
 			}
-			for _, s := range d.signatures {
-				err = cmp.Or(err, s.reference())
-			}
-			return err
+			return d.signature.reference()
 		})
 	})
 }

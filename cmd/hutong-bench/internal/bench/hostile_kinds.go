@@ -2,12 +2,10 @@ package bench
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/big"
-	"slices"
 	"strings"
 
 	"github.com/hutong-project/hutong/node/api"
@@ -15,9 +13,7 @@ import (
 	"github.com/hutong-project/hutong/node/localnet/sample"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
-	"github.com/hutong-project/hutong/trust/credential/sdjwt"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
-	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/trusttest/costly"
@@ -51,7 +47,6 @@ const (
 	hostileElements = 190_000 // in each of four files of an OFD
 	hostileNodes    = 200_000 // in the page tree of a PDF
 	hostilePasses   = 20      // scans of a JPEG
-	hostileValues   = 28_000  // in an SD-JWT's claims
 	hostileRevoked  = 100_000 // certificates in a CRL
 	hostileAnchors  = 100     // in a trust list
 )
@@ -64,7 +59,6 @@ var hostileKinds = []hostileKind{
 	{name: "PNG", build: presenting(func() []byte { return costly.Deep(panicOnFatal{}, 4096, 3072) })},
 	{name: "JPEG", build: presenting(func() []byte { return costly.Passes(4096, 3072, hostilePasses) })},
 	{name: "JPEG beyond the budget", build: presenting(func() []byte { return costly.Passes(4096, 3072, 256) })},
-	{name: "SD-JWT", build: presenting(largeToken)},
 	{name: "code", build: presenting(func() []byte { return codeWithFace(2400) })},
 	{name: "join request", build: joinRequest},
 	{name: "status batch", build: fullBatch, replicated: true},
@@ -103,15 +97,6 @@ func codeWithFace(size int) []byte {
 		c.Face = append(c.Face, credential.Claim{Name: fmt.Sprint(len(c.Face)), Value: strings.Repeat("x", min(size, qrcode.MaxFaceValue))})
 	}
 	return []byte(must(qrcode.Encode(c, trusttest.NewKey(), nil)))
-}
-
-// largeToken returns an SD-JWT with nearly the maximum number of claim values.
-func largeToken() []byte {
-	values := strictjson.Value{Kind: strictjson.Array, Items: slices.Repeat([]strictjson.Value{{Kind: strictjson.Array}}, hostileValues)}
-	return must(sdjwt.Issue(rand.Reader, sdjwt.Contents{
-		Province: sample.Code, Anchor: "issuer-1", Type: titleType, Authority: "issuer", Handle: [16]byte{1}, Issued: now(),
-		Open: []strictjson.Member{{Name: "values", Value: values}},
-	}, trusttest.NewKey()))
 }
 
 // joinRequest is a request to join the cluster with an invalid token.

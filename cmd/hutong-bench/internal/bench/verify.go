@@ -113,7 +113,7 @@ func Verify(ctx context.Context, d time.Duration, format string) (*VerifyReport,
 func (r *VerifyReport) measureCodes(ctx context.Context, s *fixture, h *server, d time.Duration) error {
 	signatures := s.signatures()
 	k := newKnownKeys(signatures)
-	revoked := s.judge(s.revoked, s.revoked.parse())
+	revoked := s.judge(s.revoked.parse())
 	if err := errors.Join(signatures[0].selfTest(), k.one[0].selfTest(), expectInvalid(revoked, verdict.CredentialRevoked), h.selfTest(s)); err != nil {
 		return fmt.Errorf("testing the checks: %w", err)
 	}

@@ -32,7 +32,7 @@ func TestVerify(t *testing.T) {
 		t.Errorf("a 99th percentile lies below the median: %+v", r.Figures)
 	}
 	for _, format := range Formats {
-		if f := r.Figures.Formats[format]; f.Raw <= 0 || f.Verdict <= 0 || f.Signatures == 0 || r.Ratios.VerdictOverRaw[format] <= 0 {
+		if f := r.Figures.Formats[format]; f.Raw <= 0 || f.Verdict <= 0 || f.Bytes == 0 || r.Ratios.VerdictOverRaw[format] <= 0 {
 			t.Errorf("%s: %+v, ratio %v", format, f, r.Ratios.VerdictOverRaw[format])
 		}
 	}

@@ -17,8 +17,6 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-var formats = []string{authority.FormatCode, authority.FormatSDJWT}
-
 // A held is a credential and the truth about it.
 type held struct {
 	from    *member
@@ -142,7 +140,7 @@ func (w *world) work(ctx context.Context, m *member) error {
 	} {
 		// The extra half day puts the expiry inside a step of the clock, where no verification runs.
 		c := &held{from: m, expires: w.now().Add(kind.days*day + day/2), forged: kind.by == m.forger, status: statuslog.StatusValid, next: kind.status}
-		text, handle, err := kind.by.Issue(authority.Claims{Format: pick(formats), Type: credentialType, Issued: w.now(), Expires: c.expires})
+		text, handle, err := kind.by.Issue(authority.Claims{Type: credentialType, Issued: w.now(), Expires: c.expires})
 		if err != nil {
 			return err
 		}

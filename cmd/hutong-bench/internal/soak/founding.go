@@ -21,6 +21,7 @@ import (
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
@@ -127,7 +128,7 @@ func (w *world) addIssuer(m *member, since trust.Time) (err error) {
 		return err
 	}
 	// A certificate's life counts from its issuance, so that is dated back too.
-	_, err = m.List.AddAnchor(request, province.AnchorGrant{Types: []string{credentialType}, Formats: formats}, w.guard, since)
+	_, err = m.List.AddAnchor(request, province.AnchorGrant{Types: []string{credentialType}, Formats: []string{qrcode.FormatHT1}}, w.guard, since)
 	return err
 }
 

@@ -24,7 +24,6 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
-	"github.com/hutong-project/hutong/trust/credential/sdjwt"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
@@ -100,23 +99,15 @@ func opener(path string, guard keyfile.Guard, want *sm2sig.PublicKey) func() (*s
 // SigningKey returns the credential key, for formats that Issue does not support.
 func (a *Authority) SigningKey() (*sm2sig.PrivateKey, error) { return a.credential() }
 
-// The formats that Issue supports.
-const (
-	FormatCode  = qrcode.FormatHT1 // the text of a QR code
-	FormatSDJWT = sdjwt.Format     // a selectively disclosable credential; no presentation codes
-)
-
 // Claims is the content of a credential. Issue adds the province, anchor and authority.
 type Claims struct {
-	Format       string // FormatCode (the default) or FormatSDJWT
 	Type         string // 证照类型代码
 	Issued       trust.Time
 	NotBefore    trust.Time              // zero: from Issued on
 	Expires      trust.Time              // zero: 长期
 	Presentation bool                    // a short-lived presentation code
 	Handle       [qrcode.HandleSize]byte // zero: random, for a licence without an identifier; all forms of a licence share it
-	Face         []credential.Claim      // the visible claims; the holder of an SD-JWT may withhold each but the 证照标识
-	Holder       *sdjwt.HolderKey        // SD-JWT only: the key to bind it to, or nil
+	Face         []credential.Claim      // the visible claims
 }
 
 // NewHandle returns a new random status handle.
@@ -125,7 +116,7 @@ func NewHandle() (handle [qrcode.HandleSize]byte) {
 	return handle
 }
 
-// Issue signs a credential and returns its text and status handle. It leaves it to verifiers to check that the type is granted.
+// Issue signs a credential as an HT1 code and returns its text and status handle. It leaves it to verifiers to check that the type is granted.
 func (a *Authority) Issue(c Claims) (text string, handle [qrcode.HandleSize]byte, err error) {
 	key, err := a.credential()
 	if err != nil {
@@ -136,10 +127,6 @@ func (a *Authority) Issue(c Claims) (text string, handle [qrcode.HandleSize]byte
 			return "", handle, errors.New("a licence with an identifier needs the handle that a node derives from it")
 		}
 		handle = NewHandle()
-	}
-	if c.Format == FormatSDJWT {
-		text, err = a.issueSDJWT(c, handle, key)
-		return text, handle, err
 	}
 	text, err = qrcode.Encode(qrcode.Claims{
 		Presentation: c.Presentation, Province: a.Province, Anchor: a.ID, Type: c.Type, Authority: a.Authority,

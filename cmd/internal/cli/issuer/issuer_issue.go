@@ -35,17 +35,15 @@ type issueOutput struct {
 }
 
 func issuerIssue() *cobra.Command {
-	var dir, handle, id, holder, image, node, tokenFile string
+	var dir, handle, id, image, node, tokenFile string
 	var register, operator bool
 	var days int
 	var presentation time.Duration
 	var face []string
 	var claims authority.Claims
-	c := cli.Command("issue --dir DIR --type CODE", cobra.NoArgs, "Sign a credential and print it as the text of a QR code or as an SD-JWT")
+	c := cli.Command("issue --dir DIR --type CODE", cobra.NoArgs, "Sign a credential and print it as the text of a QR code")
 	c.Flags().StringVar(&dir, "dir", "", "the authority's key directory")
 	c.Flags().StringVar(&claims.Type, "type", "", "code of the credential type")
-	c.Flags().StringVar(&claims.Format, "format", "qr", "qr (or HT1) for the text of a QR code, or sd-jwt (or dc+sd-jwt) for selective disclosure")
-	c.Flags().StringVar(&holder, "holder", "", "SD-JWT only: the public key from hutong holder init, as text or as a file")
 	c.Flags().StringVar(&id, "identifier", "", "the licence's 证照标识, if it has one, so that all its forms share one status (default: the claim 证照标识)")
 	nodeclient.Flag(c.Flags(), &node, "with an identifier or --register: a node of your province")
 	c.Flags().BoolVar(&register, "register", false, "log the content, so that the credential stays valid after a theft of the key")
@@ -59,7 +57,7 @@ func issuerIssue() *cobra.Command {
 		return openLoginKey(c, args)
 	}
 	c.Flags().StringVar(&tokenFile, "token-file", "", "with --node: file with the access token (default: $"+cli.TokenVariable+")")
-	c.Flags().StringVar(&image, "png", "", "QR code only: also write the image to this new file")
+	c.Flags().StringVar(&image, "png", "", "also write the image to this new file")
 	c.Flags().IntVar(&days, "days", 365, "days of validity; 0 means no expiry")
 	c.Flags().DurationVar(&presentation, "presentation", 0, "issue a presentation code with this lifetime, such as 5m, instead of a credential")
 	c.Flags().StringVar(&handle, "handle", "", "32 hexadecimal digits: the status handle of the credential that is presented (default: a new one)")
@@ -81,9 +79,6 @@ func issuerIssue() *cobra.Command {
 			if claims.Handle, err = parseHandle(handle); err != nil {
 				return err
 			}
-		}
-		if err := applyFormat(&claims, holder, image); err != nil {
-			return err
 		}
 		claims.Issued = cli.Now()
 		if err := lifetime(&claims, days, presentation); err != nil {
@@ -142,31 +137,9 @@ func licenceHandle(ctx context.Context, f *authority.Authority, id, url, tokenFi
 		return handle, err
 	}
 	if status.Handle == "" {
-		return handle, errors.New("the node returned no handle: it needs your province's authority token, a grant of the identifier's type as HT1 or SD-JWT, and no events from before that grant under a later subject key")
+		return handle, errors.New("the node returned no handle: it needs your province's authority token, a grant of the identifier's type as HT1, and no events from before that grant under a later subject key")
 	}
 	return parseHandle(status.Handle)
-}
-
-// applyFormat normalizes the format and checks the flags that depend on it.
-func applyFormat(claims *authority.Claims, holder, image string) (err error) {
-	switch claims.Format {
-	case "qr", authority.FormatCode:
-		claims.Format = authority.FormatCode
-		if holder != "" {
-			return errors.New("--holder: a QR code cannot be bound to a holder; add --format sd-jwt")
-		}
-	case "sd-jwt", authority.FormatSDJWT:
-		claims.Format = authority.FormatSDJWT
-		if image != "" {
-			return errors.New("--png: an SD-JWT is too long for a QR code")
-		}
-		if holder != "" {
-			claims.Holder, err = holderKey(holder)
-		}
-	default:
-		return fmt.Errorf("--format %.20q, want qr or sd-jwt", claims.Format)
-	}
-	return err
 }
 
 func writePNG(file, text string) error {

@@ -46,7 +46,7 @@ func Command() *cobra.Command {
 		return cobra.MinimumNArgs(1)(c, args)
 	}
 	c := cli.Command("verify FILE|TEXT|-…|--batch FILE (--node URL | --registry DIR)", arity,
-		"Verify an OFD, a PDF, an SD-JWT, or a code's text or image; exit code 0 valid, 1 invalid, 2 indeterminate, 4 not read")
+		"Verify an OFD, a PDF, or a code's text or image; exit code 0 valid, 1 invalid, 2 indeterminate, 4 not read")
 	c.AddCommand(verifyReceiptCommand())
 	f := c.Flags()
 	nodeclient.Flag(f, &flags.node, "address of a node, such as http://127.0.0.1:8101")
@@ -56,8 +56,6 @@ func Command() *cobra.Command {
 	cli.TimeFlag(c, &flags.request.ValidAt, "at", "verify as of this time, such as 2026-11-22T08:00:00Z (default: now)")
 	f.StringVar(&flags.request.As, "as", "", "zip, eml or json: verify the credential inside such a file (default: the file's extension)")
 	f.BoolVar(&flags.request.AcceptStale, "accept-stale", false, "accept stale data within the grace period")
-	f.StringVar(&flags.request.Nonce, "nonce", "", "require a holder's proof with this nonce")
-	f.StringVar(&flags.request.Audience, "audience", "", "require a holder's proof for this verifier")
 	f.BoolVar(&flags.request.Disclose, "disclose", false, "also show the signed fields, which are personal data; this leaves a record")
 	cli.ParsedFlag(c, &page, svgPath, "page", "", "like --disclose, and draw the pages into OUT.svg, OUT-2.svg and so on; a PDF's signed revision goes to OUT.sealed.pdf")
 	f.StringVar(&flags.record, "record", "", "with --registry: file to which each disclosure is appended (default: the registry's name with .disclosures)")

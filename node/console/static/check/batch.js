@@ -14,7 +14,7 @@ const columns = t(["结果", "文件", "证照类型", "省份", "原因", "现�
 async function linesOf(file) {
   if (!/\.(txt|csv)$/i.test(file.name) || file.size > 16 << 20) return null;
   const lines = (await file.text().catch(() => "")).split(/\r?\n/);
-  return lines.filter((line) => /^(H[TC]1:|eyJ.*~)/.test(line)).length > 1 ? lines : null;
+  return lines.filter((line) => /^H[TC]1:/.test(line)).length > 1 ? lines : null;
 }
 
 /** Splits files into jobs of one request each. A job has the names of its rows, and either a file or texts. */

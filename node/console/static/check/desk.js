@@ -19,7 +19,7 @@ export function startDesk() {
     const input = $(`#${name}`);
     input.value = setting(name);
     input.oninput = () => {
-      saveSetting(name, input.value.replace(/(H[TCR]1[:：]|eyJ|https?[:：]|[a-z\d]*\d[a-z\d]{5}).*/i, "")); // A scan may land in this field.
+      saveSetting(name, input.value.replace(/(H[TCR]1[:：]|https?[:：]|[a-z\d]*\d[a-z\d]{5}).*/i, "")); // A scan may land in this field.
       render();
     };
     input.addEventListener("keydown", (event) => event.key === "Enter" && !event.isComposing && $("#code").focus());

@@ -7,7 +7,7 @@ import { go } from "./screen.js";
 
 // Returns the body of POST /v1/credentials/history for what was scanned or typed.
 function queryOf(text) {
-  if (/^(H[TC]1:|eyJ)/.test(text)) return { credential: text };
+  if (/^H[TC]1:/.test(text)) return { credential: text };
   const plain = text.normalize("NFKC").replace(/\s/g, "");
   if (/^[0-9a-f]{32}$/i.test(plain)) return { handle: plain };
   return /^[0-9a-f]{64}$/.test(plain) ? { subject: plain } : { identifier: plain };

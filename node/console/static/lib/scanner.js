@@ -19,7 +19,7 @@ const layout = {
 for (const c of "ABCDEFGHIJKLMNOPQRSTUVWXYZ") layout[`Key${c}`] = c.toLowerCase() + c;
 for (const d of "0123456789") Object.assign(layout, { [`Digit${d}`]: d + ")!@#$%^&*("[d], [`Numpad${d}`]: d + d });
 
-/** Undoes Caps Lock and full-width colons in a QR code's text. Other text, such as an SD-JWT, is case-sensitive and stays. */
+/** Undoes Caps Lock and full-width colons in a QR code's text. Other text, such as a province's own code, is case-sensitive and stays. */
 const normalize = (text) => (prefix.test(text) ? text.toUpperCase().replaceAll("：", ":") : text);
 
 function textOf(keys) {
@@ -68,7 +68,7 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
 
   function send() {
     if (keys.length === sent) return;
-    if (/^(H[TCR]1:|eyJ)/.test(textOf(keys.slice(sent, sent + 4)))) keys = keys.slice(sent); // a new credential
+    if (/^H[TCR]1:/.test(textOf(keys.slice(sent, sent + 4)))) keys = keys.slice(sent); // a new credential
     sent = keys.length;
     showCount();
     if (keys.length < 4) onCancel?.();

@@ -126,7 +126,7 @@ function refusal(v) {
     return t("系统暂时无法确认，这不代表您的证照有问题。请您出示一下实体证照。",
       "The system cannot confirm it right now. That does not mean anything is wrong with it. May I see the paper or card?");
   }
-  if (/^(code-(ended|used|unknown)|copy-ended|holder-proof-)/.test(reason.code)) {
+  if (/^(code-(ended|used|unknown)|copy-ended)/.test(reason.code)) {
     return t("请您在自己的证照应用里重新出示一次。", "Please show it again from your own app.");
   }
   if (ended) {

@@ -17,7 +17,7 @@ const items = new Map([
 const usualGround = "窗口核验时发现该事项与实际情况不符";
 
 // A scan may land in a text field, and its Enter would send the next person's credential to this issuer.
-const noScan = "(?!.*([Hh][TCRtcr]1[:：]|eyJ)).*";
+const noScan = "(?!.*[Hh][TCRtcr]1[:：]).*";
 
 const closes = t("办结，须写明理由", "Final; needs a reason");
 const states = {

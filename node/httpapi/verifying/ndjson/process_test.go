@@ -48,7 +48,7 @@ func TestAnswer(t *testing.T) {
 		{"one", "abc\n", "1 3 false\n"},
 		{"without an end", "abc\nab", "1 3 false\n2 2 false\n"},
 		{"other ends, empty ones", "abc\r\n\r\n\n", "1 3 false\n2 0 false\n3 0 false\n"},
-		{"the longest", long + "\r\n" + long + "\n" + long, "1 270336 false\n2 270336 false\n3 270336 false\n"},
+		{"the longest", long + "\r\n" + long + "\n" + long, "1 65536 false\n2 65536 false\n3 65536 false\n"},
 		{"too long", "a\n" + long + "x\nb\n" + long + "xyz", "1 1 false\n2 0 true\n3 1 false\n4 0 true\n"},
 		{"endless", "a\n" + strings.Repeat("x", MaxSkipped+2*bufferSize) + "\nb\n", "1 1 false\n2 end " + ErrEndless.Error() + "\n"},
 	} {

@@ -5,16 +5,14 @@ import (
 	"bytes"
 	"errors"
 	"io"
-
-	"github.com/hutong-project/hutong/trust/credential/sdjwt"
 )
 
 // Limits of the input.
 const (
 	// MaxChunkLines is the maximum number of lines handled together.
 	MaxChunkLines = 64
-	// MaxLine is the size limit of a line in bytes: the largest SD-JWT plus its parameters.
-	MaxLine = sdjwt.MaxSize + 8<<10
+	// MaxLine is the size limit of a line in bytes: the longest code with every byte escaped in JSON, plus its parameters.
+	MaxLine = 64 << 10
 	// MaxSkipped is the number of bytes of an oversized line that are skipped to find the next line.
 	MaxSkipped = 8 << 20
 

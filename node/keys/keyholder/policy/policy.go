@@ -21,9 +21,8 @@ var kinds = map[keyholder.Role][]string{
 	keyholder.RoleCA:         {"certificate", "crl", "province-request"},
 	keyholder.RoleHead:       {"head", "receipt", "feed", "offline-pack", "daily-counts", "province-request", "key-proof-head"},
 	keyholder.RoleOperator:   {"status-batch", "sealed-message"},
-	keyholder.RoleCredential: {"code", "sd-jwt", "seal", "sealed-file", "issuer-request", "certificate-request"},
+	keyholder.RoleCredential: {"code", "seal", "sealed-file", "issuer-request", "certificate-request"},
 	keyholder.RoleStatus:     {"status-batch", "sign-of-life", "issuer-request"},
-	keyholder.RoleWallet:     {"key-binding"},
 	keyholder.RoleTLCPSign:   {"tlcp-server", "tlcp-client", "certificate-request"},
 	keyholder.RoleLogin:      {"http-request", "certificate"}, // its own certificate is self-signed
 	keyholder.RoleAudit:      {"audit-seal"},

@@ -13,8 +13,6 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
-	"github.com/hutong-project/hutong/trust/encoding/jws"
-	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
@@ -41,7 +39,6 @@ var (
 		"application/vnd.hutong.status-batch+cbor": "status-batch",
 		"application/vnd.hutong.qr+cwt":            "code",
 	}
-	jwsKinds = map[string]string{"dc+sd-jwt": "sd-jwt", "kb+jwt": "key-binding"}
 )
 
 // recognize returns the kind of message and, for an envelope, its payload. TLCP is last, because the peer chooses its first bytes.
@@ -49,7 +46,7 @@ func recognize(message []byte) (kind string, payload []byte) {
 	if kind, payload = envelope(message); kind != "" {
 		return kind, payload
 	}
-	return cmp.Or(keyProof(message), sealedMessage(message), cose(message), token(message), structure(message),
+	return cmp.Or(keyProof(message), sealedMessage(message), cose(message), structure(message),
 		httpRequest(message), handshake(message), "unknown"), nil
 }
 
@@ -102,28 +99,6 @@ func cose(message []byte) string {
 }
 
 var strictCBOR, _ = cbor.DecOptions{DupMapKey: cbor.DupMapKeyEnforcedAPF}.DecMode() // constant, valid options
-
-// token reads a JWS signing input (RFC 7515, 5.1).
-func token(message []byte) string {
-	const maxHeader = 64 << 10
-	encoded, payload, found := bytes.Cut(message, []byte("."))
-	if !found || len(encoded) > maxHeader {
-		return ""
-	}
-	text, err := jws.Base64.AppendDecode(nil, encoded)
-	if err != nil {
-		return ""
-	}
-	header, err := strictjson.ReadValue(text)
-	if err != nil {
-		return ""
-	}
-	typ, found := header.Member("typ")
-	if _, err := jws.Base64.AppendDecode(nil, payload); err != nil || !found {
-		return ""
-	}
-	return jwsKinds[typ.Text]
-}
 
 // httpRequest recognizes a signature base (RFC 9421, 2.5).
 func httpRequest(message []byte) string {

@@ -58,7 +58,7 @@ public final class HutongClient implements AutoCloseable {
         this.token = token == null ? null : token.trim();
     }
 
-    /** Verifies the text of a code, or an SD-JWT. 核验证照 */
+    /** Verifies the text of a code. 核验证照 */
     public Verdict verify(String credential) throws IOException {
         return verify(credential.getBytes(UTF_8));
     }
@@ -68,7 +68,7 @@ public final class HutongClient implements AutoCloseable {
         return verify(credential, Collections.emptyMap());
     }
 
-    /** Verifies with parameters such as validAt, disclose, nonce and audience. */
+    /** Verifies with parameters such as validAt and disclose. */
     public Verdict verify(byte[] credential, Map<String, String> parameters) throws IOException {
         Request r = new Request("/v1/verify" + query(parameters), "result").post("application/octet-stream", credential);
         if (!parameters.containsKey("purpose")) { // otherwise the home may spend a live code
