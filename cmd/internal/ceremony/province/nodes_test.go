@@ -388,10 +388,11 @@ func TestNewNodesInheritSettings(t *testing.T) {
 			t.Fatal(err)
 		}
 		changed := strings.Replace(string(text), "exchange: 10s", "exchange: 10s\n  networkKey: federation.key", 1)
-		changed = strings.Replace(changed, "crls:\n", "crls:\n  allow: [100.64.0.0/10]\n", 1)
 		if i == 0 {
 			changed += "records:\n  off: true\n" // not on all nodes
+			changed += "crls:\n"                 // the other files have inherited this section with its defaults
 		}
+		changed = strings.Replace(changed, "crls:\n", "crls:\n  allow: [100.64.0.0/10]\n", 1)
 		if err := os.WriteFile(file, []byte(changed), 0o600); err != nil {
 			t.Fatal(err)
 		}
