@@ -48,7 +48,7 @@ func TestOldNodeIsRejected(t *testing.T) {
 	if err := cmp.Or(sendFrame(conn, reply[4:]), readFrame(conn, &got)); err != nil {
 		t.Fatal(err)
 	}
-	if want := (handshakeResult{Answer: 2, Text: `"n2" uses cluster protocol 1, n1 uses 4: install the same version of hutong on all nodes`}); got != want {
+	if want := (handshakeResult{Answer: 2, Text: `"n2" uses cluster protocol 1, n1 uses 5: install the same version of hutong on all nodes`}); got != want {
 		t.Errorf("result = %+v, want %+v", got, want)
 	}
 	if _, err := conn.Read(make([]byte, 1)); err != io.EOF {
@@ -62,19 +62,19 @@ func TestOldNodeIsRejected(t *testing.T) {
 // A data directory of an earlier format is rejected with one line before anything is opened.
 func TestOldDataDirectoryIsRejected(t *testing.T) {
 	cfg := onDisk(t, consensustest.New(), filepath.Join(t.TempDir(), "node"))
-	if err := consensustest.Must(replica.Claim(cfg)).Change(func(id *datadir.Identity) { id.Format = 3 }); err != nil {
+	if err := consensustest.Must(replica.Claim(cfg)).Change(func(id *datadir.Identity) { id.Format = 4 }); err != nil {
 		t.Fatal(err)
 	}
 	_, err := Open(cfg)
-	if !errors.Is(err, ErrWrongDir) || strings.Contains(err.Error(), "\n") || !strings.Contains(err.Error(), "under a new id with an empty directory") {
-		t.Errorf("Open(format 3) = %v, want ErrWrongDir and a remedy on one line", err)
+	if !errors.Is(err, ErrWrongDir) || strings.Contains(err.Error(), "\n") || !strings.Contains(err.Error(), "use that build, or name an empty directory") {
+		t.Errorf("Open(format 4) = %v, want ErrWrongDir and a remedy on one line", err)
 	}
 	if files := consensustest.Must(os.ReadDir(cfg.Dir)); len(files) != 1 {
 		t.Errorf("the directory has %v, want identity.json alone", files)
 	}
 }
 
-// Neither a backup of format 1 nor one with valid digests and an unreadable state may become a data directory.
+// Neither a backup of format 2 nor one with valid digests and an unreadable state may become a data directory.
 func TestOldBackupIsRejected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, func(cfg *Config) { cfg.AuditRate = -1 })
@@ -92,10 +92,10 @@ func TestOldBackupIsRejected(t *testing.T) {
 			t.Errorf("Restore() = %v, want ErrInvalid and a remedy", err)
 		}
 		old := backupOf(t, m)
-		old[15] = 1
+		old[15] = 2
 		_, err = repair.Restore(cfg, bytes.NewReader(old), repair.RestoreOptions{})
-		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), "format 1") || !strings.Contains(err.Error(), "from other provinces") {
-			t.Errorf("Restore(format 1) = %v, want ErrInvalid, the format and a remedy", err)
+		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), "format 2") || !strings.Contains(err.Error(), "restore it with that build") {
+			t.Errorf("Restore(format 2) = %v, want ErrInvalid, the format and a remedy", err)
 		}
 		if left := names(t, cfg.FS); len(left) > 0 {
 			t.Errorf("Restore() left %v, want nothing", left)
@@ -103,7 +103,7 @@ func TestOldBackupIsRejected(t *testing.T) {
 	})
 }
 
-// The remedy for a whole cluster of an older format: it starts empty and takes its own log from other provinces.
+// The remedy for a lost cluster without a backup: it starts empty and takes its own log from other provinces.
 func TestEmptyClusterFetchesItsOwnLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)

@@ -22,15 +22,15 @@ import (
 
 // A backup file is, with numbers big-endian:
 //
-//	magic "HUTONGBACKUP\x00\x00\x00\x02" (16 bytes; the last one is the format's version)
+//	magic "HUTONGBACKUP\x00\x00\x00\x03" (16 bytes; the last one is the format's version)
 //	length of the label (4), the label (JSON), SM3 of everything before (32)
 //	a snapshot archive of consensus/storage/store, which ends with its own SM3
 //
 // If the label names a storage key, the archive is an encrypted stream whose purpose contains the label.
-const backupMagic = "HUTONGBACKUP\x00\x00\x00\x02"
+const backupMagic = "HUTONGBACKUP\x00\x00\x00\x03"
 
 // Version is the version of the format that is written and read.
-const Version = 2
+const Version = 3
 
 const maxLabel = 4 << 10
 
@@ -130,8 +130,8 @@ func ReadLabel(r io.Reader) (l Label, err error) {
 	}
 	if magic := string(head[:len(backupMagic)]); magic != backupMagic {
 		if magic[:12] == backupMagic[:12] {
-			return l, fmt.Errorf("%w: it has format %d, this version reads %d; restore it with the version of hutong that wrote it, or start "+
-				"with empty directories and fetch the published data from other provinces (docs/operate/backup.md, \"Data of an older format\")",
+			return l, fmt.Errorf("%w: it has format %d, want %d: it was written by a build whose stored and signed formats this version cannot read; "+
+				"restore it with that build (docs/operate/backup.md, \"Data of an older format\")",
 				ErrInvalid, binary.BigEndian.Uint32(head[12:]), Version)
 		}
 		return l, fmt.Errorf("%w: it does not start with the magic bytes", ErrInvalid)

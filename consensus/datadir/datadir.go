@@ -22,7 +22,7 @@ import (
 
 const (
 	identityFile   = "identity.json"
-	identityFormat = 4 // of the whole directory; lower ones predate the first release, and later changes raise Identity.Version
+	identityFormat = 5 // of the whole directory; lower ones predate the first release, and later changes raise Identity.Version
 	maxIdentity    = 4 << 10
 )
 
@@ -141,9 +141,8 @@ func readIdentity(disk vfs.FS, path string, newest uint64) (have Identity, _ err
 			ErrWrong, identityFile, path, err)
 	}
 	if have.Format != identityFormat {
-		return have, fmt.Errorf("%w: %s has format %d, want %d; start it with the version of hutong that wrote it, or join this node to the cluster "+
-			"under a new id with an empty directory (`hutong province add-node`, `hutong cluster join`); if no node has the new format, "+
-			"start all with empty directories, and they fetch the published data from other provinces (docs/operate/backup.md, \"Data of an older format\")",
+		return have, fmt.Errorf("%w: %s has format %d, want %d: it was written by a build whose stored and signed formats this version cannot read, and is unchanged; "+
+			"use that build, or name an empty directory (docs/operate/backup.md, \"Data of an older format\")",
 			ErrWrong, path, have.Format, identityFormat)
 	}
 	return have, nil

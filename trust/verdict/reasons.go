@@ -147,7 +147,7 @@ var (
 	OtherSignatureOpen    = define(Code(credential.OtherSignatureOpen), StepFormat, Unknown, "文件中另一签名无法判定", "Another signature of the file could not be judged.", askIssuer)
 )
 
-// The codes of step 7, dates. ClockInDoubt also occurs in steps 6 and 9.
+// The codes of step 7, dates. ClockInDoubt also occurs in step 9.
 var (
 	CodeEnded     = define("code-ended", StepDates, Failed, "证照码已过时，请刷新后再出示；证照本身是否有效，此码不能说明", "This presentation code has expired; the credential itself may still be valid. Ask for a fresh code.", refreshCode)
 	AnnotatedCopy = define("annotated-copy", StepDates, Passed, "这是加注件，仅限所注明的接收方和用途", "This is an annotated copy, only for the receiver and purpose marked on it.", compareMarks)

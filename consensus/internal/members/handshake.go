@@ -23,7 +23,7 @@ import (
 
 const (
 	// protocolVersion changes whenever nodes of two builds can no longer form a cluster.
-	protocolVersion = 4
+	protocolVersion = 5
 	maxFrame        = 1 << 10
 )
 
