@@ -30,7 +30,6 @@ func (s *startup) list() []feature.Feature {
 		s.changes.Feature(),
 		s.bulletinsFeature(),
 		s.draftsFeature(),
-		s.countsFeature(),
 		s.recordsFeature(),
 		s.operationsFeature(),
 		s.objectionsFeature(),

@@ -19,7 +19,7 @@ import (
 
 func (s *startup) verifyingFeature() feature.Feature {
 	return feature.Feature{Routes: func(shared *route.Shared) []route.Route {
-		c := verifying.Config{Health: s.registry, Counts: s.counter}
+		c := verifying.Config{Health: s.registry}
 		if s.records != nil {
 			c.Records, c.Leaving = s.records, s.records.Leaving
 		}
@@ -33,7 +33,7 @@ func (s *startup) verifyingFeature() feature.Feature {
 
 func (s *startup) issuingFeature() feature.Feature {
 	return feature.Feature{Routes: func(shared *route.Shared) []route.Route {
-		c := issuing.Config{StatusLog: s.registry, Publication: &s.cluster, Proposals: s.registry, Lives: s.registry, Confirmations: &s.cluster, Counts: s.counter}
+		c := issuing.Config{StatusLog: s.registry, Publication: &s.cluster, Proposals: s.registry, Lives: s.registry, Confirmations: &s.cluster}
 		if s.records != nil {
 			c.Records = s.records
 		}

@@ -18,7 +18,6 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/country/bulletin"
 	"github.com/hutong-project/hutong/node/country/changes"
-	"github.com/hutong-project/hutong/node/country/counts"
 	"github.com/hutong-project/hutong/node/country/drafts"
 	"github.com/hutong-project/hutong/node/feature"
 	"github.com/hutong-project/hutong/node/httpapi/operate"
@@ -70,7 +69,6 @@ type startup struct {
 	records    *records.Keeper // nil if records are off
 	bulletins  *bulletin.Store
 	drafts     drafts.Board
-	counter    *counts.Counter
 	verifier   *verifying.Handler
 	mirrors    *mirrors.Board
 	changes    changes.Watcher

@@ -46,7 +46,7 @@ func (s *startup) openRecords() error {
 	s.records = records.Open(records.Config{
 		Dir: dir, Own: cfg.Code(), Node: cfg.Node, Keep: time.Duration(cfg.Records.Keep), MaxBytes: cfg.Records.Bytes(),
 		SendEvery: time.Duration(cfg.Federation.Exchange), Registry: registryAdapter{s.registry}, Logger: log, Clock: s.clock, FS: store.Disk,
-		Keys: s.keys.storage, Stored: s.countUses, Members: s.cluster.Members, Joined: cfg.Self().Joined, Database: database,
+		Keys: s.keys.storage, Members: s.cluster.Members, Joined: cfg.Self().Joined, Database: database,
 		ClockInDoubt: s.registry.ClockInDoubt,
 	})
 	if err := s.metrics.Register(s.records); err != nil {

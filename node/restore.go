@@ -23,8 +23,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Restore rebuilds the data directory of a stopped node from a backup. It needs only the storage keys. It keeps the node's records of use and its
-// counts, which are not part of a backup.
+// Restore rebuilds the data directory of a stopped node from a backup. It needs only the storage keys. It keeps the node's records of use,
+// which are not part of a backup.
 func Restore(cfg *config.Config, file io.Reader, how repair.RestoreOptions, log *slog.Logger) (backup.Label, error) {
 	registry, err := stoppedRegistry(cfg, log)
 	if err != nil {
@@ -38,10 +38,6 @@ func Restore(cfg *config.Config, file io.Reader, how repair.RestoreOptions, log 
 	before := filepath.Join(cfg.DataDir+datadir.BeforeRestore, recordsDir)
 	if err := store.MoveDir(store.Disk, before, filepath.Join(cfg.DataDir, recordsDir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		log.Warn("cannot move the records of use into the restored data directory; move them before starting the node", "records", before, "error", err)
-	}
-	before = filepath.Join(cfg.DataDir+datadir.BeforeRestore, countsDir)
-	if err := store.MoveDir(store.Disk, before, filepath.Join(cfg.DataDir, countsDir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		log.Warn("cannot move the counts into the restored data directory; move them before starting the node", "counts", before, "error", err)
 	}
 	return label, nil
 }

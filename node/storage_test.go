@@ -92,8 +92,8 @@ func TestEncryptingACluster(t *testing.T) {
 		must(n.Stop())
 		for _, secret := range []string{name, subject, police.Code} {
 			for path := range filesWith(n.DataDir(), secret) {
-				// The counts and the history of trust lists name authorities, but no person or credential.
-				if dir := filepath.Base(filepath.Dir(path)); secret != police.Code || dir != "counts" && dir != "changes" {
+				// The history of trust lists names authorities, but no person or credential.
+				if dir := filepath.Base(filepath.Dir(path)); secret != police.Code || dir != "changes" {
 					t.Errorf("%s contains %q", path, secret)
 				}
 			}

@@ -118,7 +118,7 @@ var (
 	exitNote   = regexp.MustCompile(`^(.*?) +# exit code (\d)$`)
 	intoFile   = regexp.MustCompile(`^(hutong .*) > (\S+)$`)
 	background = regexp.MustCompile(`^(hutong .*) &$`)
-	readOnly   = regexp.MustCompile(`^hutong (verify|status|(crl|federation) status|national (type list|status|changes|counts|show|fetch)) `)
+	readOnly   = regexp.MustCompile(`^hutong (verify|status|(crl|federation) status|national (type list|status|changes|show|fetch)) `)
 	onFiles    = regexp.MustCompile(`^(cat|cp|cp -r|mkdir|mv|rm)( \w[\w./-]*)+$|^curl -s --data-binary @[\w./]+ http://127\.0\.0\.1:[\w/-]+$`)
 	assignment = regexp.MustCompile(`^export (\w+)=('[^']*'|[^$' ]\S*)$`)
 	variable   = regexp.MustCompile(`\$[A-Z_]+`)

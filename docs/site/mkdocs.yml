@@ -81,7 +81,6 @@ nav:
       - coordinate/status.md
       - coordinate/changes.md
       - coordinate/types.md
-      - coordinate/counts.md
       - coordinate/stolen.md
       - coordinate/lost-key.md
       - coordinate/fork.md

@@ -5,16 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chromedp/chromedp/kb"
-
-	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/console/browsertest"
-	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/trusttest"
-	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // TestCountry takes one country through the states that a coordinator must recognize. Each step builds on those before it.
@@ -24,7 +18,7 @@ func TestCountry(t *testing.T) {
 		name string
 		test func(*testing.T, *browsertest.Page)
 	}{
-		{"well", c.testWell}, {"types", c.testTypes}, {"counts", c.testCounts}, {"failing", c.testFailing}, {"waiting", c.testWaiting},
+		{"well", c.testWell}, {"types", c.testTypes}, {"failing", c.testFailing}, {"waiting", c.testWaiting},
 		{"frozen", c.testFrozen}, {"compromised", c.testCompromised}, {"markup", c.testMarkup}, {"fork", c.testFork},
 	} {
 		t.Run(step.name, func(t *testing.T) {
@@ -33,12 +27,9 @@ func TestCountry(t *testing.T) {
 	}
 }
 
-// countryScript notes when the members are first drawn, and keeps a download instead of saving it.
+// countryScript notes when the members are first drawn.
 const countryScript = `
-	new MutationObserver(() => document.querySelector(".members") && (window.drawnAt ??= performance.now())).observe(document, { childList: true, subtree: true });
-	const realURL = URL.createObjectURL;
-	URL.createObjectURL = (blob) => realURL((window.lastBlob = blob));
-	HTMLAnchorElement.prototype.click = () => {};`
+	new MutationObserver(() => document.querySelector(".members") && (window.drawnAt ??= performance.now())).observe(document, { childList: true, subtree: true });`
 
 func (c *country) testWell(t *testing.T, p *browsertest.Page) {
 	countryShows(p, ".state", "34 个成员中，34 个持有")
@@ -67,47 +58,6 @@ func (c *country) testTypes(t *testing.T, p *browsertest.Page) {
 	p.Audit("country-types")
 	p.Fill("#type", "food")
 	p.Wait(`!audit.find(".matrix", "机动车驾驶证") && audit.find(".matrix tr", "食品经营许可证").innerText.includes("0 / 34")`)
-}
-
-// The node counts the running day. No day has ended, so the test makes up the week of the other 33 members.
-func (c *country) testCounts(t *testing.T, p *browsertest.Page) {
-	police := c.Provinces[guangdong].Authorities[0]
-	for range 12 {
-		trusttest.Must(c.node.Client.Verify(t.Context(), verdict.Request{Credential: police.Encode(police.Claims())}))
-	}
-	p.Press("互认情况")
-	p.WaitText("h1", "登录后")
-	token := browsertest.Token(t, c.node, "duty", "")
-	p.Fill("#signin-token", token)
-	p.Keys(kb.Enter)
-	p.Press("下载明细（CSV）")
-	p.Wait(`window.lastBlob && (await lastBlob.text()).includes("day,member,report")`)
-	p.Press("今天（仅本省）")
-	p.Wait(`document.querySelector('.matrix td[title*="上海核验广东"]')?.title.includes("核验 12 次")`)
-
-	week := trusttest.Must(c.node.Client.Counts(t.Context(), token, client.Period{}))
-	for i := range week.Members {
-		m := &week.Members[i]
-		if m.Code == guizhou {
-			continue
-		}
-		m.Missing = nil
-		for j, home := range week.Members {
-			checks, failed := uint64(100*(1+i*j%97)), uint64(1)
-			if home.Code == qinghai {
-				failed = checks / 4
-			}
-			m.Cells = append(m.Cells, api.CountsCell{Home: home.Code, Tally: api.Tally{Checks: checks, Valid: checks - failed, Failed: failed}})
-			m.Reported, m.Total.Checks, m.Total.Failed = 7, m.Total.Checks+checks, m.Total.Failed+failed
-		}
-	}
-	week.Warnings = nil
-	week.Summary = api.Sentence{ZH: "34 个成员中有 33 个日报齐全。", EN: "33 of 34 members have reported in full."}
-	defer p.Intercept("*/v1/country/counts?days=7", 200, string(trusttest.Must(strictjson.Marshal(week))))()
-	p.Press("7 天")
-	p.WaitText(".matrix td.missing", "缺报，不是零")
-	p.Wait(`document.querySelectorAll(".matrix td.very-high").length === 33`)
-	p.Audit("country-counts")
 }
 
 // A route that fails leaves its error in its own place, and nothing of what it said before.

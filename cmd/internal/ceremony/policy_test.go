@@ -65,7 +65,7 @@ func samples() (all []sample) {
 	for payloadType, roles := range map[string]string{
 		compaction.PayloadType: "list", receipt.PayloadType: "head", pack.MediaType: "head", "application/vnd.hutong.feed+json": "head",
 		province.RequestType: "list head ca", authority.RequestType: "credential status", "application/vnd.hutong.signed-file+json": "config",
-		"application/vnd.hutong.daily-counts+json": "head", head.PayloadType: "", national.PayloadType: "", "text/plain": "",
+		head.PayloadType: "", national.PayloadType: "", "text/plain": "",
 	} {
 		add(roles, "", envelope(payloadType, "{ }"))
 	}

@@ -26,7 +26,7 @@ var classes = map[string]string{
 		"PushBatch PushPublished PushEvents PushEventsOnce PushEventsPublished PushNumbered ImportCRL PublishNational PublishList FetchCRLs PushLife " +
 		"PostNationalDraft PushSignedLife Propose File Decide DecideConsent", // writes that count once
 	"any node, only if unsent": "Ask CheckIdentity HolderCode Compact NewJoinToken Join ChangeMember Import",
-	"the first node": "NationalDrafts NationalDraft Node Ready Raw Addresses Federation Country CountryMember Counts CountsCSV Members Upgrade Records Loss AcknowledgeLoss " +
+	"the first node": "NationalDrafts NationalDraft Node Ready Raw Addresses Federation Country CountryMember Members Upgrade Records Loss AcknowledgeLoss " +
 		"Snapshot Export AuditCheckpoint ConsoleCode",
 }
 

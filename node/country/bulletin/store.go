@@ -1,5 +1,5 @@
 // Package bulletin stores bulletins: signed documents that every node of the country should have, and that no verdict depends on.
-// They are the drafts of the national list, and the daily counts. docs/formats/bulletins.md specifies their exchange.
+// They are the drafts of the national list. docs/formats/bulletins.md specifies their exchange.
 //
 // A node stores them in files, outside its Raft log, and fetches what it lacks from its cluster and from other provinces. The store
 // trusts no sender. The Rule of each kind says which names exist and which document wins.

@@ -24,7 +24,6 @@ type Config struct {
 	Proposals     Proposals         // nil disables the routes of proposals
 	Confirmations Confirmations     // nil disables the progress route
 	Lives         Lives             // nil disables the route of signs of life
-	Counts        verifying.Counts  // may be nil
 	Records       verifying.Records // may be nil
 }
 

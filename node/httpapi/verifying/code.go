@@ -49,9 +49,6 @@ func (h *Handler) askHome(ctx context.Context, t *route.Trail, authority string,
 	a := t.Asked(&q, func() ask.Answer { return h.asker.Ask(ctx, q) })
 	about := verdict.HomeAnswer{Pattern: p.ID, Name: p.Name, Printed: p.Kind != pattern.Live}
 	v := verdict.OfHome(view, verdict.Input{Request: in, Now: h.Now()}, about, &q, &a)
-	if h.base.Counts != nil {
-		h.base.Counts.Judged(view, v)
-	}
 	h.Usage.Judged(v.Result, "code", time.Since(start))
 	return v, nil
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/trust/credential/formats"
-	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/verdict"
 	"github.com/hutong-project/hutong/trust/verdict/disclosure"
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
@@ -30,20 +29,13 @@ type Records interface {
 	Judged(v *verdict.Verdict, asker string)
 }
 
-// Counts counts verdicts for the daily report.
-type Counts interface {
-	// Judged counts a verdict that was reached in view. It neither blocks nor fails.
-	Judged(view *registry.View, v *verdict.Verdict)
-}
-
 // Config holds the dependencies of a Handler. All may be nil.
 type Config struct {
 	Health  Health
 	Records Records
 	Leaving func() bool // whether the node has handed over its records, and must add none
-	Counts  Counts
-	Asker   Asker // of the homes of provinces' own codes
-	Relay   Relay // replaces Asker at a mirror
+	Asker   Asker       // of the homes of provinces' own codes
+	Relay   Relay       // replaces Asker at a mirror
 }
 
 // A Handler verifies credentials, singly and in batches.
@@ -64,7 +56,7 @@ type Handler struct {
 func New(s *route.Shared, cfg Config) *Handler {
 	return &Handler{
 		Shared: s, asker: cfg.Asker, relay: cfg.Relay, leaving: cfg.Leaving,
-		base:   Verifier{SubjectKeys: s.Keys.Held, Now: s.Now, health: cfg.Health, Records: cfg.Records, Counts: cfg.Counts, usage: s.Usage},
+		base:   Verifier{SubjectKeys: s.Keys.Held, Now: s.Now, health: cfg.Health, Records: cfg.Records, usage: s.Usage},
 		signer: receiptSigner{s.Province, s.Node, s.HeadKeys, limit.NewQueue(maxSigning)},
 		files:  limit.NewQueue(maxFiles()), batches: limit.NewSlots(maxBatches, maxBatches/4), cores: make(chan struct{}, runtime.GOMAXPROCS(0)),
 		batchBodies: route.QuotaWithinMemory(maxBatchBodies),

@@ -30,7 +30,6 @@ type Verifier struct {
 
 	health    Health  // may be nil
 	Records   Records // may be nil
-	Counts    Counts  // may be nil
 	requester string  // the authority to name in records of use, if any
 	usage     *route.Usage
 	Trail     *route.Trail // may be nil
@@ -51,9 +50,6 @@ func (v *Verifier) Conclude(in verdict.Input, c *credential.Credential, parseErr
 		if v.Records != nil {
 			v.Records.Judged(out, v.requester)
 		}
-	}
-	if v.Counts != nil {
-		v.Counts.Judged(v.View, out)
 	}
 	v.Trail.Judged(c, out)
 	v.usage.Judged(out.Result, format, time.Since(start))

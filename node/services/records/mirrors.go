@@ -20,15 +20,6 @@ func mirrorIn(u *wire.Use) (name string, reasons []string) {
 	return "", u.Reasons
 }
 
-// ByMirror reports whether u is the record of a mirror's verdict, and then returns the first reason of that verdict, or "".
-func ByMirror(u *wire.Use) (firstReason string, ok bool) {
-	name, reasons := mirrorIn(u)
-	if i := slices.IndexFunc(reasons, func(r string) bool { return r != disclosureMark }); name != "" && i >= 0 {
-		return reasons[i], true
-	}
-	return "", name != ""
-}
-
 // FromMirror durably stores the records of a mirror's verdicts, and returns how many it stored. They then travel like this node's own. uses
 // must have passed wire.CheckUses, and name must be that of an admitted mirror. Repeating a call adds nothing. The error wraps
 // wire.ErrBusy if the mirror has used up its quota.

@@ -66,9 +66,6 @@ type Config struct {
 	ClockInDoubt func() bool      // while it is true, nothing expires and no delivery is taken; may be nil
 	FS           vfs.FS           // nil: the system's
 	Keys         *atrest.Keys     // encrypt the store; nil: plain
-	// Stored, if set, is called concurrently with records of verdicts once they are durable here: this node's, its mirrors' and other
-	// provinces'. A repeated delivery repeats them. It must not keep the slice.
-	Stored func([]wire.Use)
 }
 
 // Files describes how the records are stored.
@@ -116,9 +113,6 @@ func Open(cfg Config) *Keeper {
 	}
 	if cfg.Clock == nil {
 		cfg.Clock = time.Now
-	}
-	if cfg.Stored == nil {
-		cfg.Stored = func([]wire.Use) {}
 	}
 	if cfg.ClockInDoubt == nil {
 		cfg.ClockInDoubt = func() bool { return false }

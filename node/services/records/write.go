@@ -87,7 +87,6 @@ func (k *Keeper) flush(evenIfIdle bool) bool {
 	}
 	if err == nil && len(good) > 0 {
 		k.metrics.events.WithLabelValues(eventWritten).Add(float64(len(good)))
-		k.cfg.Stored(good)
 	} else if len(good) > 0 {
 		k.cfg.Logger.Warn("records of use are lost; no verdict is affected", "records", len(good), "error", err)
 	}
@@ -168,9 +167,6 @@ func (k *Keeper) keep(uses []wire.Use, kind ledger.Kind, quota *intake, share in
 		return 0, fmt.Errorf("%w: no second node takes the records of use", wire.ErrBusy)
 	}
 	k.metrics.events.WithLabelValues(eventReceived).Add(float64(len(good)))
-	if kind == ledger.Verdicts {
-		k.cfg.Stored(slices.DeleteFunc(good, isGap))
-	}
 	return len(good), nil
 }
 

@@ -39,8 +39,6 @@ var gauges = []gauge{
 	{"disk: Raft, KiB", "raft", 1024, 64 << 10, 0},
 	{"disk: records, KiB", "records", 1024, 32 << 10, 0},
 	{"disk: changes, KiB", "changes", 1024, 0, 5 * 256}, // a bounded history of each member's trust list
-	{"disk: counts, KiB", "counts", 1024, 0, 256},       // of forty days
-	{"disk: bulletins, KiB", "bulletins", 1024, 0, 512}, // each member's reports of those days
 	{"disk: other, KiB", "other", 1024, 16, 0},
 	{"log, KiB", "log", 1024, 1 << 10, 0},
 }

@@ -28,7 +28,7 @@ func Command() *cobra.Command {
 		cli.Section("To name the credential types:", nationalType()),
 		cli.Section("To say whose codes go where:", nationalCode()),
 		cli.Section("To sign and publish:", nationalShow(), nationalSign(), nationalFetch(), nationalPrepare(), nationalPublish(), nationalDiscard()),
-		cli.Section("To watch the members:", nationalStatus(), nationalChanges(), nationalCounts()),
+		cli.Section("To watch the members:", nationalStatus(), nationalChanges()),
 	)...)
 }
 

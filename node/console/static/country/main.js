@@ -4,7 +4,6 @@ import { $, fill, h } from "../lib/dom.js";
 import { startShell } from "../lib/shell.js";
 import { t } from "../lib/text.js";
 import { changesScreen } from "./changes.js";
-import { countsScreen } from "./counts.js";
 import { memberScreen } from "./member.js";
 import { overviewScreen } from "./overview.js";
 import { typesScreen } from "./types.js";
@@ -13,7 +12,6 @@ const screens = [
   { name: "", title: t("现状", "State"), create: overviewScreen },
   { name: "changes", title: t("变更", "Changes"), create: changesScreen },
   { name: "types", title: t("证照类型", "Types"), create: typesScreen },
-  { name: "counts", title: t("互认情况", "Recognition"), create: countsScreen },
 ];
 
 const tabs = screens.map(({ name, title }) => h("a", { href: `#${name}` }, title));

@@ -1,9 +1,8 @@
 // What the coordinator's screens share.
 
 import { api } from "../lib/api.js";
-import { redraw, scrolling } from "../lib/board.js";
+import { redraw } from "../lib/board.js";
 import { h, notice } from "../lib/dom.js";
-import { placeName } from "../lib/provinces.js";
 import { t } from "../lib/text.js";
 
 /** Returns an api.Sentence in the user's language. */
@@ -12,14 +11,14 @@ export const say = (sentence) => t(sentence.zh, sentence.en);
 /** The sign of each api.Level. */
 export const signs = { ok: "ok", notice: "ok", warning: "open", urgent: "no", unknown: "unread" };
 
-export const get = (path, options) => api(`../v1/${path}`, { timeout: 20_000, ...options });
+export const get = (path) => api(`../v1/${path}`, { timeout: 20_000 });
 export const listNumber = (n) => t(`第 ${n} 号`, `No. ${n}`);
 export const memberLink = ({ province, name }) => h("a", { href: `#member=${province}` }, say(name));
 export const muted = (...text) => h("span.muted", text);
 export const nothing = (text) => h("p.nothing", text);
 
 /** Says that what could not be read, and why. */
-export const failure = (what, error) => notice("no", h("strong", t(`读不到${what}。`, `Cannot read ${what}. `)),
+const failure = (what, error) => notice("no", h("strong", t(`读不到${what}。`, `Cannot read ${what}. `)),
   error.status ? error.message : t("节点没有应答。", "The node did not respond."));
 
 /**
@@ -42,14 +41,3 @@ export function part(what, read, render, others = []) {
   }
   return { element, load };
 }
-
-/** Returns the short name of a member that has a code, nameZh and nameEn. */
-export const shortName = (m) => placeName(m.code) ?? t(m.nameZh, m.nameEn);
-
-/** Creates a table with a column for each member, after the columns in heads. A row is { name, cells }. */
-export const matrix = (label, heads, members, rows) => scrolling(label, h("table.matrix",
-  h("thead", h("tr", heads.map((text) => h("th", { scope: "col" }, text)), members.map((m) => h("th.member", { scope: "col" }, h("span", shortName(m)))))),
-  h("tbody", rows.map(({ name, cells }) => h("tr", h("th", { scope: "row" }, name), cells)))));
-
-/** Explains the cells of a matrix. An item is [class, sample, meaning]. */
-export const legend = (...items) => h("p.key", items.map(([kind, sample, meaning]) => h("span", h(`span.sample.${kind}`, sample), " ", meaning)));

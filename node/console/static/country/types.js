@@ -1,9 +1,10 @@
 // Which members issue each type of credential, starting with the ten that all should recognize.
 
-import { count, headline, sheet } from "../lib/board.js";
+import { count, headline, scrolling, sheet } from "../lib/board.js";
 import { fill, h } from "../lib/dom.js";
+import { placeName } from "../lib/provinces.js";
 import { t } from "../lib/text.js";
-import { get, legend, matrix, muted, nothing, part, say } from "./parts.js";
+import { get, muted, nothing, part, say } from "./parts.js";
 
 const maxRows = 50; // The catalogue can have 2,048 types, and each takes a cell for every member.
 
@@ -23,7 +24,15 @@ function row(members, name, { issuedIn = [], openedIn = [] }) {
   return { name, cells: [h("td.total", `${issuedIn.length} / ${members.length}`), members.map(cell)] };
 }
 
-const table = (label, members, rows) => matrix(label, [t("证照", "Credential"), t("签发的成员", "Issued by")], members, rows);
+const shortName = (m) => placeName(m.code) ?? t(m.nameZh, m.nameEn);
+
+/** Creates a table with a column for each member. A row is { name, cells }. */
+const table = (label, members, rows) => scrolling(label, h("table.matrix",
+  h("thead", h("tr", h("th", { scope: "col" }, t("证照", "Credential")), h("th", { scope: "col" }, t("签发的成员", "Issued by")),
+    members.map((m) => h("th.member", { scope: "col" }, h("span", shortName(m)))))),
+  h("tbody", rows.map(({ name, cells }) => h("tr", h("th", { scope: "row" }, name), cells)))));
+
+const legend = () => h("p.key", Object.values(marks).map(([kind, mark, meaning]) => h("span", h(`span.sample.${kind}`, mark), " ", meaning)));
 
 function kindRow(members, kind) {
   if (kind.types.length > 0) return row(members, say(kind.name), kind);
@@ -59,7 +68,7 @@ function render(c) {
     headline("paper", t(`全国互认的十类证照中，${listed} 类已列入国家目录`, `The catalogue has ${listed} of the ten kinds for nationwide recognition`),
       [t(`目录共有 ${count(c.types.length)} 种类型。`, `Types in the catalogue: ${count(c.types.length)}. `),
         outside > 0 && t(`另有 ${count(outside)} 种有成员签发，但不在目录里。`, `Issued by a member and not in it: ${count(outside)}.`)]),
-    sheet(title, muted("国办发〔2022〕3号"), legend(...Object.values(marks)), table(title, c.members, c.nationwide.map((kind) => kindRow(c.members, kind)))),
+    sheet(title, muted("国办发〔2022〕3号"), legend(), table(title, c.members, c.nationwide.map((kind) => kindRow(c.members, kind)))),
     allTypes(c)];
 }
 

@@ -19,7 +19,7 @@ var kinds = map[keyholder.Role][]string{
 	keyholder.RoleRoot:       {"certificate", "crl"},
 	keyholder.RoleList:       {"trust-list", "compaction", "province-request", "key-proof-list"},
 	keyholder.RoleCA:         {"certificate", "crl", "province-request"},
-	keyholder.RoleHead:       {"head", "receipt", "feed", "offline-pack", "daily-counts", "province-request", "key-proof-head"},
+	keyholder.RoleHead:       {"head", "receipt", "feed", "offline-pack", "province-request", "key-proof-head"},
 	keyholder.RoleOperator:   {"status-batch", "sealed-message"},
 	keyholder.RoleCredential: {"code", "seal", "sealed-file", "issuer-request", "certificate-request"},
 	keyholder.RoleStatus:     {"status-batch", "sign-of-life", "issuer-request"},
