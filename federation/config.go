@@ -32,8 +32,6 @@ type Config struct {
 	SubjectKeys registry.SubjectKeys
 	// Records stores records of use. If it is nil, received records are dropped.
 	Records Records
-	// Bulletins responds to a wire.BulletinRequest of an admitted peer. It may be nil.
-	Bulletins func(path string, held trust.Digest) ([]byte, error)
 
 	// Allow restricts inbound and outbound connections to these ranges. Empty means no restriction.
 	Allow []netip.Prefix

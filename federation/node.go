@@ -71,7 +71,6 @@ func New(cfg Config) (*Node, error) {
 	transport.Handle(net, wire.EvidenceProtocol, serve.evidence)
 	transport.Handle(net, wire.SubjectKeyProtocol, serve.subjectKey)
 	transport.Handle(net, wire.UseProtocol, serve.use)
-	transport.Handle(net, wire.BulletinProtocol, n.serveBulletin)
 
 	cfg.Registerer.MustRegister(collector{n})
 	return n, nil

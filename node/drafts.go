@@ -1,10 +1,15 @@
 package node
 
 import (
+	"path/filepath"
+
 	"github.com/hutong-project/hutong/node/country/drafts"
 	"github.com/hutong-project/hutong/node/feature"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
+
+// draftsDir is the subdirectory of the data directory for the drafts of the national list.
+const draftsDir = "drafts"
 
 // draftsFeature opens s.drafts.
 func (s *startup) draftsFeature() feature.Feature {
@@ -12,7 +17,7 @@ func (s *startup) draftsFeature() feature.Feature {
 		Step: "opening the drafts of the national list",
 		Open: func(h *feature.Host) error {
 			return s.drafts.Open(drafts.Config{
-				Bulletins: s.bulletins, Adopt: h.Registry.AdoptNational, Log: h.Log.With("part", "drafts"),
+				Dir: filepath.Join(s.cfg.DataDir, draftsDir), Adopt: h.Registry.AdoptNational, Log: h.Log.With("part", "drafts"),
 				InForce: func() *national.Document { return h.Source.View().National },
 			})
 		},

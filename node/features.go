@@ -28,7 +28,6 @@ func (s *startup) list() []feature.Feature {
 		feature.Step("opening the audit log", s.openAudit),
 		s.cachesFeature(),
 		s.changes.Feature(),
-		s.bulletinsFeature(),
 		s.draftsFeature(),
 		s.recordsFeature(),
 		s.operationsFeature(),

@@ -16,7 +16,6 @@ import (
 	"github.com/hutong-project/hutong/federation"
 	"github.com/hutong-project/hutong/node/access/openid"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/country/bulletin"
 	"github.com/hutong-project/hutong/node/country/changes"
 	"github.com/hutong-project/hutong/node/country/drafts"
 	"github.com/hutong-project/hutong/node/feature"
@@ -67,7 +66,6 @@ type startup struct {
 	objections *objections.Service
 	upstreams  []*upstream.Store
 	records    *records.Keeper // nil if records are off
-	bulletins  *bulletin.Store
 	drafts     drafts.Board
 	verifier   *verifying.Handler
 	mirrors    *mirrors.Board
@@ -179,7 +177,7 @@ func (s *startup) openFederation() (err error) {
 		Allow: f.Ranges(), Via: f.Gateways(),
 		Exchange: time.Duration(f.Exchange), Clock: s.clock, Logger: s.log.With("part", "federation"), Registerer: s.metrics,
 	}
-	c.Identity, c.Network, c.Bulletins = s.keys.identity, s.server.Network, s.bulletins.Serve
+	c.Identity, c.Network = s.keys.identity, s.server.Network
 	if s.federationTLCP != nil {
 		c.TLCP = s.federationTLCP
 	}

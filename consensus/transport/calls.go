@@ -14,7 +14,7 @@ import (
 const (
 	// MaxRequest bounds a request: the largest command of the registry and its framing.
 	MaxRequest = 24<<20 + 1<<10
-	// maxResponse bounds the response to a call. A full page of records of use must fit, and a bulletin.
+	// maxResponse bounds the response to a call. A full page of records of use must fit.
 	maxResponse = 4 << 20
 )
 

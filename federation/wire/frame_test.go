@@ -48,8 +48,6 @@ var samples = []struct {
 	{&AskRequest{Question: []byte{0xaa}}, "8141aa"},
 	{&AskResponse{Refusal: trust.Expired}, "82406765787069726564"},
 	{&SubjectKeyResponse{}, "8140"},
-	{&BulletinRequest{Path: "a/b"}, "8263612f625820" + strings.Repeat("00", 32)},
-	{&BulletinResponse{Document: []byte{1}}, "814101"},
 	{&SubjectKeyResponse{Key: bytes.Repeat([]byte{7}, 32)}, "815820" + strings.Repeat("07", 32)},
 }
 

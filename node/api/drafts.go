@@ -2,8 +2,9 @@ package api
 
 import "github.com/hutong-project/hutong/trust"
 
-// NationalDrafts are the national lists that wait for signatures: the response of GET and POST /v1/national-drafts. No token is needed.
-// GET /v1/national-drafts/{digest} returns the envelope of one. A signer believes only the envelope (docs/formats/national-drafts.md).
+// NationalDrafts are the national lists that wait for signatures at one node: the response of GET and POST /v1/national-drafts.
+// No token is needed. GET /v1/national-drafts/{digest} returns the envelope of one.
+// A signer believes only the envelope (docs/formats/national-drafts.md).
 type NationalDrafts struct {
 	InForce uint64          `json:"inForce"` // number of this node's national list; 0 if it has none
 	Drafts  []NationalDraft `json:"drafts"`  // by number; of one number, emergencies first

@@ -1,23 +1,19 @@
 // Package drafts carries national lists between their signers, and publishes a list once it has enough signatures
 // (docs/formats/national-drafts.md).
 //
-// Each signature is a bulletin, named after the list's number and the key. So a stranger can store nothing, and one signer cannot
-// displace another. Signers trust nothing that this package says.
+// A draft stays at the node that got it, in files outside the Raft log, so all signers of a list must name the same node. Each signature
+// has its own file, named after the list's number and the key. So a stranger can store nothing, and one signer cannot displace another.
+// Signers trust nothing that this package says.
 package drafts
 
 import (
-	"bytes"
-	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/country/bulletin"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
@@ -27,36 +23,35 @@ import (
 
 // Config holds the dependencies of a Board.
 type Config struct {
-	Bulletins *bulletin.Store
-	InForce   func() *national.Document                       // nil before the first list
-	Adopt     func(ctx context.Context, chain [][]byte) error // puts fully signed lists in force
-	Log       *slog.Logger
+	Dir     string                                          // for the signatures
+	InForce func() *national.Document                       // nil before the first list
+	Adopt   func(ctx context.Context, chain [][]byte) error // puts fully signed lists in force
+	Log     *slog.Logger
 }
 
-// A Board is the drafts that one node knows. It is safe for concurrent use. The zero value must be opened first.
+// A Board is the drafts that were posted to one node. It is safe for concurrent use. The zero value must be opened first.
 type Board struct {
 	cfg   Config
-	shelf *bulletin.Shelf
+	store store
+
+	writing sync.Mutex // held from reading a slot until its new content is stored; taken before mu
 
 	mu   sync.Mutex // held while a state is made, so that many callers cause the work once
-	last *state
+	last *state     // nil if the store has changed since
 }
 
-// A state is what follows from one list in force and one content of the shelf. It is never modified.
+// A state is what follows from one list in force and one content of the store. It is never modified.
 type state struct {
 	inForce *national.Document
-	digests map[string]trust.Digest // of the shelf
 	drafts  []*draft.Draft
 	keys    []*sm2sig.PublicKey // that may sign: those of inForce, and then those that the next drafts add
 	waiting api.NationalDrafts
 }
 
-// Open loads the stored drafts.
+// Open creates cfg.Dir if necessary. The drafts that it contains wait again.
 func (b *Board) Open(cfg Config) (err error) {
 	b.cfg = cfg
-	b.mu.Lock() // another node may already ask for a name
-	defer b.mu.Unlock()
-	b.shelf, err = cfg.Bulletins.Shelf("drafts", bulletin.Rule{Wanted: b.wanted, Prefer: b.prefer})
+	b.store, err = openStore(cfg.Dir)
 	return err
 }
 
@@ -66,21 +61,16 @@ func (b *Board) Waiting() api.NationalDrafts { return b.state().waiting }
 func (b *Board) state() *state {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	s := &state{inForce: b.cfg.InForce(), digests: b.shelf.Digests(), waiting: api.NationalDrafts{Drafts: []api.NationalDraft{}}}
+	s := &state{inForce: b.cfg.InForce(), waiting: api.NationalDrafts{Drafts: []api.NationalDraft{}}}
 	if s.inForce == nil {
 		return s
 	}
-	if b.last != nil && b.last.inForce.Digest == s.inForce.Digest && maps.Equal(b.last.digests, s.digests) {
+	if b.last != nil && b.last.inForce.Digest == s.inForce.Digest {
 		return b.last
 	}
-	var envelopes [][]byte
-	for _, name := range slices.Sorted(maps.Keys(s.digests)) {
-		raw, err := b.shelf.Get(name)
-		if err != nil {
-			b.cfg.Log.Warn("cannot read a draft of the national list", "error", err)
-			delete(s.digests, name) // so that the next call tries again
-		}
-		envelopes = append(envelopes, raw)
+	envelopes, err := b.store.all()
+	if err != nil {
+		b.cfg.Log.Warn("cannot read a draft of the national list", "error", err)
 	}
 	s.drafts, s.keys = draft.Collect(s.inForce, envelopes), national.PublicKeys(s.inForce.Keys)
 	s.waiting.InForce = s.inForce.Sequence
@@ -92,46 +82,17 @@ func (b *Board) state() *state {
 			}
 		}
 	}
-	b.last = s
+	if err == nil { // otherwise the next call reads the store again
+		b.last = s
+	}
 	return s
 }
 
-func slot(number uint64, key *sm2sig.PublicKey) string { return fmt.Sprintf("%d-%s", number, key.ID()) }
-
-// owner returns the key that may fill a slot, or nil.
-func (s *state) owner(name string) *sm2sig.PublicKey {
-	for _, key := range s.keys {
-		if name == slot(s.inForce.Sequence+1, key) || name == slot(s.inForce.Sequence+2, key) {
-			return key
-		}
-	}
-	return nil
-}
-
-func (b *Board) wanted(name string) bool { return b.state().owner(name) != nil }
-
-// prefer implements bulletin.Rule. A slot keeps the latest list that its key has signed.
-func (b *Board) prefer(name string, raw, held []byte) (bool, error) {
-	s := b.state()
-	key := s.owner(name)
-	e, err := draft.Format.Parse(raw)
-	if err != nil {
-		return false, err
-	}
-	if key == nil || len(e.Signatures) != 1 || e.Signatures[0].KeyID != key.ID().String() {
-		return false, trust.Refuse(trust.UnknownKey, "no key of the coordinator has signed the draft")
-	}
-	d, err := s.check(e, key)
-	switch {
-	case err != nil:
-		return false, err
-	case name != slot(d.Sequence, key) || !bytes.Equal(raw, d.Raw):
-		return false, trust.Refuse(trust.Malformed, "the draft has another number or encoding than its name requires")
-	case held == nil:
-		return true, nil
-	}
-	old, err := national.ReadTrusted(held)
-	return err != nil || cmp.Or(draft.Compare(d, old), bytes.Compare(raw, held)) > 0, nil
+// obsolete reports whether a slot is of no further use: a list with its number is in force, or its key may no longer sign. A slot beyond
+// the next two numbers is kept. It was filled before a restart, and the node has not replayed its Raft log up to that point yet.
+func (s *state) obsolete(at slot) bool {
+	maySign := slices.ContainsFunc(s.keys, func(k *sm2sig.PublicKey) bool { return k.ID() == at.key })
+	return at.number <= s.inForce.Sequence || at.number <= s.inForce.Sequence+2 && !maySign
 }
 
 // check returns the list in e with only the signature of key. It verifies that signature before it reads the payload.
@@ -170,22 +131,22 @@ func (b *Board) Post(ctx context.Context, raw []byte) error {
 	if digest == s.inForce.Digest {
 		return nil
 	}
-	listed, err := b.store(s, e, digest)
+	listed, err := b.add(s, e, digest)
 	if err == nil && !listed {
 		err = trust.Refuse(trust.UnknownKey, "no key of the coordinator has signed the draft")
 	}
 	if err == nil {
-		_, err = b.store(b.state(), e, digest) // the keys that this draft adds have slots only now
+		_, err = b.add(b.state(), e, digest) // the keys that this draft adds have slots only now
 	}
-	// Run or another node may have published the list meanwhile, and even its successor. Its slots are then gone.
+	// Run or another node may have published the list meanwhile, and even its successor. The list is then refused as old.
 	if now := b.cfg.InForce(); err != nil && digest != now.Digest && digest != now.Previous {
 		return err
 	}
 	return b.publish(ctx)
 }
 
-// store fills the slots of the keys that have signed e, and reports whether there are any.
-func (b *Board) store(s *state, e *dsse.Envelope, digest trust.Digest) (listed bool, _ error) {
+// add fills the slots of the keys that have signed e, and reports whether there are any.
+func (b *Board) add(s *state, e *dsse.Envelope, digest trust.Digest) (listed bool, _ error) {
 	known := s.find(digest)
 	for _, key := range s.keys {
 		if _, signed := draft.SignatureOf(e, key.ID()); !signed {
@@ -196,13 +157,37 @@ func (b *Board) store(s *state, e *dsse.Envelope, digest trust.Digest) (listed b
 		}
 		d, err := s.check(e, key)
 		if err == nil {
-			_, err = b.shelf.Put(slot(d.Sequence, key), d.Raw)
+			err = b.put(s, d, key)
 		}
 		if err != nil {
 			return true, err
 		}
 	}
 	return listed, nil
+}
+
+// put stores d, the result of s.check for key, unless the slot has a later list. It then deletes the obsolete slots, which bounds the store.
+func (b *Board) put(s *state, d *national.Document, key *sm2sig.PublicKey) error {
+	b.writing.Lock()
+	defer b.writing.Unlock()
+	at := slot{d.Sequence, key.ID()}
+	held, err := b.store.get(at)
+	if err != nil {
+		return err
+	}
+	// What the slot has loses to any list if it is damaged, or if it does not follow the list that has taken effect since.
+	if e, err := draft.Format.Parse(held); err == nil {
+		if old, err := s.check(e, key); err == nil && draft.Compare(old, d) > 0 {
+			return nil
+		}
+	}
+	if err := b.store.put(at, d.Raw); err != nil {
+		return err
+	}
+	b.mu.Lock()
+	b.last = nil
+	b.mu.Unlock()
+	return b.store.prune(b.state().obsolete)
 }
 
 func (s *state) find(digest trust.Digest) *draft.Draft {
@@ -225,7 +210,7 @@ func (b *Board) publish(ctx context.Context) error {
 	return nil
 }
 
-// Run publishes the lists whose last signature came from another node, or whose publication failed, until ctx ends.
+// Run publishes the lists whose publication failed, or whose predecessor has taken effect through another node, until ctx ends.
 func (b *Board) Run(ctx context.Context) error {
 	failing := false
 	for tick := time.Tick(time.Second); ; {

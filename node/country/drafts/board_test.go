@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"strings"
+	"os"
+	"path/filepath"
 	"testing"
 
-	"github.com/hutong-project/hutong/node/country/bulletin"
 	"github.com/hutong-project/hutong/node/country/drafts"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -23,7 +23,6 @@ type node struct {
 	*drafts.Board
 	t       *testing.T
 	dir     string
-	store   *bulletin.Store
 	inForce *national.Document
 	failure error  // of Adopt
 	asked   func() // runs whenever the board asks for the list in force
@@ -38,9 +37,9 @@ func newNode(t *testing.T) *node {
 }
 
 func (n *node) open() {
-	n.Board, n.store = new(drafts.Board), trusttest.Must(bulletin.Open(n.dir))
+	n.Board = new(drafts.Board)
 	err := n.Open(drafts.Config{
-		Bulletins: n.store, Log: slog.New(slog.DiscardHandler), InForce: func() *national.Document { n.asked(); return n.inForce },
+		Dir: n.dir, Log: slog.New(slog.DiscardHandler), InForce: func() *national.Document { n.asked(); return n.inForce },
 		Adopt: func(_ context.Context, chain [][]byte) error {
 			d := trusttest.Must(national.Read(chain[0]))
 			if err := errors.Join(n.failure, d.CheckFollows(n.inForce)); err != nil {
@@ -70,9 +69,7 @@ func (n *node) mustPost(d *national.Document, key *sm2sig.PrivateKey, inForce ui
 	}
 }
 
-func (n *node) stored() int {
-	return strings.Count(string(trusttest.Must(n.store.Serve("", trust.Digest{}))), "\n")
-}
+func (n *node) stored() int { return len(trusttest.Must(os.ReadDir(n.dir))) }
 
 func TestLastSignaturePublishes(t *testing.T) {
 	n := newNode(t)
@@ -161,7 +158,62 @@ func TestSignerFillsOnlyTheirOwnSlot(t *testing.T) {
 		n.mustPost(n.Successor(n.inForce, func(l *national.List) { l.Issued += trust.Time(i + 1) }), n.NationalKeys[1], 1, 1, 1)
 	}
 	if n.stored() != 2 {
-		t.Errorf("%d bulletins are stored, want 2", n.stored())
+		t.Errorf("%d signatures are stored, want 2", n.stored())
 	}
 	n.mustPost(honest, n.NationalKeys[2], 2)
+}
+
+func TestSlotKeepsTheLatestList(t *testing.T) {
+	n := newNode(t)
+	key, earlier := n.NationalKeys[0], n.Successor(n.inForce, nil)
+	later := n.Successor(n.inForce, func(l *national.List) { l.Issued++ })
+	want := func(when string, d *national.Document) {
+		t.Helper()
+		if got := n.Waiting().Drafts[0].Digest; got != d.Digest {
+			t.Errorf("%s: %s waits, want %s", when, got, d.Digest)
+		}
+	}
+	n.mustPost(earlier, key, 1, 1)
+	n.mustPost(later, key, 1, 1)
+	n.mustPost(earlier, key, 1, 1)
+	n.open()
+	want("after a restart", later)
+
+	if err := os.WriteFile(filepath.Join(n.dir, "2-"+key.Public().ID().String()), []byte("zzz"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	n.open()
+	n.mustPost(earlier, key, 1, 1)
+	want("over a damaged file", earlier)
+}
+
+func TestObsoleteSlotsAreDeleted(t *testing.T) {
+	n := newNode(t)
+	first := n.inForce
+	second := n.Successor(first, nil)
+	third := n.Successor(second, nil)
+	for _, d := range []*national.Document{second, third} {
+		n.mustPost(d, n.NationalKeys[0], d.Sequence-1, 1)
+		n.mustPost(d, n.NationalKeys[1], d.Sequence)
+	}
+	added := trusttest.Must(sm2sig.Generate(nil))
+	fourth := n.Successor(third, func(l *national.List) { l.Keys[2] = trusttest.Must(national.NewKey(added, national.RoleNational, "")) })
+	n.mustPost(fourth, n.NationalKeys[0], 3, 1)
+	n.mustPost(fourth, added, 3, 1)
+	if n.stored() != 2 {
+		t.Errorf("%d signatures are stored, want the 2 of list 4", n.stored())
+	}
+
+	// Anybody can post an old list to a node that still replays its log. That must not delete the draft.
+	n.inForce = first
+	n.mustPost(second, n.NationalKeys[0], 1, 1)
+	n.inForce = third
+	if got := n.Waiting().Drafts; len(got) != 1 || len(got[0].Signed) != 2 {
+		t.Errorf("after the replay %+v wait, want list 4 with 2 signatures", got)
+	}
+
+	n.mustPost(n.Successor(third, func(l *national.List) { l.Issued++ }), n.NationalKeys[0], 3, 1)
+	if n.stored() != 1 {
+		t.Errorf("%d signatures are stored once no draft adds the new key, want 1", n.stored())
+	}
 }

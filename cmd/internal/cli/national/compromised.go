@@ -48,7 +48,7 @@ func nationalCompromised() *cobra.Command {
 	c := cli.Command("compromised CODE --node URL [--head DIGEST (--dir DIR | --key FILE)]", cobra.ExactArgs(1),
 		"After a theft of a province's keys: show its history, and pin the last trust list and head that count")
 	dir, r := c.Flags().String("dir", "", coordinatorDir.Usage), emergencyFlags(c)
-	nodeclient.Flag(c.Flags(), &r.node, "address of another province's node, which has the history")
+	nodeclient.Flag(c.Flags(), &r.node, "address of another province's node, which has the history; with --key, all signers name the same one")
 	cli.Require(c, "node")
 	chosen := c.Flags().String("head", "", "digest of the last head that counts, or a prefix of at least 16 digits (default: only show the history)")
 	reason := c.Flags().String("reason", "密钥失窃", "the reason, as free text")

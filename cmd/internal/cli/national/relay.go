@@ -76,7 +76,7 @@ func (r *relay) signWaiting(prefix string) error {
 	return r.run(func(s *signer.Session) error {
 		d, err := s.Choose(prefix)
 		if errors.Is(err, signer.ErrNothingWaits) {
-			return fmt.Errorf("%w, and list %d is in force; a list needs up to a minute from another province, so try the first signer's node", err, s.InForce.Sequence)
+			return fmt.Errorf("%w, and list %d is in force; name the same node as the first signer; if that node is lost, whoever has signed must sign again at this one", err, s.InForce.Sequence)
 		} else if err != nil {
 			r.describe(s.Waiting)
 			return err
@@ -224,7 +224,7 @@ func (r *relay) sign(s *signer.Session, d *national.Document, own *ownDraft) err
 	for i, d := range signed {
 		state, err := cli.CallNode(r.node, func(n *client.Client) (api.NationalDrafts, error) { return n.PostNationalDraft(r.c.Context(), d.Raw) })
 		if err != nil {
-			return fmt.Errorf("sending national list %d: %w; the signature is kept, so run `hutong national sign --key FILE --node URL` with any node", d.Sequence, err)
+			return fmt.Errorf("sending national list %d: %w; the signature is kept, so run `hutong national sign --key FILE --node URL` with this node, or with another that all signers then name", d.Sequence, err)
 		}
 		inForce := false
 		if state.InForce >= d.Sequence {
@@ -297,6 +297,6 @@ func printRelayed(w words.Printer, out []relayedList, node string) {
 		}
 	}
 	if out[len(out)-1].Missing > 0 {
-		w.Printf("The next signer runs `hutong national sign --key FILE --node %s`.\n", node)
+		w.Printf("The next signer must name the same node: `hutong national sign --key FILE --node %s`.\n", node)
 	}
 }

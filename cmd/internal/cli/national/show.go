@@ -42,7 +42,7 @@ func nationalShow() *cobra.Command {
 	c := cli.Command("show (--dir DIR | --node URL | --list FILE)", cobra.NoArgs, "Show a national list, and the drafts that follow it")
 	var node string
 	dir, file := c.Flags().String("dir", "", coordinatorDir.Usage), c.Flags().String("list", "", "file with a national list")
-	nodeclient.Flag(c.Flags(), &node, "address of any node")
+	nodeclient.Flag(c.Flags(), &node, "address of a node; it shows only the drafts that were signed through it")
 	number := c.Flags().Uint64("number", 0, "show this earlier list instead of the newest")
 	all := c.Flags().Bool("all", false, "show every field of the list")
 	cli.ExactlyOne(c, "dir", "node", "list")

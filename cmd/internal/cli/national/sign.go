@@ -20,13 +20,16 @@ func nationalSign() *cobra.Command {
 	c := cli.Command("sign --key FILE [--node URL] [--dir DIR | --list FILE]", cobra.NoArgs, "Show the changes and add one signature; the first signature freezes the list")
 	c.Long = `Shows the changes to the national list and adds the signature of one key. The first signature freezes the list.
 
-With --node, the list travels through that node, and takes effect with its last signature. The first signer adds --dir.
+With --node, the list waits at that node, and takes effect with its last signature. The first signer adds --dir.
+
+All signers must name the same node, because no other node gets the list. If that node is lost, or they named
+different ones, agree on one node. Whoever has signed then signs again there, with only --key and --node.
 
 Without a network, "hutong national prepare" writes list.json and before.json. Each signs with --list and
 --before, and returns list.json. Merge it with --signed.`
 	r := relayFlags(c)
 	flags := r.flags
-	nodeclient.Flag(c.Flags(), &r.node, "address of any node, through which the list travels")
+	nodeclient.Flag(c.Flags(), &r.node, "address of the node that collects the signatures; all signers name the same one")
 	digest := c.Flags().String("digest", "", "with --node: sign the waiting list whose digest starts like this (default: the most urgent one)")
 	c.Flags().BoolVar(&r.abandon, "abandon", false, "with --node: give up the list that you signed before; the other signers must have given it up first")
 	c.Flags().StringArrayVar(&r.lost, "lost", nil, "with --abandon: id of a key that is destroyed and can never sign that list; may be repeated")

@@ -32,7 +32,7 @@ func nationalSuspend() *cobra.Command {
 		"Suspend a province; none of its credentials is valid until it is readmitted")
 	reason := cli.RequiredFlag(c, "reason", "the reason, as free text")
 	dir, r := c.Flags().String("dir", "", coordinatorDir.Usage), emergencyFlags(c)
-	nodeclient.Flag(c.Flags(), &r.node, "with --key: address of a node, which passes the list to the other signers")
+	nodeclient.Flag(c.Flags(), &r.node, "with --key: address of the node that collects the signatures; all signers name the same one")
 	cli.ExactlyOne(c, "dir", "key")
 	c.MarkFlagsRequiredTogether("key", "node")
 	return cli.Does(c, func(args []string) error {

@@ -20,7 +20,8 @@ function draftSheet(d, inForce) {
     h("ul", d.changes.map((text) => h("li", say(text)))),
     pairs([t("起草于", "Drafted"), when(d.issued)], [t("已签名的密钥", "Signed by"), keys(d.signed)], [t("未签名的密钥", "Not signed by"), keys(d.unsigned)],
       [t("摘要", "Digest"), h("span.mono", d.digest)]),
-    h("p", t("签名人在自己的电脑上运行下面的命令，以命令显示的变更为准：", "A signer runs this on their own machine, and believes only the changes that it shows:")),
+    h("p", t("清单只在本节点等待。签名人在自己的电脑上运行下面的命令，以命令显示的变更为准：",
+      "The list waits only at this node. A signer runs this on their own machine, and believes only the changes that it shows:")),
     h("p.code", `hutong national sign --key FILE --node ${nodeAddress}`));
 }
 
