@@ -186,14 +186,13 @@ func testUnreadable(t *testing.T, ctx context.Context, p *pair) {
 		"nothing":              {"", verdict.NotACredential},
 		"an address":           {"https://example.org/", verdict.NotACredential},
 		"another prefix":       {"HT9" + good[3:], verdict.WrongPrefix},
-		"another format's":     {"HC1" + good[3:], verdict.BadCOSE},
 		"no base45":            {"HT1:lower case", verdict.BadBase45},
 		"no zlib":              {"HT1:" + qrcodetest.Base45([]byte("not compressed")), verdict.BadCompression},
-		"no COSE":              {qrcodetest.Pack("HT1", []byte("not COSE")), verdict.BadCOSE},
+		"no COSE":              {qrcodetest.Pack([]byte("not COSE")), verdict.BadCOSE},
 		"more than 8 KiB":      {good + strings.Repeat("0", 8<<10), verdict.TooLarge},
 		"just under 64 KiB":    {"HT1:" + strings.Repeat("0", 60<<10), verdict.TooLarge},
 		"a bomb":               {"HT1:" + qrcodetest.Base45(bomb(t, 4)), verdict.TooLarge},
-		"a bomb in a bomb":     {qrcodetest.Pack("HT1", bomb(t, 4)), verdict.BadCOSE},
+		"a bomb in a bomb":     {qrcodetest.Pack(bomb(t, 4)), verdict.BadCOSE},
 		"a good one, and more": {good + good, verdict.BadBase45},
 	} {
 		v := judge(t, ctx, p.there, verdict.Request{Credential: test.text})
@@ -227,11 +226,11 @@ func testTampered(t *testing.T, ctx context.Context, p *pair) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wants(t, "packed again", judge(t, ctx, p.there, verdict.Request{Credential: qrcodetest.Pack("HT1", cose)}), verdict.Valid, "")
+	wants(t, "packed again", judge(t, ctx, p.there, verdict.Request{Credential: qrcodetest.Pack(cose)}), verdict.Valid, "")
 	for i := range cose {
 		changed := slices.Clone(cose)
 		changed[i] ^= 1 << (i % 8)
-		if v := judge(t, ctx, p.there, verdict.Request{Credential: qrcodetest.Pack("HT1", changed)}); v.Result == verdict.Valid {
+		if v := judge(t, ctx, p.there, verdict.Request{Credential: qrcodetest.Pack(changed)}); v.Result == verdict.Valid {
 			t.Errorf("Verify() with bit %d of byte %d changed = valid, want invalid", i%8, i)
 		}
 	}
@@ -377,4 +376,29 @@ func TestSubjectsDecide(t *testing.T) {
 		t.Fatal(err)
 	}
 	becomes(t, ctx, p.there, text, verdict.Valid, "")
+}
+
+// start builds and starts a federation, which ends with the test.
+func start(t *testing.T, ctx context.Context, plan nodetest.Plan) *nodetest.Federation {
+	t.Helper()
+	plan.Dir = t.TempDir()
+	f, err := nodetest.Start(ctx, plan)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := f.Close(); err != nil {
+			t.Errorf("Close() = %v, want nil", err)
+		}
+	})
+	return f
+}
+
+func explain(v *verdict.Verdict) string {
+	var text strings.Builder
+	text.WriteString(string(v.Result))
+	for _, r := range v.Reasons {
+		text.WriteString("; " + string(r.Code) + " " + r.Detail)
+	}
+	return text.String()
 }

@@ -17,7 +17,7 @@ import (
 // A guest knows one of its host's head keys, and that one may be first in keys.head.
 func TestOnlyTheClusterSecretMakesSessions(t *testing.T) {
 	nodes, token := startWithOperator(t, nodetest.ClusterPlan{
-		Province: home, Hosts: []nodetest.Partner{{Code: "AT", Types: []string{"x"}, Algorithms: []string{"SM2"}}},
+		Province: home, Hosts: []nodetest.Partner{{Code: "820000", Types: []string{"x"}, Algorithms: []string{"SM2"}}},
 		Configure: func(c *config.Config) { slices.Reverse(c.Keys.Head) },
 	})
 	cfg := &nodes[0].Config

@@ -122,8 +122,6 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		// expire DIR, renumber DIR FROM TO NODE…
 		"expire":   expire,
 		"renumber": renumber,
-		// hc1 NAME ES256|PS256
-		"hc1": hc1,
 		// stops CONFIG DATADIR
 		"stops": stops,
 		// existing N

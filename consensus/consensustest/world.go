@@ -8,7 +8,6 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
-	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -20,7 +19,7 @@ const Start trust.Time = 946684800
 const (
 	Own     trust.Province = "310000"
 	Foreign trust.Province = "330000"
-	Hosted  trust.Province = "AT" // by Own
+	Hosted  trust.Province = "820000" // by Own
 )
 
 // The authorities of each province. Police signs its own batches. The operator signs those of Labour.
@@ -52,15 +51,12 @@ func New() *World {
 		p.Entry.Since, p.Entry.Types, p.ListLifetime = Start-100*day, []string{"11*"}, 30*day
 		if code == Hosted {
 			types = []string{"vaccination"}
-			p.Entry.Host, p.Entry.Anchoring, p.Entry.Types = Own, national.Pinned, types
+			p.Entry.Host, p.Entry.Types = Own, types
 		}
 		for i, g := range []trusttest.Grant{{ID: "police", Code: Police, Types: types}, {ID: "labour", Code: Labour, Types: types, Operated: true}} {
 			authority := p.AddAuthority(g)
 			// Tests rely on these dates and serial numbers.
 			t := certs.Template{CommonName: g.ID, OrganizationCode: g.Code, NotBefore: Start - 50*day, NotAfter: Start + 1000*day, Serial: []byte(g.ID)}
-			if code == Hosted {
-				t.Country = "AT"
-			}
 			authority.Certificate = p.CA.Certify(t, authority.Key.Public())
 			a := &p.NewAnchors[i]
 			a.Name, a.Certificate = g.ID, authority.Certificate.Raw

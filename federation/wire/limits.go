@@ -10,7 +10,7 @@ import (
 
 // Limits of the wire protocol, in bytes unless noted.
 const (
-	MaxProvinces = 512       // entries in a summary: 34 provinces, 100000 and every ISO 3166 code fit
+	MaxProvinces = 512       // entries in a summary; more than a national list has
 	MaxAttached  = 256 << 10 // trust list and leaves attached to a Push
 	LeavesBytes  = 4 << 20   // leaves in a LogResponse
 	ChainBytes   = 4 << 20   // lists in a NationalResponse

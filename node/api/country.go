@@ -65,9 +65,8 @@ type Due struct {
 type Member struct {
 	Province trust.Province    `json:"province"`
 	Name     Sentence          `json:"name"`
-	Host     trust.Province    `json:"host,omitzero"`    // the province that signs its heads, if it is hosted
-	Partner  bool              `json:"partner,omitzero"` // a foreign jurisdiction
-	Local    bool              `json:"local,omitzero"`   // the node's cluster signs its heads
+	Host     trust.Province    `json:"host,omitzero"`  // the province that signs its heads, if it is hosted
+	Local    bool              `json:"local,omitzero"` // the node's cluster signs its heads
 	Standing registry.Standing `json:"standing"`
 	Level    Level             `json:"level"` // the highest of what is due for it; LevelUnknown if the node cannot judge it
 	State    Sentence          `json:"state"` // a word or two, such as "compromised"

@@ -1,9 +1,7 @@
 package console_test
 
 import (
-	"bytes"
 	"context"
-	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -21,7 +19,6 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/console/browsertest"
 	"github.com/hutong-project/hutong/node/localnet/nodetest"
-	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -29,31 +26,21 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-var patrolTypes = []string{"recovery", "test", "vaccination"}
-
 // A patrolCorpus holds a request for every file of the conformance data, and anchors for the signers that the data names.
 type patrolCorpus struct {
 	requests map[string]verdict.Request
-	anchors  map[trust.Province]map[string]list.Anchor // by ID
+	anchors  map[string]list.Anchor // by ID
 }
 
 func readPatrolCorpus(t *testing.T) *patrolCorpus {
-	c := &patrolCorpus{requests: map[string]verdict.Request{}, anchors: map[trust.Province]map[string]list.Anchor{}}
+	c := &patrolCorpus{requests: map[string]verdict.Request{}, anchors: map[string]list.Anchor{}}
 	data := os.DirFS(conformance.Dir(t))
 	err := fs.WalkDir(data, ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
 		content, err := fs.ReadFile(data, name)
-		var dcc struct {
-			Prefix  string
-			TestCtx struct{ Certificate []byte }
-		}
-		if json.Unmarshal(bytes.TrimPrefix(content, []byte("\xEF\xBB\xBF")), &dcc) == nil && dcc.Prefix != "" {
-			c.add(name, dcc.Prefix, dcc.TestCtx.Certificate)
-		} else {
-			c.add(name, string(content), nil)
-		}
+		c.add(name, string(content))
 		return err
 	})
 	if err != nil {
@@ -62,49 +49,38 @@ func readPatrolCorpus(t *testing.T) *patrolCorpus {
 	return c
 }
 
-// add asks about a credential at its time of issue, and pins its signer.
-func (c *patrolCorpus) add(name, text string, signer []byte) {
+// add asks about a credential at its time of issue, and lists its signer.
+func (c *patrolCorpus) add(name, text string) {
 	c.requests[name] = verdict.Request{Credential: text}
 	read, err := formats.Read(text, nil)
 	if err != nil {
 		return
 	}
 	c.requests[name] = verdict.Request{Credential: text, ValidAt: read.Issued}
-	if len(read.Chain) > 0 {
-		signer = read.Chain[0]
-	}
-	if len(signer) == 0 {
+	if read.Signer == nil {
 		return
 	}
-	code, id := read.Province, fmt.Sprintf("%x", sha256.Sum256(signer))
-	if !code.Partner() {
-		code = "XX"
-	}
-	if c.anchors[code] == nil {
-		c.anchors[code] = map[string]list.Anchor{}
-	}
-	a := trusttest.BareAnchor(id, signer)
-	a.Authority, a.Formats, a.CredentialTypes = string(code), []string{read.Format}, patrolTypes
-	c.anchors[code][id] = a
+	a := trusttest.BareAnchor(read.Signer.Digest().String(), read.Signer.Raw)
+	a.Formats = []string{read.Format}
+	c.anchors[a.ID] = a
 }
 
-// start starts a node that hosts the jurisdictions of the corpus.
+// start starts a node whose province lists the signers of the corpus. They are single signers, because the data lacks their CAs.
 func (c *patrolCorpus) start(t *testing.T) *nodetest.Node {
-	host := nodetest.ClusterPlan{Province: "310000", Configure: func(c *config.Config) { c.API.Rate.PerSecond, c.API.Rate.Burst = 10_000, 10_000 }}
-	for code := range c.anchors {
-		host.Hosts = append(host.Hosts, nodetest.Partner{Code: code, Types: patrolTypes, Algorithms: []string{"ES256", "PS256", "SM2"}})
+	own := nodetest.ClusterPlan{Province: "310000", Configure: func(c *config.Config) { c.API.Rate.PerSecond, c.API.Rate.Burst = 10_000, 10_000 }}
+	plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{own}}
+	for _, a := range c.anchors {
+		plan.Roots = append(plan.Roots, a.Certificate)
 	}
-	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{host}})
+	f := browsertest.Start(t, plan)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	for code, anchors := range c.anchors {
-		l := f.Provinces[code].DraftList()
-		for _, id := range slices.Sorted(maps.Keys(anchors)) {
-			l.Anchors = append(l.Anchors, anchors[id])
-		}
-		if err := f.Publish(ctx, l); err != nil {
-			t.Fatal(err)
-		}
+	l := f.Provinces[own.Province].DraftList()
+	for _, id := range slices.Sorted(maps.Keys(c.anchors)) {
+		l.Anchors = append(l.Anchors, c.anchors[id])
+	}
+	if err := f.Publish(ctx, l); err != nil {
+		t.Fatal(err)
 	}
 	if err := f.WaitLists(ctx, f.Nodes()[0]); err != nil {
 		t.Fatal(err)

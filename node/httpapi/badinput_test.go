@@ -32,6 +32,7 @@ func TestUnreadable(t *testing.T) {
 		want       verdict.Code
 	}{
 		{"another prefix", "HX1:" + apitest.Secret, verdict.WrongPrefix},
+		{"a code of another system", "HC1:" + good[4:], verdict.WrongPrefix},
 		{"no QR payload", apitest.Secret, verdict.NotACredential},
 		{"nothing", "", verdict.NotACredential},
 		{"line breaks alone", "\r\n\r\n", verdict.NotACredential},

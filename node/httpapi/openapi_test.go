@@ -48,7 +48,7 @@ func leaves() map[reflect.Type]*jsonschema.Schema {
 	}
 	return map[reflect.Type]*jsonschema.Schema{
 		reflect.TypeFor[trust.Time]():       {Type: "string", Format: "date-time", Description: "RFC 3339 in UTC, whole seconds", Examples: []any{trust.Time(1795334400)}},
-		reflect.TypeFor[trust.Province]():   text("^([1-9][0-9]{5}|[A-Z]{2,3})$", "six digits such as 310000, or a partner's letters"),
+		reflect.TypeFor[trust.Province]():   text("^[1-9][0-9]{5}$", "six digits such as 310000"),
 		reflect.TypeFor[trust.Digest]():     hash,
 		reflect.TypeFor[trust.KeyID]():      hash,
 		reflect.TypeFor[trust.Subject]():    hash,

@@ -1,7 +1,6 @@
 package ask
 
 import (
-	"bytes"
 	"encoding/binary"
 
 	"github.com/hutong-project/hutong/trust"
@@ -30,7 +29,7 @@ type wrappedKey [sm4.KeySize + sm2sig.CiphertextOverhead]byte
 // A header is the unencrypted start of a message, in wire order.
 type header struct {
 	Magic     [len(magic)]byte
-	From, To  [6]byte      // padded with zero bytes
+	From, To  [6]byte
 	Answers   trust.Digest // of the question; zero in a question
 	Signer    trust.KeyID
 	Recipient trust.KeyID
@@ -64,8 +63,7 @@ func ReadMessage(raw []byte) (*Message, error) {
 	if len(raw) > limit {
 		return nil, trust.Refuse(trust.TooLarge, "sealed message of %d bytes, want at most %d", len(raw), limit)
 	}
-	m.From = trust.Province(bytes.TrimRight(m.header.From[:], "\x00"))
-	m.To = trust.Province(bytes.TrimRight(m.header.To[:], "\x00"))
+	m.From, m.To = trust.Province(m.header.From[:]), trust.Province(m.header.To[:])
 	if !m.From.Valid() || !m.To.Valid() {
 		return nil, trust.Refuse(trust.Malformed, "sealed message from %q to %q, want province codes", m.From, m.To)
 	}

@@ -27,11 +27,11 @@ func newParty(code trust.Province) party {
 	}}
 }
 
-var asker, home, third = newParty("310000"), newParty("MO"), newParty("440000")
+var asker, home, third = newParty("310000"), newParty("820000"), newParty("440000")
 
 func sample() *Question {
 	return &Question{
-		ID: NewID(), Time: 1800000000, From: "310000", Home: "MO", Operation: Identity, Purpose: "示例事项",
+		ID: NewID(), Time: 1800000000, From: "310000", Home: "820000", Operation: Identity, Purpose: "示例事项",
 		Holder: Holder{Name: "示例\ue863", Number: "990000199001010017"}, Body: []byte(`{"a":1}`),
 	}
 }
@@ -79,13 +79,13 @@ func TestForgeries(t *testing.T) {
 		want trust.RefusalCode
 	}{
 		"opened by a host":           {open(third, m, asker.list), trust.ForeignProvince},
-		"opened without the key":     {open(newParty("MO"), m, asker.list), trust.UnknownKey},
+		"opened without the key":     {open(newParty("820000"), m, asker.list), trust.UnknownKey},
 		"signed anew by a host":      {open(home, trusttest.Must(ReadMessage(stolen)), third.list), trust.Malformed},
 		"signed with a closed key":   {open(home, m, closed), trust.UnknownKey},
 		"another asker inside":       {open(home, trusttest.Must(third.seal(sample(), trust.Digest{}, home.list)), third.list), trust.ForeignProvince},
 		"unknown member":             {open(home, trusttest.Must(asker.seal(map[string]int{"示例": 1}, trust.Digest{}, home.list)), asker.list), trust.Malformed},
 		"answered by a host":         {answer(third, m), trust.ForeignProvince},
-		"answered by an impostor":    {answer(newParty("MO"), m), trust.UnknownKey},
+		"answered by an impostor":    {answer(newParty("820000"), m), trust.UnknownKey},
 		"answer to another question": {answer(home, sealed(sample())), trust.DigestMismatch},
 	} {
 		if r, ok := trust.AsRefusal(c.err); !ok || r.Code != c.want || strings.Contains(c.err.Error(), "示例") {
@@ -181,7 +181,7 @@ func (g *garbler) Decrypt(ciphertext []byte) ([]byte, error) {
 }
 
 func TestWronglyDecryptedKeyIsForgotten(t *testing.T) {
-	s := NewSealer("MO", home.signer, sm2sig.Held(home.list.EncryptionKey, &garbler{flip: 1}))
+	s := NewSealer("820000", home.signer, sm2sig.Held(home.list.EncryptionKey, &garbler{flip: 1}))
 	for i, want := range []bool{false, true} {
 		if _, err := s.OpenQuestion(sealed(sample()), asker.list); (err == nil) != want {
 			t.Errorf("question %d: OpenQuestion = %v, want success %v", i, err, want)

@@ -9,31 +9,6 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// A KIDRule describes how a format derives its key hint. The hint only narrows the search for an anchor. The signature decides.
-type KIDRule int
-
-const (
-	// KIDNone: the format has no key hint, or this token carries none.
-	KIDNone KIDRule = iota
-	// KIDKey: the hint is a prefix, of at least 8 bytes, of the SM3 of the signer's SubjectPublicKeyInfo.
-	KIDKey
-	// KIDCertificateSHA256: the hint is the first 8 bytes of the SHA-256 of the signer's certificate (EU DCC).
-	KIDCertificateSHA256
-)
-
-// String returns a short name of the rule for messages.
-func (r KIDRule) String() string {
-	switch r {
-	case KIDNone:
-		return "none"
-	case KIDKey:
-		return "key"
-	case KIDCertificateSHA256:
-		return "certificate-sha256"
-	}
-	return "unknown"
-}
-
 // A Claim is a field that a credential displays. It is personal data and must not appear in logs, metrics or errors.
 type Claim struct{ Name, Value string }
 
@@ -45,11 +20,11 @@ type Defect struct {
 
 // A Credential is a parsed credential or presentation code of any format.
 type Credential struct {
-	Format       string         // as in an anchor's formats[]: "HT1", "HC1", "OFD" …
+	Format       string         // as in an anchor's formats[]: "HT1", "OFD" …
 	Presentation bool           // a short-lived presentation code, not the credential itself
-	Province     trust.Province // the signed issuing province or jurisdiction; "" when the format leaves it out
+	Province     trust.Province // the signed issuing province; "" when the format leaves it out
 	Anchor       string         // signed anchor id; "" when the format has none
-	Type         string         // credential type code (证照类型代码, or the format's own, e.g. "vaccination")
+	Type         string         // credential type code (证照类型代码)
 	Authority    string         // 颁发机构代码 that the credential names; "" when none
 	Handle       []byte         // 16-byte status handle; nil when none
 
@@ -69,18 +44,17 @@ type Credential struct {
 	// Printout reports that this is the code on a copy's page, which covers only some of the copy's fields.
 	Printout bool
 
-	// KID is the key hint, which may be unsigned. KIDRule describes how to match it.
-	KID     []byte
-	KIDRule KIDRule
+	// KID is the key hint, or nil: a prefix, of at least 8 bytes, of the SM3 of the signer's SubjectPublicKeyInfo. It only narrows the
+	// search for an anchor. The signature decides.
+	KID []byte
 
-	Algorithm string   // the claimed algorithm ("SM2", "ES256", "PS256", "RS256", or one that is not accepted); the anchor's key decides
+	Algorithm string   // the claimed algorithm ("SM2", "RS256", or one that is not accepted); the anchor's key decides
 	Chain     [][]byte // up to 3 embedded DER certificates, leaf first; unsigned in some formats
 
 	// Signer is Chain[0] if the format's parser has already parsed it, and nil otherwise.
 	Signer *certs.Certificate
 
-	// Message is the exact signed bytes (the Sig_structure for COSE). Signature is raw r ‖ s for SM2 and ES256, and as in PKCS #1 for RSA.
-	// HT1 guarantees 64 bytes, but HC1 passes on any length, so verifiers must check it.
+	// Message is the exact signed bytes (the Sig_structure for COSE). Signature is raw r ‖ s for SM2, and as in PKCS #1 for RSA.
 	Message, Signature []byte
 
 	// Sealed performs the additional checks of a sealed document. It is nil for other formats.

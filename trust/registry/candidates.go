@@ -73,13 +73,10 @@ func (p *Province) hinted(c *credential.Credential) list.Selection {
 	switch {
 	case c.Anchor != "":
 		return p.List.Select(list.ByID(c.Anchor))
-	case c.KIDRule == credential.KIDNone:
+	case len(c.KID) == 0:
 		return p.List.Marked(list.Direct)
-	case len(c.KID) < list.HintSize:
-	case c.KIDRule == credential.KIDKey:
+	case len(c.KID) >= list.HintSize:
 		return p.List.Select(list.ByKey(c.KID))
-	case c.KIDRule == credential.KIDCertificateSHA256:
-		return p.List.Select(list.ByCertificate(c.KID))
 	}
 	return p.List.Select()
 }
@@ -109,17 +106,8 @@ func Signs(a *list.Anchored, c *credential.Credential) bool {
 
 // HintFits reports whether signer matches all bytes of c's key hint. A credential without a hint matches any signer.
 func HintFits(c *credential.Credential, signer *certs.Certificate) bool {
-	switch c.KIDRule {
-	case credential.KIDNone:
-		return true
-	case credential.KIDKey:
-		key := signer.KeyID()
-		return len(c.KID) >= list.HintSize && bytes.HasPrefix(key[:], c.KID)
-	case credential.KIDCertificateSHA256:
-		sum := signer.SHA256()
-		return len(c.KID) == list.HintSize && bytes.HasPrefix(sum[:], c.KID)
-	}
-	return false
+	key := signer.KeyID()
+	return len(c.KID) == 0 || len(c.KID) >= list.HintSize && bytes.HasPrefix(key[:], c.KID)
 }
 
 // HasAuthority reports whether an anchor of p's trust list has this authority. An anchor with the role ca does not count.
@@ -132,7 +120,7 @@ func (p *Province) HasAuthority(code string) bool {
 // Refused returns the first rejected anchor of p's list that c refers to. If c names no anchor, the anchor's certificate must match c's
 // key hint and satisfy signed.
 func (p *Province) Refused(c *credential.Credential, signed func(*certs.Certificate) bool) (list.RefusedAnchor, bool) {
-	if c.Anchor == "" && c.KIDRule == credential.KIDNone {
+	if c.Anchor == "" && len(c.KID) == 0 {
 		return list.RefusedAnchor{}, false
 	}
 	tried := map[trust.KeyID]bool{} // a list may repeat a key any number of times

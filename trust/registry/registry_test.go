@@ -36,17 +36,21 @@ func doc(entries ...national.Province) *national.Document {
 }
 
 func entry(code trust.Province) *national.Province {
-	return &national.Province{Code: code, Status: national.Admitted, Since: 1, Anchoring: national.Pinned, Algorithms: []string{"SM2"}, Types: []string{"t"}}
+	return &national.Province{Code: code, Status: national.Admitted, Since: 1, Algorithms: []string{"SM2"}, Types: []string{"t"}}
 }
 
 func headOf(code trust.Province, issued trust.Time) *head.Document {
 	return &head.Document{Head: head.Head{Province: code, Sequence: 1, Issued: issued, NationalList: head.NationalRef{Sequence: 3}}, Digest: trust.Digest{7}}
 }
 
-// evaluated is a list with these anchors, pinned.
+// evaluated is a list with these anchors, whose certificates are all national roots.
 func evaluated(code trust.Province, anchors ...list.Anchor) *list.Held {
 	l := list.List{Province: code, NextUpdate: now + day, Anchors: anchors}
-	return list.Evaluate(&list.Document{List: l}, entry(code), nil).Held()
+	var roots []*certs.Certificate
+	for _, a := range anchors {
+		roots = append(roots, must(certs.Parse(a.Certificate)))
+	}
+	return list.Evaluate(&list.Document{List: l}, entry(code), roots).Held()
 }
 
 func anchorOf(id string, der []byte) list.Anchor {
@@ -180,33 +184,28 @@ func TestCandidates(t *testing.T) {
 	v := registry.New(registry.View{National: doc(), Provinces: map[trust.Province]*registry.Province{here: shanghai, they: zhejiang, "440000": headless, "450000": {Code: "450000"}}})
 
 	keyHint := one.Public().ID()
-	sum := must(certs.Parse(renewed)).SHA256()
 	for _, r := range []struct {
 		name string
 		c    credential.Credential
 		want []string
 	}{
-		{"key hint", credential.Credential{Province: here, KIDRule: credential.KIDKey, KID: keyHint[:8]}, []string{"310000/a", "310000/renewed"}},
-		{"longer key hint", credential.Credential{Province: here, KIDRule: credential.KIDKey, KID: keyHint[:]}, []string{"310000/a", "310000/renewed"}},
-		{"key hint wrong at its end", credential.Credential{Province: here, KIDRule: credential.KIDKey, KID: append(slices.Clone(keyHint[:8]), ^keyHint[8])}, nil},
-		{"key hint too short", credential.Credential{Province: here, KIDRule: credential.KIDKey, KID: keyHint[:7]}, nil},
-		{"key hint too long", credential.Credential{Province: here, KIDRule: credential.KIDKey, KID: append(slices.Clone(keyHint[:]), 0)}, nil},
-		{"certificate hint", credential.Credential{Province: here, KIDRule: credential.KIDCertificateSHA256, KID: sum[:8]}, []string{"310000/renewed"}},
-		{"certificate hint of another length", credential.Credential{Province: here, KIDRule: credential.KIDCertificateSHA256, KID: sum[:9]}, nil},
-		{"a rule nobody knows", credential.Credential{Province: here, KIDRule: 9, KID: sum[:8]}, nil},
-		{"anchor, a rule nobody knows", credential.Credential{Province: here, Anchor: "a", KIDRule: 9, KID: keyHint[:8]}, nil},
-		{"anchor", credential.Credential{Province: here, Anchor: "renewed", KIDRule: credential.KIDKey, KID: keyHint[:8]}, []string{"310000/renewed"}},
-		{"anchor with another key", credential.Credential{Province: here, Anchor: "b", KIDRule: credential.KIDKey, KID: keyHint[:8]}, nil},
+		{"key hint", credential.Credential{Province: here, KID: keyHint[:8]}, []string{"310000/a", "310000/renewed"}},
+		{"longer key hint", credential.Credential{Province: here, KID: keyHint[:]}, []string{"310000/a", "310000/renewed"}},
+		{"key hint wrong at its end", credential.Credential{Province: here, KID: append(slices.Clone(keyHint[:8]), ^keyHint[8])}, nil},
+		{"key hint too short", credential.Credential{Province: here, KID: keyHint[:7]}, nil},
+		{"key hint too long", credential.Credential{Province: here, KID: append(slices.Clone(keyHint[:]), 0)}, nil},
+		{"anchor", credential.Credential{Province: here, Anchor: "renewed", KID: keyHint[:8]}, []string{"310000/renewed"}},
+		{"anchor with another key", credential.Credential{Province: here, Anchor: "b", KID: keyHint[:8]}, nil},
 		{"anchor that is not listed", credential.Credential{Province: here, Anchor: "c"}, nil},
-		{"no hint, pinned: all", credential.Credential{Province: here}, []string{"310000/a", "310000/b", "310000/ca", "310000/mute", "310000/renewed"}},
-		{"no province", credential.Credential{KIDRule: credential.KIDKey, KID: keyHint[:8]}, []string{"310000/a", "310000/renewed", "330000/a"}},
+		{"no hint: all but the CAs", credential.Credential{Province: here}, []string{"310000/a", "310000/b", "310000/renewed"}},
+		{"no province", credential.Credential{KID: keyHint[:8]}, []string{"310000/a", "310000/renewed", "330000/a"}},
 		{"province without a head", credential.Credential{Province: "440000"}, nil},
 		{"province without anything", credential.Credential{Province: "450000"}, nil},
 		{"province not in the view", credential.Credential{Province: "460000"}, nil},
-		{"chain: the hint's anchors, then the CA that speaks", credential.Credential{Province: here, Chain: [][]byte{a}, KIDRule: credential.KIDKey, KID: keyHint[:8]}, []string{"310000/a", "310000/renewed", "310000/ca"}},
-		{"chain, anchor a CA", credential.Credential{Province: here, Anchor: "ca", Chain: [][]byte{a}, KIDRule: credential.KIDKey, KID: keyHint[:8]}, []string{"310000/ca"}},
-		{"chain, anchor a CA that speaks for nobody", credential.Credential{Province: here, Anchor: "mute", Chain: [][]byte{a}, KIDRule: credential.KIDKey, KID: keyHint[:8]}, nil},
-		{"no chain, anchor a CA with another key", credential.Credential{Province: here, Anchor: "ca", KIDRule: credential.KIDKey, KID: keyHint[:8]}, nil},
+		{"chain: the hint's anchors, then the CA that speaks", credential.Credential{Province: here, Chain: [][]byte{a}, KID: keyHint[:8]}, []string{"310000/a", "310000/renewed", "310000/ca"}},
+		{"chain, anchor a CA", credential.Credential{Province: here, Anchor: "ca", Chain: [][]byte{a}, KID: keyHint[:8]}, []string{"310000/ca"}},
+		{"chain, anchor a CA that speaks for nobody", credential.Credential{Province: here, Anchor: "mute", Chain: [][]byte{a}, KID: keyHint[:8]}, nil},
+		{"no chain, anchor a CA with another key", credential.Credential{Province: here, Anchor: "ca", KID: keyHint[:8]}, nil},
 	} {
 		if got := ids(candidates(v, &r.c)); !slices.Equal(got, r.want) {
 			t.Errorf("%s: Candidates = %v, want %v", r.name, got, r.want)
@@ -240,7 +239,6 @@ func TestChainedCA(t *testing.T) {
 	a := anchorOf("ca", must(certs.Issue(rand.Reader, template, caKey.Public(), root, rootKey)))
 	a.Subjects = []string{"11310000000000000X"}
 	chained := entry(here)
-	chained.Anchoring = national.Chained
 	p := &registry.Province{Code: here, Entry: chained, Head: headOf(here, now), List: list.Evaluate(&list.Document{List: list.List{Province: here, Anchors: []list.Anchor{a}}}, chained, []*certs.Certificate{root}).Held()}
 	v := registry.New(registry.View{National: doc(), Provinces: map[trust.Province]*registry.Province{here: p}})
 	if got := candidates(v, &credential.Credential{Province: here}); got != nil {
@@ -255,8 +253,8 @@ func TestRefused(t *testing.T) {
 	greedy := anchorOf("greedy", certificate(must(sm2sig.Generate(rand.Reader)), "g"))
 	greedy.CredentialTypes = []string{"other"}
 	p := &registry.Province{Code: here, List: evaluated(here, greedy)}
-	hint := p.List.Evaluated().Refused[0].Certificate.SHA256()
-	hinted := credential.Credential{KIDRule: credential.KIDCertificateSHA256, KID: hint[:8]}
+	hint := p.List.Evaluated().Refused[0].Certificate.KeyID()
+	hinted := credential.Credential{KID: hint[:8]}
 	otherHint := hinted
 	otherHint.KID = []byte("12345678")
 	named := hinted
@@ -307,8 +305,8 @@ func TestNextView(t *testing.T) {
 }
 
 func TestCodes(t *testing.T) {
-	v := registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{they: {Code: they}, here: {Code: here}, "AT": {Code: "AT"}}})
-	if got, want := v.Codes(), []trust.Province{here, they, "AT"}; !slices.Equal(got, want) {
+	v := registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{they: {Code: they}, here: {Code: here}, "820000": {Code: "820000"}}})
+	if got, want := v.Codes(), []trust.Province{here, they, "820000"}; !slices.Equal(got, want) {
 		t.Errorf("Codes = %v, want %v", got, want)
 	}
 }

@@ -93,8 +93,8 @@ func (j *judgement) readClaim() claim {
 	return c
 }
 
-// homesOf returns the provinces that may speak about an authority of the credential. A code that belongs to no province, such as a
-// partner's, is at home where the credential says that it is.
+// homesOf returns the provinces that may speak about an authority of the credential. A code that belongs to no province is at home
+// where the credential says that it is.
 func (j *judgement) homesOf(authority string) []trust.Province {
 	if _, placed := identifier.Home(authority); !placed && listedProvince(j.view, j.cred.Province) != nil {
 		return []trust.Province{j.cred.Province}

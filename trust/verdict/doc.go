@@ -8,8 +8,8 @@
 //
 // The time of issue decides steps 3 to 5, so a later expiry of a certificate or withdrawal of a grant has no effect. It is the first
 // that exists of: a time stamp by a timeStamp anchor, the stated time of issue, the start of validity, and the requested time (with a
-// note). Request.ValidAt decides steps 7 and 8. Input.Now alone decides the age of the evidence. Validity periods are inclusive for HT1
-// and HC1: a time equal to exp passes, and one second later fails. iat and nbf may be ahead by the policy's skew.
+// note). Request.ValidAt decides steps 7 and 8. Input.Now alone decides the age of the evidence. Validity periods are inclusive:
+// a time equal to exp passes, and one second later fails. iat and nbf may be ahead by the policy's skew.
 //
 // The package reads no clock and does I/O only through the given registry.StatusReader. It never panics on a credential. A verdict
 // contains personal data only as disclose.go allows: on request, or as the issuing province has chosen.

@@ -83,7 +83,7 @@ compare ` + "`code`" + `, which is stable and always has the same outcome. The m
 | ` + "`validAt`" + `, by default now | steps 7 and 8 |
 | ` + "`evaluatedAt`" + `, now | step 9 |
 
-Validity periods are inclusive for HT1 and HC1: a time equal to exp passes, and one second later fails. An issuer's clock may be ahead, so
+Validity periods are inclusive: a time equal to exp passes, and one second later fails. An issuer's clock may be ahead, so
 a time up to the policy's ` + "`skew`" + ` (60 s) before nbf and iat passes. A credential without exp is permanent (长期).
 
 ## Codes
@@ -94,8 +94,8 @@ var about = map[verdict.Step]string{
 		"In a [sealed PDF](../formats/pdf.md), the issuer's signature must reach the last byte. Otherwise this step is unknown, and the others judge the sealed version.",
 	verdict.StepSignature: "A key hint only narrows the search. Every matching anchor is tried, and the signature decides. The anchor's key determines the algorithm.\n" +
 		"An issuer that no list has is [not enrolled](../explain/unlisted.md), which is no evidence of a forgery. The field `claimed` then says who it claims to be.",
-	verdict.StepChain: "Every certificate from the signer's up to the national root or pinned certificate must have been in force at the time of issue. A later expiry has no effect.\n" +
-		"A certificate carried in the credential must have a subject that the anchor lists. A certificate that a partner pins may sign whatever its key usage.\n" +
+	verdict.StepChain: "Every certificate from the signer's up to the national root must have been in force at the time of issue. A later expiry has no effect.\n" +
+		"A certificate carried in the credential must have a subject that the anchor lists. A single signer may sign whatever its key usage.\n" +
 		"See [certificates](../formats/certificates.md) for all rules.",
 	verdict.StepStanding: "This step checks the status of the anchor and its province at the time of issue.\n\n" +
 		"- Withdrawn since T: a credential issued before T passes with a note. One issued at or after T fails.\n" +

@@ -43,7 +43,7 @@ func (s *signerSearch) preferHome(found []signer, dropped map[trust.Province]boo
 }
 
 // homesOf returns the homes of the credential's authority, or else of the certificate's owner, or else of the anchor's authority. The
-// result is empty if the home is unknown, as for partner jurisdictions.
+// result is empty if the home is unknown.
 func (s *signerSearch) homesOf(match *signer) []trust.Province {
 	if _, placed := identifier.Home(s.cred.Authority); placed {
 		return s.view.Homes(s.cred.Authority)

@@ -25,12 +25,10 @@ func (j *judgement) judgeChain(v *Verdict, s *signer) {
 		err = certs.CheckPath(s.path, certs.PathOptions{Use: certs.SignDocuments})
 	}
 	usage := errors.Is(err, certs.ErrKeyUsage) || errors.Is(err, certs.ErrExtendedUsage)
-	switch other := s.path[0].CanIssueType(j.cred.Type); {
-	case other != nil && !j.cred.IsBareFile(): // which claims no type
-		v.report(CertificateMayNotSign, other.Error())
+	switch {
 	case err == nil:
-	case usage && s.carried == 0 && s.anchor.Pinned():
-		// A list pins this certificate as an issuer's. Real partners have pinned CA certificates, and real authorities seal with a web server's.
+	case usage && s.carried == 0 && s.anchor.SingleSigner():
+		// The lists name this very certificate as an issuer's. Real authorities seal with a web server's.
 		v.report(CertificateUsageUnusual, err.Error())
 	default:
 		v.report(CertificateMayNotSign, err.Error())

@@ -1,11 +1,12 @@
 package verdict_test
 
 import (
+	"bytes"
 	"fmt"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -17,7 +18,7 @@ import (
 func stale(w *world) { w.age(301) }
 
 func unhinted(w *world) {
-	w.c.KID, w.c.KIDRule, w.c.Anchor = nil, credential.KIDNone, ""
+	w.c.KID, w.c.Anchor = nil, ""
 }
 
 var signatureRows = []row{
@@ -28,12 +29,12 @@ var signatureRows = []row{
 		verdict.Invalid, codes{verdict.SignatureInvalid, verdict.StaleHead}},
 	{"signature altered, no hint but an anchor, list stale", func(w *world) {
 		stale(w)
-		w.c.KID, w.c.KIDRule = nil, credential.KIDNone
+		w.c.KID = nil
 		w.c.Signature[3] ^= 1
 	}, verdict.Invalid, codes{verdict.SignatureInvalid, verdict.StaleHead}},
-	{"partner's signature altered, a hint but no anchor, list stale", func(w *world) {
-		w.partnerCode()
-		w.heads[austria].Issued = now - 301
+	{"signature altered, a hint but no anchor, list stale", func(w *world) {
+		stale(w)
+		w.c.Anchor = ""
 		w.c.Signature[3] ^= 1
 	}, verdict.Invalid, codes{verdict.SignatureInvalid, verdict.StaleHead}},
 	{"signed by another anchor's key", func(w *world) {
@@ -41,12 +42,11 @@ var signatureRows = []row{
 		other.KID = w.c.KID
 		w.c = other
 	}, verdict.Invalid, codes{verdict.SignatureInvalid}},
-	{"token claims another algorithm", func(w *world) { w.c.Algorithm = "ES256" }, verdict.Invalid, codes{verdict.AlgorithmMismatch}},
-	{"token claims another algorithm, list stale", func(w *world) { stale(w); w.c.Algorithm = "PS256" },
+	{"token claims another algorithm", func(w *world) { w.c.Algorithm = "RS256" }, verdict.Invalid, codes{verdict.AlgorithmMismatch}},
+	{"token claims another algorithm, list stale", func(w *world) { stale(w); w.c.Algorithm = "RS256" },
 		verdict.Invalid, codes{verdict.AlgorithmMismatch, verdict.StaleHead}},
-	{"SM2 token for a P-256 anchor", func(w *world) { w.partnerCode(); w.c.Algorithm = "SM2" }, verdict.Invalid, codes{verdict.AlgorithmMismatch}},
-	{"partner's code", (*world).partnerCode, verdict.Valid, codes{verdict.CoverageNone}},
-	{"partner's code with another kid", func(w *world) { w.partnerCode(); w.c.KID[0] ^= 1 }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
+	{"a hint but no anchor", func(w *world) { w.c.Anchor = "" }, verdict.Valid, nil},
+	{"no anchor, another kid", func(w *world) { w.c.Anchor, w.c.KID = "", []byte("12345678") }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 	{"kid of another key", func(w *world) { w.c.KID = []byte("12345678") }, verdict.Invalid, codes{verdict.IssuerImpersonated}},
 	{"kid right but for its last byte beyond the index", func(w *world) {
 		id := must(certs.Parse(keys().police)).KeyID()
@@ -63,11 +63,11 @@ var signatureRows = []row{
 	{"unlisted anchor, clock in doubt", func(w *world) { w.q.ClockInDoubt = true; w.c.Anchor = "nobody" },
 		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.ClockInDoubt}},
 	{"refused anchor", func(w *world) { w.province(shanghai).Types = []string{"other*"} }, verdict.Indeterminate, codes{verdict.AnchorRefused}},
-	{"refused anchor of a partner's code, which names its key alone", func(w *world) { w.partnerCode(); w.province(austria).Types = []string{"other*"} },
+	{"refused anchor of a credential that names its key alone", func(w *world) { w.c.Anchor = ""; w.province(shanghai).Types = []string{"other*"} },
 		verdict.Indeterminate, codes{verdict.AnchorRefused}},
-	{"refused anchor of a partner's code, signed by somebody else", func(w *world) {
-		w.partnerCode()
-		w.province(austria).Types = []string{"other*"}
+	{"refused anchor of such a credential, signed by somebody else", func(w *world) {
+		w.c.Anchor = ""
+		w.province(shanghai).Types = []string{"other*"}
 		w.c.Message[40] ^= 1
 	}, verdict.Indeterminate, codes{verdict.IssuerNotEnrolled}},
 	{"refused anchor, list stale", func(w *world) { stale(w); w.province(shanghai).Types = []string{"other*"} },
@@ -102,16 +102,16 @@ var signatureRows = []row{
 	{"no hint, none fits, list current", func(w *world) { unhinted(w); w.c.Message[40] ^= 1 }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 	{"no hint, none fits, list stale: a newer one may have the key", func(w *world) { unhinted(w); stale(w); w.c.Message[40] ^= 1 },
 		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead}},
-	{"no hint, no anchor with the algorithm", func(w *world) { unhinted(w); w.c.Algorithm = "PS256" }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
-	{"no hint, no anchor with the algorithm, list stale", func(w *world) { unhinted(w); stale(w); w.c.Algorithm = "PS256" },
+	{"no hint, no anchor with the algorithm", func(w *world) { unhinted(w); w.c.Algorithm = "EdDSA" }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
+	{"no hint, no anchor with the algorithm, list stale", func(w *world) { unhinted(w); stale(w); w.c.Algorithm = "EdDSA" },
 		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead}},
 	{"no hint, as many anchors as are tried", func(w *world) { unhinted(w); crowd(w, 126) }, verdict.Valid, nil},
 	{"no hint, one anchor more", func(w *world) { unhinted(w); crowd(w, 127) }, verdict.Indeterminate, codes{verdict.TooManyCandidates}},
 
 	{"no province, unlisted", func(w *world) { w.c.Province, w.c.Anchor = "", "nobody" }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
-	{"no province, unlisted, one province's list stale", func(w *world) { w.heads[austria].Issued = now - 301; w.c.Province, w.c.Anchor = "", "nobody" },
+	{"no province, unlisted, one province's list stale", func(w *world) { w.heads[hainan].Issued = now - 301; w.c.Province, w.c.Anchor = "", "nobody" },
 		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
-	{"no province, unlisted, one province's list never had", func(w *world) { delete(w.lists, austria); w.c.Province, w.c.Anchor = "", "nobody" },
+	{"no province, unlisted, one province's list never had", func(w *world) { delete(w.lists, hainan); w.c.Province, w.c.Anchor = "", "nobody" },
 		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 }
 
@@ -214,7 +214,7 @@ var severalIssuersRows = []row{
 		verdict.Invalid, codes{verdict.Expired, verdict.SeveralIssuers}},
 	{"one list, the second entry grants another type", func(w *world) { double(w, "twice", police).CredentialTypes = []string{health}; w.c.Anchor = "" }, verdict.Valid, nil},
 	{"one list, the second entry has another role", func(w *world) { double(w, "twice", police).Roles = []list.Role{list.RoleTimeStamp}; w.c.Anchor = "" }, verdict.Valid, nil},
-	{"one list, the second entry has another format", func(w *world) { double(w, "twice", police).Formats = []string{"HC1"}; w.c.Anchor = "" }, verdict.Valid, nil},
+	{"one list, the second entry has another format", func(w *world) { double(w, "twice", police).Formats = []string{"OFD"}; w.c.Anchor = "" }, verdict.Valid, nil},
 	{"one list, one authority, two entries agree", func(w *world) { double(w, "twice", police); w.c.Anchor = "" }, verdict.Valid, nil},
 	{"one list, a withdrawn and a granted entry", func(w *world) { withdraw(double(w, "twice", police), issued); w.c.Anchor = "" },
 		verdict.Indeterminate, codes{verdict.IssuersDisagree}},
@@ -286,7 +286,7 @@ var chainRows = []row{
 	{"signature of another key than the carried one", func(w *world) { w.carry(keys().leaf); w.c.Signature[5] ^= 1 }, verdict.Invalid, codes{verdict.SignatureInvalid}},
 	{"signature of another key than the carried one, list stale", func(w *world) { stale(w); w.carry(keys().leaf); w.c.Signature[5] ^= 1 },
 		verdict.Invalid, codes{verdict.SignatureInvalid, verdict.StaleHead}},
-	{"carried key of another algorithm", func(w *world) { w.carry(keys().leaf); w.c.Algorithm = "ES256" }, verdict.Invalid, codes{verdict.AlgorithmMismatch}},
+	{"carried key of another algorithm", func(w *world) { w.carry(keys().leaf); w.c.Algorithm = "RS256" }, verdict.Invalid, codes{verdict.AlgorithmMismatch}},
 	{"hint of another key than the carried one", func(w *world) { w.carry(keys().leaf); w.c.KID = []byte("12345678") }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 	{"carried certificate unreadable", func(w *world) { w.carry(keys().leaf); w.c.Chain[0] = w.c.Chain[0][1:] }, verdict.Indeterminate, codes{verdict.ChainUnreadable, verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 	{"four certificates carried", func(w *world) {
@@ -307,23 +307,24 @@ var chainRows = []row{
 	{"no time at all: the requested time decides", func(w *world) { w.c.Issued = 0 }, verdict.Valid, codes{verdict.IssueTimeAbsent}},
 	{"no time at all, asked about a day before the grant", func(w *world) { w.c.Issued, w.q.ValidAt = 0, grant-1 },
 		verdict.Indeterminate, codes{verdict.AnchorNotYetGranted, verdict.StatusNotCovered, verdict.IssueTimeAbsent}},
-	{"pinned certificate for CAs only: the partner's list names it", func(w *world) {
-		w.lists[austria].Anchors = append(w.lists[austria].Anchors, anchor("ca", "AT-1", keys().pinnedCA))
-		w.anchor(austria, "ca").Formats = []string{"HC1"}
-		c := claims()
-		c.Province, c.Anchor, c.Authority = austria, "ca", "AT-1"
-		w.c = w.issue(c, keys().secondKey)
-		w.c.Format = "HC1"
-	}, verdict.Valid, codes{verdict.CertificateUsageUnusual}},
-	{"chained certificate for encryption only", func(w *world) {
-		w.province(austria).Anchoring = national.Chained
-		w.national.Roots = append(w.national.Roots, keys().partnerRoot)
-		w.partnerCodeUnder(keys().cipherLeaf)
-	}, verdict.Indeterminate, codes{verdict.CertificateMayNotSign, verdict.CoverageNone}},
-	{"pinned certificate for encryption only", func(w *world) { w.partnerCodeUnder(keys().cipherLeaf) },
-		verdict.Valid, codes{verdict.CertificateUsageUnusual, verdict.CoverageNone}},
-	{"pinned certificate with a critical extension that nobody knows", func(w *world) { w.partnerCodeUnder(keys().strictLeaf) },
-		verdict.Indeterminate, codes{verdict.CertificateMayNotSign, verdict.CoverageNone}},
+	{"certificate for encryption only", func(w *world) { w.police().Certificate = forEncryption(keys().root, keys().rootKey) },
+		verdict.Indeterminate, codes{verdict.CertificateMayNotSign}},
+	{"single signer for encryption only", func(w *world) { w.singleUnder(forEncryption(keys().foreignCA, keys().foreignCAKey)) },
+		verdict.Valid, codes{verdict.CertificateUsageUnusual}},
+	{"single signer with a critical extension that nobody knows", func(w *world) {
+		const keyUsage, unknown = "\x06\x03\x55\x1d\x0f\x01\x01\xff", "\x06\x03\x55\x1d\x63\x01\x01\xff"
+		w.singleUnder(bytes.Replace(keys().police, []byte(keyUsage), []byte(unknown), 1))
+	}, verdict.Indeterminate, codes{verdict.AnchorRefused}},
+}
+
+// forEncryption returns a certificate of the police's key whose key usage forbids signing.
+func forEncryption(by *certs.Certificate, byKey *sm2sig.PrivateKey) []byte {
+	return certify("police", keys().policeKey, by, byKey, func(t *certs.Template) { t.KeyUsage = certs.KeyEncipherment }).Raw
+}
+
+// singleUnder makes the police a single signer with this certificate.
+func (w *world) singleUnder(certificate []byte) {
+	w.national.Roots, w.police().Certificate = append(w.national.Roots, certificate), certificate
 }
 
 func since(a *list.Anchor, t trust.Time) { a.Since, a.StatusCoverage.Since = t, t }
@@ -452,12 +453,12 @@ var grantRows = []row{
 	{"no role as an issuer", func(w *world) { w.police().Roles = []list.Role{list.RoleSealMaker} }, verdict.Indeterminate, codes{verdict.RoleNotGranted}},
 	{"another type", func(w *world) { w.c.Type = residence + "9" }, verdict.Indeterminate, codes{verdict.TypeNotGranted}},
 	{"no type", func(w *world) { w.c.Type = "" }, verdict.Indeterminate, codes{verdict.TypeNotGranted}},
-	{"another format", func(w *world) { w.police().Formats = []string{"HC1"} }, verdict.Indeterminate, codes{verdict.FormatNotGranted}},
-	{"type and format", func(w *world) { w.police().Formats = []string{"HC1"}; w.c.Type = "x" }, verdict.Indeterminate, codes{verdict.TypeNotGranted, verdict.FormatNotGranted}},
+	{"another format", func(w *world) { w.police().Formats = []string{"OFD"} }, verdict.Indeterminate, codes{verdict.FormatNotGranted}},
+	{"type and format", func(w *world) { w.police().Formats = []string{"OFD"}; w.c.Type = "x" }, verdict.Indeterminate, codes{verdict.TypeNotGranted, verdict.FormatNotGranted}},
 	{"algorithm that the province may not use", func(w *world) {
 		w.adjust = func(v *registry.View) {
 			entry := *v.Provinces[shanghai].Entry
-			entry.Algorithms = []string{"ES256"}
+			entry.Algorithms = []string{"RS256"}
 			v.Provinces[shanghai].Entry = &entry
 		}
 	}, verdict.Indeterminate, codes{verdict.AlgorithmNotAccepted}},

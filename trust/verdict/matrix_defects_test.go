@@ -3,9 +3,6 @@ package verdict_test
 import (
 	"bytes"
 	"crypto/rand"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"math/big"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
@@ -18,19 +15,14 @@ import (
 
 // Sets of columns to which a defect does not apply.
 const (
-	partners = "HC1"     // carry no certificate, no anchor
-	logless  = "OFD HC1" // have no handle
-	onlyOFD  = "HT1 HC1"
-	onlyHT1  = "OFD HC1"
+	logless = "OFD" // have no handle
+	onlyOFD = "HT1"
+	onlyHT1 = "OFD"
 )
 
-// validity returns the certificate of the format's anchor with another validity.
-func validity(f *column, from, until trust.Time) []byte {
+// validity returns the police's certificate with another validity.
+func validity(from, until trust.Time) []byte {
 	k := keys()
-	if f.format == "HC1" {
-		template := &x509.Certificate{SerialNumber: big.NewInt(8), Subject: pkix.Name{CommonName: "partner"}, NotBefore: from.Std(), NotAfter: until.Std(), KeyUsage: x509.KeyUsageDigitalSignature}
-		return must(x509.CreateCertificate(rand.Reader, template, template, k.partnerKey.Public(), k.partnerKey))
-	}
 	return must(certs.Issue(rand.Reader, certs.Template{CommonName: "police", NotBefore: from, NotAfter: until}, k.policeKey.Public(), k.root, k.rootKey))
 }
 
@@ -71,34 +63,30 @@ func deepChain() [][]byte {
 // says writes an event about the credential into its authority's log, effective at the moment.
 func says(s statuslog.Status) func(w *world, f *column) {
 	return func(w *world, f *column) {
-		w.say(f.province, f.authority, 0, statuslog.Event{Status: s, Effective: moment})
+		w.say(shanghai, police, 0, statuslog.Event{Status: s, Effective: moment})
 	}
 }
 
 // certificateSays is says, about the certificate of the anchor.
 func certificateSays(s statuslog.Status) func(w *world, f *column) {
 	return func(w *world, f *column) {
-		subject := certificateSubject(w.anchorOf(f).Certificate)
-		w.say(f.province, f.authority, 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: subject, Status: s, Effective: moment})
+		subject := certificateSubject(w.police().Certificate)
+		w.say(shanghai, police, 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: subject, Status: s, Effective: moment})
 	}
 }
 
 func provinceIs(s national.Status) func(w *world, f *column) {
 	return func(w *world, f *column) {
-		p := w.province(f.province)
-		preferGoodStanding(p, s, moment)
-		if p.LastHead != nil && f.province == austria {
-			p.LastHead.Digest = trust.Digest{1, 2}
-		}
+		preferGoodStanding(w.province(shanghai), s, moment)
 	}
 }
 
 func anchorIs(change func(a *list.Anchor, t trust.Time)) func(w *world, f *column) {
-	return func(w *world, f *column) { change(w.anchorOf(f), moment) }
+	return func(w *world, f *column) { change(w.police(), moment) }
 }
 
 func older(seconds trust.Time) func(w *world, f *column) {
-	return func(w *world, f *column) { w.heads[f.province].Issued = now - seconds }
+	return func(w *world, f *column) { w.heads[shanghai].Issued = now - seconds }
 }
 
 func sealedWith(change func(x *sealing)) func(w *world, f *column, at trust.Time) {
@@ -113,7 +101,7 @@ func flip(b []byte, at int) []byte {
 
 // leave transfers the credential to Zhejiang; arrive confirms the transfer.
 func leave(w *world, f *column) {
-	w.say(f.province, f.authority, 0, statuslog.Event{
+	w.say(shanghai, police, 0, statuslog.Event{
 		Status: statuslog.StatusTransferred, Effective: moment, Successor: &statuslog.Link{Province: zhejiang, Subject: successorSubject},
 	})
 }
@@ -142,24 +130,24 @@ func defects() []defect {
 		{name: "none"},
 		{name: "a signed byte is altered", after: func(w *world, _ *column) { w.c.Message = flip(w.c.Message, 40) }},
 		{name: "a byte of the signature is altered", after: func(w *world, _ *column) { w.c.Signature = flip(w.c.Signature, 40) }},
-		{name: "another algorithm is claimed", after: func(w *world, _ *column) { w.c.Algorithm = "PS256" }},
-		{name: "the issuer is not listed", make: func(w *world, f *column, t at) { f.make(w, t); drop(w, f) }},
-		{name: "the issuer is not listed, in a list that is stale", make: func(w *world, f *column, t at) { f.make(w, t); drop(w, f); older(301)(w, f) }},
+		{name: "another algorithm is claimed", after: func(w *world, _ *column) { w.c.Algorithm = "EdDSA" }},
+		{name: "the issuer is not listed", make: func(w *world, f *column, t at) { f.make(w, t); drop(w, "police") }},
+		{name: "the issuer is not listed, in a list that is stale", make: func(w *world, f *column, t at) { f.make(w, t); drop(w, "police"); older(301)(w, f) }},
 		{name: "the issuer's entry asks for more than its province may grant", make: func(w *world, f *column, t at) {
 			f.make(w, t)
-			w.province(f.province).Types = []string{"other"}
+			w.province(shanghai).Types = []string{"other"}
 		}},
-		{name: "no list of the province was ever received", make: func(w *world, f *column, t at) { f.make(w, t); delete(w.lists, f.province) }},
+		{name: "no list of the province was ever received", make: func(w *world, f *column, t at) { f.make(w, t); delete(w.lists, shanghai) }},
 		{name: "no national list was ever received", before: func(w *world, _ *column) { w.noNational = true }},
 
 		{name: "#Chain"},
-		{name: "certificate expires", timed: true, before: func(w *world, f *column) { w.anchorOf(f).Certificate = validity(f, begin, moment) }},
-		{name: "certificate begins", timed: true, before: func(w *world, f *column) { w.anchorOf(f).Certificate = validity(f, moment, end) }},
-		{name: "signer under a CA that lists it", not: partners, make: carrying(func(k *keyring) [][]byte { return [][]byte{k.leaf} })},
-		{name: "signer under a CA that does not list it", not: partners, make: carrying(func(k *keyring) [][]byte { return [][]byte{k.unlisted} })},
-		{name: "signer under a CA that is no anchor", not: partners, make: carrying(func(k *keyring) [][]byte { return [][]byte{k.foreignLeaf} })},
-		{name: "signer is its own issuer", not: partners, make: carrying(func(*keyring) [][]byte { return [][]byte{ownIssuer()} })},
-		{name: "signer at the end of a chain of 50", not: partners, make: carrying(func(*keyring) [][]byte { return deepChain() })},
+		{name: "certificate expires", timed: true, before: func(w *world, f *column) { w.police().Certificate = validity(begin, moment) }},
+		{name: "certificate begins", timed: true, before: func(w *world, f *column) { w.police().Certificate = validity(moment, end) }},
+		{name: "signer under a CA that lists it", make: carrying(func(k *keyring) [][]byte { return [][]byte{k.leaf} })},
+		{name: "signer under a CA that does not list it", make: carrying(func(k *keyring) [][]byte { return [][]byte{k.unlisted} })},
+		{name: "signer under a CA that is no anchor", make: carrying(func(k *keyring) [][]byte { return [][]byte{k.foreignLeaf} })},
+		{name: "signer is its own issuer", make: carrying(func(*keyring) [][]byte { return [][]byte{ownIssuer()} })},
+		{name: "signer at the end of a chain of 50", make: carrying(func(*keyring) [][]byte { return deepChain() })},
 
 		{name: "#Standing"},
 		{name: "issuer granted", timed: true, before: anchorIs(func(a *list.Anchor, t at) { a.Since = t })},
@@ -173,16 +161,16 @@ func defects() []defect {
 		})},
 		{name: "issuer's key stolen, the log shows that the credential is older", timed: true, after: func(w *world, f *column) {
 			four := uint64(4)
-			w.anchorOf(f).CompromisedSince, w.anchorOf(f).LastTrustedIndex = moment, &four
-			w.say(f.province, f.authority, 4, w.issuance(issued))
+			w.police().CompromisedSince, w.police().LastTrustedIndex = moment, &four
+			w.say(shanghai, police, 4, w.issuance(issued))
 		}},
 
 		{name: "#What the issuer may issue"},
 		{name: "type not granted", make: func(w *world, f *column, t at) { f.make(w, t); w.c.Type = "another" }},
-		{name: "format not granted", make: func(w *world, f *column, t at) { f.make(w, t); w.anchorOf(f).Formats = []string{"another"} }},
+		{name: "format not granted", make: func(w *world, f *column, t at) { f.make(w, t); w.police().Formats = []string{"another"} }},
 		{name: "no role as an issuer", make: func(w *world, f *column, t at) {
 			f.make(w, t)
-			w.anchorOf(f).Roles = []list.Role{list.RoleTimeStamp}
+			w.police().Roles = []list.Role{list.RoleTimeStamp}
 		}},
 		{name: "another authority named", make: func(w *world, f *column, t at) { f.make(w, t); w.c.Authority = stranger }},
 		{name: "an authority named with a malformed code", make: func(w *world, f *column, t at) { f.make(w, t); w.c.Authority = "old-code" }},
@@ -229,15 +217,15 @@ func defects() []defect {
 		{name: "#Status"},
 		{name: "suspended (暂扣)", timed: true, not: logless, before: says(statuslog.StatusSuspended)},
 		{name: "suspended five days before, then lifted", timed: true, not: logless, before: func(w *world, f *column) {
-			w.say(f.province, f.authority, 0, statuslog.Event{Status: statuslog.StatusSuspended, Effective: moment - 5*day})
-			w.say(f.province, f.authority, 1, statuslog.Event{Status: statuslog.StatusValid, Effective: moment})
+			w.say(shanghai, police, 0, statuslog.Event{Status: statuslog.StatusSuspended, Effective: moment - 5*day})
+			w.say(shanghai, police, 1, statuslog.Event{Status: statuslog.StatusValid, Effective: moment})
 		}},
 		{name: "rescinded (撤销)", timed: true, not: logless, before: says(statuslog.StatusRescinded)},
 		{name: "cancelled (注销)", timed: true, not: logless, before: says(statuslog.StatusCancelled)},
 		{name: "lapsed (失效)", timed: true, not: logless, before: says(statuslog.StatusLapsed)},
 		{name: "revoked (吊销)", timed: true, not: logless, before: says(statuslog.StatusRevoked)},
 		{name: "superseded", timed: true, not: logless, before: func(w *world, f *column) {
-			w.say(f.province, f.authority, 0, statuslog.Event{
+			w.say(shanghai, police, 0, statuslog.Event{
 				Status: statuslog.StatusSuperseded, Effective: moment, Successor: &statuslog.Link{Province: shanghai, Subject: successorSubject},
 			})
 		}},
@@ -247,8 +235,8 @@ func defects() []defect {
 		{name: "transferred (转出), received (转入) by the other province", timed: true, not: logless, before: together(leave, arrive)},
 		{name: "received (转入) by another province, not transferred", timed: true, not: logless, before: arrive},
 		{name: "revoked by mistake five days before, then corrected", timed: true, not: logless, before: func(w *world, f *column) {
-			w.say(f.province, f.authority, 0, statuslog.Event{Status: statuslog.StatusRevoked, Effective: moment - 5*day})
-			w.say(f.province, f.authority, 1, statuslog.Event{Status: statuslog.StatusValid, Effective: moment, Corrects: &statuslog.EventRef{}})
+			w.say(shanghai, police, 0, statuslog.Event{Status: statuslog.StatusRevoked, Effective: moment - 5*day})
+			w.say(shanghai, police, 1, statuslog.Event{Status: statuslog.StatusValid, Effective: moment, Corrects: &statuslog.EventRef{}})
 		}},
 		{name: "issuer's certificate revoked", timed: true, before: certificateSays(statuslog.StatusRevoked)},
 		{name: "issuer's certificate suspended", timed: true, before: certificateSays(statuslog.StatusSuspended)},
@@ -262,20 +250,20 @@ func defects() []defect {
 		sealSays("seal suspended, reinstated a day later", sealIs(sealSuspended, moment), sealIs(sealValid, moment+day)),
 		{name: "the log covers", timed: true, not: logless, before: anchorIs(func(a *list.Anchor, t at) { a.StatusCoverage.Since = t })},
 		{name: "status history starts", timed: true, before: func(w *world, _ *column) { w.historyFrom = moment }},
-		{name: "no statuses are published", before: func(w *world, f *column) { w.anchorOf(f).StatusCoverage = list.Coverage{Kind: list.CoverageNone} }},
+		{name: "no statuses are published", before: func(w *world, f *column) { w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone} }},
 		{name: "there is no status log", before: func(w *world, _ *column) { w.noReader = true }},
 		{name: "the status log cannot be read", before: func(w *world, f *column) {
-			w.breakLog(f.province, statuslog.KindCertificate, certificateSubject(w.anchorOf(f).Certificate))
+			w.breakLog(shanghai, statuslog.KindCertificate, certificateSubject(w.police().Certificate))
 		}},
 
 		{name: "#Freshness"},
 		{name: "head stale", before: older(301)},
 		{name: "head stale, accepted", before: older(301), after: func(w *world, _ *column) { w.q.AcceptStale = true }},
 		{name: "head past grace", before: older(300 + 86400 + 1)},
-		{name: "trust list stale", before: func(w *world, f *column) { w.lists[f.province].NextUpdate = now - 1 }},
+		{name: "trust list stale", before: func(w *world, f *column) { w.lists[shanghai].NextUpdate = now - 1 }},
 		{name: "national list stale", before: func(w *world, _ *column) { w.national.NextUpdate = now - 1 }},
 		{name: "two national lists of one number", before: func(w *world, _ *column) { w.contested = true }},
-		{name: "the province contradicts itself", before: func(w *world, f *column) { w.equivocating[f.province] = true }},
+		{name: "the province contradicts itself", before: func(w *world, f *column) { w.equivocating[shanghai] = true }},
 		{name: "head past grace, revoked (吊销)", not: logless, before: together(older(300+86400+1), says(statuslog.StatusRevoked))},
 		{name: "head past grace, suspended (暂扣)", not: logless, before: together(older(300+86400+1), says(statuslog.StatusSuspended))},
 		{name: "head past grace, forged", before: older(300 + 86400 + 1), after: func(w *world, _ *column) { w.c.Signature = flip(w.c.Signature, 40) }},

@@ -32,9 +32,6 @@ func (s *shown) result(text string) verdict.Result {
 	if err != nil {
 		return verdict.Unreadable(nil, err, s.q).Result
 	}
-	if c.Format == "HC1" {
-		c.Type = health // the world's name for it
-	}
 	return verdict.Judge(s.view, s.log, c, s.q).Result
 }
 
@@ -66,22 +63,15 @@ func everyStep(short int) int {
 	return 1
 }
 
-// TestNeverValidCodes flips each byte of the signed structure in codes, and cuts their texts at each length.
+// TestNeverValidCodes flips each byte of the signed structure in a code, and cuts its text at each length.
 func TestNeverValidCodes(t *testing.T) {
 	w := newWorld(t)
-	own := must(qrcode.Encode(claims(), keys().policeKey, nil))
-	w.partnerCode()
-	partner := must(qrcodetest.HC1{
-		Issuer: "AT", Issued: issued, Expires: now + day, Health: qrcodetest.Health("v"), KID: qrcodetest.CertificateKID(keys().partner),
-	}.Sign(keys().partnerKey))
+	text := must(qrcode.Encode(claims(), keys().policeKey, nil))
 	s := w.shown()
-	for format, text := range map[string]string{"HT1": own, "HC1": partner} {
-		cose := must(qrcodetest.Unpack(text))
-		s.never(t, format, cose, everyStep(5), func(b []byte) string { return qrcodetest.Pack(format, b) })
-		for n := range text {
-			if s.result(text[:n]) == verdict.Valid {
-				t.Errorf("%s: valid with %d of %d characters", format, n, len(text))
-			}
+	s.never(t, "HT1", must(qrcodetest.Unpack(text)), everyStep(5), qrcodetest.Pack)
+	for n := range text {
+		if s.result(text[:n]) == verdict.Valid {
+			t.Errorf("valid with %d of %d characters", n, len(text))
 		}
 	}
 }
@@ -127,9 +117,9 @@ func TestCaches(t *testing.T) {
 			w.say(shanghai, cityHall, 0, e)
 		}, true, verdict.SealMakerRevoked},
 		{"the trust list lists the signer no more", func(w *world) { w.anchor(shanghai, "ca").Subjects = []string{stranger} }, false, verdict.IssuerNotEnrolled},
-		{"the trust list drops the CA", func(w *world) { drop(w, &column{province: shanghai, anchor: "ca"}) }, false, verdict.IssuerImpersonated},
+		{"the trust list drops the CA", func(w *world) { drop(w, "ca") }, false, verdict.IssuerImpersonated},
 		{"the trust list drops the maker", func(w *world) {
-			drop(w, &column{province: shanghai, anchor: "second"})
+			drop(w, "second")
 			maker := anchor("z-maker", cityHall, keys().police)
 			maker.Roles, maker.CredentialTypes = []list.Role{list.RoleSealMaker}, []string{}
 			w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, maker)

@@ -38,8 +38,7 @@ func (p parties) among(s list.Selection) iter.Seq[*list.Anchored] {
 
 // around is a credential.SealAnchors.
 func (p parties) around(c *certs.Certificate) (anchors []*certs.Certificate, given bool) {
-	sum := c.SHA256()
-	for a := range p.among(p.list.Select(list.ByCertificate(sum[:]), list.ByName(c.Issuer()))) {
+	for a := range p.among(p.list.Select(list.ByCertificate(c.Digest()), list.ByName(c.Issuer()))) {
 		anchors = append(anchors, a.Certificate)
 	}
 	return anchors, len(anchors) > 0 || list.First(p.among(p.list.Marked(p.roles)), func(*list.Anchored) bool { return true }) != nil

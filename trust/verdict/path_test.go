@@ -2,10 +2,6 @@ package verdict_test
 
 import (
 	"crypto/rand"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/asn1"
-	"math/big"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -38,24 +34,11 @@ func purposeRow(name string, want verdict.Result, reasons codes, purposes ...str
 	}, want, reasons}
 }
 
-// healthRow is a row with an EU code under a partner's certificate that is limited to the given types.
-func healthRow(name string, want verdict.Result, reasons codes, purposes ...asn1.ObjectIdentifier) row {
-	return row{name, func(w *world) {
-		k := keys()
-		t := &x509.Certificate{SerialNumber: big.NewInt(8), Subject: pkix.Name{CommonName: "partner"}, NotBefore: begin.Std(), NotAfter: end.Std(),
-			KeyUsage: x509.KeyUsageDigitalSignature, UnknownExtKeyUsage: purposes}
-		w.partnerCodeUnder(must(x509.CreateCertificate(rand.Reader, t, t, k.partnerKey.Public(), k.partnerKey)))
-	}, want, reasons}
-}
-
 var pathRows = []row{
 	purposeRow("certificate of a web server", verdict.Indeterminate, codes{verdict.CertificateMayNotSign}, "1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2"),
 	purposeRow("certificate for OCSP", verdict.Indeterminate, codes{verdict.CertificateMayNotSign}, "1.3.6.1.5.5.7.3.9"),
 	purposeRow("certificate for time stamps", verdict.Indeterminate, codes{verdict.CertificateMayNotSign}, certs.TimeStamping),
 	purposeRow("certificate for mail and logging in", verdict.Valid, nil, "1.3.6.1.5.5.7.3.2", "1.3.6.1.5.5.7.3.4"),
-	healthRow("EU code by a signer for another kind", verdict.Indeterminate, codes{verdict.CertificateMayNotSign, verdict.CoverageNone}, asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 1847, 2021, 1, 1}),
-	healthRow("the same in the other arc", verdict.Indeterminate, codes{verdict.CertificateMayNotSign, verdict.CoverageNone}, asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 0, 1847, 2021, 1, 3}),
-	healthRow("EU code by a signer for this kind", verdict.Valid, codes{verdict.CoverageNone}, asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 0, 1847, 2021, 1, 2}),
 
 	{"a carried CA more than the national root allows", func(w *world) {
 		k := keys()

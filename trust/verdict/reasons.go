@@ -92,7 +92,7 @@ var (
 var (
 	CertificateMayNotSign   = define("certificate-may-not-sign", StepChain, Unknown, "证书不得用于签发证照", "The certificate does not allow its key to sign credentials.", issuersLapse)
 	CertificateNotInForce   = define("certificate-not-in-force", StepChain, Failed, "签发时证书不在有效期内", "A certificate was not in force at the time of issue.", issuerToCorrect)
-	CertificateUsageUnusual = define("certificate-usage-unusual", StepChain, Passed, "证书用途不含签名，而信任清单指定其用于签发", "The certificate's key usage does not name signing; the trust list pins it for that.", nothing)
+	CertificateUsageUnusual = define("certificate-usage-unusual", StepChain, Passed, "证书用途不含签名，而信任清单指定其用于签发", "The certificate's key usage does not name signing; the trust list names it for that.", nothing)
 	IssueTimeAbsent         = define("issue-time-absent", StepChain, Passed, "证照未载明签发时间，按查询时间判断", "The credential states no time of issue; the requested time was used.", nothing)
 )
 

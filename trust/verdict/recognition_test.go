@@ -237,7 +237,7 @@ func TestConformanceCodes(t *testing.T) {
 			shape("shandong-number", "", 12, 12, pattern.Digits, pattern.Live),
 			shape("health-card", "", 66, 66, pattern.ASCII, pattern.Live),
 		},
-		austria: {shape("land-title", "", 70, 200, pattern.Text, pattern.Printed)},
+		hainan: {shape("land-title", "", 70, 200, pattern.Text, pattern.Printed)},
 		pattern.Ministries: {
 			shape("chsi", "https://www.chsi.com.cn/xlcx/bg.do?vcode=", 53, 57, pattern.Alphanumeric, pattern.Printed),
 			shape("gsxt", "http://www.gsxt.gov.cn/index.html?uniscid=", 60, 60, pattern.Alphanumeric, pattern.Printed),

@@ -192,7 +192,7 @@ func TestCheckNamesTheFirstWorstFinding(t *testing.T) {
 	}{
 		{"none", func(*world) {}, verdict.StepGrant, ""},
 		{"a note", func(w *world) { w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone} }, verdict.StepStatus, verdict.CoverageNone},
-		{"two failures", func(w *world) { w.police().Formats = []string{"HC1"}; w.c.Type = "x" }, verdict.StepGrant, verdict.TypeNotGranted},
+		{"two failures", func(w *world) { w.police().Formats = []string{"OFD"}; w.c.Type = "x" }, verdict.StepGrant, verdict.TypeNotGranted},
 		{"two notes", func(w *world) {
 			withdraw(w.police(), issued+1)
 			preferGoodStanding(w.province(shanghai), national.Suspended, issued+1)

@@ -1,6 +1,7 @@
 package verdict_test
 
 import (
+	"bytes"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -14,9 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
-	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
-	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -229,13 +228,6 @@ func sealSays(name string, changes ...change) defect {
 	return defect{name: name, timed: true, not: onlyOFD, after: func(w *world, _ *column) { steps(changes...)(w) }}
 }
 
-// pinAnchors accepts Shanghai's anchors without a chain, because the CAs of the real documents are not available.
-func (w *world) pinAnchors(v *registry.View) {
-	p, entry := v.Provinces[shanghai], *v.Provinces[shanghai].Entry
-	entry.Anchoring = national.Pinned
-	p.Entry, p.List = &entry, list.Evaluate(must(list.Read(p.List.Raw())), &entry, nil).Held()
-}
-
 // TestConformanceSealStatus ends the seals of real documents under the esID and name that an independent parser has read.
 func TestConformanceSealStatus(t *testing.T) {
 	dir := filepath.Join(conformance.Dir(t), "ofd")
@@ -269,7 +261,9 @@ func TestConformanceSealStatus(t *testing.T) {
 				{aboutSeal(subject, library, sealLost, c.Issued-day), ""},
 			} {
 				w := newWorld(t)
-				w.c, w.adjust, w.q.Now = c, w.pinAnchors, max(now, c.Issued+day)
+				w.c, w.q.Now = c, max(now, c.Issued+day)
+				// They are single signers, because the CAs of the real documents are not available.
+				w.national.Roots = slices.CompactFunc([][]byte{c.Signer.Raw, c.Seals[0].Maker.Raw}, bytes.Equal)
 				issuer, maker := anchor("police", police, c.Signer.Raw), anchor("maker", cityHall, c.Seals[0].Maker.Raw)
 				maker.Roles, maker.CredentialTypes = []list.Role{list.RoleSealMaker}, []string{}
 				issuer.Since, maker.Since = c.Issued-day, c.Issued-day

@@ -161,10 +161,10 @@ var certificateStatusRows = []row{
 	{"signer's own anchor revoked", func(w *world) {
 		w.say(shanghai, police, 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: certificateSubject(keys().police), Status: statuslog.StatusRevoked, Effective: issued})
 	}, verdict.Invalid, codes{verdict.CertificateRevoked}},
-	{"pinned certificate revoked", func(w *world) {
-		w.partnerCode()
-		w.say(austria, "AT-MOH", 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: certificateSubject(keys().partner), Status: statuslog.StatusRevoked, Effective: issued})
-	}, verdict.Invalid, codes{verdict.CertificateRevoked, verdict.CoverageNone}},
+	{"single signer's certificate revoked", func(w *world) {
+		w.singleUnder(keys().police)
+		w.say(shanghai, police, 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: certificateSubject(keys().police), Status: statuslog.StatusRevoked, Effective: issued})
+	}, verdict.Invalid, codes{verdict.CertificateRevoked}},
 	{"the CA between anchor and root revoked", func(w *world) {
 		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, anchor("under-ca", police, keys().leaf))
 		c := claims()
@@ -322,13 +322,13 @@ var transferRows = []row{
 		verdict.Indeterminate, codes{verdict.TransferPending}},
 	{"the other side names another province", func(w *world) {
 		transferOut(w)
-		transferIn(w, statuslog.Link{Province: austria, Subject: credentialSubject()}, now)
+		transferIn(w, statuslog.Link{Province: hainan, Subject: credentialSubject()}, now)
 	},
 		verdict.Indeterminate, codes{verdict.TransferPending}},
 	{"the other side stands in a third province", func(w *world) {
 		transferOut(w)
 		from := itself()
-		w.say(austria, harbour, 0, statuslog.Event{Subject: successorSubject, Status: statuslog.StatusValid, Effective: now, Predecessor: &from})
+		w.say(hainan, harbour, 0, statuslog.Event{Subject: successorSubject, Status: statuslog.StatusValid, Effective: now, Predecessor: &from})
 	}, verdict.Indeterminate, codes{verdict.TransferPending}},
 	{"the other side took it back", func(w *world) {
 		transferOut(w)
@@ -370,9 +370,6 @@ var dateRows = []row{
 	{"valid from as far ahead as clocks may be", func(w *world) { w.c.NotBefore = now + skew }, verdict.Valid, nil},
 	{"valid from a second later", func(w *world) { w.c.NotBefore = now + skew + 1 }, verdict.Invalid, codes{verdict.NotYetValid}},
 	{"valid from before its issue, asked about the day between", func(w *world) { w.c.NotBefore = issued - day; w.q.ValidAt = issued - skew - 1 }, verdict.Invalid, codes{verdict.NotYetValid}},
-	{"HC1, last second", func(w *world) { w.partnerCode(); w.c.Expires = now }, verdict.Valid, codes{verdict.CoverageNone}},
-	{"HC1, a second after", func(w *world) { w.partnerCode(); w.c.Expires = now - 1 }, verdict.Invalid, codes{verdict.Expired, verdict.CoverageNone}},
-	{"HC1, issued too far ahead", func(w *world) { w.partnerCode(); w.c.Issued = now + skew + 1 }, verdict.Invalid, codes{verdict.NotYetValid, verdict.CoverageNone}},
 
 	{"presentation of 24 hours", func(w *world) { w.c.Presentation, w.c.Issued, w.c.Expires = true, now-1, now-1+day }, verdict.Valid, nil},
 	{"presentation of a second more", func(w *world) { w.c.Presentation, w.c.Issued, w.c.Expires = true, now-1, now+day }, verdict.Invalid, codes{verdict.PresentationUnbounded}},

@@ -19,8 +19,9 @@ func TestTogether(t *testing.T) {
 	short.Signature = good.Signature[:63]
 	w.carry(keys().leaf)
 	carried := w.c
-	w.partnerCode()
-	all := []*credential.Credential{&forged, good, nil, carried, &short, w.c, good}
+	hinted := *good
+	hinted.Anchor = ""
+	all := []*credential.Credential{&forged, good, nil, carried, &short, &hinted, good}
 	want := []verdict.Result{verdict.Invalid, verdict.Valid, verdict.NotRead, verdict.Valid, verdict.Invalid, verdict.Valid, verdict.Valid}
 	view := w.view()
 	found := make([]verdict.Signature, len(all))

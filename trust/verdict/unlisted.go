@@ -3,7 +3,6 @@ package verdict
 import (
 	"bytes"
 	"cmp"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,9 +10,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
-	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -99,7 +98,7 @@ func (o *outsider) judgeContent() {
 func (o *outsider) judgeListedKey() {
 	anywhere, anyKey := *o.cred, *o.cred
 	anywhere.Province, anywhere.Anchor = "", ""
-	anyKey.Anchor, anyKey.KID, anyKey.KIDRule = "", nil, credential.KIDNone
+	anyKey.Anchor, anyKey.KID = "", nil
 	probes := []*credential.Credential{&anywhere}
 	if o.cred.Province != "" {
 		probes = append(probes, &anyKey)
@@ -222,12 +221,11 @@ func (o *outsider) judgeRefused() (found bool) {
 // judgeEntry keeps what an entry that was not used says against its signer. Removing a stolen signer's root must not hide the theft.
 func (o *outsider) judgeEntry(code trust.Province, a *list.Anchor) {
 	then, since, _ := a.StatusAt(o.issued)
-	sum := sha256.Sum256(a.Certificate)
 	replaces := func(other *list.Anchor) bool { // an operator corrects an entry by withdrawing it and listing the certificate again
 		return other.Status == list.Granted && bytes.Equal(other.Certificate, a.Certificate) && other.ID != a.ID && slices.Equal(other.Subjects, a.Subjects)
 	}
 	switch stolen := !a.CompromisedSince.IsZero(); {
-	case !stolen && (then != list.Withdrawn || list.First(o.view.Provinces[code].List.Select(list.ByCertificate(sum[:])).Entries(), replaces) != nil):
+	case !stolen && (then != list.Withdrawn || list.First(o.view.Provinces[code].List.Select(list.ByCertificate(sm3.Sum(a.Certificate))).Entries(), replaces) != nil):
 	case !slices.Contains(o.homes, code):
 		o.doubt("%s has its signer as withdrawn or compromised, in anchor %s", code, a.ID)
 	case stolen && o.issued >= a.CompromisedSince:
@@ -300,13 +298,12 @@ func (o *outsider) judgeClaim() {
 
 // impersonates returns why the credential cannot be from the authority of a, an anchor of its home, or "".
 func (o *outsider) impersonates(a *list.Anchored) string {
-	p := o.view.Provinces[a.Province]
 	switch {
 	case o.leaf == nil && a.Province == o.cred.Province && a.ID == o.cred.Anchor && !a.Certificate.CA:
 		return "it names the anchor and has another key" // an anchor never changes its key, so no newer list can help
-	case o.leaf == nil || !o.fresh(a.Province) || p.Entry.Anchoring == national.Pinned:
+	case o.leaf == nil || !o.fresh(a.Province):
 		return ""
-	case !o.rooted && slices.ContainsFunc(o.anchors, (*list.Anchored).Pinned):
+	case !o.rooted && slices.ContainsFunc(o.anchors, (*list.Anchored).SingleSigner):
 		return "" // the authority has a single signer because its CA is under no root, and neither is its next certificate
 	case !o.rooted:
 		return "it claims to be from that authority, under a certificate that leads to no national root"

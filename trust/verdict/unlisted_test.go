@@ -178,7 +178,7 @@ var unlistedRows = []row{
 	{"stolen key under a self-made certificate", func(w *world) { w.paper(police, selfMade("x", "", keys().policeKey)); stolen(w.police()) },
 		verdict.Invalid, codes{verdict.KeyCompromised, verdict.CoverageNone}},
 	{"stolen key, the code names another anchor", func(w *world) { stolen(w.police()); w.c.Anchor = "new" }, verdict.Invalid, codes{verdict.KeyCompromised}},
-	{"withdrawn partner, another key hint", func(w *world) { w.partnerCode(); w.c.KID[0] ^= 1; withdraw(w.anchor(austria, "at"), issued-day) },
+	{"withdrawn, no anchor named, another key hint", func(w *world) { w.c.Anchor, w.c.KID = "", []byte("12345678"); withdraw(w.police(), issued-day) },
 		verdict.Invalid, codes{verdict.AnchorWithdrawn}},
 	{"unlisted certificate, revoked at home", func(w *world) {
 		by := certified("局", unenrolled)

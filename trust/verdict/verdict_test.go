@@ -173,13 +173,13 @@ func FuzzJudge(f *testing.F) {
 	w := newWorld(f)
 	w.carry(keys().leaf)
 	view, good := w.view(), *w.c
-	f.Add("310000", "ca", good.Type, police, good.KID, 1, int64(issued), int64(now), good.Chain[0], good.Message, good.Signature, int64(now))
-	f.Add("", "", "", "", []byte{}, 0, int64(0), int64(0), []byte{}, good.Message, good.Signature, int64(0))
-	f.Add("AT", "at", health, "x", []byte("12345678"), 2, int64(-1), int64(1)<<62, good.Chain[0][:40], []byte{}, []byte{}, int64(-1)<<62)
-	f.Fuzz(func(t *testing.T, province, anchor, kind, authority string, kid []byte, rule int, from, until int64, chain, message, signature []byte, validAt int64) {
+	f.Add("310000", "ca", good.Type, police, good.KID, int64(issued), int64(now), good.Chain[0], good.Message, good.Signature, int64(now))
+	f.Add("", "", "", "", []byte{}, int64(0), int64(0), []byte{}, good.Message, good.Signature, int64(0))
+	f.Add("330000", "harbour", health, "x", []byte("12345678"), int64(-1), int64(1)<<62, good.Chain[0][:40], []byte{}, []byte{}, int64(-1)<<62)
+	f.Fuzz(func(t *testing.T, province, anchor, kind, authority string, kid []byte, from, until int64, chain, message, signature []byte, validAt int64) {
 		c := &credential.Credential{
 			Format: "HT1", Province: trust.Province(province), Anchor: anchor, Type: kind, Authority: authority, Handle: handle[:],
-			KID: kid, KIDRule: credential.KIDRule(rule), Issued: trust.Time(from), Expires: trust.Time(until), Algorithm: "SM2",
+			KID: kid, Issued: trust.Time(from), Expires: trust.Time(until), Algorithm: "SM2",
 			Chain: [][]byte{chain}, Message: message, Signature: signature,
 		}
 		v := verdict.Judge(view, &w.log, c, verdict.Input{Now: now, Request: verdict.Request{ValidAt: trust.Time(validAt)}})

@@ -1,13 +1,8 @@
 package verdict_test
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/x509"
-	"crypto/x509/pkix"
 	"errors"
-	"math/big"
 	"reflect"
 	"sync"
 	"testing"
@@ -17,7 +12,6 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
-	"github.com/hutong-project/hutong/trust/credential/qrcode/qrcodetest"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -31,10 +25,10 @@ import (
 const (
 	shanghai trust.Province = "310000"
 	zhejiang trust.Province = "330000"
-	austria  trust.Province = "AT"
+	hainan   trust.Province = "460000" // has no anchors
 
 	residence = "11310000000000000X001" // a credential type that both provinces may grant
-	health    = "vaccination"
+	health    = "11310000000000000X002"
 )
 
 // The times of the default world, in which everything is in force.
@@ -74,13 +68,6 @@ type keyring struct {
 	stamper                                   []byte // of harbourKey, for time stamps
 	leaf, unlisted, deepLeaf, foreignLeaf     []byte // carried certificates, all of leafKey
 	shortLeaf                                 []byte
-
-	partnerKey *ecdsa.PrivateKey
-	partner    []byte
-	pinnedCA   []byte // of secondKey: may sign certificates only
-
-	partnerRoot            []byte // a P-256 root, with leaves of partnerKey:
-	cipherLeaf, strictLeaf []byte // one for encryption only, one with an unknown critical extension
 }
 
 var keys = sync.OnceValue(func() *keyring {
@@ -116,22 +103,6 @@ var keys = sync.OnceValue(func() *keyring {
 	short := leaf("short leaf", police)
 	short.NotBefore, short.NotAfter = issued-day, issued+day
 	k.shortLeaf = issue(short, k.leafKey, k.ca, k.caKey)
-	k.pinnedCA = must(certs.SelfSigned(rand.Reader, ca("pinned CA", -1), k.secondKey))
-
-	k.partnerKey = must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
-	template := &x509.Certificate{SerialNumber: big.NewInt(7), Subject: pkix.Name{CommonName: "partner"}, NotBefore: begin.Std(), NotAfter: end.Std(), KeyUsage: x509.KeyUsageDigitalSignature}
-	k.partner = must(x509.CreateCertificate(rand.Reader, template, template, k.partnerKey.Public(), k.partnerKey))
-	rootKey := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
-	top := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "partner root"}, NotBefore: begin.Std(), NotAfter: end.Std(),
-		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-	}
-	k.partnerRoot = must(x509.CreateCertificate(rand.Reader, top, top, rootKey.Public(), rootKey))
-	template.KeyUsage = x509.KeyUsageKeyEncipherment
-	k.cipherLeaf = must(x509.CreateCertificate(rand.Reader, template, top, k.partnerKey.Public(), rootKey))
-	template.KeyUsage = x509.KeyUsageDigitalSignature
-	template.ExtraExtensions = []pkix.Extension{{Id: []int{1, 2, 3, 4}, Critical: true, Value: []byte{5, 0}}}
-	k.strictLeaf = must(x509.CreateCertificate(rand.Reader, template, template, k.partnerKey.Public(), k.partnerKey))
 	return k
 })
 
@@ -168,16 +139,13 @@ func newWorld(t testing.TB) *world {
 		Keys: []national.Key{must(national.NewKey(k.national[3], national.RoleNational, ""))}, Threshold: 1,
 		Roots: [][]byte{k.root.Raw}, Policy: national.DefaultPolicy(),
 	}
-	for i, code := range []trust.Province{shanghai, zhejiang, austria} {
+	for i, code := range []trust.Province{shanghai, zhejiang, hainan} {
 		p := national.Province{
 			Code: code, NameZH: "省", NameEN: "province", Status: national.Admitted, Since: grant, History: []national.Period{},
 			ListKeys:      []national.Key{must(national.NewKey(k.listKey[i], national.RoleList, code))},
 			ListThreshold: 1,
 			HeadKeys:      []national.Key{must(national.NewKey(k.headKey[i], national.RoleHead, code))},
-			Session:       1, Peers: []national.Peer{}, Anchoring: national.Chained, Algorithms: []string{"SM2"}, Types: []string{"*"},
-		}
-		if code.Partner() {
-			p.Anchoring, p.Algorithms, p.Types = national.Pinned, []string{"SM2", "ES256"}, []string{health, residence}
+			Session:       1, Peers: []national.Peer{}, Algorithms: []string{"SM2"}, Types: []string{"*"},
 		}
 		w.national.Provinces = append(w.national.Provinces, p)
 		w.lists[code] = &list.List{
@@ -193,10 +161,7 @@ func newWorld(t testing.TB) *world {
 	ca.Subjects = []string{police}
 	w.lists[shanghai].Anchors = []list.Anchor{ca, anchor("police", police, k.police), anchor("second", cityHall, k.second)}
 	w.lists[zhejiang].Anchors = []list.Anchor{anchor("harbour", harbour, k.harbour)}
-	partner := anchor("at", "AT-MOH", k.partner)
-	partner.CredentialTypes, partner.Formats = []string{health}, []string{"HC1"}
-	partner.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
-	w.lists[austria].Anchors = []list.Anchor{partner}
+	w.lists[hainan].Anchors = []list.Anchor{}
 	w.c = w.issue(claims(), k.policeKey)
 	return w
 }
@@ -206,7 +171,7 @@ func national1() head.NationalRef { return head.NationalRef{Sequence: 1} }
 func anchor(id, authority string, certificate []byte) list.Anchor {
 	return list.Anchor{
 		ID: id, Name: "签发机构 " + id, Authority: authority, Roles: []list.Role{list.RoleIssuer}, Certificate: certificate,
-		Subjects: []string{}, CredentialTypes: []string{residence}, Formats: []string{"HT1", "HC1"},
+		Subjects: []string{}, CredentialTypes: []string{residence}, Formats: []string{"HT1"},
 		Status: list.Granted, Since: grant, StatusKeys: []list.StatusKey{}, StatusSigner: list.SignerSelf,
 		StatusCoverage: list.Coverage{Kind: list.CoverageLog, Since: grant}, History: []list.Period{},
 	}
@@ -236,17 +201,6 @@ func (w *world) carry(chain ...[]byte) {
 	c := claims()
 	c.Anchor = "ca"
 	w.c = w.issue(c, keys().leafKey, chain...)
-}
-
-// partnerCode makes the credential an HC1 one.
-func (w *world) partnerCode() { w.partnerCodeUnder(keys().partner) }
-
-// partnerCodeUnder makes the credential an HC1 one under this certificate of partnerKey, which it makes the anchor's.
-func (w *world) partnerCodeUnder(certificate []byte) {
-	w.anchor(austria, "at").Certificate = certificate
-	text := must(qrcodetest.HC1{Issuer: "AT", Issued: issued, Expires: now + day, Health: qrcodetest.Health("v"), KID: qrcodetest.CertificateKID(certificate)}.Sign(keys().partnerKey))
-	w.c = must(qrcode.Decode(text))
-	w.c.Type = health
 }
 
 func (w *world) anchor(code trust.Province, id string) *list.Anchor {

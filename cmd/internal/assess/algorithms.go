@@ -37,7 +37,7 @@ func algorithms(cfg *config.Config) []Algorithm {
 		either("状态、Raft 日志、使用记录、备份", len(cfg.Keys.Storage) > 0, "SM4-GCM、HMAC-SM3", none),
 		{"发布版本", "SM2、SM3", true, "另附的 SHA256SUMS 和镜像摘要不参与验签"},
 		{"副本状态比对、索引、缓存、页面资源摘要", "SHA-256", false, "始终存在，不替代签名"},
-		{"核验证照", "SM2、SM3；ECDSA P-256、RSA、SHA-2", false, "其他签名算法用于境外伙伴的证照和获准使用 RSA 的签章文件"},
+		{"核验证照", "SM2、SM3；RSA、ECDSA、SHA-2", false, "其他签名算法用于获准使用 RSA 的签章文件及其证书链"},
 		{"连接器的数据库通道", "TLS，由数据库驱动程序协商", false, "在签发机关运行（hutong issuer sync），不经过节点"},
 		{"随机数", "操作系统的随机数发生器", false, "未经 GM/T 0005 检测；设备内的密钥由设备生成"},
 	}

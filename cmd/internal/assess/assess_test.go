@@ -165,7 +165,7 @@ func TestPagesListTheItems(t *testing.T) {
 }
 
 func TestOtherAlgorithmsAreDeclared(t *testing.T) {
-	declared := strings.Fields(`consensus/internal/members consensus/state consensus/storage/store consensus/transport federation/transport node/server trust/registry/list trust/verdict node/channel/apitls cmd/internal/assess
+	declared := strings.Fields(`consensus/internal/members consensus/state consensus/storage/store consensus/transport federation/transport node/server node/channel/apitls cmd/internal/assess
 		cmd/internal/ceremony/packing cmd/internal/ceremony/province node/channel/clustertls node/channel/connect node/console node/ops/doctor node/httpapi node/keys/keyfile node/access/openid
 		node/status/download node/status/connector/source node/services/upstream trust/crypto/certs trust/credential/eseal trust/credential/sealcheck trust/crypto/sm2sig`)
 	slices.Sort(declared)

@@ -1,7 +1,6 @@
 package assess
 
 import (
-	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -96,9 +95,8 @@ func judgeDevice(p pending, device string, keys []Key) {
 }
 
 func unnamed(place string, c *certs.Certificate) Certificate {
-	algorithm, _ := c.Algorithm()
 	use := pick(c.CA, "CA", pick(c.KeyUsagePresent && c.KeyUsage&certs.DigitalSignature == 0, "加密", "签名"))
-	return Certificate{Place: place, Algorithm: cmp.Or(string(algorithm), "其他"), Use: use, NotBefore: c.NotBefore, NotAfter: c.NotAfter, Digest: c.Digest()}
+	return Certificate{Place: place, Algorithm: pick(c.KeyName() == "?", "其他", c.KeyName()), Use: use, NotBefore: c.NotBefore, NotAfter: c.NotAfter, Digest: c.Digest()}
 }
 
 func (c *collector) describe(place string, all []*certs.Certificate) {

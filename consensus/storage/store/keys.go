@@ -213,7 +213,7 @@ func AllCutKeys(p trust.Province) (lower, upper []byte) {
 
 // ProvinceOf returns the province that the key of a province's record names.
 func ProvinceOf(key []byte) trust.Province {
-	return trust.Province(bytes.TrimRight(key[1:1+provinceSize], "\x00"))
+	return trust.Province(key[1 : 1+provinceSize])
 }
 
 // AllProvinces returns the key range of the province records.
@@ -223,7 +223,7 @@ func provinceKey(table byte, p trust.Province) []byte {
 	return append([]byte{table}, padded(p)...)
 }
 
-// padded pads a code to six bytes, so that no code is a prefix of another.
+// padded pads p to six bytes, so that a malformed code is no prefix of a real one.
 func padded(p trust.Province) []byte {
 	var code [provinceSize]byte
 	if copy(code[:], p) != len(p) {

@@ -65,7 +65,7 @@ func TestScanPrefixFindsOneSubject(t *testing.T) {
 	}
 	var keys [][]byte
 	for _, subject := range subjects {
-		for _, p := range []trust.Province{"310000", "320000", "AT"} {
+		for _, p := range []trust.Province{"310000", "320000", "820000"} {
 			for position := range uint64(3) {
 				keys = append(keys, EventKey(p, 1, subject, "police", position<<32, uint32(position)))
 			}
@@ -85,7 +85,7 @@ func TestScanPrefixFindsOneSubject(t *testing.T) {
 	}
 	defer v.Close()
 	for _, subject := range append(subjects, trust.Subject{2}) {
-		for _, p := range []trust.Province{"310000", "320000", "AT", "DE"} {
+		for _, p := range []trust.Province{"310000", "320000", "820000", "810000"} {
 			var got []uint64
 			err := v.ScanPrefix(EventPrefix(p, 1, subject), func(key, _ []byte) error {
 				position, _, err := EventPosition(key)
@@ -96,7 +96,7 @@ func TestScanPrefixFindsOneSubject(t *testing.T) {
 				t.Fatal(err)
 			}
 			want := "[0 1 2]"
-			if p == "DE" || subject == (trust.Subject{2}) {
+			if p == "810000" || subject == (trust.Subject{2}) {
 				want = "[]"
 			}
 			if fmt.Sprint(got) != want {
@@ -110,7 +110,7 @@ func TestImmediateSuccessorIsTheNextPrefix(t *testing.T) {
 	full := EventPrefix("310000", 1, trust.Subject{5})
 	last := bytes.Repeat([]byte{0xff}, eventPrefix)
 	last[0] = tableEvent
-	for _, a := range [][]byte{full, last, []byte("n1"), EventPrefix("AT", 255, trust.Subject{})[:9]} {
+	for _, a := range [][]byte{full, last, []byte("n1"), EventPrefix("820000", 255, trust.Subject{})[:9]} {
 		b := immediateSuccessor(nil, a)
 		if bytes.Compare(a, b) >= 0 {
 			t.Errorf("immediateSuccessor(%x) = %x, want a larger key", a, b)

@@ -97,10 +97,10 @@ func (f *Federation) verify(p *tlcp.Peer, server bool, now time.Time) (trust.Pro
 	if !ok || entry.Status != national.Admitted && !server {
 		return "", fmt.Errorf("the TLCP certificates are for %s, which national list %d does not admit", code, list.Sequence)
 	}
-	// A private CA has no CAs below it, so a partner's cannot certify the nodes of a province. Paths match issuers by their canonical
-	// name, which is in lower case, so this check must read the same form.
+	// A private CA has no CAs below it, so its name says whose nodes it may certify. Paths match issuers by their canonical name,
+	// which is in lower case, so this check must read the same form.
 	issuer := attribute([]byte(p.Sign.Issuer()), commonName)
-	if owner, private := strings.CutPrefix(issuer, PrivateCAPrefix); private && owner != strings.ToLower(string(code)) {
+	if owner, private := strings.CutPrefix(issuer, PrivateCAPrefix); private && owner != string(code) {
 		return "", fmt.Errorf("the private CA of %.20q cannot certify a node of %s", owner, code)
 	}
 	if entry.CAKey != nil {

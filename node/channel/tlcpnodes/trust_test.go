@@ -136,20 +136,6 @@ func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
 	}
 }
 
-func TestPrivateCAOfAPartner(t *testing.T) {
-	w := trusttest.NewWorld(trusttest.Config{})
-	w.Admit("SG").Entry.Types = []string{"11100000000013338W011"}
-	list, ca := w.NextNational(nil), filepath.Join(t.TempDir(), "ca.pem")
-	private := trusttest.Must(tlcpcert.NewAuthority(PrivateCAPrefix+"SG", trusttest.NewKey(), time.Now()))
-	if err := os.WriteFile(ca, private.PEM(), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	f := trusttest.Must(OpenFederation(tlcpcert.Config{Paths: tlcpcert.Paths{CA: ca}}, "", "", func() *national.Document { return list }))
-	if _, err := f.verify(issue(private, Subject("SG", "n1")), true, time.Now()); err != nil {
-		t.Errorf("verify(a node of a partner whose code has capitals) = %v", err)
-	}
-}
-
 type absentHolder struct{ sm2sig.Holder }
 
 func (absentHolder) Sign([]byte) ([]byte, error) { return nil, sm2sig.ErrUnavailable }

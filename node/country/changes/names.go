@@ -105,7 +105,7 @@ func ownerOfName(name string, lister trust.Province) trust.Province {
 	if lister == identifier.CentralBodies { // its bodies are all over the country, as 北京大学 is
 		return placeAtStart(name, false)
 	}
-	if strings.Contains(name, "ministryof") && !lister.Partner() {
+	if strings.Contains(name, "ministryof") {
 		return identifier.CentralBodies
 	}
 	for _, body := range centralBodies {

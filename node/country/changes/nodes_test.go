@@ -20,11 +20,11 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-const centre, shanghai, zhejiang, partner trust.Province = "100000", "310000", "330000", "AT"
+const centre, shanghai, zhejiang trust.Province = "100000", "310000", "330000"
 
 var types = []string{"licence"}
 
-// A country is 上海, which changes things and hosts a partner, 浙江, which watches, and the centre.
+// A country is 上海, which changes things, 浙江, which watches, and the centre.
 type country struct {
 	*nodetest.Federation
 	t           *testing.T
@@ -38,7 +38,7 @@ func start(t *testing.T) *country {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	t.Cleanup(cancel)
 	f, err := nodetest.Start(ctx, nodetest.Plan{Dir: t.TempDir(), StandIns: []trust.Province{centre}, Clusters: []nodetest.ClusterPlan{
-		{Province: shanghai, Authorities: []trusttest.Grant{{ID: "police", Types: types}}, Hosts: []nodetest.Partner{{Code: partner, Types: types, Algorithms: []string{"SM2"}}}},
+		{Province: shanghai, Authorities: []trusttest.Grant{{ID: "police", Types: types}}},
 		{Province: zhejiang},
 	}})
 	if err != nil {
@@ -47,9 +47,8 @@ func start(t *testing.T) *country {
 	t.Cleanup(func() { _ = f.Close() })
 	c := &country{f, t, ctx, f.Clusters[0].Nodes[0], f.Clusters[1].Nodes[0], f.Provinces[shanghai]}
 	name(f.Provinces[centre], "mps", "公安部")
-	name(f.Provinces[partner], "bmi", "Ministry of the Interior")
 	c.check(f.PublishAll(ctx))
-	for _, code := range []trust.Province{centre, shanghai, zhejiang, partner} {
+	for _, code := range []trust.Province{centre, shanghai, zhejiang} {
 		c.examined(c.other, code)
 	}
 	return c
@@ -64,11 +63,7 @@ func (c *country) check(err error) {
 
 // name adds an anchor to p's next list. Its grant starts now.
 func name(p *trusttest.Province, id, name string) *list.Anchor {
-	var code string
-	if p.Code.Partner() {
-		code = id
-	}
-	p.AddAuthority(trusttest.Grant{ID: id, Code: code, Types: types})
+	p.AddAuthority(trusttest.Grant{ID: id, Types: types})
 	a := &p.NewAnchors[len(p.NewAnchors)-1]
 	a.Name, a.Since = name, trust.TimeOf(time.Now())
 	return a

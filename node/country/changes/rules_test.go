@@ -34,8 +34,6 @@ func TestOwnerOfName(t *testing.T) {
 		{"340000", "马鞍山市公安局", "340000"},
 		{centre, "公安部|北京大学|国家税务总局浙江省税务局|上海海事局", ""},
 		{centre, "浙江省公安厅", zhejiang},
-		{"AT", "Ministry of the Interior", ""},
-		{"AT", "公安部", centre},
 	} {
 		for name := range strings.SplitSeq(c.names, "|") {
 			if got := ownerOfName(name, c.lister); got != c.want {

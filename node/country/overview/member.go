@@ -30,7 +30,7 @@ func (m *member) find(t *trouble, since, until trust.Time) {
 
 func examine(v *registry.View, p *registry.Province, remark operate.Remark, now trust.Time) *member {
 	m := &member{Member: api.Member{
-		Province: p.Code, Name: api.Sentence{ZH: p.Entry.NameZH, EN: p.Entry.NameEN}, Host: p.Entry.Host, Partner: p.Code.Partner(),
+		Province: p.Code, Name: api.Sentence{ZH: p.Entry.NameZH, EN: p.Entry.NameEN}, Host: p.Entry.Host,
 		Local: p.Local, Standing: v.Standing(p.Code, now), FormatVersion: remark.FormatVersion,
 	}}
 	m.NationalList, m.Holds = v.Holds(p)

@@ -191,7 +191,7 @@ func TestProvokedCollisions(t *testing.T) {
 		cose = bytes.Replace(cose, own[:8], its[:8], 1)
 		r.Mod(r, order).FillBytes(cose[len(cose)-64 : len(cose)-32])
 		s.Mod(s, order).FillBytes(cose[len(cose)-32:])
-		return qrcodetest.Pack("HT1", cose)
+		return qrcodetest.Pack(cose)
 	}
 	var body strings.Builder
 	var want []string

@@ -62,7 +62,7 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 	for _, partner := range cp.Hosts {
 		hosted := f.Admit(partner.Code)
 		e := &hosted.Entry
-		e.Host, e.Anchoring, e.Types, e.Algorithms = p.Code, national.Pinned, partner.Types, partner.Algorithms
+		e.Host, e.Types, e.Algorithms = p.Code, partner.Types, partner.Algorithms
 		served = append(served, hosted)
 	}
 	shared, err := writeSecrets(c.Dir, served)

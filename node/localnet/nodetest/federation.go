@@ -57,7 +57,7 @@ type ClusterPlan struct {
 	Configure   func(*config.Config) // edits each node's configuration; may be nil
 }
 
-// A Partner is a jurisdiction with pinned anchors and without nodes.
+// A Partner is a jurisdiction without nodes.
 type Partner struct {
 	Code       trust.Province
 	Types      []string

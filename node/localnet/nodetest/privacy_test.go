@@ -31,7 +31,7 @@ import (
 )
 
 const (
-	asking, host, home, hosted trust.Province = "310000", "330000", "440000", "HK"
+	asking, host, home, hosted trust.Province = "310000", "330000", "440000", "810000"
 
 	name    = "欧阳示例甲"
 	number  = "990000198711230466" // not that of the examples, which are part of the program

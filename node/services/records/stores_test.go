@@ -87,7 +87,7 @@ var forBothStores = map[string]func(*testing.T, suite){
 		now := present()
 		var all, got []wire.Use
 		for i := range 60 {
-			all = append(all, told([]trust.Province{zj, gd, "AT"}[i%3], one, byte(60-i), now-trust.Time(i/4)*3*aDay))
+			all = append(all, told([]trust.Province{zj, gd, "820000"}[i%3], one, byte(60-i), now-trust.Time(i/4)*3*aDay))
 		}
 		s.receive(all[:42]...)
 		s.settled().receive(all[20:]...) // some come twice, and some a month late

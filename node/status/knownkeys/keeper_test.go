@@ -75,16 +75,18 @@ func view(lists map[trust.Province]*list.Held) *registry.View {
 // held is a stored list with an anchor for each key.
 func held(code trust.Province, keys ...*sm2sig.PrivateKey) *list.Held {
 	l := list.List{Version: list.FormatVersion, Province: code, Session: 1, Number: 1, Issued: now, NextUpdate: now + 1000}
+	var roots []*certs.Certificate // each anchor is a single signer
 	for i, key := range keys {
 		name := fmt.Sprintf("a%d", i)
 		der := must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: name, NotBefore: now, NotAfter: now + 1000}, key))
+		roots = append(roots, must(certs.Parse(der)))
 		l.Anchors = append(l.Anchors, list.Anchor{
 			ID: name, Name: name, Authority: "x", Roles: []list.Role{list.RoleIssuer}, Certificate: der, Status: list.Granted, Since: 1,
 			StatusSigner: list.SignerSelf, StatusCoverage: list.Coverage{Kind: list.CoverageNone},
 		})
 	}
-	entry := &national.Province{Code: code, Status: national.Admitted, Since: 1, Anchoring: national.Pinned, Algorithms: []string{"SM2"}}
-	return list.Open(must(list.Read(must(l.Sign(keys[0])))), entry, nil)
+	entry := &national.Province{Code: code, Status: national.Admitted, Since: 1, Algorithms: []string{"SM2"}}
+	return list.Open(must(list.Read(must(l.Sign(keys[0])))), entry, roots)
 }
 
 // use verifies n signatures under the key of an anchor.

@@ -45,6 +45,5 @@ func readScans(codes credential.ManyForeign) error {
 // containsCredential reports whether text is a credential, however damaged, or has one after other text. It must not be sent to anybody as
 // a code.
 func containsCredential(text string) bool {
-	typed := strings.Map(toBase45, text)
-	return strings.Contains(typed, "HT1:") || strings.Contains(typed, "HC1:")
+	return strings.Contains(strings.Map(toBase45, text), "HT1:")
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // Names lists the supported formats as they appear in trust list anchors.
-var Names = []string{qrcode.FormatHT1, qrcode.FormatHC1, ofd.Format, pdf.Format}
+var Names = []string{qrcode.FormatHT1, ofd.Format, pdf.Format}
 
 // Named returns the element of Names that matches name, ignoring case. The error lists all formats.
 func Named(name string) (string, error) {

@@ -151,14 +151,13 @@ func exactlyOne(found []string, none credential.NotCredential) (string, error) {
 
 // isCredential reports whether text looks like a QR text.
 func isCredential(text string) bool {
-	return strings.HasPrefix(text, "HT1:") || strings.HasPrefix(text, "HC1:")
+	return strings.HasPrefix(text, "HT1:")
 }
 
 // isBase64 reports whether text starts like the base64 of a known file type or a QR text.
 func isBase64(text string) bool {
 	head := decodePrefix(text)
-	return strings.HasPrefix(head, zipMagic) || photo.Kind(head) != "" || describeFile(head) != nil ||
-		strings.HasPrefix(head, "HT1:") || strings.HasPrefix(head, "HC1:")
+	return strings.HasPrefix(head, zipMagic) || photo.Kind(head) != "" || describeFile(head) != nil || strings.HasPrefix(head, "HT1:")
 }
 
 // decodePrefix decodes the start of a base64 text. It returns "" if the text is not base64.

@@ -197,7 +197,7 @@ func TestProvinces(t *testing.T) {
 			t.Errorf("ProvinceName(%s) = %q, %q, %v", p, zh, en, ok)
 		}
 	}
-	for _, p := range []trust.Province{"", "AT", "310100", "990000", "660000"} {
+	for _, p := range []trust.Province{"", "CN", "310100", "990000", "660000"} {
 		if zh, _, ok := identifier.ProvinceName(p); ok {
 			t.Errorf("ProvinceName(%s) = %q, want none", p, zh)
 		}

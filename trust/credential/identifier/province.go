@@ -51,8 +51,7 @@ var provinces = map[trust.Province]name{
 	"820000":      {"澳门特别行政区", "Macao"},
 }
 
-// ProvinceName returns the names of a GB/T 2260 province or of the central bodies. ok is false for other codes. The names of partners
-// are in the national list.
+// ProvinceName returns the names of a GB/T 2260 province or of the central bodies. ok is false for other codes.
 func ProvinceName(p trust.Province) (zh, en string, ok bool) {
 	n, ok := provinces[p]
 	return n.zh, n.en, ok

@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
-// TestConformanceImages compares every image of the EU DCC test data with its index.
+// TestConformanceImages compares every image of the public test data in dcc/png with its index.
 func TestConformanceImages(t *testing.T) {
 	root := filepath.Join(conformance.Dir(t), "dcc", "png")
 	raw, err := os.ReadFile(filepath.Join(root, "index.json"))

@@ -15,9 +15,8 @@ func TestDecodeKeepsNothingShared(t *testing.T) {
 	texts := []string{
 		encode(t, licence(), key),
 		encode(t, presentation(), key, []byte{0x30, 1}, []byte{0x30, 2}),
-		qrcodetest.Pack("HT1", sign1Of(t, goodHeader(), header{}, goodClaims())),
-		qrcodetest.Pack("HC1", hc1Of(t, hc1Header(), header{}, hc1Claims())),
-		"HC1:" + qrcodetest.Base45(appendStored(nil, hc1Of(t, hc1Header(), header{4: []byte("other")}, hc1Claims()))),
+		qrcodetest.Pack(sign1Of(t, goodHeader(), header{}, goodClaims())),
+		"HT1:" + qrcodetest.Base45(appendStored(nil, sign1Of(t, with(goodHeader(), 4, []byte("otherkid")), header{}, goodClaims()))),
 		"HT1:" + qrcodetest.Base45(bomb(t, 5)), // rejected, but uses the same buffers
 	}
 	want := make([]*credential.Credential, len(texts))
@@ -42,19 +41,9 @@ func TestDecodeKeepsNothingShared(t *testing.T) {
 		})
 	}
 	running.Wait()
-	for i, text := range texts[:5] {
+	for i, text := range texts[:4] {
 		if again, err := Decode(text); err != nil || !reflect.DeepEqual(again, want[i]) {
 			t.Errorf("Decode(code %d) = %+v, %v, want %+v", i, again, err, want[i])
-		}
-	}
-}
-
-func BenchmarkDecodeHC1(b *testing.B) {
-	text := qrcodetest.Pack("HC1", hc1Of(b, hc1Header(), header{}, hc1Claims()))
-	b.ReportAllocs()
-	for b.Loop() {
-		if _, err := Decode(text); err != nil {
-			b.Fatal(err)
 		}
 	}
 }

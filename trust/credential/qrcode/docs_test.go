@@ -124,13 +124,6 @@ func TestDocumentedLimits(t *testing.T) {
 			t.Errorf("%s does not list %s", documentPath, stage)
 		}
 	}
-	for _, defect := range []string{DefectUntagged, DefectCWTTag, DefectAlgorithmUnsigned, DefectKIDTwice, DefectKIDMissing,
-		DefectIssuerMissing, DefectIssuerNotCountry, DefectTimeFraction, DefectSeveralEntries,
-		DefectSignatureOddLength, DefectSignatureOddPS256} {
-		if !strings.Contains(string(document), "`"+defect+"`") {
-			t.Errorf("%s does not list the defect %s", documentPath, defect)
-		}
-	}
 }
 
 func exampleLines(t *testing.T) string {

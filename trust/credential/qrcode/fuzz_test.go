@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/qrcode/qrcodetest"
 )
 
-// FuzzDecode checks the documented guarantees for COSE messages of both formats. An accepted HT1 message must equal its deterministic
+// FuzzDecode checks the documented guarantees for COSE messages. An accepted HT1 message must equal its deterministic
 // re-encoding.
 func FuzzDecode(f *testing.F) {
 	key := newKey(f)
@@ -21,21 +21,15 @@ func FuzzDecode(f *testing.F) {
 			if err != nil {
 				f.Fatal(err)
 			}
-			f.Add(true, cose)
+			f.Add(cose)
 		}
 	}
-	f.Add(true, sign1Of(f, goodHeader(), header{}, goodClaims()))
-	f.Add(false, hc1Of(f, hc1Header(), header{}, hc1Claims()))
-	f.Add(false, hc1Of(f, header{}, header{1: -37, 4: []byte("k")}, hc1Claims())[1:])
-	f.Fuzz(func(t *testing.T, ht1 bool, cose []byte) {
-		format := FormatHC1
-		if ht1 {
-			format = FormatHT1
-		}
+	f.Add(sign1Of(f, goodHeader(), header{}, goodClaims()))
+	f.Fuzz(func(t *testing.T, cose []byte) {
 		if len(cose) > MaxInflated {
 			return
 		}
-		c, err := Decode(format + ":" + string(appendBase45(nil, appendStored(nil, cose))))
+		c, err := Decode("HT1:" + string(appendBase45(nil, appendStored(nil, cose))))
 		if err != nil {
 			var refusal *Error
 			if !errors.As(err, &refusal) {
@@ -43,14 +37,8 @@ func FuzzDecode(f *testing.F) {
 			}
 			return
 		}
-		if c.Format != format || c.Type == "" || c.Issued.IsZero() || len(c.Message) == 0 || c.Digest.IsZero() {
+		if c.Format != FormatHT1 || c.Type == "" || c.Issued.IsZero() || len(c.Message) == 0 || c.Digest.IsZero() {
 			t.Errorf("Decode = %+v", c)
-		}
-		if !ht1 {
-			if c.Expires.IsZero() || c.Province != "" && !c.Province.Partner() {
-				t.Errorf("Decode = %+v", c)
-			}
-			return
 		}
 		checkHT1(t, c, cose)
 	})
@@ -61,7 +49,7 @@ func checkHT1(t *testing.T, c *credential.Credential, cose []byte) {
 	var any4 cbor.Tag
 	for name, data := range map[string][]byte{"COSE": cose, "Sig_structure": c.Message} {
 		var item any
-		if err := claimsCBOR.Unmarshal(data, &item); err != nil {
+		if err := cbor.Unmarshal(data, &item); err != nil {
 			t.Fatalf("%s is read here but not by the library: %v", name, err)
 		}
 		again, err := deterministic.Marshal(item)
@@ -69,7 +57,7 @@ func checkHT1(t *testing.T, c *credential.Credential, cose []byte) {
 			t.Errorf("%s is not deterministic: %x, want %x, %v", name, data, again, err)
 		}
 	}
-	if err := claimsCBOR.Unmarshal(cose, &any4); err != nil || any4.Number != tagSign1 {
+	if err := cbor.Unmarshal(cose, &any4); err != nil || any4.Number != tagSign1 {
 		t.Errorf("tag %d, %v, want %d", any4.Number, err, tagSign1)
 	}
 	payload := any4.Content.([]any)[2].([]byte)
@@ -91,9 +79,8 @@ func FuzzText(f *testing.F) {
 	key := newKey(f)
 	f.Add(encode(f, licence(), key))
 	f.Add(encode(f, presentation(), key))
-	f.Add(qrcodetest.Pack("HC1", hc1Of(f, hc1Header(), header{}, hc1Claims())))
 	f.Add("HT1:")
-	f.Add("HC1:BB8")
+	f.Add("HT1:BB8")
 	f.Fuzz(func(t *testing.T, text string) {
 		c, err := Decode(text)
 		if (c == nil) == (err == nil) {

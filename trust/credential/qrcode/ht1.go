@@ -23,7 +23,6 @@ const (
 	tagSign1 = 18
 
 	labelAlgorithm = 1
-	labelCritical  = 2
 	labelKID       = 4
 	labelType      = 16
 	labelX5Chain   = 33
@@ -65,7 +64,6 @@ func readHT1(cose []byte) (*credential.Credential, error) {
 	c := &credential.Credential{
 		Format:    FormatHT1,
 		Algorithm: "SM2",
-		KIDRule:   credential.KIDKey,
 		Message:   message,
 		Signature: kept[len(message):len(kept):len(kept)],
 		Digest:    sm3.Sum(cose),

@@ -50,18 +50,22 @@ func withOwn(i int, value any) header {
 	return with(goodClaims(), -70001, o)
 }
 
+// sign1Of returns a tagged COSE_Sign1 of any headers and payload, all encoded deterministically. Its signature is 64 zero bytes.
 func sign1Of(t testing.TB, protected, unprotected, payload any) []byte {
 	t.Helper()
-	cose, err := qrcodetest.Sign1(protected, unprotected, payload, nil, nil)
-	if err != nil {
-		t.Fatal(err)
+	marshal := func(v any) []byte {
+		data, err := deterministic.Marshal(v)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return data
 	}
-	return cose
+	return marshal(cbor.Tag{Number: 18, Content: []any{marshal(protected), unprotected, marshal(payload), make([]byte, 64)}})
 }
 
 func ht1Of(t testing.TB, protected, unprotected, payload any) string {
 	t.Helper()
-	return qrcodetest.Pack("HT1", sign1Of(t, protected, unprotected, payload))
+	return qrcodetest.Pack(sign1Of(t, protected, unprotected, payload))
 }
 
 func TestHT1GoodPartsPass(t *testing.T) {
@@ -86,7 +90,7 @@ func TestHT1HeaderRejected(t *testing.T) {
 	for name, protected := range map[string]any{
 		"empty":                header{},
 		"no alg":               with(good, 1, nil),
-		"ES256":                with(good, 1, -7),
+		"another algorithm":    with(good, 1, -7),
 		"alg as text":          with(good, 1, "SM2"),
 		"no kid":               with(good, 4, nil),
 		"kid of 7 bytes":       with(good, 4, []byte("1234567")),
@@ -138,7 +142,7 @@ func TestHT1ClaimsRejected(t *testing.T) {
 		"array":             []any{},
 		"no iss":            with(good, 1, nil),
 		"iss of no form":    with(good, 1, "310101"),
-		"iss lower case":    with(good, 1, "at"),
+		"iss of letters":    with(good, 1, "CN"),
 		"iss as number":     with(good, 1, 310000),
 		"no iat":            with(good, 6, nil),
 		"iat zero":          with(good, 6, 0),
@@ -245,7 +249,7 @@ func TestHT1OtherEncodingsRejected(t *testing.T) {
 		t.Helper()
 		return assemble(strings.Replace(string(protected), old, new, 1), string(payload))
 	}
-	if _, err := Decode(qrcodetest.Pack("HT1", assemble(string(protected), string(payload)))); err != nil {
+	if _, err := Decode(qrcodetest.Pack(assemble(string(protected), string(payload)))); err != nil {
 		t.Fatalf("the unchanged parts are rejected: %v", err)
 	}
 	for _, test := range []struct {
@@ -306,7 +310,7 @@ func TestHT1OtherEncodingsRejected(t *testing.T) {
 		if bytes.Equal(test.cose, good) {
 			t.Errorf("%s: nothing was changed", test.name)
 		}
-		_, err := Decode(qrcodetest.Pack("HT1", test.cose))
+		_, err := Decode(qrcodetest.Pack(test.cose))
 		wantStage(t, test.name, err, test.stage)
 	}
 }

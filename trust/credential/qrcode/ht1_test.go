@@ -77,7 +77,7 @@ func TestHT1RoundTrip(t *testing.T) {
 		{"credential", licence(), nil},
 		{"for ever, no face", forever, nil},
 		{"presentation", presentation(), nil},
-		{"partner", func() Claims { c := licence(); c.Province = "AT"; return c }(), nil},
+		{"central body", func() Claims { c := licence(); c.Province = "100000"; return c }(), nil},
 		{"all face claims", full, nil},
 		{"one certificate", licence(), [][]byte{certificate}},
 		{"three certificates", licence(), [][]byte{certificate, certificate[:1], certificate[:24]}},
@@ -100,7 +100,7 @@ func TestHT1RoundTrip(t *testing.T) {
 				Format: "HT1", Presentation: test.claims.Presentation, Province: test.claims.Province,
 				Anchor: test.claims.Anchor, Type: test.claims.Type, Authority: test.claims.Authority,
 				Handle: test.claims.Handle[:], Issued: test.claims.Issued, NotBefore: test.claims.NotBefore,
-				Expires: test.claims.Expires, KID: id[:8], KIDRule: credential.KIDKey, Algorithm: "SM2",
+				Expires: test.claims.Expires, KID: id[:8], Algorithm: "SM2",
 				Chain: test.chain, Message: got.Message, Signature: cose[len(cose)-64:],
 				Face: test.claims.Face, Digest: sm3.Sum(cose),
 			}
@@ -108,7 +108,7 @@ func TestHT1RoundTrip(t *testing.T) {
 				t.Errorf("Decode(Encode(c)) = %+v, want %+v", got, want)
 			}
 			// Any other zlib writer's stream reads the same.
-			if other, err := Decode(qrcodetest.Pack("HT1", cose)); err != nil || !reflect.DeepEqual(other, want) {
+			if other, err := Decode(qrcodetest.Pack(cose)); err != nil || !reflect.DeepEqual(other, want) {
 				t.Errorf("Decode(recompressed) = %+v, %v, want the same credential", other, err)
 			}
 		})
@@ -131,7 +131,7 @@ func BenchmarkDecodeHT1Deflated(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	text := qrcodetest.Pack("HT1", cose)
+	text := qrcodetest.Pack(cose)
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, err := Decode(text); err != nil {

@@ -34,7 +34,7 @@ func TestHT1EveryBitCounts(t *testing.T) {
 		data []byte
 		text func([]byte) string
 	}{
-		"COSE":             {cose, func(b []byte) string { return qrcodetest.Pack("HT1", b) }},
+		"COSE":             {cose, func(b []byte) string { return qrcodetest.Pack(b) }},
 		"COSE, not packed": {cose, func(b []byte) string { return "HT1:" + qrcodetest.Base45(appendStored(nil, b)) }},
 		"zlib":             {packed, func(b []byte) string { return "HT1:" + qrcodetest.Base45(b) }},
 	} {
@@ -119,10 +119,9 @@ func TestPrefix(t *testing.T) {
 		{"HT0:" + good[4:], StagePrefix},
 		{"ht1:" + good[4:], StagePrefix},
 		{"Ht1:" + good[4:], StagePrefix},
-		{"HC2:" + good[4:], StagePrefix},
+		{"HT3:" + good[4:], StagePrefix},
 		{"HT1:", StageCompression},
 		{"HT1:" + good[4:] + "\n\n\n", StageBase45},
-		{"HC1:" + good[4:], StageCOSE},
 	} {
 		_, err := Decode(test.text)
 		wantStage(t, "Decode("+test.text[:min(len(test.text), 20)]+")", err, test.want)

@@ -18,8 +18,8 @@ func TestPNG(t *testing.T) {
 		{"10-M", "HT1:" + strings.Repeat("A", 311-4), 10},
 		{"11-M", "HT1:" + strings.Repeat("A", 312-4), 11},
 		{"13-M", encode(t, licence(), newKey(t)), 13},
-		{"40-M", "HC1:" + strings.Repeat(":", 3391-4), 40},
-		{"40-L", "HC1:" + strings.Repeat(":", MaxPrintable-4), 40},
+		{"40-M", "HT1:" + strings.Repeat(":", 3391-4), 40},
+		{"40-L", "HT1:" + strings.Repeat(":", MaxPrintable-4), 40},
 	} {
 		data, err := PNG(test.text)
 		if err != nil {

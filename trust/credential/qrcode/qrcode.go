@@ -4,11 +4,8 @@
 // HT1 is Hutong's format, signed with SM2-with-SM3 over deterministic CBOR. It has one encoding, in which every bit is signed or
 // checked. See docs/formats/qrcode.md.
 //
-// HC1 is the EU Digital COVID Certificate, signed with ES256 or PS256, for partner jurisdictions. Real encoders differ. Decode reports
-// unambiguous deviations as defects and rejects all others.
-//
-// Decode checks sizes before each step, decompresses at most MaxInflated bytes and never panics. The result comes from signed bytes,
-// except for the HC1 key hint and algorithm. Package verdict verifies signatures and dates.
+// Decode checks sizes before each step, decompresses at most MaxInflated bytes and never panics. The result comes from signed bytes.
+// Package verdict verifies signatures and dates.
 package qrcode
 
 import (
@@ -25,11 +22,8 @@ const (
 	MaxPrintable = 4296
 )
 
-// Format names, as in an anchor's formats[]. A code's text starts with the name and a colon.
-const (
-	FormatHT1 = "HT1"
-	FormatHC1 = "HC1"
-)
+// FormatHT1 is the name of the format, as in an anchor's formats[]. A code's text starts with the name and a colon.
+const FormatHT1 = "HT1"
 
 // Decode parses a scanned QR text. It does not trim spaces, which are base45 characters. The error is always an *Error. Decode is safe
 // for concurrent use. Results are independent, but the slices within one result share memory and are read-only.
@@ -40,14 +34,8 @@ func Decode(text string) (*credential.Credential, error) {
 	if !hasPrefixShape(text) {
 		return nil, refuse(StagePayload, "the text does not begin with a format prefix such as %s:", FormatHT1)
 	}
-	var read func(cose []byte) (*credential.Credential, error)
-	switch text[:3] {
-	case FormatHT1:
-		read = readHT1
-	case FormatHC1:
-		read = readHC1
-	default:
-		return nil, refuse(StagePrefix, "prefix %q, want %s: or %s:", text[:4], FormatHT1, FormatHC1)
+	if text[:3] != FormatHT1 {
+		return nil, refuse(StagePrefix, "prefix %q, want %s:", text[:4], FormatHT1)
 	}
 
 	buf := scratchPool.Get().(*scratch)
@@ -60,7 +48,7 @@ func Decode(text string) (*credential.Credential, error) {
 	if err != nil {
 		return nil, err
 	}
-	return read(cose) // read must copy what it keeps, because the buffers return to the pool
+	return readHT1(cose) // it must copy what it keeps, because the buffers return to the pool
 }
 
 // hasPrefixShape reports whether text starts with three letters or digits and a colon. Lower-case letters match, although no valid

@@ -68,13 +68,11 @@ func TestBombStaysSmall(t *testing.T) {
 	if got := cap(r.inflated); got > 4*MaxInflated {
 		t.Errorf("a bomb leaves a buffer of %d bytes, want at most %d", got, 4*MaxInflated)
 	}
-	for _, format := range []string{FormatHT1, FormatHC1} {
-		_, err := Decode(format + ":" + qrcodetest.Base45(packed))
-		wantStage(t, "Decode(bomb as text)", err, StageSize)
-		// The worst that fits the limit on the text.
-		_, err = Decode(format + ":" + qrcodetest.Base45(bomb(t, 5)))
-		wantStage(t, "Decode(small bomb)", err, StageSize)
-	}
+	_, err = Decode("HT1:" + qrcodetest.Base45(packed))
+	wantStage(t, "Decode(bomb as text)", err, StageSize)
+	// The worst that fits the limit on the text.
+	_, err = Decode("HT1:" + qrcodetest.Base45(bomb(t, 5)))
+	wantStage(t, "Decode(small bomb)", err, StageSize)
 }
 
 func TestBombFitsText(t *testing.T) {

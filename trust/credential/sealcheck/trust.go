@@ -17,7 +17,7 @@ type Trust struct {
 	Now  trust.Time
 	Skew trust.Time // how many seconds a signing time may be ahead of Now
 
-	// Issuers are the anchors for document signers, either CAs or pinned certificates. Makers are the anchors for seal makers.
+	// Issuers are the anchors for document signers, either CAs or the signers' own certificates. Makers are the anchors for seal makers.
 	Issuers, Makers credential.SealAnchors
 
 	// Signers are candidates for signatures without an embedded certificate. Only the first 128 are tried.

@@ -34,7 +34,7 @@ func (s *Signature) Credential(format string) *credential.Credential {
 	keyID := s.Signer.KeyID()
 	algorithm, _ := s.signed.Algorithm(s.Signer) // the verdict reports one that is not accepted
 	return &credential.Credential{
-		Format: format, Algorithm: string(algorithm), Chain: s.chain(), Signer: s.Signer, KID: keyID[:], KIDRule: credential.KIDKey,
+		Format: format, Algorithm: string(algorithm), Chain: s.chain(), Signer: s.Signer, KID: keyID[:],
 		Message: s.Message, Signature: s.Value, Issued: s.SigningTime,
 	}
 }

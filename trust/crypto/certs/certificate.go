@@ -2,7 +2,6 @@ package certs
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"fmt"
 	"strings"
 
@@ -73,7 +72,6 @@ type Certificate struct {
 	critical  []string // critical extensions that this package does not understand
 	crlPoints []byte   // the value of cRLDistributionPoints
 	digest    trust.Digest
-	sha256    [sha256.Size]byte
 	keyID     trust.KeyID
 	issuer    Name
 	subject   Name
@@ -81,9 +79,6 @@ type Certificate struct {
 
 // Digest returns the SM3 of the certificate's DER.
 func (c *Certificate) Digest() trust.Digest { return c.digest }
-
-// SHA256 returns the SHA-256 of the certificate's DER, which identifies it in partners' COSE formats.
-func (c *Certificate) SHA256() [32]byte { return c.sha256 }
 
 // KeyID returns the SM3 of the SubjectPublicKeyInfo as encoded in the certificate.
 func (c *Certificate) KeyID() trust.KeyID { return c.keyID }
@@ -108,12 +103,14 @@ func (c *Certificate) SameSerial(other *Certificate) bool {
 // OrganizationCode returns the code in extension 1.2.156.10260.4.1.4 (组织机构代码 or 统一社会信用代码), or "".
 func (c *Certificate) OrganizationCode() string { return c.orgCode }
 
-// Algorithm returns the algorithm with which the key may verify credentials, or false if there is none. For RSA it is PS256; see Can.
+// Algorithm returns the algorithm with which the key may verify credentials, or false if there is none.
 func (c *Certificate) Algorithm() (Algorithm, bool) { return c.key.algorithm() }
 
-// Can reports whether the key may verify credentials with alg. Only an RSA key can do two: PS256 and RS256. The format of a credential
-// allows at most one of them.
-func (c *Certificate) Can(alg Algorithm) bool { return c.key.can(alg) }
+// Can reports whether the key may verify credentials with alg.
+func (c *Certificate) Can(alg Algorithm) bool {
+	own, ok := c.Algorithm()
+	return ok && own == alg
+}
 
 // KeyName describes the key for people: "SM2", "RSA-1024", "P-256" or "?".
 func (c *Certificate) KeyName() string {
@@ -131,8 +128,8 @@ func (c *Certificate) KeyName() string {
 // SM2Key returns the certificate's key, or nil if it is not an SM2 key.
 func (c *Certificate) SM2Key() *sm2sig.PublicKey { return c.key.sm2 }
 
-// Verify reports whether signature is valid for message under the certificate's key. SM2 (default user ID) and ES256 signatures are r ‖
-// s in 64 bytes. PS256 is RSASSA-PSS with SHA-256 and a 32-byte salt. Verify returns false unless the key Can do alg.
+// Verify reports whether signature is valid for message under the certificate's key. An SM2 signature (default user ID) is r ‖ s in
+// 64 bytes. Verify returns false unless the key Can do alg.
 func (c *Certificate) Verify(alg Algorithm, message, signature []byte) bool {
 	return c.key.verify(alg, message, signature)
 }
@@ -149,7 +146,6 @@ func (c *Certificate) InForce(t trust.Time) bool { return c.NotBefore <= t && t 
 
 func (c *Certificate) computeDigests() {
 	c.digest = sm3.Sum(c.Raw)
-	c.sha256 = sha256.Sum256(c.Raw)
 	c.keyID = trust.KeyID(sm3.Sum(c.RawSPKI))
 	c.issuer, c.subject = NameOf(c.RawIssuer), NameOf(c.RawSubject)
 }

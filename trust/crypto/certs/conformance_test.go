@@ -243,8 +243,8 @@ func TestConformanceTestChain(t *testing.T) {
 	}
 }
 
-// Every partner certificate parses and has an algorithm, or gives a reason why not.
-func TestConformancePartnerCertificates(t *testing.T) {
+// Every ECDSA and RSA certificate of the public test data parses and has an algorithm, or gives a reason why not.
+func TestConformanceOtherAlgorithms(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join(conformance.Dir(t), "dcc", "*", "*.json"))
 	if err != nil {
 		t.Fatal(err)
@@ -281,7 +281,7 @@ func TestConformancePartnerCertificates(t *testing.T) {
 		}
 	}
 	if read == 0 {
-		t.Skip("the folder has no partner's certificate")
+		t.Skip("the folder has no such certificate")
 	}
 	t.Logf("%d certificates read", read)
 }

@@ -1,4 +1,4 @@
-// Package certs parses the X.509 certificates and CRLs that Chinese and partner CAs issue in practice, verifies signatures, and builds
+// Package certs parses the X.509 certificates and CRLs that Chinese CAs issue in practice, verifies signatures, and builds
 // certification paths. It also creates certificates and CRLs for tools and tests. All chain rules of the project are implemented here
 // and described in docs/formats/certificates.md.
 //
@@ -8,5 +8,6 @@
 // The package fetches nothing. The status log decides revocation, and the trust list decides what an authority may issue.
 //
 // It implements parts of RFC 5280 and the GM/T 0015 and GB/T 20518 profile, with SM2-with-SM3 (1.2.156.10197.1.501, default user ID),
-// and ECDSA and RSA for partners. It rejects paths with name constraints or critical policy constraints, which it does not implement.
+// RSA for sealed files, and ECDSA for the keys of CAs. It rejects paths with name constraints or critical policy constraints, which it
+// does not implement.
 package certs

@@ -43,7 +43,6 @@ func ShortName(name string) string {
 type Template struct {
 	CommonName   string // see ShortName
 	Organization string // likewise
-	Country      string // empty means CN
 
 	// OrganizationCode is an optional 统一社会信用代码 for extension 1.2.156.10260.4.1.4.
 	OrganizationCode string
@@ -116,9 +115,6 @@ func (t Template) fill(rand io.Reader, public *sm2sig.PublicKey) (*smx509.Certif
 		return nil, err
 	}
 	name := pkix.Name{CommonName: ShortName(t.CommonName), Country: []string{"CN"}}
-	if t.Country != "" {
-		name.Country = []string{t.Country}
-	}
 	if t.Organization != "" {
 		name.Organization = []string{ShortName(t.Organization)}
 	}

@@ -17,18 +17,16 @@ const (
 	StampTime                // time stamps (RFC 3161)
 )
 
-// Errors of CanSign and CanIssueType.
+// Errors of CanSign.
 var (
 	// ErrKeyUsage is returned when the keyUsage extension does not allow the key to sign documents.
 	ErrKeyUsage = errors.New("key usage has neither digitalSignature nor nonRepudiation")
 	// ErrExtendedUsage is returned when the extended key usage does not allow the use.
 	ErrExtendedUsage = errors.New("extended key usage does not allow this use")
 	// ErrKeyAlgorithm is returned when no supported algorithm can use the key.
-	ErrKeyAlgorithm = errors.New("public key is not usable for SM2, ES256 (P-256) or PS256 (RSA of 2048 bits or more)")
+	ErrKeyAlgorithm = errors.New("public key is not usable for SM2 or RS256 (RSA of 2048 bits or more)")
 	// ErrCriticalExtension is returned when a critical extension is not understood.
 	ErrCriticalExtension = errors.New("critical extension is not understood")
-	// ErrCredentialType is returned when the extended key usage restricts the key to other credential types.
-	ErrCredentialType = errors.New("extended key usage is for other credential types")
 )
 
 // Extended key usage OIDs from RFC 5280.
@@ -47,14 +45,6 @@ const (
 
 // serverAndCodePurposes lists the web server and code signing purposes outside pkixPurposes.
 var serverAndCodePurposes = []string{"1.3.6.1.4.1.311.10.3.3", "2.16.840.1.113730.4.1", "1.3.6.1.4.1.311.2.1.21", "1.3.6.1.4.1.311.2.1.22"}
-
-// healthPurposes maps the EU DCC purposes to credential types. The specification uses the second arc, but most certificates use the
-// first.
-var healthPurposes = map[string]string{
-	"1.3.6.1.4.1.0.1847.2021.1.1": "test", "1.3.6.1.4.1.1847.2021.1.1": "test",
-	"1.3.6.1.4.1.0.1847.2021.1.2": "vaccination", "1.3.6.1.4.1.1847.2021.1.2": "vaccination",
-	"1.3.6.1.4.1.0.1847.2021.1.3": "recovery", "1.3.6.1.4.1.1847.2021.1.3": "recovery",
-}
 
 // CanSign checks that the certificate allows its key to sign for u. It requires a supported algorithm, a matching extended key usage,
 // and no unknown critical extension. A certificate without extended key usage allows both uses, as real time-stamping certificates need.
@@ -117,24 +107,4 @@ func signsDocuments(purposes []string) bool {
 		}
 	}
 	return login && !foreign
-}
-
-// CredentialTypes returns the sorted credential types to which the extended key usage restricts the key, or nil if it is unrestricted.
-func (c *Certificate) CredentialTypes() []string {
-	var types []string
-	for _, p := range c.ExtendedKeyUsage {
-		if t := healthPurposes[p]; t != "" && !slices.Contains(types, t) {
-			types = append(types, t)
-		}
-	}
-	slices.Sort(types)
-	return types
-}
-
-// CanIssueType returns ErrCredentialType if the key is restricted to other credential types.
-func (c *Certificate) CanIssueType(credentialType string) error {
-	if types := c.CredentialTypes(); types != nil && !slices.Contains(types, credentialType) {
-		return fmt.Errorf("%w: %s", ErrCredentialType, strings.Join(types, ", "))
-	}
-	return nil
 }

@@ -66,7 +66,7 @@ func TestAccepts(t *testing.T) {
 		{"minimal", minimal(``)},
 		{"white space around and inside", " \t\r\n" + strings.Replace(minimal(``), ":", " : ", 1) + "\n"},
 		{"members in another order", `{"provinces":[{"name":"上海","code":"310000"}],"data":"AA==","issued":"2026-11-22T08:00:00Z","current":true,"sequence":9007199254740991,"name":"\u4e0a","version":1}`},
-		{"maps, lists, pointers", minimal(`,"peers":{"a":{"address":"x"},"b":{"address":"","note":"n"}},"codes":["310000","AT"],"contact":{"address":""},"matrix":[[],[1,2]],"nested":{"x":[{"address":"y"}]}`)},
+		{"maps, lists, pointers", minimal(`,"peers":{"a":{"address":"x"},"b":{"address":"","note":"n"}},"codes":["310000","820000"],"contact":{"address":""},"matrix":[[],[1,2]],"nested":{"x":[{"address":"y"}]}`)},
 		{"free values", minimal(`,"extra":{"a":[1,"x",true,{}]},"any":{"b":[0]}`)},
 		{"digest", minimal(`,"previous":"` + strings.Repeat("ab", 32) + `"`)},
 		{"untagged", minimal(`,"Untagged":"x"`)},
@@ -255,7 +255,7 @@ func TestMarshal(t *testing.T) {
 		{"text types", struct {
 			T trust.Time     `json:"t"`
 			P trust.Province `json:"p"`
-		}{0, "AT"}, `{"t":"1970-01-01T00:00:00Z","p":"AT"}`},
+		}{0, "820000"}, `{"t":"1970-01-01T00:00:00Z","p":"820000"}`},
 		{"omitted", peer{Address: "x"}, `{"address":"x"}`},
 	} {
 		got, err := strictjson.Marshal(c.v)
@@ -273,7 +273,7 @@ func TestRoundTrip(t *testing.T) {
 	want := list{
 		Base: Base{Version: 1}, Name: "上海 \"<>\\", Sequence: strictjson.MaxInteger, Current: true, Issued: 1_795_334_400, Previous: &digest,
 		Data: []byte{0, 255}, Provinces: []province{{"310000", "上海"}}, Peers: map[string]peer{"b": {"x", "y"}, "a": {}},
-		Codes: []trust.Province{"AT"}, Contact: &peer{}, Matrix: [2][]int{{1}, {}}, Byte: 255,
+		Codes: []trust.Province{"820000"}, Contact: &peer{}, Matrix: [2][]int{{1}, {}}, Byte: 255,
 	}
 	data, err := strictjson.Marshal(want)
 	if err != nil {

@@ -33,7 +33,7 @@ func manifest() *delta.Manifest {
 	return &delta.Manifest{
 		Version: delta.FormatVersion, Series: series, Number: 7, Written: 1,
 		National:  &delta.National{First: 1, Lists: delta.Digests{{1}}, Payloads: delta.Digests{{2}}},
-		Provinces: []delta.Province{{Code: "310000", Head: []byte("head"), From: 2, Leaves: one}, {Code: "AT"}},
+		Provinces: []delta.Province{{Code: "310000", Head: []byte("head"), From: 2, Leaves: one}, {Code: "820000"}},
 	}
 }
 
@@ -47,7 +47,7 @@ func samples() map[string][]byte {
 		manifest().Name(): manifest().Marshal(),
 		delta.DocumentName(sm3.Sum([]byte("text"))): delta.MarshalDocument([]byte("text")),
 		delta.SubtreeName("310000", 0, node):        inner.Marshal(),
-		delta.SubtreeName("AT", 1, node):            (&delta.Subtree{Roots: delta.Digests{inner.Root(node, 1, 0), inner.Root(node, 1, 1)}}).Marshal(),
+		delta.SubtreeName("820000", 1, node):        (&delta.Subtree{Roots: delta.Digests{inner.Root(node, 1, 0), inner.Root(node, 1, 1)}}).Marshal(),
 	}
 }
 

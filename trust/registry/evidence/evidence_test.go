@@ -1,9 +1,11 @@
 package evidence_test
 
 import (
+	"crypto/rand"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry/evidence"
 	"github.com/hutong-project/hutong/trust/registry/head"
@@ -32,12 +34,12 @@ func newWorld() *world {
 	w.list = &national.List{
 		Version: 1, Sequence: 1, Issued: start, NextUpdate: start + 1000, Operator: "x", Threshold: 1, Policy: national.DefaultPolicy(),
 		Keys:  []national.Key{must(national.NewKey(w.coordinator, national.RoleNational, ""))},
-		Roots: [][]byte{},
+		Roots: [][]byte{must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: "root", CA: true, NotBefore: start, NotAfter: start + 1000}, w.coordinator))},
 		Provinces: []national.Province{{
-			Code: "AT", NameZH: "x", NameEN: "x", Status: national.Admitted, Since: start, History: []national.Period{}, Session: 1,
-			ListKeys: []national.Key{must(national.NewKey(w.listKey, national.RoleList, "AT"))}, ListThreshold: 1,
-			HeadKeys:  []national.Key{must(national.NewKey(w.headKey, national.RoleHead, "AT"))},
-			Anchoring: national.Pinned, Algorithms: []string{"SM2"}, Types: []string{"x"}, Peers: []national.Peer{},
+			Code: "310000", NameZH: "x", NameEN: "x", Status: national.Admitted, Since: start, History: []national.Period{}, Session: 1,
+			ListKeys: []national.Key{must(national.NewKey(w.listKey, national.RoleList, "310000"))}, ListThreshold: 1,
+			HeadKeys:   []national.Key{must(national.NewKey(w.headKey, national.RoleHead, "310000"))},
+			Algorithms: []string{"SM2"}, Types: []string{"x"}, Peers: []national.Peer{},
 		}},
 	}
 	w.doc = w.sign(w.list)
@@ -54,7 +56,7 @@ func (w *world) head(sequence uint64, leaves [][]byte, change func(*head.Head), 
 		tree.Append(leaf)
 	}
 	h := head.Head{
-		Version: 1, Province: "AT", Session: 1, Sequence: sequence, Issued: start + trust.Time(sequence),
+		Version: 1, Province: "310000", Session: 1, Sequence: sequence, Issued: start + trust.Time(sequence),
 		TrustList: head.ListRef{Number: 2, Digest: trust.Digest{1}}, Log: national.LogState{Generation: 1, Size: tree.Size(), Root: tree.Root()},
 		NationalList: head.NationalRef{Sequence: 1, Digest: w.doc.Digest},
 	}
@@ -88,9 +90,9 @@ func TestProofs(t *testing.T) {
 	a, forked := leaves(3, 'a'), append(leaves(2, 'a'), leaves(5, 'b')[2:]...)
 	first := w.head(1, a, nil, w.headKey)
 	proof := func(b []byte) evidence.Proof {
-		return evidence.Proof{Kind: evidence.Heads, Province: "AT", A: first, B: b}
+		return evidence.Proof{Kind: evidence.Heads, Province: "310000", A: first, B: b}
 	}
-	fork := evidence.Proof{Kind: evidence.Leaves, Province: "AT", A: first, B: w.head(2, forked, nil, w.headKey), Fork: statuslogtest.Fork(t, a, forked)}
+	fork := evidence.Proof{Kind: evidence.Leaves, Province: "310000", A: first, B: w.head(2, forked, nil, w.headKey), Fork: statuslogtest.Fork(t, a, forked)}
 	rival := *w.list
 	rival.Operator = "y"
 	other := w.sign(&rival)
@@ -119,10 +121,10 @@ func TestProofs(t *testing.T) {
 		{"a stranger's head", proof(w.head(1, nil, nil, stranger)), trust.UnknownKey},
 		{"a list key's head", proof(w.head(1, nil, nil, w.listKey)), trust.UnknownKey},
 		{"no head", proof([]byte("{}")), trust.Malformed},
-		{"longer log without a fork", evidence.Proof{Kind: evidence.Heads, Province: "AT", A: first, B: fork.B}, trust.Malformed},
-		{"fork of another head", evidence.Proof{Kind: evidence.Leaves, Province: "AT", A: first, B: w.head(2, leaves(5, 'a'), nil, w.headKey), Fork: fork.Fork}, trust.RootMismatch},
-		{"unknown province", evidence.Proof{Kind: evidence.Heads, Province: "DE", A: first, B: first}, trust.UnknownProvince},
-		{"fork without leaves", evidence.Proof{Kind: evidence.Leaves, Province: "AT", A: first, B: fork.B}, trust.Malformed},
+		{"longer log without a fork", evidence.Proof{Kind: evidence.Heads, Province: "310000", A: first, B: fork.B}, trust.Malformed},
+		{"fork of another head", evidence.Proof{Kind: evidence.Leaves, Province: "310000", A: first, B: w.head(2, leaves(5, 'a'), nil, w.headKey), Fork: fork.Fork}, trust.RootMismatch},
+		{"unknown province", evidence.Proof{Kind: evidence.Heads, Province: "330000", A: first, B: first}, trust.UnknownProvince},
+		{"fork without leaves", evidence.Proof{Kind: evidence.Leaves, Province: "310000", A: first, B: fork.B}, trust.Malformed},
 		{"unknown kind", evidence.Proof{Kind: "x", A: first, B: first}, trust.Malformed},
 		{"one national list twice", evidence.Proof{Kind: evidence.NationalLists, A: w.doc.Raw, B: w.doc.Raw}, trust.Malformed},
 		{"national lists that follow each other", evidence.Proof{Kind: evidence.NationalLists, A: w.doc.Raw, B: w.sign(&second).Raw}, trust.Malformed},
@@ -150,7 +152,7 @@ func TestProofs(t *testing.T) {
 func FuzzRead(f *testing.F) {
 	w := newWorld()
 	f.Add([]byte(`{"formatVersion":1,"proofs":[]}`))
-	f.Add(must((&evidence.File{Version: 1, Proofs: []evidence.Proof{{Kind: evidence.Heads, Province: "AT", A: []byte{1}, B: []byte{2}}}}).Marshal()))
+	f.Add(must((&evidence.File{Version: 1, Proofs: []evidence.Proof{{Kind: evidence.Heads, Province: "310000", A: []byte{1}, B: []byte{2}}}}).Marshal()))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		file, err := evidence.Read(raw)
 		if err != nil {

@@ -45,10 +45,8 @@ func TestRoleCAGrantsNothing(t *testing.T) {
 	if len(e.Anchors) != 3 || len(e.Refused) != 1 || e.Refused[0].Code != trust.Contradiction {
 		t.Errorf("Evaluate() refuses %+v, want only the end entity with the role ca", e.Refused)
 	}
-	pinned := entry()
-	pinned.Anchoring = "pinned"
-	if a := list.Evaluate(signed(t, l), pinned, nil).Anchors[0]; a.SpeaksFor(a.Certificate) {
-		t.Error("a pinned ca covers its own certificate")
+	if a := e.Anchors[0]; a.SpeaksFor(a.Certificate) {
+		t.Error("a ca covers its own certificate")
 	}
 }
 

@@ -12,10 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
-	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A crowd is a pinned list of ten anchors with room for one. It counts how often one is parsed.
+// A crowd is a list of ten anchors, which are all national roots, with room for one. It counts how often one is parsed.
 type crowd struct {
 	*registry.Province
 	payload io.ReaderAt
@@ -34,16 +33,18 @@ func selfSigned(serial, n int, ca bool, crls ...string) *certs.Certificate {
 
 func newCrowd(t *testing.T, fill func(i int, a *list.Anchor)) *crowd {
 	l, e := list1(), entry()
-	l.Anchors, e.Anchoring = nil, national.Pinned
+	l.Anchors = nil
+	var roots []*certs.Certificate
 	for i := range 10 {
 		l.Anchors = append(l.Anchors, anchor(fmt.Sprint("a", i), nil))
 		fill(i, &l.Anchors[i])
+		roots = append(roots, must(certs.Parse(l.Anchors[i].Certificate)))
 	}
 	d, c := signed(t, l, 0, 1), new(crowd)
 	source := reading(d.Raw)
 	source.Cache = list.NewCache(1)
 	source.Keep = func(payload []byte) io.ReaderAt { c.payload = bytes.NewReader(payload); return c }
-	c.Province = &registry.Province{List: list.Hold(source, d.Summary(), new(list.Find(d, e, nil)), nil)}
+	c.Province = &registry.Province{List: list.Hold(source, d.Summary(), new(list.Find(d, e, roots)), roots)}
 	registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{"": c.Province}})
 	if c.List.Counting != 10 {
 		t.Fatalf("refused: %v", c.List.Refusals())
@@ -56,7 +57,7 @@ func newCrowd(t *testing.T, fill func(i int, a *list.Anchor)) *crowd {
 // A province must not get past the limit on candidates, with which it could make another's credentials too costly.
 func TestCountCoversWhatASearchParses(t *testing.T) {
 	victim := selfSigned(0, 15, false).KeyID()
-	search := registry.Search{Credential: &credential.Credential{KIDRule: credential.KIDKey, KID: victim[:]}}
+	search := registry.Search{Credential: &credential.Credential{KID: victim[:]}}
 	behindCollision := newCrowd(t, func(i int, a *list.Anchor) { a.Certificate = selfSigned(i, 16-min(i, 1), false).Raw })
 	behindCollision.List.Collide(0, list.ByKey(victim[:]))
 	asCAs := newCrowd(t, func(i int, a *list.Anchor) {

@@ -16,8 +16,7 @@ type Evaluated struct {
 	Anchors []*Anchored     // the anchors that count, in list order
 	Refused []RefusedAnchor // the other anchors, in list order
 
-	roots  []*certs.Certificate
-	pinned bool
+	roots []*certs.Certificate
 }
 
 // A RefusedAnchor says why one anchor does not count.
@@ -35,16 +34,12 @@ type Anchored struct {
 	Anchor
 	Province    trust.Province
 	Certificate *certs.Certificate
-	Path        []*certs.Certificate // the certificate first, a national root last; the certificate alone when pinned
+	Path        []*certs.Certificate // the certificate first, a national root last; the certificate alone if it is a root
 
 	pool       *certs.Pool // frozen; see poolOf
-	pinned     bool
-	unverified bool // see Survey; such an anchor never leaves this package
+	unverified bool        // see Survey; such an anchor never leaves this package
 	subjects   map[string]bool
 }
-
-// domesticFormats may be issued by GB/T 2260 provinces only, not by partners.
-var domesticFormats = []string{"HT1"}
 
 // evaluateWork bounds path building for one list to 20,000 signatures, about a second of one core. A list of the maximum 16 MiB has
 // about 12,000 anchors with typical certificates, and each needs one signature.
@@ -60,8 +55,8 @@ const maxRenewals = 64
 // An anchor is rejected as
 //   - Malformed if its certificate cannot be parsed;
 //   - Contradiction if it is an end entity with subjects or with the role ca;
-//   - OverClaim if it claims an issuer, credential type, key algorithm or format that the province may not grant;
-//   - NotChained if the province is chained and no path leads through the list's CA certificates to a national root;
+//   - OverClaim if it claims an issuer, credential type or key algorithm that the province may not grant;
+//   - NotChained if no path leads through the list's CA certificates to a national root;
 //   - TooCostly if the list's work budget is exhausted before a path is found.
 func Evaluate(d *Document, entry *national.Province, roots []*certs.Certificate) *Evaluated {
 	return evaluate(d, entry, roots, budget.New(evaluateWork, nil), false)
@@ -69,7 +64,7 @@ func Evaluate(d *Document, entry *national.Province, roots []*certs.Certificate)
 
 // evaluate leaves signatures open where it can if lazily is set.
 func evaluate(d *Document, entry *national.Province, roots []*certs.Certificate, work *budget.Budget, lazily bool) *Evaluated {
-	e := &Evaluated{Document: d, roots: roots, pinned: entry.Anchoring == national.Pinned}
+	e := &Evaluated{Document: d, roots: roots}
 	parsed := make([]*certs.Certificate, len(d.List.Anchors))
 	why := make([]error, len(d.List.Anchors))
 	var between []*certs.Certificate // possible intermediates
@@ -82,7 +77,7 @@ func evaluate(d *Document, entry *national.Province, roots []*certs.Certificate,
 		}
 	}
 	pool, seen := certs.NewPool(roots, between), witnesses{}
-	if lazily && !e.pinned {
+	if lazily {
 		seen = newWitnesses(parsed, roots, between, work)
 	}
 	for i := range d.List.Anchors {
@@ -97,7 +92,7 @@ func evaluate(d *Document, entry *national.Province, roots []*certs.Certificate,
 			continue
 		}
 		path, waits := []*certs.Certificate{parsed[i]}, seen.canWait(parsed[i])
-		if !e.pinned && !waits {
+		if !waits {
 			var err error
 			if path, err = pool.Path(parsed[i], certs.PathOptions{Issuer: true}, work); err != nil {
 				code := trust.NotChained
@@ -108,7 +103,7 @@ func evaluate(d *Document, entry *national.Province, roots []*certs.Certificate,
 				continue
 			}
 		}
-		x := anchored(a, entry.Code, path, e.pinned)
+		x := anchored(a, entry.Code, path)
 		x.unverified, e.Anchors = waits, append(e.Anchors, x)
 		seen.add(path)
 	}
@@ -120,8 +115,8 @@ func (e *Evaluated) refuse(a *Anchor, c *certs.Certificate, code trust.RefusalCo
 	e.Refused = append(e.Refused, RefusedAnchor{ID: a.ID, Code: code, Detail: detail, Certificate: c, Entry: a})
 }
 
-func anchored(a *Anchor, province trust.Province, path []*certs.Certificate, pinned bool) *Anchored {
-	x := &Anchored{Anchor: *a, Province: province, Certificate: path[0], Path: path, pinned: pinned}
+func anchored(a *Anchor, province trust.Province, path []*certs.Certificate) *Anchored {
+	x := &Anchored{Anchor: *a, Province: province, Certificate: path[0], Path: path}
 	if len(a.Subjects) > 0 {
 		x.subjects = make(map[string]bool, len(a.Subjects))
 	}
@@ -144,7 +139,7 @@ func (a *Anchor) checkClaims(c *certs.Certificate, entry *national.Province) err
 		if !ok {
 			return trust.Refuse(trust.OverClaim, "certificate: its key fits none of the admitted algorithms")
 		}
-		if c.Can(certs.RS256) && !entry.Code.Partner() {
+		if algorithm == certs.RS256 {
 			return trust.Refuse(trust.OverClaim, "certificate: RSA key; the coordinator grants %s that with `hutong national admit --rsa`", entry.Code)
 		}
 		return trust.Refuse(trust.OverClaim, "certificate: %s key, which %s may not use", algorithm, entry.Code)
@@ -157,11 +152,6 @@ func (a *Anchor) checkClaims(c *certs.Certificate, entry *national.Province) err
 			return trust.Refuse(trust.OverClaim, "credentialTypes: %q, which %s may not grant", t, entry.Code)
 		}
 	}
-	for _, f := range a.Formats {
-		if entry.Code.Partner() && slices.Contains(domesticFormats, f) {
-			return trust.Refuse(trust.OverClaim, "formats: %q, which a partner may not grant", f)
-		}
-	}
 	return nil
 }
 
@@ -170,9 +160,9 @@ func mayUse(entry *national.Province, c *certs.Certificate) bool {
 	return slices.ContainsFunc(entry.Algorithms, func(a string) bool { return c.Can(certs.Algorithm(a)) })
 }
 
-// Pinned reports whether a list vouches for the anchor's own certificate, and no CA does: it is a partner's, or a single signer among
-// the national roots. The list then decides what it may sign, whatever its usages say.
-func (a *Anchored) Pinned() bool { return a.pinned || len(a.Path) == 1 && !a.Certificate.CA }
+// SingleSigner reports whether the anchor's own certificate is among the national roots and is no CA's. The lists then decide what it
+// may sign, whatever its usages say.
+func (a *Anchored) SingleSigner() bool { return len(a.Path) == 1 && !a.Certificate.CA }
 
 // Vouches reports whether a is a CA that covers end entities.
 func (a *Anchored) Vouches() bool { return a.Certificate.CA && len(a.Subjects) > 0 }
@@ -181,13 +171,13 @@ func (a *Anchored) Vouches() bool { return a.Certificate.CA && len(a.Subjects) >
 // whose subjects contain the leaf's organization code or the SM3 of its subject name. SpeaksFor does not check that the CA issued the
 // leaf.
 //
-// A CA covers its own certificate only if it is pinned or named in subjects. It never covers another CA. RoleCA covers nothing.
+// A CA covers its own certificate only if it is named in subjects. It never covers another CA. RoleCA covers nothing.
 func (a *Anchored) SpeaksFor(leaf *certs.Certificate) bool {
 	if a.HasRole(RoleCA) {
 		return false
 	}
 	itself := leaf.Digest() == a.Certificate.Digest()
-	if itself && (a.pinned || !leaf.CA) {
+	if itself && !leaf.CA {
 		return true
 	}
 	if !a.Certificate.CA || leaf.CA && !itself {

@@ -48,17 +48,13 @@ func TestEvaluate(t *testing.T) {
 		{"no pattern at all", nil, map[string]trust.RefusalCode{"ca": trust.OverClaim, "ca.sub": trust.OverClaim, "leaf": trust.OverClaim},
 			func(_ *list.List, e *national.Province) { e.Types = nil }},
 		{"algorithm not granted", nil, map[string]trust.RefusalCode{"ca": trust.OverClaim, "ca.sub": trust.OverClaim, "leaf": trust.OverClaim},
-			func(_ *list.List, e *national.Province) { e.Algorithms = []string{"ES256"} }},
+			func(_ *list.List, e *national.Province) { e.Algorithms = []string{"RS256"} }},
 		{"end entity with subjects", []string{"ca", "ca.sub"}, map[string]trust.RefusalCode{"leaf": trust.Contradiction},
 			func(l *list.List, _ *national.Province) { l.Anchors[2].Subjects = []string{"A"} }},
 		{"withdrawn counts for the time before", []string{"ca", "ca.sub", "leaf"}, nil,
 			func(l *list.List, _ *national.Province) { l.Anchors[2].Status = list.Withdrawn }},
 		{"one certificate in two anchors", []string{"ca", "ca.sub", "leaf", "x"}, nil,
 			func(l *list.List, _ *national.Province) { l.Anchors = append(l.Anchors, anchor("x", x.ca)) }},
-		{"pinned partner", []string{"ca", "ca.sub", "leaf", "x"}, nil, func(l *list.List, e *national.Province) {
-			l.Anchors = append(l.Anchors, anchor("x", x.stranger))
-			partner(l, e, "HC1")
-		}},
 		{"authority of another province", []string{"ca", "ca.sub"}, map[string]trust.RefusalCode{"leaf": trust.OverClaim},
 			func(l *list.List, _ *national.Province) { l.Anchors[2].Authority = "11330000MB0000000A" }},
 		{"ministry", []string{"ca", "ca.sub"}, map[string]trust.RefusalCode{"leaf": trust.OverClaim},
@@ -70,14 +66,10 @@ func TestEvaluate(t *testing.T) {
 		{"maker of seals from another province", []string{"ca", "ca.sub", "leaf"}, nil, func(l *list.List, _ *national.Province) {
 			l.Anchors[2].Authority, l.Anchors[2].Roles = "911101080000000000", []list.Role{list.RoleSealMaker}
 		}},
-		{"partner with an authority of ours", []string{"leaf", "x"}, map[string]trust.RefusalCode{"ca": trust.OverClaim, "ca.sub": trust.OverClaim},
-			func(l *list.List, e *national.Province) {
-				l.Anchors = append(l.Anchors, anchor("x", x.stranger))
-				partner(l, e, "HC1")
-				l.Anchors[0].Authority, l.Anchors[1].Authority = "11310000MB0000000A", "310100"
-			}},
-		{"partner with a format of ours", nil, map[string]trust.RefusalCode{"ca": trust.OverClaim, "ca.sub": trust.OverClaim, "leaf": trust.OverClaim},
-			func(l *list.List, e *national.Province) { partner(l, e, "HT1") }},
+		{"region of another province as the authority", []string{"ca", "ca.sub"}, map[string]trust.RefusalCode{"leaf": trust.OverClaim},
+			func(l *list.List, _ *national.Province) { l.Anchors[2].Authority = "330100" }},
+		{"authority of no province", []string{"ca", "ca.sub", "leaf"}, nil,
+			func(l *list.List, _ *national.Province) { l.Anchors[2].Authority = "police" }},
 	} {
 		l, e := list1(), entry()
 		test.change(l, e)
@@ -98,18 +90,10 @@ func TestEvaluate(t *testing.T) {
 			t.Errorf("%s: Evaluate() = %v counting and %v refused, want %v and %v", test.name, ids(got), got.Refused, test.counts, test.refused)
 		}
 		for _, a := range got.Anchors {
-			if a.Province != e.Code || a.Path[0] != a.Certificate || (len(a.Path) == 1) != (e.Anchoring == national.Pinned) {
+			if a.Province != e.Code || a.Path[0] != a.Certificate || len(a.Path) == 1 {
 				t.Errorf("%s: anchor %s of %s has a path of %d, want one that starts with its certificate", test.name, a.ID, a.Province, len(a.Path))
 			}
 		}
-	}
-}
-
-// partner changes the list and the entry to those of a pinned partner with one format.
-func partner(l *list.List, e *national.Province, format string) {
-	l.Province, e.Code, e.Anchoring = "AT", "AT", national.Pinned
-	for i := range l.Anchors {
-		l.Anchors[i].Formats, l.Anchors[i].Authority = []string{format}, "AT-police"
 	}
 }
 
@@ -188,12 +172,6 @@ func TestSpeaksFor(t *testing.T) {
 			t.Errorf("%s: SpeaksFor() = %v, want %v", test.name, got, test.want)
 		}
 	}
-	pinned, at := list1(), entry()
-	partner(pinned, at, "HC1")
-	p := list.Evaluate(signed(t, pinned, 0, 1), at, nil)
-	if !p.Anchors[0].SpeaksFor(p.Anchors[0].Certificate) {
-		t.Error("a pinned CA certificate: SpeaksFor(itself) = false, want true")
-	}
 }
 
 func TestGrants(t *testing.T) {
@@ -205,7 +183,7 @@ func TestGrants(t *testing.T) {
 		{"IssuesType(granted)", a.IssuesType("11100001"), true},
 		{"IssuesType(another)", a.IssuesType("11100002"), false},
 		{"AllowsFormat(granted)", a.AllowsFormat("HT1"), true},
-		{"AllowsFormat(another)", a.AllowsFormat("HC1"), false},
+		{"AllowsFormat(another)", a.AllowsFormat("PDF"), false},
 		{"HasRole(issuer)", a.HasRole(list.RoleIssuer), true},
 		{"HasRole(sealMaker)", a.HasRole(list.RoleSealMaker), false},
 	} {

@@ -87,19 +87,16 @@ func Grounds(entry *national.Province, roots []*certs.Certificate) trust.Digest 
 		Code        trust.Province
 		Keys        []trust.KeyID
 		Threshold   int
-		Anchoring   national.Anchoring
 		Algorithms  []string
 		Types       []string
 		Authorities []string
 		Roots       []trust.Digest
-	}{entry.Code, nil, entry.ListThreshold, entry.Anchoring, entry.Algorithms, entry.Types, entry.Authorities, nil}
+	}{entry.Code, nil, entry.ListThreshold, entry.Algorithms, entry.Types, entry.Authorities, nil}
 	for _, k := range entry.ListKeys {
 		grounds.Keys = append(grounds.Keys, k.Key.ID())
 	}
-	if entry.Anchoring == national.Chained {
-		for _, root := range roots {
-			grounds.Roots = append(grounds.Roots, root.Digest())
-		}
+	for _, root := range roots {
+		grounds.Roots = append(grounds.Roots, root.Digest())
 	}
 	text, err := strictjson.Marshal(grounds)
 	if err != nil {

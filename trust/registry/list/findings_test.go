@@ -60,8 +60,7 @@ func TestGrounds(t *testing.T) {
 	for name, change := range map[string]func(*national.Province){
 		"types":       func(e *national.Province) { e.Types = []string{"112*"} },
 		"authorities": func(e *national.Province) { e.Authorities = []string{"11330000*"} },
-		"algorithms":  func(e *national.Province) { e.Algorithms = []string{"ES256"} },
-		"anchoring":   func(e *national.Province) { e.Anchoring = national.Pinned },
+		"algorithms":  func(e *national.Province) { e.Algorithms = []string{"RS256"} },
 		"a list key":  func(e *national.Province) { e.ListKeys = e.ListKeys[:1] },
 		"threshold":   func(e *national.Province) { e.ListThreshold = 1 },
 		"code":        func(e *national.Province) { e.Code = "330000" },

@@ -67,7 +67,7 @@ func entry() *national.Province {
 		Code: "310000", NameZH: "上海市", NameEN: "Shanghai", Status: national.Admitted, Since: start - 100*day,
 		ListKeys: []national.Key{must(national.NewKey(key(0), national.RoleList, "310000")),
 			must(national.NewKey(key(1), national.RoleList, "310000"))},
-		ListThreshold: 2, Session: 1, Anchoring: national.Chained, Algorithms: []string{"SM2"}, Types: []string{"111*", "seal"},
+		ListThreshold: 2, Session: 1, Algorithms: []string{"SM2"}, Types: []string{"111*", "seal"},
 	}
 }
 

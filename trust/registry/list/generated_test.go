@@ -67,9 +67,6 @@ func (s *sample) issue(name string, ca bool, n int, by *issuer) *certs.Certifica
 func newSample(t testing.TB, seed uint64) *sample {
 	s := &sample{Rand: rand.New(rand.NewPCG(seed, 0)), entry: entry()}
 	s.roots = []*certs.Certificate{s.issue("root", true, 10, nil), s.issue("single signer", false, 11, nil), s.issue(oneOf(s, "root", "other"), true, 12, nil)}
-	if seed%6 == 5 {
-		s.entry.Anchoring = national.Pinned
-	}
 	for range 5 { // renewals, new keys and cross-certificates
 		s.issue(oneOf(s, "CA 1", "CA 2"), true, oneOf(s, 13, 13, 14), new(oneOf(s, s.cas...)))
 	}

@@ -150,7 +150,7 @@ func (h *Held) restoreAll() *Evaluated {
 	if h.note(err); err != nil {
 		return nil
 	}
-	e := &Evaluated{Document: d, roots: h.roots, pinned: t.Pinned}
+	e := &Evaluated{Document: d, roots: h.roots}
 	for at := range d.List.Anchors {
 		if x := h.restore(uint32(at), &d.List.Anchors[at]); x.anchored != nil {
 			e.Anchors = append(e.Anchors, x.anchored)

@@ -36,7 +36,7 @@ func TestSearchesLoadOnlyWhatTheyFind(t *testing.T) {
 	f := list.Find(s.doc, s.entry, s.roots)
 	p := &registry.Province{List: list.Hold(list.Source{Read: func() ([]byte, error) { reads++; return s.doc.Raw, nil }}, s.doc.Summary(), &f, s.roots)}
 	registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{"": p}})
-	unknown := &credential.Credential{KIDRule: credential.KIDKey, KID: []byte("12345678")}
+	unknown := &credential.Credential{KID: []byte("12345678")}
 	p.Candidates(registry.Search{Credential: unknown, Issuers: []certs.Name{"nobody"}})
 	p.Refused(unknown, nil)
 	p.CAs("nobody")

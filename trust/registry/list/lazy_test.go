@@ -103,7 +103,7 @@ func (c comparison) lists() {
 	var cas []*certs.Certificate
 	for _, want := range c.e.Anchors {
 		got := c.p.Anchor(want.ID)
-		if got == nil || !reflect.DeepEqual(got.Anchor, want.Anchor) || got.Pinned() != want.Pinned() {
+		if got == nil || !reflect.DeepEqual(got.Anchor, want.Anchor) || got.SingleSigner() != want.SingleSigner() {
 			c.t.Errorf("%s: Anchor(%s) = %v, want %v", c.name, want.ID, got, want)
 			return
 		}
@@ -169,10 +169,10 @@ func (c comparison) certificates() {
 		if (got == nil) != (want == nil) || got != nil && (got.Point != want.Point || !slices.Equal(got.Series, want.Series)) {
 			c.t.Errorf("%s: PartitionOf(%s) = %v, want %v", c.name, x.SerialText, got, want)
 		}
-		key, sum := x.KeyID(), x.SHA256()
+		key := x.KeyID()
 		c.candidates(x, &[]credential.Credential{
-			{KIDRule: credential.KIDKey, KID: key[:]}, {KIDRule: credential.KIDKey, KID: append(key[:8:8], ^key[8])},
-			{KIDRule: credential.KIDCertificateSHA256, KID: sum[:8]}, {},
+			{KID: key[:]}, {KID: append(key[:8:8], ^key[8])},
+			{KID: key[:8]}, {},
 		}[x.SerialDER[2]%4])
 	}
 }

@@ -71,9 +71,7 @@ func (f *Findings) open() (*table, error) {
 	}
 	t.marks, t.slots = make([]Marks, len(t.Of)), make([]atomic.Pointer[item], len(t.Of))
 	for at := range t.marks {
-		if t.marks[at] = t.row(uint32(at)).marks; t.Pinned && t.marks[at]&linkingOnly == 0 {
-			t.marks[at] |= Direct
-		}
+		t.marks[at] = t.row(uint32(at)).marks
 		t.anyMarks |= t.marks[at]
 	}
 	return t, nil
@@ -223,7 +221,7 @@ func (h *Held) restore(at uint32, a *Anchor) *item {
 		h.note(errors.New("the findings do not fit anchor " + a.ID))
 		return new(item)
 	}
-	x := anchored(a, h.Province, chain, t.Pinned)
+	x := anchored(a, h.Province, chain)
 	x.pool = cas.pool
 	return &item{entry: &x.Anchor, anchored: x}
 }

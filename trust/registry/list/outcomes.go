@@ -15,8 +15,7 @@ import (
 // outcomes are the part of Findings that depends on the national list. They number certificates as the list's anchors followed by the
 // national roots.
 type outcomes struct {
-	_          struct{} `cbor:",toarray"`
-	Pinned     bool
+	_          struct{}         `cbor:",toarray"`
 	Of         []int32          // for each anchor: an index into Chains, refused or unverified
 	Refused    []refusedOutcome // in the order of the list
 	Chains     []chain          // distinct, in order of appearance
@@ -84,7 +83,7 @@ func (e *Evaluated) outcomes() (*outcomes, []*certs.Certificate) {
 			parsed[at] = x.refused.Certificate
 		}
 	}
-	r := recorder{outcomes: outcomes{Pinned: e.pinned}, numbers: map[trust.Digest]uint32{}, chains: map[string]int32{}, left: maxDetails}
+	r := recorder{numbers: map[trust.Digest]uint32{}, chains: map[string]int32{}, left: maxDetails}
 	for n, c := range slices.Concat(parsed, e.roots) {
 		if c != nil {
 			r.numbers[c.Digest()] = uint32(n)

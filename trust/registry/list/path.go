@@ -19,7 +19,7 @@ func (e *Evaluated) buildPool() {
 	}
 }
 
-// poolOf lets chained anchors find alternative paths through each other's CAs. It trusts their existing chains and verifies nothing, so
+// poolOf lets anchors find alternative paths through each other's CAs. It trusts their existing chains and verifies nothing, so
 // evaluated and restored lists behave alike.
 func poolOf(roots []*certs.Certificate, chains [][]*certs.Certificate) *certs.Pool {
 	var cas []*certs.Certificate
@@ -50,7 +50,7 @@ func poolOf(roots []*certs.Certificate, chains [][]*certs.Certificate) *certs.Po
 // renewal with the same key. If above is set, it may also replace the anchor's own certificate; use this for certificates that the
 // anchor issued. It prefers a path without a certificate that n has as replaced.
 func (a *Anchored) PathAt(n *national.Document, t trust.Time, above bool) []*certs.Certificate {
-	if _, ok := certs.AllInForce(a.Path, t); ok && !slices.ContainsFunc(a.Path, n.Replaced) || a.pinned || a.pool == nil {
+	if _, ok := certs.AllInForce(a.Path, t); ok && !slices.ContainsFunc(a.Path, n.Replaced) || a.pool == nil {
 		return a.Path
 	}
 	options := certs.PathOptions{At: t, Issuer: true, Renewed: above}
@@ -68,7 +68,7 @@ func (a *Anchored) PathAt(n *national.Document, t trust.Time, above bool) []*cer
 // Renewals returns ca, a CA of the anchor's path, followed by the listed certificates and national roots with the same name and key.
 func (a *Anchored) Renewals(ca *certs.Certificate) []*certs.Certificate {
 	all := []*certs.Certificate{ca}
-	if a.pinned || a.pool == nil {
+	if a.pool == nil {
 		return all
 	}
 	for _, c := range a.pool.Renewals(ca) {

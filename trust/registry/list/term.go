@@ -1,10 +1,11 @@
 package list
 
 import (
-	"crypto/sha256"
 	"slices"
 
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/encoding/crladdress"
 )
 
@@ -43,8 +44,8 @@ func ByAuthority(code string) Term { return termOf(1, code) }
 // ByKey finds the anchors whose certificate has a KeyID that starts like hint, which has at least HintSize bytes.
 func ByKey(hint []byte) Term { return termOf(2, hint[:HintSize]) }
 
-// ByCertificate finds the anchors whose certificate has a SHA-256 that starts like hint, which has at least HintSize bytes.
-func ByCertificate(hint []byte) Term { return termOf(3, hint[:HintSize]) }
+// ByCertificate finds the anchors whose certificate has this Digest.
+func ByCertificate(digest trust.Digest) Term { return termOf(3, digest[:]) }
 
 // ByName finds the anchors whose certificate has this subject.
 func ByName(subject certs.Name) Term { return termOf(4, subject) }
@@ -74,8 +75,7 @@ func ByCRLAddress(ca certs.Name, point crladdress.Point) Term {
 
 // Covering finds the anchors for which SpeaksFor(c) may hold.
 func Covering(c *certs.Certificate) []Term {
-	sum := c.SHA256()
-	return []Term{ByCertificate(sum[:]), ByText(c.OrganizationCode()), ByText(c.SubjectDigest().String())}
+	return []Term{ByCertificate(c.Digest()), ByText(c.OrganizationCode()), ByText(c.SubjectDigest().String())}
 }
 
 // IssuesCodes reports whether the anchor may issue a credential type as HT1, the format with a handle.
@@ -86,8 +86,7 @@ func (a *Anchor) IssuesCodes(credentialType string) bool {
 // terms returns the terms of an anchor. c is its certificate, or nil if that cannot be parsed. coded has the types for which an earlier
 // anchor has the term ByCodes.
 func (a *Anchor) terms(c *certs.Certificate, coded map[string]bool) []Term {
-	sum := sha256.Sum256(a.Certificate)
-	terms := []Term{ByID(a.ID), ByAuthority(a.Authority), ByCertificate(sum[:])}
+	terms := []Term{ByID(a.ID), ByAuthority(a.Authority), ByCertificate(sm3.Sum(a.Certificate))}
 	for _, t := range a.CredentialTypes {
 		if terms = append(terms, ByType(t)); !coded[t] && a.HasRole(RoleIssuer) && a.AllowsFormat("HT1") {
 			coded[t], terms = true, append(terms, ByCodes(t))
@@ -136,7 +135,7 @@ var roleMarks = map[Role]Marks{
 // Mark returns the mark of the anchors with this role.
 func (r Role) Mark() Marks { return roleMarks[r] }
 
-// marks returns the marks of an anchor in a chained list that was issued at a time. c may be nil.
+// marks returns the marks of an anchor in l. c may be nil.
 func (a *Anchor) marks(c *certs.Certificate, l *List) (m Marks) {
 	for _, r := range a.Roles {
 		m |= r.Mark()
@@ -149,7 +148,7 @@ func (a *Anchor) marks(c *certs.Certificate, l *List) (m Marks) {
 			m |= mark
 		}
 	}
-	x := anchored(a, l.Province, []*certs.Certificate{c}, false)
+	x := anchored(a, l.Province, []*certs.Certificate{c})
 	set(Direct, x.SpeaksFor(c))
 	set(Vouching, x.Vouches())
 	set(WithCRLs, len(a.CRLs) > 0)

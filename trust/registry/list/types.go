@@ -114,12 +114,12 @@ type Period struct {
 type Anchor struct {
 	ID               string      `json:"id"`        // unique in the list forever, 1–64 of [a-z0-9.-]
 	Name             string      `json:"name"`      // display name
-	Authority        string      `json:"authority"` // 统一社会信用代码, or a partner's own code
+	Authority        string      `json:"authority"` // 统一社会信用代码
 	Roles            []Role      `json:"roles"`
 	Certificate      []byte      `json:"certificate"` // DER; CA or end entity
 	Subjects         []string    `json:"subjects"`    // CA only: organization codes or hex SM3 of subject names; empty covers nobody
 	CredentialTypes  []string    `json:"credentialTypes"`
-	Formats          []string    `json:"formats"` // "HT1", "HC1", …
+	Formats          []string    `json:"formats"` // "HT1", "OFD", …
 	Status           Status      `json:"status"`
 	Since            trust.Time  `json:"since"`
 	Reason           string      `json:"reason,omitzero"`

@@ -12,7 +12,7 @@ import (
 // shortestAuthorities is the minimum prefix length of an authority pattern: the kind of body and the region of a credit code.
 const shortestAuthorities = 8
 
-// checkAuthorities rejects grants to partners and patterns that span several regions.
+// checkAuthorities rejects patterns that span several regions.
 func (p *Province) checkAuthorities() error {
 	at := p.at() + ".authorities"
 	if p.Authorities != nil && len(p.Authorities) == 0 {
@@ -20,9 +20,6 @@ func (p *Province) checkAuthorities() error {
 	}
 	if len(p.Authorities) > MaxAuthorities {
 		return trust.BadField(at, "%d patterns, want at most %d", len(p.Authorities), MaxAuthorities)
-	}
-	if len(p.Authorities) > 0 && p.Code.Partner() {
-		return trust.Inconsistent(at, "%d patterns for a partner, which lists authorities of its own", len(p.Authorities))
 	}
 	seen := make(map[string]bool, len(p.Authorities))
 	for _, pattern := range p.Authorities {
@@ -48,7 +45,7 @@ func (p *Province) checkAuthorities() error {
 const creditCodeLength = 18
 
 // MayName reports whether the province may list an issuer with this authority code. It may if the code belongs to the province, belongs
-// to no GB/T 2260 province, or matches Authorities. A partner may therefore name only codes outside GB/T 2260.
+// to no GB/T 2260 province, or matches Authorities.
 func (p *Province) MayName(authority string) bool {
 	home, placed := identifier.Home(authority)
 	return !placed || home == p.Code || p.Granted(authority)

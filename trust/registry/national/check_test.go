@@ -2,6 +2,7 @@ package national_test
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -39,7 +40,7 @@ func TestListsThatArePermitted(t *testing.T) {
 			e.Status, e.Since, e.Reason = national.Suspended, start, "audit under way"
 		}},
 		{"withdrawn", func(l *national.List) { withdraw(p(l, "330000"), start) }},
-		{"withdrawn with its host", func(l *national.List) { withdraw(p(l, "310000"), start); withdraw(p(l, "AT"), start) }},
+		{"withdrawn with its host", func(l *national.List) { withdraw(p(l, "310000"), start); withdraw(p(l, "820000"), start) }},
 		{"a later session", func(l *national.List) {
 			e := p(l, "310000")
 			e.Session, e.LogState = 2, &national.LogState{Generation: 1, Size: 9, Root: trust.Digest{9}}
@@ -48,17 +49,7 @@ func TestListsThatArePermitted(t *testing.T) {
 			e := p(l, "310000")
 			e.Session, e.LogState = 2, &national.LogState{Root: sm3.Sum()}
 		}},
-		{"a later session of a hosted jurisdiction", func(l *national.List) { p(l, "AT").Session = 2 }},
-		{"a partner with nodes and a chain", func(l *national.List) {
-			e := p(l, "AT")
-			e.Host, e.Anchoring = "", national.Chained
-		}},
-		{"no root with pinned partners alone", func(l *national.List) {
-			l.Roots = nil
-			e := *p(l, "AT")
-			e.Host = ""
-			l.Provinces = []national.Province{e}
-		}},
+		{"a later session of a hosted jurisdiction", func(l *national.List) { p(l, "820000").Session = 2 }},
 		{"own clocks", func(l *national.List) {
 			p(l, "310000").Clocks = &national.Clocks{HeadInterval: 1, MaxHeadAge: 2}
 		}},
@@ -137,7 +128,7 @@ func TestListsThatAreRefused(t *testing.T) {
 		{"root that is no certificate", malformed, "roots[0]", func(l *national.List) { l.Roots[0] = []byte{0x30, 0} }},
 		{"root twice", malformed, "roots[1]", func(l *national.List) { l.Roots = append(l.Roots, l.Roots[0]) }},
 		{"too many roots", malformed, "roots", func(l *national.List) { l.Roots = make([][]byte, national.MaxRoots+1) }},
-		{"chained without roots", contradiction, "anchoring", func(l *national.List) { l.Roots = nil }},
+		{"provinces without roots", contradiction, "roots", func(l *national.List) { l.Roots = nil }},
 
 		{"unordered provinces", malformed, "province 310000", func(l *national.List) {
 			l.Provinces[0], l.Provinces[1] = l.Provinces[1], l.Provinces[0]
@@ -147,7 +138,7 @@ func TestListsThatAreRefused(t *testing.T) {
 			l.Provinces = nil
 			for i := range national.MaxProvinces + 1 {
 				e := province("310000", 10)
-				e.Code = trust.Province([]byte{byte('A' + i/26), byte('A' + i%26)})
+				e.Code = trust.Province(strconv.Itoa(100000 + i))
 				l.Provinces = append(l.Provinces, e)
 			}
 		}},
@@ -198,17 +189,17 @@ func TestListsThatAreRefused(t *testing.T) {
 		}},
 		{"no root", malformed, "logState", func(l *national.List) { p(l, "310000").LogState = &national.LogState{Size: 1} }},
 		{"log of a hosted jurisdiction", contradiction, "logState", func(l *national.List) {
-			p(l, "AT").LogState = &national.LogState{Size: 1, Root: trust.Digest{1}}
+			p(l, "820000").LogState = &national.LogState{Size: 1, Root: trust.Digest{1}}
 		}},
 
-		{"unknown host", contradiction, "host", func(l *national.List) { p(l, "AT").Host = "440000" }},
+		{"unknown host", contradiction, "host", func(l *national.List) { p(l, "820000").Host = "440000" }},
 		{"host that is hosted", contradiction, "host", func(l *national.List) {
 			p(l, "310000").Host, p(l, "310000").Peers = "330000", nil
 		}},
-		{"its own host", contradiction, "host", func(l *national.List) { p(l, "AT").Host = "AT" }},
+		{"its own host", contradiction, "host", func(l *national.List) { p(l, "820000").Host = "820000" }},
 		{"withdrawn host", contradiction, "host", func(l *national.List) { withdraw(p(l, "310000"), start) }},
 		{"hosted with nodes of its own", contradiction, "peers", func(l *national.List) {
-			p(l, "AT").Peers = []national.Peer{{ID: "12D3KooWAT"}}
+			p(l, "820000").Peers = []national.Peer{{ID: "12D3KooWAT"}}
 		}},
 		{"peer in two provinces", contradiction, "peers", func(l *national.List) { p(l, "330000").Peers = p(l, "310000").Peers }},
 		{"peer twice", malformed, "peers[1]", func(l *national.List) {
@@ -231,14 +222,9 @@ func TestListsThatAreRefused(t *testing.T) {
 			p(l, "310000").Peers[0].Addrs = []string{"/ip4/10.0.0.1/tcp/4001/p2p/12D3KooWX"}
 		}},
 
-		{"pinned province", contradiction, "anchoring", func(l *national.List) { p(l, "310000").Anchoring = national.Pinned }},
-		{"unknown anchoring", malformed, "anchoring", func(l *national.List) { p(l, "310000").Anchoring = "" }},
-		{"ES256 for a province", contradiction, "algorithms", func(l *national.List) { p(l, "310000").Algorithms = []string{"SM2", "ES256"} }},
-		{"PS256 for a province", contradiction, "algorithms", func(l *national.List) { p(l, "310000").Algorithms = []string{"PS256"} }},
-		{"unknown algorithm", malformed, "algorithms", func(l *national.List) { p(l, "AT").Algorithms = []string{"RS1"} }},
-		{"no algorithm", malformed, "algorithms", func(l *national.List) { p(l, "AT").Algorithms = nil }},
-		{"an algorithm twice", malformed, "algorithms", func(l *national.List) { p(l, "AT").Algorithms = []string{"SM2", "SM2"} }},
-		{"every type for a partner", contradiction, "types", func(l *national.List) { p(l, "AT").Types = []string{"*"} }},
+		{"unknown algorithm", malformed, "algorithms", func(l *national.List) { p(l, "820000").Algorithms = []string{"RS1"} }},
+		{"no algorithm", malformed, "algorithms", func(l *national.List) { p(l, "820000").Algorithms = nil }},
+		{"an algorithm twice", malformed, "algorithms", func(l *national.List) { p(l, "820000").Algorithms = []string{"SM2", "SM2"} }},
 		{"star inside a pattern", malformed, "types", func(l *national.List) { p(l, "310000").Types = []string{"11*01"} }},
 		{"two stars", malformed, "types", func(l *national.List) { p(l, "310000").Types = []string{"11**"} }},
 		{"empty pattern", malformed, "types", func(l *national.List) { p(l, "310000").Types = []string{""} }},
@@ -249,7 +235,6 @@ func TestListsThatAreRefused(t *testing.T) {
 		{"authority in lower case", malformed, "authorities", func(l *national.List) { p(l, "310000").Authorities = []string{"11330000mb0000000a"} }},
 		{"authority twice", malformed, "authorities", func(l *national.List) { p(l, "310000").Authorities = []string{"330000", "330000"} }},
 		{"authorities, none", malformed, "authorities", func(l *national.List) { p(l, "310000").Authorities = []string{} }},
-		{"authority for a partner", contradiction, "authorities", func(l *national.List) { p(l, "AT").Authorities = []string{"11330000*"} }},
 
 		{"policy without a format version", malformed, "policy.formatVersion", func(l *national.List) { l.Policy.FormatVersion = 0 }},
 		{"policy of a format version beyond reason", malformed, "policy.formatVersion", func(l *national.List) { l.Policy.FormatVersion = 1001 }},

@@ -57,17 +57,16 @@ func province(code trust.Province, n int) national.Province {
 		ListKeys:      []national.Key{proved(n, national.RoleList, code), proved(n+1, national.RoleList, code)},
 		ListThreshold: 2,
 		HeadKeys:      []national.Key{proved(n+2, national.RoleHead, code)},
-		Session:       1, Anchoring: national.Chained, Algorithms: []string{"SM2"}, Types: []string{"*"},
+		Session:       1, Algorithms: []string{"SM2"}, Types: []string{"*"},
 		Peers: []national.Peer{{ID: "12D3KooW" + string(code), Addrs: []string{"/dns4/node.example/tcp/4001"}}},
 	}
 }
 
-// list1 is a fresh valid list number 1: coordinator keys 0, 1, 2 with threshold 2; 310000, 330000 and the hosted AT.
+// list1 is a fresh valid list number 1: coordinator keys 0, 1, 2 with threshold 2; 310000, 330000 and the hosted 820000.
 func list1() *national.List {
-	at := province("AT", 30)
-	at.NameZH, at.NameEN = "奥地利", "Austria"
+	at := province("820000", 30)
+	at.NameZH, at.NameEN = "澳门特别行政区", "Macao"
 	at.Host, at.Peers = "310000", nil
-	at.Anchoring, at.Algorithms, at.Types = national.Pinned, []string{"ES256", "PS256"}, []string{"vaccination", "test"}
 	return &national.List{
 		Version: 1, Sequence: 1, Issued: start, NextUpdate: start + 30*day, Operator: "国家政务服务平台",
 		Keys: []national.Key{proved(0, national.RoleNational, ""), proved(1, national.RoleNational, ""),

@@ -96,32 +96,17 @@ func (p *Province) checkSession() error {
 	return p.LogState.Check(p.at() + ".logState")
 }
 
-// checkGrants validates the entry's permissions. Only partners may use pinned anchors, ES256 or PS256.
+// checkGrants validates the entry's permissions.
 func (p *Province) checkGrants(l *List) error {
-	switch p.Anchoring {
-	case Chained:
-		if len(l.Roots) == 0 {
-			return trust.Inconsistent(p.at()+".anchoring", "chained, in a list without roots")
-		}
-	case Pinned:
-		if !p.Code.Partner() {
-			return trust.Inconsistent(p.at()+".anchoring", "pinned, which only a partner may be")
-		}
-	default:
-		return trust.BadField(p.at()+".anchoring", "%.20q, want %s or %s", p.Anchoring, Chained, Pinned)
+	if len(l.Roots) == 0 {
+		return trust.Inconsistent(p.at(), "is in a list without roots, to which its anchors must chain")
 	}
 	if len(p.Algorithms) == 0 {
 		return trust.BadField(p.at()+".algorithms", "is empty")
 	}
 	for i, a := range p.Algorithms {
-		switch certs.Algorithm(a) {
-		case certs.SM2, certs.RS256:
-		case certs.ES256, certs.PS256:
-			if !p.Code.Partner() {
-				return trust.Inconsistent(p.at()+".algorithms", "%s, which only a partner may use", a)
-			}
-		default:
-			return trust.BadField(p.at()+".algorithms", "%.20q, want SM2, RS256, ES256 or PS256", a)
+		if a != string(certs.SM2) && a != string(certs.RS256) {
+			return trust.BadField(p.at()+".algorithms", "%.20q, want SM2 or RS256", a)
 		}
 		if slices.Contains(p.Algorithms[:i], a) {
 			return trust.BadField(p.at()+".algorithms", "%s appears twice", a)
@@ -142,8 +127,6 @@ func (p *Province) checkTypes() error {
 	for _, pattern := range p.Types {
 		prefix, _ := strings.CutSuffix(pattern, "*")
 		switch {
-		case pattern == "*" && p.Code.Partner():
-			return trust.Inconsistent(at, "* for a partner, whose types must be named")
 		case prefix != "" && !ValidType(prefix):
 			return trust.BadField(at, "%.40q, want a type, or a prefix followed by *", pattern)
 		case pattern == "":

@@ -63,7 +63,7 @@ func TestStatusAt(t *testing.T) {
 
 func TestSignerAndClocks(t *testing.T) {
 	l := list1()
-	if got := p(l, "AT").Signer(); got != "310000" {
+	if got := p(l, "820000").Signer(); got != "310000" {
 		t.Errorf("Signer() of a hosted jurisdiction = %s, want its host 310000", got)
 	}
 	if got := p(l, "330000").Signer(); got != "330000" {
@@ -110,10 +110,10 @@ func TestDiff(t *testing.T) {
 			t.Errorf("Diff() lacks %q, got\n%s", want, strings.Join(got, "\n"))
 		}
 	}
-	if lines := phrase.Strings(national.Diff(nil, &first.List)); !slices.Contains(lines, "AT host: 310000") || !slices.Contains(lines, "threshold: 2 of 3") {
+	if lines := phrase.Strings(national.Diff(nil, &first.List)); !slices.Contains(lines, "820000 host: 310000") || !slices.Contains(lines, "threshold: 2 of 3") {
 		t.Errorf("Diff(nil, list) = %q, want the whole list", lines)
 	}
-	if lines := phrase.Strings(national.Diff(&first.List, &national.List{})); !slices.Contains(lines, "AT is removed, which no node will accept") {
-		t.Errorf("Diff(list, empty) = %q, want that AT vanishes", lines)
+	if lines := phrase.Strings(national.Diff(&first.List, &national.List{})); !slices.Contains(lines, "820000 is removed, which no node will accept") {
+		t.Errorf("Diff(list, empty) = %q, want that 820000 vanishes", lines)
 	}
 }

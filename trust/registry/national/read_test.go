@@ -149,7 +149,7 @@ func TestKeyProofMessage(t *testing.T) {
 		code trust.Province
 		ok   bool
 	}{
-		{national.RoleNational, "", true}, {national.RoleList, "310000", true}, {national.RoleHead, "AT", true},
+		{national.RoleNational, "", true}, {national.RoleList, "310000", true}, {national.RoleHead, "820000", true},
 		{national.RoleNational, "310000", false}, {national.RoleHead, "", false}, {national.RoleList, "31", false}, {"admin", "310000", false},
 	} {
 		k, err := national.NewKey(key(0), test.role, test.code)

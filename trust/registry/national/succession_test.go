@@ -80,7 +80,7 @@ func TestSuccession(t *testing.T) {
 			e.History = append(e.History, national.Period{Status: e.Status, Since: e.Since})
 			e.Status, e.Since = national.Admitted, start+1
 		}},
-		{"withdrawn", "", []int{0, 1}, func(l *national.List) { withdraw(p(l, "AT"), start+day) }},
+		{"withdrawn", "", []int{0, 1}, func(l *national.List) { withdraw(p(l, "820000"), start+day) }},
 		{"suspended without a history", trust.WrongSuccession, []int{0, 1}, func(l *national.List) {
 			p(l, "310000").Status, p(l, "310000").Since = national.Suspended, start
 		}},

@@ -69,15 +69,6 @@ type Period struct {
 	Reason string     `json:"reason,omitzero"`
 }
 
-// Anchoring says how a province's anchors are authenticated.
-type Anchoring string
-
-// The two kinds of anchoring.
-const (
-	Chained Anchoring = "chained" // each anchor chains to one of the list's roots
-	Pinned  Anchoring = "pinned"  // each anchor is trusted directly (partners only)
-)
-
 // A Province is one member's entry.
 type Province struct {
 	Code          trust.Province `json:"code"`
@@ -91,13 +82,12 @@ type Province struct {
 	Compromised   *Compromise    `json:"compromised,omitzero"` // the latest theft of its keys; it stays in later sessions
 	ListKeys      []Key          `json:"listKeys"`             // role RoleList
 	ListThreshold int            `json:"listThreshold"`
-	HeadKeys      []Key          `json:"headKeys"`          // role RoleHead
-	Session       uint64         `json:"session"`           // only increases; a new session resets all numbers of the province
-	LogState      *LogState      `json:"logState,omitzero"` // at the start of the session
-	Peers         []Peer         `json:"peers"`             // entry peers
-	Host          trust.Province `json:"host,omitzero"`     // the province that signs its heads and serves its lists, if not itself
-	Anchoring     Anchoring      `json:"anchoring"`
-	Algorithms    []string       `json:"algorithms"`           // SM2; RS256 for sealed documents; ES256 and PS256 for partners only
+	HeadKeys      []Key          `json:"headKeys"`             // role RoleHead
+	Session       uint64         `json:"session"`              // only increases; a new session resets all numbers of the province
+	LogState      *LogState      `json:"logState,omitzero"`    // at the start of the session
+	Peers         []Peer         `json:"peers"`                // entry peers
+	Host          trust.Province `json:"host,omitzero"`        // the province that signs its heads and serves its lists, if not itself
+	Algorithms    []string       `json:"algorithms"`           // SM2; RS256 for sealed documents
 	Types         []string       `json:"types"`                // patterns of credential types: exact, or a prefix ending in *
 	Authorities   []string       `json:"authorities,omitzero"` // outside issuers that it may list: exact codes, or prefixes ending in *
 	Clocks        *Clocks        `json:"clocks,omitzero"`      // instead of the policy's

@@ -105,7 +105,7 @@ func checkStart(at, start string) error {
 	case !distinctive(start):
 	case len(start) < minStart:
 		return trust.BadField(at, "want only digits, or at least %d characters", minStart)
-	case strings.Contains(lower, "ht1:"), strings.Contains(lower, "hc1:"), strings.ContainsAny(start[:1], `{["`):
+	case strings.Contains(lower, "ht1:"), strings.ContainsAny(start[:1], `{["`):
 		return trust.BadField(at, "is that of a signed credential or of JSON, which are never read as such a code")
 	case !isAddress && (strings.HasPrefix("https://", lower) || strings.HasPrefix("http://", lower)),
 		isAddress && !(closed && characters.Only(scheme, characters.Lower, MaxStart) &&

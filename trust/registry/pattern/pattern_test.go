@@ -30,7 +30,7 @@ func TestCheck(t *testing.T) {
 			t.Errorf("%s: Check = nil, want a refusal", name)
 		}
 	}
-	for _, start := range []string{"https://a.example", "https://", "https:/", "HTTP", "https://A.example/", "https://u@a.example/", "https://а.example/", "HT1:", "hc1:x", `{"a"`, "ab"} {
+	for _, start := range []string{"https://a.example", "https://", "https:/", "HTTP", "https://A.example/", "https://u@a.example/", "https://а.example/", "HT1:", "ht1:x", `{"a"`, "ab"} {
 		if (pattern.Grant{Start: start, Kind: pattern.Live}).Check("grant") == nil {
 			t.Errorf("Check of the start %q = nil, want a refusal", start)
 		}

@@ -53,7 +53,7 @@ func (c *chainCase) answer() error {
 	if err != nil {
 		return err
 	}
-	if _, ok := leaf.Algorithm(); !ok {
+	if !usableKey(leaf) {
 		return certs.ErrKeyAlgorithm
 	}
 	// Any certificate that chains to the same roots may sign CRLs under its name.

@@ -54,8 +54,7 @@ var deviations = []deviation{
 		if err != nil {
 			return false
 		}
-		_, ok := c.Algorithm()
-		return !ok
+		return !usableKey(c)
 	}},
 	{"indirect and delta lists", false, func(c *chainCase, _ []*x509.Certificate) bool {
 		return c.refusesList("indirect") || c.refusesList("delta")
@@ -148,4 +147,10 @@ func documentedRules(t *testing.T) map[string]bool {
 		}
 	}
 	return rules
+}
+
+// usableKey reports whether an end entity's key may sign credentials, or is on P-256, which stands in for SM2 in the suites.
+func usableKey(c *certs.Certificate) bool {
+	_, ok := c.Algorithm()
+	return ok || c.KeyName() == "P-256"
 }

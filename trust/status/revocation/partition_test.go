@@ -27,7 +27,7 @@ func (w *world) listing(ofPolice, ofOther []string) *registry.Province {
 		a.CRLs = [][]string{ofPolice, ofOther}[i]
 		l.Anchors = append(l.Anchors, a)
 	}
-	entry := &national.Province{Code: "310000", Anchoring: national.Chained, Algorithms: []string{"SM2"}}
+	entry := &national.Province{Code: "310000", Algorithms: []string{"SM2"}}
 	p := &registry.Province{List: list.Evaluate(&list.Document{List: l}, entry, []*certs.Certificate{w.ca}).Held()}
 	registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{entry.Code: p}})
 	return p

@@ -214,7 +214,7 @@ func (b *Batch) CheckPosition(position uint64) error {
 	return nil
 }
 
-// checkAuthority validates a 统一社会信用代码 or a partner's own code. It is lenient: the trust list decides which authorities exist.
+// checkAuthority validates the code of an authority. It is lenient: the trust list decides which authorities exist.
 func checkAuthority(s string) error {
 	if s == "" || !plainText(s, MaxAuthorityBytes) {
 		return trust.Refuse(trust.Malformed, "authority of %d bytes, want 1 to %d bytes of UTF-8 without control or direction characters", len(s), MaxAuthorityBytes)

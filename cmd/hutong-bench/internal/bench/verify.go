@@ -2,21 +2,13 @@ package bench
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
-	"math/big"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/trust/credential/qrcode"
-	"github.com/hutong-project/hutong/trust/credential/qrcode/qrcodetest"
-	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -38,7 +30,6 @@ type VerifyFigures struct {
 	InProcess float64 `json:"in_process_per_second,omitzero"` // verdicts from the credential's text
 	HTTP      float64 `json:"http_per_second,omitzero"`       // verdicts over HTTP
 	HTTPBatch float64 `json:"http_batch_per_second,omitzero"` // verdicts over HTTP, 1,024 per request
-	EU        float64 `json:"neighbour_per_second,omitzero"`  // EU codes decoded and verified, without a verdict
 
 	KnownKey    float64 `json:"known_key_per_second,omitzero"`     // signatures of one issuer whose key has a table
 	KnownKeys64 float64 `json:"known_keys_64_per_second,omitzero"` // of 64 such issuers in turn
@@ -68,7 +59,6 @@ type VerifyRatios struct {
 	InProcess float64 `json:"in_process,omitzero"`
 	HTTP      float64 `json:"http,omitzero"`
 	HTTPBatch float64 `json:"http_batch,omitzero"`
-	EU        float64 `json:"in_process_over_neighbour,omitzero"`
 
 	KnownKey    float64 `json:"known_key_over_gmsm,omitzero"`
 	KnownKeys64 float64 `json:"known_keys_64_over_gmsm,omitzero"`
@@ -126,9 +116,8 @@ func (r *VerifyReport) measureCodes(ctx context.Context, s *fixture, h *server, 
 		manyKeys  = onAllCores(k.many, (*signature).verify)
 		batch     = k.batches()
 		batchHTTP = h.batches(s.good)
-		eu        = newWorkload(cores(), 1, verifyEU)
 	)
-	if err := alternate(ctx, d, raw, verified, inProcess, overHTTP, oneKey, manyKeys, batch, batchHTTP, eu); err != nil {
+	if err := alternate(ctx, d, raw, verified, inProcess, overHTTP, oneKey, manyKeys, batch, batchHTTP); err != nil {
 		return err
 	}
 	f, q := &r.Figures, &r.Ratios
@@ -140,25 +129,11 @@ func (r *VerifyReport) measureCodes(ctx context.Context, s *fixture, h *server, 
 	f.KnownKey, q.KnownKey = oneKey.rate(), oneKey.over(raw)
 	f.KnownKeys64, q.KnownKeys64 = manyKeys.rate(), manyKeys.over(raw)
 	f.Batch, q.Batch = batch.rate(), batch.over(raw)
-	f.EU, q.EU = eu.rate(), inProcess.over(eu)
 	f.InProcessP50, f.InProcessP99 = inProcess.latencies().percentiles(time.Microsecond, 0)
 	f.HTTPP50, f.HTTPP99 = overHTTP.latencies().percentiles(time.Microsecond, 0)
 	f.Clients, f.Issuers, f.Credentials = clients, issuers, credentials
 	f.StatusEvents, f.MessageBytes = statusEvents+2*credentials/reinstatedEvery+1, len(signatures[0].Message)
 	return k.checkTables()
-}
-
-// verifyEU imitates a verifier of EU certificates, such as coronaqr: base45, zlib, CBOR, and ES256 from the standard library. It uses this
-// project's decoder, because those verifiers are not available as modules everywhere.
-func verifyEU(int) func() error {
-	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
-	text := must(qrcodetest.HC1{Issuer: "AT", Issued: now(), Expires: now() + trusttest.Day, Health: qrcodetest.Health("v"), KID: make([]byte, 8)}.Sign(key))
-	return func() error {
-		c := must(qrcode.Decode(text))
-		digest := sha256.Sum256(c.Message)
-		r, s := new(big.Int).SetBytes(c.Signature[:32]), new(big.Int).SetBytes(c.Signature[32:])
-		return require(ecdsa.Verify(&key.PublicKey, digest[:], r, s), "a good EU certificate is rejected")
-	}
 }
 
 // Print writes the report as a table of at most 80 columns.
@@ -187,8 +162,6 @@ func (r *VerifyReport) printCodes(w io.Writer) {
 	line("verdicts in process", f.InProcess, r.Ratios.InProcess, f.InProcessP50, f.InProcessP99)
 	line(fmt.Sprintf("verdicts over HTTP, %d clients", f.Clients), f.HTTP, r.Ratios.HTTP, f.HTTPP50, f.HTTPP99)
 	line(fmt.Sprintf("verdicts over HTTP, %d per request", httpBatch), f.HTTPBatch, r.Ratios.HTTPBatch, 0, 0)
-	line("EU codes, only decoded and verified", f.EU, f.EU/f.Raw, 0, 0)
-	fmt.Fprintf(w, "In-process verdicts run at %.2f times the rate of EU codes.\n", r.Ratios.EU)
 	fmt.Fprintf(w, "\n%d cores, including clients; %d credentials, %d issuers, %d status events.\n", f.Cores, f.Credentials, f.Issuers, f.StatusEvents)
 	fmt.Fprintf(w, "%g s each, in %d alternating turns; medians; every result was checked.\n", f.Seconds, turnsEach)
 }

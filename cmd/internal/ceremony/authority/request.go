@@ -46,7 +46,7 @@ func (r *Request) check() error {
 	if !r.Province.Valid() {
 		return trust.Refuse(trust.Malformed, "request: province %.20q, want six digits such as 310000", r.Province)
 	}
-	if _, err := identifier.ParseUSCC(r.Authority); err != nil && !r.Province.Partner() {
+	if _, err := identifier.ParseUSCC(r.Authority); err != nil {
 		return trust.Refuse(trust.Malformed, "request: authority %.40q is not a 统一社会信用代码: %v", r.Authority, err)
 	}
 	if err := national.CheckText("request: name", r.Name); err != nil {

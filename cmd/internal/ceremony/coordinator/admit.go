@@ -26,10 +26,8 @@ type Terms struct {
 	Authorities []string   // patterns of issuers outside the province that it may list; default: none
 	Since       trust.Time // start of the membership, for a new province only; default: now
 
-	// Partner admits a partner jurisdiction, whose anchors are pinned rather than chained. It lists their allowed key algorithms.
-	Partner []string
-	RSA     *bool           // whether its sealed documents and time stamps may use RS256; default: no
-	Host    *trust.Province // the cluster that signs its heads and serves its list; a pointer to "" means its own
+	RSA  *bool           // whether its sealed documents and time stamps may use RS256; default: no
+	Host *trust.Province // the cluster that signs its heads and serves its list; a pointer to "" means its own
 
 	// Replacing allows the request to replace all list keys or all head keys, as after a theft. Normally one of each must remain, so that
 	// existing signatures stay valid until a new key has signed.
@@ -46,11 +44,11 @@ type Admission struct {
 }
 
 // Admit adds the requesting province to the draft. For a listed province it replaces the keys, peers and names, and keeps the status,
-// session and history. It issues the CA certificate under the coordinator's own root, unless the province is a partner or already
+// session and history. It issues the CA certificate under the coordinator's own root, unless the province already
 // has a certificate for that key that is not due. It renews that root if it is due. Without such a root, the entry names the CA key instead.
 //
-// Refusals: UnknownProvince (neither in GB/T 2260 nor a partner), Malformed (undialable peers), Contradiction (a partner without
-// types), WrongSuccession (no key remains and Replacing is not set).
+// Refusals: UnknownProvince (not in GB/T 2260), Malformed (undialable peers), WrongSuccession (no key remains and Replacing is not
+// set).
 func (c *Coordinator) Admit(request []byte, t Terms, guard keyfile.Guard, now trust.Time) (*Admission, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
@@ -74,7 +72,7 @@ func (c *Coordinator) Admit(request []byte, t Terms, guard keyfile.Guard, now tr
 	if _, err := c.next(draft, now, signing.DefaultDays); err != nil {
 		return nil, err
 	}
-	if r.CAKey == nil || !c.HasOwnRoot() {
+	if !c.HasOwnRoot() {
 		a.CertificateFile = ""
 		return a, c.saveDraft(draft, now)
 	}
@@ -89,18 +87,8 @@ func (c *Coordinator) Admit(request []byte, t Terms, guard keyfile.Guard, now tr
 
 // admissible applies the checks that go beyond the rules of the list. old is the current entry, or nil.
 func admissible(r *province.Request, old *national.Province, t Terms) error {
-	_, _, known := identifier.ProvinceName(r.Code)
-	switch partner := len(t.Partner) > 0 || old != nil && old.Anchoring == national.Pinned; {
-	case !known && !r.Code.Partner():
+	if _, _, known := identifier.ProvinceName(r.Code); !known {
 		return trust.Refuse(trust.UnknownProvince, "%s is not a province of GB/T 2260", r.Code)
-	case !known && !partner:
-		return trust.Refuse(trust.UnknownProvince, "%s is not a province of GB/T 2260; admit a partner jurisdiction with the algorithms of its keys", r.Code)
-	case known && len(t.Partner) > 0:
-		return trust.Refuse(trust.Contradiction, "%s is a province of GB/T 2260, not a partner", r.Code)
-	case known && r.CAKey == nil:
-		return trust.Refuse(trust.Contradiction, "the request of %s names no CA key", r.Code)
-	case partner && len(t.Types) == 0 && old == nil:
-		return trust.Refuse(trust.Contradiction, "%s is a partner: name the credential types that it may grant", r.Code)
 	}
 	if err := federation.CheckDialable("the request of "+string(r.Code), r.Peers); err != nil {
 		return err
@@ -119,7 +107,7 @@ func admissible(r *province.Request, old *national.Province, t Terms) error {
 func entryOf(r *province.Request, old *national.Province, t Terms) national.Province {
 	e := national.Province{
 		Status: national.Admitted, Since: t.Since, History: []national.Period{}, Session: 1,
-		Anchoring: national.Chained, Algorithms: []string{string(certs.SM2)}, Types: []string{"*"},
+		Algorithms: []string{string(certs.SM2)}, Types: []string{"*"},
 	}
 	if old != nil {
 		e = *old
@@ -131,9 +119,6 @@ func entryOf(r *province.Request, old *national.Province, t Terms) national.Prov
 	}
 	if len(t.Authorities) > 0 {
 		e.Authorities = t.Authorities
-	}
-	if len(t.Partner) > 0 {
-		e.Anchoring, e.Algorithms = national.Pinned, t.Partner
 	}
 	if t.RSA != nil {
 		e.Algorithms = slices.DeleteFunc(slices.Clone(e.Algorithms), func(a string) bool { return a == string(certs.RS256) })

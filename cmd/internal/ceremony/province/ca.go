@@ -46,7 +46,7 @@ func (e *Enrollment) checkChained(ca *certs.Certificate) error {
 func (e *Enrollment) loadCA() error {
 	e.ca = nil
 	path := filepath.Join(e.dir, caCertificate)
-	if e.Request.CAKey == nil || e.Entry().CAKey != nil && !keydir.Exists(path) {
+	if e.Entry().CAKey != nil && !keydir.Exists(path) {
 		return nil
 	}
 	ca, err := keydir.Parse(path, e.readCA)
@@ -56,12 +56,11 @@ func (e *Enrollment) loadCA() error {
 	return err
 }
 
-// saveCA stores the CA certificate from the coordinator. Without caPEM it keeps the stored one. A partner needs none, nor does a
-// province whose CA key the national list names.
+// saveCA stores the CA certificate from the coordinator. Without caPEM it keeps the stored one. A province whose CA key the
+// national list names needs none.
 func (e *Enrollment) saveCA(caPEM []byte) error {
 	path := filepath.Join(e.dir, caCertificate)
 	switch {
-	case e.Request.CAKey == nil:
 	case len(caPEM) > 0:
 		ca, err := e.readCA(caPEM)
 		if err != nil {

@@ -23,11 +23,8 @@ func (l *TrustList) ImportAnchor(file []byte, i ImportedAnchor, now trust.Time) 
 	if err := cmp.Or(l.checkGrantable(), err); err != nil {
 		return nil, err
 	}
-	if len(i.Types) == 0 {
-		i.Types = c.CredentialTypes()
-	}
 	if len(i.Types) == 0 && i.needsTypes() {
-		return nil, errors.New("importing an anchor: name a credential type; the certificate names none")
+		return nil, errors.New("importing an anchor: name a credential type")
 	}
 	i.Certificate, i.CRLs = c, l.CRLAddresses(c)
 	return l.importWithCAs(i, others, now)
@@ -76,7 +73,7 @@ func (l *TrustList) RenewAnchor(id string, file []byte, force bool, now trust.Ti
 func (l *TrustList) importWithCAs(i ImportedAnchor, others []*certs.Certificate, now trust.Time) ([]Imported, error) {
 	anchors := []ImportedAnchor{i}
 	path, _ := l.Pool(others).Path(i.Certificate, certs.PathOptions{Issuer: true}, nil) // PlanImport reports a missing path
-	for n := 1; n < len(path)-1 && l.enrollment.Entry().Anchoring == national.Chained; n++ {
+	for n := 1; n < len(path)-1; n++ {
 		if !slices.ContainsFunc(l.Draft.Anchors, func(a list.Anchor) bool { return bytes.Equal(a.Certificate, path[n].Raw) }) {
 			anchors = append(anchors, l.CAAnchor(path[n]))
 		}
@@ -121,11 +118,11 @@ func (l *TrustList) CAAnchor(c *certs.Certificate) ImportedAnchor {
 }
 
 // CRLAddresses returns the addresses to propose for c. There are none for a CA under a national root, whose CRL the coordinator imports, and
-// none for a pinned certificate or a single signer, which has no CA to verify a CRL with.
+// none for a single signer, which has no CA to verify a CRL with.
 func (l *TrustList) CRLAddresses(c *certs.Certificate) []string {
 	underRoot := slices.ContainsFunc(l.enrollment.National.Roots, func(root *certs.Certificate) bool { return root.Subject() == c.Issuer() })
 	single := !c.CA && slices.ContainsFunc(l.enrollment.National.Roots, func(root *certs.Certificate) bool { return root.Digest() == c.Digest() })
-	if c.CA && underRoot || single || l.enrollment.Entry().Anchoring == national.Pinned {
+	if c.CA && underRoot || single {
 		return nil
 	}
 	addresses := c.CRLAddresses()

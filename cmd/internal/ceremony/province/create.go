@@ -19,10 +19,8 @@ import (
 
 // Options configure a new province. ListKeys and ListThreshold default to 1.
 type Options struct {
-	Code          trust.Province // of GB/T 2260, or of a partner jurisdiction
-	NameZH        string         // partners only; GB/T 2260 names the provinces
-	NameEN        string
-	Nodes         []Addresses // 1 to 9: see Layout; none for a partner that is hosted
+	Code          trust.Province // of GB/T 2260
+	Nodes         []Addresses    // 1 to 9: see Layout
 	ListKeys      int
 	ListThreshold int
 	Authority     string // the operator's 统一社会信用代码, under which its CA is listed; default: Code
@@ -53,11 +51,6 @@ func Create(dir string, guard keyfile.Guard, o Options) (*Province, error) {
 
 func (o Options) state() (*State, error) {
 	zh, en, ok := identifier.ProvinceName(o.Code)
-	if o.Code.Valid() && o.Code.Partner() {
-		if zh, en, ok = o.NameZH, o.NameEN, true; zh == "" || en == "" {
-			return nil, fmt.Errorf("creating a province: %s: a partner jurisdiction needs names in both languages", o.Code)
-		}
-	}
 	if !ok {
 		return nil, trust.Refuse(trust.UnknownProvince, "%.20q is not a province of GB/T 2260; codes look like 310000", o.Code)
 	}
@@ -68,7 +61,7 @@ func (o Options) state() (*State, error) {
 	} else if _, err := identifier.ParseUSCC(s.Authority); err != nil {
 		return nil, fmt.Errorf("creating a province: authority %.40q is not a 统一社会信用代码: %w", s.Authority, err)
 	}
-	if n := len(o.Nodes); n > 9 || n < 1 && !o.Code.Partner() {
+	if n := len(o.Nodes); n > 9 || n < 1 {
 		return nil, fmt.Errorf("creating a province: %d nodes, want 1 to 9 (3 or 5 survive a loss)", n)
 	}
 	for i, a := range o.Nodes {
@@ -112,13 +105,11 @@ func populate(dir string, guard keyfile.Guard, s *State, o Options) error {
 		return err
 	}
 	r.HeadKeys = []national.Key{head}
-	if !s.Code.Partner() {
-		ca, err := newKey(caKey, keyholder.RoleCA)
-		if err != nil {
-			return err
-		}
-		r.CAKey, signers = ca.Public(), append(signers, ca)
+	ca, err := newKey(caKey, keyholder.RoleCA)
+	if err != nil {
+		return err
 	}
+	r.CAKey, signers = ca.Public(), append(signers, ca)
 	operator, err := newKey(operatorKey, keyholder.RoleOperator)
 	if err != nil {
 		return err
@@ -131,23 +122,19 @@ func populate(dir string, guard keyfile.Guard, s *State, o Options) error {
 		}
 		s.Nodes[i].Peer = id.String()
 	}
-	if len(s.Nodes) > 0 {
-		if err := s.newSecret(dir, guard); err != nil {
-			return err
-		}
-		if err := makeCertificates(dir, guard, s, time.Now()); err != nil {
-			return err
-		}
+	if err := s.newSecret(dir, guard); err != nil {
+		return err
+	}
+	if err := makeCertificates(dir, guard, s, time.Now()); err != nil {
+		return err
 	}
 	draft := s.firstDraft()
-	if !s.Code.Partner() { // without a subject key, no status by identifier can be stated
-		s.SubjectFiles = []string{"keys/subject-1.pem"}
-		subject, err := keyfile.NewSubjectKey(filepath.Join(dir, s.SubjectFiles[0]), guard)
-		if err != nil {
-			return err
-		}
-		draft.SubjectKeyDigest = subject.Digest()
+	s.SubjectFiles = []string{"keys/subject-1.pem"} // without a subject key, no status by identifier can be stated
+	subject, err := keyfile.NewSubjectKey(filepath.Join(dir, s.SubjectFiles[0]), guard)
+	if err != nil {
+		return err
 	}
+	draft.SubjectKeyDigest = subject.Digest()
 	r.Peers = s.peers()
 	raw, err := keydir.SignRequest(RequestType, r, signers...)
 	if err != nil {

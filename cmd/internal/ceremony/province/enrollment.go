@@ -127,7 +127,7 @@ func (e *Enrollment) checkTypes(types []string, force bool) error {
 			return trust.Refuse(trust.OverClaim, "national list %d grants %s the types %q, not %q: every node would reject the anchor; the coordinator widens the grant with `hutong national admit --type`",
 				e.National.Sequence, e.Request.Code, strings.Join(entry.Types, " "), t)
 		}
-		if len(t) == whole && !e.Request.Code.Partner() {
+		if len(t) == whole {
 			if _, err := identifier.ParseUSCC(t[:authority]); err != nil {
 				return trust.Refuse(trust.Malformed, "credential type %s looks misspelt: %v; if it is right, add --force", t, err)
 			}
@@ -210,10 +210,8 @@ func (e *Enrollment) issueCertificate(r *authority.Request, roles []list.Role, g
 		return nil, err
 	}
 	t := certs.Template{
-		CommonName: r.Name, Organization: r.Name, NotBefore: from.Add(-backdating), NotAfter: now.Add(certificateYears * year),
-	}
-	if !r.Province.Partner() {
-		t.OrganizationCode = r.Authority
+		CommonName: r.Name, Organization: r.Name, OrganizationCode: r.Authority,
+		NotBefore: from.Add(-backdating), NotAfter: now.Add(certificateYears * year),
 	}
 	if slices.Contains(roles, list.RoleTimeStamp) {
 		t.ExtendedKeyUsage = []string{certs.TimeStamping}

@@ -17,7 +17,7 @@ func (l *TrustList) checkFit(r *Imported, a *list.Anchored) {
 	if err := a.CheckRoles(); err != nil {
 		r.object(trust.Refuse(trust.Contradiction, "%v", err))
 	}
-	if l.enrollment.Request.Code.Partner() || a.Certificate.CA {
+	if a.Certificate.CA {
 		return
 	}
 	issues := a.HasRole(list.RoleIssuer) || a.HasRole(list.RoleCopyMaker)

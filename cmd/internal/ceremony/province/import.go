@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// An ImportedAnchor is an anchor whose certificate was issued by a licensed CA or a partner.
+// An ImportedAnchor is an anchor whose certificate was issued by a licensed CA.
 type ImportedAnchor struct {
 	Certificate         *certs.Certificate
 	ID, Name, Authority string   // default: the values in Request
@@ -161,16 +161,6 @@ func (i *ImportedAnchor) statusKeys(province trust.Province) ([]list.StatusKey, 
 	return []list.StatusKey{{Key: r.StatusKey}}, nil
 }
 
-// checkTypes rejects types that the certificate or the national list does not allow.
-func (i *ImportedAnchor) checkTypes(e *Enrollment) error {
-	for _, t := range i.Types {
-		if err := i.Certificate.CanIssueType(t); err != nil && !i.Force {
-			return trust.Refuse(trust.OverClaim, "credential type %q: the certificate's %v", t, err)
-		}
-	}
-	return e.checkTypes(i.Types, i.Force)
-}
-
 // anchorOf returns the well-formed anchor that i describes.
 func (l *TrustList) anchorOf(i ImportedAnchor, now trust.Time) (a list.Anchor, err error) {
 	keys, err := i.statusKeys(l.enrollment.Request.Code)
@@ -178,7 +168,7 @@ func (l *TrustList) anchorOf(i ImportedAnchor, now trust.Time) (a list.Anchor, e
 		i.Authority = cmp.Or(i.Authority, l.enrollment.Request.Authority)
 	}
 	hasKey := keys != nil || l.Draft.hasStatusKey(i.Authority)
-	switch err := cmp.Or(err, i.checkTypes(l.enrollment)); {
+	switch err := cmp.Or(err, l.enrollment.checkTypes(i.Types, i.Force)); {
 	case err != nil:
 		return a, err
 	case i.ID == "" || i.Name == "" || i.Authority == "":

@@ -117,9 +117,8 @@ type pairIssuer struct {
 func (t TLCP) issuer(wires []Wire, guard keyfile.Guard, now time.Time) (p *pairIssuer, err error) {
 	p = &pairIssuer{t.cluster.dir, map[Wire]*tlcpcert.Authority{}, guard, now}
 	for _, w := range wires {
-		// A partner has no CA under the national roots. The other provinces add its private CA to federation.tlcp.ca.
-		if e := t.cluster.enrollment; w == FederationWire && e.Request.CAKey != nil {
-			p.cas[w], err = e.nodesCA(guard, now)
+		if w == FederationWire {
+			p.cas[w], err = t.cluster.enrollment.nodesCA(guard, now)
 		} else {
 			p.cas[w], err = t.privateCA(guard, now)
 		}

@@ -136,7 +136,7 @@ func (p *Province) Dir() string { return p.dir }
 
 func (s *State) save(dir string) error { return keydir.WriteJSON(filepath.Join(dir, stateFile), s) }
 
-// ImportNational stores the national list and the CA certificate (PEM) from the coordinator. A partner needs no certificate. It writes
+// ImportNational stores the national list and the CA certificate (PEM) from the coordinator. It writes
 // the missing node configurations, pinned to the first imported list, and returns their files. Call it again for each newer list.
 //
 // It rejects a list that misses its own threshold, lacks this province, has none of its keys, or replaces the pinned list (NotPinned;

@@ -22,7 +22,7 @@ type Request struct {
 	ListKeys      []national.Key    `json:"listKeys"`
 	ListThreshold int               `json:"listThreshold"`
 	HeadKeys      []national.Key    `json:"headKeys"`
-	CAKey         *sm2sig.PublicKey `json:"caKey,omitzero"` // nil for a partner, whose anchors are pinned
+	CAKey         *sm2sig.PublicKey `json:"caKey"`
 	Peers         []national.Peer   `json:"peers"`
 }
 
@@ -44,7 +44,7 @@ func (r *Request) check() error {
 	if !r.Code.Valid() {
 		return trust.Refuse(trust.UnknownProvince, "request: code %.20q, want six digits such as 310000", r.Code)
 	}
-	if r.CAKey == nil && !r.Code.Partner() {
+	if r.CAKey == nil {
 		return trust.Refuse(trust.Malformed, "request: caKey is missing")
 	}
 	if len(r.ListKeys) == 0 || len(r.HeadKeys) == 0 || r.ListThreshold < 1 || r.ListThreshold > len(r.ListKeys) {

@@ -151,10 +151,8 @@ func (t TLCP) configure(cfg *config.Config, i int) {
 		case ClusterWire:
 			cfg.Cluster.TLCP, cfg.Cluster.TLS = &pair, nil
 		case FederationWire:
+			pair.CA = "" // the private CA has no part in the federation
 			cfg.Federation.TLCP = &pair
-			if t.cluster.enrollment.Request.CAKey != nil { // only a partner uses its private CA here
-				pair.CA = ""
-			}
 		case APIWire:
 			cfg.API.TLCP, cfg.API.Console = &pair, &config.Console{Listen: s.Nodes[i].listenOn(s.Nodes[i].Console), TLCP: new(pair)}
 			cfg.API.Monitor = fmt.Sprint("127.0.0.1:", s.Nodes[i].API+monitorOffset)

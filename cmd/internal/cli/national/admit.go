@@ -23,7 +23,7 @@ type admitOutput struct {
 	Algorithms  []string       `json:"algorithms"`
 	Peers       int            `json:"peers"`
 	Host        trust.Province `json:"host,omitzero"`
-	Certificate string         `json:"certificate,omitzero"` // absent for a partner, and without a root of the coordinator's own
+	Certificate string         `json:"certificate,omitzero"` // absent without a root of the coordinator's own
 }
 
 func nationalAdmit() *cobra.Command {
@@ -33,7 +33,6 @@ func nationalAdmit() *cobra.Command {
 		"Add a province to the draft or replace its keys; with a root of your own, also issue its CA certificate")
 	c.Flags().StringArrayVar(&terms.Types, "type", nil, "credential type that the province may grant, or a prefix followed by * (default: all); may be repeated")
 	c.Flags().StringArrayVar(&terms.Authorities, "authority", nil, "code of an outside issuer or ministry that the province may list, or a prefix of at least 8 characters followed by *; may be repeated")
-	c.Flags().StringArrayVar(&terms.Partner, "partner", nil, "admit a partner jurisdiction, whose anchors are pinned, with this key algorithm: SM2, ES256 or PS256; may be repeated")
 	rsa := c.Flags().Bool("rsa", false, "let its sealed PDFs and time stamps use RSA of 2048 bits or more with SHA-256; --rsa=false ends that")
 	cli.ParsedFlag(c, &host, trust.ParseProvince, "host", "", "for a member without nodes: the province that signs its heads and serves its list; \"\" ends the hosting")
 	c.Flags().BoolVar(&terms.Replacing, "replace-keys", false, "allow replacing all list keys or all head keys, after theft or loss")

@@ -10,7 +10,6 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
-	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // An impact is the effect of a change of the draft on the provinces' published anchors.
@@ -31,15 +30,12 @@ type unknownProvince struct {
 	Why      string         `json:"why"`
 }
 
-// impactAt applies affected to the trust list that a node has of each published province with chained anchors. node may be empty.
+// impactAt applies affected to the trust list that a node has of each published province. node may be empty.
 func impactAt(ctx context.Context, f *coordinator.Coordinator, node string, affected func(*list.Document) []*list.Anchored) (m impact) {
 	if f.Last() == nil {
 		return m
 	}
 	for _, p := range f.Last().Provinces {
-		if p.Anchoring != national.Chained {
-			continue
-		}
 		d, err := currentList(ctx, f, node, p.Code)
 		if err != nil {
 			m.Unknown = append(m.Unknown, unknownProvince{p.Code, err.Error()})

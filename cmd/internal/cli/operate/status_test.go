@@ -23,7 +23,7 @@ func TestStatusFitsTheScreen(t *testing.T) {
 				Refused:  []api.RefusedAnchor{{ID: strings.Repeat("a", 64), Code: string(trust.OverClaim), Detail: strings.Repeat("why ", 40)}},
 				Evidence: strings.Repeat("two heads ", 20),
 			},
-			{Province: "AT", NameZH: strings.Repeat("奥", 100), Status: "withdrawn"},
+			{Province: "820000", NameZH: strings.Repeat("奥", 100), Status: "withdrawn"},
 		},
 	}})
 	clitest.CheckWidth(t, b.String())

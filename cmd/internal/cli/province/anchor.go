@@ -52,7 +52,7 @@ func provinceAnchorAdd() *cobra.Command {
 	c := cli.Command("add --dir DIR ISSUER.json (--type CODE | --role ROLE)", cobra.ExactArgs(1),
 		"Issue an authority's certificate and grant it credential types in the draft")
 	c.Flags().StringArrayVar(&g.Types, "type", nil, "credential type that the authority may issue; may be repeated")
-	c.Flags().StringArrayVar(&g.Formats, "format", []string{"HT1"}, "format that it may issue in: HT1, HC1, OFD or PDF; may be repeated")
+	c.Flags().StringArrayVar(&g.Formats, "format", []string{"HT1"}, "format that it may issue in: HT1, OFD or PDF; may be repeated")
 	roleFlag(c, &g.Roles)
 	cli.ParsedFlag(c, &g.Signer, signerKind, "signer", "self", "signer of its status batches: self, or operator if it cannot sign")
 	cli.ParsedFlag(c, &g.Coverage, coverageKind, "coverage", "log", "log: all its status changes reach the status log; none: they do not")
@@ -79,7 +79,7 @@ func provinceAnchorChange() *cobra.Command {
 		"Change an anchor's types, formats, name, status signer, coverage or CRLs in the draft")
 	c.Flags().StringArrayVar(&t.AddTypes, "add-type", nil, "credential type to grant; may be repeated")
 	c.Flags().StringArrayVar(&t.DropTypes, "drop-type", nil, "credential type that was listed by mistake; may be repeated")
-	c.Flags().StringArrayVar(&t.AddFormats, "add-format", nil, "format to grant: HT1, HC1, OFD or PDF; may be repeated")
+	c.Flags().StringArrayVar(&t.AddFormats, "add-format", nil, "format to grant: HT1, OFD or PDF; may be repeated")
 	c.Flags().StringArrayVar(&t.DropFormats, "drop-format", nil, "format that was listed by mistake; may be repeated")
 	c.Flags().StringVar(&t.Name, "name", "", "display name")
 	cli.TimeFlag(c, &t.Since, "since", "corrected start of its grant, or of its current suspension or withdrawal")

@@ -22,17 +22,17 @@ var spreadsheetExtensions = []string{".csv", ".tsv", ".txt", ".xlsx", ".xls", ".
 func provinceAnchorImport() *cobra.Command {
 	var i province.ImportedAnchor
 	c := cli.Command("import --dir DIR (ANCHORS.csv [--tokens DIR] | CERT.pem (--request ISSUER.json | --id ID --name NAME --authority CODE) [--type TYPE | --role ROLE] --format FORMAT)",
-		cobra.ExactArgs(1), "Add the rows of a spreadsheet, or one certificate from a licensed CA or a partner, to the draft")
+		cobra.ExactArgs(1), "Add the rows of a spreadsheet, or one certificate from a licensed CA, to the draft")
 	cli.ParsedFlag(c, &i.Request, keydir.Read, "request", "", "the authority's issuer.json, with its id, name, code and status key")
 	cli.ParsedFlag(c, &i.Signer, signerKind, "signer", "self", "signer of its status batches: self (the key in --request) or operator")
 	cli.ParsedFlag(c, &i.Coverage, coverageKind, "coverage", "none", "log: all its status changes reach the status log; none: they do not")
 	intervalFlag(c, &i.Interval)
 	c.Flags().StringVar(&i.ID, "id", "", "id of the anchor, which is never reused: a-z, 0-9, dot and hyphen")
 	c.Flags().StringVar(&i.Name, "name", "", "display name of the issuer")
-	c.Flags().StringVar(&i.Authority, "authority", "", "the issuer's code: a unified social credit code, or a partner's own")
+	c.Flags().StringVar(&i.Authority, "authority", "", "the issuer's unified social credit code")
 	c.Flags().StringArrayVar(&i.Types, "type", nil, "credential type that it may issue; may be repeated (default: those that the certificate itself names)")
 	roleFlag(c, &i.Roles)
-	c.Flags().StringArrayVar(&i.Formats, "format", nil, "format that it may issue in, such as HC1; may be repeated")
+	c.Flags().StringArrayVar(&i.Formats, "format", nil, "format that it may issue in, such as OFD; may be repeated")
 	c.Flags().StringArrayVar(&i.Subjects, "subject", nil, "CA only: organisation code, or SM3 of the subject name, of an end entity that it vouches for; may be repeated")
 	cli.TimeFlag(c, &i.Since, "since", "start of the grant, such as 2026-11-22T08:00:00Z (default: the start of the certificate)")
 	c.Flags().BoolVar(&i.Force, "force", false, "list it even if nodes will reject it, it names another authority, or it can never pass in its role")

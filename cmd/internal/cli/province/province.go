@@ -62,10 +62,8 @@ func provinceInit() *cobra.Command {
 	var o province.Options
 	c := cli.Command("init --dir DIR --code 310000", cobra.NoArgs, "Create a province's key directory, its nodes and its request to be admitted")
 	c.Flags().StringVar(&dir, "dir", "", "key directory to create")
-	c.Flags().StringVar(&code, "code", "", "GB/T 2260 code, such as 310000, or a partner's ISO 3166 code, such as AT")
-	c.Flags().StringVar(&o.NameZH, "name-zh", "", "partners only: the name in Chinese")
-	c.Flags().StringVar(&o.NameEN, "name-en", "", "partners only: the name in English")
-	c.Flags().IntVar(&n, "nodes", 3, "number of nodes: 3 or 5 survive a failure; 0 for a hosted partner")
+	c.Flags().StringVar(&code, "code", "", "GB/T 2260 code, such as 310000")
+	c.Flags().IntVar(&n, "nodes", 3, "number of nodes: 3 or 5 survive a failure")
 	c.Flags().StringSliceVar(&hosts, "host", []string{"127.0.0.1"}, "advertised IP address or name, one for all nodes or a comma-separated list")
 	c.Flags().StringSliceVar(&listen, "listen", nil, "IP address to listen on if it differs from --host, as behind a gateway; one for all nodes or a comma-separated list")
 	c.Flags().IntVar(&base, "base-port", 7100, "node i listens on this + i (cluster), + 100 + i (federation) and + 1000 + i (HTTP)")

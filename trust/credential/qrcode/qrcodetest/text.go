@@ -1,4 +1,4 @@
-// Package qrcodetest builds and modifies QR credentials for tests and benchmarks. It can sign EU certificates with any key.
+// Package qrcodetest builds and modifies QR credentials for tests and benchmarks.
 //
 // It deliberately shares no code with package qrcode, so that tests compare two independent encoders.
 package qrcodetest
@@ -50,13 +50,13 @@ func FromBase45(text string) ([]byte, error) {
 	return data, nil
 }
 
-// Pack compresses and encodes a COSE message as a QR text with the given format prefix, such as HC1.
-func Pack(format string, cose []byte) string {
+// Pack compresses and encodes a COSE message as an HT1 text.
+func Pack(cose []byte) string {
 	var packed bytes.Buffer
 	w := zlib.NewWriter(&packed)
 	w.Write(cose)
 	w.Close()
-	return format + ":" + Base45(packed.Bytes())
+	return "HT1:" + Base45(packed.Bytes())
 }
 
 // Unpack returns the COSE message in a code's text.
