@@ -38,7 +38,6 @@ federation:
   identity: keys/peer.pem            # this node's libp2p key, encrypted
   listen: 10.31.0.1:7200             # for other provinces; the lists name the address that they dial
   exchange: 10s                      # interval of the exchange with random peers; new heads are pushed immediately
-  # logShrunk: 0.5                   # warn if a compaction drops more than this share of another province's log
   # allow: [10.0.0.0/8]              # ranges for inbound and outbound connections; default: all
   # tlcp: {certificate: tlcp-federation.pem, signKey: tlcp-federation-sign-key.pem, encryptKey: tlcp-federation-encrypt-key.pem}
   # via: {"10.33.0.1:7200": "10.31.0.9:9331"}   # listed address: the port of the local gateway that forwards to it

@@ -93,15 +93,15 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 		at   int // byte from the end; it is flipped. 0: the key is deleted
 		want string
 	}{
-		"a batch's signature": {func(*cluster, *node) []byte { return store.PartKey(own, 3, 0) }, 5, "leaf 3 of the log of 310000, generation 0: the signature of key"},
+		"a batch's signature": {func(*cluster, *node) []byte { return store.PartKey(own, 3, 0) }, 5, "leaf 3 of the log of 310000: the signature of key"},
 		"a batch's content":   {func(*cluster, *node) []byte { return store.PartKey(own, 3, 0) }, 120, "leaf 3 of the log of 310000"},
 		"a foreign batch":     {func(*cluster, *node) []byte { return store.PartKey(consensustest.Foreign, 0, 0) }, 5, "leaf 0 of the log of 330000"},
-		"a subtree's root":    {func(*cluster, *node) []byte { return store.NodeKey(own, 0, 3, 1) }, 7, "root 1 of level 3 of the log of 310000, generation 0: it is stored as"},
-		"a larger one's":      {func(*cluster, *node) []byte { return store.NodeKey(own, 0, 4, 0) }, 32, "root 0 of level 4 of the log of 310000"},
-		"a mark":              {func(*cluster, *node) []byte { return store.MarkKey(own, 0, 2) }, 3, "leaf 2 of the log of 310000"},
+		"a subtree's root":    {func(*cluster, *node) []byte { return store.NodeKey(own, 3, 1) }, 7, "root 1 of level 3 of the log of 310000: it is stored as"},
+		"a larger one's":      {func(*cluster, *node) []byte { return store.NodeKey(own, 4, 0) }, 32, "root 0 of level 4 of the log of 310000"},
+		"a mark":              {func(*cluster, *node) []byte { return store.MarkKey(own, 2) }, 3, "leaf 2 of the log of 310000"},
 		"an event": {func(*cluster, *node) []byte {
 			return store.EventKey(own, uint8(statuslog.KindCredential), subject, consensustest.Police, 1, 0)
-		}, 0, "leaf 1 of the log of 310000, generation 0: event 0"},
+		}, 0, "leaf 1 of the log of 310000: event 0"},
 		"the first national list": {func(*cluster, *node) []byte { return store.NationalKey(1) }, 300, "national list"},
 		"an old trust list": {func(c *cluster, m *node) []byte {
 			return store.ListKey(own, m.View().Provinces[own].List.Previous)
@@ -161,13 +161,13 @@ func TestAuditNoticesAMissingRoot(t *testing.T) {
 		c := audited(t, 1)
 		m := c.nodes[0]
 		b := m.core.Store().NewBatch()
-		b.Delete(store.NodeKey(own, 0, 3, 0))
+		b.Delete(store.NodeKey(own, 3, 0))
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}
 		c.eventually("the end of the node", func() bool { return m.core.Life().Failure() != nil })
 		var fault *audit.Fault
-		if err := m.core.Life().Failure(); !errors.As(err, &fault) || !strings.Contains(fault.Error(), "root 0 of level 3 of the log of 310000, generation 0") {
+		if err := m.core.Life().Failure(); !errors.As(err, &fault) || !strings.Contains(fault.Error(), "root 0 of level 3 of the log of 310000") {
 			t.Errorf("the node stopped for %v, want a fault that names the root", err)
 		}
 	})

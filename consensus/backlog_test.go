@@ -22,7 +22,7 @@ func TestBacklogLimitsWriters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var confirmed atomic.Uint64
 		c := startCluster(t, 3, func(cfg *Config) {
-			cfg.PeerProgress = func(_, _ uint64) (uint64, int) { return confirmed.Load(), 500 }
+			cfg.PeerProgress = func(uint64) (uint64, int) { return confirmed.Load(), 500 }
 		})
 		c.begin()
 		var events []statuslog.Event
@@ -60,7 +60,7 @@ func TestConfirmationReachesTheGate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var confirmed atomic.Uint64
 		c := startCluster(t, 1, func(cfg *Config) {
-			cfg.PeerProgress = func(_, _ uint64) (uint64, int) { return confirmed.Load(), 1 }
+			cfg.PeerProgress = func(uint64) (uint64, int) { return confirmed.Load(), 1 }
 		})
 		c.begin()
 		m := c.leader()
@@ -97,7 +97,7 @@ func TestWaitingWritersLeaveRoomOnFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var confirmed atomic.Uint64
 		c := startCluster(t, 3, func(cfg *Config) {
-			cfg.PeerProgress = func(_, _ uint64) (uint64, int) { return confirmed.Load(), 500 }
+			cfg.PeerProgress = func(uint64) (uint64, int) { return confirmed.Load(), 500 }
 			cfg.Link = narrowLink{cfg.Link, semaphore.NewWeighted(transport.MaxConnsPerKind)}
 		})
 		c.begin()

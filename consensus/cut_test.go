@@ -10,7 +10,6 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -49,7 +48,7 @@ func checkDoubts(t *testing.T, m *node, handles ...string) {
 }
 
 // The events that a new session cuts stay in doubt until the province logs them again or the authority settles them. That survives a
-// restart, and a compaction that drops the settling event.
+// restart.
 func TestCutRevocationsStayInDoubt(t *testing.T) {
 	for name, forked := range map[string]bool{"a shorter log": false, "another log": true} {
 		t.Run(name, func(t *testing.T) {
@@ -88,16 +87,6 @@ func TestCutRevocationsStayInDoubt(t *testing.T) {
 				adopt(p.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} }))
 				checkDoubts(t, c.leader(), "lost", "overruled")
 
-				s := shorten(p, 4, 2)
-				h := p.NextHead(now(), func(h *head.Head) { h.Log = s.New })
-				u := registry.Update{Province: foreign, Head: h.Raw, Generation: 1, Compaction: consensustest.Must(s.Sign(p.ListKey()))}
-				if err := c.leader().AdoptCompaction(t.Context(), u); err != nil {
-					t.Fatal(err)
-				}
-				c.eventually("the end of the sweep", func() bool {
-					held := c.leader().View().Provinces[foreign]
-					return held.Log.Generation == 1 && held.Next == nil
-				})
 				c.stop(c.nodes[0])
 				c.start(c.nodes[0])
 				c.settle()

@@ -9,7 +9,6 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -19,25 +18,22 @@ import (
 // positions.
 func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 	for _, test := range []struct {
-		name      string
-		sessions  uint64 // started after the backup; each skips positions
-		statement bool   // peers still have the one that started the lost generation
+		name     string
+		sessions uint64 // started after the backup; each skips positions
 	}{
-		{name: "nothing is left of the lost generation", sessions: 1},
-		{name: "its statement is left", sessions: 1, statement: true},
-		{name: "a session began in it", sessions: 2},
+		{name: "nothing is left of the lost leaves", sessions: 1},
+		{name: "a session began after the backup", sessions: 2},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				clock := new(jumpingClock)
-				c := startCluster(t, 1, clock.set)
+				c := startCluster(t, 1, nil)
 				c.begin()
 				var saved []byte
 				var stands national.LogState // the coordinator will name it, so the cluster must have it
-				compactOwn(t, c, clock, func(m *node) { saved, stands = backupOf(t, m), logOf(m, own) })
+				growOwn(c, func(m *node) { saved, stands = backupOf(t, m), logOf(m, own) })
 				c.push(6, "lost")
 				if test.sessions > 1 {
-					c.newSession(own, firstLeaf(t, c.published()))
+					c.newSession(own, firstLeaves(c.published(), 5))
 					c.publishIn(2)
 				}
 				given := c.push(7, "lost, too").Position
@@ -45,19 +41,11 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 				world.hold(t, c.published())
 				c.stop(c.nodes[0])
 
-				d := c.twin(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses, cfg.Clock = world, clock.now })
+				d := c.twin(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses = world })
 				world.serve(d)
 				m := d.leader()
 				if err := m.AdoptNational(t.Context(), c.world.Raws()); err != nil {
 					t.Fatal(err)
-				}
-				if test.statement {
-					d.eventually("the statement is followed", func() bool {
-						return m.AdoptCompaction(t.Context(), registry.Update{
-							Province: own, Head: world.own.Head.Raw, List: world.list, Generation: 1, Compaction: world.own.Compaction.Raw,
-						}) == nil
-					})
-					stands = logOf(m, own)
 				}
 				d.eventually("that it says what helps", func() bool {
 					u := m.View().Recovering
@@ -65,7 +53,7 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 				})
 				time.Sleep(time.Minute)
 				for _, n := range d.nodes {
-					if v := n.View(); v.Recovering == nil || v.Provinces[own].Head.Log.Generation != 0 {
+					if v := n.View(); v.Recovering == nil || v.Provinces[own].Head.Log != stands {
 						t.Fatalf("after a minute %s is unsettled: %+v, with head %+v; want it to wait and to sign nothing", n.id, v.Recovering, v.Provinces[own].Head.Head)
 					}
 				}
@@ -90,14 +78,13 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 	}
 }
 
-// firstLeaf is the state of a node's own log when it had one leaf.
-func firstLeaf(t *testing.T, m *node) national.LogState {
-	t.Helper()
-	s := logOf(m, own)
+// firstLeaves is the state of a node's own log when it had size leaves.
+func firstLeaves(m *node, size uint64) national.LogState {
 	tree := statuslog.NewTree()
-	tree.Append(consensustest.Must(m.Leaves(own, s.Generation, 0, 1, 1<<20))[0])
-	s.Size, s.Root = 1, tree.Root()
-	return s
+	for _, leaf := range consensustest.Must(m.Leaves(own, 0, size, 1<<20)) {
+		tree.Append(leaf)
+	}
+	return national.LogState{Size: size, Root: tree.Root()}
 }
 
 // publishIn publishes the first trust list of a session.
@@ -109,15 +96,13 @@ func (c *cluster) publishIn(session uint64) {
 	}
 }
 
-// A cluster that was restored from before the last session fetches that session's log, even if its own is shorter or of another
-// generation.
+// A cluster that was restored from before the last session fetches that session's log, even if its own is shorter.
 func TestRestoredFromBeforeASession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		clock := new(jumpingClock)
-		c := startCluster(t, 1, clock.set)
+		c := startCluster(t, 1, nil)
 		c.begin()
 		var before, between []byte
-		compactOwn(t, c, clock, func(m *node) { before = backupOf(t, m) })
+		growOwn(c, func(m *node) { before = backupOf(t, m) })
 		between = backupOf(t, c.published())
 		c.push(6, "in the first session")
 		c.newSession(own, logOf(c.published(), own))
@@ -127,8 +112,8 @@ func TestRestoredFromBeforeASession(t *testing.T) {
 		world.hold(t, c.published())
 		c.stop(c.nodes[0])
 
-		for name, saved := range map[string][]byte{"before the compaction": before, "after it": between} {
-			d := c.twin(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses, cfg.Clock = world, clock.now })
+		for name, saved := range map[string][]byte{"four leaves": before, "five leaves": between} {
+			d := c.twin(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses = world })
 			world.serve(d)
 			m := d.leader()
 			if err := m.AdoptNational(t.Context(), c.world.Raws()); err != nil {
@@ -136,11 +121,11 @@ func TestRestoredFromBeforeASession(t *testing.T) {
 			}
 			d.awaitRecovery()
 			d.published()
-			if v := m.View().Provinces[own]; v.Diverged || v.Log.Size != 5 || len(v.NotCounting) > 0 {
-				t.Errorf("restored from %s: log %+v, diverged %v, not counting %v; want 5 leaves", name, v.Log, v.Diverged, v.NotCounting)
+			if v := m.View().Provinces[own]; v.Diverged || v.Log.Size != 7 || len(v.NotCounting) > 0 {
+				t.Errorf("restored from %s: log %+v, diverged %v, not counting %v; want 7 leaves", name, v.Log, v.Diverged, v.NotCounting)
 			}
-			if r := d.push(8, "afterwards"); r.Leaf != 5 {
-				t.Errorf("restored from %s: AppendBatch() = %+v, want leaf 5", name, r)
+			if r := d.push(8, "afterwards"); r.Leaf != 7 {
+				t.Errorf("restored from %s: AppendBatch() = %+v, want leaf 7", name, r)
 			}
 			d.stop(d.nodes[0])
 			world.to = nil

@@ -67,7 +67,6 @@ var metrics = []struct{ name, label, help string }{
 	{"log_size", "province", "Leaves of the province's status log."},
 	{"log_diverged", "province", "1 while the local log differs from the one that the national list names."},
 	{"list_shrunk", "province", "1 while the trust list lacks entries of an earlier one."},
-	{"log_dropped_share", "province", "Share of the leaves that the last compaction of the log dropped."},
 	{"log_not_counting", "province", "Leaves of the province's status log that have no effect."},
 	{"authorities_silent", "province", "Authorities of the province that owe a sign of life."},
 	{"authority_silent", "authority", "1 while an authority of the own province owes a sign of life."},
@@ -233,9 +232,6 @@ func collectProvince(emit emitFunc, n *national.Document, p *registry.Province, 
 		}
 	}
 	emit("log_size", float64(p.Log.Size), code)
-	if p.Compaction != nil {
-		emit("log_dropped_share", p.Compaction.Share(), code)
-	}
 	emit("log_not_counting", float64(len(p.NotCounting)), code)
 	emit("equivocation", bit(p.Equivocation != nil), code)
 	emit("log_diverged", bit(p.Diverged), code)

@@ -78,8 +78,8 @@ func assemble(cfg Config) (*Registry, error) {
 // progress returns the part of the own log that the other provinces have confirmed.
 func (r *Registry) progress() (p backlog.Progress) {
 	if own := r.View().Provinces[r.cfg.Own]; own != nil && r.cfg.PeerProgress != nil {
-		p.Session, p.Generation = own.Entry.Session, own.Log.Generation
-		p.Size, p.Provinces = r.cfg.PeerProgress(p.Session, p.Generation)
+		p.Session = own.Entry.Session
+		p.Size, p.Provinces = r.cfg.PeerProgress(p.Session)
 	}
 	return p
 }
@@ -101,8 +101,5 @@ func start(r *Registry) error {
 	life.Go(func() error { return r.peers.Run(ctx) })
 	life.Go(func() error { return r.leader.Clocks.Run(ctx) })
 	life.Go(func() error { return r.core.Agreement().Run(ctx) })
-	life.Go(func() error {
-		return r.core.MakeGenerations(ctx, r.leader.Proposer.Commit, r.adopter.Lock)
-	})
 	return nil
 }

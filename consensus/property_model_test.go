@@ -28,7 +28,7 @@ func beliefOf(t *rapid.T, r *bareReplica) belief {
 	b := belief{d.View, map[trust.Province][][]byte{}}
 	for _, code := range d.View.Codes() {
 		p := d.View.Provinces[code]
-		leaves, err := r.Leaves(code, p.Log.Generation, 0, p.Log.Size, 1<<30)
+		leaves, err := r.Leaves(code, 0, p.Log.Size, 1<<30)
 		if err != nil || uint64(len(leaves)) != p.Log.Size {
 			t.Fatalf("Leaves(%s) = %d leaves, %v, want %d", code, len(leaves), err, p.Log.Size)
 		}

@@ -83,7 +83,7 @@ func (o *others) hold(t *testing.T, m *node) {
 	p := m.View().Provinces[consensustest.Own]
 	o.own, o.list = p, p.List.Raw()
 	var err error
-	if o.leaves, err = m.Leaves(consensustest.Own, p.Head.Log.Generation, 0, p.Head.Log.Size, 1<<30); err != nil {
+	if o.leaves, err = m.Leaves(consensustest.Own, 0, p.Head.Log.Size, 1<<30); err != nil {
 		t.Fatal(err)
 	}
 	o.heads = append(o.heads, p.Head.Raw)
@@ -112,10 +112,7 @@ func (o *others) QueryHeads(context.Context, bool) []Testimony {
 			t.Heads = append(t.Heads, raw)
 		}
 		if o.own != nil && !o.without && held != nil && (held.Head == nil || later(o.own.Head, held.Head)) {
-			u := registry.Update{Province: consensustest.Own, Head: o.own.Head.Raw, List: o.list, Generation: o.own.Log.Generation}
-			if o.own.Compaction != nil {
-				u.Compaction = o.own.Compaction.Raw
-			}
+			u := registry.Update{Province: consensustest.Own, Head: o.own.Head.Raw, List: o.list}
 			go o.bring(r, u)
 		}
 	}
@@ -127,13 +124,8 @@ func later(a, b *head.Document) bool {
 	return a.Digest != b.Digest && (a.Session > b.Session || a.Session == b.Session && a.Sequence >= b.Sequence)
 }
 
-// bring gives a leader the missing part of its log, starting with the compaction statement.
+// bring gives a leader the missing part of its log.
 func (o *others) bring(r *Registry, u registry.Update) {
-	if u.Compaction != nil {
-		if err := r.AdoptCompaction(context.Background(), u); err != nil {
-			return
-		}
-	}
 	d := r.Reading()
 	held := d.View.Provinces[consensustest.Own]
 	d.Close()
@@ -216,7 +208,7 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 		if p.Log.Size != 7 || len(p.NotCounting) > 0 {
 			t.Errorf("log after settling has %d leaves, not counting %v; want 7 that all count", p.Log.Size, p.NotCounting)
 		}
-		leaves, err := m.Leaves(consensustest.Own, 0, 0, 6, 1<<30)
+		leaves, err := m.Leaves(consensustest.Own, 0, 6, 1<<30)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -25,10 +25,8 @@ var requests = []request{
 	define[adopt.National](1, anyMember, idempotent, onAdopter((*adopt.Adopter).AdoptNational)),
 	define[adopt.List](2, anyMember, idempotent, onAdopter((*adopt.Adopter).PublishList)),
 	define[adopt.Batch](3, anyMember, idempotent, onAdopter((*adopt.Adopter).AppendBatch)),
-	define[adopt.Compaction](4, anyMember, idempotent, onAdopter((*adopt.Adopter).Compact)),
 	define[adopt.Update](5, anyMember, idempotent, onAdopter((*adopt.Adopter).AdoptUpdate)),
 	define[adopt.Leaves](6, anyMember, idempotent, onAdopter((*adopt.Adopter).StageLeaves)),
-	define[adopt.ForeignCompaction](7, anyMember, idempotent, onAdopter((*adopt.Adopter).AdoptCompaction)),
 	define[evidence.Proof](8, anyMember, idempotent, onAdopter((*adopt.Adopter).AdoptProof)),
 	define[adopt.SignedLife](15, anyMember, idempotent, onAdopter((*adopt.Adopter).RecordSignedLife)),
 

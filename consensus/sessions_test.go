@@ -49,7 +49,7 @@ func TestNewSessionCutsTheLog(t *testing.T) {
 			time.Sleep(2 * time.Second)
 		}
 		c.newSession(own, at[2])
-		leaves, err := m.Leaves(own, 0, 0, 10, 1<<20)
+		leaves, err := m.Leaves(own, 0, 10, 1<<20)
 		if err != nil || len(leaves) != 4 {
 			t.Fatalf("log after a new session = %d leaves, %v, want 4", len(leaves), err)
 		}
@@ -175,5 +175,5 @@ func TestNewSessionDropsAForeignLog(t *testing.T) {
 
 func logOf(m *node, p trust.Province) national.LogState {
 	l := m.View().Provinces[p].Log
-	return national.LogState{Generation: l.Generation, Size: l.Size, Root: l.Root}
+	return national.LogState{Size: l.Size, Root: l.Root}
 }

@@ -248,7 +248,7 @@ func TestSubtreesServed(t *testing.T) {
 		if err := m.StageLeaves(t.Context(), stretch(u, p, 0, 19)); err != nil {
 			t.Fatal(err)
 		}
-		if s, err := m.Subtree(foreign, 0, 16, 2, 0, 1<<20); s != nil || err != nil {
+		if s, err := m.Subtree(foreign, 16, 2, 0, 1<<20); s != nil || err != nil {
 			t.Errorf("Subtree of staged leaves = %v, %v; want none", s, err)
 		}
 		if err := m.AdoptUpdate(t.Context(), stretch(u, p, 19, 45)); err != nil {
@@ -260,7 +260,7 @@ func TestSubtreesServed(t *testing.T) {
 			}
 		}
 		for code, size := range map[trust.Province]uint64{foreign: 45, own: 21} {
-			leaves, err := m.Leaves(code, 0, 0, size, 1<<20)
+			leaves, err := m.Leaves(code, 0, size, 1<<20)
 			if err != nil || uint64(len(leaves)) != size {
 				t.Fatalf("Leaves(%s) = %d, %v; want %d", code, len(leaves), err, size)
 			}
@@ -269,16 +269,13 @@ func TestSubtreesServed(t *testing.T) {
 				tree.Append(leaves[at-1])
 				checkSubtrees(t, m, code, at, tree.Root())
 			}
-			if s, err := m.Subtree(code, 0, size+1, 0, 0, 1<<20); s != nil || err != nil {
+			if s, err := m.Subtree(code, size+1, 0, 0, 1<<20); s != nil || err != nil {
 				t.Errorf("Subtree(%s, a longer log) = %v, %v; want none", code, s, err)
-			}
-			if s, err := m.Subtree(code, 1, size, 0, 0, 1<<20); s != nil || err != nil {
-				t.Errorf("Subtree(%s, another generation) = %v, %v; want none", code, s, err)
 			}
 		}
 		// As much as fits, and a leaf always.
 		for _, tt := range []struct{ max, want int }{{1 << 20, 32}, {len(p.Leaves[0]) * 20, 16}, {len(p.Leaves[0]) * 2, 2}, {1, 1}} {
-			s, err := m.Subtree(foreign, 0, 45, 5, 0, tt.max)
+			s, err := m.Subtree(foreign, 45, 5, 0, tt.max)
 			if err != nil || len(s.Leaves) < tt.want/2 || len(s.Leaves) > tt.want {
 				t.Errorf("Subtree(at most %d bytes) = %d leaves, %v; want about %d", tt.max, len(s.Leaves), err, tt.want)
 			}
@@ -290,7 +287,7 @@ func checkSubtrees(t *testing.T, m *node, code trust.Province, size uint64, root
 	t.Helper()
 	for level := uint(0); 1<<level <= size; level++ {
 		for index := range size >> level {
-			s, err := m.Subtree(code, 0, size, level, index, 1<<20)
+			s, err := m.Subtree(code, size, level, index, 1<<20)
 			if err != nil || s == nil || s.Level != level {
 				t.Fatalf("Subtree(%s, %d, level %d, %d) = %+v, %v", code, size, level, index, s, err)
 			}

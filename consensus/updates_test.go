@@ -68,7 +68,7 @@ func TestAdoptUpdate(t *testing.T) {
 		if v.Log.Size != 2 || v.Log.Root != p.Tree.Root() || v.Head.Digest != p.Heads[1].Digest {
 			t.Errorf("adopted log %d %s under head %d, want 2 %s under 2", v.Log.Size, v.Log.Root, v.Head.Sequence, p.Tree.Root())
 		}
-		leaves, err := f.Leaves(foreign, 0, 0, 100, 1<<20)
+		leaves, err := f.Leaves(foreign, 0, 100, 1<<20)
 		if err != nil || fmt.Sprint(leaves) != fmt.Sprint(p.Leaves) {
 			t.Errorf("Leaves() = %d leaves, %v, want those of the province", len(leaves), err)
 		}
@@ -179,10 +179,6 @@ func TestAdoptUpdateRefuses(t *testing.T) {
 		}},
 		{"gap before the leaves", trust.Incomplete, func(_ *cluster, _ *consensustest.Province, u registry.Update) registry.Update {
 			u.From = 2
-			return u
-		}},
-		{"other generation", trust.Incomplete, func(_ *cluster, _ *consensustest.Province, u registry.Update) registry.Update {
-			u.Generation = 1
 			return u
 		}},
 		{"leaf older than the head that lacked it", trust.Rollback, func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {

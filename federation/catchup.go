@@ -39,13 +39,10 @@ type catchUp struct {
 	update  registry.Update // has the head and the list, but no leaves
 	log     national.LogState
 	held    registry.LogInfo // including staged leaves; the root is zero if unknown
-	until   uint64           // index after the last leaf to fetch
-	// shift is nonzero if the leaves are for an older generation, where their indexes are that much higher. Then all are staged.
-	shift uint64
-	plan  *plan
-	track *tracker
-	other atomic.Bool // the held leaves are not a prefix of the pinned log
-	group sync.WaitGroup
+	plan    *plan
+	track   *tracker
+	other   atomic.Bool // the held leaves are not a prefix of the pinned log
+	group   sync.WaitGroup
 
 	mu      sync.Mutex
 	working int              // running workers
@@ -60,8 +57,8 @@ var errOtherLog = errors.New("the held leaves belong to another log")
 // run fetches from the sources in order and returns the update with the last leaves. If no source has the missing leaves, it stages the
 // contiguous ones and returns a *fetchError.
 func (c *catchUp) run(ctx context.Context, sources []peer.ID) (registry.Update, error) {
-	c.plan, c.twice = newPlan(c.held.Size, c.until, c.fetcher.slots), make(map[peer.ID]bool)
-	c.track = &tracker{progress: CatchUp{Have: c.held.Size + c.shift, Of: c.until + c.shift, Began: time.Now()}}
+	c.plan, c.twice = newPlan(c.held.Size, c.log.Size, c.fetcher.slots), make(map[peer.ID]bool)
+	c.track = &tracker{progress: CatchUp{Have: c.held.Size, Of: c.log.Size, Began: time.Now()}}
 	c.fetcher.report.catchingUp(c.update.Province, c.track)
 	defer c.fetcher.report.catchingUp(c.update.Province, nil)
 	fetching, cancel := context.WithCancel(ctx)
@@ -188,10 +185,7 @@ func (c *catchUp) idle(ctx context.Context, changed <-chan struct{}) error {
 // fetch requests the leaves of a task from one source and adds them to the plan. A refusal means that the source sent invalid data.
 // short reports a partial response below minFill.
 func (c *catchUp) fetch(ctx context.Context, id peer.ID, t *task) (short bool, err error) {
-	request := &wire.LogRequest{
-		Province: c.update.Province, Generation: c.log.Generation, Size: c.log.Size,
-		Level: uint64(t.level), Index: t.from >> t.level,
-	}
+	request := &wire.LogRequest{Province: c.update.Province, Size: c.log.Size, Level: uint64(t.level), Index: t.from >> t.level}
 	var reply wire.LogResponse
 	if err := c.fetcher.net.Request(ctx, id, wire.LogProtocol, request, &reply); err != nil {
 		return false, err
@@ -209,7 +203,7 @@ func (c *catchUp) fetch(ctx context.Context, id peer.ID, t *task) (short bool, e
 	if err != nil {
 		return false, err
 	}
-	if c.shift == 0 && s.Start() == c.held.Size && s.Start() > 0 && !c.held.Root.IsZero() && before.Root() != c.held.Root {
+	if s.Start() == c.held.Size && s.Start() > 0 && !c.held.Root.IsZero() && before.Root() != c.held.Root {
 		c.other.Store(true)
 		c.plan.stop()
 		return false, nil
@@ -231,13 +225,11 @@ func (c *catchUp) stage(ctx context.Context, exhausted <-chan struct{}) (registr
 		switch {
 		case c.other.Load():
 			return c.update, errOtherLog
-		case c.shift > 0 && run.end() == c.until && len(run.leaves) == 0: // everything is staged
-			return c.update, nil
-		case c.shift == 0 && run.end() == c.until && run.bytes <= lastBytes:
+		case run.end() == c.log.Size && run.bytes <= lastBytes:
 			last := c.update
 			last.From, last.Leaves = run.from, run.leaves
 			return last, nil
-		case run.bytes >= wire.LeavesBytes || run.end() == c.until:
+		case run.bytes >= wire.LeavesBytes || run.end() == c.log.Size:
 			if err := c.stageRun(ctx, run.cut(stageBytes)); err != nil {
 				return c.update, err
 			}
@@ -271,11 +263,11 @@ var stageBackoff = []time.Duration{250 * time.Millisecond, 500 * time.Millisecon
 
 func (c *catchUp) stageRun(ctx context.Context, run leafRun) error {
 	piece := c.update
-	piece.From, piece.Leaves = run.from+c.shift, run.leaves
+	piece.From, piece.Leaves = run.from, run.leaves
 	for attempt := 0; ; attempt++ {
 		err := c.fetcher.registry.StageLeaves(ctx, piece)
 		if err == nil {
-			c.track.staged(run.end() + c.shift)
+			c.track.staged(run.end())
 			return nil
 		}
 		if refusalCode(err) != "" || attempt == len(stageBackoff) || pause(c.fetcher.net.Context(), stageBackoff[attempt]) != nil {

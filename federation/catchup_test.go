@@ -292,7 +292,7 @@ func TestSourceWithShortResponses(t *testing.T) {
 		a.at[gd].serveListsOf(a.truth)
 		answerWith(a.at[gd], wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
 			asked.Add(1)
-			s := must(a.truth.Subtree(sh, 0, q.Size, uint(q.Level), q.Index, 1))
+			s := must(a.truth.Subtree(sh, q.Size, uint(q.Level), q.Index, 1))
 			return &wire.LogResponse{Level: uint64(s.Level), Leaves: s.Leaves, Path: s.Path}
 		})
 		a.at[sh].start()

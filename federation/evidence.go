@@ -98,8 +98,7 @@ func rootDiffers(err error) bool {
 // their paths. If it finds one, it returns the result of adoptProof. It returns nil if one log is a prefix of the other.
 func (f *fetcher) proveFork(ctx context.Context, c *candidate) error {
 	entry, held := lookup(f.registry, c.doc.Province)
-	if entry == nil || held == nil || held.Head == nil || held.Equivocation != nil || held.Head.Session != c.doc.Session ||
-		held.Head.Log.Generation != c.doc.Log.Generation {
+	if entry == nil || held == nil || held.Head == nil || held.Equivocation != nil || held.Head.Session != c.doc.Session {
 		return errors.New("there is no held log to compare with")
 	}
 	var last error
@@ -121,7 +120,7 @@ func (f *fetcher) proveFork(ctx context.Context, c *candidate) error {
 // heldLog reads the log that doc pins from the registry.
 func (f *fetcher) heldLog(doc *head.Document) statuslog.LogSide {
 	return statuslog.LogSide{Log: doc.Log, Leaf: func(index uint64) (statuslog.Inclusion, error) {
-		s, err := f.registry.Subtree(doc.Province, doc.Log.Generation, doc.Log.Size, 0, index, wire.LeavesBytes)
+		s, err := f.registry.Subtree(doc.Province, doc.Log.Size, 0, index, wire.LeavesBytes)
 		if err != nil {
 			return statuslog.Inclusion{}, err
 		}
@@ -135,7 +134,7 @@ func (f *fetcher) heldLog(doc *head.Document) statuslog.LogSide {
 // remoteLog reads the log that doc pins from a peer.
 func (f *fetcher) remoteLog(ctx context.Context, source peer.ID, doc *head.Document) statuslog.LogSide {
 	return statuslog.LogSide{Log: doc.Log, Leaf: func(index uint64) (statuslog.Inclusion, error) {
-		request := &wire.LogRequest{Province: doc.Province, Generation: doc.Log.Generation, Size: doc.Log.Size, Index: index}
+		request := &wire.LogRequest{Province: doc.Province, Size: doc.Log.Size, Index: index}
 		var reply wire.LogResponse
 		if err := f.net.Request(ctx, source, wire.LogProtocol, request, &reply); err != nil {
 			return statuslog.Inclusion{}, err

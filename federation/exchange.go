@@ -62,7 +62,7 @@ func summarize(view *registry.View) wire.Summary {
 		}
 		s.Provinces = append(s.Provinces, wire.ProvinceSummary{
 			Province: code, Session: doc.Session, Sequence: doc.Sequence, Digest: doc.Digest,
-			Generation: doc.Log.Generation, Size: doc.Log.Size,
+			Size: doc.Log.Size,
 		})
 	}
 	return s

@@ -24,26 +24,25 @@ type fakeRegistry struct {
 	own trust.Province
 	pin trust.Digest // set by empty
 
-	mu          sync.Mutex
-	view        *registry.View
-	changed     chan struct{}
-	leading     bool
-	chain       [][]byte // national lists by sequence − 1
-	forks       []registry.Fork
-	lists       map[trust.Digest][]byte // trust lists and rivals
-	leaves      map[trust.Province][][]byte
-	trees       map[trust.Province]*statuslog.Tree
-	staged      map[trust.Province][][]byte // beyond leaves
-	nodes       map[fakeNode]trust.Digest
-	nodesMu     *sync.Mutex // guards nodes, which registries may share
-	stagedTr    map[trust.Province]*statuslog.Tree
-	compactions map[trust.Province]map[uint64][]byte
-	stagings    int
-	stagedUp    map[trust.Province]int // leaves that were staged and not held yet, in all
-	served      int                    // leaves handed out in subtrees
-	adopted     []uint64               // sequences adopted from elsewhere, in order
-	largest     int                    // bytes of leaves in the largest single call
-	proved      int                    // proofs taken
+	mu       sync.Mutex
+	view     *registry.View
+	changed  chan struct{}
+	leading  bool
+	chain    [][]byte // national lists by sequence − 1
+	forks    []registry.Fork
+	lists    map[trust.Digest][]byte // trust lists and rivals
+	leaves   map[trust.Province][][]byte
+	trees    map[trust.Province]*statuslog.Tree
+	staged   map[trust.Province][][]byte // beyond leaves
+	nodes    map[fakeNode]trust.Digest
+	nodesMu  *sync.Mutex // guards nodes, which registries may share
+	stagedTr map[trust.Province]*statuslog.Tree
+	stagings int
+	stagedUp map[trust.Province]int // leaves that were staged and not held yet, in all
+	served   int                    // leaves handed out in subtrees
+	adopted  []uint64               // sequences adopted from elsewhere, in order
+	largest  int                    // bytes of leaves in the largest single call
+	proved   int                    // proofs taken
 	// hold, when set, is called without the lock at the start of each AdoptUpdate.
 	hold func(ctx context.Context, u registry.Update) error
 	// confirmed, when set, is called without the lock by PeerConfirmed.
@@ -59,7 +58,7 @@ func newFakeRegistry(own trust.Province, pinned []byte) *fakeRegistry {
 		leaves: make(map[trust.Province][][]byte),
 		trees:  make(map[trust.Province]*statuslog.Tree),
 		staged: make(map[trust.Province][][]byte),
-		nodes:  make(map[fakeNode]trust.Digest), nodesMu: new(sync.Mutex), compactions: make(map[trust.Province]map[uint64][]byte), stagedTr: make(map[trust.Province]*statuslog.Tree), stagedUp: make(map[trust.Province]int),
+		nodes:  make(map[fakeNode]trust.Digest), nodesMu: new(sync.Mutex), stagedTr: make(map[trust.Province]*statuslog.Tree), stagedUp: make(map[trust.Province]int),
 	}
 	doc := must(national.Read(pinned))
 	if err := doc.CheckPinned(doc.Digest); err != nil {
@@ -165,11 +164,11 @@ func (r *fakeRegistry) ListRaw(_ trust.Province, digest trust.Digest) ([]byte, e
 	return r.lists[digest], nil
 }
 
-func (r *fakeRegistry) Leaves(p trust.Province, generation, from, to uint64, maxBytes int) ([][]byte, error) {
+func (r *fakeRegistry) Leaves(p trust.Province, from, to uint64, maxBytes int) ([][]byte, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	held := r.leaves[p]
-	if generation != r.generation(p) || from >= uint64(len(held)) {
+	if from >= uint64(len(held)) {
 		return nil, nil
 	}
 	return wire.Fit(held[from:min(to, uint64(len(held)))], maxBytes), nil
@@ -260,9 +259,6 @@ func (r *fakeRegistry) AdoptUpdate(ctx context.Context, u registry.Update) error
 	if evaluated == nil || evaluated.Digest != doc.TrustList.Digest {
 		return trust.Refuse(trust.DigestMismatch, "trust list")
 	}
-	if doc.Log.Generation != held.Log.Generation {
-		return trust.Refuse(trust.Incomplete, "generation %d, held is %d", doc.Log.Generation, held.Log.Generation)
-	}
 	run, err := r.run(u.Province, u.From, u.Leaves)
 	if err != nil {
 		return err
@@ -282,7 +278,7 @@ func (r *fakeRegistry) AdoptUpdate(ctx context.Context, u registry.Update) error
 	r.adopted = append(r.adopted, doc.Sequence)
 	r.change(u.Province, func(p *registry.Province) {
 		p.Head, p.List = doc, evaluated
-		p.Log, p.Staged = registry.LogInfo{Generation: p.Log.Generation, Size: tree.Size(), Root: tree.Root()}, registry.LogInfo{}
+		p.Log, p.Staged = registry.LogInfo{Size: tree.Size(), Root: tree.Root()}, registry.LogInfo{}
 	})
 	return nil
 }
@@ -364,7 +360,7 @@ func (r *fakeRegistry) StageLeaves(ctx context.Context, u registry.Update) error
 		p.Staged = registry.LogInfo{}
 		if staged := r.staged[u.Province]; len(staged) > 0 {
 			tree := r.stagedTr[u.Province]
-			p.Staged = registry.LogInfo{Generation: p.Log.Generation, Size: tree.Size(), Root: tree.Root()}
+			p.Staged = registry.LogInfo{Size: tree.Size(), Root: tree.Root()}
 		}
 	})
 	return nil
@@ -393,11 +389,11 @@ func (r *fakeRegistry) node(p trust.Province, level uint, index uint64) trust.Di
 	return d
 }
 
-func (r *fakeRegistry) Subtree(p trust.Province, generation, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error) {
+func (r *fakeRegistry) Subtree(p trust.Province, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	held := r.leaves[p]
-	if generation != r.generation(p) || size > uint64(len(held)) || index >= size>>level {
+	if size > uint64(len(held)) || index >= size>>level {
 		return nil, nil
 	}
 	from := index << level
@@ -412,7 +408,7 @@ func (r *fakeRegistry) Subtree(p trust.Province, generation, size uint64, level 
 
 // answerLog returns an honest response.
 func (r *fakeRegistry) answerLog(q *wire.LogRequest) wire.Message {
-	if s := must(r.Subtree(q.Province, q.Generation, q.Size, uint(q.Level), q.Index, wire.LeavesBytes)); s != nil {
+	if s := must(r.Subtree(q.Province, q.Size, uint(q.Level), q.Index, wire.LeavesBytes)); s != nil {
 		return &wire.LogResponse{Level: uint64(s.Level), Leaves: s.Leaves, Path: s.Path}
 	}
 	return &wire.LogResponse{}
@@ -449,7 +445,7 @@ func (r *fakeRegistry) cut(leaves ...[]byte) {
 	r.leaves[r.own] = append(r.leaves[r.own], leaves...)
 	doc := must(head.Read(issueHead(r.nextHead(), r.own)))
 	r.change(r.own, func(p *registry.Province) {
-		p.Head, p.Log = doc, registry.LogInfo{Generation: p.Log.Generation, Size: tree.Size(), Root: tree.Root()}
+		p.Head, p.Log = doc, registry.LogInfo{Size: tree.Size(), Root: tree.Root()}
 	})
 }
 
@@ -474,7 +470,7 @@ func (r *fakeRegistry) nextHead() head.Head {
 	h := head.Head{
 		Version: 1, Province: r.own, Session: held.Entry.Session, Sequence: 1, Issued: trust.TimeOf(time.Now()),
 		TrustList:    head.ListRef{Number: held.List.Number, Digest: held.List.Digest},
-		Log:          national.LogState{Generation: held.Log.Generation, Size: tree.Size(), Root: tree.Root()},
+		Log:          national.LogState{Size: tree.Size(), Root: tree.Root()},
 		NationalList: head.NationalRef{Sequence: r.view.National.Sequence, Digest: r.view.National.Digest},
 	}
 	if held.Head != nil {

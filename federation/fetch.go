@@ -20,7 +20,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A fetcher downloads national lists, trust lists, compactions, leaves and proofs, and passes them to the registry.
+// A fetcher downloads national lists, trust lists, leaves and proofs, and passes them to the registry.
 type fetcher struct {
 	registry Registry
 	net      *transport.Transport
@@ -37,9 +37,6 @@ type fetcher struct {
 type listQuota struct {
 	bytes    admission.Bucket
 	nextCopy time.Time // earliest time of the next search for a better signed copy
-
-	nextStatement time.Time       // the same for the compaction statement
-	signed        signedStatement // the last one that passed the check
 }
 
 var errListBudget = errors.New("the province exceeded its quota of trust lists for the last minute")
@@ -64,15 +61,11 @@ func (f *fetcher) fetch(ctx context.Context, c *candidate) result {
 	if entry == nil {
 		return resultOf(trust.Refuse(trust.UnknownProvince, "%s left the national list", c.doc.Province))
 	}
-	update := registry.Update{Province: entry.Code, Head: c.doc.Raw, Verified: c.verified, Generation: c.doc.Log.Generation}
+	update := registry.Update{Province: entry.Code, Head: c.doc.Raw, Verified: c.verified}
 	var err error
 	if update.List, err = f.missingList(ctx, c, entry, held); err != nil {
 		return resultOf(err)
 	}
-	if err = f.followGenerations(ctx, c, update, entry); err != nil {
-		return resultOf(err)
-	}
-	f.renewStatement(ctx, c, update, entry)
 	_, held = lookup(f.registry, c.doc.Province)
 	err = f.fetchLeaves(ctx, c, update, firstMissing(c.doc, entry, held))
 	if err != nil && f.holds(c.doc) { // another node of the cluster was faster
@@ -95,10 +88,10 @@ func (f *fetcher) adopt(ctx context.Context, update registry.Update) error {
 	return nil
 }
 
-// firstMissing returns the index of the first leaf to fetch for doc. Held leaves remain valid within a generation and session. A new
+// firstMissing returns the index of the first leaf to fetch for doc. Held leaves remain valid within a session. A new
 // session starts from the log state in the national list.
 func firstMissing(doc *head.Document, entry *national.Province, held *registry.Province) uint64 {
-	if held == nil || held.Log.Generation != doc.Log.Generation {
+	if held == nil {
 		return 0
 	}
 	from := held.Log.Size
@@ -143,7 +136,19 @@ func (f *fetcher) fetchList(ctx context.Context, c *candidate, entry *national.P
 		}
 		f.report.blame(c.source, entry.Code, err)
 	}
-	return firstValid(ctx, f, "trust list", c, entry, func(source peer.ID) ([]byte, error) { return f.listFrom(ctx, source, entry, want) })
+	failure := &fetchError{what: "trust list", province: entry.Code}
+	for _, source := range f.net.Sources(entry, c.source) {
+		raw, err := f.listFrom(ctx, source, entry, want)
+		if err == nil {
+			return raw, nil
+		}
+		f.report.blame(source, entry.Code, err)
+		failure.last, failure.tried = err, failure.tried+1
+		if ctx.Err() != nil {
+			break
+		}
+	}
+	return nil, failure
 }
 
 func (f *fetcher) listFrom(ctx context.Context, source peer.ID, entry *national.Province, want trust.Digest) ([]byte, error) {
@@ -198,23 +203,6 @@ func (e *fetchError) Error() string {
 	return fmt.Sprintf("fetching the %s of %s: %d sources tried, the last: %v", e.what, e.province, e.tried, e.last)
 }
 
-// firstValid calls get for each source of c until one succeeds, and blames those that fail. Its error is a *fetchError.
-func firstValid[T any](ctx context.Context, f *fetcher, what string, c *candidate, entry *national.Province, get func(peer.ID) (T, error)) (none T, _ error) {
-	failure := &fetchError{what: what, province: entry.Code}
-	for _, source := range f.net.Sources(entry, c.source) {
-		v, err := get(source)
-		if err == nil {
-			return v, nil
-		}
-		f.report.blame(source, entry.Code, err)
-		failure.last, failure.tried = err, failure.tried+1
-		if ctx.Err() != nil {
-			break
-		}
-	}
-	return none, failure
-}
-
 // fetchLeaves completes the update with the leaves starting at from and has it adopted. It tries the attached leaves first.
 func (f *fetcher) fetchLeaves(ctx context.Context, c *candidate, update registry.Update, from uint64) error {
 	size := c.doc.Log.Size
@@ -235,7 +223,7 @@ func (f *fetcher) fetchLeaves(ctx context.Context, c *candidate, update registry
 	if entry == nil {
 		return trust.Refuse(trust.UnknownProvince, "%s left the national list", update.Province)
 	}
-	log := beginning(held, from, update.Generation)
+	log := beginning(held, from)
 	err := f.catchUp(ctx, c, update, log, f.net.Sources(entry, c.source))
 	if log.Size > from && (errors.Is(err, errOtherLog) || refusalCode(err) == trust.RootMismatch) {
 		// The fetched leaves match the pinned root, so the staged ones are at fault.
@@ -249,11 +237,11 @@ func (f *fetcher) fetchLeaves(ctx context.Context, c *candidate, update registry
 }
 
 // beginning returns the log to continue at index from, extended by any staged leaves. Its root is zero if unknown.
-func beginning(held *registry.Province, from, generation uint64) registry.LogInfo {
+func beginning(held *registry.Province, from uint64) registry.LogInfo {
 	switch {
-	case held == nil || held.Log.Generation != generation || held.Log.Size != from:
-		return registry.LogInfo{Generation: generation, Size: from}
-	case held.Staged.Size > from && held.Staged.Generation == generation:
+	case held == nil || held.Log.Size != from:
+		return registry.LogInfo{Size: from}
+	case held.Staged.Size > from:
 		return held.Staged
 	}
 	return held.Log
@@ -266,7 +254,7 @@ func (f *fetcher) catchUp(ctx context.Context, c *candidate, update registry.Upd
 		update.From = log.Size
 		return f.adopt(ctx, update)
 	}
-	job := &catchUp{fetcher: f, update: update, log: log, held: held, until: log.Size}
+	job := &catchUp{fetcher: f, update: update, log: log, held: held}
 	complete, err := job.run(ctx, sources)
 	if err != nil {
 		return err
@@ -277,8 +265,7 @@ func (f *fetcher) catchUp(ctx context.Context, c *candidate, update registry.Upd
 // attachedLeaves returns the attached leaves starting at from, or nil unless they reach the head's log size.
 func attachedLeaves(c *candidate, from uint64) [][]byte {
 	g := c.attached
-	if len(g.Leaves) == 0 || g.Generation != c.doc.Log.Generation || g.From > from ||
-		g.From+uint64(len(g.Leaves)) != c.doc.Log.Size {
+	if len(g.Leaves) == 0 || g.From > from || g.From+uint64(len(g.Leaves)) != c.doc.Log.Size {
 		return nil
 	}
 	return g.Leaves[from-g.From:]

@@ -17,7 +17,7 @@ func relayRows() []hostileRow {
 	// proved responds to q with the given leaves and the path of the true ones.
 	proved := func(x *hostile, q *wire.LogRequest, leaves ...[]byte) wire.Message {
 		tree := statuslog.NewTree()
-		for _, raw := range must(x.c.reg.Leaves(gd, 0, 0, 2, 1<<20)) {
+		for _, raw := range must(x.c.reg.Leaves(gd, 0, 2, 1<<20)) {
 			tree.Append(raw)
 		}
 		return &wire.LogResponse{Level: q.Level, Leaves: leaves, Path: []trust.Digest{tree.Root()}}
@@ -27,7 +27,7 @@ func relayRows() []hostileRow {
 		x.c.reg.setList(func(*list.List) {})
 		x.c.reg.cut(leaf(2, 10), leaf(3, 10))
 		x.c.serveListsOf(x.c.reg)
-		truth := must(x.c.reg.Leaves(gd, 0, 2, 4, 1<<20))
+		truth := must(x.c.reg.Leaves(gd, 2, 4, 1<<20))
 		answerWith(x.c, wire.LogProtocol, func(q *wire.LogRequest) wire.Message { return leaves(q, truth) })
 		x.pushHead(x.c.reg.View().Provinces[gd].Head.Raw)
 	}

@@ -177,7 +177,7 @@ func shapeRows() []hostileRow {
 		row("no head at all [timestamp_404]", func(x *hostile) { x.pushHead([]byte("{}")) })(refusedWith(trust.Malformed)),
 		row("an empty head", func(x *hostile) {
 			_, _ = x.c.try(x.w.at[sh], wire.HeadProtocol, func(s network.Stream) {
-				_, _ = s.Write(framed([]byte{0x85, 0x40, 0x40, 0x00, 0x00, 0x80}))
+				_, _ = s.Write(framed([]byte{0x84, 0x40, 0x40, 0x00, 0x80}))
 			})
 		})(turnedWith(admission.ReasonOversize)),
 		row("a head of 624 KiB", func(x *hostile) {

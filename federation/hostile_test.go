@@ -82,7 +82,7 @@ func (c *cluster) try(to *cluster, proto wire.Protocol, send func(network.Stream
 	return io.ReadAll(s)
 }
 
-var protocols = []wire.Protocol{wire.HeadProtocol, wire.ExchangeProtocol, wire.NationalProtocol, wire.ListProtocol, wire.LogProtocol, wire.SubjectKeyProtocol, wire.CompactionProtocol, wire.EvidenceProtocol, wire.UseProtocol, wire.OfferProtocol}
+var protocols = []wire.Protocol{wire.HeadProtocol, wire.ExchangeProtocol, wire.NationalProtocol, wire.ListProtocol, wire.LogProtocol, wire.SubjectKeyProtocol, wire.EvidenceProtocol, wire.UseProtocol, wire.OfferProtocol}
 
 // An unlisted peer receives no bytes on any protocol.
 func TestUnlistedPeerGetsNothing(t *testing.T) {
@@ -96,7 +96,7 @@ func TestUnlistedPeerGetsNothing(t *testing.T) {
 		requests := []wire.Message{
 			&wire.Push{Head: w.at[zj].reg.View().Provinces[sh].Head.Raw}, &wire.Summary{}, &wire.NationalRequest{From: 1},
 			&wire.ListRequest{Province: sh, Digest: w.at[sh].reg.View().Provinces[sh].List.Digest}, &wire.LogRequest{Province: sh, Size: 1},
-			&wire.SubjectKeyRequest{Province: sh, Digest: trust.Digest{1}}, &wire.CompactionRequest{Province: sh, Generation: 1}, &wire.EvidenceRequest{Province: sh, Session: 1},
+			&wire.SubjectKeyRequest{Province: sh, Digest: trust.Digest{1}}, &wire.EvidenceRequest{Province: sh, Session: 1},
 			&wire.UseRequest{Uses: []wire.Use{sampleUse}}, &wire.Offer{Sequence: 9},
 		}
 		for i, proto := range protocols {

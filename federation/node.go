@@ -67,7 +67,6 @@ func New(cfg Config) (*Node, error) {
 	transport.Handle(net, wire.NationalProtocol, serve.national)
 	transport.Handle(net, wire.ListProtocol, serve.list)
 	transport.Handle(net, wire.LogProtocol, serve.log)
-	transport.Handle(net, wire.CompactionProtocol, serve.compaction)
 	transport.Handle(net, wire.EvidenceProtocol, serve.evidence)
 	transport.Handle(net, wire.SubjectKeyProtocol, serve.subjectKey)
 	transport.Handle(net, wire.UseProtocol, serve.use)

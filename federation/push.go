@@ -47,8 +47,8 @@ type target struct {
 
 // An estimate is the log and the trust list that a target probably holds.
 type estimate struct {
-	generation, size uint64
-	list             trust.Digest
+	size uint64
+	list trust.Digest
 }
 
 func newPusher(r Registry, net *transport.Transport, report *reporter, log *slog.Logger) *pusher {
@@ -255,13 +255,13 @@ func (p *pusher) prepare(doc *head.Document, has estimate) *wire.Push {
 		m.List = raw
 	}
 	missing := doc.Log.Size - min(has.size, doc.Log.Size)
-	if has.generation != doc.Log.Generation || missing == 0 || missing > wire.MaxElements {
+	if missing == 0 || missing > wire.MaxElements {
 		return m
 	}
 	left := wire.MaxAttached - len(m.List)
-	leaves, err := p.registry.Leaves(doc.Province, doc.Log.Generation, has.size, doc.Log.Size, left)
+	leaves, err := p.registry.Leaves(doc.Province, has.size, doc.Log.Size, left)
 	if err == nil && uint64(len(leaves)) == missing && sizeOf(leaves) <= left {
-		m.Generation, m.From, m.Leaves = doc.Log.Generation, has.size, leaves
+		m.From, m.Leaves = has.size, leaves
 	}
 	return m
 }
@@ -272,7 +272,7 @@ func (p *pusher) observe(code trust.Province, ours *head.Document, theirs wire.P
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := p.target(code)
-	has := estimate{theirs.Generation, theirs.Size, t.has[ours.Province].list}
+	has := estimate{theirs.Size, t.has[ours.Province].list}
 	if theirs.Digest == ours.Digest {
 		has.list = ours.TrustList.Digest
 		t.mark(ours)
@@ -285,7 +285,7 @@ func (p *pusher) confirm(t *target, doc *head.Document) {
 	defer p.registry.PeerConfirmed() // without the lock
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	t.has[doc.Province] = estimate{doc.Log.Generation, doc.Log.Size, doc.TrustList.Digest}
+	t.has[doc.Province] = estimate{doc.Log.Size, doc.TrustList.Digest}
 	t.mark(doc)
 	if known := p.confirmed[doc.Province]; known == nil || older(known, doc) {
 		p.confirmed[doc.Province] = doc
@@ -300,15 +300,15 @@ func (p *pusher) lastConfirmed(code trust.Province) (doc *head.Document, changed
 	return p.confirmed[code], p.changed
 }
 
-// AwaitPublished waits until another province confirms a head of code, an own or hosted province, that pins at least size leaves of the
-// generation. Those leaves then survive the loss of this cluster. Only the leader receives confirmations. The error wraps that of ctx
+// AwaitPublished waits until another province confirms a head of code, an own or hosted province, that pins at least size leaves.
+// Those leaves then survive the loss of this cluster. Only the leader receives confirmations. The error wraps that of ctx
 // or is transport.ErrClosed.
-func (n *Node) AwaitPublished(ctx context.Context, code trust.Province, generation, size uint64) error {
+func (n *Node) AwaitPublished(ctx context.Context, code trust.Province, size uint64) error {
 	for {
 		doc, changed := n.pusher.lastConfirmed(code)
 		entry, _ := lookup(n.cfg.Registry, code)
 		current := doc != nil && entry != nil && doc.Session == entry.Session // a new session may have cut what an earlier head pinned
-		if current && (doc.Log.Generation > generation || doc.Log.Generation == generation && doc.Log.Size >= size) {
+		if current && doc.Log.Size >= size {
 			return nil
 		}
 		select {

@@ -30,13 +30,11 @@ type Store interface {
 	Rival(digest trust.Digest) ([]byte, error)
 	// ListRaw returns the envelope of p's trust list with that digest.
 	ListRaw(p trust.Province, digest trust.Digest) ([]byte, error)
-	// Compaction returns the statement that started a generation of p's log.
-	Compaction(p trust.Province, generation uint64) ([]byte, error)
 	// Leaves returns a prefix of the leaves [from, to) of p's log, up to maxBytes but at least one.
-	Leaves(p trust.Province, generation, from, to uint64, maxBytes int) ([][]byte, error)
+	Leaves(p trust.Province, from, to uint64, maxBytes int) ([][]byte, error)
 	// Subtree returns the subtree that starts at leaf index·2^level, with its path in the tree of the first size leaves. It lowers the
 	// level until the leaves fit into maxBytes.
-	Subtree(p trust.Province, generation, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error)
+	Subtree(p trust.Province, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error)
 }
 
 // An Adopter accepts fetched data. Each method verifies its input and either adopts it durably for the whole cluster or changes
@@ -49,9 +47,6 @@ type Adopter interface {
 	// AdoptUpdate adopts a head with the pinned data that the view lacks. The update's leaves continue the staged ones. A head of an own or
 	// hosted province is adopted only during recovery; such a head without data starts a recovery.
 	AdoptUpdate(ctx context.Context, update registry.Update) error
-	// AdoptCompaction starts the next generation of a log. The update has the statement and a head that pins that generation or a later
-	// one. The compacted leaves must be held or staged completely, or not at all; otherwise the refusal is Incomplete.
-	AdoptCompaction(ctx context.Context, update registry.Update) error
 	// StageLeaves stores part of the leaves of a large update. The update has the head, the list, and leaves that were verified against the
 	// pinned root. A call extends the staged leaves and skips duplicates; a call without leaves drops them all. Staged leaves have no
 	// effect until a head that pins them is adopted. The View reports their extent.

@@ -43,16 +43,11 @@ func (s *server) log(_ context.Context, from transport.Caller, q *wire.LogReques
 	if err := wire.Reserve(from.Scope, wire.LeavesBytes); err != nil {
 		return nil, err
 	}
-	subtree, err := s.registry.Subtree(q.Province, q.Generation, q.Size, uint(q.Level), q.Index, wire.LeavesBytes)
+	subtree, err := s.registry.Subtree(q.Province, q.Size, uint(q.Level), q.Index, wire.LeavesBytes)
 	if err != nil || subtree == nil {
 		return &wire.LogResponse{}, err
 	}
 	return &wire.LogResponse{Level: uint64(subtree.Level), Leaves: subtree.Leaves, Path: subtree.Path}, nil
-}
-
-func (s *server) compaction(_ context.Context, from transport.Caller, q *wire.CompactionRequest) (wire.Message, error) {
-	raw, err := s.registry.Compaction(q.Province, q.Generation)
-	return &wire.CompactionResponse{Statement: raw}, cmp.Or(err, wire.Reserve(from.Scope, len(raw)))
 }
 
 func (s *server) evidence(_ context.Context, from transport.Caller, q *wire.EvidenceRequest) (wire.Message, error) {

@@ -88,9 +88,9 @@ func (c *cluster) serveSubjectKey(_ context.Context, digest trust.Digest) ([]byt
 
 // A publishedRequest asks whether another province has confirmed a head that pins Size leaves of an own or hosted log.
 type publishedRequest struct {
-	_                struct{} `cbor:",toarray"`
-	Province         trust.Province
-	Generation, Size uint64
+	_        struct{} `cbor:",toarray"`
+	Province trust.Province
+	Size     uint64
 }
 
 // AwaitPublished implements issuing.Publication. Only the leader pushes heads and receives confirmations, so a follower asks it.
@@ -117,7 +117,7 @@ func (c *cluster) askPublished(ctx context.Context, receipt consensus.Receipt) (
 	if held == nil || held.Log.Size <= receipt.Leaf {
 		return false, consensus.ErrBusy // this node has not applied the leaf yet
 	}
-	q := publishedRequest{Province: receipt.Province, Generation: held.Log.Generation, Size: receipt.Leaf + 1}
+	q := publishedRequest{Province: receipt.Province, Size: receipt.Leaf + 1}
 	leader, _, self := c.Registry.Leader()
 	switch {
 	case self:
@@ -131,5 +131,5 @@ func (c *cluster) askPublished(ctx context.Context, receipt consensus.Receipt) (
 func (c *cluster) servePublished(ctx context.Context, q publishedRequest) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
-	return c.federation.AwaitPublished(ctx, q.Province, q.Generation, q.Size) == nil, nil
+	return c.federation.AwaitPublished(ctx, q.Province, q.Size) == nil, nil
 }

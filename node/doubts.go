@@ -39,9 +39,9 @@ type doubtCount struct {
 
 // A doubtCause changes whenever a further subject may have come into doubt.
 type doubtCause struct {
-	list                     trust.Digest
-	session, generation, cut uint64
-	notCounting              int
+	list         trust.Digest
+	session, cut uint64
+	notCounting  int
 }
 
 func newDoubtWatch(source *state.Source, f promauto.Factory, log *slog.Logger) *doubtWatch {
@@ -78,7 +78,7 @@ func (w *doubtWatch) count(ctx context.Context) error {
 		if p.List == nil {
 			continue
 		}
-		next := doubtCount{last.subjects, doubtCause{p.List.Digest, p.Entry.Session, p.Log.Generation, p.Cut, len(p.NotCounting)}, p.Log.Root}
+		next := doubtCount{last.subjects, doubtCause{p.List.Digest, p.Entry.Session, p.Cut, len(p.NotCounting)}, p.Log.Root}
 		if next.cause != last.cause || last.subjects > 0 && next.log != last.log {
 			if next.subjects, err = state.CountDoubts(db, p, ctx.Err); err != nil {
 				return err

@@ -43,7 +43,7 @@ func (s *startup) issuingFeature() feature.Feature {
 
 func (s *startup) listsFeature() feature.Feature {
 	return feature.Feature{Routes: func(shared *route.Shared) []route.Route {
-		return lists.New(shared, lists.Config{Lists: s.registry, Compactor: s.registry}).Routes()
+		return lists.New(shared, s.registry).Routes()
 	}}
 }
 
@@ -77,7 +77,7 @@ func (s *startup) operateConfig() operate.Config {
 	c.Peers, c.Health = peerStatus{s.federation}, s.registry
 	c.Mirrors = s.mirrors.States
 	c.Pairs, c.Holidays = s.pairDeadlines, s.cfg.HolidayDeadlines
-	c.LogShrunk, c.DoubtWarnings, c.PairWarnings = s.cfg.Federation.LogShrunk, s.cluster.operations.doubts.warnings, s.federationTLCP.Warnings
+	c.DoubtWarnings, c.PairWarnings = s.cluster.operations.doubts.warnings, s.federationTLCP.Warnings
 	c.RecoveryWarning = s.unlistedWarning
 	if s.certificate != nil {
 		c.Certificate = s.certificate

@@ -125,25 +125,25 @@ func (o *operations) serveTicket(_ context.Context, secret string) (bool, error)
 // timePublications measures, on the leader and for one change at a time, how soon another province confirms the own log.
 func (o *operations) timePublications(ctx context.Context) error {
 	n, registry := o.node, registryAdapter{o.node.registry}
-	position := func() (generation, size uint64) {
+	logSize := func() uint64 {
 		if p := registry.View().Provinces[n.cfg.Code()]; p != nil {
-			return p.Log.Generation, p.Log.Size
+			return p.Log.Size
 		}
-		return 0, 0
+		return 0
 	}
 	leads := func() bool { _, _, self := n.registry.Leader(); return self }
 	for {
 		changed := registry.Changed()
-		_, before := position()
+		before := logSize()
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
 		}
-		if generation, size := position(); size > before && leads() {
+		if size := logSize(); size > before && leads() {
 			start := time.Now()
 			wait, cancel := context.WithTimeout(ctx, publicationLimit)
-			if n.federation.AwaitPublished(wait, n.cfg.Code(), generation, size) == nil || wait.Err() != nil && leads() {
+			if n.federation.AwaitPublished(wait, n.cfg.Code(), size) == nil || wait.Err() != nil && leads() {
 				o.publications.Observe(time.Since(start).Seconds())
 			}
 			cancel()

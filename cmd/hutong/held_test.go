@@ -24,7 +24,7 @@ func TestScriptsWithAHolder(t *testing.T) {
 	tier.Integration.Require(t)
 	files := []string{"testdata/import-and-pack.txtar"}
 	for _, name := range []string{
-		"compaction", "documents", "encryption-key", "issue", "network-key", "recover", "rotate", "rotate-head",
+		"documents", "encryption-key", "issue", "network-key", "recover", "rotate", "rotate-head",
 		"snapshot", "stolen-status-key", "storage", "subject-key", "tlcp-request",
 	} {
 		files = append(files, "testdata/script/"+name+".txtar")

@@ -131,10 +131,6 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		"specimen":   sealSpecimen,
 		"sealed-pdf": sealedPDF,
 		// leaves NODE PROVINCE OUT, carry NODE DIR, without BEFORE AFTER N, follows NODE HOME
-		"carry":   carry,
-		"follows": follows,
-		"leaves":  leaves,
-		"without": without,
 		// crl OUT DIR NUMBER ARG…
 		"crl": makeCRL,
 		// setenv NAME: sets $NAME to what the last command printed.

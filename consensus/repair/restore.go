@@ -302,7 +302,7 @@ func rollback(current, next *registry.View) string {
 			return fmt.Sprintf("it would lower the head of %s below %d of session %d", code, c.Head.Sequence, c.Head.Session)
 		case c.List != nil && (n.List == nil || n.List.Session == c.List.Session && n.List.Number < c.List.Number):
 			return fmt.Sprintf("it would lower the trust list of %s below version %d", code, c.List.Number)
-		case c.Local && n.Log.Size < c.Log.Size && n.Log.Generation == c.Log.Generation:
+		case c.Local && n.Log.Size < c.Log.Size:
 			return fmt.Sprintf("it would drop leaves of the log of %s from %d on", code, n.Log.Size)
 		}
 	}

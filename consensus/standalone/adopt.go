@@ -5,13 +5,11 @@ import (
 	"fmt"
 
 	"github.com/hutong-project/hutong/consensus/internal/adopt"
-	"github.com/hutong-project/hutong/consensus/internal/generations"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/evidence"
-	"github.com/hutong-project/hutong/trust/status/compaction"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -40,20 +38,6 @@ func (r *Registry) AdoptUpdate(ctx context.Context, u registry.Update) error {
 func (r *Registry) StageLeaves(ctx context.Context, u registry.Update) error {
 	if _, err := r.adopter.StageLeaves(ctx, adopt.Leaves(adopt.UpdateOf(u))); err != nil {
 		return fmt.Errorf("staging leaves of %s: %w", u.Province, err)
-	}
-	return nil
-}
-
-// AdoptCompaction follows a province into the next generation of its log, and waits until that generation is in force.
-func (r *Registry) AdoptCompaction(ctx context.Context, u registry.Update) error {
-	doc, err := compaction.Read(u.Compaction)
-	if err == nil {
-		_, err = generations.Start(ctx, r.Source, doc, func() (state.Reply, error) {
-			return r.adopter.AdoptCompaction(ctx, adopt.ForeignCompaction(adopt.UpdateOf(u)))
-		})
-	}
-	if err != nil {
-		return fmt.Errorf("following %s into another generation of its log: %w", u.Province, err)
 	}
 	return nil
 }

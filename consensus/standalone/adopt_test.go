@@ -10,7 +10,6 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/evidence"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/national"
-	"github.com/hutong-project/hutong/trust/status/compaction"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -76,28 +75,6 @@ func TestContradictionsAreKept(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestCompaction(t *testing.T) {
-	w := newWorld(t)
-	lifted := consensustest.Revoked("old")
-	lifted.Status, lifted.Effective = statuslog.StatusValid, start-3*day
-	w.p.Append(start-3*day, w.p.Batch(1, lifted))
-	r := w.open()
-	w.check(r.AdoptUpdate(t.Context(), w.revoke("a")))
-	kept := statuslog.NewTree()
-	kept.Append(w.p.Leaves[1])
-	s := compaction.Statement{
-		Version: 1, Province: code, Session: 1, Issued: start, Retention: day, HistoryFrom: start - day, Dropped: []compaction.Range{{Until: 1}},
-		Old: w.p.Heads[0].Log, New: national.LogState{Generation: 1, Size: 1, Root: kept.Root()},
-	}
-	h := w.p.NextHead(start, func(h *head.Head) { h.Log = s.New })
-	u := registry.Update{Province: code, Head: h.Raw, Generation: 1, From: 1, Compaction: must(s.Sign(w.p.ListKey()))}
-	w.check(r.AdoptCompaction(t.Context(), u))
-	w.check(r.AdoptUpdate(t.Context(), u))
-	w.check(r.Wait(t.Context(), func(v *registry.View) bool { return v.Provinces[code].Next == nil }))
-	wantStatus(t, r, "old", 0)
-	wantStatus(t, r, "a", statuslog.StatusRevoked)
 }
 
 func TestNothingIsAdoptedUnderAnUnknownFormat(t *testing.T) {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/datadir"
 	"github.com/hutong-project/hutong/consensus/internal/adopt"
-	"github.com/hutong-project/hutong/consensus/internal/generations"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 	"github.com/hutong-project/hutong/consensus/storage/store"
@@ -25,11 +24,9 @@ type Registry struct {
 	cfg      Config
 	readings *state.Publisher
 	adopter  *adopt.Adopter
-	maker    *generations.Maker
 
 	life  context.Context // ends with state.ErrClosed, or with the reason why the registry stopped
 	end   context.CancelCauseFunc
-	tasks sync.WaitGroup
 	close func() error
 
 	store atomic.Pointer[store.Store] // replaced only under mu
@@ -87,7 +84,6 @@ func assemble(cfg Config) *Registry {
 	r.life, r.end = context.WithCancelCause(context.Background())
 	r.Source, r.readings = state.NewSource("", r.show)
 	r.readings.CaughtUp() // no log has entries that the state lacks
-	r.maker = generations.NewMaker(r.Source, cfg.Logger)
 	r.adopter = adopt.New(adopt.Config{Pin: cfg.Pin, Now: cfg.now, Source: r.Source, Proposer: proposer{r}})
 	r.close = sync.OnceValue(r.shutDown)
 	return r
@@ -150,7 +146,7 @@ func (r *Registry) correctPin() bool {
 	return dir.Change(func(id *datadir.Identity) { id.Pin = r.cfg.Pin }) == nil
 }
 
-// openWritable opens the database for writes and starts the work on compactions. The caller holds mu.
+// openWritable opens the database for writes. The caller holds mu.
 func (r *Registry) openWritable() error {
 	c := r.cfg.store()
 	c.Fatal, c.Damaged = r.diskFailed, r.diskFailedLater
@@ -159,20 +155,10 @@ func (r *Registry) openWritable() error {
 			r.diskFailedLater(err)
 		}
 	}
-	s, err := store.Open(c)
-	if err = r.load(s, err); err != nil {
+	if err := r.load(store.Open(c)); err != nil {
 		return err
 	}
 	r.access = writable
-	leader := generations.Leader{
-		Leads: func() bool { return true }, Agreed: func(context.Context, uint64, generations.Outcome) bool { return true },
-		Propose: proposer{r}.Commit, Lock: r.adopter.Lock,
-	}
-	r.tasks.Go(func() {
-		if err := r.maker.Run(r.life, s, leader); err != nil {
-			r.stop(err)
-		}
-	})
 	return nil
 }
 
@@ -206,7 +192,6 @@ func (r *Registry) publish() error {
 	if err := r.readings.Publish(view, v); err != nil {
 		r.cfg.Logger.Error("an old view of the state was not closed", "error", err)
 	}
-	r.maker.Set(r.machine.Builders())
 	return nil
 }
 
@@ -236,10 +221,9 @@ func (r *Registry) Close() error { return r.close() }
 func (r *Registry) shutDown() error {
 	r.end(state.ErrClosed)
 	r.readings.End(state.ErrClosed)
-	r.mu.Lock() // no write and no task starts after this
+	r.mu.Lock() // no write starts after this
 	s := r.store.Load()
 	r.mu.Unlock()
-	r.tasks.Wait()
 	err := r.readings.Close()
 	if s != nil {
 		err = errors.Join(err, s.Close())

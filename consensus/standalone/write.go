@@ -55,7 +55,7 @@ func (r *Registry) apply(command any) (state.Reply, error) {
 	}
 	commit := (*store.Batch).CommitDurably
 	switch command.(type) {
-	case *state.StageLeaves, *state.MarkLeaves, *state.SweepLog: // no verdict depends on them before the next durable commit
+	case *state.StageLeaves, *state.MarkLeaves: // no verdict depends on them before the next durable commit
 		commit = (*store.Batch).Commit
 	}
 	return r.write(commit, func(b *store.Batch, index uint64) (state.Reply, error) { return r.machine.Apply(b, index, term, data) })

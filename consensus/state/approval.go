@@ -16,8 +16,8 @@ import (
 const ApprovalRequired trust.RefusalCode = "approval-required"
 
 // NeedsApproval reports whether e needs a second officer even as the day's only change, in a province that has this rule. A certificate
-// or a seal reaches all credentials under it. A correction undoes a final status, and an expiry date lets a compaction drop one.
-// Events about files are never dropped.
+// or a seal reaches all credentials under it. A correction undoes a final status, and a credential's expiry date decides
+// until when answers to questions call it valid.
 func NeedsApproval(e statuslog.Event) bool {
 	return e.Status.Final() || e.Corrects != nil || !e.Kind.OfFile() && (e.Kind != statuslog.KindCredential || !e.Expires.IsZero())
 }
@@ -90,9 +90,7 @@ func (p *province) checkNoVoidFinal(b *store.Batch, authority string, events []s
 	if len(notCounting) == 0 && p.log.cut == 0 {
 		return nil
 	}
-	hidden := func(position uint64) bool {
-		return !notCounting.Why(position).Voids() || dropped(p.log.compaction, position)
-	}
+	hidden := func(position uint64) bool { return !notCounting.Why(position).Voids() }
 	for _, e := range events {
 		void, err := cutAbout(b, p.code, authority, e.Kind, e.Subject)
 		if err != nil {
@@ -142,13 +140,10 @@ func (p *province) checkApproved(b *store.Batch, s *statuslog.SignedBatch, propo
 // key, because a new key can give a credential another subject.
 func (p *province) historyOf(b *store.Batch, authority string, events []statuslog.Event) (trust.Digest, error) {
 	text := canon(nil).digest(p.list.SubjectKeyDigest)
-	hidden := func(position uint64) bool {
-		return p.log.tally.notCounting.Has(position) || dropped(p.log.compaction, position)
-	}
 	for _, e := range events {
 		lower, upper := store.AuthorityEvents(p.code, uint8(e.Kind), e.Subject, authority)
 		err := b.ScanBack(lower, upper, func(key, _ []byte) error {
-			last, ok, err := readEvent(b, p.code, key, hidden)
+			last, ok, err := readEvent(b, p.code, key, p.log.tally.notCounting.Has)
 			if !ok || last.Subject != e.Subject || last.Authority != authority {
 				return err
 			}

@@ -1,8 +1,6 @@
 package state
 
 import (
-	"slices"
-
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -21,7 +19,7 @@ func (l *statusLog) setAside(b *store.Batch, from uint64) error {
 		return nil
 	}
 	for index := from; index < l.tree.Size(); index++ {
-		raw, err := Leaf(b, l.code, l.generation, index)
+		raw, err := Leaf(b, l.code, index)
 		if err != nil {
 			return err
 		}
@@ -55,38 +53,6 @@ const positionsPerSecond = 1 << 20
 // every position that could have been assigned between 1970 and until.
 func (l *statusLog) skipUnknown(until trust.Time) {
 	l.given = max(l.given, min(uint64(max(until, 0))+1, statuslog.MaxNumber/positionsPerSecond)*positionsPerSecond)
-}
-
-// dropCompactedAside forgets the leaves that were set aside, and that a compaction has dropped from the recovered log. Appended again, they
-// would not count, and their events would put settled credentials in doubt. Only the last statement may be known, so the test is that
-// a leaf precedes the log's history, that the log has used its number, and that it has no event that every compaction keeps.
-func (l *statusLog) dropCompactedAside(b *store.Batch) error {
-	if l.compaction == nil || l.tally.facts == nil {
-		return nil
-	}
-	lasts := func(e statuslog.Event) bool {
-		return e.Kind == statuslog.KindCertificate || e.Kind == statuslog.KindSeal || e.Kind.OfFile() ||
-			e.Kind == statuslog.KindCredential && e.Status.Final() && (e.Expires == 0 || e.Expires >= l.compaction.HistoryFrom)
-	}
-	counter, err := l.tally.counting()
-	if err != nil {
-		return err
-	}
-	lower, upper := store.AsideKeys(l.code)
-	aside, err := loadAll[asideLeaf](b, lower, upper)
-	if err != nil {
-		return err
-	}
-	for _, a := range aside {
-		leaf, s, err := readLeaf(a.Raw)
-		if err != nil {
-			return fault(err)
-		}
-		if leaf.Recorded <= l.compaction.HistoryFrom && s.Number < counter.Expected(s.Authority) && !slices.ContainsFunc(s.Events, lasts) {
-			b.Delete(store.AsideKey(l.code, leaf.Position))
-		}
-	}
-	return nil
 }
 
 // appendAside appends the leaves that were set aside, in their old order, unless the log contains their batches. A leaf keeps its

@@ -13,7 +13,6 @@ import (
 // A Log describes the extent of a province's log in the database.
 type Log struct {
 	Session    uint64 // another session may have other leaves at the same indexes
-	Generation uint64
 	Tree       *statuslog.Tree
 	Staged     *statuslog.Tree // Tree plus the staged leaves; nil: none are staged
 	StagedList trust.Digest    // the trust list under which they were verified; zero: several
@@ -27,7 +26,7 @@ func LogOf(v store.Reader, p trust.Province) (l Log, ok bool, err error) {
 	if found, err := loadOptional(v, store.ProvinceKey(p), &r); err != nil || !found {
 		return Log{Tree: statuslog.NewTree()}, false, fault(err)
 	}
-	l = Log{Session: r.Session, Generation: r.Generation, StagedList: r.StagedList, db: logStore{p, r.Generation}}
+	l = Log{Session: r.Session, StagedList: r.StagedList, db: logStore{p}}
 	l.Tree, l.Staged, err = r.trees()
 	return l, err == nil, fault(err)
 }
@@ -37,7 +36,7 @@ func (l Log) At(v store.Reader, size uint64) (*statuslog.Tree, error) { return l
 
 // CheckStored compares a stored leaf with the mark and the events derived from it. It returns the batch and whether the mark records a
 // verified signature. It does not verify the signature.
-func CheckStored(v store.Reader, p trust.Province, generation, index uint64, raw []byte) (*statuslog.SignedBatch, bool, error) {
+func CheckStored(v store.Reader, p trust.Province, index uint64, raw []byte) (*statuslog.SignedBatch, bool, error) {
 	leaf, s, err := readLeaf(raw)
 	if err != nil {
 		return nil, false, fault(err)
@@ -46,7 +45,7 @@ func CheckStored(v store.Reader, p trust.Province, generation, index uint64, raw
 		return nil, false, fmt.Errorf("the leaf says position %d, want at least %d", leaf.Position, index)
 	}
 	var k mark
-	if err := loadInto(v, store.MarkKey(p, generation, index), &k); err != nil {
+	if err := loadInto(v, store.MarkKey(p, index), &k); err != nil {
 		return nil, false, fmt.Errorf("reading its mark: %w", err)
 	}
 	if k != markOf(s, leaf.Position, k.Verified) {
@@ -70,11 +69,11 @@ func CheckStored(v store.Reader, p trust.Province, generation, index uint64, raw
 }
 
 // CheckStoredNode compares a computed tree node with the stored one. It returns nil for levels that are not stored.
-func CheckStoredNode(v store.Reader, p trust.Province, generation uint64, want statuslog.Node) error {
+func CheckStoredNode(v store.Reader, p trust.Province, want statuslog.Node) error {
 	if want.Level < minStoredLevel {
 		return nil
 	}
-	got, err := logStore{p, generation}.nodes(v)(want.Level, want.Index)
+	got, err := logStore{p}.nodes(v)(want.Level, want.Index)
 	if err == nil && got != want.Hash {
 		err = fmt.Errorf("it is stored as %s, its leaves hash to %s", got.Short(), want.Hash.Short())
 	}

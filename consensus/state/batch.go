@@ -91,9 +91,6 @@ func (p *province) checkBatch(s *statuslog.SignedBatch, now trust.Time, skew tim
 // checkCRLs rejects a batch that imports an older CRL than the last one of its series, so the last event is always the newest.
 func (p *province) checkCRLs(b *store.Batch, s *statuslog.SignedBatch) error {
 	last := map[trust.Subject]*statuslog.Event{}
-	hidden := func(position uint64) bool {
-		return p.log.tally.notCounting.Has(position) || dropped(p.log.compaction, position)
-	}
 	for i := range s.Events {
 		next := &s.Events[i]
 		if next.Kind != statuslog.KindCRL {
@@ -101,7 +98,7 @@ func (p *province) checkCRLs(b *store.Batch, s *statuslog.SignedBatch) error {
 		}
 		before, known := last[next.Subject]
 		if !known {
-			logged, err := lastCRL(b, p.code, next.Subject, hidden)
+			logged, err := lastCRL(b, p.code, next.Subject, p.log.tally.notCounting.Has)
 			if err != nil {
 				return err
 			}
@@ -142,7 +139,7 @@ func lastCRL(r backReader, code trust.Province, subject trust.Subject, hidden fu
 	return last, err
 }
 
-// PositionOf returns the position of a stored or staged batch. It may still find a batch that the last compaction dropped.
+// PositionOf returns the position of a stored or staged batch.
 func PositionOf(r store.Reader, code trust.Province, digest trust.Digest) (position uint64, found bool, err error) {
 	found, err = loadOptional(r, store.BatchKey(code, digest), &position)
 	return position, found, err

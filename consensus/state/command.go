@@ -96,7 +96,6 @@ type AdoptUpdate struct {
 	Province   trust.Province
 	Head       []byte
 	List       []byte // like PublishList.Raw; nil: the stored list
-	Generation uint64
 	From       uint64 // index of the first leaf
 	Leaves     [][]byte
 	Unverified []uint64     // indexes of Leaves whose signature was not verified: key not listed, or signature bad
@@ -111,51 +110,21 @@ type StageLeaves struct {
 	Now        trust.Time
 	Province   trust.Province
 	List       trust.Digest // that named the keys
-	Generation uint64
 	From       uint64
 	Leaves     [][]byte
 	Unverified []uint64
 }
 
-// Compact makes every node build the next generation of a log in the background. A foreign log needs a head of that or a later
-// generation.
-type Compact struct {
-	_     struct{} `cbor:",toarray"`
-	Now   trust.Time
-	Basis Basis
-	Raw   []byte // the statement, as carried
-	Head  []byte // nil: the log is written here
-	List  []byte // pinned by Head, like PublishList.Raw; nil: the stored list
-
-	Brought *list.Summary // of List, set by the leader; nil: without List
-}
-
-// ChangeGeneration applies the majority's result for a generation: it switches to that generation or rejects the statement.
-type ChangeGeneration struct {
-	_        struct{} `cbor:",toarray"`
-	Province trust.Province
-	Since    uint64            // index of the entry with the Compact command
-	Code     trust.RefusalCode // empty: the generation was built
-	Detail   string
-}
-
 // MarkLeaves marks stored leaves as verified under the keys of an upcoming trust list. They do not count until that list is in force.
 type MarkLeaves struct {
-	_          struct{} `cbor:",toarray"`
-	Province   trust.Province
-	Generation uint64
-	Verified   []uint64 // indexes in the log, staged leaves included; at most MaxMarks
+	_        struct{} `cbor:",toarray"`
+	Province trust.Province
+	Verified []uint64 // indexes in the log, staged leaves included; at most MaxMarks
 }
 
 // MaxMarks bounds the leaves that one command marks as verified. Another province controls their number and could otherwise stall all
 // writes.
 const MaxMarks = 4096
-
-// SweepLog deletes a part of the data that the last compaction dropped.
-type SweepLog struct {
-	_        struct{} `cbor:",toarray"`
-	Province trust.Province
-}
 
 // RecordEquivocation stores two validly signed heads of one session that contradict each other.
 type RecordEquivocation struct {

@@ -127,23 +127,6 @@ func keepRecent(b *store.Batch, l *statusLog) error {
 	return keepCut(b, l, from)
 }
 
-// settleCut marks the rows that a leaf repeats or settles. A compaction has dropped the leaf, so readers no longer see that.
-func settleCut(b *store.Batch, l *statusLog, old logStore, index uint64) error {
-	if l.cut == 0 {
-		return nil
-	}
-	leaf, signed, err := old.batch(b, index)
-	if err != nil {
-		return err
-	}
-	for _, e := range signed.Entries(leaf.Position, leaf.Recorded) {
-		if err := markSettled(b, l.code, &e, func(void *statuslog.Entry) bool { return e.Repeats(void) || e.Settles(void) }); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // markSettled marks the rows with the authority and subject of e for which settled returns true. It leaves reported rows to the
 // upstream, which could otherwise have a row that this registry has seen itself overwritten.
 func markSettled(b *store.Batch, code trust.Province, e *statuslog.Entry, settled func(void *statuslog.Entry) bool) error {

@@ -57,7 +57,7 @@ const (
 // first test of a new command reveals missing coverage.
 var covered = [256]covering{
 	'm': bySummary, 'n': bySummary, 'r': bySummary, 'p': bySummary, 'l': bySummary, 'x': bySummary, 'h': bySummary, 'w': bySummary, 'q': bySummary,
-	'f': bySummary, 'z': bySummary, 'v': bySummary, 'g': bySummary, // 'g': each proof is in the summary during its session
+	'f': bySummary, 'g': bySummary, // 'g': each proof is in the summary during its session
 	'b': bySummary, 's': bySummary, 'i': bySummary, 'I': bySummary, 'd': bySummary, // the root of the log, and which leaves do not count
 	'H': bySummary, // each earlier head was in the summary
 	'a': bySummary, // each digest includes the previous one
@@ -156,10 +156,10 @@ func (p *province) summary(c canon) canon {
 	} else if p.anchors.of != p.list {
 		p.anchors.of, p.anchors.sum = p.list, canon(nil).anchors(p.list).sum()
 	}
-	c = c.text(string(p.code)).flag(p.entry != nil).number(p.session).number(p.log.generation).number(p.log.given).flag(p.log.diverged)
+	c = c.text(string(p.code)).flag(p.entry != nil).number(p.session).number(p.log.given).flag(p.log.diverged)
 	c = c.log(p.log.tree, p.log.end).digest(p.log.tally.sum).log(p.log.staged, p.log.stagedEnd).digest(p.log.stagedList)
 	c = c.digest(p.anchors.sum).flag(p.shrunk != "").flag(p.keyDropped).digest(p.keeper).digest(sha256.Sum256(p.pending))
-	var documents [6]trust.Digest // zero: there is none
+	var documents [5]trust.Digest // zero: there is none
 	if p.list != nil {
 		documents[0] = p.list.Digest
 	}
@@ -169,16 +169,13 @@ func (p *province) summary(c canon) canon {
 	if p.floor != nil {
 		documents[2] = p.floor.Digest
 	}
-	if p.log.compaction != nil {
-		documents[3] = p.log.compaction.Digest
-	}
 	if p.evidence != nil {
-		documents[4], documents[5] = p.evidence.A.Digest, p.evidence.B.Digest
+		documents[3], documents[4] = p.evidence.A.Digest, p.evidence.B.Digest
 	}
 	for _, d := range documents {
 		c = c.digest(d)
 	}
-	return c.next(p.log.next)
+	return c
 }
 
 // summarize updates sum after a change.

@@ -15,7 +15,6 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
-	"github.com/hutong-project/hutong/trust/status/compaction"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -28,7 +27,6 @@ func TestSummaryHasEveryField(t *testing.T) {
 		"code":       func(p *province) { p.code = "330000" },
 		"entry":      func(p *province) { p.entry = &national.Province{} },
 		"session":    func(p *province) { p.session++ },
-		"generation": func(p *province) { p.log.generation++ },
 		"tree":       func(p *province) { p.log.tree = longer() },
 		"end":        func(p *province) { p.log.end.Recorded++ },
 		"staged":     func(p *province) { p.log.staged.Append([]byte{2}) },
@@ -46,9 +44,7 @@ func TestSummaryHasEveryField(t *testing.T) {
 		"evidence": func(p *province) {
 			p.evidence = &registry.Evidence{A: &head.Document{Digest: digest}, B: &head.Document{}}
 		},
-		"compaction": func(p *province) { p.log.compaction = &compaction.Document{Digest: digest} },
-		"next":       func(p *province) { p.log.next = &transition{since: 7} },
-		"tally":      func(p *province) { p.log.tally.sum = Digest{7} },
+		"tally": func(p *province) { p.log.tally.sum = Digest{7} },
 	}
 	other := map[string]string{
 		"log": "its fields are listed here", "local": "it follows from the entry", "facts": "those of the list",

@@ -9,7 +9,6 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/status/compaction"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -120,10 +119,10 @@ func countedEvent(r store.Reader, p *registry.Province, key []byte) (e statuslog
 	return e, counts, err
 }
 
-// hidden reports whether the leaf at a position is staged, dropped or has never counted.
+// hidden reports whether the leaf at a position is staged or has never counted.
 func hidden(p *registry.Province, position uint64) bool {
 	why := p.NotCounting.Why(position)
-	return position >= p.Log.End || why != statuslog.Counts && !why.Voids() || dropped(p.Compaction, position)
+	return position >= p.Log.End || why != statuslog.Counts && !why.Voids()
 }
 
 // visible reports whether readers get an event of a leaf that is not hidden. It marks the event as void if the leaf does not count.
@@ -131,9 +130,6 @@ func visible(p *registry.Province, e *statuslog.Entry) bool {
 	e.Void = p.NotCounting.Has(e.Ref.Position)
 	return !e.Void || e.Adverse()
 }
-
-// dropped reports whether d, which may be nil, drops a position. Dropped leaves remain stored until they are swept.
-func dropped(d *compaction.Document, position uint64) bool { return d != nil && d.Drops(position) }
 
 // eventKeys calls f with the index and key of each event of a leaf. The keys are nearly sorted, which makes the database much faster. f
 // must not keep them.

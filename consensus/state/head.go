@@ -97,27 +97,13 @@ func (p *province) headSize() uint64 {
 	case p.entry != nil && p.entry.InCompromisedSession(): // the log ends at the pinned head, which may not be stored
 		return p.log.tree.Size()
 	case p.head != nil && p.head.Session == p.session:
-		return p.sizeOf(p.head)
+		return p.head.Log.Size
 	case p.entry != nil && p.entry.LogState != nil:
-		if s := p.entry.LogState; s.Generation == p.log.generation {
-			return min(s.Size, p.log.tree.Size())
-		}
-		return p.log.tree.Size()
+		return min(p.entry.LogState.Size, p.log.tree.Size())
 	case p.head != nil:
-		return p.sizeOf(p.head)
+		return p.head.Log.Size
 	}
 	return 0
-}
-
-// sizeOf returns the number of current leaves that h pins. h may belong to the previous generation.
-func (p *province) sizeOf(h *head.Document) uint64 {
-	switch s := p.log.compaction; {
-	case s == nil || h.Log.Generation == p.log.generation:
-		return h.Log.Size
-	case h.Log.Generation == s.Old.Generation && h.Log.Size >= s.Old.Size:
-		return h.Log.Size - s.Leaves()
-	}
-	return p.log.tree.Size()
 }
 
 // publishedUntil returns the time of the session's last signed head. It ignores a pending head and heads of earlier sessions, because

@@ -70,7 +70,7 @@ type PriorResult struct {
 // PriorResultOf returns the result for an authority's key. It returns nil if the key is unused or expired, or if the batch is lost or
 // no longer counts in p's log.
 func PriorResultOf(r store.Reader, p *registry.Province, authority, key string) (*PriorResult, error) {
-	return priorResult(r, logStore{p.Code, p.Log.Generation}, p.NotCounting, authority, key)
+	return priorResult(r, logStore{p.Code}, p.NotCounting, authority, key)
 }
 
 func priorResult(r store.Reader, db logStore, notCounting registry.Uncounted, authority, key string) (*PriorResult, error) {

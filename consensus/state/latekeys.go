@@ -14,7 +14,7 @@ import (
 
 // NowVerifiable returns the indexes of p's leaves that were stored unverified and that verify under the keys of l.
 func NowVerifiable(v store.Reader, p *registry.Province, l *list.List, bad *BadLeaves) (indexes []uint64, err error) {
-	db, counter := logStore{p.Code, p.Log.Generation}, statuslog.NewCounter(l)
+	db, counter := logStore{p.Code}, statuslog.NewCounter(l)
 	if p.List == nil { // after a rollback nothing has counted the leaves
 		return db.verifiable(v, counter, 0, p.Log.Size, bad)
 	}
@@ -102,7 +102,7 @@ func (b *BadLeaves) verify(v store.Reader, code trust.Province, k *mark, c *stat
 
 func (m *Machine) markLeaves(b *store.Batch, c *MarkLeaves) error {
 	p := m.provinces[c.Province]
-	if p == nil || p.log.generation != c.Generation {
+	if p == nil {
 		return errMoved
 	}
 	stored, _ := p.log.stagedTree()
@@ -127,9 +127,6 @@ func checkIndexes(indexes []uint64, size uint64) error {
 
 // setVerified marks stored leaves as verified. The caller has checked the indexes.
 func (l *statusLog) setVerified(b *store.Batch, indexes []uint64) error {
-	if len(indexes) > 0 {
-		l.stopBuilding(b)
-	}
 	for _, index := range indexes {
 		var k mark
 		key := l.db().markKey(index)

@@ -4,27 +4,22 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/national"
-	"github.com/hutong-project/hutong/trust/status/compaction"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // A statusLog is the in-memory state of one province's log. It knows nothing of heads, sessions or the national list.
 type statusLog struct {
-	code       trust.Province
-	generation uint64
-	tree       *statuslog.Tree
-	end        logEnd
-	given      uint64 // positions below it are never assigned again; end may be higher
-	diverged   bool   // the national list names a log state that this cluster's own log never had
-	tally      tally
-	cut        uint64 // number of events in the table of cut events
+	code     trust.Province
+	tree     *statuslog.Tree
+	end      logEnd
+	given    uint64 // positions below it are never assigned again; end may be higher
+	diverged bool   // the national list names a log state that this cluster's own log never had
+	tally    tally
+	cut      uint64 // number of events in the table of cut events
 
 	staged     *statuslog.Tree // tree plus the leaves that no adopted head pins yet; nil: there are none
 	stagedEnd  logEnd
 	stagedList trust.Digest // the trust list under which they were verified; zero: several
-
-	compaction *compaction.Document // the statement that started the generation; nil in generation 0
-	next       *transition          // nil: no change of generation is in progress
 
 	dirty bool   // changed by the current entry
 	read  Digest // of the events that the current entry has stored; zero: none
@@ -41,10 +36,10 @@ func endAfter(leaf statuslog.Leaf) logEnd {
 	return logEnd{Position: leaf.Position + 1, Recorded: leaf.Recorded}
 }
 
-func (l *statusLog) db() logStore { return logStore{l.code, l.generation} }
+func (l *statusLog) db() logStore { return logStore{l.code} }
 
 func (l *statusLog) state() national.LogState {
-	return national.LogState{Generation: l.generation, Size: l.tree.Size(), Root: l.tree.Root()}
+	return national.LogState{Size: l.tree.Size(), Root: l.tree.Root()}
 }
 
 func (l *statusLog) nextPosition() uint64 { return max(l.end.Position, l.given) }
@@ -96,7 +91,6 @@ func (l *statusLog) append(b *store.Batch, s *statuslog.SignedBatch, position ui
 
 // truncate deletes the leaves from index size on. There must be at least one.
 func (l *statusLog) truncate(b *store.Batch, size uint64) (err error) {
-	l.stopBuilding(b)
 	for index := size; index < l.tree.Size(); index++ {
 		if _, err := l.db().dropLeaf(b, index); err != nil {
 			return err
@@ -111,31 +105,17 @@ func (l *statusLog) truncate(b *store.Batch, size uint64) (err error) {
 
 // clear deletes the whole log in constant time.
 func (l *statusLog) clear(b *store.Batch) {
-	l.stopBuilding(b)
 	for _, bounds := range store.WholeLog(l.code) {
 		b.DeleteRange(bounds[0], bounds[1])
 	}
-	b.Delete(store.NextKey(l.code))
-	l.next, l.tree, l.end = nil, statuslog.NewTree(), logEnd{}
+	l.tree, l.end = statuslog.NewTree(), logEnd{}
 	l.staged, l.stagedEnd, l.stagedList = nil, logEnd{}, trust.Digest{}
 	l.dirty = true
 }
 
-// useGeneration sets the generation of the next leaves. If an empty log changes it or its statement, they may take the positions of
-// unswept leaves, so those are deleted at once.
-func (l *statusLog) useGeneration(b *store.Batch, generation uint64, statement *compaction.Document) {
-	changes := generation != l.generation || statement != l.compaction
-	if held, _ := l.stagedTree(); changes && held.Size() == 0 && l.next != nil && l.next.sweep > 0 {
-		l.clear(b)
-	}
-	if l.generation = generation; generation == 0 {
-		l.compaction = nil // as after a restart; an empty log may have adopted a later statement
-	}
-}
-
 // beginsWith reports whether the log has the state s, or had it before it grew.
 func (l *statusLog) beginsWith(r store.Reader, s national.LogState) (bool, error) {
-	if l.generation != s.Generation || l.tree.Size() <= s.Size {
+	if l.tree.Size() <= s.Size {
 		return l.state() == s, nil
 	}
 	tree, err := l.db().tree(r, s.Size)
@@ -174,9 +154,5 @@ func (l *statusLog) rewind(b *store.Batch, want national.LogState, own bool) err
 		return err
 	}
 	l.clear(b)
-	l.generation = want.Generation
-	if err := l.loadCompaction(b); err != nil {
-		return err
-	}
 	return l.recount(b)
 }

@@ -10,13 +10,12 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A logStore reads and writes the keys of one generation of a province's log. Staged leaves are stored like all others.
+// A logStore reads and writes the keys of a province's log. Staged leaves are stored like all others.
 type logStore struct {
-	code       trust.Province
-	generation uint64
+	code trust.Province
 }
 
-func (s logStore) markKey(index uint64) []byte { return store.MarkKey(s.code, s.generation, index) }
+func (s logStore) markKey(index uint64) []byte { return store.MarkKey(s.code, index) }
 
 // A mark contains the data needed to count a leaf, so that a new trust list does not require parsing all leaves.
 type mark struct {
@@ -60,7 +59,7 @@ func readLeaf(raw []byte) (statuslog.Leaf, *statuslog.SignedBatch, error) {
 
 // leaf returns the leaf at index, which must exist.
 func (s logStore) leaf(r store.Reader, index uint64) (statuslog.Leaf, error) {
-	raw, err := Leaf(r, s.code, s.generation, index)
+	raw, err := Leaf(r, s.code, index)
 	if err != nil {
 		return statuslog.Leaf{}, err
 	}
@@ -134,7 +133,7 @@ func (s logStore) receipt(r store.Reader, digest trust.Digest) (Receipt, bool, e
 		return Receipt{}, false, err
 	}
 	index, k, err := s.find(r, position, 0, anySize)
-	if err != nil || k == nil { // a compaction dropped it
+	if err != nil || k == nil {
 		return Receipt{}, false, err
 	}
 	leaf, signed, err := s.batch(r, index)
@@ -152,52 +151,17 @@ func (s logStore) dropLeaf(b *store.Batch, index uint64) (keys int, err error) {
 	}
 	b.Delete(s.markKey(index))
 	b.Delete(store.BatchKey(s.code, signed.Digest))
-	s.dropEvents(b, leaf, signed)
-	return 3 + len(signed.Events), nil
-}
-
-// sweepLeaf deletes a leaf that a compaction dropped, with its batch key and events. All generations share these keys.
-func (s logStore) sweepLeaf(b *store.Batch, index uint64) (keys int, err error) {
-	leaf, signed, err := s.batch(b, index)
-	if err != nil {
-		return 0, err
-	}
-	position, found, err := PositionOf(b, s.code, signed.Digest)
-	if err != nil {
-		return 0, err
-	}
-	if found && position == leaf.Position { // the log may contain the same batch twice
-		b.Delete(store.BatchKey(s.code, signed.Digest))
-	}
-	s.dropEvents(b, leaf, signed)
-	return 1 + len(signed.Events), nil
-}
-
-// SweepLeaf deletes a dropped leaf as SweepLog does. It is for benchmarks.
-func SweepLeaf(b *store.Batch, p trust.Province, generation, index uint64) error {
-	_, err := logStore{p, generation}.sweepLeaf(b, index)
-	return err
-}
-
-// dropEvents deletes the parts of a leaf and the keys of its events.
-func (s logStore) dropEvents(b *store.Batch, leaf statuslog.Leaf, signed *statuslog.SignedBatch) {
 	for n := range partsOf(signed) {
 		b.Delete(store.PartKey(s.code, leaf.Position, uint8(n)))
 	}
 	eventKeys(s.code, leaf.Position, signed, func(_ int, key []byte) { b.Delete(key) })
-}
-
-// dropAll deletes the generation's marks and tree nodes.
-func (s logStore) dropAll(b *store.Batch) {
-	for _, bounds := range store.Generation(s.code, s.generation) {
-		b.DeleteRange(bounds[0], bounds[1])
-	}
+	return 3 + len(signed.Events), nil
 }
 
 // checkSame checks that raws equal the stored leaves from an index on. Two nodes of a cluster may fetch the same leaves.
 func (s logStore) checkSame(r store.Reader, from uint64, raws [][]byte) error {
 	for i, raw := range raws {
-		held, err := Leaf(r, s.code, s.generation, from+uint64(i))
+		held, err := Leaf(r, s.code, from+uint64(i))
 		if err != nil {
 			return err
 		}
@@ -208,14 +172,15 @@ func (s logStore) checkSame(r store.Reader, from uint64, raws [][]byte) error {
 	return nil
 }
 
-// EachAuthor calls f with the authority of each leaf of p's log at the indexes [from, to), until f returns an error. It reads no leaf.
-func EachAuthor(r store.Reader, p *registry.Province, from, to uint64, f func(index uint64, authority string) error) error {
-	return logStore{p.Code, p.Log.Generation}.eachMark(r, from, to, func(index uint64, k *mark) error { return f(index, k.Authority) })
+// EachLeafMeta calls f with the metadata of each leaf of p's log at the indexes [from, to), and with whether its signature was verified,
+// until f returns an error. It reads no leaf.
+func EachLeafMeta(r store.Reader, p *registry.Province, from, to uint64, f func(index uint64, m statuslog.LeafMeta, verified bool) error) error {
+	return logStore{p.Code}.eachMark(r, from, to, func(index uint64, k *mark) error { return f(index, k.meta(), k.Verified) })
 }
 
 // LeafAt returns the leaf with a position in p's log, and its index. The leaf is nil if the log has no such position.
 func LeafAt(r store.Reader, p *registry.Province, position uint64) (index uint64, _ *statuslog.Leaf, _ error) {
-	s := logStore{p.Code, p.Log.Generation}
+	s := logStore{p.Code}
 	index, k, err := s.find(r, position, 0, p.Log.Size)
 	if err != nil || k == nil {
 		return 0, nil, err

@@ -208,9 +208,8 @@ func (m *Machine) startSession(b *store.Batch, p *province, entry *national.Prov
 	return nil
 }
 
-// dropUnadopted drops the pending head, the current evidence, the staged leaves and a generation in progress.
+// dropUnadopted drops the pending head, the current evidence and the staged leaves.
 func dropUnadopted(b *store.Batch, p *province) (err error) {
-	p.log.stopBuilding(b)
 	p.pending, p.evidence, p.dirty = nil, nil, true
 	b.Delete(store.PendingKey(p.code))
 	b.Delete(store.EvidenceKey(p.code))

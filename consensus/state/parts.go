@@ -153,14 +153,14 @@ func leafAt(r store.Reader, code trust.Province, position uint64) (leaf []byte, 
 // marksAhead bounds the marks that EachLeaf reads before their leaves.
 const marksAhead = 64
 
-// EachLeaf calls f with the stored leaves at the indexes [from, to) of a generation, until f returns an error. f must not keep raw.
-func EachLeaf(r store.Reader, code trust.Province, generation, from, to uint64, f func(raw []byte) error) error {
+// EachLeaf calls f with the stored leaves at the indexes [from, to), until f returns an error. f must not keep raw.
+func EachLeaf(r store.Reader, code trust.Province, from, to uint64, f func(raw []byte) error) error {
 	if from >= to {
 		return nil
 	}
 	var first, end uint64 // consecutive positions, which one scan reads
-	err := scan(r, store.MarkKey(code, generation, from), store.MarkKey(code, generation, to), func(key []byte, k *mark) (err error) {
-		if string(key) != string(store.MarkKey(code, generation, from)) {
+	err := scan(r, store.MarkKey(code, from), store.MarkKey(code, to), func(key []byte, k *mark) (err error) {
+		if string(key) != string(store.MarkKey(code, from)) {
 			return fmt.Errorf("the database lacks the mark of leaf %d of %s", from, code)
 		}
 		from++
@@ -177,10 +177,10 @@ func EachLeaf(r store.Reader, code trust.Province, generation, from, to uint64, 
 	return joinParts(r, code, first, end, f)
 }
 
-// Leaf returns the bytes of the leaf at an index of a generation, which must exist.
-func Leaf(r store.Reader, code trust.Province, generation, index uint64) ([]byte, error) {
+// Leaf returns the bytes of the leaf at an index, which must exist.
+func Leaf(r store.Reader, code trust.Province, index uint64) ([]byte, error) {
 	var k mark
-	if err := loadInto(r, store.MarkKey(code, generation, index), &k); err != nil {
+	if err := loadInto(r, store.MarkKey(code, index), &k); err != nil {
 		return nil, err
 	}
 	return leafAt(r, code, k.Position)

@@ -13,7 +13,6 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/status/compaction"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -67,14 +66,20 @@ func TestLeavesInParts(t *testing.T) {
 		s := r.revoke(all[len(all)-size:]...)
 		v, p := r.read()
 		leaf := statuslog.Leaf{Position: p.Log.End - 1, Recorded: later, Signed: s.Raw}
-		if got, err := Leaf(v, p.Code, 0, leaf.Position); err != nil || !bytes.Equal(got, leaf.Marshal()) {
+		if got, err := Leaf(v, p.Code, leaf.Position); err != nil || !bytes.Equal(got, leaf.Marshal()) {
 			t.Errorf("Leaf(%d events) = %d bytes, %v, want it unchanged", size, len(got), err)
 		}
 		for _, want := range s.Entries(leaf.Position, later) {
 			c := &peekCounter{Reader: v}
-			got, err := StoredLog(c, p).Events(want.Authority, want.Kind, want.Subject)
+			var got []statuslog.Entry
+			lower, upper := store.AuthorityEvents(p.Code, uint8(want.Kind), want.Subject, want.Authority)
+			err := c.Scan(lower, upper, func(key, _ []byte) error {
+				e, _, err := countedEvent(c, p, key)
+				got = append(got, e)
+				return err
+			})
 			if err != nil || !reflect.DeepEqual(got, []statuslog.Entry{want}) || c.peeks != 1 {
-				t.Fatalf("Events() = %+v, %v from %d parts, want %+v from one", got, err, c.peeks, want)
+				t.Fatalf("countedEvent() = %+v, %v from %d parts, want %+v from one", got, err, c.peeks, want)
 			}
 		}
 	}
@@ -110,7 +115,6 @@ func TestSubjectsWithOneKey(t *testing.T) {
 			for name, got := range map[string][]statuslog.Entry{
 				"one authority":   consensustest.Must(Events(v, p, consensustest.Police, kind, s)),
 				"all authorities": consensustest.Must(Events(v, p, "", kind, s)),
-				"a compaction":    consensustest.Must(StoredLog(v, p).Events(consensustest.Police, kind, s)),
 				"a scan":          scanned[s],
 			} {
 				if !slices.Equal(got, want[i]) {
@@ -160,34 +164,9 @@ func TestMissingPartIsAnError(t *testing.T) {
 		}
 		v, p := r.read()
 		_, lookUp := Events(v, p, "", statuslog.KindCredential, subjects[n*partEvents])
-		if _, err := Leaf(v, p.Code, 0, uint64(n+1)); err == nil || lookUp == nil {
+		if _, err := Leaf(v, p.Code, uint64(n+1)); err == nil || lookUp == nil {
 			t.Errorf("without part %d: Leaf() = %v, Events() = %v, want errors", n, err, lookUp)
 		}
-	}
-}
-
-// Generations share the keys of leaves, so a new leaf must never meet an unswept one.
-func TestDroppedPositionsAreNotShared(t *testing.T) {
-	r := newReplicas(t, 1, 4)
-	r.apply(r.plan(nil))
-	l := &r.all[0].provinces[consensustest.Own].log
-	r.apply(&ChangeGeneration{Province: l.code, Since: l.next.since})
-	b := r.all[0].store.NewBatch()
-	defer b.Drop()
-	raw := consensustest.Must(leafAt(b, l.code, 0))
-	if _, _, err := l.readLeaves([][]byte{raw}, 1, 0, logEnd{}, 0, later); !strings.Contains(fmt.Sprint(err), "compaction dropped") {
-		t.Errorf("readLeaves(a dropped position) = %v, want a refusal", err)
-	}
-	if err := l.truncate(b, 0); err != nil {
-		t.Fatal(err)
-	}
-	next := new(compaction.Document)
-	next.New.Generation = 2
-	if err := l.startGeneration(b, next); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := leafAt(b, l.code, 0); err == nil {
-		t.Error("an unswept leaf outlives the statement that hides it")
 	}
 }
 
@@ -242,33 +221,13 @@ func TestMissingMarkIsAnError(t *testing.T) {
 	for index := range uint64(3) {
 		r := newReplicas(t, 1, 2)
 		b := r.all[0].store.NewBatch()
-		b.Delete(store.MarkKey(consensustest.Own, 0, index))
+		b.Delete(store.MarkKey(consensustest.Own, index))
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}
 		v, p := r.read()
 		if NewSurvey(p).Continue(v, p, func(_, _ int) error { return nil }, func([]statuslog.Entry) {}) == nil {
 			t.Errorf("Continue() without mark %d succeeds, want an error", index)
-		}
-	}
-}
-
-// An empty log has adopted a statement, and then a peer that lags sends generation 0. The statement must neither reject nor hide those
-// leaves: a node that restarts does not load it.
-func TestEmptyLogReturnsToFirstGeneration(t *testing.T) {
-	r := newReplicas(t, 1, 4)
-	d := consensustest.Must(compaction.Read(r.plan(nil).Raw))
-	v, p := r.read()
-	leaves := consensustest.Must(Leaves(v, p.Code, 0, 0, p.Log.Size, 1<<20))
-	l := &r.all[0].provinces[p.Code].log
-	b := r.all[0].store.NewBatch()
-	defer b.Drop()
-	for name, raws := range map[string][][]byte{"kept": leaves[4:], "dropped": leaves[:4]} {
-		if err := l.restart(b, d, false); err != nil {
-			t.Fatal(err)
-		}
-		if err := l.stage(b, &StageLeaves{Leaves: raws}, 0, later); err != nil || l.generation != 0 || l.compaction != nil {
-			t.Errorf("stage(%s leaves) = %v, generation %d, statement in force: %v; want generation 0 without one", name, err, l.generation, l.compaction != nil)
 		}
 	}
 }

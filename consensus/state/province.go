@@ -16,7 +16,6 @@ type record struct {
 	_          struct{} `cbor:",toarray"`
 	Session    uint64
 	List       trust.Digest
-	Generation uint64
 	Tree       []byte // all leaves of a local province; the pinned leaves of a foreign one
 	End        logEnd
 	Staged     []byte // empty: nothing is staged
@@ -84,7 +83,7 @@ func (p *province) save(b *store.Batch) {
 	l := &p.log
 	r := record{
 		Session: p.session, Shrunk: p.shrunk, Keeper: p.keeper, KeyDropped: p.keyDropped,
-		Generation: l.generation, End: l.end, StagedEnd: l.stagedEnd, StagedList: l.stagedList, Diverged: l.diverged, Given: l.given,
+		End: l.end, StagedEnd: l.stagedEnd, StagedList: l.stagedList, Diverged: l.diverged, Given: l.given,
 	}
 	r.Tree, _ = l.tree.MarshalBinary() // never fails
 	if l.staged != nil {
@@ -100,18 +99,12 @@ func (p *province) save(b *store.Batch) {
 func (p *province) load(v *store.View, r *record, n *national.Document) (err error) {
 	p.session, p.shrunk, p.keeper, p.keyDropped = r.Session, r.Shrunk, r.Keeper, r.KeyDropped
 	p.log = statusLog{
-		code: p.code, generation: r.Generation, end: r.End, stagedEnd: r.StagedEnd, stagedList: r.StagedList, diverged: r.Diverged, given: r.Given,
+		code: p.code, end: r.End, stagedEnd: r.StagedEnd, stagedList: r.StagedList, diverged: r.Diverged, given: r.Given,
 	}
 	if p.log.tree, p.log.staged, err = r.trees(); err != nil {
 		return err
 	}
-	if err := p.log.loadCompaction(v); err != nil {
-		return err
-	}
 	if p.log.cut, err = countCut(v, p.code); err != nil {
-		return err
-	}
-	if err := p.log.loadNext(v); err != nil {
 		return err
 	}
 	if !r.List.IsZero() {

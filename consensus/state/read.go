@@ -98,9 +98,9 @@ func readNationalChain(v store.Reader, from uint64, maxBytes int) ([][]byte, err
 	return lists, nil
 }
 
-// Leaves returns the leaves at [from, to) of a generation, up to maxBytes. The first one may exceed the limit.
-func Leaves(v store.Reader, p trust.Province, generation, from, to uint64, maxBytes int) ([][]byte, error) {
-	leaves, err := collect(maxBytes, func(f func([]byte) error) error { return EachLeaf(v, p, generation, from, to, f) })
+// Leaves returns the leaves at [from, to), up to maxBytes. The first one may exceed the limit.
+func Leaves(v store.Reader, p trust.Province, from, to uint64, maxBytes int) ([][]byte, error) {
+	leaves, err := collect(maxBytes, func(f func([]byte) error) error { return EachLeaf(v, p, from, to, f) })
 	if err != nil {
 		return nil, fmt.Errorf("reading leaves %d to %d of %s: %w", from, to, p, err)
 	}

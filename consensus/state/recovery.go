@@ -202,9 +202,6 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 			continue
 		}
 		p.lives.lost = true
-		if err := p.log.dropCompactedAside(b); err != nil {
-			return err
-		}
 		if err := p.log.appendAside(b, p.publishedUntil(), math.MaxInt64); err != nil {
 			return err
 		}

@@ -129,9 +129,8 @@ func (d *Reading) CutEvents(p trust.Province) (events []statuslog.Entry, err err
 
 // A CutVersion is a comparable value that changes whenever the result of CutEvents may have changed.
 type CutVersion struct {
-	rows, national, generation uint64
-	sweeping                   bool
-	reported                   string
+	rows, national uint64
+	reported       string
 }
 
 // Reported returns a digest of the events that an upstream has reported. It is empty if there are none, as on every node.
@@ -144,5 +143,5 @@ func (d *Reading) CutVersion(p trust.Province) (CutVersion, error) {
 		return CutVersion{}, nil
 	}
 	reported, err := d.Store().Load(reportedKey(p))
-	return CutVersion{held.Cut, d.View.National.Sequence, held.Log.Generation, held.Next != nil && held.Next.InForce, string(reported)}, err
+	return CutVersion{held.Cut, d.View.National.Sequence, string(reported)}, err
 }

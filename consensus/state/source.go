@@ -126,9 +126,8 @@ func (s *Source) ListRaw(p trust.Province, digest trust.Digest) ([]byte, error) 
 	return ListRaw(d.Store(), p, digest)
 }
 
-// Leaves returns the adopted leaves at [from, to), up to maxBytes. The first one may exceed the limit. Only the current generation has
-// leaves.
-func (s *Source) Leaves(p trust.Province, generation, from, to uint64, maxBytes int) ([][]byte, error) {
+// Leaves returns the adopted leaves at [from, to), up to maxBytes. The first one may exceed the limit.
+func (s *Source) Leaves(p trust.Province, from, to uint64, maxBytes int) ([][]byte, error) {
 	d := s.Reading()
 	defer d.Close()
 	v, err := d.Database()
@@ -136,15 +135,15 @@ func (s *Source) Leaves(p trust.Province, generation, from, to uint64, maxBytes 
 		return nil, err
 	}
 	province := d.View.Provinces[p]
-	if province == nil || province.Log.Generation != generation {
+	if province == nil {
 		return nil, nil
 	}
-	return Leaves(v, p, generation, from, min(to, province.Log.Size), maxBytes)
+	return Leaves(v, p, from, min(to, province.Log.Size), maxBytes)
 }
 
 // Subtree returns the subtree of p's log that starts at index·2^level, with its path in the tree of the first size leaves. It lowers
-// the level to fit maxBytes. The result is nil for another generation, or for a size beyond the adopted log.
-func (s *Source) Subtree(p trust.Province, generation, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error) {
+// the level to fit maxBytes. The result is nil for a size beyond the adopted log.
+func (s *Source) Subtree(p trust.Province, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error) {
 	d := s.Reading()
 	defer d.Close()
 	v, err := d.Database()
@@ -152,29 +151,22 @@ func (s *Source) Subtree(p trust.Province, generation, size uint64, level uint, 
 		return nil, err
 	}
 	province := d.View.Provinces[p]
-	if province == nil || province.Log.Generation != generation || province.Log.Size < size {
+	if province == nil || province.Log.Size < size {
 		return nil, nil
 	}
-	return readSubtree(v, p, generation, size, level, index, maxBytes)
+	return readSubtree(v, p, size, level, index, maxBytes)
 }
 
-// SubtreeRoot returns the root of the 2^level adopted leaves of p's log that start at index·2^level. It is zero for another generation,
-// or if the log lacks one of them.
-func (s *Source) SubtreeRoot(p trust.Province, generation uint64, level uint, index uint64) (trust.Digest, error) {
+// SubtreeRoot returns the root of the 2^level adopted leaves of p's log that start at index·2^level. It is zero if the log lacks
+// one of them.
+func (s *Source) SubtreeRoot(p trust.Province, level uint, index uint64) (trust.Digest, error) {
 	d := s.Reading()
 	defer d.Close()
 	province := d.View.Provinces[p]
-	if province == nil || province.Log.Generation != generation || index >= province.Log.Size>>level {
+	if province == nil || index >= province.Log.Size>>level {
 		return trust.Digest{}, nil
 	}
-	return logStore{p, generation}.nodes(d.Store())(level, index)
-}
-
-// Compaction returns the signed statement that started a generation of p's log, or nil. All adopted statements are kept.
-func (s *Source) Compaction(p trust.Province, generation uint64) ([]byte, error) {
-	d := s.Reading()
-	defer d.Close()
-	return d.Store().Load(store.CompactionKey(p, generation))
+	return logStore{p}.nodes(d.Store())(level, index)
 }
 
 // CutEvents is Reading.CutEvents.

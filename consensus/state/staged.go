@@ -33,12 +33,6 @@ func (l *statusLog) stage(b *store.Batch, c *StageLeaves, notBefore, until trust
 		return err
 	}
 	base, end := l.stagedTree()
-	if c.Generation != l.generation && base.Size() > 0 {
-		return trust.Refuse(trust.Incomplete, "leaves of generation %d of %s, the stored one is %d", c.Generation, l.code, l.generation)
-	}
-	if c.Generation > 0 && (l.compaction == nil || l.compaction.New.Generation != c.Generation) {
-		return trust.Refuse(trust.Incomplete, "the statement that started generation %d of the log of %s is not stored", c.Generation, l.code)
-	}
 	if c.From > base.Size() {
 		return trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is stored up to %d", l.code, c.From, base.Size())
 	}
@@ -50,11 +44,10 @@ func (l *statusLog) stage(b *store.Batch, c *StageLeaves, notBefore, until trust
 	if len(raws) == 0 {
 		return nil
 	}
-	leaves, end, err := l.readLeaves(raws, c.Generation, base.Size(), end, notBefore, until)
+	leaves, end, err := l.readLeaves(raws, base.Size(), end, notBefore, until)
 	if err != nil {
 		return err
 	}
-	l.useGeneration(b, c.Generation, l.compaction)
 	l.putLeaves(b, leaves, c.Unverified)
 	longer := base.Clone()
 	for _, raw := range raws {
@@ -111,16 +104,18 @@ func (l *statusLog) dropStaged(b *store.Batch) (done bool, err error) {
 	return l.trimStaged(b, l.tree.Size())
 }
 
-// trimStaged deletes staged leaves from the end and reports whether the log is down to size. It stops after sweepSteps keys, because
+// trimKeys bounds the keys that one command deletes from a staged log.
+const trimKeys = 4096
+
+// trimStaged deletes staged leaves from the end and reports whether the log is down to size. It stops after trimKeys keys, because
 // another province controls the amount and could otherwise stall all writes.
 func (l *statusLog) trimStaged(b *store.Batch, size uint64) (done bool, err error) {
 	if l.staged == nil || l.staged.Size() <= size {
 		return true, nil
 	}
-	l.stopBuilding(b)
 	to := l.staged.Size()
 	from := to
-	for keys := 0; from > size && keys < sweepSteps; from-- {
+	for keys := 0; from > size && keys < trimKeys; from-- {
 		n, err := l.db().dropLeaf(b, from-1)
 		if err != nil {
 			return false, err

@@ -109,8 +109,8 @@ func NewSurvey(p *registry.Province) *Survey {
 }
 
 // Continue calls f with the counting and void events of each remaining credential, in log order. Before each step it calls pay with the
-// number of sequential and random reads. After an error from pay, it may be called again with a later state that has the same session,
-// generation and trust list.
+// number of sequential and random reads. After an error from pay, it may be called again with a later state that has the same session
+// and trust list.
 func (s *Survey) Continue(v store.Reader, p *registry.Province, pay func(sequential, random int) error, f func(entries []statuslog.Entry)) error {
 	if s.cut == nil {
 		subjects, err := cutSubjects(v, p, statuslog.KindCredential)
@@ -154,7 +154,7 @@ func (s *Survey) readLog(v store.Reader, p *registry.Province, pay func(sequenti
 		}
 		s.keysRead = true
 	}
-	err := EachLeaf(v, p.Code, p.Log.Generation, s.index, s.size, func(raw []byte) error {
+	err := EachLeaf(v, p.Code, s.index, s.size, func(raw []byte) error {
 		leaf, signed, err := readLeaf(raw)
 		if err != nil {
 			return fault(err)

@@ -16,7 +16,7 @@ const minStoredLevel = 3
 func (s logStore) putNodes(b *store.Batch) func(statuslog.Node) {
 	return func(n statuslog.Node) {
 		if n.Level >= minStoredLevel {
-			b.Set(store.NodeKey(s.code, s.generation, n.Level, n.Index), n.Hash[:])
+			b.Set(store.NodeKey(s.code, n.Level, n.Index), n.Hash[:])
 		}
 	}
 }
@@ -25,7 +25,7 @@ func (s logStore) putNodes(b *store.Batch) func(statuslog.Node) {
 func (s logStore) dropNodes(b *store.Batch, from, to uint64) {
 	for level := uint(minStoredLevel); to>>level > 0; level++ {
 		for index := from >> level; index < to>>level; index++ {
-			b.Delete(store.NodeKey(s.code, s.generation, level, index))
+			b.Delete(store.NodeKey(s.code, level, index))
 		}
 	}
 }
@@ -35,7 +35,7 @@ func (s logStore) nodes(r store.Reader) statuslog.Nodes {
 	return func(level uint, index uint64) (trust.Digest, error) {
 		if level < minStoredLevel {
 			tree := statuslog.NewTree()
-			err := EachLeaf(r, s.code, s.generation, index<<level, (index+1)<<level, func(raw []byte) error {
+			err := EachLeaf(r, s.code, index<<level, (index+1)<<level, func(raw []byte) error {
 				tree.Append(raw)
 				return nil
 			})
@@ -44,7 +44,7 @@ func (s logStore) nodes(r store.Reader) statuslog.Nodes {
 			}
 			return tree.Root(), err
 		}
-		raw, err := r.Load(store.NodeKey(s.code, s.generation, level, index))
+		raw, err := r.Load(store.NodeKey(s.code, level, index))
 		if err == nil && len(raw) != trust.HashSize {
 			err = fmt.Errorf("the database lacks root %d of level %d of %s", index, level, s.code)
 		}
@@ -62,18 +62,18 @@ func (s logStore) tree(r store.Reader, size uint64) (*statuslog.Tree, error) {
 
 // readSubtree returns the subtree at (level, index) with its path in the tree of the first size leaves, which must be stored. It lowers the
 // level, down to a single leaf, to fit size and maxBytes. The result is nil if the subtree starts beyond size.
-func readSubtree(v store.Reader, p trust.Province, generation, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error) {
+func readSubtree(v store.Reader, p trust.Province, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error) {
 	if level > statuslog.MaxLevel || index >= (size+1<<level-1)>>level {
 		return nil, nil
 	}
 	from := index << level
-	leaves, err := Leaves(v, p, generation, from, min(from+1<<level, size), maxBytes)
+	leaves, err := Leaves(v, p, from, min(from+1<<level, size), maxBytes)
 	if err != nil || len(leaves) == 0 {
 		return nil, err
 	}
 	l := statuslog.Largest(from, from+uint64(len(leaves)), level)
 	s := &statuslog.Subtree{Level: l, Index: from >> l, Leaves: leaves[:1<<l]}
-	if s.Path, err = statuslog.SubtreePath(s.Level, s.Index, size, logStore{p, generation}.nodes(v)); err != nil {
+	if s.Path, err = statuslog.SubtreePath(s.Level, s.Index, size, logStore{p}.nodes(v)); err != nil {
 		return nil, fmt.Errorf("reading the path of leaves %d to %d of %s: %w", s.Start(), s.End(), p, err)
 	}
 	return s, nil

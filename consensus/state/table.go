@@ -21,9 +21,6 @@ var commands = []definition{
 	define[RecordEquivocation](8, checks{currentBasis}, onProvince((*Machine).member, (*province).recordEquivocation)),
 	define[AppendEvents](9, checks{notRecovering}, (*Machine).appendEvents),
 	define[RecordProof](10, checks{currentBasis}, onProvince((*Machine).foreign, (*province).recordProof)),
-	define[Compact](11, checks{currentBasis}, (*Machine).compact),
-	define[ChangeGeneration](12, nil, (*Machine).changeGeneration),
-	define[SweepLog](13, nil, (*Machine).sweepLog),
 	define[Piece](14, nil, nil), // Machine.apply assembles the command and applies that
 	define[MarkLeaves](15, nil, (*Machine).markLeaves),
 	define[StartRecovery](16, nil, (*Machine).startRecovery),

@@ -105,7 +105,7 @@ func Count(v store.Reader, p *registry.Province, f *Facts, verified []uint64) (*
 	for _, index := range verified {
 		added[index] = true
 	}
-	err := logStore{p.Code, p.Log.Generation}.eachMark(v, 0, p.Log.Size, func(index uint64, k *mark) error {
+	err := logStore{p.Code}.eachMark(v, 0, p.Log.Size, func(index uint64, k *mark) error {
 		k.Verified = k.Verified || added[index]
 		return t.add(k)
 	})
@@ -208,10 +208,9 @@ const countStep = 1 << 14
 
 // countCheckpoint is a tally that is stored for the next restart.
 type countCheckpoint struct {
-	_          struct{} `cbor:",toarray"`
-	List       trust.Digest
-	Generation uint64
-	Counted    Counted
+	_       struct{} `cbor:",toarray"`
+	List    trust.Digest
+	Counted Counted
 }
 
 // checkpointCount stores the tally if a checkpoint is due. All leaves must be counted.
@@ -221,7 +220,7 @@ func (l *statusLog) checkpointCount(b *store.Batch) {
 	}
 	l.tally.saved = l.tree.Size()
 	if c := l.tally.export(l.tally.saved, l.tree.Root()); c != nil {
-		value := encode(countCheckpoint{List: l.tally.facts.Summary.Digest, Generation: l.generation, Counted: *c})
+		value := encode(countCheckpoint{List: l.tally.facts.Summary.Digest, Counted: *c})
 		sum := sha256.Sum256(value)
 		b.Set(store.CountKey(l.code), append(value, sum[:]...))
 	}
@@ -236,7 +235,7 @@ func (l *statusLog) loadCount(v store.Reader) error {
 	var k countCheckpoint
 	at := len(raw) - sha256.Size
 	if at < 0 || sha256.Sum256(raw[:at]) != [sha256.Size]byte(raw[at:]) || decode(raw[:at], &k) != nil ||
-		!l.tally.under(k.List) || k.Generation != l.generation || l.checkCounted(v, &k.Counted) != nil {
+		!l.tally.under(k.List) || l.checkCounted(v, &k.Counted) != nil {
 		return l.recount(v)
 	}
 	if err := l.restoreCount(v, &k.Counted); err != nil {

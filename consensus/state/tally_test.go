@@ -44,7 +44,7 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 
 	r.apply(&AppendBatches{Now: later, Batches: [][]byte{p.Batch(held.Log.Size+1, consensustest.Revoked("meanwhile"))}})
 	marks := map[string][]byte{}
-	first, last := store.MarkKey(code, 0, 0), store.MarkKey(code, 0, held.Log.Size)
+	first, last := store.MarkKey(code, 0), store.MarkKey(code, held.Log.Size)
 	if err := v.Scan(first, last, func(key, value []byte) error { marks[string(key)] = append([]byte(nil), value...); return nil }); err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +108,7 @@ func TestRestartCountsFewLeaves(t *testing.T) {
 
 	change(func(b *store.Batch) {
 		b.Set(key, kept)
-		b.DeleteRange(store.MarkKey(code, 0, 0), store.MarkKey(code, 0, countStep)) // reading them now fails
+		b.DeleteRange(store.MarkKey(code, 0), store.MarkKey(code, countStep)) // reading them now fails
 	})
 	m.reload()
 	r.cutHead(later + 2)

@@ -70,7 +70,7 @@ func (p *province) applyUpdate(b *store.Batch, c *AdoptUpdate, h *head.Document,
 		return err
 	}
 	from := p.log.tree.Size()
-	p.log.extend(b, h.Log.Generation, tail, c.Unverified)
+	p.log.extend(b, tail, c.Unverified)
 	p.setHead(b, h)
 	if err := p.dropPending(b, h); err != nil {
 		return err
@@ -122,19 +122,9 @@ type tail struct {
 
 // pinnedLeaves checks that the staged leaves and those of c lead to the root in h, and returns the extension.
 func (l *statusLog) pinnedLeaves(b *store.Batch, c *AdoptUpdate, h *head.Document, notBefore trust.Time) (*tail, error) {
-	if c.Generation != h.Log.Generation {
-		return nil, trust.Refuse(trust.Incomplete, "leaves of generation %d, the head of %s pins %d", c.Generation, l.code, h.Log.Generation)
-	}
 	base, end := l.stagedTree()
-	if h.Log.Generation != l.generation && base.Size() > 0 {
-		return nil, trust.Refuse(trust.Incomplete, "the log of %s went from generation %d to %d, whose compaction was not followed", l.code, l.generation, h.Log.Generation)
-	}
 	if l.staged != nil && h.Log.Size < l.staged.Size() {
-		t, err := l.withinStaged(b, h)
-		if t != nil && err == nil {
-			err = l.checkPrefix(b, h.Log.Generation, h.Log.Size, nil)
-		}
-		if t != nil || err != nil {
+		if t, err := l.withinStaged(b, h); t != nil || err != nil {
 			return t, err
 		}
 	}
@@ -149,11 +139,8 @@ func (l *statusLog) pinnedLeaves(b *store.Batch, c *AdoptUpdate, h *head.Documen
 		return nil, trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is stored up to %d", l.code, c.From, base.Size())
 	}
 	raws := c.Leaves[min(uint64(len(c.Leaves)), base.Size()-c.From):]
-	leaves, end, err := l.readLeaves(raws, c.Generation, base.Size(), end, notBefore, h.Issued)
+	leaves, end, err := l.readLeaves(raws, base.Size(), end, notBefore, h.Issued)
 	if err != nil {
-		return nil, err
-	}
-	if err := l.checkPrefix(b, h.Log.Generation, base.Size(), raws); err != nil {
 		return nil, err
 	}
 	var nodes []statuslog.Node
@@ -169,7 +156,7 @@ func (l *statusLog) pinnedLeaves(b *store.Batch, c *AdoptUpdate, h *head.Documen
 
 // readLeaves parses the leaves from index from on, which follow end. Positions must rise but may have gaps. Times must not fall and
 // must be between notBefore and until.
-func (l *statusLog) readLeaves(raws [][]byte, generation, from uint64, end logEnd, notBefore, until trust.Time) ([]newLeaf, logEnd, error) {
+func (l *statusLog) readLeaves(raws [][]byte, from uint64, end logEnd, notBefore, until trust.Time) ([]newLeaf, logEnd, error) {
 	last := end
 	end.Recorded = max(end.Recorded, notBefore)
 	var leaves []newLeaf
@@ -182,8 +169,6 @@ func (l *statusLog) readLeaves(raws [][]byte, generation, from uint64, end logEn
 		switch {
 		case leaf.Position < end.Position:
 			return nil, end, trust.Refuse(trust.Malformed, "leaf %d of %s says position %d, want at least %d", index, l.code, leaf.Position, end.Position)
-		case generation > 0 && dropped(l.compaction, leaf.Position): // the sweep would delete it
-			return nil, end, trust.Refuse(trust.Malformed, "leaf %d of %s says position %d, which its compaction dropped", index, l.code, leaf.Position)
 		case leaf.Recorded < end.Recorded:
 			return nil, end, trust.Refuse(trust.Rollback, "leaf %d of %s recorded %s, want not before %s", index, l.code, leaf.Recorded, end.Recorded)
 		case leaf.Recorded > until:
@@ -197,8 +182,7 @@ func (l *statusLog) readLeaves(raws [][]byte, generation, from uint64, end logEn
 }
 
 // extend stores a checked tail. The caller counts the new leaves.
-func (l *statusLog) extend(b *store.Batch, generation uint64, tail *tail, unverified []uint64) {
-	l.useGeneration(b, generation, l.compaction)
+func (l *statusLog) extend(b *store.Batch, tail *tail, unverified []uint64) {
 	l.putLeaves(b, tail.store, unverified)
 	for _, n := range tail.nodes {
 		l.db().putNodes(b)(n)

@@ -47,16 +47,12 @@ func (p *province) view(before *registry.Province) *registry.Province {
 	if p.local {
 		q.LastBatches = p.log.tally.lastNumbers()
 	}
-	q.Log = registry.LogInfo{Generation: state.Generation, Size: state.Size, Root: state.Root, End: p.log.nextPosition()}
+	q.Log = registry.LogInfo{Size: state.Size, Root: state.Root, End: p.log.nextPosition()}
 	q.Staged = registry.LogInfo{}
 	if p.log.staged != nil {
-		q.Staged = registry.LogInfo{Generation: p.log.generation, Size: p.log.staged.Size(), Root: p.log.staged.Root()}
+		q.Staged = registry.LogInfo{Size: p.log.staged.Size(), Root: p.log.staged.Root()}
 	}
 	q.Equivocation, q.NotCounting, q.Cut = p.evidence, p.log.tally.notCounting, p.log.cut
-	if q.Compaction = p.log.compaction; q.Compaction != nil {
-		q.Log.HistoryFrom = q.Compaction.HistoryFrom
-	}
-	q.Next = p.log.next.view()
 	q.Diverged, q.Shrunk, q.KeyDropped, q.HeadEntry = p.log.diverged, p.shrunk, p.keyDropped, p.headEntry
 	q.BelowFloor = p.floor != nil && p.floor.Session == p.session && (p.head == nil || p.head.Session != p.session || p.head.Sequence < p.floor.Sequence)
 	return &q

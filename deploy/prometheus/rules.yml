@@ -85,7 +85,7 @@ groups:
 
       - alert: HutongProvinceDisputed
         expr: >
-          (hutong_equivocation == 1 or hutong_log_diverged == 1 or hutong_list_shrunk == 1 or hutong_log_dropped_share > 0.5)
+          (hutong_equivocation == 1 or hutong_log_diverged == 1 or hutong_list_shrunk == 1)
           unless on (job, province) hutong_province_admitted == 0
         labels: {severity: critical}
         annotations: {summary: "A province's data conflicts or shrank. Call the coordinator.", summary_zh: "某省数据矛盾或缩减，请联系国家协调方。"}

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/offline/delta"
 )
@@ -56,15 +57,15 @@ func TestDirectoryReadsOnlyIntactRegularFiles(t *testing.T) {
 
 // A subtree that has not arrived may need any file within it, and no other.
 func TestFilesWithinAMissingSubtreeAreNeeded(t *testing.T) {
-	subtree := func(generation uint64, level uint, index uint64) delta.Name {
-		n := delta.Name{Kind: delta.KindSubtree, Province: "310000", Generation: generation}
+	subtree := func(province trust.Province, level uint, index uint64) delta.Name {
+		n := delta.Name{Kind: delta.KindSubtree, Province: province}
 		n.Node.Level, n.Node.Index = level, index
 		return n
 	}
-	n := needs{gaps: []delta.Name{subtree(1, 4, 1)}}
+	n := needs{gaps: []delta.Name{subtree("310000", 4, 1)}}
 	for name, want := range map[delta.Name]bool{
-		subtree(1, 4, 1): true, subtree(1, 0, 16): true, subtree(1, 0, 31): true,
-		subtree(1, 0, 15): false, subtree(1, 0, 32): false, subtree(0, 0, 16): false, {Kind: delta.KindDocument}: false,
+		subtree("310000", 4, 1): true, subtree("310000", 0, 16): true, subtree("310000", 0, 31): true,
+		subtree("310000", 0, 15): false, subtree("310000", 0, 32): false, subtree("330000", 0, 16): false, {Kind: delta.KindDocument}: false,
 	} {
 		if got := n.has(name.String()); got != want {
 			t.Errorf("has(%s) = %v, want %v", name, got, want)

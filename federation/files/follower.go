@@ -20,11 +20,10 @@ import (
 type Registry interface {
 	View() *registry.View
 	NationalChain(from uint64, maxBytes int) ([][]byte, error)
-	Subtree(p trust.Province, generation, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error)
+	Subtree(p trust.Province, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error)
 
 	AdoptNational(ctx context.Context, chain [][]byte) error
 	AdoptUpdate(ctx context.Context, update registry.Update) error
-	AdoptCompaction(ctx context.Context, update registry.Update) error
 	StageLeaves(ctx context.Context, update registry.Update) error
 	AdoptProof(ctx context.Context, proof evidence.Proof) error
 }

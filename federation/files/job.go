@@ -7,14 +7,10 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/offline/delta"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/evidence"
 	"github.com/hutong-project/hutong/trust/registry/head"
 )
-
-// recheck is how long a statement that the registry has seen is left alone. It may have been refused by a wrong clock.
-const recheck = time.Minute
 
 // A job is one attempt to adopt what one source offers for a province. It is also the Source of that attempt's parts.
 type job struct {
@@ -99,7 +95,7 @@ func (j *job) adopt(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	j.seen, j.update = held, registry.Update{Province: j.code, Head: h.Raw, Generation: h.Log.Generation}
+	j.seen, j.update = held, registry.Update{Province: j.code, Head: h.Raw}
 	isHeld := held.Head != nil && held.Head.Digest == h.Digest
 	if held.Local && view.Recovering == nil || h.Session < entry.Session {
 		return nil
@@ -147,10 +143,6 @@ func (j *job) adoptHead(ctx context.Context, held *registry.Province) (err error
 			return err
 		}
 	}
-	if err := j.followGenerations(ctx); err != nil {
-		return err
-	}
-	j.renewStatement(ctx)
 	return j.adoptLog(ctx)
 }
 
@@ -171,15 +163,4 @@ func (j *job) fetchProof(ctx context.Context, held *registry.Province) (*evidenc
 		return nil, trust.Refuse(trust.Malformed, "evidence of %d proofs, want one about %s", len(file.Proofs), j.code)
 	}
 	return &file.Proofs[0], nil
-}
-
-// due reports whether the registry has not seen a document lately.
-func (j *job) due(digest trust.Digest) bool { return time.Since(j.checked[digest]) > recheck }
-
-// noteChecked records that the registry has seen a document.
-func (j *job) noteChecked(digest trust.Digest) {
-	if len(j.checked) >= delta.MaxStatements {
-		clear(j.checked)
-	}
-	j.checked[digest] = time.Now()
 }

@@ -15,7 +15,7 @@ import (
 // stageBytes is the size from which fetched leaves are staged.
 const stageBytes = 4 << 20
 
-// adoptLog adopts the head with the leaves that the registry lacks. The generation must have been followed.
+// adoptLog adopts the head with the leaves that the registry lacks.
 func (j *job) adoptLog(ctx context.Context) error {
 	held := j.held()
 	if have := held.Log.Size; len(j.Leaves) > 0 && j.From <= have && have < j.head.Log.Size {
@@ -36,8 +36,7 @@ func (j *job) adoptLog(ctx context.Context) error {
 		}
 	}
 	err := j.extend(ctx, remote, held.Log)
-	if refusalCode(err) == trust.RootMismatch && held.Head != nil && !held.Local && held.Head.Session == j.head.Session &&
-		held.Head.Log.Generation == j.head.Log.Generation {
+	if refusalCode(err) == trust.RootMismatch && held.Head != nil && !held.Local && held.Head.Session == j.head.Session {
 		return errors.Join(j.proveFork(ctx, remote, held), err)
 	}
 	return err
@@ -55,20 +54,20 @@ func (j *job) extend(ctx context.Context, remote *remoteLog, have registry.LogIn
 			return trust.Refuse(trust.RootMismatch, "the log that head %d pins does not start with the %d held leaves", j.head.Sequence, have.Size)
 		}
 	}
-	if err := j.download(ctx, remote, &run, run.From, size); err != nil {
+	if err := j.download(ctx, remote, &run); err != nil {
 		return err
 	}
 	return j.cfg.Registry.AdoptUpdate(ctx, run)
 }
 
-// download appends the leaves at [from, to) of the head's log to run, and stages run whenever it is large.
-func (j *job) download(ctx context.Context, remote *remoteLog, run *registry.Update, from, to uint64) error {
+// download appends the leaves of the head's log from run.From on to run, and stages run whenever it is large.
+func (j *job) download(ctx context.Context, remote *remoteLog, run *registry.Update) error {
+	from, to := run.From, j.head.Log.Size
 	for size := 0; from < to; {
 		leaves, err := remote.leavesFrom(ctx, from)
 		if err != nil {
 			return errors.Join(err, j.stage(ctx, run)) // the next attempt need not fetch them
 		}
-		leaves = leaves[:min(uint64(len(leaves)), to-from)]
 		run.Leaves, from, size = append(run.Leaves, leaves...), from+uint64(len(leaves)), size+leaves.Bytes()
 		j.mu.Lock()
 		j.progress = &Progress{Province: j.code, Have: from, Of: to}
@@ -97,7 +96,7 @@ func (j *job) stage(ctx context.Context, run *registry.Update) error {
 func (j *job) proveFork(ctx context.Context, remote *remoteLog, held *registry.Province) error {
 	log := held.Head.Log
 	ours := statuslog.LogSide{Log: log, Leaf: func(index uint64) (none statuslog.Inclusion, _ error) {
-		s, err := j.cfg.Registry.Subtree(j.code, log.Generation, log.Size, 0, index, statuslog.MaxLeafBytes)
+		s, err := j.cfg.Registry.Subtree(j.code, log.Size, 0, index, statuslog.MaxLeafBytes)
 		if err != nil || s == nil {
 			return none, errors.Join(fmt.Errorf("reading leaf %d", index), err)
 		}
@@ -144,7 +143,7 @@ func (r *remoteLog) descend(ctx context.Context, leaf uint64, level int) (openSu
 			return openSubtree{Node: n}, nil
 		}
 		if depth == len(r.path) || r.path[depth].Node != n {
-			name := delta.SubtreeName(r.code, r.head.Log.Generation, n)
+			name := delta.SubtreeName(r.code, n)
 			file, err := fetch(ctx, r, name, func(raw []byte) (*delta.Subtree, error) { return delta.ReadSubtree(n, raw) })
 			if err != nil {
 				return openSubtree{}, err

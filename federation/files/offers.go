@@ -60,7 +60,7 @@ type offer struct {
 // add appends a step, and joins it with the last if both are inline.
 func (o *offer) add(s *step) {
 	if n := len(o.steps); n > 0 && s.inline() {
-		if last := o.steps[n-1]; last.inline() && last.head.Log.Size == s.From && last.head.Log.Generation == s.head.Log.Generation &&
+		if last := o.steps[n-1]; last.inline() && last.head.Log.Size == s.From &&
 			last.head.Session == s.head.Session && last.Leaves.Bytes()+s.Leaves.Bytes() <= maxStepBytes {
 			joined := *s
 			joined.From, joined.Leaves = last.From, slices.Concat(last.Leaves, s.Leaves)
@@ -97,15 +97,14 @@ type province struct {
 	progress *Progress
 
 	// Owned by the worker.
-	patience time.Duration              // doubles until a head is adopted, because the link may be slow
-	cuts     map[*upstream]cutReport    // nil before the first
-	checked  map[trust.Digest]time.Time // see job.due
+	patience time.Duration           // doubles until a head is adopted, because the link may be slow
+	cuts     map[*upstream]cutReport // nil before the first
 }
 
 // province returns the province with a code. The caller holds mu.
 func (f *Follower) province(code trust.Province) *province {
 	if f.provinces[code] == nil {
-		f.provinces[code] = &province{Follower: f, code: code, wake: make(chan struct{}, 1), patience: minPatience, checked: map[trust.Digest]time.Time{}}
+		f.provinces[code] = &province{Follower: f, code: code, wake: make(chan struct{}, 1), patience: minPatience}
 	}
 	return f.provinces[code]
 }

@@ -46,9 +46,6 @@ func (s *state) document(store Store, digest trust.Digest) ([]byte, error) {
 		if e.List == digest {
 			return store.ListRaw(e.Code, e.head.TrustList.Digest)
 		}
-		if i := slices.Index(e.Statements, digest); i >= 0 {
-			return store.Compaction(e.Code, e.head.Log.Generation-uint64(len(e.Statements)-1-i))
-		}
 		if i := slices.Index(e.Cut, digest); i >= 0 {
 			return e.cut[i], nil
 		}
@@ -62,7 +59,7 @@ func (s *state) document(store Store, digest trust.Digest) ([]byte, error) {
 // makeSubtree returns the file of a subtree. It depends only on the leaves, so all publishers make the same.
 func makeSubtree(s Store, n delta.Name) ([]byte, error) {
 	node, file := n.Node, new(delta.Subtree)
-	root, err := s.SubtreeRoot(n.Province, n.Generation, node.Level, node.Index)
+	root, err := s.SubtreeRoot(n.Province, node.Level, node.Index)
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +68,7 @@ func makeSubtree(s Store, n delta.Name) ([]byte, error) {
 	}
 	var fitting [][]byte
 	if node.Level <= delta.MaxRunLevel {
-		if fitting, err = s.Leaves(n.Province, n.Generation, node.Start(), end(node), delta.MaxRunBytes); err != nil {
+		if fitting, err = s.Leaves(n.Province, node.Start(), end(node), delta.MaxRunBytes); err != nil {
 			return nil, err
 		}
 		if len(fitting) == 0 {
@@ -86,7 +83,7 @@ func makeSubtree(s Store, n delta.Name) ([]byte, error) {
 			level = uint(bits.Len(uint(len(fitting))) - 1)
 		}
 		for index := node.Start() >> level; index < end(node)>>level; index++ {
-			if root, err = s.SubtreeRoot(n.Province, n.Generation, level, index); err != nil {
+			if root, err = s.SubtreeRoot(n.Province, level, index); err != nil {
 				return nil, err
 			}
 			file.Roots = append(file.Roots, root)

@@ -46,10 +46,9 @@ type Store interface {
 	NationalChain(from uint64, maxBytes int) ([][]byte, error)
 	Rival(digest trust.Digest) ([]byte, error)
 	ListRaw(p trust.Province, digest trust.Digest) ([]byte, error)
-	Compaction(p trust.Province, generation uint64) ([]byte, error)
-	Leaves(p trust.Province, generation, from, to uint64, maxBytes int) ([][]byte, error)
+	Leaves(p trust.Province, from, to uint64, maxBytes int) ([][]byte, error)
 	// SubtreeRoot returns the root of the leaves from index·2^level to the next such index.
-	SubtreeRoot(p trust.Province, generation uint64, level uint, index uint64) (trust.Digest, error)
+	SubtreeRoot(p trust.Province, level uint, index uint64) (trust.Digest, error)
 	// CutEvents returns the events that new sessions removed from p's log.
 	CutEvents(p trust.Province) ([]statuslog.Entry, error)
 	// CutVersion returns a comparable value that changes with CutEvents.

@@ -75,9 +75,9 @@ func describe(s Store, before *state, now trust.Time) (*state, error) {
 	return next, nil
 }
 
-// pinned reports whether p has a head of its session for the stored generation.
+// pinned reports whether p has a head of its session.
 func pinned(p *registry.Province) bool {
-	return p.Head != nil && p.List != nil && p.Head.Session == p.Entry.Session && p.Head.Log.Generation == p.Log.Generation
+	return p.Head != nil && p.List != nil && p.Head.Session == p.Entry.Session
 }
 
 func (s *state) entry(code trust.Province) *entry {
@@ -146,7 +146,6 @@ func describeProvince(s Store, p, last *registry.Province, before *entry) (*entr
 		do     func(Store, *registry.Province) error
 	}{
 		{fresh || p.List != last.List || p.Head.TrustList != last.Head.TrustList, e.describeList},
-		{fresh || p.Compaction != last.Compaction, e.describeStatements},
 		{fresh || p.Head.Log != last.Head.Log, e.describeLog},
 		{fresh || p.Equivocation != last.Equivocation, e.describeProof},
 		{true, e.describeCut},
@@ -176,7 +175,7 @@ func (e *entry) describeList(s Store, p *registry.Province) error {
 func (e *entry) describeLog(s Store, p *registry.Province) error {
 	e.Edge = nil
 	for _, n := range delta.EdgeOf(p.Head.Log.Size) {
-		root, err := s.SubtreeRoot(p.Code, p.Head.Log.Generation, n.Level, n.Index)
+		root, err := s.SubtreeRoot(p.Code, n.Level, n.Index)
 		if err != nil {
 			return err
 		}
@@ -184,18 +183,6 @@ func (e *entry) describeLog(s Store, p *registry.Province) error {
 	}
 	if _, _, err := e.Open(); err != nil {
 		return errMoved
-	}
-	return nil
-}
-
-func (e *entry) describeStatements(s Store, p *registry.Province) error {
-	e.Statements = nil
-	for generation := p.Log.Generation; generation > 0 && len(e.Statements) < delta.MaxStatements; generation-- {
-		raw, err := s.Compaction(p.Code, generation)
-		if err != nil || raw == nil {
-			return err
-		}
-		e.Statements = slices.Insert(e.Statements, 0, sm3.Sum(raw))
 	}
 	return nil
 }
@@ -262,12 +249,12 @@ func (s *state) changes(store Store, before *state) (lists *delta.National, prov
 		if old == e {
 			continue
 		}
-		if old != nil && old.head.Session == e.head.Session && old.head.Log.Generation == log.Generation {
+		if old != nil && old.head.Session == e.head.Session {
 			p.From = min(old.head.Log.Size, log.Size)
 		}
 		if count := log.Size - p.From; count > 0 && count <= delta.MaxElements {
 			// After an error the followers fetch subtrees.
-			leaves, _ := store.Leaves(e.Code, log.Generation, p.From, log.Size, room)
+			leaves, _ := store.Leaves(e.Code, p.From, log.Size, room)
 			if size := delta.Leaves(leaves).Bytes(); uint64(len(leaves)) == count && size <= room {
 				p.Leaves, room = leaves, room-size
 			}

@@ -63,8 +63,8 @@ func needsOf(ctx context.Context, src Source, base *delta.Manifest, known map[st
 	for i := range base.Provinces {
 		p := &base.Provinces[i]
 		documents = append(documents, p.Documents()...)
-		if h, edge, err := p.Open(); err == nil {
-			n.addSubtrees(ctx, src, delta.Name{Kind: delta.KindSubtree, Province: p.Code, Generation: h.Log.Generation}, edge, known)
+		if _, edge, err := p.Open(); err == nil {
+			n.addSubtrees(ctx, src, delta.Name{Kind: delta.KindSubtree, Province: p.Code}, edge, known)
 		}
 	}
 	for _, digest := range documents {
@@ -95,7 +95,7 @@ func (n *needs) has(name string) bool {
 	}
 	f, _ := delta.ParseName(name) // it was listed
 	return slices.ContainsFunc(n.gaps, func(gap delta.Name) bool {
-		return f.Province == gap.Province && f.Generation == gap.Generation && gap.Node.Start() <= f.Node.Start() && end(f.Node) <= end(gap.Node)
+		return f.Province == gap.Province && gap.Node.Start() <= f.Node.Start() && end(f.Node) <= end(gap.Node)
 	})
 }
 

@@ -35,11 +35,11 @@ func (w *Walker) EachPart(ctx context.Context, src Source, m *delta.Manifest, vi
 	}
 	for i := range m.Provinces {
 		p := &m.Provinces[i]
-		h, edge, err := p.Open()
+		_, edge, err := p.Open()
 		if err != nil {
 			return err
 		}
-		nameOf := func(n statuslog.Node) string { return delta.SubtreeName(p.Code, h.Log.Generation, n) }
+		nameOf := func(n statuslog.Node) string { return delta.SubtreeName(p.Code, n) }
 		if err := (&walk{w, src, nameOf, p.From + uint64(len(p.Leaves)), visit}).each(ctx, edge); err != nil {
 			return err
 		}

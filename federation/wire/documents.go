@@ -6,7 +6,6 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
-	"github.com/hutong-project/hutong/trust/status/compaction"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -56,12 +55,11 @@ func (*ListResponse) check() error {
 	return nil
 }
 
-// A LogRequest asks for the leaves [Index·2^Level, (Index+1)·2^Level) of one generation of a province's log, and for their inclusion
+// A LogRequest asks for the leaves [Index·2^Level, (Index+1)·2^Level) of a province's log, and for their inclusion
 // path in the tree of the first Size leaves.
 type LogRequest struct {
 	_            struct{} `cbor:",toarray"`
 	Province     trust.Province
-	Generation   uint64
 	Size         uint64
 	Level, Index uint64
 }
@@ -69,7 +67,7 @@ type LogRequest struct {
 func (*LogRequest) limit() int { return 64 }
 
 func (m *LogRequest) check() error {
-	if err := checkIntegers(m.Generation, m.Size, m.Index); err != nil {
+	if err := checkIntegers(m.Size, m.Index); err != nil {
 		return err
 	}
 	if m.Level > MaxLevel || m.Index >= m.Size>>m.Level {
@@ -105,31 +103,6 @@ func (m *LogResponse) check() error {
 		return trust.Refuse(trust.Malformed, "path of %d hashes, want at most %d", len(m.Path), maxPath)
 	}
 	return checkItems("leaf", m.Leaves, maxLeaf)
-}
-
-// A CompactionRequest asks for the statement that started a generation of a province's log.
-type CompactionRequest struct {
-	_          struct{} `cbor:",toarray"`
-	Province   trust.Province
-	Generation uint64
-}
-
-func (*CompactionRequest) limit() int { return 64 }
-
-func (m *CompactionRequest) check() error {
-	return cmp.Or(checkIntegers(m.Generation), checkProvince(m.Province))
-}
-
-// A CompactionResponse contains the statement's envelope, or nothing if the peer lacks it.
-type CompactionResponse struct {
-	_         struct{} `cbor:",toarray"`
-	Statement []byte
-}
-
-func (*CompactionResponse) limit() int { return compaction.MaxBytes + overhead }
-
-func (*CompactionResponse) check() error {
-	return nil
 }
 
 // maxEvidence bounds a file with one proof: two leaves of the largest size, two heads and two paths, in base64.

@@ -23,11 +23,11 @@ var samples = []struct {
 	m    Message
 	want string
 }{
-	{&Push{Head: []byte{1}, List: []byte{2, 3}, Generation: 4, From: 500, Leaves: [][]byte{{6}}}, "854101420203041901f4814106"},
-	{&Push{Head: []byte{1}}, "85410140000080"},
+	{&Push{Head: []byte{1}, List: []byte{2, 3}, From: 500, Leaves: [][]byte{{6}}}, "8441014202031901f4814106"},
+	{&Push{Head: []byte{1}}, "844101400080"},
 	{&PushResponse{Outcome: Refused, Code: "rollback", Detail: "head 3"}, "830368726f6c6c6261636b66686561642033"},
-	{&Summary{NationalSequence: 7, NationalDigest: trust.Digest{0xaa}, Provinces: []ProvinceSummary{{Province: "310000", Session: 1, Sequence: 2, Digest: trust.Digest{0xbb}, Generation: 0, Size: 9}}, Reads: 1},
-		"86075820aa" + strings.Repeat("00", 31) + "8186663331303030300102" + "5820bb" + strings.Repeat("00", 31) + "00090180f4"},
+	{&Summary{NationalSequence: 7, NationalDigest: trust.Digest{0xaa}, Provinces: []ProvinceSummary{{Province: "310000", Session: 1, Sequence: 2, Digest: trust.Digest{0xbb}, Size: 9}}, Reads: 1},
+		"86075820aa" + strings.Repeat("00", 31) + "8185663331303030300102" + "5820bb" + strings.Repeat("00", 31) + "090180f4"},
 	{&ExchangeResponse{Summary: Summary{Reads: 1}, Heads: [][]byte{{1}}, Time: 1000}, "8486005820" + strings.Repeat("00", 32) + "800180f48141011903e8f4"},
 	{&ExchangeRest{}, "8180"},
 	{&Offer{Sequence: 7, Digest: trust.Digest{0xaa}}, "82075820aa" + strings.Repeat("00", 31)},
@@ -35,9 +35,7 @@ var samples = []struct {
 	{&NationalResponse{Lists: [][]byte{{1}, {2}}}, "818241014102"},
 	{&ListRequest{Province: "820000", Digest: trust.Digest{1}}, "8266383230303030582001" + strings.Repeat("00", 31)},
 	{&ListResponse{List: []byte{1}}, "814101"},
-	{&CompactionRequest{Province: "310000", Generation: 1}, "8266333130303030" + "01"},
-	{&CompactionResponse{Statement: []byte{1}}, "814101"},
-	{&LogRequest{Province: "310000", Generation: 1, Size: 300, Level: 5, Index: 2}, "8566333130303030" + "0119012c0502"},
+	{&LogRequest{Province: "310000", Size: 300, Level: 5, Index: 2}, "8466333130303030" + "19012c0502"},
 	{&LogResponse{Level: 1, Leaves: [][]byte{{1}, {2}}, Path: []trust.Digest{{0xcc}}}, "830182410141028" + "15820cc" + strings.Repeat("00", 31)},
 	{&LogResponse{}, "83008080"},
 	{&EvidenceRequest{Province: "310000", Session: 2}, "826633313030303002"},

@@ -24,12 +24,11 @@ func (o Outcome) String() string {
 
 // A Push carries a head of the sender's own or hosted province. List and Leaves are optional and save the receiver a request.
 type Push struct {
-	_          struct{} `cbor:",toarray"`
-	Head       []byte   // in the compact form, or the envelope
-	List       []byte   // envelope of the trust list that the head pins; empty: not sent
-	Generation uint64
-	From       uint64   // index of the first of Leaves in the log
-	Leaves     [][]byte // up to the head's log size; empty: not sent
+	_      struct{} `cbor:",toarray"`
+	Head   []byte   // in the compact form, or the envelope
+	List   []byte   // envelope of the trust list that the head pins; empty: not sent
+	From   uint64   // index of the first of Leaves in the log
+	Leaves [][]byte // up to the head's log size; empty: not sent
 }
 
 func (*Push) limit() int { return head.MaxBytes + MaxAttached + MaxElements*5 }
@@ -48,7 +47,7 @@ func (m *Push) check() error {
 	if extras > MaxAttached {
 		return trust.Refuse(trust.TooLarge, "pushed list and leaves of %d bytes, want at most %d", extras, MaxAttached)
 	}
-	return checkIntegers(m.Generation, m.From)
+	return checkIntegers(m.From)
 }
 
 // A PushResponse is the response to a Push.
@@ -70,13 +69,12 @@ func (m *PushResponse) check() error {
 
 // A ProvinceSummary identifies the head that a cluster holds for one province.
 type ProvinceSummary struct {
-	_          struct{} `cbor:",toarray"`
-	Province   trust.Province
-	Session    uint64
-	Sequence   uint64
-	Digest     trust.Digest // of the head's payload
-	Generation uint64       // of the log that the head pins
-	Size       uint64
+	_        struct{} `cbor:",toarray"`
+	Province trust.Province
+	Session  uint64
+	Sequence uint64
+	Digest   trust.Digest // of the head's payload
+	Size     uint64
 }
 
 // A Summary identifies a cluster's national list and heads, sorted by province. It opens an exchange.
@@ -109,7 +107,7 @@ func (m *Summary) check() error {
 		if i > 0 && m.Provinces[i-1].Province >= p.Province {
 			return trust.Refuse(trust.Malformed, "summary is not in ascending order of province")
 		}
-		if err := checkIntegers(p.Session, p.Sequence, p.Generation, p.Size); err != nil {
+		if err := checkIntegers(p.Session, p.Sequence, p.Size); err != nil {
 			return err
 		}
 	}

@@ -28,7 +28,6 @@ var (
 	OfferProtocol      = Protocol{"/hutong/offer/1", 20 * time.Second, 4 * time.Second, 2, 8}
 	ListProtocol       = Protocol{"/hutong/list/1", 30 * time.Second, 4 * time.Second, 2, 8}
 	LogProtocol        = Protocol{"/hutong/log/1", 20 * time.Second, 4 * time.Second, 4, 16}
-	CompactionProtocol = Protocol{"/hutong/compaction/1", 30 * time.Second, 4 * time.Second, 2, 8}
 	EvidenceProtocol   = Protocol{"/hutong/evidence/1", 20 * time.Second, 4 * time.Second, 2, 8}
 	SubjectKeyProtocol = Protocol{"/hutong/subject-key/1", 10 * time.Second, 4 * time.Second, 2, 8}
 	UseProtocol        = Protocol{"/hutong/use/1", 20 * time.Second, 15 * time.Second, 2, 8} // responds after a durable write

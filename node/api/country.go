@@ -99,7 +99,7 @@ type AuthorityCounts struct {
 
 // MemberEvidence is one fact against a member.
 type MemberEvidence struct {
-	// Kind is compromised, suspended, withdrawn, equivocation, rival-list, diverged, shrunk, log-shrunk or refused-anchors.
+	// Kind is compromised, suspended, withdrawn, equivocation, rival-list, diverged, shrunk or refused-anchors.
 	Kind  string     `json:"kind"`
 	Text  Sentence   `json:"text"`
 	Since trust.Time `json:"since,omitzero"`

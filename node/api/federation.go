@@ -31,13 +31,12 @@ type FederationProvince struct {
 	LogLag       uint64            `json:"logLag"`
 	Log          LogState          `json:"log"`
 	Equivocation string            `json:"equivocation,omitzero"`
-	Diverged     bool              `json:"diverged"`           // this cluster's log differs from the one that the national list names
-	Shrunk       string            `json:"shrunk,omitzero"`    // entries of an earlier trust list that the current one omits
-	LogShrunk    string            `json:"logShrunk,omitzero"` // warning that a compaction dropped much of the log
-	Refused      []RefusedAnchor   `json:"refusedAnchors"`     // rejected anchors
-	Ending       []EndingAnchor    `json:"endingAnchors"`      // anchors whose certificates expire within 30 days or have expired
-	NotCovered   int               `json:"notCovered"`         // number of anchors whose status changes no log records
-	Refusals     map[string]uint64 `json:"refusals,omitzero"`  // rejections of its data since this node started, by reason
+	Diverged     bool              `json:"diverged"`          // this cluster's log differs from the one that the national list names
+	Shrunk       string            `json:"shrunk,omitzero"`   // entries of an earlier trust list that the current one omits
+	Refused      []RefusedAnchor   `json:"refusedAnchors"`    // rejected anchors
+	Ending       []EndingAnchor    `json:"endingAnchors"`     // anchors whose certificates expire within 30 days or have expired
+	NotCovered   int               `json:"notCovered"`        // number of anchors whose status changes no log records
+	Refusals     map[string]uint64 `json:"refusals,omitzero"` // rejections of its data since this node started, by reason
 	LastError    string            `json:"lastError,omitzero"`
 	LastErrorAt  trust.Time        `json:"lastErrorAt,omitzero"`
 

@@ -55,7 +55,6 @@ type Reset string
 const (
 	ResetStart      Reset = "start"           // the request had no cursor
 	ResetSession    Reset = "new-session"     // a session may start from a shorter log
-	ResetCompacted  Reset = "compacted"       // a compaction may have dropped unread changes
 	ResetSubjectKey Reset = "new-subject-key" // further events may have subjects that the reader cannot derive yet
 	ResetRewritten  Reset = "rewritten"       // the last batch read is gone, or other batches count now
 )

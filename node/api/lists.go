@@ -1,12 +1,10 @@
 package api
 
 import (
-	"time"
-
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Adopted is the response to an accepted list or compaction statement.
+// Adopted is the response to an accepted list.
 type Adopted struct {
 	Digest trust.Digest `json:"digest"`
 	Number uint64       `json:"number"`
@@ -18,9 +16,6 @@ type Adopted struct {
 type ListHistory struct {
 	Heads [][]byte `json:"heads"` // envelopes, oldest first; none after the last page
 }
-
-// CompactionTime is the time limit for planning or applying a compaction. Both read the whole log.
-const CompactionTime = 10 * time.Minute
 
 // A PackRequest selects the content of an offline pack.
 type PackRequest struct {

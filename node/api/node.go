@@ -120,7 +120,6 @@ type ProvinceState struct {
 	Evidence   string            `json:"equivocation,omitzero"` // why the province is disputed
 	Diverged   bool              `json:"diverged,omitzero"`     // this cluster's log differs from the one that the national list names
 	Shrunk     string            `json:"shrunk,omitzero"`       // entries of an earlier trust list that the current one omits
-	LogShrunk  string            `json:"logShrunk,omitzero"`    // warning that a compaction dropped much of the log
 	Source     string            `json:"source,omitzero"`
 	LastError  string            `json:"lastError,omitzero"`
 	CatchUp    *CatchUp          `json:"catchUp,omitzero"` // while this node fetches the log
@@ -145,12 +144,10 @@ type SilentAuthority struct {
 
 // A LogState describes the extent of a status log.
 type LogState struct {
-	Generation  uint64       `json:"generation"`
 	Size        uint64       `json:"size"`
 	Root        trust.Digest `json:"root"`
-	Next        uint64       `json:"nextPosition"`         // lowest position that the next leaf may have
-	NotCounting int          `json:"notCounting"`          // number of leaves in the log that have no effect
-	HistoryFrom trust.Time   `json:"historyFrom,omitzero"` // compactions dropped only events before this time; absent if the history is complete
+	Next        uint64       `json:"nextPosition"` // lowest position that the next leaf may have
+	NotCounting int          `json:"notCounting"`  // number of leaves in the log that have no effect
 }
 
 // A MissingNode is a member of this cluster that is down or far behind.

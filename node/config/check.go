@@ -26,7 +26,6 @@ func (c *Config) check() error {
 	if c.Federation.Identity == "" {
 		p.add("federation.identity", "missing: name the file of this node's peer key")
 	}
-	within(p, "federation.logShrunk", c.Federation.LogShrunk, 0, 1, "a share from 0 to 1")
 	within(p, "federation.exchange", time.Duration(c.Federation.Exchange), 100*time.Millisecond, time.Hour, "100ms to 1h")
 	if why := checkListen(c.Federation.Listen); why != "" {
 		p.add("federation.listen", "%.60q, want host:port, such as 10.0.0.1:7201: %s", c.Federation.Listen, why)

@@ -112,8 +112,6 @@ type Federation struct {
 	Exchange Duration `yaml:"exchange"`        // interval of the exchange with random peers; default 10s
 	Listen   string   `yaml:"listen"`          // host:port on which other provinces connect
 	Allow    []string `yaml:"allow,omitempty"` // address ranges for inbound and outbound connections; default: all
-	// LogShrunk is the share of another province's log that a compaction may drop without a warning; default 0.5.
-	LogShrunk float64 `yaml:"logShrunk,omitempty"`
 	// NetworkKey is the file of a key that all nodes of the federation share. A peer without it cannot start a handshake.
 	NetworkKey string `yaml:"networkKey,omitempty"`
 	// TLCP wraps every connection. Its CA is optional and adds to the provinces' CAs under the national roots.

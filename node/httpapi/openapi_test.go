@@ -313,7 +313,7 @@ var openAPITags = []struct{ zh, en, paths string }{
 	{"跨省服务", "Services", "^/v1/(questions|identity|holder|consents|objections)"},
 	{"现有共享接口", "GB/T 36906 and CertShare", "^/(license|CertShare|ChannelVerify|gb)/"},
 	{"证照状态", "Credential status", "^/v1/(credentials|status|feed|crls|subject|approval|proposal|authorit)"},
-	{"信任清单与各省互通", "Lists and federation", "^/v1/(national|trust|heads|compaction|federation|files)"},
+	{"信任清单与各省互通", "Lists and federation", "^/v1/(national|trust|heads|federation|files)"},
 	{"登录", "Sessions", "^/v1/session"},
 	{"节点与集群", "Node and cluster", ""},
 }

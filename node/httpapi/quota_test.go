@@ -141,7 +141,7 @@ func TestOverload(t *testing.T) {
 	writer := &registryWriter{writes{busy}, writes{busy}}
 	f := w.FrontWith(t, func(cfg *apitest.Config) {
 		cfg.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
-		cfg.Issuing.StatusLog, cfg.Lists.Lists, cfg.Operate.Members = writer, writer, busyCluster{err: busy}
+		cfg.Issuing.StatusLog, cfg.Lists, cfg.Operate.Members = writer, writer, busyCluster{err: busy}
 	})
 	_, handle := apitest.Issue(t, w.Own)
 	signed := string(w.Own.Batch(1, apitest.Revoked(handle)...))

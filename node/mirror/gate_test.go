@@ -72,7 +72,7 @@ func TestRevocationPassesADirectory(t *testing.T) {
 	if page, err := feed.Page(ctx, next, 0); err != nil || len(page.Changes) != 1 || page.Changes[0].Subject != event.Subject || page.Reset != "" {
 		t.Errorf("Page() = %+v, %v, want the revocation", page, err)
 	}
-	if page, err := feed.Page(ctx, "1.0.0.99.1.0000000000000001", 0); err != nil || page.Reset == "" || page.Reset == api.ResetStart {
+	if page, err := feed.Page(ctx, "1.0.99.1.0000000000000001", 0); err != nil || page.Reset == "" || page.Reset == api.ResetStart {
 		t.Errorf("Page(a cursor beyond the log) = %+v, %v, want a reset", page, err)
 	}
 	if _, err := folder.Open(inner.DataDir(), folder.Config{Pin: trust.Digest{1}}); err == nil {

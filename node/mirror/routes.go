@@ -73,7 +73,7 @@ func statusFeature() feature.Feature {
 
 func listsFeature() feature.Feature {
 	return feature.Feature{Routes: func(shared *route.Shared) []route.Route {
-		return only(lists.New(shared, lists.Config{}).Routes(), "GET /v1/national-list", "GET /v1/trust-lists/{province}")
+		return only(lists.New(shared, nil).Routes(), "GET /v1/national-list", "GET /v1/trust-lists/{province}")
 	}}
 }
 

@@ -12,7 +12,6 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
-	"github.com/hutong-project/hutong/trust/status/compaction"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -200,34 +199,4 @@ func (w *world) beginSession(p *province, from checkpoint) {
 // signFirstList signs the first trust list of the province's new session.
 func (w *world) signFirstList(p *province) {
 	p.signList(func(l *list.List) { l.Session, l.Number, l.Previous = w.entry(p).Session, 1, trust.Digest{} })
-}
-
-// compact lets more than a day pass, and then drops from a log what the node finds obsolete.
-func (w *world) compact() bool {
-	p := w.someProvince()
-	if !w.admitted(p) {
-		return false
-	}
-	for range 4 { // something to drop
-		if d := w.draftEvent(func(l *licence) bool { return l.home() == p }); d != nil {
-			w.submit(d)
-		}
-	}
-	w.heal()
-	w.night()
-	w.proposals = nil
-	w.heal()
-	w.touchProvince(p)
-	if r := w.write(p.nodes[0], request{route: "GET /v1/compaction?retention=86400", token: p.operatorToken}, nil); r.ok() {
-		p.statement, p.checkpoints = r.body, nil
-		w.sendStatement(p)
-		w.calm = false
-		w.heal()
-	}
-	return true
-}
-
-func (w *world) sendStatement(p *province) {
-	statement := must(compaction.Read(p.statement)).Statement
-	w.write(p.nodes[0], request{route: "POST /v1/compaction", body: must(statement.Sign(p.listKey))}, nil)
 }

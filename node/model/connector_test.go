@@ -148,7 +148,7 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 			f.Kind, about = model.Affirmation, nil
 		}
 		t.notef("the connector states: %s", describe(&f))
-		wrong = errors.Join(wrong, t.truth.FromTable(f, t.by.table.rows[l], int64(now())))
+		wrong = errors.Join(wrong, t.truth.FromTable(f, t.by.table.rows[l]))
 		l.drafts++
 		licences, facts = append(licences, about), append(facts, t.truth.State(f))
 		e.Reason = label(facts[i])

@@ -30,6 +30,25 @@ func (w *world) longWait() bool {
 	return true
 }
 
+// nextDay logs some events and lets more than a day pass, so that their expiry dates and those of the proposals are reached.
+func (w *world) nextDay() bool {
+	p := w.someProvince()
+	if !w.admitted(p) {
+		return false
+	}
+	for range 4 {
+		if d := w.draftEvent(func(l *licence) bool { return l.home() == p }); d != nil {
+			w.submit(d)
+		}
+	}
+	w.heal()
+	w.night()
+	w.proposals = nil
+	w.heal()
+	w.touchProvince(p)
+	return true
+}
+
 // night stops everything for 27 hours.
 func (w *world) night() {
 	w.notef("27 hours pass")

@@ -61,7 +61,7 @@ func (w *world) heal() {
 	}
 	w.truth.Agree(names, int64(now()))
 	for _, p := range admitted {
-		log := national.LogState{Generation: logs[p].Generation, Size: logs[p].Size, Root: logs[p].Root}
+		log := national.LogState{Size: logs[p].Size, Root: logs[p].Root}
 		p.checkpoints, p.inCeremony = append(p.checkpoints, checkpoint{log, p.nodes[0].truth.Knowledge()}), false
 	}
 	for _, p := range where(admitted, func(p *province) bool { return p.loss != nil }) {
@@ -79,7 +79,7 @@ func (w *world) giveUpLog(p *province) {
 	s, _ := w.stateOf(p.nodes[0])
 	if own := provinceIn(s, p); own.Diverged || strings.Contains(s.Recovering, "only a new session") {
 		w.tally.add("operations", "new session after a restore in a ceremony", "run")
-		w.beginSession(p, checkpoint{log: national.LogState{Generation: own.Log.Generation, Size: own.Log.Size, Root: own.Log.Root}})
+		w.beginSession(p, checkpoint{log: national.LogState{Size: own.Log.Size, Root: own.Log.Root}})
 		p.checkpoints = nil
 	}
 }
@@ -138,7 +138,7 @@ func (w *world) disagreement(admitted []*province, logs map[*province]api.LogSta
 func (w *world) behind(n *member, s api.NodeState, admitted []*province, logs map[*province]api.LogState) string {
 	for _, p := range admitted {
 		got, want := provinceIn(s, p), logs[p]
-		agrees := got.Log.Root == want.Root && got.Log.Generation == want.Generation && got.ListDigest == p.list().Digest
+		agrees := got.Log.Root == want.Root && got.ListDigest == p.list().Digest
 		if !agrees || got.Freshness != "fresh" || s.National == nil || s.National.Digest != w.National().Digest {
 			return fmt.Sprintf("%s has %+v, and the home has the log %+v", n.name, got, want)
 		}

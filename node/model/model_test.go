@@ -72,7 +72,7 @@ var operations = []operation{
 	{"outsider", 20, (*world).outsider},
 	{"disguise", 3, (*world).disguise},
 	{"completeness", 8, (*world).completeness},
-	{"compaction", 9, (*world).compact},
+	{"next-day", 9, (*world).nextDay},
 	{"grant", 12, (*world).grant},
 	{"root-crl", 10, (*world).rootCRL},
 	{"membership", 10, (*world).membership},

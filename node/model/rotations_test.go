@@ -41,15 +41,8 @@ func (w *world) rotateListKey() bool {
 	if !w.admitted(p) {
 		return false
 	}
-	if p.statement != nil {
-		w.heal()
-	}
 	w.signNational(p, func(e *national.Province) { e.ListKeys = p.newListKey() })
 	w.announce()
-	if p.statement != nil { // the new key must sign it too
-		w.sendNational(p.nodes[0])
-		w.sendStatement(p)
-	}
 	w.publishList(p, func(*list.List) {})
 	w.touchProvince(p)
 	return true

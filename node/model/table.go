@@ -12,8 +12,8 @@ type Row struct {
 }
 
 // FromTable returns an error if a connector must not append the event f, given the licence's row. Call it before f is stated. It judges
-// against the log only if no event about the licence is open or may have been compacted away.
-func (w *World) FromTable(f Fact, row Row, now int64) error {
+// against the log only if no event about the licence is open or void.
+func (w *World) FromTable(f Fact, row Row) error {
 	if f.Status != row.Status && f.Status != "other" {
 		return errors.New("the row has another status")
 	}
@@ -21,7 +21,7 @@ func (w *World) FromTable(f Fact, row Row, now int64) error {
 		return nil
 	}
 	events := slices.DeleteFunc(w.Facts(), func(e *Fact) bool { return e.Kind != Event || e.About != f.About })
-	if slices.ContainsFunc(events, func(e *Fact) bool { return e.Open() || e.VoidedBy != nil || e.Expires != 0 && e.Expires < now }) {
+	if slices.ContainsFunc(events, func(e *Fact) bool { return e.Open() || e.VoidedBy != nil }) {
 		return nil
 	}
 	switch e := fold(events); {

@@ -90,10 +90,6 @@ func (w *world) compromised() bool {
 	if last == nil {
 		w.failf("%s remembers no head with the last honest trust list of %s", witness.name, p.Code)
 	}
-	if last.Log.Generation != p.checkpoints[0].log.Generation { // a pin cannot undo a compaction
-		w.setMembership(p, national.Suspended, func(*national.Province) {})
-		return true
-	}
 	w.notef("the coordinator pins the head of %s, with %d leaves", last.Issued, last.Log.Size)
 	p.pinned = len(p.Lists) - 1
 	pin := w.state(p, model.Pin, p.name(), "pinned", now())
@@ -119,13 +115,6 @@ func (w *world) replaceStolenKeys(p *province) {
 	})
 	p.Lists, p.pinned, p.checkpoints = p.Lists[:p.pinned], 0, nil
 	w.signFirstList(p)
-	if p.statement != nil {
-		w.start(p.nodes...)
-		w.divide(func(*member) int { return 1 })
-		time.Sleep(2 * election)
-		w.sendNational(p.nodes[0])
-		w.sendStatement(p)
-	}
 	if w.calm = false; w.chance("a mirror that never had the cut events", 50) {
 		w.renew(pick(w, "mirror", w.mirrors))
 	}

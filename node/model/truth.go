@@ -197,8 +197,6 @@ func judgeEvents(events []*Fact, now int64) Answer {
 		return Valid | Invalid // a verdict reads the credential's own dates, a question reads the log's
 	case e.Status == "valid":
 		return Valid
-	case ended(e):
-		return Valid | Unknown | Invalid // the authority has declared this event obsolete, and a compaction may drop it
 	case e.Status == "transferred" || e.Status == "other":
 		return Unknown | Invalid
 	}

@@ -85,7 +85,6 @@ type province struct {
 	stopStore func()
 
 	crl         certs.CRLTemplate // the latest of its CA
-	statement   []byte            // payload of the latest compaction
 	backups     []backup
 	checkpoints []checkpoint
 	proposed    []*proposal // decided or not

@@ -172,11 +172,8 @@ func (p *Province) ownAge(policy national.Policy, now trust.Time) Age {
 	return age
 }
 
-// lacksLeaves reports whether the stored log is shorter than the one that the head pins, so that a missing event proves nothing. A
-// compaction may shorten the log before a head pins the new generation, but never empties it.
-func (p *Province) lacksLeaves() bool {
-	return p.Log.Size < p.Head.Log.Size && (p.Log.Generation == p.Head.Log.Generation || p.Log.Size == 0)
-}
+// lacksLeaves reports whether the stored log is shorter than the one that the head pins, so that a missing event proves nothing.
+func (p *Province) lacksLeaves() bool { return p.Log.Size < p.Head.Log.Size }
 
 // Counts reports whether p's trust list is usable: a head pins it, its signers are still listed, and it is undamaged.
 func (p *Province) Counts() bool {

@@ -79,9 +79,6 @@ func TestAge(t *testing.T) {
 		{"head at maxHeadAge", func(_ *registry.View, p *registry.Province) { p.Head.Issued = now - 300 }, registry.Fresh, registry.PartNone},
 		{"head of an earlier session", func(_ *registry.View, p *registry.Province) { p.Entry.Session++ }, registry.Unavailable, registry.PartSession},
 		{"fewer leaves than the head pins", func(_ *registry.View, p *registry.Province) { p.Head.Log.Size, p.Log.Size = 2, 1 }, registry.Unavailable, registry.PartHead},
-		{"compacted before the next head", func(_ *registry.View, p *registry.Province) {
-			p.Head.Log.Size, p.Log.Size, p.Log.Generation = 2, 1, 1
-		}, registry.Fresh, registry.PartNone},
 		{"head older", func(_ *registry.View, p *registry.Province) { p.Head.Issued = now - 301 }, registry.Stale, registry.PartHead},
 		{"head of a clock ahead", func(_ *registry.View, p *registry.Province) { p.Head.Issued = now + 30 }, registry.Fresh, registry.PartNone},
 		{"own head too", func(_ *registry.View, p *registry.Province) { p.Local = true; p.Head.Issued = now - 301 }, registry.Stale, registry.PartHead},

@@ -11,7 +11,6 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
-	"github.com/hutong-project/hutong/trust/status/compaction"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -89,10 +88,6 @@ type Province struct {
 	Diverged bool
 	// BelowFloor is true after a recovery until Head has reached the highest head that the peers presented.
 	BelowFloor bool
-	// Compaction is the statement that started the stored generation, or nil if the log was never compacted.
-	Compaction *compaction.Document
-	// Next is the generation that is being built, was last rejected or has just come into force. It may be nil.
-	Next *NextGeneration
 	// Shrunk describes entries of an earlier trust list that List omits, such as a removed anchor. An honest cluster publishes no such
 	// list.
 	Shrunk string
@@ -106,23 +101,13 @@ type Province struct {
 	index *index
 }
 
-// A NextGeneration is the progress of the last compaction statement that the cluster accepted.
-type NextGeneration struct {
-	Statement trust.Digest
-	List      trust.Digest   // the trust list under which the drops are checked
-	Since     uint64         // index of the Raft entry with the statement
-	Refusal   *trust.Refusal // set if the compaction was rejected
-	InForce   bool           // only cleanup remains; false without a Refusal means still building
-}
-
 // LogInfo is the extent of a province's status log as the adopted head pins it.
 type LogInfo struct {
-	Generation uint64
-	Size       uint64
-	Root       trust.Digest
-	// End is the lowest position of the next leaf. It exceeds Size if a new session or a compaction removed leaves.
+	Size uint64
+	Root trust.Digest
+	// End is the lowest position of the next leaf. It exceeds Size if a new session removed leaves.
 	End uint64
-	// HistoryFrom is the earliest time that the log covers after a compaction. Zero means the whole past.
+	// HistoryFrom is the earliest time that the status data covers. Only an offline pack sets it; zero means the whole past.
 	HistoryFrom trust.Time
 }
 
@@ -181,12 +166,10 @@ type Update struct {
 	Province trust.Province
 	Head     []byte // the envelope
 	// Verified is the result of this node's checks of Head, or nil. It is never sent to another node.
-	Verified   *head.Verified
-	List       []byte // the envelope; nil means the stored list
-	Generation uint64 // of the log that Leaves belong to
-	From       uint64 // log index of Leaves[0]
-	Leaves     [][]byte
-	Compaction []byte // the enveloped statement that starts the next generation, or nil
+	Verified *head.Verified
+	List     []byte // the envelope; nil means the stored list
+	From     uint64 // log index of Leaves[0]
+	Leaves   [][]byte
 }
 
 // ReadHead returns the parsed head, reusing Verified if it matches. Refusals are those of head.Read.

@@ -249,6 +249,6 @@ func (j *judgement) cite(v *Verdict, p *registry.Province) {
 	}
 	if p.Head != nil {
 		v.Evidence.Head = &HeadVersion{Sequence: p.Head.Sequence, AgeSeconds: max(0, int64(j.in.Now-p.Head.Issued))}
-		v.Evidence.Log = &LogVersion{Generation: p.Log.Generation, Size: p.Log.Size}
+		v.Evidence.Log = &LogVersion{Size: p.Log.Size}
 	}
 }

@@ -201,7 +201,7 @@ var (
 	StatusUnavailable    = define("status-unavailable", StepStatus, Unknown, "状态日志无法读取", "The status log could not be read.", askOperator)
 	AskOnline            = define("ask-online", StepStatus, Unknown, "证照状态可能有变，需要联网核验", "The credential's status may have changed; ask online.", checkOnline)
 	NotKnownOffline      = define("not-known-offline", StepStatus, Unknown, "离线时无法得知该证照的状态", "The credential's status is not known offline.", checkOnline)
-	HistoryNotHeld       = define("history-not-held", StepStatus, Unknown, "所查询时间的状态记录已不在本节点", "This node no longer stores the statuses for the requested time.", askIssuer)
+	HistoryNotHeld       = define("history-not-held", StepStatus, Unknown, "离线包不含其生成之前的状态记录", "An offline pack has no statuses for a time before it was made.", askIssuer)
 	ValidAtInFuture      = define("valid-at-in-future", StepStatus, Unknown, "所查询的时间尚未到来", "The requested time is in the future.", askAboutPast)
 )
 

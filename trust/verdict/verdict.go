@@ -250,9 +250,8 @@ type HeadVersion struct {
 
 // A LogVersion names a state of the province's status log.
 type LogVersion struct {
-	Generation uint64  `json:"generation"`
-	Size       uint64  `json:"size"`
-	Position   *uint64 `json:"position,omitzero"` // of the batch that decided the credential's status
+	Size     uint64  `json:"size"`
+	Position *uint64 `json:"position,omitzero"` // of the batch that decided the credential's status
 }
 
 // newVerdict returns a verdict with all steps skipped.

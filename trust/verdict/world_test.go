@@ -154,7 +154,7 @@ func newWorld(t testing.TB) *world {
 		}
 		w.heads[code] = &head.Head{
 			Version: head.FormatVersion, Province: code, Session: 1, Sequence: 5, Issued: now - 10,
-			NationalList: national1(), Log: national.LogState{Generation: 1, Size: 9},
+			NationalList: national1(), Log: national.LogState{Size: 9},
 		}
 	}
 	ca := anchor("ca", police, k.ca.Raw)
@@ -258,7 +258,7 @@ func (w *world) view() *registry.View {
 		}
 		if h := w.heads[entry.Code]; h != nil {
 			p.Head = &head.Document{Head: *h, Digest: trust.Digest{1, byte(i)}}
-			p.Log = registry.LogInfo{Generation: h.Log.Generation, Size: h.Log.Size, HistoryFrom: w.historyFrom}
+			p.Log = registry.LogInfo{Size: h.Log.Size, HistoryFrom: w.historyFrom}
 		}
 		if w.equivocating[entry.Code] {
 			p.Equivocation = &registry.Evidence{A: p.Head, B: p.Head, Why: "test"}

@@ -19,7 +19,6 @@ import (
 	"github.com/hutong-project/hutong/trust/offline/pack"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/national"
-	"github.com/hutong-project/hutong/trust/status/compaction"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
@@ -63,7 +62,7 @@ func samples() (all []sample) {
 	add("list", "", must(national.NewKey(key, national.RoleList, "310000")))
 	add("head", "", must(national.NewKey(key, national.RoleHead, "310000")))
 	for payloadType, roles := range map[string]string{
-		compaction.PayloadType: "list", receipt.PayloadType: "head", pack.MediaType: "head", "application/vnd.hutong.feed+json": "head",
+		receipt.PayloadType: "head", pack.MediaType: "head", "application/vnd.hutong.feed+json": "head",
 		province.RequestType: "list head ca", authority.RequestType: "credential status", "application/vnd.hutong.signed-file+json": "config",
 		head.PayloadType: "", national.PayloadType: "", "text/plain": "",
 	} {

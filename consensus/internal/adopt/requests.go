@@ -46,41 +46,26 @@ func BatchOf(s *statuslog.SignedBatch) Batch { return Batch{Raw: s.Raw, parsed: 
 // Parsed returns the argument of BatchOf, or nil for a request of another node.
 func (q Batch) Parsed() *statuslog.SignedBatch { return q.parsed }
 
-// Compaction asks to start the next generation of an own or hosted log.
-type Compaction struct {
-	_   struct{} `cbor:",toarray"`
-	Raw []byte   // the signed statement
-}
-
 // Update asks to adopt the head of another province. It is the wire form of a registry.Update.
 type Update struct {
-	_          struct{} `cbor:",toarray"`
-	Province   trust.Province
-	Head       []byte
-	List       []byte
-	Generation uint64
-	From       uint64
-	Leaves     [][]byte
-	Compaction []byte
+	_        struct{} `cbor:",toarray"`
+	Province trust.Province
+	Head     []byte
+	List     []byte
+	From     uint64
+	Leaves   [][]byte
 
 	verified *head.Verified // the leader verifies a forwarded head itself
 }
 
 // UpdateOf returns the request for u.
 func UpdateOf(u registry.Update) Update {
-	return Update{
-		Province: u.Province, Head: u.Head, List: u.List, Generation: u.Generation, From: u.From, Leaves: u.Leaves, Compaction: u.Compaction, verified: u.Verified,
-	}
+	return Update{Province: u.Province, Head: u.Head, List: u.List, From: u.From, Leaves: u.Leaves, verified: u.Verified}
 }
 
 func (u Update) value() registry.Update {
-	return registry.Update{
-		Province: u.Province, Head: u.Head, Verified: u.verified, List: u.List, Generation: u.Generation, From: u.From, Leaves: u.Leaves, Compaction: u.Compaction,
-	}
+	return registry.Update{Province: u.Province, Head: u.Head, Verified: u.verified, List: u.List, From: u.From, Leaves: u.Leaves}
 }
 
 // Leaves asks to stage the leaves of an update without adopting its head.
 type Leaves Update
-
-// ForeignCompaction asks to follow the compaction in an update without adopting its head.
-type ForeignCompaction Update

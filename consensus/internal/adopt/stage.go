@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/trust"
 )
 
 // StageLeaves verifies the head, the trust list and the leaves of an update, and proposes the leaves.
@@ -92,7 +93,14 @@ func (a *Adopter) stageRuns(ctx context.Context, u *parsedUpdate, from uint64, r
 }
 
 func (a *Adopter) verifyStage(d *state.Reading, u *parsedUpdate, from uint64, leaves [][]byte) (any, error) {
-	p, pinned, err := a.verifyPinned(d, u)
+	p, contradiction, err := a.verifyHead(d, u)
+	if err != nil {
+		return nil, err
+	}
+	if contradiction != nil {
+		return nil, trust.Refuse(trust.Equivocation, "the head contradicts the adopted one")
+	}
+	pinned, err := a.verifyList(d, p, u.head, u.list)
 	if err != nil {
 		return nil, err
 	}
@@ -100,10 +108,7 @@ func (a *Adopter) verifyStage(d *state.Reading, u *parsedUpdate, from uint64, le
 	if err != nil {
 		return nil, err
 	}
-	return &state.StageLeaves{
-		Now: a.cfg.Now(), Province: u.Province, List: pinned.Digest, Generation: u.Generation,
-		From: from, Leaves: leaves, Unverified: unverified,
-	}, nil
+	return &state.StageLeaves{Now: a.cfg.Now(), Province: u.Province, List: pinned.Digest, From: from, Leaves: leaves, Unverified: unverified}, nil
 }
 
 // split divides documents into runs of at most limit bytes. A larger document gets a run of its own.

@@ -112,7 +112,7 @@ func (a *Adopter) verifyUpdate(ctx context.Context, d *state.Reading, u *parsedU
 	verified = append(verified, staged...)
 	c := &state.AdoptUpdate{
 		Now: a.cfg.Now(), Basis: basis, Province: u.Province, Head: u.Head,
-		Generation: u.Generation, From: t.from, Leaves: t.leaves, Unverified: unverified, StagedList: t.stage.StagedList,
+		From: t.from, Leaves: t.leaves, Unverified: unverified, StagedList: t.stage.StagedList,
 	}
 	if l != nil {
 		c.List = state.CompressList(u.List)
@@ -150,19 +150,6 @@ func (a *Adopter) verifyHead(d *state.Reading, u *parsedUpdate) (*registry.Provi
 		}
 	}
 	return p, nil, err
-}
-
-// verifyPinned verifies the head and the trust list of an update that is not adopted yet, and returns the list.
-func (a *Adopter) verifyPinned(d *state.Reading, u *parsedUpdate) (*registry.Province, *pinnedList, error) {
-	p, contradiction, err := a.verifyHead(d, u)
-	if err != nil {
-		return nil, nil, err
-	}
-	if contradiction != nil {
-		return nil, nil, trust.Refuse(trust.Equivocation, "the head contradicts the adopted one")
-	}
-	pinned, err := a.verifyList(d, p, u.head, u.list)
-	return p, pinned, err
 }
 
 // verifyList returns the list that the head pins. It verifies l, or uses the stored list if l is nil.
@@ -204,9 +191,6 @@ func tailOf(d *state.Reading, u registry.Update, h *head.Document) (*tail, error
 	stage, _, err := state.LogOf(d.Store(), u.Province)
 	if err != nil {
 		return nil, fmt.Errorf("reading the log of %s: %w", u.Province, err)
-	}
-	if (stage.Staged != nil || stage.Tree.Size() > 0) && stage.Generation != h.Log.Generation {
-		return nil, trust.Refuse(trust.Incomplete, "the log of %s is stored in generation %d, the head pins %d", u.Province, stage.Generation, h.Log.Generation)
 	}
 	base := stage.Tree
 	if stage.Staged != nil {

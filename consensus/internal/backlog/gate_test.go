@@ -65,8 +65,8 @@ func TestOrder(t *testing.T) {
 			go f.write(w)
 			synctest.Wait()
 		}
-		for range writes { // a new generation empties the window without widening it
-			f.locked(func() { f.p.Generation++ })
+		for range writes { // a new session empties the window without widening it
+			f.locked(func() { f.p.Session++ })
 			time.Sleep(2 * pollInterval)
 			synctest.Wait()
 		}
@@ -264,7 +264,7 @@ func TestGreedyAuthority(t *testing.T) {
 					go f.write(c.greedy)
 				}
 				time.Sleep(time.Second)
-				f.locked(func() { f.p.Generation++ })
+				f.locked(func() { f.p.Session++ })
 			}
 			if err := <-done; err != nil {
 				t.Errorf("%s: the other authority got %v, want nil", c.name, err)

@@ -19,9 +19,9 @@ const (
 
 // Progress is the part of the own log that the other provinces have confirmed.
 type Progress struct {
-	Session, Generation uint64
-	Size                uint64 // leaves
-	Provinces           int    // that take part; 0: confirmations limit nothing
+	Session   uint64
+	Size      uint64 // leaves
+	Provinces int    // that take part; 0: confirmations limit nothing
 }
 
 // A place identifies a logged write by its first event.
@@ -100,9 +100,9 @@ func (n *window) await(f flight) bool {
 	return true
 }
 
-// advance removes the writes that are confirmed or expired. A new session or generation renumbers the leaves and removes all.
+// advance removes the writes that are confirmed or expired. A new session renumbers the leaves and removes all.
 func (n *window) advance(p Progress, now time.Time) {
-	reset := p.Provinces == 0 || p.Session != n.progress.Session || p.Generation != n.progress.Generation
+	reset := p.Provinces == 0 || p.Session != n.progress.Session
 	n.progress = p
 	d := delivery{at: now}
 	n.flights = slices.DeleteFunc(n.flights, func(f flight) bool {

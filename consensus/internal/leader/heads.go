@@ -207,7 +207,7 @@ func obstacle(p *registry.Province, key *sm2sig.PrivateKey) string {
 func behind(v *registry.View, p *registry.Province) bool {
 	h := p.Head
 	return h == nil || h.Session != p.Entry.Session || h.TrustList.Digest != p.List.Digest ||
-		h.Log.Generation != p.Log.Generation || h.Log.Size != p.Log.Size || h.NationalList.Digest != v.National.Digest
+		h.Log.Size != p.Log.Size || h.NationalList.Digest != v.National.Digest
 }
 
 // headKey returns the key of this node that the province's national entry lists, or nil.

@@ -135,7 +135,7 @@ func hasUnpublishedLeaves(v *registry.View) bool {
 		return p.Log.Size > p.Head.Log.Size
 	}
 	s := p.Entry.LogState
-	return s != nil && s.Generation == p.Log.Generation && s.Size < p.Log.Size
+	return s != nil && s.Size < p.Log.Size
 }
 
 // Findings summarize the responses of one round.
@@ -225,11 +225,7 @@ func pinsCutLeaves(v *registry.View, h *head.Document) bool {
 	if err != nil || h.Province != v.Own || h.Session >= entry.Session || entry.LogState == nil {
 		return false
 	}
-	exceeds := func(generation, size uint64) bool {
-		return cmp.Or(cmp.Compare(h.Log.Generation, generation), cmp.Compare(h.Log.Size, size)) > 0
-	}
-	return exceeds(entry.LogState.Generation, entry.LogState.Size) &&
-		(p.Head == nil || p.Head.Session < entry.Session && exceeds(p.Head.Log.Generation, p.Head.Log.Size))
+	return h.Log.Size > entry.LogState.Size && (p.Head == nil || p.Head.Session < entry.Session && h.Log.Size > p.Head.Log.Size)
 }
 
 // LaterNational returns the number of a newer national list that must exist, or 0. It must exist if a head of this cluster names it, or

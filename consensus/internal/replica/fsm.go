@@ -80,7 +80,6 @@ func (f *FSM) publish() {
 	if err := f.core.readings.Publish(f.view, v); err != nil {
 		f.core.cfg.Logger.Error("an old view of the state was not closed", "error", err)
 	}
-	f.core.maker.Set(f.machine.Builders())
 }
 
 // Apply applies one entry.
@@ -160,7 +159,6 @@ func (f *FSM) Restore(archive io.ReadCloser) error {
 	if err := f.core.life.Failure(); err != nil {
 		return err
 	}
-	f.core.maker.End() // or it would write to the new database
 	if err := f.core.snapshots.adopt(in.incoming); err != nil {
 		f.core.life.DiskFailed(err)
 		return err

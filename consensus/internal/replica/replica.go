@@ -10,7 +10,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/datadir"
-	"github.com/hutong-project/hutong/consensus/internal/generations"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/cryptfs"
 	"github.com/hutong-project/hutong/consensus/storage/disk"
@@ -32,7 +31,6 @@ type Replica struct {
 	source    *state.Source
 	readings  *state.Publisher
 	agreement *Agreement
-	maker     *generations.Maker
 
 	heartbeats sync.RWMutex // see awaitedTransport
 
@@ -62,8 +60,6 @@ func New(cfg Config) *Replica {
 	r := &Replica{cfg: cfg, calls: transport.NewEndpoint(cfg.Calls, cfg.Link), slots: make(chan struct{}, MaxInFlight)}
 	r.life, r.agreement = newSupervisor(r), newAgreement(r)
 	r.source, r.readings = state.NewSource(cfg.Own, r.agreement.show)
-	r.maker = generations.NewMaker(r.source, cfg.Logger)
-	transport.Handle(r.calls.Table(), callMaking, r.serveOutcome)
 	return r
 }
 

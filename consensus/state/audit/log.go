@@ -52,7 +52,7 @@ func (a *Auditor) leaves(ctx context.Context, v *store.View, code trust.Province
 	end := min(log.Tree.Size(), a.at.tree.Size()+chunk)
 	for index := a.at.tree.Size(); index < end; index++ {
 		begun := time.Now()
-		if err := a.leaf(v, code, log.Generation, index, keys); err != nil {
+		if err := a.leaf(v, code, index, keys); err != nil {
 			return false, err
 		}
 		if err := a.throttle(ctx, time.Since(begun)); err != nil {
@@ -69,13 +69,13 @@ func (a *Auditor) leaves(ctx context.Context, v *store.View, code trust.Province
 }
 
 // leaf verifies one leaf and adds it to the tree, with the stored roots above it.
-func (a *Auditor) leaf(v *store.View, code trust.Province, generation, index uint64, keys *map[trust.KeyID]*sm2sig.PublicKey) error {
-	entry := fmt.Sprintf("leaf %d of the log of %s, generation %d", index, code, generation)
-	raw, err := state.Leaf(v, code, generation, index)
+func (a *Auditor) leaf(v *store.View, code trust.Province, index uint64, keys *map[trust.KeyID]*sm2sig.PublicKey) error {
+	entry := fmt.Sprintf("leaf %d of the log of %s", index, code)
+	raw, err := state.Leaf(v, code, index)
 	if err != nil {
 		return faulty(err, "%s", entry)
 	}
-	s, verified, err := state.CheckStored(v, code, generation, index, raw)
+	s, verified, err := state.CheckStored(v, code, index, raw)
 	if err != nil {
 		return faulty(err, "%s", entry)
 	}
@@ -95,34 +95,34 @@ func (a *Auditor) leaf(v *store.View, code trust.Province, generation, index uin
 		}
 		a.signatures.Add(1)
 	}
-	return a.grow(v, code, generation, raw)
+	return a.grow(v, code, raw)
 }
 
 // grow appends a leaf to the tree and compares the completed subtrees with their stored roots. A new session may have replaced leaves
 // during the pass, so grow rereads them before it reports a fault.
-func (a *Auditor) grow(v *store.View, code trust.Province, generation uint64, raw []byte) error {
+func (a *Auditor) grow(v *store.View, code trust.Province, raw []byte) error {
 	var completed []statuslog.Node
 	a.at.tree.AppendNoting(raw, func(n statuslog.Node) { completed = append(completed, n) })
 	for _, n := range completed {
-		if state.CheckStoredNode(v, code, generation, n) == nil {
+		if state.CheckStoredNode(v, code, n) == nil {
 			continue
 		}
-		again, err := treeOver(v, code, generation, n.Start(), n.Start()+1<<n.Level)
+		again, err := treeOver(v, code, n.Start(), n.Start()+1<<n.Level)
 		if err == nil {
 			n.Hash = again.Root()
-			err = state.CheckStoredNode(v, code, generation, n)
+			err = state.CheckStoredNode(v, code, n)
 		}
 		if err != nil {
-			return faulty(err, "root %d of level %d of the log of %s, generation %d", n.Index, n.Level, code, generation)
+			return faulty(err, "root %d of level %d of the log of %s", n.Index, n.Level, code)
 		}
 	}
 	return nil
 }
 
 // treeOver returns the tree of the leaves at [from, to) alone.
-func treeOver(v *store.View, code trust.Province, generation, from, to uint64) (*statuslog.Tree, error) {
+func treeOver(v *store.View, code trust.Province, from, to uint64) (*statuslog.Tree, error) {
 	tree := statuslog.NewTree()
-	err := state.EachLeaf(v, code, generation, from, to, func(raw []byte) error {
+	err := state.EachLeaf(v, code, from, to, func(raw []byte) error {
 		tree.Append(raw)
 		return nil
 	})
@@ -138,12 +138,12 @@ func (a *Auditor) checkRoot(v *store.View, code trust.Province, log state.Log) e
 	if a.at.tree.Root() == log.Tree.Root() {
 		return nil
 	}
-	again, err := treeOver(v, code, log.Generation, 0, log.Tree.Size())
+	again, err := treeOver(v, code, 0, log.Tree.Size())
 	if err == nil && again.Root() != log.Tree.Root() {
 		err = fmt.Errorf("%d leaves have root %s, want %s", again.Size(), again.Root().Short(), log.Tree.Root().Short())
 	}
 	if err != nil {
-		return faulty(err, "the log of %s, generation %d", code, log.Generation)
+		return faulty(err, "the tree of the log of %s", code)
 	}
 	return nil
 }

@@ -20,10 +20,9 @@ const (
 
 // progress is the position of a pass: the tree of the verified leaves of Province. All earlier provinces are done.
 type progress struct {
-	Province   trust.Province `json:"province,omitzero"` // empty at the start of a pass
-	Session    uint64         `json:"session"`
-	Generation uint64         `json:"generation"`
-	Tree       []byte         `json:"tree"`
+	Province trust.Province `json:"province,omitzero"` // empty at the start of a pass
+	Session  uint64         `json:"session"`
+	Tree     []byte         `json:"tree"`
 
 	tree *statuslog.Tree
 }
@@ -35,8 +34,8 @@ func (p *progress) follow(log state.Log) {
 			p.tree = tree
 		}
 	}
-	if p.tree == nil || p.Session != log.Session || p.Generation != log.Generation || p.tree.Size() > log.Tree.Size() {
-		p.Session, p.Generation, p.tree = log.Session, log.Generation, statuslog.NewTree()
+	if p.tree == nil || p.Session != log.Session || p.tree.Size() > log.Tree.Size() {
+		p.Session, p.tree = log.Session, statuslog.NewTree()
 	}
 }
 

@@ -71,10 +71,6 @@ func (b *Batch) Tables() (tables []byte) {
 	return tables
 }
 
-// NewBulkBatch returns a separate write-only batch for keys that are too many for b. Commit it before b. Nothing may read the keys
-// until b is committed. If b is lost, replay writes them again.
-func (b *Batch) NewBulkBatch() *Batch { return &Batch{store: b.store, b: dbOf(b.store.db).NewBatch()} }
-
 // NewBulkBatch returns a write-only batch for many keys that have no readers yet. It may be used concurrently with the state machine.
 func (s *Store) NewBulkBatch() *Batch {
 	s.mu.Lock()

@@ -68,7 +68,7 @@ func blocksRead(s *Store, f func()) (asked, missed int64) {
 // settled moves all data to the last level and returns a view. Pebble has then stopped reading tables in the background.
 func settled(t *testing.T, s *Store) *View {
 	t.Helper()
-	if err := s.Compact(t.Context()); err != nil {
+	if err := s.compact(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	for dbOf(s.db).Metrics().Table.PendingStatsCollectionCount > 0 {
@@ -169,7 +169,7 @@ func TestLargeValuesDoNotSlowOtherKeys(t *testing.T) {
 	s := openWithSmallShards(t)
 	large := make([]byte, 2*minShard)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(large)
-	tables := []byte{tableList, tableFacts, tableCompact}
+	tables := []byte{tableList, tableFacts}
 	b := s.NewBatch()
 	for _, table := range tables {
 		b.Set([]byte{table - 1, 1}, []byte{1})

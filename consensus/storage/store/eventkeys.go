@@ -23,7 +23,7 @@ const (
 	maxEventKey   = eventPrefix + authoritySize + 9 + 2
 )
 
-// PartKey returns the key of one part of the leaf at a position. All generations of a log share it.
+// PartKey returns the key of one part of the leaf at a position.
 func PartKey(p trust.Province, position uint64, part uint8) []byte {
 	k := append(append(make([]byte, 0, 1+provinceSize+9), tableLeaf), padded(p)...)
 	return append(binary.BigEndian.AppendUint64(k, position), part)

@@ -47,8 +47,3 @@ func (s *Store) Fill(name string, f func(put func(key, value []byte))) (err erro
 	}
 	return nil
 }
-
-// Compact moves all data to the last level, which rewrites every table that has newer keys above it. Nodes leave that to Pebble.
-func (s *Store) Compact(ctx context.Context) error {
-	return dbOf(s.db).Compact(ctx, []byte{0}, []byte{0xff}, false)
-}

@@ -21,7 +21,7 @@ const (
 	tableEvidence     = 'q' // province → two heads of its session that contradict each other
 	tablePast         = 'g' // province, session → the same, kept forever
 	tableLeaf         = 'b' // province, position, part → part of a leaf
-	tableMark         = 'i' // province, generation, index → position of a leaf, and metadata for counting it
+	tableMark         = 'i' // province, index → position of a leaf, and metadata for counting it
 	tableBatch        = 'd' // province, digest of a signed batch → position of its leaf
 	tableFloor        = 'f' // province → lowest head that may be adopted
 	tableAside        = 'u' // province, position → leaf beyond the last head of a recovering cluster
@@ -30,10 +30,8 @@ const (
 	tableMember       = 'c' // id → node that joined or was removed
 	tableToken        = 't' // digest → join token
 	tableRegistration = 'y' // id → the node's data directory and intended voting role
-	tableNode         = 's' // province, generation, level, index → root of a perfect subtree of the log
+	tableNode         = 's' // province, level, index → root of a perfect subtree of the log
 	tableFacts        = 'x' // province → the leader's findings about the trust list in force
-	tableCompact      = 'z' // province, generation → statement that started the generation
-	tableNext         = 'v' // province → progress towards the next generation
 	tablePiece        = 'j' // index → piece of an incomplete large command
 	tableCount        = 'I' // province → how the leaves of its log count
 	tableDecided      = 'a' // ring slot → digest of the decisions up to an entry
@@ -107,7 +105,8 @@ func HeadKey(p trust.Province) []byte { return provinceKey(tableHead, p) }
 
 // PastHeadKey returns the key of an earlier head of a province. The keys of a session ascend with the heads.
 func PastHeadKey(p trust.Province, session, list, hour uint64) []byte {
-	return binary.BigEndian.AppendUint64(indexed(tablePastHead, p, session, list), hour)
+	k := binary.BigEndian.AppendUint64(provinceKey(tablePastHead, p), session)
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(k, list), hour)
 }
 
 // PendingKey returns the key of a province's head payload that is agreed and not yet signed.
@@ -127,33 +126,16 @@ func PastEvidence(p trust.Province) (lower, upper []byte) {
 }
 
 // MarkKey returns the key of the metadata for counting a leaf.
-func MarkKey(p trust.Province, generation, index uint64) []byte {
-	return indexed(tableMark, p, generation, index)
+func MarkKey(p trust.Province, index uint64) []byte {
+	return binary.BigEndian.AppendUint64(provinceKey(tableMark, p), index)
 }
 
 // NodeKey returns the key of the root of a perfect subtree of a log.
-func NodeKey(p trust.Province, generation uint64, level uint, index uint64) []byte {
-	k := binary.BigEndian.AppendUint64(provinceKey(tableNode, p), generation)
-	return binary.BigEndian.AppendUint64(append(k, byte(level)), index)
+func NodeKey(p trust.Province, level uint, index uint64) []byte {
+	return binary.BigEndian.AppendUint64(append(provinceKey(tableNode, p), byte(level)), index)
 }
 
-// Generation returns the key ranges of the marks and tree nodes of one generation of a log.
-func Generation(p trust.Province, generation uint64) [][2][]byte {
-	return [][2][]byte{
-		{MarkKey(p, generation, 0), MarkKey(p, generation+1, 0)},
-		{NodeKey(p, generation, 0, 0), NodeKey(p, generation+1, 0, 0)},
-	}
-}
-
-// CompactionKey returns the key of the statement that started a generation of a log.
-func CompactionKey(p trust.Province, generation uint64) []byte {
-	return binary.BigEndian.AppendUint64(provinceKey(tableCompact, p), generation)
-}
-
-// NextKey returns the key of a log's progress towards its next generation.
-func NextKey(p trust.Province) []byte { return provinceKey(tableNext, p) }
-
-// WholeLog returns the key ranges of a province's leaves, marks, tree nodes, batches and events in all generations.
+// WholeLog returns the key ranges of a province's leaves, marks, tree nodes, batches and events.
 func WholeLog(p trust.Province) (all [][2][]byte) {
 	for _, table := range []byte{tableLeaf, tableMark, tableNode, tableBatch, tableEvent} {
 		lower := provinceKey(table, p)
@@ -230,11 +212,6 @@ func padded(p trust.Province) []byte {
 		panic("store: a province code of more than six bytes: " + string(p))
 	}
 	return code[:]
-}
-
-func indexed(table byte, p trust.Province, generation, index uint64) []byte {
-	k := binary.BigEndian.AppendUint64(provinceKey(table, p), generation)
-	return binary.BigEndian.AppendUint64(k, index)
 }
 
 // NationalEnd returns the bound above all national lists.

@@ -64,9 +64,9 @@ func deleter() pebble.Cleaner {
 }
 
 // ownFiles are the bounds of the tables that share no file with others, in ascending order. Leaves arrive in key order and are most of the
-// bytes, so they need not be rewritten with the keys of events, which arrive in random order. A trust list, its facts or a statement may
+// bytes, so they need not be rewritten with the keys of events, which arrive in random order. A trust list or its facts may
 // be too large for the cache, so other keys must not share its block.
-var ownFiles = []byte{tableLeaf, tableLeaf + 1, tableList, tableList + 1, tableFacts, tableFacts + 1, tableCompact}
+var ownFiles = []byte{tableLeaf, tableLeaf + 1, tableList, tableList + 1, tableFacts, tableFacts + 1}
 
 // spanPolicy ends files at ownFiles.
 func spanPolicy(start []byte) (_ pebble.SpanPolicy, end []byte, _ error) {

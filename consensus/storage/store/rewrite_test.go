@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"strings"
@@ -55,7 +56,7 @@ func fillDuringRewrite(t *testing.T, writes int64) bool {
 	s, err := Open(cfg)
 	check(err)
 	for round := range uint64(2) { // the second tables overlap the first
-		check(s.Compact(t.Context()))
+		check(s.compact(t.Context()))
 		b := s.NewBatch()
 		for i := range uint64(100) {
 			b.Set(PartKey("310000", 2*i+round, 0), []byte("part"))
@@ -65,7 +66,7 @@ func fillDuringRewrite(t *testing.T, writes int64) bool {
 	}
 	want := digest(s)
 	left.Store(writes)
-	failure := s.Compact(t.Context())
+	failure := s.compact(t.Context())
 	cfg.FS = mem.CrashClone(vfs.CrashCloneCfg{})
 	running := digest(s)
 	check(s.Close())
@@ -75,9 +76,14 @@ func fillDuringRewrite(t *testing.T, writes int64) bool {
 	s, err = Open(cfg)
 	check(err)
 	defer s.Close()
-	check(s.Compact(t.Context()))
+	check(s.compact(t.Context()))
 	if running != want || digest(s) != want {
 		t.Errorf("full after %d writes: the data has changed", writes)
 	}
 	return failure != nil
+}
+
+// compact moves all data to the last level, which rewrites every table that has newer keys above it.
+func (s *Store) compact(ctx context.Context) error {
+	return dbOf(s.db).Compact(ctx, []byte{0}, []byte{0xff}, false)
 }

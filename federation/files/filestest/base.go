@@ -20,11 +20,10 @@ const (
 
 // A Province is signed data that no registry has checked.
 type Province struct {
-	National   *national.Document
-	Head       *head.Document
-	List       []byte   // the envelope that Head pins
-	Leaves     [][]byte // the whole log
-	Statements [][]byte // of compactions, ascending
+	National *national.Document
+	Head     *head.Document
+	List     []byte   // the envelope that Head pins
+	Leaves   [][]byte // the whole log
 }
 
 // A Base is the files of a base and its parts.
@@ -37,9 +36,6 @@ type Base struct {
 func NewBase(p Province) *Base {
 	b := &Base{parts: map[string][]byte{}}
 	entry := delta.Province{Code: p.Head.Province, Head: p.Head.Compact(), List: b.addDocument(p.List)}
-	for _, statement := range p.Statements {
-		entry.Statements = append(entry.Statements, b.addDocument(statement))
-	}
 	for _, n := range delta.EdgeOf(uint64(len(p.Leaves))) {
 		entry.Edge = append(entry.Edge, b.addSubtree(p, n))
 	}
@@ -66,7 +62,7 @@ func (b *Base) addSubtree(p Province, n statuslog.Node) trust.Digest {
 		}
 	}
 	n.Hash = file.Root(n, n.Level, n.Index)
-	b.parts[delta.SubtreeName(p.Head.Province, p.Head.Log.Generation, n)] = file.Marshal()
+	b.parts[delta.SubtreeName(p.Head.Province, n)] = file.Marshal()
 	return n.Hash
 }
 

@@ -208,17 +208,6 @@ func (c *Client) PublishList(ctx context.Context, envelope []byte) (api.Adopted,
 	return call[api.Adopted](ctx, c, request{path: "/v1/trust-lists", body: bytes.NewReader(envelope), again: idempotent})
 }
 
-// PlanCompaction returns an unsigned compaction statement for the province's log. It needs an operator's token.
-func (c *Client) PlanCompaction(ctx context.Context, token string, retention time.Duration) ([]byte, error) {
-	path := fmt.Sprintf("/v1/compaction?retention=%d", retention/time.Second)
-	return c.read(ctx, request{path: path, token: token, timeout: compactionTimeout, wait: api.CompactionTime, again: harmless})
-}
-
-// Compact submits a signed compaction statement to a node of its province.
-func (c *Client) Compact(ctx context.Context, envelope []byte) (api.Adopted, error) {
-	return call[api.Adopted](ctx, c, request{path: "/v1/compaction", body: bytes.NewReader(envelope), timeout: compactionTimeout})
-}
-
 // Node returns the state of the first node.
 func (c *Client) Node(ctx context.Context) (api.NodeState, error) {
 	return call[api.NodeState](ctx, c, request{path: "/v1/node", to: firstNode})

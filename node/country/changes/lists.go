@@ -118,7 +118,7 @@ func (x *examination) inspect(ctx context.Context, old, next *list.List, appeare
 	was, is := statuslog.NewCounter(old), statuslog.NewCounter(next)
 	var lost int
 	var first statuslog.LeafMeta
-	err := state.StoredLog(x.d.Store(), x.member).Marks(func(_ uint64, m statuslog.LeafMeta, verified bool) error {
+	err := state.EachLeafMeta(x.d.Store(), x.member, 0, x.member.Log.Size, func(_ uint64, m statuslog.LeafMeta, verified bool) error {
 		_, before := was.Key(m)
 		if _, after := is.Key(m); verified && before == statuslog.Counts && after != statuslog.Counts {
 			if lost++; lost == 1 {

@@ -23,10 +23,8 @@ const (
 
 // A logCount has the revocations of a member's last days, and says which leaves they cover.
 type logCount struct {
-	Session    uint64 `json:"session"`
-	Generation uint64 `json:"generation"`
-	Index      uint64 `json:"index"`    // of the next leaf to read
-	Position   uint64 `json:"position"` // leaves below it are counted; a compaction changes indexes, but no positions
+	Session uint64 `json:"session"`
+	Index   uint64 `json:"index"` // of the next leaf to read
 
 	Began trust.Time `json:"began,omitzero"` // when the node first read the log; what was no longer recent then raises nothing
 	Today int64      `json:"today"`          // the day of the last counted leaf, in days since 1970
@@ -36,24 +34,19 @@ type logCount struct {
 }
 
 func (c *logCount) lacksLeaves(p *registry.Province) bool {
-	return p.Log.Size > 0 && (c.Index < p.Log.Size || c.Generation != p.Log.Generation || c.Session != p.Entry.Session)
+	return p.Log.Size > 0 && (c.Index < p.Log.Size || c.Session != p.Entry.Session)
 }
 
-// follow moves to the member's current log. A new session may cut leaves and use their positions again.
+// follow moves to the member's current log. A new session may cut leaves and use their indexes again.
 func (c *logCount) follow(p *registry.Province) {
 	if c.Session != p.Entry.Session {
 		kept := uint64(0)
 		if s := p.Entry.LogState; s != nil {
 			kept = s.Size
 		}
-		if c.Index > kept {
-			c.Index, c.Position = kept, 0
-		}
+		c.Index = min(c.Index, kept)
 	}
-	if c.Generation != p.Log.Generation {
-		c.Index = 0
-	}
-	c.Session, c.Generation = p.Entry.Session, p.Log.Generation
+	c.Session = p.Entry.Session
 }
 
 // add counts n revocations. It reports whether they make their day unusual, which happens once a day at most.
@@ -81,7 +74,7 @@ func (x *examination) nextLeaves() error {
 	if c.follow(p); c.Began.IsZero() {
 		c.Began = x.now
 	}
-	leaves, err := state.Leaves(x.d.Store(), p.Code, c.Generation, c.Index, p.Log.Size, stepBytes)
+	leaves, err := state.Leaves(x.d.Store(), p.Code, c.Index, p.Log.Size, stepBytes)
 	if err != nil {
 		return err
 	}
@@ -90,10 +83,7 @@ func (x *examination) nextLeaves() error {
 		if err != nil {
 			return err
 		}
-		if c.Index++; leaf.Position < c.Position {
-			continue
-		}
-		if c.Position = leaf.Position + 1; leaf.Recorded < c.Began-recent-usualDays*day {
+		if c.Index++; leaf.Recorded < c.Began-recent-usualDays*day {
 			continue
 		}
 		if limit, crossed := c.add(leaf.Recorded, adverseEvents(leaf)); crossed && leaf.Recorded > c.Began-recent {

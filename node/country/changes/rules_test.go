@@ -159,19 +159,11 @@ func TestUnusualDays(t *testing.T) {
 }
 
 func TestCountFollowsTheLog(t *testing.T) {
-	member := func(session, generation uint64) *registry.Province {
-		entry := &national.Province{Session: session, LogState: &national.LogState{Size: 4}}
-		return &registry.Province{Entry: entry, Log: registry.LogInfo{Generation: generation, Size: 6}}
-	}
-	for name, c := range map[string]struct {
-		p               *registry.Province
-		index, position uint64
-	}{"a compaction": {member(1, 1), 0, 9}, "a session that cuts leaves": {member(2, 0), 4, 0}} {
-		count := logCount{Session: 1, Index: 9, Position: 9}
-		lacks := count.lacksLeaves(c.p)
-		if count.follow(c.p); !lacks || count.Index != c.index || count.Position != c.position {
-			t.Errorf("after %s: %+v, want index %d and position %d", name, count, c.index, c.position)
-		}
+	entry := &national.Province{Session: 2, LogState: &national.LogState{Size: 4}}
+	p, count := &registry.Province{Entry: entry, Log: registry.LogInfo{Size: 6}}, logCount{Session: 1, Index: 9}
+	lacks := count.lacksLeaves(p)
+	if count.follow(p); !lacks || count.Index != 4 {
+		t.Errorf("after a session that cuts leaves: %+v, want index 4", count)
 	}
 }
 

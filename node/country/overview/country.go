@@ -53,10 +53,10 @@ func (c Config) members(v *registry.View, now trust.Time) (all []*member) {
 	if v.National == nil {
 		return nil
 	}
-	remarks := c.Node().Remarks(v)
+	formats := c.Node().FormatVersions(v)
 	for i := range v.National.Provinces {
 		code := v.National.Provinces[i].Code
-		all = append(all, examine(v, provinceOf(v, code), remarks[code], now))
+		all = append(all, examine(v, provinceOf(v, code), formats[code], now))
 	}
 	return all
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/country/overview"
-	"github.com/hutong-project/hutong/node/httpapi/operate"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/head"
@@ -27,12 +26,12 @@ type scene struct {
 	view    registry.View
 	now     trust.Time
 	doubt   string
-	remarks map[trust.Province]operate.Remark
+	formats map[trust.Province]uint64
 	config  overview.Config
 }
 
-func (s *scene) Doubt(*registry.View) string                              { return s.doubt }
-func (s *scene) Remarks(*registry.View) map[trust.Province]operate.Remark { return s.remarks }
+func (s *scene) Doubt(*registry.View) string                             { return s.doubt }
+func (s *scene) FormatVersions(*registry.View) map[trust.Province]uint64 { return s.formats }
 
 func newScene() *scene {
 	s := &scene{World: trusttest.NewWorld(trusttest.Config{Time: start}), now: start}
@@ -95,7 +94,7 @@ func TestWhatIsDue(t *testing.T) {
 		}, api.LevelUnknown, "not-admitted, suspended 310000"},
 		"itself cut off":  {func(s *scene) { s.later(301, second, third) }, api.LevelUnknown, "cut-off"},
 		"itself in doubt": {func(s *scene) { s.doubt = "no leader"; s.later(301, second) }, api.LevelUnknown, "node"},
-		"old build":       {func(s *scene) { s.remarks = map[trust.Province]operate.Remark{second: {FormatVersion: 1}} }, api.LevelUrgent, "unfit-build 320000"},
+		"old build":       {func(s *scene) { s.formats = map[trust.Province]uint64{second: 1} }, api.LevelUrgent, "unfit-build 320000"},
 		"list ends":       {func(s *scene) { s.later(29 * trusttest.Day) }, api.LevelUrgent, "national-list"},
 		"emergency before a warning": {func(s *scene) {
 			s.config.Warnings = func() []api.ChangeWarning { return []api.ChangeWarning{{Province: second}} }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/httpapi/operate"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -28,10 +27,10 @@ func (m *member) find(t *trouble, since, until trust.Time) {
 	m.findings = append(m.findings, finding{t, t.level, since, until})
 }
 
-func examine(v *registry.View, p *registry.Province, remark operate.Remark, now trust.Time) *member {
+func examine(v *registry.View, p *registry.Province, format uint64, now trust.Time) *member {
 	m := &member{Member: api.Member{
 		Province: p.Code, Name: api.Sentence{ZH: p.Entry.NameZH, EN: p.Entry.NameEN}, Host: p.Entry.Host,
-		Local: p.Local, Standing: v.Standing(p.Code, now), FormatVersion: remark.FormatVersion,
+		Local: p.Local, Standing: v.Standing(p.Code, now), FormatVersion: format,
 	}}
 	m.NationalList, m.Holds = v.Holds(p)
 	if p.Head != nil {
@@ -41,7 +40,7 @@ func examine(v *registry.View, p *registry.Province, remark operate.Remark, now 
 		m.TrustList, m.TrustListUntil, m.Anchors = l.Number, l.NextUpdate, int(l.Counting)
 		m.Authorities = count(authoritiesOf(v, p, now))
 	}
-	m.Evidence = evidenceOf(p, m.Holds, remark)
+	m.Evidence = evidenceOf(p, m.Holds)
 	if p.Entry.Status != national.Admitted { // the coordinator has acted, and its data no longer arrives
 		m.Standing = registry.Standing(p.Entry.Status)
 		if t := proven[m.Evidence[0].Kind]; t != nil {
@@ -146,7 +145,7 @@ func exclusion(e *national.Province) api.MemberEvidence {
 }
 
 // evidenceOf returns the facts against p. If it is not admitted, that comes first.
-func evidenceOf(p *registry.Province, holds registry.Holding, remark operate.Remark) (all []api.MemberEvidence) {
+func evidenceOf(p *registry.Province, holds registry.Holding) (all []api.MemberEvidence) {
 	add := func(kind string, text api.Sentence) { all = append(all, api.MemberEvidence{Kind: kind, Text: text}) }
 	if p.Entry.Status != national.Admitted {
 		all = append(all, exclusion(p.Entry))
@@ -163,9 +162,6 @@ func evidenceOf(p *registry.Province, holds registry.Holding, remark operate.Rem
 	}
 	if p.Shrunk != "" {
 		add(shrunk.kind, say("其信任清单删去了原有内容：%s", "Its trust list dropped earlier content: %s", quote(p.Shrunk)))
-	}
-	if remark.LogShrunk != "" {
-		add(logShrunk.kind, say("其状态日志大幅缩减：%s", "Its status log shrank a lot: %s", quote(remark.LogShrunk)))
 	}
 	if p.List != nil && p.List.Refused > 0 { // nothing is due, because no list can remove an anchor
 		add("refused-anchors", say("其信任清单中有 %d 个信任锚未被接受。", "In its trust list, %d anchors are rejected.", p.List.Refused))

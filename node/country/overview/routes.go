@@ -12,7 +12,6 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/feature"
-	"github.com/hutong-project/hutong/node/httpapi/operate"
 	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
@@ -22,7 +21,7 @@ import (
 // A Node is what a node or a mirror knows beyond the registry. operate.Handler is one.
 type Node interface {
 	Doubt(*registry.View) string // why its own data is unreliable, or ""
-	Remarks(*registry.View) map[trust.Province]operate.Remark
+	FormatVersions(*registry.View) map[trust.Province]uint64
 }
 
 // Config has the other sources of the state. Its functions run for strangers, so they must answer from memory. Only Node is required.

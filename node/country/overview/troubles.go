@@ -14,13 +14,13 @@ type trouble struct {
 // troubles has all of them. Within a level, this is their order in a response.
 var troubles = []*trouble{
 	equivocation, rivalList, diverged, compromised, unfitBuild, stale, listExpired, shrunk, olderList, newerList, noData, listEnding, silent,
-	suspended, logShrunk, ending, oldBuild,
+	suspended, ending, oldBuild,
 }
 
 // proven has the troubles that follow from evidence, by its kind.
 var proven = map[string]*trouble{
 	equivocation.kind: equivocation, rivalList.kind: rivalList, diverged.kind: diverged, compromised.kind: compromised,
-	suspended.kind: suspended, shrunk.kind: shrunk, logShrunk.kind: logShrunk,
+	suspended.kind: suspended, shrunk.kind: shrunk,
 }
 
 const (
@@ -131,12 +131,6 @@ var shrunk = &trouble{
 	kind: "shrunk", level: api.LevelWarning, who: coordinator, command: showMember,
 	word: say("清单缩减", "list shrank"), title: say("信任清单删去了原有内容", "the trust list dropped earlier content"),
 	text: say("正常的节点不会发布这样的清单。请向该成员查明是谁签署的。", "No honest node publishes such a list. Ask the member who signed it."),
-}
-
-var logShrunk = &trouble{
-	kind: "log-shrunk", level: api.LevelNotice, who: coordinator, command: showMember,
-	word: say("日志缩减", "log shrank"), title: say("状态日志大幅缩减", "a compaction dropped much of the status log"),
-	text: say("规则允许这样做，但并不常见。请向该成员确认。", "That is allowed, but unusual. Ask the member whether it was intended."),
 }
 
 // suspect is the trouble of a member with a recent warning about its changes. warningsDue reports it.

@@ -37,7 +37,7 @@ type Config struct {
 	serverConfig // without Shared and Routes
 	Verifying    verifying.Config
 	Issuing      issuing.Config
-	Lists        lists.Config
+	Lists        lists.Lists
 	Operate      operate.Config
 
 	// More returns the routes of features. It may be nil. The Front has no Server yet.
@@ -63,7 +63,7 @@ func configOf(p *sample.Province, tokens *access.Tokens, log *slog.Logger) Confi
 		},
 		serverConfig: httpapi.Config{Tokens: tokens, Logger: log},
 		Issuing:      issuing.Config{StatusLog: p.Registry, Lives: p.Registry},
-		Lists:        lists.Config{Lists: p.Registry},
+		Lists:        p.Registry,
 	}
 }
 

@@ -14,9 +14,9 @@ import (
 
 // A LogPrefix names the first Size leaves of a status log.
 type LogPrefix struct {
-	_                         struct{} `cbor:",toarray"`
-	Province                  trust.Province
-	Session, Generation, Size uint64
+	_             struct{} `cbor:",toarray"`
+	Province      trust.Province
+	Session, Size uint64
 }
 
 // Confirmations reports how far the own status log has spread.
@@ -57,7 +57,7 @@ func (h *Handler) progress(c *route.Call) error {
 	} else if leaf == nil {
 		return missing
 	}
-	prefix := LogPrefix{Province: h.Province, Session: own.Head.Session, Generation: own.Log.Generation, Size: index + 1}
+	prefix := LogPrefix{Province: h.Province, Session: own.Head.Session, Size: index + 1}
 	confirmed, err := h.cfg.Confirmations.Confirmed(c.R.Context(), prefix)
 	if err != nil {
 		return err

@@ -133,7 +133,7 @@ func (h *Handler) adoptNational(c *route.Call) error {
 	if err != nil {
 		return err
 	}
-	index, err := h.cfg.Lists.Adopt(ctx, [][]byte{raw})
+	index, err := h.lists.Adopt(ctx, [][]byte{raw})
 	if err != nil {
 		return err
 	}
@@ -151,7 +151,7 @@ func (h *Handler) publish(c *route.Call) error {
 	if err != nil {
 		return err
 	}
-	index, err := h.cfg.Lists.Publish(ctx, raw)
+	index, err := h.lists.Publish(ctx, raw)
 	if err != nil {
 		return err
 	}

@@ -1,31 +1,22 @@
-// Package lists serves the routes of signed documents: the national list, trust lists and compaction statements.
+// Package lists serves the routes of signed documents: the national list and trust lists.
 //
-// Lists and compaction statements need no token: their signatures authorize them. The cluster checks those signatures.
+// Lists need no token: their signatures authorize them. The cluster checks those signatures.
 package lists
 
 import (
-	"sync"
-
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/httpapi/route"
 )
 
-// Config holds the dependencies of a Handler.
-type Config struct {
-	Lists     Lists
-	Compactor Compactor // nil disables the compaction routes
-}
-
 // A Handler serves and accepts signed documents.
 type Handler struct {
 	*route.Shared
-	cfg      Config
-	planning sync.Mutex // allows one plan of a compaction at a time, because planning reads the whole log
-	sending  copies
+	lists   Lists
+	sending copies
 }
 
 // New returns a Handler.
-func New(s *route.Shared, cfg Config) *Handler { return &Handler{Shared: s, cfg: cfg} }
+func New(s *route.Shared, lists Lists) *Handler { return &Handler{Shared: s, lists: lists} }
 
 // Routes returns the routes of h.
 func (h *Handler) Routes() []route.Route {
@@ -51,17 +42,6 @@ func (h *Handler) Routes() []route.Route {
 			Pattern: "GET /v1/trust-lists/{province}/history", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor,
 			Handle: h.history,
 			ZH:     "某省本会话的历史声明", EN: "Earlier heads of a province's session", Query: "skip", Out: api.ListHistory{},
-		},
-		{
-			Pattern: "GET /v1/compaction", Policy: route.OperatorOnly, Audit: route.AuditLookup, Door: route.NoDoor,
-			Handle: h.planCompaction, Off: h.cfg.Compactor == nil,
-			ZH: "生成压缩声明草稿", EN: "Plan a compaction of the province's log", Token: "operator", Query: "retention",
-			Answer: "application/json",
-		},
-		{
-			Pattern: "POST /v1/compaction", Policy: route.Anyone, Audit: route.AuditChange, Door: route.NoDoor,
-			Handle: h.compact, Off: h.cfg.Compactor == nil,
-			ZH: "压缩状态日志", EN: "Compact the province's log", Media: "application/json", Out: api.Adopted{},
 		},
 	})
 }

@@ -2,7 +2,6 @@ package operate
 
 import (
 	"cmp"
-	"fmt"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/httpapi/route"
@@ -41,7 +40,6 @@ func (h *Handler) federation(c *route.Call) error {
 			continue
 		}
 		f := federationProvince(v, p, sync[code], sync[p.Entry.Signer()], now, c.Principal.Operator())
-		f.LogShrunk = logShrunk(p, h.cfg.LogShrunk)
 		route.Translate(c.W, c.R, &f.LastError)
 		state.Provinces = append(state.Provinces, f)
 	}
@@ -64,18 +62,12 @@ func federationProvince(v *registry.View, p *registry.Province, sync, signer Pro
 	return f
 }
 
-// A Remark is what this node knows of a province beyond the registry.
-type Remark struct {
-	FormatVersion uint64 // see api.FederationProvince
-	LogShrunk     string // likewise
-}
-
-// Remarks returns a Remark for each province of v.
-func (h *Handler) Remarks(v *registry.View) map[trust.Province]Remark {
-	all, sync := map[trust.Province]Remark{}, h.syncStates()
+// FormatVersions returns the format version of each province of v; see api.FederationProvince.
+func (h *Handler) FormatVersions(v *registry.View) map[trust.Province]uint64 {
+	all, sync := map[trust.Province]uint64{}, h.syncStates()
 	for code, p := range v.Provinces {
 		if p.Entry != nil {
-			all[code] = Remark{formatVersion(v, p, sync[p.Entry.Signer()].Peers), logShrunk(p, h.cfg.LogShrunk)}
+			all[code] = formatVersion(v, p, sync[p.Entry.Signer()].Peers)
 		}
 	}
 	return all
@@ -115,17 +107,4 @@ func (h *Handler) evidence(c *route.Call) error {
 		return err
 	}
 	return c.WriteJSON(f)
-}
-
-// DefaultLogShrunk is the fraction of a log that a compaction may drop without a warning.
-const DefaultLogShrunk = 0.5
-
-// logShrunk returns a warning if the last compaction dropped more than the fraction limit of a log, which is allowed but suspicious.
-func logShrunk(p *registry.Province, limit float64) string {
-	limit = cmp.Or(limit, DefaultLogShrunk)
-	c := p.Compaction
-	if c == nil || c.Share() <= limit {
-		return ""
-	}
-	return fmt.Sprintf("generation %d dropped %d of %d batches, more than %.0f %%", c.New.Generation, c.Leaves(), c.Old.Size, limit*100)
 }

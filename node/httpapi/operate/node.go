@@ -106,7 +106,7 @@ func (h *Handler) provinceStates(v *registry.View) []api.ProvinceState {
 			continue
 		}
 		state := provinceState(v, p, now)
-		state.LogShrunk, state.Silent = logShrunk(p, h.cfg.LogShrunk), silentOf(v, p)
+		state.Silent = silentOf(v, p)
 		state.Source, state.LastError, state.CatchUp = sync[code].Source, sync[code].LastError, sync[code].CatchUp
 		states = append(states, state)
 	}

@@ -33,7 +33,6 @@ type Config struct {
 
 	Mirrors func() []api.AdmittedMirror
 
-	LogShrunk     float64         // fraction of a log that a compaction may drop without a warning; default DefaultLogShrunk
 	DoubtWarnings func() []string // about statuses in doubt
 	PairWarnings  func() []string // about the pair of federation.tlcp
 	HolderWarning func() string   // returns HolderWarning, MarkWarning or ""

@@ -61,7 +61,6 @@ var refusalStatus = map[trust.RefusalCode]int{
 	trust.MemberExists:     http.StatusConflict,
 	trust.NoQuorum:         http.StatusConflict,
 	trust.Behind:           http.StatusConflict,
-	trust.WrongDrop:        http.StatusConflict,
 	trust.Baseless:         http.StatusConflict,
 	api.WrongSignature:     http.StatusUnauthorized,
 	api.WrongAudience:      http.StatusUnauthorized,

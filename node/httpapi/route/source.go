@@ -119,7 +119,7 @@ func (s Source) View() *registry.View {
 // LogState describes the status log of a province in a response.
 func LogState(p *registry.Province) api.LogState {
 	return api.LogState{
-		Generation: p.Log.Generation, Size: p.Log.Size, Root: p.Log.Root, Next: p.Log.End,
-		NotCounting: len(p.NotCounting), HistoryFrom: p.Log.HistoryFrom,
+		Size: p.Log.Size, Root: p.Log.Root, Next: p.Log.End,
+		NotCounting: len(p.NotCounting),
 	}
 }

@@ -248,8 +248,7 @@ func (w *writer) evidence(e *verdict.Evidence) {
 	}
 	if l := e.Log; l != nil {
 		part()
-		w.number(`"log":{"generation":`, l.Generation)
-		w.number(`,"size":`, l.Size)
+		w.number(`"log":{"size":`, l.Size)
 		if l.Position != nil {
 			w.number(`,"position":`, *l.Position)
 		}

@@ -130,24 +130,19 @@ func (s *standIns) AdoptUpdate(_ context.Context, u registry.Update) error {
 	return nil
 }
 
-func (*standIns) Changed() <-chan struct{}                          { return nil }
-func (*standIns) Leading() bool                                     { return false }
-func (*standIns) PeerConfirmed()                                    {}
-func (*standIns) Linearize(context.Context) error                   { return nil }
-func (*standIns) Rival(trust.Digest) ([]byte, error)                { return nil, nil }
-func (*standIns) Compaction(trust.Province, uint64) ([]byte, error) { return nil, nil }
-
-func (*standIns) AdoptNational(context.Context, [][]byte) error { return errors.ErrUnsupported }
-func (*standIns) AdoptCompaction(context.Context, registry.Update) error {
-	return errors.ErrUnsupported
-}
+func (*standIns) Changed() <-chan struct{}                           { return nil }
+func (*standIns) Leading() bool                                      { return false }
+func (*standIns) PeerConfirmed()                                     {}
+func (*standIns) Linearize(context.Context) error                    { return nil }
+func (*standIns) Rival(trust.Digest) ([]byte, error)                 { return nil, nil }
+func (*standIns) AdoptNational(context.Context, [][]byte) error      { return errors.ErrUnsupported }
 func (*standIns) StageLeaves(context.Context, registry.Update) error { return errors.ErrUnsupported }
 func (*standIns) AdoptProof(context.Context, evidence.Proof) error   { return errors.ErrUnsupported }
 
-func (*standIns) Leaves(trust.Province, uint64, uint64, uint64, int) ([][]byte, error) {
+func (*standIns) Leaves(trust.Province, uint64, uint64, int) ([][]byte, error) {
 	return nil, nil
 }
 
-func (*standIns) Subtree(trust.Province, uint64, uint64, uint, uint64, int) (*statuslog.Subtree, error) {
+func (*standIns) Subtree(trust.Province, uint64, uint, uint64, int) (*statuslog.Subtree, error) {
 	return nil, nil
 }

@@ -14,21 +14,21 @@ import (
 
 // A cursor names the last leaf that a reader has seen, and the history that led to it.
 type cursor struct {
-	session, generation uint64 // session is 0 only in the empty cursor
-	subjectKeys         int
-	position            uint64 // before the first leaf: the number of cut events that the reader has passed
-	events              int    // of the leaf that the reader has, or wholeLeaf
-	check               uint64 // see cursorAt; 0 before the first leaf
-	reported            uint64 // see Log
+	session     uint64 // session is 0 only in the empty cursor
+	subjectKeys int
+	position    uint64 // before the first leaf: the number of cut events that the reader has passed
+	events      int    // of the leaf that the reader has, or wholeLeaf
+	check       uint64 // see cursorAt; 0 before the first leaf
+	reported    uint64 // see Log
 }
 
 const (
 	wholeLeaf    = statuslog.MaxEvents
-	cursorFormat = "%d.%d.%d.%d.%d.%016x"
+	cursorFormat = "%d.%d.%d.%d.%016x"
 )
 
 func (c cursor) String() string {
-	text := fmt.Sprintf(cursorFormat, c.session, c.generation, c.subjectKeys, c.position, c.events, c.check)
+	text := fmt.Sprintf(cursorFormat, c.session, c.subjectKeys, c.position, c.events, c.check)
 	if c.reported != 0 {
 		text += fmt.Sprintf("-%x", c.reported)
 	}
@@ -41,7 +41,7 @@ func parseCursor(text string) (c cursor, err error) {
 	}
 	place, reported, _ := strings.Cut(text, "-")
 	c.reported, _ = strconv.ParseUint(reported, 16, 64) // a bad one gives another spelling
-	_, err = fmt.Sscanf(place, cursorFormat, &c.session, &c.generation, &c.subjectKeys, &c.position, &c.events, &c.check)
+	_, err = fmt.Sscanf(place, cursorFormat, &c.session, &c.subjectKeys, &c.position, &c.events, &c.check)
 	if err != nil || c.String() != text || c.session == 0 || c.events < 0 || c.events > wholeLeaf || c.check == 0 && c.events != 0 {
 		return c, trust.Refuse(trust.Malformed, "after: want the value of next from an earlier page")
 	}
@@ -49,9 +49,8 @@ func parseCursor(text string) (c cursor, err error) {
 }
 
 // cursorAt returns the cursor in a leaf, which is nil for an empty log. The check covers the leaf and the uncounted positions up to it.
-// A compaction preserves both.
 func (l *Log) cursorAt(leaf *statuslog.Leaf, events int) cursor {
-	c := cursor{session: l.province.Entry.Session, generation: l.province.Log.Generation, subjectKeys: l.subjectKeys, reported: l.reported}
+	c := cursor{session: l.province.Entry.Session, subjectKeys: l.subjectKeys, reported: l.reported}
 	if leaf == nil {
 		return c
 	}
@@ -84,19 +83,8 @@ func (l *Log) resume(c cursor) (index uint64, _ api.Reset, _ error) {
 	switch {
 	case err != nil:
 		return 0, "", err
-	case c.generation != l.province.Log.Generation && (leaf == nil || !l.keptAllAfter(leaf, c.generation)):
-		return 0, api.ResetCompacted, nil
 	case leaf == nil || l.cursorAt(leaf, 0).check != c.check:
 		return 0, api.ResetRewritten, nil
 	}
 	return index, "", nil
-}
-
-// keptAllAfter reports whether the compactions since a generation certainly kept every later leaf.
-func (l *Log) keptAllAfter(leaf *statuslog.Leaf, generation uint64) bool {
-	last := l.province.Compaction
-	if last == nil || generation > last.Old.Generation {
-		return false
-	}
-	return leaf.Recorded > last.HistoryFrom || generation == last.Old.Generation && last.Dropped[len(last.Dropped)-1].Until <= leaf.Position
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/national"
-	"github.com/hutong-project/hutong/trust/status/compaction"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -72,14 +71,6 @@ func (m *memory) add(status statuslog.Status, subjects ...byte) {
 		b.Events = append(b.Events, statuslog.Event{Kind: statuslog.KindCredential, Subject: trust.Subject{s}, Status: status, Effective: trust.Time(1e6 + n)})
 	}
 	m.all = append(m.all, statuslog.Leaf{Position: n, Recorded: trust.Time(1000 + n), Signed: trusttest.Must(b.Sign(key))})
-}
-
-func (m *memory) compact(position uint64, historyFrom trust.Time) {
-	m.all = slices.DeleteFunc(m.all, func(l statuslog.Leaf) bool { return l.Position == position })
-	m.Compaction = &compaction.Document{Statement: compaction.Statement{
-		HistoryFrom: historyFrom, Old: national.LogState{Generation: m.Log.Generation}, Dropped: []compaction.Range{{From: position, Until: position + 1}},
-	}}
-	m.Log.Generation++
 }
 
 func (m *memory) page(after string, limit int) *api.Page {
@@ -190,11 +181,6 @@ func TestCursorAfterTheLogChanged(t *testing.T) {
 		changes int
 	}{
 		{"nothing", func(*memory) {}, "", 2},
-		{"a read leaf is dropped", func(m *memory) { m.compact(1, 2000) }, "", 2},
-		{"two compactions of older leaves", func(m *memory) { m.compact(0, 1000); m.compact(1, 1001) }, "", 2},
-		{"an unread leaf is dropped", func(m *memory) { m.compact(3, 2000) }, api.ResetCompacted, 4},
-		{"an earlier compaction dropped it", func(m *memory) { m.compact(3, 2000); m.compact(0, 2000) }, api.ResetCompacted, 3},
-		{"the cursor's leaf is dropped", func(m *memory) { m.compact(2, 2000) }, api.ResetCompacted, 4},
 		{"a new session", func(m *memory) { m.Entry.Session++ }, api.ResetSession, 5},
 		{"a read leaf stops counting", func(m *memory) { m.NotCounting = forged(2) }, api.ResetRewritten, 4},
 		{"an unread leaf stops counting", func(m *memory) { m.NotCounting = forged(3) }, "", 1},

@@ -51,7 +51,7 @@ type stored struct {
 }
 
 func (s stored) leaf(index uint64) (*statuslog.Leaf, error) {
-	raw, err := state.Leaves(s.r.Store(), s.p.Code, s.p.Log.Generation, index, index+1, statuslog.MaxLeafBytes)
+	raw, err := state.Leaves(s.r.Store(), s.p.Code, index, index+1, statuslog.MaxLeafBytes)
 	if err != nil {
 		return nil, err
 	}

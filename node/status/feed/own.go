@@ -64,14 +64,14 @@ func (l *Log) batchesOf(r *state.Reading, authority string, at cursor) (*api.Own
 	p, size := l.province, 0
 	page := &api.OwnBatches{Province: p.Code, Standing: l.standing, TrustList: p.List.Digest, Reset: reset, Batches: []api.OwnBatch{}, Next: at.String()}
 	page.Silent = slices.Contains(l.silent, authority)
-	if reset == "" && next == p.Log.Size && at.generation == p.Log.Generation {
+	if reset == "" && next == p.Log.Size {
 		return page, nil
 	}
-	err = state.EachAuthor(r.Store(), p, next, min(next+maxOwnLeaves, p.Log.Size), func(index uint64, author string) error {
+	err = state.EachLeafMeta(r.Store(), p, next, min(next+maxOwnLeaves, p.Log.Size), func(index uint64, m statuslog.LeafMeta, _ bool) error {
 		if size >= maxOwnBytes {
 			return errFull
 		}
-		if next = index + 1; author != authority {
+		if next = index + 1; m.Authority != authority {
 			return nil
 		}
 		leaf, err := l.leaves.leaf(index)

@@ -75,7 +75,7 @@ func TestFeedRejections(t *testing.T) {
 		"310000?limit=0": http.StatusBadRequest, "310000?limit=1001": http.StatusBadRequest, "310000?wait=31": http.StatusBadRequest,
 		"310000?after=7": http.StatusBadRequest, "x": http.StatusBadRequest, "650000": http.StatusForbidden,
 		// A node that may be behind must not reset a reader.
-		"310000?after=1.0.0.99999999.1.0000000000000001": http.StatusServiceUnavailable,
+		"310000?after=1.0.99999999.1.0000000000000001": http.StatusServiceUnavailable,
 	} {
 		if got := f.Send(apitest.Request{Path: "/v1/feed/" + path, Token: w.OwnToken}); got.Code != want {
 			t.Errorf("%s: status %d %s, want %d", path, got.Code, got.Body, want)

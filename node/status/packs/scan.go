@@ -60,7 +60,7 @@ func (m *Maker) scanned(r *state.Reading, published *registry.Province, now trus
 	}
 	s := m.unfinished[p.Code]
 	delete(m.unfinished, p.Code)
-	if s == nil || s.lists != lists || s.log.Generation != p.Log.Generation || m.cfg.Clock().Sub(s.advanced) > maxRest {
+	if s == nil || s.lists != lists || m.cfg.Clock().Sub(s.advanced) > maxRest {
 		s = &scan{
 			lists: lists, log: p.Log, head: published.Head.Raw, credentials: state.NewSurvey(p),
 			kinds: append(slices.Clone(pack.SetKinds), statuslog.KindCRL),

@@ -14,7 +14,6 @@ import (
 	"github.com/hutong-project/hutong/trust/offline/delta"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
-	"github.com/hutong-project/hutong/trust/status/compaction"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -69,7 +68,7 @@ func TestADownloadResumesFromAnotherSource(t *testing.T) {
 		m, link := w.site(), new(tap)
 		f, runs := m.follower(link), 0
 		link.set(w.origin.publisher, func(_ context.Context, name string, raw []byte) ([]byte, error) {
-			if strings.HasPrefix(name, string(w.a.Code)+"-0-2-") {
+			if strings.HasPrefix(name, string(w.a.Code)+"-2-") {
 				if runs++; runs > 2 {
 					if got := f.Status().Progress; runs == 3 && !slices.Contains(got, files.Progress{Province: w.a.Code, Have: 8, Of: 17}) {
 						t.Errorf("Progress = %v, want 8 of 17 leaves", got)
@@ -157,28 +156,7 @@ func TestAGapEndsWithTheNextBase(t *testing.T) {
 	})
 }
 
-// compact drops the second leaf, with a retention time of a day.
-func (w *world) compact(p *province) {
-	w.t.Helper()
-	old := p.Heads[len(p.Heads)-1].Log
-	dropped := must(statuslog.ReadLeaf(p.Leaves[1])).Position
-	p.Leaves, p.Tree = append(p.Leaves[:1:1], p.Leaves[2:]...), statuslog.NewTree()
-	for _, leaf := range p.Leaves {
-		p.Tree.Append(leaf)
-	}
-	p.generation++
-	s := compaction.Statement{
-		Version: 1, Province: p.Code, Session: 1, Issued: w.now(), Retention: day, HistoryFrom: w.now() - day, Old: old,
-		Dropped: []compaction.Range{{From: dropped, Until: dropped + 1}}, New: national.LogState{Generation: p.generation, Size: old.Size - 1, Root: p.Tree.Root()},
-	}
-	u := p.sign()
-	u.Compaction = must(s.Sign(p.ListKey()))
-	w.check(w.origin.AdoptCompaction(w.t.Context(), u))
-	u.Compaction = nil
-	w.check(w.origin.AdoptUpdate(w.t.Context(), u))
-}
-
-func TestCompactionsWhileAway(t *testing.T) {
+func TestTheLogGrowsWhileAway(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		month, hour, present, interrupted := w.site(), w.site(), w.site(), w.site()
 		w.check(month.once(w.origin.publisher))
@@ -197,8 +175,7 @@ func TestCompactionsWhileAway(t *testing.T) {
 		for _, handle := range []string{"a", "b", "c"} {
 			w.revoke(w.a, handle)
 			w.skipped.Add(3600)
-			w.compact(w.a)
-			w.await("a compaction", 2*time.Second, present.has(w.a))
+			w.await("a revocation", 2*time.Second, present.has(w.a))
 		}
 		w.revoke(w.a, "last")
 		for name, m := range map[string]*site{"a month": month, "an hour": hour, "an interrupted download": interrupted, "nothing": w.site()} {

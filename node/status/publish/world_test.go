@@ -20,7 +20,6 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/offline/delta"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -49,8 +48,8 @@ func (w *world) now() trust.Time { return trust.TimeOf(w.clock()) }
 
 type province struct {
 	*consensustest.Province
-	w                    *world
-	generation, position uint64
+	w        *world
+	position uint64
 }
 
 func inWorld(t *testing.T, test func(*testing.T, *world)) {
@@ -117,8 +116,8 @@ func (p *province) log(events ...statuslog.Event) {
 
 // sign returns the update with the next head and the whole log.
 func (p *province) sign() registry.Update {
-	h := p.NextHead(p.w.now(), func(h *head.Head) { h.Log.Generation = p.generation })
-	return registry.Update{Province: p.Code, Head: h.Raw, List: p.Lists[len(p.Lists)-1].Raw, Generation: p.generation, Leaves: slices.Clone(p.Leaves)}
+	h := p.NextHead(p.w.now(), nil)
+	return registry.Update{Province: p.Code, Head: h.Raw, List: p.Lists[len(p.Lists)-1].Raw, Leaves: slices.Clone(p.Leaves)}
 }
 
 // revoke logs one batch for each handle, and gives origin the next head.

@@ -46,8 +46,8 @@ func samples() map[string][]byte {
 		delta.PointerName: (&delta.Pointer{Series: series, Base: 7}).Marshal(),
 		manifest().Name(): manifest().Marshal(),
 		delta.DocumentName(sm3.Sum([]byte("text"))): delta.MarshalDocument([]byte("text")),
-		delta.SubtreeName("310000", 0, node):        inner.Marshal(),
-		delta.SubtreeName("820000", 1, node):        (&delta.Subtree{Roots: delta.Digests{inner.Root(node, 1, 0), inner.Root(node, 1, 1)}}).Marshal(),
+		delta.SubtreeName("310000", node):           inner.Marshal(),
+		delta.SubtreeName("820000", node):           (&delta.Subtree{Roots: delta.Digests{inner.Root(node, 1, 0), inner.Root(node, 1, 1)}}).Marshal(),
 	}
 }
 
@@ -111,8 +111,8 @@ func TestRejectedNames(t *testing.T) {
 	s, d := series.String(), trust.Digest{0xab}.String()
 	for _, name := range []string{
 		"", "../latest", "latest.", s + "-07.base", s + "-+7.base", s + "--7.delta", s + "00-7.base", strings.ToUpper(s) + "-7.base",
-		s + "-9007199254740992.base", strings.ToUpper(d) + ".doc", d + ".doc/", "31-0-0-0-" + d + ".log", "310000-0-53-0-" + d + ".log",
-		"310000-0-52-2-" + d + ".log",
+		s + "-9007199254740992.base", strings.ToUpper(d) + ".doc", d + ".doc/", "31-0-0-" + d + ".log", "310000-53-0-" + d + ".log",
+		"310000-52-2-" + d + ".log",
 	} {
 		if _, err := delta.ParseName(name); err == nil {
 			t.Errorf("ParseName accepts %q", name)
@@ -144,12 +144,11 @@ func TestAnEntryMustFitItsHead(t *testing.T) {
 		t.Fatalf("Open() = %v, %v; want leaf 2 as the second subtree", edge, err)
 	}
 	for name, change := range map[string]func(*delta.Province){
-		"another province":          func(p *delta.Province) { p.Code = "330000" },
-		"a short edge":              func(p *delta.Province) { p.Edge = p.Edge[:1] },
-		"another edge":              func(p *delta.Province) { p.Edge = delta.Digests{p.Edge[1], p.Edge[0]} },
-		"leaves beyond the log":     func(p *delta.Province) { p.From = 4 },
-		"too few leaves":            func(p *delta.Province) { p.Leaves = three[:2] },
-		"a statement of no history": func(p *delta.Province) { p.Statements = make(delta.Digests, 1) },
+		"another province":      func(p *delta.Province) { p.Code = "330000" },
+		"a short edge":          func(p *delta.Province) { p.Edge = p.Edge[:1] },
+		"another edge":          func(p *delta.Province) { p.Edge = delta.Digests{p.Edge[1], p.Edge[0]} },
+		"leaves beyond the log": func(p *delta.Province) { p.From = 4 },
+		"too few leaves":        func(p *delta.Province) { p.Leaves = three[:2] },
 	} {
 		bad := good
 		change(&bad)

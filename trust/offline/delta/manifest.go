@@ -19,7 +19,6 @@ const (
 	MaxInlineBytes   = 256 << 10 // of all leaves in a delta
 	MaxNational      = 1 << 13   // national lists; the newest
 	MaxRivals        = 64
-	MaxStatements    = 64 // of one province; the newest
 	MaxCutDocuments  = 64 // of one province
 
 	maxPointerBytes = 128
@@ -90,10 +89,9 @@ type Province struct {
 	// From is the index of the first leaf that is new in a delta, and 0 in a base.
 	From uint64
 	// Leaves are all leaves from From on, or none. If there are none, subtrees provide them.
-	Leaves     Leaves
-	Statements Digests // of compactions, ascending; the last one started the head's generation
-	Proof      Digests // at most one file with a proof of equivocation
-	Cut        Digests // for ReadCut
+	Leaves Leaves
+	Proof  Digests // at most one file with a proof of equivocation
+	Cut    Digests // for ReadCut
 }
 
 // Name returns the name of the manifest's file.
@@ -165,8 +163,7 @@ func (p *Province) check(base bool) error {
 	switch {
 	case base && (p.From > 0 || len(p.Leaves) > 0):
 		return trust.Refuse(trust.Malformed, "a base with new leaves of %s", p.Code)
-	case len(p.Head) > head.MaxBytes || len(p.Edge) > statuslog.MaxPath || len(p.Statements) > MaxStatements || len(p.Proof) > 1 ||
-		len(p.Cut) > MaxCutDocuments:
+	case len(p.Head) > head.MaxBytes || len(p.Edge) > statuslog.MaxPath || len(p.Proof) > 1 || len(p.Cut) > MaxCutDocuments:
 		return trust.Refuse(trust.TooLarge, "a field of %s exceeds its limit", p.Code)
 	}
 	return nil
@@ -174,7 +171,7 @@ func (p *Province) check(base bool) error {
 
 // Documents returns the digests of all documents that p names.
 func (p *Province) Documents() Digests {
-	return slices.Concat(Digests{p.List}, p.Statements, p.Proof, p.Cut)
+	return slices.Concat(Digests{p.List}, p.Proof, p.Cut)
 }
 
 // Open parses the head and checks that the entry fits it. It verifies no signature. The subtrees of edge make up the log that the head
@@ -185,8 +182,7 @@ func (p *Province) Open() (h *head.Document, edge []statuslog.Node, err error) {
 	}
 	size := h.Log.Size
 	edge = EdgeOf(size)
-	if h.Province != p.Code || len(edge) != len(p.Edge) || uint64(len(p.Statements)) > h.Log.Generation ||
-		p.From > size || len(p.Leaves) > 0 && p.From+uint64(len(p.Leaves)) != size {
+	if h.Province != p.Code || len(edge) != len(p.Edge) || p.From > size || len(p.Leaves) > 0 && p.From+uint64(len(p.Leaves)) != size {
 		return nil, nil, trust.Refuse(trust.Malformed, "the entry of %s does not fit its head", p.Code)
 	}
 	root := statuslog.EmptyRoot()

@@ -45,9 +45,8 @@ type Name struct {
 
 	Digest trust.Digest // SM3 of a document
 
-	Province   trust.Province // of a subtree
-	Generation uint64
-	Node       statuslog.Node
+	Province trust.Province // of a subtree
+	Node     statuslog.Node
 }
 
 // BaseName returns the name of the base that has the state after delta n.
@@ -60,8 +59,8 @@ func DeltaName(s Series, n uint64) string { return fmt.Sprintf("%s-%d.delta", s,
 func DocumentName(d trust.Digest) string { return d.String() + ".doc" }
 
 // SubtreeName returns the name of a subtree of a province's status log.
-func SubtreeName(p trust.Province, generation uint64, n statuslog.Node) string {
-	return fmt.Sprintf("%s-%d-%d-%d-%s.log", p, generation, n.Level, n.Index, n.Hash)
+func SubtreeName(p trust.Province, n statuslog.Node) string {
+	return fmt.Sprintf("%s-%d-%d-%s.log", p, n.Level, n.Index, n.Hash)
 }
 
 // String returns the file name.
@@ -74,7 +73,7 @@ func (n Name) String() string {
 	case KindDocument:
 		return DocumentName(n.Digest)
 	case KindSubtree:
-		return SubtreeName(n.Province, n.Generation, n.Node)
+		return SubtreeName(n.Province, n.Node)
 	default:
 		return PointerName
 	}
@@ -97,7 +96,7 @@ func (n Name) Limit() int {
 // ParseName parses a file name. Each file has one spelling, which has no slash and is safe as a path. Refusal: Malformed.
 func ParseName(name string) (Name, error) {
 	stem, extension, _ := strings.Cut(name, ".")
-	fields := strings.SplitN(stem, "-", 6)
+	fields := strings.SplitN(stem, "-", 5)
 	number := func(i int) uint64 {
 		v, _ := strconv.ParseUint(fields[i], 10, 53)
 		return v
@@ -114,10 +113,10 @@ func ParseName(name string) (Name, error) {
 	case len(fields) == 1 && extension == "doc":
 		n.Kind = KindDocument
 		n.Digest, _ = trust.ParseDigest(stem)
-	case len(fields) == 5 && extension == "log":
-		level := min(number(2), statuslog.MaxLevel)
-		n.Generation, n.Node = number(1), statuslog.Node{Level: uint(level), Index: min(number(3), statuslog.MaxNumber>>level)}
-		n.Node.Hash, _ = trust.ParseDigest(fields[4])
+	case len(fields) == 4 && extension == "log":
+		level := min(number(1), statuslog.MaxLevel)
+		n.Node = statuslog.Node{Level: uint(level), Index: min(number(2), statuslog.MaxNumber>>level)}
+		n.Node.Hash, _ = trust.ParseDigest(fields[3])
 		if code, err := trust.ParseProvince(fields[0]); err == nil {
 			n.Kind, n.Province = KindSubtree, code
 		}

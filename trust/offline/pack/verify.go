@@ -128,7 +128,7 @@ func (v *Verified) newView() *registry.View {
 		}
 		into.Head, into.List = p.head, v.hold(p)
 		log := p.head.Log
-		into.Log = registry.LogInfo{Generation: log.Generation, Size: log.Size, Root: log.Root, HistoryFrom: issued} // sets have no history
+		into.Log = registry.LogInfo{Size: log.Size, Root: log.Root, HistoryFrom: issued} // sets have no history
 		if p.Equivocating {
 			into.Equivocation = &registry.Evidence{Why: "stated by the signer of the offline pack"}
 		}

@@ -138,8 +138,7 @@ func Contradiction(a, b *head.Document, fork *statuslog.Fork) (why string, err e
 	if err := fork.Check(a.Log, b.Log); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("heads %d and %d pin logs with different leaves at index %d of generation %d",
-		a.Sequence, b.Sequence, fork.Index, a.Log.Generation), nil
+	return fmt.Sprintf("heads %d and %d pin logs with different leaves at index %d", a.Sequence, b.Sequence, fork.Index), nil
 }
 
 func (p *Proof) checkLists(n *national.Document) (why string, err error) {

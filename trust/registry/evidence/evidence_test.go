@@ -57,7 +57,7 @@ func (w *world) head(sequence uint64, leaves [][]byte, change func(*head.Head), 
 	}
 	h := head.Head{
 		Version: 1, Province: "310000", Session: 1, Sequence: sequence, Issued: start + trust.Time(sequence),
-		TrustList: head.ListRef{Number: 2, Digest: trust.Digest{1}}, Log: national.LogState{Generation: 1, Size: tree.Size(), Root: tree.Root()},
+		TrustList: head.ListRef{Number: 2, Digest: trust.Digest{1}}, Log: national.LogState{Size: tree.Size(), Root: tree.Root()},
 		NationalList: head.NationalRef{Sequence: 1, Digest: w.doc.Digest},
 	}
 	if change != nil {
@@ -110,7 +110,6 @@ func TestProofs(t *testing.T) {
 		{"higher sequence, smaller log", proof(w.head(2, a[:2], nil, w.headKey)), ""},
 		{"same list version, other digest", proof(w.head(2, a, func(h *head.Head) { h.TrustList.Digest = trust.Digest{2} }, w.headKey)), ""},
 		{"same size, other root", proof(w.head(2, leaves(3, 'b'), nil, w.headKey)), ""},
-		{"lower generation", proof(w.head(2, a, func(h *head.Head) { h.Log.Generation = 0 }, w.headKey)), ""},
 		{"two leaves at one index", fork, ""},
 		{"two national lists, one of them known", evidence.Proof{Kind: evidence.NationalLists, A: w.doc.Raw, B: other.Raw}, ""},
 		{"two national lists after the known one", evidence.Proof{Kind: evidence.NationalLists, A: w.sign(&second).Raw, B: w.sign(&secondRival).Raw}, ""},

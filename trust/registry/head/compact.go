@@ -21,7 +21,6 @@ type compact struct {
 	Issued           int64 // seconds since 1970
 	ListNumber       uint64
 	ListDigest       trust.Digest
-	Generation       uint64
 	Size             uint64
 	Root             trust.Digest
 	NationalSequence uint64
@@ -58,7 +57,7 @@ func (d *Document) Compact() []byte {
 	c := compact{
 		Version: d.Version, Province: d.Province, Session: d.Session, Sequence: d.Sequence, Issued: int64(d.Issued),
 		ListNumber: d.TrustList.Number, ListDigest: d.TrustList.Digest,
-		Generation: d.Log.Generation, Size: d.Log.Size, Root: d.Log.Root,
+		Size: d.Log.Size, Root: d.Log.Root,
 		NationalSequence: d.NationalList.Sequence, NationalDigest: d.NationalList.Digest, SignsOfLife: d.SignsOfLife,
 	}
 	for _, s := range d.envelope.Signatures {
@@ -81,8 +80,8 @@ func (d *Document) Compact() []byte {
 
 // ReadCompact is like Read but also accepts the compact form. A compact form that is not deterministically encoded is Malformed.
 func ReadCompact(carried []byte) (*Document, error) {
-	const array14 = 0x80 | 14 // an envelope begins with a brace
-	if len(carried) == 0 || carried[0] != array14 {
+	const array13 = 0x80 | 13 // an envelope begins with a brace
+	if len(carried) == 0 || carried[0] != array13 {
 		return Read(carried)
 	}
 	if len(carried) > MaxBytes {
@@ -108,7 +107,7 @@ func (c *compact) envelope() ([]byte, error) {
 	h := Head{
 		Version: c.Version, Province: c.Province, Session: c.Session, Sequence: c.Sequence, Issued: trust.Time(c.Issued),
 		TrustList:    ListRef{Number: c.ListNumber, Digest: c.ListDigest},
-		Log:          national.LogState{Generation: c.Generation, Size: c.Size, Root: c.Root},
+		Log:          national.LogState{Size: c.Size, Root: c.Root},
 		NationalList: NationalRef{Sequence: c.NationalSequence, Digest: c.NationalDigest},
 	}
 	if len(c.SignsOfLife) > 0 {

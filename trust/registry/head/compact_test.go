@@ -76,11 +76,11 @@ func TestReadCompactIsStrict(t *testing.T) {
 	}{
 		{"as it is", carried, ""},
 		{"nothing", nil, trust.Malformed},
-		{"too large", append([]byte{0x8e}, make([]byte, head.MaxBytes)...), trust.TooLarge},
+		{"too large", append([]byte{0x8d}, make([]byte, head.MaxBytes)...), trust.TooLarge},
 		{"cut off", carried[:len(carried)-1], trust.Malformed},
 		{"a byte after it", append(bytes.Clone(carried), 0), trust.Malformed},
 		{"twelve elements", append([]byte{0x8c}, carried[1:]...), trust.Malformed},
-		{"another version", swap("\x8e\x01\x66", "\x8e\x02\x66"), trust.Malformed},
+		{"another version", swap("\x8d\x01\x66", "\x8d\x02\x66"), trust.Malformed},
 		{"a longer integer", swap("\x01\x18\x64", "\x01\x19\x00\x64"), trust.Malformed},
 		{"no province", swap("310000", "31000x"), trust.Malformed},
 		{"a time before 1970", swap("\x1a\x6b\x02\xa1\x00", "\x3a\x6b\x02\xa1\x00"), trust.Malformed},

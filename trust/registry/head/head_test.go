@@ -48,7 +48,7 @@ func first() *head.Head {
 	return &head.Head{
 		Version: 1, Province: "310000", Session: 1, Sequence: 100, Issued: start,
 		TrustList:    head.ListRef{Number: 3, Digest: trust.Digest{3}},
-		Log:          national.LogState{Generation: 1, Size: 50, Root: trust.Digest{50}},
+		Log:          national.LogState{Size: 50, Root: trust.Digest{50}},
 		NationalList: head.NationalRef{Sequence: 2, Digest: trust.Digest{2}},
 	}
 }

@@ -81,9 +81,9 @@ func (d *Document) checkLogState(start *national.LogState) error {
 	switch {
 	case start == nil:
 		return nil
-	case d.Log.Generation < start.Generation || d.Log.Generation == start.Generation && d.Log.Size < start.Size:
-		return trust.Refuse(trust.Rollback, "log of %s: %s, below %s, with which session %d started", d.Province, show(d.Log), show(*start), d.Session)
-	case d.Log.Generation == start.Generation && d.Log.Size == start.Size && d.Log.Root != start.Root:
+	case d.Log.Size < start.Size:
+		return trust.Refuse(trust.Rollback, "log of %s: size %d, below %d, with which session %d started", d.Province, d.Log.Size, start.Size, d.Session)
+	case d.Log.Size == start.Size && d.Log.Root != start.Root:
 		return trust.Refuse(trust.RootMismatch, "log of %s: root %s at the start of session %d, want %s", d.Province, d.Log.Root.Short(), d.Session, start.Root.Short())
 	}
 	return nil
@@ -112,7 +112,7 @@ func (d *Document) checkLastHead(entry *national.Province) error {
 }
 
 // Contradicts reports whether two heads of one province and session contradict each other, and why. They do if they have the same
-// sequence and different payloads, if the later one has a lower list version, generation or size, or if they pin different contents
+// sequence and different payloads, if the later one has a lower list version or log size, or if they pin different contents
 // under the same numbers. The order of a and b does not matter. The caller verifies the signatures.
 func Contradicts(a, b *Document) (why string, yes bool) {
 	if a.Province != b.Province || a.Session != b.Session || a.Digest == b.Digest {
@@ -128,18 +128,10 @@ func Contradicts(a, b *Document) (why string, yes bool) {
 		return fmt.Sprintf("head %d pins trust list %d, head %d the lower %d", a.Sequence, a.TrustList.Number, b.Sequence, b.TrustList.Number), true
 	case b.TrustList.Number == a.TrustList.Number && b.TrustList.Digest != a.TrustList.Digest:
 		return fmt.Sprintf("heads %d and %d pin two trust lists %d: %s and %s", a.Sequence, b.Sequence, a.TrustList.Number, a.TrustList.Digest, b.TrustList.Digest), true
-	case b.Log.Generation < a.Log.Generation:
-		return fmt.Sprintf("head %d pins log %s, head %d the lower %s", a.Sequence, show(a.Log), b.Sequence, show(b.Log)), true
-	case b.Log.Generation > a.Log.Generation:
-		return "", false
 	case b.Log.Size < a.Log.Size:
-		return fmt.Sprintf("head %d pins log %s, head %d the smaller %s", a.Sequence, show(a.Log), b.Sequence, show(b.Log)), true
+		return fmt.Sprintf("head %d pins log size %d, head %d the smaller %d", a.Sequence, a.Log.Size, b.Sequence, b.Log.Size), true
 	case b.Log.Size == a.Log.Size && b.Log.Root != a.Log.Root:
-		return fmt.Sprintf("heads %d and %d pin two roots of log %s: %s and %s", a.Sequence, b.Sequence, show(a.Log), a.Log.Root, b.Log.Root), true
+		return fmt.Sprintf("heads %d and %d pin two roots of log size %d: %s and %s", a.Sequence, b.Sequence, a.Log.Size, a.Log.Root, b.Log.Root), true
 	}
 	return "", false
-}
-
-func show(s national.LogState) string {
-	return fmt.Sprintf("generation %d size %d", s.Generation, s.Size)
 }

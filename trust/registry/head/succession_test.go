@@ -19,9 +19,9 @@ func pins(number uint64) func(*head.Head) {
 	return func(h *head.Head) { h.TrustList = head.ListRef{Number: number, Digest: trust.Digest{byte(number)}} }
 }
 
-func logs(generation, size uint64) func(*head.Head) {
+func logs(size uint64) func(*head.Head) {
 	return func(h *head.Head) {
-		h.Log = national.LogState{Generation: generation, Size: size, Root: trust.Digest{byte(size)}}
+		h.Log = national.LogState{Size: size, Root: trust.Digest{byte(size)}}
 	}
 }
 
@@ -52,14 +52,12 @@ func TestCheckFollows(t *testing.T) {
 		{"twenty-one a second later", changed(to(1, 121, start+1)), prev, trust.FastForward},
 		{"largest number", changed(to(1, 1<<53-1, start)), prev, trust.FastForward},
 		{"after the largest number, the same session", changed(next), changed(to(1, 1<<53-1, start)), trust.Rollback},
-		{"a new list and log", changed(next, pins(4), logs(1, 51)), prev, ""},
+		{"a new list and log", changed(next, pins(4), logs(51)), prev, ""},
 		{"other content under one number", changed(pins(4)), prev, trust.Equivocation},
 		{"lower list", changed(next, pins(2)), prev, trust.Equivocation},
 		{"another list under one version", changed(next, otherList), prev, trust.Equivocation},
-		{"smaller log", changed(next, logs(1, 49)), prev, trust.Equivocation},
+		{"smaller log", changed(next, logs(49)), prev, trust.Equivocation},
 		{"another root under one size", changed(next, otherRoot), prev, trust.Equivocation},
-		{"lower generation", changed(next, logs(0, 80)), prev, trust.Equivocation},
-		{"smaller log of a new generation", changed(next, logs(2, 10)), prev, ""},
 		{"an older head with a higher list", changed(to(1, 99, start), pins(4)), prev, trust.Equivocation},
 		{"lower national list", changed(next, names(1)), prev, trust.Rollback},
 		{"after a year of silence, which is still the floor", changed(to(1, 101, start)), changed(to(1, 100, start-365*86400)), ""},
@@ -80,19 +78,17 @@ func TestCheckFollows(t *testing.T) {
 // A new session recovers from a stolen key that jumped to the largest sequence.
 func TestNewSession(t *testing.T) {
 	e := entry()
-	e.Session, e.LogState = 2, &national.LogState{Generation: 1, Size: 40, Root: trust.Digest{40}}
-	jumped := changed(to(1, 1<<53-1, start), pins(9), logs(9, 99))
+	e.Session, e.LogState = 2, &national.LogState{Size: 40, Root: trust.Digest{40}}
+	jumped := changed(to(1, 1<<53-1, start), pins(9), logs(99))
 	for _, test := range []struct {
 		name string
 		d    *head.Document
 		want trust.RefusalCode
 	}{
-		{"starts over", changed(to(2, 1, start), pins(1), logs(1, 40)), ""},
-		{"above the state that stands", changed(to(2, 1, start), pins(1), logs(1, 41)), ""},
-		{"in a later generation", changed(to(2, 1, start), logs(2, 3)), ""},
-		{"below the state that stands", changed(to(2, 1, start), logs(1, 39)), trust.Rollback},
-		{"below its generation", changed(to(2, 1, start), logs(0, 90)), trust.Rollback},
-		{"another root than the one that stands", changed(to(2, 1, start), logs(1, 40), otherRoot), trust.RootMismatch},
+		{"starts over", changed(to(2, 1, start), pins(1), logs(40)), ""},
+		{"above the state that stands", changed(to(2, 1, start), pins(1), logs(41)), ""},
+		{"below the state that stands", changed(to(2, 1, start), logs(39)), trust.Rollback},
+		{"another root than the one that stands", changed(to(2, 1, start), logs(40), otherRoot), trust.RootMismatch},
 		{"the old session goes on", changed(to(1, 101, start)), trust.WrongSession},
 	} {
 		for _, prev := range []*head.Document{jumped, nil} {
@@ -153,11 +149,9 @@ func TestContradicts(t *testing.T) {
 		{"higher sequence, higher list", changed(next, pins(4)), false},
 		{"one version, another digest", changed(next, otherList), true},
 		{"one version, another digest, sequence far away", changed(to(1, 9999, start+9999), otherList), true},
-		{"higher sequence, smaller log", changed(next, logs(1, 49)), true},
+		{"higher sequence, smaller log", changed(next, logs(49)), true},
 		{"one size, another root", changed(next, otherRoot), true},
-		{"higher sequence, larger log", changed(next, logs(1, 51)), false},
-		{"lower generation", changed(next, logs(0, 99)), true},
-		{"higher generation, smaller", changed(next, logs(2, 1)), false},
+		{"higher sequence, larger log", changed(next, logs(51)), false},
 		{"another session", changed(to(2, 100, start), pins(1)), false},
 		{"another province", changed(func(h *head.Head) { h.Province = "330000"; h.TrustList.Number = 9 }), false},
 	} {

@@ -43,7 +43,7 @@ func TestListsThatArePermitted(t *testing.T) {
 		{"withdrawn with its host", func(l *national.List) { withdraw(p(l, "310000"), start); withdraw(p(l, "820000"), start) }},
 		{"a later session", func(l *national.List) {
 			e := p(l, "310000")
-			e.Session, e.LogState = 2, &national.LogState{Generation: 1, Size: 9, Root: trust.Digest{9}}
+			e.Session, e.LogState = 2, &national.LogState{Size: 9, Root: trust.Digest{9}}
 		}},
 		{"a later session of an empty log", func(l *national.List) {
 			e := p(l, "310000")

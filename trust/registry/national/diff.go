@@ -190,7 +190,7 @@ func logLine(s *LogState) phrase.Text {
 	if s == nil {
 		return phrase.Text{}
 	}
-	return phrase.New("generation %d, size %d, root %s", s.Generation, s.Size, s.Root)
+	return phrase.New("size %d, root %s", s.Size, s.Root)
 }
 
 func (c *changes) roots(old, new [][]byte) {

@@ -106,9 +106,8 @@ type HeadRef struct {
 
 // A LogState names one state of a status log.
 type LogState struct {
-	Generation uint64       `json:"generation"`
-	Size       uint64       `json:"size"`
-	Root       trust.Digest `json:"root"`
+	Size uint64       `json:"size"`
+	Root trust.Digest `json:"root"`
 }
 
 // A Peer is a libp2p node: its peer id and its multiaddresses without the /p2p part.

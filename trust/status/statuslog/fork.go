@@ -38,14 +38,14 @@ func (i *Inclusion) verify(index uint64, log national.LogState) (before *Tree, e
 	return (&Subtree{Index: index, Leaves: [][]byte{i.Leaf}, Path: i.Path}).Verify(log.Size, log.Root)
 }
 
-// A Fork is two different leaves at the same index and generation. It proves that the owner published two logs.
+// A Fork is two different leaves at the same index. It proves that the owner published two logs.
 type Fork struct {
 	Index uint64    `json:"index"`
 	A     Inclusion `json:"a"` // in the log that the first head pins
 	B     Inclusion `json:"b"` // in the log that the second head pins
 }
 
-// FindFork returns the first difference between two logs of one generation, or nil if one extends the other. A leaf's path yields the
+// FindFork returns the first difference between two logs, or nil if one extends the other. A leaf's path yields the
 // root of all earlier leaves, so a binary search needs one leaf from each side per bit of the shorter log's size. FindFork returns the
 // errors of the sides and the refusals of Subtree.Verify.
 func FindFork(a, b LogSide) (*Fork, error) {
@@ -72,11 +72,8 @@ func FindFork(a, b LogSide) (*Fork, error) {
 }
 
 // Check verifies that the fork proves a and b to be different logs. Refusals: Malformed (equal leaves, or paths that do not fit the
-// sizes), Contradiction (different generations), RootMismatch (a leaf is not in its log).
+// sizes), RootMismatch (a leaf is not in its log).
 func (f *Fork) Check(a, b national.LogState) error {
-	if a.Generation != b.Generation {
-		return trust.Refuse(trust.Contradiction, "leaves of generations %d and %d prove nothing against each other", a.Generation, b.Generation)
-	}
 	if string(f.A.Leaf) == string(f.B.Leaf) {
 		return trust.Refuse(trust.Malformed, "the two leaves at index %d are the same", f.Index)
 	}

@@ -78,7 +78,6 @@ func TestFork(t *testing.T) {
 		change func(f *statuslog.Fork, a, b *national.LogState)
 	}{
 		{"same leaf", trust.Malformed, func(f *statuslog.Fork, _, _ *national.LogState) { f.B = f.A }},
-		{"other generations", trust.Contradiction, func(_ *statuslog.Fork, a, _ *national.LogState) { a.Generation++ }},
 		{"index beyond", trust.Malformed, func(f *statuslog.Fork, _, _ *national.LogState) { f.Index = 9 }},
 		{"index moved", trust.RootMismatch, func(f *statuslog.Fork, _, _ *national.LogState) { f.Index = 4 }},
 		{"path cut", trust.Malformed, func(f *statuslog.Fork, _, _ *national.LogState) { f.A.Path = f.A.Path[1:] }},

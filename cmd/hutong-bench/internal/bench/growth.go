@@ -67,11 +67,9 @@ type EventsRow struct {
 	Disk        int64   `json:"disk_mib"`
 	Memory      int64   `json:"memory_mib"` // growth of the process
 
-	PresentP50     float64 `json:"present_p50_us"` // look-up of a random subject with an event
-	PresentP99     float64 `json:"present_p99_us"`
-	Dropped        uint64  `json:"dropped_events"`
-	CompactSeconds float64 `json:"compact_s"`
-	Peak           int64   `json:"peak_mib"` // of the whole process, until this log was compacted
+	PresentP50 float64 `json:"present_p50_us"` // look-up of a random subject with an event
+	PresentP99 float64 `json:"present_p99_us"`
+	Peak       int64   `json:"peak_mib"` // of the whole process, until the look-ups in this log
 }
 
 // GrowthRatios divide the last row's OverRaw by the first row's. They are zero with fewer than two rows.
@@ -189,24 +187,20 @@ func (r *GrowthReport) measureEvents(ctx context.Context, s *fixture, o GrowthOp
 		r.Figures.Events[i].Cost = cost
 	}
 	for i := 0; i < len(logs) && err == nil; i++ {
-		o.Progress(fmt.Sprintf("compacting %d status events", o.Events[i]))
-		err = r.Figures.Events[i].measureCompaction(ctx, logs[i])
+		err = r.Figures.Events[i].measureLookups(logs[i])
 	}
 	return err
 }
 
-// measureCompaction fills the cache with look-ups and then compacts the log.
-func (row *EventsRow) measureCompaction(ctx context.Context, g *syntheticLog) error {
+// measureLookups times look-ups, which also fill the cache.
+func (row *EventsRow) measureLookups(g *syntheticLog) error {
 	took, err := g.ask()
 	if err != nil {
 		return err
 	}
 	row.PresentP50, row.PresentP99 = took.percentiles(time.Microsecond, 0)
-	start := time.Now()
-	err = g.compact(ctx)
-	row.CompactSeconds, row.Peak = round(time.Since(start).Seconds(), 3), ownMemory().peak>>20
-	row.Dropped = (g.province.Log.End - g.province.Log.Size) * leafEvents
-	return err
+	row.Peak = ownMemory().peak >> 20
+	return nil
 }
 
 // Print writes the tables, of at most 80 columns.
@@ -226,10 +220,9 @@ func (r *GrowthReport) Print(w io.Writer) {
 		for _, row := range rows {
 			fmt.Fprintf(w, "%12d %12.1f %9.3f %9.0f %9.0f %9d %9d\n", row.Events, row.Microseconds, row.OverRaw, row.P50, row.P99, row.Disk, row.Memory)
 		}
-		fmt.Fprintf(w, "%12s %12s %9s %9s %9s %9s %9s\n", "events", "look-up µs", "p99 µs", "fill s", "dropped", "compact s", "peak MiB")
+		fmt.Fprintf(w, "%12s %12s %9s %9s %9s\n", "events", "look-up µs", "p99 µs", "fill s", "peak MiB")
 		for _, row := range rows {
-			fmt.Fprintf(w, "%12d %12.0f %9.0f %9.1f %9d %9.1f %9d\n",
-				row.Events, row.PresentP50, row.PresentP99, row.FillSeconds, row.Dropped, row.CompactSeconds, row.Peak)
+			fmt.Fprintf(w, "%12d %12.0f %9.0f %9.1f %9d\n", row.Events, row.PresentP50, row.PresentP99, row.FillSeconds, row.Peak)
 		}
 	}
 	if r.Ratios.Events > 0 {

@@ -23,11 +23,11 @@ func TestGrowth(t *testing.T) {
 		}
 	}
 	for i, row := range r.Figures.Events {
-		if row.Events != []int{1000, 10_000}[i] || row.Microseconds <= 0 || row.OverRaw <= 0 || row.Dropped != []uint64{0, 1000}[i] {
+		if row.Events != []int{1000, 10_000}[i] || row.Microseconds <= 0 || row.OverRaw <= 0 {
 			t.Errorf("events: %+v", row)
 		}
 	}
-	if r.Ratios.Issuers <= 0 || r.Ratios.Events <= 0 || len(stages) != 7 {
+	if r.Ratios.Issuers <= 0 || r.Ratios.Events <= 0 || len(stages) != 5 {
 		t.Errorf("ratios %+v after stages %q", r.Ratios, stages)
 	}
 	var table, plots bytes.Buffer

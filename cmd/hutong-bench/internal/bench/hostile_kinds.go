@@ -66,7 +66,6 @@ var hostileKinds = []hostileKind{
 	{name: "trust list", build: longList, replicated: true},
 	{name: "another province's trust list", build: foreign((*attacker).publish), replicated: true},
 	{name: "its head, with batches", build: foreign(func(a *attacker) { a.appendBatches(hostileBatches) }), replicated: true},
-	{name: "its compaction", build: foreign((*attacker).compact), replicated: true},
 	{name: "batch about one subject", build: oneSubject, replicated: true},
 	{name: "2,000 ordinary verdicts", build: verdicts(false)},
 	{name: "2,000 verdicts after floods", build: verdicts(true)},

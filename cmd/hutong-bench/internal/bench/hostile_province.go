@@ -8,10 +8,8 @@ import (
 	"github.com/hutong-project/hutong/federation/files/filestest"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
-	"github.com/hutong-project/hutong/trust/status/compaction"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -26,16 +24,13 @@ const (
 // updates from peers.
 type attacker struct {
 	*trusttest.Province
-	national   *national.Document
-	generation uint64
-	statements [][]byte // of its compactions
-	compacted  trust.Time
-	clock      trust.Time // starts days in the past, so that the events are old enough to be dropped
+	national *national.Document
+	clock    trust.Time // starts days in the past, because each head is a second later than the last
 }
 
 // newAttacker admits the province and signs the next national list.
 func newAttacker(w *trusttest.World, anchors int) *attacker {
-	a := &attacker{Province: w.Admit(hostileProvince), compacted: now() - trusttest.Day, clock: now() - 10*trusttest.Day}
+	a := &attacker{Province: w.Admit(hostileProvince), clock: now() - 10*trusttest.Day}
 	a.CA = w.Root.Subordinate("attacker")
 	for i, g := range grants("anchor-", anchors) {
 		a.AddAuthority(g)
@@ -46,60 +41,30 @@ func newAttacker(w *trusttest.World, anchors int) *attacker {
 	return a
 }
 
-func (a *attacker) log() national.LogState {
-	return national.LogState{Generation: a.generation, Size: a.Tree.Size(), Root: a.Tree.Root()}
-}
-
 // publish signs the next trust list, which makes the receiver evaluate all certificates again.
 func (a *attacker) publish() {
 	a.NextList(func(l *list.List) { l.Issued, l.NextUpdate = a.clock, now()+trusttest.Day })
 }
 
-// appendBatches appends n batches of one event each. The credentials expired days ago, so a compaction may drop any batch.
+// appendBatches appends n batches of one event each.
 func (a *attacker) appendBatches(n int) {
 	by := a.Authorities[0]
 	for range n {
 		by.Number++
 		b := by.DraftBatch(by.Number, revocation(by.Number))
-		b.Time, b.Events[0].Effective, b.Events[0].Expires = a.clock, a.clock, now()-5*trusttest.Day
-		a.appendLeaf(statuslog.Leaf{Position: by.Number - 1, Recorded: a.clock, Signed: must(b.Sign(by.StatusKey))}.Marshal())
+		b.Time, b.Events[0].Effective = a.clock, a.clock
+		leaf := statuslog.Leaf{Position: by.Number - 1, Recorded: a.clock, Signed: must(b.Sign(by.StatusKey))}.Marshal()
+		a.Leaves = append(a.Leaves, leaf)
+		a.Tree.Append(leaf)
 	}
-}
-
-func (a *attacker) appendLeaf(leaf []byte) {
-	a.Leaves = append(a.Leaves, leaf)
-	a.Tree.Append(leaf)
-}
-
-// compact drops every other batch, which is the most expensive way to drop half of the log.
-func (a *attacker) compact() {
-	a.compacted += compaction.MinInterval
-	a.clock = max(a.clock, a.compacted)
-	s := compaction.Statement{
-		Version: compaction.FormatVersion, Province: hostileProvince, Session: 1, Issued: a.compacted, Retention: compaction.MinRetention,
-		HistoryFrom: a.compacted - compaction.MinRetention, Old: a.log(),
-	}
-	old := a.Leaves
-	a.Restart()
-	for i, raw := range old {
-		if i%2 == 0 && i+1 < len(old) {
-			position := must(statuslog.ReadLeaf(raw)).Position
-			s.Dropped = append(s.Dropped, compaction.Range{From: position, Until: position + 1})
-		} else {
-			a.appendLeaf(raw)
-		}
-	}
-	a.generation++
-	s.New = a.log()
-	a.statements = append(a.statements, must(s.Sign(a.ListKey())))
 }
 
 // next signs a head and returns it with all that it pins.
 func (a *attacker) next() filestest.Province {
 	a.clock++
 	return filestest.Province{
-		National: a.national, Head: a.NextHead(a.clock, func(h *head.Head) { h.Log = a.log() }),
-		List: a.Lists[len(a.Lists)-1].Raw, Leaves: a.Leaves, Statements: a.statements,
+		National: a.national, Head: a.NextHead(a.clock, nil),
+		List: a.Lists[len(a.Lists)-1].Raw, Leaves: a.Leaves,
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust/registry/list"
-	"github.com/hutong-project/hutong/trust/status/compaction"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
@@ -13,7 +12,6 @@ import (
 // The attacker's updates must parse and follow each other, because a rejection would cost the cluster nothing.
 func TestAttackerSignsWhatIsAccepted(t *testing.T) {
 	a := newAttacker(trusttest.NewWorld(trusttest.Config{}), 12)
-	var before *compaction.Document
 	for round := range 2 {
 		a.publish()
 		a.appendBatches(8)
@@ -24,17 +22,6 @@ func TestAttackerSignsWhatIsAccepted(t *testing.T) {
 		if l, err := list.Read(u.List); err != nil || len(l.Anchors) != 12 {
 			t.Errorf("round %d: list.Read() = %v", round, err)
 		}
-		a.compact()
-		s, err := compaction.Read(a.next().Statements[round])
-		if err != nil || s.Leaves() == 0 {
-			t.Fatalf("round %d: compaction.Read() = %v, want a statement that drops something", round, err)
-		}
-		if before != nil {
-			if err := s.CheckFollows(&before.Statement); err != nil {
-				t.Errorf("CheckFollows(the previous compaction) = %v", err)
-			}
-		}
-		before = s
 	}
 }
 

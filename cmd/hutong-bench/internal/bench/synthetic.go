@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,8 +15,6 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/registry/national"
-	"github.com/hutong-project/hutong/trust/status/compaction"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -71,61 +68,11 @@ func (g *syntheticLog) ask() (took latencies, err error) {
 		}); err != nil {
 			return nil, err
 		}
-		at, want := g.place(rank), 1
-		if g.province.Log.Generation > 0 && at.Position < g.lifted() {
-			want = 0
-		}
-		if len(entries) != want || want == 1 && entries[0].Ref != at {
-			return nil, fmt.Errorf("%w: %d events, want %d at %+v", errWrongResult, len(entries), want, at)
+		if at := g.place(rank); len(entries) != 1 || entries[0].Ref != at {
+			return nil, fmt.Errorf("%w: %d events, want one at %+v", errWrongResult, len(entries), at)
 		}
 	}
 	return took, nil
-}
-
-// compact does a node's work for a compaction of the log, without Raft: it plans, checks, builds and sweeps. It then rewrites the tables.
-func (g *syntheticLog) compact(ctx context.Context) error {
-	p := &g.province
-	old := national.LogState{Size: p.Log.Size, Root: p.Log.Root}
-	s, err := compaction.Compact(state.StoredLog(g.view, p), &p.List.Evaluated().List, old, now(), compaction.MinRetention)
-	if err != nil || g.lifted() == 0 {
-		return err
-	}
-	if s == nil {
-		return fmt.Errorf("%w: the compaction drops nothing", errWrongResult)
-	}
-	if err := g.build(ctx, s); err != nil {
-		return err
-	}
-	for index := range old.Size - s.New.Size {
-		b := g.store.NewBatch()
-		if err := cmp.Or(state.SweepLeaf(b, p.Code, 0, index), b.Commit()); err != nil {
-			return err
-		}
-	}
-	p.Log.Generation, p.Log.Size, p.Log.Root = s.New.Generation, s.New.Size, s.New.Root
-	if err := cmp.Or(g.view.Close(), g.store.Compact(ctx)); err != nil {
-		return err
-	}
-	g.view = must(g.store.View())
-	_, err = g.ask()
-	return err
-}
-
-// build checks a statement and builds its generation.
-func (g *syntheticLog) build(ctx context.Context, s *compaction.Statement) error {
-	reading := g.Registry.Reading()
-	defer reading.Close()
-	b, key := g.store.NewBatch(), store.ListKey(sample.Code, g.province.List.Digest)
-	b.Set(key, must(reading.Store().Load(key)))
-	err := b.Commit()
-	builder := state.NewBuilder(nil, &compaction.Document{Statement: *s}, 0, []trust.Digest{g.province.List.Digest})
-	for more := true; more && err == nil; {
-		more, err = builder.Advance(g.store, ctx.Err)
-	}
-	if root, refusal, _ := builder.Outcome(); err == nil && root != s.New.Root {
-		return fmt.Errorf("%w: the new generation has root %s, want %s (%v)", errWrongResult, root.Short(), s.New.Root.Short(), refusal)
-	}
-	return err
 }
 
 // verify judges a code and checks the verdict against the synthetic log.

@@ -15,7 +15,6 @@ import (
 	"github.com/hutong-project/hutong/node/localnet/sample"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/status/compaction"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -48,9 +47,6 @@ func (g *syntheticLog) subject(rank uint64) (s trust.Subject) {
 	return s
 }
 
-// lifted is the number of leading leaves that a compaction may drop: a tenth, or as many as one statement allows.
-func (g *syntheticLog) lifted() uint64 { return min(g.leaves/10, compaction.MaxEvents/leafEvents) }
-
 // generate writes the leaves and the keys of their events as tables of the last level, and then the revocations of the fixture's codes.
 func (g *syntheticLog) generate(ctx context.Context) error {
 	g.positions = make([]uint32, g.leaves)
@@ -74,7 +70,7 @@ func (g *syntheticLog) generate(ctx context.Context) error {
 		raw := leaf.Marshal()
 		s.Number = leaf.Position + 1
 		state.StoreLeaf(sample.Code, leaf, raw, s, put)
-		b.Set(store.MarkKey(sample.Code, 0, leaf.Position), state.StoredMark(s, leaf.Position, true))
+		b.Set(store.MarkKey(sample.Code, leaf.Position), state.StoredMark(s, leaf.Position, true))
 		tree.Append(raw)
 	}
 	batch := g.batches()
@@ -110,22 +106,16 @@ func (g *syntheticLog) putKeys(from, to uint64, put func(key, value []byte)) {
 // batches returns a function that makes the batch of a position, which is valid until the next call. Signing would take most of the
 // time, so it overwrites the subjects in a signed pattern.
 func (g *syntheticLog) batches() func(position uint64) *statuslog.SignedBatch {
-	patterns := func(status statuslog.Status, at trust.Time) (all [selfSigners]*statuslog.SignedBatch) {
-		events := make([]statuslog.Event, leafEvents)
-		for i := range events {
-			events[i] = statuslog.Event{Kind: statuslog.KindCredential, Subject: g.subject(uint64(i)), Status: status, Effective: at}
-		}
-		for i := range all {
-			all[i] = g.sign(i, events)
-		}
-		return all
+	events := make([]statuslog.Event, leafEvents)
+	for i := range events {
+		events[i] = statuslog.Event{Kind: statuslog.KindCredential, Subject: g.subject(uint64(i)), Status: statuslog.StatusRevoked, Effective: now()}
 	}
-	old, recent := patterns(statuslog.StatusValid, now()-2*compaction.MinRetention), patterns(statuslog.StatusRevoked, now())
+	var patterns [selfSigners]*statuslog.SignedBatch
+	for i := range patterns {
+		patterns[i] = g.sign(i, events)
+	}
 	return func(position uint64) *statuslog.SignedBatch {
-		s := recent[position%selfSigners]
-		if position < g.lifted() {
-			s = old[position%selfSigners]
-		}
+		s := patterns[position%selfSigners]
 		for i := range s.Events {
 			const subjectAt = 6 // after the map's header, the kind with its key, the subject's key and its length
 			from, _ := s.EventSpan(i)

@@ -122,7 +122,7 @@ func readLeaves(dir string) (leaves [][]byte, err error) {
 		return nil, fmt.Errorf("reading the log of %s (found: %v): %w", code, found, err)
 	}
 	size := l.Tree.Size()
-	err = state.EachLeaf(v, code, l.Generation, 0, size, func(raw []byte) error {
+	err = state.EachLeaf(v, code, 0, size, func(raw []byte) error {
 		leaves = append(leaves, bytes.Clone(raw))
 		return nil
 	})

@@ -117,11 +117,11 @@ func (w *world) changeStatuses(ctx context.Context) error {
 	return w.verifyEverywhere(ctx, changed)
 }
 
-// work issues credentials and sends two batches: one that a compaction can soon drop, and one that it must keep.
+// work issues credentials and sends a batch.
 func (w *world) work(ctx context.Context, m *member) error {
 	const short, long = 3, 3650 // days
 	var fresh []*held
-	var lasting, passing []statuslog.Event
+	var events []statuslog.Event
 	event := func(c *held) statuslog.Event {
 		return statuslog.Event{Kind: statuslog.KindCredential, Subject: c.subject, Status: c.next, Effective: w.now(), Expires: c.expires}
 	}
@@ -129,14 +129,13 @@ func (w *world) work(ctx context.Context, m *member) error {
 		by     *authority.Authority
 		days   time.Duration
 		status statuslog.Status
-		batch  *[]statuslog.Event
 	}{
-		{m.authority, long, statuslog.StatusValid, nil},
-		{m.authority, 1 + rand.N[time.Duration](60), statuslog.StatusValid, nil},
-		{m.forger, long, statuslog.StatusValid, nil},
-		{m.authority, long, statuslog.StatusRevoked, &lasting},
-		{m.authority, short, statuslog.StatusRevoked, &passing},
-		{m.authority, long, statuslog.StatusSuspended, &passing},
+		{m.authority, long, statuslog.StatusValid},
+		{m.authority, 1 + rand.N[time.Duration](60), statuslog.StatusValid},
+		{m.forger, long, statuslog.StatusValid},
+		{m.authority, long, statuslog.StatusRevoked},
+		{m.authority, short, statuslog.StatusRevoked},
+		{m.authority, long, statuslog.StatusSuspended},
 	} {
 		// The extra half day puts the expiry inside a step of the clock, where no verification runs.
 		c := &held{from: m, expires: w.now().Add(kind.days*day + day/2), forged: kind.by == m.forger, status: statuslog.StatusValid, next: kind.status}
@@ -145,25 +144,22 @@ func (w *world) work(ctx context.Context, m *member) error {
 			return err
 		}
 		c.text, c.subject, fresh = text, statuslog.HandleSubject(handle[:]), append(fresh, c)
-		if kind.batch != nil {
-			*kind.batch = append(*kind.batch, event(c))
+		if kind.status != statuslog.StatusValid {
+			events = append(events, event(c))
 		}
 	}
 	for range w.Events {
 		handle := authority.NewHandle()
-		passing = append(passing, event(&held{subject: statuslog.HandleSubject(handle[:]), next: statuslog.StatusRevoked, expires: w.now().Add(short * day)}))
+		events = append(events, event(&held{subject: statuslog.HandleSubject(handle[:]), next: statuslog.StatusRevoked, expires: w.now().Add(short * day)}))
 	}
 	w.change(func() {
 		w.pool = append(w.pool, fresh...)
 		if m.suspended = append(m.suspended, fresh[len(fresh)-1]); len(m.suspended) > short {
 			m.suspended[0].next = statuslog.StatusValid
-			passing, m.suspended = append(passing, event(m.suspended[0])), m.suspended[1:]
+			events, m.suspended = append(events, event(m.suspended[0])), m.suspended[1:]
 		}
 	})
-	if err := w.push(ctx, m, passing); err != nil {
-		return err
-	}
-	return w.push(ctx, m, lasting)
+	return w.push(ctx, m, events)
 }
 
 // push sends a batch to any node, and repeats it while the cluster is unavailable.
@@ -184,6 +180,6 @@ func (w *world) push(ctx context.Context, m *member, events []statuslog.Event) e
 			return err
 		}))
 	})
-	w.report.count(w.report.Done, "status events", len(events))
+	w.report.count(w.report.Done, doneEvents, len(events))
 	return err
 }

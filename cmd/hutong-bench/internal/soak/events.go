@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"os"
 	"slices"
-	"time"
 
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/node"
@@ -73,11 +72,9 @@ func (w *world) projects() []project {
 		{at(5), "upgrade of one node in three", func(ctx context.Context) error { return w.upgrade(ctx, 0) }},
 		{at(5) + 7, "upgrade of the other nodes", func(ctx context.Context) error { return w.upgrade(ctx, 1, 2) }},
 		{at(20), "new format version", w.raiseFormat},
-		{at(30), "compaction of all logs", w.compact},
 		{at(40), "new session of a province", w.newSession},
 		{at(50), "loss of a cluster with its disks", w.lose},
 		{0, "restore from the last backup", w.restore}, // lose sets the day
-		{at(90), "compaction of all logs", w.compact},
 	}
 }
 
@@ -126,40 +123,10 @@ func (w *world) raiseFormat(ctx context.Context) error {
 	return w.publishNational(ctx)
 }
 
-func (w *world) compact(ctx context.Context) error {
-	return localnet.Parallel(w.members, func(m *member) error {
-		var plan []byte
-		err := w.retry(ctx, "a plan of "+string(m.Code), func(ctx context.Context) (err error) {
-			plan, err = pick(m.servers).Client.PlanCompaction(ctx, m.operator, time.Duration(w.Days/12)*day)
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		if _, err := m.Compaction.Save(plan); err != nil {
-			return err
-		}
-		if _, err := m.Compaction.Sign(m.ListKeyFile(0), w.guard); err != nil {
-			return err
-		}
-		d, _, err := m.Compaction.Pending()
-		if err != nil {
-			return err
-		}
-		w.report.count(w.report.Done, "batches dropped", int(d.Leaves()))
-		return w.retry(ctx, "the compaction of "+string(m.Code), func(ctx context.Context) error {
-			if _, err := pick(m.servers).Client.Compact(ctx, d.Raw); err != nil {
-				return err
-			}
-			return m.Compaction.Published(d)
-		})
-	})
-}
-
 func (w *world) newSession(ctx context.Context) error {
 	m := w.members[1]
 	log := m.servers[0].province(m.Code).Log
-	if _, err := w.coordinator.NewSession(m.Code, national.LogState{Generation: log.Generation, Size: log.Size, Root: log.Root}, w.now()); err != nil {
+	if _, err := w.coordinator.NewSession(m.Code, national.LogState{Size: log.Size, Root: log.Root}, w.now()); err != nil {
 		return err
 	}
 	w.change(func() { m.recovering = true })

@@ -15,6 +15,14 @@ import (
 
 const sampleEvery = 4 // days
 
+const (
+	stateDir = "state"
+	// eventBytes bounds the disk space of a status event. Every node stores the events of all provinces, and never deletes one.
+	eventBytes = 128
+	// doneEvents is the row of Report.Done that counts those events.
+	doneEvents = "status events"
+)
+
 // A gauge is a resource of a node. Resources that grow by design have gauges of their own, so that they hide no leak in the others.
 type gauge struct {
 	name    string
@@ -35,7 +43,7 @@ var gauges = []gauge{
 	{"heap: records, KiB", heapUses, 1024, 0, 2 << 10},       // three ledgers, with a few streams for each day
 	{"heap: other, KiB", heapOthers, 1024, 1 << 10, 0},
 	{"resident memory, KiB", "process_resident_memory_bytes", 1024, 128 << 10, 0}, // four memtables of 16 MiB, and as much garbage
-	{"disk: state, KiB", "state", 1024, 32 << 10, 0},
+	{"disk: state, KiB", stateDir, 1024, 32 << 10, 0},                             // plus eventBytes for each event
 	{"disk: Raft, KiB", "raft", 1024, 64 << 10, 0},
 	{"disk: records, KiB", "records", 1024, 32 << 10, 0},
 	{"disk: changes, KiB", "changes", 1024, 0, 5 * 256}, // a bounded history of each member's trust list

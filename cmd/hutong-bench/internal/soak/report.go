@@ -53,6 +53,9 @@ func (r *Report) finish(took time.Duration) {
 	r.Seconds = int(took.Seconds())
 	for i, g := range gauges {
 		growth := Growth{Name: g.name, Allowed: g.allowed, Limit: g.limit}
+		if g.source == stateDir { // half of the run lies between the second quarter and the fourth
+			growth.Allowed += r.Done[doneEvents] / 2 * eventBytes / int(g.unit)
+		}
 		for _, quarter := range r.samples {
 			slices.SortFunc(quarter, func(a, b []int) int { return a[i] - b[i] })
 			growth.Quarters = append(growth.Quarters, quarter[(len(quarter)-1)/2][i])

@@ -89,6 +89,20 @@ func TestGrowthByPart(t *testing.T) {
 	}
 }
 
+// The status logs only grow, so the state may grow with the number of events, and by no more.
+func TestStateGrowsWithTheEvents(t *testing.T) {
+	for events, fails := range map[int]bool{100_000: true, 2_000_000: false} {
+		r := &Report{Done: map[string]int{doneEvents: events}}
+		for i := range r.samples {
+			r.samples[i] = [][]int{make([]int, len(gauges))}
+		}
+		r.samples[3][0][slices.IndexFunc(gauges, func(g gauge) bool { return g.source == stateDir })] = 100 << 10
+		if r.finish(0); (r.Err() != nil) != fails {
+			t.Errorf("Err(100 MiB for %d events) = %v, want an error: %t", events, r.Err(), fails)
+		}
+	}
+}
+
 func TestUsageSeesALeak(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("needs /proc")

@@ -19,10 +19,9 @@ const keptDir = "events"
 
 // A keptRequest is a request that the cluster has signed, and the batch that has it.
 type keptRequest struct {
-	Events   []api.Event  `json:"events"` // each with its effective time
-	Batch    trust.Digest `json:"batch"`
-	First    uint32       `json:"first"`
-	Recorded trust.Time   `json:"recorded"`
+	Events []api.Event  `json:"events"` // each with its effective time
+	Batch  trust.Digest `json:"batch"`
+	First  uint32       `json:"first"`
 }
 
 // KeepEvents stores events that the cluster has signed, for ResendEvents. They must name subjects, because the key directory never stores
@@ -40,14 +39,11 @@ func keepRequest(path string, events []api.Event, r api.Receipt) error {
 	for i := range events { // with a later time, a resent reinstatement would lift a newer suspension
 		events[i].Effective = cmp.Or(events[i].Effective, &r.Recorded)
 	}
-	return keydir.WriteJSON(path, keptRequest{Events: events, Batch: r.Digest, First: r.First, Recorded: r.Recorded})
+	return keydir.WriteJSON(path, keptRequest{Events: events, Batch: r.Digest, First: r.First})
 }
 
-// Logged is what the status log has of an authority.
-type Logged struct {
-	Batches     map[trust.Digest]bool // by the SM3 of the signed batch
-	HistoryFrom trust.Time            // a compaction may have dropped the batches that were recorded until then
-}
+// Logged has an authority's batches in the status log, by the SM3 of the signed batch.
+type Logged map[trust.Digest]bool
 
 // An EventLog is the status log of a cluster that signs for the authority.
 type EventLog interface {
@@ -101,7 +97,7 @@ func (a *Authority) resendKept(path string, logged Logged, log EventLog) (sent i
 	switch err := keydir.ReadJSON(path, &kept); {
 	case err != nil:
 		return 0, trust.Refuse(trust.Malformed, "%v", err)
-	case logged.Batches[kept.Batch] || kept.Recorded <= logged.HistoryFrom:
+	case logged[kept.Batch]:
 		return 0, nil
 	case slices.ContainsFunc(kept.Events, func(e api.Event) bool { return e.Corrects != nil }):
 		return 0, trust.Refuse(trust.Contradiction, "it corrects a position of the log that another event may have now")

@@ -30,8 +30,8 @@ func (l *eventLog) Send(key string, in api.Events) (api.Receipt, error) {
 		return api.Receipt{}, trust.Refuse("approval-required", "no")
 	}
 	if _, repeated := l.receipts[key]; !repeated {
-		r := api.Receipt{Digest: sm3.Sum([]byte(key)), Recorded: l.HistoryFrom + 100}
-		l.receipts[key], l.Batches[r.Digest], l.got = r, true, append(l.got, in.Events...)
+		r := api.Receipt{Digest: sm3.Sum([]byte(key)), Recorded: keptFrom + 100}
+		l.receipts[key], l.Logged[r.Digest], l.got = r, true, append(l.got, in.Events...)
 	}
 	if l.broken {
 		return api.Receipt{}, errLine
@@ -39,19 +39,20 @@ func (l *eventLog) Send(key string, in api.Events) (api.Receipt, error) {
 	return l.receipts[key], nil
 }
 
+const keptFrom trust.Time = 1_800_000_000
+
 func TestResendEvents(t *testing.T) {
-	const compacted trust.Time = 1_800_000_000
 	a, _ := create(t)
 	log := &eventLog{receipts: map[string]api.Receipt{}, broken: true}
-	log.Logged = authority.Logged{HistoryFrom: compacted, Batches: map[trust.Digest]bool{sm3.Sum([]byte("logged")): true}}
+	log.Logged = authority.Logged{sm3.Sum([]byte("logged")): true}
 	for i, e := range []api.Event{
-		{Reason: "compacted"}, {Reason: "logged"}, {Reason: "first"}, {Reason: "rejected"}, {Corrects: &api.Position{Position: 2}}, {Reason: "second"},
+		{Reason: "logged"}, {Reason: "first"}, {Reason: "rejected"}, {Corrects: &api.Position{Position: 2}}, {Reason: "second"},
 	} {
-		if err := a.KeepEvents([]api.Event{e}, api.Receipt{Digest: sm3.Sum([]byte(e.Reason)), Recorded: compacted + trust.Time(i)}); err != nil {
+		if err := a.KeepEvents([]api.Event{e}, api.Receipt{Digest: sm3.Sum([]byte(e.Reason)), Recorded: keptFrom + trust.Time(i)}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	waiting := []api.Event{{Reason: "outbox", Effective: new(compacted + 9)}}
+	waiting := []api.Event{{Reason: "outbox", Effective: new(keptFrom + 9)}}
 	if _, err := a.PushEvents(waiting, func(string, api.Events) error { return errLine }); !errors.Is(err, errLine) {
 		t.Fatal(err)
 	}
@@ -67,9 +68,9 @@ func TestResendEvents(t *testing.T) {
 	}
 	var got []string
 	for _, e := range log.got {
-		got = append(got, fmt.Sprint(e.Reason, " ", int64(*e.Effective-compacted)))
+		got = append(got, fmt.Sprint(e.Reason, " ", int64(*e.Effective-keptFrom)))
 	}
-	if want := []string{"first 2", "second 5", "outbox 9"}; !slices.Equal(got, want) {
+	if want := []string{"first 1", "second 4", "outbox 9"}; !slices.Equal(got, want) {
 		t.Errorf("the log got %q, want %q", got, want)
 	}
 }

@@ -101,11 +101,7 @@ func (a *Authority) Resend(now trust.Time, send func(signed []byte) error) error
 	if err != nil || last == 0 {
 		return err
 	}
-	err = a.sendLost(last, now, send)
-	if expected, ok := errors.AsType[*ExpectedError](err); ok && expected.Number > last { // a compaction has dropped it
-		return nil
-	}
-	return err
+	return a.sendLost(last, now, send)
 }
 
 // lock excludes other goroutines and other processes.

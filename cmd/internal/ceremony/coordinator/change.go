@@ -46,15 +46,11 @@ func (c Change) applyTo(e national.Province, now trust.Time) national.Province {
 // ahead. The province's numbering restarts, and nodes reject all data of older sessions. Its cluster continues once it has published a
 // trust list. A second call before publication changes the state but not the session number.
 //
-// Refusals: Contradiction or Malformed (an impossible state), Rollback (a generation below the start of the previous session),
-// WrongSuccession (a withdrawn province).
+// Refusals: Contradiction or Malformed (an impossible state), WrongSuccession (a withdrawn province).
 func (c *Coordinator) NewSession(code trust.Province, state national.LogState, now trust.Time) (*national.Province, error) {
 	old, err := c.changeable(code)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case old.LogState != nil && state.Generation < old.LogState.Generation:
-		return nil, trust.Refuse(trust.Rollback, "log generation %d of %s, below %d, with which session %d began", state.Generation, code, old.LogState.Generation, old.Session)
 	}
 	e := *old
 	e.LogState = &state

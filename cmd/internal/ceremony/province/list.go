@@ -30,14 +30,14 @@ type TrustList struct {
 	peers      func() []national.Peer
 }
 
-func loadTrustList(dir string, e *Enrollment, peers func() []national.Peer, signed func(*sm2sig.PrivateKey) error) (l *TrustList, err error) {
+func loadTrustList(dir string, e *Enrollment, peers func() []national.Peer) (l *TrustList, err error) {
 	l = &TrustList{dir: dir, enrollment: e, peers: peers}
 	if err := keydir.ReadJSON(filepath.Join(dir, draftFile), &l.Draft); err != nil {
 		return nil, err
 	}
 	l.Lifecycle, err = signing.Load(dir, signing.Rules[list.Document]{
 		Name: "trust list", Command: "hutong province list",
-		Read: list.Read, Next: l.next, Review: l.review, Signed: signed,
+		Read: list.Read, Next: l.next, Review: l.review,
 		Quorum: func(*list.Document) (signing.Quorum, error) { return e.quorum() },
 		Header: func(d *list.Document) signing.Header {
 			return signing.Header{Session: d.Session, Number: d.Number, Digest: d.Digest, Raw: d.Raw}

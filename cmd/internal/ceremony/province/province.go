@@ -19,8 +19,7 @@
 //	node-1.yaml …          the configuration of each node
 //	draft.json             the content of the next trust list
 //	pending.json           the list that is being signed
-//	compaction.json        the newest compaction statement
-//	published/             the published lists and statements
+//	published/             the published lists
 //	certificates/          the authorities' certificates
 //	tlcp-issued/           a copy of each TLCP pair that the province has issued
 //
@@ -93,9 +92,8 @@ type State struct {
 type Province struct {
 	State
 	*Enrollment
-	List       *TrustList
-	Cluster    *Cluster
-	Compaction *Compaction
+	List    *TrustList
+	Cluster *Cluster
 }
 
 func listKeyFile(i int) string { return fmt.Sprintf("keys/list-%d.pem", i+1) }
@@ -116,10 +114,9 @@ func LoadSigned(dir string, v *signedfile.Verifier) (*Province, error) {
 	if _, err := parseCovered(v, filepath.Join(dir, stateFile), decode); err != nil {
 		return nil, fmt.Errorf("loading a province's key directory: %w", keydir.Remedy(err, "hutong province init"))
 	}
-	p.Compaction = &Compaction{dir: dir, enrollment: p.Enrollment}
 	err := p.loadRequest(p.Code)
 	if err == nil {
-		p.List, err = loadTrustList(dir, p.Enrollment, p.State.peers, p.Compaction.countersign)
+		p.List, err = loadTrustList(dir, p.Enrollment, p.State.peers)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("loading %s: %w", dir, keydir.Remedy(err, ""))

@@ -4,8 +4,7 @@
 //	                                                → Discard
 //
 // The first signature freezes the content until the document is published or discarded. Each owner keeps its own draft and
-// describes its document with Rules. The national list and the trust list use the whole Lifecycle. A compaction statement has
-// no draft and gains signatures after publication, so it uses only Quorum and AddSignature. The package does not use the network.
+// describes its document with Rules. The national list and the trust list are such documents. The package does not use the network.
 package signing
 
 import (
@@ -21,7 +20,6 @@ import (
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
@@ -74,8 +72,6 @@ type Rules[D any] struct {
 	Quorum func(*D) (Quorum, error)
 	// Signing, if not nil, is called with the signed envelope before Sign stores it. An error drops the signature.
 	Signing func(keyFile string, signed []byte) error
-	// Signed, if not nil, is called with the key after each Sign.
-	Signed func(*sm2sig.PrivateKey) error
 	// Export, if not empty, is the path of a file that always contains the newest fully signed list.
 	Export string
 }
@@ -207,11 +203,7 @@ func (l *Lifecycle[D]) Sign(keyFile string, guard keyfile.Guard, now trust.Time,
 	if err != nil {
 		return nil, err
 	}
-	p, err := l.savePending(raw)
-	if err == nil && l.rules.Signed != nil {
-		err = l.rules.Signed(key)
-	}
-	return p, err
+	return l.savePending(raw)
 }
 
 // Merge adds the signatures from a copy of the pending list that was signed on another machine.
@@ -303,7 +295,7 @@ func (l *Lifecycle[D]) ToPublish() (*D, error) {
 	}
 	p, err := l.Pending()
 	if err == nil {
-		err = p.CheckComplete(l.rules.Name, l.rules.Command)
+		err = p.checkComplete(l.rules.Name, l.rules.Command)
 	}
 	if err != nil {
 		return nil, err

@@ -60,11 +60,11 @@ func load(t *testing.T, files map[string][]byte, q signing.Quorum) *signing.Life
 // Sessions are ordered by number, other files are ignored, and a published list is not pending.
 func TestLoad(t *testing.T) {
 	l := load(t, map[string][]byte{
-		"published/9-000007.json":          unsigned(9, 7),
-		"published/10-000001.json":         unsigned(10, 1),
-		"published/10-000002.json":         unsigned(10, 2),
-		"published/compaction-000011.json": []byte("not a list"),
-		"pending.json":                     unsigned(10, 2),
+		"published/9-000007.json":       unsigned(9, 7),
+		"published/10-000001.json":      unsigned(10, 1),
+		"published/10-000002.json":      unsigned(10, 2),
+		"published/11-000001.json.void": []byte("not a list"),
+		"pending.json":                  unsigned(10, 2),
 	}, signing.Quorum{})
 	if got := l.Last(); got.Session != 10 || got.Number != 2 {
 		t.Errorf("Last() = list %d of session %d, want 2 of 10", got.Number, got.Session)

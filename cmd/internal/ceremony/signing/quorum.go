@@ -35,8 +35,8 @@ type Progress struct {
 	Again           bool         `json:"again"`    // the key had already signed, so nothing changed
 }
 
-// CheckComplete returns ThresholdMissed if signatures are missing. See Rules for name and command.
-func (p *Progress) CheckComplete(name, command string) error {
+// checkComplete returns ThresholdMissed if signatures are missing. See Rules for name and command.
+func (p *Progress) checkComplete(name, command string) error {
 	if p.Complete {
 		return nil
 	}

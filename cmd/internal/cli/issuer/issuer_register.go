@@ -45,7 +45,7 @@ Register only credentials from the authority's own records: the command does not
 	})
 }
 
-// issuanceOf returns the event that registers a credential of owner. It states no expiry, so no compaction drops it.
+// issuanceOf returns the event that registers a credential of owner.
 func issuanceOf(owner *authority.Authority, text string) (statuslog.Event, error) {
 	read, err := readOwn(owner, text)
 	if err != nil {

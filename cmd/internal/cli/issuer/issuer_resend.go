@@ -10,7 +10,6 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/ops/words"
-	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
@@ -79,28 +78,19 @@ type eventLog struct {
 
 // Read lists the authority's batches.
 func (l eventLog) Read() (logged authority.Logged, err error) {
-	logged.Batches = map[trust.Digest]bool{}
+	logged = authority.Logged{}
 	for page := (api.OwnBatches{More: true}); page.More; {
 		if page, err = l.node.OwnBatches(l.ctx, l.token, page.Next); err != nil {
 			return logged, err
 		}
 		if page.Reset != "" {
-			clear(logged.Batches)
+			clear(logged)
 		}
 		for _, b := range page.Batches {
-			logged.Batches[sm3.Sum(b.Signed)] = true
+			logged[sm3.Sum(b.Signed)] = true
 		}
 	}
-	state, err := l.node.Node(l.ctx) // afterwards, so that it knows of a compaction in between
-	for _, p := range state.Provinces {
-		if p.Province == l.authority.Province {
-			logged.HistoryFrom = p.Log.HistoryFrom
-		}
-	}
-	if !logged.HistoryFrom.IsZero() {
-		l.notices.Printf("the log is compacted, so changes until %s are not compared; if the restore is older, check them yourself\n", logged.HistoryFrom)
-	}
-	return logged, err
+	return logged, nil
 }
 
 // Send posts events and stores the receipt.

@@ -32,7 +32,6 @@ func nationalNewSession() *cobra.Command {
 		"Restart a province's numbering from an agreed status log, after equivocation or a stolen head key")
 	c.Flags().StringSliceVar(&nodes, "node", nil, "address of a node; repeat it for every other province. Without --size, all must have the same log")
 	c.Flags().StringSliceVar(&without, "without", nil, "comma-separated provinces that cannot be asked; revocations that only they have are cut")
-	c.Flags().Uint64Var(&agreed.Generation, "generation", 0, "generation of the agreed log")
 	c.Flags().Uint64Var(&agreed.Size, "size", 0, "number of leaves in the agreed log")
 	c.Flags().StringVar(&root, "root", "", "root hash of the agreed log")
 	return coordinatorDir.With(c, func(f *coordinator.Coordinator, args []string) error {
@@ -40,7 +39,7 @@ func nationalNewSession() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		named := c.Flags().Changed("size") || c.Flags().Changed("root") || c.Flags().Changed("generation")
+		named := c.Flags().Changed("size") || c.Flags().Changed("root")
 		if !named && len(nodes) == 0 {
 			return errors.New("new-session: specify the agreed log either with --node or with --size and --root")
 		}
@@ -65,9 +64,9 @@ func nationalNewSession() *cobra.Command {
 		out := sessionOutput{e.Code, e.Session, *e.LogState, slices.DeleteFunc(held, func(h heldLog) bool { return h.Log == agreed })}
 		return cli.Emit(c, out, func(w words.Printer) {
 			w.Printf("%s begins session %d in the draft, with the status log of\n", out.Province, out.Session)
-			w.Printf("  %d leaves in generation %d, root %s\n", out.Log.Size, out.Log.Generation, out.Log.Root)
+			w.Printf("  %d leaves, root %s\n", out.Log.Size, out.Log.Root)
 			for _, h := range out.Differing {
-				w.Printf("%s has another log, with %d leaves in generation %d. It will cut the leaves that the agreed log lacks.\n", h.Node, h.Log.Size, h.Log.Generation)
+				w.Printf("%s has another log, with %d leaves. It will cut the leaves that the agreed log lacks.\n", h.Node, h.Log.Size)
 			}
 			if len(out.Differing) > 0 {
 				w.Printf("Unless the province publishes those leaves again, their revocations are in doubt there and unknown everywhere else.\n")

@@ -62,10 +62,10 @@ func printFederation(w words.Printer, s *api.FederationState) {
 		w.Printf("the national list forked at number %d; `hutong federation evidence` saves the proof\n", sequence)
 	}
 	var t cli.Table
-	t.Header("province", "standing", "head", "age", "lag", "generation/size", "from")
+	t.Header("province", "standing", "head", "age", "lag", "leaves", "from")
 	for _, p := range s.Provinces {
 		t.Row(string(p.Province)+" "+cli.Cut(p.NameZH, 12), phrase.Word(p.Standing), headOf(p.Session, p.Sequence), ageText(p.Sequence, p.AgeSeconds),
-			lagOf(&p), fmt.Sprintf("%d/%d", p.Log.Generation, p.Log.Size), sourceOf(p.Local, p.Source))
+			lagOf(&p), fmt.Sprint(p.Log.Size), sourceOf(p.Local, p.Source))
 	}
 	t.Print(w)
 	newest := uint64(s.Reads)
@@ -110,9 +110,6 @@ func remarks(p *api.FederationProvince, newest uint64) (lines []phrase.Text) {
 	}
 	if p.Shrunk != "" {
 		lines = append(lines, phrase.New("its trust list dropped earlier content: %s", phrase.Message(p.Shrunk)))
-	}
-	if p.LogShrunk != "" {
-		lines = append(lines, phrase.New("log-shrunk: %s", phrase.Message(p.LogShrunk)))
 	}
 	for _, r := range p.Refused {
 		lines = append(lines, phrase.New("anchor %s is rejected: %s: %s", r.ID, r.Code, phrase.Message(r.Detail)))

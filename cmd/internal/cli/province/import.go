@@ -30,7 +30,7 @@ func provinceAnchorImport() *cobra.Command {
 	c.Flags().StringVar(&i.ID, "id", "", "id of the anchor, which is never reused: a-z, 0-9, dot and hyphen")
 	c.Flags().StringVar(&i.Name, "name", "", "display name of the issuer")
 	c.Flags().StringVar(&i.Authority, "authority", "", "the issuer's unified social credit code")
-	c.Flags().StringArrayVar(&i.Types, "type", nil, "credential type that it may issue; may be repeated (default: those that the certificate itself names)")
+	c.Flags().StringArrayVar(&i.Types, "type", nil, "credential type that it may issue; may be repeated")
 	roleFlag(c, &i.Roles)
 	c.Flags().StringArrayVar(&i.Formats, "format", nil, "format that it may issue in, such as OFD; may be repeated")
 	c.Flags().StringArrayVar(&i.Subjects, "subject", nil, "CA only: organisation code, or SM3 of the subject name, of an end entity that it vouches for; may be repeated")

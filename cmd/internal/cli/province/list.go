@@ -28,14 +28,8 @@ func provinceListPublish() *cobra.Command {
 	node := cli.NodeFlag(c)
 	return cli.ProvinceDir.With(c, func(p *province.Province, _ []string) error {
 		return cli.PublishList(c, p.List.Lifecycle, []string{*node}, func(n *client.Client, d *list.Document) (bool, error) {
-			renewed, err := p.Compaction.Renewed()
-			if err != nil {
-				return false, err
-			}
-			if _, err := n.PublishList(c.Context(), d.Raw); err != nil || renewed == nil {
-				return false, err
-			}
-			return false, publishCompaction(c.Context(), p.Compaction, *node, renewed)
+			_, err := n.PublishList(c.Context(), d.Raw)
+			return false, err
 		})
 	})
 }

@@ -15,7 +15,7 @@ const names = [t("登记", "Entry"), t("机关", "Authority"), t("可签发", "M
 
 function* steps(data, p) {
   const s = standing(p);
-  if (s.disputed) yield [t("联系国家协调方", "Call the national coordinator"), p.equivocation ?? p.shrunk ?? p.logShrunk];
+  if (s.disputed) yield [t("联系国家协调方", "Call the national coordinator"), p.equivocation ?? p.shrunk];
   if (data.suspended && (s.late || p.province === data.suspended.province)) {
     yield [t("联系国家协调方", "Call the national coordinator"), suspension(data.suspended).title];
   } else if (s.late && p.catchUp) {

@@ -31,10 +31,9 @@ export function suspension(p) {
 
 /** Describes a province. disputed means that only the coordinator can help, and late that its data does not arrive. */
 export function standing(p) {
-  const shrunk = p.shrunk ?? p.logShrunk;
-  const [kind, word, text] = shrunk && p.standing === "fresh" ? ["open", t("数据缩减", "shrank"), coordinator] : standings[p.standing];
+  const [kind, word, text] = p.shrunk && p.standing === "fresh" ? ["open", t("数据缩减", "shrank"), coordinator] : standings[p.standing];
   const title = provinceName(p.province) + t("：", ": ") + word + (p.standing === "stale" ? ` ${duration(p.ageSeconds)}` : "");
   const late = ["stale", "expired", "unavailable"].includes(p.standing);
-  const disputed = text !== decided && (Boolean(shrunk) || text === coordinator);
+  const disputed = text !== decided && (Boolean(p.shrunk) || text === coordinator);
   return { kind, word, text, title, late, disputed, href: `#province=${p.province}` };
 }

@@ -104,7 +104,7 @@ func SignHead(key *sm2sig.PrivateKey, province trust.Province, session, number u
 	h := head.Head{
 		Version: 1, Province: province, Session: session, Sequence: number, Issued: trust.Time(1 + variant),
 		TrustList: head.ListRef{Number: 1, Digest: sm3.Sum()}, NationalList: head.NationalRef{Sequence: 1, Digest: sm3.Sum()},
-		Log: national.LogState{Generation: 1, Root: sm3.Sum()},
+		Log: national.LogState{Root: sm3.Sum()},
 	}
 	_, err := h.Sign(key)
 	return err

@@ -17,7 +17,7 @@ import (
 var kinds = map[keyholder.Role][]string{
 	keyholder.RoleNational:   {"national-list", "key-proof-national"},
 	keyholder.RoleRoot:       {"certificate", "crl"},
-	keyholder.RoleList:       {"trust-list", "compaction", "province-request", "key-proof-list"},
+	keyholder.RoleList:       {"trust-list", "province-request", "key-proof-list"},
 	keyholder.RoleCA:         {"certificate", "crl", "province-request"},
 	keyholder.RoleHead:       {"head", "receipt", "feed", "offline-pack", "province-request", "key-proof-head"},
 	keyholder.RoleOperator:   {"status-batch", "sealed-message"},

@@ -23,7 +23,6 @@ var (
 		"application/vnd.hutong.national-list+json":    "national-list",
 		"application/vnd.hutong.trust-list+json":       "trust-list",
 		"application/vnd.hutong.head+json":             "head",
-		"application/vnd.hutong.compaction+json":       "compaction",
 		"application/vnd.hutong.batch-receipt+json":    "receipt",
 		"application/vnd.hutong.receipt+json":          "receipt",
 		"application/vnd.hutong.feed+json":             "feed",

@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Side returns the log of generation 0 that has exactly these leaves, to be compared with another one.
+// Side returns the log that has exactly these leaves, to be compared with another one.
 func Side(t testing.TB, leaves [][]byte) statuslog.LogSide {
 	t.Helper()
 	type place struct {
@@ -42,7 +42,7 @@ func Side(t testing.TB, leaves [][]byte) statuslog.LogSide {
 	}
 }
 
-// Fork returns the first place where two logs of generation 0 differ.
+// Fork returns the first place where two logs differ.
 func Fork(t testing.TB, a, b [][]byte) *statuslog.Fork {
 	t.Helper()
 	fork, err := statuslog.FindFork(Side(t, a), Side(t, b))

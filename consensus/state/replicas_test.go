@@ -1,0 +1,138 @@
+package state
+
+import (
+	"fmt"
+	"log/slog"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+const (
+	dayLong = trust.Time(24 * 3600)
+	later   = consensustest.Start + 2*dayLong
+)
+
+// A replica applies the same commands as the others.
+type replica struct {
+	t     *testing.T
+	store *store.Store
+	*Machine
+}
+
+// reload simulates a restart.
+func (r *replica) reload() {
+	r.t.Helper()
+	v := consensustest.Must(r.store.View())
+	defer v.Close()
+	r.Machine = consensustest.Must(Load(consensustest.Own, v))
+}
+
+func (r *replica) digestOfAll() trust.Digest {
+	v := consensustest.Must(r.store.View())
+	defer v.Close()
+	return consensustest.Must(v.Digest())
+}
+
+type replicas struct {
+	t     *testing.T
+	world *consensustest.World
+	all   []*replica
+	index uint64
+	last  int // bytes that the first replica wrote for the last command
+}
+
+// newReplicas starts n machines with a published log: batches that suspend and reinstate in turn, and then a revocation.
+func newReplicas(t *testing.T, n, batches int) *replicas {
+	r := &replicas{t: t, world: consensustest.New()}
+	for range n {
+		s, err := store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Logger: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { s.Close() })
+		one := &replica{t: t, store: s}
+		one.reload()
+		r.all = append(r.all, one)
+	}
+	p := r.world.Provinces[consensustest.Own]
+	r.apply(&AdoptNational{Now: consensustest.Start, Pin: r.basis().National, Raws: r.world.Raws()})
+	r.publish(nil, consensustest.Start)
+	for i := range batches {
+		e := consensustest.Revoked(fmt.Sprint("lifted ", i/2))
+		e.Status, e.Effective = []statuslog.Status{statuslog.StatusSuspended, statuslog.StatusValid}[i%2], e.Effective+trust.Time(i%2)
+		r.apply(&AppendBatches{Now: consensustest.Start, Batches: [][]byte{p.Batch(uint64(i+1), e)}})
+	}
+	r.apply(&AppendBatches{Now: consensustest.Start, Batches: [][]byte{p.Batch(uint64(batches+1), consensustest.Revoked("stays"))}})
+	r.cutHead(later)
+	return r
+}
+
+func (r *replicas) basis() Basis { return Basis{National: r.world.Chain[0].Digest} }
+
+func (r *replicas) publish(change func(*list.List), now trust.Time) {
+	r.t.Helper()
+	held := r.all[0].View().Provinces[consensustest.Own]
+	basis, national := r.basis(), r.world.National()
+	basis.Size = held.Log.Size
+	doc := r.world.Provinces[consensustest.Own].NextList(change)
+	entry, _ := national.Province(consensustest.Own)
+	facts := &NewList{Facts: *NewFacts(doc, entry, national.Roots)}
+	if held.List != nil {
+		facts.Before = held.List.Digest
+	}
+	r.apply(&PublishList{Now: now, Basis: basis, Raw: doc.Raw, New: facts})
+}
+
+func (r *replicas) cutHead(now trust.Time) {
+	r.t.Helper()
+	r.apply(&CutHead{Now: now, Province: consensustest.Own})
+	payload := r.all[0].provinces[consensustest.Own].pending
+	raw := consensustest.Must(head.SignPayload(payload, r.world.Provinces[consensustest.Own].HeadKey()))
+	r.apply(&SignHead{Province: consensustest.Own, Basis: r.basis(), Raw: raw})
+}
+
+// apply applies a command on all replicas and requires success.
+func (r *replicas) apply(body any) {
+	r.t.Helper()
+	if reply := r.try(body); reply.Outcome != Applied {
+		r.t.Fatalf("Apply(%T) = %+v, want that it is taken", body, reply)
+	}
+}
+
+func (r *replicas) try(body any) (reply Reply) {
+	r.t.Helper()
+	r.index++
+	for i, m := range r.all {
+		b := m.store.NewBatch()
+		var err error
+		if reply, err = m.Apply(b, r.index, 1, consensustest.Must(Encode(body))); err != nil {
+			r.t.Fatal(err)
+		}
+		if i == 0 {
+			r.last = b.Bytes()
+		}
+		if err := b.Commit(); err != nil {
+			r.t.Fatal(err)
+		}
+	}
+	return reply
+}
+
+func (r *replicas) checkEqual(what string) {
+	r.t.Helper()
+	want := r.all[0].digestOfAll()
+	for i, m := range r.all[1:] {
+		if got := m.digestOfAll(); got != want || m.Digest() != r.all[0].Digest() {
+			r.t.Errorf("%s: the state of replica %d is %s, want %s as on the first", what, i+1, got.Short(), want.Short())
+		}
+		m.reload()
+	}
+}
