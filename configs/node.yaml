@@ -43,8 +43,6 @@ federation:
   # via: {"10.33.0.1:7200": "10.31.0.9:9331"}   # listed address: the port of the local gateway that forwards to it
   # networkKey: keys/federation.key   # shared by all nodes of the federation: `hutong national federation-key` makes it
   # directory: /gate/in              # also follow these files, from a gate or a memory stick: docs/operate/gate.md
-  # guests: {MO: "http://10.0.0.9:8200"}   # gateways of hosted jurisdictions (`hutong guest`)
-  # guestTLCP: {ca: guests-ca.pem}         # speak only TLCP to them: docs/secure/tlcp.md
 
 records:                             # records of use (docs/integrate/records.md)
   # off: true                        # keep none; use the same value on all nodes

@@ -73,11 +73,11 @@ func startClusterIn(t *testing.T, w *consensustest.World, n int, edit func(*Conf
 }
 
 func (c *cluster) config(m *node) Config {
-	own, hosted := c.world.Provinces[consensustest.Own], c.world.Provinces[consensustest.Hosted]
+	own := c.world.Provinces[consensustest.Own]
 	cfg := Config{
 		Dir: "data", NodeID: m.id, Members: m.members, Bootstrap: true,
 		Own: consensustest.Own, Pin: c.world.Chain[0].Digest,
-		HeadKeys:    []*sm2sig.PrivateKey{own.HeadKey(), hosted.HeadKey()},
+		HeadKeys:    []*sm2sig.PrivateKey{own.HeadKey()},
 		OperatorKey: own.OperatorKey(),
 		Permit:      func(string, string) error { return nil },
 		Logger:      slog.New(slog.DiscardHandler),
@@ -316,16 +316,14 @@ func (c *cluster) checkHeads() int {
 	return len(c.heads)
 }
 
-// begin adopts the national list and publishes the own and the hosted trust list, through any node.
+// begin adopts the national list and publishes the own trust list, through any node.
 func (c *cluster) begin() {
 	c.t.Helper()
 	m := c.leader()
 	if err := m.AdoptNational(c.t.Context(), c.world.Raws()); err != nil {
 		c.t.Fatal(err)
 	}
-	for _, p := range []*consensustest.Province{c.world.Provinces[consensustest.Own], c.world.Provinces[consensustest.Hosted]} {
-		if err := m.PublishList(c.t.Context(), p.NextList(nil).Raw); err != nil {
-			c.t.Fatal(err)
-		}
+	if err := m.PublishList(c.t.Context(), c.world.Provinces[own].NextList(nil).Raw); err != nil {
+		c.t.Fatal(err)
 	}
 }

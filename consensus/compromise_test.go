@@ -201,7 +201,6 @@ func TestWithdrawnProvinceGivesNoReceipt(t *testing.T) {
 		last := c.published().View().Provinces[own].Head.Compromise().Head
 		c.mustAdopt(c.nextEntry(own, func(e *national.Province) { setStatus(e, national.Suspended) }))
 		c.push(1, "counts after a readmission")
-		c.mustAdopt(c.nextEntry(consensustest.Hosted, func(e *national.Province) { e.Host = foreign }))
 		c.mustAdopt(c.nextEntry(own, func(e *national.Province) {
 			setStatus(e, national.Withdrawn)
 			e.LastHead = &last
@@ -260,21 +259,20 @@ func (c *cluster) afterRecovery() *registry.Province {
 	return c.published().View().Provinces[own]
 }
 
-// A peer presents the pinned head of a hosted jurisdiction, which the host does not remember. The host's recovery ends all the same.
-func TestRecoveryBesideAPinnedGuest(t *testing.T) {
+// A peer presents the pinned head of the own province, which the cluster does not remember. The recovery ends all the same.
+func TestRecoveryBesideAPinnedHead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
-		c.eventually("a head of the guest", func() bool { return c.leader().View().Provinces[hosted].Head != nil })
 		nextHead := func() *head.Document {
-			last := c.published().View().Provinces[hosted].Head
-			c.eventually("a head without news", func() bool { return c.leader().View().Provinces[hosted].Head.Sequence > last.Sequence })
-			return c.leader().View().Provinces[hosted].Head
+			last := c.published().View().Provinces[own].Head
+			c.eventually("a head without news", func() bool { return c.leader().View().Provinces[own].Head.Sequence > last.Sequence })
+			return c.leader().View().Provinces[own].Head
 		}
 		pin := nextHead()
 		nextHead()
 		c.mustAdopt(c.compromised(pin))
-		v := *c.published().View()
+		v := *c.leader().View()
 		v.Recovering = &registry.Recovering{}
 		found := leader.NewRecoverer(Config{Clock: time.Now}, c.leader().core.Source(), nil).Evaluate(&v, []Testimony{{Province: foreign, Heads: [][]byte{pin.Raw}}})
 		if found.Trouble != "" {

@@ -98,7 +98,7 @@ func failMember(t *testing.T, kind string, fault consensustest.Fault, leading bo
 		return self
 	})
 	l := f.w.work()
-	time.Sleep(500 * time.Millisecond)
+	time.Sleep(2 * time.Second)
 	f.fail(kind, fault)
 	c.eventually("the end of the process", func() bool {
 		if strings.HasPrefix(kind, "set ") && f.code.Load() == 0 { // sooner or later it votes for one of the others

@@ -36,22 +36,6 @@ func (c *cluster) awaitHead(p trust.Province, sequence uint64) {
 	})
 }
 
-func TestHeadsDoNotWaitForEachOther(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		stuck := make(chan error)
-		release := sync.OnceFunc(func() { close(stuck) })
-		defer release()
-		c := startCluster(t, 1, func(cfg *Config) { cfg.HeadKeys[1] = gated(cfg.HeadKeys[1], func() error { return <-stuck }) })
-		c.begin()
-		c.awaitHead(own, 3)
-		if h := c.leader().View().Provinces[hosted].Head; h != nil {
-			t.Fatal("the stuck key signed a head")
-		}
-		release()
-		c.awaitHead(hosted, 1)
-	})
-}
-
 func TestLeadershipFindsAKeyHolder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var works sync.Map

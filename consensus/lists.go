@@ -27,7 +27,7 @@ func (r *Registry) Adopt(ctx context.Context, chain [][]byte) (index uint64, err
 	return index, nil
 }
 
-// PublishList puts a trust list of this province, or of a hosted jurisdiction, in force. It is idempotent. Refusals: those of package
+// PublishList puts a trust list of this province in force. It is idempotent. Refusals: those of package
 // list, ForeignProvince and NotReady.
 func (r *Registry) PublishList(ctx context.Context, raw []byte) error {
 	_, err := r.Publish(ctx, raw)

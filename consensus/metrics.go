@@ -63,7 +63,7 @@ var metrics = []struct{ name, label, help string }{
 	{"head_sequence", "province", "Number of the province's head in its session."},
 	{"list_number", "province", "Number of the province's trust list."},
 	{"anchors", "province", "Accepted anchors of the province's trust list."},
-	{"anchors_refused", "province", "Anchors of a local province that are rejected or below a revoked CA, and not withdrawn."},
+	{"anchors_refused", "province", "Anchors of the own province that are rejected or below a revoked CA, and not withdrawn."},
 	{"log_size", "province", "Leaves of the province's status log."},
 	{"log_diverged", "province", "1 while the local log differs from the one that the national list names."},
 	{"list_shrunk", "province", "1 while the trust list lacks entries of an earlier one."},

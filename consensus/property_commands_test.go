@@ -60,7 +60,7 @@ func (d *driver) adoptNational(t *rapid.T) {
 
 // nextSession gives a province a new session over a log state that it has, or over an empty one.
 func (d *driver) nextSession(t *rapid.T) {
-	code := rapid.SampledFrom([]trust.Province{own, own, hosted, foreign}).Draw(t, "province")
+	code := rapid.SampledFrom([]trust.Province{own, own, foreign}).Draw(t, "province")
 	leaves := d.now_.leaves[code]
 	if code == foreign {
 		leaves = d.world.Provinces[foreign].Leaves
@@ -105,7 +105,7 @@ func (d *driver) publishList(t *rapid.T) {
 	if d.view().National == nil {
 		return
 	}
-	p := d.world.Provinces[rapid.SampledFrom([]trust.Province{own, own, own, hosted}).Draw(t, "province")]
+	p := d.world.Provinces[own]
 	q := d.view().Provinces[p.Code]
 	if q.Log.Size != uint64(len(d.now_.leaves[p.Code])) {
 		t.Fatal("belief and view differ")
@@ -244,18 +244,17 @@ func (d *driver) diverged() bool {
 }
 
 func (d *driver) cutHead(t *rapid.T) {
-	code := rapid.SampledFrom([]trust.Province{own, own, own, hosted, foreign}).Draw(t, "province")
 	want := refused
-	if v := d.view(); v.National != nil && v.Recovering == nil && code != foreign {
-		q := v.Provinces[code]
-		entry, _ := v.National.Province(code)
-		if q.List != nil && q.List.Session == entry.Session && d.pending(code) == nil && !(code == own && d.diverged()) {
+	if v := d.view(); v.National != nil && v.Recovering == nil {
+		q := v.Provinces[own]
+		entry, _ := v.National.Province(own)
+		if q.List != nil && q.List.Session == entry.Session && d.pending(own) == nil && !d.diverged() {
 			want = applied
 		}
 	}
-	d.propose(&state.CutHead{Now: d.tick(t, 0), Province: code}, want)
-	if want == applied && d.pending(code) == nil {
-		t.Fatalf("a head of %s was cut and none waits for its signature", code)
+	d.propose(&state.CutHead{Now: d.tick(t, 0)}, want)
+	if want == applied && d.pending(own) == nil {
+		t.Fatal("a head was cut and none waits for its signature")
 	}
 }
 
@@ -277,8 +276,7 @@ func (d *driver) signHead(t *rapid.T) {
 	if d.view().National == nil {
 		return
 	}
-	code := rapid.SampledFrom([]trust.Province{own, own, hosted}).Draw(t, "province")
-	p, payload := d.world.Provinces[code], d.pending(code)
+	p, payload := d.world.Provinces[own], d.pending(own)
 	if payload == nil {
 		return
 	}
@@ -287,7 +285,7 @@ func (d *driver) signHead(t *rapid.T) {
 	if d.view().Recovering != nil {
 		want = refused
 	}
-	basis := d.basis(code)
+	basis := d.basis(own)
 	switch rapid.IntRange(0, 7).Draw(t, "what") {
 	case 0:
 		h := consensustest.Must(head.Read(raw)).Head
@@ -299,13 +297,13 @@ func (d *driver) signHead(t *rapid.T) {
 			want = moved
 		}
 	}
-	d.propose(&state.SignHead{Province: code, Basis: basis, Raw: raw}, want)
+	d.propose(&state.SignHead{Basis: basis, Raw: raw}, want)
 	if want == applied {
-		h := d.view().Provinces[code].Head
+		h := d.view().Provinces[own].Head
 		if h == nil || !bytes.Equal(h.Raw, raw) {
-			t.Fatalf("the head of %s was signed and is not the last one", code)
+			t.Fatalf("the head of %s was signed and is not the last one", own)
 		}
-		agree(t, d.signed[code], h)
-		d.signed[code] = append(d.signed[code], h)
+		agree(t, d.signed[own], h)
+		d.signed[own] = append(d.signed[own], h)
 	}
 }

@@ -247,7 +247,7 @@ func rootOf(leaves [][]byte) trust.Digest {
 	}
 }
 
-// agree fails if two signed heads of a local province conflict.
+// agree fails if two signed heads of the own province conflict.
 func agree(t *rapid.T, heads []*head.Document, h *head.Document) {
 	for _, g := range heads {
 		if g.Session != h.Session || g.Digest == h.Digest {

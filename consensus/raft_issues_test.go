@@ -28,7 +28,7 @@ func TestRaft697DivergentTail(t *testing.T) {
 		before, _ := old.logs.LastIndex()
 		ctx, cancel := context.WithTimeout(t.Context(), 400*time.Millisecond)
 		for range 2 * replica.MaxInFlight { // twice the limit
-			go old.leader.Proposer.Propose(ctx, &state.CutHead{Now: now(), Province: own})
+			go old.leader.Proposer.Propose(ctx, &state.CutHead{Now: now()})
 		}
 		time.Sleep(500 * time.Millisecond)
 		cancel()
@@ -54,7 +54,7 @@ func TestRaft697DivergentTail(t *testing.T) {
 		if err := old.logs.GetLog(before+1, new(raft.Log)); err == nil {
 			t.Error("the deposed leader kept an entry that was never committed")
 		}
-		if _, err := next.leader.Proposer.Propose(t.Context(), &state.CutHead{Now: now(), Province: own}); err != nil {
+		if _, err := next.leader.Proposer.Propose(t.Context(), &state.CutHead{Now: now()}); err != nil {
 			t.Log(err) // a refusal is an entry too
 		}
 		c.checkEqual()

@@ -19,7 +19,6 @@ import (
 const (
 	own     = consensustest.Own
 	foreign = consensustest.Foreign
-	hosted  = consensustest.Hosted
 )
 
 // One node: lists are published, a batch is recorded, its event is found and a head pins it all.
@@ -50,9 +49,6 @@ func TestSingleNode(t *testing.T) {
 		entry, _ := c.world.National().Province(own)
 		if err := h.CheckSigned(entry); err != nil {
 			t.Errorf("CheckSigned(head) = %v, want no error", err)
-		}
-		if h := m.View().Provinces[hosted].Head; h == nil || h.Log.Size != 0 {
-			t.Errorf("head of the hosted jurisdiction = %v, want one with an empty log", h)
 		}
 		sequence := h.Sequence
 		time.Sleep(5 * time.Minute)

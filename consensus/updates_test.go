@@ -112,10 +112,6 @@ func TestAdoptUpdateRefuses(t *testing.T) {
 			u.Province = own
 			return u
 		}},
-		{"hosted province", trust.ForeignProvince, func(_ *cluster, _ *consensustest.Province, u registry.Update) registry.Update {
-			u.Province = hosted
-			return u
-		}},
 		{"head by a stranger", trust.UnknownKey, func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
 			u.Head = resign(p.Heads[1].Head, stranger)
 			return u

@@ -75,22 +75,21 @@ func TestSourcesAreInOrder(t *testing.T) {
 		w.startAll()
 		later(time.Second)
 		n := w.at[sh].node
-		entry, _ := lookup(n.cfg.Registry, zj)
 		ids := func(order ...trust.Province) (all []peer.ID) {
 			for _, code := range order {
 				all = append(all, w.at[code].id)
 			}
 			return all
 		}
-		if got, want := n.net.Sources(entry, w.at[gd].id), ids(gd, zj, sc); !slices.Equal(got, want) {
+		if got, want := n.net.Sources(zj, w.at[gd].id), ids(gd, zj, sc); !slices.Equal(got, want) {
 			t.Errorf("sources = %v, want %v", got, want)
 		}
 		n.net.Blame(w.at[gd].id, errors.New("lied"))
-		if got, want := n.net.Sources(entry, w.at[gd].id), ids(zj, sc, gd); !slices.Equal(got, want) {
+		if got, want := n.net.Sources(zj, w.at[gd].id), ids(zj, sc, gd); !slices.Equal(got, want) {
 			t.Errorf("sources after blame = %v, want %v", got, want)
 		}
 		later(transport.Probation)
-		if got, want := n.net.Sources(entry, w.at[gd].id), ids(gd, zj, sc); !slices.Equal(got, want) {
+		if got, want := n.net.Sources(zj, w.at[gd].id), ids(gd, zj, sc); !slices.Equal(got, want) {
 			t.Errorf("sources a minute after blame = %v, want %v", got, want)
 		}
 	})

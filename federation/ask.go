@@ -33,16 +33,15 @@ func (n *Node) ServeQuestions(answer func(context.Context, *ask.Message) (*ask.M
 	})
 }
 
-// SendQuestion sends a question to one node of its home province or that province's host, and returns the unverified answer. turn
+// SendQuestion sends a question to one node of its home province, and returns the unverified answer. turn
 // selects the first node to try. A question can spend a holder's code, so the next node is tried only if no stream could be opened.
 func (n *Node) SendQuestion(ctx context.Context, question *ask.Message, turn uint32) (*ask.Message, error) {
-	entry, _ := lookup(n.cfg.Registry, question.To)
-	if entry == nil {
+	if entry, _ := lookup(n.cfg.Registry, question.To); entry == nil {
 		return nil, trust.Refuse(trust.UnknownProvince, "the national list has no province %s", question.To)
 	}
 	var response wire.AskResponse
-	err := fmt.Errorf("%s has no admitted peer", entry.Signer())
-	for _, id := range n.net.InTurn(entry.Signer(), turn) {
+	err := fmt.Errorf("%s has no admitted peer", question.To)
+	for _, id := range n.net.InTurn(question.To, turn) {
 		err = n.net.Request(ctx, id, wire.AskProtocol, &wire.AskRequest{Question: question.Raw}, &response)
 		if !errors.Is(err, transport.ErrNoStream) || ctx.Err() != nil {
 			break
@@ -52,7 +51,7 @@ func (n *Node) SendQuestion(ctx context.Context, question *ask.Message, turn uin
 		return nil, fmt.Errorf("asking %s: %w", question.To, err)
 	}
 	if response.Refusal != "" {
-		return nil, trust.Refuse(response.Refusal, "a node of %s refused the question", entry.Signer())
+		return nil, trust.Refuse(response.Refusal, "a node of %s refused the question", question.To)
 	}
 	return ask.ReadMessage(response.Answer)
 }

@@ -8,10 +8,10 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
-// maxMarks bounds the marks of one log at one target. A leaf before the oldest mark gets that mark's time.
+// maxMarks bounds the marks of one target. A leaf before the oldest mark gets that mark's time.
 const maxMarks = 1024
 
-// A mark is the time at which a target first confirmed a size of a log.
+// A mark is the time at which a target first confirmed a size of the own log.
 type mark struct {
 	session, size uint64
 	at            time.Time
@@ -20,7 +20,7 @@ type mark struct {
 // mark records that the target has adopted doc. The caller holds pusher.mu.
 func (t *target) mark(doc *head.Document) {
 	t.owing = time.Time{}
-	marks := t.marks[doc.Province]
+	marks := t.marks
 	if n := len(marks); n > 0 {
 		if last := marks[n-1]; last.session != doc.Session {
 			marks = nil
@@ -29,19 +29,19 @@ func (t *target) mark(doc *head.Document) {
 		}
 	}
 	marks = append(marks, mark{doc.Session, doc.Log.Size, time.Now()})
-	t.marks[doc.Province] = marks[max(0, len(marks)-maxMarks):]
+	t.marks = marks[max(0, len(marks)-maxMarks):]
 }
 
-// Confirmations returns the provinces that have confirmed a head that pins at least size leaves of an own or hosted log, each with a time
+// Confirmations returns the provinces that have confirmed a head that pins at least size leaves of the own log, each with a time
 // by which it had done so. Only the leader hears from all provinces. A new leader learns their state with its first push.
-func (n *Node) Confirmations(code trust.Province, session, size uint64) map[trust.Province]time.Time {
+func (n *Node) Confirmations(session, size uint64) map[trust.Province]time.Time {
 	n.pusher.mu.Lock()
 	defer n.pusher.mu.Unlock()
 	pins := func(m mark) bool { return m.session == session && m.size >= size }
 	confirmed := map[trust.Province]time.Time{}
 	for to, t := range n.pusher.targets {
-		if i := slices.IndexFunc(t.marks[code], pins); i >= 0 {
-			confirmed[to] = t.marks[code][i].at
+		if i := slices.IndexFunc(t.marks, pins); i >= 0 {
+			confirmed[to] = t.marks[i].at
 		}
 	}
 	return confirmed
@@ -60,10 +60,10 @@ func (p *pusher) stillWorking(t *target) {
 	}
 }
 
-// confirmedSize returns the number of leaves of a log that the target has confirmed. The caller holds pusher.mu.
-func (t *target) confirmedSize(code trust.Province, session uint64) uint64 {
-	if marks := t.marks[code]; len(marks) > 0 {
-		if last := marks[len(marks)-1]; last.session == session {
+// confirmedSize returns the number of leaves of the own log that the target has confirmed. The caller holds pusher.mu.
+func (t *target) confirmedSize(session uint64) uint64 {
+	if n := len(t.marks); n > 0 {
+		if last := t.marks[n-1]; last.session == session {
 			return last.size
 		}
 	}
@@ -84,7 +84,7 @@ func (n *Node) Progress(session uint64) (size uint64, provinces int) {
 	for _, code := range admitted.Targets {
 		t := n.pusher.target(code)
 		if (t.owing.IsZero() || time.Since(t.owing) < patience) && slices.ContainsFunc(admitted.ByProvince[code], n.net.Connected) {
-			sizes = append(sizes, t.confirmedSize(n.cfg.Own, session))
+			sizes = append(sizes, t.confirmedSize(session))
 		}
 	}
 	if len(sizes) == 0 {
@@ -104,7 +104,7 @@ func (n *Node) unconfirmed() map[trust.Province]uint64 {
 	defer n.pusher.mu.Unlock()
 	leaves, log := map[trust.Province]uint64{}, own.Head.Log
 	for _, code := range n.net.Admitted().Targets {
-		leaves[code] = log.Size - min(log.Size, n.pusher.target(code).confirmedSize(n.cfg.Own, own.Head.Session))
+		leaves[code] = log.Size - min(log.Size, n.pusher.target(code).confirmedSize(own.Head.Session))
 	}
 	return leaves
 }

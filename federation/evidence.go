@@ -102,7 +102,7 @@ func (f *fetcher) proveFork(ctx context.Context, c *candidate) error {
 		return errors.New("there is no held log to compare with")
 	}
 	var last error
-	for _, source := range f.net.Sources(entry, c.source) {
+	for _, source := range f.net.Sources(entry.Code, c.source) {
 		fork, err := statuslog.FindFork(f.heldLog(held.Head), f.remoteLog(ctx, source, c.doc))
 		if err != nil {
 			last = err

@@ -190,10 +190,11 @@ var backlogLimit = wire.Protocol{PerPeer: 1, PerAccount: 4}
 func (x *exchanger) process(ctx context.Context, source peer.ID, theirs *wire.Summary, heads [][]byte) {
 	x.fetcher.syncNational(ctx, source, theirs)
 	view := x.registry.View()
-	if home, admitted := x.net.Admitted().Home(source); admitted {
+	own := view.Provinces[view.Own]
+	if home, admitted := x.net.Admitted().Home(source); admitted && own != nil && own.Head != nil {
 		for _, line := range theirs.Provinces {
-			if held := view.Provinces[line.Province]; held != nil && held.Local && held.Head != nil {
-				x.pusher.observe(home, held.Head, line)
+			if line.Province == view.Own {
+				x.pusher.observe(home, own.Head, line)
 			}
 		}
 	}

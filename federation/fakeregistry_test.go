@@ -83,7 +83,7 @@ func (r *fakeRegistry) setView(doc *national.Document, provinces map[trust.Provi
 			clone := *old
 			p = &clone
 		}
-		p.Entry, p.Local = entry, entry.Signer() == r.own
+		p.Entry, p.Local = entry, entry.Code == r.own
 		p.ListKeysRevoked = p.List != nil && p.List.Evaluated().CheckKeys(entry) != nil
 		next[entry.Code] = p
 		if r.trees[entry.Code] == nil {

@@ -137,7 +137,7 @@ func (f *fetcher) fetchList(ctx context.Context, c *candidate, entry *national.P
 		f.report.blame(c.source, entry.Code, err)
 	}
 	failure := &fetchError{what: "trust list", province: entry.Code}
-	for _, source := range f.net.Sources(entry, c.source) {
+	for _, source := range f.net.Sources(entry.Code, c.source) {
 		raw, err := f.listFrom(ctx, source, entry, want)
 		if err == nil {
 			return raw, nil
@@ -168,7 +168,7 @@ func (f *fetcher) listFrom(ctx context.Context, source peer.ID, entry *national.
 func (f *fetcher) completeList(ctx context.Context, c *candidate, entry *national.Province) []byte {
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout) // this delays the province's next head, which may bring a new list
 	defer cancel()
-	for _, source := range f.net.Sources(entry, c.source) {
+	for _, source := range f.net.Sources(entry.Code, c.source) {
 		if raw, err := f.listFrom(ctx, source, entry, c.doc.TrustList.Digest); err == nil {
 			return raw
 		}
@@ -224,14 +224,14 @@ func (f *fetcher) fetchLeaves(ctx context.Context, c *candidate, update registry
 		return trust.Refuse(trust.UnknownProvince, "%s left the national list", update.Province)
 	}
 	log := beginning(held, from)
-	err := f.catchUp(ctx, c, update, log, f.net.Sources(entry, c.source))
+	err := f.catchUp(ctx, c, update, log, f.net.Sources(entry.Code, c.source))
 	if log.Size > from && (errors.Is(err, errOtherLog) || refusalCode(err) == trust.RootMismatch) {
 		// The fetched leaves match the pinned root, so the staged ones are at fault.
 		f.log.Warn("dropping staged leaves that do not belong to the pinned log", "province", update.Province, "leaves", log.Size)
 		if err := f.registry.StageLeaves(ctx, update); err != nil {
 			return stagingFailed(update.Province, err)
 		}
-		err = f.catchUp(ctx, c, update, held.Log, f.net.Sources(entry, c.source))
+		err = f.catchUp(ctx, c, update, held.Log, f.net.Sources(entry.Code, c.source))
 	}
 	return err
 }

@@ -102,7 +102,7 @@ func TestOwnNodeIsNoOtherProvince(t *testing.T) {
 		w.at[sh].reg.cut(leaf(0, 10))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if err := w.at[sh].node.AwaitPublished(ctx, sh, 1); !errors.Is(err, context.DeadlineExceeded) {
+		if err := w.at[sh].node.AwaitPublished(ctx, 1); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("AwaitPublished() while no other province answers = %v, want a deadline", err)
 		}
 	})
@@ -125,7 +125,7 @@ func TestUnlistedOwnNodesDoNotConfirm(t *testing.T) {
 		a.reg.cut(leaf(0, 10))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if err := a.node.AwaitPublished(ctx, sh, 1); !errors.Is(err, context.DeadlineExceeded) {
+		if err := a.node.AwaitPublished(ctx, 1); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("AwaitPublished() while no other province answers = %v, want a deadline", err)
 		}
 		if s := b.node.status(zj, nil); s.Refused[trust.ForeignProvince] == 0 {

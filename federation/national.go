@@ -38,7 +38,7 @@ func (f *fetcher) reachNational(ctx context.Context, c *candidate) error {
 	}
 	sources := []peer.ID{c.source}
 	if entry, _ := lookup(f.registry, c.doc.Province); entry != nil && c.verify(entry) == nil {
-		sources = f.net.Sources(entry, c.source)
+		sources = f.net.Sources(entry.Code, c.source)
 	}
 	return f.followNational(ctx, named, sources)
 }

@@ -53,7 +53,7 @@ func (o *offerer) offer(list *national.Document) {
 	ctx, stop := context.WithCancel(o.net.Context())
 	o.offered, o.stop = list.Digest, stop
 	for i := range list.Provinces {
-		if to := &list.Provinces[i]; to.Host == "" && to.Code != o.own {
+		if to := &list.Provinces[i]; to.Code != o.own {
 			o.net.Go(func() { o.keepOffering(ctx, list, to) })
 		}
 	}

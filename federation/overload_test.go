@@ -3,7 +3,6 @@ package federation
 import (
 	"bytes"
 	"context"
-	"maps"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -14,7 +13,6 @@ import (
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
 func TestProgress(t *testing.T) {
@@ -122,17 +120,6 @@ func TestPieceStopsHalfway(t *testing.T) {
 			later(time.Second)
 			w.holds(zj, sh)
 		})
-	}
-}
-
-func TestHostedHeadsTakeTurns(t *testing.T) {
-	heads := map[trust.Province]*head.Document{sh: {}, zj: {}, gd: {}}
-	p, to := new(pusher), new(target)
-	for i, want := range []trust.Province{sh, zj, gd, sh} {
-		to.waiting = maps.Clone(heads)
-		if p.next(to) != heads[want] {
-			t.Errorf("push %d is not the head of %s", i, want)
-		}
 	}
 }
 

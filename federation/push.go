@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -18,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
-// A pusher sends the newest own and hosted heads to the other provinces. Each target has its own goroutine, so a slow province
+// A pusher sends the newest own head to the other provinces. Each target has its own goroutine, so a slow province
 // delays no other.
 type pusher struct {
 	registry Registry
@@ -28,20 +26,19 @@ type pusher struct {
 
 	mu        sync.Mutex
 	targets   map[trust.Province]*target
-	confirmed map[trust.Province]*head.Document // the highest own or hosted head that another province holds
-	prepared  map[trust.Province]preparedPush   // the last one for each own or hosted province
-	changed   chan struct{}                     // closed and replaced when confirmed changes
+	confirmed *head.Document // the highest own head that another province holds; may be nil
+	prepared  preparedPush   // the last one
+	changed   chan struct{}  // closed and replaced when confirmed changes
 }
 
-// A target is a province that receives heads. Its maps are keyed by the province of the head. pusher.mu guards it.
+// A target is a province that receives heads. pusher.mu guards it.
 type target struct {
 	code    trust.Province
-	waiting map[trust.Province]*head.Document // the newest head that has not been sent
-	offered map[trust.Province]trust.Digest   // the last head that was queued
-	has     map[trust.Province]estimate
-	marks   map[trust.Province][]mark // in ascending order of size
-	owing   time.Time                 // since when it has neither confirmed nor worked on a queued head; zero: it owes none
-	last    trust.Province            // of the head that was dequeued last
+	waiting *head.Document // the newest head that has not been sent, or nil
+	offered trust.Digest   // the last head that was queued
+	has     estimate
+	marks   []mark    // in ascending order of size
+	owing   time.Time // since when it has neither confirmed nor worked on a queued head; zero: it owes none
 	running bool
 }
 
@@ -52,60 +49,49 @@ type estimate struct {
 }
 
 func newPusher(r Registry, net *transport.Transport, report *reporter, log *slog.Logger) *pusher {
-	return &pusher{
-		registry: r, net: net, report: report, log: log, prepared: make(map[trust.Province]preparedPush),
-		targets: make(map[trust.Province]*target), confirmed: make(map[trust.Province]*head.Document), changed: make(chan struct{}),
-	}
+	return &pusher{registry: r, net: net, report: report, log: log, targets: make(map[trust.Province]*target), changed: make(chan struct{})}
 }
 
 // target returns the state for a province. The caller holds mu.
 func (p *pusher) target(code trust.Province) *target {
 	if p.targets[code] == nil {
-		p.targets[code] = &target{
-			code:    code,
-			waiting: make(map[trust.Province]*head.Document),
-			offered: make(map[trust.Province]trust.Digest),
-			has:     make(map[trust.Province]estimate),
-			marks:   make(map[trust.Province][]mark),
-		}
+		p.targets[code] = &target{code: code}
 	}
 	return p.targets[code]
 }
 
-// pushNew queues each new own or hosted head for every target.
+// pushNew queues the own head for every target that has not been offered it.
 func (p *pusher) pushNew(view *registry.View) {
+	own := view.Provinces[view.Own]
+	if own == nil || own.Head == nil {
+		return
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for code, held := range view.Provinces {
-		if !held.Local || held.Head == nil {
-			continue
-		}
-		for _, to := range p.net.Admitted().Targets {
-			if t := p.target(to); t.offered[code] != held.Head.Digest {
-				t.offered[code], t.waiting[code] = held.Head.Digest, held.Head
-				if t.owing.IsZero() {
-					t.owing = time.Now()
-				}
-				t.running = t.running || p.net.Go(func() { p.run(t) })
+	for _, to := range p.net.Admitted().Targets {
+		if t := p.target(to); t.offered != own.Head.Digest {
+			t.offered, t.waiting = own.Head.Digest, own.Head
+			if t.owing.IsZero() {
+				t.owing = time.Now()
 			}
+			t.running = t.running || p.net.Go(func() { p.run(t) })
 		}
 	}
 }
 
-// forgetOffers makes pushNew queue every head again. A re-elected leader does not know what other leaders pushed in between.
+// forgetOffers makes pushNew queue the head again. A re-elected leader does not know what other leaders pushed in between.
 func (p *pusher) forgetOffers() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, t := range p.targets {
-		clear(t.offered)
-		t.owing = time.Time{}
+		t.offered, t.owing = trust.Digest{}, time.Time{}
 	}
 }
 
 // pushBackoff lists the delays between attempts to push one head. After the last attempt, the periodic exchange delivers the head.
 var pushBackoff = []time.Duration{time.Second, 2 * time.Second, 4 * time.Second}
 
-// run pushes until the target's queue is empty. It does not retry a head that a newer one has replaced.
+// run pushes until no head waits for the target. It does not retry a head that a newer one has replaced.
 func (p *pusher) run(t *target) {
 	attempt := 0
 	for doc := p.next(t); doc != nil; doc = p.next(t) {
@@ -119,19 +105,12 @@ func (p *pusher) run(t *target) {
 	}
 }
 
-// next dequeues a head. The own and the hosted provinces take turns, because a busy one always has a new head.
-// If there is none, it marks the target as idle and returns nil.
+// next takes the waiting head. If there is none, it marks the target as idle and returns nil.
 func (p *pusher) next(t *target) *head.Document {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	codes := slices.Sorted(maps.Keys(t.waiting))
-	if len(codes) == 0 {
-		t.running = false
-		return nil
-	}
-	t.last = codes[max(0, slices.IndexFunc(codes, func(code trust.Province) bool { return code > t.last }))]
-	doc := t.waiting[t.last]
-	delete(t.waiting, t.last)
+	doc := t.waiting
+	t.waiting, t.running = nil, doc != nil
 	return doc
 }
 
@@ -139,10 +118,10 @@ func (p *pusher) next(t *target) *head.Document {
 func (p *pusher) putBack(t *target, doc *head.Document) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if t.waiting[doc.Province] != nil {
+	if t.waiting != nil {
 		return false
 	}
-	t.waiting[doc.Province] = doc
+	t.waiting = doc
 	return true
 }
 
@@ -216,7 +195,7 @@ func (p *pusher) record(t *target, doc *head.Document, a attempt) (final bool) {
 			p.stillWorking(t)
 		}
 	case wire.Refused:
-		p.log.Warn("a province refused a head", "province", t.code, "peer", a.id, "head_of", doc.Province,
+		p.log.Warn("a province refused a head", "province", t.code, "peer", a.id,
 			"sequence", doc.Sequence, "code", a.reply.Code, "detail", a.reply.Detail)
 	}
 	return a.reply.Outcome != wire.Retry
@@ -229,10 +208,10 @@ const maxPushedList = 64 << 10
 // estimate costs only a round trip.
 func (p *pusher) message(t *target, doc *head.Document) *wire.Push {
 	p.mu.Lock()
-	has, last := t.has[doc.Province], p.prepared[doc.Province]
+	has, last := t.has, p.prepared
 	if last.doc != doc || last.has != has {
 		last = preparedPush{doc, has, sync.OnceValue(func() *wire.Push { return p.prepare(doc, has) })}
-		p.prepared[doc.Province] = last
+		p.prepared = last
 	}
 	p.mu.Unlock()
 	return last.message()
@@ -266,18 +245,18 @@ func (p *pusher) prepare(doc *head.Document, has estimate) *wire.Push {
 	return m
 }
 
-// observe updates the estimate for one of our heads from a target's summary.
+// observe updates the estimate for our head from a target's summary.
 func (p *pusher) observe(code trust.Province, ours *head.Document, theirs wire.ProvinceSummary) {
 	defer p.registry.PeerConfirmed() // without the lock
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := p.target(code)
-	has := estimate{theirs.Size, t.has[ours.Province].list}
+	has := estimate{theirs.Size, t.has.list}
 	if theirs.Digest == ours.Digest {
 		has.list = ours.TrustList.Digest
 		t.mark(ours)
 	}
-	t.has[ours.Province] = has
+	t.has = has
 }
 
 // confirm records that the target holds doc or a later head.
@@ -285,28 +264,28 @@ func (p *pusher) confirm(t *target, doc *head.Document) {
 	defer p.registry.PeerConfirmed() // without the lock
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	t.has[doc.Province] = estimate{doc.Log.Size, doc.TrustList.Digest}
+	t.has = estimate{doc.Log.Size, doc.TrustList.Digest}
 	t.mark(doc)
-	if known := p.confirmed[doc.Province]; known == nil || older(known, doc) {
-		p.confirmed[doc.Province] = doc
+	if p.confirmed == nil || older(p.confirmed, doc) {
+		p.confirmed = doc
 		close(p.changed)
 		p.changed = make(chan struct{})
 	}
 }
 
-func (p *pusher) lastConfirmed(code trust.Province) (doc *head.Document, changed <-chan struct{}) {
+func (p *pusher) lastConfirmed() (doc *head.Document, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.confirmed[code], p.changed
+	return p.confirmed, p.changed
 }
 
-// AwaitPublished waits until another province confirms a head of code, an own or hosted province, that pins at least size leaves.
+// AwaitPublished waits until another province confirms an own head that pins at least size leaves.
 // Those leaves then survive the loss of this cluster. Only the leader receives confirmations. The error wraps that of ctx
 // or is transport.ErrClosed.
-func (n *Node) AwaitPublished(ctx context.Context, code trust.Province, size uint64) error {
+func (n *Node) AwaitPublished(ctx context.Context, size uint64) error {
 	for {
-		doc, changed := n.pusher.lastConfirmed(code)
-		entry, _ := lookup(n.cfg.Registry, code)
+		doc, changed := n.pusher.lastConfirmed()
+		entry, _ := lookup(n.cfg.Registry, n.cfg.Own)
 		current := doc != nil && entry != nil && doc.Session == entry.Session // a new session may have cut what an earlier head pinned
 		if current && doc.Log.Size >= size {
 			return nil
@@ -314,7 +293,7 @@ func (n *Node) AwaitPublished(ctx context.Context, code trust.Province, size uin
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return fmt.Errorf("waiting until another province holds %d leaves of %s: %w", size, code, ctx.Err())
+			return fmt.Errorf("waiting until another province holds %d leaves of %s: %w", size, n.cfg.Own, ctx.Err())
 		case <-n.net.Context().Done():
 			return transport.ErrClosed
 		}

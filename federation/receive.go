@@ -99,7 +99,7 @@ func (r *receiver) receivePush(ctx context.Context, from transport.Caller, m wir
 	// Only the signing cluster may push a head; others relay it by exchange. Otherwise a peer could delay a province by pushing its heads
 	// and stalling the fetches.
 	code := doc.Province
-	if entry, _ := lookup(r.registry, code); entry != nil && !r.net.Admitted().SpeaksFor(from.ID, entry.Signer()) {
+	if entry, _ := lookup(r.registry, code); entry != nil && !r.net.Admitted().SpeaksFor(from.ID, code) {
 		err := trust.Refuse(trust.ForeignProvince, "head of %s pushed by a peer of %s", code, from.Home)
 		r.report.failed(from.Home, err)
 		return resultOf(err)
@@ -214,7 +214,7 @@ func (r *receiver) check(c *candidate) (isNew bool, err error) {
 	return true, c.follow(prev, entry, trust.TimeOf(r.clock()), policy)
 }
 
-// checkLocal checks a head of an own or hosted province. If the cluster lacks that head, it has lost state or its head key was stolen,
+// checkLocal checks a head of the own province. If the cluster lacks that head, it has lost state or its head key was stolen,
 // and the leader's registry must be told.
 func (r *receiver) checkLocal(c *candidate, prev *head.Document) (isNew bool, err error) {
 	if !r.registry.Leading() {

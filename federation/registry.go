@@ -44,8 +44,8 @@ type Adopter interface {
 	// AdoptNational adopts consecutive national lists and skips held ones. A list that contradicts a held one is stored as the proof
 	// of a fork, and refused as Equivocation.
 	AdoptNational(ctx context.Context, chain [][]byte) error
-	// AdoptUpdate adopts a head with the pinned data that the view lacks. The update's leaves continue the staged ones. A head of an own or
-	// hosted province is adopted only during recovery; such a head without data starts a recovery.
+	// AdoptUpdate adopts a head with the pinned data that the view lacks. The update's leaves continue the staged ones. A head of the own
+	// province is adopted only during recovery; such a head without data starts a recovery.
 	AdoptUpdate(ctx context.Context, update registry.Update) error
 	// StageLeaves stores part of the leaves of a large update. The update has the head, the list, and leaves that were verified against the
 	// pinned root. A call extends the staged leaves and skips duplicates; a call without leaves drops them all. Staged leaves have no
@@ -63,7 +63,7 @@ type Registry interface {
 	Adopter
 	// Linearize waits until View includes every write that the cluster acknowledged before the call.
 	Linearize(ctx context.Context) error
-	// PeerConfirmed is called whenever another province may have confirmed an own or hosted head. It may call Node.Progress.
+	// PeerConfirmed is called whenever another province may have confirmed an own head. It may call Node.Progress.
 	PeerConfirmed()
 }
 

@@ -47,15 +47,14 @@ func (n *Node) subjectKeyFrom(ctx context.Context, id peer.ID, code trust.Provin
 	return key, nil
 }
 
-// SendUses sends up to wire.MaxUses records to a node of their home province or its host, and returns how many it stored durably.
+// SendUses sends up to wire.MaxUses records to a node of their home province, and returns how many it stored durably.
 // After an error it is safe to send all of them again.
 func (n *Node) SendUses(ctx context.Context, home trust.Province, uses []wire.Use) (kept int, err error) {
-	entry, _ := lookup(n.cfg.Registry, home)
-	if entry == nil {
+	if entry, _ := lookup(n.cfg.Registry, home); entry == nil {
 		return 0, fmt.Errorf("sending records of use: the national list has no province %s", home)
 	}
-	err = fmt.Errorf("%s has no admitted peer", entry.Signer())
-	for _, id := range n.net.PeersOf(entry.Signer()) {
+	err = fmt.Errorf("%s has no admitted peer", home)
+	for _, id := range n.net.PeersOf(home) {
 		var reply wire.UseResponse
 		if err = n.net.Request(ctx, id, wire.UseProtocol, &wire.UseRequest{Uses: uses}, &reply); err == nil {
 			return int(reply.Kept), nil

@@ -71,13 +71,13 @@ func (s *server) subjectKey(_ context.Context, _ transport.Caller, q *wire.Subje
 	return &wire.SubjectKeyResponse{}, nil
 }
 
-// use accepts records of the caller's own verdicts on credentials of an own or hosted province.
+// use accepts records of the caller's own verdicts on credentials of the own province.
 func (s *server) use(ctx context.Context, from transport.Caller, q *wire.UseRequest) (wire.Message, error) {
 	for _, u := range q.Uses {
 		if u.Verifier == s.own || !s.net.Admitted().SpeaksFor(from.ID, u.Verifier) {
 			return nil, trust.Refuse(trust.ForeignProvince, "record of use from %s, which does not list the peer", u.Verifier)
 		}
-		if entry, _ := lookup(s.registry, u.Home); entry == nil || entry.Signer() != s.own {
+		if u.Home != s.own {
 			return nil, trust.Refuse(trust.ForeignProvince, "record of use for %s, which this cluster does not serve", u.Home)
 		}
 	}

@@ -333,11 +333,11 @@ func TestAwaitPublished(t *testing.T) {
 		later(time.Second)
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
-		if err := w.at[sh].node.AwaitPublished(ctx, sh, 1); !errors.Is(err, context.DeadlineExceeded) {
+		if err := w.at[sh].node.AwaitPublished(ctx, 1); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("AwaitPublished before any head = %v, want a deadline", err)
 		}
 		done := make(chan error)
-		go func() { done <- w.at[sh].node.AwaitPublished(t.Context(), sh, 1) }()
+		go func() { done <- w.at[sh].node.AwaitPublished(t.Context(), 1) }()
 		w.at[sh].reg.cut(leaf(0, 10))
 		if err := <-done; err != nil {
 			t.Errorf("AwaitPublished after a push = %v, want nil", err)
@@ -351,7 +351,7 @@ func TestAwaitPublished(t *testing.T) {
 			t.Fatal(err)
 		}
 		later(3 * time.Second)
-		if err := w.at[sh].node.AwaitPublished(ctx, sh, 1); !errors.Is(err, context.DeadlineExceeded) {
+		if err := w.at[sh].node.AwaitPublished(ctx, 1); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("AwaitPublished after a new session = %v, want a deadline", err)
 		}
 	})

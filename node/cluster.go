@@ -86,13 +86,6 @@ func (c *cluster) serveSubjectKey(_ context.Context, digest trust.Digest) ([]byt
 	return nil, nil
 }
 
-// A publishedRequest asks whether another province has confirmed a head that pins Size leaves of an own or hosted log.
-type publishedRequest struct {
-	_        struct{} `cbor:",toarray"`
-	Province trust.Province
-	Size     uint64
-}
-
 // AwaitPublished implements issuing.Publication. Only the leader pushes heads and receives confirmations, so a follower asks it.
 func (c *cluster) AwaitPublished(ctx context.Context, receipt consensus.Receipt) error {
 	var last error
@@ -107,29 +100,30 @@ func (c *cluster) AwaitPublished(ctx context.Context, receipt consensus.Receipt)
 		case <-time.After(100 * time.Millisecond): // an election may be in progress
 		}
 	}
-	return fmt.Errorf("waiting until another province holds leaf %d of %s: %w", receipt.Position, receipt.Province, cmp.Or(last, ctx.Err()))
+	return fmt.Errorf("waiting until another province holds leaf %d: %w", receipt.Position, cmp.Or(last, ctx.Err()))
 }
 
 func (c *cluster) askPublished(ctx context.Context, receipt consensus.Receipt) (bool, error) {
 	reading := c.Registry.Reading()
-	held := reading.View.Provinces[receipt.Province]
+	held := reading.View.Provinces[reading.View.Own]
 	reading.Close()
 	if held == nil || held.Log.Size <= receipt.Leaf {
 		return false, consensus.ErrBusy // this node has not applied the leaf yet
 	}
-	q := publishedRequest{Province: receipt.Province, Size: receipt.Leaf + 1}
+	size := receipt.Leaf + 1
 	leader, _, self := c.Registry.Leader()
 	switch {
 	case self:
-		return c.servePublished(ctx, q)
+		return c.servePublished(ctx, size)
 	case leader == "":
 		return false, consensus.ErrNoLeader
 	}
-	return feature.Ask[bool](ctx, c.Members, leader, callPublished, q)
+	return feature.Ask[bool](ctx, c.Members, leader, callPublished, size)
 }
 
-func (c *cluster) servePublished(ctx context.Context, q publishedRequest) (bool, error) {
+// servePublished reports whether another province has confirmed a head that pins size leaves of the own log.
+func (c *cluster) servePublished(ctx context.Context, size uint64) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
-	return c.federation.AwaitPublished(ctx, q.Province, q.Size) == nil, nil
+	return c.federation.AwaitPublished(ctx, size) == nil, nil
 }

@@ -28,7 +28,7 @@ func (c *cluster) Confirmed(ctx context.Context, q issuing.LogPrefix) (map[trust
 
 func (c *cluster) serveConfirmations(_ context.Context, q issuing.LogPrefix) (map[trust.Province]int64, error) {
 	confirmed := map[trust.Province]int64{}
-	for code, at := range c.federation.Confirmations(q.Province, q.Session, q.Size) {
+	for code, at := range c.federation.Confirmations(q.Session, q.Size) {
 		confirmed[code] = at.UnixMilli()
 	}
 	return confirmed, nil

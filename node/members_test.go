@@ -20,7 +20,7 @@ func TestCallsAreForMembersOnly(t *testing.T) {
 	s.cluster.serving.Store(true)
 	table := feature.Table(s.list(), s.cluster.admit)
 	for kind, request := range map[string]any{
-		"uses": federationwire.UseQuery{}, callSubjectKey: trust.Digest{}, callPublished: publishedRequest{Province: sample.Code},
+		"uses": federationwire.UseQuery{}, callSubjectKey: trust.Digest{}, callPublished: uint64(1),
 	} {
 		_, err := table.Serve(t.Context(), "outsider", kind, trusttest.Must(transport.Marshal(request)))
 		if refusal, ok := trust.AsRefusal(err); !ok || refusal.Code != trust.UnknownMember {

@@ -143,7 +143,7 @@ func (o *operations) timePublications(ctx context.Context) error {
 		if size := logSize(); size > before && leads() {
 			start := time.Now()
 			wait, cancel := context.WithTimeout(ctx, publicationLimit)
-			if n.federation.AwaitPublished(wait, n.cfg.Code(), size) == nil || wait.Err() != nil && leads() {
+			if n.federation.AwaitPublished(wait, size) == nil || wait.Err() != nil && leads() {
 				o.publications.Observe(time.Since(start).Seconds())
 			}
 			cancel()

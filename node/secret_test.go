@@ -8,18 +8,14 @@ import (
 
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/access/session"
-	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A guest knows one of its host's head keys, and that one may be first in keys.head.
+// A head key must not give access to the console.
 func TestOnlyTheClusterSecretMakesSessions(t *testing.T) {
-	nodes, token := startWithOperator(t, nodetest.ClusterPlan{
-		Province: home, Hosts: []nodetest.Partner{{Code: "820000", Types: []string{"x"}, Algorithms: []string{"SM2"}}},
-		Configure: func(c *config.Config) { slices.Reverse(c.Keys.Head) },
-	})
+	nodes, token := startWithOperator(t, nodetest.ClusterPlan{Province: home})
 	cfg := &nodes[0].Config
 	tokens := trusttest.Must(access.OpenTokens(cfg.API.Tokens))
 	for _, file := range append(slices.Clone(cfg.Keys.Head), cfg.Keys.Secret) {

@@ -32,7 +32,7 @@ func rootCommand() *cobra.Command {
 		cli.Section("For issuing authorities:", issuer.Command(), issuer.HolderCommand(), issuer.ObjectionCommand(), services.StoreCommand(), services.AdapterCommand()),
 		cli.Section("For provincial operators:",
 			province.Command(), operate.NodeCommand(), operate.MirrorCommand(), operate.StatusCommand(), operate.DoctorCommand(), operate.ConfigCommand(),
-			operate.ClusterCommand(), operate.FederationCommand(), operate.CRLCommand(), operate.SnapshotCommand(), services.GuestCommand()),
+			operate.ClusterCommand(), operate.FederationCommand(), operate.CRLCommand(), operate.SnapshotCommand()),
 		cli.Section("For national coordinators:", national.Command()),
 		cli.Section("For security officers:",
 			security.KeysCommand(), security.StorageCommand(), security.AuditCommand(), security.AssessCommand(),

@@ -19,7 +19,6 @@ const Start trust.Time = 946684800
 const (
 	Own     trust.Province = "310000"
 	Foreign trust.Province = "330000"
-	Hosted  trust.Province = "820000" // by Own
 )
 
 // The authorities of each province. Police signs its own batches. The operator signs those of Labour.
@@ -42,17 +41,13 @@ var keys trusttest.Keyring
 // Key returns the key with the given name. All worlds of this package share their keys.
 func Key(name string) *sm2sig.PrivateKey { return keys.Key(name) }
 
-// New returns a world whose first national list admits Own, Foreign and Hosted. No trust list is signed yet.
+// New returns a world whose first national list admits Own and Foreign. No trust list is signed yet.
 func New() *World {
 	const day = trusttest.Day
 	w := trusttest.NewWorld(trusttest.Config{Time: Start, Keys: &keys})
-	for _, code := range []trust.Province{Own, Foreign, Hosted} {
+	for _, code := range []trust.Province{Own, Foreign} {
 		p, types := w.Admit(code), []string{"11100001"}
 		p.Entry.Since, p.Entry.Types, p.ListLifetime = Start-100*day, []string{"11*"}, 30*day
-		if code == Hosted {
-			types = []string{"vaccination"}
-			p.Entry.Host, p.Entry.Types = Own, types
-		}
 		for i, g := range []trusttest.Grant{{ID: "police", Code: Police, Types: types}, {ID: "labour", Code: Labour, Types: types, Operated: true}} {
 			authority := p.AddAuthority(g)
 			// Tests rely on these dates and serial numbers.

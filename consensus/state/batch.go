@@ -30,7 +30,7 @@ func (m *Machine) appendBatches(b *store.Batch, c *AppendBatches) error {
 
 // appendable returns this cluster's province if its log accepts batches.
 func (m *Machine) appendable() (*province, error) {
-	p, err := m.local(m.own)
+	p, err := m.member(m.own)
 	if err != nil {
 		return nil, err
 	}
@@ -145,9 +145,9 @@ func PositionOf(r store.Reader, code trust.Province, digest trust.Digest) (posit
 	return position, found, err
 }
 
-func receipt(p trust.Province, index uint64, leaf statuslog.Leaf, s *statuslog.SignedBatch) Receipt {
+func receipt(index uint64, leaf statuslog.Leaf, s *statuslog.SignedBatch) Receipt {
 	return Receipt{
-		Province: p, Authority: s.Authority, Number: s.Number,
+		Authority: s.Authority, Number: s.Number,
 		Position: leaf.Position, Recorded: leaf.Recorded, Digest: s.Digest, Leaf: index, Count: uint32(len(s.Events)),
 	}
 }

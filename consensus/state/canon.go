@@ -46,7 +46,7 @@ func (c canon) reply(r *Reply) canon {
 	c = c.number(uint64(r.Outcome)).text(string(r.Code)).number(r.Got).number(r.Expected).number(uint64(len(r.Receipts)))
 	for i := range r.Receipts {
 		t := &r.Receipts[i]
-		c = c.text(string(t.Province)).text(t.Authority).number(t.Number).number(t.Position).time(t.Recorded).
+		c = c.text(t.Authority).number(t.Number).number(t.Position).time(t.Recorded).
 			digest(t.Digest).number(t.Leaf).number(uint64(t.First)).number(uint64(t.Count))
 	}
 	return c

@@ -12,15 +12,15 @@ import (
 
 // The encoding of a command is part of the Raft log. Changing it requires a new version.
 func TestCommandBytes(t *testing.T) {
-	got, err := Encode(&CutHead{Now: 946684800, Province: "310000"})
-	want := "830104821a386d438066333130303030"
+	got, err := Encode(&CutHead{Now: 946684800})
+	want := "830104811a386d4380"
 	if err != nil || fmt.Sprintf("%x", got) != want {
 		t.Errorf("Encode(CutHead) = %x, %v, want %s", got, err, want)
 	}
 }
 
 func TestDecodeRefuses(t *testing.T) {
-	good, err := Encode(&CutHead{Now: 1, Province: "310000"})
+	good, err := Encode(&CutHead{Now: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +52,7 @@ func TestReplyRoundTrip(t *testing.T) {
 		{Index: 7},
 		{Index: 8, Outcome: Refused, Code: trust.Rollback, Detail: "below"},
 		{Index: 9, Outcome: NumberWrong, Detail: "A", Got: 3, Expected: 2},
-		{Index: 10, Receipts: []Receipt{{Province: "820000", Authority: "A", Number: 1, Position: 2, Recorded: 3, Index: 10, Digest: trust.Digest{1}}}},
+		{Index: 10, Receipts: []Receipt{{Authority: "A", Number: 1, Position: 2, Recorded: 3, Index: 10, Digest: trust.Digest{1}}}},
 	} {
 		got, err := DecodeReply(want.Encode())
 		if err != nil || !reflect.DeepEqual(got, want) {

@@ -51,7 +51,7 @@ type Basis struct {
 // BasisOf returns the basis of a verification against v, which must have a national list.
 func BasisOf(v *registry.View) Basis { return Basis{National: v.National.Digest} }
 
-// PublishList replaces the trust list of a province whose heads this cluster signs.
+// PublishList replaces the trust list of the own province.
 type PublishList struct {
 	_        struct{} `cbor:",toarray"`
 	Now      trust.Time
@@ -68,24 +68,22 @@ type AppendBatches struct {
 	Batches [][]byte
 }
 
-// CutHead creates the payload of a local province's next head from the current state.
+// CutHead creates the payload of the own province's next head from the current state.
 type CutHead struct {
-	_        struct{} `cbor:",toarray"`
-	Now      trust.Time
-	Province trust.Province
+	_   struct{} `cbor:",toarray"`
+	Now trust.Time
 }
 
 // SignHead supplies the signed envelope of the pending head.
 type SignHead struct {
-	_        struct{} `cbor:",toarray"`
-	Province trust.Province
-	Basis    Basis
-	Raw      []byte
+	_     struct{} `cbor:",toarray"`
+	Basis Basis
+	Raw   []byte
 }
 
 // NewSignHead returns the command for a head that was verified under basis.
 func NewSignHead(basis Basis, h *head.Verified) *SignHead {
-	return &SignHead{Province: h.Document().Province, Basis: basis, Raw: h.Document().Raw}
+	return &SignHead{Basis: basis, Raw: h.Document().Raw}
 }
 
 // AdoptUpdate adopts a foreign province's head, the list that it pins and the log up to the size that it pins.
@@ -173,7 +171,7 @@ type FinishRecovery struct {
 	_      struct{} `cbor:",toarray"`
 	Now    trust.Time
 	Basis  Basis
-	Floors [][]byte // the highest verified heads that peers have; local ones must be adopted, foreign ones become floors
+	Floors [][]byte // the highest verified heads that peers have; the own one must be adopted, foreign ones become floors
 }
 
 // ResetTime sets the registry's clock back to Now. A leader with a wrong clock may have left a future time, which makes all nodes

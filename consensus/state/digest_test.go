@@ -145,7 +145,7 @@ func TestDigestTellsDecisionsApart(t *testing.T) {
 	for range 3 {
 		p.load(0)
 		p.load(1)
-		if p.apply(&CutHead{Now: consensustest.Start, Province: consensustest.Foreign}) {
+		if p.apply(&GiveUp{Province: consensustest.Foreign}) {
 			t.Error("the digests of two nodes that differ became equal")
 		}
 	}

@@ -11,7 +11,7 @@ import (
 // cutHead creates the payload of the next head. All nodes compute the same bytes, and any leader signs only those. So two leaders
 // cannot pin different states under one sequence.
 func (m *Machine) cutHead(b *store.Batch, c *CutHead) error {
-	p, err := m.local(c.Province)
+	p, err := m.member(m.own)
 	if err != nil {
 		return err
 	}
@@ -20,7 +20,7 @@ func (m *Machine) cutHead(b *store.Batch, c *CutHead) error {
 	}
 	h := head.Head{
 		Version:      head.FormatVersion,
-		Province:     c.Province,
+		Province:     m.own,
 		Session:      p.entry.Session,
 		Sequence:     1,
 		Issued:       max(c.Now, p.log.end.Recorded, p.publishedUntil()),
@@ -61,7 +61,11 @@ func (p *province) mayCut() error {
 	return nil
 }
 
-func (p *province) signHead(b *store.Batch, c *SignHead) error {
+func (m *Machine) signHead(b *store.Batch, c *SignHead) error {
+	p, err := m.member(m.own)
+	if err != nil {
+		return err
+	}
 	d, err := head.Read(c.Raw)
 	if err != nil {
 		return err
@@ -70,10 +74,10 @@ func (p *province) signHead(b *store.Batch, c *SignHead) error {
 		return nil // another leader's signature over the same bytes came first
 	}
 	if p.pending == nil {
-		return trust.Refuse(trust.NotReady, "no head of %s waits for a signature", c.Province)
+		return trust.Refuse(trust.NotReady, "no head of %s waits for a signature", p.code)
 	}
 	if want := sm3.Sum(p.pending); d.Digest != want {
-		return trust.Refuse(trust.DigestMismatch, "the signed head of %s has digest %s, want %s, which was agreed", c.Province, d.Digest.Short(), want.Short())
+		return trust.Refuse(trust.DigestMismatch, "the signed head of %s has digest %s, want %s, which was agreed", p.code, d.Digest.Short(), want.Short())
 	}
 	p.setHead(b, d)
 	p.pending, p.headEntry = nil, p.pendingEntry

@@ -210,7 +210,7 @@ func changedSigners(old, next *Facts) (map[string]bool, error) {
 
 // signsOfLife returns that field of the province's next head.
 func (p *province) signsOfLife(issued trust.Time) []byte {
-	all := make([]head.Signs, len(p.list.Promises)) // a hosted jurisdiction has no log, and so no signs
+	all := make([]head.Signs, len(p.list.Promises))
 	for i, s := range p.lives.signs {
 		all[i] = s.Signs
 	}

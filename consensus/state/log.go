@@ -86,7 +86,7 @@ func (l *statusLog) append(b *store.Batch, s *statuslog.SignedBatch, position ui
 	l.tree.AppendNoting(raw, l.db().putNodes(b))
 	l.end = endAfter(leaf)
 	k := markOf(s, leaf.Position, verified)
-	return receipt(l.code, index, leaf, s), l.tally.add(&k)
+	return receipt(index, leaf, s), l.tally.add(&k)
 }
 
 // truncate deletes the leaves from index size on. There must be at least one.

@@ -140,7 +140,7 @@ func (s logStore) receipt(r store.Reader, digest trust.Digest) (Receipt, bool, e
 	if err != nil {
 		return Receipt{}, false, err
 	}
-	return receipt(s.code, index, leaf, signed), true, nil
+	return receipt(index, leaf, signed), true, nil
 }
 
 // dropLeaf deletes a leaf with its mark, batch key and events, and returns the number of keys. It leaves the tree nodes.

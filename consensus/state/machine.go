@@ -70,13 +70,13 @@ func Load(own trust.Province, v *store.View) (*Machine, error) {
 		if err := p.load(v, r, m.national.list); err != nil {
 			return fmt.Errorf("loading province %s: %w", p.code, err)
 		}
-		if p.code == own {
+		if p.local {
 			if err := p.loadLives(v); err != nil {
 				return err
 			}
 		}
 		if m.national.list != nil {
-			p.setEntry(m.national.list, own)
+			p.setEntry(m.national.list)
 		}
 		p.summarize()
 		return nil
@@ -209,16 +209,16 @@ func (m *Machine) member(code trust.Province) (*province, error) {
 	return p, nil
 }
 
-// local is like member, but requires that this cluster signs the province's heads.
+// local is like member, but requires the own province.
 func (m *Machine) local(code trust.Province) (*province, error) {
 	p, err := m.member(code)
 	if err == nil && !p.local {
-		err = trust.Refuse(trust.ForeignProvince, "the heads of %s are signed by the cluster of %s, this is the one of %s", code, p.entry.Signer(), m.own)
+		err = trust.Refuse(trust.ForeignProvince, "the heads of %s are signed by its own cluster, this is the one of %s", code, m.own)
 	}
 	return p, err
 }
 
-// foreign is like member, but requires that another cluster signs the province's heads.
+// foreign is like member, but requires another province.
 func (m *Machine) foreign(code trust.Province) (*province, error) {
 	p, err := m.member(code)
 	if err == nil && p.local {
@@ -230,6 +230,7 @@ func (m *Machine) foreign(code trust.Province) (*province, error) {
 // addProvince adds an empty province.
 func (m *Machine) addProvince(code trust.Province) *province {
 	p := newProvince(code)
+	p.local = code == m.own
 	at, _ := slices.BinarySearchFunc(m.order, code, func(p *province, code trust.Province) int { return cmp.Compare(p.code, code) })
 	m.provinces[code], m.order = p, slices.Insert(m.order, at, p)
 	return p

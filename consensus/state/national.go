@@ -103,7 +103,7 @@ func (m *Machine) adoptNational(b *store.Batch, c *AdoptNational) error {
 		}
 	}
 	for _, p := range m.order {
-		p.setEntry(last, m.own)
+		p.setEntry(last)
 		if l := lists[p.code]; l != nil && (p.list != nil || p.entry.InCompromisedSession()) { // else a rollback dropped it
 			p.list = l
 			l.putFacts(b)
@@ -176,29 +176,29 @@ func (m *Machine) follow(b *store.Batch) error {
 }
 
 // setEntry links the province to its entry in the national list n.
-func (p *province) setEntry(n *national.Document, own trust.Province) {
+func (p *province) setEntry(n *national.Document) {
 	p.entry, _ = n.Province(p.code)
-	p.local, p.dirty = p.entry != nil && p.entry.Signer() == own, true
+	p.dirty = true
 }
 
 // startSession drops the old session's pending head, evidence and staged leaves, and rewinds the log to the state in entry. Batches
 // removed from this province's own log are appended again.
 func (m *Machine) startSession(b *store.Batch, p *province, entry *national.Province) error {
 	p.session, p.lives.lost = entry.Session, true
-	if u := m.recovery.status; u != nil && entry.Signer() == m.own && u.Stuck {
+	if u := m.recovery.status; u != nil && p.local && u.Stuck {
 		m.recovery.set(b, registry.Recovering{Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Without: u.Without, From: u.From})
 	}
 	if err := dropUnadopted(b, p); err != nil {
 		return err
 	}
-	if m.recovery.active() && entry.Code == m.own {
+	if m.recovery.active() && p.local {
 		p.log.skipUnknown(m.newest)
 	}
 	if entry.LogState != nil {
-		if err := p.log.rewind(b, *entry.LogState, entry.Code == m.own); err != nil {
+		if err := p.log.rewind(b, *entry.LogState, p.local); err != nil {
 			return err
 		}
-		if entry.Code == m.own && !m.recovery.active() { // otherwise finishRecovery appends them
+		if p.local && !m.recovery.active() { // otherwise finishRecovery appends them
 			// A leaf that kept a future time from a wrong clock would date the new session's heads in the future too.
 			if err := p.log.appendAside(b, p.publishedUntil(), m.newest); err != nil {
 				return err

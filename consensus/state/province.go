@@ -16,7 +16,7 @@ type record struct {
 	_          struct{} `cbor:",toarray"`
 	Session    uint64
 	List       trust.Digest
-	Tree       []byte // all leaves of a local province; the pinned leaves of a foreign one
+	Tree       []byte // all leaves of the own province; the pinned leaves of a foreign one
 	End        logEnd
 	Staged     []byte // empty: nothing is staged
 	StagedEnd  logEnd
@@ -40,7 +40,7 @@ func (r *record) trees() (tree, staged *statuslog.Tree, err error) {
 type province struct {
 	code    trust.Province
 	entry   *national.Province // nil: no longer in the national list
-	local   bool               // this cluster signs its heads
+	local   bool               // it is the own province
 	session uint64
 	log     statusLog
 	lives   lives // used only in the own province
@@ -67,7 +67,7 @@ func newProvince(code trust.Province) *province {
 	return &province{code: code, log: statusLog{code: code, tree: statuslog.NewTree()}, dirty: true}
 }
 
-// checkWritable rejects a change of a local province that no head can ever publish. A suspended province may write: other provinces
+// checkWritable rejects a change of the own province that no head can ever publish. A suspended province may write: other provinces
 // fetch its changes after the readmission.
 func (p *province) checkWritable() error {
 	if p.entry.Status == national.Withdrawn {

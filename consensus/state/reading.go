@@ -66,7 +66,7 @@ func ReadingOf(view *registry.View, v *store.View) *Reading {
 	return &Reading{View: view, published: view, snapshot: newSnapshot(view, v)}
 }
 
-// Published returns the View that other provinces may see. For local provinces it has the last head whose payload a majority of the
+// Published returns the View that other provinces may see. For the own province it has the last head whose payload a majority of the
 // voters has confirmed, so a split cluster never contradicts itself.
 func (d *Reading) Published() *registry.View {
 	if d.published == nil {

@@ -81,7 +81,7 @@ func (r *recovery) check() error {
 	return trust.Refuse(trust.NotReady, "the cluster is recovering: %s", r.status.Why)
 }
 
-// adoptable is like foreign. During recovery it also accepts a local province whose unpublished leaves have been set aside.
+// adoptable is like foreign. During recovery it also accepts the own province once its unpublished leaves have been set aside.
 func (m *Machine) adoptable(code trust.Province) (*province, error) {
 	if !m.recovery.active() {
 		return m.foreign(code)
@@ -122,13 +122,8 @@ func (m *Machine) startRecovery(b *store.Batch, c *StartRecovery) error {
 		u.Trouble, u.Stuck = c.Trouble, c.Stuck
 		m.recovery.set(b, u)
 	}
-	for _, p := range m.order {
-		if !p.local {
-			continue
-		}
-		if err := p.log.setAside(b, p.headSize()); err != nil {
-			return err
-		}
+	if p := m.provinces[m.own]; p != nil && p.entry != nil {
+		return p.log.setAside(b, p.headSize())
 	}
 	return nil
 }
@@ -160,7 +155,7 @@ func (m *Machine) checkLost(b *store.Batch, c *StartRecovery) error {
 }
 
 func giveUp(m *Machine, b *store.Batch, c *GiveUp) error {
-	if _, err := m.foreign(c.Province); err != nil && c.Province != m.own {
+	if _, err := m.member(c.Province); err != nil && c.Province != m.own {
 		return err
 	}
 	if !m.recovery.active() {
@@ -197,10 +192,7 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 			return err
 		}
 	}
-	for _, p := range m.order {
-		if !p.local {
-			continue
-		}
+	if p := m.provinces[m.own]; p != nil && p.entry != nil {
 		p.lives.lost = true
 		if err := p.log.appendAside(b, p.publishedUntil(), math.MaxInt64); err != nil {
 			return err
@@ -212,7 +204,7 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 	return nil
 }
 
-// raiseFloor makes a foreign head the floor. A local head must already be adopted, or recovery cannot finish.
+// raiseFloor makes a foreign head the floor. An own head must already be adopted, or recovery cannot finish.
 func (p *province) raiseFloor(b *store.Batch, h *head.Document) error {
 	if h.Session != p.entry.Session || p.entry.InCompromisedSession() {
 		return nil

@@ -93,10 +93,10 @@ func (r *replicas) publish(change func(*list.List), now trust.Time) {
 
 func (r *replicas) cutHead(now trust.Time) {
 	r.t.Helper()
-	r.apply(&CutHead{Now: now, Province: consensustest.Own})
+	r.apply(&CutHead{Now: now})
 	payload := r.all[0].provinces[consensustest.Own].pending
 	raw := consensustest.Must(head.SignPayload(payload, r.world.Provinces[consensustest.Own].HeadKey()))
-	r.apply(&SignHead{Province: consensustest.Own, Basis: r.basis(), Raw: raw})
+	r.apply(&SignHead{Basis: r.basis(), Raw: raw})
 }
 
 // apply applies a command on all replicas and requires success.

@@ -32,7 +32,6 @@ type Reply struct {
 // A Receipt locates a batch in the log. Position and time are stable, unless a new session or recovery appends the batch again.
 type Receipt struct {
 	_         struct{} `cbor:",toarray"`
-	Province  trust.Province
 	Authority string
 	Number    uint64
 	Position  uint64

@@ -15,7 +15,7 @@ var commands = []definition{
 	define[PublishList](2, checks{currentBasis}, (*Machine).publishList),
 	define[AppendBatches](3, checks{fewBatches, notRecovering}, (*Machine).appendBatches),
 	define[CutHead](4, checks{notRecovering}, (*Machine).cutHead),
-	define[SignHead](5, checks{notRecovering, currentBasis}, onProvince((*Machine).local, (*province).signHead)),
+	define[SignHead](5, checks{notRecovering, currentBasis}, (*Machine).signHead),
 	define[AdoptUpdate](6, checks{currentBasis}, (*Machine).adoptUpdate),
 	define[StageLeaves](7, nil, (*Machine).stageLeaves),
 	define[RecordEquivocation](8, checks{currentBasis}, onProvince((*Machine).member, (*province).recordEquivocation)),

@@ -26,8 +26,8 @@ func (a Rate) times(n float64) Rate {
 	return Rate{n * a.PerSecond, n * a.Burst}
 }
 
-// The budget of one peer. A province that signs a head every 200 ms opens five streams a second, and as many for each hosted
-// jurisdiction. A catch-up transfers what two cores can apply. One account may use provinceShare times as much.
+// The budget of one peer. A province that signs a head every 200 ms opens five streams a second. A catch-up transfers what two cores
+// can apply. One account may use provinceShare times as much.
 var (
 	peerStreams = PerMinute(50)
 	peerBytes   = PerMinute(16 << 20)

@@ -63,17 +63,17 @@ func (a *Set) Connects(id peer.ID, direction network.Direction) bool {
 // A Peer is an admitted peer.
 type Peer struct {
 	Addrs []multiaddr.Multiaddr
-	// Provinces are those that name the peer. There may be several: the trust lists of hosted provinces name their host's nodes.
+	// Provinces are those that name the peer. There may be several, because a trust list may name any peer.
 	Provinces []trust.Province
-	// Account is charged for the peer's streams. It combines all clusters that name the peer, so a province that names another's node
+	// Account is charged for the peer's streams. It combines all provinces that name the peer, so a province that names another's node
 	// cannot spend that province's budget.
 	Account Account
 	// entry is set if the national list names the peer. Trust lists then do not change its account.
 	entry bool
 }
 
-// Derive computes the Set for a view. It admits the peers that the national list or an adopted trust list names for an admitted
-// province of another cluster. Entry peers of a suspended or withdrawn province are rejected even if a trust list names them.
+// Derive computes the Set for a view. It admits the peers that the national list or an adopted trust list names for another
+// admitted province. Entry peers of a suspended or withdrawn province are rejected even if a trust list names them.
 //
 // A province may name any peer in its trust list. That peer may then speak for the province, and other provinces that name the same
 // peer lose nothing. Peers that the own province names are never admitted, because the nodes of a cluster use the Raft port. Thus a
@@ -97,7 +97,7 @@ func Derive(view *registry.View, own trust.Province, self peer.ID) *Set {
 	for i := range view.National.Provinces {
 		entry := &view.National.Provinces[i]
 		switch {
-		case entry.Code == own || entry.Signer() == own:
+		case entry.Code == own:
 			bar(entry.Code, entry.Peers)
 		case entry.Status == national.Admitted:
 			foreign = append(foreign, entry)
@@ -106,13 +106,13 @@ func Derive(view *registry.View, own trust.Province, self peer.ID) *Set {
 		}
 	}
 	for _, entry := range foreign {
-		a.addListed(entry.Peers, entry, barred)
+		a.addListed(entry.Peers, entry.Code, barred)
 	}
 	for _, m := range a.Peers {
 		m.entry = true
 	}
 	for _, entry := range excluded { // only now: it may name another province's entry peer in a different spelling
-		a.excluded.addListed(entry.Peers, entry, barred)
+		a.excluded.addListed(entry.Peers, entry.Code, barred)
 		bar(entry.Code, entry.Peers)
 	}
 	if p := view.Provinces[own]; p != nil && p.List != nil {
@@ -121,9 +121,9 @@ func Derive(view *registry.View, own trust.Province, self peer.ID) *Set {
 	for _, entry := range foreign {
 		// A list whose keys the coordinator revoked may come from a thief.
 		if p := view.Provinces[entry.Code]; p != nil && p.List != nil && !p.ListKeysRevoked {
-			a.addListed(p.List.Peers, entry, barred)
+			a.addListed(p.List.Peers, entry.Code, barred)
 		}
-		if entry.Signer() == entry.Code && len(a.ByProvince[entry.Code]) > 0 {
+		if len(a.ByProvince[entry.Code]) > 0 {
 			a.Targets = append(a.Targets, entry.Code)
 		}
 	}
@@ -132,7 +132,7 @@ func Derive(view *registry.View, own trust.Province, self peer.ID) *Set {
 }
 
 // addListed adds the peers that a list names for a province, except the barred ones.
-func (a *Set) addListed(peers []national.Peer, entry *national.Province, barred map[peer.ID]bool) {
+func (a *Set) addListed(peers []national.Peer, code trust.Province, barred map[peer.ID]bool) {
 	for _, listed := range peers[:min(len(peers), maxPeers)] {
 		id, err := peer.Decode(listed.ID)
 		if err != nil || barred[id] {
@@ -144,12 +144,12 @@ func (a *Set) addListed(peers []national.Peer, entry *national.Province, barred 
 				addrs = append(addrs, addr)
 			}
 		}
-		a.add(id, addrs, entry.Code, entry.Signer())
+		a.add(id, addrs, code)
 	}
 }
 
-// add adds a peer of the province code, whose heads the cluster of signer signs.
-func (a *Set) add(id peer.ID, addrs []multiaddr.Multiaddr, code, signer trust.Province) {
+// add adds a peer of the province code.
+func (a *Set) add(id peer.ID, addrs []multiaddr.Multiaddr, code trust.Province) {
 	m := a.Peers[id]
 	if m == nil {
 		m = new(Peer)
@@ -161,7 +161,7 @@ func (a *Set) add(id peer.ID, addrs []multiaddr.Multiaddr, code, signer trust.Pr
 		}
 	}
 	if !m.entry {
-		m.Account = m.Account.with(signer)
+		m.Account = m.Account.with(code)
 	}
 	if !slices.Contains(m.Provinces, code) {
 		m.Provinces = append(m.Provinces, code)

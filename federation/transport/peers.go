@@ -13,7 +13,6 @@ import (
 
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 const (
@@ -109,13 +108,13 @@ func (t *Transport) ConnectedOf(code trust.Province) []peer.ID {
 }
 
 // Sources returns the peers to ask for the data that a province's head pins. The order is: the sender of the head, the peers of the
-// province or its host, random connected peers, random other peers. Recently blamed peers are last.
-func (t *Transport) Sources(entry *national.Province, sender peer.ID) []peer.ID {
+// province, random connected peers, random other peers. Recently blamed peers are last.
+func (t *Transport) Sources(code trust.Province, sender peer.ID) []peer.ID {
 	a := t.Admitted()
 	all := slices.Collect(maps.Keys(a.Peers))
 	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	connected, others := partition(all, t.Connected)
-	ids := slices.Concat([]peer.ID{sender}, a.ByProvince[entry.Code], a.ByProvince[entry.Signer()], connected, others)
+	ids := slices.Concat([]peer.ID{sender}, a.ByProvince[code], connected, others)
 	blamed, good := partition(ids, func(id peer.ID) bool { return time.Since(t.State(id).BlamedAt) < Probation })
 	return t.limitSources(append(good, blamed...))
 }

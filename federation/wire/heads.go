@@ -22,7 +22,7 @@ func (o Outcome) String() string {
 	return [...]string{Accepted: "accepted", Have: "have", Refused: "refused", Retry: "retry"}[o]
 }
 
-// A Push carries a head of the sender's own or hosted province. List and Leaves are optional and save the receiver a request.
+// A Push carries a head of the sender's province. List and Leaves are optional and save the receiver a request.
 type Push struct {
 	_      struct{} `cbor:",toarray"`
 	Head   []byte   // in the compact form, or the envelope

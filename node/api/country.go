@@ -65,8 +65,7 @@ type Due struct {
 type Member struct {
 	Province trust.Province    `json:"province"`
 	Name     Sentence          `json:"name"`
-	Host     trust.Province    `json:"host,omitzero"`  // the province that signs its heads, if it is hosted
-	Local    bool              `json:"local,omitzero"` // the node's cluster signs its heads
+	Local    bool              `json:"local,omitzero"` // it is the node's own province
 	Standing registry.Standing `json:"standing"`
 	Level    Level             `json:"level"` // the highest of what is due for it; LevelUnknown if the node cannot judge it
 	State    Sentence          `json:"state"` // a word or two, such as "compromised"

@@ -107,7 +107,7 @@ type UseGap struct {
 	From     trust.Time     `json:"from"`
 	Until    trust.Time     `json:"until"`
 	Province trust.Province `json:"province,omitzero"` // whose checks it concerns; absent: anybody's
-	Cause    string         `json:"cause"`             // crash, not-written, not-delivered, misdated, evicted, lost, kept-elsewhere or unavailable
+	Cause    string         `json:"cause"`             // crash, not-written, not-delivered, misdated, evicted, lost or unavailable
 }
 
 // RecordsState describes one node's records of use.

@@ -31,12 +31,6 @@ func (c *Config) check() error {
 		p.add("federation.listen", "%.60q, want host:port, such as 10.0.0.1:7201: %s", c.Federation.Listen, why)
 	}
 	p.ranges("federation.allow", c.Federation.Allow)
-	for code, address := range c.Federation.Guests {
-		u, err := url.Parse(address)
-		if !trust.Province(code).Valid() || err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-			p.add("federation.guests", "%.20q: want the code of a jurisdiction and an http or https address", code)
-		}
-	}
 	within(p, "disk.limit", time.Duration(c.Disk.Limit), time.Second, 10*time.Minute, "1s to 10m")
 	within(p, "disk.reserveMiB", *c.Disk.ReserveMiB, 0, 1<<20, "0 (none) to 1048576")
 	within(p, "disk.auditShare", c.Disk.AuditShare, 0.0001, 1, "a share from 0.0001 to 1")

@@ -120,10 +120,6 @@ type Federation struct {
 	Via map[string]string `yaml:"via,omitempty"`
 	// Directory has files of signed data that the node follows beside its peers; see docs/operate/gate.md.
 	Directory string `yaml:"directory,omitempty"`
-	// Guests maps hosted jurisdictions to the URLs of their gateways, which receive their sealed questions.
-	Guests map[string]string `yaml:"guests,omitempty"`
-	// GuestTLCP makes the node speak only TLCP to those gateways.
-	GuestTLCP *TLCP `yaml:"guestTLCP,omitempty"`
 }
 
 // Ranges returns Allow in parsed form.
@@ -218,7 +214,7 @@ func (c CRLs) Ranges() []netip.Prefix { return ranges(c.Allow) }
 
 // Keys names the files of the signing keys that the cluster holds online.
 type Keys struct {
-	Head     []string `yaml:"head,omitempty"`    // head keys of the province and of those that it hosts
+	Head     []string `yaml:"head,omitempty"`    // several only while a head key is being replaced
 	Subject  []string `yaml:"subject,omitempty"` // subject keys of the province, the present one and earlier ones
 	Operator string   `yaml:"operator"`          // operator status key; none: operator-signed events are refused
 	// Secret is the cluster secret, from which the keys of sessions, holders' codes, links and objections derive. All nodes have the same.

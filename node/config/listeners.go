@@ -18,7 +18,6 @@ type Console struct {
 const (
 	APITLCP     = "api.tlcp"
 	ConsoleTLCP = "api.console.tlcp"
-	GuestTLCP   = "federation.guestTLCP"
 )
 
 // A TLCPSetting is one of those settings with its value.
@@ -29,7 +28,7 @@ type TLCPSetting struct {
 
 // HTTPOverTLCP returns those of the settings that are present, in a fixed order.
 func (c *Config) HTTPOverTLCP() []TLCPSetting {
-	all := []TLCPSetting{{APITLCP, c.API.TLCP}, {GuestTLCP, c.Federation.GuestTLCP}}
+	all := []TLCPSetting{{APITLCP, c.API.TLCP}}
 	if c.API.Console != nil {
 		all = append(all, TLCPSetting{ConsoleTLCP, c.API.Console.TLCP})
 	}
@@ -54,21 +53,13 @@ func (c *Config) checkHTTPOverTLCP(p *problems) {
 			p.add(setting, "TLCP is never used beside TLS; remove %s", other)
 		}
 	}
-	https := func(setting, address string) {
-		if !strings.HasPrefix(address, "https://") {
-			p.add(setting, "TLCP needs an https address with a host")
-		}
-	}
 	exclude(APITLCP, c.API.TLCP != nil && c.API.TLS != nil, "api.tls")
 	for i, s := range c.Stores {
 		if s.TLCP != nil {
 			exclude(StoreTLCP(i), s.CA != "", StoreSetting(i)+".ca")
-			https(StoreSetting(i)+".address", s.Address)
-		}
-	}
-	if c.Federation.GuestTLCP != nil {
-		for _, address := range c.Federation.Guests {
-			https("federation.guests", address)
+			if !strings.HasPrefix(s.Address, "https://") {
+				p.add(StoreSetting(i)+".address", "TLCP needs an https address with a host")
+			}
 		}
 	}
 	c.API.checkListeners(p)

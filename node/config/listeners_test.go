@@ -20,13 +20,11 @@ func TestCheckHTTPOverTLCP(t *testing.T) {
 		"stores[0].tlcp: TLCP is never":         func(c *Config) { c.Stores[0].CA = "ca" },
 		"stores[0].tlcp: want":                  func(c *Config) { c.Stores[0].TLCP.SignKey = "" },
 		"stores[0].tlcp.ca:":                    func(c *Config) { c.Stores[0].TLCP.CA = "" },
-		"federation.guests:":                    func(c *Config) { c.Federation.Guests["HK"] = "http://guest.example" },
 	} {
 		pair := TLCP{Certificate: "c", SignKey: "s", EncryptKey: "e", CA: "ca"}
 		c := &Config{
-			API:        API{Listen: "10.0.0.1:8100", TLCP: new(pair), Monitor: "[::1]:8102", Console: &Console{Listen: "10.0.0.1:8101", TLCP: new(pair)}},
-			Stores:     []Store{{Address: "https://store.example", TLCP: new(pair)}},
-			Federation: Federation{GuestTLCP: new(pair), Guests: map[string]string{"HK": "https://guest.example"}},
+			API:    API{Listen: "10.0.0.1:8100", TLCP: new(pair), Monitor: "[::1]:8102", Console: &Console{Listen: "10.0.0.1:8101", TLCP: new(pair)}},
+			Stores: []Store{{Address: "https://store.example", TLCP: new(pair)}},
 		}
 		change(c)
 		var got problems

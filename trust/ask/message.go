@@ -70,9 +70,9 @@ func ReadMessage(raw []byte) (*Message, error) {
 	return m, nil
 }
 
-// CheckSigned verifies that an open operator key in the sender's trust list signed m. Refusals: ForeignProvince, UnknownKey,
+// checkSigned verifies that an open operator key in the sender's trust list signed m. Refusals: ForeignProvince, UnknownKey,
 // BadSignature.
-func (m *Message) CheckSigned(sender *list.List) error {
+func (m *Message) checkSigned(sender *list.List) error {
 	if m.From != sender.Province {
 		return trust.Refuse(trust.ForeignProvince, "message from %s, want from %s", m.From, sender.Province)
 	}

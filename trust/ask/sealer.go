@@ -65,7 +65,7 @@ func (s *Sealer) SealQuestion(q *Question, home *list.List) (*Message, error) {
 	return s.seal(q, trust.Digest{}, home)
 }
 
-// OpenQuestion verifies, decrypts and validates a question. Refusals: Malformed, DigestMismatch, and those of Message.CheckSigned.
+// OpenQuestion verifies, decrypts and validates a question. Refusals: Malformed, DigestMismatch, and those of Message.checkSigned.
 func (s *Sealer) OpenQuestion(m *Message, asker *list.List) (q Question, err error) {
 	if err := s.open(m, trust.Digest{}, asker, &q); err != nil {
 		return q, err
@@ -133,7 +133,7 @@ func (s *Sealer) open(m *Message, answers trust.Digest, sender *list.List, conte
 	if m.header.Answers != answers {
 		return trust.Refuse(trust.DigestMismatch, "the message belongs to another exchange")
 	}
-	if err := m.CheckSigned(sender); err != nil {
+	if err := m.checkSigned(sender); err != nil {
 		return err
 	}
 	cipher, err := s.unwrap(&m.header)

@@ -78,15 +78,15 @@ func TestForgeries(t *testing.T) {
 		err  error
 		want trust.RefusalCode
 	}{
-		"opened by a host":           {open(third, m, asker.list), trust.ForeignProvince},
-		"opened without the key":     {open(newParty("820000"), m, asker.list), trust.UnknownKey},
-		"signed anew by a host":      {open(home, trusttest.Must(ReadMessage(stolen)), third.list), trust.Malformed},
-		"signed with a closed key":   {open(home, m, closed), trust.UnknownKey},
-		"another asker inside":       {open(home, trusttest.Must(third.seal(sample(), trust.Digest{}, home.list)), third.list), trust.ForeignProvince},
-		"unknown member":             {open(home, trusttest.Must(asker.seal(map[string]int{"示例": 1}, trust.Digest{}, home.list)), asker.list), trust.Malformed},
-		"answered by a host":         {answer(third, m), trust.ForeignProvince},
-		"answered by an impostor":    {answer(newParty("820000"), m), trust.UnknownKey},
-		"answer to another question": {answer(home, sealed(sample())), trust.DigestMismatch},
+		"opened by a third party":      {open(third, m, asker.list), trust.ForeignProvince},
+		"opened without the key":       {open(newParty("820000"), m, asker.list), trust.UnknownKey},
+		"signed anew by a third party": {open(home, trusttest.Must(ReadMessage(stolen)), third.list), trust.Malformed},
+		"signed with a closed key":     {open(home, m, closed), trust.UnknownKey},
+		"another asker inside":         {open(home, trusttest.Must(third.seal(sample(), trust.Digest{}, home.list)), third.list), trust.ForeignProvince},
+		"unknown member":               {open(home, trusttest.Must(asker.seal(map[string]int{"示例": 1}, trust.Digest{}, home.list)), asker.list), trust.Malformed},
+		"answered by a third party":    {answer(third, m), trust.ForeignProvince},
+		"answered by an impostor":      {answer(newParty("820000"), m), trust.UnknownKey},
+		"answer to another question":   {answer(home, sealed(sample())), trust.DigestMismatch},
 	} {
 		if r, ok := trust.AsRefusal(c.err); !ok || r.Code != c.want || strings.Contains(c.err.Error(), "示例") {
 			t.Errorf("%s: %v, want %s without content", name, c.err, c.want)

@@ -6,38 +6,37 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// minWitnesses is the number of other clusters that must name a newer national list before it is assumed to exist.
+// minWitnesses is the number of other provinces that must name a newer national list before it is assumed to exist.
 const minWitnesses = 2
 
 // NewerList returns the number of a newer national list that this cluster lacks, or 0. A single province could invent a number.
-// Therefore more than a third of the admitted clusters, and at least two others, must name the same list and digest in their heads.
+// Therefore more than a third of the admitted provinces, and at least two others, must name the same list and digest in their heads.
 //
-// The heads must be verified. A cluster has one vote, even if it hosts other provinces. Suspended, withdrawn and equivocating provinces
-// have none.
+// The heads must be verified. A province has one vote. Suspended, withdrawn and equivocating provinces have none.
 func (v *View) NewerList(heads []*head.Document) uint64 {
 	if v.National == nil {
 		return 0
 	}
-	clusters := map[trust.Province]bool{}
+	admitted := 0
 	for _, p := range v.Provinces {
 		if p.Entry != nil && p.Entry.Status == national.Admitted {
-			clusters[p.Entry.Signer()] = true
+			admitted++
 		}
 	}
 	named := map[head.NationalRef]map[trust.Province]bool{}
 	for _, h := range heads {
 		p := v.Provinces[h.Province]
-		if p == nil || !p.namesNewerList(h, v.National) || p.Entry.Signer() == v.Own {
+		if p == nil || !p.namesNewerList(h, v.National) || h.Province == v.Own {
 			continue
 		}
 		if named[h.NationalList] == nil {
 			named[h.NationalList] = map[trust.Province]bool{}
 		}
-		named[h.NationalList][p.Entry.Signer()] = true
+		named[h.NationalList][h.Province] = true
 	}
 	var newest uint64
 	for list, by := range named {
-		if len(by) >= minWitnesses && 3*len(by) > len(clusters) {
+		if len(by) >= minWitnesses && 3*len(by) > admitted {
 			newest = max(newest, list.Sequence)
 		}
 	}

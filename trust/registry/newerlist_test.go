@@ -39,7 +39,6 @@ func TestNewerList(t *testing.T) {
 		{"two lists with one number", country(4, 1, 2), func(all map[trust.Province]*registry.Province) { all[code(2)].Head.NationalList.Digest[0]++ }, 0},
 		{"a suspended province has no voice", country(4, 1, 2), func(all map[trust.Province]*registry.Province) { all[code(2)].Entry.Status = national.Suspended }, 0},
 		{"nor has one that contradicted itself", country(4, 1, 2), func(all map[trust.Province]*registry.Province) { all[code(2)].Equivocation = &registry.Evidence{} }, 0},
-		{"a host has one voice for all its guests", country(4, 1, 2), func(all map[trust.Province]*registry.Province) { all[code(2)].Entry.Host = code(1) }, 0},
 	} {
 		if r.change != nil {
 			r.change(r.provinces)

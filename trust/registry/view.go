@@ -73,7 +73,7 @@ type Province struct {
 	Head *head.Document
 	// HeadEntry is the index of the Raft entry at which Head's payload was created. It is set only if Local.
 	HeadEntry uint64
-	Local     bool // this cluster signs its heads, as its own or a hosted province
+	Local     bool // it is the View's own province, whose heads this cluster signs
 	Log       LogInfo
 	// Staged is the log including leaves that arrived before their head and do not count yet. Its Size is 0 if there are none.
 	Staged LogInfo
@@ -224,11 +224,11 @@ func (v *View) Member(code trust.Province) (*national.Province, *Province, error
 	return p.Entry, p, nil
 }
 
-// OtherProvinces counts the other admitted provinces that run their own clusters. Suspended provinces cannot be queried.
+// OtherProvinces counts the other admitted provinces. Suspended provinces cannot be queried.
 func (v *View) OtherProvinces() int {
 	n := 0
 	for _, p := range v.Provinces {
-		if p.Entry != nil && !p.Local && p.Entry.Host == "" && p.Entry.Status == national.Admitted {
+		if p.Entry != nil && !p.Local && p.Entry.Status == national.Admitted {
 			n++
 		}
 	}

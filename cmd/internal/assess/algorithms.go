@@ -55,7 +55,6 @@ func algorithms(cfg *config.Config) []Algorithm {
 	add(cfg.Federation.NetworkKey != "", Algorithm{"省际网络密钥", "XSalsa20", false, "位于 Noise 之外"})
 	add(cfg.API.OIDC != nil, Algorithm{"统一身份认证", tls, false, "令牌的签名算法由身份提供方决定"})
 	add(cfg.API.Monitor != "", Algorithm{"监控端口", none, false, "仅限本机回环地址"})
-	add(len(cfg.Federation.Guests) > 0, either("托管方网关通道", cfg.Federation.GuestTLCP != nil, tlcp, "明文或 TLS"))
 	add(len(cfg.Stores) > 0, either("证照库通道", !slices.ContainsFunc(cfg.Stores, func(s config.Store) bool { return s.TLCP == nil }), tlcp, "明文或 TLS"))
 	add(len(cfg.Stores) > 0 || cfg.API.Sharing != nil, Algorithm{"共享接口的报文加密", "SM2、SM4", true, "是否加密及其模式取决于对接的接口"})
 	return all

@@ -186,14 +186,9 @@ func protocolOf(reply string) string {
 
 // outgoing reads the settings of the node's HTTP clients. It calls no other system.
 func (c *collector) outgoing() {
-	need := func(setting, name string, t *config.TLCP) {
-		c.check("http/"+setting, "经 TLCP 访问"+name, "设置 "+setting).setting(t != nil, "%s设置 %s", pick(t != nil, "已", "未"), setting)
-	}
 	for i, s := range c.cfg.Stores {
-		need(config.StoreTLCP(i), "证照库", s.TLCP)
-	}
-	if f := c.cfg.Federation; len(f.Guests) > 0 {
-		need(config.GuestTLCP, "托管方的网关", f.GuestTLCP)
+		setting, set := config.StoreTLCP(i), s.TLCP != nil
+		c.check("http/"+setting, "经 TLCP 访问证照库", "设置 "+setting).setting(set, "%s设置 %s", pick(set, "已", "未"), setting)
 	}
 }
 

@@ -1,14 +1,12 @@
 package ceremony_test
 
 import (
-	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
 	"github.com/hutong-project/hutong/node/config/signedfile"
 	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/node/services/licences"
@@ -20,8 +18,8 @@ import (
 func TestFilesThatChangeAfterTheFirstCheckAreRefused(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "store")
 	write := func(name, text string) error { return os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600) }
-	trusttest.Must(0, errors.Join(licences.Create(dir, nodetest.Guard), write("province.json", "{}")))
-	files := trusttest.Must(signedfile.Describe(dir, []string{licences.NodeTokenFile, licences.AdminTokenFile, "province.json"}))
+	trusttest.Must(0, licences.Create(dir, nodetest.Guard))
+	files := trusttest.Must(signedfile.Describe(dir, []string{licences.NodeTokenFile, licences.AdminTokenFile}))
 	text := trusttest.Must(signedfile.Sign(nil, signedfile.Statement{Subject: "store", Serial: 1, Files: files}, trusttest.Must(sm2sig.Generate(nil))))
 	trusttest.Must(0, write("store.signed", string(text)))
 	v := trusttest.Must(signedfile.Open(signedfile.Config{Path: filepath.Join(dir, "store.signed"), Subject: "store", Text: text}))
@@ -30,10 +28,6 @@ func TestFilesThatChangeAfterTheFirstCheckAreRefused(t *testing.T) {
 	store.UseVerifier(v)
 	trusttest.Must(store.Handler(log))
 
-	trusttest.Must(0, write("province.json", "{ }"))
-	if _, err := province.LoadSigned(dir, v); err == nil || !strings.Contains(err.Error(), "province.json was changed") {
-		t.Errorf("LoadSigned = %v, want a refusal of province.json", err)
-	}
 	trusttest.Must(0, write(licences.AdminTokenFile, "the intruder's"))
 	if _, err := store.Handler(log); err == nil || !strings.Contains(err.Error(), "admin.token was changed") {
 		t.Errorf("Handler = %v, want a refusal of admin.token", err)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/channel/connect"
-	"github.com/hutong-project/hutong/node/config/signedfile"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 )
 
@@ -23,21 +22,15 @@ const (
 	DiscoverVariable    = "HUTONG_DISCOVER" // with commas
 )
 
-var (
-	guardSource atomic.Pointer[func() (keyfile.Guard, error)]
-	verifier    atomic.Pointer[signedfile.Verifier]
-)
+var guardSource atomic.Pointer[func() (keyfile.Guard, error)]
 
 // SetGuard tells later clients of the process how to open the keys of CertificateVariable. They call source at most once, and only if
 // they need the keys, so it may prompt.
 func SetGuard(source func() (keyfile.Guard, error)) { guardSource.Store(new(sync.OnceValues(source))) }
 
-// SetVerifier makes later clients of the process check their CA file with v at each reading.
-func SetVerifier(v *signedfile.Verifier) { verifier.Store(v) }
-
 // Config returns the current settings of the process.
 func Config() connect.Config {
-	cfg := connect.Config{CAFile: os.Getenv(CAVariable), Certificate: os.Getenv(CertificateVariable), Verifier: verifier.Load()}
+	cfg := connect.Config{CAFile: os.Getenv(CAVariable), Certificate: os.Getenv(CertificateVariable)}
 	if source := guardSource.Load(); source != nil {
 		cfg.Guard = *source
 	}

@@ -122,7 +122,7 @@ func (a *Adopter) PublishList(ctx context.Context, q List) (state.Reply, error) 
 			return nil, err
 		}
 		if !p.Local {
-			return nil, trust.Refuse(trust.ForeignProvince, "the lists of %s come from the cluster of %s, this is the one of %s", doc.Province, entry.Signer(), a.cfg.Own)
+			return nil, trust.Refuse(trust.ForeignProvince, "the lists of %s come from its own cluster, this is the one of %s", doc.Province, a.cfg.Own)
 		}
 		if err := doc.CheckFormat(d.View.National.Policy.FormatVersion); err != nil {
 			return nil, err

@@ -26,7 +26,7 @@ func SplitChain(chain [][]byte) (all []National) {
 	return all
 }
 
-// List asks to put an own or hosted trust list in force.
+// List asks to put an own trust list in force.
 type List struct {
 	_   struct{} `cbor:",toarray"`
 	Raw []byte

@@ -22,7 +22,7 @@ func (s *Recoverer) awaited(v *registry.View, responded map[trust.Province]bool,
 	var missing []string
 	for _, code := range v.Codes() {
 		p := v.Provinces[code]
-		if p.Local || p.Entry == nil || !hadCluster(p.Entry, then) || !admittedSince(p.Entry, then) || slices.Contains(v.Recovering.Without, code) {
+		if p.Local || p.Entry == nil || !admittedSince(p.Entry, then) || slices.Contains(v.Recovering.Without, code) {
 			continue
 		}
 		// A newer national list may admit a further province, so an answer counts only once this cluster has that list.
@@ -55,15 +55,6 @@ func (s *Recoverer) nationalList(v *registry.View, sequence uint64) *national.Do
 		return nil
 	}
 	return d
-}
-
-// hadCluster reports whether the province has a cluster of its own, or had one in the list then, which may be nil.
-func hadCluster(entry *national.Province, then *national.Document) bool {
-	if entry.Host == "" || then == nil {
-		return entry.Host == ""
-	}
-	old, listed := then.Province(entry.Code)
-	return listed && old.Host == ""
 }
 
 // admittedSince reports whether the list then, or a later one, admitted the province. A nil list stands for the first one.

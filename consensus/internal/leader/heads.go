@@ -3,7 +3,6 @@ package leader
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"math"
 	"sync"
 	"time"
@@ -29,22 +28,13 @@ const (
 	idle = time.Minute
 )
 
-// A signer issues the heads of the own and hosted provinces. The cluster commits the payload, and then the leader signs it.
-// It is not safe for concurrent use.
+// A signer issues the heads of the own province. The cluster commits the payload, and then the leader signs it. It is not safe for
+// concurrent use.
 type signer struct {
 	*Leader
-	paces    map[trust.Province]*pace
 	attempts sync.WaitGroup
 	finished chan struct{}
-}
 
-// newSigner returns a signer for one period of leadership.
-func newSigner(l *Leader) *signer {
-	return &signer{Leader: l, paces: map[trust.Province]*pace{}, finished: make(chan struct{}, 1)}
-}
-
-// A pace limits how often a province's head is cut.
-type pace struct {
 	last        time.Time // of the last attempt
 	spacing     time.Duration
 	obstacle    string     // as last logged
@@ -53,109 +43,100 @@ type pace struct {
 	unavailable time.Time  // since when the key holder has failed every attempt; may be zero
 }
 
+// newSigner returns a signer for one period of leadership.
+func newSigner(l *Leader) *signer {
+	return &signer{Leader: l, finished: make(chan struct{}, 1), spacing: minSpacing}
+}
+
 // attemptEnded signals that an attempt has ended.
 func (s *signer) attemptEnded() <-chan struct{} { return s.finished }
 
-// collect takes the results of the attempts that have ended. The next cut needs a reading from after this call. collect returns for how
-// long a key holder has been unavailable, or 0.
+// collect takes the result of an attempt that has ended. The next cut needs a reading from after this call. collect returns for how
+// long the key holder has been unavailable, or 0.
 func (s *signer) collect() (unavailable time.Duration) {
-	for code, c := range s.paces {
-		select {
-		case err := <-c.result:
-			c.finish(s.cfg.Logger, code, err)
-			if !c.unavailable.IsZero() {
-				unavailable = max(unavailable, time.Since(c.unavailable))
-			}
-		default:
+	select {
+	case err := <-s.result:
+		s.finish(err)
+		if !s.unavailable.IsZero() {
+			return time.Since(s.unavailable)
 		}
+	default:
 	}
-	return unavailable
+	return 0
 }
 
-// wait waits for the attempts in progress.
+// wait waits for the attempt in progress.
 func (s *signer) wait() { s.attempts.Wait() }
 
 // finish ends an attempt. It logs a failure unless it repeats the previous one.
-func (c *pace) finish(log *slog.Logger, p trust.Province, err error) {
-	c.result = nil
+func (s *signer) finish(err error) {
+	s.result = nil
 	if !errors.Is(err, sm2sig.ErrUnavailable) {
-		c.unavailable = time.Time{}
-	} else if c.unavailable.IsZero() {
-		c.unavailable = c.last
+		s.unavailable = time.Time{}
+	} else if s.unavailable.IsZero() {
+		s.unavailable = s.last
 	}
 	if err == nil {
-		c.failure = ""
+		s.failure = ""
 		return
 	}
-	if why := err.Error(); why != c.failure {
-		c.failure = why
-		log.Warn("a head was not signed", "province", p, "error", err)
+	if why := err.Error(); why != s.failure {
+		s.failure = why
+		s.cfg.Logger.Warn("a head was not signed", "province", s.cfg.Own, "error", err)
 	}
 }
 
-// cut starts an attempt for each head that is due, and returns how long to wait until the next one is, if nothing changes. It does not
-// wait for the attempts, so a slow key delays only its own province.
+// cut starts an attempt if a head is due, and returns how long to wait until the next one is, if nothing changes. It does not wait for
+// the attempt, so a slow key does not block the leader's loop.
 func (s *signer) cut(ctx context.Context, d *state.Reading) time.Duration {
-	wait := idle
-	for _, code := range d.View.Codes() {
-		p := d.View.Provinces[code]
-		if !p.Local {
-			continue
-		}
-		c := s.paces[code]
-		if c == nil {
-			c = &pace{spacing: minSpacing}
-			s.paces[code] = c
-		}
-		if c.result != nil {
-			continue
-		}
-		key, in := s.due(d, p, c)
-		if key == nil || in > 0 {
-			wait = min(wait, in)
-			continue
-		}
-		wait = min(wait, c.spacing)
-		c.next(time.Now())
-		result := make(chan error, 1)
-		c.result = result
-		s.attempts.Go(func() {
-			result <- s.cutHead(ctx, code, key)
-			select {
-			case s.finished <- struct{}{}:
-			default:
-			}
-		})
+	p := d.View.Provinces[s.cfg.Own]
+	if p == nil || s.result != nil {
+		return idle
 	}
+	key, in := s.due(d, p)
+	if key == nil || in > 0 {
+		return min(idle, in)
+	}
+	wait := s.spacing
+	s.next(time.Now())
+	result := make(chan error, 1)
+	s.result = result
+	s.attempts.Go(func() {
+		result <- s.cutHead(ctx, key)
+		select {
+		case s.finished <- struct{}{}:
+		default:
+		}
+	})
 	return wait
 }
 
 // next records an attempt and adjusts the spacing.
-func (c *pace) next(now time.Time) {
-	if now.Sub(c.last) < 2*c.spacing {
-		c.spacing = min(2*c.spacing, MaxSpacing)
+func (s *signer) next(now time.Time) {
+	if now.Sub(s.last) < 2*s.spacing {
+		s.spacing = min(2*s.spacing, MaxSpacing)
 	} else {
-		c.spacing = minSpacing
+		s.spacing = minSpacing
 	}
-	c.last = now
+	s.last = now
 }
 
 // due returns the key for the province's next head and the time until it is due. The key is nil if no head may be signed.
-func (s *signer) due(d *state.Reading, p *registry.Province, c *pace) (*sm2sig.PrivateKey, time.Duration) {
+func (s *signer) due(d *state.Reading, p *registry.Province) (*sm2sig.PrivateKey, time.Duration) {
 	key := s.headKey(p.Entry)
 	why := obstacle(p, key)
-	if why != "" && why != c.obstacle {
+	if why != "" && why != s.obstacle {
 		s.cfg.Logger.Warn("no heads are signed for a province", "province", p.Code, "why", why)
 	}
-	if c.obstacle = why; why != "" {
+	if s.obstacle = why; why != "" {
 		return nil, idle
 	}
 	// Heads are also half as far apart as the other provinces recently needed to confirm a write.
-	soonest := max(c.spacing, min(s.backlog.Delay()/2, overloadSpacing)) - time.Since(c.last)
+	soonest := max(s.spacing, min(s.backlog.Delay()/2, overloadSpacing)) - time.Since(s.last)
 	if behind(d.View, p) { // before the read, which visits every earlier payload in the memtable
 		return key, soonest
 	}
-	if pending, err := s.pending(d, p.Code); err != nil || pending != nil {
+	if pending, err := s.pending(d); err != nil || pending != nil {
 		return key, soonest
 	}
 	interval := time.Duration(p.Entry.ClocksOf(d.View.National.Policy).HeadInterval) * time.Second
@@ -191,10 +172,6 @@ func obstacle(p *registry.Province, key *sm2sig.PrivateKey) string {
 		return "it is withdrawn"
 	case p.Entry.InCompromisedSession():
 		return "its session is compromised"
-	case p.Entry.Status == national.Suspended && p.Entry.Host != "":
-		// A suspended province with its own nodes is disconnected, but peers would keep adopting the heads of a hosted one. They must all
-		// stay at one head, which the coordinator names when it withdraws the jurisdiction.
-		return "it is hosted and suspended"
 	case key == nil:
 		return "no head key of this node is in its national entry"
 	case p.List == nil || p.List.Session != p.Entry.Session:
@@ -222,27 +199,27 @@ func (s *signer) headKey(entry *national.Province) *sm2sig.PrivateKey {
 	return nil
 }
 
-func (s *signer) pending(d *state.Reading, p trust.Province) ([]byte, error) {
+func (s *signer) pending(d *state.Reading) ([]byte, error) {
 	v, err := d.Database()
 	if err != nil {
 		return nil, err
 	}
-	return state.Pending(v, p)
+	return state.Pending(v, s.cfg.Own)
 }
 
 // cutHead commits the next payload unless one is pending, signs it and commits the signature.
-func (s *signer) cutHead(ctx context.Context, p trust.Province, key *sm2sig.PrivateKey) error {
+func (s *signer) cutHead(ctx context.Context, key *sm2sig.PrivateKey) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout())
 	defer cancel()
 	d := s.core.Source().Reading()
-	payload, err := s.pending(d, p)
+	payload, err := s.pending(d)
 	made := d.View.Applied
 	d.Close()
 	if err != nil {
 		return err
 	}
 	if payload == nil {
-		if payload, made, err = s.commitPayload(ctx, p); err != nil || payload == nil {
+		if payload, made, err = s.commitPayload(ctx); err != nil || payload == nil {
 			return err
 		}
 	}
@@ -255,12 +232,12 @@ func (s *signer) cutHead(ctx context.Context, p trust.Province, key *sm2sig.Priv
 	if err != nil {
 		return err
 	}
-	return s.proposeSigned(ctx, p, raw)
+	return s.proposeSigned(ctx, raw)
 }
 
 // commitPayload commits the next payload and returns it with the index of its entry.
-func (s *signer) commitPayload(ctx context.Context, p trust.Province) (payload []byte, made uint64, err error) {
-	reply, err := s.Proposer.Commit(ctx, &state.CutHead{Now: s.cfg.Now(), Province: p})
+func (s *signer) commitPayload(ctx context.Context) (payload []byte, made uint64, err error) {
+	reply, err := s.Proposer.Commit(ctx, &state.CutHead{Now: s.cfg.Now()})
 	if err != nil {
 		return nil, 0, err
 	}
@@ -269,18 +246,18 @@ func (s *signer) commitPayload(ctx context.Context, p trust.Province) (payload [
 	}
 	d := s.core.Source().Reading()
 	defer d.Close()
-	payload, err = s.pending(d, p)
+	payload, err = s.pending(d)
 	return payload, reply.Index, err
 }
 
 // proposeSigned proposes the signed head. It verifies it first, like everything that enters the log.
-func (s *signer) proposeSigned(ctx context.Context, p trust.Province, raw []byte) error {
+func (s *signer) proposeSigned(ctx context.Context, raw []byte) error {
 	h, err := head.Read(raw)
 	if err != nil {
 		return err
 	}
 	v := s.core.Source().View()
-	entry, _, err := v.Member(p)
+	entry, _, err := v.Member(s.cfg.Own)
 	if err != nil {
 		return err
 	}

@@ -36,7 +36,7 @@ func NewRecoverer(cfg replica.Config, source *state.Source, p *Proposer) *Recove
 	return &Recoverer{cfg, source, p}
 }
 
-// checkPeers starts a recovery if a connected peer has a local head that the state lacks. Every new leader calls it first.
+// checkPeers starts a recovery if a connected peer has an own head that the state lacks. Every new leader calls it first.
 func (s *Recoverer) checkPeers(ctx context.Context) {
 	if s.cfg.Witnesses == nil {
 		return
@@ -74,7 +74,7 @@ func (s *Recoverer) NoticeLost(ctx context.Context, h *head.Document) error {
 	return nil
 }
 
-// lost reports whether h is a validly signed head of a local province that follows or contradicts the stored one. After a theft the
+// lost reports whether h is a validly signed head of the own province that follows or contradicts the stored one. After a theft the
 // coordinator has made the cluster drop its heads, so their absence proves no loss.
 func (s *Recoverer) lost(v *registry.View, h *head.Document) bool {
 	entry, p, err := v.Member(h.Province)
@@ -175,7 +175,7 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.Testimony) (f
 					"at a node of %s lists them. `hutong cluster give-up %s` accepts that they are valid here until the authorities send them again", t.Province, v.Own)
 			}
 			err = s.follows(v, h)
-			if refusal, _ := trust.AsRefusal(err); refusal != nil && refusal.Code == trust.FromFuture && v.Provinces[h.Province].Local {
+			if refusal, _ := trust.AsRefusal(err); refusal != nil && refusal.Code == trust.FromFuture && h.Province == v.Own {
 				f.Trouble = "an own head cannot be recovered until this node's clock is right: " + refusal.Detail
 				return f
 			}
@@ -190,7 +190,7 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.Testimony) (f
 			continue
 		}
 		f.Floors = append(f.Floors, h.Raw)
-		if p := v.Provinces[code]; p.Local && f.Trouble == "" {
+		if code == v.Own {
 			f.Trouble = fmt.Sprintf("head %d of %s and its %d leaves are being fetched; if neither a peer nor a file exported by another site has them, only a new session of the national list helps",
 				h.Sequence, code, h.Log.Size)
 		}
@@ -201,14 +201,14 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.Testimony) (f
 	return f
 }
 
-// pinnedHere reports whether a local province is in a compromised session. It signs no further head in that session, so none needs to be
+// pinnedHere reports whether code is the own province and in a compromised session. It signs no further head in that session, so none needs to be
 // recovered, and a thief may have signed any.
 func pinnedHere(v *registry.View, code trust.Province) bool {
 	entry, p, err := v.Member(code)
 	return err == nil && p.Local && entry.InCompromisedSession()
 }
 
-// underDroppedKey reports whether h claims to be a lost local head, and no listed key signed it. The head key may have been replaced since,
+// underDroppedKey reports whether h claims to be a lost own head, and no listed key signed it. The head key may have been replaced since,
 // and finishing would then lose published leaves. The cluster cannot verify the claim, so giving up its sender overrides it.
 func underDroppedKey(v *registry.View, h *head.Document) bool {
 	entry, p, err := v.Member(h.Province)
@@ -268,7 +268,7 @@ func (s *Recoverer) follows(v *registry.View, h *head.Document) error {
 
 var errHeld = errors.New("the head is already stored")
 
-// conflicting reports whether a local head contradicts the stored one or other.
+// conflicting reports whether an own head contradicts the stored one or other.
 func (s *Recoverer) conflicting(v *registry.View, h, other *head.Document) (string, bool) {
 	entry, p, err := v.Member(h.Province)
 	if err != nil || !p.Local || h.Session != entry.Session || h.CheckSigned(entry) != nil {

@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/hutong-project/hutong/consensus/transport"
-	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/head"
 )
@@ -21,15 +20,15 @@ type Agreement struct {
 
 	mu       sync.Mutex
 	voters   []string
-	matched  map[string]uint64                 // by node: the last entry at which its digest matched
-	heads    map[trust.Province]*head.Document // by local province: the last head that a majority confirmed
-	withheld bool                              // a newer head awaits confirmation
+	matched  map[string]uint64 // by node: the last entry at which its digest matched
+	head     *head.Document    // the last own head that a majority confirmed; may be nil
+	withheld bool              // a newer head awaits confirmation
 	split    string
 }
 
 // newAgreement returns an Agreement and registers its call.
 func newAgreement(core *Replica) *Agreement {
-	a := &Agreement{core: core, matched: map[string]uint64{core.cfg.NodeID: Latest}, heads: map[trust.Province]*head.Document{}}
+	a := &Agreement{core: core, matched: map[string]uint64{core.cfg.NodeID: Latest}}
 	transport.Handle(core.calls.Table(), callDecided, a.serve)
 	return a
 }
@@ -89,8 +88,8 @@ func (a *Agreement) update(change func()) {
 	}
 }
 
-// show derives two views from the applied one. own includes the split, if any. published is for other provinces and also omits local
-// heads that no majority has confirmed yet.
+// show derives two views from the applied one. own includes the split, if any. published is for other provinces and also omits an own
+// head that no majority has confirmed yet.
 func (a *Agreement) show(applied *registry.View) (own, published *registry.View) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -98,20 +97,16 @@ func (a *Agreement) show(applied *registry.View) (own, published *registry.View)
 		own = new(*applied)
 		own.Split = a.split
 	}
-	published, confirmed := own, a.confirmed()
-	for code, p := range own.Provinces {
-		switch {
-		case !p.Local || p.Head == nil || a.heads[code] == p.Head:
-		case p.HeadEntry <= confirmed && a.split == "":
-			a.heads[code] = p.Head
-		default:
-			if published == own {
-				published = new(*own)
-				published.Provinces = maps.Clone(own.Provinces)
-			}
-			published.Provinces[code] = new(*p)
-			published.Provinces[code].Head = a.heads[code]
-		}
+	published = own
+	switch p := own.Provinces[own.Own]; {
+	case p == nil || p.Head == nil || a.head == p.Head:
+	case p.HeadEntry <= a.confirmed() && a.split == "":
+		a.head = p.Head
+	default:
+		published = new(*own)
+		published.Provinces = maps.Clone(own.Provinces)
+		published.Provinces[p.Code] = new(*p)
+		published.Provinces[p.Code].Head = a.head
 	}
 	a.withheld = published != own
 	return own, published

@@ -58,7 +58,7 @@ type Config struct {
 	Own         trust.Province       // the province that runs the cluster
 	Pin         trust.Digest         // digest of the first national list
 	Founded     trust.Digest         // random value that distinguishes clusters of one province and pin; zero: the member ids do
-	HeadKeys    []*sm2sig.PrivateKey // for the own and hosted provinces; used once the national list names them
+	HeadKeys    []*sm2sig.PrivateKey // used once the national list names them
 	OperatorKey *sm2sig.PrivateKey   // signs status events for authorities that cannot; may be nil
 	Storage     *atrest.Keys         // encrypt the state, the Raft log and backups; nil: plain
 

@@ -251,6 +251,6 @@ func numberOf(d *national.Document) uint64 {
 
 func sameKeys(a, b *national.Province) bool {
 	same := func(x, y national.Key) bool { return x.Key.Equal(y.Key) }
-	return a.Session == b.Session && a.ListThreshold == b.ListThreshold && a.Host == b.Host &&
+	return a.Session == b.Session && a.ListThreshold == b.ListThreshold &&
 		slices.EqualFunc(a.ListKeys, b.ListKeys, same) && slices.EqualFunc(a.HeadKeys, b.HeadKeys, same)
 }

@@ -203,7 +203,7 @@ func (c *Client) PublishNational(ctx context.Context, envelope []byte) (api.Adop
 	return call[api.Adopted](ctx, c, request{path: "/v1/national-list", body: bytes.NewReader(envelope), again: idempotent})
 }
 
-// PublishList submits a trust list. The node must belong to the list's province or to its host.
+// PublishList submits a trust list. The node must belong to the list's province.
 func (c *Client) PublishList(ctx context.Context, envelope []byte) (api.Adopted, error) {
 	return call[api.Adopted](ctx, c, request{path: "/v1/trust-lists", body: bytes.NewReader(envelope), again: idempotent})
 }

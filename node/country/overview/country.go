@@ -147,7 +147,7 @@ func headsOf(v *registry.View) (heads []*head.Document) {
 // cutOff reports whether the head of another member is stale, and those of all other clusters, at least two, are halfway there.
 // After a cut, the heads become stale one by one, and the first must not be blamed. A single other cluster may itself be down.
 func cutOff(v *registry.View, now trust.Time) bool {
-	clusters, stale := map[trust.Province]bool{}, false
+	others, stale := 0, false
 	for _, p := range v.Provinces {
 		if p.Local || p.Entry == nil || p.Entry.Status != national.Admitted || p.Head == nil {
 			continue
@@ -157,7 +157,7 @@ func cutOff(v *registry.View, now trust.Time) bool {
 		if age <= (clocks.MaxHeadAge+clocks.HeadInterval)/2 {
 			return false
 		}
-		clusters[p.Entry.Signer()], stale = true, stale || age > clocks.MaxHeadAge
+		others, stale = others+1, stale || age > clocks.MaxHeadAge
 	}
-	return stale && len(clusters) > 1
+	return stale && others > 1
 }

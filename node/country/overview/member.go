@@ -29,7 +29,7 @@ func (m *member) find(t *trouble, since, until trust.Time) {
 
 func examine(v *registry.View, p *registry.Province, format uint64, now trust.Time) *member {
 	m := &member{Member: api.Member{
-		Province: p.Code, Name: api.Sentence{ZH: p.Entry.NameZH, EN: p.Entry.NameEN}, Host: p.Entry.Host,
+		Province: p.Code, Name: api.Sentence{ZH: p.Entry.NameZH, EN: p.Entry.NameEN},
 		Local: p.Local, Standing: v.Standing(p.Code, now), FormatVersion: format,
 	}}
 	m.NationalList, m.Holds = v.Holds(p)

@@ -109,7 +109,7 @@ func notPublished(receipt api.Receipt) error {
 
 // receiptOf returns the signed receipt. A failure to sign is only logged: the batch is durable, and the client must learn that.
 func (h *Handler) receiptOf(log *slog.Logger, r consensus.Receipt) api.Receipt {
-	statement := receipt.Batch{Province: r.Province, Authority: r.Authority, Number: r.Number, Digest: r.Digest, Position: r.Position, Recorded: r.Recorded}
+	statement := receipt.Batch{Province: h.Province, Authority: r.Authority, Number: r.Number, Digest: r.Digest, Position: r.Position, Recorded: r.Recorded}
 	var envelope []byte
 	var err error
 	if n := h.Source.View().National; n != nil {
@@ -119,7 +119,7 @@ func (h *Handler) receiptOf(log *slog.Logger, r consensus.Receipt) api.Receipt {
 		log.Warn("the receipt of a batch is unsigned", "position", r.Position, "error", err)
 	}
 	return api.Receipt{
-		Province: r.Province, Authority: r.Authority, Number: r.Number, Position: r.Position,
+		Province: h.Province, Authority: r.Authority, Number: r.Number, Position: r.Position,
 		Recorded: r.Recorded, Index: r.Index, Digest: r.Digest, First: r.First, Count: r.Count, Envelope: string(envelope),
 	}
 }

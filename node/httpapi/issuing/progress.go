@@ -12,10 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A LogPrefix names the first Size leaves of a status log.
+// A LogPrefix names the first Size leaves of the own status log.
 type LogPrefix struct {
 	_             struct{} `cbor:",toarray"`
-	Province      trust.Province
 	Session, Size uint64
 }
 
@@ -57,7 +56,7 @@ func (h *Handler) progress(c *route.Call) error {
 	} else if leaf == nil {
 		return missing
 	}
-	prefix := LogPrefix{Province: h.Province, Session: own.Head.Session, Size: index + 1}
+	prefix := LogPrefix{Session: own.Head.Session, Size: index + 1}
 	confirmed, err := h.cfg.Confirmations.Confirmed(c.R.Context(), prefix)
 	if err != nil {
 		return err

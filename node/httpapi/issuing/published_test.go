@@ -37,7 +37,7 @@ func TestWaitPublished(t *testing.T) {
 	push := apitest.Request{Method: http.MethodPost, Path: "/v1/status-batches?wait=published", Kind: api.BatchType, Token: w.OwnToken, Body: string(signed)}
 	var first api.Receipt
 	apitest.Read(t, confirmed.Send(push), &first)
-	if asked.Position != first.Position || asked.Province != first.Province || asked.Digest != first.Digest {
+	if asked.Position != first.Position || asked.Digest != first.Digest {
 		t.Errorf("AwaitPublished was asked about %+v, want the receipt %+v", asked, first)
 	}
 

@@ -39,20 +39,20 @@ func (h *Handler) federation(c *route.Call) error {
 		if p.Entry == nil {
 			continue
 		}
-		f := federationProvince(v, p, sync[code], sync[p.Entry.Signer()], now, c.Principal.Operator())
+		f := federationProvince(v, p, sync[code], now, c.Principal.Operator())
 		route.Translate(c.W, c.R, &f.LastError)
 		state.Provinces = append(state.Provinces, f)
 	}
 	return c.WriteJSON(state)
 }
 
-func federationProvince(v *registry.View, p *registry.Province, sync, signer ProvinceSync, now trust.Time, operator bool) api.FederationProvince {
+func federationProvince(v *registry.View, p *registry.Province, sync ProvinceSync, now trust.Time, operator bool) api.FederationProvince {
 	known := provinceState(v, p, now)
 	f := api.FederationProvince{
 		Province: p.Code, NameZH: known.NameZH, Local: p.Local, Status: known.Status, Standing: v.Standing(p.Code, now),
 		Oldest: known.Oldest, Session: known.Session, Sequence: known.Sequence, AgeSeconds: known.AgeSeconds, Log: known.Log,
 		HeadLag: sync.HeadLag, LogLag: sync.LogLag, Equivocation: known.Evidence, Diverged: p.Diverged, Shrunk: p.Shrunk,
-		NationalList: known.NationalList, Holds: known.Holds, FormatVersion: formatVersion(v, p, signer.Peers),
+		NationalList: known.NationalList, Holds: known.Holds, FormatVersion: formatVersion(v, p, sync.Peers),
 		Refused: known.Refused, Ending: endingAnchors(p, now), NotCovered: p.List.Marked(list.Uncovered).Count(0),
 		Refusals: sync.Refusals, LastError: sync.LastError, LastErrorAt: sync.LastErrorAt,
 	}
@@ -67,13 +67,13 @@ func (h *Handler) FormatVersions(v *registry.View) map[trust.Province]uint64 {
 	all, sync := map[trust.Province]uint64{}, h.syncStates()
 	for code, p := range v.Provinces {
 		if p.Entry != nil {
-			all[code] = formatVersion(v, p, sync[p.Entry.Signer()].Peers)
+			all[code] = formatVersion(v, p, sync[code].Peers)
 		}
 	}
 	return all
 }
 
-// formatVersion returns the lowest format version announced by the peers that sign for a province.
+// formatVersion returns the lowest format version announced by the peers of a province.
 func formatVersion(v *registry.View, p *registry.Province, peers []api.PeerState) uint64 {
 	lowest := uint64(0)
 	if p.Local {

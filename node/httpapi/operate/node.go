@@ -189,7 +189,7 @@ func provinceState(v *registry.View, p *registry.Province, now trust.Time) api.P
 	return state
 }
 
-// silentOf returns the silent authorities of a local province. Those of other provinces are their operators' concern.
+// silentOf returns the silent authorities of the own province. Those of other provinces are their operators' concern.
 func silentOf(v *registry.View, p *registry.Province) (silent []api.SilentAuthority) {
 	lives := v.Silent(p)
 	if !p.Local || len(lives) == 0 {
@@ -205,7 +205,7 @@ func silentOf(v *registry.View, p *registry.Province) (silent []api.SilentAuthor
 	return silent
 }
 
-// refusedOf returns what the operator of a local province must mend, or the rejected anchors of another province.
+// refusedOf returns what the operator of the own province must mend, or the rejected anchors of another province.
 func refusedOf(v *registry.View, p *registry.Province, now trust.Time) (refused []api.RefusedAnchor) {
 	var anchors []list.RefusedAnchor
 	if p.Local {

@@ -37,7 +37,7 @@ var Guard = func() keyfile.Guard {
 	return g
 }()
 
-// addCluster admits a province with its partners and writes the files of its nodes, except for the configurations.
+// addCluster admits a province and writes the files of its nodes, except for the configurations.
 func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 	c := &localnet.Cluster{Province: cp.Province, Dir: filepath.Join(plan.Dir, string(cp.Province))}
 	f.Clusters = append(f.Clusters, c)
@@ -58,14 +58,7 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 	if cp.Store != "" {
 		f.Stores[p.Code] = newStore(p)
 	}
-	served := []*trusttest.Province{p}
-	for _, partner := range cp.Hosts {
-		hosted := f.Admit(partner.Code)
-		e := &hosted.Entry
-		e.Host, e.Types, e.Algorithms = p.Code, partner.Types, partner.Algorithms
-		served = append(served, hosted)
-	}
-	shared, err := writeSecrets(c.Dir, served)
+	shared, err := writeSecrets(c.Dir, p)
 	if err != nil {
 		return err
 	}
@@ -117,10 +110,8 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 	return nil
 }
 
-// writeSecrets writes a cluster's passphrase, tokens and online keys, and returns the configuration that its nodes share. served lists
-// the cluster's province first, then the hosted ones.
-func writeSecrets(dir string, served []*trusttest.Province) (config.Config, error) {
-	own := served[0]
+// writeSecrets writes a cluster's passphrase, tokens and online keys, and returns the configuration that its nodes share.
+func writeSecrets(dir string, own *trusttest.Province) (config.Config, error) {
 	cfg := config.Config{
 		Province: string(own.Code), DataDir: "data",
 		Cluster: config.Cluster{Bootstrap: true, Heartbeat: config.Duration(DefaultHeartbeat)},
@@ -129,6 +120,7 @@ func writeSecrets(dir string, served []*trusttest.Province) (config.Config, erro
 		Federation: config.Federation{Identity: "peer.pem", Exchange: config.Duration(DefaultExchange)},
 		API:        config.API{Allow: []string{"127.0.0.0/8"}, Tokens: filepath.Join(dir, "access.yaml")},
 		Keys: config.Keys{
+			Head:     []string{filepath.Join(dir, "head-"+string(own.Code)+".pem")},
 			Operator: filepath.Join(dir, "operator.pem"), Secret: filepath.Join(dir, "secret.pem"), PassphraseFile: filepath.Join(dir, "passphrase"),
 		},
 		Log: config.Log{Level: "info"},
@@ -142,15 +134,11 @@ func writeSecrets(dir string, served []*trusttest.Province) (config.Config, erro
 			return cfg, err
 		}
 	}
-	keys := map[string]*sm2sig.PrivateKey{cfg.Keys.Operator: own.OperatorKey(), cfg.Keys.Secret: trusttest.NewKey()}
-	roles := map[string]keyholder.Role{cfg.Keys.Operator: keyholder.RoleOperator, cfg.Keys.Secret: keyholder.RoleClusterSecret}
-	for _, p := range served {
-		file := filepath.Join(dir, "head-"+string(p.Code)+".pem")
-		cfg.Keys.Head, keys[file] = append(cfg.Keys.Head, file), p.HeadKey()
-	}
+	keys := map[string]*sm2sig.PrivateKey{cfg.Keys.Head[0]: own.HeadKey(), cfg.Keys.Operator: own.OperatorKey(), cfg.Keys.Secret: trusttest.NewKey()}
+	roles := map[string]keyholder.Role{cfg.Keys.Head[0]: keyholder.RoleHead, cfg.Keys.Operator: keyholder.RoleOperator, cfg.Keys.Secret: keyholder.RoleClusterSecret}
 	// Key derivation is slow, so use all cores.
 	return cfg, localnet.Parallel(slices.Collect(maps.Keys(keys)), func(file string) error {
-		return keyfile.SaveSM2(file, cmp.Or(roles[file], keyholder.RoleHead), keys[file], Guard)
+		return keyfile.SaveSM2(file, roles[file], keys[file], Guard)
 	})
 }
 

@@ -62,7 +62,7 @@ func (s *scanning) everyDoor() {
 	s.want(token, with(func(q *verdict.Request) { q.Purpose = "" }), "indeterminate home code-needs-purpose")
 	s.want(token, with(func(q *verdict.Request) { q.Clerk = q.Credential }), fmt.Sprint(http.StatusBadRequest))
 	s.want(token, with(func(q *verdict.Request) { q.ValidAt = 1_795_334_400 }), fmt.Sprint(http.StatusBadRequest))
-	s.want(token, with(func(q *verdict.Request) { q.Province = string(host) }), "indeterminate  code-ambiguous")
+	s.want(token, with(func(q *verdict.Request) { q.Province = string(relaying) }), "indeterminate  code-ambiguous")
 	l := s.want(token, q, valid).Home.Licences[0]
 	s.ask(api.Question{Operation: ask.Info, Identifier: l.Identifier, HolderCode: l.HolderCode}, ask.Answered)
 	s.want(token, q, "indeterminate home code-used")

@@ -5,7 +5,6 @@
 package nodetest
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,18 +49,10 @@ type ClusterPlan struct {
 	TLCP        bool                 // use TLCP instead, and also towards other provinces
 	Types       []string             // credential type patterns that it may grant; nil means all
 	Authorities []trusttest.Grant    // requires Plan.Roots to be nil
-	Hosts       []Partner            // hosted jurisdictions
 	Store       string               // dialect of its licence store: gbt36906, certshare, or empty for none
 	Codes       bool                 // grant it the starts of Patterns, which Publish lists and its Store resolves
 	SubjectKey  bool                 // give it a subject key, which Publish names in its trust lists; a Store has its own
 	Configure   func(*config.Config) // edits each node's configuration; may be nil
-}
-
-// A Partner is a jurisdiction without nodes.
-type Partner struct {
-	Code       trust.Province
-	Types      []string
-	Algorithms []string
 }
 
 // Default intervals. They are short, but long enough to avoid spurious elections with many nodes on few cores.
@@ -163,7 +154,7 @@ func (f *Federation) Publish(ctx context.Context, l *list.List) error {
 	if err != nil {
 		return fmt.Errorf("signing a trust list of %s: %w", p.Code, err)
 	}
-	i := slices.IndexFunc(f.Clusters, func(c *localnet.Cluster) bool { return c.Province == cmp.Or(p.Entry.Host, p.Code) })
+	i := slices.IndexFunc(f.Clusters, func(c *localnet.Cluster) bool { return c.Province == p.Code })
 	if i < 0 {
 		p.RecordList(raw)
 		f.SignHead(p, nil)

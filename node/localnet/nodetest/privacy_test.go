@@ -6,14 +6,12 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -22,7 +20,6 @@ import (
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/node/localnet/nodetest/search"
-	"github.com/hutong-project/hutong/node/services/guest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -31,7 +28,7 @@ import (
 )
 
 const (
-	asking, host, home, hosted trust.Province = "310000", "330000", "440000", "810000"
+	asking, relaying, home trust.Province = "310000", "330000", "440000"
 
 	name    = "欧阳示例甲"
 	number  = "990000198711230466" // not that of the examples, which are part of the program
@@ -40,7 +37,7 @@ const (
 	ground  = "姓名中有一个错别字"
 )
 
-// TestWhoLearnsWhat checks docs/explain/privacy.md. 上海 asks 广东 and 香港. 浙江 hosts 香港 and relays everyone's lists and logs.
+// TestWhoLearnsWhat checks docs/explain/privacy.md. 上海 asks 广东. 浙江 relays everyone's lists and logs.
 // With the tag e2e the nodes are processes, and it searches their memory too (Linux).
 func TestWhoLearnsWhat(t *testing.T) {
 	program := ""
@@ -50,18 +47,13 @@ func TestWhoLearnsWhat(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	dir := t.TempDir()
-	logFile, forwarded := must(os.Create(filepath.Join(dir, "log"))), must(os.Create(filepath.Join(dir, "forwarded")))
+	logFile := must(os.Create(filepath.Join(dir, "log")))
 	defer logFile.Close()
-	defer forwarded.Close()
 	log := slog.New(slog.NewJSONHandler(logFile, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	gateway := tap{must(net.Listen("tcp", "127.0.0.1:0")), forwarded}
 	debug := func(c *config.Config) { c.Log.Level = "debug" }
 	f := must(nodetest.Start(ctx, nodetest.Plan{Dir: dir, Binary: program, Questions: true, Logger: log, Clusters: []nodetest.ClusterPlan{
 		{Province: asking, Configure: debug},
-		{Province: host, Codes: true, Hosts: []nodetest.Partner{{Code: hosted, Types: []string{nodetest.LicenceType}, Algorithms: []string{"SM2"}}}, Configure: func(c *config.Config) {
-			debug(c)
-			c.Federation.Guests = map[string]string{string(hosted): "http://" + gateway.Addr().String()}
-		}},
+		{Province: relaying, Codes: true, Configure: debug},
 		{Province: home, Store: "certshare", Codes: true, Configure: func(c *config.Config) {
 			debug(c)
 			c.Services.Codes = []config.CodeRelease{{Pattern: "app", HolderCode: []string{"info"}}, {Pattern: "bare"}}
@@ -75,16 +67,6 @@ func TestWhoLearnsWhat(t *testing.T) {
 	v := visit{T: t, ctx: ctx, counter: nodes[0], relay: nodes[1], home: nodes[2], asker: f.Askers[asking], store: f.Stores[home]}
 	v.must(f.PublishAll(ctx))
 	v.must(localnet.Parallel(nodes, func(n *nodetest.Node) error { return f.WaitLists(ctx, n) }))
-	var running sync.WaitGroup
-	defer running.Wait()
-	defer cancel()
-	running.Go(func() {
-		p := f.Provinces[hosted]
-		_ = guest.Run(ctx, gateway, guest.Config{ // a failure leaves the question unanswered
-			Own: hosted, Askers: []trust.Province{asking}, National: f.National(), Sealer: ask.NewSealer(hosted, p.OperatorKey(), p.EncryptionKey()),
-			Node: v.relay.Client, Platform: echo{}, Logger: log,
-		})
-	})
 
 	id, original, err := v.store.Issue(name, number)
 	v.must(err)
@@ -97,11 +79,6 @@ func TestWhoLearnsWhat(t *testing.T) {
 	scans.everyDoor()
 	v.revoke(id, copied.File)
 	scans.want(v.asker.Token, scans.show(0), "invalid home credential-revoked")
-	v.until("the guest's answer", func() bool {
-		q := api.Question{Operation: ask.Search, Province: hosted, Type: nodetest.LicenceType, Holder: ask.Holder{Name: name, Number: number}, Purpose: purpose}
-		a := must(v.counter.Client.Ask(ctx, v.asker.Token, q))
-		return len(a.Found) == 1 && a.Found[0].Name == name+purpose
-	})
 
 	serial := strings.Split(id, ".")[7]
 	secrets := search.For(append(scans.secrets, name, number, purpose, clerk, ground, id, serial, code, string(copied.File[100:130]))...)
@@ -118,7 +95,7 @@ func TestWhoLearnsWhat(t *testing.T) {
 			t.Error("the search misses the name in the asking node's memory")
 		}
 		if found := secrets.InMemory(v.relay.Process()); found != nil {
-			t.Errorf("the memory of the relay and host contains %q", found)
+			t.Errorf("the memory of the relay contains %q", found)
 		}
 	}
 	v.must(f.Close())
@@ -127,9 +104,6 @@ func TestWhoLearnsWhat(t *testing.T) {
 	}
 	if len(search.For(v.asker.Code).InDir(t, filepath.Join(v.home.DataDir(), "records"))) == 0 {
 		t.Error("the search misses the asker in the records of use")
-	}
-	if must(forwarded.Stat()).Size() == 0 {
-		t.Error("the host forwarded nothing")
 	}
 }
 
@@ -239,31 +213,5 @@ func (v visit) revoke(id string, copied []byte) {
 		return relayed.Sequence >= seen.Sequence
 	})
 }
-
-// echo is the guest's platform. Its answer repeats the personal data.
-type echo struct{}
-
-func (echo) Ask(_ context.Context, q ask.Question) ask.Answer {
-	return ask.Answer{ID: q.ID, Outcome: ask.Answered, Found: []ask.Found{{Identifier: q.Holder.Number, Name: q.Holder.Name + q.Purpose}}}
-}
-
-// A tap copies both directions of its connections to a file.
-type tap struct {
-	net.Listener
-	to *os.File
-}
-
-type tapped struct {
-	net.Conn
-	to *os.File
-}
-
-func (t tap) Accept() (net.Conn, error) {
-	c, err := t.Listener.Accept()
-	return tapped{c, t.to}, err
-}
-
-func (c tapped) Read(p []byte) (int, error)  { return io.TeeReader(c.Conn, c.to).Read(p) }
-func (c tapped) Write(p []byte) (int, error) { return io.MultiWriter(c.to, c.Conn).Write(p) }
 
 func must[T any](v T, err error) T { return trusttest.Must(v, err) }

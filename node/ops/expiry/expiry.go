@@ -65,7 +65,7 @@ func left(seconds trust.Time) string {
 	return (time.Duration(seconds) * time.Second).String()
 }
 
-// Of returns the deadline of the national list and, for the own and hosted provinces, those of the head, the trust list and the first
+// Of returns the deadline of the national list and, for the own province, those of the head, the trust list and the first
 // authority to expire. Other provinces monitor their own.
 func Of(v *registry.View, now trust.Time) []Deadline {
 	if v.National == nil {
@@ -76,26 +76,24 @@ func Of(v *registry.View, now trust.Time) []Deadline {
 		Kind: NationalList, Name: fmt.Sprintf("national list %d", n.Sequence), From: n.Issued, Until: n.NextUpdate,
 		Remedy: "the coordinator signs the next one (`hutong national sign`)",
 	}}
-	for _, code := range v.Codes() {
-		p := v.Provinces[code]
-		if !p.Local || p.Entry == nil || p.Entry.Status != national.Admitted {
-			continue
-		}
-		if h := p.Head; h != nil {
-			maxAge := trust.Time(p.Entry.ClocksOf(n.Policy).MaxHeadAge)
-			all = append(all, Deadline{
-				Kind: Head, Province: code, Name: fmt.Sprintf("head %d of %s", h.Head.Sequence, code), From: h.Head.Issued, Until: h.Head.Issued + maxAge,
-				Remedy: "the cluster signs none: see `/readyz?verbose` and the leader's log",
-			})
-		}
-		if l := p.List; l != nil {
-			all = append(all, Deadline{
-				Kind: TrustList, Province: code, Name: fmt.Sprintf("trust list %d of %s", l.Number, code), From: l.Issued, Until: l.NextUpdate,
-				Remedy: "without a new one every credential of the province becomes indeterminate everywhere: `hutong province list sign` and `publish`",
-			})
-			if first := firstAnchor(l, now); first != nil {
-				all = append(all, *first)
-			}
+	p := v.Provinces[v.Own]
+	if p == nil || p.Entry == nil || p.Entry.Status != national.Admitted {
+		return all
+	}
+	if h := p.Head; h != nil {
+		maxAge := trust.Time(p.Entry.ClocksOf(n.Policy).MaxHeadAge)
+		all = append(all, Deadline{
+			Kind: Head, Province: p.Code, Name: fmt.Sprintf("head %d of %s", h.Head.Sequence, p.Code), From: h.Head.Issued, Until: h.Head.Issued + maxAge,
+			Remedy: "the cluster signs none: see `/readyz?verbose` and the leader's log",
+		})
+	}
+	if l := p.List; l != nil {
+		all = append(all, Deadline{
+			Kind: TrustList, Province: p.Code, Name: fmt.Sprintf("trust list %d of %s", l.Number, p.Code), From: l.Issued, Until: l.NextUpdate,
+			Remedy: "without a new one every credential of the province becomes indeterminate everywhere: `hutong province list sign` and `publish`",
+		})
+		if first := firstAnchor(l, now); first != nil {
+			all = append(all, *first)
 		}
 	}
 	return all

@@ -7,14 +7,12 @@ package courier
 import (
 	"context"
 	"log/slog"
-	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/hutong-project/hutong/node/channel/tlcp"
 	"github.com/hutong-project/hutong/node/services/slots"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
@@ -56,22 +54,18 @@ type Config struct {
 	Own     trust.Province
 	Sealer  *ask.Sealer
 	View    func() *registry.View
-	Network Network // only Ask needs it
+	Network Network
 	Home    Home
-	Guests  map[trust.Province]string // URL of the gateway of each hosted jurisdiction; may be nil
 	Clock   func() time.Time
 	Logger  *slog.Logger
-
-	GuestTLCP *tlcp.Config // if set, the only channel to Guests
 }
 
 // A Courier is safe for concurrent use. It implements prometheus.Collector.
 type Courier struct {
-	toGuests      *http.Transport
-	cfg           Config
-	seen          seenIDs
-	homes, guests *slots.Pool
-	questions     *prometheus.CounterVec
+	cfg       Config
+	seen      seenIDs
+	homes     *slots.Pool
+	questions *prometheus.CounterVec
 
 	mu    sync.Mutex
 	turns map[trust.Province]*atomic.Uint32
@@ -80,7 +74,7 @@ type Courier struct {
 // New returns a Courier.
 func New(cfg Config) *Courier {
 	return &Courier{
-		cfg: cfg, toGuests: guestTransport(cfg.GuestTLCP), homes: slots.New(homeLimits), guests: slots.New(guestLimits),
+		cfg: cfg, homes: slots.New(homeLimits),
 		turns: map[trust.Province]*atomic.Uint32{}, questions: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "hutong_courier_questions_total", Help: "Sealed questions, by direction, other province and result.",
 		}, []string{"direction", "province", "result"}),
@@ -112,7 +106,7 @@ func (c *Courier) Ask(ctx context.Context, q ask.Question) ask.Answer {
 	case home.EncryptionKey == nil:
 		return fail(ask.NotProvided, ReasonNoHomeKey, nil)
 	}
-	leave := c.enter(ctx, view.Provinces[q.Home].Entry)
+	leave := c.homes.Enter(ctx, q.Home)
 	if leave == nil {
 		return fail(ask.TryLater, ReasonBusy, nil)
 	}
@@ -137,12 +131,7 @@ func (c *Courier) Ask(ctx context.Context, q ask.Question) ask.Answer {
 
 // exchange sends a question and opens the answer. The reason applies if there is an error.
 func (c *Courier) exchange(ctx context.Context, question *ask.Message, home *list.List, turn uint32) (a ask.Answer, reason string, err error) {
-	var reply *ask.Message
-	if c.cfg.Guests[question.To] != "" {
-		reply, err = c.postToGuest(ctx, question)
-	} else {
-		reply, err = c.cfg.Network.SendQuestion(ctx, question, turn)
-	}
+	reply, err := c.cfg.Network.SendQuestion(ctx, question, turn)
 	if _, refused := trust.AsRefusal(err); refused {
 		return a, ReasonRefused, err
 	}

@@ -3,10 +3,7 @@ package courier
 import (
 	"cmp"
 	"context"
-	"io"
 	"log/slog"
-	"net/http"
-	"net/http/httptest"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -91,7 +88,7 @@ func TestOutcomes(t *testing.T) {
 		"home lists no key":   {func() { w.view.Provinces[gd].List.Evaluated().EncryptionKey = nil }, ask.NotProvided, ReasonNoHomeKey, 0},
 		"asker lacks its key": {func() { w.couriers[sh].cfg.Sealer = ask.NewSealer(sh, nil) }, ask.NotProvided, ReasonNoOwnKey, 0},
 		"home lacks its key":  {func() { w.couriers[gd].cfg.Sealer = ask.NewSealer(gd, nil) }, ask.TryLater, ReasonRefused, 0},
-		"not the host":        {func() { w.couriers[gd] = w.couriers[zj] }, ask.TryLater, ReasonRefused, 0},
+		"another province":    {func() { w.couriers[gd] = w.couriers[zj] }, ask.TryLater, ReasonRefused, 0},
 		"malformed question":  {func() { q.Operation = "" }, ask.Malformed, ReasonMalformed, 0},
 		"malformed answer":    {func() { w.outcome = "yes" }, ask.NotProvided, ReasonUnusableAnswer, 1},
 	} {
@@ -138,22 +135,6 @@ func TestOldIDsAreForgotten(t *testing.T) {
 		q.Time = 6000 + 60*minute
 		if err := seen.add(&q, q.Time, 60); err != nil || len(seen.ids[sh]) > 6 {
 			t.Fatalf("add = %v with %d minutes, want at most 6", err, len(seen.ids[sh]))
-		}
-	}
-}
-
-func TestPlatform(t *testing.T) {
-	q := question(gd)
-	for body, want := range map[string]ask.Outcome{
-		`{"id":"` + q.ID + `","outcome":"not-found"}`: ask.NotFound,
-		`{"id":"another","outcome":"answered"}`:       ask.NotProvided,
-		`<html>`:                                      ask.NotProvided,
-	} {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, body) }))
-		up := Platform(server.URL).Ask(t.Context(), q)
-		server.Close()
-		if down := Platform(server.URL).Ask(t.Context(), q); up.Outcome != want || down.Outcome != ask.TryLater {
-			t.Errorf("%s: %s, then %s when stopped, want %s and try-later", body, up.Outcome, down.Outcome, want)
 		}
 	}
 }

@@ -1,38 +1,24 @@
 package courier
 
 import (
-	"context"
 	"math/rand/v2"
 	"sync/atomic"
 
 	"github.com/hutong-project/hutong/node/services/slots"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Limits of one node's open questions. A host and four hanging guests together stay within wire.AskProtocol.PerPeer.
+// Limits of one node's open questions. Those to one home stay within wire.AskProtocol.PerPeer.
 const (
-	maxOpen      = 512  // to one home: 2,560 a second if its store takes 200 ms
-	ownOpen      = 64   // of those, the part that no other home can take
-	sharedOpen   = 2048 // the rest, of all homes together
-	maxOpenGuest = 8
-	maxWaiting   = 256
+	maxOpen    = 512  // to one home: 2,560 a second if its store takes 200 ms
+	ownOpen    = 64   // of those, the part that no other home can take
+	sharedOpen = 2048 // the rest, of all homes together
+	maxWaiting = 256
 	// maxWait leaves the home its full time. Otherwise it could spend a holder's code after the asker gave up.
 	maxWait = askWithin - answerWithin
 )
 
-var (
-	homeLimits  = slots.Limits{Own: ownOpen, Shared: sharedOpen, Most: maxOpen, Waiting: maxWaiting, Wait: maxWait}
-	guestLimits = slots.Limits{Own: maxOpenGuest, Most: maxOpenGuest, Waiting: maxWaiting, Wait: maxWait}
-)
-
-// enter waits for a slot, like slots.Pool.Enter.
-func (c *Courier) enter(ctx context.Context, home *national.Province) (leave func()) {
-	if home.Host != "" {
-		return c.guests.Enter(ctx, home.Code)
-	}
-	return c.homes.Enter(ctx, home.Code)
-}
+var homeLimits = slots.Limits{Own: ownOpen, Shared: sharedOpen, Most: maxOpen, Waiting: maxWaiting, Wait: maxWait}
 
 // turnOf returns a home's turn; see Network.
 func (c *Courier) turnOf(home trust.Province) *atomic.Uint32 {

@@ -1,39 +1,33 @@
 package courier
 
 import (
-	"bytes"
 	"context"
-	"fmt"
-	"io"
-	"net/http"
-	"time"
 
-	"github.com/hutong-project/hutong/node/channel/tlcp"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// Receive returns the sealed answer to an untrusted question. It forwards a question for a hosted jurisdiction unopened.
+// Receive returns the sealed answer to an untrusted question.
 func (c *Courier) Receive(ctx context.Context, question *ask.Message) (*ask.Message, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	view, direction, handle := c.cfg.View(), "received", c.answer
-	if question.To != c.cfg.Own {
-		direction, handle = "forwarded", c.forward
-	}
-	reply, err := handle(ctx, view, question)
+	view := c.cfg.View()
+	reply, err := c.answer(ctx, view, question)
 	result := resultOK
 	if refusal, ok := trust.AsRefusal(err); ok {
 		result = string(refusal.Code)
 	} else if err != nil {
 		result = ReasonUnreachable
 	}
-	c.count(view, direction, question.From, result, err)
+	c.count(view, "received", question.From, result, err)
 	return reply, err
 }
 
 func (c *Courier) answer(ctx context.Context, view *registry.View, question *ask.Message) (*ask.Message, error) {
+	if question.To != c.cfg.Own {
+		return nil, trust.Refuse(trust.ForeignProvince, "question for %s at a node of %s", question.To, c.cfg.Own)
+	}
 	asker, own, err := c.lists(view, question.From, question.To)
 	switch { // Home has effects, so the keys for the answer are checked first
 	case err != nil:
@@ -58,62 +52,4 @@ func (c *Courier) answer(ctx context.Context, view *registry.View, question *ask
 		return c.cfg.Sealer.SealAnswer(&ask.Answer{ID: q.ID, Outcome: ask.NotProvided, Reason: ReasonUnusableAnswer}, question, asker)
 	}
 	return reply, nil
-}
-
-func (c *Courier) forward(ctx context.Context, view *registry.View, question *ask.Message) (*ask.Message, error) {
-	asker, _, err := c.lists(view, question.From, question.To)
-	if err != nil {
-		return nil, err
-	}
-	guest := view.Provinces[question.To].Entry
-	if guest.Host != c.cfg.Own || c.cfg.Guests[guest.Code] == "" {
-		return nil, trust.Refuse(trust.ForeignProvince, "%s is not a hosted jurisdiction in federation.guests", guest.Code)
-	}
-	if err := question.CheckSigned(asker); err != nil {
-		return nil, err
-	}
-	leave := c.enter(ctx, guest)
-	if leave == nil {
-		return nil, trust.Refuse(trust.TooCostly, "too many open questions to %s", guest.Code)
-	}
-	defer leave()
-	return c.postToGuest(ctx, question)
-}
-
-func (c *Courier) postToGuest(ctx context.Context, question *ask.Message) (*ask.Message, error) {
-	raw, err := post(ctx, c.toGuests, c.cfg.Guests[question.To], "application/octet-stream", question.Raw)
-	if err != nil {
-		return nil, fmt.Errorf("calling the gateway of %s: %w", question.To, err)
-	}
-	return ask.ReadMessage(raw)
-}
-
-// direct uses no proxy and follows no redirect.
-var direct = &http.Transport{MaxIdleConnsPerHost: maxOpenGuest, IdleConnTimeout: 30 * time.Second, MaxResponseHeaderBytes: 16 << 10}
-
-func guestTransport(config *tlcp.Config) *http.Transport {
-	if config == nil {
-		return direct
-	}
-	t := direct.Clone()
-	tlcp.ConfigureTransport(t, config)
-	return t
-}
-
-// post returns the body of a response with status 200.
-func post(ctx context.Context, via *http.Transport, url, contentType string, body []byte) ([]byte, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	request.Header.Set("Content-Type", contentType)
-	response, err := via.RoundTrip(request)
-	if err != nil {
-		return nil, err
-	}
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("HTTP status %d", response.StatusCode)
-	}
-	return io.ReadAll(http.MaxBytesReader(nil, response.Body, ask.MaxAnswerBytes))
 }

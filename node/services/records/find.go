@@ -65,9 +65,6 @@ func (k *Keeper) Find(ctx context.Context, q wire.UseQuery) (a Answer, _ error) 
 		heard, a.Uses = append(heard, t), append(a.Uses, t.Uses...)
 		for _, u := range t.Gaps {
 			p, cause := gapIn(&u)
-			if cause == gapElsewhere && u.Home != q.Home {
-				continue
-			}
 			if u.Verifier == k.cfg.Own && cause == gapLost { // a store of the home has the records of all provinces
 				u.Verifier = ""
 			}

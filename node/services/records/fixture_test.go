@@ -39,7 +39,7 @@ const (
 
 var discard = slog.New(slog.DiscardHandler)
 
-// noLists is a registry without lists, so no province is hosted.
+// noLists is a registry without lists.
 type noLists struct{}
 
 func (noLists) View() *registry.View { return &registry.View{} }

@@ -19,14 +19,13 @@ import (
 // A gap is itself a record, with ledger.GapSubject. So it is copied, delivered and expired like the records that it stands for.
 // These are its causes.
 const (
-	gapCrash        = "crash"          // a node stopped before it had written its queue
-	gapNotWritten   = "not-written"    // the queue or the disk was full, or the disk failed
-	gapNotDelivered = "not-delivered"  // the verifying province gave them up
-	gapMisdated     = "misdated"       // they were dated in the future
-	gapEvicted      = "evicted"        // for lack of space
-	gapLost         = "lost"           // with a disk, a file or the database
-	gapElsewhere    = "kept-elsewhere" // by the province that sends the gap, which was the host
-	gapUnavailable  = "unavailable"    // no responding store can show them; never stored
+	gapCrash        = "crash"         // a node stopped before it had written its queue
+	gapNotWritten   = "not-written"   // the queue or the disk was full, or the disk failed
+	gapNotDelivered = "not-delivered" // the verifying province gave them up
+	gapMisdated     = "misdated"      // they were dated in the future
+	gapEvicted      = "evicted"       // for lack of space
+	gapLost         = "lost"          // with a disk, a file or the database
+	gapUnavailable  = "unavailable"   // no responding store can show them; never stored
 )
 
 const (
@@ -67,15 +66,6 @@ func (k *Keeper) loseAfter(d ledger.Disk, cause string) {
 	}
 }
 
-// noteHosting tells a province's new keeper that its earlier records are here. The caller holds flushing and mu.
-func (k *Keeper) noteHosting() {
-	keeps := k.keepsFor()
-	for _, home := range slices.DeleteFunc(k.kept, keeps) {
-		k.losses[loss{home, gapElsewhere}] = period{k.Since(), k.now()}
-	}
-	k.kept = slices.DeleteFunc(k.homes(), func(home trust.Province) bool { return !keeps(home) })
-}
-
 func isGap(u wire.Use) bool { return u.Subject == ledger.GapSubject }
 
 // gap returns a record for each day of p. The home may keep records for longer than this node. verifier is empty at a mirror.
@@ -99,7 +89,7 @@ func gapRecord(verifier, home trust.Province, p period, cause string) wire.Use {
 func gapIn(u *wire.Use) (p period, cause string) {
 	p, cause = period{u.Time, ledger.DayOf(u.Time).Last()}, gapLost
 	if _, r := mirrorIn(u); len(r) == 2 {
-		if slices.Contains([]string{gapCrash, gapNotWritten, gapNotDelivered, gapMisdated, gapEvicted, gapElsewhere}, r[0]) {
+		if slices.Contains([]string{gapCrash, gapNotWritten, gapNotDelivered, gapMisdated, gapEvicted}, r[0]) {
 			cause = r[0]
 		}
 		if seconds, err := strconv.ParseUint(r[1], 10, 32); err == nil {

@@ -11,8 +11,6 @@ import (
 
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -42,25 +40,6 @@ func TestDoubtedClockDeletesNothing(t *testing.T) {
 	}
 	d.cfg.Clock = time.Now
 	wantAll(t, d.find(one), 1)
-}
-
-type fixedView registry.View
-
-func (v *fixedView) View() *registry.View { return (*registry.View)(v) }
-
-func TestHostingEnds(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		hosting := trusttest.Must(national.Read(listOfTwo.Raw))
-		entry, _ := hosting.Province(sh)
-		entry.Host = zj
-		home, host := open(t, sh, asIs), open(t, zj, func(c *Config) { c.Registry = &fixedView{National: hosting} })
-		host.cfg.Registry = twoProvinces{}
-		host.run(&provinces{at: map[trust.Province]*testKeeper{sh: home}})
-		later(time.Minute)
-		if a := home.find(one); !a.names(zj, present()-100*aDay, gapElsewhere) {
-			t.Errorf("gaps = %v, want the time of the hosting", a.Gaps)
-		}
-	})
 }
 
 // The others believe that the node has left, so it must add nothing until they know better.

@@ -85,8 +85,7 @@ type Keeper struct {
 	flushing sync.Mutex // orders the flushes; taken before mu
 	spare    []wire.Use // the next queue
 	lastBeat time.Time
-	kept     []trust.Province // whose records this cluster kept at the last flush
-	securing chan struct{}    // held during a push, so that the waiting writers share the next one
+	securing chan struct{} // held during a push, so that the waiting writers share the next one
 
 	mu           sync.Mutex
 	pending      []wire.Use      // not written yet
@@ -191,22 +190,6 @@ func (t *tasks) start(key any, f func()) {
 	if _, busy := t.running.LoadOrStore(key, true); !busy {
 		t.Go(func() { defer t.running.Delete(key); f() })
 	}
-}
-
-// keepsFor returns a function that reports whether this cluster now keeps the records of a province's credentials.
-func (k *Keeper) keepsFor() func(home trust.Province) bool {
-	view := k.cfg.Registry.View()
-	return func(home trust.Province) bool { return signer(view, home) == k.cfg.Own }
-}
-
-// signer returns the province whose cluster keeps the records of a province's credentials: itself, or its host.
-func signer(view *registry.View, home trust.Province) trust.Province {
-	if view.National != nil {
-		if entry, ok := view.National.Province(home); ok {
-			return entry.Signer()
-		}
-	}
-	return home
 }
 
 // Since returns the start of the retention period.

@@ -10,8 +10,6 @@ import (
 	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/node/services/questions"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -113,18 +111,13 @@ func (h *handler) query(in *api.UsesRequest, issuer string) (q wire.UseQuery, er
 	if q.Before, q.Limit, err = usesPage(in, h.Now()); err != nil {
 		return q, err
 	}
-	view := h.Source.View()
-	var entry *national.Province
-	if view.National != nil {
-		entry, _ = view.National.Province(q.Home)
-	}
-	if entry == nil || entry.Signer() != h.Province {
+	if q.Home != h.Province {
 		return q, trust.Refuse(trust.ForeignProvince, "the credential's home province stores its records of use: ask a node there")
 	}
 	if issuer == "" && !in.Subject.IsZero() { // subjects are public in the status log, so they do not prove possession of the credential
 		return q, trust.Refuse(trust.Malformed, "subject: only an authority may use it; give handle or identifier")
 	}
-	q.Subjects, err = h.subjects(view, q.Home, in)
+	q.Subjects, err = h.subjects(in)
 	return q, err
 }
 
@@ -148,7 +141,7 @@ func usesPage(in *api.UsesRequest, now trust.Time) (before wire.UsePosition, lim
 }
 
 // subjects returns the possible subjects of the requested credential.
-func (h *handler) subjects(view *registry.View, home trust.Province, in *api.UsesRequest) ([]trust.Subject, error) {
+func (h *handler) subjects(in *api.UsesRequest) ([]trust.Subject, error) {
 	given := 0
 	for _, is := range []bool{in.Handle != "", in.Identifier != "", !in.Subject.IsZero()} {
 		if is {
@@ -159,7 +152,7 @@ func (h *handler) subjects(view *registry.View, home trust.Province, in *api.Use
 	case given != 1:
 		return nil, trust.Refuse(trust.Malformed, "give exactly one of handle, identifier and subject")
 	case in.Identifier != "":
-		return h.Keys.Subjects(view, home, in.Identifier)
+		return h.Keys.Subjects(h.Source.View(), h.Province, in.Identifier)
 	case in.Handle != "":
 		subject, err := route.HandleSubject(in.Handle)
 		return []trust.Subject{subject}, err

@@ -77,7 +77,7 @@ func (k *Keeper) send(ctx context.Context, s ledger.Stream, m ledger.Mark, to Pr
 			uses, sent = append(uses, batches[0].Uses...), batches[0].Number
 		}
 		k.oldest.Store(s.Shelf, uses[0].Time)
-		kept, err := k.deliver(ctx, s.Shelf.Home, uses, to)
+		kept, err := to.SendUses(ctx, s.Shelf.Home, uses)
 		if err == nil {
 			err = k.dropOutgoing(s, sent)
 		}
@@ -88,14 +88,6 @@ func (k *Keeper) send(ctx context.Context, s ledger.Stream, m ledger.Mark, to Pr
 		k.metrics.lose(lostRefused, len(uses)-kept)
 	}
 	return nil
-}
-
-// deliver sends records, or stores them locally if this cluster has become the host of their province.
-func (k *Keeper) deliver(ctx context.Context, home trust.Province, uses []wire.Use, to Provinces) (kept int, err error) {
-	if k.keepsFor()(home) {
-		return len(uses), k.addNow(uses)
-	}
-	return to.SendUses(ctx, home, uses)
 }
 
 // dropOutgoing deletes a stream's batches up to a number. The other nodes follow.

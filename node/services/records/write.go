@@ -67,7 +67,6 @@ func (k *Keeper) flush(evenIfIdle bool) bool {
 	defer k.flushing.Unlock()
 	now := k.now()
 	k.mu.Lock()
-	k.noteHosting()
 	group, losses, leaving := k.pending, maps.Clone(k.losses), time.Now().Before(k.leavingUntil)
 	k.pending = k.spare
 	k.mu.Unlock()
@@ -107,10 +106,10 @@ func (k *Keeper) add(uses []wire.Use, kind ledger.Kind) (ledger.Marks, error) {
 	if len(uses) == 0 {
 		return nil, nil
 	}
-	keeps, shelves := k.keepsFor(), map[ledger.Shelf][]wire.Use{}
+	shelves := map[ledger.Shelf][]wire.Use{}
 	for _, u := range uses {
 		shelf := ledger.Shelf{Kind: kind, Day: ledger.DayOf(u.Time)}
-		if kind != ledger.Questions && !keeps(u.Home) {
+		if kind != ledger.Questions && u.Home != k.cfg.Own {
 			shelf = ledger.Shelf{Kind: ledger.Outgoing, Home: u.Home}
 			if name, _ := mirrorIn(&u); name != "" {
 				shelf.Kind = ledger.OutgoingMirror

@@ -179,9 +179,6 @@ func TestCheckSigned(t *testing.T) {
 		{"unsigned", unsigned, trust.UnknownKey, nil},
 		{"another province's entry", sign(0), trust.ForeignProvince, func(e *national.Province) { e.Code = "330000" }},
 		{"key no longer listed", sign(0), trust.UnknownKey, func(e *national.Province) { e.HeadKeys = e.HeadKeys[1:] }},
-		{"hosted with a log", sign(0), trust.Contradiction, func(e *national.Province) { e.Host = "330000" }},
-		{"hosted without one", changed(func(h *head.Head) { h.Log = national.LogState{Root: sm3.Sum()} }), "",
-			func(e *national.Province) { e.Host = "330000" }},
 	} {
 		e := entry()
 		if test.change != nil {

@@ -31,27 +31,23 @@ func (v *Verified) Document() *Document { return v.doc }
 // Verify checks that one of the head keys in entry signed d. It ignores the session, so it also works for heads kept as evidence.
 // earlier is a previous result or nil. If it belongs to d and its key is still listed, the signature is not verified again.
 //
-// Refusals: ForeignProvince, UnknownKey (no signature names a listed key), BadSignature, Contradiction (a hosted jurisdiction has leaves).
+// Refusals: ForeignProvince, UnknownKey (no signature names a listed key), BadSignature.
 func (d *Document) Verify(entry *national.Province, earlier *Verified) (*Verified, error) {
 	if d.Province != entry.Code {
 		return nil, trust.Refuse(trust.ForeignProvince, "head of %s, want of %s", d.Province, entry.Code)
 	}
-	v := earlier
-	if v == nil || v.doc != d || !slices.ContainsFunc(entry.HeadKeys, func(k national.Key) bool { return k.Key.ID() == v.signer }) {
-		probe.Note(probe.Signature, d.envelope.Payload)
-		signers, err := d.envelope.Verify(PayloadType, national.PublicKeys(entry.HeadKeys), 1)
-		if errors.As(err, new(*dsse.ThresholdError)) {
-			return nil, d.whyUnsigned(entry)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("verifying head %d of %s: %w", d.Sequence, d.Province, err)
-		}
-		v = &Verified{doc: d, signer: signers[0]}
+	if earlier != nil && earlier.doc == d && slices.ContainsFunc(entry.HeadKeys, func(k national.Key) bool { return k.Key.ID() == earlier.signer }) {
+		return earlier, nil
 	}
-	if entry.Host != "" && d.Log.Size > 0 {
-		return nil, trust.Refuse(trust.Contradiction, "log of %s has size %d, want 0: the jurisdiction is hosted", d.Province, d.Log.Size)
+	probe.Note(probe.Signature, d.envelope.Payload)
+	signers, err := d.envelope.Verify(PayloadType, national.PublicKeys(entry.HeadKeys), 1)
+	if errors.As(err, new(*dsse.ThresholdError)) {
+		return nil, d.whyUnsigned(entry)
 	}
-	return v, nil
+	if err != nil {
+		return nil, fmt.Errorf("verifying head %d of %s: %w", d.Sequence, d.Province, err)
+	}
+	return &Verified{doc: d, signer: signers[0]}, nil
 }
 
 // CheckSigned is Verify for callers that do not pass the result on.

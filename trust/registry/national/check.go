@@ -54,9 +54,6 @@ func (l *List) check() ([]*certs.Certificate, error) {
 			return nil, err
 		}
 	}
-	if err := l.checkHosts(); err != nil {
-		return nil, err
-	}
 	if err := l.checkPeersOnce(); err != nil {
 		return nil, err
 	}
@@ -114,30 +111,6 @@ func (c Clocks) check(at string) error {
 		return trust.Inconsistent(at, "maxHeadAge %d s is not above headInterval %d s", c.MaxHeadAge, c.HeadInterval)
 	case c.Grace < 0 || c.Grace > maxGrace:
 		return trust.BadField(at+".grace", "%d s, want 0 to %d", c.Grace, maxGrace)
-	}
-	return nil
-}
-
-// checkHosts requires that each host is listed, runs its own nodes and remains a member as long as its guests do.
-func (l *List) checkHosts() error {
-	byCode := make(map[trust.Province]*Province, len(l.Provinces))
-	for i := range l.Provinces {
-		byCode[l.Provinces[i].Code] = &l.Provinces[i]
-	}
-	for i := range l.Provinces {
-		p := &l.Provinces[i]
-		if p.Host == "" {
-			continue
-		}
-		host, ok := byCode[p.Host]
-		switch {
-		case !ok:
-			return trust.Inconsistent(p.at()+".host", "%s is not in the list", p.Host)
-		case host.Host != "":
-			return trust.Inconsistent(p.at()+".host", "%s is itself hosted by %s", p.Host, host.Host)
-		case host.Status == Withdrawn && p.Status != Withdrawn:
-			return trust.Inconsistent(p.at()+".host", "%s is withdrawn, %s is %s", p.Host, p.Code, p.Status)
-		}
 	}
 	return nil
 }

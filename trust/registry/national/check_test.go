@@ -40,7 +40,6 @@ func TestListsThatArePermitted(t *testing.T) {
 			e.Status, e.Since, e.Reason = national.Suspended, start, "audit under way"
 		}},
 		{"withdrawn", func(l *national.List) { withdraw(p(l, "330000"), start) }},
-		{"withdrawn with its host", func(l *national.List) { withdraw(p(l, "310000"), start); withdraw(p(l, "820000"), start) }},
 		{"a later session", func(l *national.List) {
 			e := p(l, "310000")
 			e.Session, e.LogState = 2, &national.LogState{Size: 9, Root: trust.Digest{9}}
@@ -49,7 +48,6 @@ func TestListsThatArePermitted(t *testing.T) {
 			e := p(l, "310000")
 			e.Session, e.LogState = 2, &national.LogState{Root: sm3.Sum()}
 		}},
-		{"a later session of a hosted jurisdiction", func(l *national.List) { p(l, "820000").Session = 2 }},
 		{"own clocks", func(l *national.List) {
 			p(l, "310000").Clocks = &national.Clocks{HeadInterval: 1, MaxHeadAge: 2}
 		}},
@@ -188,19 +186,7 @@ func TestListsThatAreRefused(t *testing.T) {
 			p(l, "310000").LogState = &national.LogState{Size: 1, Root: sm3.Sum()}
 		}},
 		{"no root", malformed, "logState", func(l *national.List) { p(l, "310000").LogState = &national.LogState{Size: 1} }},
-		{"log of a hosted jurisdiction", contradiction, "logState", func(l *national.List) {
-			p(l, "820000").LogState = &national.LogState{Size: 1, Root: trust.Digest{1}}
-		}},
 
-		{"unknown host", contradiction, "host", func(l *national.List) { p(l, "820000").Host = "440000" }},
-		{"host that is hosted", contradiction, "host", func(l *national.List) {
-			p(l, "310000").Host, p(l, "310000").Peers = "330000", nil
-		}},
-		{"its own host", contradiction, "host", func(l *national.List) { p(l, "820000").Host = "820000" }},
-		{"withdrawn host", contradiction, "host", func(l *national.List) { withdraw(p(l, "310000"), start) }},
-		{"hosted with nodes of its own", contradiction, "peers", func(l *national.List) {
-			p(l, "820000").Peers = []national.Peer{{ID: "12D3KooWAT"}}
-		}},
 		{"peer in two provinces", contradiction, "peers", func(l *national.List) { p(l, "330000").Peers = p(l, "310000").Peers }},
 		{"peer twice", malformed, "peers[1]", func(l *national.List) {
 			e := p(l, "310000")

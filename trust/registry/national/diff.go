@@ -138,7 +138,6 @@ func (c *changes) entry(old, new *Province) {
 	c.value("session", old.Session, new.Session)
 	c.value("log state", logLine(old.LogState), logLine(new.LogState))
 	c.peers(old.Peers, new.Peers)
-	c.value("host", old.Host, new.Host)
 	c.value("algorithms", strings.Join(old.Algorithms, " "), strings.Join(new.Algorithms, " "))
 	c.add(phrase.SetChanges("type", old.Types, new.Types)...)
 	c.add(phrase.SetChanges("authority from elsewhere", old.Authorities, new.Authorities)...)

@@ -62,11 +62,10 @@ func province(code trust.Province, n int) national.Province {
 	}
 }
 
-// list1 is a fresh valid list number 1: coordinator keys 0, 1, 2 with threshold 2; 310000, 330000 and the hosted 820000.
+// list1 is a fresh valid list number 1: coordinator keys 0, 1, 2 with threshold 2; 310000, 330000 and 820000.
 func list1() *national.List {
 	at := province("820000", 30)
 	at.NameZH, at.NameEN = "澳门特别行政区", "Macao"
-	at.Host, at.Peers = "310000", nil
 	return &national.List{
 		Version: 1, Sequence: 1, Issued: start, NextUpdate: start + 30*day, Operator: "国家政务服务平台",
 		Keys: []national.Key{proved(0, national.RoleNational, ""), proved(1, national.RoleNational, ""),

@@ -13,7 +13,7 @@ import (
 // at names the entry in a refusal.
 func (p *Province) at() string { return "province " + string(p.Code) }
 
-// check validates an entry, except for its keys and host, which depend on the whole list.
+// check validates an entry, except for its keys, which depend on the whole list.
 func (p *Province) check(l *List) error {
 	if !p.Code.Valid() {
 		return trust.BadField("provinces", "code %.20q has no known form", p.Code)
@@ -29,9 +29,6 @@ func (p *Province) check(l *List) error {
 	)
 	if err != nil {
 		return err
-	}
-	if p.Host != "" && len(p.Peers) > 0 {
-		return trust.Inconsistent(p.at(), "is hosted by %s and has %d peers of its own", p.Host, len(p.Peers))
 	}
 	if p.Clocks != nil {
 		if err := p.Clocks.check(p.at() + ".clocks"); err != nil {
@@ -85,13 +82,10 @@ func (p *Province) checkSession() error {
 		}
 	}
 	if p.LogState == nil {
-		if p.Session > 1 && p.Host == "" {
+		if p.Session > 1 {
 			return trust.Inconsistent(p.at(), "session %d lacks logState, the state of the log at its start", p.Session)
 		}
 		return nil
-	}
-	if p.Host != "" && p.LogState.Size > 0 {
-		return trust.Inconsistent(p.at()+".logState", "size %d of a hosted jurisdiction, whose log is empty", p.LogState.Size)
 	}
 	return p.LogState.Check(p.at() + ".logState")
 }
@@ -150,14 +144,6 @@ func (p *Province) ClocksOf(policy Policy) Clocks {
 		return *p.Clocks
 	}
 	return policy.Clocks
-}
-
-// Signer returns the province whose cluster signs p's heads and serves its list: the host, or p itself.
-func (p *Province) Signer() trust.Province {
-	if p.Host != "" {
-		return p.Host
-	}
-	return p.Code
 }
 
 // periods returns all statuses, oldest first, including the current one.

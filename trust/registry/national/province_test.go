@@ -61,14 +61,8 @@ func TestStatusAt(t *testing.T) {
 	}
 }
 
-func TestSignerAndClocks(t *testing.T) {
+func TestClocks(t *testing.T) {
 	l := list1()
-	if got := p(l, "820000").Signer(); got != "310000" {
-		t.Errorf("Signer() of a hosted jurisdiction = %s, want its host 310000", got)
-	}
-	if got := p(l, "330000").Signer(); got != "330000" {
-		t.Errorf("Signer() = %s, want 330000", got)
-	}
 	if got := p(l, "330000").ClocksOf(l.Policy); got != l.Policy.Clocks {
 		t.Errorf("ClocksOf() without own clocks = %v, want the policy's", got)
 	}
@@ -110,7 +104,7 @@ func TestDiff(t *testing.T) {
 			t.Errorf("Diff() lacks %q, got\n%s", want, strings.Join(got, "\n"))
 		}
 	}
-	if lines := phrase.Strings(national.Diff(nil, &first.List)); !slices.Contains(lines, "820000 host: 310000") || !slices.Contains(lines, "threshold: 2 of 3") {
+	if lines := phrase.Strings(national.Diff(nil, &first.List)); !slices.Contains(lines, "330000 session: 1") || !slices.Contains(lines, "threshold: 2 of 3") {
 		t.Errorf("Diff(nil, list) = %q, want the whole list", lines)
 	}
 	if lines := phrase.Strings(national.Diff(&first.List, &national.List{})); !slices.Contains(lines, "820000 is removed, which no node will accept") {

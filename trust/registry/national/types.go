@@ -86,7 +86,6 @@ type Province struct {
 	Session       uint64         `json:"session"`              // only increases; a new session resets all numbers of the province
 	LogState      *LogState      `json:"logState,omitzero"`    // at the start of the session
 	Peers         []Peer         `json:"peers"`                // entry peers
-	Host          trust.Province `json:"host,omitzero"`        // the province that signs its heads and serves its lists, if not itself
 	Algorithms    []string       `json:"algorithms"`           // SM2; RS256 for sealed documents
 	Types         []string       `json:"types"`                // patterns of credential types: exact, or a prefix ending in *
 	Authorities   []string       `json:"authorities,omitzero"` // outside issuers that it may list: exact codes, or prefixes ending in *

@@ -26,8 +26,7 @@ type Terms struct {
 	Authorities []string   // patterns of issuers outside the province that it may list; default: none
 	Since       trust.Time // start of the membership, for a new province only; default: now
 
-	RSA  *bool           // whether its sealed documents and time stamps may use RS256; default: no
-	Host *trust.Province // the cluster that signs its heads and serves its list; a pointer to "" means its own
+	RSA *bool // whether its sealed documents and time stamps may use RS256; default: no
 
 	// Replacing allows the request to replace all list keys or all head keys, as after a theft. Normally one of each must remain, so that
 	// existing signatures stay valid until a new key has signed.
@@ -125,9 +124,6 @@ func entryOf(r *province.Request, old *national.Province, t Terms) national.Prov
 		if *t.RSA {
 			e.Algorithms = append(e.Algorithms, string(certs.RS256))
 		}
-	}
-	if t.Host != nil {
-		e.Host = *t.Host
 	}
 	return e
 }

@@ -23,15 +23,9 @@ type Cluster struct {
 	lists      *signing.Lifecycle[list.Document] // so does the trust list
 }
 
-// errNoNodes is returned for a partner that has no cluster of its own.
-var errNoNodes = errors.New("the key directory has no nodes; another cluster hosts the jurisdiction")
-
 // NextAddresses returns the addresses of the next node, on the ports after those of the existing nodes. An empty host and a zero base
 // port default to those of the first node.
 func (c *Cluster) NextAddresses(host string, base int) (Addresses, error) {
-	if len(c.state.Nodes) == 0 {
-		return Addresses{}, errNoNodes
-	}
 	if host == "" {
 		host = c.state.Nodes[0].Host
 	}
@@ -174,9 +168,6 @@ func (c *Cluster) MoveNode(id, host, listen string, guard keyfile.Guard) (writte
 func (c *Cluster) editableNode(id string) (int, error) {
 	if err := c.lists.CheckEditable(); err != nil {
 		return 0, err
-	}
-	if len(c.state.Nodes) == 0 {
-		return 0, errNoNodes
 	}
 	i := slices.IndexFunc(c.state.Nodes, func(n Node) bool { return n.ID == id })
 	if i < 0 {

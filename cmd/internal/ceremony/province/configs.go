@@ -104,7 +104,6 @@ func (c *Cluster) inheritSettings(cfg *config.Config) error {
 	inheritTLCP(cfg, others)
 	inherit(cfg, others, func(cfg *config.Config) *config.CRLs { return &cfg.CRLs })
 	inherit(cfg, others, func(cfg *config.Config) *string { return &cfg.Federation.NetworkKey })
-	inherit(cfg, others, func(cfg *config.Config) *map[string]string { return &cfg.Federation.Guests })
 	inherit(cfg, others, func(cfg *config.Config) *bool { return &cfg.API.MachineTokensOnly })
 	inherit(cfg, others, func(cfg *config.Config) *bool { return &cfg.Records.Off })
 	inherit(cfg, others, func(cfg *config.Config) *config.Duration { return &cfg.Records.Keep })

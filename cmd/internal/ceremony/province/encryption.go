@@ -1,7 +1,6 @@
 package province
 
 import (
-	"errors"
 	"path/filepath"
 
 	"github.com/hutong-project/hutong/node/config"
@@ -9,8 +8,6 @@ import (
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/node/keys/keyholder"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
-	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
@@ -48,25 +45,6 @@ func (p *Province) AddEncryptionKey(guard keyfile.Guard, now trust.Time) (*Added
 	draft := p.List.Draft.clone()
 	draft.EncryptionKey = key.Public()
 	return added, p.List.saveDraft(draft, now)
-}
-
-// Sealer decrypts the newest operator key and all encryption keys, for the gateway of a hosted jurisdiction.
-func (p *Province) Sealer(guard keyfile.Guard) (*ask.Sealer, error) {
-	if p.National == nil {
-		return nil, ErrNoNational
-	}
-	var keys []*sm2sig.PrivateKey
-	for _, file := range append([]string{p.operatorFile()}, p.Cluster.encryptionFiles()...) {
-		key, err := keyfile.LoadSM2(filepath.Join(p.dir, file), guard)
-		if err != nil {
-			return nil, err
-		}
-		keys = append(keys, key)
-	}
-	if len(keys) == 1 {
-		return nil, errors.New("the directory has no encryption key: run `hutong province encryption-key add`")
-	}
-	return ask.NewSealer(p.Code, keys[0], keys[1:]...), nil
 }
 
 func (c *Cluster) encryptionFiles() []string { return c.remaining(c.state.EncryptionFiles) }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
-	"github.com/hutong-project/hutong/node/config/signedfile"
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
@@ -51,12 +50,12 @@ func (e *Enrollment) loadRequest(code trust.Province) error {
 }
 
 // loadNational reads the national list and the CA certificate, if they have been imported.
-func (e *Enrollment) loadNational(v *signedfile.Verifier) (err error) {
+func (e *Enrollment) loadNational() (err error) {
 	path := filepath.Join(e.dir, NationalFile)
 	if !keydir.Exists(path) {
 		return nil
 	}
-	if e.National, err = parseCovered(v, path, e.readNational); err != nil {
+	if e.National, err = keydir.Parse(path, e.readNational); err != nil {
 		return err
 	}
 	return e.loadCA()

@@ -31,7 +31,6 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"github.com/hutong-project/hutong/node/config/signedfile"
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -105,13 +104,10 @@ func (p *Province) ListKeyFile(i int) string { return filepath.Join(p.dir, listK
 func (p *Province) TokensFile() string { return filepath.Join(p.dir, TokensFile) }
 
 // Load reads the key directory dir. It decrypts no key.
-func Load(dir string) (*Province, error) { return LoadSigned(dir, nil) }
-
-// LoadSigned is like Load, and checks province.json and the national list with v, which may be nil.
-func LoadSigned(dir string, v *signedfile.Verifier) (*Province, error) {
+func Load(dir string) (*Province, error) {
 	p := &Province{Enrollment: &Enrollment{dir: dir}}
 	decode := func(text []byte) (any, error) { return nil, strictjson.Unmarshal(text, &p.State) }
-	if _, err := parseCovered(v, filepath.Join(dir, stateFile), decode); err != nil {
+	if _, err := keydir.Parse(filepath.Join(dir, stateFile), decode); err != nil {
 		return nil, fmt.Errorf("loading a province's key directory: %w", keydir.Remedy(err, "hutong province init"))
 	}
 	err := p.loadRequest(p.Code)
@@ -121,7 +117,7 @@ func LoadSigned(dir string, v *signedfile.Verifier) (*Province, error) {
 	if err != nil {
 		return nil, fmt.Errorf("loading %s: %w", dir, keydir.Remedy(err, ""))
 	}
-	if err := p.loadNational(v); err != nil {
+	if err := p.loadNational(); err != nil {
 		return nil, fmt.Errorf("loading %s: %v; delete %s and import both again: `hutong province nodes --national LIST --ca CERT`", dir, err, NationalFile)
 	}
 	p.Cluster = &Cluster{dir: dir, state: &p.State, enrollment: p.Enrollment, lists: p.List.Lifecycle}

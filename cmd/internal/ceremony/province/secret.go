@@ -16,11 +16,8 @@ type AddedSecret struct {
 }
 
 // AddSecret replaces the cluster secret in existing and future configurations. The earlier secrets that remain in the directory go into
-// keys.earlierSecrets. It fails for a wrong passphrase, and for a jurisdiction without nodes. See docs/secure/keys.md.
+// keys.earlierSecrets. It fails for a wrong passphrase. See docs/secure/keys.md.
 func (c *Cluster) AddSecret(guard keyfile.Guard) (*AddedSecret, error) {
-	if len(c.state.Nodes) == 0 {
-		return nil, errNoNodes
-	}
 	if err := c.checkGuard(guard); err != nil {
 		return nil, err
 	}

@@ -19,7 +19,6 @@ import (
 const (
 	configKey   = "keys/config.pem"
 	serialsFile = "serials.json"
-	guestFile   = "guest.signed"
 )
 
 // Signatures signs access.yaml and the nodes' configurations in a key directory. See docs/secure/signed-files.md.
@@ -95,19 +94,9 @@ func (s Signatures) read(file string) (text []byte, subject string, covered []st
 	if text, err = keydir.Read(file); err != nil {
 		return nil, "", nil, err
 	}
-	switch filepath.Base(file) {
-	case TokensFile:
+	if filepath.Base(file) == TokensFile {
 		_, err = access.List(file)
 		return text, signedfile.Access, nil, err
-	case guestFile:
-		old, err := signedfile.Parse(file, text)
-		if err != nil {
-			return nil, "", nil, err
-		}
-		for _, f := range old.Files {
-			covered = append(covered, f.Path)
-		}
-		return text, old.Subject, covered, nil
 	}
 	cfg, err := config.Parse(text)
 	if err != nil {
@@ -177,12 +166,8 @@ func (s Signatures) Keep(key func() (*sm2sig.PrivateKey, error), edit func() err
 	if err != nil {
 		return nil, fmt.Errorf("%w; review the file, then run `hutong config sign`", err)
 	}
-	var guest []string
-	if s.check(v, s.path(guestFile)) == nil {
-		guest = []string{s.path(guestFile)}
-	}
 	editErr := edit()
-	for _, file := range append(s.files(), guest...) {
+	for _, file := range s.files() {
 		if s.check(v, file) != nil {
 			signed = append(signed, file)
 		}
@@ -201,14 +186,4 @@ func (s Signatures) Keep(key func() (*sm2sig.PrivateKey, error), edit func() err
 		return nil, errors.Join(editErr, fmt.Errorf("the changed files are not signed yet; review them, then run `hutong config sign`: %w", err))
 	}
 	return signed, editErr
-}
-
-// parseCovered is like keydir.Parse, and first checks the same bytes with v.
-func parseCovered[T any](v *signedfile.Verifier, path string, parse func([]byte) (T, error)) (T, error) {
-	return keydir.Parse(path, func(text []byte) (none T, _ error) {
-		if err := v.CheckCovered(path, text); err != nil {
-			return none, err
-		}
-		return parse(text)
-	})
 }

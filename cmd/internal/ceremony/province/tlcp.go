@@ -79,8 +79,6 @@ func (t TLCP) check(wires, allowed []Wire) error {
 	switch {
 	case len(wires) == 0 || slices.ContainsFunc(wires, func(w Wire) bool { return !slices.Contains(allowed, w) }):
 		return fmt.Errorf("wires %.20q, want one or more of %q", wires, allowed)
-	case len(t.cluster.state.Nodes) == 0:
-		return errNoNodes
 	case t.cluster.enrollment.National == nil:
 		return ErrNoNational
 	}

@@ -65,9 +65,7 @@ func printUses(w words.Printer, uses api.Uses) {
 		w.Printf("no uses since %s\n", uses.Since)
 	}
 	for _, g := range uses.Gaps {
-		if g.Cause == "kept-elsewhere" {
-			w.Printf("incomplete: the earlier host %s has the records from %s to %s\n", g.Province, g.From, g.Until)
-		} else if cause := phrase.Word(cmp.Or(gapCauses[g.Cause], g.Cause)); g.Province == "" {
+		if cause := phrase.Word(cmp.Or(gapCauses[g.Cause], g.Cause)); g.Province == "" {
 			w.Printf("incomplete: records from %s to %s may be missing: %s\n", g.From, g.Until, cause)
 		} else {
 			w.Printf("incomplete: records of checks in %s from %s to %s may be missing: %s\n", g.Province, g.From, g.Until, cause)

@@ -22,27 +22,21 @@ type admitOutput struct {
 	Types       []string       `json:"types"`
 	Algorithms  []string       `json:"algorithms"`
 	Peers       int            `json:"peers"`
-	Host        trust.Province `json:"host,omitzero"`
 	Certificate string         `json:"certificate,omitzero"` // absent without a root of the coordinator's own
 }
 
 func nationalAdmit() *cobra.Command {
 	var terms coordinator.Terms
-	var host trust.Province
 	c := cli.Command("admit --dir DIR REQUEST.json", cobra.ExactArgs(1),
 		"Add a province to the draft or replace its keys; with a root of your own, also issue its CA certificate")
 	c.Flags().StringArrayVar(&terms.Types, "type", nil, "credential type that the province may grant, or a prefix followed by * (default: all); may be repeated")
 	c.Flags().StringArrayVar(&terms.Authorities, "authority", nil, "code of an outside issuer or ministry that the province may list, or a prefix of at least 8 characters followed by *; may be repeated")
 	rsa := c.Flags().Bool("rsa", false, "let its sealed PDFs and time stamps use RSA of 2048 bits or more with SHA-256; --rsa=false ends that")
-	cli.ParsedFlag(c, &host, trust.ParseProvince, "host", "", "for a member without nodes: the province that signs its heads and serves its list; \"\" ends the hosting")
 	c.Flags().BoolVar(&terms.Replacing, "replace-keys", false, "allow replacing all list keys or all head keys, after theft or loss")
 	return coordinatorDir.WithKeys(c, func(f *coordinator.Coordinator, guard keyfile.Guard, args []string) error {
 		request, err := keydir.Read(args[0])
 		if err != nil {
 			return err
-		}
-		if c.Flags().Changed("host") {
-			terms.Host = &host
 		}
 		if c.Flags().Changed("rsa") {
 			terms.RSA = rsa
@@ -52,7 +46,7 @@ func nationalAdmit() *cobra.Command {
 			return err
 		}
 		e := &done.Entry
-		out := admitOutput{e.Code, e.NameZH, e.NameEN, done.Digest, done.Replaced, e.Types, e.Algorithms, len(e.Peers), e.Host, done.CertificateFile}
+		out := admitOutput{e.Code, e.NameZH, e.NameEN, done.Digest, done.Replaced, e.Types, e.Algorithms, len(e.Peers), done.CertificateFile}
 		return cli.Emit(c, out, func(w words.Printer) { printAdmitted(w, out) })
 	})
 }
@@ -69,9 +63,6 @@ func printAdmitted(w words.Printer, out admitOutput) {
 		t.Field("may grant", pattern)
 	}
 	t.Field("algorithms", strings.Join(out.Algorithms, " "))
-	if out.Host != "" {
-		t.Field("hosted by", string(out.Host))
-	}
 	if out.Certificate != "" {
 		t.Field("certificate", out.Certificate)
 	}

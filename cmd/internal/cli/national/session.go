@@ -104,7 +104,7 @@ func heldLogs(ctx context.Context, f *coordinator.Coordinator, code trust.Provin
 	var missing []string
 	if last := f.Last(); last != nil {
 		for _, p := range last.Provinces {
-			if p.Status == national.Admitted && p.Host == "" && !slices.Contains(covered, string(p.Code)) {
+			if p.Status == national.Admitted && !slices.Contains(covered, string(p.Code)) {
 				missing = append(missing, string(p.Code))
 			}
 		}

@@ -87,7 +87,7 @@ func provinceEncryptionKeyAdd() *cobra.Command {
 			for _, file := range out.Configs {
 				w.Printf("changed keys.encryption in %s\n", file)
 			}
-			w.Printf("Copy the key and the configurations to your own nodes or gateway, never to a host, and restart them one by one;\n")
+			w.Printf("Copy the key and the configurations to the nodes and restart them one by one;\n")
 			w.Printf("then sign and publish the trust list.\n")
 		})
 	})

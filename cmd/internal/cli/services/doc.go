@@ -1,2 +1,2 @@
-// Package services has the commands that serve beside a node: store and guest.
+// Package services has the commands that serve beside a node: store and adapter.
 package services

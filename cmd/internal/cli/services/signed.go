@@ -13,10 +13,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/config/signedfile"
 	"github.com/hutong-project/hutong/node/keys/keydir"
 	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/services/licences"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -27,30 +27,28 @@ type serviceSettings struct {
 	covered []string
 }
 
-// signedService adds --sign-with to a finished command with --dir, and checks the signature before the command runs. The signature covers
-// the named flags, the CA files, and files in the directory.
-func signedService(c *cobra.Command, flags []string, files ...string) *cobra.Command {
+// signedFlags are the flags of `hutong store` that its signature covers.
+var signedFlags = []string{"issuer", "font", "tls-certificate", "tls-key", "listen", "tlcp-server-cert", "tlcp-client-ca"}
+
+// signedService adds --sign-with to the finished store command, and checks the signature before the command runs. The signature covers
+// signedFlags, the CA file and the store's tokens.
+func signedService(c *cobra.Command) *cobra.Command {
 	keyFile := c.Flags().String("sign-with", "", "sign these settings with this key from hutong config init, print the pin and exit")
 	serve := c.RunE
 	return cli.Does(c, func(args []string) error {
 		stem := filepath.Join(c.Flag("dir").Value.String(), c.Name())
-		s := serviceSettings{covered: files, Config: signedfile.Config{
+		s := serviceSettings{covered: []string{licences.NodeTokenFile, licences.AdminTokenFile}, Config: signedfile.Config{
 			Path: stem + ".signed", Serials: stem + ".serials", Subject: c.Name(), Pin: os.Getenv(signedfile.PinVariable),
 		}}
-		for _, name := range append(flags, "listen", "tlcp-server-cert", "tlcp-client-ca") {
+		for _, name := range signedFlags {
 			s.flags += fmt.Sprintf("%s: %q\n", name, c.Flag(name).Value)
 		}
-		cas := []string{c.Flag("tlcp-client-ca").Value.String()}
-		if c.Flag("node") != nil {
-			cas = append(cas, os.Getenv(nodeclient.CAVariable))
-			s.flags += fmt.Sprintf("%s: %q\n", "cacert", cas[1])
-		}
-		for _, ca := range cas {
-			if absolute, err := filepath.Abs(ca); err != nil {
+		if ca := c.Flag("tlcp-client-ca").Value.String(); ca != "" {
+			absolute, err := filepath.Abs(ca)
+			if err != nil {
 				return err
-			} else if ca != "" {
-				s.covered = append(s.covered, absolute)
 			}
+			s.covered = append(s.covered, absolute)
 		}
 		if *keyFile != "" {
 			return s.sign(c, *keyFile)
@@ -97,7 +95,6 @@ func (s serviceSettings) enforce(c *cobra.Command) (err error) {
 	if string(signedfile.Body(s.Text)) != s.flags {
 		return trust.Refuse(trust.BadSignature, "the flags differ from those in %s; --sign-with signs new ones", s.Path)
 	}
-	nodeclient.SetVerifier(v)
 	c.SetContext(context.WithValue(c.Context(), verifierKey{}, v))
 	return v.Enforce(cli.ServiceLog(c, slog.LevelInfo))
 }

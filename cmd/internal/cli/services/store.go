@@ -52,7 +52,7 @@ add, list and remove need a stopped store. A running store accepts new files at 
 		s.UseVerifier(verifierOf(c))
 		return s.Serve(c.Context(), l, cli.ServiceLog(c, slog.LevelInfo))
 	})
-	return signedService(c, []string{"issuer", "font", "tls-certificate", "tls-key"}, licences.NodeTokenFile, licences.AdminTokenFile)
+	return signedService(c)
 }
 
 // listenPrivately listens with TLS, or else on loopback.

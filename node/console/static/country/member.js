@@ -47,7 +47,6 @@ function facts(m, now) {
     [t("持有的国家清单", "National list held"), held(m)],
     [t("数据更新于", "Data updated"), [dataAge(m), m.issued && t(`（${when(m.issued)}）`, ` (${when(m.issued)})`)]],
     [t("程序的格式版本", "Format version"), m.formatVersion || unknown],
-    [t("托管方", "Host"), m.host && provinceName(m.host)],
     [t("信任清单", "Trust list"), m.trustList ? t(`第 ${m.trustList} 版，${count(m.anchors)} 个信任锚`, `version ${m.trustList}, ${count(m.anchors)} anchors`) : unknown],
     [t("信任清单到期", "Trust list ends"), trustListEnd(m, now)],
     [t("签发机关的吊销信息", "Authorities' revocations"), kinds.join(t("，", ", "))],

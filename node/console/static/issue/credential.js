@@ -106,7 +106,7 @@ function useRow({ time, province, result, reasons, operation, outcome }) {
   return [when(time), provinceName(province), [sign(kind), " ", word, kind !== "ok" && reasons[0] && t("：", ": ") + message(reasons[0])]];
 }
 
-const gapRow = ({ from, until, province, cause }) => [when(from), when(until), province && cause !== "kept-elsewhere" ? provinceName(province) : t("各地", "anywhere")];
+const gapRow = ({ from, until, province }) => [when(from), when(until), province ? provinceName(province) : t("各地", "anywhere")];
 
 // The records load by themselves, because a silent node delays them for seconds.
 function uses(query) {

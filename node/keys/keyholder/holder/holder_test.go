@@ -48,7 +48,7 @@ func TestMarks(t *testing.T) {
 	want(t, "other payload, next key", signHead(rotated, "310000", 2, 5, 1), refused)
 	want(t, "lower number", signHead(key, "310000", 2, 4, 0), keyholder.ErrMarked)
 	want(t, "lower session", signHead(key, "310000", 1, 9, 0), refused)
-	want(t, "a guest", signHead(key, "440000", 1, 1, 0), nil)
+	want(t, "another province", signHead(key, "440000", 1, 1, 0), nil)
 
 	leader := must(h.Sibling(t, keyholder.NodeRoles).Client.Open(file))
 	want(t, "pending head at the next leader", signHead(leader, "310000", 2, 5, 0), nil)
@@ -60,7 +60,7 @@ func TestMarks(t *testing.T) {
 	must(h.Server.ResetMark("head/310000", "test"))
 	h.Restart()
 	want(t, "after reset", signHead(key, "310000", 3, 2, 0), nil)
-	want(t, "the guest after reset", signHead(key, "440000", 1, 1, 1), refused)
+	want(t, "the other province after reset", signHead(key, "440000", 1, 1, 1), refused)
 	for series, number := range map[string]uint64{"head/310000": 2, "national": 0} {
 		if m := must(keyholder.MarkOf(key, series)); m.Number != number {
 			t.Errorf("MarkOf(%s) = %d, want %d", series, m.Number, number)
