@@ -72,12 +72,3 @@ func (t Text) String() string { return fmt.Sprintf(t.Format, t.Args...) }
 
 // MarshalText returns the English.
 func (t Text) MarshalText() ([]byte, error) { return []byte(t.String()), nil }
-
-// Strings returns the English of each text.
-func Strings(texts []Text) []string {
-	all := make([]string, len(texts))
-	for i, t := range texts {
-		all[i] = t.String()
-	}
-	return all
-}

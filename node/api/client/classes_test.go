@@ -22,7 +22,7 @@ import (
 var classes = map[string]string{
 	"any address, repeated": "Verify VerifyBatch Status StatusAt",
 	"any node, repeated": "VerifyAs ShowPage LookupStatus Uses OwnBatches SubjectKeys Proposals Proposal CRLs Profile Preview Consents " +
-		"OfflinePack Page List Find CountryChanges CredentialTypes " + // reads
+		"Page List Find CountryChanges CredentialTypes " + // reads
 		"PushBatch PushPublished PushEvents PushEventsOnce PushEventsPublished PushNumbered ImportCRL PublishNational PublishList FetchCRLs PushLife " +
 		"PushSignedLife Propose File Decide DecideConsent", // writes that count once
 	"any node, only if unsent": "Ask CheckIdentity HolderCode NewJoinToken Join ChangeMember Import",
@@ -48,7 +48,7 @@ func exportedCalls() (names []string) {
 
 // invoke makes the call of this name with plausible arguments.
 func invoke(ctx context.Context, c *Client, name string) {
-	f := reflect.ValueOf(map[string]any{"OfflinePack": OfflinePack, "AuditCheckpoint": AuditCheckpoint, "ConsoleCode": ConsoleCode}[name])
+	f := reflect.ValueOf(map[string]any{"AuditCheckpoint": AuditCheckpoint, "ConsoleCode": ConsoleCode}[name])
 	for _, receiver := range []any{c, Feed{Client: c, Token: "token"}, Objections{Client: c, Token: "token"}} {
 		if m := reflect.ValueOf(receiver).MethodByName(name); m.IsValid() {
 			f = m

@@ -223,11 +223,6 @@ func (c *Client) Snapshot(ctx context.Context, token string, w io.Writer) (int64
 	return download(ctx, c, request{path: "/v1/snapshot", token: token, timeout: noTimeout}, w)
 }
 
-// OfflinePack returns a node's signed offline pack. The caller must verify it.
-func OfflinePack(ctx context.Context, c *Client, content api.PackRequest) ([]byte, error) {
-	return c.read(ctx, request{path: "/v1/offline-pack", json: content, again: harmless})
-}
-
 // Status looks up a credential by its status handle (32 hexadecimal digits).
 func (c *Client) Status(ctx context.Context, province trust.Province, handle string) (api.CredentialStatus, error) {
 	return c.StatusAt(ctx, province, handle, Local())

@@ -167,7 +167,7 @@ func (f *Federation) Publish(ctx context.Context, l *list.List) error {
 	return nil
 }
 
-// PublishAll publishes the next trust list of every province and partner.
+// PublishAll publishes the next trust list of every province.
 func (f *Federation) PublishAll(ctx context.Context) error {
 	return localnet.Parallel(slices.Collect(maps.Values(f.Provinces)), func(p *trusttest.Province) error { return f.Publish(ctx, p.DraftList()) })
 }

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/offline/pack"
 	"github.com/hutong-project/hutong/trust/offline/pack/packtest"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -122,10 +122,12 @@ func TestPacksFollowTheLog(t *testing.T) {
 func checkUpdates(t *testing.T, n *nodetest.Node) {
 	var arrived pack.Parts
 	ask := func(have []trust.Digest) ([]byte, error) {
-		raw, err := client.OfflinePack(t.Context(), n.Client, api.PackRequest{Provinces: []api.PackChoice{{Province: "310000"}}, Have: have})
-		if err == nil {
-			_, _, arrived, err = pack.Receive(raw)
+		status, raw := download(n, string(trusttest.Must(strictjson.Marshal(api.PackRequest{Provinces: []api.PackChoice{{Province: "310000"}}, Have: have}))))
+		if status != http.StatusOK {
+			return nil, fmt.Errorf("status %d: %s", status, raw)
 		}
+		var err error
+		_, _, arrived, err = pack.Receive(raw)
 		return raw, err
 	}
 	shelved := filepath.Join(n.DataDir(), "packs", "310000")

@@ -9,6 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 // catalogue returns n examples with texts of a usual length: a name of 10 characters, 36 in English, and a body of 8.
@@ -69,7 +70,7 @@ func TestPreviewOfTheCatalogue(t *testing.T) {
 	with := func(c national.Catalogue) *national.Document {
 		return &national.Document{List: national.List{Catalogue: c}}
 	}
-	text := func(lines []phrase.Text) string { return strings.Join(phrase.Strings(lines), "\n") }
+	text := func(lines []phrase.Text) string { return strings.Join(trusttest.English(lines), "\n") }
 	large := with(catalogue(1000))
 	large.Catalogue[999].Sensitive = true
 	if got := national.Diff(nil, &large.List); len(got) != 21 || !strings.Contains(text(got), "980 more") {

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 func TestMayGrant(t *testing.T) {
@@ -86,7 +86,7 @@ func TestDiff(t *testing.T) {
 	e.HeadKeys = []national.Key{proved(70, national.RoleHead, "310000")}
 	e.Types = []string{"111*"}
 	l.Provinces = append(l.Provinces[:2:2], province("440000", 60), l.Provinces[2])
-	got := phrase.Strings(national.Diff(&first.List, l))
+	got := trusttest.English(national.Diff(&first.List, l))
 	for _, want := range []string{
 		"sequence: 1 → 2",
 		"threshold: 2 of 3 → 3 of 3",
@@ -104,10 +104,10 @@ func TestDiff(t *testing.T) {
 			t.Errorf("Diff() lacks %q, got\n%s", want, strings.Join(got, "\n"))
 		}
 	}
-	if lines := phrase.Strings(national.Diff(nil, &first.List)); !slices.Contains(lines, "330000 session: 1") || !slices.Contains(lines, "threshold: 2 of 3") {
+	if lines := trusttest.English(national.Diff(nil, &first.List)); !slices.Contains(lines, "330000 session: 1") || !slices.Contains(lines, "threshold: 2 of 3") {
 		t.Errorf("Diff(nil, list) = %q, want the whole list", lines)
 	}
-	if lines := phrase.Strings(national.Diff(&first.List, &national.List{})); !slices.Contains(lines, "820000 is removed, which no node will accept") {
+	if lines := trusttest.English(national.Diff(&first.List, &national.List{})); !slices.Contains(lines, "820000 is removed, which no node will accept") {
 		t.Errorf("Diff(list, empty) = %q, want that 820000 vanishes", lines)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
-	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/registry/pattern"
@@ -95,7 +94,7 @@ func leaves(t *testing.T, v reflect.Value, path string, visit func(path string, 
 
 func summaryText(d *Difference) (text string) {
 	for _, s := range d.Summarize() {
-		text += fmt.Sprintln(s.Heading, phrase.Strings(s.Lines))
+		text += fmt.Sprintln(s.Heading, trusttest.English(s.Lines))
 	}
 	return text
 }
@@ -118,7 +117,7 @@ func TestNoFieldChangesUnseen(t *testing.T) {
 		if d := Compare(fullList(), changed); len(d.Lines()) == 0 || summaryText(d) == "" {
 			t.Errorf("a change of %s is not shown", path)
 		}
-		if slices.Equal(phrase.Strings(Compare(&list.List{}, changed).Lines()), phrase.Strings(Compare(&list.List{}, fullList()).Lines())) {
+		if slices.Equal(trusttest.English(Compare(&list.List{}, changed).Lines()), trusttest.English(Compare(&list.List{}, fullList()).Lines())) {
 			t.Errorf("%s is not shown in a first list", path)
 		}
 	}

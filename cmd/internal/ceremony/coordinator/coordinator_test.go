@@ -16,8 +16,8 @@ import (
 	"github.com/hutong-project/hutong/node/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
-	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 var (
@@ -100,7 +100,7 @@ func TestFirstList(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !slices.ContainsFunc(phrase.Strings(preview.Changes), func(s string) bool { return strings.HasPrefix(s, "310000 joins") }) {
+	if !slices.ContainsFunc(trusttest.English(preview.Changes), func(s string) bool { return strings.HasPrefix(s, "310000 joins") }) {
 		t.Errorf("Preview().Changes = %q, want a line that 310000 joins", preview.Changes)
 	}
 	s := sign(t, c, 1, now)

@@ -12,9 +12,9 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 // A pending.json that was already published is not pending.
@@ -100,7 +100,7 @@ func TestDiscardDraft(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return slices.DeleteFunc(phrase.Strings(p.Changes), func(s string) bool { return strings.HasPrefix(s, "sequence: ") })
+		return slices.DeleteFunc(trusttest.English(p.Changes), func(s string) bool { return strings.HasPrefix(s, "sequence: ") })
 	}
 
 	mistakes()

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 // The preview names the provinces that are behind, and the version never decreases.
@@ -25,7 +25,7 @@ func TestRaiseFormat(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if said := strings.Join(phrase.Strings(p.Changes), "\n"); !strings.Contains(said, "policy format version") || !strings.Contains(said, "330000: NOT ALL OF ITS NODES READ format version 3") {
+	if said := strings.Join(trusttest.English(p.Changes), "\n"); !strings.Contains(said, "policy format version") || !strings.Contains(said, "330000: NOT ALL OF ITS NODES READ format version 3") {
 		t.Errorf("Preview() shows %q, want the new version and who does not read it", said)
 	}
 	if s := sign(t, c, 2, now+1); !s.Complete {

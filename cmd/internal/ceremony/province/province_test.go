@@ -16,10 +16,10 @@ import (
 	"github.com/hutong-project/hutong/node/channel/clustertls"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 func TestNodesCanBeLoaded(t *testing.T) {
@@ -121,7 +121,7 @@ func TestAnAnchorThatCounts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(preview.Warnings) != 0 || !slices.ContainsFunc(phrase.Strings(preview.Changes), func(s string) bool { return strings.HasPrefix(s, "+ anchor 310000-police-1: 上海市公安局") }) {
+	if len(preview.Warnings) != 0 || !slices.ContainsFunc(trusttest.English(preview.Changes), func(s string) bool { return strings.HasPrefix(s, "+ anchor 310000-police-1: 上海市公安局") }) {
 		t.Errorf("Preview() = %+v, want the anchor added and nothing refused", preview)
 	}
 	if s, err := w.province.List.Sign(w.province.ListKeyFile(2), guard, now, 7); err != nil || s.Complete {
@@ -219,7 +219,7 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 		}
 	}
 	preview, err := w.province.List.Preview(now, 7)
-	if err != nil || !slices.ContainsFunc(phrase.Strings(preview.Changes), func(s string) bool {
+	if err != nil || !slices.ContainsFunc(trusttest.English(preview.Changes), func(s string) bool {
 		return strings.Contains(s, "granted → withdrawn") && strings.Contains(s, "机构合并")
 	}) {
 		t.Errorf("Preview() = %+v, %v, want the withdrawal with its reason", preview, err)

@@ -9,9 +9,9 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
 	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 // A published anchor's grant can be changed and reverted, but never so that operator-signed statuses are lost.
@@ -24,7 +24,7 @@ func TestAnchorTerms(t *testing.T) {
 	}
 	w.sign(1, now)
 	_, changes, err := w.province.List.ChangeTerms("police", province.AnchorTerms{AddTypes: []string{"other"}, DropTypes: []string{licence}, Coverage: list.CoverageNone}, now+1)
-	if err != nil || len(changes) != 3 || !slices.ContainsFunc(phrase.Strings(changes), func(s string) bool {
+	if err != nil || len(changes) != 3 || !slices.ContainsFunc(trusttest.English(changes), func(s string) bool {
 		return strings.Contains(s, "− type "+licence+": such credentials that it has already issued")
 	}) {
 		t.Errorf("AnchorTerms = %q, %v, want three changes, one of them with what becomes of issued credentials", changes, err)
@@ -68,7 +68,7 @@ func TestBorrowedNames(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := phrase.Strings(preview.Warnings); len(got) != want || want > 0 && !strings.Contains(got[0], "police is named 浙江省公安厅, which suggests 浙江省 (330000)") {
+		if got := trusttest.English(preview.Warnings); len(got) != want || want > 0 && !strings.Contains(got[0], "police is named 浙江省公安厅, which suggests 浙江省 (330000)") {
 			t.Errorf("Preview() with an authority named %s has borrowed names %q, want %d", name, got, want)
 		}
 	}
