@@ -74,6 +74,25 @@ func TestOldDataDirectoryIsRejected(t *testing.T) {
 	}
 }
 
+func TestForcedRestoreLeavesAnOldDataDirectory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, nil)
+		c.begin()
+		m := c.published()
+		cfg := c.config(m)
+		cfg.FS, cfg.Logs = vfs.NewMem(), raft.NewInmemStore()
+		if err := consensustest.Must(replica.Claim(cfg)).Change(func(id *datadir.Identity) { id.Format = 4 }); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := repair.Restore(cfg, bytes.NewReader(backupOf(t, m)), repair.RestoreOptions{Force: true}); !errors.Is(err, datadir.ErrFormat) {
+			t.Errorf("Restore(over format 4) = %v, want ErrFormat", err)
+		}
+		if _, err := datadir.ReadIdentity(cfg.FS, cfg.Dir); !errors.Is(err, datadir.ErrFormat) {
+			t.Errorf("ReadIdentity() after the restore = %v, want the old directory in place", err)
+		}
+	})
+}
+
 // Neither a backup of format 2 nor one with valid digests and an unreadable state may become a data directory.
 func TestOldBackupIsRejected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -37,6 +37,9 @@ const (
 // ErrWrong is returned for a data directory that is not this node's.
 var ErrWrong = errors.New("the data directory cannot be used")
 
+// ErrFormat is the ErrWrong that is returned for a data directory of another format.
+var ErrFormat = fmt.Errorf("%w", ErrWrong)
+
 // An Identity ties a data directory to one node. It is written first, and updated when the node starts Raft, meets the other founders
 // and is admitted.
 type Identity struct {
@@ -119,7 +122,7 @@ func Load(disk vfs.FS, path string, want Identity) (*Dir, error) {
 	return d, err
 }
 
-// ReadIdentity returns the identity of any node's directory. The error wraps ErrWrong if the directory has another format, and
+// ReadIdentity returns the identity of any node's directory. The error wraps ErrFormat if the directory has another format, and
 // state.ErrNewer if it needs a later build.
 func ReadIdentity(disk vfs.FS, path string) (Identity, error) {
 	return readIdentity(disk, path, state.NewestClusterVersion)
@@ -143,7 +146,7 @@ func readIdentity(disk vfs.FS, path string, newest uint64) (have Identity, _ err
 	if have.Format != identityFormat {
 		return have, fmt.Errorf("%w: %s has format %d, want %d: it was written by a build whose stored and signed formats this version cannot read, and is unchanged; "+
 			"use that build, or name an empty directory (docs/operate/backup.md, \"Data of an older format\")",
-			ErrWrong, path, have.Format, identityFormat)
+			ErrFormat, path, have.Format, identityFormat)
 	}
 	return have, nil
 }

@@ -259,7 +259,8 @@ func checkNotRemoved(v store.Reader, ids []string) error {
 // checkExisting decides whether fresh may replace the directory of cfg, which contains names.
 func (how RestoreOptions) checkExisting(cfg, fresh replica.Config, names []string) error {
 	dir, err := datadir.Claim(cfg.Disk(), cfg.Dir, cfg.Identity())
-	if err != nil && !how.Force {
+	// Force does not replace a directory of another format: the restored node would take over its records of use.
+	if err != nil && (!how.Force || errors.Is(err, datadir.ErrFormat)) {
 		return err
 	}
 	if err == nil && !dir.Identity().Origin.IsZero() && !dir.Identity().Admitted {

@@ -61,6 +61,8 @@ func (r *Report) configuration(o Options) *config.Config {
 	if _, err := datadir.ReadIdentity(store.Disk, cfg.DataDir); errors.Is(err, state.ErrNewer) {
 		r.add(Problem, "release", err.Error(),
 			advice{operator, "Install the release that the other nodes run. Do not restart a running node before that."})
+	} else if errors.Is(err, datadir.ErrWrong) {
+		r.add(Problem, "data", err.Error(), advice{operator, "Do as the symptom says. Do not restart a running node before that."})
 	}
 	r.access(cfg)
 	for _, d := range cfg.HolidayDeadlines(o.Now) {
