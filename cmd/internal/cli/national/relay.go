@@ -298,5 +298,6 @@ func printRelayed(w words.Printer, out []relayedList, node string) {
 	}
 	if out[len(out)-1].Missing > 0 {
 		w.Printf("The next signer must name the same node: `hutong national sign --key FILE --node %s`.\n", node)
+		w.Printf("Tell all signers: a list that they complete at another node voids this one.\n")
 	}
 }
