@@ -107,6 +107,9 @@ func TestCrashWhileInstalling(t *testing.T) {
 			m := c.follower()
 			c.settle()
 			c.cut(m)
+			if err := m.core.Store().Sync(); err != nil { // or the old state would be the empty one until the log is replayed
+				t.Fatal(err)
+			}
 			for number := range uint64(30) {
 				if _, err := c.leader().AppendBatch(t.Context(), c.world.Provinces[own].Batch(number+1, consensustest.Revoked(fmt.Sprint(number)))); err != nil {
 					t.Fatal(err)
