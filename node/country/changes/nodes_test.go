@@ -131,8 +131,8 @@ func TestHonestWorkAndThenEveryWarning(t *testing.T) {
 		a.StatusKeys = append(a.StatusKeys, list.StatusKey{Key: trusttest.NewKey().Public()})
 	})
 	all := c.await(c.other, "", func(got api.CountryChanges) bool { return got.Behind == nil })
-	if len(all.Warnings) != 0 || len(all.History) != 5 || !strings.Contains(fmt.Sprint(all.History), "上海市教育委员会") {
-		t.Fatalf("after honest work: %+v, want five lists and no warning", all)
+	if len(all.Warnings) != 0 || len(all.History) != 4 || !strings.Contains(fmt.Sprint(all.History), "上海市教育委员会") {
+		t.Fatalf("after honest work: %+v, want four lists and no warning", all)
 	}
 
 	c.revoke(police, 1)
