@@ -132,18 +132,18 @@ func checkUpdates(t *testing.T, n *nodetest.Node) {
 	}
 	shelved := filepath.Join(n.DataDir(), "packs", "310000")
 	trustList := pack.RefOf(trusttest.Must(os.ReadFile(shelved))).Digest
-	_, parts, err := pack.Download(nil, ask)
+	_, parts, err := packtest.Download(nil, ask)
 	if err != nil || arrived[trustList] == nil {
 		t.Fatalf("the first download: %v, with %d bytes of the trust list", err, len(arrived[trustList]))
 	}
-	if _, parts, err = pack.Download(parts, ask); err != nil || len(arrived) != 0 {
+	if _, parts, err = packtest.Download(parts, ask); err != nil || len(arrived) != 0 {
 		t.Fatalf("an update without a change: %v, with %d parts, want none", err, len(arrived))
 	}
 	delete(parts, trustList)
 	if err := os.WriteFile(shelved, []byte("damaged"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err = pack.Download(parts, ask); err != nil || len(arrived) != 1 || arrived[trustList] == nil {
+	if _, _, err = packtest.Download(parts, ask); err != nil || len(arrived) != 1 || arrived[trustList] == nil {
 		t.Errorf("an update without the trust list: %v, with %d parts, want that one", err, len(arrived))
 	}
 }

@@ -66,9 +66,11 @@ func (f *fixture) addNational(raws ...[]byte) {
 	}
 }
 
-func (f *fixture) signed() []byte                  { return trusttest.Must(f.Sign(f.province.HeadKey())) }
-func (f *fixture) verify() (*pack.Verified, error) { return pack.Verify(f.signed(), f.parts) }
-func (f *fixture) verified() *pack.Verified        { return trusttest.Must(f.verify()) }
+func (f *fixture) signed() []byte { return trusttest.Must(f.Sign(f.province.HeadKey())) }
+func (f *fixture) verify() (*pack.Verified, error) {
+	return pack.Verify(f.signed(), packtest.Store(f.parts))
+}
+func (f *fixture) verified() *pack.Verified { return trusttest.Must(f.verify()) }
 
 // answer returns the manifest with all its parts.
 func (f *fixture) answer() []byte {

@@ -2,8 +2,6 @@ package pack
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
@@ -109,7 +107,7 @@ func Receive(raw []byte) (signed []byte, pinned []Ref, arrived Parts, _ error) {
 	return a.Manifest, pinned, arrived, nil
 }
 
-// Parts is a Store in memory.
+// Parts holds parts by their digests.
 type Parts map[trust.Digest][]byte
 
 // Add stores a part and returns its Ref.
@@ -117,15 +115,6 @@ func (p Parts) Add(part []byte) Ref {
 	ref := RefOf(part)
 	p[ref.Digest] = part
 	return ref
-}
-
-// Get implements Store.
-func (p Parts) Get(name trust.Digest) ([]byte, error) { return p[name], nil }
-
-// Put implements Store.
-func (p Parts) Put(name trust.Digest, content []byte) error {
-	p[name] = content
-	return nil
 }
 
 // only returns what p has under these names.
@@ -137,47 +126,4 @@ func (p Parts) only(names []trust.Digest) Parts {
 		}
 	}
 	return kept
-}
-
-// maxRequests bounds one download. It is enough for 400 MiB.
-const maxRequests = 100
-
-// Download asks a node until it has all parts of a pack, and verifies the pack. had may be nil, and is not changed. ask returns the answer
-// to a request that names the parts at hand. The returned parts are those of the new pack, for the next call; they must not be changed.
-//
-// Errors: those of ask, Receive and Verify, and the refusal Incomplete if the node withholds parts.
-func Download(had Parts, ask func(have []trust.Digest) ([]byte, error)) (*Verified, Parts, error) {
-	parts := Parts{}
-	maps.Copy(parts, had)
-	for range maxRequests {
-		raw, err := ask(slices.Collect(maps.Keys(parts)))
-		if err != nil {
-			return nil, nil, err
-		}
-		signed, pinned, arrived, err := Receive(raw)
-		if err != nil {
-			return nil, nil, err
-		}
-		before := len(parts)
-		maps.Copy(parts, arrived)
-		if len(parts.only(namesOf(pinned))) == len(pinned) {
-			return parts.verify(signed)
-		}
-		if len(parts) == before {
-			break
-		}
-	}
-	return nil, nil, trust.Refuse(trust.Incomplete, "offline pack: a part is missing")
-}
-
-// verify verifies a pack that p holds, and drops all else from p.
-func (p Parts) verify(signed []byte) (*Verified, Parts, error) {
-	v, err := Verify(signed, p)
-	if err != nil {
-		return nil, nil, err
-	}
-	used := p.only(v.Uses())
-	clear(p)
-	maps.Copy(p, used)
-	return v, p, nil
 }

@@ -20,13 +20,13 @@ func requestFor(credential string) verdict.Request { return verdict.Request{Cred
 
 // A watchedStore records what is read.
 type watchedStore struct {
-	pack.Parts
+	packtest.Store
 	read map[trust.Digest]bool
 }
 
 func (s watchedStore) Get(name trust.Digest) ([]byte, error) {
 	s.read[name] = true
-	return s.Parts.Get(name)
+	return s.Store.Get(name)
 }
 
 // withSecondProvince adds a province, and returns a good credential of it.
@@ -44,7 +44,7 @@ func TestOnlyNeededPartsAreRead(t *testing.T) {
 	f := newFixture()
 	elsewhere := f.withSecondProvince()
 	f.verified()
-	store := watchedStore{f.parts, map[trust.Digest]bool{}}
+	store := watchedStore{packtest.Store(f.parts), map[trust.Digest]bool{}}
 	v := trusttest.Must(pack.Reopen(f.signed(), store))
 	v.Summary(rightClock)
 	expect := func(after string, want ...bool) {
@@ -68,7 +68,7 @@ func TestBadPartsGiveNoVerdict(t *testing.T) {
 		good := f.parts[ref.Digest]
 		for want, bad := range map[trust.RefusalCode][]byte{trust.Incomplete: nil, trust.DigestMismatch: good[:len(good)-1]} {
 			f.verified()
-			v := trusttest.Must(pack.Reopen(f.signed(), f.parts))
+			v := trusttest.Must(pack.Reopen(f.signed(), packtest.Store(f.parts)))
 			f.parts[ref.Digest] = bad
 			for range 2 {
 				got, err := v.Judge(requestFor(f.revoked), rightClock)
@@ -93,7 +93,7 @@ func TestManifestCannotBlameAnIntactPart(t *testing.T) {
 	f.verified()
 	for _, ref := range []pack.Ref{{Digest: f.National[0].Digest, Size: 1}, f.part.List} {
 		f.National = []pack.Ref{ref}
-		_, err := pack.Verify(f.signed(), f.parts)
+		_, err := pack.Verify(f.signed(), packtest.Store(f.parts))
 		if _, blamed := errors.AsType[*pack.PartError](err); err == nil || blamed {
 			t.Errorf("Verify() = %v, want a refusal that names no part", err)
 		}
@@ -110,7 +110,7 @@ func TestBadIndexIsMadeAgain(t *testing.T) {
 	flipped[len(flipped)/2] ^= 1
 	for i, bad := range [][]byte{nil, good[:len(good)-1], flipped, f.parts[other]} {
 		f.parts[name] = bad
-		v := trusttest.Must(pack.Reopen(f.signed(), f.parts))
+		v := trusttest.Must(pack.Reopen(f.signed(), packtest.Store(f.parts)))
 		if got := judge(v, f.good, rightClock); got.Result != verdict.Valid || !reflect.DeepEqual(f.parts[name], good) {
 			t.Errorf("case %d: %s %v, want valid and the index as it was", i, got.Result, got.Reasons)
 		}
@@ -147,13 +147,13 @@ func TestDownload(t *testing.T) {
 		}
 		return pack.Answer(f.signed(), nil)
 	}
-	_, first, err := pack.Download(nil, oneAtATime)
+	_, first, err := packtest.Download(nil, oneAtATime)
 	if err != nil || requests != 3 {
 		t.Fatalf("Download() = %v after %d requests, want nil after 3", err, requests)
 	}
 	dropped := f.part.Layers[0].Digest
 	f.part.Layers, requests = nil, 0
-	_, second, err := pack.Download(first, oneAtATime)
+	_, second, err := packtest.Download(first, oneAtATime)
 	if err != nil || requests != 1 || second[dropped] != nil || first[dropped] == nil {
 		t.Errorf("an update: %v after %d requests, want nil after 1, and the unused part only in the old pack", err, requests)
 	}

@@ -46,7 +46,7 @@ func newProvince(t *testing.T) *province {
 	w.NextNational(nil)
 	parts := pack.Parts{}
 	manifest := packtest.Manifest(w, parts, p)
-	x.pack = must(pack.Verify(must(manifest.Sign(p.HeadKey())), parts))
+	x.pack = must(pack.Verify(must(manifest.Sign(p.HeadKey())), packtest.Store(parts)))
 	return x
 }
 

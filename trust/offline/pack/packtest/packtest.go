@@ -1,4 +1,4 @@
-// Package packtest makes and opens offline packs for tests. Its functions panic on errors.
+// Package packtest makes and opens offline packs for tests. Its functions panic on errors that they do not return.
 package packtest
 
 import (
@@ -23,9 +23,9 @@ func Manifest(w *trusttest.World, parts pack.Parts, provinces ...*trusttest.Prov
 	return m
 }
 
-// Open verifies an answer that has all parts of its pack. It returns the errors of pack.Download.
+// Open verifies an answer that has all parts of its pack. It returns the errors of Download.
 func Open(answer []byte) (*pack.Verified, error) {
-	v, _, err := pack.Download(nil, func([]trust.Digest) ([]byte, error) { return answer, nil })
+	v, _, err := Download(nil, func([]trust.Digest) ([]byte, error) { return answer, nil })
 	return v, err
 }
 
