@@ -113,7 +113,6 @@ func TestPatrolEqualsNode(t *testing.T) {
 	n := corpus.start(t)
 	p := openPatrol(t, browsertest.URL(n, "patrol.html"))
 	p.WaitText("button", "下载到本机")
-	p.tick("#province-all")
 	p.save("下载到本机")
 
 	read, signed := map[string]int{}, map[string]int{} // by format
