@@ -3,9 +3,9 @@ package node
 import (
 	"context"
 
-	"github.com/hutong-project/hutong/node/ops/auditlog"
-	"github.com/hutong-project/hutong/node/services/courier"
-	"github.com/hutong-project/hutong/node/services/questions"
+	"github.com/hutong-project/hutong/node/query/courier"
+	"github.com/hutong-project/hutong/node/query/questions"
+	"github.com/hutong-project/hutong/node/security/auditlog"
 	"github.com/hutong-project/hutong/trust/ask"
 )
 

@@ -7,11 +7,11 @@ import (
 	"os"
 	"slices"
 
-	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/records/postgres"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/server"
-	"github.com/hutong-project/hutong/node/services/records/postgres"
 )
 
 // Check opens the files that a configuration names and starts nothing. The error lists each file that is unreadable or exposed to other

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/localnet/nodetest"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/probe"
@@ -77,7 +77,7 @@ func countRevocation(t *testing.T, ctx context.Context, p *pair, a *trusttest.Au
 	var mu sync.Mutex
 	steps := map[string][3]int{}
 	stop := probe.Observe(func(step probe.Step, document []byte) {
-		if bytes.Contains(debug.Stack(), []byte("/node/country/changes.")) {
+		if bytes.Contains(debug.Stack(), []byte("/node/coordinator/changes.")) {
 			return
 		}
 		mu.Lock()

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/node/feature"
-	"github.com/hutong-project/hutong/node/httpapi/issuing"
+	"github.com/hutong-project/hutong/node/issuing"
+	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/trust"
 )
 

@@ -1,7 +1,7 @@
 package node
 
 import (
-	"github.com/hutong-project/hutong/node/services/courier"
+	"github.com/hutong-project/hutong/node/query/courier"
 	"github.com/hutong-project/hutong/trust/ask"
 )
 

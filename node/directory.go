@@ -5,7 +5,7 @@ import (
 	"log/slog"
 
 	"github.com/hutong-project/hutong/federation/files"
-	"github.com/hutong-project/hutong/node/feature"
+	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/trust/registry"
 )
 

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/federation/files/filestest"
-	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/localnet/nodetest"
 	"github.com/hutong-project/hutong/node/mirror/folder"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/offline/pack"
 	"github.com/hutong-project/hutong/trust/offline/pack/packtest"

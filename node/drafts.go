@@ -3,8 +3,8 @@ package node
 import (
 	"path/filepath"
 
-	"github.com/hutong-project/hutong/node/country/drafts"
-	"github.com/hutong-project/hutong/node/feature"
+	"github.com/hutong-project/hutong/node/coordinator/drafts"
+	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 

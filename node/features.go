@@ -1,14 +1,14 @@
 package node
 
 import (
-	"github.com/hutong-project/hutong/node/country/catalogue"
-	"github.com/hutong-project/hutong/node/feature"
-	"github.com/hutong-project/hutong/node/httpapi"
-	"github.com/hutong-project/hutong/node/httpapi/route"
-	"github.com/hutong-project/hutong/node/status/crls"
-	"github.com/hutong-project/hutong/node/status/feed"
-	"github.com/hutong-project/hutong/node/status/packs"
-	"github.com/hutong-project/hutong/node/status/publish"
+	"github.com/hutong-project/hutong/node/coordinator/catalogue"
+	"github.com/hutong-project/hutong/node/issuing/crls"
+	"github.com/hutong-project/hutong/node/publish/feed"
+	"github.com/hutong-project/hutong/node/publish/mirrorfiles"
+	"github.com/hutong-project/hutong/node/publish/packs"
+	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/server/httpapi"
+	"github.com/hutong-project/hutong/node/server/route"
 )
 
 // list returns all parts of a node in the order in which they open. A new feature is one more line before the HTTP interface.
@@ -48,7 +48,7 @@ func (s *startup) list() []feature.Feature {
 		crls.Feature(),
 		feed.Feature(),
 		packs.Feature(),
-		publish.Feature(),
+		mirrorfiles.Feature(),
 		s.server.HTTPFeature(s.completeHTTP),
 	}
 }

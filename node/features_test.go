@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/localnet/nodetest"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
 )
 
 // A feature that is off has no routes, so a client gets 404 before its token is checked.

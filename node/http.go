@@ -4,29 +4,29 @@ import (
 	"context"
 
 	"github.com/hutong-project/hutong/federation/admission"
-	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/feature"
-	"github.com/hutong-project/hutong/node/httpapi"
-	"github.com/hutong-project/hutong/node/httpapi/issuing"
-	"github.com/hutong-project/hutong/node/httpapi/lists"
-	"github.com/hutong-project/hutong/node/httpapi/operate"
-	"github.com/hutong-project/hutong/node/httpapi/route"
-	"github.com/hutong-project/hutong/node/httpapi/verifying"
-	"github.com/hutong-project/hutong/node/ops/expiry"
-	"github.com/hutong-project/hutong/node/services/addresses"
+	"github.com/hutong-project/hutong/node/base/expiry"
+	"github.com/hutong-project/hutong/node/issuing"
+	"github.com/hutong-project/hutong/node/publish/addresses"
+	"github.com/hutong-project/hutong/node/publish/lists"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/server/httpapi"
+	"github.com/hutong-project/hutong/node/server/operate"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/verify"
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
 func (s *startup) verifyingFeature() feature.Feature {
 	return feature.Feature{Routes: func(shared *route.Shared) []route.Route {
-		c := verifying.Config{Health: s.registry}
+		c := verify.Config{Health: s.registry}
 		if s.records != nil {
 			c.Records, c.Leaving = s.records, s.records.Leaving
 		}
 		if s.services.asker != nil {
 			c.Asker = s.services.asker
 		}
-		s.verifier = verifying.New(shared, c)
+		s.verifier = verify.New(shared, c)
 		return s.verifier.Routes()
 	}}
 }

@@ -11,11 +11,11 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
 	"github.com/hutong-project/hutong/node"
-	"github.com/hutong-project/hutong/node/channel/tlcp"
-	"github.com/hutong-project/hutong/node/channel/tlcpcert"
-	"github.com/hutong-project/hutong/node/channel/tlcpcert/tlcpcerttest"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/localnet/nodetest"
+	"github.com/hutong-project/hutong/node/security/tlcp"
+	"github.com/hutong-project/hutong/node/security/tlcpcert"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/node/testbed/tlcpcerttest"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 

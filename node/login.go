@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/hutong-project/hutong/node/access/login"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/feature"
+	"github.com/hutong-project/hutong/node/security/access/login"
+	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )

@@ -6,8 +6,8 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/transport"
 	federationwire "github.com/hutong-project/hutong/federation/wire"
-	"github.com/hutong-project/hutong/node/feature"
-	"github.com/hutong-project/hutong/node/localnet/sample"
+	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/testbed/sample"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )

@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/hutong-project/hutong/node/feature"
-	"github.com/hutong-project/hutong/node/httpapi/route"
-	"github.com/hutong-project/hutong/node/services/mirrors"
+	"github.com/hutong-project/hutong/node/mirror/mirrors"
+	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/server/route"
 )
 
 // callMirrors asks another node for the reports of the mirrors.

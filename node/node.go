@@ -13,11 +13,11 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/federation"
-	"github.com/hutong-project/hutong/node/channel/tlcpnodes"
+	"github.com/hutong-project/hutong/node/base/expiry"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/ops/expiry"
+	"github.com/hutong-project/hutong/node/security/tlcpnodes"
 	"github.com/hutong-project/hutong/node/server"
-	"github.com/hutong-project/hutong/node/status/subjectkeys"
+	"github.com/hutong-project/hutong/node/verify/subjectkeys"
 	"github.com/hutong-project/hutong/trust"
 )
 

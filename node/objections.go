@@ -3,9 +3,9 @@ package node
 import (
 	"context"
 
-	"github.com/hutong-project/hutong/node/feature"
-	"github.com/hutong-project/hutong/node/httpapi/route"
-	"github.com/hutong-project/hutong/node/services/objections"
+	"github.com/hutong-project/hutong/node/query/objections"
+	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust/ask"
 )
 

@@ -14,20 +14,20 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/federation"
-	"github.com/hutong-project/hutong/node/access/openid"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/country/changes"
-	"github.com/hutong-project/hutong/node/country/drafts"
-	"github.com/hutong-project/hutong/node/feature"
-	"github.com/hutong-project/hutong/node/httpapi/operate"
-	"github.com/hutong-project/hutong/node/httpapi/verifying"
-	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/coordinator/changes"
+	"github.com/hutong-project/hutong/node/coordinator/drafts"
+	"github.com/hutong-project/hutong/node/mirror/mirrors"
+	"github.com/hutong-project/hutong/node/query/objections"
+	"github.com/hutong-project/hutong/node/query/upstream"
+	"github.com/hutong-project/hutong/node/records"
+	"github.com/hutong-project/hutong/node/security/access/openid"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/server"
-	"github.com/hutong-project/hutong/node/services/mirrors"
-	"github.com/hutong-project/hutong/node/services/objections"
-	"github.com/hutong-project/hutong/node/services/records"
-	"github.com/hutong-project/hutong/node/services/upstream"
-	"github.com/hutong-project/hutong/node/status/subjectkeys"
+	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/server/operate"
+	"github.com/hutong-project/hutong/node/verify"
+	"github.com/hutong-project/hutong/node/verify/subjectkeys"
 )
 
 // ErrMirror is returned for the configuration of a mirror.
@@ -67,7 +67,7 @@ type startup struct {
 	upstreams  []*upstream.Store
 	records    *records.Keeper // nil if records are off
 	drafts     drafts.Board
-	verifier   *verifying.Handler
+	verifier   *verify.Handler
 	mirrors    *mirrors.Board
 	changes    changes.Watcher
 	operate    *operate.Handler

@@ -14,11 +14,11 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/feature"
-	"github.com/hutong-project/hutong/node/httpapi/operate"
-	"github.com/hutong-project/hutong/node/ops/backups"
-	"github.com/hutong-project/hutong/node/ops/release"
-	"github.com/hutong-project/hutong/node/ops/vitals"
+	"github.com/hutong-project/hutong/node/base/release"
+	"github.com/hutong-project/hutong/node/server/backups"
+	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/server/operate"
+	"github.com/hutong-project/hutong/node/server/vitals"
 )
 
 // publicationLimit is the longest time that hutong_publication_seconds records.

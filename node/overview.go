@@ -2,8 +2,8 @@ package node
 
 import (
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/country/overview"
-	"github.com/hutong-project/hutong/node/feature"
+	"github.com/hutong-project/hutong/node/coordinator/overview"
+	"github.com/hutong-project/hutong/node/server/feature"
 )
 
 // overviewFeature joins the state of the country with the features that know parts of it.

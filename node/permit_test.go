@@ -3,7 +3,7 @@ package node
 import (
 	"testing"
 
-	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/storage/store"
-	"github.com/hutong-project/hutong/node/feature"
-	"github.com/hutong-project/hutong/node/httpapi/route"
-	"github.com/hutong-project/hutong/node/services/records"
-	"github.com/hutong-project/hutong/node/services/records/local"
-	"github.com/hutong-project/hutong/node/services/records/postgres"
+	"github.com/hutong-project/hutong/node/records"
+	"github.com/hutong-project/hutong/node/records/local"
+	"github.com/hutong-project/hutong/node/records/postgres"
+	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust/crypto/sm4"
 )
 

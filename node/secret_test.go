@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/access/session"
-	"github.com/hutong-project/hutong/node/keys/keyfile"
-	"github.com/hutong-project/hutong/node/localnet/nodetest"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/access/session"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/localnet/nodetest"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
 )
 
 // A node notifies the service manager when it is ready, while it is alive, and before it stops serving.

@@ -2,9 +2,9 @@ package node
 
 import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
-	"github.com/hutong-project/hutong/node/feature"
-	"github.com/hutong-project/hutong/node/httpapi/route"
-	"github.com/hutong-project/hutong/node/services/questions"
+	"github.com/hutong-project/hutong/node/query/questions"
+	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust/registry"
 )
 

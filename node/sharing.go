@@ -8,11 +8,11 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/feature"
-	"github.com/hutong-project/hutong/node/httpapi/route"
-	"github.com/hutong-project/hutong/node/services/questions"
-	"github.com/hutong-project/hutong/node/services/sharing"
-	"github.com/hutong-project/hutong/node/services/upstream"
+	"github.com/hutong-project/hutong/node/query/questions"
+	"github.com/hutong-project/hutong/node/query/sharing"
+	"github.com/hutong-project/hutong/node/query/upstream"
+	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
 )
 

@@ -8,13 +8,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hutong-project/hutong/node/access/login"
-	"github.com/hutong-project/hutong/node/access/openid"
-	"github.com/hutong-project/hutong/node/access/session"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/feature"
-	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/access/login"
+	"github.com/hutong-project/hutong/node/security/access/openid"
+	"github.com/hutong-project/hutong/node/security/access/session"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/server"
+	"github.com/hutong-project/hutong/node/server/feature"
 )
 
 // clusterKey derives a key from the cluster secret.

@@ -16,12 +16,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/channel/apitls"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/localnet"
-	"github.com/hutong-project/hutong/node/localnet/nodetest"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/apitls"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 

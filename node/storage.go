@@ -13,9 +13,9 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/cryptfs"
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/records"
+	"github.com/hutong-project/hutong/node/records/local"
 	"github.com/hutong-project/hutong/node/server"
-	"github.com/hutong-project/hutong/node/services/records"
-	"github.com/hutong-project/hutong/node/services/records/local"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 

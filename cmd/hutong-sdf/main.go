@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/hutong-project/hutong/node/keys/keyholder/frame"
-	"github.com/hutong-project/hutong/node/keys/keyholder/sdf"
+	"github.com/hutong-project/hutong/node/security/keys/keyholder/frame"
+	"github.com/hutong-project/hutong/node/tools/holder/sdf"
 )
 
 // Some libraries tie a session to its thread.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/hutong-project/hutong/node/localnet/pkitest"
+	"github.com/hutong-project/hutong/node/testbed/pkitest"
 )
 
 // existing is the script command existing N. It writes what a province with N authorities has: root.pem, cas/ca.pem, and licences/ with

@@ -17,8 +17,8 @@ import (
 	"golang.org/x/text/encoding/simplifiedchinese"
 
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/localnet/pkitest"
-	"github.com/hutong-project/hutong/node/localnet/servers"
+	"github.com/hutong-project/hutong/node/testbed/pkitest"
+	"github.com/hutong-project/hutong/node/testbed/servers"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 

@@ -11,11 +11,11 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/hutong-project/hutong/node/keys/keyfile"
-	"github.com/hutong-project/hutong/node/keys/keyholder/holder"
-	"github.com/hutong-project/hutong/node/keys/keyholder/holdertest"
-	"github.com/hutong-project/hutong/node/keys/keyholder/sdf"
-	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/testbed/holdertest"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/node/tools/holder"
+	"github.com/hutong-project/hutong/node/tools/holder/sdf"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 

@@ -25,8 +25,8 @@ export SOURCE_DATE_EPOCH
 git -C "$root" -c tar.umask=022 -c core.autocrlf=false archive --prefix=source/ "$commit" | tar -x -C "$work"
 (
   cd "$work/source"
-  version=${RELEASE_VERSION:-$(sed -n 's/^\tVersion = "\(.*\)"$/\1/p' node/ops/release/release.go)}
-  names=$(go list -m)/node/ops/release
+  version=${RELEASE_VERSION:-$(sed -n 's/^\tVersion = "\(.*\)"$/\1/p' node/base/release/release.go)}
+  names=$(go list -m)/node/base/release
   go -C deploy/release build -o "$work/package" .
   manual=hutong-${version:?}-manual
   PYTHONDONTWRITEBYTECODE=1 mkdocs build --strict -f docs/site/mkdocs.yml -d "$work/$manual" # the packages contain all files of docs

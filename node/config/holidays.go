@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/node/ops/expiry"
+	"github.com/hutong-project/hutong/node/base/expiry"
 	"github.com/hutong-project/hutong/trust"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/transport"
-	"github.com/hutong-project/hutong/node/access/limit"
+	"github.com/hutong-project/hutong/node/security/access/limit"
 	"github.com/hutong-project/hutong/trust"
 )
 

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/security/access"
 )
 
 // HTTPS names the certificate for api.listen. The node reloads the files when they change.

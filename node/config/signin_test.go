@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/security/access"
 )
 
 func TestCheckSignIn(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/hutong-project/hutong/node/channel/tlcpcert"
+	"github.com/hutong-project/hutong/node/security/tlcpcert"
 )
 
 // TLCP names a certificate pair, its keys and the CAs of the other side. The files are reloaded when they change.

@@ -3,8 +3,8 @@ package mirror
 import (
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/feature"
-	"github.com/hutong-project/hutong/node/services/addresses"
+	"github.com/hutong-project/hutong/node/publish/addresses"
+	"github.com/hutong-project/hutong/node/server/feature"
 )
 
 // missedHeads is how many head intervals may pass without any new head before clients should prefer another address.

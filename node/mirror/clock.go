@@ -42,7 +42,7 @@ func newClockWatch(now func() time.Time, view func() *registry.View, upstream fu
 	return &clockWatch{now: now, view: view, upstream: upstream, ahead: map[trust.Province]trust.Time{}}
 }
 
-// ClockInDoubt implements verifying.Health.
+// ClockInDoubt implements verify.Health.
 func (w *clockWatch) ClockInDoubt() bool { return w.doubt() != "" }
 
 // doubt returns why the clock is in doubt, or "".

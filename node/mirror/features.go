@@ -7,15 +7,15 @@ import (
 	"syscall"
 
 	"github.com/hutong-project/hutong/consensus/standalone"
-	"github.com/hutong-project/hutong/node/access/limit"
-	"github.com/hutong-project/hutong/node/country/catalogue"
-	"github.com/hutong-project/hutong/node/country/overview"
-	"github.com/hutong-project/hutong/node/feature"
-	"github.com/hutong-project/hutong/node/httpapi"
-	"github.com/hutong-project/hutong/node/httpapi/route"
-	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/coordinator/catalogue"
+	"github.com/hutong-project/hutong/node/coordinator/overview"
+	"github.com/hutong-project/hutong/node/publish/feed"
+	"github.com/hutong-project/hutong/node/security/access/limit"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/server"
-	"github.com/hutong-project/hutong/node/status/feed"
+	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/server/httpapi"
+	"github.com/hutong-project/hutong/node/server/route"
 )
 
 // following returns the parts that keep the folder up to date, in the order in which they open.

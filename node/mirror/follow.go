@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/federation/files"
-	"github.com/hutong-project/hutong/node/channel/connect"
+	"github.com/hutong-project/hutong/node/base/atomicfile"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/config/atomicfile"
-	"github.com/hutong-project/hutong/node/feature"
-	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/connect"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/server/feature"
 )
 
 // caughtUpFile marks a folder that has had all data at some time. Without it, a mirror that was stopped during its first catch-up would

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/storage/store"
-	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/feature"
-	"github.com/hutong-project/hutong/node/httpapi/route"
 	"github.com/hutong-project/hutong/node/mirror/home"
-	"github.com/hutong-project/hutong/node/services/records"
-	"github.com/hutong-project/hutong/node/services/records/local"
+	"github.com/hutong-project/hutong/node/records"
+	"github.com/hutong-project/hutong/node/records/local"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/server/route"
 )
 
 // homeFeature opens before the verifier, which needs its subject keys, its records and its relay.

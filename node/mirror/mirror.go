@@ -15,12 +15,12 @@ import (
 	"github.com/hutong-project/hutong/federation/files"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/feature"
-	"github.com/hutong-project/hutong/node/httpapi/operate"
-	"github.com/hutong-project/hutong/node/httpapi/verifying"
 	"github.com/hutong-project/hutong/node/mirror/home"
+	"github.com/hutong-project/hutong/node/publish/mirrorfiles"
 	"github.com/hutong-project/hutong/node/server"
-	"github.com/hutong-project/hutong/node/status/publish"
+	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/server/operate"
+	"github.com/hutong-project/hutong/node/verify"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
@@ -44,13 +44,13 @@ type Mirror struct {
 	registry  *standalone.Registry
 	follower  *files.Follower
 	clients   []*http.Client  // of the upstreams and the home nodes
-	files     publish.Service // for the mirrors that follow this one
+	files     mirrorfiles.Service // for the mirrors that follow this one
 	operate   *operate.Handler
 	dirs      []*files.Directory // among the upstreams
 	clock     *clockWatch
 	home      *home.Link       // nil in Once
 	caughtUp  atomic.Bool      // the folder has had all data at some time
-	verifying verifying.Config // earlier features may add to it
+	verifying verify.Config // earlier features may add to it
 }
 
 // Open starts a mirror. It needs no upstream to be reachable. An error names the step that failed.

@@ -8,15 +8,15 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/consensus/standalone"
-	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/feature"
-	"github.com/hutong-project/hutong/node/httpapi/issuing"
-	"github.com/hutong-project/hutong/node/httpapi/lists"
-	"github.com/hutong-project/hutong/node/httpapi/operate"
-	"github.com/hutong-project/hutong/node/httpapi/route"
-	"github.com/hutong-project/hutong/node/httpapi/verifying"
-	"github.com/hutong-project/hutong/node/ops/expiry"
+	"github.com/hutong-project/hutong/node/base/expiry"
+	"github.com/hutong-project/hutong/node/issuing"
+	"github.com/hutong-project/hutong/node/publish/lists"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/server/operate"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/verify"
 )
 
 // ErrNodeOnly is the answer to whatever only a node can do. The request has had no effect.
@@ -50,7 +50,7 @@ func (m *Mirror) afterCatchUp(f feature.Feature) feature.Feature {
 func (m *Mirror) verifyingFeature() feature.Feature {
 	return feature.Feature{Routes: func(shared *route.Shared) []route.Route {
 		m.verifying.Health = m.clock
-		return only(verifying.New(shared, m.verifying).Routes(),
+		return only(verify.New(shared, m.verifying).Routes(),
 			"POST /v1/verify", "POST /v1/verify/frame", "POST /v1/verify/batch", "POST /v1/verify/pages/{number}", "POST /v1/receipts/check")
 	}}
 }

@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hutong-project/hutong/node/base/sdnotify"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/ops/sdnotify"
 )
 
 // drainWithin bounds the wait for running requests at shutdown. stopWithin is the time requested from the service manager; it also

@@ -9,12 +9,12 @@ import (
 	"net"
 
 	"github.com/hutong-project/hutong/consensus/transport"
-	"github.com/hutong-project/hutong/node/channel/apitls"
-	"github.com/hutong-project/hutong/node/channel/tlcpcert"
+	"github.com/hutong-project/hutong/node/base/expiry"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/httpapi"
-	"github.com/hutong-project/hutong/node/keys/keyfile"
-	"github.com/hutong-project/hutong/node/ops/expiry"
+	"github.com/hutong-project/hutong/node/security/apitls"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/tlcpcert"
+	"github.com/hutong-project/hutong/node/server/httpapi"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 

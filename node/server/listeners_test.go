@@ -11,12 +11,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/channel/connect"
-	"github.com/hutong-project/hutong/node/channel/tlcp"
-	"github.com/hutong-project/hutong/node/channel/tlcpcert"
-	"github.com/hutong-project/hutong/node/channel/tlcpcert/tlcpcerttest"
-	"github.com/hutong-project/hutong/node/keys/keyholder"
-	"github.com/hutong-project/hutong/node/keys/keyholder/holdertest"
+	"github.com/hutong-project/hutong/node/security/connect"
+	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/node/security/tlcp"
+	"github.com/hutong-project/hutong/node/security/tlcpcert"
+	"github.com/hutong-project/hutong/node/testbed/holdertest"
+	"github.com/hutong-project/hutong/node/testbed/tlcpcerttest"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )

@@ -18,15 +18,15 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/hutong-project/hutong/consensus/transport"
-	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/channel/apitls"
+	"github.com/hutong-project/hutong/node/base/sdnotify"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/feature"
-	"github.com/hutong-project/hutong/node/httpapi"
-	"github.com/hutong-project/hutong/node/keys/keyfile"
-	"github.com/hutong-project/hutong/node/ops/auditlog"
-	"github.com/hutong-project/hutong/node/ops/sdnotify"
-	"github.com/hutong-project/hutong/node/status/knownkeys"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/apitls"
+	"github.com/hutong-project/hutong/node/security/auditlog"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/server/httpapi"
+	"github.com/hutong-project/hutong/node/server/knownkeys"
 	"github.com/hutong-project/hutong/trust"
 )
 

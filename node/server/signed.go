@@ -1,8 +1,8 @@
 package server
 
 import (
-	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/access"
 )
 
 // CheckSigned verifies the configuration, its CA files and the token file, and writes nothing. Afterwards cfg.Source.Signed is nil if

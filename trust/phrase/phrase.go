@@ -1,6 +1,6 @@
 // Package phrase keeps a text for people apart from the data in it, until the reader's language is known.
 //
-// A function that describes something returns a Text instead of a string. Package node/ops/words translates its format and then fills in
+// A function that describes something returns a Text instead of a string. Package node/base/words translates its format and then fills in
 // the arguments, so a path or a name never passes through the catalogue. Anywhere else, such as in JSON, a Text is its English.
 package phrase
 

@@ -27,7 +27,7 @@ var inlined = []string{
 }
 
 func main() {
-	dir := flag.String("o", "", "directory for the files (default: node/console/built)")
+	dir := flag.String("o", "", "directory for the files (default: node/server/console/built)")
 	fast := flag.Bool("fast", false, "compress less, for use on this machine")
 	flag.Parse()
 	log.SetFlags(0)
@@ -61,7 +61,7 @@ func run(dir string, fast bool) error {
 		return err
 	}
 	log.Printf("verdict.wasm: %d bytes, %d compressed", len(program), packed.Len())
-	dir = cmp.Or(dir, filepath.Join(filepath.Dir(gomod), "node/console/built"))
+	dir = cmp.Or(dir, filepath.Join(filepath.Dir(gomod), "node/server/console/built"))
 	return errors.Join(os.MkdirAll(dir, 0o755),
 		os.WriteFile(filepath.Join(dir, "verdict.wasm.br"), packed.Bytes(), 0o644),
 		os.WriteFile(filepath.Join(dir, "wasm_exec.js"), support, 0o644))

@@ -15,12 +15,12 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/cmd/internal/assess/capture"
-	"github.com/hutong-project/hutong/node/channel/tlcp"
-	"github.com/hutong-project/hutong/node/channel/tlcpcert"
-	"github.com/hutong-project/hutong/node/channel/tlcpcert/tlcpcerttest"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/keys/keyholder"
-	"github.com/hutong-project/hutong/node/localnet/nodetest"
+	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/node/security/tlcp"
+	"github.com/hutong-project/hutong/node/security/tlcpcert"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/node/testbed/tlcpcerttest"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -165,13 +165,13 @@ func TestPagesListTheItems(t *testing.T) {
 }
 
 func TestOtherAlgorithmsAreDeclared(t *testing.T) {
-	declared := strings.Fields(`consensus/internal/members consensus/state consensus/storage/store consensus/transport federation/transport node/server node/channel/apitls cmd/internal/assess
-		cmd/internal/ceremony/packing cmd/internal/ceremony/province node/channel/clustertls node/channel/connect node/console node/ops/doctor node/httpapi node/keys/keyfile node/access/openid
-		node/status/download node/status/connector/source node/services/upstream trust/crypto/certs trust/credential/eseal trust/credential/sealcheck trust/crypto/sm2sig`)
+	declared := strings.Fields(`consensus/internal/members consensus/state consensus/storage/store consensus/transport federation/transport node/server node/security/apitls cmd/internal/assess
+		cmd/internal/admin/packing cmd/internal/admin/province node/security/clustertls node/security/connect node/server/console node/tools/doctor node/server/httpapi node/security/keys/keyfile node/security/access/openid
+		node/issuing/crls/download node/tools/connector/source node/query/upstream trust/crypto/certs trust/credential/eseal trust/credential/sealcheck trust/crypto/sm2sig`)
 	slices.Sort(declared)
 	other := regexp.MustCompile(`"crypto/(aes|des|ecdh|ecdsa|ed25519|md5|rc4|rsa|sha\d+|tls)"|/noise"|/chacha20`)
 	root, found := os.DirFS("../../.."), map[string]bool{}
-	for _, top := range []string{"cmd/internal/assess", "cmd/internal/ceremony", "consensus", "federation", "node", "trust"} {
+	for _, top := range []string{"cmd/internal/assess", "cmd/internal/admin", "consensus", "federation", "node", "trust"} {
 		fs.WalkDir(root, top, func(file string, _ fs.DirEntry, _ error) error {
 			if strings.HasSuffix(file, ".go") && !strings.Contains(file, "test") && other.Match(trusttest.Must(fs.ReadFile(root, file))) {
 				found[path.Dir(file)] = true

@@ -14,9 +14,9 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/storage/cryptfs"
 	"github.com/hutong-project/hutong/node"
-	"github.com/hutong-project/hutong/node/config/signedfile"
-	"github.com/hutong-project/hutong/node/ops/auditlog"
-	"github.com/hutong-project/hutong/node/ops/release"
+	"github.com/hutong-project/hutong/node/base/release"
+	"github.com/hutong-project/hutong/node/security/auditlog"
+	"github.com/hutong-project/hutong/node/security/signedfile"
 	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"

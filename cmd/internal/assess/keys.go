@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hutong-project/hutong/node/channel/tlcpcert"
-	"github.com/hutong-project/hutong/node/keys/keyfile"
-	"github.com/hutong-project/hutong/node/keys/keyholder"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/node/security/tlcpcert"
 	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )

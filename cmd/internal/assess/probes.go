@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/cmd/internal/assess/capture"
-	"github.com/hutong-project/hutong/node/channel/tlcp"
-	"github.com/hutong-project/hutong/node/channel/tlcpcert"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/tlcp"
+	"github.com/hutong-project/hutong/node/security/tlcpcert"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )

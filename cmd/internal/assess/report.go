@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/cmd/internal/assess/capture"
-	"github.com/hutong-project/hutong/node/keys/keyfile"
-	"github.com/hutong-project/hutong/node/keys/keyholder"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/trust"
 )
 

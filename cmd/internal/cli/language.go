@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/node/ops/loglimit"
-	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/node/base/loglimit"
+	"github.com/hutong-project/hutong/node/base/words"
 )
 
 // Stdout and Stderr return the streams for text that people read.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/keys/keydir"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/hutong-project/hutong/cmd/internal/ceremony/signing"
-	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
+	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 

@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/access/login"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/keys/keyfile"
-	keyserver "github.com/hutong-project/hutong/node/keys/keyholder/holder"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/access/login"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	keyserver "github.com/hutong-project/hutong/node/tools/holder"
 )
 
 // A vault protects the keys of one party, by a passphrase or in a key holder.

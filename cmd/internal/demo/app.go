@@ -7,8 +7,8 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/demo/phone"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/keys/keyfile"
-	"github.com/hutong-project/hutong/node/services/licences"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/tools/licences"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )

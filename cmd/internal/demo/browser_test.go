@@ -15,8 +15,8 @@ import (
 
 	"github.com/chromedp/chromedp/kb"
 
-	"github.com/hutong-project/hutong/node/console/browsertest"
-	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/testbed/browsertest"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 

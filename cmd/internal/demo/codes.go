@@ -3,7 +3,7 @@ package demo
 import (
 	"context"
 
-	"github.com/hutong-project/hutong/node/services/licences"
+	"github.com/hutong-project/hutong/node/tools/licences"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 	"github.com/hutong-project/hutong/trust/verdict"

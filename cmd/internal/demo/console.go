@@ -6,11 +6,11 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/hutong-project/hutong/cmd/internal/ceremony/province"
-	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/console"
-	"github.com/hutong-project/hutong/node/keys/keyfile"
-	"github.com/hutong-project/hutong/node/services/licences/fontfiles"
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/server/console"
+	"github.com/hutong-project/hutong/node/tools/licences/fontfiles"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 

@@ -21,8 +21,8 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/storage/osfile"
-	"github.com/hutong-project/hutong/node/localnet"
-	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 

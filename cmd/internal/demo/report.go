@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 

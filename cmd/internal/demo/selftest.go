@@ -8,7 +8,7 @@ import (
 	"os"
 
 	"github.com/hutong-project/hutong/consensus/storage/osfile"
-	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/trust/crypto/knownanswers"
 )
 

@@ -7,13 +7,13 @@ import (
 	"net"
 	"path/filepath"
 
-	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
+	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
-	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/keys/keydir"
-	"github.com/hutong-project/hutong/node/localnet"
-	"github.com/hutong-project/hutong/node/services/licences"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/node/tools/licences"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/verdict"
 )

@@ -3,8 +3,8 @@ package demo
 import (
 	"slices"
 
-	"github.com/hutong-project/hutong/node/console"
-	"github.com/hutong-project/hutong/node/console/builder"
+	"github.com/hutong-project/hutong/node/server/console"
+	"github.com/hutong-project/hutong/node/testbed/builder"
 )
 
 // offerVerifier lets the nodes have the offline page's verifier built when the page is first opened. It must run before they start.

@@ -30,28 +30,28 @@ var layers = map[string][]string{
 
 // importers maps a restricted library to the directories that may import it, tests included.
 var importers = map[string][]string{
-	"github.com/emmansun/gmsm":            {"trust/crypto/sm3", "trust/crypto/sm4", "trust/crypto/sm2sig", "trust/crypto/certs", "node/keys/keyfile", "node/channel/tlcp"},
+	"github.com/emmansun/gmsm":            {"trust/crypto/sm3", "trust/crypto/sm4", "trust/crypto/sm2sig", "trust/crypto/certs", "node/security/keys/keyfile", "node/security/tlcp"},
 	"github.com/hashicorp/raft":           {"consensus"},
 	"github.com/hashicorp/raft-autopilot": {"consensus"},
-	"github.com/cockroachdb/pebble":       {"consensus", "node/services/records", "node/services/licences", "node/status/connector", "node/localnet/nodetest"},
-	"github.com/jackc/pgx":                {"node/services/records/postgres", "node/status/connector/source", "node/localnet/servers"},
-	"github.com/go-sql-driver/mysql":      {"node/status/connector/source", "node/localnet/servers"},
+	"github.com/cockroachdb/pebble":       {"consensus", "node/records", "node/tools/licences", "node/tools/connector", "node/testbed/nodetest"},
+	"github.com/jackc/pgx":                {"node/records/postgres", "node/tools/connector/source", "node/testbed/servers"},
+	"github.com/go-sql-driver/mysql":      {"node/tools/connector/source", "node/testbed/servers"},
 	"go.etcd.io/bbolt":                    {"consensus"},
-	"github.com/klauspost/compress":       {"consensus", "node/localnet/nodetest", "trust/credential/ofd"},
+	"github.com/klauspost/compress":       {"consensus", "node/testbed/nodetest", "trust/credential/ofd"},
 	"github.com/libp2p/go-libp2p":         {"federation", "node"},
 	"github.com/transparency-dev/merkle":  {"trust/status/statuslog"},
 	"github.com/veraison/go-cose":         {"trust"},
 	"github.com/makiuchi-d/gozxing":       {"trust/credential/photo"},
 	"golang.org/x/image":                  {"trust/credential/ofd/draw", "trust/credential/pdf/fonts", "trust/credential/photo"},
 	"github.com/prometheus/client_golang": {"consensus", "federation", "node"},
-	"github.com/chromedp":                 {"node/console", "cmd/internal/demo"},
-	"github.com/coreos/go-oidc":           {"node/access/openid"},
-	"github.com/go-jose/go-jose":          {"node/access/openid"},
-	"golang.org/x/oauth2":                 {"node/access/openid"},
+	"github.com/chromedp":                 {"node/server/console", "cmd/internal/demo"},
+	"github.com/coreos/go-oidc":           {"node/security/access/openid"},
+	"github.com/go-jose/go-jose":          {"node/security/access/openid"},
+	"golang.org/x/oauth2":                 {"node/security/access/openid"},
 	"github.com/ebitengine/purego":        {"cmd/hutong-sdf"},
-	"github.com/go-ldap/ldap":             {"node/status/crls", "node/localnet/servers"},
+	"github.com/go-ldap/ldap":             {"node/issuing/crls", "node/testbed/servers"},
 	"github.com/spf13/cobra":              {"cmd"},
-	"github.com/tjfoc/gmsm":               {"node/channel/tlcp"},
+	"github.com/tjfoc/gmsm":               {"node/security/tlcp"},
 }
 
 // ioPackages lists the packages that trust may import only in tests.
@@ -101,7 +101,7 @@ func checkFile(t *testing.T, path string) error {
 			return err
 		}
 		if rest, own := strings.CutPrefix(name, module+"/"); own {
-			if dir == "node/model" && !strings.HasSuffix(path, "_test.go") {
+			if dir == "node/testbed/model" && !strings.HasSuffix(path, "_test.go") {
 				t.Errorf("%s imports %s: the reference model shares no code with the product", path, name)
 			}
 			target, _, _ := strings.Cut(rest, "/")
@@ -145,7 +145,7 @@ func TestWhatShips(t *testing.T) {
 		t.Fatalf("go list -deps names %d packages: the test looks for the wrong thing", len(packages))
 	}
 	unwanted := []string{"github.com/quic-go/", "github.com/pion/", "go.uber.org/fx", "github.com/tjfoc/"}
-	for _, part := range []string{"cmd/hutong-bench", "node/localnet/sample", "node/model", "trust/trusttest/costly"} {
+	for _, part := range []string{"cmd/hutong-bench", "node/testbed/sample", "node/testbed/model", "trust/trusttest/costly"} {
 		unwanted = append(unwanted, module+"/"+part)
 	}
 	for _, line := range packages {
@@ -155,7 +155,7 @@ func TestWhatShips(t *testing.T) {
 				t.Errorf("the program imports %s", name)
 			}
 		}
-		if contains(strings.Fields(imports), module+"/node/console/builder") && name != module+"/cmd/internal/demo" {
+		if contains(strings.Fields(imports), module+"/node/testbed/builder") && name != module+"/cmd/internal/demo" {
 			t.Errorf("%s imports the builder: only the demo may run the Go tool", name)
 		}
 		if own := strings.HasPrefix(name, module+"/"); own && (strings.HasSuffix(name, "test") || contains(strings.Fields(imports), "testing")) {

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/channel/connect"
-	"github.com/hutong-project/hutong/node/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/connect"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 )
 
 // The environment variables that supply the fields of a connect.Config.

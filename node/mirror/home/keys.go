@@ -3,7 +3,7 @@ package home
 import (
 	"context"
 
-	"github.com/hutong-project/hutong/node/status/subjectkeys"
+	"github.com/hutong-project/hutong/node/verify/subjectkeys"
 )
 
 // A keyGrant runs the keeper of subject keys while the operator allows them. Link.Run owns it.

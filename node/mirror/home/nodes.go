@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/httpapi/route"
+	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 

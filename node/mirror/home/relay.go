@@ -10,13 +10,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/httpapi"
-	"github.com/hutong-project/hutong/node/httpapi/route"
-	"github.com/hutong-project/hutong/node/httpapi/verifying"
-	"github.com/hutong-project/hutong/node/services/objections"
-	"github.com/hutong-project/hutong/node/services/questions"
+	"github.com/hutong-project/hutong/node/query/objections"
+	"github.com/hutong-project/hutong/node/query/questions"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/server/httpapi"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/verify"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
@@ -49,7 +49,7 @@ var (
 // sign-on is left out, because the identity provider returns the browser to a node.
 func (l *Link) Routes(shared *route.Shared) []route.Route {
 	routes := slices.Concat(questions.Routes(shared, nil, nil), objections.Routes(shared, nil))
-	for _, rt := range verifying.New(shared, verifying.Config{}).Routes() {
+	for _, rt := range verify.New(shared, verify.Config{}).Routes() {
 		if rt.Pattern == receipt {
 			routes = append(routes, rt)
 		}
@@ -69,7 +69,7 @@ func (l *Link) Routes(shared *route.Shared) []route.Route {
 		case "GET /v1/session":
 			rt.Handle = l.session
 		case receipt:
-			rt.Policy, rt.Handle = officesOnly, l.passing(shared.VerifyBodies, verifying.MaxFile+verifying.MaxFormFrame)
+			rt.Policy, rt.Handle = officesOnly, l.passing(shared.VerifyBodies, verify.MaxFile+verify.MaxFormFrame)
 		default:
 			rt.Handle = l.passing(shared.TokenBodies, route.MaxSmallBody)
 		}
@@ -107,7 +107,7 @@ func claimsCredential(c *route.Call) error {
 	return nil
 }
 
-// Pass implements verifying.Relay.
+// Pass implements verify.Relay.
 func (l *Link) Pass(c *route.Call, body []byte) error {
 	return l.relay(c, body, func(resp *http.Response) error {
 		for _, name := range responseHeaders {

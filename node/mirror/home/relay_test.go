@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/httpapi"
-	"github.com/hutong-project/hutong/node/httpapi/route"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/server/httpapi"
+	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/federation/files/filestest"
-	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"

@@ -16,13 +16,13 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/httpapi"
-	"github.com/hutong-project/hutong/node/httpapi/route"
-	"github.com/hutong-project/hutong/node/httpapi/verifying"
-	"github.com/hutong-project/hutong/node/localnet/sample"
-	"github.com/hutong-project/hutong/node/services/records"
+	"github.com/hutong-project/hutong/node/records"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/server/httpapi"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/sample"
+	"github.com/hutong-project/hutong/node/verify"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -50,7 +50,7 @@ func (s *fixture) withServer(use func(*server) error) (err error) {
 		Node: "bench", Province: sample.Code, Reader: s.Registry, Gate: must(access.NewGate([]string{"127.0.0.0/8"}, 0, 0)), Clock: time.Now,
 	})
 	front := httpapi.New(httpapi.Config{
-		Shared: shared, Routes: verifying.New(shared, verifying.Config{Records: uses}).Routes(), Tokens: must(access.OpenTokens("")), Logger: log,
+		Shared: shared, Routes: verify.New(shared, verify.Config{Records: uses}).Routes(), Tokens: must(access.OpenTokens("")), Logger: log,
 	})
 	wait := sample.Background(func(context.Context) error { return front.Serve(l) }, stopRecords)
 	defer func() {

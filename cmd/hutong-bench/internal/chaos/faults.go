@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
 )
 
 // A fault is a kind of failure. Every injected fault is also reverted.

@@ -8,7 +8,7 @@ import (
 	"math"
 
 	"github.com/hutong-project/hutong/consensus/state"
-	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
 )
 
 // control returns ErrVoid unless the nodes understand the liar: a lie that is rejected for its form tests nothing. It must precede the

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 

@@ -8,9 +8,9 @@ import (
 	"os/exec"
 	"time"
 
-	"github.com/hutong-project/hutong/node/localnet/servers"
-	"github.com/hutong-project/hutong/node/services/records/ledger"
-	"github.com/hutong-project/hutong/node/services/records/postgres"
+	"github.com/hutong-project/hutong/node/records/ledger"
+	"github.com/hutong-project/hutong/node/records/postgres"
+	"github.com/hutong-project/hutong/node/testbed/servers"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )

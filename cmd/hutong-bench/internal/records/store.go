@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/federation/wire"
-	"github.com/hutong-project/hutong/node/services/records"
+	"github.com/hutong-project/hutong/node/records"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"

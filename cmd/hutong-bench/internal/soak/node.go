@@ -15,9 +15,9 @@ import (
 
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/base/loglimit"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/localnet"
-	"github.com/hutong-project/hutong/node/ops/loglimit"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust"
 )
 

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hutong-project/hutong/node/localnet"
-	"github.com/hutong-project/hutong/node/ops/expiry"
+	"github.com/hutong-project/hutong/node/base/expiry"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
 )
 
 // Options configure a run.

@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hutong-project/hutong/cmd/internal/ceremony/authority"
-	"github.com/hutong-project/hutong/cmd/internal/ceremony/founding"
-	"github.com/hutong-project/hutong/node/keys/keyfile"
-	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
+	"github.com/hutong-project/hutong/cmd/internal/admin/founding"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust"
 )
 

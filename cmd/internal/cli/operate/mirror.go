@@ -16,10 +16,10 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/federation/files"
-	"github.com/hutong-project/hutong/node/access/limit"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/config/signedfile"
 	"github.com/hutong-project/hutong/node/mirror"
+	"github.com/hutong-project/hutong/node/security/access/limit"
+	"github.com/hutong-project/hutong/node/security/signedfile"
 	"github.com/hutong-project/hutong/trust"
 )
 

@@ -18,11 +18,11 @@ import (
 	"golang.org/x/term"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/keys/keydir"
-	"github.com/hutong-project/hutong/node/keys/keyholder"
-	"github.com/hutong-project/hutong/node/keys/keyholder/holder"
-	"github.com/hutong-project/hutong/node/keys/keyholder/sdf"
-	"github.com/hutong-project/hutong/node/ops/sdnotify"
+	"github.com/hutong-project/hutong/node/base/sdnotify"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/node/tools/holder"
+	"github.com/hutong-project/hutong/node/tools/holder/sdf"
 )
 
 const holderDirUsage = "the key holder's directory"

@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/consensus/storage/cryptfs"
 	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/ops/words"
 )
 
 // StorageCommand returns `hutong storage`.

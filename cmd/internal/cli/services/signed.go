@@ -13,10 +13,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/config/signedfile"
-	"github.com/hutong-project/hutong/node/keys/keydir"
-	"github.com/hutong-project/hutong/node/keys/keyfile"
-	"github.com/hutong-project/hutong/node/services/licences"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/signedfile"
+	"github.com/hutong-project/hutong/node/tools/licences"
 	"github.com/hutong-project/hutong/trust"
 )
 

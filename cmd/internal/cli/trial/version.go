@@ -9,7 +9,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/demo"
-	"github.com/hutong-project/hutong/node/ops/release"
+	"github.com/hutong-project/hutong/node/base/release"
 )
 
 type versionOutput struct {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/node/base/words"
 )
 
 // A progress is a status line that updates in place. It prints only to a terminal.

@@ -16,8 +16,8 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/httpapi/verifying"
-	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/verify"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -113,7 +113,7 @@ func judgeLines(c *cobra.Command, flags *verifyFlags, lines io.Reader) (io.ReadC
 	}
 	responses, out := io.Pipe()
 	records := flags.recordFile()
-	verifier := verifying.Verifier{View: held.View(), Status: held.Status(), SubjectKeys: keys, Now: cli.Now, Records: records} // that of POST /v1/verify/batch
+	verifier := verify.Verifier{View: held.View(), Status: held.Status(), SubjectKeys: keys, Now: cli.Now, Records: records} // that of POST /v1/verify/batch
 	go func() {
 		err := verifier.VerifyLines(c.Context(), flags.request, lines, out)
 		_ = out.CloseWithError(cmp.Or(err, records.err(), held.Close()))

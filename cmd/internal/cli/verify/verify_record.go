@@ -24,7 +24,7 @@ func (flags *verifyFlags) recordFile() *recordFile {
 	return &recordFile{path: cmp.Or(flags.record, filepath.Clean(flags.registry)+".disclosures")}
 }
 
-// Judged implements verifying.Records. If the record of a disclosure cannot be made durable, it takes the disclosure back.
+// Judged implements verify.Records. If the record of a disclosure cannot be made durable, it takes the disclosure back.
 func (f *recordFile) Judged(v *verdict.Verdict, _ string) {
 	record := disclosure.RecordOf(v)
 	if record == nil {

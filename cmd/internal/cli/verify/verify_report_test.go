@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/cli/clitest"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/ops/words"
+	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 

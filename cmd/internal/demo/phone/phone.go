@@ -21,7 +21,7 @@ import (
 	"rsc.io/qr"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/console"
+	"github.com/hutong-project/hutong/node/server/console"
 )
 
 //go:embed static

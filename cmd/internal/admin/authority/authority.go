@@ -1,0 +1,136 @@
+// Package authority manages the key directory of an issuing authority.
+//
+//	keys/credential.pem   signs credentials
+//	keys/status.pem       signs status batches; later keys are keys/status-KEYID.pem
+//	issuer.json           the request to be listed: both public keys, signed by both
+//	number.json           the number of the last accepted batch
+//	outbox/               a batch, or events for the cluster to sign, without a receipt yet
+//	batches/              the accepted batches, to send again if the cluster loses them
+//
+// No two batches get the same number. A batch with an unknown outcome is sent again, byte for byte, before the next one. The package
+// prints nothing and does not use the network: Push passes the bytes to its caller.
+package authority
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"sync"
+
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+)
+
+// Files in the key directory.
+const (
+	RequestFile   = "issuer.json"
+	credentialKey = "keys/credential.pem"
+	statusKey     = "keys/status.pem"
+)
+
+// An Authority is a loaded key directory. It is safe for concurrent use.
+type Authority struct {
+	Request
+	Digest trust.Digest // of the request; compare it over a separate channel
+
+	dir        string
+	credential func() (*sm2sig.PrivateKey, error)
+	status     func() (*sm2sig.PrivateKey, error)
+	pushing    sync.Mutex
+}
+
+// Create creates dir with new keys, protected by guard. id is the anchor id that the authority requests.
+func Create(dir string, guard keyfile.Guard, province trust.Province, authority, name, id string) (*Authority, error) {
+	r := Request{Version: 1, Province: province, Authority: authority, Name: name, ID: id}
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	if err := keydir.Create(dir, "keys", "outbox", "batches", "receipts"); err != nil {
+		return nil, err
+	}
+	credential, err := keydir.NewKey(filepath.Join(dir, credentialKey), keyholder.RoleCredential, guard)
+	if err != nil {
+		return nil, err
+	}
+	status, err := keydir.NewKey(filepath.Join(dir, statusKey), keyholder.RoleStatus, guard)
+	if err != nil {
+		return nil, err
+	}
+	return r.save(dir, guard, credential, status)
+}
+
+// Load reads the key directory dir. Each key is opened with guard on first use.
+func Load(dir string, guard keyfile.Guard) (*Authority, error) {
+	raw, err := keydir.Read(filepath.Join(dir, RequestFile))
+	if err != nil {
+		return nil, keydir.Remedy(err, "hutong issuer init")
+	}
+	r, digest, err := ReadRequest(raw)
+	if err != nil {
+		return nil, fmt.Errorf("loading %s: %w", dir, keydir.Remedy(fmt.Errorf("reading %s: %w", RequestFile, err), ""))
+	}
+	a := &Authority{Request: *r, Digest: digest, dir: dir}
+	a.credential = opener(filepath.Join(dir, credentialKey), guard, r.CredentialKey)
+	a.status = opener(statusKeyFile(dir, r.StatusKey), guard, r.StatusKey)
+	return a, nil
+}
+
+// opener opens a key once and checks that it is the one that the request names.
+func opener(path string, guard keyfile.Guard, want *sm2sig.PublicKey) func() (*sm2sig.PrivateKey, error) {
+	return sync.OnceValues(func() (*sm2sig.PrivateKey, error) {
+		key, err := keyfile.LoadSM2(path, guard)
+		if err != nil {
+			return nil, err
+		}
+		if !key.Public().Equal(want) {
+			return nil, fmt.Errorf("opening %s: it contains key %s, want %s, which %s names", path,
+				key.Public().ID().Short(), want.ID().Short(), RequestFile)
+		}
+		return key, nil
+	})
+}
+
+// SigningKey returns the credential key, for formats that Issue does not support.
+func (a *Authority) SigningKey() (*sm2sig.PrivateKey, error) { return a.credential() }
+
+// Claims is the content of a credential. Issue adds the province, anchor and authority.
+type Claims struct {
+	Type         string // 证照类型代码
+	Issued       trust.Time
+	NotBefore    trust.Time              // zero: from Issued on
+	Expires      trust.Time              // zero: 长期
+	Presentation bool                    // a short-lived presentation code
+	Handle       [qrcode.HandleSize]byte // zero: random, for a licence without an identifier; all forms of a licence share it
+	Face         []credential.Claim      // the visible claims
+}
+
+// NewHandle returns a new random status handle.
+func NewHandle() (handle [qrcode.HandleSize]byte) {
+	_, _ = rand.Read(handle[:]) // never fails: crypto/rand stops the program instead
+	return handle
+}
+
+// Issue signs a credential as an HT1 code and returns its text and status handle. It leaves it to verifiers to check that the type is granted.
+func (a *Authority) Issue(c Claims) (text string, handle [qrcode.HandleSize]byte, err error) {
+	key, err := a.credential()
+	if err != nil {
+		return "", handle, err
+	}
+	if handle = c.Handle; handle == [qrcode.HandleSize]byte{} {
+		if id, _ := credential.IdentifierIn(c.Face); id != "" {
+			return "", handle, errors.New("a licence with an identifier needs the handle that a node derives from it")
+		}
+		handle = NewHandle()
+	}
+	text, err = qrcode.Encode(qrcode.Claims{
+		Presentation: c.Presentation, Province: a.Province, Anchor: a.ID, Type: c.Type, Authority: a.Authority,
+		Handle: handle, Issued: c.Issued, NotBefore: c.NotBefore, Expires: c.Expires, Face: c.Face,
+	}, key, nil)
+	return text, handle, err
+}

@@ -1,0 +1,77 @@
+package authority
+
+import (
+	"path/filepath"
+	"regexp"
+
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// RequestType is the payload type of an authority's request.
+const RequestType = "application/vnd.hutong.issuer-request+json"
+
+// A Request asks a province to list an authority. It contains only public data.
+type Request struct {
+	Version       int               `json:"formatVersion"` // 1
+	Province      trust.Province    `json:"province"`
+	Authority     string            `json:"authority"` // 统一社会信用代码
+	Name          string            `json:"name"`      // display name
+	ID            string            `json:"id"`        // of the requested anchor
+	CredentialKey *sm2sig.PublicKey `json:"credentialKey"`
+	StatusKey     *sm2sig.PublicKey `json:"statusKey"`
+}
+
+// ReadRequest parses a request and verifies that both its keys signed it. To authenticate the sender, compare the digest with the
+// authority over a separate channel.
+func ReadRequest(raw []byte) (*Request, trust.Digest, error) {
+	r := new(Request)
+	digest, err := keydir.ReadRequest(raw, RequestType, r, func() []*sm2sig.PublicKey {
+		return []*sm2sig.PublicKey{r.CredentialKey, r.StatusKey}
+	})
+	if err != nil {
+		return nil, digest, err
+	}
+	return r, digest, r.check()
+}
+
+func (r *Request) check() error {
+	if r.Version != 1 {
+		return trust.Refuse(trust.Malformed, "request: formatVersion %d, want 1", r.Version)
+	}
+	if !r.Province.Valid() {
+		return trust.Refuse(trust.Malformed, "request: province %.20q, want six digits such as 310000", r.Province)
+	}
+	if _, err := identifier.ParseUSCC(r.Authority); err != nil {
+		return trust.Refuse(trust.Malformed, "request: authority %.40q is not a 统一社会信用代码: %v", r.Authority, err)
+	}
+	if err := national.CheckText("request: name", r.Name); err != nil {
+		return err
+	}
+	if err := national.CheckText("request: authority", r.Authority); err != nil {
+		return err
+	}
+	if !validID(r.ID) {
+		return trust.Refuse(trust.Malformed, "request: id %.70q, want 1 to 64 of a-z, 0-9, dot and hyphen", r.ID)
+	}
+	return nil
+}
+
+var validID = regexp.MustCompile(`^[a-z0-9.-]{1,64}$`).MatchString
+
+// save signs the request with both keys, writes it to dir and loads dir.
+func (r Request) save(dir string, guard keyfile.Guard, credential, status *sm2sig.PrivateKey) (*Authority, error) {
+	r.CredentialKey, r.StatusKey = credential.Public(), status.Public()
+	raw, err := keydir.SignRequest(RequestType, r, credential, status)
+	if err != nil {
+		return nil, err
+	}
+	if err := keydir.Write(filepath.Join(dir, RequestFile), raw); err != nil {
+		return nil, err
+	}
+	return Load(dir, guard)
+}

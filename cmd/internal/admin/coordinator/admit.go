@@ -1,0 +1,161 @@
+package coordinator
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/rand"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
+	"github.com/hutong-project/hutong/federation"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// Terms are the conditions of an admission. For a province that is already listed, a zero field keeps the current value.
+type Terms struct {
+	Types       []string   // patterns of the credential types that it may grant; default: all
+	Authorities []string   // patterns of issuers outside the province that it may list; default: none
+	Since       trust.Time // start of the membership, for a new province only; default: now
+
+	RSA *bool // whether its sealed documents and time stamps may use RS256; default: no
+
+	// Replacing allows the request to replace all list keys or all head keys, as after a theft. Normally one of each must remain, so that
+	// existing signatures stay valid until a new key has signed.
+	Replacing bool
+}
+
+// An Admission is the result of Admit.
+type Admission struct {
+	Entry           national.Province
+	Digest          trust.Digest // of the request; compare it with the province over a separate channel
+	Certificate     []byte       // DER of the province's CA certificate, or nil
+	CertificateFile string
+	Replaced        bool // the province was already in the draft
+}
+
+// Admit adds the requesting province to the draft. For a listed province it replaces the keys, peers and names, and keeps the status,
+// session and history. It issues the CA certificate under the coordinator's own root, unless the province already
+// has a certificate for that key that is not due. It renews that root if it is due. Without such a root, the entry names the CA key instead.
+//
+// Refusals: UnknownProvince (not in GB/T 2260), Malformed (undialable peers), WrongSuccession (no key remains and Replacing is not
+// set).
+func (c *Coordinator) Admit(request []byte, t Terms, guard keyfile.Guard, now trust.Time) (*Admission, error) {
+	if err := c.CheckEditable(); err != nil {
+		return nil, err
+	}
+	r, digest, err := province.ReadRequest(request)
+	if err != nil {
+		return nil, err
+	}
+	if err := admissible(r, c.entry(r.Code), t); err != nil {
+		return nil, err
+	}
+	t.Since = cmp.Or(t.Since, now)
+	a := &Admission{Digest: digest, CertificateFile: c.CertificateFile(r.Code)}
+	old := c.entry(r.Code)
+	a.Replaced = old != nil
+	a.Entry = entryOf(r, old, t)
+	if a.Entry.CAKey = nil; !c.HasOwnRoot() {
+		a.Entry.CAKey = r.CAKey
+	}
+	draft := c.Draft.with(a.Entry)
+	if _, err := c.next(draft, now, signing.DefaultDays); err != nil {
+		return nil, err
+	}
+	if !c.HasOwnRoot() {
+		a.CertificateFile = ""
+		return a, c.saveDraft(draft, now)
+	}
+	if a.Certificate, err = c.caCertificate(r, guard, t.Since, now); err != nil {
+		return nil, err
+	}
+	if err := c.saveDraft(draft, now); err != nil {
+		return nil, err
+	}
+	return a, c.renewRoot(guard, now)
+}
+
+// admissible applies the checks that go beyond the rules of the list. old is the current entry, or nil.
+func admissible(r *province.Request, old *national.Province, t Terms) error {
+	if _, _, known := identifier.ProvinceName(r.Code); !known {
+		return trust.Refuse(trust.UnknownProvince, "%s is not a province of GB/T 2260", r.Code)
+	}
+	if err := federation.CheckDialable("the request of "+string(r.Code), r.Peers); err != nil {
+		return err
+	}
+	if old == nil || t.Replacing {
+		return nil
+	}
+	for what, keys := range map[string][2][]national.Key{"list": {old.ListKeys, r.ListKeys}, "head": {old.HeadKeys, r.HeadKeys}} {
+		if !province.SharesKey(keys[0], keys[1]) {
+			return trust.Refuse(trust.WrongSuccession, "the request of %s keeps none of its %s keys, so their signatures would stop counting immediately; keep one until the new key has signed, or add --replace-keys", r.Code, what)
+		}
+	}
+	return nil
+}
+
+func entryOf(r *province.Request, old *national.Province, t Terms) national.Province {
+	e := national.Province{
+		Status: national.Admitted, Since: t.Since, History: []national.Period{}, Session: 1,
+		Algorithms: []string{string(certs.SM2)}, Types: []string{"*"},
+	}
+	if old != nil {
+		e = *old
+	}
+	e.Code, e.NameZH, e.NameEN = r.Code, r.NameZH, r.NameEN
+	e.ListKeys, e.ListThreshold, e.HeadKeys, e.Peers = r.ListKeys, r.ListThreshold, r.HeadKeys, r.Peers
+	if len(t.Types) > 0 {
+		e.Types = t.Types
+	}
+	if len(t.Authorities) > 0 {
+		e.Authorities = t.Authorities
+	}
+	if t.RSA != nil {
+		e.Algorithms = slices.DeleteFunc(slices.Clone(e.Algorithms), func(a string) bool { return a == string(certs.RS256) })
+		if *t.RSA {
+			e.Algorithms = append(e.Algorithms, string(certs.RS256))
+		}
+	}
+	return e
+}
+
+// caCertificate returns the certificate of the province's CA key and issues it if necessary.
+func (c *Coordinator) caCertificate(r *province.Request, guard keyfile.Guard, since, now trust.Time) ([]byte, error) {
+	path := c.CertificateFile(r.Code)
+	if keydir.Exists(path) {
+		held, err := keydir.Parse(path, certs.ParsePEM)
+		if err != nil {
+			return nil, err
+		}
+		if bytes.Equal(held[0].RawSPKI, r.CAKey.Bytes()) && held[0].Issuer() == c.root.Subject() && !due(held[0], now) {
+			return held[0].Raw, nil
+		}
+		// The key or the root has changed, or the certificate is due. Keep the old certificate, because past lists need it.
+		aside := filepath.Join(c.dir, "certificates", fmt.Sprintf("%s-ca.%s.pem", r.Code, held[0].SerialText))
+		if err := os.Rename(path, aside); err != nil {
+			return nil, err
+		}
+	}
+	key, err := keyfile.LoadSM2(filepath.Join(c.dir, rootKey), guard)
+	if err != nil {
+		return nil, err
+	}
+	from := start(since, now)
+	der, err := certs.Issue(rand.Reader, certs.Template{
+		CommonName: r.NameZH + "证照签发机构认证中心", Organization: r.NameZH, CA: true, PathLen: 0,
+		NotBefore: from, NotAfter: from.Add(certs.MaxValidity),
+	}, r.CAKey, c.root, key)
+	if err != nil {
+		return nil, err
+	}
+	return der, keydir.WriteCertificate(path, der)
+}

@@ -1,0 +1,59 @@
+package coordinator_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/text/encoding/simplifiedchinese"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+const typesCSV = "序号;证照类型名称;证照类型代码;证照定义机构;敏感\r\n1;示例甲证;'T1;示例部;\r\n;;;;\r\n2;示例乙证;T2;示例部;是\r\n"
+
+func TestReadTypes(t *testing.T) {
+	known := national.Catalogue{{Code: "T1", NameZH: "旧名", NameEN: "Example", DefinedBy: "旧部", Sensitive: true}}
+	want := []national.CredentialType{
+		{Code: "T1", NameZH: "示例甲证", NameEN: "Example", DefinedBy: "示例部", Sensitive: true},
+		{Code: "T2", NameZH: "示例乙证", DefinedBy: "示例部", Sensitive: true},
+	}
+	for _, file := range []string{typesCSV, "\ufeff" + typesCSV, trusttest.Must(simplifiedchinese.GBK.NewEncoder().String(typesCSV))} {
+		if got, err := coordinator.ReadTypes([]byte(file), known); err != nil || !slices.Equal(got, want) {
+			t.Errorf("ReadTypes(%q) = %v, %v, want %v", file, got, err, want)
+		}
+	}
+	const header = "code,name,defined-by,sensitive\n"
+	for file, want := range map[string]string{
+		"code,name\nT1,证\n":                 "defined-by",
+		header:                              "no credential types",
+		"PK\x03\x04":                        "workbook",
+		header + "T1,证,部,\nT1,证,部,\n":       "row 3: row 2 has the same code",
+		header + "T1,<b>证</b>,部,\n":         "< or >",
+		header + "T1,证\x1b[2J,部,\n":         "unprintable",
+		header + "1.11E+20,证,部,\n":          "rounded",
+		header + "T1,???,部,\n":              "has changed it",
+		header + "T1,证,部,perhaps\nT2,,部,\n": "row 3",
+	} {
+		if got, err := coordinator.ReadTypes([]byte(file), nil); got != nil || err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("ReadTypes(%q) = %v, %v, want an error with %q", file, got, err, want)
+		}
+	}
+}
+
+func FuzzReadTypes(f *testing.F) {
+	f.Add([]byte(typesCSV))
+	f.Fuzz(func(t *testing.T, file []byte) {
+		entries, err := coordinator.ReadTypes(file, nil)
+		for _, entry := range entries {
+			if entry.Check() != nil {
+				t.Errorf("ReadTypes returned %v", entry)
+			}
+		}
+		if err != nil && strings.Contains(err.Error(), "\x1b") {
+			t.Errorf("the error has a terminal escape: %q", err)
+		}
+	})
+}

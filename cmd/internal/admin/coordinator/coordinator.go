@@ -1,0 +1,176 @@
+// Package coordinator manages the key directory of the national coordinator.
+//
+//	keys/national-1.pem …       sign national lists; each belongs to a different person, who may keep it elsewhere
+//	keys/national-1.memory/     what that key has signed; see package signer
+//	keys/root.pem, root.pem     the key and certificate of the coordinator's own root, unless it was founded on existing roots
+//	draft.json                  the content of the next national list
+//	pending.json                the list that is being signed
+//	national.json               the newest fully signed list, for the provinces
+//	published/                  the published lists
+//	certificates/310000-ca.pem  the CA certificate of each admitted province, under that root
+//
+// Keys are never overwritten, and every completed list follows the last published one. Changes to the draft fail with
+// signing.ErrPending while a list is being signed. The package prints nothing and does not use the network.
+package coordinator
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/signer"
+	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
+)
+
+const (
+	draftFile       = "draft.json"
+	newestFile      = "national.json"
+	rootCertificate = "root.pem"
+	keyFile         = "keys/national-%d.pem"
+	rootKey         = "keys/root.pem"
+)
+
+// Options configure a new coordinator. Zero Keys and Threshold mean 2 of 3. A zero Policy means the default policy.
+type Options struct {
+	Operator  string         // display name
+	Keys      int            // number of keys to generate
+	Signers   []national.Key // keys that stay with their signers
+	Threshold int
+	Policy    national.Policy
+	Since     trust.Time // start of the own root's validity, at most a year ago; default: now
+	// Roots are results of ReadRoots. With any, the coordinator gets no root of its own.
+	Roots []*certs.Certificate
+}
+
+// A Draft holds the parts of the national list that the coordinator chooses.
+type Draft struct {
+	Operator  string              `json:"operator"`
+	Keys      []national.Key      `json:"keys"`
+	Threshold int                 `json:"threshold"`
+	Roots     [][]byte            `json:"roots"`
+	Provinces []national.Province `json:"provinces"` // in ascending order of Code
+	Policy    national.Policy     `json:"policy"`
+
+	RevokedCertificates []national.RootCRL `json:"revokedCertificates,omitzero"`
+	OutsideCodes        []pattern.Outside  `json:"outsideCodes,omitzero"`
+	Catalogue           national.Catalogue `json:"catalogue,omitzero"`
+	// Behind lists the provinces that could not read Policy.FormatVersion when it was raised. The preview shows them.
+	Behind []trust.Province `json:"behind,omitzero"`
+}
+
+// A Coordinator is a loaded key directory. It is not safe for concurrent use.
+type Coordinator struct {
+	*signing.Lifecycle[national.Document]
+	Draft Draft
+
+	dir  string
+	root *certs.Certificate // its own, or nil
+}
+
+// Create creates dir with new keys, protected by guard. Without o.Roots it also creates a root.
+func Create(dir string, guard keyfile.Guard, o Options, now trust.Time) (*Coordinator, error) {
+	if o.Keys == 0 && len(o.Signers) == 0 && o.Threshold == 0 {
+		o.Keys, o.Threshold = 3, 2
+	}
+	if n := o.Keys + len(o.Signers); o.Keys < 0 || o.Threshold < 1 || o.Threshold > n || n > 9 {
+		return nil, fmt.Errorf("creating a coordinator: threshold %d of %d keys, want at most 9 keys and a threshold they can reach", o.Threshold, n)
+	}
+	if err := checkDistinct(o.Signers); err != nil {
+		return nil, err
+	}
+	if err := national.CheckText("operator", o.Operator); err != nil {
+		return nil, err
+	}
+	o.Policy = cmp.Or(o.Policy, national.DefaultPolicy())
+	o.Since = start(cmp.Or(o.Since, now), now)
+	if err := keydir.Create(dir, "keys", "published", "certificates"); err != nil {
+		return nil, err
+	}
+	if err := populate(dir, guard, o); err != nil {
+		return nil, fmt.Errorf("creating %s: %w", dir, err)
+	}
+	return Load(dir)
+}
+
+func populate(dir string, guard keyfile.Guard, o Options) error {
+	draft := Draft{Operator: o.Operator, Threshold: o.Threshold, Policy: o.Policy, Provinces: []national.Province{}}
+	for range o.Keys {
+		if _, err := draft.addKey(dir, guard); err != nil {
+			return err
+		}
+	}
+	draft.Keys = append(draft.Keys, o.Signers...)
+	if len(o.Roots) > 0 {
+		return keydir.WriteJSON(filepath.Join(dir, draftFile), draft.withRoots(o.Roots))
+	}
+	root, err := keydir.NewKey(filepath.Join(dir, rootKey), keyholder.RoleRoot, guard)
+	if err != nil {
+		return err
+	}
+	der, err := rootFor(o.Operator+"根证书", o.Operator, root, o.Since)
+	if err != nil {
+		return err
+	}
+	draft.Roots = [][]byte{der}
+	return errors.Join(
+		keydir.WriteCertificate(filepath.Join(dir, rootCertificate), der),
+		keydir.WriteJSON(filepath.Join(dir, draftFile), draft), // last, because it marks the directory as complete
+	)
+}
+
+// KeyFile returns the path of the i-th key of the national list, counted from 0.
+func (c *Coordinator) KeyFile(i int) string { return filepath.Join(c.dir, fmt.Sprintf(keyFile, i+1)) }
+
+// CertificateFile returns the path of a province's CA certificate.
+func (c *Coordinator) CertificateFile(code trust.Province) string {
+	return filepath.Join(c.dir, "certificates", string(code)+"-ca.pem")
+}
+
+// Load reads the key directory dir. It decrypts no key.
+func Load(dir string) (*Coordinator, error) {
+	c := &Coordinator{dir: dir}
+	if err := keydir.ReadJSON(filepath.Join(dir, draftFile), &c.Draft); err != nil {
+		return nil, fmt.Errorf("loading a coordinator's key directory: %w", keydir.Remedy(err, "hutong national init"))
+	}
+	if err := c.load(); err != nil {
+		return nil, fmt.Errorf("loading %s: %w", dir, keydir.Remedy(err, ""))
+	}
+	return c, nil
+}
+
+func (c *Coordinator) load() (err error) {
+	if path := filepath.Join(c.dir, rootCertificate); keydir.Exists(path) || keydir.Exists(filepath.Join(c.dir, rootKey)) {
+		chain, err := keydir.Parse(path, certs.ParsePEM)
+		if err != nil {
+			return err
+		}
+		c.root = chain[0]
+	}
+	c.Lifecycle, err = signing.Load(c.dir, signing.Rules[national.Document]{
+		Name: "national list", Command: "hutong national", Export: c.NewestFile(),
+		Read: national.Read, Header: header, Quorum: c.quorum, Signing: signer.Note,
+		Next:   func(now trust.Time, days int) (*national.Document, error) { return c.next(c.Draft, now, days) },
+		Review: func(d *national.Document, _ trust.Time) *signing.Preview { return review(c.Last(), d, c.Draft.Behind) },
+	})
+	return err
+}
+
+// addKey generates a national key in dir, adds it to the draft and returns its path.
+func (d *Draft) addKey(dir string, guard keyfile.Guard) (string, error) {
+	path := filepath.Join(dir, keydir.UnusedName(dir, keyFile, 1))
+	private, err := keydir.NewKey(path, keyholder.RoleNational, guard)
+	if err != nil {
+		return "", err
+	}
+	key, err := national.NewKey(private, national.RoleNational, "")
+	d.Keys = append(d.Keys, key)
+	return path, err
+}

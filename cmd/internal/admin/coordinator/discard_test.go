@@ -1,0 +1,149 @@
+package coordinator_test
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// A pending.json that was already published is not pending.
+func TestPublishedInterrupted(t *testing.T) {
+	c, dir := create(t)
+	sign(t, c, 2, now)
+	pending := filepath.Join(dir, "pending.json")
+	raw, err := os.ReadFile(pending)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Published(); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(pending, raw, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if c, err = coordinator.Load(dir); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(pending); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("pending.json after Load() = %v, want none", err)
+	}
+	if d, err := c.ToPublish(); err != nil || d.Sequence != 1 {
+		t.Errorf("ToPublish() = %v, want list 1 as published", err)
+	}
+	if s := sign(t, c, 2, now+1); s.Number != 2 || !s.Complete {
+		t.Errorf("Sign() = %+v, want list 2 complete", s)
+	}
+}
+
+// After Discard, national.json is the published list or does not exist.
+func TestDiscardResetsNewestFile(t *testing.T) {
+	c, _ := create(t)
+	sign(t, c, 2, now)
+	if err := c.Discard(true); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(c.NewestFile()); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("newest list after the first was dropped: %v, want none", err)
+	}
+	sign(t, c, 2, now)
+	if err := c.Published(); err != nil {
+		t.Fatal(err)
+	}
+	published, err := c.ToPublish()
+	if err != nil {
+		t.Fatal(err)
+	}
+	sign(t, c, 2, now+1)
+	if err := c.Discard(true); err != nil {
+		t.Fatal(err)
+	}
+	if raw, err := os.ReadFile(c.NewestFile()); err != nil || string(raw) != string(published.Raw) {
+		t.Errorf("newest list after the second was dropped: %v, want the first", err)
+	}
+}
+
+// A reverted change leaves no trace in the next list.
+func TestDiscardDraft(t *testing.T) {
+	c, dir := create(t)
+	admit(t, c, request(t, "310000"))
+	admit(t, c, request(t, "330000"))
+	sign(t, c, 2, now)
+	if err := c.Published(); err != nil {
+		t.Fatal(err)
+	}
+	mistakes := func() {
+		t.Helper()
+		for _, code := range []trust.Province{"310000", "330000"} {
+			if _, err := c.Change(code, coordinator.Change{Status: national.Suspended, Reason: "误"}, now+1); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if _, err := c.NewSession("310000", national.LogState{Root: statuslog.EmptyRoot()}, now+1); err != nil {
+			t.Fatal(err)
+		}
+		admit(t, c, request(t, "440000"))
+	}
+	changes := func() []string {
+		t.Helper()
+		p, err := c.Preview(now, signing.DefaultDays)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return slices.DeleteFunc(trusttest.English(p.Changes), func(s string) bool { return strings.HasPrefix(s, "sequence: ") })
+	}
+
+	mistakes()
+	if e, err := c.DiscardChanges("310000", now+2); err != nil || e.Status != national.Admitted || e.Session != 1 || len(e.History) > 0 {
+		t.Errorf("DiscardChanges(310000) = %+v, %v, want the entry as published", e, err)
+	}
+	if e, err := c.DiscardChanges("440000", now+2); err != nil || e != nil {
+		t.Errorf("DiscardChanges(440000) = %+v, %v, want none: it was never published", e, err)
+	}
+	if _, err := c.DiscardChanges("440000", now+2); codeOf(err) != trust.UnknownProvince {
+		t.Errorf("DiscardChanges(440000) again = %v, want %s", err, trust.UnknownProvince)
+	}
+	if got := changes(); len(got) == 0 || slices.ContainsFunc(got, func(s string) bool { return !strings.HasPrefix(s, "330000 ") }) {
+		t.Errorf("changes = %q, want those of 330000 alone", got)
+	}
+
+	if _, err := c.DiscardChanges("330000", now+2); err != nil {
+		t.Fatal(err)
+	}
+	mistakes()
+	if _, err := c.Rotate(coordinator.Rotation{Threshold: 3}, guard, now+2); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.DiscardDraft(now + 2); err != nil {
+		t.Fatal(err)
+	}
+	c, err := coordinator.Load(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := changes(); len(got) > 0 {
+		t.Errorf("changes after DiscardDraft() = %q, want none", got)
+	}
+	sign(t, c, 1, now+3)
+	if err := c.DiscardDraft(now + 3); !errors.Is(err, signing.ErrPending) {
+		t.Errorf("DiscardDraft() while a list is signed = %v, want ErrPending", err)
+	}
+}
+
+func TestDiscardDraftBeforeTheFirstList(t *testing.T) {
+	c, _ := create(t)
+	admit(t, c, request(t, "310000"))
+	if err := c.DiscardDraft(now); err != nil || len(c.Draft.Provinces) > 0 || len(c.Draft.Keys) != 3 {
+		t.Errorf("DiscardDraft() = %v, with %d provinces and %d keys; want none and the 3 keys", err, len(c.Draft.Provinces), len(c.Draft.Keys))
+	}
+}

@@ -1,0 +1,60 @@
+package coordinator_test
+
+import (
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// An emergency was published without the directory, which has a pending list with a change of the same province, and two other changes.
+func TestFollowKeepsOtherChanges(t *testing.T) {
+	c, dir := create(t)
+	shanghai := request(t, "310000")
+	admit(t, c, shanghai)
+	for i := range 2 {
+		trusttest.Must(c.Sign(c.KeyFile(i), guard, now, signing.DefaultDays))
+	}
+	if err := c.Published(); err != nil || c.Changed() {
+		t.Fatalf("Published() = %v, Changed() = %v, want nil and false", err, c.Changed())
+	}
+	admit(t, c, shanghai, "only-this")
+	admit(t, c, request(t, "330000"))
+	if err := c.SetPolicy(c.Draft.Policy.Clocks, 7, now); err != nil {
+		t.Fatal(err)
+	}
+	trusttest.Must(c.Freeze(now, signing.DefaultDays))
+
+	d := trusttest.Must(coordinator.Emergency{Province: "310000", Reason: "theft"}.After(c.Last(), now+1, signing.DefaultDays))
+	for i := range 2 {
+		if _, err := c.Follow(d); err == nil {
+			t.Fatalf("Follow() accepts a list with %d signatures", i)
+		}
+		d = trusttest.Must(national.Read(trusttest.Must(signing.AddSignature(d.Raw, trusttest.Must(keyfile.LoadSM2(c.KeyFile(i), guard))))))
+	}
+	if dropped, err := c.Follow(d); err != nil || len(dropped) != 1 {
+		t.Fatalf("Follow() = %v, %v, want one dropped change", dropped, err)
+	}
+	next := trusttest.Must(trusttest.Must(coordinator.Load(dir)).Next(now+2, signing.DefaultDays))
+	if p := next.Provinces[0]; next.Previous != d.Digest || p.Status != national.Suspended || p.Types[0] != "*" || len(next.Provinces) != 2 || next.Policy.Skew != 7 {
+		t.Errorf("the next list changes %v, want the admission and the policy, after the emergency", national.Diff(&d.List, &next.List))
+	}
+	if again, err := (coordinator.Emergency{Province: "310000", Reason: "again"}).After(d, now+2, 1); again != nil || err != nil {
+		t.Errorf("After() = a list or %v, want neither for a suspended province", err)
+	}
+}
+
+func TestReplaceRoot(t *testing.T) {
+	c, _ := create(t)
+	shanghai := request(t, "310000")
+	admit(t, c, shanghai)
+	root := trusttest.Must(c.ReplaceRoot(guard, now))
+	ca := trusttest.Must(certs.Parse(admit(t, c, shanghai).Certificate))
+	if err := ca.CheckSignatureFrom(root); err != nil || len(c.Draft.Roots) != 2 {
+		t.Errorf("the new root has not issued the CA certificate (%v), or the draft has %d roots, want 2", err, len(c.Draft.Roots))
+	}
+}

@@ -1,0 +1,60 @@
+// Package enrol turns a province's existing licences and CA certificates into a spreadsheet of anchors, and reads that spreadsheet back
+// after a person has corrected it. See docs/operate/enrolment.md.
+//
+// A sample proves only that a key signed it. The package proposes consent only where a CA certified the code of a state organ, and it
+// lists nothing: package province checks every row again. The spreadsheet has no data about holders, and no file names.
+package enrol
+
+import (
+	"bytes"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"regexp"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/sheet"
+)
+
+const byteOrderMark, textMark = sheet.ByteOrderMark, sheet.TextMark
+
+var (
+	// needsMark matches what such a program would run as a formula, or round to 15 digits.
+	needsMark = regexp.MustCompile(`^\s*[=+\-@'＝＋－＠]|^\d{12,}$|^\d+[Ee]\d+$`)
+	// innerFormula matches the start of a formula for a program that splits lines at semicolons.
+	innerFormula = regexp.MustCompile(`;([=+\-@])`)
+)
+
+// writeCSV returns records as Excel opens them on any system: UTF-8 with a byte order mark, commas and CRLF.
+func writeCSV(records [][]string) []byte {
+	file := bytes.NewBufferString(byteOrderMark)
+	w := csv.NewWriter(file)
+	w.UseCRLF = true
+	for _, record := range records {
+		cells := make([]string, len(record))
+		for i, cell := range record {
+			if cells[i] = innerFormula.ReplaceAllString(cell, "; $1"); needsMark.MatchString(cell) {
+				cells[i] = textMark + cells[i]
+			}
+		}
+		_ = w.Write(cells) // a buffer never fails
+	}
+	w.Flush()
+	return file.Bytes()
+}
+
+// readCSV returns the rows below the header, with the columns that an import reads.
+func readCSV(file []byte) ([]sheet.Row, error) {
+	var read []sheet.Column
+	for _, c := range columns {
+		if !c.informs {
+			read = append(read, sheet.Column{EN: c.en, ZH: c.zh})
+		}
+	}
+	rows, err := sheet.Read(file, read, maxRows)
+	if errors.Is(err, sheet.ErrTooManyRows) {
+		return nil, errTooManyRows
+	} else if errors.Is(err, sheet.ErrColumn) {
+		return nil, fmt.Errorf("%w; `hutong province anchor discover` writes such a spreadsheet", err)
+	}
+	return rows, err
+}

@@ -1,0 +1,140 @@
+package enrol
+
+import (
+	"bytes"
+	"encoding/csv"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/text/encoding/simplifiedchinese"
+	"golang.org/x/text/encoding/unicode"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+// allDigits is a credit code that a spreadsheet program takes for a number.
+const allDigits = "113100000000000017"
+
+func sampleRow(t ofdtest.T) *Row {
+	return &Row{Consent: true, ImportedAnchor: province.ImportedAnchor{
+		Certificate: ofdtest.Root(t, "示例").Certificate, ID: "office", Name: `示例局, "一"处`, Authority: allDigits,
+		CRLs: []string{"ldap://ca.example/cn=crl1, o=SM2 CA?certificateRevocationList;binary", "http://ca.example/1.crl"},
+		AnchorGrant: province.AnchorGrant{
+			Roles: []list.Role{list.RoleIssuer, list.RoleSealMaker}, Types: []string{allDigits + "001"}, Formats: []string{"OFD"},
+			Signer: list.SignerOperator, Coverage: list.CoverageLog, Interval: DefaultInterval, Since: ofdtest.Signed + 8*3600,
+		},
+	}}
+}
+
+func cellsOf(t *testing.T, file []byte) [][]string {
+	t.Helper()
+	records, err := csv.NewReader(bytes.NewReader(bytes.TrimPrefix(file, []byte(byteOrderMark)))).ReadAll()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return records
+}
+
+func save(records [][]string, comma rune) []byte {
+	var file bytes.Buffer
+	w := csv.NewWriter(&file)
+	w.Comma, w.UseCRLF = comma, true
+	_ = w.WriteAll(records)
+	return file.Bytes()
+}
+
+func TestReadsWhatSpreadsheetProgramsSave(t *testing.T) {
+	want := sampleRow(t)
+	written := WriteSheet([]*Row{want}, words.ZH)
+	if !bytes.HasPrefix(written, []byte(byteOrderMark+"同意,")) || !bytes.Contains(written, []byte(",'"+allDigits+",")) {
+		t.Errorf("WriteSheet = %.300q, want a byte order mark, Chinese names and a protected code", written)
+	}
+	cells := cellsOf(t, written)
+	encoded := func(file []byte, err error) []byte {
+		if err != nil {
+			t.Fatal(err)
+		}
+		return file
+	}
+	reordered := [][]string{append(slices.Clone(cells[0]), "联系人"), append(slices.Clone(cells[1]), "王"), make([]string, len(columns)+1)}
+	slices.Reverse(reordered[0])
+	slices.Reverse(reordered[1])
+	dated := func(text string) []byte {
+		return bytes.Replace(written, []byte("2025-01-01 08:00:00"), []byte(text), 1)
+	}
+	for name, file := range map[string][]byte{
+		"as written": written, "in English": WriteSheet([]*Row{want}, words.EN), "semicolons": save(cells, ';'), "reordered and extended": save(reordered, ','),
+		"GB 18030":             encoded(simplifiedchinese.GB18030.NewEncoder().Bytes(save(cells, ','))),
+		"GB 18030 with a mark": encoded(simplifiedchinese.GB18030.NewEncoder().Bytes(written)),
+		"Unicode text":         encoded(unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().Bytes(save(cells, '\t'))),
+		"a short date":         dated("2025/1/1 8:00"), "a Chinese date": dated("2025年1月1日 8:00"), "RFC 3339": dated("2025-01-01T00:00:00Z"),
+	} {
+		rows, declined, err := ReadSheet(file)
+		if err != nil || len(rows) != 1 || declined != 0 || rows[0].Err != nil {
+			t.Errorf("ReadSheet(%s) = %v, %d declined, %v, want the one row", name, rows, declined, err)
+			continue
+		}
+		got := rows[0].ImportedAnchor
+		if got.Certificate.Digest() == want.Certificate.Digest() {
+			got.Certificate = want.Certificate
+		}
+		if !reflect.DeepEqual(got, want.ImportedAnchor) {
+			t.Errorf("ReadSheet(%s) = %+v, want %+v", name, got, want.ImportedAnchor)
+		}
+	}
+}
+
+func TestDamagedCellsAreReportedByRow(t *testing.T) {
+	cells := cellsOf(t, WriteSheet([]*Row{sampleRow(t)}, words.EN))
+	cells[1][slices.Index(cells[0], "remarks")] = "two\nlines"
+	for _, c := range []struct{ column, cell, says string }{
+		{"authority", "1.131E+17", "rounded"}, {"authority", "113100000000000000", "rounded"}, {"types", "1.131E+20", "rounded"},
+		{"types", "113100000000000000000", "rounded"}, {"since", "3/1/2025 8:00", "column since"}, {"since", "45717.33", "column since"},
+		{"consent", "ja", "column consent"}, {"interval", "15", "column interval"}, {"interval", "-1m", "column interval"}, {"name", "????", "column name"},
+		{"fingerprint", "sm3:00", "fingerprint"}, {"certificate", cells[1][len(columns)-1][:256], "column certificate"},
+	} {
+		bad := slices.Clone(cells[1])
+		bad[slices.Index(cells[0], c.column)] = c.cell
+		rows, _, err := ReadSheet(save([][]string{cells[0], cells[1], bad}, ','))
+		if err != nil || len(rows) != 2 || rows[0].Err != nil || rows[1].Number != 3 || rows[1].Name == "" || rows[1].Err == nil || !strings.Contains(rows[1].Err.Error(), c.says) {
+			t.Errorf("ReadSheet(%s = %.20s) = %+v, %v, want a fault with %q in row 3", c.column, c.cell, rows, err, c.says)
+		}
+	}
+	for file, says := range map[string]string{
+		"PK\x03\x04…": "Save As", "\xd0\xcf\x11\xe0": "Save As", "\x81": "GB 18030", "": "names of the columns", "consent,name\n": "once: authority",
+		strings.Join(cells[0], ",") + ",同意\n": "once: consent",
+	} {
+		if _, _, err := ReadSheet([]byte(file)); err == nil || !strings.Contains(err.Error(), says) {
+			t.Errorf("ReadSheet(%.20q) = %v, want an error with %q", file, err, says)
+		}
+	}
+}
+
+func TestNamesAreNoFormulas(t *testing.T) {
+	r := sampleRow(t)
+	for _, r.Name = range []string{"=cmd|'/c calc'!A1", "+1", "-1", "@SUM(1)", "'a", "1131E12"} {
+		file := WriteSheet([]*Row{r}, words.EN)
+		cells := cellsOf(t, file)
+		rows, _, _ := ReadSheet(file)
+		if cell := cells[1][slices.Index(cells[0], "name")]; cell != textMark+r.Name || rows[0].Name != r.Name {
+			t.Errorf("the name %q is written as %q and read as %q, want a mark only in the file", r.Name, cell, rows[0].Name)
+		}
+	}
+}
+
+func FuzzReadSheet(f *testing.F) {
+	f.Add(WriteSheet([]*Row{sampleRow(f)}, words.ZH))
+	f.Fuzz(func(t *testing.T, file []byte) {
+		rows, _, _ := ReadSheet(file)
+		for _, r := range rows {
+			if r.Err == nil && (!r.Consent || r.Certificate == nil) {
+				t.Errorf("row %d has no fault, but lacks consent or a certificate", r.Number)
+			}
+		}
+	})
+}

@@ -1,0 +1,101 @@
+package enrol_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/testbed/pkitest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
+)
+
+var guard = keyfile.Guard{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
+
+func now() trust.Time { return trust.TimeOf(time.Now()) }
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// admitted returns a province in a federation under root.
+func admitted(t *testing.T, root *certs.Certificate) *province.Province {
+	dir := t.TempDir()
+	c := must(coordinator.Create(filepath.Join(dir, "national"), guard, coordinator.Options{Operator: "协调方", Keys: 1, Threshold: 1, Roots: []*certs.Certificate{root}}, now()))
+	p := must(province.Create(filepath.Join(dir, "province"), guard, province.Options{Code: "310000", Nodes: must(province.Layout([]string{"127.0.0.1"}, 7100, 1))}))
+	must(c.Admit(must(os.ReadFile(filepath.Join(p.Dir(), province.RequestFile))), coordinator.Terms{}, guard, now()))
+	must(c.Sign(c.KeyFile(0), guard, now(), 30))
+	must(p.ImportNational(must(c.ToPublish()).Raw, nil))
+	return p
+}
+
+// A world is a province with a PKI and a folder of samples, which has the CA and one licence of each of two authorities.
+type world struct {
+	*pkitest.PKI
+	t       *testing.T
+	p       *province.Province
+	samples string
+}
+
+func newWorld(t *testing.T) *world {
+	tier.Integration.Require(t)
+	if !pkitest.Installed() {
+		t.Skip("needs openssl")
+	}
+	w := &world{t: t, samples: t.TempDir(), PKI: pkitest.New(t, t.TempDir(), pkitest.Options{Authorities: 2, Partitions: 2, LDAP: "ldap://ca.example"})}
+	w.p = admitted(t, w.Root.Certificate)
+	w.WriteLicences(w.samples, 1)
+	w.put("ca.cer", w.CA.Certificate.Raw)
+	return w
+}
+
+func (w *world) put(name string, file []byte) {
+	if err := os.WriteFile(filepath.Join(w.samples, name), file, 0o600); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func (w *world) seal(name string, l pkitest.Licence) { w.put(name+".ofd", w.Seal(l).Zip(w.t)) }
+
+func (w *world) discover() (*enrol.Survey, []*enrol.Row) {
+	s := must(enrol.Read(w.t.Context(), []string{w.samples}, func(int) {}))
+	return s, must(s.Rows(w.p, now()))
+}
+
+// load passes rows through a spreadsheet and imports it. It returns the rows that were read, and the error of saving.
+func (w *world) load(rows []*enrol.Row) ([]*enrol.Row, *province.Import, error) {
+	read, _, err := enrol.ReadSheet(enrol.WriteSheet(rows, words.ZH))
+	plan := must(enrol.Plan(w.p.List, must(read, err), now()))
+	return read, plan, plan.Save(now())
+}
+
+// rowOf returns the row of a party whose authority is code, or any if code is "".
+func (w *world) rowOf(rows []*enrol.Row, x *pkitest.Party, code string) *enrol.Row {
+	w.t.Helper()
+	for _, r := range rows {
+		if r.Certificate.Digest() == x.Certificate.Digest() && (code == "" || r.Authority == code) {
+			return r
+		}
+	}
+	w.t.Fatalf("no row for %s %s", x.Name, code)
+	return nil
+}
+
+func remarks(r *enrol.Row) string {
+	var all strings.Builder
+	for _, remark := range r.Remarks {
+		all.WriteString(remark.String() + "\n")
+	}
+	return all.String()
+}

@@ -1,0 +1,130 @@
+// Package founding performs the ceremonies of a federation on one machine, where one program holds all keys and carries the files from
+// role to role. The demo and the soak use it. Tests that need no key files start from a World instead: see package nodetest.
+//
+// The order is: CreateCoordinator; CreateProvince and AdmitProvince for each province; SignList; Deliver to each province; start the
+// nodes and publish the national list; then CreateAuthority, Grant and PublishList in each province. The package starts no node.
+package founding
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
+	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/consensus/transport/freeports"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+// A Coordinator is a coordinator whose keys are all at hand.
+type Coordinator struct {
+	*coordinator.Coordinator
+	guard keyfile.Guard
+	now   func() trust.Time
+}
+
+// CreateCoordinator creates a coordinator in dir. now is the clock of its ceremonies and of those of its provinces.
+func CreateCoordinator(dir string, guard keyfile.Guard, o coordinator.Options, now func() trust.Time) (*Coordinator, error) {
+	c, err := coordinator.Create(dir, guard, o, now())
+	if err != nil {
+		return nil, err
+	}
+	return &Coordinator{c, guard, now}, nil
+}
+
+// CreateProvince creates a province in dir, whose nodes have free ports on loopback. It does not admit the province.
+func (c *Coordinator) CreateProvince(dir string, guard keyfile.Guard, code trust.Province, nodes int) (*Province, error) {
+	ports, err := freeports.Take(3 * nodes)
+	if err != nil {
+		return nil, err
+	}
+	options := province.Options{Code: code}
+	for p := range slices.Chunk(ports, 3) {
+		options.Nodes = append(options.Nodes, province.Addresses{Host: "127.0.0.1", Raft: p[0], P2P: p[1], API: p[2]})
+	}
+	p, err := province.Create(dir, guard, options)
+	if err != nil {
+		return nil, err
+	}
+	return &Province{p, guard, c.now}, nil
+}
+
+// AdmitProvince adds p to the draft of the national list.
+func (c *Coordinator) AdmitProvince(p *Province, terms coordinator.Terms) error {
+	request, err := os.ReadFile(filepath.Join(p.Dir(), province.RequestFile))
+	if err != nil {
+		return err
+	}
+	_, err = c.Admit(request, terms, c.guard, c.now())
+	return err
+}
+
+// SignList signs the draft with a threshold of keys and records it as published. The caller sends the envelope to the clusters.
+func (c *Coordinator) SignList(days int) (envelope []byte, err error) {
+	for i := range c.Draft.Threshold {
+		if _, err := c.Sign(c.KeyFile(i), c.guard, c.now(), days); err != nil {
+			return nil, err
+		}
+	}
+	signed, err := c.ToPublish()
+	if err != nil {
+		return nil, err
+	}
+	return signed.Raw, c.Published()
+}
+
+// Deliver gives p the last national list and its CA certificate. It returns the configuration files of the nodes.
+func (c *Coordinator) Deliver(p *Province) (configurations []string, err error) {
+	ca, err := os.ReadFile(c.CertificateFile(p.Code))
+	if err != nil {
+		return nil, err
+	}
+	return p.ImportNational(c.Last().Raw, ca)
+}
+
+// A Province is a province whose keys are all at hand.
+type Province struct {
+	*province.Province
+	guard keyfile.Guard
+	now   func() trust.Time
+}
+
+// CreateAuthority creates an authority in the subdirectory id. number selects its fictitious code, which has a valid check character.
+func (p *Province) CreateAuthority(guard keyfile.Guard, number int, id, name string) (*authority.Authority, error) {
+	code, err := identifier.MakeUSCC("11", string(p.Code), fmt.Sprintf("%08d", number))
+	if err != nil {
+		return nil, err
+	}
+	return authority.Create(filepath.Join(p.Dir(), id), guard, p.Code, string(code), name, id)
+}
+
+// Grant adds an anchor to the draft of the trust list, for the authority in the subdirectory id.
+func (p *Province) Grant(id string, g province.AnchorGrant) (*list.Anchor, error) {
+	request, err := os.ReadFile(filepath.Join(p.Dir(), id, authority.RequestFile))
+	if err != nil {
+		return nil, err
+	}
+	return p.List.AddAnchor(request, g, p.guard, p.now())
+}
+
+// PublishList signs the draft of the trust list with the first list key and sends it to the province's cluster.
+func (p *Province) PublishList(ctx context.Context, to *localnet.Cluster, days int) error {
+	if _, err := p.List.Sign(p.ListKeyFile(0), p.guard, p.now(), days); err != nil {
+		return err
+	}
+	signed, err := p.List.ToPublish()
+	if err != nil {
+		return err
+	}
+	if err := to.PublishList(ctx, signed.Raw); err != nil {
+		return err
+	}
+	return p.List.Published()
+}

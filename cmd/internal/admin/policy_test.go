@@ -1,0 +1,126 @@
+package admin_test
+
+import (
+	"crypto/rand"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/node/tools/holder/policy"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/offline/pack"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict/receipt"
+)
+
+func must[T any](v T, err error) T { return trusttest.Must(v, err) }
+
+// A spy signs everything and keeps the last message.
+type spy struct {
+	sm2sig.Holder
+	key  *sm2sig.PrivateKey
+	last []byte
+}
+
+func (s *spy) Sign(message []byte) ([]byte, error) {
+	s.last = slices.Clone(message)
+	return s.key.SignRaw(message)
+}
+
+type sample struct {
+	roles, series string
+	message       []byte
+}
+
+// samples returns what the formats' own encoders pass to a key, with the roles that may sign it.
+func samples() (all []sample) {
+	w := trusttest.NewWorld(trusttest.Config{})
+	p, now := w.Admit("310000"), w.Now()
+	w.NextNational(nil)
+	a := p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{"11100000000013338W011"}})
+	s := &spy{key: p.OperatorKey()}
+	key := sm2sig.Held(s.key.Public(), s)
+	add := func(roles, series string, _ any) { all = append(all, sample{roles, series, s.last}) }
+	envelope := func(payloadType, payload string) any { return must(key.Sign(dsse.PAE(payloadType, []byte(payload)))) }
+
+	l := p.NextList(nil).List
+	add("national", "national", must(w.National().Sign(key)))
+	add("list", "list/310000", must(l.Sign(key)))
+	add("head", "head/310000", must(p.NextHead(now, nil).Sign(key)))
+	add("national", "", must(national.NewKey(key, national.RoleNational, "")))
+	add("list", "", must(national.NewKey(key, national.RoleList, "310000")))
+	add("head", "", must(national.NewKey(key, national.RoleHead, "310000")))
+	for payloadType, roles := range map[string]string{
+		receipt.PayloadType: "head", pack.MediaType: "head", "application/vnd.hutong.feed+json": "head",
+		province.RequestType: "list head ca", authority.RequestType: "credential status", "application/vnd.hutong.signed-file+json": "config",
+		head.PayloadType: "", national.PayloadType: "", "text/plain": "",
+	} {
+		add(roles, "", envelope(payloadType, "{ }"))
+	}
+	add("audit", "audit/310000/a", envelope("application/vnd.hutong.audit-seal+json", `{"log":"310000/a","number":1,"chain":"`+strings.Repeat("1", 64)+`"}`))
+	add("login", "", must(key.Sign([]byte("\"@method\": GET\n\"@signature-params\": (\"@method\")"))))
+
+	c := a.Claims()
+	add("operator status", "", must(a.DraftBatch(1, trusttest.Event(c.Handle, statuslog.StatusRevoked)).Sign(key)))
+	l.EncryptionKey = key.Public()
+	add("operator", "", must(ask.NewSealer("440000", key).SealAnswer(&ask.Answer{Outcome: ask.NotFound}, &ask.Message{Raw: make([]byte, sm2sig.RawSize)}, &l)))
+
+	certificate := must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: "a", NotBefore: now, NotAfter: now + 1, CA: true}, key))
+	add("root ca login", "", certificate)
+	add("root ca", "", must(certs.MakeCRL(certs.CRLTemplate{ThisUpdate: now, NextUpdate: now + 1}, must(certs.Parse(certificate)), key)))
+	add("tlcp-sign", "", must(key.Sign(make([]byte, 32))))
+	add("tlcp-sign credential", "", must(certs.MakeRequest(rand.Reader, "a", key)))
+	add("tlcp-sign", "", must(key.Sign(slices.Concat(make([]byte, 65), []byte{byte(len(certificate) >> 8), byte(len(certificate))}, certificate))))
+
+	add("credential", "", must(qrcode.Encode(c, key, nil)))
+	seal := must(ofdbuild.Sign(ofdbuild.SealInfo{Version: 4, Created: now, From: now, Until: now}.DER(), key, certificate))
+	add("credential", "", seal)
+	add("credential", "", must(ofdbuild.Document().Seal(seal, key, certificate, now)))
+	return all
+}
+
+func TestEachRoleSignsOnlyItsStatements(t *testing.T) {
+	for _, s := range samples() {
+		for _, role := range keyholder.AllRoles {
+			got, err := policy.Sign(role, s.message)
+			if want := slices.Contains(strings.Fields(s.roles), string(role)); (err == nil) != want {
+				t.Errorf("Sign(%s, %.70q) = %v, want allowed: %t", role, s.message, err, want)
+			}
+			if m := got.Mark; err == nil && (m == nil && s.series != "" || m != nil && (m.Series != s.series || m.Number == 0)) {
+				t.Errorf("the mark of %s = %v, want one of %q", got.Kind, m, s.series)
+			}
+			if longer := slices.Concat(s.message, []byte("\n!")); err == nil {
+				if _, err := policy.Sign(role, longer); err == nil {
+					t.Errorf("%s signs %s with trailing bytes", role, got.Kind)
+				}
+			}
+		}
+	}
+}
+
+// No message that a verifier could take for a head gets past the marks.
+func FuzzSign(f *testing.F) {
+	for _, s := range samples() {
+		f.Add(s.message)
+	}
+	prefix := strings.TrimSuffix(string(dsse.PAE(head.PayloadType, nil)), "0 ")
+	f.Fuzz(func(t *testing.T, message []byte) {
+		for _, role := range keyholder.AllRoles {
+			s, err := policy.Sign(role, message)
+			if err == nil && !role.Handshake() && strings.HasPrefix(string(message), prefix) && (role != keyholder.RoleHead || s.Mark == nil) {
+				t.Errorf("%s signs %q as %+v", role, message, s)
+			}
+		}
+	})
+}

@@ -1,0 +1,23 @@
+package province_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+)
+
+func TestAnEarlyGrantGetsACertificateInForce(t *testing.T) {
+	w := newWorld(t, province.Options{})
+	w.join()
+	request, _ := w.issuer("police")
+	since := now.Add(-8 * 365 * 24 * time.Hour)
+	a, err := w.province.List.AddAnchor(request, province.AnchorGrant{Types: []string{licence}, Since: since}, guard, now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c, err := certs.Parse(a.Certificate); err != nil || !c.InForce(since) || !c.InForce(now.Add(4*365*24*time.Hour)) {
+		t.Errorf("certificate = %+v, %v, want one from the grant until years from now", c, err)
+	}
+}

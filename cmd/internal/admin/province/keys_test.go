@@ -1,0 +1,81 @@
+package province_test
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// After a request replaces all keys, the key directory still loads and still imports lists with the old keys.
+func TestImportWhileKeysChange(t *testing.T) {
+	for _, role := range []national.Role{national.RoleList, national.RoleHead} {
+		t.Run(string(role), func(t *testing.T) {
+			w := newWorld(t, province.Options{})
+			w.join()
+			old := w.province.Request.HeadKeys[0].Key.ID()
+			if role == national.RoleList {
+				old = w.province.Request.ListKeys[0].Key.ID()
+			}
+			w.change(province.KeyChange{Role: role, Add: true})
+			w.change(province.KeyChange{Role: role, Drop: old.String()})
+			p, err := province.Load(w.province.Dir())
+			if err != nil {
+				t.Fatalf("Load after the key of the national list was dropped = %v, want no error", err)
+			}
+			w.province = p
+			ca, err := os.ReadFile(w.coordinator.CertificateFile(shanghai))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := p.ImportNational(p.National.Raw, ca); err != nil {
+				t.Errorf("Nodes with the list of before the change = %v, want no error", err)
+			}
+		})
+	}
+}
+
+// TestRotatePeerAfterKeysChanged: the keys that the request names sign it, however many there are by now.
+func TestRotatePeerAfterKeysChanged(t *testing.T) {
+	w := newWorld(t, province.Options{})
+	w.change(province.KeyChange{Role: national.RoleList, Add: true})
+	w.change(province.KeyChange{Role: national.RoleHead, Add: true})
+
+	// A key that cannot be opened: nothing changes, and the next attempt goes through.
+	key := w.province.ListKeyFile(1)
+	if err := os.Chmod(key, 0o640); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := w.province.Cluster.RotatePeer("310000-1", guard); err == nil {
+		t.Fatal("RotatePeer with a list key that others can read = nil, want an error")
+	}
+	if err := os.Chmod(key, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r, err := w.province.Cluster.RotatePeer("310000-1", guard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	named := slices.ContainsFunc(w.province.Request.Peers, func(p national.Peer) bool { return p.ID == r.Node.NextPeer })
+	if r.Request != w.province.Digest || !named {
+		t.Errorf("RotatePeer = request %s that names the new peer: %t, want %s and true", r.Request, named, w.province.Digest)
+	}
+
+	// With an offline key, the request stays unchanged.
+	if err := os.Rename(key, filepath.Join(t.TempDir(), "list-2.pem")); err != nil {
+		t.Fatal(err)
+	}
+	if r, err = w.province.Cluster.RotatePeer("310000-2", guard); err != nil || !r.Request.IsZero() {
+		t.Errorf("RotatePeer without a list key = request %s, %v, want none and no error", r.Request, err)
+	}
+}
+
+func (w *world) change(c province.KeyChange) {
+	w.t.Helper()
+	if _, err := w.province.ChangeKeys(c, guard); err != nil {
+		w.t.Fatal(err)
+	}
+}

@@ -1,0 +1,219 @@
+package province
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/node/security/tlcpcert"
+	"github.com/hutong-project/hutong/node/security/tlcpnodes"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+)
+
+const (
+	// TLCPCAFile is the certificate of the province's private CA for the cluster, for HTTP servers and for their clients.
+	TLCPCAFile = "tlcp-ca.pem"
+	tlcpCAKey  = "keys/tlcp-ca.pem" // can be kept offline
+	issuedDir  = "tlcp-issued"      // a copy of each pair, named by the digest of its signing certificate
+)
+
+// A Pair describes the certificates of a client, or of a server other than a node.
+type Pair struct {
+	File  string
+	Name  string        // common name
+	Hosts []string      // of a server; empty for a client
+	Guard keyfile.Guard // protects the pair's keys
+	// Request, if set, has the keys of an owner who keeps the private ones. Guard is then unused.
+	Request *tlcpcert.Request
+}
+
+// Issue writes a pair under the private CA. Without a request, it creates the keys beside the file unless they exist, so a
+// repetition renews the pair.
+func (t TLCP) Issue(p Pair, guard keyfile.Guard, now time.Time) (tlcpcert.Paths, error) {
+	paths := tlcpcert.Beside(p.File, filepath.Join(t.cluster.dir, TLCPCAFile))
+	if p.Name == "" || p.File == "" || strings.HasPrefix(p.Name, tlcpnodes.Prefix) {
+		return paths, errors.New("a pair needs a file and a name, and the name must not be that of a node")
+	}
+	if keydir.Exists(p.File) {
+		if _, err := tlcpcert.ReadPair(p.File); err != nil { // never replace a key or a CA
+			return paths, err
+		}
+	}
+	if err := cmp.Or(checkNames(p.Hosts), t.cluster.checkGuard(guard)); err != nil {
+		return paths, err
+	}
+	ca, err := t.privateCA(guard, now)
+	if err != nil {
+		return paths, err
+	}
+	subject := tlcpcert.Subject{Name: p.Name, Hosts: p.Hosts, Client: len(p.Hosts) == 0}
+	if p.Request == nil {
+		return paths, writePair(t.cluster.dir, ca, p.File, subject, p.Guard, now)
+	}
+	if err := t.checkOwner(p.Name, *p.Request); err != nil {
+		return paths, err
+	}
+	return paths, certifyPair(t.cluster.dir, ca, p.File, subject, *p.Request, now)
+}
+
+// checkOwner refuses a key of a pair or log-in with another name. Anybody can copy a public key into a request, and a revocation would then hit
+// its real owner.
+func (t TLCP) checkOwner(name string, r tlcpcert.Request) error {
+	known, err := t.knownCertificates()
+	for _, c := range known {
+		if owner := tlcpnodes.NameOf(c); owner != name && (r.Sign.Equal(c.SM2Key()) || r.Encrypt.Equal(c.SM2Key())) {
+			return fmt.Errorf("a key of the request belongs to the pair of %q", owner)
+		}
+	}
+	return err
+}
+
+// RequestPair writes the request for the pair in x.pem to x-request.pem, and returns that path. It creates the keys beside the pair
+// unless they exist. It needs no key directory.
+func RequestPair(file, name string, guard keyfile.Guard) (path string, r tlcpcert.Request, err error) {
+	if name == "" || file == "" {
+		return "", r, errors.New("a request needs a file and a name")
+	}
+	sign, encrypt, err := pairKeys(file, guard)
+	if err != nil {
+		return "", r, err
+	}
+	text, err := tlcpcert.MakeRequest(name, sign, encrypt.Public())
+	if err != nil {
+		return "", r, err
+	}
+	path = strings.TrimSuffix(file, ".pem") + "-request.pem"
+	return path, tlcpcert.Request{Sign: sign.Public(), Encrypt: encrypt.Public()}, keydir.Write(path, text)
+}
+
+// renew issues the pairs of all current nodes of s.
+func (t TLCP) renew(s *State, wires []Wire, guard keyfile.Guard, now time.Time) (written []string, err error) {
+	issuer, err := t.issuer(wires, guard, now)
+	for i := 0; i < len(s.Nodes) && err == nil; i++ {
+		if !s.Nodes[i].Gone {
+			var files []string
+			files, err = issuer.issue(s, i)
+			written = append(written, files...)
+		}
+	}
+	return written, err
+}
+
+// A pairIssuer has the open CAs of some wires. Open it before other changes, because a CA's key may be offline.
+type pairIssuer struct {
+	dir   string
+	cas   map[Wire]*tlcpcert.Authority
+	guard keyfile.Guard
+	now   time.Time
+}
+
+func (t TLCP) issuer(wires []Wire, guard keyfile.Guard, now time.Time) (p *pairIssuer, err error) {
+	p = &pairIssuer{t.cluster.dir, map[Wire]*tlcpcert.Authority{}, guard, now}
+	for _, w := range wires {
+		if w == FederationWire {
+			p.cas[w], err = t.cluster.enrollment.nodesCA(guard, now)
+		} else {
+			p.cas[w], err = t.privateCA(guard, now)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return p, nil
+}
+
+// issue writes the pairs of the i-th node and returns their files. It leaves the pairs of outside CAs alone.
+func (p *pairIssuer) issue(s *State, i int) (written []string, err error) {
+	n := s.Nodes[i]
+	for _, w := range Wires() {
+		ca, file := p.cas[w], filepath.Join(p.dir, w.pairFile(i))
+		if old, err := tlcpcert.ReadPair(file); ca == nil || err == nil && old.Sign.Issuer() != ca.Certificate.Subject() {
+			continue
+		}
+		subject := tlcpnodes.Subject(s.Code, n.ID)
+		if w == APIWire {
+			subject = tlcpcert.Subject{Name: n.ID, Hosts: union([]string{n.Host, cmp.Or(n.Listen, n.Host), "localhost", "127.0.0.1", "::1"}, s.TLCPHosts)}
+			subject.Hosts = slices.DeleteFunc(subject.Hosts, func(host string) bool { return host == "0.0.0.0" || host == "::" })
+		}
+		if err := writePair(p.dir, ca, file, subject, p.guard, p.now); err != nil {
+			return written, err
+		}
+		written = append(written, file)
+	}
+	return written, nil
+}
+
+// privateCA opens the CA of TLCPCAFile, and creates it if that file is missing.
+func (t TLCP) privateCA(guard keyfile.Guard, now time.Time) (*tlcpcert.Authority, error) {
+	file, keyFile := filepath.Join(t.cluster.dir, TLCPCAFile), filepath.Join(t.cluster.dir, tlcpCAKey)
+	if !keydir.Exists(file) {
+		key, err := loadOrCreateKey(keyFile, keyholder.RoleCA, guard)
+		if err != nil {
+			return nil, err
+		}
+		ca, err := tlcpcert.NewAuthority(tlcpnodes.PrivateCAPrefix+string(t.cluster.state.Code), key, now)
+		if err != nil {
+			return nil, err
+		}
+		return ca, keydir.Write(file, ca.PEM())
+	}
+	all, err := tlcpcert.Read(file)
+	if err != nil {
+		return nil, err
+	}
+	key, err := keyfile.LoadSM2(keyFile, guard)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range all {
+		if c.SigningKey() == key.Public().ID() {
+			return &tlcpcert.Authority{Key: key, Certificate: c}, nil
+		}
+	}
+	return nil, fmt.Errorf("opening the CA of the cluster: no certificate in %s is for the key in %s", TLCPCAFile, tlcpCAKey)
+}
+
+func writePair(dir string, ca *tlcpcert.Authority, file string, s tlcpcert.Subject, guard keyfile.Guard, now time.Time) error {
+	sign, encrypt, err := pairKeys(file, guard)
+	if err != nil {
+		return err
+	}
+	return certifyPair(dir, ca, file, s, tlcpcert.Request{Sign: sign.Public(), Encrypt: encrypt.Public()}, now)
+}
+
+// pairKeys opens the keys beside the file of a pair, and creates the missing ones.
+func pairKeys(file string, guard keyfile.Guard) (sign, encrypt *sm2sig.PrivateKey, err error) {
+	paths := tlcpcert.Beside(file, "")
+	if sign, err = loadOrCreateKey(paths.SignKey, keyholder.RoleTLCPSign, guard); err == nil {
+		encrypt, err = loadOrCreateKey(paths.EncryptKey, keyholder.RoleTLCPEncrypt, guard)
+	}
+	return sign, encrypt, err
+}
+
+func certifyPair(dir string, ca *tlcpcert.Authority, file string, s tlcpcert.Subject, keys tlcpcert.Request, now time.Time) error {
+	if err := checkNotRevoked(dir, file, keys.Sign.ID(), keys.Encrypt.ID()); err != nil {
+		return err
+	}
+	text, err := ca.Issue(s, keys.Sign, keys.Encrypt, now)
+	if err != nil {
+		return err
+	}
+	if err := register(dir, text); err != nil {
+		return err
+	}
+	return keydir.Write(file, text)
+}
+
+func loadOrCreateKey(path string, role keyholder.Role, guard keyfile.Guard) (*sm2sig.PrivateKey, error) {
+	if keydir.Exists(path) {
+		return keyfile.LoadSM2(path, guard)
+	}
+	return keydir.NewKey(path, role, guard)
+}

@@ -1,0 +1,386 @@
+package province_test
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/clustertls"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func TestNodesCanBeLoaded(t *testing.T) {
+	nodes, err := province.Layout([]string{"10.31.0.1", "node2.sh.example", "2001:db8::3"}, 7100, 3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := newWorld(t, province.Options{Nodes: nodes})
+	written := w.join()
+	if len(written) != 3 {
+		t.Fatalf("Nodes() wrote %q, want three files", written)
+	}
+	for i, path := range written {
+		c, err := config.Load(path)
+		if err != nil {
+			t.Errorf("config.Load(%s) = %v", path, err)
+			continue
+		}
+		if c.Code() != shanghai || c.Pin() != w.province.National.Digest || c.Self().ID != w.province.State.Nodes[i].ID {
+			t.Errorf("%s = %+v, want this province, the list's digest and node %d's id", path, c, i+1)
+		}
+		for _, file := range append(c.Keys.Head, c.Keys.Operator, c.Keys.Secret, c.Federation.Identity, c.API.Tokens) {
+			if _, err := os.Stat(file); err != nil {
+				t.Errorf("%s names a file that is not there: %v", path, err)
+			}
+		}
+		if _, err := access.OpenTokens(c.API.Tokens); err != nil {
+			t.Errorf("OpenTokens(%s) = %v", c.API.Tokens, err)
+		}
+	}
+	c, _ := config.Load(written[1])
+	if got := c.Cluster.Members[1]; got.Address != "node2.sh.example:7102" || c.Federation.Listen != "node2.sh.example:7202" ||
+		w.province.State.Nodes[1].Multiaddr() != "/dns/node2.sh.example/tcp/7202" || c.API.Listen != "node2.sh.example:8102" {
+		t.Errorf("second member = %+v with API %s, want ports 7102, 7202 and 8102 of its host", got, c.API.Listen)
+	}
+	if got := c.Cluster.Members[2]; got.Address != "[2001:db8::3]:7103" || w.province.State.Nodes[2].Multiaddr() != "/ip6/2001:db8::3/tcp/7203" {
+		t.Errorf("third member = %+v, want an IPv6 address in brackets", got)
+	}
+
+	// The operator's edits to a configuration stay.
+	if err := os.WriteFile(written[0], []byte("changed"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	w.admit("a*")
+	if again := w.join(); len(again) != 0 {
+		t.Errorf("Nodes() again wrote %q, want nothing", again)
+	}
+	if w.province.National.Sequence != 2 {
+		t.Errorf("national list %d, want the newer one", w.province.National.Sequence)
+	}
+}
+
+func TestNodesRefuses(t *testing.T) {
+	w := newWorld(t, province.Options{})
+	w.join()
+	ca, err := os.ReadFile(w.coordinator.CertificateFile(shanghai))
+	if err != nil {
+		t.Fatal(err)
+	}
+	other := newWorld(t, province.Options{})
+	other.join()
+	foreign, err := os.ReadFile(other.coordinator.CertificateFile(shanghai))
+	if err != nil {
+		t.Fatal(err)
+	}
+	unsigned, err := w.province.National.List.Sign()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, test := range []struct {
+		name     string
+		national []byte
+		ca       []byte
+		want     string
+	}{
+		{"a list without signatures", unsigned, ca, string(trust.ThresholdMissed)},
+		{"another country's list", other.province.National.Raw, ca, "other keys"},
+		{"another province's certificate", w.province.National.Raw, foreign, "is for key"},
+		{"no certificate", w.province.National.Raw, []byte("x"), "no certificate"},
+	} {
+		p, err := province.Load(w.province.Dir())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := p.ImportNational(test.national, test.ca); err == nil || !strings.Contains(err.Error(), test.want) {
+			t.Errorf("Nodes(%s) = %v, want an error with %q", test.name, err, test.want)
+		}
+	}
+}
+
+func TestAnAnchorThatCounts(t *testing.T) {
+	w := newWorld(t, province.Options{ListKeys: 3, ListThreshold: 2}, licence)
+	w.join()
+	raw, a := w.issuer("310000-police-1")
+	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, guard, now); err != nil {
+		t.Fatal(err)
+	}
+	preview, err := w.province.List.Preview(now, 7)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(preview.Warnings) != 0 || !slices.ContainsFunc(trusttest.English(preview.Changes), func(s string) bool { return strings.HasPrefix(s, "+ anchor 310000-police-1: 上海市公安局") }) {
+		t.Errorf("Preview() = %+v, want the anchor added and nothing refused", preview)
+	}
+	if s, err := w.province.List.Sign(w.province.ListKeyFile(2), guard, now, 7); err != nil || s.Complete {
+		t.Fatalf("ListSign(key 3) = %+v, %v, want 1 of 2", s, err)
+	}
+	if s, err := w.province.List.Sign(w.province.ListKeyFile(2), guard, now, 7); err != nil || s.Signatures != 1 || !s.Again {
+		t.Errorf("ListSign(key 3) again = %+v, %v, want still 1 of 2", s, err)
+	}
+	if _, err := w.province.List.ToPublish(); codeOf(err) != trust.ThresholdMissed {
+		t.Errorf("ToPublish with 1 of 2 = %v, want %s", err, trust.ThresholdMissed)
+	}
+	d := w.sign(1, now)
+	if err := d.CheckSigned(w.province.Entry()); err != nil {
+		t.Errorf("CheckSigned() = %v", err)
+	}
+	if d.NextUpdate != now+7*86400 {
+		t.Errorf("next update %v, want seven days after %v", d.NextUpdate, now)
+	}
+	e := list.Evaluate(d, w.province.Entry(), w.province.National.Roots)
+	if len(e.Refused) != 0 || len(e.Anchors) != 2 {
+		t.Fatalf("Evaluate() = %d anchors, refused %+v, want the CA and the issuer", len(e.Anchors), e.Refused)
+	}
+	issuer := e.Anchors[1]
+	if len(issuer.Path) != 3 || !issuer.IssuesType(licence) || !issuer.AllowsFormat("HT1") || issuer.Certificate.OrganizationCode() != police {
+		t.Errorf("anchor = %+v, want a path over the CA to the root and the grant", issuer.Anchor)
+	}
+	if issuer.Certificate.KeyID() != a.CredentialKey.ID() || issuer.StatusKeys[0].Key.ID() != a.StatusKey.ID() {
+		t.Error("the anchor has other keys than the request")
+	}
+	if ca := e.Anchors[0]; len(ca.Subjects) != 0 || ca.IssuesType(licence) || ca.SpeaksFor(issuer.Certificate) {
+		t.Errorf("the CA's anchor = %+v, want one that speaks for nobody", ca.Anchor)
+	}
+}
+
+func TestAnchorAddWarnsEarly(t *testing.T) {
+	w := newWorld(t, province.Options{}, licence)
+	raw, _ := w.issuer("police")
+	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, guard, now); !errors.Is(err, province.ErrNoNational) {
+		t.Errorf("AnchorAdd without a national list = %v, want ErrNoNational", err)
+	}
+	w.join()
+	for _, test := range []struct {
+		name  string
+		grant province.AnchorGrant
+		want  string
+	}{
+		{"a type not granted", province.AnchorGrant{Types: []string{licence, "other"}}, string(trust.OverClaim)},
+		{"no type", province.AnchorGrant{}, "no credential type"},
+		{"an unknown signer", province.AnchorGrant{Types: []string{licence}, Signer: "me"}, "signer"},
+		{"an unknown coverage", province.AnchorGrant{Types: []string{licence}, Coverage: "some"}, "coverage"},
+		{"an unknown format", province.AnchorGrant{Types: []string{licence}, Formats: []string{"DOCX"}}, "want HT1"},
+	} {
+		if _, err := w.province.List.AddAnchor(raw, test.grant, guard, now); err == nil || !strings.Contains(err.Error(), test.want) {
+			t.Errorf("AnchorAdd(%s) = %v, want an error with %q", test.name, err, test.want)
+		}
+	}
+	if len(w.province.List.Draft.Anchors) != 0 {
+		t.Errorf("refused anchors left %d in the draft", len(w.province.List.Draft.Anchors))
+	}
+	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{"other"}, Force: true}, guard, now); err != nil {
+		t.Fatalf("AnchorAdd(forced) = %v", err)
+	}
+	preview, err := w.province.List.Preview(now, 7)
+	if err != nil || len(preview.Warnings) != 1 || !strings.Contains(preview.Warnings[0].String(), ": "+string(trust.OverClaim)+": ") {
+		t.Errorf("Preview(forced) = %+v, %v, want the anchor among the refused", preview, err)
+	}
+	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, guard, now); err == nil || !strings.Contains(err.Error(), "another id") {
+		t.Errorf("AnchorAdd(same id) = %v, want an error with the remedy", err)
+	}
+}
+
+func TestAnchorChangeKeepsThePast(t *testing.T) {
+	w := newWorld(t, province.Options{})
+	w.join()
+	raw, _ := w.issuer("police")
+	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}, Since: now - 1000}, guard, now); err != nil {
+		t.Fatal(err)
+	}
+	first := w.sign(1, now)
+	if _, err := w.province.List.ChangeAnchor("nobody", province.AnchorChange{Status: list.Withdrawn}, now); err == nil || !strings.Contains(err.Error(), "police") {
+		t.Errorf("AnchorChange(nobody) = %v, want an error that names the ids there are", err)
+	}
+	if _, err := w.province.List.ChangeAnchor("police", province.AnchorChange{Status: list.Granted}, now); err == nil {
+		t.Error("AnchorChange(granted → granted) = nil, want an error")
+	}
+	if _, err := w.province.List.ChangeAnchor("police", province.AnchorChange{Status: list.Withdrawn, Since: now - 1000}, now); err == nil {
+		t.Error("AnchorChange(since the grant itself) = nil, want an error")
+	}
+	for _, c := range []province.AnchorChange{
+		{Status: list.Suspended, Reason: "审查"}, {Status: list.Granted},
+		{Status: list.Withdrawn, Reason: "机构合并", CompromisedSince: now - 10, LastTrustedIndex: 4},
+	} {
+		if _, err := w.province.List.ChangeAnchor("police", c, now); err != nil {
+			t.Fatal(err)
+		}
+	}
+	preview, err := w.province.List.Preview(now, 7)
+	if err != nil || !slices.ContainsFunc(trusttest.English(preview.Changes), func(s string) bool {
+		return strings.Contains(s, "granted → withdrawn") && strings.Contains(s, "机构合并")
+	}) {
+		t.Errorf("Preview() = %+v, %v, want the withdrawal with its reason", preview, err)
+	}
+	second := w.sign(1, now)
+	if err := errors.Join(second.CheckFollows(first), second.CheckKeeps(first)); err != nil || second.Number != 2 {
+		t.Errorf("list %d after list 1 = %v, want a list 2 that follows and keeps", second.Number, err)
+	}
+	e := list.Evaluate(second, w.province.Entry(), w.province.National.Roots)
+	a := e.Anchors[slices.IndexFunc(e.Anchors, func(a *list.Anchored) bool { return a.ID == "police" })]
+	for at, want := range map[trust.Time]list.Status{now - 1001: "", now - 1000: list.Granted, now: list.Suspended, now + 1: list.Granted, now + 2: list.Withdrawn} {
+		if got, _, _ := a.StatusAt(at); got != want {
+			t.Errorf("StatusAt(%v) = %q, want %q", at, got, want)
+		}
+	}
+	if a.CompromisedSince != now-10 || *a.LastTrustedIndex != 4 {
+		t.Errorf("compromised since %v, last trusted %v, want what was said", a.CompromisedSince, a.LastTrustedIndex)
+	}
+}
+
+func TestListLifecycle(t *testing.T) {
+	w := newWorld(t, province.Options{})
+	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), guard, now, 7); !errors.Is(err, province.ErrNoNational) {
+		t.Errorf("ListSign without a national list = %v, want ErrNoNational", err)
+	}
+	w.join()
+	if _, err := w.province.List.ToPublish(); !errors.Is(err, signing.ErrNothingPending) {
+		t.Errorf("ToPublish of nothing = %v, want ErrNothingPending", err)
+	}
+	if _, err := w.province.List.Sign(filepath.Join(w.province.Dir(), "keys/head.pem"), guard, now, 7); codeOf(err) != trust.UnknownKey {
+		t.Errorf("ListSign(head key) = %v, want %s", err, trust.UnknownKey)
+	}
+	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), guard, now, 7); err != nil {
+		t.Fatal(err)
+	}
+	p, err := province.Load(w.province.Dir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if s, err := p.List.Pending(); err != nil || s == nil || !s.Complete {
+		t.Errorf("Pending() after a new start = %+v, %v, want a complete list", s, err)
+	}
+	raw, _ := w.issuer("police")
+	if _, err := p.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, guard, now); !errors.Is(err, signing.ErrPending) {
+		t.Errorf("AnchorAdd while a list is being signed = %v, want ErrPending", err)
+	}
+	if err := p.List.Discard(false); !errors.Is(err, signing.ErrComplete) {
+		t.Errorf("Discard(complete) = %v, want ErrComplete", err)
+	}
+	if err := p.List.Discard(true); err != nil {
+		t.Errorf("Discard(never published) = %v", err)
+	}
+	if _, err := p.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, guard, now); err != nil {
+		t.Errorf("AnchorAdd after Discard = %v", err)
+	}
+}
+
+func TestOperatorSigns(t *testing.T) {
+	w := newWorld(t, province.Options{})
+	w.join()
+	raw, a := w.issuer("police")
+	anchor, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}, Signer: list.SignerOperator, Coverage: list.CoverageNone}, guard, now)
+	if err != nil || len(anchor.StatusKeys) != 0 || anchor.StatusCoverage.Kind != list.CoverageNone {
+		t.Fatalf("AnchorAdd(operator) = %+v, %v, want no status key and no coverage", anchor, err)
+	}
+	d := w.sign(1, now)
+	operator := d.OperatorStatusKeys[0].Key.ID()
+	counter := statuslog.NewCounter(&d.List)
+	if err := counter.CheckSigner(statuslog.LeafMeta{Province: d.Province, KeyID: operator, Authority: police, Operator: true}); err != nil {
+		t.Errorf("CheckSigner(operator) = %v", err)
+	}
+	if err := counter.CheckSigner(statuslog.LeafMeta{Province: d.Province, KeyID: a.StatusKey.ID(), Authority: police}); codeOf(err) != trust.UnknownKey {
+		t.Errorf("CheckSigner(the authority's own) = %v, want %s", err, trust.UnknownKey)
+	}
+}
+
+func TestCreateRefuses(t *testing.T) {
+	nodes, err := province.Layout([]string{"127.0.0.1"}, 7100, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, o := range map[string]province.Options{
+		"an unknown province":      {Code: "990000", Nodes: nodes},
+		"no node":                  {Code: shanghai},
+		"a threshold out of reach": {Code: shanghai, Nodes: nodes, ListKeys: 1, ListThreshold: 2},
+		"a wrong authority":        {Code: shanghai, Nodes: nodes, Authority: "x"},
+	} {
+		dir := filepath.Join(t.TempDir(), "p")
+		if _, err := province.Create(dir, guard, o); err == nil {
+			t.Errorf("Create(%s) = nil, want an error", name)
+		}
+		if _, err := os.Stat(dir); err == nil {
+			t.Errorf("Create(%s) left a directory", name)
+		}
+	}
+	if _, err := province.Layout([]string{"a", "b"}, 7100, 3); err == nil {
+		t.Error("Layout(2 hosts, 3 nodes) = nil, want an error")
+	}
+	if _, err := province.Layout([]string{"a"}, 65000, 3); err == nil {
+		t.Error("Layout(base 65000) = nil, want an error")
+	}
+}
+
+func TestRequestNeedsEveryProof(t *testing.T) {
+	w := newWorld(t, province.Options{ListKeys: 2, ListThreshold: 2})
+	raw, err := os.ReadFile(filepath.Join(w.province.Dir(), province.RequestFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, digest, err := province.ReadRequest(raw)
+	if err != nil || digest != w.province.Digest || len(r.ListKeys) != 2 {
+		t.Fatalf("ReadRequest(own) = %+v, %v", r, err)
+	}
+	if !r.ListKeys[0].Proves(national.RoleList, shanghai) || r.ListKeys[0].Proves(national.RoleHead, shanghai) {
+		t.Error("a list key's proof is for another role")
+	}
+}
+
+// Each node has a certificate and a configuration that names it; without one, the nodes may not be on two machines.
+func TestNodesHaveCertificates(t *testing.T) {
+	layout, err := province.Layout([]string{"10.31.0.1", "10.31.0.2"}, 7100, 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := newWorld(t, province.Options{Nodes: layout})
+	ids := map[string]bool{}
+	for i, file := range w.join() {
+		cfg, err := config.Load(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ids[cfg.Cluster.ID] = true
+		open := func() (*clustertls.Files, error) {
+			return clustertls.Open(clustertls.Config{
+				Province: shanghai, Node: cfg.Node, Certificate: cfg.Cluster.TLS.Certificate, Key: cfg.Cluster.TLS.Key, CA: cfg.Cluster.TLS.CA,
+				Guard: guard, Logger: slog.New(slog.DiscardHandler),
+			})
+		}
+		opened, err := open()
+		if err != nil {
+			t.Fatal(err)
+		}
+		before := opened.Expires()
+		if _, err := w.province.Cluster.Renew(guard, time.Now().Add(24*time.Hour)); err != nil {
+			t.Fatal(err)
+		}
+		if early, err := open(); err != nil || early.CheckValidity() == nil {
+			t.Errorf("Open(a certificate that begins tomorrow) = %v, and it counts as good: want it opened, and Ended() to say so", err)
+		}
+		if _, err := w.province.Cluster.Renew(guard, time.Now().Add(time.Duration(i+1)*10*time.Minute)); err != nil {
+			t.Fatal(err)
+		}
+		after, err := open()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !after.Expires().After(before) {
+			t.Errorf("%s: the renewed certificate ends %s, want later than %s", cfg.Node, after.Expires(), before)
+		}
+	}
+	if len(ids) != 1 || ids[""] {
+		t.Errorf("cluster.id of the nodes = %v, want one for all", ids)
+	}
+}

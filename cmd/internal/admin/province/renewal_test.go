@@ -1,0 +1,36 @@
+package province_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func TestAdmittingAgainRenewsTheRootAndTheCA(t *testing.T) {
+	const year = 365 * 86400
+	w := newWorld(t, province.Options{}, licence)
+	w.join()
+	request := trusttest.Must(os.ReadFile(filepath.Join(w.province.Dir(), province.RequestFile)))
+	first := w.admit().Certificate
+
+	for range 2 { // the second time nothing is due
+		c := trusttest.Must(coordinator.Load(filepath.Join(w.dir, "national")))
+		renewed := trusttest.Must(certs.Parse(trusttest.Must(c.Admit(request, coordinator.Terms{}, guard, now+5*year)).Certificate))
+		if len(c.Draft.Roots) != 2 {
+			t.Fatalf("the draft has %d roots, want the old certificate and the new", len(c.Draft.Roots))
+		}
+		roots := []*certs.Certificate{trusttest.Must(certs.Parse(c.Draft.Roots[0])), trusttest.Must(certs.Parse(c.Draft.Roots[1]))}
+		pool, old := certs.NewPool(roots, []*certs.Certificate{renewed}), trusttest.Must(certs.Parse(first))
+		if _, err := pool.Path(old, certs.PathOptions{At: now, Issuer: true}, nil); err != nil {
+			t.Errorf("Path(the old CA, at the founding) = %v", err)
+		}
+		if _, err := pool.Path(old, certs.PathOptions{At: now + 14*year, Issuer: true, Renewed: true}, nil); err != nil {
+			t.Errorf("Path(the renewal of the old CA, after 14 years) = %v", err)
+		}
+	}
+}

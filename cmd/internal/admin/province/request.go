@@ -1,0 +1,74 @@
+package province
+
+import (
+	"slices"
+
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// RequestType is the payload type of a province's request.
+const RequestType = "application/vnd.hutong.province-request+json"
+
+// A Request asks the national coordinator to admit a province. It contains only public data.
+type Request struct {
+	Version       int               `json:"formatVersion"` // 1
+	Code          trust.Province    `json:"code"`
+	NameZH        string            `json:"nameZh"`
+	NameEN        string            `json:"nameEn"`
+	Authority     string            `json:"authority"` // of the operator
+	ListKeys      []national.Key    `json:"listKeys"`
+	ListThreshold int               `json:"listThreshold"`
+	HeadKeys      []national.Key    `json:"headKeys"`
+	CAKey         *sm2sig.PublicKey `json:"caKey"`
+	Peers         []national.Peer   `json:"peers"`
+}
+
+// ReadRequest parses a request and verifies each key's signature and role proof. To authenticate the sender, compare the digest with
+// the province over a separate channel.
+func ReadRequest(raw []byte) (*Request, trust.Digest, error) {
+	r := new(Request)
+	digest, err := keydir.ReadRequest(raw, RequestType, r, r.keys)
+	if err != nil {
+		return nil, digest, err
+	}
+	return r, digest, r.check()
+}
+
+func (r *Request) check() error {
+	if r.Version != 1 {
+		return trust.Refuse(trust.Malformed, "request: formatVersion %d, want 1", r.Version)
+	}
+	if !r.Code.Valid() {
+		return trust.Refuse(trust.UnknownProvince, "request: code %.20q, want six digits such as 310000", r.Code)
+	}
+	if r.CAKey == nil {
+		return trust.Refuse(trust.Malformed, "request: caKey is missing")
+	}
+	if len(r.ListKeys) == 0 || len(r.HeadKeys) == 0 || r.ListThreshold < 1 || r.ListThreshold > len(r.ListKeys) {
+		return trust.Refuse(trust.Contradiction, "request: threshold %d with %d list keys and %d head keys", r.ListThreshold, len(r.ListKeys), len(r.HeadKeys))
+	}
+	for role, keys := range map[national.Role][]national.Key{national.RoleList: r.ListKeys, national.RoleHead: r.HeadKeys} {
+		for _, k := range keys {
+			if !k.Proves(role, r.Code) {
+				return trust.Refuse(trust.BadSignature, "request: key %s has no valid proof for role %s of %s", k.Key.ID().Short(), role, r.Code)
+			}
+		}
+	}
+	for what, text := range map[string]string{"nameZh": r.NameZH, "nameEn": r.NameEN, "authority": r.Authority} {
+		if err := national.CheckText("request: "+what, text); err != nil {
+			return err
+		}
+	}
+	return national.CheckPeers("request: peers", r.Peers)
+}
+
+func (r *Request) keys() []*sm2sig.PublicKey {
+	keys := national.PublicKeys(slices.Concat(r.ListKeys, r.HeadKeys))
+	if r.CAKey != nil {
+		keys = append(keys, r.CAKey)
+	}
+	return keys
+}

@@ -1,0 +1,92 @@
+package province
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+// A StatusKey is a key of the draft that signs status batches.
+type StatusKey struct {
+	*list.StatusKey
+	Anchor string // the owner; empty for the operator
+	File   string // set only by AddOperatorKey
+}
+
+// StatusKeys returns the keys of the draft that sign status batches, the operator's first.
+func (d *Draft) StatusKeys() (keys []StatusKey) {
+	for i := range d.OperatorStatusKeys {
+		keys = append(keys, StatusKey{StatusKey: &d.OperatorStatusKeys[i]})
+	}
+	for i := range d.Anchors {
+		a := &d.Anchors[i]
+		for j := range a.StatusKeys {
+			keys = append(keys, StatusKey{StatusKey: &a.StatusKeys[j], Anchor: a.ID})
+		}
+	}
+	return keys
+}
+
+var errNoStatusKey = errors.New("coverage log requires a status key, or the operator as signer. List the anchor with the signer operator, add the authority's issuer.json with `hutong province status-key add`, and only then change the signer to self")
+
+func (d *Draft) hasStatusKey(authority string) bool {
+	return slices.ContainsFunc(d.Anchors, func(a list.Anchor) bool { return a.Authority == authority && len(a.StatusKeys) > 0 })
+}
+
+// CloseStatusKey ends the span of an authority's or the operator's status key in the draft. The key's batches stop counting from log
+// position until on, including batches that are already logged. Call it again to correct the position.
+func (l *TrustList) CloseStatusKey(id string, until uint64, now trust.Time) (*StatusKey, error) {
+	if err := l.CheckEditable(); err != nil {
+		return nil, err
+	}
+	draft := l.Draft.clone()
+	keys := draft.StatusKeys()
+	ids := make([]trust.KeyID, len(keys))
+	for i, k := range keys {
+		ids[i] = k.Key.ID()
+	}
+	at, err := keyWith(ids, id, "draft")
+	if err != nil {
+		return nil, err
+	}
+	keys[at].Until = &until
+	return &keys[at], l.saveDraft(draft, now)
+}
+
+// AddStatusKey adds the status key in an authority's request to its anchor. The anchor's credential key must have signed the request.
+// A key in a seal device cannot do that. Then confirmed must be the request's digest, as the authority told it over another channel.
+func (l *TrustList) AddStatusKey(request []byte, confirmed string, now trust.Time) (*StatusKey, error) {
+	r, digest, err := authority.ReadRequest(request)
+	if err != nil {
+		return nil, err
+	}
+	if confirmed != "" && confirmed != digest.String() {
+		return nil, trust.Refuse(trust.UnknownKey, "the request has another digest; ask the authority to send it again")
+	}
+	if err := l.CheckEditable(); err != nil {
+		return nil, err
+	}
+	draft := l.Draft.clone()
+	a := draft.find(r.ID)
+	if a == nil {
+		return nil, trust.Refuse(trust.UnknownAuthority, "the draft has no anchor %s; `hutong province anchor add` lists one, with its status key", r.ID)
+	}
+	c, err := certs.Parse(a.Certificate)
+	if err != nil {
+		return nil, err
+	}
+	if a.Authority != r.Authority {
+		return nil, trust.Refuse(trust.UnknownKey, "the request is from authority %s, want %s", r.Authority, a.Authority)
+	}
+	if confirmed == "" && !bytes.Equal(c.RawSPKI, r.CredentialKey.Bytes()) {
+		return nil, trust.Refuse(trust.UnknownKey, "the request is not signed with the credential key of anchor %s; a new credential key needs a new anchor. If the authority seals with a key of its own, ask it for the request's digest by telephone, and pass --digest", r.ID)
+	}
+	key := list.StatusKey{Key: r.StatusKey}
+	a.StatusKeys = append(a.StatusKeys, key)
+	return &StatusKey{StatusKey: &key, Anchor: a.ID}, l.saveDraft(draft, now)
+}

@@ -1,0 +1,80 @@
+package province_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+// A status key is listed only once, and only with the anchor's credential key.
+func TestAddStatusKeyRefuses(t *testing.T) {
+	w := newWorld(t, province.Options{})
+	w.join()
+	listed, _ := w.issuer("police")
+	if _, err := w.province.List.AddAnchor(listed, province.AnchorGrant{Types: []string{licence}}, guard, now); err != nil {
+		t.Fatal(err)
+	}
+	unlisted, _ := w.issuer("police-2")
+	outsider := filepath.Join(w.dir, "outsider")
+	if _, err := authority.Create(outsider, guard, shanghai, police, "上海市公安局", "police"); err != nil {
+		t.Fatal(err)
+	}
+	other, err := os.ReadFile(filepath.Join(outsider, authority.RequestFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, test := range []struct {
+		name    string
+		request []byte
+		want    trust.RefusalCode
+	}{
+		{"no such anchor", unlisted, trust.UnknownAuthority},
+		{"another credential key", other, trust.UnknownKey},
+		{"the key that is listed", listed, trust.Contradiction},
+	} {
+		if _, err := w.province.List.AddStatusKey(test.request, "", now); codeOf(err) != test.want {
+			t.Errorf("%s: AddStatusKey = %v, want %s", test.name, err, test.want)
+		}
+	}
+	if n := len(w.province.List.Draft.StatusKeys()); n != 2 {
+		t.Errorf("the draft has %d status keys after what was refused, want 2", n)
+	}
+}
+
+// The next list has the old key closed, and new nodes sign with the new key.
+func TestOperatorKeyIsReplaced(t *testing.T) {
+	w := newWorld(t, province.Options{})
+	w.join()
+	before := w.sign(1, now)
+	k, err := w.province.AddOperatorKey(guard, now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	old := before.OperatorStatusKeys[0].Key.ID()
+	if _, err := w.province.List.CloseStatusKey(old.String(), 7, now); err != nil {
+		t.Fatal(err)
+	}
+	after := w.sign(1, now+1)
+	if err := after.CheckKeeps(before); err != nil {
+		t.Errorf("CheckKeeps = %v, want no error", err)
+	}
+	if got := after.OperatorStatusKeys; len(got) != 2 || covers(got[0], 7) || !covers(got[0], 6) || !holds(got[1], k) {
+		t.Errorf("operatorStatusKeys = %+v, want the old one until 7 and the new one", got)
+	}
+	if got, want := w.province.Cluster.NodeConfig(0).Keys.Operator, "keys/operator-2.pem"; got != want {
+		t.Errorf("NodeConfig(0).Keys.Operator = %s, want %s", got, want)
+	}
+}
+
+func holds(listed list.StatusKey, k *province.StatusKey) bool {
+	return listed.Key.Equal(k.Key) && covers(listed, 7)
+}
+
+func covers(k list.StatusKey, position uint64) bool {
+	return k.From <= position && (k.Until == nil || position < *k.Until)
+}

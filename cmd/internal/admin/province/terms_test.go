@@ -1,0 +1,75 @@
+package province_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// A published anchor's grant can be changed and reverted, but never so that operator-signed statuses are lost.
+func TestAnchorTerms(t *testing.T) {
+	w := newWorld(t, province.Options{}, licence, "other")
+	w.join()
+	raw, _ := w.issuer("police")
+	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}, Signer: list.SignerOperator}, guard, now); err != nil {
+		t.Fatal(err)
+	}
+	w.sign(1, now)
+	_, changes, err := w.province.List.ChangeTerms("police", province.AnchorTerms{AddTypes: []string{"other"}, DropTypes: []string{licence}, Coverage: list.CoverageNone}, now+1)
+	if err != nil || len(changes) != 3 || !slices.ContainsFunc(trusttest.English(changes), func(s string) bool {
+		return strings.Contains(s, "− type "+licence+": such credentials that it has already issued")
+	}) {
+		t.Errorf("AnchorTerms = %q, %v, want three changes, one of them with what becomes of issued credentials", changes, err)
+	}
+	if _, _, err := w.province.List.ChangeTerms("police", province.AnchorTerms{Signer: list.SignerSelf}, now+1); codeOf(err) != trust.WrongSuccession {
+		t.Errorf("AnchorTerms(signer self) = %v, want %s", err, trust.WrongSuccession)
+	}
+	if err := w.province.List.DiscardAnchors("police", now+1); err != nil {
+		t.Fatal(err)
+	}
+	preview, err := w.province.List.Preview(now+1, signing.DefaultDays)
+	if err != nil || len(preview.Changes) != 0 {
+		t.Errorf("Preview after all was taken back: %v, %v, want no changes", preview, err)
+	}
+	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), guard, now+1, signing.DefaultDays); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := w.province.List.ChangeTerms("police", province.AnchorTerms{Name: "x"}, now+1); !errors.Is(err, signing.ErrPending) {
+		t.Errorf("AnchorTerms while a list is being signed = %v, want %v", err, signing.ErrPending)
+	}
+}
+
+// The preview warns of each authority whose name starts with another province's name.
+func TestBorrowedNames(t *testing.T) {
+	w := newWorld(t, province.Options{}, licence)
+	w.join()
+	raw, _ := w.issuer("police")
+	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, guard, now); err != nil {
+		t.Fatal(err)
+	}
+	w.province.National.Provinces = append(w.province.National.Provinces, national.Province{Code: "330000", NameZH: "浙江省"})
+	for _, test := range []struct {
+		name string
+		want int
+	}{{"公安局", 0}, {"上海市公安局", 0}, {"浙江省公安厅", 1}} {
+		name, want := test.name, test.want
+		if _, _, err := w.province.List.ChangeTerms("police", province.AnchorTerms{Name: name}, now); err != nil {
+			t.Fatal(err)
+		}
+		preview, err := w.province.List.Preview(now, signing.DefaultDays)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := trusttest.English(preview.Warnings); len(got) != want || want > 0 && !strings.Contains(got[0], "police is named 浙江省公安厅, which suggests 浙江省 (330000)") {
+			t.Errorf("Preview() with an authority named %s has borrowed names %q, want %d", name, got, want)
+		}
+	}
+}

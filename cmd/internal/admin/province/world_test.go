@@ -1,0 +1,147 @@
+package province_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
+	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+const (
+	shanghai = trust.Province("310000")
+	police   = "11310000002420084Y"
+	licence  = "11100000000013338W011"
+)
+
+var (
+	guard = keyfile.Guard{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
+	now   = trust.TimeOf(time.Date(2026, 11, 22, 8, 0, 0, 0, time.UTC))
+)
+
+// world is a province that the coordinator has admitted to some types.
+type world struct {
+	t           *testing.T
+	dir         string
+	coordinator *coordinator.Coordinator
+	province    *province.Province
+}
+
+func newWorld(t *testing.T, o province.Options, types ...string) *world {
+	t.Helper()
+	dir := t.TempDir()
+	c, err := coordinator.Create(filepath.Join(dir, "national"), guard, coordinator.Options{Operator: "国家政务服务平台"}, now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	o.Code = shanghai
+	if o.Nodes == nil {
+		if o.Nodes, err = province.Layout([]string{"127.0.0.1"}, 7100, 3); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p, err := province.Create(filepath.Join(dir, "310000"), guard, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := &world{t: t, dir: dir, coordinator: c, province: p}
+	w.admit(types...)
+	return w
+}
+
+func (w *world) admit(types ...string) *coordinator.Admission {
+	w.t.Helper()
+	raw, err := os.ReadFile(filepath.Join(w.province.Dir(), province.RequestFile))
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	a, err := w.coordinator.Admit(raw, coordinator.Terms{Types: types}, guard, now)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return a
+}
+
+// join signs, publishes and imports the national list.
+func (w *world) join() []string {
+	w.t.Helper()
+	written := w.take()
+	if err := w.coordinator.Published(); err != nil {
+		w.t.Fatal(err)
+	}
+	return written
+}
+
+// take signs and imports the national list.
+func (w *world) take() []string {
+	w.t.Helper()
+	written, err := w.province.ImportNational(w.signed())
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return written
+}
+
+// signed returns the next national list with all signatures, and the province's CA certificate.
+func (w *world) signed() (nationalList, ca []byte) {
+	w.t.Helper()
+	for i := range 2 {
+		if _, err := w.coordinator.Sign(w.coordinator.KeyFile(i), guard, now, 30); err != nil {
+			w.t.Fatal(err)
+		}
+	}
+	d, err := w.coordinator.ToPublish()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	if ca, err = os.ReadFile(w.coordinator.CertificateFile(shanghai)); err != nil {
+		w.t.Fatal(err)
+	}
+	return d.Raw, ca
+}
+
+func (w *world) issuer(id string) ([]byte, *authority.Authority) {
+	w.t.Helper()
+	dir := filepath.Join(w.dir, id)
+	a, err := authority.Create(dir, guard, shanghai, police, "上海市公安局", id)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	raw, err := os.ReadFile(filepath.Join(dir, authority.RequestFile))
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return raw, a
+}
+
+// sign signs the list with the first n keys and returns it.
+func (w *world) sign(n int, at trust.Time) *list.Document {
+	w.t.Helper()
+	for i := range n {
+		if _, err := w.province.List.Sign(w.province.ListKeyFile(i), guard, at, signing.DefaultDays); err != nil {
+			w.t.Fatal(err)
+		}
+	}
+	d, err := w.province.List.ToPublish()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	if err := w.province.List.Published(); err != nil {
+		w.t.Fatal(err)
+	}
+	return d
+}
+
+func codeOf(err error) trust.RefusalCode {
+	if r, ok := trust.AsRefusal(err); ok {
+		return r.Code
+	}
+	return ""
+}

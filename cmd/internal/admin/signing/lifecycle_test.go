@@ -1,0 +1,103 @@
+package signing_test
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+var guard = keyfile.Guard{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// unsigned returns a minimal list, whose payload is its session and number.
+func unsigned(session, number int) []byte {
+	return must(dsse.New("text/plain", fmt.Appendf(nil, "%d %d", session, number)).Marshal())
+}
+
+func read(raw []byte) (*signing.Header, error) {
+	e, err := dsse.Parse(raw, keydir.MaxBytes)
+	if err != nil {
+		return nil, err
+	}
+	h := &signing.Header{Digest: e.Digest(), Raw: raw}
+	_, err = fmt.Sscan(string(e.Payload), &h.Session, &h.Number)
+	return h, err
+}
+
+func load(t *testing.T, files map[string][]byte, q signing.Quorum) *signing.Lifecycle[signing.Header] {
+	dir := t.TempDir()
+	err := keydir.Create(dir, "published")
+	for name, data := range files {
+		err = errors.Join(err, keydir.Write(filepath.Join(dir, name), data))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return must(signing.Load(dir, signing.Rules[signing.Header]{
+		Read:   read,
+		Header: func(h *signing.Header) signing.Header { return *h },
+		Next:   func(trust.Time, int) (*signing.Header, error) { return read(unsigned(1, 1)) },
+		Quorum: func(*signing.Header) (signing.Quorum, error) { return q, nil },
+	}))
+}
+
+// Sessions are ordered by number, other files are ignored, and a published list is not pending.
+func TestLoad(t *testing.T) {
+	l := load(t, map[string][]byte{
+		"published/9-000007.json":       unsigned(9, 7),
+		"published/10-000001.json":      unsigned(10, 1),
+		"published/10-000002.json":      unsigned(10, 2),
+		"published/11-000001.json.void": []byte("not a list"),
+		"pending.json":                  unsigned(10, 2),
+	}, signing.Quorum{})
+	if got := l.Last(); got.Session != 10 || got.Number != 2 {
+		t.Errorf("Last() = list %d of session %d, want 2 of 10", got.Number, got.Session)
+	}
+	if err := l.CheckEditable(); err != nil {
+		t.Errorf("CheckEditable() = %v, want nil", err)
+	}
+}
+
+// Only a valid signature of a listed key under its own id counts, and a bad copy does not block a good one.
+func TestMerge(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "key.pem")
+	first, second := must(keydir.NewKey(file, keyholder.RoleList, guard)), must(sm2sig.Generate(nil))
+	l := load(t, nil, signing.Quorum{Keys: []national.Key{{Key: first.Public()}, {Key: second.Public()}}, Threshold: 2})
+	must(l.Sign(file, guard, 0, signing.DefaultDays))
+
+	copyBy := func(signer, label *sm2sig.PrivateKey) []byte {
+		e := must(dsse.Parse(must(signing.AddSignature(unsigned(1, 1), signer)), keydir.MaxBytes))
+		e.Signatures[0].KeyID = label.Public().ID().String()
+		return must(e.Marshal())
+	}
+	outsider := must(sm2sig.Generate(nil))
+	for name, raw := range map[string][]byte{
+		"repeated":    copyBy(first, first),
+		"unlisted":    copyBy(outsider, outsider),
+		"forged":      copyBy(outsider, second),
+		"mislabelled": copyBy(second, outsider),
+	} {
+		if p, err := l.Merge(raw); err != nil || !p.Again || p.Signatures != 1 || p.Complete {
+			t.Errorf("Merge(%s) = %+v, %v, want no change", name, p, err)
+		}
+	}
+	if p, err := l.Merge(copyBy(second, second)); err != nil || p.Again || !p.Complete {
+		t.Errorf("Merge(valid) = %+v, %v, want a complete list", p, err)
+	}
+}

@@ -1,2 +1,0 @@
-// Package ceremony groups the work of each role with its offline keys: the coordinator, the province and the authority.
-package ceremony

@@ -1,0 +1,78 @@
+package drafts
+
+import (
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/coordinator/sentence"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/draft"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// Routes returns the routes of b. They need no token, because the signatures authorize a draft.
+func (b *Board) Routes(s *route.Shared) []route.Route {
+	h := handler{s, b}
+	return []route.Route{
+		{
+			Pattern: "GET /v1/national-drafts", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.list,
+			ZH: "等待签名的国家清单", EN: "The national lists that wait for signatures", Out: api.NationalDrafts{},
+		},
+		{
+			Pattern: "GET /v1/national-drafts/{digest}", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.read,
+			ZH: "读取一份等待签名的国家清单", EN: "Read a national list that waits for signatures", Answer: "application/json",
+		},
+		{
+			Pattern: "POST /v1/national-drafts", Policy: route.Anyone, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.post,
+			ZH: "提交国家清单的签名", EN: "Add signatures to a national list", Media: "application/json", Out: api.NationalDrafts{},
+		},
+	}
+}
+
+type handler struct {
+	*route.Shared
+	board *Board
+}
+
+func (h handler) list(c *route.Call) error { return c.WriteJSON(h.board.Waiting()) }
+
+func (h handler) read(c *route.Call) error {
+	digest, err := trust.ParseDigest(c.R.PathValue("digest"))
+	if err != nil {
+		return trust.Refuse(trust.Malformed, "digest: want the digest of a national list")
+	}
+	d := h.board.state().find(digest)
+	if d == nil {
+		return route.NotFound("This node has no such national list")
+	}
+	return c.Write(route.JSONType, d.Raw)
+}
+
+func (h handler) post(c *route.Call) error {
+	raw, err := c.ReadBody(h.ListBodies, national.MaxBytes)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := c.Proposing()
+	defer cancel()
+	if err := h.board.Post(ctx, raw); err != nil {
+		return err
+	}
+	return h.list(c)
+}
+
+func describe(d *draft.Draft) api.NationalDraft {
+	return api.NationalDraft{
+		Number: d.Sequence, Digest: d.Digest, Previous: d.Previous, Issued: d.Issued, Emergency: d.Emergency(),
+		Changes: sentences(d.Changes()), Warnings: sentences(national.Dangers(d.Before, d.Document)),
+		Signed: d.Signed, Unsigned: append([]trust.KeyID{}, d.Unsigned...), Missing: d.Missing(),
+	}
+}
+
+func sentences(texts []phrase.Text) []api.Sentence {
+	out := make([]api.Sentence, len(texts))
+	for i, t := range texts {
+		out[i] = sentence.Of(t)
+	}
+	return out
+}

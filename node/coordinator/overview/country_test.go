@@ -1,0 +1,119 @@
+package overview_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/coordinator/overview"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+const (
+	start              trust.Time     = 1_800_000_000
+	own, second, third trust.Province = "310000", "320000", "330000"
+)
+
+// A scene is the registry of 上海. Unless a test changes it, all three members hold national list 2, and their heads are new.
+type scene struct {
+	*trusttest.World
+	view    registry.View
+	now     trust.Time
+	doubt   string
+	formats map[trust.Province]uint64
+	config  overview.Config
+}
+
+func (s *scene) Doubt(*registry.View) string                             { return s.doubt }
+func (s *scene) FormatVersions(*registry.View) map[trust.Province]uint64 { return s.formats }
+
+func newScene() *scene {
+	s := &scene{World: trusttest.NewWorld(trusttest.Config{Time: start}), now: start}
+	for _, code := range []trust.Province{own, second, third} {
+		p := s.Admit(code)
+		p.ListLifetime = 90 * trusttest.Day
+		p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{"licence"}})
+	}
+	s.NextNational(nil)
+	n := s.NextNational(nil)
+	s.view = registry.View{Own: own, National: n, Provinces: map[trust.Province]*registry.Province{}}
+	for code, p := range s.Provinces {
+		entry, _ := n.Province(code)
+		d := p.NextList(nil)
+		source := list.Source{Read: func() ([]byte, error) { return d.Raw, nil }, Cache: list.NewCache(1)}
+		s.view.Provinces[code] = &registry.Province{
+			Code: code, Entry: entry, Local: code == own, Head: p.NextHead(start, nil),
+			List: list.Hold(source, d.Summary(), new(list.Survey(d, entry, n.Roots)), n.Roots),
+		}
+	}
+	s.config.Node = func() overview.Node { return s }
+	return s
+}
+
+func (s *scene) head(code trust.Province) *head.Head { return &s.view.Provinces[code].Head.Head }
+
+// later moves the clock, and the heads of all but the frozen members.
+func (s *scene) later(seconds trust.Time, frozen ...trust.Province) {
+	s.now += seconds
+	for code := range s.view.Provinces {
+		if !slices.Contains(frozen, code) {
+			s.head(code).Issued = s.now
+		}
+	}
+}
+
+func TestWhatIsDue(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*scene)
+		level  api.Level
+		want   string // kinds, each with its members
+	}{
+		"well":    {func(*scene) {}, api.LevelOK, ""},
+		"behind":  {func(s *scene) { s.head(second).NationalList.Sequence-- }, api.LevelWarning, "older-list 320000"},
+		"frozen":  {func(s *scene) { s.later(301, second) }, api.LevelUrgent, "stale 320000"},
+		"rival":   {func(s *scene) { s.head(third).NationalList.Digest[0]++ }, api.LevelUrgent, "rival-list 330000"},
+		"fork":    {func(s *scene) { s.view.Contested = true }, api.LevelUrgent, "fork"},
+		"no data": {func(s *scene) { delete(s.view.Provinces, third) }, api.LevelWarning, "no-data 330000"},
+		"suspended, and so without new heads": {func(s *scene) {
+			s.view.Provinces[third].Entry.Status = national.Suspended
+			s.later(301, third)
+		}, api.LevelNotice, "suspended 330000"},
+		"withdrawn": {func(s *scene) {
+			s.view.Provinces[third].Entry.Status = national.Withdrawn
+			s.later(301, third)
+		}, api.LevelOK, ""},
+		"itself suspended": {func(s *scene) {
+			s.view.Provinces[own].Entry.Status = national.Suspended
+			s.later(301, second, third)
+		}, api.LevelUnknown, "not-admitted, suspended 310000"},
+		"itself cut off":  {func(s *scene) { s.later(301, second, third) }, api.LevelUnknown, "cut-off"},
+		"itself in doubt": {func(s *scene) { s.doubt = "no leader"; s.later(301, second) }, api.LevelUnknown, "node"},
+		"old build":       {func(s *scene) { s.formats = map[trust.Province]uint64{second: 1} }, api.LevelUrgent, "unfit-build 320000"},
+		"list ends":       {func(s *scene) { s.later(29 * trusttest.Day) }, api.LevelUrgent, "national-list"},
+		"emergency before a warning": {func(s *scene) {
+			s.config.Warnings = func() []api.ChangeWarning { return []api.ChangeWarning{{Province: second}} }
+			s.config.Drafts = func() []api.NationalDraft { return []api.NationalDraft{{Number: 3, Missing: 1, Emergency: true}} }
+		}, api.LevelUrgent, "emergency, changes 320000"},
+	} {
+		s := newScene()
+		c.change(s)
+		state, due := s.config.Country(registry.New(s.view), s.now), []string(nil)
+		for _, d := range state.Due {
+			for _, code := range d.Members {
+				d.Kind += " " + string(code)
+			}
+			if due = append(due, d.Kind); strings.Contains(d.Title.ZH+d.Title.EN+d.Text.ZH+d.Text.EN, "%!") {
+				t.Errorf("%s: a text is garbled: %+v", name, d)
+			}
+		}
+		if got := strings.Join(due, ", "); got != c.want || state.Level != c.level {
+			t.Errorf("%s: got %s with %q, want %s with %q", name, state.Level, got, c.level, c.want)
+		}
+	}
+}

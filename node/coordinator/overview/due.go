@@ -1,0 +1,162 @@
+package overview
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/base/expiry"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+)
+
+const day = 24 * 60 * 60
+
+// renewal returns how soon a list with this lifetime must be replaced. The days are those of the alerts HutongListRenewal and HutongListDue.
+func renewal(from, until, now trust.Time) api.Level {
+	switch d := (expiry.Deadline{From: from, Until: until}); {
+	case !d.Due(now):
+		return api.LevelOK
+	case until-now < 2*day:
+		return api.LevelUrgent
+	case until-now < 12*day:
+		return api.LevelWarning
+	}
+	return api.LevelNotice
+}
+
+// earlier returns the earlier of two times, of which zero means none.
+func earlier(a, b trust.Time) trust.Time {
+	if a == 0 || b != 0 && b < a {
+		return b
+	}
+	return a
+}
+
+// membersDue returns one item for each trouble and level, however many members have it.
+func membersDue(members []*member) (all []api.Due) {
+	for _, t := range troubles {
+		for _, level := range levels {
+			d := api.Due{Kind: t.kind, Level: level, Text: t.text, Who: t.who, Command: t.command}
+			var concerned []*api.Member
+			for _, m := range members {
+				for _, f := range m.findings {
+					if f.trouble == t && f.level == level {
+						concerned, d.Members = append(concerned, &m.Member), append(d.Members, m.Province)
+						d.Since, d.Until = earlier(d.Since, f.since), earlier(d.Until, f.until)
+					}
+				}
+			}
+			if len(concerned) == 1 {
+				d.Command = strings.Replace(d.Command, "CODE", string(d.Members[0]), 1)
+			}
+			if len(concerned) > 0 {
+				d.Title = say("%s：%s", "%s: %s", namesOf(concerned), t.title)
+				all = append(all, d)
+			}
+		}
+	}
+	return all
+}
+
+func forkDue(v *registry.View) []api.Due {
+	if !v.Contested {
+		return nil
+	}
+	return []api.Due{{
+		Kind: "fork", Level: api.LevelUrgent, Who: signers, Command: saveProof,
+		Title: say("国家清单出现分叉", "The national list has forked"),
+		Text: say("有两份签署完整的同号清单，所有证照都“无法判定”。请保存证据，查明是谁签署的，并在下一份清单中去掉这些密钥。",
+			"Two fully signed lists have the same number, so all credentials are indeterminate. Save the proof, find out who signed, and drop those keys in the next list."),
+	}}
+}
+
+// rootNotice is how long before a root expires it is reported. Every authority below it needs a new certificate by then.
+const rootNotice = 180 * day
+
+// listDue returns what expires in the national list.
+func listDue(l *api.CountryList, now trust.Time) (all []api.Due) {
+	if level := renewal(l.Issued, l.NextUpdate, now); level != api.LevelOK {
+		d := api.Due{
+			Kind: "national-list", Level: level, Who: signers, Command: "hutong national sign --dir DIR --key FILE --node URL", Until: l.NextUpdate,
+			Title: say("第 %d 号国家清单即将到期", "National list %d expires soon", l.Sequence),
+			Text:  say("到期后所有证照都“无法判定”。即使没有变更，也请签署下一份。", "After its expiry, all credentials are indeterminate. Sign the next list, even without a change."),
+		}
+		if now > l.NextUpdate {
+			d.Title = say("第 %d 号国家清单已到期", "National list %d has expired", l.Sequence)
+		}
+		all = append(all, d)
+	}
+	for _, root := range l.Roots {
+		if now <= root.Until && root.Until < now+rootNotice {
+			all = append(all, api.Due{
+				Kind: "root", Level: api.LevelNotice, Who: coordinator, Until: root.Until,
+				Title: say("根证书“%s”即将到期", "The root %q expires soon", root.Name),
+				Text:  say("到期后，其下的机关不能签发新证照。请先列入接替它的根证书。", "The authorities below it cannot issue afterwards. List its successor before that."),
+			})
+		}
+	}
+	return all
+}
+
+func (c Config) draftsDue() (all []api.Due) {
+	if c.Drafts == nil {
+		return nil
+	}
+	for _, draft := range c.Drafts() {
+		d := api.Due{
+			Kind: "draft", Level: api.LevelWarning, Who: signers, Command: "hutong national sign --key FILE --node URL", Since: draft.Issued,
+			Title: say("第 %d 号国家清单还差 %d 个签名", "National list %d waits for %d signatures", draft.Number, draft.Missing),
+			Text:  say("它没有任何变更。", "It changes nothing."),
+		}
+		if draft.Emergency {
+			d.Kind, d.Level, d.Title = "emergency", api.LevelUrgent, say("紧急：%s", "Emergency. %s", d.Title)
+		}
+		if len(draft.Changes) > 0 {
+			d.Text = andMore(draft.Changes[0], len(draft.Changes)-1)
+		}
+		d.Command += " --digest " + draft.Digest.String()[:16]
+		all = append(all, d)
+	}
+	return all
+}
+
+func andMore(first api.Sentence, more int) api.Sentence {
+	if more == 0 {
+		return first
+	}
+	return say("%s（另有 %d 项）", "%s (and %d more)", first, more)
+}
+
+// warningsDue returns one item for all recent warnings about changes, and marks their members.
+func (c Config) warningsDue(members []*member) []api.Due {
+	if c.Warnings == nil {
+		return nil
+	}
+	warnings := c.Warnings()
+	d := api.Due{Kind: suspect.kind, Level: suspect.level, Who: coordinator, Command: "hutong national changes --node URL"}
+	var concerned []*api.Member
+	total := 0
+	for _, w := range warnings {
+		at := slices.IndexFunc(members, func(m *member) bool { return m.Province == w.Province })
+		if at < 0 {
+			continue
+		}
+		m := members[at]
+		if total == 0 {
+			d.Text = say("%s：%s", "%s: %s", m.Name, w.Text)
+		}
+		total, d.Since = total+1+w.More, earlier(d.Since, w.Time)
+		if !slices.Contains(d.Members, m.Province) {
+			concerned, d.Members = append(concerned, &m.Member), append(d.Members, m.Province)
+			if m.Standing != registry.StandingSuspended {
+				m.find(suspect, w.Time, 0)
+			}
+		}
+	}
+	if total == 0 {
+		return nil
+	}
+	d.Title, d.Text = say("%s：近期有可疑的变更", "%s: a recent change looks wrong", namesOf(concerned)), andMore(d.Text, total-1)
+	return []api.Due{d}
+}

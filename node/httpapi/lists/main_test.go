@@ -1,9 +1,0 @@
-package lists_test
-
-import (
-	"testing"
-
-	"github.com/hutong-project/hutong/node/httpapi/apitest"
-)
-
-func TestMain(m *testing.M) { apitest.Main(m) }

@@ -1,0 +1,176 @@
+package issuing
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict/receipt"
+)
+
+var errMediaType = route.Unsupported("Unsupported media type")
+
+// StatusLog appends status batches. A receipt means that the batch is durable in the cluster.
+type StatusLog interface {
+	AppendSigned(ctx context.Context, batch *statuslog.SignedBatch) (consensus.Receipt, error)
+	AppendOnce(ctx context.Context, authority, key string, events []statuslog.Event) (consensus.Receipt, error) // key is optional
+	AppendAs(ctx context.Context, authority string, number uint64, events []statuslog.Event) (consensus.Receipt, error)
+}
+
+// Publication reports when a status batch would survive the loss of the whole cluster.
+type Publication interface {
+	// AwaitPublished waits until another province confirms a head that pins the batch. Any error means that none has confirmed it yet.
+	AwaitPublished(ctx context.Context, receipt consensus.Receipt) error
+}
+
+func (h *Handler) push(c *route.Call) error {
+	wait := c.R.URL.RawQuery != ""
+	if wait && c.R.URL.Query().Encode() != "wait=published" {
+		return trust.Refuse(trust.Malformed, "the only allowed query is wait=published")
+	}
+	receipt, events, err := h.appendBatch(c)
+	if err != nil {
+		return err
+	}
+	resp := h.receiptOf(c.Log, receipt)
+	if resp.Overruled, err = h.overruled(c.R.Context(), receipt, events); err != nil {
+		// Not wrapped: the client must see an unknown outcome, never a rejection.
+		return fmt.Errorf("looking up the effect of the batch at position %d: %v", receipt.Position, err)
+	}
+	if wait {
+		if err := h.awaitPublished(c.R.Context(), receipt); err != nil {
+			c.Log.Info("a batch is durable but no other province has confirmed it", "position", receipt.Position, "error", err)
+			return notPublished(resp)
+		}
+	}
+	return c.WriteJSON(resp)
+}
+
+// overruled returns the indexes of the appended events that tried to replace a final status with one that is not final. It ignores later
+// batches, so a repeated request gets the same result.
+func (h *Handler) overruled(ctx context.Context, receipt consensus.Receipt, events []statuslog.Event) (indexes []int, err error) {
+	reversible := func(e statuslog.Event) bool {
+		return (e.Kind == statuslog.KindCredential || e.Kind == statuslog.KindFile || e.Kind == statuslog.KindSeal) && !e.Status.Final()
+	}
+	if !slices.ContainsFunc(events, reversible) {
+		return nil, nil
+	}
+	log, err := h.Source.OwnLogAt(ctx, "", receipt.Index, h.Now())
+	if err != nil {
+		return nil, err
+	}
+	defer log.Close()
+	for i, e := range events {
+		if !reversible(e) {
+			continue
+		}
+		entries, err := log.Events(receipt.Authority, e.Kind, e.Subject)
+		if err != nil {
+			return nil, err
+		}
+		end := sort.Search(len(entries), func(n int) bool { return entries[n].Ref.Position > receipt.Position })
+		if statuslog.Fold(entries[:end], cmp.Or(e.Effective, receipt.Recorded)).Final {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes, nil
+}
+
+// awaitPublished gives up after publishTimeout or at shutdown, so that the client gets a response instead of a broken connection.
+func (h *Handler) awaitPublished(ctx context.Context, receipt consensus.Receipt) error {
+	if h.cfg.Publication == nil {
+		return errors.New("this node has no federation")
+	}
+	ctx, cancel := context.WithTimeout(ctx, h.publishTimeout)
+	defer cancel()
+	defer context.AfterFunc(h.Stopping, cancel)()
+	return h.cfg.Publication.AwaitPublished(ctx, receipt)
+}
+
+// notPublished is the error for a durable batch that no other province has confirmed. It includes the receipt, so that the client does
+// not resend the batch under another number.
+func notPublished(receipt api.Receipt) error {
+	p := route.NewProblem(http.StatusGatewayTimeout, "not-published", "Durable in the cluster; no other province has confirmed it in time",
+		fmt.Sprintf("the batch is at position %d; send it again to keep waiting", receipt.Position))
+	p.Receipt = &receipt
+	return p
+}
+
+// receiptOf returns the signed receipt. A failure to sign is only logged: the batch is durable, and the client must learn that.
+func (h *Handler) receiptOf(log *slog.Logger, r consensus.Receipt) api.Receipt {
+	statement := receipt.Batch{Province: h.Province, Authority: r.Authority, Number: r.Number, Digest: r.Digest, Position: r.Position, Recorded: r.Recorded}
+	var envelope []byte
+	var err error
+	if n := h.Source.View().National; n != nil {
+		envelope, err = statement.Sign(&n.List, h.HeadKeys)
+	}
+	if err != nil && err != receipt.ErrNoKey { // a node without a listed key cannot sign heads either, which has its own alarm
+		log.Warn("the receipt of a batch is unsigned", "position", r.Position, "error", err)
+	}
+	return api.Receipt{
+		Province: h.Province, Authority: r.Authority, Number: r.Number, Position: r.Position,
+		Recorded: r.Recorded, Index: r.Index, Digest: r.Digest, First: r.First, Count: r.Count, Envelope: string(envelope),
+	}
+}
+
+func (h *Handler) appendBatch(c *route.Call) (none consensus.Receipt, _ []statuslog.Event, err error) {
+	body, err := c.ReadBody(h.TokenBodies, statuslog.MaxBatchBytes)
+	if err != nil {
+		return none, nil, err
+	}
+	ctx, cancel := c.Proposing()
+	defer cancel()
+	key, err := route.IdempotencyKey(c.R)
+	if err != nil {
+		return none, nil, err
+	}
+	switch c.MediaType() {
+	case api.BatchType:
+		batch, err := statuslog.ReadBatch(body)
+		if err != nil {
+			return none, nil, err
+		}
+		if batch.Authority != c.Principal.Authority {
+			return none, nil, route.ErrOtherAuthority
+		}
+		c.Trail.NoteEvents(batch.Events)
+		if err := h.checkRoom(ctx, batch.Authority, batch.Events, batch.Digest, ""); err != nil {
+			return none, nil, err
+		}
+		receipt, err := h.cfg.StatusLog.AppendSigned(ctx, batch)
+		return receipt, batch.Events, err
+	case route.JSONType:
+		in, err := readRequest(c, body)
+		if err != nil {
+			return none, nil, err
+		}
+		events, key, err := h.readEvents(c, in, key, true)
+		if err != nil {
+			return none, nil, err
+		}
+		if err := h.checkRoom(ctx, c.Principal.Authority, events, trust.Digest{}, key); err != nil {
+			return none, nil, err
+		}
+		if in.Number != 0 {
+			receipt, err := h.cfg.StatusLog.AppendAs(ctx, c.Principal.Authority, in.Number, events)
+			return receipt, events, err
+		}
+		receipt, err := h.cfg.StatusLog.AppendOnce(ctx, c.Principal.Authority, key, events)
+		return receipt, events, err
+	}
+	return none, nil, errMediaType
+}
+
+// publishTimeout limits the wait for another province to confirm a write. With reading and proposing, it fits into route.WriteTimeout.
+const publishTimeout = 8 * time.Second

@@ -1,0 +1,172 @@
+package issuing
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+func (h *Handler) profile(c *route.Call) error {
+	return c.WritePrivateJSON(h.profileOf(h.Source.View(), c.Principal.Authority))
+}
+
+func (h *Handler) profileOf(v *registry.View, authority string) api.AuthorityProfile {
+	out := api.AuthorityProfile{Province: h.Province, Authority: authority, SecondOfficer: h.approvalAbove(v) > 0}
+	if own := v.Provinces[h.Province]; own != nil && own.List != nil {
+		for _, a := range own.List.Part(authority).Anchors {
+			out.Name, out.Operated = a.Name, out.Operated || a.StatusSigner == list.SignerOperator
+			out.SealMaker = out.SealMaker || a.HasRole(list.RoleSealMaker)
+		}
+		life := v.Life(own, authority)
+		out.LastBatch, out.Interval, out.AsOf, out.Silent = own.LastBatches[authority], life.Interval, life.Latest, life.Silent
+		if i, promised := own.List.PromiseOf(authority); promised {
+			out.Epoch = own.OwnSigns[i].Epoch
+		}
+	}
+	return out
+}
+
+// approvalAbove returns list.List.ApprovalAbove of the own province.
+func (h *Handler) approvalAbove(v *registry.View) int {
+	if own := v.Provinces[h.Province]; own != nil && own.List != nil {
+		return int(own.List.ApprovalAbove)
+	}
+	return 0
+}
+
+// readRequest parses a body of type Events.
+func readRequest(c *route.Call, body []byte) (*api.Events, error) {
+	in := new(api.Events)
+	if err := strictjson.Unmarshal(body, in); err != nil {
+		return nil, route.Malformed("", err)
+	}
+	noteBody(c, in)
+	if in.Authority != c.Principal.Authority {
+		return nil, route.ErrOtherAuthority
+	}
+	return in, nil
+}
+
+// readEvents returns the events of a request and their idempotency key, which is key unless they have a revision. direct is false for a
+// proposal.
+func (h *Handler) readEvents(c *route.Call, in *api.Events, key string, direct bool) ([]statuslog.Event, string, error) {
+	if in.Number != 0 && (!direct || key != "" || in.Revision != trust.Digest{}) {
+		return nil, "", trust.Refuse(trust.Malformed, "number: not allowed in a proposal, with a revision or with an %s", api.IdempotencyKey)
+	}
+	log, err := h.Source.OwnLogAt(c.R.Context(), "", 0, h.Now())
+	if err != nil {
+		return nil, "", err
+	}
+	defer log.Close()
+	events, err := convertEvents(in, h.Keys.Resolver(log, in.Authority))
+	for i := range events {
+		if in.Events[i].Identifier != "" || in.Events[i].File != (trust.Digest{}) { // the others have their subject in the entry
+			c.Trail.NoteSubjects(events[i].Subject)
+		}
+	}
+	if err != nil || in.Revision == (trust.Digest{}) {
+		return events, key, err
+	}
+	if len(events) != 1 || key != "" && key != in.Revision.String() {
+		return nil, "", trust.Refuse(trust.Malformed, "revision: want one event, and no other %s", api.IdempotencyKey)
+	}
+	return events, in.Revision.String(), h.checkRevision(c.R.Context(), in.Authority, events[0], in.Revision, direct)
+}
+
+// checkRevision rejects an event that was decided on an outdated history. Two concurrent requests may both pass. They share the
+// revision as their idempotency key, so the log takes only one.
+func (h *Handler) checkRevision(ctx context.Context, authority string, e statuslog.Event, revision trust.Digest, direct bool) error {
+	log, err := h.Source.OwnLogAt(ctx, route.Linearizable, 0, h.Now())
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	entries, err := log.Events(authority, e.Kind, e.Subject)
+	if err != nil || revisionOf(e.Subject, entries) == revision {
+		return err
+	}
+	if direct {
+		prior, err := state.PriorResultOf(log.Reading.Store(), log.Province, authority, revision.String())
+		if err != nil || prior != nil { // possibly a repeated request; the key decides
+			return err
+		}
+	}
+	return trust.Refuse(state.Conflict, "the credential's history has changed; read it again")
+}
+
+// checkEvents applies the rules that the leader applies to the content of a batch.
+func (h *Handler) checkEvents(v *registry.View, authority string, events ...statuslog.Event) error {
+	if v.National == nil {
+		return trust.Refuse(trust.NotReady, "no national list has been adopted")
+	}
+	b := statuslog.Batch{Province: h.Province, Authority: authority, Number: 1, Time: h.Now(), Events: slices.Clone(events)}
+	for i := range b.Events {
+		b.Events[i].Effective = cmp.Or(b.Events[i].Effective, b.Time)
+	}
+	return cmp.Or(b.Check(), b.CheckNew(), b.CheckTime(b.Time, time.Duration(v.National.Policy.Skew)*time.Second))
+}
+
+func (h *Handler) preview(c *route.Call) error {
+	var in api.Events
+	if err := c.ReadJSON(h.TokenBodies, statuslog.MaxBatchBytes, &in); err != nil {
+		return err
+	}
+	if in.Authority != c.Principal.Authority {
+		return route.ErrOtherAuthority
+	}
+	if len(in.Events) > statuslog.MaxEvents {
+		return trust.Refuse(trust.Malformed, "events: %d, want at most %d", len(in.Events), statuslog.MaxEvents)
+	}
+	log, err := h.Source.OwnLogAt(c.R.Context(), route.Linearizable, 0, h.Now())
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	unapproved, err := state.Unapproved(log.Reading.Store(), in.Authority, log.Now)
+	if err != nil {
+		return err
+	}
+	limit, resp := h.approvalAbove(log.View), make([]api.EventPreview, len(in.Events))
+	for i := range resp {
+		resp[i], err = h.previewOne(log, &api.Events{Authority: in.Authority, Events: in.Events[i : i+1]})
+		resp[i].Approval = err == nil && limit > 0 && (resp[i].Approval || unapproved+len(resp) > limit)
+		if r, refused := trust.AsRefusal(err); refused && r.Code != trust.NotReady {
+			resp[i].Fault = r.Detail
+		} else if err := cmp.Or(err, c.R.Context().Err()); err != nil {
+			return err
+		}
+	}
+	return c.WritePrivateJSON(resp)
+}
+
+func (h *Handler) previewOne(log *route.OwnLog, in *api.Events) (none api.EventPreview, _ error) {
+	events, err := convertEvents(in, h.Keys.Resolver(log, in.Authority))
+	if err != nil {
+		return none, err
+	}
+	e, now := events[0], log.Now
+	if err := h.checkEvents(log.View, in.Authority, e); err != nil {
+		return none, err
+	}
+	entries, err := log.Events(in.Authority, e.Kind, e.Subject)
+	if limited(e) && statuslog.HistoryLength(entries) >= statuslog.MaxHistory {
+		return none, trust.Refuse(state.Conflict, "its subject has %d events, so only a final status is accepted", statuslog.MaxHistory)
+	}
+	e.Effective = cmp.Or(e.Effective, now)
+	next := statuslog.Entry{Ref: statuslog.EventRef{Position: statuslog.MaxNumber}, Authority: in.Authority, Recorded: now, Event: e}
+	after := statuslog.Fold(append(slices.Clip(entries), next), max(now, e.Effective))
+	return api.EventPreview{
+		Subject: e.Subject, Status: after.Status, Approval: state.NeedsApproval(e) || slices.ContainsFunc(entries, state.VoidFinal),
+		Logged: slices.ContainsFunc(entries, func(l statuslog.Entry) bool { return !l.Void && l.Status == e.Status && l.Effective == e.Effective }),
+	}, err
+}

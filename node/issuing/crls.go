@@ -1,0 +1,61 @@
+package issuing
+
+import (
+	"fmt"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/issuing/crlimport"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// maxCRLEvents limits the events that one request appends. The client repeats a large import until it is complete.
+const maxCRLEvents = 4 * statuslog.MaxEvents
+
+// importCRL turns a CRL into status events. The CA's signature authenticates the CRL; the caller only delivers it.
+func (h *Handler) importCRL(c *route.Call) error {
+	if c.MediaType() != api.CRLType {
+		return errMediaType
+	}
+	if !h.importing.TryLock() {
+		return fmt.Errorf("%w: another CRL is being imported", consensus.ErrBusy)
+	}
+	defer h.importing.Unlock()
+	body, err := c.ReadBody(h.crlBodies, certs.MaxCRLSize)
+	if err != nil {
+		return err
+	}
+	crl, err := certs.ParseCRL(body)
+	if err != nil {
+		return err
+	}
+	reading, err := h.Source.OwnLogAt(c.R.Context(), route.Linearizable, 0, h.Now())
+	if err != nil {
+		return err
+	}
+	defer reading.Close()
+	log, err := crlimport.Open(reading.Reading, h.Now())
+	if err != nil {
+		return err
+	}
+	in, err := log.Delivered(crl, c.Principal.Authority)
+	if err != nil {
+		return err
+	}
+	p, receipts, err := log.Import(c.R.Context(), h.cfg.StatusLog, in, maxCRLEvents)
+	if err != nil {
+		return err
+	}
+	resp := api.CRLImport{
+		Issuer: crl.IssuerText, Number: crl.Number, ThisUpdate: crl.ThisUpdate, NextUpdate: crl.NextUpdate,
+		Content: crl.Content(), Entries: crl.Len, Defects: append([]string{}, crl.Defects...),
+		New: p.New, Changed: p.Changed, Lifted: p.Lifted, Kept: p.Kept, Complete: p.Complete,
+		Receipts: []api.Receipt{},
+	}
+	for _, r := range receipts {
+		resp.Receipts = append(resp.Receipts, h.receiptOf(c.Log, r))
+	}
+	return c.WriteJSON(resp)
+}

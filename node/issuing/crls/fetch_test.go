@@ -1,0 +1,184 @@
+package crls
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/issuing/crls/download"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/encoding/crladdress"
+	"github.com/hutong-project/hutong/trust/encoding/der"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// serve sends what response writes to the first client, and then hangs. It returns an LDAP address.
+func serve(t *testing.T, response func(io.Writer)) string {
+	l := trusttest.Must(net.Listen("tcp", "127.0.0.1:0"))
+	t.Cleanup(func() { l.Close() })
+	go func() {
+		conn, err := l.Accept()
+		if err != nil {
+			return
+		}
+		defer conn.Close()
+		_, _ = conn.Read(make([]byte, 1024))
+		response(conn)
+		_, _ = io.Copy(io.Discard, conn)
+	}()
+	return "ldap://" + l.Addr().String() + "/cn=crl1,c=cn"
+}
+
+// gigabyte writes head and then repeats part, until the client closes the connection.
+func gigabyte(head, part []byte) func(io.Writer) {
+	part = bytes.Repeat(part, 1+(64<<10)/len(part))
+	return func(w io.Writer) {
+		_, err := w.Write(head)
+		for sent := 0; err == nil && sent < 1<<30; sent += len(part) {
+			_, err = w.Write(part)
+		}
+	}
+}
+
+func once(message []byte) func(io.Writer) { return func(w io.Writer) { _, _ = w.Write(message) } }
+
+func entryMessage(values ...[]byte) []byte {
+	attribute := der.Sequence(der.Octets([]byte("certificateRevocationList;binary")), der.Element(0x31, values...))
+	return der.Sequence(der.Int(1), der.Element(0x64, der.Octets([]byte("cn=crl1,c=cn")), der.Sequence(attribute)))
+}
+
+func fetchFrom(t *testing.T, g download.Guard, timeout time.Duration, address string) error {
+	f := newFetcher(g, timeout)
+	_, err := f.fetch(t.Context(), trusttest.Must(crladdress.Parse(address)))
+	if len(f.large) > 0 {
+		t.Errorf("fetch(%s) has kept the slot for large responses", address)
+	}
+	return err
+}
+
+func TestHostileServers(t *testing.T) {
+	nested := der.Octets(make([]byte, 1<<20))
+	for range 50 {
+		nested = der.Sequence(nested)
+	}
+	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/gigabyte":
+			gigabyte(nil, []byte{0})(w)
+		case "/metadata":
+			http.Redirect(w, r, "http://169.254.169.254/", http.StatusFound)
+		case "/port":
+			http.Redirect(w, r, "http://127.0.0.1:1/SECRET", http.StatusFound)
+		case "/pem":
+			_, _ = io.WriteString(w, "-----BEGIN SECRET-----\nAAAA\n-----END SECRET-----\n")
+		default:
+			_, _ = io.WriteString(w, "<html>")
+		}
+	}))
+	defer web.Close()
+	large := entryMessage(der.Octets(make([]byte, 2<<20)))
+	for _, c := range []struct {
+		name, address, want string
+		mib                 uint64 // allocated in total, including garbage
+	}{
+		{"a gigabyte announced", serve(t, gigabyte([]byte{0x30, 0x84, 0x40, 0, 0, 0}, []byte{0})), "more than", 8},
+		{"no length", serve(t, gigabyte([]byte{0x30, 0x80}, []byte{4, 0})), "not LDAP", 8},
+		{"a gigabyte of small entries", serve(t, gigabyte(nil, der.Sequence(der.Int(7), der.Element(0x64)))), "too many parts", 16},
+		{"a million empty values", serve(t, once(entryMessage(bytes.Repeat([]byte{4, 0}, 1<<20)))), "too many parts", 16},
+		{"deep nesting", serve(t, once(nested)), "too many parts", 8},
+		{"a large entry, then too much", serve(t, gigabyte(large, []byte{0x30, 0x84, 0x01, 0xff, 0xff, 0xff})), "more than", 64},
+		{"another protocol", serve(t, once([]byte("SSH-2.0\r\n"))), "not LDAP", 8},
+		{"a gigabyte over HTTP", web.URL + "/gigabyte", "more than", 256},
+		{"a redirect inwards", web.URL + "/metadata", "another server", 8},
+		{"a redirect to another port", web.URL + "/port", "another server", 8},
+		{"a banner", strings.NewReplacer("ldap", "http", ",", "").Replace(serve(t, once([]byte("SECRET\r\n")))), "not in the protocol", 8},
+		{"a diagnostic message", serve(t, once(der.Sequence(der.Int(1), der.Element(0x65, der.Element(0x0a, []byte{50}), der.Octets(nil), der.Octets([]byte("SECRET")))))), "result 50", 8},
+		{"another PEM block", web.URL + "/pem", "CRL", 8},
+		{"a web page", web.URL, "CRL", 8},
+	} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		err := fetchFrom(t, download.Guard{Allow: loopback}, time.Minute, c.address)
+		runtime.ReadMemStats(&after)
+		if mib := (after.TotalAlloc - before.TotalAlloc) >> 20; err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "SECRET") || mib > c.mib {
+			t.Errorf("%s: fetch() = %v with %d MiB, want %q with at most %d", c.name, err, mib, c.want, c.mib)
+		}
+	}
+}
+
+func TestServerHangs(t *testing.T) {
+	for _, scheme := range []string{"ldap", "http"} {
+		address := scheme + strings.TrimPrefix(serve(t, once(nil)), "ldap")
+		if err := fetchFrom(t, download.Guard{Allow: loopback}, 50*time.Millisecond, address); err == nil || !strings.Contains(err.Error(), "within 50ms") {
+			t.Errorf("fetch(%s) = %v, want a timeout", address, err)
+		}
+	}
+}
+
+func TestGuard(t *testing.T) {
+	cluster := func(address string, allow ...string) *config.Config {
+		return &config.Config{CRLs: config.CRLs{Allow: allow}, Cluster: config.Cluster{Members: []config.Member{{Address: address}}}}
+	}
+	for _, c := range []struct {
+		cfg     *config.Config
+		allowed bool
+	}{{cluster("127.0.0.1:7101"), true}, {cluster("10.31.0.1:7101"), false}, {cluster("node.example:7101", "127.0.0.1/32"), true}} {
+		err := fetchFrom(t, guardOf(c.cfg), time.Minute, serve(t, once([]byte("hello"))))
+		if errors.Is(err, download.ErrNotPublic) == c.allowed {
+			t.Errorf("fetch from loopback by a node at %s = %v, want allowed: %v", c.cfg.Cluster.Members[0].Address, err, c.allowed)
+		}
+	}
+}
+
+func TestSchedule(t *testing.T) {
+	const day = 24 * time.Hour
+	for _, c := range []struct {
+		size           int
+		now            trust.Time // the CRL is valid from 1000 to 3000
+		interval, want time.Duration
+	}{
+		{1000, 1000, time.Minute, time.Minute},
+		{10 << 20, 1000, time.Minute, 640 * time.Second},
+		{1000, 1200, day, 800 * time.Second},
+		{1000, 2600, day, 200 * time.Second},
+		{1000, 2999, day, time.Second},
+	} {
+		crl := &certs.CRL{Raw: make([]byte, c.size), ThisUpdate: 1000, NextUpdate: 3000}
+		if got := refreshAfter(crl, c.now, c.interval); got != c.want {
+			t.Errorf("refreshAfter(%d bytes, %d, %s) = %s, want %s", c.size, c.now, c.interval, got, c.want)
+		}
+	}
+	for failures, want := range map[int]time.Duration{1: firstRetry, 2: 2 * firstRetry, 1000: maxRetry} {
+		if got := retryAfter(failures, day); got != want {
+			t.Errorf("retryAfter(%d) = %s, want %s", failures, got, want)
+		}
+	}
+}
+
+// FuzzBounded checks that only messages within the limits reach the decoder, and unchanged.
+func FuzzBounded(f *testing.F) {
+	f.Add(entryMessage(der.Octets([]byte("crl"))))
+	f.Add([]byte{0x30, 0x84, 0, 0, 0, 3, 2, 1, 1})
+	f.Fuzz(func(t *testing.T, sent []byte) {
+		c := newBoundedConn(t.Context(), readerConn{Reader: bytes.NewReader(sent)}, make(chan struct{}, 1))
+		if got, _ := io.ReadAll(c); !bytes.HasPrefix(sent, got) || !new(boundedConn).cheap(got, 1) {
+			t.Errorf("Read passed on %x of %x", got, sent)
+		}
+	})
+}
+
+type readerConn struct {
+	net.Conn
+	io.Reader
+}
+
+func (c readerConn) Read(p []byte) (int, error) { return c.Reader.Read(p) }

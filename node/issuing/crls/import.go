@@ -1,0 +1,107 @@
+package crls
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/hutong-project/hutong/node/issuing/crlimport"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// maxEvents limits the events of one step of an import. Other CRLs get their turn between the steps.
+const maxEvents = 64 * statuslog.MaxEvents
+
+var (
+	errOnlyCAs   = errors.New("the entry has only a CRL of CAs (authorityRevocationList)")
+	errAmbiguous = errors.New("several entries below the address have a CRL of the CA; list the address of the right entry")
+	errForeign   = errors.New("the address is that of another partition than the certificate names, and the CRL has no name")
+)
+
+// choose returns the CRLs of a partition among those that an address has. A CA with two keys may have two. If none fits, it returns
+// one whose import tells why.
+func choose(p *registry.Partition, all []found) ([]found, error) {
+	if slices.ContainsFunc(p.Anchors, func(a *list.Anchored) bool { return !a.Certificate.CA }) {
+		if all = slices.DeleteFunc(slices.Clone(all), func(f found) bool { return f.ofCAs }); len(all) == 0 {
+			return nil, errOnlyCAs
+		}
+	}
+	all = prefer(all, func(f found) bool { return f.crl.Issuer() == p.CA })
+	if all = prefer(all, func(f found) bool { return p.Covers(f.crl) }); !p.Covers(all[0].crl) {
+		return all[:1], nil
+	}
+	all = prefer(all, func(f found) bool { return f.crl.Scope.Named })
+	all = prefer(all, func(f found) bool { return f.ofCAs })
+	if !all[0].crl.Scope.Named && slices.ContainsFunc(all, func(f found) bool { return f.entry != all[0].entry }) {
+		return nil, errAmbiguous
+	}
+	return all, nil
+}
+
+// prefer returns the good members of all, or all if none is good.
+func prefer(all []found, good func(found) bool) []found {
+	if !slices.ContainsFunc(all, good) {
+		return all
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(f found) bool { return !good(f) })
+}
+
+// importFor imports the partition's CRLs and returns the newest that was accepted. It fails if none was.
+func (k *keeper) importFor(ctx context.Context, u use, all []found) (newest *certs.CRL, _ error) {
+	chosen, first := choose(u.partition, all)
+	for _, f := range chosen {
+		if !f.crl.Scope.Named && slices.Contains(u.partition.Foreign, u.address) {
+			first = cmp.Or(first, errForeign)
+		} else if err := k.importOne(ctx, u.partition, f.crl); err != nil {
+			first = cmp.Or(first, err)
+		} else if newest == nil || f.crl.ThisUpdate > newest.ThisUpdate {
+			newest = f.crl
+		}
+	}
+	if newest == nil {
+		return nil, first
+	}
+	return newest, nil
+}
+
+func (k *keeper) importOne(ctx context.Context, p *registry.Partition, crl *certs.CRL) (err error) {
+	for complete := false; !complete && err == nil; {
+		err = k.withLog(ctx, func(log *crlimport.Log) error {
+			in, err := log.Fetched(crl, p)
+			if complete = err != nil || in.Again; complete {
+				return err
+			}
+			plan, _, err := log.Import(ctx, k.host.Registry, in, maxEvents)
+			if err != nil {
+				return err
+			}
+			complete = plan.Complete
+			k.host.Log.Info("a fetched CRL was imported", "issuer", crl.IssuerText, "number", crl.Number, "events", len(plan.Events), "complete", complete)
+			return nil
+		})
+	}
+	return err
+}
+
+// withLog calls change with a log that includes all earlier changes.
+func (k *keeper) withLog(ctx context.Context, change func(*crlimport.Log) error) error {
+	k.importing.Lock()
+	defer k.importing.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, route.CatchUpTimeout)
+	defer cancel()
+	if err := k.host.Registry.Linearize(ctx); err != nil {
+		return err
+	}
+	reading := k.host.Registry.Reading()
+	defer reading.Close()
+	log, err := crlimport.Open(reading, k.now())
+	if err != nil {
+		return err
+	}
+	return change(log)
+}

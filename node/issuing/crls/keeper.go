@@ -1,0 +1,260 @@
+package crls
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/encoding/characters"
+	"github.com/hutong-project/hutong/trust/encoding/crladdress"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+const (
+	checkInterval        = 2 * time.Second // between checks for due addresses
+	firstRetry, maxRetry = 5 * time.Second, 5 * time.Minute
+	meanRate             = 16 << 10 // bytes a second: a large CRL is fetched less often, to spare its server
+	maxPerServer         = 2        // fetches at once
+	maxFetches           = 16       // of all servers
+)
+
+// A target is one address of one partition. Its SM3 stays the same across trust lists.
+type target trust.Digest
+
+func targetOf(p *registry.Partition, address string) target {
+	return target(sm3.Sum([]byte(p.CA), []byte(p.Point), []byte{0}, []byte(address)))
+}
+
+// A job is one download, which may serve several partitions.
+type job struct {
+	address crladdress.Address
+	uses    []use
+}
+
+type use struct {
+	target    target
+	partition *registry.Partition
+	address   string // as listed
+}
+
+// An attempt is the last fetch for a target.
+type attempt struct {
+	at, success trust.Time
+	fault       string
+	failures    int       // in a row
+	round       int       // of the keeper, at the start
+	next        time.Time // by the system's clock, like all timers
+}
+
+// A keeper schedules the fetches.
+type keeper struct {
+	host      *feature.Host
+	fetcher   *fetcher
+	interval  time.Duration
+	wake      chan struct{}
+	slots     chan struct{} // one for each fetch
+	importing sync.Mutex    // two addresses of one CRL would append its events twice
+
+	// Owned by run.
+	list *list.Held
+	jobs []*job // of list
+
+	mu       sync.Mutex
+	round    int             // counts the operators' requests to fetch now
+	busy     map[string]bool // by server
+	attempts map[target]attempt
+}
+
+func (k *keeper) open(h *feature.Host, f *fetcher, interval time.Duration) {
+	k.host, k.fetcher, k.interval = h, f, interval
+	k.wake, k.slots = make(chan struct{}, 1), make(chan struct{}, maxFetches)
+	k.busy, k.attempts = map[string]bool{}, map[target]attempt{}
+}
+
+func (k *keeper) leading() bool {
+	_, _, self := k.host.Registry.Leader()
+	return self
+}
+
+func (k *keeper) now() trust.Time { return trust.TimeOf(k.host.Clock()) }
+
+// run fetches from due addresses until ctx ends.
+func (k *keeper) run(ctx context.Context) error {
+	tick := time.NewTicker(checkInterval)
+	defer tick.Stop()
+	var servers sync.WaitGroup
+	defer servers.Wait()
+	for {
+		k.plan()
+		for server, jobs := range k.claimDue() {
+			servers.Go(func() { k.fetchFrom(ctx, server, jobs) })
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		case <-k.wake:
+		}
+	}
+}
+
+func (k *keeper) wakeUp() {
+	select {
+	case k.wake <- struct{}{}:
+	default:
+	}
+}
+
+// plan derives the jobs from the trust list, and forgets the attempts for other targets. A node that does not lead has no jobs.
+func (k *keeper) plan() {
+	var held *list.Held
+	view := k.host.Registry.View()
+	own := view.Provinces[view.Own]
+	if own != nil && k.leading() {
+		held = own.List
+	}
+	if held == k.list {
+		return
+	}
+	k.list, k.jobs = held, nil
+	if held != nil {
+		k.jobs = jobsOf(own.Partitions())
+	}
+	listed := map[target]bool{}
+	for _, j := range k.jobs {
+		for _, u := range j.uses {
+			listed[u.target] = true
+		}
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	maps.DeleteFunc(k.attempts, func(t target, _ attempt) bool { return !listed[t] })
+}
+
+func jobsOf(partitions []*registry.Partition) (jobs []*job) {
+	byAddress := map[crladdress.Address]*job{}
+	for _, p := range partitions {
+		for _, text := range p.Addresses {
+			address, _ := crladdress.Parse(text) // reading the list has validated it
+			if byAddress[address] == nil {
+				byAddress[address] = &job{address: address}
+				jobs = append(jobs, byAddress[address])
+			}
+			byAddress[address].uses = append(byAddress[address].uses, use{targetOf(p, text), p, text})
+		}
+	}
+	return jobs
+}
+
+// claimDue returns the due jobs of all idle servers, and marks those servers busy.
+func (k *keeper) claimDue() map[string][]*job {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	due, now := map[string][]*job{}, time.Now()
+	for _, j := range k.jobs {
+		server := j.address.Host
+		if k.busy[server] && due[server] == nil {
+			continue
+		}
+		for _, u := range j.uses {
+			if last := k.attempts[u.target]; last.round < k.round || !now.Before(last.next) {
+				due[server], k.busy[server] = append(due[server], j), true
+				break
+			}
+		}
+	}
+	return due
+}
+
+// fetchFrom does the jobs of one server while this node leads, and then marks the server idle. A server that hangs occupies only
+// maxPerServer slots, and waits its turn for the next.
+func (k *keeper) fetchFrom(ctx context.Context, server string, jobs []*job) {
+	var group errgroup.Group
+	group.SetLimit(maxPerServer)
+	for _, j := range jobs {
+		group.Go(func() error {
+			k.slots <- struct{}{}
+			defer func() { <-k.slots }()
+			if ctx.Err() == nil && k.leading() {
+				k.do(ctx, j)
+			}
+			return nil
+		})
+	}
+	_ = group.Wait() // always nil
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	delete(k.busy, server)
+	k.wakeUp()
+}
+
+// do fetches from one address and imports the CRL for each partition that names it.
+func (k *keeper) do(ctx context.Context, j *job) {
+	k.mu.Lock()
+	round := k.round
+	k.mu.Unlock()
+	found, fetchErr := k.fetcher.fetch(ctx, j.address)
+	for _, u := range j.uses {
+		crl, err := (*certs.CRL)(nil), fetchErr
+		if err == nil {
+			crl, err = k.importFor(ctx, u, found)
+		}
+		if ctx.Err() != nil || !k.leading() {
+			return
+		}
+		k.record(u, round, crl, err)
+	}
+}
+
+// record stores the result of an attempt and schedules the next. It logs only the first of consecutive failures.
+func (k *keeper) record(u use, round int, crl *certs.CRL, err error) {
+	k.mu.Lock()
+	a, now := k.attempts[u.target], k.now()
+	if a.at, a.round = now, round; err == nil {
+		a.success, a.fault, a.failures = now, "", 0
+		a.next = time.Now().Add(refreshAfter(crl, now, k.interval))
+	} else {
+		a.fault, a.failures = faultText(err), a.failures+1
+		a.next = time.Now().Add(retryAfter(a.failures, k.interval))
+	}
+	k.attempts[u.target] = a
+	k.mu.Unlock()
+	if a.failures == 1 {
+		k.host.Log.Warn("a CRL cannot be fetched", "address", u.address, "error", a.fault)
+	}
+}
+
+// refreshAfter returns the wait after crl was fetched. It ends by the middle of the CRL's validity, and later by the middle of the rest.
+func refreshAfter(crl *certs.CRL, now trust.Time, interval time.Duration) time.Duration {
+	left := (crl.ThisUpdate+crl.NextUpdate)/2 - now
+	if left <= 0 {
+		left = (crl.NextUpdate - now) / 2
+	}
+	wait := max(interval, time.Duration(len(crl.Raw)/meanRate)*time.Second)
+	return max(time.Second, min(wait, (now+left).Std().Sub(now.Std()))) // Sub does not overflow
+}
+
+// retryAfter returns the wait after a number of failures in a row.
+func retryAfter(failures int, interval time.Duration) time.Duration {
+	return min(firstRetry<<min(failures-1, 10), maxRetry, interval)
+}
+
+// faultText makes an error fit for display. It may quote a name from a certificate.
+func faultText(err error) string {
+	return strings.Map(func(r rune) rune {
+		if characters.Printable(r) {
+			return r
+		}
+		return ' '
+	}, fmt.Sprintf("%.200s", err))
+}

@@ -1,0 +1,122 @@
+// Package crls fetches the CRLs that the own province's trust list names, over LDAP and HTTP, and imports them into the status log.
+//
+// Only the leader fetches, on a schedule that no request for a verdict affects. Servers are not trusted: a CRL counts because its CA
+// signed it. See docs/operate/crls.md and docs/decisions/0081-crls-fetch-themselves.md.
+package crls
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/issuing/crls/download"
+	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/server/route"
+)
+
+// callResults asks the leader for the results of its fetches. With the request true, it first makes all addresses due.
+const callResults = "crls"
+
+// Feature fetches CRLs while its node leads, and reports on them on every node.
+func Feature() feature.Feature {
+	k := new(keeper)
+	return feature.Feature{
+		Open: func(h *feature.Host) error {
+			k.open(h, newFetcher(guardOf(h.Config), fetchTimeout), time.Duration(h.Config.CRLs.Interval))
+			return h.Metrics.Register(collector{k})
+		},
+		Routes: func(*route.Shared) []route.Route { return k.routes() },
+		Calls:  []feature.Call{feature.Serve(callResults, k.serveResults)},
+		Run:    k.run,
+	}
+}
+
+var (
+	private  = prefixes("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7")
+	loopback = prefixes("127.0.0.0/8", "::1/128")
+)
+
+func prefixes(texts ...string) (all []netip.Prefix) {
+	for _, text := range texts {
+		all = append(all, netip.MustParsePrefix(text))
+	}
+	return all
+}
+
+// guardOf allows private networks, where the directories of government CAs are. It allows this machine only if the whole cluster is on
+// it, because real certificates name 127.0.0.1 by mistake.
+func guardOf(cfg *config.Config) download.Guard {
+	g := download.Guard{Allow: slices.Concat(private, cfg.CRLs.Ranges())}
+	remote := func(m config.Member) bool {
+		host, _, _ := net.SplitHostPort(m.Address)
+		return host != "localhost" && !net.ParseIP(host).IsLoopback()
+	}
+	if !slices.ContainsFunc(cfg.Cluster.Members, remote) {
+		g.Allow = append(g.Allow, loopback...)
+	}
+	return g
+}
+
+func (k *keeper) routes() []route.Route {
+	return []route.Route{
+		{
+			Pattern: "GET /v1/crls", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor,
+			Handle: func(c *route.Call) error { return k.report(c, false) },
+			ZH:     "本省获取的证书吊销列表的状态", EN: "State of the CRLs that the province fetches", Out: api.CRLs{},
+		},
+		{
+			Pattern: "POST /v1/crls/fetch", Policy: route.OperatorOnly, Audit: route.AuditChange, Door: route.NoDoor,
+			Handle: func(c *route.Call) error { return k.report(c, true) },
+			ZH:     "立即获取全部证书吊销列表", EN: "Fetch all CRLs now", Token: "operator", Out: api.CRLs{},
+		},
+	}
+}
+
+// report joins the leader's results with this node's log. Without a leader, the log alone still tells what is overdue.
+func (k *keeper) report(c *route.Call, fetchNow bool) error {
+	ctx := c.R.Context()
+	leader, results, err := k.askLeader(ctx, fetchNow)
+	if err != nil && fetchNow {
+		return err
+	}
+	if err == nil { // the log must include what the leader says that it has imported
+		ctx, cancel := context.WithTimeout(ctx, route.CatchUpTimeout)
+		defer cancel()
+		if err := k.host.Registry.WaitApplied(ctx, results.Applied); err != nil {
+			return err
+		}
+	}
+	partitions, err := k.partitions(results.Results)
+	if err != nil {
+		return err
+	}
+	for _, p := range partitions {
+		for i := range p.Addresses {
+			route.Translate(c.W, c.R, &p.Addresses[i].Error)
+		}
+	}
+	return c.WriteJSON(api.CRLs{Leader: leader, Partitions: partitions})
+}
+
+func (k *keeper) askLeader(ctx context.Context, fetchNow bool) (leader string, results leaderResults, err error) {
+	switch id, _, self := k.host.Registry.Leader(); {
+	case id == "":
+		return "", results, consensus.ErrNoLeader
+	case self:
+		leader = id
+		results, err = k.serveResults(ctx, fetchNow)
+	default:
+		leader = id
+		results, err = feature.Ask[leaderResults](ctx, k.host.Members, id, callResults, fetchNow)
+	}
+	if err != nil {
+		return "", leaderResults{}, fmt.Errorf("%w: asking %s about the CRLs: %v", consensus.ErrNoLeader, leader, err)
+	}
+	return leader, results, nil
+}

@@ -1,0 +1,74 @@
+package issuing
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// convertEvents converts the events to their form in the log.
+func convertEvents(in *api.Events, names route.Names) ([]statuslog.Event, error) {
+	if len(in.Events) == 0 || len(in.Events) > statuslog.MaxEvents {
+		return nil, trust.Refuse(trust.Malformed, "events: %d, want 1 to %d", len(in.Events), statuslog.MaxEvents)
+	}
+	events := make([]statuslog.Event, len(in.Events))
+	for i := range in.Events {
+		e, err := convertEvent(&in.Events[i], names)
+		if errors.Is(err, route.ErrNoSubjectKey) || errors.Is(err, route.ErrSubjectKeyMissing) || errors.Is(err, consensus.ErrClosed) {
+			return nil, err
+		}
+		if err != nil {
+			return nil, route.Malformed(fmt.Sprintf("events[%d]", i), err)
+		}
+		events[i] = e
+	}
+	return events, nil
+}
+
+func convertEvent(in *api.Event, names route.Names) (e statuslog.Event, err error) {
+	if in.Kind == "" && in.Seal != nil {
+		in.Kind = statuslog.KindSeal.String()
+	} else if in.Kind == "" && in.File != (trust.Digest{}) {
+		in.Kind = statuslog.KindFile.String()
+	} else if in.Kind == "" {
+		in.Kind = statuslog.KindCredential.String()
+	}
+	if e.Kind, err = statuslog.ParseKind(in.Kind); err != nil {
+		return e, err
+	}
+	if e.Subject, err = route.EventSubject(in, e.Kind, names); err != nil {
+		return e, err
+	}
+	parse := statuslog.ParseStatus
+	if e.Kind == statuslog.KindSeal {
+		parse = statuslog.ParseSealStatus
+	}
+	if e.Status, err = parse(in.Status); err != nil {
+		return e, err
+	}
+	e.Reason, e.SourceCode = in.Reason, in.SourceCode
+	e.Expires = in.Expires
+	if in.Effective != nil {
+		// Databases export a null date as the epoch. From here on zero means "now", which would reorder the event.
+		if e.Effective = *in.Effective; e.Effective.IsZero() {
+			return e, errors.New("effective is before 1970-01-02; leave it out where there is no such date")
+		}
+	}
+	e.Predecessor, e.Successor = convertLink(in.Predecessor), convertLink(in.Successor)
+	if in.Corrects != nil {
+		e.Corrects = &statuslog.EventRef{Position: in.Corrects.Position, Index: in.Corrects.Index}
+	}
+	return e, nil
+}
+
+func convertLink(l *api.Link) *statuslog.Link {
+	if l == nil {
+		return nil
+	}
+	return &statuslog.Link{Province: l.Province, Subject: l.Subject}
+}

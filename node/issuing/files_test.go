@@ -1,0 +1,54 @@
+package issuing_test
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/node/testbed/sample"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// TestStatusOfAFile states and looks up a status by a signed range, across a rotation of the subject key.
+func TestStatusOfAFile(t *testing.T) {
+	k, file := newKeyed(t), trust.Digest{7}
+	post := func(path, token string, body any) apitest.Request {
+		return apitest.Request{Method: http.MethodPost, Path: path, Kind: route.JSONType, Token: token, Body: string(apitest.Must[[]byte](t)(strictjson.Marshal(body)))}
+	}
+	says := func(events ...api.Event) apitest.Request {
+		return post(apitest.BatchesPath, k.OperatedToken, api.Events{Authority: k.Operated.Code, Events: events})
+	}
+	asks := func(token string) apitest.Request {
+		return post(apitest.StatusPath, token, api.StatusRequest{Province: sample.Code, File: file})
+	}
+	k.name(k.one)
+	f := k.holding(k.one, k.two)
+	apitest.Read(t, f.Send(says(api.Event{File: file, Status: "suspended"})), new(api.Receipt))
+	k.name(k.two, k.one)
+	apitest.Read(t, f.Send(says(api.Event{File: file, Kind: "affirmation", Status: "valid"})), new(api.Receipt))
+
+	var own, other api.CredentialStatus
+	apitest.Read(t, f.Send(asks(k.OperatedToken)), &own)
+	if len(own.Statuses) != 1 || own.Statuses[0].Status != statuslog.StatusSuspended || len(own.Affirmations) != 1 || own.Subject != k.one.File(file) {
+		t.Errorf("the authority's lookup = %+v, want a suspension under the earlier key, and an affirmation", own)
+	}
+	apitest.Read(t, f.Send(asks(k.OwnToken)), &other)
+	if len(other.Statuses)+len(other.Affirmations) != 0 {
+		t.Errorf("another authority's lookup = %+v, want no statement", other)
+	}
+
+	apitest.WantProblem(t, f.Send(asks("")).Result(), http.StatusUnauthorized, "unauthorized")
+	for _, in := range []apitest.Request{asks(k.OperatedToken), says(api.Event{File: file, Status: "revoked"})} {
+		apitest.WantProblem(t, k.holding(k.two).Send(in).Result(), http.StatusServiceUnavailable, "subject-key-missing")
+	}
+	for _, e := range []api.Event{
+		{File: file, Kind: "credential", Status: "revoked"}, {File: file, Kind: "affirmation", Status: "revoked"},
+		{File: file, Identifier: apitest.Licence, Status: "revoked"}, {Kind: "file", Handle: "00112233445566778899aabbccddeeff", Status: "revoked"},
+	} {
+		apitest.WantProblem(t, f.Send(says(e)).Result(), http.StatusBadRequest, "malformed")
+	}
+}

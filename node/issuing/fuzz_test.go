@@ -1,0 +1,68 @@
+package issuing
+
+import (
+	"cmp"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// FuzzEvents checks that any input is either rejected or yields events with a valid kind, subject, status and time.
+func FuzzEvents(f *testing.F) {
+	handle, subject := strings.Repeat("ab", 16), strings.Repeat("ab", 32)
+	for _, event := range []string{
+		`{"handle":"` + handle + `","status":"revoked"}`,
+		`{"subject":"` + subject + `","status":"吊销","kind":"certificate","effective":"2026-01-01T00:00:00Z"}`,
+		`{"handle":"` + handle + `","status":"06","successor":{"province":"330000","subject":"` + subject + `"}}`,
+		`{"handle":"` + handle + `","status":"valid","corrects":{"position":1,"index":0},"reason":"r","sourceCode":"s"}`,
+		`{"identifier":"1.2.156.3005.2.X","status":"revoked"}`, `{"identifier":"1 2","status":"revoked"}`,
+		`{"file":"` + subject + `","kind":"affirmation","status":"valid"}`, `{"file":"` + subject + `","kind":"credential","status":"valid"}`,
+		`{"identifier":"1","kind":"seal","status":"revoked"}`,
+		`{"handle":"` + handle + `","subject":"` + subject + `","status":"revoked"}`, `{"status":"revoked"}`, `null`, `{}`,
+	} {
+		f.Add([]byte(`{"authority":"A","events":[` + event + `]}`))
+	}
+	f.Add([]byte(`{"authority":"A","events":[]}`))
+	f.Fuzz(func(t *testing.T, body []byte) {
+		var in api.Events
+		if err := strictjson.Unmarshal(body, &in); err != nil {
+			return
+		}
+		events, err := convertEvents(&in, unkeyed{})
+		if err != nil {
+			if p, log := route.ProblemOf(err); log || p.Status != 400 {
+				t.Errorf("read = %v, want a refusal as malformed", err)
+			}
+			return
+		}
+		if len(events) != len(in.Events) || len(events) == 0 || len(events) > statuslog.MaxEvents {
+			t.Fatalf("read %d events of %d", len(events), len(in.Events))
+		}
+		for i, e := range events {
+			if !e.Kind.Known() || !e.Status.Known() || e.Effective != *cmp.Or(in.Events[i].Effective, new(trust.Time)) {
+				t.Errorf("event %d is %+v, want a known kind and status and the time that was given", i, e)
+			}
+			if in.Events[i].Handle != "" && e.Subject.IsZero() {
+				t.Errorf("event %d has no subject", i)
+			}
+		}
+	})
+}
+
+// unkeyed implements route.Names without a subject key.
+type unkeyed struct{}
+
+func (unkeyed) Identifier(id string) (trust.Subject, error) {
+	return trust.Subject(sm3.Sum([]byte(id))), identifier.Check(id)
+}
+
+func (unkeyed) File(_ statuslog.Kind, d trust.Digest) (trust.Subject, error) {
+	return trust.Subject(d), nil
+}

@@ -1,0 +1,85 @@
+package issuing_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/auditlog"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/node/testbed/sample"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// countingAudit counts the entries that are queued. A durable one panics.
+type countingAudit struct {
+	route.Audit
+	entries int
+}
+
+func (a *countingAudit) Add(auditlog.Entry) { a.entries++ }
+
+func (a *countingAudit) Warnings() []string { return nil }
+
+func TestSignsOfLife(t *testing.T) {
+	w, audit := newKeyed(t), new(countingAudit)
+	err := w.Publish(t.Context(), func(l *list.List) {
+		for i := range l.Anchors {
+			l.Anchors[i].StatusCoverage.Interval = 3600
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := w.FrontWith(t, func(c *apitest.Config) { c.Audit = audit })
+	post := func(path, token, kind string, body []byte) *httptest.ResponseRecorder {
+		return f.Send(apitest.Request{Method: http.MethodPost, Path: path, Kind: kind, Token: token, Body: string(body)})
+	}
+	sign := func(token string) api.SignOfLife {
+		var p api.AuthorityProfile
+		apitest.Read(t, f.Send(apitest.Request{Path: "/v1/authority", Token: token}), &p)
+		return api.SignOfLife{Province: sample.Code, Authority: p.Authority, Epoch: p.Epoch, Time: trust.TimeOf(time.Now()), Batch: p.LastBatch}
+	}
+	code, _ := w.Own.Issue()
+	judge := func() (v verdict.Verdict) {
+		apitest.Read(t, post("/v1/verify", "", "text/plain", []byte(code)), &v)
+		return v
+	}
+	const path = "/v1/signs-of-life"
+	own, operated := sign(w.OwnToken), sign(w.OperatedToken)
+	plain, signed := trusttest.Must(strictjson.Marshal(own)), trusttest.Must(own.Sign(w.Own.StatusKey))
+	apitest.WantProblem(t, post(path, w.OwnToken, route.JSONType, plain).Result(), http.StatusForbidden, "unknown-key")
+	apitest.WantProblem(t, post(path, w.OwnToken, api.EnvelopeType, trusttest.Must(own.Sign(w.Own.Key))).Result(), http.StatusForbidden, "bad-signature")
+	for kind, body := range map[string][]byte{route.JSONType: plain, api.EnvelopeType: signed} {
+		apitest.WantProblem(t, post(path, w.OperatedToken, kind, body).Result(), http.StatusForbidden, "forbidden")
+	}
+	var profile api.AuthorityProfile
+	if apitest.Read(t, post(path, w.OperatedToken, route.JSONType, trusttest.Must(strictjson.Marshal(operated))), &profile); profile.Silent || profile.AsOf != operated.Time {
+		t.Errorf("profile after a sign = %+v", profile)
+	}
+	var state api.NodeState
+	apitest.Read(t, f.Send(apitest.Request{Path: "/v1/node"}), &state)
+	want := []api.SilentAuthority{{Authority: w.Own.Code, Name: state.Provinces[0].Silent[0].Name, Interval: 3600}}
+	if v := judge(); !v.Has(verdict.AuthorityNotLoaded) || !slices.Equal(state.Provinces[0].Silent, want) {
+		t.Errorf("before the first sign: %v, and the node names %+v", v.Reasons, state.Provinces[0].Silent)
+	}
+
+	before := audit.entries
+	for range 3 {
+		apitest.Read(t, post(path, w.OwnToken, api.EnvelopeType, signed), &profile)
+	}
+	if n := audit.entries - before; n != 1 {
+		t.Errorf("three signs left %d audit entries, want one for the first", n)
+	}
+	if v := judge(); v.Result != verdict.Valid || v.Evidence.Authority.AsOf != own.Time {
+		t.Errorf("after the first sign: %s %v, %+v", v.Result, v.Reasons, v.Evidence.Authority)
+	}
+}

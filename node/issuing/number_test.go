@@ -1,0 +1,32 @@
+package issuing_test
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+)
+
+// A request that names its batch number is appended at most once, and only as that batch.
+func TestNumberedRequest(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.Front(t)
+	var profile api.AuthorityProfile
+	apitest.Read(t, f.Send(apitest.Request{Path: "/v1/authority", Token: w.OperatedToken}), &profile)
+	next := profile.LastBatch + 1
+	request := func(number uint64, header http.Header) apitest.Request {
+		body := fmt.Sprintf(`{"authority":%q,"number":%d,"events":[{"handle":"%032d","status":"suspended"}]}`, w.Operated.Code, number, 84)
+		return apitest.Request{Method: http.MethodPost, Path: "/v1/status-batches", Kind: "application/json", Token: w.OperatedToken, Body: body, Header: header}
+	}
+	apitest.WantProblem(t, f.Send(request(next, http.Header{api.IdempotencyKey: {"key"}})).Result(), http.StatusBadRequest, "malformed")
+	apitest.WantProblem(t, f.Send(request(next+1, nil)).Result(), http.StatusConflict, "wrong-number")
+	var receipt api.Receipt
+	if apitest.Read(t, f.Send(request(next, nil)), &receipt); receipt.Number != next {
+		t.Errorf("the batch has the number %d, want %d", receipt.Number, next)
+	}
+	if p := apitest.WantProblem(t, f.Send(request(next, nil)).Result(), http.StatusConflict, "wrong-number"); p.Expected != next+1 {
+		t.Errorf("a repetition is told to use %d, want %d", p.Expected, next+1)
+	}
+}

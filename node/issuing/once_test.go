@@ -1,0 +1,76 @@
+package issuing_test
+
+import (
+	"fmt"
+	"net/http"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+)
+
+// TestIdempotencyKey checks that a repeat under one key counts once, that other events under it are rejected, and that a rejected
+// request does not consume its key.
+func TestIdempotencyKey(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.Front(t)
+	push := func(keys []string, body string) apitest.Request {
+		return apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, Kind: route.JSONType, Token: w.OperatedToken, Body: body, Header: http.Header{api.IdempotencyKey: keys}}
+	}
+	body := func(events ...api.Event) string {
+		return string(apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{Authority: w.Operated.Code, Events: events})))
+	}
+	_, one := apitest.Issue(t, w.Operated)
+	_, two := apitest.Issue(t, w.Operated)
+	event := func(handle any) api.Event { return api.Event{Handle: fmt.Sprintf("%x", handle), Status: "suspended"} }
+	key := []string{"key/1~!" + strings.Repeat("k", 57)} // the maximum length
+	in := body(event(one), event(two))
+	var first, again api.Receipt
+	apitest.Read(t, f.Send(push(key, in)), &first)
+	if first.First != 0 || first.Count != 2 || first.Index == 0 {
+		t.Errorf("receipt %+v, want events 0 and 1 of a batch and an index", first)
+	}
+	before := w.Held()
+	apitest.Read(t, f.Send(push(key, in)), &again)
+	if again.Index < first.Index {
+		t.Errorf("index of the repetition %d, want at least %d", again.Index, first.Index)
+	}
+	if again.Index = first.Index; !reflect.DeepEqual(again, first) {
+		t.Errorf("receipt of the repetition %+v, want %+v", again, first)
+	}
+	for _, c := range []struct {
+		name   string
+		keys   []string
+		body   string
+		status int
+		code   string
+	}{
+		{"other events", key, body(event(one)), 409, "key-reused"},
+		{"the same in another order", key, body(event(two), event(one)), 409, "key-reused"},
+		{"an empty key", []string{""}, in, 400, "malformed"},
+		{"two keys", []string{"a", "b"}, in, 400, "malformed"},
+		{"65 bytes", []string{strings.Repeat("k", 65)}, in, 400, "malformed"},
+		{"a blank", []string{"a " + apitest.Secret}, in, 400, "malformed"},
+		{"not ASCII", []string{"钥"}, in, 400, "malformed"},
+		{"refused under a new key", []string{"new"}, body(api.Event{Handle: fmt.Sprintf("%x", one), Status: "valid", Effective: new(trust.Time(32503680000))}), 422, "from-future"},
+	} {
+		answer := f.Send(push(c.keys, c.body))
+		if strings.Contains(answer.Body.String(), apitest.Secret) {
+			t.Errorf("%s: the answer repeats the key: %s", c.name, answer.Body)
+		}
+		apitest.WantProblem(t, answer.Result(), c.status, c.code)
+	}
+	if after := w.Held(); after != before {
+		t.Errorf("the registry holds %+v, want what it held: %+v", after, before)
+	}
+	var next api.Receipt
+	apitest.Read(t, f.Send(push([]string{"new"}, body(event(one)))), &next)
+	if next.Number != first.Number+1 {
+		t.Errorf("the next batch has number %d, want %d", next.Number, first.Number+1)
+	}
+}

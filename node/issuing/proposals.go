@@ -1,0 +1,163 @@
+package issuing
+
+import (
+	"context"
+	"slices"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/access/session"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// Proposals stores changes that wait for a second officer. Both methods are idempotent and return once the cluster has committed.
+type Proposals interface {
+	OpenProposal(context.Context, *state.OpenProposal) error
+	DecideProposal(context.Context, *state.DecideProposal) error
+}
+
+// OfficerOf returns a principal as the cluster knows it in proposals.
+func OfficerOf(p access.Principal) state.Officer {
+	return state.Officer{Name: p.Name, Person: p.Identities(), Machine: p.Machine}
+}
+
+func (h *Handler) propose(c *route.Call) error {
+	body, err := c.ReadBody(h.TokenBodies, statuslog.MaxBatchBytes)
+	if err != nil {
+		return err
+	}
+	q := &state.OpenProposal{Authority: c.Principal.Authority, Officer: OfficerOf(c.Principal)}
+	if q.Key, err = route.IdempotencyKey(c.R); err != nil {
+		return err
+	}
+	in, err := readRequest(c, body)
+	if err != nil {
+		return err
+	}
+	if q.Events, q.Key, err = h.readEvents(c, in, q.Key, false); err != nil {
+		return err
+	}
+	if q.Key == "" {
+		return trust.Refuse(trust.Malformed, "a proposal needs a revision or an %s", api.IdempotencyKey)
+	}
+	view := h.Source.View()
+	if err := h.checkEvents(view, q.Authority, q.Events...); err != nil {
+		return err
+	}
+	if !h.profileOf(view, q.Authority).Operated {
+		return trust.Refuse(trust.UnknownKey, "the cluster does not sign for this authority")
+	}
+	ctx, cancel := c.Proposing()
+	defer cancel()
+	if err := h.checkRoom(ctx, q.Authority, q.Events, trust.Digest{}, ""); err != nil {
+		return err
+	}
+	if err := h.cfg.Proposals.OpenProposal(ctx, q); err != nil {
+		return err
+	}
+	return h.writeProposal(c, q.ID())
+}
+
+func (h *Handler) listProposals(c *route.Call) error {
+	reading, err := h.Source.ReadingAt(c.R.Context(), route.Linearizable, 0)
+	if err != nil {
+		return err
+	}
+	defer reading.Close()
+	all, err := state.Proposals(reading.Store(), c.Principal.Authority)
+	if err != nil {
+		return err
+	}
+	resp := []api.Proposal{}
+	for _, p := range slices.Backward(all) {
+		resp = append(resp, h.proposalOf(c, &p, nil))
+	}
+	return c.WritePrivateJSON(resp)
+}
+
+func (h *Handler) showProposal(c *route.Call) error {
+	id, err := trust.ParseDigest(c.R.PathValue("id"))
+	if err != nil {
+		return route.Malformed("id", err)
+	}
+	return h.writeProposal(c, id)
+}
+
+// decide returns the handler that moves a proposal to a stage. The state machine enforces who may do so, and that one decision wins.
+func (h *Handler) decide(stage state.Stage) func(*route.Call) error {
+	return func(c *route.Call) error {
+		if c.Principal.Machine {
+			return session.ErrMachine
+		}
+		id, err := trust.ParseDigest(c.R.PathValue("id"))
+		if err != nil {
+			return route.Malformed("id", err)
+		}
+		if _, _, err := h.loadProposal(c, id); err != nil {
+			return err
+		}
+		ctx, cancel := c.Proposing()
+		defer cancel()
+		q := state.DecideProposal{Authority: c.Principal.Authority, Officer: OfficerOf(c.Principal), ID: id, Stage: stage}
+		if err := h.cfg.Proposals.DecideProposal(ctx, &q); err != nil {
+			return err
+		}
+		if err := h.appendApproved(ctx, c, q); err != nil {
+			return err
+		}
+		return h.writeProposal(c, id)
+	}
+}
+
+// appendApproved appends the events of a proposal if it is approved. Its ID is the idempotency key, so any node may repeat this.
+// The state machine closes the proposal in the same step, as recorded or as outdated.
+func (h *Handler) appendApproved(ctx context.Context, c *route.Call, q state.DecideProposal) error {
+	p, events, err := h.loadProposal(c, q.ID)
+	if err != nil || p.Stage != state.StageApproved {
+		return err
+	}
+	receipt, err := h.cfg.StatusLog.AppendOnce(ctx, q.Authority, q.ID.String(), events)
+	if err != nil {
+		return err
+	}
+	c.Log.Info("appended an approved proposal", "proposer", p.Proposer.Name, "approver", p.Decider, "position", receipt.Position)
+	return nil
+}
+
+func (h *Handler) loadProposal(c *route.Call, id trust.Digest) (*state.Proposal, []statuslog.Event, error) {
+	reading, err := h.Source.ReadingAt(c.R.Context(), route.Linearizable, 0)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer reading.Close()
+	p, events, err := state.ProposalOf(reading.Store(), c.Principal.Authority, id)
+	if err == nil && p == nil {
+		err = route.NotFound("This authority has no such proposal")
+	}
+	return p, events, err
+}
+
+func (h *Handler) writeProposal(c *route.Call, id trust.Digest) error {
+	p, events, err := h.loadProposal(c, id)
+	if err != nil {
+		return err
+	}
+	return c.WritePrivateJSON(h.proposalOf(c, p, events))
+}
+
+func (h *Handler) proposalOf(c *route.Call, p *state.Proposal, events []statuslog.Event) api.Proposal {
+	out := api.Proposal{
+		ID: p.ID, Stage: string(p.StageAt(h.Now())), Proposer: p.Proposer.Name, Proposed: p.Proposed, Own: p.Proposer.Is(OfficerOf(c.Principal)),
+		Decider: p.Decider, Decided: p.Decided, Count: p.Count, Events: []api.Event{api.EventOf(&p.First)},
+	}
+	for i := 1; i < len(events); i++ {
+		out.Events = append(out.Events, api.EventOf(&events[i]))
+	}
+	if p.Stage == state.StageRecorded {
+		out.Position = &p.Position
+	}
+	return out
+}

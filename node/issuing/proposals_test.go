@@ -1,0 +1,98 @@
+package issuing_test
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/issuing"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/node/testbed/sample"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// A shakyLog fails its first append without effect, and its second after it has taken effect.
+type shakyLog struct {
+	issuing.StatusLog
+	calls int
+}
+
+func (l *shakyLog) AppendOnce(ctx context.Context, authority, key string, events []statuslog.Event) (r consensus.Receipt, err error) {
+	if l.calls++; l.calls > 1 {
+		r, err = l.StatusLog.AppendOnce(ctx, authority, key, events)
+	}
+	if l.calls <= 2 {
+		err = consensus.ErrUnknownOutcome
+	}
+	return r, err
+}
+
+type noConfirmations struct{}
+
+func (noConfirmations) Confirmed(context.Context, issuing.LogPrefix) (map[trust.Province]int64, error) {
+	return nil, nil
+}
+
+func TestInterruptedApprovalAppendsOnce(t *testing.T) {
+	w, file := newKeyed(t), filepath.Join(t.TempDir(), "access.yaml")
+	li, wang := trusttest.Must(access.AddToken(file, "li", w.Operated.Code)), trusttest.Must(access.AddToken(file, "wang", w.Operated.Code))
+	last := w.Registry.View().Provinces[sample.Code].List
+	if err := w.Registry.PublishList(t.Context(), w.TrustList(last.Number+1, last.Digest, func(l *list.List) { l.ApprovalAbove = 1 })); err != nil {
+		t.Fatal(err)
+	}
+	f := w.FrontWith(t, func(c *apitest.Config) {
+		c.Tokens, c.Issuing.StatusLog = trusttest.Must(access.OpenTokens(file)), &shakyLog{StatusLog: c.Issuing.StatusLog}
+		c.Issuing.Proposals, c.Issuing.Confirmations = w.Registry, noConfirmations{}
+	})
+	get := func(path string, out any) { apitest.Read(t, f.Send(apitest.Request{Path: path, Token: li}), out) }
+	post := func(token, path string, in any) *httptest.ResponseRecorder {
+		return f.Send(apitest.Request{Method: http.MethodPost, Path: path, Kind: route.JSONType, Token: token, Body: string(trusttest.Must(strictjson.Marshal(in)))})
+	}
+	var profile api.AuthorityProfile
+	if get("/v1/authority", &profile); !profile.Operated || !profile.SecondOfficer {
+		t.Errorf("profile = %+v, want operated, with a second officer", profile)
+	}
+	code, _ := w.Operated.Issue()
+	var before, after api.History
+	apitest.Read(t, post(li, "/v1/credentials/history", api.HistoryRequest{Credential: code}), &before)
+	in := api.Events{Authority: w.Operated.Code, Revision: before.Revision, Events: []api.Event{{Subject: &before.Subject, Status: "revoked"}}}
+	var previews []api.EventPreview
+	if apitest.Read(t, post(li, "/v1/status-previews", in), &previews); !previews[0].Approval {
+		t.Errorf("previews = %+v, want a need for approval", previews)
+	}
+	suspend := api.Events{Authority: in.Authority, Events: []api.Event{{Subject: &trust.Subject{1}, Status: "suspended"}, {Subject: &trust.Subject{2}, Status: "suspended"}}}
+	for n := 2; n > 0; n-- {
+		suspend.Events, previews = suspend.Events[:n], nil
+		if apitest.Read(t, post(li, "/v1/status-previews", suspend), &previews); previews[0].Approval != (n > 1) {
+			t.Errorf("previews of %d suspensions = %+v, want approval above 1", n, previews)
+		}
+	}
+	var p api.Proposal
+	apitest.Read(t, post(li, "/v1/status-proposals", in), &p)
+	path := "/v1/status-proposals/" + p.ID.String()
+	for _, stage := range []string{"approved", "recorded"} {
+		apitest.WantProblem(t, post(wang, path+"/approve", "").Result(), http.StatusServiceUnavailable, "unknown-outcome")
+		apitest.WantProblem(t, post(li, path+"/reject", "").Result(), http.StatusConflict, "conflict")
+		if get(path, &p); p.Stage != stage {
+			t.Errorf("stage = %s, want %s", p.Stage, stage)
+		}
+	}
+	get("/v1/status-proposals", new([]api.Proposal))
+	apitest.Read(t, post(li, path+"/approve", ""), &p) // the proposer may finish what another officer has approved
+	apitest.Read(t, post(li, "/v1/credentials/history", api.HistoryRequest{Credential: code}), &after)
+	if len(after.Events) != 1 || p.Stage != "recorded" || p.Decider != "wang" {
+		t.Fatalf("events = %+v, proposal = %+v, want one event that wang approved", after.Events, p)
+	}
+	get(fmt.Sprint("/v1/status-progress/", *p.Position), new(issuing.Progress))
+}

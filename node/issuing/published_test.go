@@ -1,0 +1,64 @@
+package issuing_test
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+)
+
+// confirmations adapts a function to Publication.
+type confirmations func(context.Context, consensus.Receipt) error
+
+func (c confirmations) AwaitPublished(ctx context.Context, r consensus.Receipt) error {
+	return c(ctx, r)
+}
+
+// TestWaitPublished checks that the wait ends with the receipt after a confirmation, and otherwise times out with a problem that
+// includes the receipt. Either way the batch is logged once.
+func TestWaitPublished(t *testing.T) {
+	w := apitest.Open(t)
+	var asked consensus.Receipt
+	confirmed := w.FrontWith(t, func(c *apitest.Config) {
+		c.Issuing.Publication = confirmations(func(_ context.Context, r consensus.Receipt) error { asked = r; return nil })
+	})
+	_, handle := apitest.Issue(t, w.Own)
+	var number *consensus.NumberError // tests share the authority
+	_, err := w.Registry.AppendBatch(t.Context(), w.Own.Batch(1<<40, apitest.Revoked(handle)...))
+	if !errors.As(err, &number) {
+		t.Fatalf("AppendBatch(far ahead) = %v, want the number expected", err)
+	}
+	signed := w.Own.Batch(number.Expected, apitest.Revoked(handle)...)
+	push := apitest.Request{Method: http.MethodPost, Path: "/v1/status-batches?wait=published", Kind: api.BatchType, Token: w.OwnToken, Body: string(signed)}
+	var first api.Receipt
+	apitest.Read(t, confirmed.Send(push), &first)
+	if asked.Position != first.Position || asked.Digest != first.Digest {
+		t.Errorf("AwaitPublished was asked about %+v, want the receipt %+v", asked, first)
+	}
+
+	nobody := w.FrontWith(t, func(c *apitest.Config) {
+		c.Issuing.Publication = confirmations(func(ctx context.Context, _ consensus.Receipt) error { <-ctx.Done(); return ctx.Err() })
+	})
+	nobody.Issuing.SetPublishTimeout(10 * time.Millisecond)
+	alone := w.Front(t)
+	for _, f := range []*apitest.Front{nobody, alone} {
+		p := apitest.WantProblem(t, f.Send(push).Result(), http.StatusGatewayTimeout, "not-published")
+		if p.Receipt == nil || p.Receipt.Position != first.Position || p.Receipt.Digest != first.Digest {
+			t.Errorf("receipt in the problem = %+v, want %+v", p.Receipt, first)
+		}
+	}
+	before := w.Held()
+	for _, query := range []string{"?wait=durable", "?wait=published&wait=published", "?wait", "?wait=published&x=1", "?x=1"} {
+		bad := push
+		bad.Path = "/v1/status-batches" + query
+		apitest.WantProblem(t, confirmed.Send(bad).Result(), http.StatusBadRequest, "malformed")
+	}
+	if got := w.Held(); got != before {
+		t.Errorf("after refused requests the registry holds %+v, want %+v", got, before)
+	}
+}

@@ -1,0 +1,73 @@
+package issuing_test
+
+import (
+	"encoding/hex"
+	"net/http"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/issuing"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// history returns n events about one handle, the last of which says valid.
+func history(handle trusttest.Handle, n int) (events []api.Event) {
+	for i := range n {
+		events = append(events, api.Event{Handle: hex.EncodeToString(handle[:]), Status: "valid", Effective: new(trust.TimeOf(time.Now()) - trust.Time(1000-i))})
+	}
+	return events
+}
+
+func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.Front(t)
+	text, handle := w.Operated.Issue()
+	_, other := w.Operated.Issue()
+	push := func(key string, events ...api.Event) (status int, p api.Problem) {
+		got := f.Send(apitest.Request{
+			Method: http.MethodPost, Path: "/v1/status-batches", Kind: route.JSONType, Token: w.OperatedToken, Header: http.Header{api.IdempotencyKey: {key}},
+			Body: string(trusttest.Must(strictjson.Marshal(api.Events{Authority: w.Operated.Code, Events: events}))),
+		})
+		_ = strictjson.Unmarshal(got.Body.Bytes(), &p) // fails for a receipt
+		return got.Code, p
+	}
+	all := history(handle, statuslog.MaxHistory+1)
+	if status, p := push("too-many", append(history(other, 1), all...)...); status != http.StatusConflict || !slices.Equal(p.Events, []int{len(all)}) {
+		t.Fatalf("one event too many = %d %+v, want 409 that names event %d", status, p, len(all))
+	}
+	for _, attempt := range []string{"first", "repeated"} {
+		if status, p := push("full", all[1:]...); status != http.StatusOK {
+			t.Fatalf("a full history, %s = %d %+v, want 200", attempt, status, p)
+		}
+	}
+	if _, p := push("further", all[0]); p.Code != issuing.TooManyEvents {
+		t.Errorf("a further event = %+v, want %s", p, issuing.TooManyEvents)
+	}
+	if status, p := push("final", api.Event{Handle: all[0].Handle, Status: "revoked"}); status != http.StatusOK {
+		t.Fatalf("a revocation = %d %+v, want 200", status, p)
+	}
+	if v := apitest.Judged(f, text); !v.Has(verdict.CredentialRevoked) {
+		t.Errorf("the verdict = %s %v, want revoked", v.Result, v.Reasons)
+	}
+}
+
+// Another province's cluster may log anything. Only that credential suffers.
+func TestAnOverlongHistoryIsUnknown(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.Front(t)
+	text, handle := w.Operated.Issue()
+	innocent, _ := w.Operated.Issue()
+	events := trusttest.Must(issuing.ConvertEvents(&api.Events{Events: history(handle, statuslog.MaxHistory+1)}, nil))
+	trusttest.Must(w.Registry.AppendEvents(t.Context(), w.Operated.Code, events))
+	if v, other := apitest.Judged(f, text), apitest.Judged(f, innocent); v.Result != verdict.Indeterminate || other.Result != verdict.Valid {
+		t.Errorf("the verdicts = %s and %s, want indeterminate for the credential and valid for another", v.Result, other.Result)
+	}
+}

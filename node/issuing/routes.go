@@ -1,0 +1,152 @@
+// Package issuing serves the routes of issuing authorities. They change the status of credentials: directly, with a second officer, or
+// from a CRL. They look up statuses and histories, and follow a change to the other provinces.
+//
+// The checks here only give early and clear answers. The leader decides what the log accepts; see package consensus.
+package issuing
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/verify"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+)
+
+// Config holds the dependencies of a Handler.
+type Config struct {
+	StatusLog     StatusLog
+	Publication   Publication       // if nil, no batch is ever confirmed as published
+	Proposals     Proposals         // nil disables the routes of proposals
+	Confirmations Confirmations     // nil disables the progress route
+	Lives         Lives             // nil disables the route of signs of life
+	Records       verify.Records // may be nil
+}
+
+// A Handler appends the status events of authorities to the log, and looks them up.
+type Handler struct {
+	*route.Shared
+	cfg            Config
+	publishTimeout time.Duration
+	crlBodies      *route.BodyQuota
+	importing      sync.Mutex // held during a CRL import; concurrent imports would append events twice
+}
+
+// New returns a Handler.
+func New(s *route.Shared, cfg Config) *Handler {
+	return &Handler{Shared: s, cfg: cfg, publishTimeout: publishTimeout, crlBodies: route.NewBodyQuota(2*certs.MaxCRLSize, 2*certs.MaxCRLSize)}
+}
+
+// Routes returns the routes of h.
+func (h *Handler) Routes() []route.Route {
+	return route.Noting(noteBody, []route.Route{
+		{
+			Pattern: "GET /v1/credentials/status", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.Door, Handle: h.statusByQuery,
+			ZH: "查询证照状态", EN: "Look up a credential's status", Query: "province handle consistency index",
+			Out: api.CredentialStatus{},
+		},
+		{ // a lookup by identifier needs a token
+			Pattern: "POST /v1/credentials/status", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.Door, Handle: h.statusByBody,
+			ZH: "查询证照状态（可用证照标识）", EN: "Look up a credential's status, by identifier too",
+			Token: "authority or operator, by identifier", In: api.StatusRequest{}, Out: api.CredentialStatus{},
+		},
+		{
+			Pattern: "GET /v1/subject-keys", Policy: route.AuthorityOrOperator, Audit: route.AuditChange, Door: route.NoDoor,
+			Handle: h.subjectKeys,
+			ZH:     "读取主体密钥", EN: "Read the province's subject keys", Token: "authority or operator", Out: api.SubjectKeys{},
+		},
+		{
+			Pattern: "POST /v1/status-batches", Policy: route.AuthorityOnly, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.push,
+			ZH: "提交状态变更", EN: "Push changes of status", Token: "authority", Query: "wait", Header: "Idempotency-Key",
+			In: api.Events{}, Media: api.BatchType, Out: api.Receipt{},
+		},
+		{
+			Pattern: "POST /v1/crls", Policy: route.AuthorityOnly, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.importCRL,
+			ZH: "导入证书吊销列表", EN: "Import a CRL of the authority's CA", Token: "authority", Media: "application/pkix-crl",
+			Out: api.CRLImport{},
+		},
+		{
+			Pattern: "GET /v1/authority", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.profile,
+			ZH: "本机关的签名与复核方式", EN: "How the calling authority changes statuses", Token: "authority",
+			Out: api.AuthorityProfile{},
+		},
+		{ // not AuditChange: a sign changes no status, and two durable entries for each would bury all others
+			Pattern: "POST /v1/signs-of-life", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Door: route.NoDoor,
+			Handle: h.signOfLife, Off: h.cfg.Lives == nil,
+			ZH: "报送存活信号", EN: "Send a sign of life", Token: "authority", In: api.SignOfLife{}, Media: api.EnvelopeType,
+			Out: api.AuthorityProfile{},
+		},
+		{
+			Pattern: "POST /v1/credentials/history", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Door: route.Door, Handle: h.history,
+			ZH: "查询证照的全部状态记录", EN: "List all events about a credential", Token: "authority", In: api.HistoryRequest{},
+			Out: api.History{},
+		},
+		{
+			Pattern: "POST /v1/status-previews", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.preview,
+			ZH: "预览状态变更", EN: "Check events without appending them", Token: "authority", In: api.Events{}, Out: []api.EventPreview{},
+		},
+		{
+			Pattern: "GET /v1/status-progress/{position}", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Door: route.NoDoor,
+			Handle: h.progress, Off: h.cfg.Confirmations == nil,
+			ZH: "各省生效情况", EN: "Which provinces have confirmed a log position", Token: "authority", Out: Progress{},
+		},
+		{
+			Pattern: "POST /v1/status-proposals", Policy: route.AuthorityOnly, Audit: route.AuditChange, Door: route.NoDoor,
+			Handle: h.propose, Off: h.cfg.Proposals == nil,
+			ZH: "提请复核", EN: "Propose changes to a second officer", Token: "authority", Header: "Idempotency-Key", In: api.Events{},
+			Out: api.Proposal{},
+		},
+		{
+			Pattern: "GET /v1/status-proposals", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Door: route.NoDoor,
+			Handle: h.listProposals, Off: h.cfg.Proposals == nil,
+			ZH: "复核事项列表", EN: "List the authority's proposals, the newest first", Token: "authority", Out: []api.Proposal{},
+		},
+		{
+			Pattern: "GET /v1/status-proposals/{id}", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Door: route.NoDoor,
+			Handle: h.showProposal, Off: h.cfg.Proposals == nil,
+			ZH: "读取复核事项", EN: "Read a proposal", Token: "authority", Out: api.Proposal{},
+		},
+		{
+			Pattern: "POST /v1/status-proposals/{id}/approve", Policy: route.AuthorityOnly, Audit: route.AuditChange, Door: route.NoDoor,
+			Handle: h.decide(state.StageApproved), Off: h.cfg.Proposals == nil,
+			ZH: "复核同意并声明", EN: "Approve a proposal and append its events", Token: "authority", Out: api.Proposal{},
+		},
+		{
+			Pattern: "POST /v1/status-proposals/{id}/reject", Policy: route.AuthorityOnly, Audit: route.AuditChange, Door: route.NoDoor,
+			Handle: h.decide(state.StageRejected), Off: h.cfg.Proposals == nil,
+			ZH: "退回或撤回", EN: "Reject or withdraw a proposal", Token: "authority", Out: api.Proposal{},
+		},
+	})
+}
+
+// noteBody implements route.Route.Note.
+func noteBody(c *route.Call, body any) {
+	switch b := body.(type) {
+	case *api.StatusRequest:
+		c.Trail.NoteCredential(b.Identifier, b.Handle, trust.Subject{})
+	case *api.HistoryRequest:
+		c.Trail.NoteNamed(api.Event{Identifier: b.Identifier, Handle: b.Handle, Subject: b.Subject})
+	case *api.Events:
+		for _, e := range b.Events {
+			c.Trail.NoteNamed(e)
+		}
+	case api.History:
+		c.Trail.NoteSubjects(b.Subject)
+	case *api.CRLImport:
+		c.Trail.Note("document", b.Content.String())
+		for _, r := range b.Receipts {
+			noteBody(c, r)
+		}
+	case api.Receipt:
+		c.Trail.Note("batch", fmt.Sprintf("%d %s", b.Position, b.Digest))
+	case api.Proposal:
+		c.Trail.Note("proposal", b.ID.String()+" "+b.Stage)
+		for _, e := range b.Events {
+			c.Trail.NoteSubjects(*e.Subject)
+		}
+	}
+}

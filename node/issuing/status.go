@@ -1,0 +1,144 @@
+package issuing
+
+import (
+	"cmp"
+	"encoding/hex"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// errAskHome leaves other provinces' credentials to package questions, which checks rights, limits guesses and keeps records of use.
+var errAskHome = route.Forbidden("An authority looks up only its own credentials by identifier; send others to POST /v1/questions")
+
+func (h *Handler) statusByQuery(c *route.Call) (err error) {
+	query := c.R.URL.Query()
+	in := api.StatusRequest{Handle: query.Get("handle"), Consistency: query.Get("consistency")}
+	noteBody(c, &in)
+	if in.Province, err = trust.ParseProvince(query.Get("province")); err != nil {
+		return route.Malformed("", err)
+	}
+	if in.Index, err = route.ParseIndex(query.Get("index")); err != nil {
+		return err
+	}
+	return h.lookUp(c, in, route.NotFound("The national list has no such province"))
+}
+
+func (h *Handler) statusByBody(c *route.Call) error {
+	var in api.StatusRequest
+	if err := c.ReadJSON(h.VerifyBodies, route.MaxSmallBody, &in); err != nil {
+		return err
+	}
+	if file := in.File != (trust.Digest{}); in.Handle != "" && in.Identifier != "" || file == (in.Handle != "" || in.Identifier != "") {
+		return trust.Refuse(trust.Malformed, "give exactly one of handle, identifier and file")
+	}
+	// Without a token any client could enumerate identifiers or files, which subject keys exist to prevent.
+	if in.Handle == "" {
+		if err := route.AuthorityOrOperator(c); err != nil {
+			return err
+		}
+	}
+	c.W.Header().Set("Cache-Control", "no-store")
+	return h.lookUp(c, in, trust.Refuse(trust.UnknownProvince, "the national list has no such province"))
+}
+
+// lookUp responds with the status of a credential. It returns unknownProvince if the national list lacks the province.
+func (h *Handler) lookUp(c *route.Call, in api.StatusRequest, unknownProvince error) (err error) {
+	subjects, kind := make([]trust.Subject, 1), statuslog.KindCredential
+	if in.File != (trust.Digest{}) {
+		kind = statuslog.KindFile
+	}
+	keyed := in.Identifier != "" || kind == statuslog.KindFile
+	own := keyed && c.Principal.Authority != "" // such a caller sees only its own statements
+	if !keyed {
+		subjects[0], err = route.HandleSubject(in.Handle)
+	}
+	if err := cmp.Or(err, route.CheckConsistency(in.Consistency)); err != nil {
+		return err
+	}
+	reading, err := h.Source.ReadingAt(c.R.Context(), in.Consistency, in.Index)
+	if err != nil {
+		return err
+	}
+	defer reading.Close()
+	p := reading.View.Provinces[in.Province]
+	if p == nil || p.Entry == nil {
+		return unknownProvince
+	}
+	if own && in.Province != h.Province {
+		return errAskHome
+	}
+	if own && p.NamesOtherAuthority(in.Identifier, c.Principal.Authority) {
+		return route.ErrOthersIdentifier
+	}
+	log, err := reading.Log(c.R.Context(), in.Province, h.Now())
+	if err != nil {
+		return err
+	}
+	if kind == statuslog.KindFile {
+		subjects, err = h.Keys.FileSubjects(reading.View, in.Province, in.File)
+	} else if keyed {
+		subjects, err = h.Keys.Subjects(reading.View, in.Province, in.Identifier)
+	}
+	if err != nil {
+		return err
+	}
+	if keyed {
+		c.Trail.NoteSubjects(subjects...)
+	}
+	out, authority := api.CredentialStatus{Province: in.Province, Standing: log.Standing, Silent: log.Silent(), Log: route.LogState(log.Province)}, ""
+	if own {
+		authority = c.Principal.Authority
+	}
+	if out.Statuses, err = statusesOf(&log, authority, kind, subjects); err == nil && kind == statuslog.KindFile {
+		out.Affirmations, err = statusesOf(&log, authority, statuslog.KindAffirmation, subjects)
+	}
+	if err != nil {
+		return err
+	}
+	if out.DisputedSince, err = log.DisputedSince(subjects, log.Now); err != nil {
+		return err
+	}
+	if own {
+		if out.Subject, err = route.SubjectInUse(&log, authority, kind, subjects); err != nil {
+			return err
+		}
+		if handle, ok := p.Handle(h.Keys.Held, in.Identifier); ok && statuslog.HandleSubject(handle[:]) == out.Subject {
+			out.Handle = hex.EncodeToString(handle[:])
+		}
+	}
+	return c.WriteJSON(out)
+}
+
+// statusesOf folds the events of each authority, or only of the given one.
+func statusesOf(log *registry.Log, only string, kind statuslog.Kind, subjects []trust.Subject) ([]api.AuthorityStatus, error) {
+	entries, err := log.Events(only, kind, subjects...)
+	all := []api.AuthorityStatus{}
+	byAuthority := map[string][]statuslog.Entry{}
+	order := []string{}
+	for _, e := range entries {
+		if _, seen := byAuthority[e.Authority]; !seen {
+			order = append(order, e.Authority)
+		}
+		byAuthority[e.Authority] = append(byAuthority[e.Authority], e)
+	}
+	for _, authority := range order {
+		state := statuslog.Fold(byAuthority[authority], log.Now)
+		if state.Entry == nil {
+			continue
+		}
+		e := state.Entry
+		all = append(all, api.AuthorityStatus{
+			Authority: authority, Status: state.Status, StatusZH: state.Status.Chinese(), Since: state.Since,
+			Recorded: e.Recorded, Position: api.Position{Position: e.Ref.Position, Index: e.Ref.Index},
+			Reason: e.Event.Reason, Source: e.Event.SourceCode, Operator: e.Operator,
+		})
+		if kind == statuslog.KindAffirmation {
+			all[len(all)-1].Expires = state.Expires
+		}
+	}
+	return all, err
+}

@@ -1,0 +1,180 @@
+// Package mirrors is a node's side of the link to the mirrors of its province. It takes their reports and records of use, and gives
+// subject keys to those that the operator chose. Package home is the mirror's side.
+//
+// The token file says which mirrors exist. A mirror reports to one node, and the nodes copy the reports from each other, so each can
+// show every mirror's lag. Reports are no part of the registry, and no verdict depends on one. See docs/decisions/0112.
+package mirrors
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/base/atomicfile"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+const (
+	// patience is the lag or silence at which a mirror stops being current, in seconds. Mirrors report every ten.
+	patience = 60
+	// saveEvery is how often the reports are written. The file only tells "silent since" from "never heard of" after a restart.
+	saveEvery = time.Minute
+)
+
+// Config configures a Board.
+type Config struct {
+	File     string                    // keeps the last reports
+	Admitted func() []access.Principal // the mirrors, ordered by name
+	View     func() *registry.View
+	// Others returns the result of Marshal at each other member that responds.
+	Others func(context.Context) [][]byte
+	Every  time.Duration // interval between calls of Others
+	Now    func() trust.Time
+	Logger *slog.Logger
+}
+
+// A Board holds the last report of each mirror. It is safe for concurrent use.
+type Board struct {
+	cfg Config
+
+	mu   sync.Mutex
+	last map[string]api.AdmittedMirror // by name; without Name, Region and Standing
+}
+
+// Open reads the reports in cfg.File. A missing or damaged file counts as none.
+func Open(cfg Config) *Board {
+	b := &Board{cfg: cfg, last: map[string]api.AdmittedMirror{}}
+	if data, err := os.ReadFile(cfg.File); err == nil {
+		b.merge(data)
+	}
+	return b
+}
+
+// Note stores a report of the mirror with a name.
+func (b *Board) Note(name string, r *api.MirrorReport) {
+	m := api.AdmittedMirror{Heard: b.cfg.Now(), WaitingSeconds: max(r.WaitingSeconds, 0), RecordsLost: r.RecordsLost}
+	m.LagSeconds, m.Lacking = lag(Heads(b.cfg.View()), r.Heads, m.Heard)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.last[name] = m
+}
+
+// Heads names the heads of the admitted provinces in a view.
+func Heads(v *registry.View) []api.HeldHead {
+	heads := []api.HeldHead{}
+	for _, code := range v.Codes() {
+		if p := v.Provinces[code]; p.Head != nil && p.Entry != nil && p.Entry.Status == national.Admitted {
+			h := p.Head.Head
+			heads = append(heads, api.HeldHead{Province: code, Session: h.Session, Sequence: h.Sequence, Issued: h.Issued})
+		}
+	}
+	return heads
+}
+
+// lag compares a mirror's heads with the node's. A mirror that lacks only the newest head lags since that was issued. The node keeps no
+// earlier heads, so one that lacks more is taken to lag since its own.
+func lag(ours, theirs []api.HeldHead, now trust.Time) (seconds int64, lacking int) {
+	held := map[trust.Province]api.HeldHead{}
+	for _, h := range theirs {
+		held[h.Province] = h
+	}
+	for _, want := range ours {
+		switch got, ok := held[want.Province]; {
+		case !ok:
+			lacking++
+		case got.Session > want.Session, got.Session == want.Session && got.Sequence >= want.Sequence:
+		case got.Session == want.Session && got.Sequence+1 == want.Sequence:
+			seconds = max(seconds, int64(now-want.Issued))
+		default:
+			seconds = max(seconds, int64(now-got.Issued))
+		}
+	}
+	return seconds, lacking
+}
+
+// States returns the admitted mirrors, ordered by name.
+func (b *Board) States() (all []api.AdmittedMirror) {
+	admitted, now := b.cfg.Admitted(), b.cfg.Now()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, p := range admitted {
+		m, heard := b.last[p.Name]
+		m.Name, m.Region = p.Name, p.Region
+		switch {
+		case !heard:
+			m.Standing = api.MirrorNeverHeard
+		case now-m.Heard > patience:
+			m.Standing = api.MirrorSilent
+		case m.LagSeconds > patience || m.Lacking > 0:
+			m.Standing = api.MirrorBehind
+		default:
+			m.Standing = api.MirrorCurrent
+		}
+		all = append(all, m)
+	}
+	return all
+}
+
+// Marshal returns the reports for another member or the file. They are JSON, so that nodes of different versions can read them.
+func (b *Board) Marshal() ([]byte, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return json.Marshal(b.last)
+}
+
+// merge keeps the newer report of each admitted mirror, and forgets all others. A report from a clock that is ahead would hide later ones.
+func (b *Board) merge(data []byte) {
+	var theirs map[string]api.AdmittedMirror
+	if json.Unmarshal(data, &theirs) != nil {
+		return
+	}
+	admitted, latest, merged := b.cfg.Admitted(), b.cfg.Now()+patience, map[string]api.AdmittedMirror{}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, p := range admitted {
+		for _, m := range []api.AdmittedMirror{b.last[p.Name], theirs[p.Name]} {
+			if m.Heard > merged[p.Name].Heard && m.Heard <= latest {
+				merged[p.Name] = m
+			}
+		}
+	}
+	b.last = merged
+}
+
+// Run copies the reports of the other members and saves them, until ctx ends. Without mirrors it does neither.
+func (b *Board) Run(ctx context.Context) error {
+	for saved := time.Now(); ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(b.cfg.Every):
+		}
+		if len(b.cfg.Admitted()) == 0 {
+			continue
+		}
+		for _, data := range b.cfg.Others(ctx) {
+			b.merge(data)
+		}
+		if time.Since(saved) >= saveEvery {
+			saved = time.Now()
+			b.save()
+		}
+	}
+}
+
+func (b *Board) save() {
+	data, err := b.Marshal()
+	if err == nil {
+		err = atomicfile.Replace(b.cfg.File, data, func(string) error { return nil })
+	}
+	if err != nil {
+		b.cfg.Logger.Warn("cannot save the reports of the mirrors", "error", err)
+	}
+}

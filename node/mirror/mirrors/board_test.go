@@ -1,0 +1,103 @@
+package mirrors
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func TestLag(t *testing.T) {
+	const now = 1000
+	head := func(session, sequence uint64, issued trust.Time) []api.HeldHead {
+		return []api.HeldHead{{Province: "310000", Session: session, Sequence: sequence, Issued: issued}}
+	}
+	for name, c := range map[string]struct {
+		theirs  []api.HeldHead
+		seconds int64
+		lacking int
+	}{
+		"the same":           {head(2, 9, 998), 0, 0},
+		"ahead":              {head(2, 10, 999), 0, 0},
+		"a later session":    {head(3, 1, 999), 0, 0},
+		"lacks the newest":   {head(2, 8, 938), 2, 0},
+		"lacks two":          {head(2, 7, 878), 122, 0},
+		"an earlier session": {head(1, 50, 500), 500, 0},
+		"nothing":            {nil, 0, 1},
+	} {
+		if seconds, lacking := lag(head(2, 9, 998), c.theirs, now); seconds != c.seconds || lacking != c.lacking {
+			t.Errorf("%s: lag = %d s, %d lacking, want %d, %d", name, seconds, lacking, c.seconds, c.lacking)
+		}
+	}
+}
+
+func config(t *testing.T) Config {
+	return Config{
+		File: filepath.Join(t.TempDir(), "mirrors.json"), Every: time.Second, Logger: slog.New(slog.DiscardHandler),
+		Admitted: func() []access.Principal { return []access.Principal{{Name: "suzhou"}, {Name: "wuxi"}} },
+		View:     func() *registry.View { return new(registry.View) },
+		Now:      func() trust.Time { return trust.TimeOf(time.Now()) },
+	}
+}
+
+func wantStandings(t *testing.T, b *Board, want ...api.MirrorStanding) {
+	t.Helper()
+	var got []api.MirrorStanding
+	for _, m := range b.States() {
+		got = append(got, m.Standing)
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("standings = %v, want %v", got, want)
+	}
+}
+
+func TestReportsReachOtherNodesAndSurviveRestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		first, cfg := Open(config(t)), config(t)
+		ahead := config(t)
+		ahead.Now = func() trust.Time { return cfg.Now() + 86400 }
+		wrongClock := Open(ahead)
+		wrongClock.Note("wuxi", new(api.MirrorReport))
+		cfg.Others = func(context.Context) [][]byte {
+			return [][]byte{trusttest.Must(first.Marshal()), trusttest.Must(wrongClock.Marshal()), []byte("{")}
+		}
+		second := Open(cfg)
+		go func() { _ = second.Run(t.Context()) }()
+
+		first.Note("suzhou", new(api.MirrorReport))
+		time.Sleep(2 * time.Second)
+		wantStandings(t, second, api.MirrorCurrent, api.MirrorNeverHeard)
+		time.Sleep(2 * time.Minute)
+		wantStandings(t, second, api.MirrorSilent, api.MirrorNeverHeard)
+		wantStandings(t, Open(cfg), api.MirrorSilent, api.MirrorNeverHeard)
+	})
+}
+
+func TestMetricsOfRulesAndPageExist(t *testing.T) {
+	b, all := Open(config(t)), prometheus.NewRegistry()
+	b.Note("suzhou", new(api.MirrorReport))
+	all.MustRegister(b)
+	var exported []string
+	for _, f := range trusttest.Must(all.Gather()) {
+		exported = append(exported, f.GetName())
+	}
+	for _, path := range []string{"deploy/prometheus/rules.yml", "docs/reference/metrics.md"} {
+		named := regexp.MustCompile(`hutong_mirrors_\w+`).FindAllString(string(trusttest.Must(os.ReadFile("../../../"+path))), -1)
+		if slices.Sort(named); !slices.Equal(slices.Compact(named), exported) {
+			t.Errorf("%s names %v, want %v", path, named, exported)
+		}
+	}
+}

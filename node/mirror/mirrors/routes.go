@@ -1,0 +1,121 @@
+package mirrors
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// The paths that a mirror calls.
+const (
+	ReportPath = "/v1/mirrors/report"
+	UsesPath   = "/v1/mirrors/uses"
+	KeyPath    = "/v1/mirrors/subject-keys/" // and the key's SM3
+)
+
+// BytesType is the media type of records of use and of a subject key.
+const BytesType = "application/octet-stream"
+
+// maxUsesBody exceeds the longest frame with records of use, in bytes.
+const maxUsesBody = 3 << 20
+
+var chosenMirrors = route.RequireToken(func(p access.Principal) bool { return p.Mirror() && p.SubjectKeys },
+	route.Forbidden("This requires the access token of a mirror that may hold subject keys"))
+
+// Records keeps the records of use of mirrors; see records.Keeper.FromMirror.
+type Records interface {
+	FromMirror(name string, uses []wire.Use) (kept int, err error)
+}
+
+// A Service answers the mirrors.
+type Service struct {
+	Board   *Board
+	Records Records // nil if the node keeps none
+	// SubjectKey returns the key with an SM3, or nil unless the node holds it and a trust list names it.
+	SubjectKey func(context.Context, trust.Digest) ([]byte, error)
+}
+
+// Routes returns the routes that only mirrors may call.
+func Routes(shared *route.Shared, s Service) []route.Route {
+	h := handler{shared, s}
+	return []route.Route{
+		{
+			Pattern: "POST " + ReportPath, Policy: route.MirrorsOnly, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.report,
+			ZH: "镜像节点报告数据进度", EN: "Report how current a mirror is", Token: "mirror", In: api.MirrorReport{}, Out: api.MirrorGrant{},
+		},
+		{
+			Pattern: "POST " + UsesPath, Policy: route.MirrorsOnly, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.uses,
+			ZH: "镜像节点提交用证记录", EN: "Deliver a mirror's records of use", Token: "mirror", Media: BytesType, Out: api.KeptUses{},
+		},
+		{
+			Pattern: "GET " + KeyPath + "{id}", Policy: chosenMirrors, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.subjectKey,
+			ZH: "镜像节点获取主体密钥", EN: "Fetch a subject key for a mirror", Token: "mirror", Answer: BytesType,
+		},
+	}
+}
+
+type handler struct {
+	*route.Shared
+	Service
+}
+
+func (h handler) report(c *route.Call) error {
+	var in api.MirrorReport
+	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &in); err != nil {
+		return err
+	}
+	h.Board.Note(c.Principal.Name, &in)
+	c.Trail.Routine()
+	return c.WritePrivateJSON(api.MirrorGrant{SubjectKeys: c.Principal.SubjectKeys})
+}
+
+func (h handler) uses(c *route.Call) error {
+	body, err := c.ReadBody(h.TokenBodies, maxUsesBody)
+	if err != nil {
+		return err
+	}
+	var in wire.UseRequest
+	rest := bytes.NewReader(body)
+	if err := wire.Read(rest, claimScope{c.Claim}, &in); errors.Is(err, wire.ErrBusy) {
+		return consensus.ErrBusy
+	} else if err != nil || rest.Len() > 0 {
+		return trust.Refuse(trust.Malformed, "want one frame with records of use")
+	}
+	kept := len(in.Uses) // records.off: the mirror must not keep them either
+	if h.Records != nil {
+		if kept, err = h.Records.FromMirror(c.Principal.Name, in.Uses); err != nil {
+			return fmt.Errorf("%w: %w", consensus.ErrBusy, err)
+		}
+	}
+	c.Trail.Routine()
+	return c.WriteJSON(api.KeptUses{Kept: kept})
+}
+
+// claimScope charges the memory of a frame to the quota of its body.
+type claimScope struct{ claim *route.Claim }
+
+func (s claimScope) ReserveMemory(size int, _ uint8) error { return s.claim.Add(size) }
+
+func (h handler) subjectKey(c *route.Call) error {
+	digest, err := trust.ParseDigest(c.R.PathValue("id"))
+	if err != nil {
+		return route.Malformed("id", err)
+	}
+	key, err := h.SubjectKey(c.R.Context(), digest)
+	if err != nil {
+		return err
+	}
+	if key == nil {
+		return route.ErrSubjectKeyMissing
+	}
+	c.W.Header().Set("Cache-Control", "no-store")
+	return c.Write(BytesType, key)
+}

@@ -1,0 +1,98 @@
+package feed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/access/limit"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A page of an authority's batches ends after this many bytes of them, or after this many leaves of all authorities.
+const (
+	maxOwnBytes  = 2 << 20
+	maxOwnLeaves = 1 << 15
+)
+
+// own is linearizable, because the authority decides from it what to send.
+func (h *handler) own(c *route.Call) error {
+	page, err := h.readOwn(c)
+	if err != nil {
+		return err
+	}
+	return c.WritePrivateJSON(page)
+}
+
+func (h *handler) readOwn(c *route.Call) (*api.OwnBatches, error) {
+	at, err := parseCursor(c.R.URL.Query().Get("after"))
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(c.R.Context(), route.MaxWaiting)
+	defer cancel()
+	if err := h.Source.Await(ctx, route.Linearizable, 0); err != nil {
+		return nil, err
+	}
+	if h.core.Acquire(ctx, limit.Address(c.R.RemoteAddr)) != nil {
+		return nil, fmt.Errorf("%w: other pages are being read", consensus.ErrBusy)
+	}
+	defer h.core.Release()
+	reading := h.Source.Reading()
+	defer reading.Close()
+	log, err := Of(c.R.Context(), reading, h.Province, h.Now())
+	if err != nil {
+		return nil, err
+	}
+	return log.batchesOf(reading, c.Principal.Authority, at)
+}
+
+// batchesOf returns the authority's batches after the cursor that count or are void.
+func (l *Log) batchesOf(r *state.Reading, authority string, at cursor) (*api.OwnBatches, error) {
+	next, reset, err := l.resume(at)
+	if err != nil {
+		return nil, err
+	}
+	if reset == "" && at.check != 0 {
+		next++
+	}
+	p, size := l.province, 0
+	page := &api.OwnBatches{Province: p.Code, Standing: l.standing, TrustList: p.List.Digest, Reset: reset, Batches: []api.OwnBatch{}, Next: at.String()}
+	page.Silent = slices.Contains(l.silent, authority)
+	if reset == "" && next == p.Log.Size {
+		return page, nil
+	}
+	err = state.EachLeafMeta(r.Store(), p, next, min(next+maxOwnLeaves, p.Log.Size), func(index uint64, m statuslog.LeafMeta, _ bool) error {
+		if size >= maxOwnBytes {
+			return errFull
+		}
+		if next = index + 1; m.Authority != authority {
+			return nil
+		}
+		leaf, err := l.leaves.leaf(index)
+		if err != nil {
+			return err
+		}
+		if why := p.NotCounting.Why(leaf.Position); why == statuslog.Counts || why.Voids() {
+			page.Batches = append(page.Batches, api.OwnBatch{Position: leaf.Position, Recorded: leaf.Recorded, Void: why.Voids(), Signed: leaf.Signed})
+		}
+		size += len(leaf.Signed)
+		return nil
+	})
+	if err != nil && !errors.Is(err, errFull) {
+		return nil, err
+	}
+	var last *statuslog.Leaf
+	if next > 0 {
+		if last, err = l.leaves.leaf(next - 1); err != nil {
+			return nil, err
+		}
+	}
+	page.Next, page.More = l.cursorAt(last, wholeLeaf).String(), next < p.Log.Size
+	return page, nil
+}

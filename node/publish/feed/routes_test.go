@@ -1,0 +1,85 @@
+package feed_test
+
+import (
+	"context"
+	"net/http"
+	"sync"
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/publish/feed"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+func TestMain(m *testing.M) { apitest.Main(m) }
+
+// A polledReader calls waiting when a request begins to wait.
+type polledReader struct {
+	route.Reader
+	waiting func()
+}
+
+func (r polledReader) Changed() <-chan struct{} {
+	defer r.waiting()
+	return r.Reader.Changed()
+}
+
+func TestFeedWaitsForAChange(t *testing.T) {
+	w := apitest.Open(t)
+	_, handle := apitest.Issue(t, w.Operated)
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	revoke := func() {
+		if _, err := w.SetStatus(t.Context(), w.Operated, statuslog.StatusRevoked, handle); err != nil {
+			t.Error(err)
+		}
+	}
+	f := w.FrontWith(t, func(c *apitest.Config) {
+		apitest.With(t, feed.Feature(), w.Host())(c)
+		c.Reader = polledReader{c.Reader, sync.OnceFunc(func() { writer.Go(revoke) })}
+	})
+	get := func(query string) (p api.Page) {
+		apitest.Read(t, f.Send(apitest.Request{Path: "/v1/feed/310000?" + query, Token: w.OwnToken}), &p)
+		return p
+	}
+	page := get("")
+	for page.More {
+		page = get("after=" + page.Next)
+	}
+	page = get("wait=30&after=" + page.Next)
+	if c := page.Changes; len(c) != 1 || c[0].Subject != apitest.Revoked(handle)[0].Subject || c[0].Status != statuslog.StatusRevoked || page.Reset != "" {
+		t.Errorf("page %+v, want only the revocation", page)
+	}
+	if err := f.Shutdown(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if end := get("wait=30&after=" + page.Next); len(end.Changes) != 0 || end.Next != page.Next {
+		t.Errorf("page during a shutdown %+v, want an empty one", end)
+	}
+}
+
+type busyLeader struct{ route.Consistency }
+
+func (busyLeader) Linearize(context.Context) error { return consensus.ErrBusy }
+
+func TestFeedRejections(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.FrontWith(t, func(c *apitest.Config) {
+		apitest.With(t, feed.Feature(), w.Host())(c)
+		c.Consistency = busyLeader{c.Consistency}
+	})
+	for path, want := range map[string]int{
+		"310000?limit=0": http.StatusBadRequest, "310000?limit=1001": http.StatusBadRequest, "310000?wait=31": http.StatusBadRequest,
+		"310000?after=7": http.StatusBadRequest, "x": http.StatusBadRequest, "650000": http.StatusForbidden,
+		// A node that may be behind must not reset a reader.
+		"310000?after=1.0.99999999.1.0000000000000001": http.StatusServiceUnavailable,
+	} {
+		if got := f.Send(apitest.Request{Path: "/v1/feed/" + path, Token: w.OwnToken}); got.Code != want {
+			t.Errorf("%s: status %d %s, want %d", path, got.Code, got.Body, want)
+		}
+		apitest.WantProblem(t, f.Send(apitest.Request{Path: "/v1/feed/" + path}).Result(), http.StatusUnauthorized, "unauthorized")
+	}
+}

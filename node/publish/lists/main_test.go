@@ -1,0 +1,9 @@
+package lists_test
+
+import (
+	"testing"
+
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+)
+
+func TestMain(m *testing.M) { apitest.Main(m) }

@@ -1,0 +1,54 @@
+// Package lists serves the routes of signed documents: the national list and trust lists.
+//
+// Lists need no token: their signatures authorize them. The cluster checks those signatures.
+package lists
+
+import (
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/route"
+)
+
+// A Handler serves and accepts signed documents.
+type Handler struct {
+	*route.Shared
+	lists   Lists
+	sending copies
+}
+
+// New returns a Handler.
+func New(s *route.Shared, lists Lists) *Handler { return &Handler{Shared: s, lists: lists} }
+
+// Routes returns the routes of h.
+func (h *Handler) Routes() []route.Route {
+	return route.Noting(noteBody, []route.Route{
+		{
+			Pattern: "GET /v1/national-list", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.nationalList,
+			ZH: "读取国家清单", EN: "Read the national list", Query: "sequence", Header: "If-None-Match", Answer: "application/json",
+		},
+		{
+			Pattern: "POST /v1/national-list", Policy: route.Anyone, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.adoptNational,
+			ZH: "发布国家清单", EN: "Publish a national list", Media: "application/json", Out: api.Adopted{},
+		},
+		{
+			Pattern: "POST /v1/trust-lists", Policy: route.Anyone, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.publish,
+			ZH: "发布省级信任清单", EN: "Publish a trust list", Media: "application/json", Out: api.Adopted{},
+		},
+		{
+			Pattern: "GET /v1/trust-lists/{province}", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.trustList,
+			ZH: "读取某省信任清单", EN: "Read a province's trust list", Query: "digest", Header: "If-None-Match",
+			Answer: "application/json",
+		},
+		{
+			Pattern: "GET /v1/trust-lists/{province}/history", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor,
+			Handle: h.history,
+			ZH:     "某省本会话的历史声明", EN: "Earlier heads of a province's session", Query: "skip", Out: api.ListHistory{},
+		},
+	})
+}
+
+// noteBody implements route.Route.Note.
+func noteBody(c *route.Call, body any) {
+	if b, ok := body.(api.Adopted); ok {
+		c.Trail.Note("document", b.Digest.String())
+	}
+}

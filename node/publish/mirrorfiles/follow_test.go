@@ -1,0 +1,234 @@
+package mirrorfiles_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/federation/files"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+func TestChangesPassAlongAChain(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		city, county, link := w.site(), w.site(), new(tap)
+		f := city.follow(w.origin.publisher)
+		county.follow(link.set(city.publisher, nil))
+		w.await("the base", 10*time.Second, county.has(w.a, w.b))
+		pass(time.Second)
+
+		link.set(city.publisher, nil)
+		for _, handle := range []string{"a", "b", "c"} {
+			w.revoke(w.a, handle)
+			w.await("a revocation", time.Second, county.has(w.a))
+			county.wantStatus(w.a, handle, statuslog.StatusRevoked)
+		}
+		if got := link.count(""); got != link.count(".delta") {
+			t.Errorf("three revocations took %v, want only deltas", link.fetched)
+		}
+
+		w.nextEntry(w.a, func(*national.Province) {})
+		w.a.NextList(nil)
+		w.revoke(w.a)
+		w.await("a trust list", time.Second, county.has(w.a))
+		if s := f.Status(); county.View().National.Sequence != 2 || !s.Loaded || s.Synced.IsZero() || s.Error != "" || s.Upstreams[0].Clock.IsZero() || !s.Upstreams[0].Clock.Equal(s.Upstreams[0].ClockAt) {
+			t.Errorf("national list %d, Status() = %+v; want 2, and all well", county.View().National.Sequence, s)
+		}
+	})
+}
+
+func TestHeadsThatPinNothingNewShareADelta(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		m, link := w.site(), new(tap).set(w.origin.publisher, nil)
+		m.follow(link)
+		w.await("the base", 5*time.Second, m.has(w.a, w.b))
+		for range 10 {
+			w.revoke(w.a)
+			w.revoke(w.b)
+			pass(time.Second)
+		}
+		w.await("the last heads", 3*time.Second, m.has(w.a, w.b))
+		if got := link.count(".delta"); got > 5 {
+			t.Errorf("20 heads in 10 s took %d deltas, want at most 5", got)
+		}
+	})
+}
+
+func TestADownloadResumesFromAnotherSource(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.grow(w.a, 16) // with the first leaf: one subtree of 16 leaves in four runs, and one leaf
+		m, link := w.site(), new(tap)
+		f, runs := m.follower(link), 0
+		link.set(w.origin.publisher, func(_ context.Context, name string, raw []byte) ([]byte, error) {
+			if strings.HasPrefix(name, string(w.a.Code)+"-2-") {
+				if runs++; runs > 2 {
+					if got := f.Status().Progress; runs == 3 && !slices.Contains(got, files.Progress{Province: w.a.Code, Have: 8, Of: 17}) {
+						t.Errorf("Progress = %v, want 8 of 17 leaves", got)
+					}
+					return raw[:len(raw)/2], nil
+				}
+			}
+			return raw, nil
+		})
+		if err := f.Once(t.Context()); err == nil || !m.has(w.b)() || m.View().Provinces[w.a.Code].Staged.Size != 8 {
+			t.Fatalf("Once() = %v with %+v staged; want an error, 8 leaves, and the other province", err, m.View().Provinces[w.a.Code].Staged)
+		}
+		if s := f.Status(); !s.Loaded || !s.Synced.IsZero() || len(s.Refused) != 1 || !strings.Contains(s.Refused[w.a.Code], "damaged") {
+			t.Errorf("Status() = %+v, want one damaged province", s)
+		}
+
+		w.origin.restartPublisher()
+		w.check(m.once(link.set(w.origin.publisher, nil)))
+		if !m.has(w.a)() || link.count(".log") != 4 || link.count(".doc") != 1 {
+			t.Errorf("the second attempt fetched %v, want one list, the roots and the three missing runs", link.fetched)
+		}
+		w.check(m.once(link.set(w.origin.publisher, nil)))
+		if got := link.count(".log") + link.count(".doc"); got != 0 {
+			t.Errorf("a restart fetched %v, want no part", link.fetched)
+		}
+	})
+}
+
+func TestEverySizeContinuesEveryOther(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		sites := []*site{w.site(), w.site(), w.site()}
+		for i := range 18 {
+			w.revoke(w.a, string(rune('a'+i)))
+			for n, m := range sites {
+				if i%(2*n+1) == 0 {
+					w.check(m.once(w.origin.publisher))
+					m.wantStatus(w.a, string(rune('a'+i)), statuslog.StatusRevoked)
+				}
+			}
+		}
+	})
+}
+
+// The subtrees of a base may arrive after deltas whose own subtrees never will.
+func TestDeltasWaitForThePartsOfTheirBase(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		dir, m := new(shelf), w.site()
+		dir.put(w, true)
+		link := new(tap).set(dir, func(_ context.Context, name string, raw []byte) ([]byte, error) {
+			if strings.HasSuffix(name, ".log") {
+				return nil, files.ErrMissing
+			}
+			return raw, nil
+		})
+		m.follow(link)
+		for _, change := range []func(){func() { w.revoke(w.a, "a") }, func() { w.revoke(w.a, "b") }, func() { w.grow(w.a, 1) }, func() { w.revoke(w.a, "c") }} {
+			change()
+			dir.put(w, false)
+		}
+		pass(time.Second)
+		link.set(dir, nil)
+		w.await("all deltas", 3*time.Second, m.has(w.a, w.b))
+	})
+}
+
+func TestAGapEndsWithTheNextBase(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		dir, m := new(shelf), w.site()
+		dir.put(w, true)
+		m.follow(dir)
+		w.revoke(w.a, "lost")
+		pass(time.Second)
+		w.revoke(w.a, "later")
+		dir.put(w, false)
+		pass(time.Minute)
+		m.wantStatus(w.a, "later", 0)
+		dir.put(w, true)
+		w.await("the next base", time.Second, m.has(w.a))
+		m.wantStatus(w.a, "lost", statuslog.StatusRevoked)
+
+		w.origin.restartPublisher()
+		w.revoke(w.a, "another series")
+		dir.put(w, true)
+		w.await("the base of another series", time.Second, m.has(w.a))
+	})
+}
+
+func TestTheLogGrowsWhileAway(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		month, hour, present, interrupted := w.site(), w.site(), w.site(), w.site()
+		w.check(month.once(w.origin.publisher))
+		w.check(interrupted.AdoptNational(t.Context(), w.Raws()))
+		w.check(interrupted.StageLeaves(t.Context(), w.a.sign()))
+		for _, handle := range []string{"x", "y", "z"} {
+			lifted := consensustest.Revoked(handle)
+			lifted.Status = statuslog.StatusValid
+			w.a.log(lifted)
+		}
+		w.revoke(w.a)
+		w.skipped.Add(29 * day)
+		w.revoke(w.a, "kept")
+		w.check(hour.once(w.origin.publisher))
+		present.follow(w.origin.publisher)
+		for _, handle := range []string{"a", "b", "c"} {
+			w.revoke(w.a, handle)
+			w.skipped.Add(3600)
+			w.await("a revocation", 2*time.Second, present.has(w.a))
+		}
+		w.revoke(w.a, "last")
+		for name, m := range map[string]*site{"a month": month, "an hour": hour, "an interrupted download": interrupted, "nothing": w.site()} {
+			if err := m.once(w.origin.publisher); err != nil || !m.has(w.a)() {
+				t.Errorf("after %s: Once() = %v, want the newest head", name, err)
+			}
+			for _, handle := range []string{"first", "kept", "b", "last"} {
+				m.wantStatus(w.a, handle, statuslog.StatusRevoked)
+			}
+		}
+	})
+}
+
+func TestANewSessionWhileAway(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		away := w.site()
+		w.check(away.once(w.origin.publisher))
+		w.revoke(w.a, "again", "lost")
+		w.skipped.Add(29 * day)
+		w.a.Restart()
+		w.a.position = 0
+		w.nextEntry(w.a, func(e *national.Province) { e.Session, e.LogState = 2, &national.LogState{Root: w.a.Tree.Root()} })
+		w.a.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} })
+		w.revoke(w.a, "again")
+
+		withoutCut := new(tap).set(w.origin.publisher, func(_ context.Context, _ string, raw []byte) ([]byte, error) {
+			if m, err := delta.ReadManifest(raw); err == nil {
+				m.Provinces[0].Cut[0][0]++
+				return m.Marshal(), nil
+			}
+			return raw, nil
+		})
+		if err := away.once(withoutCut); err == nil || away.has(w.a)() {
+			t.Errorf("Once() = %v without the cut events, want an error and no head", err)
+		}
+		behind := w.site()
+		w.check(away.once(w.origin.publisher))
+		w.check(behind.once(away.publisher))
+		for _, m := range []*site{away, behind} {
+			m.wantStatus(w.a, "again", statuslog.StatusRevoked)
+			m.wantStatus(w.a, "lost", statuslog.StatusInDoubt)
+		}
+
+		// A source that omits the events does not end the doubt while another has reported them, or has yet to answer.
+		omitting, witness := new(tap).set(w.origin.publisher, forging(func(p *delta.Province) { p.Cut = nil })), new(tap).set(new(shelf), nil)
+		away.follow(witness, omitting)
+		for _, answer := range []files.Source{new(shelf), w.origin.publisher} {
+			witness.set(answer, nil)
+			w.revoke(w.a, fmt.Sprint(w.a.position))
+			pass(5 * time.Second)
+			away.wantStatus(w.a, "lost", statuslog.StatusInDoubt)
+		}
+		w.check(behind.once(omitting))
+		behind.wantStatus(w.a, "lost", 0)
+	})
+}

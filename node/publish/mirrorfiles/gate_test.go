@@ -1,0 +1,267 @@
+package mirrorfiles_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/standalone"
+	"github.com/hutong-project/hutong/federation/files"
+	"github.com/hutong-project/hutong/federation/files/filestest"
+	"github.com/hutong-project/hutong/node/publish/mirrorfiles"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// A border has a registry on each side of a gate. It lives in a bubble, so minutes pass at once.
+type border struct {
+	t            *testing.T
+	world        *consensustest.World
+	province     *consensustest.Province
+	began        time.Time
+	outer, inner *standalone.Registry
+	publisher    *files.Publisher
+	out, in      string
+}
+
+func newBorder(t *testing.T) *border {
+	b := &border{t: t, world: consensustest.New(), began: time.Now(), out: t.TempDir(), in: t.TempDir()}
+	b.province = b.world.Provinces[consensustest.Own]
+	b.province.NextList(nil)
+	b.outer, b.inner = b.open(), b.open()
+	b.check(b.outer.AdoptNational(t.Context(), b.world.Raws()))
+	b.revoke(21)
+	b.publisher = files.NewPublisher(files.PublisherConfig{Registry: mirrorfiles.Store(b.outer.Source), Clock: b.now})
+	b.start(b.publisher.Run)
+	return b
+}
+
+func (b *border) now() time.Time { return consensustest.Start.Std().Add(time.Since(b.began)) }
+
+func (b *border) check(err error) {
+	b.t.Helper()
+	if err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+func (b *border) open() *standalone.Registry {
+	r := trusttest.Must(standalone.Open(standalone.Config{Dir: b.t.TempDir(), Pin: b.world.Chain[0].Digest, Clock: b.now, Cache: 8 << 20}))
+	b.t.Cleanup(func() { _ = r.Close() })
+	return r
+}
+
+// start runs a loop until the test ends or stop is called.
+func (b *border) start(run func(context.Context) error) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var loop sync.WaitGroup
+	loop.Go(func() {
+		if err := run(ctx); err != nil {
+			b.t.Error(err)
+		}
+	})
+	stop = func() { cancel(); loop.Wait() }
+	b.t.Cleanup(stop)
+	return stop
+}
+
+func (b *border) writer(rate int64) *files.Writer {
+	return files.NewWriter(files.WriterConfig{Dir: b.out, Source: b.publisher, Rate: rate})
+}
+
+func (b *border) follower(dir *files.Directory) *files.Follower {
+	return trusttest.Must(files.NewFollower(files.FollowerConfig{Sources: []files.Source{dir}, Registry: b.inner, Pin: b.world.Chain[0].Digest, Clock: b.now}))
+}
+
+func (b *border) gate(cfg filestest.GateConfig) (g *filestest.Gate, stop func()) {
+	cfg.From, cfg.To = b.out, b.in
+	g = filestest.NewGate(cfg)
+	return g, b.start(func(ctx context.Context) error { return g.Run(ctx, time.Second) })
+}
+
+// revoke gives the outer registry n more batches.
+func (b *border) revoke(n int) {
+	p, now, from := b.province, trust.TimeOf(b.now()), len(b.province.Leaves)
+	for i := from; i < from+n; i++ {
+		p.Append(now, p.Batch(uint64(i+1), consensustest.Revoked(fmt.Sprint(i))))
+	}
+	b.check(b.outer.AdoptUpdate(b.t.Context(), registry.Update{
+		Province: p.Code, Head: p.NextHead(now, nil).Raw, List: p.Lists[len(p.Lists)-1].Raw, From: uint64(from), Leaves: slices.Clone(p.Leaves[from:]),
+	}))
+}
+
+// agree wants the inner registry to get the head of the outer one within some fake time.
+func (b *border) agree(within time.Duration) {
+	b.t.Helper()
+	ctx, cancel := context.WithTimeout(b.t.Context(), within)
+	defer cancel()
+	want := b.outer.View().Provinces[b.province.Code].Head
+	if err := b.inner.Wait(ctx, func(v *registry.View) bool {
+		p := v.Provinces[b.province.Code]
+		return p != nil && p.Head != nil && p.Head.Digest == want.Digest
+	}); err != nil {
+		b.t.Fatalf("the inner registry lacks head %d after %v; the directory has %q", want.Sequence, within, names(b.in))
+	}
+}
+
+func names(dir string) (all []string) {
+	for _, e := range trusttest.Must(os.ReadDir(dir)) {
+		all = append(all, e.Name())
+	}
+	return all
+}
+
+func TestEveryFaultOfAGateHeals(t *testing.T) {
+	for name, c := range map[string]struct {
+		gate   filestest.GateConfig
+		within time.Duration
+	}{
+		"no fault":   {filestest.GateConfig{}, 3 * time.Second},
+		"all faults": {filestest.GateConfig{Seed: 1, Lose: 0.15, Repeat: 0.3, Delay: 0.3, Truncate: 0.15}, 30 * time.Minute},
+		"and moves":  {filestest.GateConfig{Seed: 2, Lose: 0.15, Repeat: 0.3, Delay: 0.3, Truncate: 0.15, Move: true}, 30 * time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newBorder(t)
+				b.start(b.writer(0).Run)
+				g, stop := b.gate(c.gate)
+				b.start(b.follower(files.Dir(b.in)).Run)
+				for i := range 20 {
+					if i == 10 {
+						b.province.NextList(nil)
+					}
+					b.revoke(1 + i%3)
+					time.Sleep(2 * time.Second)
+				}
+				b.agree(c.within)
+				stop()
+				if n := g.Counts(); c.gate.Lose > 0 && min(n.Lost, n.Repeated, n.Delayed, n.Truncated) == 0 {
+					t.Errorf("the gate made the faults %+v, want each", n)
+				}
+			})
+		})
+	}
+}
+
+// The gate takes all files away and loses them. Later it works, and must bring files that were written long ago.
+func TestCopiesFillAnEmptyDirectory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const rate = 20 // bytes a second, so that a copy takes more than one round's share
+		b := newBorder(t)
+		b.start(b.writer(rate).Run)
+		time.Sleep(time.Second)
+		size := bytesIn(b.out)
+		time.Sleep(time.Minute)
+		if got, most := bytesIn(b.out)-size, rate*60+size; got == 0 || got > most {
+			t.Errorf("copies of %d bytes in a minute, want 1 to %d", got, most)
+		}
+		_, stop := b.gate(filestest.GateConfig{Lose: 1, Move: true})
+		time.Sleep(11 * time.Minute)
+		stop()
+		b.gate(filestest.GateConfig{Move: true})
+		b.start(b.follower(files.Dir(b.in)).Run)
+		b.agree(10*time.Minute + time.Duration(size/rate)*time.Second)
+	})
+}
+
+func bytesIn(dir string) (n int64) {
+	for _, name := range names(dir) {
+		n += trusttest.Must(os.Stat(filepath.Join(dir, name))).Size()
+	}
+	return n
+}
+
+func TestOldFilesAreDeletedOnBothSides(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBorder(t)
+		b.check(os.WriteFile(filepath.Join(b.in, "gate.log"), nil, 0o600))
+		dir := files.Dir(b.in)
+		stopWriter := b.start(b.writer(0).Run)
+		_, stopGate := b.gate(filestest.GateConfig{})
+		b.start(func(ctx context.Context) error { return dir.Tidy(ctx, slog.New(slog.DiscardHandler)) })
+		for range 3 {
+			time.Sleep(10 * time.Second)
+			b.revoke(1)
+		}
+		time.Sleep(10 * time.Second)
+		early := slices.DeleteFunc(names(b.in), func(name string) bool {
+			return !strings.HasSuffix(name, ".delta") && !strings.HasPrefix(name, "again-") && !strings.HasSuffix(name, "-0.base")
+		})
+		for range 4 {
+			time.Sleep(4 * time.Minute)
+			b.revoke(1)
+		}
+		time.Sleep(10 * time.Second)
+		stopWriter()
+		stopGate()
+		for _, side := range []string{b.out, b.in} {
+			if left := slices.DeleteFunc(names(side), func(name string) bool { return !slices.Contains(early, name) }); len(left) > 0 || len(early) < 5 {
+				t.Errorf("of %d early files, %q are left", len(early), left)
+			}
+		}
+
+		// A directory in which nothing arrives stays as it is, and is complete.
+		time.Sleep(10 * time.Minute)
+		before := names(b.in)
+		time.Sleep(time.Hour)
+		if after := names(b.in); !slices.Equal(before, after) || !slices.Contains(after, "gate.log") {
+			t.Errorf("the directory had %q and has %q", before, after)
+		}
+		b.check(b.follower(dir).Once(t.Context()))
+		b.agree(time.Second)
+	})
+}
+
+func TestForgedBaseDoesNotLast(t *testing.T) {
+	for _, sameSeries := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBorder(t)
+			pointer := trusttest.Must(delta.ReadPointer(trusttest.Must(b.publisher.Fetch(t.Context(), delta.PointerName))))
+			forged := trusttest.Must(delta.ReadManifest(trusttest.Must(b.publisher.Fetch(t.Context(), delta.BaseName(pointer.Series, pointer.Base)))))
+			if forged.Number, forged.Written = 1<<50, forged.Written+1<<30; !sameSeries {
+				forged.Series = delta.Series{1}
+			}
+			b.check(os.WriteFile(filepath.Join(b.in, forged.Name()), forged.Marshal(), 0o600))
+			b.start(b.writer(0).Run)
+			b.gate(filestest.GateConfig{})
+			b.start(b.follower(files.Dir(b.in)).Run)
+			for range 8 {
+				time.Sleep(10 * time.Second)
+				b.revoke(1)
+			}
+			b.agree(3 * time.Second)
+		})
+	}
+}
+
+func TestStickHasOnlyTheNewestBase(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBorder(t)
+		b.check(b.writer(0).Once(t.Context()))
+		first := names(b.out)
+		document := filepath.Join(b.out, first[slices.IndexFunc(first, func(name string) bool { return strings.HasSuffix(name, ".doc") })])
+		b.check(os.Truncate(document, 10))
+		if err := b.follower(files.Dir(b.out)).Once(t.Context()); err == nil {
+			t.Error("Once(a stick with a cut file) = nil")
+		}
+		b.revoke(11) // 32 leaves are one subtree
+		time.Sleep(time.Second)
+		b.check(b.writer(0).Once(t.Context()))
+		if got := names(b.out); len(got) != 5 {
+			t.Errorf("the stick has %q, want the pointer, a base, two lists and a subtree", got)
+		}
+		b.check(b.follower(files.Dir(b.out)).Once(t.Context()))
+		b.agree(time.Second)
+	})
+}

@@ -1,0 +1,299 @@
+package mirrorfiles_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/federation/files"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+type change = func(ctx context.Context, name string, raw []byte) ([]byte, error)
+
+// forging edits the entries of every base and delta, and gives the file a right checksum.
+func forging(edit func(*delta.Province)) change {
+	return func(_ context.Context, _ string, raw []byte) ([]byte, error) {
+		m, err := delta.ReadManifest(raw)
+		if err != nil {
+			return raw, nil
+		}
+		for i := range m.Provinces {
+			edit(&m.Provinces[i])
+		}
+		return m.Marshal(), nil
+	}
+}
+
+func flipping(suffix string) change {
+	return func(_ context.Context, name string, raw []byte) ([]byte, error) {
+		if strings.HasSuffix(name, suffix) {
+			raw[len(raw)/2] ^= 1
+		}
+		return raw, nil
+	}
+}
+
+func TestAChangedDeltaIsMadeUpFor(t *testing.T) {
+	for name, lie := range map[string]change{
+		"one byte": flipping(".delta"),
+		"one byte of a leaf, with a new checksum": forging(func(p *delta.Province) {
+			for _, leaf := range p.Leaves {
+				leaf[len(leaf)/2] ^= 1
+			}
+		}),
+		"no leaves, but it says all": forging(func(p *delta.Province) { p.From, p.Leaves = p.From+uint64(len(p.Leaves)), nil }),
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				m := w.site()
+				m.follow(new(tap).set(w.origin.publisher, lie))
+				w.await("the base", 5*time.Second, m.has(w.a, w.b))
+				w.revoke(w.a, "a")
+				w.await("the revocation", time.Second, m.has(w.a))
+				m.wantStatus(w.a, "a", statuslog.StatusRevoked)
+			})
+		})
+	}
+}
+
+func TestABadUpstreamOnlyMakesStale(t *testing.T) {
+	for name, test := range map[string]struct {
+		lie  change
+		want string // in its error
+	}{
+		"a changed subtree":  {flipping(".log"), "damaged"},
+		"a changed document": {flipping(".doc"), "damaged"},
+		"a forged head":      {forging(func(p *delta.Province) { p.Head[len(p.Head)-1] ^= 1 }), string(trust.BadSignature)},
+		"another edge":       {forging(func(p *delta.Province) { p.Edge[0][0] ^= 1 }), string(trust.RootMismatch)},
+		"an invented cut":    {forging(func(p *delta.Province) { p.Cut = delta.Digests{p.List} }), "first session"},
+		"dead":               {func(context.Context, string, []byte) ([]byte, error) { return nil, errors.New("no route") }, "no route"},
+		"parts that never come": {func(ctx context.Context, name string, raw []byte) ([]byte, error) {
+			if strings.HasSuffix(name, ".log") {
+				<-ctx.Done()
+			}
+			return raw, ctx.Err()
+		}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				m, bad, good := w.site(), (&tap{name: "bad"}).set(w.origin.publisher, test.lie), (&tap{name: "good"}).set(new(shelf), nil)
+				f := m.follow(bad, good)
+				pass(time.Second)
+				if got := f.Status().Upstreams[0].Error; !strings.Contains(got, test.want) || m.has(w.a)() || m.has(w.b)() {
+					t.Errorf("error %q, want %q and no head", got, test.want)
+				}
+				good.set(w.origin.publisher, nil)
+				w.await("the other upstream", 10*time.Second, m.has(w.a, w.b))
+				w.revoke(w.a, "a")
+				w.await("a revocation", time.Second, m.has(w.a))
+				if s := f.Status(); len(s.Refused) > 0 || !s.Loaded {
+					t.Errorf("Status() = %+v, want no refused province", s)
+				}
+			})
+		})
+	}
+}
+
+// The liar names proofs that never come, for as many provinces as may fetch at a time.
+func TestAStallingUpstreamDoesNotStarveAnother(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		codes := []trust.Province{"510000", "520000", "530000"}
+		for _, code := range codes {
+			w.Admit(code)
+		}
+		w.NextNational(nil)
+		w.check(w.origin.AdoptNational(t.Context(), w.Raws()))
+		for _, code := range codes {
+			p := &province{w: w, Province: w.Provinces[code]}
+			p.NextList(nil)
+			w.revoke(p)
+		}
+		never := trust.Digest{1}
+		liar := &stalling{name: delta.DocumentName(never), Source: new(tap).set(w.origin.publisher, forging(func(p *delta.Province) {
+			if slices.Contains(codes, p.Code) {
+				p.Proof = delta.Digests{never}
+			}
+		}))}
+		m := w.site()
+		m.follow(liar, w.origin.publisher)
+		pass(5 * time.Minute)
+		w.a.NextList(nil)
+		w.revoke(w.a, "a")
+		w.await("a new trust list", 3*time.Second, m.has(w.a))
+	})
+}
+
+// A stalling source never answers for one name.
+type stalling struct {
+	files.Source
+	name string
+}
+
+func (s *stalling) Fetch(ctx context.Context, name string) ([]byte, error) {
+	if name == s.name {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	return s.Source.Fetch(ctx, name)
+}
+
+func TestOldDataChangesNothing(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		old, m := new(shelf), w.site()
+		old.put(w, true)
+		pass(2 * time.Minute)
+		w.nextEntry(w.a, func(*national.Province) {})
+		w.revoke(w.a, "a")
+		w.check(m.once(w.origin.publisher))
+		w.check(m.once(old))
+		m.wantStatus(w.a, "a", statuslog.StatusRevoked)
+
+		f := m.follow(old, w.origin.publisher)
+		pass(time.Second)
+		w.revoke(w.a, "b")
+		w.await("a revocation", time.Second, m.has(w.a))
+		if s := f.Status(); !s.Upstreams[0].Stale || s.Upstreams[1].Stale || s.Source != w.origin.publisher.String() {
+			t.Errorf("Status() = %+v, want the first upstream stale and the second in use", s)
+		}
+	})
+}
+
+func TestAnotherFederationIsRefused(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		other := &world{World: trusttest.NewWorld(trusttest.Config{Time: consensustest.Start}), t: t}
+		other.a = &province{w: other, Province: other.Admit(w.a.Code)}
+		other.a.AddAuthority(trusttest.Grant{ID: "police", Types: []string{"1"}})
+		other.NextNational(nil)
+		other.a.NextList(nil)
+		other.origin = other.site()
+		w.check(other.origin.AdoptNational(t.Context(), other.Raws()))
+		other.revoke(other.a)
+
+		m := w.site()
+		if err := m.once(other.origin.publisher); err == nil || !strings.Contains(err.Error(), "another federation") || m.View().National != nil {
+			t.Errorf("Once() = %v, want that it names another federation", err)
+		}
+		w.check(m.once(w.origin.publisher))
+		if err := m.once(other.origin.publisher); err == nil || !m.has(w.a, w.b)() || m.View().Contested {
+			t.Errorf("Once() = %v with data, want an error and no change", err)
+		}
+	})
+}
+
+func TestForksAreProvedAndPassedOn(t *testing.T) {
+	for name, fork := range map[string]func(w *world, p *province){
+		"two heads with one number": func(_ *world, p *province) { p.Heads = p.Heads[:1] },
+		"two logs":                  func(*world, *province) {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				twin, m := w.site(), w.site()
+				w.check(twin.once(w.origin.publisher))
+				other, tree := *w.a.Province, w.a.Tree.Clone()
+				w.revoke(w.a, "a", "b", "c", "d")
+				w.check(m.once(w.origin.publisher))
+
+				other.Tree, other.Leaves, other.Heads = tree, slices.Clone(other.Leaves), slices.Clone(w.a.Heads)
+				p := &province{w: w, Province: &other, position: 1}
+				fork(w, p)
+				for _, handle := range []string{"a", "b", "x", "d", "e"} {
+					p.log(consensustest.Revoked(handle))
+				}
+				w.check(twin.AdoptUpdate(t.Context(), p.sign()))
+				if refusal, _ := trust.AsRefusal(m.once(twin.publisher)); refusal == nil || refusal.Code != trust.Equivocation {
+					t.Errorf("Once() = %v, want %s", refusal, trust.Equivocation)
+				}
+				behind := w.site()
+				w.check(behind.once(m.publisher))
+				if v := behind.View(); v.Provinces[w.a.Code].Equivocation == nil || !behind.has(w.a, w.b)() {
+					t.Error("a follower of the witness lacks the proof or the first head")
+				}
+				behind.wantStatus(w.a, "x", 0)
+			})
+		})
+	}
+}
+
+func TestAForkOfTheNationalListIsProvedAndPassedOn(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		twin, m, behind := w.site(), w.site(), w.site()
+		w.nextEntry(w.a, func(*national.Province) {})
+		rival := w.Rival(func(l *national.List) { l.NextUpdate++ })
+		w.check(twin.AdoptNational(t.Context(), [][]byte{w.Chain[0].Raw, rival.Raw, w.Successor(rival, nil).Raw}))
+		w.check(m.once(w.origin.publisher))
+		if err := m.once(twin.publisher); err == nil {
+			t.Error("Once() = nil for another chain")
+		}
+		w.check(behind.once(m.publisher))
+		if v := behind.View(); !v.Contested || v.National.Digest != w.National().Digest {
+			t.Errorf("contested %t with list %s, want true with %s", v.Contested, v.National.Digest, w.National().Digest)
+		}
+	})
+}
+
+func TestAForgedBaseDoesNotHoldTheFollower(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		dir, m := new(shelf), w.site()
+		dir.put(w, true)
+		pointer := must(delta.ReadPointer(must(dir.Fetch(t.Context(), delta.PointerName))))
+		base := must(delta.ReadManifest(must(dir.Fetch(t.Context(), delta.BaseName(pointer.Series, pointer.Base)))))
+		base.Number, pointer.Base = 1<<50, 1<<50
+		dir.files.Store(base.Name(), base.Marshal())
+		dir.files.Store(delta.PointerName, pointer.Marshal())
+		m.follow(dir)
+		w.revoke(w.a, "a")
+		dir.put(w, true)
+		w.await("the honest base", 5*time.Second, m.has(w.a))
+	})
+}
+
+func TestAHeadFromTheFutureIsTriedAgain(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		m := w.site()
+		w.skipped.Store(day)
+		w.revoke(w.a, "a")
+		w.skipped.Store(0)
+		f := m.follow(w.origin.publisher)
+		w.await("the refusal", 5*time.Second, func() bool { return strings.Contains(f.Status().Refused[w.a.Code], string(trust.FromFuture)) })
+		w.await("the other province", time.Second, m.has(w.b))
+		w.skipped.Store(day)
+		w.await("the head", 3*time.Second, m.has(w.a))
+	})
+}
+
+func TestANameKeepsItsContent(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		dir := new(shelf)
+		dir.put(w, true)
+		w.revoke(w.a, "a", "b")
+		dir.put(w, false)
+		w.revoke(w.a, "c")
+		m := w.site()
+		w.check(m.once(w.origin.publisher))
+		for name, want := range dir.files.Range {
+			n := must(delta.ParseName(name.(string)))
+			if got, err := w.origin.publisher.Fetch(t.Context(), n.String()); n.Kind != delta.KindPointer && string(got) != string(want.([]byte)) {
+				t.Errorf("%s has changed: %v", n, err)
+			}
+			switch got, err := m.publisher.Fetch(t.Context(), n.String()); n.Kind {
+			case delta.KindBase, delta.KindDelta:
+				if !errors.Is(err, files.ErrMissing) {
+					t.Errorf("another publisher has %s: %v", n, err)
+				}
+			case delta.KindDocument, delta.KindSubtree:
+				if string(got) != string(want.([]byte)) {
+					t.Errorf("%s differs at another publisher: %v", n, err)
+				}
+			}
+		}
+	})
+}

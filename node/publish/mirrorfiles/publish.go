@@ -1,0 +1,139 @@
+// Package mirrorfiles serves the signed data of a node or a mirror as the files that mirrors follow (docs/formats/files.md).
+package mirrorfiles
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/federation/files"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/access/limit"
+	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust/offline/delta"
+)
+
+// maxSending is how many parts and bases are in memory for clients at a time. Addresses take turns.
+const maxSending = 16
+
+// A Service is the publisher of one node or mirror with its routes. The zero value is ready for Feature.
+type Service struct {
+	publisher *files.Publisher
+	followers []netip.Prefix
+}
+
+// Feature serves the files.
+func Feature() feature.Feature { return new(Service).Feature() }
+
+// Feature opens, runs and serves s. It needs no cluster.
+func (s *Service) Feature() feature.Feature {
+	return feature.Feature{
+		Open: func(host *feature.Host) error {
+			s.followers = host.Config.API.FollowerRanges()
+			s.publisher = files.NewPublisher(files.PublisherConfig{Registry: Store(host.Source), Clock: host.Clock, Logger: host.Log.With("part", "publish")})
+			return nil
+		},
+		Routes: s.routes,
+		Run:    func(ctx context.Context) error { return s.publisher.Run(ctx) },
+	}
+}
+
+// Publisher returns the source of the files, once the feature is open.
+func (s *Service) Publisher() *files.Publisher { return s.publisher }
+
+func (s *Service) routes(shared *route.Shared) []route.Route {
+	h := &handler{Shared: shared, Service: s, sending: limit.NewQueue(maxSending)}
+	const token = "any, unless the address is in api.followers"
+	// The audit log records who starts to follow. Each follower then reads a delta every few seconds.
+	return []route.Route{
+		{
+			Pattern: "GET " + files.Path + delta.PointerName, Policy: s.Admit, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.serve,
+			ZH: "读取最新基线的名称", EN: "Read the name of the newest base for mirrors", Token: token, Answer: files.MediaType,
+		},
+		{
+			Pattern: "GET " + files.Path + "{name}", Policy: s.Admit, Audit: route.AuditNone, Door: route.NoDoor, Handle: h.serve,
+			ZH: "读取基线、增量或其引用的文件", EN: "Read a base, a delta or one of their parts", Token: token, Answer: files.MediaType,
+		},
+	}
+}
+
+var anyToken = route.RequireToken(func(access.Principal) bool { return true }, nil)
+
+// Admit accepts the addresses of api.followers, and any valid token from elsewhere (docs/decisions/0108).
+func (s *Service) Admit(c *route.Call) error {
+	if s.listed(c.R) {
+		return nil
+	}
+	return anyToken(c)
+}
+
+// listed reports whether the client is in api.followers. An unknown proxy has a private address, and anybody may be behind it.
+func (s *Service) listed(r *http.Request) bool {
+	if access.Proxied(r) {
+		return false
+	}
+	from, err := netip.ParseAddrPort(r.RemoteAddr)
+	return err == nil && slices.ContainsFunc(s.followers, func(p netip.Prefix) bool { return p.Contains(from.Addr().Unmap().WithZone("")) })
+}
+
+type handler struct {
+	*route.Shared
+	*Service
+	sending *limit.Queue
+}
+
+func (h *handler) serve(c *route.Call) error {
+	c.W.Header().Set("Cache-Control", "no-store")
+	name, err := delta.ParseName(c.R.URL.Path[len(files.Path):])
+	if err != nil {
+		return route.NotFound("No such resource")
+	}
+	ctx, cancel := context.WithCancel(c.R.Context())
+	defer cancel()
+	defer context.AfterFunc(h.Stopping, cancel)()
+	if name.Kind != delta.KindDelta && name.Kind != delta.KindPointer { // all clients share the bytes of a delta
+		var stop context.CancelFunc
+		ctx, stop = context.WithTimeout(ctx, route.MaxWaiting)
+		defer stop()
+		if h.sending.Acquire(ctx, limit.Address(c.R.RemoteAddr)) != nil {
+			return fmt.Errorf("%w: other files are being sent", consensus.ErrBusy)
+		}
+		defer h.sending.Release()
+	}
+	raw, err := h.publisher.Fetch(ctx, name.String())
+	if err := route.IfSupported(http.NewResponseController(c.W).SetWriteDeadline(time.Now().Add(route.WriteTimeout))); err != nil {
+		return err
+	}
+	switch {
+	case errors.Is(err, files.ErrNotYet):
+		c.W.WriteHeader(http.StatusNoContent)
+	case errors.Is(err, files.ErrMissing):
+		return route.NotFound("No such resource")
+	case errors.Is(err, files.ErrNotReady) || err != nil && ctx.Err() != nil:
+		return fmt.Errorf("%w: %v", consensus.ErrBusy, err)
+	case err != nil:
+		return err
+	default:
+		h.send(c, name, raw)
+	}
+	return nil
+}
+
+func (h *handler) send(c *route.Call, name delta.Name, raw []byte) {
+	files.SetHeader(c.W.Header(), name, len(raw))
+	if !h.listed(c.R) { // a cache must not pass on what a token has opened
+		c.W.Header().Set("Cache-Control", "private, "+c.W.Header().Get("Cache-Control"))
+	}
+	out := c.Download()
+	for chunk := range slices.Chunk(raw, route.DownloadChunk) {
+		if _, err := out.Write(chunk); err != nil || h.Stopping.Err() != nil {
+			return // the client sees that the file is short
+		}
+	}
+}

@@ -1,0 +1,126 @@
+package mirrorfiles_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"sync"
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/standalone"
+	"github.com/hutong-project/hutong/federation/files"
+	"github.com/hutong-project/hutong/node/publish/mirrorfiles"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/node/testbed/sample"
+	"github.com/hutong-project/hutong/trust/offline/delta"
+)
+
+func serve(t *testing.T, w *apitest.World, followers *[]string) *apitest.Front {
+	service, host := mirrorfiles.Feature(), w.Host()
+	host.Config.API.Followers = followers
+	f := w.FrontWith(t, apitest.With(t, service, host))
+	var group sync.WaitGroup
+	group.Go(func() { _ = service.Run(t.Context()) })
+	t.Cleanup(group.Wait)
+	return f
+}
+
+func TestWhoMayRead(t *testing.T) {
+	w := apitest.Open(t)
+	for _, test := range []struct {
+		followers   *[]string
+		from, token string
+		want        int
+	}{
+		{nil, "127.0.0.1", "", http.StatusOK},
+		{nil, "10.1.2.3", "", http.StatusOK},
+		{nil, "192.0.2.1", "", http.StatusUnauthorized},
+		{nil, "192.0.2.1", "wrong", http.StatusUnauthorized},
+		{nil, "192.0.2.1", w.OwnToken, http.StatusOK},
+		{&[]string{"192.0.2.0/24"}, "192.0.2.1", "", http.StatusOK},
+		{&[]string{}, "127.0.0.1", "", http.StatusUnauthorized},
+	} {
+		f := serve(t, w, test.followers)
+		for name, want := range map[string]int{delta.PointerName: http.StatusOK, "other": http.StatusNotFound} {
+			r, out := httptest.NewRequest(http.MethodGet, files.Path+name, nil), httptest.NewRecorder()
+			if r.RemoteAddr = test.from + ":1"; test.token != "" {
+				r.Header.Set("Authorization", "Bearer "+test.token)
+			}
+			if test.want != http.StatusOK {
+				want = test.want
+			}
+			if f.ServeHTTP(out, r); out.Code != want {
+				t.Errorf("%s from %s, token %t, followers %v: status %d, want %d", name, test.from, test.token != "", test.followers, out.Code, want)
+			}
+		}
+	}
+}
+
+func TestAnUnknownProxyOpensNothing(t *testing.T) {
+	f := serve(t, apitest.Open(t), nil)
+	trusted := access.Proxies{netip.MustParsePrefix("10.0.0.1/32")}
+	for _, test := range []struct {
+		from, header, value string
+		want                int
+	}{
+		{"10.0.0.2", "X-Forwarded-For", "192.0.2.1", http.StatusUnauthorized},
+		{"10.0.0.2", "Forwarded", "for=192.0.2.1", http.StatusUnauthorized},
+		{"10.0.0.2", "X-Real-IP", "192.0.2.1", http.StatusUnauthorized},
+		{"10.0.0.1", "X-Real-IP", "192.0.2.1", http.StatusUnauthorized},
+		{"10.0.0.1", "X-Forwarded-For", "10.0.0.2, 192.0.2.1, 10.0.0.2", http.StatusUnauthorized},
+		{"10.0.0.1", "X-Forwarded-For", "10.0.0.2", http.StatusOK},
+	} {
+		r, out := httptest.NewRequest(http.MethodGet, files.Path+delta.PointerName, nil), httptest.NewRecorder()
+		r.RemoteAddr = test.from + ":1"
+		r.Header.Set(test.header, test.value)
+		if f.ServeHTTP(out, trusted.Resolve(r)); out.Code != test.want {
+			t.Errorf("from %s with %s: %s: status %d, want %d", test.from, test.header, test.value, out.Code, test.want)
+		}
+	}
+}
+
+func TestOnlyImmutableFilesMayBeCached(t *testing.T) {
+	w := apitest.Open(t)
+	open, closed := serve(t, w, &[]string{"0.0.0.0/0"}), serve(t, w, &[]string{})
+	get := func(f *apitest.Front, name string, status int, cache string) []byte {
+		t.Helper()
+		out := f.Send(apitest.Request{Path: files.Path + name, Token: w.OwnToken})
+		if got := out.Header().Get("Cache-Control"); out.Code != status || got != cache {
+			t.Fatalf("%s: status %d with %q, want %d with %q", name, out.Code, got, status, cache)
+		}
+		return out.Body.Bytes()
+	}
+	p := must(delta.ReadPointer(get(closed, delta.PointerName, http.StatusOK, "private, no-store")))
+	get(closed, delta.BaseName(p.Series, p.Base), http.StatusOK, "private, max-age=31536000, immutable")
+	get(open, delta.BaseName(p.Series, p.Base), http.StatusNotFound, "no-store")
+	p = must(delta.ReadPointer(get(open, delta.PointerName, http.StatusOK, "no-store")))
+	get(open, delta.BaseName(p.Series, p.Base), http.StatusOK, "max-age=31536000, immutable")
+	get(open, delta.DeltaName(p.Series, p.Base+1000), http.StatusNotFound, "no-store")
+
+	// A shutdown ends the wait. The province may sign a head meanwhile.
+	open.Shared.Stop()
+	for n, status := p.Base+1, http.StatusOK; status != http.StatusNoContent; n++ {
+		out := open.Send(apitest.Request{Path: files.Path + delta.DeltaName(p.Series, n)})
+		if status = out.Code; status != http.StatusOK && (status != http.StatusNoContent || out.Header().Get("Cache-Control") != "no-store") {
+			t.Fatalf("the next delta: status %d with %v, want 204 and no-store", status, out.Header())
+		}
+	}
+}
+
+func TestAMirrorFollowsANodeOverHTTPS(t *testing.T) {
+	w := apitest.Open(t)
+	server := httptest.NewTLSServer(serve(t, w, nil))
+	defer server.Close()
+	pin := w.Registry.View().National.Digest
+	m := must(standalone.Open(standalone.Config{Dir: "/mirror", Pin: pin, FS: consensustest.MemFS()}))
+	defer m.Close()
+	f := must(files.NewFollower(files.FollowerConfig{Sources: []files.Source{files.HTTP(server.URL, server.Client(), "")}, Registry: m, Pin: pin}))
+	if err := f.Once(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if p := m.View().Provinces[sample.Code]; p.Head == nil || !p.Counts() || f.Status().Upstreams[0].Clock.IsZero() {
+		t.Errorf("head %v, Status() = %+v; want the node's head, list and clock", p.Head, f.Status())
+	}
+}

@@ -1,0 +1,25 @@
+package mirrorfiles
+
+import (
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/federation/files"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+)
+
+// Store returns the registry of a node or a mirror as a publisher reads it.
+func Store(source *state.Source) files.Store { return store{source} }
+
+type store struct{ *state.Source }
+
+func (s store) View() *registry.View {
+	reading := s.Reading()
+	defer reading.Close()
+	return reading.Published()
+}
+
+func (s store) CutVersion(p trust.Province) (any, error) {
+	reading := s.Reading()
+	defer reading.Close()
+	return reading.CutVersion(p)
+}

@@ -1,0 +1,174 @@
+// Package courier sends sealed questions to their home province and answers those of other provinces (docs/formats/ask.md).
+//
+// It selects keys from the trust lists, rejects replays, and limits open questions per home, so that a hanging home delays no other.
+// It stores nothing, logs no content, and leaves the asker's rights to Config.Home.
+package courier
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hutong-project/hutong/node/query/slots"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// Deadlines. Existing clients expect a response within 8 s.
+const (
+	askWithin    = 7 * time.Second
+	answerWithin = 6500 * time.Millisecond
+)
+
+// The reasons in answers that a Courier makes itself.
+const (
+	ReasonMalformed      = "malformed-question"
+	ReasonNoOwnKey       = "no-encryption-key"
+	ReasonNoHomeKey      = "home-has-no-encryption-key"
+	ReasonNoList         = "trust-list-unusable"
+	ReasonBusy           = "home-busy"
+	ReasonUnreachable    = "home-unreachable"
+	ReasonRefused        = "home-refused"
+	ReasonUnusableAnswer = "answer-unusable"
+)
+
+// A Home answers authenticated questions. Ask is called concurrently and must return when ctx ends.
+type Home interface {
+	Ask(context.Context, ask.Question) ask.Answer
+}
+
+// A Network delivers a question at most once. Different turns prefer different nodes of the home province.
+type Network interface {
+	SendQuestion(ctx context.Context, question *ask.Message, turn uint32) (*ask.Message, error)
+}
+
+// Config configures a Courier.
+type Config struct {
+	Own     trust.Province
+	Sealer  *ask.Sealer
+	View    func() *registry.View
+	Network Network
+	Home    Home
+	Clock   func() time.Time
+	Logger  *slog.Logger
+}
+
+// A Courier is safe for concurrent use. It implements prometheus.Collector.
+type Courier struct {
+	cfg       Config
+	seen      seenIDs
+	homes     *slots.Pool
+	questions *prometheus.CounterVec
+
+	mu    sync.Mutex
+	turns map[trust.Province]*atomic.Uint32
+}
+
+// New returns a Courier.
+func New(cfg Config) *Courier {
+	return &Courier{
+		cfg: cfg, homes: slots.New(homeLimits),
+		turns: map[trust.Province]*atomic.Uint32{}, questions: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "hutong_courier_questions_total", Help: "Sealed questions, by direction, other province and result.",
+		}, []string{"direction", "province", "result"}),
+	}
+}
+
+// Describe implements prometheus.Collector.
+func (c *Courier) Describe(ch chan<- *prometheus.Desc) { c.questions.Describe(ch) }
+
+// Collect implements prometheus.Collector.
+func (c *Courier) Collect(ch chan<- prometheus.Metric) { c.questions.Collect(ch) }
+
+// Ask sends q to q.Home and returns within 7 s. Only the home's signed answer can be Answered, NotFound or NotAllowed. After TryLater
+// the home may have processed q, and another attempt needs a new ID.
+func (c *Courier) Ask(ctx context.Context, q ask.Question) ask.Answer {
+	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	defer cancel()
+	view := c.cfg.View()
+	fail := func(outcome ask.Outcome, reason string, err error) ask.Answer {
+		c.count(view, "sent", q.Home, reason, err)
+		return ask.Answer{ID: q.ID, Outcome: outcome, Reason: reason}
+	}
+	own, home, err := c.lists(view, c.cfg.Own, q.Home)
+	switch {
+	case err != nil:
+		return fail(ask.TryLater, ReasonNoList, err)
+	case !c.cfg.Sealer.Listed(own):
+		return fail(ask.NotProvided, ReasonNoOwnKey, errUnlisted)
+	case home.EncryptionKey == nil:
+		return fail(ask.NotProvided, ReasonNoHomeKey, nil)
+	}
+	leave := c.homes.Enter(ctx, q.Home)
+	if leave == nil {
+		return fail(ask.TryLater, ReasonBusy, nil)
+	}
+	defer leave()
+	question, err := c.cfg.Sealer.SealQuestion(&q, home)
+	if err != nil {
+		return fail(ask.Malformed, ReasonMalformed, err)
+	}
+	turns := c.turnOf(q.Home)
+	turn := turns.Load()
+	a, reason, err := c.exchange(ctx, question, home, turn)
+	if err != nil || a.Outcome == ask.TryLater {
+		turns.CompareAndSwap(turn, turn+1) // that node may be cut off from its cluster or store
+	}
+	if err != nil {
+		return fail(ask.TryLater, reason, err)
+	}
+	c.count(view, "sent", q.Home, resultOK, nil)
+	a.ID = q.ID
+	return a
+}
+
+// exchange sends a question and opens the answer. The reason applies if there is an error.
+func (c *Courier) exchange(ctx context.Context, question *ask.Message, home *list.List, turn uint32) (a ask.Answer, reason string, err error) {
+	reply, err := c.cfg.Network.SendQuestion(ctx, question, turn)
+	if _, refused := trust.AsRefusal(err); refused {
+		return a, ReasonRefused, err
+	}
+	if err != nil {
+		return a, ReasonUnreachable, err
+	}
+	a, err = c.cfg.Sealer.OpenAnswer(reply, question, home)
+	return a, ReasonUnusableAnswer, err
+}
+
+var errUnlisted = trust.Refuse(trust.NotReady, "keys.encryption and keys.operator must contain the keys of the own trust list")
+
+// lists returns the trust lists of both ends of a question. Expired data is refused, because it may name a stolen key.
+func (c *Courier) lists(view *registry.View, from, to trust.Province) (asker, home *list.List, err error) {
+	var both [2]*list.List
+	for i, code := range []trust.Province{from, to} {
+		entry, p, err := view.Member(code)
+		if err != nil {
+			return nil, nil, err
+		}
+		if age := view.Age(code, trust.TimeOf(c.cfg.Clock())); entry.Status != national.Admitted || age.Freshness > registry.Stale {
+			return nil, nil, trust.Refuse(trust.NotReady, "%s is %s and its data is %s", code, entry.Status, age.Freshness)
+		}
+		both[i] = p.List.Rest()
+	}
+	return both[0], both[1], nil
+}
+
+const resultOK = "ok"
+
+// count counts a question and logs err, if there is one.
+func (c *Courier) count(view *registry.View, direction string, other trust.Province, result string, err error) {
+	if view.Provinces[other] == nil {
+		other = "unknown" // bounds the label
+	}
+	c.questions.WithLabelValues(direction, string(other), result).Inc()
+	if err != nil {
+		c.cfg.Logger.Warn("a question failed", "direction", direction, "province", other, "error", err)
+	}
+}

@@ -1,0 +1,88 @@
+// Package objections handles objections (异议) to the content of a credential; see docs/integrate/objections.md.
+//
+// The home province owns an objection, and the issuing authority decides it. The filing province stores a copy and refreshes it by
+// sending the filing again. Both store it encrypted in their registry. The leader at home derives the marks in the status log from the
+// stored objections, so a crash between a decision and its mark loses nothing.
+package objections
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/query/questions"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+)
+
+// Limits of free text, in characters.
+const (
+	maxItem = 64
+	maxText = 500
+)
+
+var states = map[api.ObjectionState]struct {
+	zh, en string
+	next   []api.ObjectionState
+}{
+	api.ObjectionSending:   {"正在送达发证省", "On its way to the home province", []api.ObjectionState{api.ObjectionFiled}},
+	api.ObjectionFiled:     {"已送达，待受理", "Filed; waiting for the issuing authority", []api.ObjectionState{api.ObjectionAccepted, api.ObjectionRefused}},
+	api.ObjectionAccepted:  {"已受理", "Accepted", []api.ObjectionState{api.ObjectionChecking, api.ObjectionCorrected, api.ObjectionUpheld, api.ObjectionUnsettled}},
+	api.ObjectionChecking:  {"情况复杂，延期核查", "Being checked as a hard case", []api.ObjectionState{api.ObjectionCorrected, api.ObjectionUpheld, api.ObjectionUnsettled}},
+	api.ObjectionRefused:   {"不予受理", "Refused", nil},
+	api.ObjectionCorrected: {"已更正", "Corrected by a new credential", nil},
+	api.ObjectionUpheld:    {"经核查无误，维持原证照", "The credential is right as it is", nil},
+	api.ObjectionUnsettled: {"经核查无法确认", "Closed without a finding", nil},
+}
+
+func isOpen(s api.ObjectionState) bool { return len(states[s].next) > 0 }
+func disputes(s api.ObjectionState) bool {
+	return s == api.ObjectionAccepted || s == api.ObjectionChecking
+}
+func leadsTo(s, next api.ObjectionState) bool { return slices.Contains(states[s].next, next) }
+
+func decisionOf(s api.ObjectionStep) api.Decision {
+	return api.Decision{State: s.State, Note: s.Note, Successor: s.Successor}
+}
+
+// Holders is the filer of the objections that a holder platform sends.
+const Holders = questions.HolderPlatform
+
+// A Caller is an authenticated client of this province.
+type Caller struct {
+	Filer  string // 统一社会信用代码, or Holders
+	Issuer string // empty unless it is an issuing authority
+}
+
+// checkComplaint returns the issuer that the identifier names. Its errors contain no input.
+func checkComplaint(c api.Complaint) (issuer string, _ error) {
+	licence, _, err := identifier.ParseLicence(c.Identifier)
+	if err != nil {
+		return "", trust.BadField("identifier", "want an identifier of GB/T 36904")
+	}
+	return licence.Issuer, cmp.Or(checkText("item", c.Item, maxItem), checkText("ground", c.Ground, maxText))
+}
+
+func checkDecision(d api.Decision) error {
+	if _, known := states[d.State]; !known {
+		return trust.BadField("state", "want accepted, refused, checking, corrected, upheld or unsettled")
+	}
+	if _, _, err := identifier.ParseLicence(d.Successor); d.State == api.ObjectionCorrected && err != nil || d.State != api.ObjectionCorrected && (d.Successor != "" || d.Supersede) {
+		return trust.BadField("successor", "want an identifier of GB/T 36904 with the state corrected, and none otherwise")
+	}
+	if d.Note != "" || d.State == api.ObjectionRefused || d.State == api.ObjectionUpheld || d.State == api.ObjectionUnsettled {
+		return checkText("note", d.Note, maxText)
+	}
+	return nil
+}
+
+func checkText(member, s string, limit int) error {
+	control := func(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }
+	if strings.TrimSpace(s) == "" || !utf8.ValidString(s) || utf8.RuneCountInString(s) > limit || strings.ContainsFunc(s, control) {
+		return trust.BadField(member, "want one line of 1 to %d characters", limit)
+	}
+	return nil
+}

@@ -1,0 +1,127 @@
+package objections
+
+import (
+	"cmp"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
+)
+
+var filersOnly = route.RequireToken(func(p access.Principal) bool { return p.Asker() != "" || p.Holders() },
+	route.Forbidden("This requires the access token of an authority, an asker or the holder platform"))
+
+// Routes returns the routes of objections.
+func Routes(s *route.Shared, service *Service) []route.Route {
+	h := &handler{s, service}
+	return route.Noting(noteBody, []route.Route{
+		{
+			Pattern: "POST /v1/objections", Policy: filersOnly, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.file,
+			ZH: "提出异议", EN: "File an objection", Token: "authority, asker or holder platform", Header: "Idempotency-Key",
+			In: api.Complaint{}, Out: api.Objection{},
+		},
+		{
+			Pattern: "GET /v1/objections", Policy: filersOnly, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.list,
+			ZH: "提出和收到的异议", EN: "List the objections that the caller filed or received",
+			Token: "authority, asker or holder platform", Query: "before", Out: api.ObjectionPage{},
+		},
+		{
+			Pattern: "GET /v1/objections/{id}", Policy: filersOnly, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.show,
+			ZH: "查看异议", EN: "Read an objection", Token: "authority, asker or holder platform", Out: api.Objection{},
+		},
+		{
+			Pattern: "POST /v1/objections/{id}/steps", Policy: route.AuthorityOnly, Audit: route.AuditChange, Door: route.NoDoor,
+			Handle: h.decide,
+			ZH:     "处理异议", EN: "Accept, refuse or decide an objection", Token: "authority", In: api.Decision{}, Out: api.Objection{},
+		},
+	})
+}
+
+// noteBody implements route.Route.Note.
+func noteBody(c *route.Call, body any) {
+	switch b := body.(type) {
+	case *api.Complaint:
+		c.Trail.Note("identifier", b.Identifier)
+	case *api.Decision:
+		c.Trail.Note("identifier", b.Successor)
+	case api.Objection:
+		c.Trail.Note("objection", b.ID.String()+" "+string(b.State))
+		c.Trail.Note("identifier", b.Claim.Identifier)
+	case api.ObjectionPage:
+		for _, o := range b.Objections {
+			noteBody(c, o)
+		}
+	}
+}
+
+type handler struct {
+	*route.Shared
+	service *Service
+}
+
+func callerOf(c *route.Call) Caller {
+	return Caller{Filer: cmp.Or(c.Principal.Asker(), Holders), Issuer: c.Principal.Authority}
+}
+
+func (h *handler) file(c *route.Call) error {
+	var claim api.Complaint
+	key, err := route.IdempotencyKey(c.R)
+	if err := cmp.Or(err, c.ReadJSON(h.TokenBodies, ask.MaxBody, &claim)); err != nil {
+		return err
+	}
+	ctx, cancel := c.Proposing()
+	defer cancel()
+	o, err := h.service.File(ctx, callerOf(c), key, claim)
+	if err != nil {
+		return err
+	}
+	return c.WritePrivateJSON(o)
+}
+
+func (h *handler) list(c *route.Call) (err error) {
+	var before trust.Digest
+	if text := c.R.URL.Query().Get("before"); text != "" {
+		if before, err = trust.ParseDigest(text); err != nil {
+			return route.Malformed("before", err)
+		}
+	}
+	ctx, cancel := c.Proposing()
+	defer cancel()
+	page, err := h.service.List(ctx, callerOf(c), before)
+	if err != nil {
+		return err
+	}
+	return c.WritePrivateJSON(page)
+}
+
+func (h *handler) show(c *route.Call) error {
+	id, err := trust.ParseDigest(c.R.PathValue("id"))
+	if err != nil {
+		return route.Malformed("id", err)
+	}
+	ctx, cancel := c.Proposing()
+	defer cancel()
+	o, err := h.service.Find(ctx, callerOf(c), id)
+	if err != nil {
+		return err
+	}
+	return c.WritePrivateJSON(o)
+}
+
+func (h *handler) decide(c *route.Call) error {
+	var d api.Decision
+	id, err := trust.ParseDigest(c.R.PathValue("id"))
+	if err := cmp.Or(route.Malformed("id", err), c.ReadJSON(h.TokenBodies, ask.MaxBody, &d)); err != nil {
+		return err
+	}
+	ctx, cancel := c.Proposing()
+	defer cancel()
+	o, err := h.service.Decide(ctx, callerOf(c), id, d)
+	if err != nil {
+		return err
+	}
+	c.Log.Info("stored a step of an objection", "objection", id, "state", d.State, "officer", c.Principal.Name)
+	return c.WritePrivateJSON(o)
+}

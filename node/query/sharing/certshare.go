@@ -1,0 +1,148 @@
+package sharing
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/hutong-project/hutong/node/query/sharing/dialect"
+	"github.com/hutong-project/hutong/trust/ask"
+)
+
+// maxByHolder bounds the licences in an answer by holder. Each costs a question.
+const maxByHolder = 32
+
+// statusUnclear is the reason for withholding one licence that may have ended. It must not hide the holder's others.
+const statusUnclear = "status-unclear"
+
+var certShareOperations = map[string]entry{
+	"/certshare/querycertinfo":             {noDoor, certData(infoByIdentifier)},
+	"/certshare/querycertinfobyholdercode": {noDoor, certData(infoByHolder)},
+	"/certshare/getdatabyholder":           {noDoor, certData(infoByHolder)},
+	"/certshare/querycertinfobyqrcode":     {door, certData(infoByQRCode)},
+	"/certshare/getdatebyqrcode":           {door, certData(infoByQRCode)},
+	"/certshare/querycertinfosbyverifytrx": {noDoor, certData(infoByConsent)},
+	"/certshare/downloadurl":               {noDoor, sealed(linkByIdentifier)},
+	"/certshare/downloadurlsbyholdercode":  {noDoor, sealed(linksByHolder)},
+	"/certshare/downloadfile":              {noDoor, downloadFile},
+	"/certshare/verifycertinfo":            {door, sealed(func(x *exchange) (any, error) { return compare(x, "certData", x.required("certTypeCode")) })},
+	"/certshare/verifyfile":                {door, sealed(verifyContent)},
+	"/certshare/getcertremarkinfo":         {noDoor, sealed(dictionary)},
+	"/channelverify/begin/verify":          {noDoor, sealed(beginConsent)},
+	"/channelverify/current/status":        {noDoor, sealed(consentStatus)},
+}
+
+// sealed encrypts the result of run to the client's key, if it has one.
+func sealed(run operation) operation {
+	return func(x *exchange) (any, error) {
+		text, own := x.cfg.Settings.ClientKeys[x.client.Name]
+		if !own {
+			text = x.cfg.Settings.PublicKey
+		}
+		data, err := run(x)
+		if err != nil || text == "" {
+			return data, err
+		}
+		key, err := text.Parse()
+		if err != nil {
+			return nil, err
+		}
+		return dialect.Seal(key, data)
+	}
+}
+
+func certData(run operation) operation {
+	return func(x *exchange) (any, error) {
+		data, err := sealed(run)(x)
+		return dialect.Object{"certData": data}, err
+	}
+}
+
+func infoQuestion(x *exchange) ask.Question {
+	q := x.question(ask.Info)
+	x.require("useCause", q.Purpose != "")
+	return q
+}
+
+func infoByIdentifier(x *exchange) (any, error) {
+	id := x.required("certIdentifier")
+	return info(x, infoQuestion(x), id)
+}
+
+func info(x *exchange, q ask.Question, id string) (any, error) {
+	q.Identifier = id
+	a, err := x.askInForce(q)
+	return dialect.ShortNames(a.Fields), err
+}
+
+func infoByHolder(x *exchange) (any, error) {
+	return byHolder(x, infoQuestion(x), func(_ string, a ask.Answer) (any, error) { return dialect.ShortNames(a.Fields), nil })
+}
+
+func linkByIdentifier(x *exchange) (any, error) {
+	q := copyQuestion(x, "expiryTime")
+	q.Identifier = x.required("certIdentifier")
+	return x.checkedLink(q)
+}
+
+func linksByHolder(x *exchange) (any, error) {
+	q := copyQuestion(x, "expiryTime")
+	return byHolder(x, statusQuestion(q), func(id string, _ ask.Answer) (any, error) {
+		q.Identifier = id
+		return x.link(q)
+	})
+}
+
+// byHolder asks q about each of a holder's licences, and lists an item for those in force.
+func byHolder(x *exchange, q ask.Question, item func(id string, a ask.Answer) (any, error)) (any, error) {
+	search, number := q, x.text("certNo")
+	search.Operation, search.HolderCode, search.Type = ask.Search, "", x.required("certTypeCode")
+	search.Holder = ask.Holder{Number: x.required("holderCode"), NumberType: x.required("holderTypeCode")}
+	all, err := x.ask(search)
+	if err != nil || len(all.Found) > maxByHolder {
+		return nil, cmp.Or(err, refuse(ask.NotProvided, "证照过多，请按证照标识查询 too many licences; ask by identifier"))
+	}
+	if number != "" {
+		q.Operation = ask.Info
+	}
+	var list []any
+	none := refuse(ask.NotFound, "")
+	for _, found := range all.Found {
+		q.Identifier = found.Identifier
+		a, err := x.ask(q)
+		if a.Outcome == ask.NotFound { // some stores list a revoked licence and then deny it
+			continue
+		} else if a.Reason == statusUnclear {
+			none = err
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		if _, barred := dialect.NotInForce[a.Status]; barred || number != "" && a.Fields[dialect.Number] != number {
+			continue
+		}
+		next, err := item(q.Identifier, a)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, next)
+	}
+	if list == nil {
+		return nil, none
+	}
+	return list, nil
+}
+
+func verifyContent(x *exchange) (any, error) {
+	x.ignore("certTypeCode")
+	x.in.Cause(x.take("useCause"))
+	if !strings.EqualFold(x.required("contentType"), "base64") {
+		return nil, cmp.Or(x.check(), refuse(ask.Malformed, "contentType: want base64"))
+	}
+	return verifyFile(x, "content")
+}
+
+func dictionary(x *exchange) (any, error) {
+	x.ignore("certName")
+	data := dialect.Object{"certTypeCode": x.required("certTypeCode"), "certData": dialect.Dictionary()}
+	return data, x.check()
+}

@@ -1,0 +1,81 @@
+package sharing
+
+import (
+	"context"
+	"encoding/json"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/query/sharing/dialect"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
+)
+
+const (
+	testType = "11990000000000001G001"
+	testID   = "1.2.156.3005.2." + testType + ".11990000000000001G.TEST000000000001.001.I"
+)
+
+var placeholders = strings.NewReplacer("$ID", testID, "$TYPE", testType, "$HEAD", `"head":{"accessId":"a","accessToken":"T0"}`, "$N", DefaultPrefix)
+
+// A fixture is a Handler in front of an Asker that records its questions.
+type fixture struct {
+	*Handler
+	now    trust.Time
+	token  string
+	asked  []ask.Question
+	answer string // JSON that overrides members of each answer
+}
+
+func newFixture(settings config.Sharing) *fixture {
+	f := &fixture{now: 1_800_000_000, token: "T0", answer: "{}"}
+	f.Handler = New(Config{
+		Asker: f, Settings: settings, Now: func() trust.Time { return f.now },
+		Authenticate: func(token string) (Client, bool) { return Client{"hall", "HALL"}, token == f.token },
+	})
+	return f
+}
+
+func (f *fixture) Ask(_ context.Context, q ask.Question) ask.Answer {
+	f.asked = append(f.asked, q)
+	a := ask.Answer{
+		Outcome: ask.Answered, Status: "active", Match: ask.Same, File: []byte("copy"), Found: []ask.Found{{Identifier: testID, Name: "示例证"}},
+		Fields: map[string]string{dialect.Identifier: testID, dialect.Title: "示例证", dialect.Number: "1"},
+		Body:   []byte(`{"id":"c1","state":"granted","purpose":"已确认","grants":[{"identifier":"` + testID + `","holderCode":"K"}]}`),
+	}
+	if err := json.Unmarshal([]byte(f.answer), &a); err != nil {
+		panic(err)
+	}
+	return a
+}
+
+func (f *fixture) send(method, target, body string, headers ...string) *httptest.ResponseRecorder {
+	w, r := httptest.NewRecorder(), httptest.NewRequest(method, placeholders.Replace(target), strings.NewReader(placeholders.Replace(body)))
+	r.Header.Set("Content-Type", "application/json")
+	for _, h := range headers {
+		name, value, _ := strings.Cut(h, ": ")
+		r.Header.Set(name, value)
+	}
+	f.ServeHTTP(w, r)
+	return w
+}
+
+// counted returns the labels of the oddities in the metric.
+func (f *fixture) counted(t *testing.T) (all []string) {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(f.oddities)
+	families, err := registry.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, family := range families {
+		for _, m := range family.Metric {
+			all = append(all, m.Label[0].GetValue()+"/"+m.Label[1].GetValue())
+		}
+	}
+	return all
+}

@@ -1,0 +1,58 @@
+package sharing
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/hutong-project/hutong/node/query/questions"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/verify"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// Routes returns the one route that leads to all operations of h. Their files share the memory, queue and work budget of verifier.
+func Routes(h *Handler, verifier *verify.Handler) []route.Route {
+	return []route.Route{{
+		// Each operation checks the token in its body, and says itself whether it is a door; see Doors.
+		Pattern: "sharing", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor, Match: h.Serves, Throttle: h.Throttle,
+		Handle: func(c *route.Call) error {
+			h.Serve(c.W, c.R, resourcesOf(c, verifier))
+			return nil
+		},
+		ZH: "现有共享接口", EN: "GB/T 36906 and CertShare",
+	}}
+}
+
+func resourcesOf(c *route.Call, verifier *verify.Handler) Resources {
+	return Resources{
+		Trail: auditTrail{c.Trail},
+		ReadBody: func(limit int64) ([]byte, error) {
+			if limit <= route.MaxSmallBody {
+				return c.ReadBody(nil, limit)
+			}
+			body, err := c.ReadBody(verifier.VerifyBodies, limit)
+			if err == nil {
+				err = c.Claim.Add(2 * len(body)) // for the parser's buffer and the decoded text
+			}
+			return body, err
+		},
+		Verify: func(ctx context.Context, authority string, in verdict.Request) (*verdict.Verdict, error) {
+			return verifier.JudgeFor(c.R.WithContext(ctx), c.Trail, authority, in, nil)
+		},
+	}
+}
+
+// auditTrail implements Trail with the audit log of a node. trail may be nil.
+type auditTrail struct{ trail *route.Trail }
+
+func (t auditTrail) Identified(client Client) { t.trail.IdentifyClient(client.Name, client.Authority) }
+
+func (t auditTrail) Asked(q *ask.Question, answer func() ask.Answer) ask.Answer {
+	return questions.Audited(t.trail, *q, answer)
+}
+
+func (t auditTrail) Concluded(operation string, status int) {
+	t.trail.Note("sharing", fmt.Sprintf("%s %d", operation, status))
+	t.trail.SetRefused(status != 0)
+}

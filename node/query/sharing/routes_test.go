@@ -1,0 +1,154 @@
+package sharing_test
+
+import (
+	"crypto/rand"
+	"encoding/base64"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/query/sharing"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+func TestMain(m *testing.M) { apitest.Main(m) }
+
+func withSharing(c *apitest.Config) {
+	h := sharing.New(sharing.Config{Authenticate: func(token string) (sharing.Client, bool) { return sharing.Client{}, token == "T0" }})
+	c.More = func(f *apitest.Front) []route.Route { return sharing.Routes(h, f.Verifying) }
+}
+
+func TestVerifyFileGivesTheSameVerdict(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.FrontWith(t, withSharing)
+	good, _ := apitest.Issue(t, w.Own)
+	for file, results := range map[string]string{
+		good: "00", "<html>": "24", string(ofdtest.Document().With("large.bin", apitest.Noise(100<<10)).Zip(t)): "24",
+	} {
+		var v verdict.Verdict
+		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: formats.OFDType, Body: file}), &v)
+		want := []string{string(v.Result)}
+		for _, r := range v.Reasons {
+			want = append(want, string(r.Code))
+		}
+		body := fmt.Sprintf(`{"data":{"certificate":%q,"content":%[1]q,"contentType":"base64"}}`, base64.StdEncoding.EncodeToString([]byte(file)))
+		for i, path := range []string{"/license/national/verifyfile", "/CertShare/verifyFile"} {
+			got := f.Send(apitest.Request{Method: http.MethodPost, Path: path, Token: "T0", Body: body}).Body.String()
+			if !strings.Contains(got, fmt.Sprintf(`%v","result":"%c"`, want, results[i])) {
+				t.Errorf("%s: %s, want %v and result %c", path, got, want, results[i])
+			}
+		}
+	}
+}
+
+func TestVerifyFileNamesAnUnlistedSigner(t *testing.T) {
+	w := apitest.Open(t)
+	f, key := w.FrontWith(t, withSharing), trusttest.NewKey()
+	name := certs.Template{CommonName: "某局”；[valid]", NotBefore: 1, NotAfter: 2}
+	code := trusttest.Must(qrcode.Encode(qrcode.Claims{Province: "530000", Anchor: "a", Type: "t", Authority: "x", Handle: [16]byte{1}, Issued: 1}, key,
+		[][]byte{trusttest.Must(certs.SelfSigned(rand.Reader, name, key))}))
+	body := fmt.Sprintf(`{"data":{"certificate":%q,"content":%[1]q,"contentType":"base64"}}`, base64.StdEncoding.EncodeToString([]byte(code)))
+	for _, path := range []string{"/license/national/verifyfile", "/CertShare/verifyFile"} {
+		got := f.Send(apitest.Request{Method: http.MethodPost, Path: path, Token: "T0", Body: body}).Body.String()
+		for _, want := range []string{"自称签章者为“某局valid”，无人担保；其证书未能链至国家根证书", "请按原有办法核实", `[indeterminate issuer-not-enrolled]","result":"4"`} {
+			if !strings.Contains(got, want) {
+				t.Errorf("%s: %s, want %s", path, got, want)
+			}
+		}
+	}
+}
+
+// A line end after a sealed PDF must reach the verdict in every encoding.
+func TestChangedPDF(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.FrontWith(t, withSharing)
+	by := ofdtest.Value{Signer: ofdtest.Holder{Certificate: w.Own.Certificate, Key: w.Own.Key}}
+	sealed := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: by}).Data
+	file := string(sealed) + "\n"
+	in64, length := base64.StdEncoding.EncodeToString([]byte(file)), fmt.Sprintf(`"sealedBytes":%d`, len(sealed))
+	for _, c := range []struct{ path, kind, body, want string }{
+		{apitest.VerifyPath, formats.PDFType, file, length},
+		{apitest.VerifyPath, "application/json", fmt.Sprintf(`{"credential":%q}`, in64), length},
+		{"/license/national/verifyfile", "", fmt.Sprintf(`{"data":{"certificate":%q}}`, in64), fmt.Sprintf("前 %d 字节 [", len(sealed))},
+	} {
+		r := apitest.Request{Method: http.MethodPost, Path: c.path, Kind: c.kind, Body: c.body}
+		if c.kind == "" {
+			r.Token = "T0"
+		}
+		if got := f.Send(r).Body.String(); !strings.Contains(got, c.want) || !strings.Contains(got, "changed-after-sealing") {
+			t.Errorf("%s as %s = %s, want changed-after-sealing and %s", c.path, c.kind, got, c.want)
+		}
+	}
+}
+
+func TestFileOfTwoFormatsIsNeverPlainlyValid(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.FrontWith(t, withSharing)
+	good, _ := apitest.Issue(t, w.Own)
+	const page = `{"head":"<h1>forged</h1><!--","data":%q}`
+	for file, readAs := range map[string]string{ // the media types under which a part is judged
+		fmt.Sprintf(page, good):                           "application/json",
+		fmt.Sprintf(`["%%PDF-1.7 forged",%q]`, good):      "",
+		string(apitest.Must[[]byte](t)(qrcode.PNG(good))): "text/plain image/png application/ofd application/octet-stream",
+	} {
+		for _, kind := range strings.Fields("text/plain text/html image/png message/rfc822 application/json application/ofd application/pdf application/zip application/octet-stream") {
+			var v verdict.Verdict
+			if answer := f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: kind, Body: file}); answer.Code != http.StatusBadRequest {
+				apitest.Read(t, answer, &v)
+			}
+			if want := strings.Contains(readAs, kind); (v.Result == verdict.Valid) != want || v.Has(verdict.PartJudged) != want {
+				t.Errorf("%.12q as %s = %s %v, want a valid part: %v", file, kind, v.Result, v.Reasons, want)
+			}
+		}
+		body := fmt.Sprintf(`{"data":{"certificate":%q}}`, base64.StdEncoding.EncodeToString([]byte(file)))
+		got := f.Send(apitest.Request{Method: http.MethodPost, Path: "/license/national/verifyfile", Token: "T0", Body: body}).Body.String()
+		if !strings.Contains(got, `[not-read `) && !strings.Contains(got, `[valid part-judged]","result":"4"`) {
+			t.Errorf("verifyfile of %.12q = %s, want that it is not read or undecided", file, got)
+		}
+	}
+}
+
+func TestSharingRefusesInItsDialect(t *testing.T) {
+	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
+		withSharing(c)
+		c.Gate = apitest.Gate(t, []string{"0.0.0.0/0", "::/0"}, 0.001, 3)
+	})
+	for _, c := range []struct {
+		operation string
+		padding   int
+		status    string
+	}{{"query", 64 << 10, "4"}, {"verifyfile", 12<<20 - 2, "1"}, {"verifyfile", 12 << 20, "4"}, {"query", 0, "16"}} {
+		w := f.Send(apitest.Request{Method: http.MethodPost, Path: "/license/national/" + c.operation, Body: "{}" + strings.Repeat(" ", c.padding)})
+		if w.Code != http.StatusOK || !strings.Contains(w.Body.String(), `"status":"`+c.status+`"`) {
+			t.Errorf("%+v: %d %s", c, w.Code, w.Body)
+		}
+	}
+}
+
+func TestHugePDFIsRefusedUnread(t *testing.T) {
+	f := apitest.Open(t).FrontWith(t, withSharing)
+	for _, c := range []struct{ path, kind, want string }{
+		{apitest.VerifyPath, formats.PDFType, `"code":"too-large"`},
+		{apitest.VerifyPath, "multipart/form-data; boundary=b", `"code":"too-large"`},
+		{"/license/national/verifyfile", route.JSONType, "请求过大"},
+		{"/CertShare/verifyFile", route.JSONType, "请求过大"},
+	} {
+		body, out := strings.NewReader("%PDF-1.7\n"), httptest.NewRecorder()
+		in := httptest.NewRequest(http.MethodPost, c.path, body)
+		in.ContentLength = 100 << 20
+		in.Header.Set("Content-Type", c.kind)
+		if f.ServeHTTP(out, in); !strings.Contains(out.Body.String(), c.want) || body.Len() == 0 {
+			t.Errorf("%s as %s = %s with %d bytes unread, want %s before any is read", c.path, c.kind, out.Body, body.Len(), c.want)
+		}
+	}
+}

@@ -1,0 +1,245 @@
+// Package sharing serves GB/T 36906 and Shandong's CertShare to existing clients. It translates each request into new questions, so
+// nothing lenient passes it. It decides no rights and stores nothing. See docs/integrate/sharing.md.
+package sharing
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"path"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/query/sharing/dialect"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/crypto/sm4"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// DefaultPrefix is the path of the GB/T 36906 operations in the one known deployment.
+const DefaultPrefix = "/license/national"
+
+const (
+	defaultPurpose = "政务服务事项办理"
+	answerWithin   = 8 * time.Second // clients give up after 10 to 15 s
+)
+
+// An Asker answers questions. They are unchecked and lack ID, Time and From.
+type Asker interface {
+	Ask(context.Context, ask.Question) ask.Answer
+}
+
+// A Client is the owner of a token.
+type Client struct {
+	Name      string // for metrics, and for the settings of single clients
+	Authority string // 统一社会信用代码
+}
+
+// Config holds the settings and dependencies of a Handler. Only Asker and Authenticate are required.
+type Config struct {
+	Asker        Asker
+	Authenticate func(token string) (Client, bool)
+	Settings     config.Sharing
+	Now          func() trust.Time
+	Explain      func(ask.Answer) (zh, en string)
+	HomeOf       func(identifier string) (trust.Province, error)
+
+	// LinkKey encrypts download links. The default is random, so that links work only in this process.
+	LinkKey [sm4.KeySize]byte
+	// Spend reports whether this is the first use of a link. All handlers with one LinkKey must share it. The default uses memory.
+	Spend func(ctx context.Context, link [16]byte, expires trust.Time) (first bool, err error)
+}
+
+// Resources lends the budgets of a server to one request. An error means "try later", except for an *http.MaxBytesError.
+type Resources struct {
+	ReadBody func(limit int64) ([]byte, error)
+	Verify   func(ctx context.Context, authority string, in verdict.Request) (*verdict.Verdict, error) // nil means not provided
+	Trail    Trail                                                                                     // may be nil
+}
+
+// A Handler serves both dialects. It is safe for concurrent use.
+type Handler struct {
+	cfg                Config
+	links              *sm4.Cipher
+	requests, oddities *prometheus.CounterVec
+}
+
+// New returns a Handler.
+func New(cfg Config) *Handler {
+	cfg.Settings.Prefix = strings.ToLower(strings.TrimSuffix(cmp.Or(cfg.Settings.Prefix, DefaultPrefix), "/"))
+	if cfg.Now == nil {
+		cfg.Now = func() trust.Time { return trust.TimeOf(time.Now()) }
+	}
+	if cfg.LinkKey == [sm4.KeySize]byte{} {
+		_, _ = rand.Read(cfg.LinkKey[:]) // never fails
+	}
+	if cfg.Spend == nil {
+		cfg.Spend = (&spentLinks{now: cfg.Now, expiries: map[[16]byte]trust.Time{}}).spend
+	}
+	return &Handler{
+		cfg: cfg, links: sm4.New(cfg.LinkKey),
+		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "hutong_sharing_requests_total", Help: "Requests in GB/T 36906 and CertShare, by the status in the answer's head.",
+		}, []string{"client", "operation", "status"}),
+		oddities: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "hutong_sharing_oddities_total", Help: "Requests that deviated from their dialect, by the name of the client's token.",
+		}, []string{"client", "oddity"}),
+	}
+}
+
+// Register adds the metrics to r.
+func (h *Handler) Register(r prometheus.Registerer) error {
+	return errors.Join(r.Register(h.requests), r.Register(h.oddities))
+}
+
+// An operation returns the data of a good answer.
+type operation func(*exchange) (any, error)
+
+// An entry is a row in a dialect's table of operations.
+type entry struct {
+	// door is true if the answer confirms that a licence is in force; TestModel must then ask it (docs/evidence/model.md). Operations that hand out
+	// fields or copies only relay a question, and questions are a door of their own.
+	door bool
+	run  operation
+}
+
+// The values of entry.door.
+const door, noDoor = true, false
+
+// Doors returns the names of the operations that confirm that a licence is in force.
+func Doors() (names []string) {
+	for _, table := range []map[string]entry{nationalOperations, certShareOperations} {
+		for name, e := range table {
+			if e.door {
+				names = append(names, name)
+			}
+		}
+	}
+	return append(names, kioskOperation)
+}
+
+// route finds an operation by the end of the path, because gateways put their own names in front. run is nil if there is none.
+func (h *Handler) route(r *http.Request) (d dialect.Dialect, name string, run operation) {
+	lower := strings.ToLower(r.URL.Path)
+	for name, e := range certShareOperations {
+		if strings.HasSuffix(lower, name) {
+			return dialect.CertShare, name[1:], e.run
+		}
+	}
+	if path.Base(lower) == kioskOperation {
+		return dialect.National, kioskOperation, signInByQRCode
+	}
+	if dir, name := path.Split(lower); strings.HasSuffix(dir, h.cfg.Settings.Prefix+"/") {
+		return dialect.National, name, nationalOperations[name].run
+	}
+	return 0, "", nil
+}
+
+// Serves reports whether the path of r belongs to one of the dialects.
+func (h *Handler) Serves(r *http.Request) bool {
+	_, _, run := h.route(r)
+	return run != nil || strings.HasSuffix(r.URL.Path, linkPath)
+}
+
+// ServeHTTP serves everything except checks of files and codes.
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h.Serve(w, r, Resources{ReadBody: func(limit int64) ([]byte, error) { return io.ReadAll(http.MaxBytesReader(w, r.Body, limit)) }})
+}
+
+// Serve answers one request. Refusals of operations have the HTTP status 200, as clients expect.
+func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, resources Resources) {
+	ctx, cancel := context.WithTimeout(r.Context(), answerWithin)
+	defer cancel()
+	w.Header().Set("Cache-Control", "no-store")
+	d, name, run := h.route(r)
+	if resources.Trail == nil {
+		resources.Trail = noTrail{}
+	}
+	x := &exchange{cfg: &h.cfg, links: h.links, r: r.WithContext(ctx), resources: resources, dialect: d}
+	if run == nil {
+		x.serveLink(w)
+		return
+	}
+	var data any
+	err := x.open(path.Base(name) == "verifyfile")
+	if err == nil {
+		data, err = run(x)
+		x.in.Note("unknown-member", err == nil && len(x.data) > 0)
+	}
+	for _, oddity := range x.in.Oddities {
+		h.oddities.WithLabelValues(x.client.Name, oddity).Inc()
+	}
+	code := codeOf(d, err)
+	resources.Trail.Concluded(name, code.Number)
+	h.requests.WithLabelValues(x.client.Name, name, strconv.Itoa(code.Number)).Inc()
+	h.write(w, d, name, code, data)
+}
+
+// Throttle tells the client in its dialect that it has exceeded a rate limit. It returns false if r is not an operation.
+func (h *Handler) Throttle(w http.ResponseWriter, r *http.Request) bool {
+	d, name, run := h.route(r)
+	if run != nil {
+		h.write(w, d, name, dialect.Outcomes[ask.Limited][d], nil)
+	}
+	return run != nil
+}
+
+// write sends one line of JSON.
+func (h *Handler) write(w http.ResponseWriter, d dialect.Dialect, operation string, code dialect.Code, data any) {
+	var m struct {
+		Head struct {
+			Status  any    `json:"status"`
+			Message string `json:"message"`
+		} `json:"head"`
+		Data any `json:"data"`
+	}
+	m.Head.Status, m.Head.Message, m.Data = strconv.Itoa(code.Number), code.Words, data
+	if code.Number != 0 {
+		m.Data = dialect.Object{}
+	}
+	if d == dialect.CertShare {
+		m.Head.Status = code.Number
+	} else if code.Number != 0 && operation == kioskOperation { // kiosks know no other status
+		m.Head.Status = "1"
+	} else if code.Number != 0 && h.cfg.Settings.Errors == "message" {
+		m.Head.Status, m.Head.Message = "1", strconv.Itoa(code.Number)
+	}
+	w.Header().Set("Content-Type", "application/json;charset=UTF-8")
+	_ = json.NewEncoder(w).Encode(m) // fails only if the client has gone
+}
+
+// A refusal is a head.status other than 0. Any other error is answered as "try later".
+type refusal struct {
+	codes  dialect.Codes
+	detail string
+}
+
+func (r *refusal) Error() string { return codeOf(dialect.National, r).Words }
+
+func refuse(outcome ask.Outcome, detail string) error {
+	return &refusal{cmp.Or(dialect.Outcomes[outcome], dialect.Outcomes[ask.TryLater]), detail}
+}
+
+func codeOf(d dialect.Dialect, err error) dialect.Code {
+	if err == nil {
+		return dialect.Done[d]
+	}
+	r, ok := errors.AsType[*refusal](err)
+	if !ok {
+		return dialect.Outcomes[ask.TryLater][d]
+	}
+	code := r.codes[d]
+	if r.detail != "" {
+		code.Words += "：" + r.detail
+	}
+	return code
+}

@@ -1,0 +1,73 @@
+package upstream
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/hutong-project/hutong/node/query/adapter"
+	"github.com/hutong-project/hutong/node/query/sharing/dialect"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+)
+
+// Resolve implements adapter.Adapter. Like Find and Copy it needs the dialect "adapter", and leaves the answer's Check to the caller.
+func (s *Store) Resolve(ctx context.Context, r adapter.ResolveRequest) (a adapter.Resolution, err error) {
+	err = s.callAdapter(ctx, "resolve", r, &a, maxAnswer)
+	return a, err
+}
+
+// Find implements adapter.Adapter.
+func (s *Store) Find(ctx context.Context, r adapter.FindRequest) (a adapter.Found, err error) {
+	err = s.callAdapter(ctx, "find", r, &a, maxAnswer)
+	return a, err
+}
+
+// Copy implements adapter.Adapter.
+func (s *Store) Copy(ctx context.Context, r adapter.CopyRequest) (a adapter.File, err error) {
+	err = s.callAdapter(ctx, "copy", r, &a, dialect.MaxFileMessage)
+	return a, err
+}
+
+// callAdapter returns errors that quote neither the request nor the response.
+func (s *Store) callAdapter(ctx context.Context, call string, request, answer any, limit int) error {
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	body, err := json.Marshal(request)
+	if err != nil {
+		return err
+	}
+	header := http.Header{"Authorization": {strings.Join([]string{"Bearer", s.currentToken()}, " ")}}
+	if call != "resolve" {
+		header[repeatable] = nil
+	}
+	got, err := s.send(ctx, call, header, body, limit+1)
+	status, body := got.status, got.body
+	switch {
+	case errors.Is(err, context.Canceled):
+		return context.Canceled
+	case err != nil:
+		return loggable(err)
+	case status == http.StatusNotImplemented:
+		return adapter.ErrNotOffered
+	case status == http.StatusBadGateway:
+		return fmt.Errorf("%w: HTTP status %d", adapter.ErrBadAnswer, status)
+	case status >= 500, status == http.StatusTooManyRequests:
+		return fmt.Errorf("HTTP status %d", status)
+	case status != http.StatusOK:
+		return fmt.Errorf("%w: HTTP status %d", adapter.ErrRefused, status)
+	case len(body) > limit || strictjson.Unmarshal(body, answer) != nil:
+		return fmt.Errorf("%w: want at most %d bytes of JSON with only the contract's members", adapter.ErrBadAnswer, limit)
+	}
+	return nil
+}
+
+// AsStranger returns a client of the same adapter with a wrong token. It shares the connections of s.
+func (s *Store) AsStranger() *Store {
+	stranger := &Store{cfg: s.cfg, transport: s.transport}
+	stranger.token.Store(new(rand.Text()))
+	return stranger
+}

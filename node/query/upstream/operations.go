@@ -1,0 +1,197 @@
+package upstream
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"time"
+
+	"github.com/hutong-project/hutong/node/query/sharing/dialect"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential/copies"
+	"github.com/hutong-project/hutong/trust/names"
+)
+
+// defaultCause is sent if the asker stated no purpose, because CertShare demands one.
+const defaultCause = "电子证照核验"
+
+// Ask answers Search, Info, Status, Compare and Copy. All but Search need q.Identifier. Info returns all fields.
+func (s *Store) Ask(ctx context.Context, q ask.Question) (a ask.Answer) {
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	switch q.Operation {
+	case ask.Search:
+		a = s.search(ctx, &q)
+	case ask.Info:
+		a = s.info(ctx, &q)
+	case ask.Status:
+		a = s.status(ctx, &q)
+	case ask.Compare:
+		a = s.compare(ctx, &q)
+	case ask.Copy:
+		a = s.copy(ctx, &q)
+	default:
+		a.Outcome = ask.NotProvided
+	}
+	a.ID = q.ID
+	return a
+}
+
+// fields reads a licence and adds the long names that the configuration assigns.
+func (s *Store) fields(r *dialect.Reader, v any) map[string]string {
+	fields := r.Fields(v)
+	for own, long := range s.cfg.Fields {
+		if value := fields[own]; value != "" {
+			fields[long] = cmp.Or(fields[long], value)
+		}
+	}
+	return fields
+}
+
+// licenceIn returns the decoder of a licence's fields in a member.
+func (s *Store) licenceIn(member, identifier, status string) decoder {
+	return func(r *dialect.Reader, data any) ask.Answer {
+		fields := s.fields(r, r.Unseal(s.key, r.Object(data)[member]))
+		if len(fields) == 0 || fields[dialect.Identifier] != identifier {
+			return unusable
+		}
+		return ask.Answer{Fields: fields, Status: status}
+	}
+}
+
+func (s *Store) queryInfo(ctx context.Context, identifier string) ask.Answer {
+	return s.call(ctx, "queryinfo", map[string]string{dialect.Identifier: identifier}, s.licenceIn("certificateData", identifier, ""))
+}
+
+func (s *Store) info(ctx context.Context, q *ask.Question) ask.Answer {
+	if s.dialect == dialect.CertShare { // serves only licences in force
+		request := map[string]string{"certIdentifier": q.Identifier, "useCause": cmp.Or(q.Purpose, defaultCause)}
+		return s.call(ctx, "queryCertInfo", request, s.licenceIn("certData", q.Identifier, "active"))
+	}
+	pending := make(chan ask.Answer, 1) // queryinfo tells no status
+	go func() { pending <- s.status(ctx, q) }()
+	a := s.queryInfo(ctx, q.Identifier)
+	if status := <-pending; a.Fields != nil {
+		if status.Outcome == ask.TryLater {
+			return status
+		}
+		a.Status = status.Status
+	}
+	return a
+}
+
+func (s *Store) status(ctx context.Context, q *ask.Question) ask.Answer {
+	a := s.compare(ctx, &ask.Question{Identifier: q.Identifier, Purpose: q.Purpose})
+	if a.Match == ask.NoRecord {
+		a.Outcome = ask.NotFound
+	}
+	a.Match = ""
+	return a
+}
+
+func (s *Store) compare(ctx context.Context, q *ask.Question) (a ask.Answer) {
+	claimed := map[string]string{}
+	maps.Copy(claimed, q.Fields)
+	claimed[dialect.Identifier] = q.Identifier
+	if s.dialect == dialect.National {
+		a = s.verify(ctx, q, claimed)
+	} else if a = s.info(ctx, q); a.Fields != nil { // verifyCertInfo takes no identifier, so it might compare another licence
+		a.Fields[dialect.TypeCode] = cmp.Or(a.Fields[dialect.TypeCode], q.Type)
+		a.Match, a.Fields = match(claimed, a.Fields), nil
+	}
+	if a.Outcome == ask.Answered {
+		a.Match = cmp.Or(a.Match, ask.CannotTell)
+	}
+	return a
+}
+
+// verify calls verifyinfo. Stores compare bytes, so after "different" it asks again with the store's own spelling of the holder.
+func (s *Store) verify(ctx context.Context, q *ask.Question, claimed map[string]string) ask.Answer {
+	call := func() ask.Answer {
+		text, _ := json.Marshal(claimed) // only strings
+		return s.call(ctx, "verifyinfo", map[string]string{"certificateData": string(text)}, decodeResult)
+	}
+	a := call()
+	if a.Match == ask.Different && claimed[dialect.HolderName]+claimed[dialect.HolderNumber] != "" {
+		stored := s.queryInfo(ctx, q.Identifier)
+		if stored.Outcome == ask.TryLater {
+			return ask.Answer{Outcome: ask.Answered, Match: ask.CannotTell} // a failure would reveal the miss without counting it
+		}
+		if holder := respell(claimed, stored.Fields); holder != ask.Different {
+			if a = call(); a.Match == "" || a.Match == ask.Same && holder != ask.Same {
+				a = ask.Answer{Outcome: ask.Answered, Match: ask.CannotTell}
+			}
+		}
+	}
+	for _, field := range []string{dialect.HolderName, dialect.HolderNumber} { // equal bytes prove nothing if they are masked or lost
+		if value := claimed[field]; a.Match == ask.Same && value != "" && dialect.Compare(field, value, value) != ask.Same {
+			a.Match, a.Status = ask.CannotTell, ""
+		}
+	}
+	return a
+}
+
+// respell replaces the claimed name and number by the stored ones, and returns their match. Different means that there is no other spelling.
+func respell(claimed, stored map[string]string) ask.Match {
+	match, changed := ask.Same, false
+	for _, field := range []string{dialect.HolderName, dialect.HolderNumber} {
+		if own := stored[field]; claimed[field] != "" && own != "" && own != claimed[field] && !names.Masked(own) {
+			match, changed = match.And(dialect.Compare(field, claimed[field], own)), true
+			claimed[field] = own
+		}
+	}
+	if !changed {
+		return ask.Different
+	}
+	return match
+}
+
+func decodeResult(r *dialect.Reader, data any) ask.Answer {
+	object := r.Object(data)
+	code := r.Code(object["result"], object["message"])
+	if status := dialect.National.StatusOf(dialect.Same, code); status != "" {
+		return ask.Answer{Match: ask.Same, Status: status}
+	}
+	for m, codes := range dialect.Matches {
+		if code.Number == codes[dialect.National].Number || code.Number == codes[dialect.CertShare].Number {
+			return ask.Answer{Match: m}
+		}
+	}
+	return unusable
+}
+
+func match(claimed, stored map[string]string) ask.Match {
+	result := ask.Same
+	for name, value := range claimed {
+		name = dialect.LongName(name)
+		result = result.And(dialect.Compare(name, value, stored[name]))
+	}
+	return result
+}
+
+func (s *Store) copy(ctx context.Context, q *ask.Question) ask.Answer {
+	operation, request := "downloadfile", map[string]string{dialect.Identifier: q.Identifier, "certificateCopyCause": copies.CauseOf(q)}
+	if s.dialect == dialect.CertShare {
+		operation = "downloadFile"
+	}
+	if q.Format != "ofd" { // GB/T 36906 has no such member
+		request["fileType"] = q.Format
+	}
+	if !q.Until.IsZero() {
+		request["certificateCopyExpiringTime"] = q.Until.Std().In(trust.China).Format(time.DateTime)
+	}
+	a := s.call(ctx, operation, request, func(r *dialect.Reader, data any) ask.Answer {
+		object := r.Object(data)
+		file, id := r.File(object["content"]), cmp.Or(r.Text(object[dialect.Identifier]), r.Text(object["certIdentifier"]), q.Identifier)
+		if len(file) == 0 || id != q.Identifier {
+			return unusable
+		}
+		return ask.Answer{Format: q.Format, File: file}
+	})
+	if a.Status != "" {
+		a.Outcome, a.Reason = ask.NotAllowed, "not-in-force"
+	}
+	return a
+}

@@ -1,0 +1,60 @@
+package upstream
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/query/sharing"
+	"github.com/hutong-project/hutong/node/query/sharing/dialect"
+	"github.com/hutong-project/hutong/trust/ask"
+)
+
+// A byteStore has one licence with this name, and compares bytes.
+type byteStore string
+
+func (name byteStore) Ask(_ context.Context, q ask.Question) ask.Answer {
+	if q.Holder.Name == "" || q.Holder.Name == string(name) {
+		return ask.Answer{
+			Outcome: ask.Answered, Status: "active", Match: ask.Same,
+			Fields: map[string]string{dialect.Identifier: "ID", dialect.HolderName: string(name)},
+		}
+	}
+	return ask.Answer{Outcome: ask.Answered, Match: ask.Different}
+}
+
+func TestStoreThatComparesBytes(t *testing.T) {
+	for _, c := range []struct{ stored, stated, want string }{
+		{"刘\ue863", "刘\u4dae", "answered same active"},
+		{"刘?", "刘\u4dae", "answered cannot-tell"},
+		{"刘\u4dae", "刘?", "answered cannot-tell"},
+		{"刘?", "刘?", "answered cannot-tell"},
+		{"刘*", "刘*", "answered cannot-tell"},
+		{"·", "·", "answered cannot-tell"},
+		{"刘*", "李伟", "answered different"},
+		{"刘\u4dae", "刘龑", "answered different"},
+	} {
+		s := open(t, "gbt36906", sharing.New(sharing.Config{
+			Asker: byteStore(c.stored), Authenticate: func(string) (sharing.Client, bool) { return sharing.Client{}, true },
+		}).ServeHTTP)
+		q := question(ask.Compare)
+		q.Holder.Name, q.Fields[dialect.HolderName] = c.stated, c.stated
+		if got := summary(s.Ask(t.Context(), q)); got != c.want {
+			t.Errorf("comparison of %+q with %+q = %q, want %q", c.stated, c.stored, got, c.want)
+		}
+	}
+}
+
+func TestCharsetOfAStore(t *testing.T) {
+	for _, c := range []struct{ header, setting, want string }{{"GBK", "", "郑伟"}, {"UTF-8", "gbk", "郑伟"}, {"", "", ""}} {
+		s := open(t, "certshare", func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/json;charset="+c.header)
+			fmt.Fprint(w, `{"head":{"status":0},"data":{"certData":{"zzbs":"ID","czzt":"`+"\xd6\xa3\xce\xb0"+`"}}}`)
+		})
+		s.cfg.Charset = c.setting
+		if got := s.Ask(t.Context(), question(ask.Info)).Fields[dialect.HolderName]; got != c.want {
+			t.Errorf("header %q, setting %q: the name is %q, want %q", c.header, c.setting, got, c.want)
+		}
+	}
+}

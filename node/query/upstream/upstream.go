@@ -1,0 +1,221 @@
+// Package upstream asks a province's licence store in GB/T 36906, CertShare or the contract of package adapter. It reports "not found" only if the store says so, and never
+// passes on the store's messages, which may contain personal data. Its caller judges files. See docs/integrate/sharing.md.
+package upstream
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/hutong-project/hutong/node/base/reload"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/query/sharing/dialect"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/tlcp"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+)
+
+const (
+	answerWithin = 6 * time.Second // leaves time for the way back to the asker
+	maxAnswer    = 2 << 20         // bytes without a file; fields may include a photo
+)
+
+// A Store is a client of a licence store. It is safe for concurrent use.
+type Store struct {
+	Log *slog.Logger // receives the causes of failed calls; set it before the first question
+
+	cfg       config.Store
+	dialect   dialect.Dialect
+	key       *sm2sig.PrivateKey // may be nil
+	transport *http.Transport    // used directly, so that no redirect or proxy gets the token
+
+	tokenFile *keyfile.Secret
+	token     atomic.Pointer[string]
+	pace      reload.Pace
+}
+
+// Open reads the files that cfg names. It does not contact the store. guard opens cfg.Key.
+func Open(cfg config.Store, guard keyfile.Guard) (_ *Store, err error) {
+	s := &Store{Log: slog.New(slog.DiscardHandler), cfg: cfg, transport: &http.Transport{
+		MaxConnsPerHost: cfg.Calls(), MaxIdleConnsPerHost: cfg.Calls(), IdleConnTimeout: 15 * time.Second,
+		DialContext: (&net.Dialer{Timeout: answerWithin}).DialContext, TLSHandshakeTimeout: answerWithin,
+		MaxResponseHeaderBytes: 16 << 10, DisableCompression: true,
+	}}
+	if cfg.Dialect == "certshare" {
+		s.dialect = dialect.CertShare
+	}
+	s.tokenFile = keyfile.NewSecret(cfg.TokenFile, guard)
+	s.pace.Start()
+	if err := s.loadToken(); err != nil {
+		return nil, fmt.Errorf("reading tokenFile: %w", err)
+	}
+	if cfg.Key != "" {
+		if s.key, err = keyfile.LoadSM2(cfg.Key, guard); err != nil {
+			return nil, fmt.Errorf("reading key: %w", err)
+		}
+	}
+	if cfg.TLCP != nil {
+		s.UseTLCP(new(tlcp.Config)) // trusts no server until the caller supplies the files
+	}
+	if cfg.CA != "" {
+		s.UseRoots(x509.NewCertPool()) // likewise
+	}
+	return s, nil
+}
+
+// UseRoots supplies the certificates of the setting ca. Call it before the first question.
+func (s *Store) UseRoots(roots *x509.CertPool) {
+	s.transport.TLSClientConfig = &tls.Config{RootCAs: roots}
+}
+
+// UseTLCP supplies the opened files of the setting tlcp. Call it before the first question.
+func (s *Store) UseTLCP(c *tlcp.Config) { tlcp.ConfigureTransport(s.transport, c) }
+
+// DialWith sets the function that opens connections. Call it before UseTLCP and the first question.
+func (s *Store) DialWith(dial func(ctx context.Context, address string) (net.Conn, error)) {
+	s.transport.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) }
+}
+
+// Close closes idle connections.
+func (s *Store) Close() { s.transport.CloseIdleConnections() }
+
+func (s *Store) loadToken() error {
+	text, err := s.tokenFile.Load()
+	if text = bytes.TrimSpace(text); len(text) == 0 {
+		return cmp.Or(err, errors.New("the file is empty"))
+	}
+	s.token.Store(new(string(text)))
+	return nil
+}
+
+// currentToken reloads the file at most once a second. While it is unreadable, the previous token stays in use.
+func (s *Store) currentToken() string {
+	if s.tokenFile != nil {
+		s.pace.Do(func() { _ = s.loadToken() })
+	}
+	return *s.token.Load()
+}
+
+// The answers for failures.
+var (
+	unreachable = ask.Answer{Outcome: ask.TryLater, Reason: "store-unavailable"}
+	unusable    = ask.Answer{Outcome: ask.NotProvided, Reason: "bad-store-answer"}
+	refused     = ask.Answer{Outcome: ask.NotProvided, Reason: "store-refused"}
+)
+
+// A decoder turns the data of a good response into an answer. The outcome defaults to "answered".
+type decoder func(r *dialect.Reader, data any) ask.Answer
+
+func (s *Store) call(ctx context.Context, operation string, request map[string]string, decode decoder) (a ask.Answer) {
+	limit := maxAnswer
+	if strings.EqualFold(operation, "downloadfile") {
+		limit = dialect.MaxFileMessage
+	}
+	got, err := s.post(ctx, operation, request, limit+1)
+	status, body := got.status, got.body
+	var code dialect.Code
+	defer func() {
+		if (a.Outcome == ask.TryLater || a.Outcome == ask.NotProvided) && !errors.Is(err, context.Canceled) {
+			s.Log.Warn("a call to the licence store failed", "operation", operation, "reason", a.Reason,
+				"http", status, "status", code.Number, "error", loggable(err))
+		}
+	}()
+	switch {
+	case err != nil, status >= 500, status == http.StatusTooManyRequests, status == http.StatusOK && len(body) == 0:
+		return unreachable
+	case status != http.StatusOK:
+		return refused
+	case len(body) > limit:
+		return unusable
+	}
+	r := dialect.Reader{Charset: cmp.Or(s.cfg.Charset, got.charset)}
+	head, data := r.Message(body)
+	code = r.Code(head["status"], head["message"])
+	if r.Err == nil && code.Number != 0 {
+		return s.refusal(code)
+	}
+	a = decode(&r, r.Unseal(s.key, data))
+	if errors.Is(r.Err, sm2sig.ErrUnavailable) {
+		return unreachable
+	}
+	if a.Outcome = cmp.Or(a.Outcome, ask.Answered); r.Err != nil || a.Check() != nil {
+		return unusable
+	}
+	return a
+}
+
+// loggable returns err if it concerns the network or a certificate. Other errors of net/http may quote the response.
+func loggable(err error) error {
+	_, network := errors.AsType[net.Error](err)
+	_, certificate := errors.AsType[*tls.CertificateVerificationError](err)
+	if err == nil || network || certificate {
+		return err
+	}
+	return errors.New("the response is incomplete, or not in the protocol of the store's address")
+}
+
+// A reply is a store's HTTP response.
+type reply struct {
+	status  int
+	charset string
+	body    []byte
+}
+
+func (s *Store) post(ctx context.Context, operation string, data map[string]string, limit int) (reply, error) {
+	maps.DeleteFunc(data, func(_, value string) bool { return value == "" })
+	head := map[string]string{"accessId": cmp.Or(s.cfg.AccessID, ask.NewID()), "accessToken": s.currentToken()}
+	body, _ := json.Marshal(dialect.Object{"head": head, "data": data}) // only strings
+	return s.send(ctx, operation, http.Header{repeatable: nil}, body, limit)
+}
+
+// repeatable is a header that is not sent. It makes net/http retry if the store has closed an idle connection.
+const repeatable = "Idempotency-Key"
+
+func (s *Store) send(ctx context.Context, operation string, header http.Header, body []byte, limit int) (reply, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimSuffix(s.cfg.Address, "/")+"/"+operation, bytes.NewReader(body))
+	if err != nil {
+		return reply{}, err
+	}
+	request.Header = header
+	request.Header.Set("Content-Type", "application/json;charset=UTF-8")
+	response, err := s.transport.RoundTrip(request)
+	if err != nil {
+		return reply{}, err
+	}
+	defer response.Body.Close()
+	body, err = io.ReadAll(io.LimitReader(response.Body, int64(limit)))
+	return reply{response.StatusCode, dialect.CharsetOf(response.Header), body}, err
+}
+
+// refusal translates a head.status other than 0. For a licence that is not in force, the answer has only the status.
+func (s *Store) refusal(code dialect.Code) ask.Answer {
+	if cause, err := strconv.Atoi(code.Words); err == nil && code.Number == 1 && s.dialect == dialect.National {
+		code.Number = cause
+	}
+	switch code.Number {
+	case dialect.Outcomes[ask.NotFound][s.dialect].Number:
+		return ask.Answer{Outcome: ask.NotFound}
+	case dialect.Outcomes[ask.TryLater][s.dialect].Number, dialect.Outcomes[ask.Limited][s.dialect].Number:
+		return unreachable
+	}
+	status := s.dialect.StatusOf(dialect.NotInForce, code)
+	if status == "" || code == dialect.BadToken[dialect.CertShare] { // its number means "cancelled" in the other dialect
+		return refused
+	}
+	return ask.Answer{Outcome: ask.Answered, Status: status}
+}

@@ -1,0 +1,206 @@
+package records
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/records/ledger"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+// A gap is itself a record, with ledger.GapSubject. So it is copied, delivered and expired like the records that it stands for.
+// These are its causes.
+const (
+	gapCrash        = "crash"         // a node stopped before it had written its queue
+	gapNotWritten   = "not-written"   // the queue or the disk was full, or the disk failed
+	gapNotDelivered = "not-delivered" // the verifying province gave them up
+	gapMisdated     = "misdated"      // they were dated in the future
+	gapEvicted      = "evicted"       // for lack of space
+	gapLost         = "lost"          // with a disk, a file or the database
+	gapUnavailable  = "unavailable"   // no responding store can show them; never stored
+)
+
+const (
+	// exactGaps bounds the gaps of one province and day that a run stores with their own periods.
+	exactGaps = 32
+	// maxGaps bounds the gaps in an answer. Beyond it, those of one province and cause are joined.
+	maxGaps = 100
+	// judging is how much older than its arrival in the queue a record can be.
+	judging = 10 * time.Second
+)
+
+// A period includes both ends. The zero value is empty.
+type period struct{ from, until trust.Time }
+
+func wholeDay(d ledger.Day) period { return period{d.First(), d.Last()} }
+
+func (p period) with(q period) period {
+	return period{min(cmp.Or(p.from, q.from), q.from), max(p.until, q.until)}
+}
+
+// after returns the period in which a disk may have had records that its last sign of life does not cover.
+func (k *Keeper) after(d ledger.Disk) period {
+	return period{min(d.Seen, k.now()).Add(-judging), k.now()}
+}
+
+// A loss concerns this node's verdicts on the credentials of one province.
+type loss struct {
+	home  trust.Province
+	cause string
+}
+
+// loseAfter notes that this node's records after a sign of life may be lost.
+func (k *Keeper) loseAfter(d ledger.Disk, cause string) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, home := range k.homes() {
+		k.losses[loss{home, cause}] = k.after(d)
+	}
+}
+
+func isGap(u wire.Use) bool { return u.Subject == ledger.GapSubject }
+
+// gap returns a record for each day of p. The home may keep records for longer than this node. verifier is empty at a mirror.
+func (k *Keeper) gap(verifier, home trust.Province, p period, cause string) (uses []wire.Use) {
+	for from, until := max(p.from, k.Since().Add(-memory), 1), min(p.until, k.now().Add(maxSkew)); from <= until; from = ledger.DayOf(from).Last() + 1 {
+		u := gapRecord(cmp.Or(verifier, home), home, period{from, min(until, ledger.DayOf(from).Last())}, cause)
+		_, _ = rand.Read(u.ID[:])
+		uses = append(uses, u)
+	}
+	return uses
+}
+
+func gapRecord(verifier, home trust.Province, p period, cause string) wire.Use {
+	return wire.Use{
+		Time: p.from, Verifier: verifier, Home: home, Authority: "-", Subject: ledger.GapSubject, Result: wire.UseIndeterminate,
+		Reasons: []string{cause, strconv.FormatInt(int64(p.until-p.from), 10)},
+	}
+}
+
+// gapIn reads the record of a gap. What it does not understand is lost until the end of the day.
+func gapIn(u *wire.Use) (p period, cause string) {
+	p, cause = period{u.Time, ledger.DayOf(u.Time).Last()}, gapLost
+	if _, r := mirrorIn(u); len(r) == 2 {
+		if slices.Contains([]string{gapCrash, gapNotWritten, gapNotDelivered, gapMisdated, gapEvicted}, r[0]) {
+			cause = r[0]
+		}
+		if seconds, err := strconv.ParseUint(r[1], 10, 32); err == nil {
+			p.until = min(p.until, p.from+trust.Time(seconds))
+		}
+	}
+	return p, cause
+}
+
+func (k *Keeper) gapsOf(losses map[loss]period) (uses []wire.Use) {
+	for l, p := range losses {
+		uses = append(uses, k.gap(k.cfg.Own, l.home, p, l.cause)...)
+	}
+	return uses
+}
+
+// homes returns the provinces whose credentials this node may have verified.
+func (k *Keeper) homes() (all []trust.Province) {
+	if national := k.cfg.Registry.View().National; national != nil {
+		for i := range national.Provinces {
+			all = append(all, national.Provinces[i].Code)
+		}
+	}
+	if k.cfg.Own != "" && !slices.Contains(all, k.cfg.Own) {
+		all = append(all, k.cfg.Own)
+	}
+	return all
+}
+
+type gapSource struct {
+	verifier trust.Province
+	day      ledger.Day
+}
+
+// bounded returns a gap as its home stores it. Nothing evicts gaps, so a flood of them becomes one for the whole day. The id derives
+// from the content, so that a sender cannot replace a gap.
+func (k *Keeper) bounded(u wire.Use) wire.Use {
+	source := gapSource{u.Verifier, ledger.DayOf(u.Time)}
+	p, cause := gapIn(&u)
+	k.mu.Lock()
+	if k.gapCounts[source]++; k.gapCounts[source] > exactGaps {
+		p = wholeDay(source.day)
+	}
+	k.mu.Unlock()
+	if name, _ := mirrorIn(&u); name != "" && cause != gapCrash && cause != gapNotDelivered { // a mirror speaks only of its own verdicts
+		cause = gapNotWritten
+	}
+	u = gapRecord(u.Verifier, u.Home, p, cause)
+	id := sm3.Sum(ledger.RowOf(&u).Texts[2])
+	u.ID = [16]byte(id[:])
+	return u
+}
+
+// settle writes the gaps for what has vanished with a disk: the node's last verdicts, and outgoing records that no other node had.
+func (k *Keeper) settle() (err error) {
+	if !k.cfg.Members.Leads() {
+		return nil
+	}
+	disks, own := k.store.Disks() // before the peers, which may have a new disk
+	marks := k.store.Marks()
+	peers, silent := k.responding()
+	for id, d := range vanished(disks, own, peers, silent) {
+		k.cfg.Logger.Warn("a node's records of use have vanished; answers name its last moments as a gap", "node", d.Node, "from", d.Seen)
+		var gaps []wire.Use
+		for _, home := range k.homes() {
+			gaps = append(gaps, k.gap(k.cfg.Own, home, k.after(d), gapLost)...)
+		}
+		if err := k.addNow(gaps); err != nil {
+			return err
+		}
+		d.Beat, d.Settled = d.Beat+1, true
+		err = errors.Join(err, k.store.Learn(nil, ledger.Disks{id: d}))
+	}
+	for s, m := range marks {
+		if s.Shelf.Outgoing() && m.Known > m.Held && m.Held == m.Dropped && len(silent) == 0 &&
+			!slices.ContainsFunc(peers, func(p peerState) bool { return p.marks[s].Held > m.Held || p.version.Run == s.Run }) {
+			err = errors.Join(err, k.abandon(s, m.Known, period{m.From, m.Until}))
+		}
+	}
+	return err
+}
+
+// vanished returns the disks that are not settled although their nodes have left the cluster or have another disk.
+func vanished(disks ledger.Disks, own ledger.Run, peers []peerState, silent []string) ledger.Disks {
+	disks = maps.Clone(disks)
+	maps.DeleteFunc(disks, func(id ledger.Run, d ledger.Disk) bool {
+		return d.Settled || id == own || slices.Contains(silent, d.Node) || slices.ContainsFunc(peers, func(p peerState) bool { return p.disk == id })
+	})
+	return disks
+}
+
+// joinGaps returns the gaps within a period, the newest first. It joins those of one province and cause that touch.
+func joinGaps(gaps []api.UseGap, within period) []api.UseGap {
+	for i, g := range gaps {
+		gaps[i].From, gaps[i].Until = max(g.From, within.from), min(g.Until, within.until)
+	}
+	gaps = slices.DeleteFunc(gaps, func(g api.UseGap) bool { return g.From > g.Until })
+	slices.SortFunc(gaps, func(a, b api.UseGap) int {
+		return cmp.Or(cmp.Compare(a.Province, b.Province), cmp.Compare(a.Cause, b.Cause), cmp.Compare(a.From, b.From))
+	})
+	for apart := trust.Time(1); apart == 1 || len(gaps) > maxGaps && apart < 1<<32; apart *= 16 {
+		var joined []api.UseGap
+		for _, g := range gaps {
+			if n := len(joined) - 1; n >= 0 && joined[n].Province == g.Province && joined[n].Cause == g.Cause && g.From-joined[n].Until <= apart {
+				joined[n].Until = max(joined[n].Until, g.Until)
+			} else {
+				joined = append(joined, g)
+			}
+		}
+		gaps = joined
+	}
+	slices.SortStableFunc(gaps, func(a, b api.UseGap) int { return cmp.Compare(b.Until, a.Until) })
+	return gaps
+}

@@ -1,0 +1,45 @@
+package records
+
+import (
+	"slices"
+
+	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/node/query/questions"
+	"github.com/hutong-project/hutong/node/records/ledger"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+// mirrorMark is the first reason in a record from a mirror, and the mirror's name is the second. No verdict has this reason.
+const mirrorMark = "from-mirror"
+
+// mirrorIn returns the name of the mirror that reported u, or "", and the remaining reasons.
+func mirrorIn(u *wire.Use) (name string, reasons []string) {
+	if r := u.Reasons; len(r) >= 2 && r[0] == mirrorMark {
+		return r[1], r[2:]
+	}
+	return "", u.Reasons
+}
+
+// FromMirror durably stores the records of a mirror's verdicts, and returns how many it stored. They then travel like this node's own. uses
+// must have passed wire.CheckUses, and name must be that of an admitted mirror. Repeating a call adds nothing. The error wraps
+// wire.ErrBusy if the mirror has used up its quota.
+//
+// A mirror is believed only about its own verdicts. It cannot tell who asked, so a record that names an office or a question is dropped.
+func (k *Keeper) FromMirror(name string, uses []wire.Use) (int, error) {
+	national := k.cfg.Registry.View().National
+	if national == nil {
+		return 0, wire.ErrBusy
+	}
+	good := make([]wire.Use, 0, len(uses))
+	for _, u := range uses {
+		_, listed := national.Province(u.Home)
+		if _, question := questions.AskedIn(&u); question || !listed || u.Asker+u.Matter+u.Case != "" {
+			continue
+		}
+		id := sm3.Sum(append(u.ID[:], name...)) // with an id of its choice, a mirror could replace the record of another
+		u.ID, u.Verifier = [16]byte(id[:]), k.cfg.Own
+		u.Reasons = slices.Concat([]string{mirrorMark, name}, u.Reasons[:min(len(u.Reasons), wire.MaxUseReasons-2)])
+		good = append(good, u)
+	}
+	return k.keep(good, ledger.Verdicts, &k.verdicts, mirrorShare)
+}

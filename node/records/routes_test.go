@@ -1,0 +1,193 @@
+package records_test
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/records"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/node/testbed/sample"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+func TestMain(m *testing.M) { apitest.Main(m) }
+
+// A fakeRecords records its calls and returns preset results.
+type fakeRecords struct {
+	mu      sync.Mutex
+	judged  []string // result, asker and subject of each verdict
+	asked   []wire.UseQuery
+	found   []wire.Use
+	missing []string
+}
+
+func (n *fakeRecords) Judged(v *verdict.Verdict, asker string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.judged = append(n.judged, fmt.Sprintf("%s %q %s", v.Result, asker, v.Subject))
+}
+
+func (n *fakeRecords) Find(_ context.Context, q wire.UseQuery) (records.Answer, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.asked = append(n.asked, q)
+	return records.Answer{Uses: n.found, Missing: n.missing}, nil
+}
+
+func (*fakeRecords) Progress(context.Context) api.RecordsState { return api.RecordsState{} }
+
+func (*fakeRecords) Since() trust.Time { return 1_800_000_000 }
+
+// with makes a server write and read the given records.
+func with(notes *fakeRecords) func(*apitest.Config) {
+	return func(c *apitest.Config) {
+		c.Verifying.Records = notes
+		c.More = func(f *apitest.Front) []route.Route { return records.Routes(f.Shared, notes) }
+	}
+}
+
+const askUses = "/v1/credentials/uses"
+
+// TestVerdictsLeaveRecords checks that a record names the authority of the token and that a wrong token is ignored.
+func TestVerdictsLeaveRecords(t *testing.T) {
+	w, notes := apitest.Open(t), &fakeRecords{}
+	f := w.FrontWith(t, with(notes))
+	text, handle := apitest.Issue(t, w.Own)
+	for _, token := range []string{"", w.OperatedToken, "ht_unknown"} {
+		var v verdict.Verdict
+		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/verify", Token: token, Body: text}), &v)
+		if v.Result != verdict.Valid {
+			t.Errorf("verdict with token %.6q is %s, want valid", token, v.Result)
+		}
+	}
+	subject := statuslog.HandleSubject(handle[:])
+	want := []string{
+		fmt.Sprintf("valid %q %s", "", subject), fmt.Sprintf("valid %q %s", w.Operated.Code, subject), fmt.Sprintf("valid %q %s", "", subject),
+	}
+	if !slices.Equal(notes.judged, want) {
+		t.Errorf("noted %q, want %q", notes.judged, want)
+	}
+	// Responses omit the subject, which would make uses linkable.
+	if out := f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/verify", Body: text}); strings.Contains(out.Body.String(), subject.String()) {
+		t.Error("a verdict's answer names the subject")
+	}
+}
+
+// TestUsesAccess checks that an authority sees its own credentials, the holder platform any that it can name, and others none.
+func TestUsesAccess(t *testing.T) {
+	w, notes := apitest.Open(t), &fakeRecords{}
+	path := filepath.Join(t.TempDir(), "access.yaml")
+	own := apitest.Must[string](t)(access.AddToken(path, "own", w.Own.Code))
+	operator := apitest.Must[string](t)(access.AddOperatorToken(path, "operator"))
+	platform := apitest.Must[string](t)(access.AddHoldersToken(path, "platform"))
+	tokens := apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
+	f := w.FrontWith(t, func(cfg *apitest.Config) { with(notes)(cfg); cfg.Tokens = tokens })
+	handle := trusttest.Handle{1, 2, 3}
+	byHandle := `{"handle":"` + hex.EncodeToString(handle[:]) + `"}`
+	bySubject := `{"subject":"` + statuslog.HandleSubject(handle[:]).String() + `"}`
+	ask := func(token, body string) *http.Response {
+		return f.Send(apitest.Request{Method: http.MethodPost, Path: askUses, Token: token, Kind: "application/json", Body: body}).Result()
+	}
+	for _, c := range []struct {
+		who, token, body string
+		issuer           string // the query must be limited to this issuer
+		status           int
+		code             string
+	}{
+		{"the issuer", own, byHandle, w.Own.Code, 200, ""},
+		{"the issuer, by subject", own, bySubject, w.Own.Code, 200, ""},
+		{"the platform", platform, byHandle, "", 200, ""},
+		{"the platform, by subject", platform, bySubject, "", 400, "malformed"},
+		{"an operator", operator, byHandle, "", 403, "forbidden"},
+		{"nobody", "", byHandle, "", 401, "unauthorized"},
+		{"a stranger", "ht_x", byHandle, "", 401, "unauthorized"},
+	} {
+		notes.asked = nil
+		resp := ask(c.token, c.body)
+		if c.status != http.StatusOK {
+			apitest.WantProblem(t, resp, c.status, c.code)
+			if len(notes.asked) > 0 {
+				t.Errorf("%s: the records were asked all the same", c.who)
+			}
+			continue
+		}
+		if resp.StatusCode != http.StatusOK || len(notes.asked) != 1 {
+			t.Errorf("%s: status %d after %d questions, want 200 after one", c.who, resp.StatusCode, len(notes.asked))
+			continue
+		}
+		if q := notes.asked[0]; q.Authority != c.issuer || q.Home != sample.Code || !slices.Equal(q.Subjects, []trust.Subject{statuslog.HandleSubject(handle[:])}) {
+			t.Errorf("%s: asked %+v", c.who, q)
+		}
+	}
+	if log := f.Log.String(); !strings.Contains(log, "token=platform") || strings.Contains(log, hex.EncodeToString(handle[:])) {
+		t.Errorf("the log should say who looked, and not at whose records: %s", log)
+	}
+	// The platform's token is valid for no other route.
+	for _, r := range []apitest.Request{
+		{Path: "/v1/subject-keys"},
+		{Path: "/v1/snapshot"},
+		{Method: http.MethodPost, Path: apitest.StatusPath, Kind: "application/json", Body: `{"province":"310000","identifier":"` + apitest.Licence + `"}`},
+	} {
+		r.Token = platform
+		if got := f.Send(r); got.Code != http.StatusForbidden && got.Code != http.StatusNotFound {
+			t.Errorf("%s with the platform's token = %d %s, want 403", r.Path, got.Code, got.Body)
+		}
+	}
+}
+
+// TestUsesResponse checks the fields of a record, paging, and missing nodes.
+func TestUsesResponse(t *testing.T) {
+	w := apitest.Open(t)
+	notes := &fakeRecords{missing: []string{"node-2"}, found: []wire.Use{{
+		ID: [16]byte{7}, Time: 1_800_000_100, Verifier: "330000", Asker: "A", Home: sample.Code, Authority: "B", Subject: trust.Subject{9},
+		Result: wire.UseInvalid, Reasons: []string{"credential-revoked", "of-a-later-version"},
+	}}}
+	f := w.FrontWith(t, with(notes))
+	out := f.Send(apitest.Request{Method: http.MethodPost, Path: askUses, Token: w.OwnToken, Kind: "application/json", Body: `{"subject":"` + strings.Repeat("09", 32) + `","limit":1}`})
+	const want = `{"province":"310000","since":"2027-01-15T08:00:00Z","missing":["node-2"],"uses":[{"time":"2027-01-15T08:01:40Z","province":"330000",` +
+		`"asker":"A","authority":"B","result":"invalid","reasons":[{"code":"credential-revoked","zh":"证照已被吊销","en":"The credential has been revoked."},` +
+		`{"code":"of-a-later-version"}]}],"next":"000000006b49d26407000000000000000000000000000000"}`
+	if out.Body.String() != want {
+		t.Errorf("answer %s\nwant %s", out.Body, want)
+	}
+	if got := out.Header().Get("Cache-Control"); got != "no-store" {
+		t.Errorf("Cache-Control %q, want no-store", got)
+	}
+}
+
+// TestUsesBadRequests checks that errors do not repeat the request.
+func TestUsesBadRequests(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.FrontWith(t, with(&fakeRecords{}))
+	for body, status := range map[string]int{
+		`{}`: 400, `{"handle":"secret"}`: 400, `{"handle":"` + strings.Repeat("0", 32) + `","identifier":"` + apitest.Licence + `"}`: 400,
+		`{"subject":"` + strings.Repeat("09", 32) + `","limit":1025}`:                                400,
+		`{"subject":"` + strings.Repeat("09", 32) + `","before":"secret"}`:                           400,
+		`{"subject":"` + strings.Repeat("09", 32) + `","before":"` + strings.Repeat("00", 25) + `"}`: 400,
+		`{"subject":"` + strings.Repeat("09", 32) + `","province":"330000"}`:                         403,
+		`{"subject":"` + strings.Repeat("09", 32) + `","secret":1}`:                                  400,
+		`{"identifier":"` + apitest.Licence + `"}`:                                                   409, // the province names no subject key
+	} {
+		out := f.Send(apitest.Request{Method: http.MethodPost, Path: askUses, Token: w.OwnToken, Kind: "application/json", Body: body})
+		if out.Code != status || strings.Contains(out.Body.String(), "secret") && !strings.Contains(body, `"secret":`) {
+			t.Errorf("%s = %d %s, want %d", body, out.Code, out.Body, status)
+		}
+	}
+	if out := w.Front(t).Send(apitest.Request{Method: http.MethodPost, Path: askUses, Token: w.OwnToken}); out.Code != http.StatusNotFound {
+		t.Errorf("without records = %d, want 404", out.Code)
+	}
+}

@@ -1,0 +1,69 @@
+package login
+
+import (
+	"crypto/rand"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+)
+
+// KeyFile returns the key's file for the certificate in x.pem: x-login-key.pem.
+func KeyFile(certificate string) string {
+	return strings.TrimSuffix(certificate, ".pem") + "-login-key.pem"
+}
+
+// Create writes a new key and a self-signed certificate that is valid for a number of days. It replaces no file.
+func Create(path, name string, days int, guard keyfile.Guard) (*certs.Certificate, error) {
+	if days < 1 || days > 3660 {
+		return nil, fmt.Errorf("a validity of %d days, want 1 to 3660", days)
+	}
+	key, err := keydir.NewKey(KeyFile(path), keyholder.RoleLogin, guard)
+	if err != nil {
+		return nil, err
+	}
+	now := time.Now()
+	t := certs.Template{CommonName: name, NotBefore: trust.TimeOf(now.Add(-time.Hour)), NotAfter: trust.TimeOf(now.AddDate(0, 0, days))}
+	der, err := certs.SelfSigned(rand.Reader, t, key)
+	if err == nil {
+		err = keyfile.Write(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+	}
+	if err != nil {
+		return nil, errors.Join(err, os.Remove(KeyFile(path)))
+	}
+	return certs.Parse(der)
+}
+
+// ReadCertificate returns the first certificate of a file. In a TLCP pair that is the one for signing.
+func ReadCertificate(path string) (*certs.Certificate, error) {
+	all, err := keydir.Parse(path, certs.ParseFile)
+	if err != nil {
+		return nil, err
+	}
+	return all[0], nil
+}
+
+// Load opens a certificate and its key in KeyFile, for requests to one province.
+func Load(path string, audience trust.Province, guard keyfile.Guard) (*api.Signer, error) {
+	certificate, err := ReadCertificate(path)
+	if err != nil {
+		return nil, err
+	}
+	key, err := keyfile.LoadSM2(KeyFile(path), guard)
+	if err != nil {
+		return nil, err
+	}
+	if certificate.SigningKey() != key.Public().ID() {
+		return nil, fmt.Errorf("%s is not the key of %s", KeyFile(path), path)
+	}
+	return &api.Signer{Certificate: certificate, Key: key, Audience: audience}, nil
+}

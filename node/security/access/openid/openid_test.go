@@ -1,0 +1,167 @@
+package openid
+
+import (
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/json"
+	"net/http"
+	"net/url"
+	"os"
+	"reflect"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/security/access/session"
+	"github.com/hutong-project/hutong/node/testbed/openidtest"
+)
+
+// A flow is an attempt that the provider has approved.
+type flow struct {
+	provider *openidtest.Provider
+	cfg      Config
+	sealed   string
+	query    url.Values
+}
+
+func begin(t *testing.T, p *openidtest.Provider) *flow {
+	cfg := Config{Issuer: p.URL, ClientID: openidtest.ClientID, ClientSecret: openidtest.ClientSecret, Roots: x509.NewCertPool(), Clock: time.Now}
+	cfg.Roots.AddCert(p.Certificate())
+	address, sealed, err := New(cfg).Begin(t.Context(), "operator")
+	if err != nil {
+		t.Fatal(err)
+	}
+	u, _ := url.Parse(address)
+	return &flow{p, cfg, sealed, p.Approve(u.Query())}
+}
+
+// finish uses a new client, as another node would.
+func (f *flow) finish(t *testing.T) (session.Identity, string, error) {
+	return New(f.cfg).Finish(t.Context(), f.sealed, f.query)
+}
+
+func TestFinish(t *testing.T) {
+	for _, groups := range []any{"ops", []any{1, "ops"}} {
+		f := begin(t, openidtest.Start(t))
+		f.provider.SetClaims(openidtest.Claims{"name": "王芳", "groups": groups})
+		want := session.Identity{Name: "u1", DisplayName: "王芳", Groups: []string{"ops"}}
+		if got, role, err := f.finish(t); err != nil || role != "operator" || !reflect.DeepEqual(got, want) {
+			t.Errorf("Finish() = %v, %q, %v, want %v, operator", got, role, err, want)
+		}
+	}
+}
+
+func TestUnusableKeysDoNotSpoilTheKeySet(t *testing.T) {
+	// The base point of SM2 is a valid public key.
+	sm2 := `"kty": "EC", "crv": "SM2", "x": "MsSuLB8ZgRlfmQRGajnJlI_jC7_yZgvhcVpFiTNMdMc", "y": "vDc2ovT2d5xZvc7ja2khU9Cph3zGKkdAAt8y5SE58KA"`
+	for _, other := range []string{
+		`{"kid": "2", "alg": "SM2", "use": "sig", ` + sm2 + `}`, `{"kid": "2", ` + sm2 + `}`, `{"kid": "1", ` + sm2 + `}`, `{` + sm2 + `}`,
+		`{"kty": "AKP", "alg": "ML-DSA-44", "pub": "AA"}`, `{"kty": "RSA", "n": "!"}`, `{"kty": "oct", "k": "AA"}`, `{"kid": 1}`, `null`, `"key"`,
+	} {
+		f := begin(t, openidtest.Start(t))
+		f.provider.Change("/keys", func(body map[string]any) int {
+			own := body["keys"].([]any)[0].(map[string]any)
+			own["x5c"] = []string{"AA=="} // stands for a certificate that crypto/x509 cannot read
+			body["keys"] = []any{json.RawMessage(other), own}
+			return http.StatusOK
+		})
+		if _, _, err := f.finish(t); err != nil {
+			t.Errorf("Finish() with the further key %s = %v", other, err)
+		}
+	}
+}
+
+func TestFinishRejects(t *testing.T) {
+	const person = "110101199003077777"
+	claim := func(name string, value any) func(*flow) {
+		return func(f *flow) { f.provider.SetClaims(openidtest.Claims{"name": person, name: value}) }
+	}
+	respond := func(path string, status int, name string, value any) func(*flow) {
+		return func(f *flow) {
+			f.provider.Change(path, func(body map[string]any) int { body[name] = value; return status })
+		}
+	}
+	key := func(name string, value any) func(*flow) {
+		return func(f *flow) {
+			f.provider.Change("/keys", func(body map[string]any) int { body["keys"].([]any)[0].(map[string]any)[name] = value; return 200 })
+		}
+	}
+	signedWith := func(algorithm string) func(*flow) {
+		text := base64.RawURLEncoding.EncodeToString
+		return respond("/token", 200, "id_token", text([]byte(`{"alg":"`+algorithm+`"}`))+"."+text([]byte(`{"sub":"`+person+`"}`))+".AA")
+	}
+	for _, c := range []struct {
+		name   string
+		change func(*flow)
+		cause  Cause
+		want   string
+	}{
+		{"no cookie", func(f *flow) { f.sealed = ""; f.query.Del("state") }, OtherBrowser, "did not begin"},
+		{"another browser's response", func(f *flow) { f.query = begin(t, f.provider).query }, OtherBrowser, "did not begin"},
+		{"stolen code", func(f *flow) { f.query["code"] = begin(t, f.provider).query["code"] }, CodeRefused, "status 400"},
+		{"replay", func(f *flow) { _, _, _ = f.finish(t) }, CodeRefused, "status 400"},
+		{"late", func(f *flow) { f.cfg.Clock = func() time.Time { return time.Now().Add(11 * time.Minute) } }, Late, "attempt has expired"},
+		{"cancelled", func(f *flow) { f.query.Del("code"); f.query.Set("error", "access_denied") }, Denied, "access_denied"},
+		{"a person in the error", func(f *flow) { f.query.Del("code"); f.query.Set("error", person) }, Denied, "no code"},
+		{"wrong secret", respond("/token", 400, "error", "invalid_client"), ClientRefused, "invalid_client"},
+		{"the secret in the error", respond("/token", 401, "error", "bad "+openidtest.ClientSecret), ClientRefused, "status 401"},
+		{"provider fails", respond("/token", 503, "error", "server_error"), Unavailable, "status 503"},
+		{"provider down", func(f *flow) { f.provider.Close() }, Unavailable, "unavailable"},
+		{"only OAuth", respond("/token", 200, "id_token", nil), NoIDToken, "lacks an ID token"},
+		{"no JWS", respond("/token", 200, "id_token", person), Malformed, "not a signed JWT"},
+		{"HS256", signedWith("HS256"), Algorithm, `"HS256"`},
+		{"SM2", signedWith("SM2"), Algorithm, `"SM2"`},
+		{"unsigned", signedWith("none"), Algorithm, `"none"`},
+		{"no key set", respond("/keys", 404, "keys", nil), KeySet, "status 404"},
+		{"no list of keys", respond("/keys", 200, "keys", "1"), KeySet, "no JWK Set"},
+		{"forged", func(f *flow) { f.provider.Forge() }, Signature, "usable keys: 1 of 1"},
+		{"another key id", key("kid", "2"), Signature, "usable keys: 0 of 1"},
+		{"a key for encryption", key("use", "enc"), Signature, "usable keys: 0 of 1"},
+		{"a key for another algorithm", key("alg", "RS256"), Signature, "usable keys: 0 of 1"},
+		{"untrusted server", func(f *flow) { f.cfg.Roots = x509.NewCertPool() }, Untrusted, "unknown authority"},
+		{"plain HTTP", func(f *flow) { f.cfg.Issuer = "http://127.0.0.1:1" }, Untrusted, "does not use https"},
+		{"issuer with a slash", func(f *flow) { f.cfg.Issuer += "/" }, Discovery, "did not match"},
+		{"issuer", claim("iss", "https://other.example"), OtherIssuer, "other.example"},
+		{"audience", claim("aud", "other"), OtherClient, "another client"},
+		{"no audience", claim("aud", []string{}), OtherClient, "another client"},
+		{"two audiences", claim("aud", []string{openidtest.ClientID, "other"}), OtherClient, "another client"},
+		{"party", claim("azp", []string{"other"}), OtherClient, "another client"},
+		{"expired", claim("exp", 1), Clock, "expired"},
+		{"not yet valid", claim("nbf", time.Now().Add(time.Hour).Unix()), Clock, "not yet valid"},
+		{"nonce", claim("nonce", ""), OtherAttempt, "another attempt"},
+		{"sub is a number", claim("sub", json.Number(person)), Malformed, `"sub"`},
+		{"exp is a word", claim("exp", "soon"), Malformed, "wrong type"},
+		{"no name", claim("sub", ""), NoName, `"sub"`},
+	} {
+		f := begin(t, openidtest.Start(t))
+		c.change(f)
+		_, _, err := f.finish(t)
+		if err == nil || CauseOf(err) != c.cause || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: Finish() = %v with cause %s, want %q with cause %s", c.name, err, CauseOf(err), c.want, c.cause)
+		} else if text := err.Error(); strings.Contains(text, openidtest.ClientSecret) || strings.Contains(text, person) || strings.Contains(text, "eyJ") {
+			t.Errorf("%s: Finish() = %v, which reveals a secret, a person or a token", c.name, err)
+		}
+	}
+}
+
+// TestEachCauseIsExplained reads the causes from the source, so that a new one cannot lack its texts.
+func TestEachCauseIsExplained(t *testing.T) {
+	read := func(path string) string {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	causes := regexp.MustCompile(`Cause = "(.+?)"`).FindAllStringSubmatch(read("cause.go"), -1)
+	if len(causes) == 0 {
+		t.Fatal("cause.go has no causes")
+	}
+	page, manual := read("../../../server/console/static/lib/signin.js"), read("../../../../docs/console/signin.md")
+	for _, c := range causes {
+		if !regexp.MustCompile(`\n  "?`+c[1]+`"?: `).MatchString(page) || !strings.Contains(manual, "`"+c[1]+"`") {
+			t.Errorf("the sign-in page or the manual lacks the cause %s", c[1])
+		}
+	}
+}

@@ -1,0 +1,47 @@
+package session_test
+
+import (
+	"crypto/rand"
+	"errors"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/access/session"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func TestCertificateEnds(t *testing.T) {
+	for _, want := range []error{access.ErrCertificateExpired, access.ErrUnknownCertificate} {
+		synctest.Test(t, func(t *testing.T) {
+			path, now := filepath.Join(t.TempDir(), "access.yaml"), trust.TimeOf(time.Now())
+			template := certs.Template{CommonName: "li", NotBefore: now, NotAfter: now.Add(time.Minute)}
+			c := trusttest.Must(certs.Parse(trusttest.Must(certs.SelfSigned(rand.Reader, template, trusttest.Must(sm2sig.Generate(nil))))))
+			if err := errors.Join(access.Create(path), access.Enrol(path, access.Principal{Name: "li", Role: access.RoleOperator}, c)); err != nil {
+				t.Fatal(err)
+			}
+			m := session.New(session.Config{Tokens: trusttest.Must(access.OpenTokens(path)), Clock: time.Now})
+			s := trusttest.Must(m.StartWithToken(trusttest.Must(m.RequestTicket(c.Digest()))))
+			for _, secret := range []string{string(c.Raw), s.Ticket} {
+				if _, err := m.StartWithToken(secret); err == nil {
+					t.Errorf("%.10q starts a session", secret)
+				}
+			}
+			if want == access.ErrUnknownCertificate {
+				trusttest.Must(access.Remove(path, "li"))
+			} else {
+				time.Sleep(time.Minute)
+			}
+			time.Sleep(2 * time.Second)
+			_, ended := m.Open(s.Ticket)
+			if _, err := m.RequestTicket(c.Digest()); err != want || ended == nil {
+				t.Errorf("request: %v, session: %v; want %v and an ended session", err, ended, want)
+			}
+		})
+	}
+}

@@ -1,0 +1,180 @@
+// Package session keeps people signed in to the console.
+//
+// The browser holds a session as a ticket that is sealed with a key of the cluster. Every node can open it, even without a leader. A
+// ticket holds no access token and no role: each use looks the role up again, so removing a token ends its sessions. The package does not
+// deal with cookies. See docs/console/signin.md.
+package session
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+// The limits of a session.
+const (
+	IdleTimeout = 15 * time.Minute // since it was started or renewed
+	MaxLifetime = 8 * time.Hour    // since it was started: one shift
+)
+
+// TicketPrefix starts every ticket. No access token starts with it.
+const TicketPrefix = "hs_"
+
+// ErrEnded is returned for a ticket that is forged, expired or signed out, or whose user has lost access.
+var ErrEnded = errors.New("the session has ended")
+
+// ErrMachine is returned when a program tries what only a person may do.
+var ErrMachine = errors.New("only a person may do this")
+
+// Config holds the dependencies of a Manager.
+type Config struct {
+	Key      Key // the same on all nodes of the cluster
+	Tokens   *access.Tokens
+	Grants   []access.Grant        // roles for the groups of the identity provider
+	File     string                // stores the sign-outs; empty: they last until the process ends
+	Announce func(context.Context) // passes Manager.SignOuts to Manager.Record on the other nodes; may be nil
+	Clock    func() time.Time
+}
+
+// An Identity is a person whom the identity provider has authenticated.
+type Identity struct {
+	Name        string // unique and stable
+	DisplayName string // may be empty
+	Groups      []string
+}
+
+// A Session is a valid ticket and what it means.
+type Session struct {
+	Ticket      string // secret
+	Principal   access.Principal
+	DisplayName string
+	User        string        // opaque; equal for sessions with the same name, role and authority
+	Left        time.Duration // until the ticket expires
+	claims      claims
+}
+
+// claims is the content of a ticket. It has either Digest, or Name and Group.
+type claims struct {
+	Digest           string // of the access token or certificate
+	Request          bool   `json:",omitempty"` // from RequestTicket
+	Name, Group      string
+	DisplayName      string
+	Started, Expires time.Time
+}
+
+// A Manager starts, checks and ends sessions. It is safe for concurrent use.
+type Manager struct {
+	cfg Config
+
+	mu        sync.Mutex
+	signedOut SignOuts
+
+	saving sync.Mutex // orders the writes of Config.File; Open never waits for it
+	saved  SignOuts   // what this process has last written there
+}
+
+// New returns a manager that knows of no sign-outs until Load or Record.
+func New(cfg Config) *Manager { return &Manager{cfg: cfg, signedOut: SignOuts{}} }
+
+// StartWithToken starts a session for the holder of an access token or a request ticket. It fails like Direct, or with ErrMachine.
+func (m *Manager) StartWithToken(token string) (Session, error) {
+	p, err := m.Direct(token)
+	if err != nil {
+		return Session{}, err
+	}
+	if p.Machine {
+		return Session{}, ErrMachine
+	}
+	return m.issue(claims{Digest: p.Digest, Started: m.cfg.Clock()})
+}
+
+// RequestTicket returns a ticket that stands for a certificate inside the cluster, for example when a write goes to the leader. The caller
+// must have checked the client's key, and must not reveal the ticket. It fails like access.Tokens.ByCertificate.
+func (m *Manager) RequestTicket(certificate trust.Digest) (string, error) {
+	p, err := m.cfg.Tokens.ByCertificate(certificate)
+	if err != nil {
+		return "", err
+	}
+	s, err := m.issue(claims{Digest: p.Digest, Request: true, Started: m.cfg.Clock()})
+	return s.Ticket, err
+}
+
+// Direct is like access.Tokens.Principal, and also accepts a request ticket. It refuses the ticket of a browser.
+func (m *Manager) Direct(secret string) (access.Principal, error) {
+	if s, err := m.Open(secret); err == nil && s.claims.Request {
+		return s.Principal, nil
+	}
+	return m.cfg.Tokens.Principal(secret)
+}
+
+// StartWithIdentity starts a session with the grant that access.ChooseGrant picks, or returns access.ErrNoGrant.
+func (m *Manager) StartWithIdentity(id Identity, preferredRole string) (Session, error) {
+	grant, err := access.ChooseGrant(m.cfg.Grants, id.Groups, preferredRole)
+	if err != nil {
+		return Session{}, err
+	}
+	return m.issue(claims{Name: id.Name, DisplayName: id.DisplayName, Group: grant.Group, Started: m.cfg.Clock()})
+}
+
+// Renew returns s with a new ticket that lasts for IdleTimeout, within MaxLifetime. It returns ErrEnded if s has ended meanwhile.
+func (m *Manager) Renew(s Session) (Session, error) {
+	if _, err := m.Open(s.Ticket); err != nil {
+		return Session{}, err
+	}
+	return m.issue(s.claims)
+}
+
+func (m *Manager) issue(c claims) (Session, error) {
+	now := m.cfg.Clock()
+	c.Expires = now.Add(min(IdleTimeout, MaxLifetime-now.Sub(c.Started)))
+	sealed, err := m.cfg.Key.Seal(c)
+	if err != nil {
+		return Session{}, err
+	}
+	return m.Open(TicketPrefix + sealed)
+}
+
+// Open returns the session of a ticket, or ErrEnded.
+func (m *Manager) Open(ticket string) (Session, error) {
+	var c claims
+	if sealed, ok := strings.CutPrefix(ticket, TicketPrefix); !ok || !m.cfg.Key.Open(sealed, &c) {
+		return Session{}, ErrEnded
+	}
+	p, err := m.principalOf(c)
+	left := c.Expires.Sub(m.cfg.Clock())
+	// The upper bound rejects tickets from a node whose clock was far ahead.
+	if err != nil || left <= 0 || left > 2*IdleTimeout {
+		return Session{}, ErrEnded
+	}
+	user := sm3.Sum([]byte(cmp.Or(p.Role, access.RoleAuthority) + "\n" + p.Authority + "\n" + p.Name)).String()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !c.Request && c.Started.UnixNano() <= m.signedOut[user] {
+		return Session{}, ErrEnded
+	}
+	return Session{Ticket: ticket, Principal: p, DisplayName: cmp.Or(c.DisplayName, p.Name), User: user, Left: left, claims: c}, nil
+}
+
+func (m *Manager) principalOf(c claims) (access.Principal, error) {
+	if c.Digest != "" {
+		return m.cfg.Tokens.ByDigest(c.Digest)
+	}
+	grant, err := access.ChooseGrant(m.cfg.Grants, []string{c.Group}, "")
+	return access.Principal{Name: c.Name, Role: grant.Role, Authority: grant.Authority}, err
+}
+
+// Principal implements access.Authenticator for both tickets and access tokens. It fails with ErrEnded or access.ErrUnknownToken.
+func (m *Manager) Principal(secret string) (access.Principal, error) {
+	if !strings.HasPrefix(secret, TicketPrefix) {
+		return m.cfg.Tokens.Principal(secret)
+	}
+	s, err := m.Open(secret)
+	return s.Principal, err
+}

@@ -1,0 +1,153 @@
+package session
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hutong-project/hutong/node/security/access"
+)
+
+// signedIn runs test with a fresh session, in fake time. file is the token file.
+func signedIn(t *testing.T, test func(t *testing.T, m *Manager, s Session, file string)) {
+	synctest.Test(t, func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "access.yaml")
+		token, addErr := access.AddOperatorToken(file, "duty")
+		tokens, openErr := access.OpenTokens(file)
+		m := New(Config{Tokens: tokens, Clock: time.Now})
+		s, err := m.StartWithToken(token)
+		if err := errors.Join(addErr, openErr, err); err != nil {
+			t.Fatal(err)
+		}
+		test(t, m, s, file)
+	})
+}
+
+func wantOpen(t *testing.T, when string, m *Manager, s Session, want error) {
+	t.Helper()
+	if _, err := m.Principal(s.Ticket); !errors.Is(err, want) {
+		t.Errorf("Principal(ticket) %s = %v, want %v", when, err, want)
+	}
+}
+
+func TestIdleTimeout(t *testing.T) {
+	signedIn(t, func(t *testing.T, m *Manager, s Session, _ string) {
+		time.Sleep(15*time.Minute - time.Second)
+		wantOpen(t, "after 14:59", m, s, nil)
+		time.Sleep(time.Second)
+		wantOpen(t, "after 15:00", m, s, ErrEnded)
+		if _, err := m.Renew(s); !errors.Is(err, ErrEnded) {
+			t.Errorf("Renew(expired) = %v, want ErrEnded", err)
+		}
+	})
+}
+
+func TestMaxLifetime(t *testing.T) {
+	signedIn(t, func(t *testing.T, m *Manager, s Session, _ string) {
+		for range 47 {
+			time.Sleep(10 * time.Minute)
+			s, _ = m.Renew(s)
+		}
+		wantOpen(t, "after 7 h 50 min", m, s, nil)
+		if _, err := m.StartWithToken(s.Ticket); !errors.Is(err, access.ErrUnknownToken) {
+			t.Errorf("StartWithToken(ticket) = %v, want ErrUnknownToken", err)
+		}
+		time.Sleep(10 * time.Minute)
+		wantOpen(t, "after 8 h", m, s, ErrEnded)
+	})
+}
+
+func TestRemovedToken(t *testing.T) {
+	signedIn(t, func(t *testing.T, m *Manager, s Session, file string) {
+		if err := access.Create(file); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * time.Second)
+		wantOpen(t, "without its token", m, s, ErrEnded)
+	})
+}
+
+func TestOtherNodes(t *testing.T) {
+	signedIn(t, func(t *testing.T, m *Manager, s Session, _ string) {
+		foreign, behind := m.cfg, m.cfg
+		foreign.Key[0]++
+		behind.Clock = func() time.Time { return time.Now().Add(-time.Hour) }
+		wantOpen(t, "in the same cluster", New(m.cfg), s, nil)
+		wantOpen(t, "in another cluster", New(foreign), s, ErrEnded)
+		wantOpen(t, "from the future", New(behind), s, ErrEnded)
+	})
+}
+
+func TestEnd(t *testing.T) {
+	signedIn(t, func(t *testing.T, m *Manager, s Session, _ string) {
+		time.Sleep(time.Minute)
+		copied, _ := m.Renew(s)
+		wantOpen(t, "of a renewed copy", m, copied, nil)
+		if err := m.End(t.Context(), s); err != nil {
+			t.Fatal(err)
+		}
+		wantOpen(t, "of a renewed copy after signing out", m, copied, ErrEnded)
+	})
+}
+
+func TestSignOutSurvivesARestart(t *testing.T) {
+	signedIn(t, func(t *testing.T, m *Manager, s Session, _ string) {
+		dir := filepath.Join(t.TempDir(), "data")
+		m.cfg.File = filepath.Join(dir, "sign-outs.json")
+		if m.End(t.Context(), s) == nil {
+			t.Error("End() without a directory = nil, want an error")
+		}
+		wantOpen(t, "although the write failed", m, s, ErrEnded)
+		restarted := New(m.cfg)
+		if err := errors.Join(os.Mkdir(dir, 0o700), m.Record(nil), restarted.Load()); err != nil {
+			t.Fatal(err)
+		}
+		wantOpen(t, "after a restart", restarted, s, ErrEnded)
+		if err := os.Truncate(m.cfg.File, 5); err != nil || New(m.cfg).Load() == nil {
+			t.Errorf("Load() of a truncated file = nil, want an error; truncating: %v", err)
+		}
+	})
+}
+
+func TestGrants(t *testing.T) {
+	grants := []access.Grant{{Group: "ops", Role: access.RoleOperator}, {Group: "police", Role: access.RoleAuthority, Authority: "X"}}
+	m := New(Config{Grants: grants, Clock: time.Now})
+	for _, c := range []struct {
+		groups          []string
+		preferred, want string
+	}{
+		{[]string{"police", "ops"}, "", "operator"},
+		{[]string{"police", "ops"}, "authority", "authority"},
+		{[]string{"police"}, "operator", "authority"},
+		{[]string{"guests"}, "operator", ""},
+	} {
+		s, err := m.StartWithIdentity(Identity{Name: "u1", Groups: c.groups}, c.preferred)
+		if s.Principal.Role != c.want || errors.Is(err, access.ErrNoGrant) != (c.want == "") {
+			t.Errorf("StartWithIdentity(%v, %q) = role %q, %v, want %q", c.groups, c.preferred, s.Principal.Role, err, c.want)
+		}
+		if err == nil {
+			wantOpen(t, "without its grant", New(Config{Clock: time.Now}), s, ErrEnded)
+		}
+	}
+}
+
+// FuzzOpen checks that no change to a sealed value is accepted.
+func FuzzOpen(f *testing.F) {
+	var key Key
+	sealed, _ := key.Seal("value")
+	for at := range uint8(len(sealed)) {
+		f.Add(at, uint8(1), "A")
+	}
+	f.Add(uint8(0), uint8(0), "")
+	f.Add(uint8(9), uint8(0), "\n")
+	f.Add(uint8(4), uint8(255), "")
+	f.Fuzz(func(t *testing.T, at, cut uint8, insert string) {
+		changed := sealed[:min(int(at), len(sealed))] + insert + sealed[min(int(at)+int(cut), len(sealed)):]
+		if got := key.Open(changed, new(string)); got != (changed == sealed) {
+			t.Errorf("Open(%q) = %t; the original is %q", changed, got, sealed)
+		}
+	})
+}

@@ -1,0 +1,54 @@
+package apitls
+
+import (
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hutong-project/hutong/node/base/reload"
+)
+
+func TestReload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		cfg := Config{Certificate: filepath.Join(dir, "c.pem"), Key: filepath.Join(dir, "k.pem"), Logger: slog.New(slog.DiscardHandler)}
+		if err := Create(cfg, []string{"first"}); err != nil {
+			t.Fatal(err)
+		}
+		if err := Create(cfg, []string{"again"}); !errors.Is(err, fs.ErrExist) {
+			t.Errorf("Create(existing files) = %v, want ErrExist", err)
+		}
+		f, err := Open(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		second, secondKey, _ := selfSign([]string{"second"}, time.Now())
+		expired, expiredKey, _ := selfSign([]string{"expired"}, time.Now().Add(-2*selfSignedLifetime))
+		for _, step := range []struct {
+			name             string
+			certificate, key []byte
+			mode             os.FileMode
+			want             string
+		}{
+			{"truncated", second[:200], secondKey, 0o600, "first"},
+			{"another key", second, expiredKey, 0o600, "first"},
+			{"expired", expired, expiredKey, 0o600, "first"},
+			{"exposed key", second, secondKey, 0o644, "first"},
+			{"good", second, secondKey, 0o600, "second"},
+		} {
+			err := errors.Join(os.WriteFile(cfg.Certificate, step.certificate, 0o600), os.WriteFile(cfg.Key, step.key, 0o600), os.Chmod(cfg.Key, step.mode))
+			if err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(reload.Interval) // fake time
+			if got := f.current().Leaf.DNSNames[0]; got != step.want {
+				t.Errorf("%s: the certificate is %s, want %s", step.name, got, step.want)
+			}
+		}
+	})
+}

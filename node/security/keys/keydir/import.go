@@ -1,0 +1,119 @@
+package keydir
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+)
+
+// roles lists the names that the commands give to key files. The first match wins.
+var roles = []struct {
+	pattern string
+	beside  string // a file that must be in the same directory
+	role    keyholder.Role
+}{
+	{"*-sign-key.pem", "", keyholder.RoleTLCPSign},
+	{"*-encrypt-key.pem", "", keyholder.RoleTLCPEncrypt},
+	{"national-*.pem", "", keyholder.RoleNational},
+	{"key.pem", "signer.json", keyholder.RoleNational},
+	{"key.pem", "node.token", keyholder.RoleSecret},
+	{"root.pem", "", keyholder.RoleRoot},
+	{"list-*.pem", "", keyholder.RoleList},
+	{"cluster-ca.pem", "", keyholder.RoleOfflineSecret},
+	{"ca.pem", "", keyholder.RoleCA},
+	{"*-ca.pem", "", keyholder.RoleCA},
+	{"head*.pem", "", keyholder.RoleHead},
+	{"operator*.pem", "", keyholder.RoleOperator},
+	{"encryption*.pem", "", keyholder.RoleEncryption},
+	{"storage*.pem", "", keyholder.RoleStorage},
+	{"secret*.pem", "", keyholder.RoleClusterSecret},
+	{"audit-*.pem", "", keyholder.RoleAudit},
+	{"auditor.pem", "", keyholder.RoleAuditReader},
+	{"config.pem", "", keyholder.RoleConfig},
+	{"credential.pem", "", keyholder.RoleCredential},
+	{"status*.pem", "credential.pem", keyholder.RoleStatus},
+	{"subject*.pem", "", keyholder.RoleSecret},
+	{"peer*.pem", "", keyholder.RoleSecret},
+	{"cluster-key.pem", "", keyholder.RoleSecret},
+}
+
+func roleOf(path string) keyholder.Role {
+	dir, name := filepath.Split(path)
+	for _, r := range roles {
+		if match, _ := filepath.Match(r.pattern, name); match && (r.beside == "" || Exists(filepath.Join(dir, r.beside))) {
+			return r.role
+		}
+	}
+	if filepath.Base(dir) == "subject-keys" { // in a node's data directory
+		return keyholder.RoleSecret
+	}
+	return ""
+}
+
+// A Move is a file that goes into a key holder.
+type Move struct {
+	File      string         `json:"file"`
+	Role      keyholder.Role `json:"role"`
+	Encrypted bool           `json:"-"` // with a passphrase
+}
+
+// PlanImport lists the files that are not held yet: path itself, or the .pem files below it that a passphrase protects. Roles follow
+// from the names. role overrides that for a single file, and is required for one in clear.
+func PlanImport(path string, role keyholder.Role) (moves []Move, err error) {
+	if path, err = filepath.EvalSymlinks(path); err != nil {
+		return nil, err
+	}
+	err = filepath.WalkDir(path, func(file string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && role != "":
+			return errors.New("--role applies to one file, not to a directory")
+		case entry.IsDir(), file != path && filepath.Ext(file) != ".pem":
+			return nil
+		}
+		data, err := Read(file)
+		if err != nil {
+			return err
+		}
+		p := keyfile.ProtectionOf(data)
+		m := Move{file, cmp.Or(role, roleOf(file)), p == keyfile.ByPassphrase}
+		switch {
+		case p == keyfile.ByHolder, p == keyfile.InClear && file != path:
+			return nil
+		case p == keyfile.InClear && role != keyholder.RoleSecret:
+			return fmt.Errorf("%s is not an encrypted key; if it is a token or a similar secret, pass --role secret", file)
+		case m.Role == "":
+			return fmt.Errorf("the name of %s does not tell its role; import it first, with --role", file)
+		}
+		m.File, err = filepath.EvalSymlinks(file) // replacing a link would leave the key behind
+		moves = append(moves, m)
+		return err
+	})
+	return moves, err
+}
+
+// Import replaces the files by ones that guard.Holder protects. It changes nothing until the holder has accepted all of them. After an
+// interruption, each file is in one form or the other and Import can be repeated.
+func Import(moves []Move, guard keyfile.Guard) (err error) {
+	held := make([][]byte, len(moves))
+	for i, m := range moves {
+		if held[i], err = keyfile.Convert(m.File, m.Role, guard, guard); err != nil {
+			return err
+		}
+		if err := guard.Holder.Check(held[i]); err != nil {
+			return fmt.Errorf("opening key file %s: %w", m.File, err)
+		}
+	}
+	for i, m := range moves {
+		if err := Write(m.File, held[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}

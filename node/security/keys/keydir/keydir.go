@@ -1,0 +1,156 @@
+// Package keydir manages the key directory of a role (coordinator, province or authority). Only the owner can read it. It contains
+// keys, readable JSON, signed envelopes and certificates.
+//
+// Files are replaced atomically and keep their owner and mode. New files have mode 0600 and new directories 0700. Every read is strict
+// and bounded. Package keyfile defines the format of private keys.
+package keydir
+
+import (
+	"bytes"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"reflect"
+
+	"github.com/hutong-project/hutong/node/base/atomicfile"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+)
+
+// MaxBytes bounds every file in a key directory. The largest is a trust list in its envelope.
+const MaxBytes = 32 << 20
+
+// ErrNotEmpty is returned when the directory to create already has files.
+var ErrNotEmpty = errors.New("it already has files; choose a new directory")
+
+// Create creates dir and its subdirectories with mode 0700. It returns ErrNotEmpty if dir has files.
+func Create(dir string, subdirs ...string) error {
+	entries, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("creating directory %s: %w", dir, err)
+	}
+	if len(entries) > 0 {
+		return fmt.Errorf("creating directory %s: %w", dir, ErrNotEmpty)
+	}
+	for _, sub := range append([]string{"."}, subdirs...) {
+		if err := os.MkdirAll(filepath.Join(dir, sub), 0o700); err != nil {
+			return fmt.Errorf("creating a directory: %w", err)
+		}
+	}
+	return nil
+}
+
+// Exists reports whether there is a file at path.
+func Exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+// Read returns the content of the file at path.
+func Read(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err // the text names operation and path
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, MaxBytes+1))
+	if err != nil {
+		return nil, fmt.Errorf("reading %s: %w", path, err)
+	}
+	if len(data) > MaxBytes {
+		return nil, fmt.Errorf("reading %s: over %d bytes", path, MaxBytes)
+	}
+	return data, nil
+}
+
+// Write atomically creates or replaces the file at path, keeping its owner and mode. It rejects more than MaxBytes.
+func Write(path string, data []byte) error {
+	return atomicfile.Replace(path, data, func(path string) error {
+		_, err := Read(path)
+		return err
+	})
+}
+
+// ReadJSON reads the file at path into v, strictly.
+func ReadJSON(path string, v any) error {
+	_, err := Parse(path, func(data []byte) (any, error) { return nil, strictjson.Unmarshal(data, v) })
+	return err
+}
+
+// WriteJSON writes the struct v to path, one field per line. It rejects anything that ReadJSON would reject.
+func WriteJSON(path string, v any) error {
+	compact, err := strictjson.Marshal(v)
+	if err != nil {
+		return err
+	}
+	var text bytes.Buffer
+	if err := json.Indent(&text, compact, "", "  "); err != nil {
+		return fmt.Errorf("writing %s: %w", path, err)
+	}
+	text.WriteByte('\n')
+	return atomicfile.Replace(path, text.Bytes(), func(path string) error {
+		return ReadJSON(path, reflect.New(reflect.Indirect(reflect.ValueOf(v)).Type()).Interface())
+	})
+}
+
+// Remedy adds advice to an error about a file in a key directory. If a missing file means that the directory does not exist yet, create
+// is the command that creates it; otherwise it is empty. The result is never a trust.Refusal, because the owner wrote the file.
+func Remedy(err error, create string) error {
+	switch {
+	case errors.Is(err, fs.ErrPermission):
+		return err
+	case errors.Is(err, fs.ErrNotExist) && create != "":
+		return fmt.Errorf("%w; create the key directory with `%s`", err, create)
+	}
+	return fmt.Errorf("%v; restore that file from a copy of the key directory", err)
+}
+
+// Remove durably removes the file at path. A missing file is not an error.
+func Remove(path string) error {
+	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return atomicfile.SyncDir(filepath.Dir(path))
+}
+
+// Parse reads the file at path and parses it. An error names the file.
+func Parse[T any](path string, parse func([]byte) (T, error)) (v T, err error) {
+	data, err := Read(path)
+	if err != nil {
+		return v, err
+	}
+	if v, err = parse(data); err != nil {
+		return v, fmt.Errorf("reading %s: %w", path, err)
+	}
+	return v, nil
+}
+
+// WriteCertificate writes a DER certificate to path as PEM.
+func WriteCertificate(path string, der []byte) error {
+	return Write(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+}
+
+// NewKey generates an SM2 key and saves it at path, protected by guard. It fails if the file exists.
+func NewKey(path string, role keyholder.Role, guard keyfile.Guard) (*sm2sig.PrivateKey, error) {
+	key, file, err := guard.Generate(role, path)
+	if err != nil {
+		return nil, err
+	}
+	return key, keyfile.Write(path, file)
+}
+
+// UnusedName returns the first name that does not exist in dir. It formats the numbers from, from+1, … with format.
+func UnusedName(dir, format string, from int) string {
+	for i := from; ; i++ {
+		if name := fmt.Sprintf(format, i); !Exists(filepath.Join(dir, name)) {
+			return name
+		}
+	}
+}

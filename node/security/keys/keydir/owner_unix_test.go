@@ -1,0 +1,82 @@
+//go:build unix
+
+package keydir_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+)
+
+// outsider is a user and group that owns nothing and has no name.
+const outsider = 54321
+
+func asRoot(t *testing.T) {
+	t.Helper()
+	if os.Geteuid() != 0 {
+		t.Skip("only root can give files away")
+	}
+}
+
+func TestWriteKeepsTheMode(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "f")
+	if err := os.WriteFile(path, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Chmod(path, 0o640); err != nil {
+		t.Fatal(err)
+	}
+	if err := keydir.Write(path, []byte("new")); err != nil {
+		t.Fatal(err)
+	}
+	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o640 {
+		t.Errorf("Write over a file of mode 0640 made %v, %v", info.Mode(), err)
+	}
+}
+
+func TestWriteKeepsTheOwner(t *testing.T) {
+	asRoot(t)
+	path := filepath.Join(t.TempDir(), "f")
+	if err := os.WriteFile(path, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Chown(path, outsider, outsider); err != nil {
+		t.Fatal(err)
+	}
+	if err := keydir.Write(path, []byte("new")); err != nil {
+		t.Fatal(err)
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if is := info.Sys().(*syscall.Stat_t); is.Uid != outsider || is.Gid != outsider || info.Mode().Perm() != 0o600 {
+		t.Errorf("Write over a file of %d:%[1]d made one of %d:%d, mode %v", outsider, is.Uid, is.Gid, info.Mode())
+	}
+}
+
+func TestCheckUser(t *testing.T) {
+	asRoot(t)
+	own, others := t.TempDir(), t.TempDir()
+	if err := os.Chown(others, outsider, outsider); err != nil {
+		t.Fatal(err)
+	}
+	for _, test := range []struct {
+		dir     string
+		refused bool
+	}{
+		{own, false},
+		{filepath.Join(own, "a", "b"), false},
+		{others, true},
+		{filepath.Join(others, "a", "b"), true},
+	} {
+		err := keydir.CheckUser(test.dir)
+		if (err != nil) != test.refused || err != nil && !strings.Contains(err.Error(), "runuser -u 54321 --") {
+			t.Errorf("CheckUser(%s) = %v, want refused: %v", test.dir, err, test.refused)
+		}
+	}
+}

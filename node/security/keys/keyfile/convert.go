@@ -1,0 +1,85 @@
+package keyfile
+
+import (
+	"bytes"
+	"encoding/pem"
+	"fmt"
+	"slices"
+
+	"github.com/emmansun/gmsm/sm2"
+
+	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+)
+
+// A Protection says what a file needs to be opened.
+type Protection string
+
+// The protections.
+const (
+	InClear      Protection = "clear"
+	ByPassphrase Protection = "passphrase"
+	ByHolder     Protection = "holder"
+)
+
+// ProtectionOf classifies the content of a file. It does not check that the file can be opened.
+func ProtectionOf(file []byte) Protection {
+	switch {
+	case keyholder.IsFile(file):
+		return ByHolder
+	case bytes.Contains(file, []byte("-----BEGIN "+pemType)), bytes.Contains(file, []byte("-----BEGIN "+subjectType)):
+		return ByPassphrase
+	}
+	return InClear
+}
+
+// Convert opens the key or Secret at path with from, and returns the content of a file that to protects. It writes nothing. A held file
+// is returned as it is. role matters only to a holder; anything but an SM2 key gets RoleSecret, unless role is RoleOfflineSecret.
+func Convert(path string, role keyholder.Role, from, to Guard) ([]byte, error) {
+	wrapAs := keyholder.RoleSecret
+	if role == keyholder.RoleOfflineSecret {
+		wrapAs = role
+	}
+	switch file, err := Read(path); {
+	case err != nil, ProtectionOf(file) == ByHolder:
+		return file, err
+	case ProtectionOf(file) == InClear:
+		return to.sealSecret(path, wrapAs, file)
+	}
+	return load(path, from, func(file []byte) ([]byte, error) {
+		if block, _ := pem.Decode(file); block != nil && block.Type == subjectType {
+			key, err := from.openSubjectKey(file)
+			if err != nil {
+				return nil, err
+			}
+			return to.sealSubjectKey(path, key)
+		}
+		key, err := openPKCS8[any](from, "SM2/ECDSA/Ed25519", file)
+		if err != nil {
+			return nil, err
+		}
+		if private, ok := key.(*sm2.PrivateKey); ok {
+			key, err := sm2sig.FromScalar(private.D.FillBytes(make([]byte, 32)))
+			if err != nil {
+				return nil, err
+			}
+			return to.sealSM2(path, role, key)
+		}
+		owner, _, _ := bytes.Cut(file, []byte("-----BEGIN "))
+		sealed, err := to.sealPKCS8(path, wrapAs, key)
+		return slices.Concat(owner, sealed), err
+	})
+}
+
+// CopyForGmSSL writes the SM2 key at path to a new file that GmSSL can read, under the same passphrase. It refuses a key in a holder.
+func CopyForGmSSL(path, out string, passphrase []byte) error {
+	if file, err := Read(path); err == nil && keyholder.IsFile(file) {
+		return fmt.Errorf("%s is in a key holder, which hands out no key", path)
+	}
+	key, err := LoadSM2(path, Guard{Passphrase: passphrase})
+	if err != nil {
+		return err
+	}
+	data, err := key.EncryptPEMForGmSSL(passphrase)
+	return save(out, data, err)
+}

@@ -1,0 +1,130 @@
+// Package keyfile stores private keys as encrypted PEM that OpenSSL and BouncyCastle can read: PKCS#8 with PBES2, 100,000 rounds of
+// PBKDF2-HMAC-SHA256 and AES-256-CBC. With a key holder, the files have the format of package keyholder instead.
+//
+// A file that other users can read is rejected. Existing files are never overwritten. Errors contain no keys or passphrases.
+package keyfile
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/hutong-project/hutong/consensus/storage/osfile"
+	"github.com/hutong-project/hutong/node/base/atomicfile"
+	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+)
+
+// PassphraseVariable is the environment variable that holds the passphrase when no file is named.
+const PassphraseVariable = "HUTONG_PASSPHRASE"
+
+const maxBytes = 64 << 10
+
+// ErrExposed is returned when group or others have access to a key or passphrase file.
+var ErrExposed = osfile.ErrExposed
+
+// ErrNoPassphrase is returned when neither a passphrase file nor the environment variable is given.
+var ErrNoPassphrase = errors.New("no passphrase: set " + PassphraseVariable + " or name a passphrase file")
+
+// Passphrase returns the first line of file, or, when file is empty, of the environment variable.
+func Passphrase(file string) ([]byte, error) {
+	var text []byte
+	if file == "" {
+		text = []byte(os.Getenv(PassphraseVariable))
+	} else {
+		var err error
+		if text, err = Read(file); err != nil {
+			return nil, err
+		}
+	}
+	line, _, _ := bytes.Cut(text, []byte("\n"))
+	line = bytes.TrimSuffix(line, []byte("\r"))
+	if len(line) == 0 {
+		return nil, ErrNoPassphrase
+	}
+	return line, nil
+}
+
+// Read returns the content of a file of at most 64 KiB. Only the owner may have access to the file, except as in mountedFor.
+func Read(path string) ([]byte, error) { return ReadUpTo(path, maxBytes) }
+
+// ReadUpTo is Read for a file of at most limit bytes.
+func ReadUpTo(path string, limit int64) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("opening a key file: %w", err)
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, fmt.Errorf("opening a key file: %w", err)
+	}
+	if !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("opening key file %s: not a regular file", path)
+	}
+	if err := checkPrivate(f, info); err != nil {
+		return nil, err
+	}
+	data, err := io.ReadAll(io.LimitReader(f, limit+1))
+	if err != nil {
+		return nil, fmt.Errorf("reading key file %s: %w", path, err)
+	}
+	if int64(len(data)) > limit {
+		return nil, fmt.Errorf("reading key file %s: over %d bytes", path, limit)
+	}
+	return data, nil
+}
+
+// load reads a PEM key file and decrypts it.
+func load[K any](path string, guard Guard, decrypt func(data []byte) (K, error)) (key K, err error) {
+	data, err := Read(path)
+	if err != nil {
+		return key, err
+	}
+	if !bytes.Contains(data, []byte("-----END ")) {
+		return key, fmt.Errorf("opening key file %s: it is truncated or not a key; restore it from a backup", path)
+	}
+	if err = guard.opens(data); err == nil {
+		key, err = decrypt(data)
+	}
+	if err != nil {
+		return key, fmt.Errorf("opening key file %s: %w", path, err)
+	}
+	return key, nil
+}
+
+// Write stores data in a new private file (mode 0600) and syncs it. It refuses to replace a file.
+func Write(path string, data []byte) error {
+	f, err := osfile.Create(path)
+	if err != nil {
+		return fmt.Errorf("creating a key file: %w", err)
+	}
+	_, err = f.Write(data)
+	if err := cmp.Or(err, f.Sync(), f.Close(), atomicfile.SyncDir(filepath.Dir(path))); err != nil {
+		return fmt.Errorf("writing key file %s: %w", path, err)
+	}
+	return nil
+}
+
+// LoadSM2 opens an SM2 key.
+func LoadSM2(path string, guard Guard) (*sm2sig.PrivateKey, error) {
+	return load(path, guard, guard.openSM2)
+}
+
+// SaveSM2 stores an SM2 key in a new file.
+func SaveSM2(path string, role keyholder.Role, key *sm2sig.PrivateKey, guard Guard) error {
+	data, err := guard.sealSM2(path, role, key)
+	return save(path, data, err)
+}
+
+// save writes the result of an encryption.
+func save(path string, data []byte, err error) error {
+	if err != nil {
+		return fmt.Errorf("encrypting the key for %s: %w", path, err)
+	}
+	return Write(path, data)
+}

@@ -1,0 +1,65 @@
+package keyfile
+
+import (
+	"crypto/ecdsa"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+
+	"github.com/emmansun/gmsm/pkcs"
+	"github.com/emmansun/gmsm/pkcs8"
+
+	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+)
+
+const pemType = "ENCRYPTED PRIVATE KEY"
+
+// SaveECDSA stores an ECDSA key in a new file. TLS within a cluster does not support SM2. role is RoleSecret or RoleOfflineSecret.
+func SaveECDSA(path string, role keyholder.Role, key *ecdsa.PrivateKey, guard Guard) error {
+	data, err := guard.sealPKCS8(path, role, key)
+	return save(path, data, err)
+}
+
+// LoadECDSA opens an ECDSA key.
+func LoadECDSA(path string, guard Guard) (*ecdsa.PrivateKey, error) {
+	return load(path, guard, func(data []byte) (*ecdsa.PrivateKey, error) {
+		return openPKCS8[*ecdsa.PrivateKey](guard, "ECDSA", data)
+	})
+}
+
+func (g Guard) sealPKCS8(path string, role keyholder.Role, key any) ([]byte, error) {
+	if g.Holder != nil {
+		der, err := x509.MarshalPKCS8PrivateKey(key)
+		if err != nil {
+			return nil, err
+		}
+		return g.Holder.Wrap(role, label(path), der)
+	}
+	if len(g.Passphrase) == 0 {
+		return nil, ErrNoPassphrase
+	}
+	encrypter := pkcs.NewPBESEncrypter(pkcs.AES256CBC, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, g.rounds()))
+	der, err := pkcs8.MarshalPrivateKey(key, g.Passphrase, encrypter)
+	return pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: der}), err
+}
+
+// openPKCS8 decodes a key of type K. CBC has no integrity check, so a wrong passphrase looks like a damaged file.
+func openPKCS8[K any](g Guard, algorithm string, data []byte) (none K, err error) {
+	var parsed any
+	if keyholder.IsFile(data) {
+		if data, err = g.Holder.Unwrap(data); err != nil {
+			return none, err
+		}
+		parsed, err = x509.ParsePKCS8PrivateKey(data)
+	} else {
+		block, rest := pem.Decode(data)
+		if block == nil || block.Type != pemType || len(rest) != 0 {
+			return none, fmt.Errorf("want one PEM block %q", pemType)
+		}
+		parsed, _, err = pkcs8.ParsePrivateKey(block.Bytes, g.Passphrase)
+	}
+	if key, ok := parsed.(K); ok && err == nil {
+		return key, nil
+	}
+	return none, fmt.Errorf("wrong passphrase, damaged file, or not an %s key", algorithm)
+}

@@ -1,0 +1,48 @@
+package tlcpcert_test
+
+import (
+	"encoding/pem"
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/security/tlcpcert"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func TestParseRequest(t *testing.T) {
+	sign, encrypt := trusttest.NewKey(), trusttest.NewKey().Public()
+	good := trusttest.Must(tlcpcert.MakeRequest("counter", sign, encrypt))
+	r, err := tlcpcert.ParseRequest(good)
+	if err != nil || !r.Sign.Equal(sign.Public()) || !r.Encrypt.Equal(encrypt) {
+		t.Fatalf("ParseRequest() = %v, %v, want both keys", r, err)
+	}
+	if other := (tlcpcert.Request{Sign: r.Sign, Encrypt: trusttest.NewKey().Public()}); other.Digest() == r.Digest() {
+		t.Error("Digest() does not cover the encryption key")
+	}
+	block, key := pem.Decode(good)
+	request := pem.EncodeToMemory(block)
+	block.Bytes[len(block.Bytes)-1] ^= 1
+	for name, text := range map[string][]byte{
+		"nothing":           nil,
+		"no encryption key": request,
+		"swapped blocks":    slices.Concat(key, request),
+		"a third block":     slices.Concat(good, key),
+		"a wrong signature": slices.Concat(pem.EncodeToMemory(block), key),
+		"one key twice":     trusttest.Must(tlcpcert.MakeRequest("counter", sign, sign.Public())),
+	} {
+		if _, err := tlcpcert.ParseRequest(text); err == nil {
+			t.Errorf("ParseRequest(%s) succeeds", name)
+		}
+	}
+}
+
+func FuzzParseRequest(f *testing.F) {
+	block, key := pem.Decode(trusttest.Must(tlcpcert.MakeRequest("counter", trusttest.NewKey(), trusttest.NewKey().Public())))
+	f.Add(block.Bytes)
+	f.Fuzz(func(t *testing.T, der []byte) {
+		r, err := tlcpcert.ParseRequest(slices.Concat(pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: der}), key))
+		if err == nil && (r.Sign == nil || r.Sign.Equal(r.Encrypt)) {
+			t.Errorf("ParseRequest(%x) = %v, want two keys", der, r)
+		}
+	})
+}

@@ -1,0 +1,58 @@
+package tlcpcert_test
+
+import (
+	"net"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hutong-project/hutong/node/security/tlcp"
+	"github.com/hutong-project/hutong/node/security/tlcpcert"
+	"github.com/hutong-project/hutong/node/testbed/tlcpcerttest"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+)
+
+// A slowKey is in a device that makes one signature at a time.
+type slowKey struct {
+	sm2sig.Holder
+	key  *sm2sig.PrivateKey
+	busy chan struct{}
+}
+
+func (k slowKey) Sign(message []byte) ([]byte, error) {
+	k.busy <- struct{}{}
+	time.Sleep(500 * time.Millisecond) // fake time
+	<-k.busy
+	return k.key.SignRaw(message)
+}
+
+type connFrom struct {
+	net.Conn
+	host byte
+}
+
+func (c connFrom) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, c.host)} }
+
+func TestFloodOfHandshakesLocksNobodyElseOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := tlcpcerttest.New(t).Open(t, tlcpcert.Subject{Name: "server"})
+		id, server := f.Identity(), f.ServerConfig(false)
+		id.SignKey = sm2sig.Held(id.SignKey.Public(), slowKey{key: id.SignKey, busy: make(chan struct{}, 1)})
+		var all sync.WaitGroup
+		defer all.Wait()
+		connect := func(host byte) error {
+			a, b := net.Pipe()
+			defer a.Close()
+			all.Go(func() { _ = tlcp.Server(connFrom{b, host}, server).Handshake() })
+			return tlcp.Client(a, &tlcp.Config{Authorities: f.Authorities}).Handshake()
+		}
+		for range 100 {
+			all.Go(func() { _ = connect(1) })
+		}
+		synctest.Wait()
+		if err := connect(2); err != nil {
+			t.Errorf("Handshake() during another address's flood = %v", err)
+		}
+	})
+}

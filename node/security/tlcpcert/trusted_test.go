@@ -1,0 +1,88 @@
+package tlcpcert_test
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hutong-project/hutong/node/security/tlcp"
+	"github.com/hutong-project/hutong/node/security/tlcpcert"
+	"github.com/hutong-project/hutong/node/testbed/tlcpcerttest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func mustWrite(t testing.TB, path string, text []byte) {
+	t.Helper()
+	if err := os.WriteFile(path, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestRevokedKeysInACAFile(t *testing.T) {
+	ca, keys := tlcpcerttest.New(t), []trust.KeyID{{1}, {0xab}}
+	good := trusttest.Must(tlcpcert.Revoke(bytes.TrimSpace(ca.PEM()), slices.Concat(keys, keys)))
+	for name, c := range map[string]struct {
+		text []byte
+		ok   bool
+	}{
+		"as written":     {good, true},
+		"revoked again":  {trusttest.Must(tlcpcert.Revoke(good, keys)), true},
+		"with CR LF":     {bytes.ReplaceAll(good, []byte("\n"), []byte("\r\n")), true},
+		"before a CA":    {slices.Concat(good, tlcpcerttest.New(t).PEM()), true},
+		"cut in a block": {good[:len(good)-10], false},
+		"a short id":     {bytes.Replace(good, []byte("\nab0000"), []byte("\nab"), 1), false},
+		"without a CA":   {good[len(ca.PEM()):], false},
+	} {
+		mustWrite(t, ca.File, c.text)
+		if got, err := tlcpcert.ReadTrusted(ca.File); (err == nil) != c.ok || c.ok && !slices.Equal(got.Revoked, keys) {
+			t.Errorf("ReadTrusted(%s) = %v, %v, want success %t and both keys", name, got.Revoked, err, c.ok)
+		}
+	}
+	many := make([]trust.KeyID, 2000)
+	for i := range many {
+		many[i] = trust.KeyID{byte(i), byte(i >> 8)}
+	}
+	if _, err := tlcpcert.Revoke(good, many); err == nil {
+		t.Error("Revoke() returns a file that is too large to be read")
+	}
+}
+
+func TestRevocationAppliesDespiteABadPair(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca := tlcpcerttest.New(t)
+		cfg := tlcpcert.Config{Paths: ca.Issue(t, tlcpcert.Subject{Name: "server"}), LoadKey: tlcpcerttest.LoadKey}
+		f := trusttest.Must(tlcpcert.Open(cfg))
+		own, thief := f.Identity(), trusttest.Must(tlcpcert.ReadPair(ca.Issue(t, tlcpcert.Subject{Name: "thief"}).Certificate))
+		if err := f.Authorities().Verify(thief, false, time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		mustWrite(t, ca.File, trusttest.Must(tlcpcert.Revoke(ca.PEM(), []trust.KeyID{thief.Sign.SigningKey(), own.Sign.SigningKey()})))
+		time.Sleep(time.Second) // fake time
+		if err := f.Authorities().Verify(thief, false, time.Now()); !errors.Is(err, tlcp.ErrRevoked) || f.Identity() != own {
+			t.Errorf("Verify(a revoked pair) = %v, want ErrRevoked and the old identity", err)
+		}
+		if _, err := tlcpcert.Open(cfg); !errors.Is(err, tlcp.ErrRevoked) {
+			t.Errorf("Open(a revoked pair) = %v, want ErrRevoked", err)
+		}
+	})
+}
+
+func FuzzRevoke(f *testing.F) {
+	ca := tlcpcerttest.New(f)
+	f.Add(trusttest.Must(tlcpcert.Revoke(ca.PEM(), []trust.KeyID{{1}})))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		text, err := tlcpcert.Revoke(text, []trust.KeyID{{2}})
+		if err != nil {
+			return
+		}
+		mustWrite(t, ca.File, text)
+		if got, err := tlcpcert.ReadTrusted(ca.File); err != nil || !slices.Contains(got.Revoked, trust.KeyID{2}) {
+			t.Errorf("ReadTrusted(%q) = %v, %v, want the added key", text, got.Revoked, err)
+		}
+	})
+}

@@ -1,0 +1,155 @@
+package tlcpnodes
+
+import (
+	"errors"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/transport"
+	"github.com/hutong-project/hutong/node/security/tlcp"
+	"github.com/hutong-project/hutong/node/security/tlcpcert"
+	"github.com/hutong-project/hutong/node/testbed/tlcpcerttest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func issue(ca *tlcpcert.Authority, s tlcpcert.Subject) *tlcp.Peer {
+	all := trusttest.Must(certs.ParsePEM(trusttest.Must(ca.Issue(s, trusttest.NewKey().Public(), trusttest.NewKey().Public(), time.Now()))))
+	return &tlcp.Peer{Sign: all[0], Encrypt: all[1], Chain: all[2:]}
+}
+
+func TestWhichPairsTheFederationTrusts(t *testing.T) {
+	const sh, zj = "310000", "330000"
+	w := trusttest.NewWorld(trusttest.Config{})
+	below := func(parent *trusttest.CA, name string) *tlcpcert.Authority {
+		key := trusttest.NewKey()
+		return &tlcpcert.Authority{Key: key, Certificate: parent.Certify(certs.Template{CommonName: "ca", Organization: name, CA: true, PathLen: -1}, key.Public())}
+	}
+	asCA := func(a *tlcpcert.Authority) *trusttest.CA {
+		return &trusttest.CA{Certificate: a.Certificate, Key: a.Key}
+	}
+	shanghai, zhejiang, outside := below(w.Root, w.Admit(sh).Entry.NameZH), below(w.Root, w.Admit(zj).Entry.NameZH), tlcpcerttest.New(t)
+	list, node := w.NextNational(nil), Subject(sh, "n1")
+	f := trusttest.Must(OpenFederation(tlcpcert.Config{Paths: tlcpcert.Paths{CA: outside.File}}, zj, "", func() *national.Document { return list }))
+	check := func(name string, p *tlcp.Peer, at time.Time, want string) {
+		t.Helper()
+		got, err := f.verify(p, true, at)
+		if want == "" && (err != nil || got != sh) || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+			t.Errorf("verify(%s) = %q, %v, want error %q", name, got, err, want)
+		}
+	}
+	good, now := issue(shanghai, node), time.Now()
+	check("a pair of its province", good, now, "")
+	check("a pair of the configured CA", issue(outside.Authority, node), now, "")
+	check("an expired pair", good, now.AddDate(3, 0, 0), "not in force")
+	check("a pair of an unknown CA", issue(tlcpcerttest.New(t).Authority, node), now, "no path")
+	check("a pair of another province's CA", issue(zhejiang, node), now, "no path")
+	disguised := issue(below(asCA(zhejiang), w.Provinces[sh].Entry.NameZH), node)
+	disguised.Chain = append(disguised.Chain, zhejiang.Certificate)
+	check("a pair below another province's CA", disguised, now, "no path")
+	check("an unlisted province", issue(outside.Authority, Subject("340000", "n1")), now, "does not admit")
+	check("a web server", issue(shanghai, tlcpcert.Subject{Name: "310000/n1"}), now, "common name")
+	mixed := *good
+	mixed.Encrypt = issue(shanghai, Subject(sh, "another")).Encrypt
+	check("another node's encryption certificate", &mixed, now, "common name")
+	for _, purposes := range [][]string{nil, {tlcpcert.ClientAuth}, {tlcpcert.ServerAuth, tlcpcert.ClientAuth, certs.DocumentSigning}} {
+		authority := *good
+		authority.Sign = asCA(shanghai).Certify(certs.Template{CommonName: node.Name, ExtendedKeyUsage: purposes}, trusttest.NewKey().Public())
+		check("an authority with a node's name", &authority, now, "purposes")
+	}
+	for _, c := range []*certs.Certificate{good.Sign, good.Encrypt} {
+		_, err := certs.NewPool(list.Roots, good.Chain).Path(c, certs.PathOptions{Use: certs.SignDocuments}, nil)
+		if !errors.Is(err, certs.ErrExtendedUsage) {
+			t.Errorf("Path(a node's certificate, for credentials) = %v, want ErrExtendedUsage", err)
+		}
+	}
+
+	list = w.NextNational(func(l *national.List) { l.Roots = [][]byte{tlcpcerttest.New(t).Certificate.Raw} })
+	check("a pair under a dropped root", good, now, "no path")
+	list = w.NextNational(func(l *national.List) { l.Provinces[0].Status = national.Suspended })
+	check("a suspended province as the server", issue(outside.Authority, node), now, "")
+	if _, err := f.verify(issue(outside.Authority, node), false, now); err == nil || !strings.Contains(err.Error(), "does not admit") {
+		t.Errorf("verify(a suspended province as the client) = %v, want an error", err)
+	}
+	list = nil
+	check("without a national list", issue(outside.Authority, node), now, "no national list")
+	if got, err := f.verify(good, false, now); got != "" || err != nil {
+		t.Errorf("verify(a client, without a national list) = %q, %v, want no province and no error", got, err)
+	}
+}
+
+func TestOpenChecksTheOwnPair(t *testing.T) {
+	ca := tlcpcerttest.New(t)
+	cfg := tlcpcert.Config{Paths: ca.Issue(t, Subject("310000", "n1")), LoadKey: tlcpcerttest.LoadKey}
+	for _, c := range []struct {
+		own      trust.Province
+		node, ca string
+		ok       bool
+	}{{"310000", "n1", ca.File, true}, {"310000", "n2", ca.File, false}, {"330000", "n1", ca.File, false}, {"310000", "n1", tlcpcerttest.New(t).File, false}} {
+		cfg.CA = c.ca
+		if _, err := OpenCluster(cfg, c.own, c.node); (err == nil) != c.ok {
+			t.Errorf("OpenCluster(%+v) = %v", c, err)
+		}
+	}
+}
+
+func FuzzNodeName(f *testing.F) {
+	good := issue(tlcpcerttest.New(f).Authority, Subject("310000", "n1"))
+	f.Add(good.Sign.RawSubject)
+	f.Fuzz(func(t *testing.T, name []byte) {
+		sign := *good.Sign
+		sign.RawSubject = name
+		if p, id, err := nodeOf(&tlcp.Peer{Sign: &sign, Encrypt: good.Encrypt}); err == nil && Subject(p, id).Name != attribute(name, commonName) {
+			t.Errorf("nodeOf(%x) = %s, %q, which has another name", name, p, id)
+		}
+	})
+}
+
+func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
+	w := trusttest.NewWorld(trusttest.Config{})
+	w.Admit("310000")
+	w.Admit("330000")
+	list, file := w.NextNational(nil), filepath.Join(t.TempDir(), "ca.pem")
+	private := trusttest.Must(tlcpcert.NewAuthority(PrivateCAPrefix+"330000", trusttest.NewKey(), time.Now()))
+	if err := os.WriteFile(file, private.PEM(), 0o600); err != nil || private.Certificate.PathLen != 0 {
+		t.Fatalf("writing the CA: %v; path length %d, want 0", err, private.Certificate.PathLen)
+	}
+	f := trusttest.Must(OpenFederation(tlcpcert.Config{Paths: tlcpcert.Paths{CA: file}}, "", "", func() *national.Document { return list }))
+	for code, want := range map[trust.Province]bool{"330000": true, "310000": false} {
+		if _, err := f.verify(issue(private, Subject(code, "n1")), true, time.Now()); (err == nil) != want {
+			t.Errorf("verify(a node of %s) = %v, want success %t", code, err, want)
+		}
+	}
+	// The CA chooses how a certificate spells its issuer, and a path accepts each of these spellings.
+	for _, name := range []string{"HUTONG-TLCP-330000", " hutong-tlcp-330000"} {
+		disguised := issue(trusttest.Must(tlcpcert.NewAuthority(name, private.Key, time.Now())), Subject("310000", "n1"))
+		if _, err := f.verify(disguised, true, time.Now()); err == nil || !strings.Contains(err.Error(), "cannot certify") {
+			t.Errorf("verify(a node of 310000 with the issuer %q) = %v, want a refusal of the private CA", name, err)
+		}
+	}
+}
+
+type absentHolder struct{ sm2sig.Holder }
+
+func (absentHolder) Sign([]byte) ([]byte, error) { return nil, sm2sig.ErrUnavailable }
+
+// The remedy for a rejected node is to replace it.
+func TestAbsentKeysAreNoRejection(t *testing.T) {
+	c := &Cluster{tlcpcerttest.New(t).Open(t, Subject("310000", "n1"))}
+	c.Identity().SignKey = sm2sig.Held(c.Identity().SignKey.Public(), absentHolder{})
+	a, b := net.Pipe()
+	server := make(chan error)
+	go func() { server <- c.Secure(b, true, nil).HandshakeContext(t.Context()) }()
+	for _, err := range []error{c.Secure(a, false, nil).HandshakeContext(t.Context()), <-server} {
+		if !errors.Is(err, transport.ErrNoKeys) || errors.Is(err, transport.ErrRejected) {
+			t.Errorf("HandshakeContext() = %v, want only ErrNoKeys", err)
+		}
+	}
+}

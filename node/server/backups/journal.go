@@ -1,0 +1,84 @@
+// Package backups records when a node last wrote a backup, and issues the single-use tickets with which a browser downloads one.
+package backups
+
+import (
+	"encoding/json"
+	"io"
+	"log/slog"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/backup"
+	"github.com/hutong-project/hutong/node/base/atomicfile"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// Interval is the time from one backup until the next is due.
+const Interval = 48 * time.Hour
+
+// A State describes the backups of one node.
+type State struct {
+	Last    trust.Time `json:"last,omitzero"`         // when it last sent a whole backup
+	Bytes   int64      `json:"bytes,omitzero"`        // size of that backup
+	Sending int64      `json:"sendingBytes,omitzero"` // progress of a running backup
+}
+
+// A Journal writes backups and remembers the last complete one in a file.
+type Journal struct {
+	path  string
+	write func(io.Writer) (backup.Label, error)
+	now   func() trust.Time
+	log   *slog.Logger
+
+	mu    sync.Mutex
+	state State
+}
+
+// Open reads the journal at path. A missing or damaged file counts as no backup.
+func Open(path string, write func(io.Writer) (backup.Label, error), now func() trust.Time, log *slog.Logger) *Journal {
+	j := &Journal{path: path, write: write, now: now, log: log}
+	if data, err := os.ReadFile(path); err != nil || json.Unmarshal(data, &j.state) != nil {
+		j.state = State{}
+	}
+	return j
+}
+
+// State returns the current state.
+func (j *Journal) State() State {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.state
+}
+
+// WriteBackup writes a backup to w and records it if it is complete. Calls must not overlap.
+func (j *Journal) WriteBackup(w io.Writer) (backup.Label, error) {
+	label, err := j.write(progress{w, j})
+	j.mu.Lock()
+	if err == nil {
+		j.state.Last, j.state.Bytes = j.now(), j.state.Sending
+	}
+	j.state.Sending = 0
+	j.mu.Unlock()
+	if err != nil {
+		return label, err
+	}
+	data, _ := json.Marshal(j.State()) // cannot fail
+	if err := atomicfile.Replace(j.path, data, func(string) error { return nil }); err != nil {
+		j.log.Warn("recording a backup", "error", err) // the backup itself is good
+	}
+	return label, nil
+}
+
+type progress struct {
+	w io.Writer
+	j *Journal
+}
+
+func (p progress) Write(b []byte) (int, error) {
+	n, err := p.w.Write(b)
+	p.j.mu.Lock()
+	defer p.j.mu.Unlock()
+	p.j.state.Sending += int64(n)
+	return n, err
+}

@@ -1,0 +1,172 @@
+package console_test
+
+import (
+	"bytes"
+	"fmt"
+	"image"
+	"image/color"
+	"image/draw"
+	"image/jpeg"
+	"image/png"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/hutong-project/hutong/node/testbed/browsertest"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// cameraScript keeps the camera's tracks, the paths and bodies of the requests below /v1/verify, and how many were open at once.
+const cameraScript = `{
+	Object.assign(window, { tracks: [], sent: [], mostOpen: 0 });
+	let open = 0;
+	const realFetch = fetch, devices = navigator.mediaDevices, start = devices?.getUserMedia;
+	window.fetch = (path, init) => {
+		if (!path.startsWith("../v1/verify")) return realFetch(path, init);
+		sent.push({ path: path.slice(6).split("?")[0], body: init.body });
+		mostOpen = Math.max(mostOpen, ++open);
+		return realFetch(path, init).finally(() => open--);
+	};
+	if (devices) devices.getUserMedia = (wanted) => start.call(devices, wanted).then((stream) => (tracks.push(...stream.getTracks()), stream));
+}`
+
+const cameraIsOff = `tracks.length > 0 && tracks.every((track) => track.readyState === "ended")`
+
+// scene returns a gray picture with a row of codes, each side pixels wide.
+func scene(width, height, side int, texts ...string) *image.RGBA {
+	picture := image.NewRGBA(image.Rect(0, 0, width, height))
+	draw.Draw(picture, picture.Rect, image.NewUniform(color.Gray{Y: 170}), image.Point{}, draw.Src)
+	for i, text := range texts {
+		code := trusttest.Must(png.Decode(bytes.NewReader(trusttest.Must(qrcode.PNG(text)))))
+		for y := range side {
+			for x := range side {
+				picture.Set(100+i*(side+50)+x, 100+y, code.At(x*code.Bounds().Dx()/side, y*code.Bounds().Dy()/side))
+			}
+		}
+	}
+	return picture
+}
+
+func cameraScene(texts ...string) image.Image { return scene(1280, 720, 480, texts...) }
+
+func TestCamera(t *testing.T) {
+	c := newCounter(t)
+	run := func(name, page string, test func(*testing.T, *browsertest.Page)) {
+		t.Run(name, func(t *testing.T) {
+			p := browsertest.Open(t, browsertest.URL(c.node, page), browsertest.Script(cameraScript))
+			p.Film(cameraScene())
+			test(t, p)
+		})
+	}
+	run("reads", "", c.testCameraReads)
+	run("stops", "", testCameraStops)
+	run("fails", "", c.testCameraFails)
+	browsertest.BuildVerifier(t)
+	run("offline", "patrol.html", c.testCameraOffline)
+}
+
+func (c *counter) testCameraReads(t *testing.T, p *browsertest.Page) {
+	p.AllowCamera()
+	p.Press("摄像头扫码")
+	p.Wait(`sent.length >= 3 && mostOpen === 1 && sent.every(({ path }) => path === "verify/frame")`)
+	p.WaitText(".log", "今天 0 次")
+	browsertest.Only(t, "film a code", browsertest.Chromium, browsertest.Chromium87)
+	p.Keys(kb.Escape)
+	p.Wait(cameraIsOff)
+
+	p.Film(cameraScene(c.valid, c.revoked))
+	p.Press("摄像头扫码")
+	p.WaitText(".camera", "多个二维码")
+	p.Audit("camera-several")
+	p.Press("关闭摄像头")
+	p.Wait(cameraIsOff)
+
+	p.Film(cameraScene(c.revoked))
+	p.Press("摄像头扫码")
+	p.WaitText(".verdict.no", "吊销")
+	p.WaitText(".log", "今天 1 次")
+	p.Wait(cameraIsOff + ` && sent.filter(({ path }) => path === "verify").length === 1`)
+	p.Keys(kb.F8)
+	p.WaitText(".receipt", "无效")
+}
+
+func testCameraStops(_ *testing.T, p *browsertest.Page) {
+	p.AllowCamera()
+	for _, row := range []struct{ script, want string }{
+		{`{ const real = Date.now; Date.now = () => real() + 61_000; }`, "60 秒内没有读到"},
+		{`tracks.slice(-1)[0].dispatchEvent(new Event("ended"))`, "摄像头不能用"},
+		{`Object.defineProperty(document, "hidden", { value: true }); document.dispatchEvent(new Event("visibilitychange"))`, "离开本页时"},
+	} {
+		p.Press("摄像头扫码")
+		p.WaitText(".camera", "拿稳")
+		p.Eval(row.script, nil)
+		p.WaitText(".camera", row.want)
+		p.Wait(cameraIsOff)
+	}
+	stop := p.Intercept("*/v1/verify/frame", 503, "{}")
+	p.Press("再试一次")
+	p.WaitText(".camera", "核验服务没有应答")
+	p.Wait(cameraIsOff)
+	stop()
+}
+
+func (c *counter) testCameraFails(_ *testing.T, p *browsertest.Page) {
+	if browsertest.In(browsertest.Chromium) { // the others always allow the camera
+		p.Press("摄像头扫码")
+		p.WaitText(".camera", "不允许使用摄像头")
+		p.Audit("camera-refused")
+	}
+	p.Eval(`navigator.mediaDevices.getUserMedia = () => Promise.reject(new DOMException("", "NotFoundError")); 0`, nil)
+	p.Press("摄像头扫码")
+	p.WaitText(".camera", "没有找到摄像头")
+	p.Audit("camera-missing")
+	p.Go(strings.Replace(browsertest.URL(c.node, ""), "127.0.0.1", browsertest.RemoteHost, 1))
+	p.Press("摄像头扫码")
+	p.WaitText(".camera", "没有加密")
+	p.WaitText(".camera button", "拍照")
+	p.Audit("camera-insecure")
+}
+
+func (c *counter) testCameraOffline(t *testing.T, p *browsertest.Page) {
+	browsertest.Only(t, "film a code", browsertest.Chromium, browsertest.Chromium87)
+	patrolPhone{p}.save("下载到本机")
+	p.AllowCamera()
+	p.Press("摄像头扫码")
+	p.WaitText(".camera", "拿稳")
+	p.Audit("camera-offline")
+	p.Keys(kb.Escape)
+	p.Wait(cameraIsOff)
+	p.Film(cameraScene(c.valid))
+	p.Press("摄像头扫码")
+	p.WaitText(".verdict.ok", "有效")
+	p.Wait(cameraIsOff + " && sent.length === 0")
+}
+
+// TestSmallCopyFirst lists the width of each picture that the page sends for a verdict and then for its receipt.
+func TestSmallCopyFirst(t *testing.T) {
+	c := newCounter(t)
+	p := browsertest.Open(t, browsertest.URL(c.node, ""), browsertest.Script(cameraScript))
+	for side, want := range map[int]string{1500: "1400,1400", 193: "1400,4000,4000"} {
+		photo := scene(4000, 3000, side, c.valid)
+		_, _ = rand.NewChaCha8([32]byte{}).Read(photo.Pix[2800*photo.Stride:]) // makes the file as large as a real one
+		var file bytes.Buffer
+		if err := jpeg.Encode(&file, photo, nil); err != nil {
+			t.Fatal(err)
+		}
+		p.Upload("#photo", counterFile(t, t.TempDir(), fmt.Sprint(side, ".jpg"), file.Bytes()))
+		p.WaitText(".verdict.ok", "有效")
+		p.Keys(kb.F8)
+		p.WaitText(".receipt .result", "有效")
+		var got string
+		p.Eval(`Promise.all(sent.splice(0).map(({ body }) => createImageBitmap(body))).then((all) => all.map((image) => image.width).join())`, &got)
+		if got != want {
+			t.Errorf("for a code of %d pixels, the page sends pictures of width %s, want %s", side, got, want)
+		}
+		p.Keys(kb.Escape + kb.Escape)
+		p.WaitText(".wait", "请扫描")
+	}
+	p.WaitText(".log", "今天 2 次")
+}

@@ -1,0 +1,131 @@
+package console_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/cdproto/input"
+
+	"github.com/hutong-project/hutong/node/testbed/browsertest"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+const (
+	counterHolder = "张某某"
+	counterMarkup = "<img src=x><b>住房保障局</b>"
+)
+
+// A counter is a real node, and codes that get each kind of verdict from it.
+type counter struct {
+	*nodetest.Federation
+	node                                      *nodetest.Node
+	valid, revoked, undecided, warned, forged string
+}
+
+func newCounter(t testing.TB) *counter {
+	types := []string{"licence"}
+	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: types}}}}})
+	c, province := &counter{Federation: f, node: f.Nodes()[0]}, f.Provinces["310000"]
+	f.NextNational(func(l *national.List) { l.Provinces[0].NameZH, l.Provinces[0].NameEN = "上海市", "Shanghai" })
+	if err := f.PublishNational(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	police, housing := province.Authorities[0], province.AddAuthority(trusttest.Grant{ID: "housing", Types: types})
+	draft := province.DraftList()
+	for i := range draft.Anchors {
+		switch a := &draft.Anchors[i]; a.ID {
+		case police.ID:
+			a.Name, a.Formats = "上海市公安局", append(a.Formats, "PDF")
+		case housing.ID:
+			a.Name, a.StatusCoverage.Kind, a.StatusCoverage.Since = counterMarkup, list.CoverageNone, 0
+		}
+	}
+	if err := f.Publish(t.Context(), draft); err != nil {
+		t.Fatal(err)
+	}
+	claims := func(a *trusttest.Authority) qrcode.Claims {
+		claims := a.Claims()
+		claims.Face = []credential.Claim{{Name: "证照名称", Value: "机动车驾驶证"}, {Name: "持证主体", Value: counterHolder}, {Name: "准驾车型", Value: "C1"}}
+		return claims
+	}
+	withStatus := func(status statuslog.Status) string {
+		claims := claims(police)
+		trusttest.Must(c.node.Client.PushBatch(t.Context(), police.Token, police.NextBatch(trusttest.Event(claims.Handle, status))))
+		return police.Encode(claims)
+	}
+	for !strings.Contains(c.valid, "  ") { // the page must not join spaces
+		c.valid = police.Encode(claims(police))
+	}
+	c.revoked, c.undecided = withStatus(statuslog.StatusRevoked), withStatus(statuslog.StatusOther)
+	c.warned, c.forged = housing.Encode(claims(housing)), trusttest.Must(qrcode.Encode(claims(police), trusttest.NewKey(), nil))
+	if err := f.WaitLists(t.Context(), c.node); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// counterScript makes timers fire only when the test calls elapse(ms). Between hold() and release() it delays the node's real
+// responses to verifications.
+const counterScript = `{
+	let now = 0, ids = 0, gate;
+	const timers = new Map(), realFetch = fetch;
+	window.setTimeout = (run, ms) => (timers.set(++ids, { run, at: now + ms }), ids);
+	window.clearTimeout = (id) => timers.delete(id);
+	window.elapse = (ms) => {
+		now += ms;
+		for (const [id, timer] of timers) if (timer.at <= now) timers.delete(id), timer.run();
+	};
+	window.hold = () => void (gate = new Promise((resolve) => (window.release = resolve)));
+	window.pass = () => (gate = null);
+	window.fetch = async (path, init) => (await Promise.all([realFetch(path, init), path.startsWith("../v1/verify") && gate]))[0];
+	const realURL = URL.createObjectURL;
+	URL.createObjectURL = (blob) => realURL((window.lastBlob = blob));
+	HTMLAnchorElement.prototype.click = () => {}; // saves no downloads
+}`
+
+func counterPaste(p *browsertest.Page, text string) {
+	p.Eval(fmt.Sprintf(`{
+		const clipboardData = new DataTransfer();
+		clipboardData.setData("text", %q);
+		document.activeElement.dispatchEvent(Object.assign(new Event("paste", { bubbles: true }), { clipboardData }));
+	}`, text), nil)
+}
+
+// counterScan presses the keys of a US keyboard that produce text. key maps each character to what the operating system reports.
+func counterScan(p *browsertest.Page, text string, key func(string) string) {
+	codes := map[rune]string{' ': "Space", '$': "Digit4", '%': "Digit5", '*': "Digit8", '+': "Equal", '-': "Minus", '.': "Period", '/': "Slash", ':': "Semicolon"}
+	for _, c := range text {
+		code, letter := codes[c], c >= 'A'
+		if letter {
+			code = "Key" + string(c)
+		} else if code == "" {
+			code = "Digit" + string(c)
+		}
+		event := input.DispatchKeyEvent(input.KeyRawDown).WithCode(code).WithKey(key(string(c)))
+		if letter || strings.ContainsRune("$%*+:", c) {
+			event = event.WithModifiers(input.ModifierShift)
+		}
+		p.Run(event)
+	}
+}
+
+func counterFile(t testing.TB, dir, name string, content []byte) string {
+	t.Helper()
+	path := filepath.Join(dir, name)
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, content, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}

@@ -1,0 +1,356 @@
+package console_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"image"
+	"image/png"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/cdproto/input"
+	"github.com/chromedp/cdproto/page"
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/hutong-project/hutong/node/testbed/browsertest"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+	"github.com/hutong-project/hutong/trust/verdict/receipt"
+)
+
+// TestCheck opens the page as a desk does: from another machine, without HTTPS.
+func TestCheck(t *testing.T) {
+	c := newCounter(t)
+	url := strings.Replace(browsertest.URL(c.node, ""), "127.0.0.1", browsertest.RemoteHost, 1)
+	run := func(name string, test func(*testing.T, *browsertest.Page)) {
+		t.Run(name, func(t *testing.T) {
+			p := browsertest.Open(t, url, browsertest.Script(counterScript))
+			p.WaitText(".node", "上海市")
+			test(t, p)
+		})
+	}
+	run("size", func(t *testing.T, p *browsertest.Page) {
+		if load := loadCheckPage(p, url); load.Transferred < 10_000 || load.Transferred >= 60_000 {
+			t.Errorf("the page transfers %.0f bytes, want 10 to 60 KB", load.Transferred)
+		}
+	})
+	run("results", c.testResults)
+	run("scanner", c.testScanner)
+	run("leftovers", c.testLeftovers)
+	run("privacy", c.testPrivacy)
+	run("receipt", c.testReceipt)
+	run("files", c.testFiles)
+	run("pdf", c.testPDF)
+	run("outage", c.testOutage)
+}
+
+func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
+	p.Audit("check-waiting")
+	for _, row := range []struct{ state, code, selector, text string }{
+		{"forged", c.forged, ".verdict.no .say", "系统没能确认"},
+		{"unread", c.valid[:200], ".verdict.unread", "没有读到证照"},
+		{"note", c.warned, ".verdict.ok .why", counterMarkup},
+		{"undecided", c.undecided, ".verdict.open .do", "不要当作有效"},
+		{"invalid", c.revoked, ".verdict.no .facts", "状态生效时间"},
+		{"valid", c.valid, ".verdict.ok .facts", "机动车驾驶证"},
+	} {
+		counterPaste(p, row.code+"\r\n")
+		p.WaitText(row.selector, row.text)
+		v := trusttest.Must(c.node.Client.Verify(t.Context(), verdict.Request{Credential: row.code}))
+		if got := strings.ReplaceAll(p.Text(".do"), "\n", ""); len(v.Reasons) > 0 && !strings.Contains(got, v.Reasons[0].Advice.ZH) {
+			t.Errorf("%s: the page advises %q, want %q", row.state, got, v.Reasons[0].Advice.ZH)
+		}
+		if got := p.Text(".ok .caution"); (got != "") != (row.code == c.warned) {
+			t.Errorf("%s: the page cautions %q", row.state, got)
+		}
+		p.Audit("check-" + row.state)
+	}
+	promising := trusttest.Must(c.node.Client.Verify(t.Context(), verdict.Request{Credential: c.valid}))
+	promising.Evidence.Authority = &verdict.AuthorityData{IntervalSeconds: 3600, AgeSeconds: new(int64(2820))}
+	restore := p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(promising))))
+	counterPaste(p, c.warned+"\r\n")
+	p.WaitText(".facts", "47 分钟") // the authority's age, not the head's
+	restore()
+	zh, en, _ := verdict.Message(verdict.IssuerNotEnrolled)
+	promising.Result, promising.Issuer, promising.Claimed = verdict.Indeterminate, nil, &verdict.Claimed{Name: counterMarkup, Signed: true}
+	promising.Reasons = []verdict.Reason{{Code: verdict.IssuerNotEnrolled, Step: verdict.StepSignature, Outcome: verdict.Unknown, ZH: zh, EN: en}}
+	restore = p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(promising))))
+	counterPaste(p, c.valid+"\r\n")
+	for _, want := range []string{"“" + counterMarkup + "”", "无人为此担保", "未能链至国家根证书"} {
+		p.WaitText(".verdict.open .facts", want)
+	}
+	restore()
+	counterPaste(p, c.revoked)
+	p.Press("核验过程与依据")
+	p.WaitText("ol.steps", "证照已被吊销")
+	p.Press("复制技术信息")
+	p.WaitText("button", "已复制")
+	p.Press("设置与帮助")
+	p.Audit("check-details")
+	p.Press("大字版")
+	p.Audit("check-large")
+	p.Press("标准版")
+	p.Press("English")
+	p.WaitText(".log", "9 today")
+	counterPaste(p, c.undecided)
+	p.WaitText(".word", "Undecided")
+	p.Audit("check-undecided-en")
+}
+
+// testLeftovers checks that a result survives neither a camera that returns no photo nor the device's sleep.
+func (c *counter) testLeftovers(_ *testing.T, p *browsertest.Page) {
+	for _, script := range []string{
+		`document.querySelector("input[capture]").dispatchEvent(new Event("click"))`,
+		`{ const later = Date.now() + 3600_000; Date.now = () => later; document.dispatchEvent(new Event("visibilitychange")); }`,
+	} {
+		counterPaste(p, c.valid)
+		p.WaitText(".verdict.ok", "有效")
+		p.Eval(script, nil)
+		p.Wait(`!document.querySelector(".verdict")`)
+	}
+}
+
+func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
+	inputMethod := func(string) string { return "Process" }
+	p.Keys("6901234567892" + kb.Enter)
+	p.WaitText(".verdict.unread", "没有读到证照")
+	if !browsertest.In(browsertest.Chromium) { // the others cannot be made to press keys as an input method does
+		p.Keys(c.valid)
+		p.Eval("elapse(20)", nil)
+		p.WaitText(".verdict.ok", "有效")
+		return
+	}
+	// A text without the prefix of a code keeps its case.
+	p.Eval(`{ const send = fetch; window.sentBodies = []; fetch = (path, init) => (sentBodies.push(init?.body), send(path, init)); }`, nil)
+	p.Keys("aB_-.c" + kb.Enter)
+	p.Wait(`sentBodies.includes("aB_-.c")`)
+	p.WaitText(".verdict.unread", "没有读到证照")
+
+	p.Press("设置与帮助") // moves the focus away from the field
+	counterScan(p, c.valid, inputMethod)
+	p.Eval("elapse(20)", nil) // a complete code needs neither Enter nor the long pause
+	p.WaitText(".verdict.ok", "有效")
+	p.Keys(kb.Enter)
+
+	// The first character removes the result. This scanner has Caps Lock on, pauses in the code, and sends no Enter.
+	capsLock := func(key string) string { return strings.ToLower(strings.ReplaceAll(key, ":", "：")) }
+	counterScan(p, c.revoked[:1], capsLock)
+	p.Wait(`!document.querySelector(".verdict")`)
+	counterScan(p, c.revoked[1:100], capsLock)
+	p.Wait(`code.value === "正在读取，已收到 100 个字符"`)
+	p.Eval("elapse(20); elapse(100)", nil)
+	p.WaitText(".verdict.unread + .notice", "输入法")
+	p.Audit("check-input-method") // its first Tab ends the scan
+	counterScan(p, c.revoked[:20], capsLock)
+	p.Eval("elapse(20); elapse(100)", nil)
+	counterScan(p, c.revoked[20:], capsLock)
+	p.Eval("elapse(20); elapse(100)", nil)
+	p.WaitText(".verdict.no", "吊销")
+
+	// The next code follows at once and must not be joined to the last one.
+	p.Eval(`{ const send = fetch; fetch = (path, init) => send(path, (window.lastRequest = init)); hold(); }`, nil)
+	p.Keys("HT1:AB")
+	p.WaitText(".wait", "正在读取")
+	p.Audit("check-reading")
+	p.Wait(`lastRequest.body === "HT1:AB"`)
+
+	// A late "valid" must not replace the next person's result.
+	counterPaste(p, c.valid)
+	p.Eval("elapse(1000)", nil)
+	p.WaitText(".wait", "排队中，前面还有 1 个")
+	p.Audit("check-busy")
+	p.Eval("pass()", nil)
+	counterPaste(p, c.revoked)
+	p.WaitText(".verdict.no", "吊销")
+	p.Eval("release()", nil)
+	p.Wait(`(await import("/console/check/verify.js")).pending.size === 0`)
+	if got := p.Text(".word"); got != "无效" {
+		t.Errorf("after a late response the result is %q, want 无效", got)
+	}
+}
+
+func (c *counter) testPrivacy(t *testing.T, p *browsertest.Page) {
+	wantNoTrace := func(when string) {
+		var all string
+		p.Eval(`document.body.outerHTML + code.value + location + JSON.stringify([localStorage, sessionStorage])`, &all)
+		if strings.Contains(all, counterHolder) || strings.Contains(all, "HT1:") {
+			t.Errorf("%s, the page or its storage has the name or the code", when)
+		}
+	}
+	p.Eval("tones.click()", nil)
+	counterPaste(p, c.valid)
+	p.WaitText(".verdict.ok", "有效")
+	wantNoTrace("before F2")
+	p.Keys(kb.F2)
+	p.WaitText(".viewer", counterHolder)
+	p.Audit("check-fields")
+	p.Keys(kb.F2)
+	wantNoTrace("after a second F2")
+	p.Eval("elapse(50_000)", nil)
+	p.Keys(kb.F2)
+	p.WaitText(".viewer", counterHolder)
+	p.Eval("elapse(50_000)", nil)
+	p.WaitText(".viewer", counterHolder)
+	p.Eval("elapse(10_000)", nil)
+	p.WaitText(".wait", "请扫描")
+	wantNoTrace("a minute after F2")
+
+	counterPaste(p, c.valid)
+	p.WaitText(".verdict.ok", "有效")
+	p.Press("设置与帮助")
+	p.Fill("#desk", c.revoked)
+	p.WaitText(".wait", "请扫描")
+	wantNoTrace("after a scan into the desk's name")
+}
+
+func (c *counter) testReceipt(t *testing.T, p *browsertest.Page) {
+	p.Press("设置与帮助")
+	p.Fill("#desk", "政务服务中心 3 号窗口")
+	p.Keys(kb.Enter)
+	for want, code := range map[verdict.Result]string{verdict.Invalid: c.revoked, verdict.NotRead: "6901234567892"} {
+		counterPaste(p, code)
+		p.WaitText(".verdict", "打印回执")
+		p.Keys(kb.F8)
+		p.WaitText(".receipt", "3 号窗口")
+		p.Wait(`document.querySelector(".receipt img").naturalWidth`)
+		p.Audit("receipt-" + string(want))
+		if browsertest.In(browsertest.Chromium) { // the others cannot be made to print
+			c.wantPrinted(t, p, want)
+		}
+		p.Keys(kb.Escape)
+		p.WaitText(".verdict", "打印回执")
+	}
+}
+
+func (c *counter) wantPrinted(t *testing.T, p *browsertest.Page, want verdict.Result) {
+	var picture, pdf []byte
+	p.Run(chromedp.ScreenshotScale(".receipt", 3, &picture, chromedp.ByQuery), chromedp.ActionFunc(func(ctx context.Context) (err error) {
+		pdf, _, err = page.PrintToPDF().WithPreferCSSPageSize(true).Do(ctx)
+		return err
+	}))
+	if pages, a5 := bytes.Count(pdf, []byte("/MediaBox")), bytes.Count(pdf, []byte("/MediaBox [0 0 420")); pages != 1 || a5 != 1 {
+		t.Errorf("the receipt prints on %d pages, %d of them A5, want one A5 page", pages, a5)
+	}
+	d, err := receipt.Read(picture, nil)
+	if err != nil {
+		t.Fatalf("reading a picture of the receipt: %v", err)
+	}
+	if err := d.Verify(&c.National().List); err != nil || d.Result != want {
+		t.Errorf("the receipt says %s, Verify() = %v, want %s, nil", d.Result, err, want)
+	}
+}
+
+// counterPhoto returns a picture of a code that has more pixels than a node accepts.
+func counterPhoto(t *testing.T, text string) []byte {
+	code := trusttest.Must(png.Decode(bytes.NewReader(trusttest.Must(qrcode.PNG(text)))))
+	photo := image.NewGray(image.Rect(0, 0, 4624, 3472))
+	copy(photo.Pix, bytes.Repeat([]byte{220}, len(photo.Pix)))
+	for y := range 2 * code.Bounds().Dy() {
+		for x := range 2 * code.Bounds().Dx() {
+			photo.Set(1500+x, 1000+y, code.At(x/2, y/2))
+		}
+	}
+	var b bytes.Buffer
+	if err := (&png.Encoder{CompressionLevel: png.BestSpeed}).Encode(&b, photo); err != nil {
+		t.Fatal(err)
+	}
+	return b.Bytes()
+}
+
+func (c *counter) testFiles(t *testing.T, p *browsertest.Page) {
+	p.Upload("#photo", counterFile(t, t.TempDir(), "photo.png", counterPhoto(t, c.valid)))
+	p.WaitText(".verdict.ok", "有效")
+
+	// A file must not choose a time before its revocation.
+	request := fmt.Sprintf(`{"credential":%q,"validAt":"%s"}`, c.revoked, c.Now()-1800)
+	dir := t.TempDir()
+	asking := counterFile(t, dir, "=request.json", []byte(request))
+	picture := counterFile(t, dir, "z/吊销.png", trusttest.Must(qrcode.PNG(c.revoked)))
+	p.Upload("#files", asking, picture)
+	p.WaitText("h1", "共 2 份，2 份需要处理")
+	p.Press("导出表格")
+	p.Wait(`(await lastBlob.text()).includes("\"'=request.json\"")`)
+
+	counterFile(t, dir, "codes.txt", []byte(strings.Repeat(c.valid+"\r\n", 200)+"\r\n"+c.undecided+"\r\n"+request)) // two requests
+	counterFile(t, dir, "empty.ofd", nil)
+	counterFile(t, dir, ".DS_Store", []byte("ignored"))
+	if browsertest.In(browsertest.Chromium87) {
+		p.Upload("#folder", dir)
+		p.WaitText("h1", "共 205 份，5 份需要处理")
+		p.Audit("check-batch")
+	}
+	browsertest.Only(t, "drag a folder", browsertest.Chromium)
+	drag := &input.DragData{Items: []*input.DragDataItem{}, Files: []string{dir}, DragOperationsMask: 1}
+	p.Run(input.DispatchDragEvent(input.DragEnter, 300, 300, drag), input.DispatchDragEvent(input.DragOver, 300, 300, drag))
+	p.WaitText(".drop", "松开即核验")
+	p.Audit("check-drop")
+	p.Eval("hold()", nil)
+	p.Run(input.DispatchDragEvent(input.Drop, 300, 300, drag))
+	p.WaitText("h1", "正在核验 205 份")
+	p.Audit("check-batch-running")
+	p.Eval("release()", nil)
+	p.WaitText("h1", "共 205 份，5 份需要处理")
+	p.WaitText("tr.no:nth-child(2)", "z/吊销.png")
+	p.WaitText("tr.open", "codes.txt:202")
+	p.WaitText("tr.unread", "codes.txt:203")
+	p.Audit("check-batch")
+
+	p.Keys("x" + kb.Escape) // a stray key does not discard the results
+	p.Press("返回文件清单")
+	p.Press("全部显示")
+	p.Wait(`document.querySelectorAll("tbody tr").length === 205`)
+	p.Keys(kb.Escape)
+	p.WaitText(".wait", "请扫描")
+	p.Upload("#folder", dir)
+	p.WaitText("h1", "共 205 份，5 份需要处理")
+}
+
+func (c *counter) testPDF(t *testing.T, p *browsertest.Page) {
+	police, dir := c.Provinces["310000"].Authorities[0], t.TempDir()
+	by := ofdtest.Value{Signer: ofdtest.Holder{Certificate: police.Certificate, Key: police.Key}, Time: c.Now()}
+	file := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: by}).Data
+	p.Upload("#files", counterFile(t, dir, "issued.pdf", file))
+	p.WaitText(".verdict.open", "文件真实，由上海市公安局签章，未被改动；状态不明")
+	p.Wait(`!/目前有效|证照|长期/.test([...document.querySelectorAll(".verdict .face, .verdict .now, .verdict .facts")].map((e) => e.textContent).join())`)
+	p.Audit("check-pdf")
+	p.Press("打印回执")
+	p.WaitText(".receipt", "签章文件核验回执")
+
+	v := trusttest.Must(c.node.Client.Verify(t.Context(), verdict.Request{Credential: base64.StdEncoding.EncodeToString(file)}))
+	zh, en, _ := verdict.Message(verdict.CredentialRevoked)
+	v.Result, v.Reasons = verdict.Invalid, []verdict.Reason{{Code: verdict.CredentialRevoked, Step: verdict.StepStatus, Outcome: verdict.Failed, ZH: zh, EN: en}}
+	restore := p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(v))))
+	p.Upload("#files", counterFile(t, dir, "revoked.pdf", file))
+	p.WaitText(".verdict.no", "系统显示文件已被吊销")
+	p.Wait(`!document.querySelector(".verdict .face").textContent.includes("证照")`)
+	restore()
+
+	p.Upload("#files", counterFile(t, dir, "rewritten.pdf", pdftest.Rewrite(file)))
+	p.WaitText(".verdict.open", "请您重新下载")
+	p.Upload("#files", counterFile(t, dir, "changed.pdf", append(file, '\n')))
+	p.WaitText(".verdict.open", "签章之后有改动")
+	p.Press("保存签章时的版本")
+	p.Wait(fmt.Sprintf("lastBlob.size === %d", len(file)))
+}
+
+func (c *counter) testOutage(t *testing.T, p *browsertest.Page) {
+	if err := c.node.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	counterPaste(p, c.valid)
+	p.WaitText(".verdict.open", "没有送到")
+	p.WaitText(".notice.no", "连不上核验服务")
+	p.Audit("check-offline")
+	if err := c.node.Start(); err != nil {
+		t.Fatal(err)
+	}
+	p.Eval("elapse(5000)", nil)
+	p.WaitText(".notice.ok", "已恢复")
+}

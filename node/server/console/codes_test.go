@@ -1,0 +1,55 @@
+package console_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/testbed/browsertest"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// countSent counts the requests that can send a code home.
+const countSent = `window.sent = 0; const own = fetch; window.fetch = (path, init) => (sent += init?.body instanceof FormData, own(path, init))`
+
+func TestAProvincesOwnCode(t *testing.T) {
+	f := browsertest.Start(t, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{
+		{Province: "310000"}, {Province: "330000", Codes: true}, {Province: "440000", Store: "gbt36906", Codes: true},
+	}})
+	v := &visit{T: t, here: f.Clusters[0].Nodes[0], store: f.Stores["440000"]}
+	v.must(f.WaitLists(t.Context(), v.here))
+	id, _, err := v.store.Issue(citizen, citizenNumber)
+	v.must(err)
+	p := browsertest.Open(t, browsertest.URL(v.here, ""), browsertest.Script(countSent))
+	see := func(text, state string, sent int) {
+		t.Helper()
+		p.WaitText("#result", text)
+		p.Wait(fmt.Sprint("sent === ", sent))
+		p.Audit("code-" + state)
+	}
+	code := trusttest.Must(v.store.Show(nodetest.Patterns("440000")[0], id))
+	counterPaste(p, code)
+	see("用办事单位的账号登录", "signed-out", 0)
+
+	p.Go(browsertest.URL(v.here, "signin.html"))
+	p.SignIn(f.Askers["310000"].Token)
+	p.Press("开始工作")
+	p.Wait(`!location.pathname.endsWith("signin.html") && document.readyState === "complete"`)
+	p.WaitText("#result", "结果会显示在这里")
+	counterPaste(p, code)
+	see("所示证照目前有效", "valid", 1)
+	if text := p.Text("#result"); !strings.Contains(text, "示**") || strings.Contains(text, citizen) {
+		t.Errorf("the result is %q, want the masked name", text)
+	}
+	p.Press("打印回执")
+	see("答复编号", "receipt", 1)
+	counterPaste(p, code)
+	see("此码已经用过", "used", 2)
+
+	counterPaste(p, trusttest.Must(v.store.Show(nodetest.Patterns("440000")[1], id)))
+	see("没有送往任何省份", "ambiguous", 2)
+	p.Press("广东")
+	see("所示证照目前有效", "chosen", 3)
+	p.Wait(fmt.Sprintf(`!(JSON.stringify([{ ...localStorage }, { ...sessionStorage }]) + document.body.innerHTML).includes(%q)`, code))
+}

@@ -1,0 +1,68 @@
+package console_test
+
+import (
+	"compress/gzip"
+	"io"
+	"io/fs"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/server/console"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+func TestHandler(t *testing.T) {
+	h := console.New()
+	get := func(path, header, value string, want int) *httptest.ResponseRecorder {
+		t.Helper()
+		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, console.Path+path, nil)
+		r.Header.Set(header, value)
+		h.ServeHTTP(w, r)
+		if policy := w.Header().Get("Content-Security-Policy"); w.Code != want || policy != console.Policy {
+			t.Fatalf("GET %s = %d with policy %q, want %d with the console's", path, w.Code, policy, want)
+		}
+		return w
+	}
+	plain := get("", "Accept-Encoding", "gzip;q=0", http.StatusOK)
+	packed := get("", "Accept-Encoding", "deflate, gzip", http.StatusOK)
+	if got := trusttest.Must(io.ReadAll(trusttest.Must(gzip.NewReader(packed.Body)))); string(got) != plain.Body.String() {
+		t.Error("the compressed page differs from the plain one")
+	}
+	get("", "If-None-Match", plain.Header().Get("ETag"), http.StatusNotModified)
+	get("console.css", "If-None-Match", plain.Header().Get("ETag"), http.StatusOK)
+	for _, path := range []string{"lib/", "../console.go", "missing.html"} {
+		get(path, "Accept", "*/*", http.StatusNotFound)
+	}
+}
+
+func TestScriptsParseNoMarkup(t *testing.T) {
+	sinks := regexp.MustCompile(`\.(innerHTML|outerHTML|insertAdjacentHTML|createContextualFragment)\b|document\.write`)
+	files := os.DirFS("static")
+	err := fs.WalkDir(files, ".", func(name string, _ fs.DirEntry, err error) error {
+		if strings.HasSuffix(name, ".js") {
+			if sink := sinks.Find(trusttest.Must(fs.ReadFile(files, name))); sink != nil {
+				t.Errorf("%s uses %s; use lib/dom.js", name, sink)
+			}
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestNotesAreNoWarnings checks the text by which the page recognizes a reason that needs no action.
+func TestNotesAreNoWarnings(t *testing.T) {
+	table := verdict.Table()
+	note := table[slices.IndexFunc(table, func(r verdict.Reason) bool { return r.Code == verdict.TimeStamped })]
+	if !strings.Contains(string(trusttest.Must(os.ReadFile("static/lib/verdict.js"))), strconv.Quote(note.Advice.EN)) {
+		t.Errorf("findings in lib/verdict.js does not know the advice %q", note.Advice.EN)
+	}
+}

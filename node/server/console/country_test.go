@@ -1,0 +1,181 @@
+package console_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/testbed/browsertest"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// TestCountry takes one country through the states that a coordinator must recognize. Each step builds on those before it.
+func TestCountry(t *testing.T) {
+	c := newCountry(t)
+	for _, step := range []struct {
+		name string
+		test func(*testing.T, *browsertest.Page)
+	}{
+		{"well", c.testWell}, {"types", c.testTypes}, {"failing", c.testFailing}, {"waiting", c.testWaiting},
+		{"frozen", c.testFrozen}, {"compromised", c.testCompromised}, {"markup", c.testMarkup}, {"fork", c.testFork},
+	} {
+		t.Run(step.name, func(t *testing.T) {
+			step.test(t, browsertest.Open(t, browsertest.URL(c.node, "country.html"), browsertest.Script(operateEdits+countryScript)))
+		})
+	}
+}
+
+// countryScript notes when the members are first drawn.
+const countryScript = `
+	new MutationObserver(() => document.querySelector(".members") && (window.drawnAt ??= performance.now())).observe(document, { childList: true, subtree: true });`
+
+func (c *country) testWell(t *testing.T, p *browsertest.Page) {
+	countryShows(p, ".state", "34 个成员中，34 个持有")
+	p.Wait(`document.querySelectorAll(".members tbody tr").length === 34 && !document.querySelector(".members .no, .members .open")`)
+	p.Wait(`document.querySelector(".state .sign.ok")`)
+	countryShows(p, ".nothing", "没有发现")
+	var ms float64
+	p.Eval("drawnAt", &ms)
+	t.Logf("with an empty cache, the 34 members are drawn %.0f ms after the navigation starts", ms)
+	p.Audit("country-well")
+
+	p.Press("广东省")
+	p.WaitText("tbody", "广东省公安局")
+	countryShows(p, ".history", "广东省公安局")
+	p.Audit("country-member")
+}
+
+func (c *country) testTypes(t *testing.T, p *browsertest.Page) {
+	p.Press("证照类型")
+	p.WaitText("h1", "2 类已列入")
+	var rows []string
+	p.Eval(`[...document.querySelector(".matrix").tBodies[0].rows].map((r) => r.cells[0].innerText + " " + r.cells[1].innerText + " " + r.querySelectorAll(".yes").length)`, &rows)
+	if len(rows) != 10 || rows[0] != "出生医学证明 12 / 34 12" || rows[6] != "驾驶证 34 / 34 34" || !strings.Contains(rows[1], "还没有这类证照的代码") {
+		t.Errorf("the ten are %q, want 12 issuers of the first, 34 of the seventh, and no code for the second", rows)
+	}
+	p.Audit("country-types")
+	p.Fill("#type", "food")
+	p.Wait(`!audit.find(".matrix", "机动车驾驶证") && audit.find(".matrix tr", "食品经营许可证").innerText.includes("0 / 34")`)
+}
+
+// A route that fails leaves its error in its own place, and nothing of what it said before.
+func (c *country) testFailing(t *testing.T, p *browsertest.Page) {
+	p.WaitText(".members", "广东省")
+	restore := p.Intercept("*/v1/country/changes", 503, `{"detail":"the disk is slow"}`)
+	countryShows(p, ".notice", "the disk is slow")
+	p.WaitText(".members", "广东省")
+	restore()
+	restore = p.Intercept("*/v1/country", 503, `{"detail":"the node starts"}`)
+	countryShows(p, ".notice", "the node starts")
+	countryShows(p, ".nothing", "没有发现")
+	p.Wait(`!document.querySelector(".state, .members, .tile")`)
+	p.Audit("country-failing")
+	restore()
+	countryShows(p, ".members", "广东省")
+}
+
+func (c *country) testWaiting(t *testing.T, p *browsertest.Page) {
+	next := c.NextNational(func(l *national.List) {
+		// Its heads now go stale within seconds, which the next step needs.
+		entry(l, guizhou).Clocks = &national.Clocks{HeadInterval: 1, MaxHeadAge: 5, Grace: 86400}
+	})
+	sign := func(key int) {
+		if _, err := c.node.Client.PostNationalDraft(t.Context(), trusttest.Must(next.Sign(c.NationalKeys[key]))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	sign(0)
+	countryShows(p, ".draft", "第 3 号清单已有 1 个签名，还差 1 个")
+	p.WaitText(".draft", next.Digest.String())
+	p.WaitText(".draft ul", string(guizhou))
+	p.Audit("country-waiting")
+	sign(1)
+	countryShows(p, ".pairs", "第 3 号")
+	p.Wait(`(await ` + countryRefresh + `, !document.querySelector(".draft"))`)
+}
+
+// Guizhou signs no more heads, and misses the newest national list.
+func (c *country) testFrozen(t *testing.T, p *browsertest.Page) {
+	c.publishNational(t, guizhou)
+	countryShows(p, ".state", "34 个成员中，33 个持有")
+	countryShows(p, ".todo", "贵州省")
+	p.WaitText(".members tbody tr:first-child", "贵州省")
+	p.WaitText(".members tbody tr:first-child", "第 2 号（不是最新的）")
+	p.Audit("country-frozen")
+
+	c.NextNational(func(l *national.List) { entry(l, guizhou).Clocks = nil })
+	c.publishNational(t)
+	countryShows(p, ".state", "34 个成员中，34 个持有")
+}
+
+// A thief lists a ministry in Guangdong. The page warns, and names the head to which the coordinator then goes back.
+func (c *country) testCompromised(t *testing.T, p *browsertest.Page) {
+	stolen := c.Provinces[guangdong]
+	// A node remembers no head that only repeats the list and the log of the one before.
+	honest := stolen.Heads[slices.IndexFunc(stolen.Heads, func(h *head.Document) bool { return h.TrustList.Number == uint64(len(stolen.Lists)) })]
+	c.grant(stolen, "thief", "公安部", "test-driving")
+	c.publish(t, stolen)
+	countryShows(p, ".warnings", "公安部")
+	p.Audit("country-warning")
+	p.Press("查看变更")
+	p.Press("如果这是盗用密钥的人做的")
+	p.WaitText(".warnings .code", honest.Digest.String())
+	p.Audit("country-changes")
+
+	c.NextNational(func(l *national.List) {
+		e := entry(l, guangdong)
+		e.History = []national.Period{{Status: e.Status, Since: e.Since}}
+		e.Status, e.Since = national.Suspended, c.Now()
+		e.Compromised = &national.Compromise{
+			Head: national.HeadRef{Session: honest.Session, Sequence: honest.Sequence, Digest: honest.Digest}, TrustList: honest.TrustList.Digest, Log: honest.Log,
+		}
+	})
+	c.publishNational(t, guangdong)
+	countryGo(p, "")
+	countryShows(p, ".state", "33 个成员中，33 个持有")
+	p.WaitText(".members tbody tr:first-child", "广东省")
+	p.Audit("country-compromised")
+	countryGo(p, "member="+string(guangdong))
+	p.WaitText(".sheet", "不利证据")
+	p.Audit("country-compromised-member")
+	p.Press("English")
+	p.WaitText(".sheet", "Evidence against it")
+	p.Press("State")
+	p.WaitText(".members tbody tr:first-child", "compromised")
+	p.Audit("country-compromised-en")
+}
+
+func (c *country) testMarkup(t *testing.T, p *browsertest.Page) {
+	c.NextNational(func(l *national.List) { entry(l, qinghai).NameZH = countryMarkup })
+	c.publishNational(t, guangdong)
+	c.grant(c.Provinces[qinghai], "markup", countryMarkup+"<i>", "<u>type</u>")
+	if err := c.Publish(t.Context(), c.Provinces[qinghai].DraftList()); err != nil {
+		t.Fatal(err)
+	}
+	for _, screen := range []struct{ fragment, selector, text string }{
+		{"", ".members", countryMarkup},
+		{"changes", ".history", countryMarkup + "<i>"},
+		{"types", ".matrix", "<u>type</u>"},
+		{"member=" + string(qinghai), "tbody", countryMarkup + "<i>"},
+	} {
+		countryGo(p, screen.fragment)
+		countryShows(p, screen.selector, screen.text)
+		if p.Text("main img, main i, main u") != "" || len(p.Problems()) > 0 {
+			t.Errorf("#%s has turned a name into elements, or has the problems %q", screen.fragment, p.Problems())
+		}
+	}
+	p.Audit("country-markup")
+}
+
+func (c *country) testFork(t *testing.T, p *browsertest.Page) {
+	rival := c.Rival(func(l *national.List) { l.Operator = "somebody else" })
+	if _, err := c.node.Client.PublishNational(t.Context(), rival.Raw); err != nil {
+		t.Log(err)
+	}
+	countryShows(p, ".pairs", "第 6 号，尚未解决")
+	p.Wait(`document.querySelector(".state .sign.no")`)
+	p.WaitText(".todo li:first-child", "分叉")
+	p.Audit("country-fork")
+}

@@ -1,0 +1,200 @@
+package console_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/testbed/browsertest"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// localType is a type that only the trust list of 上海 knows.
+const localType = "11990000000000001G001"
+
+// TestErrands follows a clerk in 上海 from results and hits to copies and objections. 广东 lets her search; 浙江 lets her only copy.
+func TestErrands(t *testing.T) {
+	open := func(c *config.Config) {
+		c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"search"}, Law: "test"}}
+		c.Services.Codes = []config.CodeRelease{{Pattern: "app", HolderCode: []string{"copy"}}}
+	}
+	f := browsertest.Start(t, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{
+		{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence", localType}}}},
+		{Province: "440000", Store: "certshare", Codes: true, Configure: open}, // CertShare searches without the name
+		{Province: "330000", Store: "gbt36906", Configure: func(c *config.Config) { c.Services.Rights[0].Operations = []string{"copy"} }},
+	}})
+	v := &visit{T: t, here: f.Clusters[0].Nodes[0], home: f.Clusters[1].Nodes[0], store: f.Stores["440000"]}
+	v.must(f.WaitLists(t.Context(), v.here))
+	var err error
+	v.identifier, v.original, err = v.store.Issue(citizen, citizenNumber)
+	v.must(err)
+	v.desk = browsertest.Open(t, browsertest.URL(v.here, ""), browsertest.Script(keepDownloads))
+	v.awaitVerdict(verdict.Valid, false)
+	bare, _ := f.Provinces["310000"].Authorities[0].Issue()
+
+	v.copyFromFile(f.Askers["310000"].Token, bare)
+	v.objectFromFile(f.Askers["310000"].Token)
+	v.abandonBeforeSignIn(f.Askers["310000"].Token, bare)
+	v.copyFromLiveCode()
+	v.copyByLaw(f.Stores["330000"])
+	v.search()
+}
+
+func (v *visit) seeErrand(text, state string) {
+	v.Helper()
+	v.desk.WaitText("#main", text)
+	v.desk.Audit("errand-" + state)
+	var kept string
+	v.desk.Eval(`location.href + JSON.stringify([history.state, { ...localStorage }, { ...sessionStorage }]) + document.cookie`, &kept)
+	for _, secret := range []string{v.identifier, citizen, citizenNumber} {
+		if strings.Contains(kept, secret) {
+			v.Errorf("%s: the browser keeps %q", state, secret)
+		}
+	}
+}
+
+func (v *visit) consent(granted bool) {
+	v.Helper()
+	v.desk.WaitText(".errand", "等待持证人确认")
+	pending := trusttest.Must(v.home.Client.Consents(v.Context(), v.store.HoldersToken, "")).Consents
+	if len(pending) != 1 || pending[0].Identifier != v.identifier || pending[0].Purpose != "政务服务事项办理" {
+		v.Fatalf("the holder is asked %+v, want one request with her licence and the desk's purpose", pending)
+	}
+	v.must(v.home.Client.DecideConsent(v.Context(), v.store.HoldersToken, pending[0].ID, api.ConsentDecision{Granted: granted}))
+}
+
+func (v *visit) checkOriginal() {
+	v.desk.Upload("#files", counterFile(v.T, v.TempDir(), "licence.ofd", v.original))
+	v.desk.WaitText(".verdict.ok", "调取加注件")
+}
+
+func (v *visit) copyFromFile(token, bare string) {
+	p := v.desk
+	var plain, disclosed struct{ Credential map[string]any }
+	v.must(json.Unmarshal(postTo(v.here, "/v1/verify", "application/ofd", string(v.original)), &plain))
+	v.must(json.Unmarshal(postTo(v.here, "/v1/verify?disclose=true", "application/ofd", string(v.original)), &disclosed))
+	if plain.Credential["identifier"] != nil || disclosed.Credential["identifier"] != v.identifier {
+		v.Errorf("verdicts have %v and %v, want the identifier only with disclose", plain, disclosed)
+	}
+	v.checkOriginal()
+	v.seeErrand("提出异议", "offered")
+	p.Press("调取加注件")
+	v.seeErrand("请登录，之后会自动继续", "sign-in")
+	p.SignIn(token)
+	v.consent(false)
+	v.seeErrand("持证人没有同意", "declined")
+	p.Press("再试一次")
+	v.seeErrand("等待持证人确认", "waiting")
+
+	counterPaste(p, bare) // the next person does not end the wait
+	p.WaitText(".verdict.ok", "不带证照标识")
+	if text := p.Text(".verdict > .buttons"); strings.Contains(p.Text(".errand"), citizen) || !strings.Contains(text, "按姓名和号码查找") {
+		v.Errorf("the page offers %q beside %q, want the search and a masked name", text, p.Text(".errand"))
+	}
+	p.WaitText(".errand", "不属于上面的结果")
+	v.consent(true)
+	v.seeErrand("已收到加注件", "received")
+	p.Press("保存 PDF")
+	p.Wait(`await fetch("/v1/verify", { method: "POST", body: saved }).then((r) => r.json()).then((v) => v.result === "valid" && v.credential.copy)`)
+}
+
+func (v *visit) objectFromFile(token string) {
+	p := v.desk
+	v.checkOriginal()
+	p.Wait(`!document.querySelector(".errand")`)
+	p.Press("提出异议")
+	chooseRadio(p, "certificateExpiringDate")
+	v.seeErrand("有误的事项", "objection")
+	p.Fill("#ground", "HT1:6BF")
+	p.Wait(`!document.querySelector(".verdict") && !document.querySelector(".errand form").checkValidity()`)
+	p.Fill("#ground", "")
+	p.Eval(`fetch("/v1/session").then((r) => r.json()).then(({ user }) => fetch("/v1/session/end", { method: "POST", headers: { "Hutong-Session": user.id } }))`, nil)
+	p.Press("提交给签发机关")
+	p.SignIn(token)
+	v.seeErrand("异议已提交", "filed")
+	got := trusttest.Must(client.Objections{Client: v.home.Client, Token: v.store.Authority.Token}.List(v.Context(), "")).Objections
+	if len(got) != 1 || got[0].Claim.Identifier != v.identifier || got[0].Claim.Item != "certificateExpiringDate" {
+		v.Errorf("the issuer has %+v, want one objection to the expiry of the licence", got)
+	}
+}
+
+// A sign-in in another window wakes every sign-in form. It must not send the request for a person who has left.
+func (v *visit) abandonBeforeSignIn(token, next string) {
+	p := v.desk
+	p.Eval(`fetch("/v1/session").then((r) => r.json()).then(({ user }) => fetch("/v1/session/end", { method: "POST", headers: { "Hutong-Session": user.id } }))`, nil)
+	v.checkOriginal()
+	p.Press("提出异议")
+	chooseRadio(p, "status")
+	p.Press("提交给签发机关")
+	p.WaitText(".errand", "请登录")
+	p.Eval(`document.querySelector("#code").focus()`, nil)
+	counterPaste(p, next)
+	p.WaitText(".verdict.ok", "不带证照标识")
+	p.Eval(fmt.Sprintf(`(async () => {
+		await fetch("/v1/session", { method: "POST", headers: { Authorization: "Bearer %s" } });
+		const send = fetch;
+		window.asked = [];
+		window.fetch = (address, ...more) => (asked.push(String(address)), send(address, ...more));
+		new BroadcastChannel("signin").postMessage("done");
+	})()`, token), nil)
+	p.Wait(`asked.some((address) => address.endsWith("/renew"))`)
+	v.checkOriginal() // takes longer than the objection would
+	var sent bool
+	if p.Eval(`asked.some((address) => address.endsWith("/objections"))`, &sent); sent {
+		v.Error("the objection of a removed errand was sent")
+	}
+}
+
+func (v *visit) copyFromLiveCode() {
+	p := v.desk
+	counterPaste(p, trusttest.Must(v.store.Show(nodetest.Patterns("440000")[0], v.identifier)))
+	p.WaitText(".shown", "调取加注件")
+	p.Press("调取加注件")
+	v.seeErrand("已收到加注件", "live-code") // showing the code was the consent
+	p.Press("关闭")
+
+	counterPaste(p, trusttest.Must(v.store.Show(nodetest.Patterns("440000")[1], v.identifier)))
+	v.seeErrand("发码省没有给出证照标识", "live-code-without")
+}
+
+func (v *visit) copyByLaw(store *nodetest.Store) {
+	_, file, err := store.Issue(citizen, citizenNumber)
+	v.must(err)
+	v.desk.Upload("#files", counterFile(v.T, v.TempDir(), "other.ofd", file))
+	v.desk.WaitText(".verdict.ok", "浙江")
+	v.desk.Press("调取加注件")
+	v.desk.WaitText(".errand", "已收到加注件")
+}
+
+func (v *visit) search() {
+	p := v.desk
+	p.Go(browsertest.URL(v.here, "services.html#search"))
+	find := func(province, name, want, state string) {
+		p.Fill("#name", name)
+		p.Fill("#number", citizenNumber)
+		p.Eval(fmt.Sprintf(`document.querySelector("#province").value = %q`, province), nil)
+		p.Eval(`Object.assign(document.querySelector("#type"), { value: "other" }).dispatchEvent(new Event("input", { bubbles: true }))`, nil)
+		p.Fill("#typeCode", nodetest.LicenceType)
+		p.Eval(`document.querySelector("form").requestSubmit()`, nil)
+		v.seeErrand(want, "search-"+state)
+	}
+	find("330000", citizen, "本单位没有查找权限", "no-right")
+	find("440000", "示例乙", "没有找到", "other-name")
+	find("440000", citizen, "找到 1 份", "hit")
+	p.Wait(`audit.focus(".hits button", "调取加注件")`)
+	p.Keys(" ")
+	v.consent(true)
+	v.seeErrand("已收到加注件", "search-copy")
+	p.Press("保存 PDF")
+	p.Press("提出异议")
+	v.seeErrand("有误的事项", "search-objection")
+
+	p.Eval(`Object.assign(document.querySelector("#province"), { value: "310000" }).dispatchEvent(new Event("change"))`, nil)
+	p.Wait(fmt.Sprintf(`document.querySelector("#type option[value='%s']")`, localType))
+}

@@ -1,0 +1,312 @@
+package console_test
+
+import (
+	"encoding/hex"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/hutong-project/hutong/node/testbed/browsertest"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+const issueMarkup = "<img src=x>"
+
+// issueEndSession ends the session at the node.
+const issueEndSession = `import("/console/lib/session.js").then((session) => session.signOut())`
+
+// issueNetwork lets a test hold or lose the responses to status batches. The node still receives and executes every request.
+const issueNetwork = `{
+	const real = fetch;
+	window.batches = { pass: Infinity, hold: null };
+	window.fetch = async (path, init) => {
+		const response = await real(path, init);
+		if (path !== "../v1/status-batches" || !response.ok) return response;
+		await batches.hold;
+		if (batches.pass-- <= 0) throw new TypeError("lost");
+		return response;
+	};
+}`
+
+// An issueOffice has two officers of one authority at different nodes of a province that requires approval.
+type issueOffice struct {
+	*testing.T
+	f               *nodetest.Federation
+	here, elsewhere *nodetest.Node
+	police, signer  *trusttest.Authority
+	li, wang        *browsertest.Page
+	liToken         string
+}
+
+func TestIssue(t *testing.T) {
+	types := []string{"11100000000013127D001"}
+	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+		{Province: "310000", Nodes: 3, Authorities: []trusttest.Grant{
+			{ID: "police", Types: types, Operated: true}, {ID: "signer", Types: types},
+		}},
+		{Province: "520000"},
+	}})
+	home, nodes := f.Provinces["310000"], f.Clusters[0].Nodes
+	renamed := home.DraftList()
+	renamed.ApprovalAbove = 10_000
+	for i := range renamed.Anchors {
+		renamed.Anchors[i].Name = "上海市公安局" + issueMarkup
+	}
+	if err := f.Publish(t.Context(), renamed); err != nil {
+		t.Fatal(err)
+	}
+	o := &issueOffice{T: t, f: f, here: nodes[0], elsewhere: f.Clusters[1].Nodes[0], police: home.Authorities[0], signer: home.Authorities[1]}
+	o.liToken = browsertest.Token(t, o.here, "li", o.police.Code)
+	o.wang = o.open(nodes[1], browsertest.Token(t, o.here, "wang", o.police.Code, nodes...))
+	o.li = o.open(o.here, o.liToken)
+
+	code, handle := o.police.Issue()
+	o.suspend(code, hex.EncodeToString(handle[:]))
+	o.revoke(code)
+	o.correct(code)
+	o.ownKey(code)
+	o.uploadFaults()
+	o.uploadResumes()
+	o.outages(code)
+}
+
+func (o *issueOffice) open(n *nodetest.Node, token string) *browsertest.Page {
+	p := browsertest.Open(o.T, browsertest.URL(n, "issue.html"), browsertest.Script(issueNetwork))
+	p.SignIn(token)
+	return p
+}
+
+func issueSee(p *browsertest.Page, text, state string) {
+	p.WaitText("#main", text)
+	p.Audit("issue-" + state)
+}
+
+func issueScan(p *browsertest.Page, code string) {
+	p.Wait(`document.querySelector("#q")?.readOnly`)
+	p.Eval(fmt.Sprintf(`for (const key of [...%q, "Enter"]) document.dispatchEvent(new KeyboardEvent("keydown", { key }))`, code), nil)
+}
+
+// issueTypeNumber copies the last four digits from the sentence.
+func issueTypeNumber(p *browsertest.Page) {
+	p.WaitText(".says .what", "编号")
+	number, _, _ := strings.Cut(p.Text(".says .what"), "）")
+	p.Fill("#confirm", number[len(number)-4:])
+}
+
+func issueConfirm(p *browsertest.Page, button string) {
+	issueTypeNumber(p)
+	p.Press(button)
+}
+
+func (o *issueOffice) wantBatches(want uint64) {
+	o.Helper()
+	if got, _, err := o.here.ProvinceState(o.Context(), "310000"); err != nil || got.Log.Size != want {
+		o.Fatalf("log size = %d, %v, want %d", got.Log.Size, err, want)
+	}
+}
+
+// wantVerdict checks the verdict in the other province, and that the page had announced its reason.
+func (o *issueOffice) wantVerdict(code string, want verdict.Result, announced string) {
+	o.Helper()
+	v, err := o.elsewhere.Client.Verify(o.Context(), verdict.Request{Credential: code})
+	if err != nil || v.Result != want || want != verdict.Valid && !strings.Contains(announced, v.Reasons[0].ZH) {
+		o.Fatalf("Verify() = %+v, %v, want %s and %q", v, err, want, announced)
+	}
+}
+
+// suspend survives personal data, markup, an ended session, a lost response and a colleague's competing change.
+func (o *issueOffice) suspend(code, handle string) {
+	li, wang := o.li, o.wang
+	o.wantVerdict(code, verdict.Valid, "")
+	issueScan(li, code)
+	issueSee(li, "没有状态记录", "nothing-stated")
+	wang.Press("查找")
+	wang.Fill("#q", handle)
+	wang.Keys(kb.Enter)
+	wang.Press("暂扣")
+	li.Press("暂扣")
+	li.Press("向全国声明")
+	li.WaitText(".messages", "还没有发出")
+	issueTypeNumber(li)
+	for reason, fault := range map[string]string{"当事人张三，酒驾": "姓名", "３１０１０１ 19900101 1234": "证号"} {
+		li.Fill("#reason", reason)
+		li.Press("向全国声明")
+		li.WaitText(".messages", fault)
+	}
+	li.Audit("issue-personal-reason")
+	li.Fill("#reason", "违法待处理"+issueMarkup)
+	li.WaitText(".says .who", issueMarkup)
+	announced := li.Text(".shown")
+	li.Eval("batches.pass = 0", nil)
+	li.Eval(issueEndSession, nil)
+	li.Press("向全国声明")
+	li.WaitText("h1", "登录已过期")
+	o.wantBatches(0)
+	li.SignIn(o.liToken)
+	issueSee(li, "正在用同一编号重试", "unknown-outcome")
+	li.Eval(issueEndSession, nil) // this time the change is already in the log
+	li.WaitText("h1", "登录已过期")
+	li.Eval("batches.pass = 99", nil)
+	li.SignIn(o.liToken)
+	issueSee(li, "全国已生效", "progress-all")
+	o.wantVerdict(code, verdict.Invalid, announced)
+
+	issueConfirm(wang, "向全国声明")
+	issueSee(wang, "另一位经办人刚刚作了决定", "overtaken")
+	o.wantBatches(1)
+	li.Press("返回证照")
+	li.WaitText(".story", "违法待处理"+issueMarkup)
+	li.WaitText(".state .first", "解除暂扣")
+	li.Audit("issue-suspended")
+}
+
+func (o *issueOffice) revoke(code string) {
+	li, wang := o.li, o.wang
+	li.Press("吊销、注销")
+	li.Fill("#reason", "行政处罚决定已生效")
+	li.Audit("issue-revoke")
+	announced := li.Text(".shown")
+	issueConfirm(li, "提请复核")
+	issueSee(li, "7 天内", "proposed")
+	wang.Go(browsertest.URL(o.f.Clusters[0].Nodes[1], "issue.html"))
+	issueSee(wang, "1 件等待复核", "proposals")
+	wang.Press("复核")
+	issueSee(wang, "同意，向全国声明", "approval")
+	o.wantBatches(1)
+	issueConfirm(wang, "同意")
+	li.WaitText("h1", "全国已生效")
+	o.wantVerdict(code, verdict.Invalid, announced)
+	li.Press("返回证照")
+	li.Wait(`document.querySelector(".state .buttons").innerText === "更正"`)
+	li.Audit("issue-ended")
+}
+
+// correct first withdraws the proposal while the second officer is reading it.
+func (o *issueOffice) correct(code string) {
+	li, wang := o.li, o.wang
+	propose := func() {
+		li.Press("更正")
+		issueConfirm(li, "提请复核")
+		li.WaitText("h1", "等待复核")
+		wang.Press("返回证照状态")
+		wang.Press("复核")
+		wang.WaitText("h1", "等待复核")
+	}
+	propose()
+	li.Press("撤回")
+	li.WaitText("h1", "已退回")
+	issueConfirm(wang, "同意")
+	issueSee(wang, "您的决定没有记录", "rejected")
+	li.Press("返回证照")
+	propose()
+	issueConfirm(wang, "同意")
+	li.WaitText("h1", "全国已生效")
+	o.wantVerdict(code, verdict.Valid, "")
+	li.Press("返回证照")
+	li.WaitText("table", "证照已被暂扣")
+	issueSee(li, "已被更正", "found")
+}
+
+func (o *issueOffice) ownKey(foreign string) {
+	p := o.open(o.here, o.signer.Token)
+	issueScan(p, foreign)
+	issueSee(p, "不是本机关签发的", "foreign")
+	issueScan(p, foreign[:100])
+	p.WaitText("h1", "没有认出")
+	p.Press("English")
+	p.WaitText("label", "Find a credential")
+	code, _ := o.signer.Issue()
+	issueScan(p, code)
+	p.Press("Revoke")
+	issueSee(p, "hutong issuer sync", "own-key-en")
+}
+
+func (o *issueOffice) file(text string) string {
+	path := filepath.Join(o.TempDir(), "名单.csv")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		o.Fatal(err)
+	}
+	return path
+}
+
+func (o *issueOffice) uploadFaults() {
+	li, text := o.li, "handle,status,reason,effective\r\n"
+	for i, rest := range []string{
+		`,注销,"期满,""未延续""",`, ",作废,,", "0,吊销,,", ",吊销,310101199001011234,", ",吊销,,2026-02-30T00:00:00Z", ",吊销,,2999-01-01T00:00:00Z", `,"吊销,,`,
+	} {
+		text += fmt.Sprintf("%032x%s\r\n", i, rest)
+	}
+	li.Press("批量上传")
+	li.Upload("#file", o.file(text+fmt.Sprintf(",,,\r\n%032x,暂扣,,", 0)))
+	issueSee(li, "8 行中有 7 行写错", "upload-faults")
+	li.Wait(`[...document.querySelector("tbody").rows].map((row) => row.cells[0].innerText).join() === "3,4,5,6,7,8,10"`)
+	li.Wait(`!document.querySelector("#confirm") && !document.body.innerText.includes("19900101")`)
+
+	li.Upload("#file", o.file(fmt.Sprintf("handle,status\n%032x,\xca\xa7\xd0\xa7\n%032x,02\n", 1, 2))) // 失效 in GBK, which is also valid UTF-8
+	li.Fill("#confirm", "2")
+	li.Press("提请复核 2 行")
+	li.WaitText("h1", "等待复核")
+	o.wantBatches(3)
+	o.wang.Press("返回证照状态")
+	o.wang.Press("复核")
+	o.wang.Fill("#confirm", "2")
+	o.wang.Press("同意")
+	li.WaitText("h1", "全国已生效")
+}
+
+// uploadResumes cuts one officer off in the second of three batches. A colleague finishes the file, and then the first goes on too.
+func (o *issueOffice) uploadResumes() {
+	text := []byte("handle,status\n")
+	for i := range 8200 {
+		text = fmt.Appendf(text, "%032x,暂扣\n", 100+i)
+	}
+	li, path := o.li, o.file(string(text))
+	for _, p := range []*browsertest.Page{li, o.wang} {
+		p.Press("返回证照状态")
+		p.Press("批量上传")
+		p.Upload("#file", path)
+		p.Fill("#confirm", "8,200")
+	}
+	li.Audit("issue-upload-ready")
+	li.Eval("batches.hold = new Promise((resolve) => batches.release = resolve); batches.pass = 1", nil)
+	li.Press("向全国声明")
+	issueSee(li, "正在发送", "upload-sending")
+	li.Eval("batches.release()", nil)
+	issueSee(li, "连接中断，已发出 4,096", "upload-cut-off")
+	o.wang.Press("向全国声明")
+	o.wang.WaitText("h1", "全国已生效")
+	li.Eval("batches.pass = 99", nil)
+	li.WaitText("h1", "全国已生效")
+	o.wantBatches(7)
+}
+
+func (o *issueOffice) outages(code string) {
+	li := o.li
+	o.wang.Eval(`location.hash = "progress=7"`, nil)
+	issueSee(o.wang, "还没有查到记录", "progress-none")
+	if err := o.elsewhere.Stop(); err != nil {
+		o.Fatal(err)
+	}
+	li.Press("返回证照状态")
+	issueScan(li, code)
+	li.Press("暂扣")
+	issueConfirm(li, "向全国声明")
+	issueSee(li, "已暂扣，2 省中 1 省已生效", "progress-some")
+	if err := o.elsewhere.Start(); err != nil {
+		o.Fatal(err)
+	}
+	li.WaitText("h1", "全国已生效")
+	if err := o.f.Clusters[0].Nodes[2].Stop(); err != nil {
+		o.Fatal(err)
+	}
+	li.Press("返回证照")
+	issueSee(li, "1 个节点没有应答", "uses-missing")
+	li.WaitText("#main", "以下时段的记录可能不全")
+	li.Wait(`[...document.querySelectorAll("td")].some((cell) => cell.textContent === "各地")`)
+}

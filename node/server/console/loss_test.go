@@ -1,0 +1,37 @@
+package console_test
+
+import (
+	"bytes"
+	"log/slog"
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus/repair"
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/testbed/browsertest"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func TestOfficersAreToldOfARestore(t *testing.T) {
+	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}, Operated: true}}}}})
+	n := f.Nodes()[0]
+	operator, officer := browsertest.Token(t, n, "duty", ""), browsertest.Token(t, n, "li", f.Provinces["310000"].Authorities[0].Code)
+	var backup bytes.Buffer
+	trusttest.Must(n.Client.Snapshot(t.Context(), operator, &backup))
+	trusttest.Must(0, n.Stop())
+	trusttest.Must(node.Restore(trusttest.Must(config.Load(n.ConfigFile)), &backup, repair.RestoreOptions{Force: true, NoOtherProvince: true}, slog.New(slog.DiscardHandler)))
+	trusttest.Must(0, n.Start())
+	trusttest.Must(0, nodetest.WaitReady(t.Context(), n))
+
+	duty := browsertest.Open(t, browsertest.URL(n, "operate.html"))
+	duty.SignIn(operator)
+	duty.WaitText(".todo", "可能已丢失")
+	p := browsertest.Open(t, browsertest.URL(n, "issue.html"))
+	p.SignIn(officer)
+	p.WaitText(".loss", "可能已丢失")
+	p.Audit("issue-loss")
+
+	trusttest.Must(n.Client.AcknowledgeLoss(t.Context(), operator, trusttest.Must(n.Client.Loss(t.Context(), operator)).Finished))
+	p.Wait(`(await import("/console/lib/shell.js").then((m) => m.watchNode()), !audit.find(".loss", "可能已丢失"))`)
+}

@@ -1,0 +1,41 @@
+package console_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/testbed/browsertest"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// On a mirror the check page gives verdicts, says how old the data is, and offers nothing that needs a node.
+func TestCheckPageOnAMirror(t *testing.T) {
+	c := newCounter(t)
+	m := trusttest.Must(c.StartMirror("mirror", nil, c.node.URL()))
+	defer m.Stop()
+	if err := c.WaitLists(t.Context(), m); err != nil {
+		t.Fatal(err)
+	}
+	if err := nodetest.WaitReady(t.Context(), m); err != nil {
+		t.Fatal(err)
+	}
+	p := browsertest.Open(t, browsertest.URL(m, ""))
+	p.WaitText(".bar .node.ok", "上海市镜像节点 数据")
+	counterPaste(p, c.valid)
+	p.WaitText(".verdict.ok", "上海市公安局")
+	var shown string
+	p.Eval(`document.body.innerText`, &shown)
+	for _, offer := range []string{"打印回执", "离线核验", "登录", "按姓名和号码查找"} {
+		if strings.Contains(shown, offer) {
+			t.Errorf("the page offers %s", offer)
+		}
+	}
+	if err := c.node.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	p.Wait(`(await (await import("./lib/shell.js")).watchNode(), document.querySelector(".bar .node.open"))`)
+	p.WaitText(".bar .node", "与上游断开 数据")
+	counterPaste(p, c.revoked)
+	p.Wait(`document.querySelector(".verdict.no")`)
+}

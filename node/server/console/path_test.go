@@ -1,0 +1,103 @@
+package console_test
+
+import (
+	"encoding/pem"
+	"fmt"
+	"io/fs"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/cdproto/network"
+
+	"github.com/hutong-project/hutong/consensus/transport/freeports"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/testbed/browsertest"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/node/testbed/openidtest"
+	"github.com/hutong-project/hutong/node/testbed/servers"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// An address that starts at the root fails when a proxy serves the node under a path.
+func TestAddressesAreRelative(t *testing.T) {
+	absolute := regexp.MustCompile("[\"'`(]/(v1|console|readyz|livez|metrics)\\b|(href|src|action)=\"/|location\\.origin")
+	files := os.DirFS("static")
+	err := fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		text, err := fs.ReadFile(files, name)
+		if found := absolute.Find(text); found != nil {
+			t.Errorf("%s has %s; write an address relative to the page, such as ../v1/node", name, found)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestUnderAPath opens every page through nginx with the shipped configuration, at /hutong/.
+func TestUnderAPath(t *testing.T) {
+	browsertest.Require(t)
+	browsertest.BuildVerifier(t)
+	provider, port := openidtest.Start(t), trusttest.Must(freeports.Take(1))[0]
+	base := fmt.Sprintf("https://%s:%d/hutong", browsertest.RemoteHost, port)
+	oidc := &config.OIDC{
+		Issuer: provider.URL, ClientID: openidtest.ClientID, ClientSecretFile: signinFile(t, openidtest.ClientSecret),
+		CA:          signinFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: provider.Certificate().Raw}))),
+		RedirectURL: base + "/v1/session/oidc/callback", Roles: []access.Grant{{Group: "ops", Role: access.RoleOperator}},
+	}
+	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
+		Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
+		Configure: func(c *config.Config) { c.API.OIDC, c.API.TrustedProxies = oidc, []string{"127.0.0.1/32"} },
+	}}})
+	n, police := f.Nodes()[0], f.Provinces["310000"].Authorities[0]
+	nginx := servers.ForTest(t, servers.NginxSite{File: "../../../deploy/nginx/hutong.conf", Nodes: []string{n.API()}, Path: "/hutong", Port: port}.Start)
+	code, _ := police.Issue()
+
+	p := patrolPhone{browsertest.Open(t, base)}
+	open := func(page string) {
+		t.Helper()
+		p.Wait(`performance.getEntriesByType("resource").every((r) => !r.name.startsWith("https") || r.name.startsWith(` + fmt.Sprintf("%q", base) + `))`)
+		p.Go(base + "/console/" + page)
+	}
+	p.WaitText(".node.ok", "节点")
+	p.Upload("input[type=file]", patrolPhoto(t, code))
+	p.WaitText(".verdict.ok", "有效")
+
+	open("api.html#post-verify")
+	p.WaitText("details[open]", "application/ofd")
+
+	provider.SetClaims(openidtest.Claims{"name": "王芳", "groups": []string{"ops"}})
+	open("signin.html")
+	p.Press("统一身份认证")
+	p.WaitText("dd", "王芳")
+	open("operate.html")
+	p.WaitText(".todo", "做一次备份")
+	p.Wait(fmt.Sprintf(`(await import("./lib/api.js")).nodeAddress === %q`, base))
+	open("signin.html")
+	p.Press("退出登录")
+	p.SignIn(police.Token)
+	open("issue.html")
+	p.Wait(`document.querySelector("#q")`)
+	open("services.html#objections")
+	p.WaitText("#main", "异议")
+
+	open("patrol.html")
+	p.save("下载到本机")
+	p.WaitText("#installed", "没有网络也能打开")
+	log := string(trusttest.Must(os.ReadFile(nginx.AccessLog)))
+	if !strings.Contains(log, "/hutong/console/signin.html 200") || strings.Count(log, "/oidc/callback 303") != 1 {
+		t.Errorf("nginx has logged\n%s\nwant a sign-in through it", log)
+	}
+	if err := nginx.Close(); err != nil {
+		t.Fatal(err)
+	}
+	p.Run(network.ClearBrowserCache())
+	open("patrol.html")
+	p.scan(code, "ok", "")
+}

@@ -1,0 +1,95 @@
+package console_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/testbed/browsertest"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict/receipt"
+)
+
+func postTo(n *nodetest.Node, path, kind, body string) []byte {
+	response := trusttest.Must(http.Post(n.Client.Base()+path, kind, strings.NewReader(body)))
+	defer response.Body.Close()
+	return trusttest.Must(io.ReadAll(response.Body))
+}
+
+// TestReceiptsOnTheCheckPage checks in 浙江 what 上海 signed about a licence that has since been revoked.
+func TestReceiptsOnTheCheckPage(t *testing.T) {
+	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+		{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}}, {Province: "330000"},
+	}})
+	signer, here, police := f.Clusters[0].Nodes[0], f.Clusters[1].Nodes[0], f.Provinces["310000"].Authorities[0]
+	code, handle := police.Issue()
+	p := browsertest.Open(t, browsertest.URL(signer, ""))
+	p.WaitText("#result", "结果会显示在这里")
+	counterPaste(p, code)
+	p.WaitText(".verdict.ok", "打印回执")
+	p.Keys(kb.F8)
+	p.WaitText(".receipt", "核验页")
+	p.Wait(`document.querySelector(".receipt img").naturalWidth`)
+	var paper []byte
+	if !browsertest.In(browsertest.Firefox) { // its driver takes no picture of one element
+		p.Run(chromedp.ScreenshotScale(".receipt", 3, &paper, chromedp.ByQuery))
+	}
+	var signed api.SignedVerdict
+	if err := json.Unmarshal(postTo(signer, "/v1/verify/receipt", "text/plain", code), &signed); err != nil {
+		t.Fatal(err)
+	}
+	trusttest.Must(signer.Client.PushPublished(t.Context(), police.Token, police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked))))
+
+	genuine, dir := []byte(signed.Envelope), t.TempDir()
+	if paper == nil {
+		paper = trusttest.Must(receipt.PNG(genuine))
+	}
+	for _, kind := range []string{"application/json", "text/plain"} {
+		if got := string(postTo(here, "/v1/verify", kind, signed.Envelope)); !strings.HasPrefix(got, `{"result":"not-read","reasons":[{"code":"is-a-receipt"`) {
+			t.Errorf("verifying a receipt as %s = %.200s, want not-read", kind, got)
+		}
+	}
+	p.Go(browsertest.URL(here, ""))
+	p.WaitText("#result", "结果会显示在这里")
+	see := func(outcome receipt.Outcome, text, state string) {
+		t.Helper()
+		p.WaitText(".past."+string(outcome), text)
+		p.Wait(`!document.querySelector("#result .ok, #result .verdict")`)
+		p.Audit("receipt-check-" + state)
+		p.Keys(kb.Escape)
+		p.WaitText("#result", "结果会显示在这里")
+	}
+	p.Upload("#files", counterFile(t, dir, "receipt.json", genuine))
+	see(receipt.Confirmed, "给出的结果是“有效”", "file")
+	p.Upload("#photo", counterFile(t, dir, "paper.png", paper))
+	see(receipt.Confirmed, "不说明证照现在是否有效", "photo")
+	counterScan(p, receipt.Code(genuine), strings.ToLower)
+	see(receipt.Confirmed, "回执属实", "scan")
+	counterPaste(p, receipt.Code(genuine)[:300])
+	see(receipt.NotRead, "请再扫一次", "half")
+
+	envelope := trusttest.Must(dsse.Parse(genuine, len(genuine)))
+	envelope.Payload = bytes.Replace(envelope.Payload, []byte(`"validAt":"2`), []byte(`"validAt":"3`), 1)
+	counterPaste(p, receipt.Code(trusttest.Must(envelope.Marshal())))
+	see(receipt.Refused, "不属实", "altered")
+
+	next := f.NextNational(func(l *national.List) {
+		l.Provinces[0].HeadKeys = []national.Key{trusttest.Must(national.NewKey(trusttest.NewKey(), national.RoleHead, "310000"))}
+	})
+	if got := postTo(here, "/v1/national-list", "application/json", string(next.Raw)); bytes.Contains(got, []byte(`"title"`)) {
+		t.Fatalf("publishing the national list: %s", got)
+	}
+	counterPaste(p, receipt.Code(genuine))
+	see(receipt.Undecided, "不能排除冒用", "retired")
+}

@@ -1,0 +1,44 @@
+package console_test
+
+import (
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/server/console"
+	"github.com/hutong-project/hutong/node/testbed/browsertest"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+)
+
+func TestMain(m *testing.M) { browsertest.Main(m) }
+
+func TestShell(t *testing.T) {
+	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}})
+	p := browsertest.Open(t, "http://"+f.Nodes()[0].API()) // the root leads to the console
+	p.WaitText(".node.ok", "节点")
+	p.Press("大字版")
+	p.Press("English")
+	p.WaitText(".large .bar", "Normal type")
+	p.Audit("shell-large-en")
+}
+
+// TestAuditFindsFaults puts one fault of each kind into a page.
+func TestAuditFindsFaults(t *testing.T) {
+	server := httptest.NewServer(console.New())
+	t.Cleanup(server.Close)
+	p := browsertest.Open(t, server.URL+"/console/forbidden.html")
+	p.Audit("forbidden")
+	p.Eval(`import("/console/lib/dom.js").then(({ h }) => new Promise((resolve) => {
+		addEventListener("securitypolicyviolation", () => resolve());
+		const pale = h("p", "pale");
+		pale.style.color = "#777"; // 4.48 on white
+		document.body.append(pale, h("p", "w".repeat(500)), h("input"), h("p", { onclick() {} }, "click"), h("p", "NaN"),
+			h("button", { tabindex: -1 }, "skipped"), h("p", { style: "color: red" }));
+	}))`, nil)
+	got := strings.Join(p.Problems(), "\n")
+	for _, want := range []string{"contrast 4.48", "overflow", "no label", "mouse only", "missing value", "no keyboard", "policy"} {
+		if !strings.Contains(got, want) && (want != "no keyboard" || !browsertest.In(browsertest.Firefox)) {
+			t.Errorf("Problems() = %q, want %q among them", got, want)
+		}
+	}
+}

@@ -1,0 +1,164 @@
+package console_test
+
+import (
+	"encoding/pem"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/access/login"
+	"github.com/hutong-project/hutong/node/testbed/browsertest"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/node/testbed/openidtest"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func signinFile(t *testing.T, content string) string {
+	path := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func signinRemote(address string) string {
+	return strings.Replace(address, "127.0.0.1", browsertest.RemoteHost, 1)
+}
+
+func TestSignInWithToken(t *testing.T) {
+	n := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}}).Nodes()[0]
+	token, other := browsertest.Token(t, n, "<b>值班</b>", ""), browsertest.Token(t, n, "other", "")
+	page := browsertest.URL(n, "signin.html")
+
+	p := browsertest.Open(t, signinRemote(page))
+	p.WaitText(".notice", "本页没有加密，不能登录")
+	p.Wait(`!document.querySelector("input")`)
+	p.Audit("signin-insecure")
+
+	p.Go(strings.Replace(page, "127.0.0.1", "localhost", 1))
+	p.Wait(`document.activeElement.id === "signin-token"`)
+	p.Audit("signin")
+	p.Fill("#signin-token", "ht_wrong")
+	p.Keys(kb.Enter)
+	p.WaitText(".notice", "令牌不对，或已停用")
+	p.Audit("signin-refused")
+	p.Upload("#signin-file", signinFile(t, token+"\n"+other))
+	p.WaitText(".notice", "只有一个")
+	p.Upload("#signin-file", signinFile(t, "\ufeff"+token+"\r\n"))
+	p.WaitText("dd", "<b>值班</b>")
+	p.WaitText("nav", "运行")
+	p.Wait(`!/h[ts]_/.test(JSON.stringify([document.cookie, localStorage, sessionStorage, performance.getEntries(), document.body.outerHTML]))`)
+	p.Audit("signin-account")
+
+	// Two requests meet an ended session. One form appears, and both succeed afterwards.
+	p.EndSession()
+	p.Eval(`import("/console/lib/session.js").then(({ authorized }) => {
+		main.append(Object.assign(document.createElement("input"), { id: "draft", value: "typed" }));
+		draft.focus();
+		Promise.all([1, 2].map(() => authorized("/v1/cluster/members"))).then((all) => window.statuses = all.map((r) => r.status).join());
+	})`, nil)
+	p.WaitText("h1", "登录已过期")
+	p.Fill("#signin-token", other)
+	p.Keys(kb.Enter)
+	p.WaitText(".notice", "只有 <b>值班</b> 能继续")
+	p.Wait(`main.hidden && document.querySelector(".account").hidden && !window.statuses && document.forms.length === 1`)
+	p.Audit("signin-ended")
+	p.SignIn(token)
+	p.Wait(`window.statuses === "200,200" && document.activeElement.value === "typed"`)
+
+	p.Press("退出登录")
+	p.Wait(`document.querySelector("#signin-token")`)
+
+	// An idle page locks by itself. Long timers are shortened here; package session tests the 15 minutes.
+	p.Eval(`{ const later = setTimeout; window.setTimeout = (f, ms) => later(f, ms > 800000 ? 200 : ms); null }`, nil)
+	p.SignIn(token)
+	p.EndSession()
+	p.WaitText("h1", "登录已过期")
+}
+
+// TestSignInAgainstAnotherOrigin attacks from another port of the same host, where SameSite does not help.
+func TestSignInAgainstAnotherOrigin(t *testing.T) {
+	browsertest.Only(t, "block a frame without an error in the attacker's page", browsertest.Chromium, browsertest.Chromium87)
+	n := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}}).Nodes()[0]
+	page := browsertest.URL(n, "signin.html")
+	attacker := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, `<html><object type="text/html" data="%s"><p>not framed</p></object>
+			<form method="post" action="http://%s/v1/cluster/join-tokens"><button>attack</button></form>`, page, n.API())
+	}))
+	t.Cleanup(attacker.Close)
+	p := browsertest.Open(t, page)
+	p.SignIn(browsertest.Token(t, n, "duty", ""))
+	p.Go(attacker.URL)
+	p.WaitText("p", "not framed")
+	p.Press("attack")
+	p.WaitText("body", "unauthorized")
+}
+
+// TestSignInWithOIDC puts an HTTPS proxy before two nodes and sends requests to each in turn.
+func TestSignInWithOIDC(t *testing.T) {
+	browsertest.Require(t)
+	provider, proxy := openidtest.Start(t), httptest.NewUnstartedServer(nil)
+	t.Cleanup(proxy.Close)
+	base := "https://" + signinRemote(proxy.Listener.Addr().String())
+	oidc := &config.OIDC{
+		Issuer: provider.URL, ClientID: openidtest.ClientID, ClientSecretFile: signinFile(t, openidtest.ClientSecret+"\n"),
+		CA:          signinFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: provider.Certificate().Raw}))),
+		RedirectURL: base + "/v1/session/oidc/callback", Roles: []access.Grant{{Group: "ops", Role: access.RoleOperator}},
+	}
+	nodes := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000", Nodes: 2, Configure: func(c *config.Config) {
+		c.API.OIDC, c.API.TrustedProxies = oidc, []string{"127.0.0.1/32"}
+	}}}}).Nodes()
+	var turn atomic.Int64
+	proxy.Config.Handler = &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+		r.SetURL(&url.URL{Scheme: "http", Host: nodes[turn.Add(1)%2].API()})
+		r.SetXForwarded()
+		r.Out.Host = r.In.Host
+	}}
+	proxy.StartTLS()
+
+	p := browsertest.Open(t, base+"/console/signin.html")
+	p.Press("统一身份认证")
+	p.WaitText(".notice", "没有提供这个账号所属的组")
+	provider.SetClaims(openidtest.Claims{"groups": []string{"canteen"}})
+	p.Press("统一身份认证")
+	p.WaitText(".notice", "没有本平台的权限")
+	p.Audit("signin-oidc-no-role")
+	provider.SetClaims(openidtest.Claims{"name": "王芳", "groups": []string{"ops"}})
+	p.Press("统一身份认证")
+	p.WaitText("dd", "王芳")
+
+	p.EndSession()
+	p.Eval(`void import("/console/lib/session.js").then((s) => s.authorized("/v1/cluster/members")).then((r) => window.repeated = r.ok)`, nil)
+	p.Press("统一身份认证")
+	p.Wait(`window.repeated`)
+}
+
+func TestSignInWithCode(t *testing.T) {
+	n := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}}).Nodes()[0]
+	file := filepath.Join(t.TempDir(), "li.pem")
+	certificate := trusttest.Must(login.Create(file, "li", 1, nodetest.Guard))
+	if err := access.Enrol(n.Config.API.Tokens, access.Principal{Name: "值班", Role: access.RoleOperator}, certificate); err != nil {
+		t.Fatal(err)
+	}
+	p := browsertest.Open(t, browsertest.URL(n, "signin.html"))
+	code := trusttest.Must(client.ConsoleCode(client.WithSigner(t.Context(), trusttest.Must(login.Load(file, "440000", nodetest.Guard))), n.Client))
+	p.SignIn(code)
+	p.WaitText("dd", "值班")
+	p.Press("退出登录")
+	p.Wait(`document.querySelector("#signin-token")`)
+	p.Fill("#signin-token", code)
+	p.Keys(kb.Enter)
+	p.WaitText(".notice", "登录码已失效")
+}

@@ -1,0 +1,252 @@
+package console_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/hutong-project/hutong/node/testbed/browsertest"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild/specimen"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// A gallery is a real node, and the paths of files that its province has sealed. A counter sees their class of vehicle at once.
+type gallery struct {
+	node             *nodetest.Node
+	police           *trusttest.Authority
+	licence, altered string
+	pdf              []byte
+	longerPDF        string // pdf with later bytes
+}
+
+func newGallery(t testing.TB) *gallery {
+	const driving = "11100000000013338W011"
+	grants := []trusttest.Grant{{ID: "police", Types: []string{driving}}, {ID: "seals", Types: []string{}}}
+	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}}})
+	province := f.Provinces["310000"]
+	police, maker, draft := province.Authorities[0], province.Authorities[1], province.DraftList()
+	draft.Counter = []list.CounterFields{{Type: driving, Fields: []string{"准驾车型"}}}
+	for i := range draft.Anchors {
+		switch a := &draft.Anchors[i]; a.ID {
+		case police.ID: // without a log, a pack can call its licences valid
+			a.Name, a.Formats, a.StatusCoverage = "上海市公安局", []string{"HT1", "OFD", "PDF"}, list.Coverage{Kind: list.CoverageNone}
+		case maker.ID:
+			a.Roles = []list.Role{list.RoleSealMaker}
+		}
+	}
+	if err := f.Publish(t.Context(), draft); err != nil {
+		t.Fatal(err)
+	}
+	now, signer := f.Now(), ofdtest.Holder{Certificate: police.Certificate, Key: police.Key}
+	seal := ofdtest.Seal{
+		Version: 4, Maker: ofdtest.Holder{Certificate: maker.Certificate, Key: maker.Key}, Signers: [][]byte{signer.Certificate.Raw},
+		Created: now, From: now, Until: now + 86400, Picture: trusttest.Must(specimen.Seal("上海市公安局")),
+	}
+	files := ofdtest.Files(specimen.Document(
+		"证照名称", "机动车驾驶证", "证照标识", trusttest.Must(identifier.NewLicence(driving, police.Code, "1", 1)).Text(), "持证主体", counterHolder,
+		"准驾车型", "C1E", "备注", counterMarkup, "证照有效期截止日期", "长期", "证照颁发机构", "上海市公安局",
+	)).WithSecondPage().Sign(t, ofdtest.Signing{Stamps: []string{specimen.Stamp}, Value: ofdtest.Value{Form: ofdtest.V4, Signer: signer, Seal: seal.Make(t), Time: now}})
+	g, dir := &gallery{node: f.Nodes()[0], police: police}, t.TempDir()
+	g.licence = counterFile(t, dir, "licence.ofd", files.Zip(t))
+	g.altered = counterFile(t, dir, "altered.ofd", files.With(ofdbuild.PageFile, slices.Concat(files.Data(ofdbuild.PageFile), []byte(" "))).Zip(t))
+	g.pdf = pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: ofdtest.Value{Signer: signer, Time: now}}).Data
+	g.longerPDF = counterFile(t, dir, "longer.pdf", slices.Concat(g.pdf, []byte("% later\n")))
+	if err := f.WaitLists(t.Context(), g.node); err != nil {
+		t.Fatal(err)
+	}
+	return g
+}
+
+const pageDrawn = `document.querySelector(".viewer img")?.naturalWidth`
+
+func TestViewer(t *testing.T) {
+	g := newGallery(t)
+	open := func(t *testing.T) *browsertest.Page {
+		p := browsertest.Open(t, browsertest.URL(g.node, ""), browsertest.Script(counterScript))
+		p.WaitText(".wait", "请扫描")
+		return p
+	}
+	t.Run("pages", func(t *testing.T) { g.testPages(t, open(t), "#files", "check") })
+	t.Run("pdf", func(t *testing.T) { g.testPDF(t, open(t)) })
+	t.Run("judged again", func(t *testing.T) { g.testJudgedAgain(t, open(t)) })
+	t.Run("offline", g.testOffline)
+}
+
+// testPages is the same on both pages. It discloses two pages.
+func (g *gallery) testPages(t *testing.T, p *browsertest.Page, input, prefix string) {
+	p.Upload(input, g.licence)
+	p.WaitText(".verdict.ok .at-once", "C1E")
+	p.WaitText(".do", "按“查看证照”")
+	if strings.Contains(p.Text("body"), counterHolder) {
+		t.Error("the name is shown before F2")
+	}
+	p.Audit(prefix + "-at-once")
+	p.Keys(kb.F2)
+	p.Wait(pageDrawn)
+	p.WaitText(".viewer .signed", counterHolder)
+	p.WaitText(".viewer .signed", counterMarkup)
+	p.Wait(`!document.querySelector(".viewer .notice")`)
+	p.Audit(prefix + "-page")
+	p.Press("放大")
+	p.Wait(`document.querySelector("hutong-sheet").scrollLeft > 0`)
+	p.Audit(prefix + "-page-zoomed")
+	p.Keys(kb.PageDown)
+	p.WaitText(".viewer .notice", "未知类型的对象")
+	p.Wait(pageDrawn)
+	p.Audit(prefix + "-page-omitted")
+	p.Press("上一页")
+	p.WaitText(".viewer", "1 / 2")
+
+	p.Eval(`window.shown = document.querySelector(".viewer img").src; window.freed = [];
+		{ const real = URL.revokeObjectURL; URL.revokeObjectURL = (address) => real(address, freed.push(address)); }`, nil)
+	p.Upload(input, g.altered)
+	p.WaitText(".verdict.no", "不一致")
+	p.Keys(kb.F2)
+	p.Wait(`freed.includes(shown) && !document.querySelector(".viewer, .at-once") && !audit.find("button", "查看证照")`)
+}
+
+func (g *gallery) testPDF(t *testing.T, p *browsertest.Page) {
+	show := func(types string) {
+		p.Eval(fmt.Sprintf(`void Object.defineProperty(navigator, "mimeTypes", { value: %s, configurable: true })`, types), nil)
+		p.Keys(kb.Escape)
+		p.Upload("#files", g.longerPDF)
+		p.WaitText(".verdict.open", "查看文件")
+		p.Keys(kb.F2)
+		p.WaitText(".viewer .notice", "签章之后的改动未予显示")
+	}
+	var hasViewer bool
+	if p.Eval(`Boolean(navigator.mimeTypes["application/pdf"])`, &hasViewer); hasViewer {
+		show("navigator.mimeTypes")
+		p.Wait(fmt.Sprintf(`document.querySelector(".viewer iframe").src.startsWith("blob:") && lastBlob.size === %d`, len(g.pdf)))
+		if !browsertest.In(browsertest.Firefox) { // its driver has no mouse
+			p.Run(chromedp.Click(".viewer iframe", chromedp.ByQuery))
+		}
+		p.Eval(`document.querySelector(".viewer iframe").focus()`, nil)
+		p.Wait(`document.activeElement.tagName !== "IFRAME"`) // or the next scan would be lost
+		p.Audit("check-pdf-shown")
+		p.Keys("6901234567892" + kb.Enter)
+		p.WaitText(".verdict.unread", "没有读到")
+	} else {
+		t.Log("this browser has no PDF viewer")
+	}
+	show("{}")
+	p.WaitText(".viewer", "不能显示 PDF")
+	p.Audit("check-pdf-no-viewer")
+	p.Eval("window.lastBlob = null", nil)
+	p.Press("保存已签章的内容")
+	p.Wait(fmt.Sprintf("lastBlob.size === %d", len(g.pdf)))
+}
+
+func (g *gallery) testJudgedAgain(t *testing.T, p *browsertest.Page) {
+	claims := g.police.Claims()
+	claims.Face = []credential.Claim{{Name: "持证主体", Value: counterHolder}}
+	code := g.police.Encode(claims)
+	counterPaste(p, code)
+	p.WaitText(".verdict.ok", "查看证照")
+	restore := p.Intercept("*/v1/verify/pages/*", 500, "{}")
+	p.Keys(kb.F2)
+	p.WaitText(".viewer .notice", "现在不能显示")
+	p.Audit("check-page-failed")
+	restore()
+	p.Keys(kb.F2)
+
+	// A late response must not reach the next result.
+	p.Eval("hold()", nil)
+	p.Keys(kb.F2)
+	p.WaitText(".viewer", "正在打开")
+	p.Eval("pass()", nil)
+	counterPaste(p, code)
+	p.Wait(`document.querySelector(".verdict.ok:not(.viewing)")`)
+	p.Eval("release()", nil)
+
+	trusttest.Must(g.node.Client.PushBatch(t.Context(), g.police.Token, g.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked))))
+	if v := trusttest.Must(g.node.Client.Verify(t.Context(), verdict.Request{Credential: code, Consistency: "linearizable"})); v.Result != verdict.Invalid {
+		t.Fatalf("after its revocation the code is %s", v.Result)
+	}
+	p.Wait(`!document.querySelector(".viewer")`)
+	p.Keys(kb.F2)
+	p.WaitText(".verdict.no:not(.viewing)", "吊销")
+	p.Keys(kb.F2)
+	p.WaitText(".verdict.no .viewer", counterHolder)
+}
+
+func (g *gallery) testOffline(t *testing.T) {
+	address := browsertest.URL(g.node, "patrol.html")
+	p := openPatrol(t, address)
+	p.save("下载到本机")
+	p.WaitText("#installed", "没有网络也能打开")
+	if err := g.node.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	ready := func() {
+		p.Go(address)
+		p.Wait(`!document.querySelector(".scan").hidden`)
+	}
+	ready()
+	g.testPages(t, p.Page, "#file", "patrol")
+
+	ready()
+	p.Press("查看记录")
+	p.WaitText("#records", "共查看 2 次")
+	p.Audit("patrol-records")
+	p.Eval(`URL.createObjectURL = (blob) => ((window.saved = blob), ""); HTMLAnchorElement.prototype.click = () => {}`, nil)
+	p.Press("导出全部记录")
+	p.Wait("window.saved")
+	var saved string
+	if p.Eval("saved.text()", &saved); strings.Count(saved, `"issuer":"上海市公安局"`) != 2 || strings.Contains(saved, counterHolder) || strings.Contains(saved, "C1E") {
+		t.Errorf("the export is %s, want two records without fields", saved)
+	}
+
+	// Without its record, nothing is shown.
+	p.Eval(`IDBObjectStore.prototype.add = function () { this.transaction.abort(); }`, nil)
+	p.Upload("#file", g.licence)
+	p.WaitText(".verdict.ok", "查看证照")
+	p.Keys(kb.F2)
+	p.WaitText(".viewer .notice", "现在不能显示")
+}
+
+// pageTimer sets window.latency to the milliseconds from F2 until the frame with the page has been drawn.
+const pageTimer = `{
+	let pressed;
+	addEventListener("keydown", (event) => { pressed = event.timeStamp; window.latency = 0; }, true);
+	document.addEventListener("load", () => requestAnimationFrame(() => setTimeout(() => (window.latency = performance.now() - pressed))), true);
+}`
+
+// BenchmarkPage measures the time from the key to a licence's page. docs/develop/console.md has the command and the goal.
+func BenchmarkPage(b *testing.B) {
+	g := newGallery(b)
+	measure := func(b *testing.B, p *browsertest.Page, input string) {
+		p.Eval(pageTimer, nil)
+		var times []float64
+		for b.Loop() {
+			p.Keys(kb.Escape)
+			p.Upload(input, g.licence)
+			p.WaitText(".verdict.ok", "查看证照")
+			p.Keys(kb.F2)
+			p.Wait("latency")
+			var ms float64
+			p.Eval("latency", &ms)
+			times = append(times, ms)
+		}
+		reportTimes(b, times)
+	}
+	b.Run("online", func(b *testing.B) { measure(b, browsertest.Open(b, browsertest.URL(g.node, "")), "#files") })
+	b.Run("offline", func(b *testing.B) {
+		p := openPatrol(b, browsertest.URL(g.node, "patrol.html"))
+		p.save("下载到本机")
+		measure(b, p.Page, "#file")
+	})
+}

@@ -1,0 +1,83 @@
+// Package feature says what a part of a node brings: routes, calls between nodes, background work, and what opens and closes it.
+//
+// The list in node/features.go has one line for each Feature, and the node does the rest. docs/develop/first-change.md has an example.
+package feature
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+)
+
+// A Feature is one part of a node. Every field may be zero. Making a Feature must have no effect: that is the task of Open.
+type Feature struct {
+	// Step stands before an error of Open, such as "opening the records of use".
+	Step string
+	// Open runs once, after that of the earlier features. If it fails, it must release what it has acquired. See ErrOff.
+	Open func(*Host) error
+	// Routes runs after Open. It also runs without Open, to describe the routes, so it must not use what Open makes.
+	Routes func(*route.Shared) []route.Route
+	// Calls are answered to the other nodes of the cluster, once all features are open.
+	Calls []Call
+	// Run works until ctx ends, and then returns nil. If it returns earlier, the node stops.
+	Run func(ctx context.Context) error
+	// Close runs after HTTP and the federation have stopped, and before the registry closes. Later features close first.
+	// Run may still be returning. Close may run twice.
+	Close func() error
+}
+
+// ErrOff is returned by Open when the configuration disables the feature. The node then uses only its Calls, so that other nodes get an
+// answer. Clients get 404.
+var ErrOff = errors.New("the feature is off")
+
+// A Host is what a node or a mirror offers to a feature. It is complete for the features after the registry.
+type Host struct {
+	Config   *config.Config
+	Source   *state.Source       // reads the registry; a feature that needs no more can also run in a mirror
+	Registry *consensus.Registry // nil in a mirror, like the next two
+	Members  Members
+	HeadKeys []*sm2sig.PrivateKey
+	Clock    func() time.Time
+	Log      *slog.Logger
+	Metrics  prometheus.Registerer
+}
+
+// Step returns a feature that only opens something. name stands before its error.
+func Step(name string, open func() error) Feature {
+	return Feature{Step: name, Open: func(*Host) error { return open() }}
+}
+
+// Together runs several loops as one. If one returns, it stops the others.
+func Together(ctx context.Context, loops ...func(context.Context) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ended := make(chan error, len(loops))
+	for _, loop := range loops {
+		go func() { ended <- loop(ctx) }()
+	}
+	var all error
+	for range loops {
+		all = errors.Join(all, <-ended)
+		cancel()
+	}
+	return all
+}
+
+// Routes returns the routes of all features.
+func Routes(features []Feature, shared *route.Shared) (routes []route.Route) {
+	for _, f := range features {
+		if f.Routes != nil {
+			routes = append(routes, f.Routes(shared)...)
+		}
+	}
+	return routes
+}

@@ -1,0 +1,38 @@
+package feature_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/server/feature/testdata/anchors"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+)
+
+func TestMain(m *testing.M) { apitest.Main(m) }
+
+// TestExampleIsServed serves the feature that docs/develop/first-change.md shows.
+func TestExampleIsServed(t *testing.T) {
+	source := apitest.Must[[]byte](t)(os.ReadFile("testdata/anchors/anchors.go"))
+	page := apitest.Must[[]byte](t)(os.ReadFile("../../../docs/develop/first-change.md"))
+	if !strings.Contains(string(page), "```go\n"+string(source)+"```") {
+		t.Error("first-change.md differs from testdata/anchors/anchors.go")
+	}
+	w := apitest.Open(t)
+	f := w.FrontWith(t, apitest.With(t, anchors.Feature(), w.Host()))
+	get := func(province, token string) *httptest.ResponseRecorder { // not f.Send, because openapi.json lacks the example
+		r, out := httptest.NewRequest(http.MethodGet, "/v1/trust-lists/"+province+"/count", nil), httptest.NewRecorder()
+		r.Header.Set("Authorization", "Bearer "+token)
+		f.ServeHTTP(out, r)
+		return out
+	}
+	var got anchors.AnchorCount
+	if apitest.Read(t, get("310000", w.OwnToken), &got); got != (anchors.AnchorCount{Province: "310000", Anchors: 3}) {
+		t.Errorf("count = %+v, want three anchors of 310000", got)
+	}
+	apitest.WantProblem(t, get("650000", w.OwnToken).Result(), http.StatusNotFound, "not-found")
+	apitest.WantProblem(t, get("x", w.OwnToken).Result(), http.StatusBadRequest, "malformed")
+	apitest.WantProblem(t, get("310000", "").Result(), http.StatusUnauthorized, "unauthorized")
+}

@@ -1,0 +1,199 @@
+package httpapi_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/query/questions"
+	"github.com/hutong-project/hutong/node/query/sharing"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/auditlog"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/node/testbed/sample"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func TestEveryRouteHasAnAuditClass(t *testing.T) {
+	for _, rt := range node.Routes() {
+		if err := rt.Check(); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// TestGuardOrder checks that each step of the guard runs only after the earlier ones have passed.
+func TestGuardOrder(t *testing.T) {
+	w := apitest.Open(t)
+	for _, c := range []struct {
+		loginFails           bool
+		token, failing, want string
+	}{
+		{true, w.OwnToken, "", "add/own/401"},
+		{false, "wrong", "", "policy add//401"},
+		{false, w.OwnToken, "begin", "policy begin/own/ add/own/503"},
+		{false, w.OwnToken, "", "policy begin/own/ handler commit/own/200"},
+	} {
+		log := &fakeAudit{failing: c.failing}
+		rt := route.Route{
+			Audit: route.AuditChange,
+			Policy: func(c *route.Call) error {
+				log.calls = append(log.calls, "policy")
+				return route.AuthorityOnly(c)
+			},
+			Handle: func(*route.Call) error {
+				log.calls = append(log.calls, "handler")
+				return nil
+			},
+		}
+		r := httptest.NewRequest(http.MethodPost, "/", nil)
+		r.Header.Set("Authorization", "Bearer "+c.token)
+		if c.loginFails {
+			r = route.WithFailedLogin(r, access.ErrUnknownCertificate, "")
+		}
+		route.NewGuard(route.NewShared(route.Config{Audit: log}), w.Tokens, slog.Default()).Handler(rt)(httptest.NewRecorder(), r)
+		if got := strings.Join(log.calls, " "); got != c.want {
+			t.Errorf("steps %q, want %q", got, c.want)
+		}
+	}
+}
+
+// A fakeAudit lists its calls as method/who/outcome.
+type fakeAudit struct {
+	route.Audit
+	failing      string // a method
+	mu           sync.Mutex
+	calls, about []string
+}
+
+func (a *fakeAudit) record(method string, e auditlog.Entry) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.calls, a.about = append(a.calls, method+"/"+e.Who+"/"+e.Outcome), e.About; method == a.failing {
+		return auditlog.ErrUnavailable
+	}
+	return nil
+}
+
+func (a *fakeAudit) Add(e auditlog.Entry) { _ = a.record("add", e) }
+
+func (a *fakeAudit) Begin(e auditlog.Entry) error { return a.record("begin", e) }
+
+func (a *fakeAudit) Commit(e auditlog.Entry) error { return a.record("commit", e) }
+
+func TestRequestsReachTheAuditLog(t *testing.T) {
+	w, log := apitest.Open(t), new(fakeAudit)
+	f := w.FrontWith(t, func(c *apitest.Config) {
+		nobody := sharing.New(sharing.Config{Authenticate: func(string) (sharing.Client, bool) { return sharing.Client{}, false }})
+		c.Audit, c.More = log, func(f *apitest.Front) []route.Route { return sharing.Routes(nobody, f.Verifying) }
+	})
+	text, handle := apitest.Issue(t, w.Operated)
+	subject := fmt.Sprintf("subject:%x", [32]byte(statuslog.HandleSubject(handle[:])))
+	disclosed := "disclosed:" + apitest.Judged(f, text).Credential.Digest.String()
+	post := func(path, kind, token, body string) apitest.Request {
+		return apitest.Request{Method: http.MethodPost, Path: path, Kind: kind, Token: token, Body: body}
+	}
+	revoke := post("/v1/status-batches", route.JSONType, w.OperatedToken,
+		fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.Operated.Code, handle[:]))
+	replay := post("/v1/national-list", route.JSONType, "", f.Send(apitest.Request{Path: "/v1/national-list"}).Body.String())
+	for _, c := range []struct {
+		apitest.Request
+		failing      string
+		status       int
+		calls, about string
+	}{
+		{apitest.Request{Path: "/livez"}, "", 200, "", ""},
+		{revoke, "begin", 503, "begin/operated/ add/operated/503", "problem:audit-unavailable"},
+		{post(apitest.VerifyPath, "text/plain", "", text), "begin", 200, "add//valid", subject},
+		{post(apitest.VerifyPath+"/pages/1", "text/plain", w.OwnToken, text), "", 200, "add/own/valid", disclosed},
+		{post(apitest.VerifyPath+"?disclose=true", "text/plain", "", text), "", 200, "add//valid", disclosed},
+		{post(apitest.VerifyPath+"/batch", api.LinesType, w.OwnToken, text+"\n"+text), "", 200, "add/own/valid add/own/valid", subject},
+		{apitest.Request{Path: fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle[:]), Token: w.OwnToken}, "", 200, "add/own/200", subject},
+		{post(revoke.Path, route.JSONType, "wrong", ""), "", 401, "add//401", ""},
+		{apitest.Request{Path: "/v1/audit/checkpoint", Token: w.OwnToken}, "", 403, "add/own/403", "problem:forbidden"},
+		{revoke, "commit", 503, "begin/operated/ commit/operated/200", subject},
+		{revoke, "", 200, "begin/operated/ commit/operated/200", subject},
+		{replay, "", 200, "begin// commit//200", "document:" + w.Held().National},
+		{replay, "", 200, "begin// add//200", ""},
+		{post(replay.Path, route.JSONType, "", "{}"), "", 400, "begin// add//400", ""},
+		{post("/license/national/query", route.JSONType, "wrong", "{}"), "", 200, "add//200", "sharing:query 1"},
+	} {
+		*log = fakeAudit{failing: c.failing}
+		got := f.Send(c.Request)
+		if got.Code != c.status || strings.Join(log.calls, " ") != c.calls || c.about != "" && !slices.Contains(log.about, c.about) {
+			t.Errorf("%s = %d, %q about %q, want %d, %q about %q", c.Path, got.Code, log.calls, log.about, c.status, c.calls, c.about)
+		}
+	}
+	*log = fakeAudit{}
+	w.FrontWith(t, func(c *apitest.Config) { c.Audit, c.Gate = log, apitest.Gate(t, []string{"10.0.0.0/8"}, 0, 0) }).Send(revoke)
+	if !slices.Equal(log.calls, []string{"add//403"}) {
+		t.Errorf("a forbidden address left %q", log.calls)
+	}
+}
+
+type silentAsker struct{}
+
+func (silentAsker) Ask(context.Context, ask.Question) ask.Answer {
+	return ask.Answer{Outcome: ask.NotFound}
+}
+
+func TestAuditNamesWhatARequestNames(t *testing.T) {
+	w, log := apitest.Open(t), new(fakeAudit)
+	f := w.FrontWith(t, func(c *apitest.Config) {
+		c.Audit, c.Issuing.Proposals = log, w.Registry
+		c.More = func(f *apitest.Front) []route.Route { return questions.Routes(f.Shared, silentAsker{}, nil) }
+	})
+	id, credential := strings.ToLower(apitest.Licence), "identifier:"+apitest.Licence
+	events := fmt.Sprintf(`{"authority":%q,"events":[{"identifier":%q,"status":"suspended"}]}`, w.Operated.Code, id)
+	fields := fmt.Sprintf(`{"operation":"compare","fields":{"ZZBS":%q,"CZZT":"示例 甲","certificateHolderCode":"99000019900101001x"}}`, id)
+	for _, c := range [][3]string{
+		{"questions", fields, credential}, {"questions", fields, "holder:99000019900101001X"}, {"questions", fields, "name:示例甲"},
+		{"credentials/status", fmt.Sprintf(`{"province":"310000","identifier":%q}`, id), credential},
+		{"credentials/history", fmt.Sprintf(`{"identifier":%q}`, id), credential},
+		{"status-previews", events, credential}, {"status-batches", events, credential}, {"status-proposals", events, credential},
+	} {
+		f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/" + c[0], Kind: route.JSONType, Token: w.OperatedToken, Body: c[1]})
+		if !slices.Contains(log.about, c[2]) {
+			t.Errorf("the entry of %s is about %q, want %s", c[0], log.about, c[2])
+		}
+	}
+}
+
+// BenchmarkAuditedVerdict includes the work of the log's goroutine if it runs with -cpu 1.
+func BenchmarkAuditedVerdict(b *testing.B) {
+	w, key, dir := apitest.Open(b), trusttest.Must(sm2sig.Generate(nil)), b.TempDir()
+	text, _ := apitest.Issue(b, w.Own)
+	log := trusttest.Must(auditlog.Open(auditlog.Config{
+		Dir: filepath.Join(dir, "log"), Checkpoint: filepath.Join(dir, "checkpoint"), Key: key, Readers: []*sm2sig.PublicKey{key.Public()},
+		Keep: auditlog.MinKeep, Free: func() uint64 { return 1 }, Now: func() trust.Time { return trust.TimeOf(time.Now()) },
+		ClockInDoubt: w.Registry.ClockInDoubt, Logger: slog.Default(),
+	}))
+	defer log.Close()
+	for _, audit := range []route.Audit{nil, log} {
+		b.Run(fmt.Sprint("audit=", audit != nil), func(b *testing.B) {
+			f := w.FrontWith(b, func(c *apitest.Config) { c.Audit = audit })
+			for b.Loop() {
+				r, out := httptest.NewRequest(http.MethodPost, apitest.VerifyPath, strings.NewReader(text)), httptest.NewRecorder()
+				r.Header = http.Header{"Content-Type": {"text/plain"}, "Authorization": {"Bearer " + w.OwnToken}}
+				if f.ServeHTTP(out, r); out.Code != http.StatusOK {
+					b.Fatal(out.Body)
+				}
+			}
+		})
+	}
+}

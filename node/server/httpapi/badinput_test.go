@@ -1,0 +1,238 @@
+package httpapi_test
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/node/testbed/sample"
+	"github.com/hutong-project/hutong/node/verify"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// TestUnreadable checks that input other than a credential gets the verdict not-read at step 1, with a reason.
+func TestUnreadable(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.Front(t)
+	good, _ := apitest.Issue(t, w.Own)
+	for _, c := range []struct {
+		name, body string
+		want       verdict.Code
+	}{
+		{"another prefix", "HX1:" + apitest.Secret, verdict.WrongPrefix},
+		{"a code of another system", "HC1:" + good[4:], verdict.WrongPrefix},
+		{"no QR payload", apitest.Secret, verdict.NotACredential},
+		{"nothing", "", verdict.NotACredential},
+		{"line breaks alone", "\r\n\r\n", verdict.NotACredential},
+		{"an address", "https://example.org/" + apitest.Secret, verdict.NotACredential},
+		{"the prefix alone", "HT1:", verdict.BadCompression},
+		{"not base45", "HT1:" + strings.Repeat("\u4e92", 8), verdict.BadBase45},
+		{"more text than a code has", "HT1:" + strings.Repeat("0", 8<<10), verdict.TooLarge},
+		{"64 KiB of text", strings.Repeat("0", route.MaxSmallBody), verdict.TooLarge},
+		{"more than is taken", strings.Repeat("0", verify.MaxFile+verify.MaxFormFrame+1), verdict.TooLarge},
+		{"cut off", good[:len(good)-3], verdict.BadCompression},
+	} {
+		for _, form := range []string{apitest.TextType, route.JSONType} {
+			body := c.body
+			if form == route.JSONType {
+				body = string(apitest.Must[[]byte](t)(strictjson.Marshal(verdict.Request{Credential: c.body})))
+			}
+			answer := f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: form, Body: body})
+			if strings.Contains(answer.Body.String(), apitest.Secret) {
+				t.Errorf("%s as %s: the answer repeats the input: %s", c.name, form, answer.Body)
+			}
+			var v verdict.Verdict
+			apitest.Read(t, answer, &v)
+			if v.Result != verdict.NotRead || !v.Has(c.want) || v.Outcome(verdict.StepStructure) != verdict.Unread {
+				t.Errorf("%s as %s: %s %v, want not-read for %s", c.name, form, v.Result, v.Reasons, c.want)
+			}
+		}
+	}
+	if f.Log.Len() > 0 {
+		t.Errorf("bad input was logged: %s", f.Log)
+	}
+}
+
+// TestBadInput: every bad request gets its status and code, repeats nothing, logs nothing and changes nothing.
+func TestBadInput(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.Front(t)
+	good, handle := apitest.Issue(t, w.Own)
+	quoted := fmt.Sprintf("%q", good)
+	foreign := w.Operated.Batch(1, apitest.Revoked(handle)...) // signed with an unlisted key
+	event := `{"handle":"` + strings.Repeat("ab", 16) + `","status":"revoked"}`
+	events := func(event string) string {
+		return fmt.Sprintf(`{"authority":%q,"events":[%s]}`, w.Operated.Code, event)
+	}
+	many := strings.TrimSuffix(strings.Repeat(event+",", statuslog.MaxEvents+1), ",")
+	flipped := func(raw []byte) string {
+		at := bytes.Index(raw, []byte(`"sig":"`)) + len(`"sig":"`) + 20
+		raw = bytes.Clone(raw)
+		if raw[at] != 'A' { // it stays base64
+			raw[at] = 'A'
+		} else {
+			raw[at] = 'B'
+		}
+		return string(raw)
+	}
+	nextNational := w.NextNational()
+	nextList := w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil)
+	otherList := w.TrustList(currentList(w).List.Number, currentList(w).Previous, func(l *list.List) { l.NextUpdate++ })
+
+	post := func(path, kind, body string) apitest.Request {
+		return apitest.Request{Method: http.MethodPost, Path: path, Kind: kind, Body: body}
+	}
+	pushed := func(token, kind, body string) apitest.Request {
+		return apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, Kind: kind, Token: token, Body: body}
+	}
+	handlePath := func(province, handle string) apitest.Request {
+		return apitest.Request{Path: "/v1/credentials/status?province=" + province + "&handle=" + handle}
+	}
+	for _, c := range []struct {
+		name   string
+		in     apitest.Request
+		status int
+		code   string
+	}{
+		{"unknown parameter", post(apitest.VerifyPath+"?"+apitest.Secret+"=1", apitest.TextType, good), 400, "malformed"},
+		{"parameter twice", post(apitest.VerifyPath+"?disclose=true&disclose=false", apitest.TextType, good), 400, "malformed"},
+		{"parameter in other letters", post(apitest.VerifyPath+"?AcceptStale=true", apitest.TextType, good), 400, "malformed"},
+		{"a boolean that is none", post(apitest.VerifyPath+"?acceptStale=1", apitest.TextType, good), 400, "malformed"},
+		{"a time that is none", post(apitest.VerifyPath+"?validAt="+apitest.Secret, apitest.TextType, good), 400, "malformed"},
+		{"a time in another zone", post(apitest.VerifyPath+"?validAt=2026-01-01T00:00:00%2B08:00", apitest.TextType, good), 400, "malformed"},
+		{"a query that cannot be read", post(apitest.VerifyPath+"?disclose=%zz", apitest.TextType, good), 400, "malformed"},
+		{"parameters beside JSON", post(apitest.VerifyPath+"?disclose=true", route.JSONType, `{"credential":`+quoted+`}`), 400, "malformed"},
+
+		{"no JSON", post(apitest.VerifyPath, route.JSONType, ""), 400, "malformed"},
+		{"JSON that is a string", post(apitest.VerifyPath, route.JSONType, quoted), 400, "malformed"},
+		{"the same member twice", post(apitest.VerifyPath, route.JSONType, `{"credential":"HT1:","credential":`+quoted+`}`), 400, "malformed"},
+		{"unknown field", post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`,"now":"`+apitest.Secret+`"}`), 400, "malformed"},
+		{"unknown field that is odd", post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`,"`+apitest.Secret+`, ":1}`), 400, "malformed"},
+		{"member in other letters", post(apitest.VerifyPath, route.JSONType, `{"Credential":`+quoted+`}`), 400, "malformed"},
+		{"a parameter in a sharing interface's answer", post(apitest.VerifyPath, route.JSONType, `{"head":{},"data":`+quoted+`,"clerk":"n"}`), 400, "malformed"},
+		{"missing member", post(apitest.VerifyPath, route.JSONType, `{"disclose":true}`), 400, "malformed"},
+		{"null", post(apitest.VerifyPath, route.JSONType, `{"credential":null}`), 400, "malformed"},
+		{"null beside", post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`,"validAt":null}`), 400, "malformed"},
+		{"a number for a text", post(apitest.VerifyPath, route.JSONType, `{"credential":`+apitest.Secret+`}`), 400, "malformed"},
+		{"a text for a boolean", post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`,"disclose":"`+apitest.Secret+`"}`), 400, "malformed"},
+		{"a time that is none, in JSON", post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`,"validAt":"`+apitest.Secret+`"}`), 400, "malformed"},
+		{"text after the end", post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`} `+apitest.Secret), 400, "malformed"},
+		{"two values", post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`}{}`), 400, "malformed"},
+		{"cut off", post(apitest.VerifyPath, route.JSONType, `{"credential":"`+apitest.Secret), 400, "malformed"},
+		{"broken UTF-8", post(apitest.VerifyPath, route.JSONType, "{\"credential\":\"\xff\"}"), 400, "malformed"},
+		{"deep nesting", post(apitest.VerifyPath, route.JSONType, `{"credential":`+strings.Repeat("[", 5000)+strings.Repeat("]", 5000)+`}`), 400, "malformed"},
+
+		{"no token", pushed("", api.BatchType, string(foreign)), 401, "unauthorized"},
+		{"an unknown token", pushed("ht_"+apitest.Secret, api.BatchType, string(foreign)), 401, "unauthorized"},
+		{"another authority's token, signed batch", pushed(w.OwnToken, api.BatchType, string(foreign)), 403, "forbidden"},
+		{"another authority's token, events", pushed(w.OwnToken, route.JSONType, events(event)), 403, "forbidden"},
+		{"a token without a body's media type", pushed(w.OperatedToken, "", events(event)), 415, "unsupported-media-type"},
+		{"a batch as text", pushed(w.OperatedToken, apitest.TextType, string(foreign)), 415, "unsupported-media-type"},
+		{"a batch over 1 MiB", pushed(w.OperatedToken, api.BatchType, strings.Repeat("x", 1<<20+1)), 413, "too-large"},
+		{"events over 1 MiB", pushed(w.OperatedToken, route.JSONType, events(strings.Repeat(" ", 1<<20))), 413, "too-large"},
+		{"no batch", pushed(w.OperatedToken, api.BatchType, apitest.Secret), 400, "malformed"},
+		{"an empty batch", pushed(w.OperatedToken, api.BatchType, ""), 400, "malformed"},
+		{"a key that nobody lists", pushed(w.OperatedToken, api.BatchType, string(foreign)), 403, "unknown-key"},
+		{"no events", pushed(w.OperatedToken, route.JSONType, events("")), 400, "malformed"},
+		{"4,097 events", pushed(w.OperatedToken, route.JSONType, events(many)), 400, "malformed"},
+		{"a handle of 15 bytes", pushed(w.OperatedToken, route.JSONType, events(`{"handle":"`+strings.Repeat("ab", 15)+`","status":"revoked"}`)), 400, "malformed"},
+		{"a handle that is an identifier", pushed(w.OperatedToken, route.JSONType, events(`{"handle":"`+apitest.Secret+`","status":"revoked"}`)), 400, "malformed"},
+		{"a subject that is an identifier", pushed(w.OperatedToken, route.JSONType, events(`{"subject":"`+apitest.Secret+`","status":"revoked"}`)), 400, "malformed"},
+		{"handle and subject", pushed(w.OperatedToken, route.JSONType, events(`{"handle":"`+strings.Repeat("ab", 16)+`","subject":"`+strings.Repeat("ab", 32)+`","status":"revoked"}`)), 400, "malformed"},
+		{"neither handle nor subject", pushed(w.OperatedToken, route.JSONType, events(`{"status":"revoked"}`)), 400, "malformed"},
+		{"an unknown status", pushed(w.OperatedToken, route.JSONType, events(`{"handle":"`+strings.Repeat("ab", 16)+`","status":"`+apitest.Secret+`"}`)), 400, "malformed"},
+		{"an unknown kind", pushed(w.OperatedToken, route.JSONType, events(`{"kind":"`+apitest.Secret+`","handle":"`+strings.Repeat("ab", 16)+`","status":"revoked"}`)), 400, "malformed"},
+		{"a province that is none", pushed(w.OperatedToken, route.JSONType, events(`{"handle":"`+strings.Repeat("ab", 16)+`","status":"transferred","successor":{"province":"`+apitest.Secret+`","subject":"`+strings.Repeat("ab", 32)+`"}}`)), 400, "malformed"},
+		{"an unknown field of an event", pushed(w.OperatedToken, route.JSONType, events(`{"handle":"`+strings.Repeat("ab", 16)+`","status":"revoked","name":"`+apitest.Secret+`"}`)), 400, "malformed"},
+		{"an event far in the future", pushed(w.OperatedToken, route.JSONType, events(`{"handle":"`+strings.Repeat("ab", 16)+`","status":"revoked","effective":"2999-01-01T00:00:00Z"}`)), 422, "from-future"},
+		{"events of one that signs itself", pushed(w.OwnToken, route.JSONType, fmt.Sprintf(`{"authority":%q,"events":[%s]}`, w.Own.Code, event)), 403, "unknown-key"},
+
+		{"a handle in the query that is short", handlePath("310000", "ab"), 400, "malformed"},
+		{"an identifier in the query", handlePath("310000", apitest.Secret), 400, "malformed"},
+		{"no handle", handlePath("310000", ""), 400, "malformed"},
+		{"an identifier for a province", handlePath(apitest.Secret, strings.Repeat("ab", 16)), 400, "malformed"},
+		{"an unknown province", handlePath("990000", strings.Repeat("ab", 16)), 404, "not-found"},
+		{"the list of an unknown province", apitest.Request{Path: "/v1/trust-lists/990000"}, 404, "not-found"},
+		{"the list of no province", apitest.Request{Path: "/v1/trust-lists/" + apitest.Secret}, 400, "malformed"},
+		{"a national list that is not held", apitest.Request{Path: "/v1/national-list?sequence=77"}, 404, "not-found"},
+		{"a national list without a number", apitest.Request{Path: "/v1/national-list?sequence=" + apitest.Secret + "x"}, 400, "malformed"},
+
+		{"a national list of 2 MiB and more", post("/v1/national-list", route.JSONType, strings.Repeat(" ", 2<<20+1)), 413, "too-large"},
+		{"a trust list of 16 MiB and more", post("/v1/trust-lists", route.JSONType, strings.Repeat(" ", 16<<20+1)), 413, "too-large"},
+		{"a national list that is none", post("/v1/national-list", route.JSONType, `{"payload":"`+apitest.Secret+`"}`), 400, "malformed"},
+		{"a trust list that is none", post("/v1/trust-lists", route.JSONType, apitest.Secret), 400, "malformed"},
+		{"a trust list for a national one", post("/v1/national-list", route.JSONType, string(nextList)), 400, "malformed"},
+		{"an unsigned national list, before its key proofs", post("/v1/national-list", route.JSONType, unproved(nextNational)), 403, "threshold-missed"},
+		{"earlier heads without a number", apitest.Request{Path: "/v1/trust-lists/310000/history?skip=" + apitest.Secret + "x"}, 400, "malformed"},
+		{"a trust list that is not held", apitest.Request{Path: "/v1/trust-lists/310000?digest=" + trust.Digest{1}.String()}, 404, "not-found"},
+		{"a national list with a flipped signature", post("/v1/national-list", route.JSONType, flipped(nextNational)), 403, "threshold-missed"},
+		{"a trust list with a flipped signature", post("/v1/trust-lists", route.JSONType, flipped(nextList)), 403, "threshold-missed"},
+		{"another trust list with the number in force", post("/v1/trust-lists", route.JSONType, string(otherList)), 409, "equivocation"},
+
+		{"unknown route", apitest.Request{Path: "/v2/verify"}, 404, "not-found"},
+		{"the root", apitest.Request{Path: "/"}, 404, "not-found"},
+		{"no metrics configured", apitest.Request{Path: "/metrics"}, 404, "not-found"},
+		{"wrong method", apitest.Request{Path: apitest.VerifyPath}, 405, "method-not-allowed"},
+		{"wrong method on a province", apitest.Request{Method: http.MethodDelete, Path: "/v1/trust-lists/310000"}, 405, "method-not-allowed"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			before := w.Held()
+			f.Log.Reset()
+			answer := f.Send(c.in)
+			if strings.Contains(answer.Body.String(), apitest.Secret) {
+				t.Errorf("the answer repeats the input: %s", answer.Body)
+			}
+			apitest.WantProblem(t, answer.Result(), c.status, c.code)
+			if f.Log.Len() > 0 {
+				t.Errorf("bad input was logged: %s", f.Log)
+			}
+			if after := w.Held(); after != before {
+				t.Errorf("the registry holds %+v, want what it held: %+v", after, before)
+			}
+		})
+	}
+}
+
+// TestAllow checks that a 405 lists the allowed methods.
+func TestAllow(t *testing.T) {
+	f := apitest.Open(t).Front(t)
+	for path, want := range map[string]string{apitest.VerifyPath: "POST", "/v1/heads": "GET", "/v1/national-list": "GET, POST"} {
+		answer := f.Send(apitest.Request{Method: http.MethodPut, Path: path})
+		apitest.WantProblem(t, answer.Result(), http.StatusMethodNotAllowed, "method-not-allowed")
+		if got := answer.Header().Get("Allow"); got != want {
+			t.Errorf("Allow of %s = %q, want %q", path, got, want)
+		}
+	}
+}
+
+func currentList(w *apitest.World) *list.Document {
+	reading := w.Registry.Reading()
+	defer reading.Close()
+	return reading.View.Provinces[sample.Code].List.Evaluated().Document
+}
+
+func currentNational(w *apitest.World) uint64 {
+	reading := w.Registry.Reading()
+	defer reading.Close()
+	return reading.View.National.List.Sequence
+}
+
+// unproved returns a national list without signatures and with a false key proof.
+func unproved(raw []byte) string {
+	l := trusttest.Must(national.Read(raw)).List
+	l.Keys[0].Proof = l.Keys[1].Proof
+	format := dsse.Format{PayloadType: national.PayloadType, MaxBytes: national.MaxBytes}
+	return string(trusttest.Must(format.Sign(trusttest.Must(strictjson.Marshal(&l)))))
+}

@@ -1,0 +1,304 @@
+package httpapi_test
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hutong-project/hutong/node/server/httpapi"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// serve runs a server on a loopback port until the test ends, and returns it with its address.
+func serve(t *testing.T, w *apitest.World, change func(*apitest.Config)) (*apitest.Front, string) {
+	t.Helper()
+	f := w.FrontWith(t, change)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- f.Serve(l) }()
+	t.Cleanup(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		defer cancel()
+		if err := errors.Join(f.Shutdown(ctx), <-ended); err != nil {
+			t.Errorf("ending the server: %v", err)
+		}
+	})
+	return f, l.Addr().String()
+}
+
+// awaitIdle waits until the server counts n idle connections, which happens after the client has its response.
+func awaitIdle(t *testing.T, f *apitest.Front, n int) {
+	t.Helper()
+	resting := func() int {
+		return f.Connections().Idle()
+	}
+	for deadline := time.Now().Add(10 * time.Second); resting() != n; time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("%d connections are idle, want %d", resting(), n)
+		}
+	}
+}
+
+// dialFrom opens a connection from the n-th address of the loopback network.
+func dialFrom(n int, to string) (net.Conn, error) {
+	d := net.Dialer{Timeout: 30 * time.Second, LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 1, byte(n+1))}}
+	return d.Dial("tcp", to)
+}
+
+// closed reports whether the server closes an unused connection within d.
+func closed(conn net.Conn, d time.Duration) bool {
+	_ = conn.SetReadDeadline(time.Now().Add(d))
+	_, err := conn.Read(make([]byte, 1))
+	var timeout net.Error
+	return err != nil && !(errors.As(err, &timeout) && timeout.Timeout())
+}
+
+// TestManyConnections checks that 10,000 unused connections from 40 addresses delay neither a new client nor an established one.
+func TestManyConnections(t *testing.T) {
+	many := 10_000
+	var files syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
+		t.Fatal(err)
+	}
+	files.Cur = files.Max
+	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
+		t.Fatal(err)
+	}
+	if room := int(min(files.Max, 1<<20)) - httpapi.MaxConnections - 500; room < many {
+		many = room
+		t.Logf("scaled down to %d connections: this process may open %d files", many, files.Max)
+	}
+	w := apitest.Open(t)
+	good, _ := apitest.Issue(t, w.Own)
+	_, at := serve(t, w, func(c *apitest.Config) { c.PerAddress = 500 })
+	client := &http.Client{Transport: &http.Transport{}, Timeout: 30 * time.Second}
+	ask := func(when string) {
+		t.Helper()
+		resp, err := client.Post("http://"+at+apitest.VerifyPath, apitest.TextType, strings.NewReader(good))
+		if err != nil {
+			t.Fatalf("%s: %v", when, err)
+		}
+		defer resp.Body.Close()
+		body, err := io.ReadAll(resp.Body)
+		if err != nil {
+			t.Fatalf("%s: %v", when, err)
+		}
+		var v verdict.Verdict
+		if err := strictjson.Unmarshal(body, &v); err != nil || v.Result != verdict.Valid {
+			t.Errorf("%s: %s, %v, want valid", when, body, err)
+		}
+	}
+	conns := make([]net.Conn, 0, many)
+	defer func() {
+		for _, c := range conns {
+			_ = c.Close()
+		}
+		client.CloseIdleConnections()
+	}()
+	for i := range many {
+		c, err := dialFrom(i%40, at)
+		if err != nil {
+			t.Fatalf("connection %d: %v", i, err)
+		}
+		conns = append(conns, c)
+		if i%1000 == 0 {
+			ask(fmt.Sprintf("with %d connections", i))
+		}
+	}
+	ask("with all")
+	gone := 0
+	for _, c := range conns[:many-httpapi.MaxConnections] { // all but the last are closed, in the order in which they came
+		if closed(c, 10*time.Second) {
+			gone++
+		}
+	}
+	if want := many - httpapi.MaxConnections; gone != want {
+		t.Errorf("%d of the first %d connections are closed, want all", gone, want)
+	}
+}
+
+// TestConnectionsOfOneAddress checks that an address over its limit evicts only its own idle connections, and is rejected if it has
+// none.
+func TestConnectionsOfOneAddress(t *testing.T) {
+	f, at := serve(t, apitest.Open(t), func(c *apitest.Config) { c.Connections, c.PerAddress = 100, 4 })
+	dial := func(address int) net.Conn {
+		t.Helper()
+		c, err := dialFrom(address, at)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = c.Close() })
+		return c
+	}
+	ping := func(c net.Conn) error {
+		_ = c.SetDeadline(time.Now().Add(10 * time.Second))
+		if _, err := io.WriteString(c, "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
+			return err
+		}
+		resp, err := http.ReadResponse(bufio.NewReader(c), nil)
+		if err == nil {
+			_, err = io.Copy(io.Discard, resp.Body)
+		}
+		return err
+	}
+	other := dial(1)
+	awaitIdle(t, f, 1)
+	var mine []net.Conn
+	for i := range 6 {
+		c := dial(0)
+		if err := ping(c); err != nil {
+			t.Fatal(err)
+		}
+		mine = append(mine, c)
+		awaitIdle(t, f, 1+min(i+1, 4)) // the other's and mine, in the order in which they came
+	}
+	for i, c := range mine {
+		if err := ping(c); (err != nil) != (i < 2) {
+			t.Errorf("connection %d of 6 with a share of 4: %v, want the first two closed and the others good", i, err)
+		}
+	}
+	for _, c := range mine[2:] { // each begins a request, so none is idle
+		if _, err := io.WriteString(c, "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nContent-Length: 9\r\nExpect: 100-continue\r\n\r\n"); err != nil {
+			t.Fatal(err)
+		}
+		_ = c.SetReadDeadline(time.Now().Add(10 * time.Second))
+		if _, err := c.Read(make([]byte, 64)); err != nil { // 100 Continue: the server waits for the body
+			t.Fatal(err)
+		}
+	}
+	if !closed(dial(0), 10*time.Second) {
+		t.Errorf("a fifth connection of an address whose four are busy is open, want it closed")
+	}
+	if err := ping(other); err != nil {
+		t.Errorf("another address: %v, want an answer", err)
+	}
+}
+
+// A caller is a connection from an address that no test machine has.
+type caller struct {
+	net.Conn
+	from string
+}
+
+func (c *caller) RemoteAddr() net.Addr {
+	return net.TCPAddrFromAddrPort(netip.MustParseAddrPort(c.from))
+}
+
+// TestConnectionsOfOneNetwork: the addresses of one IPv6 network have one share; a mapped IPv4 address is that address.
+func TestConnectionsOfOneNetwork(t *testing.T) {
+	c := httpapi.NewConnections(100, 2)
+	for _, test := range []struct {
+		from string
+		want bool
+	}{
+		{"[2001:db8::1]:1", true}, {"[2001:db8::2]:1", true}, {"[2001:db8:0:1::3]:1", false}, {"[2001:db8:0:100::1]:1", true},
+		{"192.0.2.1:1", true}, {"[::ffff:192.0.2.1]:1", true}, {"192.0.2.1:2", false}, {"[::ffff:192.0.2.2]:1", true},
+	} {
+		conn := &caller{from: test.from}
+		if got := c.Admit(conn); got != test.want {
+			t.Errorf("admit(%s) = %t, want %t", test.from, got, test.want)
+		}
+		c.Track(conn, http.StateActive) // busy connections are not evicted
+	}
+}
+
+// TestSlowRequestsYield checks that a new address evicts the oldest request of the address with the most connections, and no other.
+func TestSlowRequestsYield(t *testing.T) {
+	c := httpapi.NewConnections(10, 8)
+	come := func(address string) (net.Conn, bool) {
+		here, there := net.Pipe()
+		t.Cleanup(func() { _, _ = here.Close(), there.Close() })
+		conn := &caller{Conn: here, from: address + ":1"}
+		if !c.Admit(conn) {
+			return there, false
+		}
+		c.Track(conn, http.StateActive)
+		return there, true
+	}
+	few, _ := come("192.0.2.2")
+	var slow []net.Conn
+	for i := range 9 { // three of one address and six of another
+		conn, _ := come([]string{"192.0.2.1", "192.0.2.3", "192.0.2.3"}[i/3])
+		slow = append(slow, conn)
+	}
+	for i, test := range []struct {
+		from   string
+		closed int // index in slow
+		want   bool
+	}{{"192.0.2.9", 3, true}, {"192.0.2.3", 4, false}, {"192.0.2.9", 4, true}} {
+		if _, got := come(test.from); got != test.want {
+			t.Errorf("%d: a connection of %s has a place = %t, want %t", i, test.from, got, test.want)
+		}
+		if got := closed(slow[test.closed], 0); got != test.want {
+			t.Errorf("%d: slow request %d was ended = %t, want %t", i, test.closed, got, test.want)
+		}
+	}
+	if closed(few, 0) {
+		t.Error("the only request of an address was ended")
+	}
+	// A connection is idle until its first request.
+	here, there := net.Pipe()
+	defer here.Close()
+	defer there.Close()
+	if !c.Admit(&caller{Conn: here, from: "192.0.2.4:1"}) {
+		t.Error("a connection of a new address has no place")
+	}
+	if _, got := come("192.0.2.3"); got || closed(there, 0) {
+		t.Errorf("an address with many has a place = %t, that of one which has just come, want neither", got)
+	}
+}
+
+// TestOneByteASecond checks that trickled input times out after ten seconds. A slow header closes the connection; a slow body gets a
+// response.
+func TestOneByteASecond(t *testing.T) {
+	w := apitest.Open(t)
+	for _, c := range []struct{ name, atOnce, slowly, want string }{
+		{"header", "", "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\n\r\n", ""},
+		{"more headers", "POST /v1/verify HTTP/1.1\r\nHost: x\r\n", strings.Repeat("A: b\r\n", 100), ""},
+		{"body", "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nContent-Length: 1000\r\n\r\n", strings.Repeat("0", 1000), "400"},
+		{"body in chunks", "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n", strings.Repeat("1\r\n0\r\n", 200), "400"},
+		{"batch", "POST /v1/status-batches HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + w.OwnToken + "\r\nContent-Type: application/cose\r\nContent-Length: 1000\r\n\r\n", strings.Repeat("0", 1000), "400"},
+		{"list", "POST /v1/trust-lists HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\n", strings.Repeat("0", 1000), "400"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				here := dialInBubble(t, w)
+				begun := time.Now()
+				sent := make(chan struct{})
+				go func() {
+					defer close(sent)
+					_, err := io.WriteString(here, c.atOnce)
+					for i := 0; err == nil && i < len(c.slowly); i++ {
+						_, err = io.WriteString(here, c.slowly[i:i+1])
+						time.Sleep(time.Second)
+					}
+				}()
+				answer, _ := io.ReadAll(here)
+				if took := time.Since(begun); took < 5*time.Second || took > 15*time.Second {
+					t.Errorf("the connection ended after %s, want about %s", took, route.ReadTimeout)
+				}
+				if got := strings.TrimPrefix(string(answer), "HTTP/1.1 "); c.want == "" && len(got) > 0 && got[0] != '4' || !strings.HasPrefix(got, c.want) {
+					t.Errorf("answer %.60q, want status %q", answer, c.want)
+				}
+				_ = here.Close()
+				<-sent
+			})
+		})
+	}
+}

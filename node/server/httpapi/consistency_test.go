@@ -1,0 +1,189 @@
+package httpapi_test
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/publish/feed"
+	"github.com/hutong-project/hutong/node/publish/packs"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/node/testbed/sample"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// consistencySpy records the consistency that a request demanded and returns err.
+type consistencySpy struct {
+	linearize int
+	index     uint64
+	err       error
+}
+
+// Linearize implements Consistency.
+func (a *consistencySpy) Linearize(context.Context) error { a.linearize++; return a.err }
+
+// WaitApplied implements Consistency.
+func (a *consistencySpy) WaitApplied(_ context.Context, index uint64) error {
+	a.index = index
+	return a.err
+}
+
+// Verification and status lookup accept consistency and index in every request form. The response is 503 if they cannot be met.
+func TestConsistency(t *testing.T) {
+	w := apitest.Open(t)
+	text, handle := apitest.Issue(t, w.Own)
+	status := fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle)
+	jsonType := func(more string) apitest.Request {
+		return apitest.Request{Method: http.MethodPost, Path: "/v1/verify", Kind: "application/json", Body: fmt.Sprintf(`{"credential":%q%s}`, text, more)}
+	}
+	asText := func(query string) apitest.Request {
+		return apitest.Request{Method: http.MethodPost, Path: "/v1/verify" + query, Kind: "text/plain", Body: text}
+	}
+	for _, test := range []struct {
+		request   apitest.Request
+		linearize int
+		index     uint64
+		malformed bool
+	}{
+		{apitest.Request{Path: status}, 0, 0, false},
+		{apitest.Request{Path: status + "&consistency=local"}, 0, 0, false},
+		{apitest.Request{Path: status + "&consistency=linearizable"}, 1, 0, false},
+		{apitest.Request{Path: status + "&index=7"}, 0, 7, false},
+		{apitest.Request{Path: status + "&consistency=linearizable&index=7"}, 1, 7, false},
+		{apitest.Request{Path: status + "&consistency=strong"}, 0, 0, true},
+		{apitest.Request{Path: status + "&index=-1"}, 0, 0, true},
+		{apitest.Request{Path: status + "&index=9007199254740993"}, 0, 0, true},
+		{asText(""), 0, 0, false},
+		{asText("?consistency=linearizable"), 1, 0, false},
+		{asText("?index=7"), 0, 7, false},
+		{asText("?consistency=Linearizable"), 0, 0, true},
+		{jsonType(""), 0, 0, false},
+		{jsonType(`,"consistency":"linearizable"`), 1, 0, false},
+		{jsonType(`,"index":7`), 0, 7, false},
+		{jsonType(`,"consistency":"x"`), 0, 0, true},
+	} {
+		var seen consistencySpy
+		f := w.FrontWith(t, func(cfg *apitest.Config) { cfg.Consistency = &seen })
+		got := f.Send(test.request)
+		if test.malformed {
+			apitest.WantProblem(t, got.Result(), http.StatusBadRequest, "malformed")
+		} else if got.Code != http.StatusOK {
+			t.Errorf("%s %s = %d %s, want 200", test.request.Path, test.request.Body, got.Code, got.Body)
+		}
+		if seen.linearize != test.linearize || seen.index != test.index {
+			t.Errorf("%s %.0s: asked %d times to linearize and for index %d, want %d and %d", test.request.Path, test.request.Body, seen.linearize, seen.index, test.linearize, test.index)
+		}
+		if test.linearize > 0 || test.index > 0 {
+			f = w.FrontWith(t, func(cfg *apitest.Config) { cfg.Consistency = &consistencySpy{err: consensus.ErrBusy} })
+			apitest.WantProblem(t, f.Send(test.request).Result(), http.StatusServiceUnavailable, "busy")
+		}
+	}
+	// The real registry grants both.
+	f := w.Front(t)
+	if got := f.Send(apitest.Request{Path: status + "&consistency=linearizable&index=1"}); got.Code != http.StatusOK || !strings.Contains(got.Body.String(), "standing") {
+		t.Errorf("a linearizable status = %d %s, want 200", got.Code, got.Body)
+	}
+}
+
+// lagging is a registry that has not caught up since its node was started.
+type lagging struct{ route.Reader }
+
+// CaughtUp implements Reader.
+func (lagging) CaughtUp() bool { return false }
+
+// A node that was down during a revocation would report the credential as valid, so it must consult the leader until it has caught up.
+func TestRequestsBeforeCatchingUp(t *testing.T) {
+	w := apitest.Open(t)
+	text, handle := apitest.Issue(t, w.Own)
+	for _, ask := range []apitest.Request{
+		{Method: http.MethodPost, Path: "/v1/verify", Kind: "text/plain", Body: text},
+		{Method: http.MethodPost, Path: "/v1/verify/batch", Kind: "text/plain", Body: text + "\n"},
+		{Path: fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle)},
+	} {
+		var leader consistencySpy
+		f := w.FrontWith(t, func(c *apitest.Config) { c.Reader, c.Consistency = lagging{c.Reader}, &leader })
+		if got := f.Send(ask); got.Code != http.StatusOK || leader.linearize != 1 {
+			t.Errorf("%s: status %d after asking the leader %d times, want 200 after once", ask.Path, got.Code, leader.linearize)
+		}
+		f = w.FrontWith(t, func(c *apitest.Config) {
+			c.Reader, c.Consistency = lagging{c.Reader}, &consistencySpy{err: consensus.ErrNoLeader}
+		})
+		if got := f.Send(ask); strings.Contains(got.Body.String(), `"result":"valid"`) || !strings.Contains(got.Body.String(), "no-leader") {
+			t.Errorf("%s without a leader: %d %s, want no-leader", ask.Path, got.Code, got.Body)
+		}
+	}
+}
+
+// recovering is a Reader whose cluster may have lost revocations.
+type recovering struct{ *consensus.Registry }
+
+func (r recovering) Reading() *consensus.Reading {
+	reading := r.Registry.Reading()
+	v := *reading.View
+	v.Recovering = &registry.Recovering{Since: v.Newest}
+	reading.View = &v
+	return reading
+}
+
+func TestRecoveringClusterVouchesForNothing(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.FrontWith(t, func(c *apitest.Config) {
+		c.Reader, c.HeadKeys = recovering{w.Registry}, []*sm2sig.PrivateKey{w.HeadKey()}
+		maker := packs.New(packs.Config{Own: sample.Code, HeadKeys: c.HeadKeys, Clock: time.Now, Source: recovering{w.Registry}})
+		c.More = func(f *apitest.Front) []route.Route {
+			return append(packs.Routes(f.Shared, maker.Make), feed.Feature().Routes(f.Shared)...)
+		}
+	})
+	text, handle := w.Own.Issue()
+	if v := apitest.Judged(f, text); v.Result != verdict.Indeterminate {
+		t.Errorf("the verdict = %s, want indeterminate", v.Result)
+	}
+	for _, r := range []apitest.Request{
+		{Method: http.MethodPost, Path: "/v1/verify/receipt", Kind: "text/plain", Body: text},
+		{Path: fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle[:])},
+		{Path: "/v1/feed/" + string(sample.Code), Token: w.OwnToken},
+		{Method: http.MethodPost, Path: "/v1/offline-pack", Kind: route.JSONType, Body: `{"provinces":[{"province":"` + string(sample.Code) + `"}]}`},
+	} {
+		if got := f.Send(r); got.Code != http.StatusServiceUnavailable || !strings.Contains(got.Body.String(), "recovering") {
+			t.Errorf("%s = %d %.200s, want 503 with the reason", r.Path, got.Code, got.Body)
+		}
+	}
+}
+
+// A follower can lag behind a write that the leader has acknowledged, so a backup catches up first. Without a leader, only a node that
+// has caught up since its start serves one: the state of any other may be empty.
+func TestBackupCatchesUp(t *testing.T) {
+	w := apitest.Open(t)
+	path := filepath.Join(t.TempDir(), "access.yaml")
+	operator := apitest.Must[string](t)(access.AddOperatorToken(path, "operator"))
+	for _, test := range []struct {
+		leader   error
+		caughtUp bool
+		want     int
+	}{
+		{nil, true, http.StatusOK},
+		{consensus.ErrNoLeader, true, http.StatusOK},
+		{consensus.ErrNoLeader, false, http.StatusServiceUnavailable},
+	} {
+		seen := consistencySpy{err: test.leader}
+		f := w.FrontWith(t, func(cfg *apitest.Config) {
+			cfg.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
+			cfg.Operate.Backups, cfg.Consistency = w.Registry, &seen
+			if !test.caughtUp {
+				cfg.Reader = lagging{cfg.Reader}
+			}
+		})
+		if got := f.Send(apitest.Request{Path: "/v1/snapshot", Token: operator}).Code; got != test.want || seen.linearize != 1 {
+			t.Errorf("%+v: status %d after %d calls of Linearize, want %d after one", test, got, seen.linearize, test.want)
+		}
+	}
+}

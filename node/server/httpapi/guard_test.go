@@ -1,0 +1,214 @@
+package httpapi_test
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+func TestAddresses(t *testing.T) {
+	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) { c.Gate = apitest.Gate(t, []string{"10.1.0.0/16", "fd00::/8"}, 0, 0) })
+	for _, c := range []struct {
+		from string
+		want int
+	}{
+		{"10.1.2.3:4000", 200}, {"[fd00::1]:4000", 200}, {"[::ffff:10.1.2.3]:4000", 200},
+		{"10.2.0.1:4000", 403}, {"[::1]:4000", 403}, {"127.0.0.1:4000", 403}, {"", 403},
+	} {
+		r := httptest.NewRequest(http.MethodGet, "/livez", nil)
+		r.RemoteAddr = c.from
+		r.Header.Set("X-Forwarded-For", "10.1.2.3") // must be ignored
+		answer := httptest.NewRecorder()
+		f.ServeHTTP(answer, r)
+		if answer.Code != c.want {
+			t.Errorf("from %q: status %d, want %d", c.from, answer.Code, c.want)
+		}
+		if c.want == http.StatusForbidden {
+			apitest.WantProblem(t, answer.Result(), 403, "forbidden")
+		}
+	}
+}
+
+func TestRateLimit(t *testing.T) {
+	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) { c.Gate = apitest.Gate(t, []string{"0.0.0.0/0"}, 0.001, 2) })
+	from := func(address string) *httptest.ResponseRecorder {
+		r := httptest.NewRequest(http.MethodGet, "/livez", nil)
+		r.RemoteAddr = address
+		answer := httptest.NewRecorder()
+		f.ServeHTTP(answer, r)
+		return answer
+	}
+	for i := range 2 {
+		if got := from("10.0.0.1:1").Code; got != http.StatusOK {
+			t.Fatalf("request %d: status %d, want 200", i+1, got)
+		}
+	}
+	apitest.WantProblem(t, from("10.0.0.1:2").Result(), http.StatusTooManyRequests, "too-many-requests")
+	if got := from("10.0.0.2:1").Code; got != http.StatusOK {
+		t.Errorf("another address: status %d, want 200", got)
+	}
+}
+
+// TestPanic checks that a panic causes a plain 500 and a log line, and that the server keeps running.
+func TestPanic(t *testing.T) {
+	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) { c.Reader = apitest.FixedView{Panics: "index " + apitest.Secret} })
+	for range 2 {
+		answer := f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: apitest.TextType, Body: "HT1:"})
+		p := apitest.WantProblem(t, answer.Result(), http.StatusInternalServerError, "internal")
+		if p.Detail != "" || strings.Contains(answer.Body.String(), apitest.Secret) {
+			t.Errorf("problem %+v, want no detail", p)
+		}
+	}
+	if got := strings.Count(f.Log.String(), "handling a request: panic"); got != 2 {
+		t.Errorf("%d log lines about a panic, want 2: %s", got, f.Log)
+	}
+	if !strings.Contains(f.Log.String(), "POST /v1/verify") || !strings.Contains(f.Log.String(), "guard_test.go") {
+		t.Errorf("the log does not say where: %s", f.Log)
+	}
+}
+
+// writes is a StatusLog and Lists that always returns err.
+type writes struct{ err error }
+
+func (w writes) Adopt(context.Context, [][]byte) (uint64, error) { return 0, w.err }
+
+func (w writes) Publish(context.Context, []byte) (uint64, error) { return 0, w.err }
+
+func (w writes) AppendSigned(context.Context, *statuslog.SignedBatch) (consensus.Receipt, error) {
+	return consensus.Receipt{}, w.err
+}
+
+func (w writes) AppendOnce(context.Context, string, string, []statuslog.Event) (consensus.Receipt, error) {
+	return consensus.Receipt{}, w.err
+}
+
+func (w writes) AppendAs(context.Context, string, uint64, []statuslog.Event) (consensus.Receipt, error) {
+	return consensus.Receipt{}, w.err
+}
+
+// TestErrors checks that cluster errors become the responses listed in docs/reference/http-api.md.
+func TestErrors(t *testing.T) {
+	w := apitest.Open(t)
+	handle := strings.Repeat("ab", 16)
+	body := fmt.Sprintf(`{"authority":%q,"events":[{"handle":%q,"status":"revoked"}]}`, w.Operated.Code, handle)
+	for _, c := range []struct {
+		err      error
+		status   int
+		code     string
+		expected uint64
+		logged   bool
+	}{
+		{consensus.ErrNoLeader, 503, "no-leader", 0, false},
+		{fmt.Errorf("appending: %w", consensus.ErrBusy), 503, "busy", 0, false},
+		{consensus.ErrClosed, 503, "stopping", 0, false},
+		{consensus.ErrStopped, 503, "stopping", 0, false},
+		{consensus.ErrUnknownOutcome, 503, "unknown-outcome", 0, false},
+		{context.DeadlineExceeded, 503, "unknown-outcome", 0, false},
+		{&consensus.NumberError{Expected: 7}, 409, "wrong-number", 7, false},
+		{trust.Refuse(trust.NotReady, "no list"), 503, "not-ready", 0, false},
+		{trust.Refuse(trust.BadSignature, "no"), 403, "bad-signature", 0, false},
+		{trust.Refuse(trust.Rollback, "no"), 409, "rollback", 0, false},
+		{trust.Refuse(trust.OverClaim, "no"), 422, "over-claim", 0, false},
+		{errors.New("reading /var/lib/hutong: " + apitest.Secret), 500, "internal", 0, true},
+	} {
+		f := w.FrontWith(t, func(cfg *apitest.Config) { cfg.Issuing.StatusLog = writes{c.err} })
+		answer := f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, Kind: route.JSONType, Token: w.OperatedToken, Body: body})
+		p := apitest.WantProblem(t, answer.Result(), c.status, c.code)
+		if p.Expected != c.expected {
+			t.Errorf("%v: expected %d, want %d", c.err, p.Expected, c.expected)
+		}
+		if strings.Contains(answer.Body.String(), apitest.Secret) {
+			t.Errorf("%v: the answer tells what is wrong inside: %s", c.err, answer.Body)
+		}
+		if logged := f.Log.Len() > 0; logged != c.logged {
+			t.Errorf("%v: logged %v, want %v", c.err, logged, c.logged)
+		}
+	}
+}
+
+// TestSlow checks that at the read timeout a stalled body gets a response and a stalled header is disconnected.
+func TestSlow(t *testing.T) {
+	w := apitest.Open(t)
+	for _, c := range []struct{ name, sent, want string }{
+		{"stops in the middle", "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nContent-Length: 1000\r\n\r\nHT1:", "malformed"},
+		{"stops between chunks", "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n4\r\nHT1:\r\n", "malformed"},
+		{"a batch that stops", "POST /v1/status-batches HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + w.OwnToken + "\r\nContent-Type: application/cose\r\nContent-Length: 1000\r\n\r\n\x01", "malformed"},
+		{"a header that stops", "POST /v1/verify HTTP/1.1\r\nHost:", ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				conn := dialInBubble(t, w)
+				if _, err := io.WriteString(conn, c.sent); err != nil {
+					t.Fatal(err)
+				}
+				resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
+				if c.want == "" {
+					if err == nil && resp.StatusCode != http.StatusRequestTimeout && resp.StatusCode != http.StatusBadRequest {
+						t.Errorf("status %d for half a header, want the connection cut off", resp.StatusCode)
+					}
+					return
+				}
+				if err != nil {
+					t.Fatalf("no answer: %v", err)
+				}
+				defer resp.Body.Close()
+				apitest.WantProblem(t, resp, http.StatusBadRequest, c.want)
+			})
+		})
+	}
+}
+
+// TestEndless checks that an endless body is rejected at its limit, while it is still being sent.
+func TestEndless(t *testing.T) {
+	w := apitest.Open(t)
+	synctest.Test(t, func(t *testing.T) {
+		conn := dialInBubble(t, w)
+		go func() {
+			chunk := "1000\r\n" + strings.Repeat("0", 0x1000) + "\r\n"
+			_, err := io.WriteString(conn, "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n")
+			for err == nil {
+				_, err = io.WriteString(conn, chunk)
+			}
+		}()
+		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		if err != nil {
+			t.Fatalf("no answer: %v", err)
+		}
+		defer resp.Body.Close()
+		if answer, err := io.ReadAll(resp.Body); err != nil || !strings.Contains(string(answer), `"code":"too-large"`) {
+			t.Errorf("the answer is %q, %v, want too-large", answer, err)
+		}
+	})
+}
+
+// dialInBubble connects to a new server that stops with the bubble. Time is fake, so a busy machine cannot cause timeouts.
+func dialInBubble(t *testing.T, w *apitest.World) net.Conn {
+	t.Helper()
+	s := apitest.ServerOf(w.Province, w.Tokens)
+	l := &apitest.Pipes{Conns: make(chan net.Conn), Done: make(chan struct{})}
+	ended := make(chan error, 1)
+	go func() { ended <- s.Serve(l) }()
+	here, there := net.Pipe()
+	l.Conns <- there
+	t.Cleanup(func() {
+		_ = here.Close()
+		if err := errors.Join(s.Shutdown(context.Background()), <-ended); err != nil {
+			t.Errorf("ending the server: %v", err)
+		}
+	})
+	return here
+}

@@ -1,0 +1,73 @@
+package httpapi
+
+import (
+	"net/http"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/access/limit"
+	"github.com/hutong-project/hutong/node/security/access/login"
+	"github.com/hutong-project/hutong/node/security/tlcp"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+)
+
+var (
+	errNoCertificate = route.NewProblem(http.StatusUnauthorized, "no-certificate", "The connection has no TLCP client certificate", "")
+	errTwoLogins     = trust.Refuse(trust.Malformed, "send either a token, a session or a certificate")
+)
+
+func (h *sessionHandler) showChallenge(c *route.Call) error {
+	return c.WritePrivateJSON(api.Challenge{Challenge: h.challenge})
+}
+
+// byCertificate turns a signature or a TLCP client certificate into a bearer token, like asBearer. It leaves a failure to the guard, so
+// that the route counts and records it like a wrong token.
+func (h *sessionHandler) byCertificate(r *http.Request) *http.Request {
+	if h.signatures == nil || !api.Signed(r) && r.Header.Get(api.LoginHeader) != "tlcp" {
+		return r
+	}
+	r = r.Clone(r.Context())
+	var ticket string
+	certificate, err := h.provenCertificate(r)
+	if err == nil {
+		ticket, err = h.sessions.RequestTicket(certificate)
+	}
+	if err != nil {
+		return route.WithFailedLogin(r, err, claimedCertificate(r))
+	}
+	r.Header.Set("Authorization", "Bearer "+ticket)
+	return r
+}
+
+// provenCertificate returns the digest of a certificate whose key the client has used.
+func (h *sessionHandler) provenCertificate(r *http.Request) (none trust.Digest, _ error) {
+	site, peer := r.Header.Get("Sec-Fetch-Site"), clientCertificate(r)
+	switch {
+	case r.Header.Get("Authorization") != "":
+		return none, errTwoLogins
+	case api.Signed(r):
+		return h.signatures.Verify(r, limit.Address(r.RemoteAddr))
+	case site != "" && site != "same-origin":
+		return none, errCrossOrigin
+	case peer == nil:
+		return none, errNoCertificate
+	}
+	return peer.Sign.Digest(), nil
+}
+
+// claimedCertificate returns the digest of the certificate that r names or presents, or "". It authenticates nobody.
+func claimedCertificate(r *http.Request) string {
+	if peer := clientCertificate(r); peer != nil && !api.Signed(r) {
+		return peer.Sign.Digest().String()
+	}
+	return login.Claimed(r)
+}
+
+// clientCertificate returns nil for a forwarded request, because the certificate is then the proxy's.
+func clientCertificate(r *http.Request) *tlcp.Peer {
+	if r.Header.Get("X-Forwarded-For") != "" {
+		return nil
+	}
+	state, _ := tlcp.FromContext(r.Context())
+	return state.Peer
+}

@@ -1,0 +1,79 @@
+package httpapi_test
+
+import (
+	"cmp"
+	"encoding/json"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/google/jsonschema-go/jsonschema"
+
+	"github.com/hutong-project/hutong/node/server/httpapi"
+	"github.com/hutong-project/hutong/node/server/route"
+)
+
+const problemType = "application/problem+json"
+
+// untyped describes a body without a Go type. Generators of clients need a schema for every media type.
+func untyped(kind string) object {
+	binary := object{"type": "string", "format": "binary"}
+	switch kind {
+	case route.JSONType:
+		return object{"schema": object{}}
+	case "multipart/form-data": // only verifications take a form
+		return object{"schema": object{
+			"type": "object", "required": []string{"credential"}, "properties": object{"credential": binary},
+			"description": "Further parts may have the parameters of the query.",
+		}}
+	}
+	return object{"schema": binary}
+}
+
+// contentOf describes a body in several media types, and as JSON of the type of value unless that is nil. example may be nil.
+func contentOf(kinds string, value any, example json.RawMessage) object {
+	content := object{}
+	for kind := range strings.FieldsSeq(kinds) {
+		content[kind] = untyped(kind)
+	}
+	if value != nil {
+		body := object{"schema": refTo(value)}
+		if example != nil {
+			body["example"] = example
+		}
+		content[route.JSONType] = body
+	}
+	return content
+}
+
+// answerOf describes the body of a route's success.
+func answerOf(r route.Route, example json.RawMessage) object {
+	if r.Out == nil || cmp.Or(r.Answer, route.JSONType) == route.JSONType {
+		return contentOf(r.Answer, r.Out, example)
+	}
+	stream := untyped(r.Answer)
+	stream["x-itemSchema"] = refTo(r.Out) // OpenAPI 3.2 calls it itemSchema
+	return object{r.Answer: stream}
+}
+
+// allowNewMembers opens the schemas of all types in responses, so that a generated client survives a newer node. Types that occur only in
+// requests stay closed, as the node's parser is.
+func allowNewMembers(all map[string]*jsonschema.Schema, responses []reflect.Type) {
+	for _, x := range namedTypes(responses) {
+		all[x.Name()].AdditionalProperties = nil
+	}
+}
+
+func TestOnlyResponsesAllowNewMembers(t *testing.T) {
+	var d struct {
+		Components struct{ Schemas map[string]map[string]any }
+	}
+	if err := json.Unmarshal(httpapi.OpenAPI(), &d); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]any{"Verdict": nil, "Reason": nil, "Problem": nil, "Request": false, "Events": false} {
+		if got := d.Components.Schemas[name]["additionalProperties"]; got != want || d.Components.Schemas[name] == nil {
+			t.Errorf("additionalProperties of %s = %v, want %v", name, got, want)
+		}
+	}
+}

@@ -1,0 +1,373 @@
+package httpapi_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"flag"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/jsonschema-go/jsonschema"
+
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+var writeOpenAPI = flag.Bool("openapi", false, "regenerate openapi.json")
+
+const openAPIFile = "openapi.json"
+
+// leaves returns the schemas of the types that encode as text.
+func leaves() map[reflect.Type]*jsonschema.Schema {
+	text := func(pattern, description string) *jsonschema.Schema {
+		return &jsonschema.Schema{Type: "string", Pattern: pattern, Description: description}
+	}
+	hash := text("^[0-9a-f]{64}$", "SM3, 64 lower-case hexadecimal digits")
+	words := func(all ...any) *jsonschema.Schema { return &jsonschema.Schema{Type: "string", Enum: all} }
+	statuses := words()
+	for s := range statuslog.Status(255) {
+		if s.Known() || s == statuslog.StatusInDoubt {
+			statuses.Enum = append(statuses.Enum, s.String())
+		}
+	}
+	return map[reflect.Type]*jsonschema.Schema{
+		reflect.TypeFor[trust.Time]():       {Type: "string", Format: "date-time", Description: "RFC 3339 in UTC, whole seconds", Examples: []any{trust.Time(1795334400)}},
+		reflect.TypeFor[trust.Province]():   text("^[1-9][0-9]{5}$", "six digits such as 310000"),
+		reflect.TypeFor[trust.Digest]():     hash,
+		reflect.TypeFor[trust.KeyID]():      hash,
+		reflect.TypeFor[trust.Subject]():    hash,
+		reflect.TypeFor[sm2sig.PublicKey](): text("", "SubjectPublicKeyInfo, DER in base64"),
+		reflect.TypeFor[api.LineID]():       {Types: []string{"string", "number"}, Description: "copied from the request line"},
+		reflect.TypeFor[[]byte]():           text("", "base64"),
+		reflect.TypeFor[json.RawMessage]():  {},
+		reflect.TypeFor[statuslog.Status](): statuses,
+		reflect.TypeFor[verdict.Result]():   words(verdict.Valid, verdict.Invalid, verdict.Indeterminate, verdict.NotRead),
+		reflect.TypeFor[verdict.Outcome]():  words(verdict.Skipped, verdict.Passed, verdict.Unknown, verdict.Unread, verdict.Failed),
+	}
+}
+
+// namedTypes returns the structs that the roots are made of.
+func namedTypes(roots []reflect.Type) (named []reflect.Type) {
+	known := leaves()
+	var walk func(reflect.Type)
+	walk = func(x reflect.Type) {
+		if known[x] != nil {
+			return
+		}
+		switch x.Kind() {
+		case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+			walk(x.Elem())
+		case reflect.Struct:
+			if slices.Contains(named, x) {
+				return
+			}
+			named = append(named, x)
+			for i := range x.NumField() {
+				if x.Field(i).IsExported() && x.Field(i).Tag.Get("json") != "-" {
+					walk(x.Field(i).Type)
+				}
+			}
+		}
+	}
+	for _, x := range roots {
+		walk(x)
+	}
+	return named
+}
+
+// schemas returns the schema of each named type. References have the form #/$defs/NAME.
+func schemas(t *testing.T, roots []reflect.Type) map[string]*jsonschema.Schema {
+	named := namedTypes(roots)
+	var dirs []string
+	for _, x := range named { // the comments of the other packages are not written for clients
+		if dir, ok := strings.CutPrefix(x.PkgPath(), "github.com/hutong-project/hutong/node/"); ok && !slices.Contains([]string{"base/expiry", "security/auditlog", "server/backups", "server/vitals"}, dir) {
+			dirs = append(dirs, "../../"+dir)
+		}
+	}
+	slices.Sort(dirs)
+	comments := commentsOf(t, append(slices.Compact(dirs), "../../../trust/verdict")...)
+	all := map[string]*jsonschema.Schema{}
+	for _, x := range named {
+		if all[x.Name()] != nil {
+			t.Fatalf("two types are called %s", x.Name())
+		}
+		others := leaves()
+		for _, y := range named {
+			if y != x {
+				others[y] = &jsonschema.Schema{Ref: "#/$defs/" + y.Name()}
+			}
+		}
+		s, err := jsonschema.ForType(x, &jsonschema.ForOptions{TypeSchemas: others})
+		if err != nil {
+			t.Fatal(err)
+		}
+		neverNull(s)
+		s.Description = comments[x.Name()]
+		for i := range x.NumField() {
+			name, _, _ := strings.Cut(x.Field(i).Tag.Get("json"), ",")
+			if p := s.Properties[name]; p != nil && comments[x.Name()+"."+x.Field(i).Name] != "" {
+				p.Description = comments[x.Name()+"."+x.Field(i).Name]
+			}
+		}
+		all[x.Name()] = s
+	}
+	return all
+}
+
+// neverNull removes null from all types, because absent values are omitted. It also spells out what generators of clients cannot read: a
+// list of types, and the schema true.
+func neverNull(s *jsonschema.Schema) {
+	if s == nil {
+		return
+	}
+	if reflect.ValueOf(*s).IsZero() {
+		s.Description = "any JSON value"
+	}
+	s.Types = slices.DeleteFunc(s.Types, func(x string) bool { return x == "null" })
+	switch len(s.Types) {
+	case 0:
+		s.Types = nil
+	case 1:
+		s.Type, s.Types = s.Types[0], nil
+	default:
+		for _, x := range s.Types {
+			s.OneOf = append(s.OneOf, &jsonschema.Schema{Type: x})
+		}
+		s.Types = nil
+	}
+	neverNull(s.Items)
+	if a := s.AdditionalProperties; a != nil && a.Not == nil {
+		neverNull(a)
+	}
+	for _, p := range s.Properties {
+		neverNull(p)
+	}
+}
+
+// undescribed lists the files whose comments openapi.json does not repeat.
+var undescribed = map[string]bool{"../../api/objections.go": true, "../../api/versions.go": true}
+
+// commentsOf returns the comments of the types (Type) and fields (Type.Field) in the given directories.
+func commentsOf(t *testing.T, dirs ...string) map[string]string {
+	comments := map[string]string{}
+	for _, dir := range dirs {
+		entries, err := os.ReadDir(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, e := range entries {
+			if !strings.HasSuffix(e.Name(), ".go") || strings.HasSuffix(e.Name(), "_test.go") || undescribed[dir+"/"+e.Name()] {
+				continue
+			}
+			file, err := parser.ParseFile(token.NewFileSet(), dir+"/"+e.Name(), nil, parser.ParseComments)
+			if err != nil {
+				t.Fatal(err)
+			}
+			ast.Inspect(file, func(n ast.Node) bool {
+				d, ok := n.(*ast.GenDecl)
+				if !ok || d.Tok != token.TYPE {
+					return true
+				}
+				for _, spec := range d.Specs {
+					x := spec.(*ast.TypeSpec)
+					comments[x.Name.Name] = oneLine(d.Doc)
+					if form, ok := x.Type.(*ast.StructType); ok {
+						for _, member := range form.Fields.List {
+							for _, name := range member.Names {
+								comments[x.Name.Name+"."+name.Name] = strings.TrimSpace(oneLine(member.Doc) + " " + oneLine(member.Comment))
+							}
+						}
+					}
+				}
+				return false
+			})
+		}
+	}
+	return comments
+}
+
+func oneLine(g *ast.CommentGroup) string { return strings.Join(strings.Fields(g.Text()), " ") }
+
+func refTo(v any) map[string]any {
+	x := reflect.TypeOf(v)
+	if x.Kind() == reflect.Slice {
+		return map[string]any{"type": "array", "items": map[string]any{"$ref": "#/components/schemas/" + x.Elem().Name()}}
+	}
+	return map[string]any{"$ref": "#/components/schemas/" + x.Name()}
+}
+
+type object = map[string]any
+
+// openAPI returns the description of all routes, in OpenAPI 3.1.
+func openAPI(t *testing.T, shown exchanges) []byte {
+	requests, answers := []reflect.Type{}, []reflect.Type{reflect.TypeFor[api.Problem]()}
+	paths := sharingPaths()
+	for _, r := range node.Routes() {
+		if r.Match != nil { // see sharingPaths
+			continue
+		}
+		method, path, _ := strings.Cut(r.Pattern, " ")
+		id := strings.ToLower(method) + strings.NewReplacer("/v1", "", "/", "-", ".", "-", "{", "", "}", "").Replace(path)
+		operation := object{"operationId": id, "summary": r.EN, "x-summary-zh": r.ZH, "tags": []string{tagOf(path)}}
+		var parameters []object
+		for _, name := range strings.Fields(r.Query) {
+			parameters = append(parameters, object{"name": name, "in": "query", "schema": object{"type": "string"}})
+		}
+		for _, m := range regexp.MustCompile(`\{(\w+)\}`).FindAllStringSubmatch(path, -1) {
+			parameters = append(parameters, object{"name": m[1], "in": "path", "required": true, "schema": object{"type": "string"}})
+		}
+		if r.Header != "" {
+			parameters = append(parameters, object{"name": r.Header, "in": "header", "schema": object{"type": "string"}})
+		}
+		if parameters != nil {
+			operation["parameters"] = parameters
+		}
+		if r.In != nil {
+			requests = append(requests, reflect.TypeOf(r.In))
+		}
+		if r.Out != nil {
+			answers = append(answers, reflect.TypeOf(r.Out))
+		}
+		if body := contentOf(r.Media, r.In, shown[r.Pattern].Request); len(body) > 0 {
+			operation["requestBody"] = object{"required": true, "content": body}
+		}
+		operation["responses"] = responses(r, answerOf(r, shown[r.Pattern].Response))
+		if r.Token != "" {
+			operation["security"] = security(r)
+			if r.Token != "session" && r.Token != "join token" {
+				operation["security"] = append(security(r), object{"signature": []string{}}, object{"tlcp": []string{}})
+			}
+			operation["description"] = "访问令牌 Access token: " + r.Token
+		}
+		if paths[path] == nil {
+			paths[path] = object{}
+		}
+		paths[path].(object)[strings.ToLower(method)] = operation
+	}
+	all := schemas(t, append(requests, answers...))
+	allowNewMembers(all, answers)
+	if x, found := shown[refusal]; found {
+		all["Problem"].Examples = []any{x.Response}
+	}
+	components, err := json.Marshal(all)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var tags []object
+	for _, tag := range openAPITags {
+		tags = append(tags, object{"name": tag.en, "x-name-zh": tag.zh})
+	}
+	text, err := json.MarshalIndent(object{
+		"openapi": "3.1.0",
+		"info":    object{"title": "Hutong 互通", "version": "1", "description": "docs/reference/http-api.md explains the fields and lists the error codes."},
+		"paths":   paths,
+		"tags":    tags,
+		"components": object{
+			"schemas": json.RawMessage(bytes.ReplaceAll(components, []byte("#/$defs/"), []byte("#/components/schemas/"))),
+			"securitySchemes": object{
+				"token":     object{"type": "http", "scheme": "bearer"},
+				"signature": object{"type": "apiKey", "in": "header", "name": "Signature", "description": "RFC 9421 with SM2, with Signature-Input and Content-Digest; see docs/formats/signed-request.md"},
+				"tlcp":      object{"type": "apiKey", "in": "header", "name": api.LoginHeader, "description": "The value tlcp, together with an enrolled TLCP client certificate"},
+				"session":   object{"type": "apiKey", "in": "header", "name": api.SessionHeader, "description": "SessionUser.id, together with the session cookie"},
+			},
+		},
+	}, "", " ")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return append(text, '\n')
+}
+
+// TestOpenAPI checks that openapi.json matches the routes of a node and their types.
+func TestOpenAPI(t *testing.T) {
+	text := openAPI(t, examples(t))
+	if *writeOpenAPI {
+		if err := os.WriteFile(openAPIFile, text, 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if held, err := os.ReadFile(openAPIFile); err != nil || !bytes.Equal(held, text) {
+		t.Errorf("openapi.json is out of date (%v); regenerate it: go test ./node/server/httpapi -run TestOpenAPI -openapi", err)
+	}
+}
+
+// openAPITags groups the routes. A route belongs to the first group that matches its path.
+var openAPITags = []struct{ zh, en, paths string }{
+	{"核验", "Verification", "^/v1/(verify|offline)"},
+	{"跨省服务", "Services", "^/v1/(questions|identity|holder|consents|objections)"},
+	{"现有共享接口", "GB/T 36906 and CertShare", "^/(license|CertShare|ChannelVerify|gb)/"},
+	{"证照状态", "Credential status", "^/v1/(credentials|status|feed|crls|subject|approval|proposal|authorit)"},
+	{"信任清单与各省互通", "Lists and federation", "^/v1/(national|trust|heads|federation|files)"},
+	{"登录", "Sessions", "^/v1/session"},
+	{"节点与集群", "Node and cluster", ""},
+}
+
+func tagOf(path string) string {
+	i := 0
+	for !regexp.MustCompile(openAPITags[i].paths).MatchString(path) {
+		i++
+	}
+	return openAPITags[i].en
+}
+
+// security returns the alternative ways to authorize a route that has a token.
+func security(r route.Route) []object {
+	token, session := object{"token": []string{}}, object{"session": []string{}}
+	switch {
+	case r.Token == "session":
+		return []object{session}
+	case r.Token == "any" || r.Token == "join token":
+		return []object{token}
+	case strings.HasSuffix(r.Token, "by identifier") || strings.HasSuffix(r.Token, "api.followers"):
+		return []object{{}, token, session}
+	}
+	return []object{token, session}
+}
+
+// responses returns all responses of a route, given the content of a success.
+func responses(r route.Route, content object) object {
+	all := object{"default": object{"description": "RFC 9457", "content": object{problemType: object{"schema": refTo(api.Problem{})}}}}
+	if len(content) == 0 {
+		all["303"] = object{"description": "See Other"}
+	} else {
+		all["200"] = object{"description": "OK", "content": content}
+	}
+	if r.Header == "If-None-Match" {
+		all["304"] = object{"description": "Not Modified"}
+	}
+	if r.Pattern == "GET /v1/files/{name}" {
+		all["204"] = object{"description": "The next delta does not exist yet"}
+	}
+	if r.Pattern == "GET /readyz" {
+		all["503"] = object{"description": "Not ready", "content": content}
+	}
+	return all
+}
+
+// TestTokensAreDescribed checks that a route names a token if its policy rejects a call without one.
+func TestTokensAreDescribed(t *testing.T) {
+	guard := route.NewGuard(new(route.Shared), apitest.Open(t).Tokens, slog.Default())
+	for _, rt := range node.Routes() {
+		rt.Handle = func(*route.Call) error { return nil }
+		out := httptest.NewRecorder()
+		if guard.Handler(rt)(out, httptest.NewRequest(http.MethodGet, "/", nil)); out.Code == http.StatusUnauthorized && rt.Token == "" {
+			t.Errorf("%s needs a token; say whose in Route.Token", rt.Pattern)
+		}
+	}
+}

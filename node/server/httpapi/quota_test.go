@@ -1,0 +1,222 @@
+package httpapi_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/issuing"
+	"github.com/hutong-project/hutong/node/publish/lists"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/server/operate"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/node/verify"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// A stalled body delivers some bytes and then blocks until the test ends it.
+type stalled struct {
+	left    int
+	resting func() // called once, when all has been read
+	end     <-chan struct{}
+}
+
+func (s *stalled) Read(b []byte) (int, error) {
+	if s.left > 0 {
+		n := min(s.left, len(b))
+		s.left -= n
+		return n, nil
+	}
+	s.resting()
+	<-s.end
+	return 0, io.ErrUnexpectedEOF
+}
+
+// flood starts n requests from one address that announce one length, send fewer bytes and stall until the test ends. It waits until
+// each has stalled or finished, and returns the number rejected as busy.
+func flood(t *testing.T, f *apitest.Front, n int, r apitest.Request, announced, sent int) (busy int) {
+	t.Helper()
+	end := make(chan struct{})
+	var settled, answered sync.WaitGroup
+	var mu sync.Mutex
+	for range n {
+		settled.Add(1)
+		settle := sync.OnceFunc(settled.Done)
+		in := httptest.NewRequest(http.MethodPost, r.Path, &stalled{left: sent, resting: settle, end: end})
+		in.ContentLength, in.RemoteAddr = int64(announced), "198.51.100.7:1"
+		in.Header.Set("Content-Type", r.Kind)
+		in.Header.Set("Authorization", "Bearer "+r.Token)
+		answered.Go(func() {
+			out := httptest.NewRecorder()
+			f.ServeHTTP(out, in)
+			if out.Code == http.StatusServiceUnavailable {
+				mu.Lock()
+				busy++
+				mu.Unlock()
+			}
+			settle()
+		})
+	}
+	t.Cleanup(func() { close(end); answered.Wait() })
+	settled.Wait()
+	mu.Lock()
+	defer mu.Unlock()
+	return busy
+}
+
+// TestFloodOfBodies checks that one host with large unfinished bodies cannot stop others from verifying files, revoking credentials or
+// publishing lists. Announced lengths do not even count against that host.
+func TestFloodOfBodies(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.Front(t)
+	kinds := []struct {
+		apitest.Request
+		size int
+		in   *route.BodyQuota
+	}{
+		{apitest.Request{Path: apitest.VerifyPath, Kind: formats.OFDType}, verify.MaxFile, f.Shared.VerifyBodies},
+		{apitest.Request{Path: "/v1/trust-lists", Kind: route.JSONType}, list.MaxBytes, f.Shared.ListBodies},
+		{apitest.Request{Path: apitest.BatchesPath, Kind: api.BatchType, Token: w.OwnToken}, statuslog.MaxBatchBytes, f.Shared.TokenBodies},
+	}
+	others := func(t *testing.T) {
+		var v verdict.Verdict
+		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: formats.OFDType, Body: strings.Repeat("x", verify.MaxFile)}), &v)
+		var adopted api.Adopted
+		next := w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil)
+		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/trust-lists", Kind: route.JSONType, Body: string(next)}), &adopted)
+		_, handle := apitest.Issue(t, w.Operated)
+		events := fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.Operated.Code, handle)
+		var receipt api.Receipt
+		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, Kind: route.JSONType, Token: w.OperatedToken, Body: events}), &receipt)
+		huge := apitest.Request{Method: http.MethodPost, Path: apitest.CRLsPath, Kind: api.CRLType, Token: w.OwnToken, Body: string(make([]byte, certs.MaxCRLSize))}
+		apitest.WantProblem(t, f.Send(huge).Result(), http.StatusBadRequest, "malformed")
+	}
+	t.Run("announced", func(t *testing.T) {
+		for _, k := range kinds {
+			if busy := flood(t, f, 1000, k.Request, k.size, 1); busy > 0 {
+				t.Errorf("%s: %d of 1000 bodies of one byte were refused", k.Path, busy)
+			}
+		}
+		others(t)
+	})
+	t.Run("sent", func(t *testing.T) {
+		for _, k := range kinds {
+			n := k.in.Limit()/k.size + 1
+			busy := flood(t, f, n, k.Request, k.size, k.size-1)
+			if used, _ := k.in.Used(); busy == 0 || busy == n || used > k.in.Limit()/4 {
+				t.Errorf("%s: %d of %d bodies were refused, %d bytes are held; want some, and at most a quarter of %d", k.Path, busy, n, used, k.in.Limit())
+			}
+		}
+		others(t)
+	})
+	for _, k := range kinds {
+		if used, addresses := k.in.Used(); used != 0 || addresses != 0 {
+			t.Errorf("%s: %d bytes are held after the answers, of %d addresses", k.Path, used, addresses)
+		}
+	}
+}
+
+// TestOverload checks that a write gets 503 with Retry-After and has no effect if the cluster is busy or its body quota is exhausted.
+func TestOverload(t *testing.T) {
+	w := apitest.Open(t)
+	path := filepath.Join(t.TempDir(), "access.yaml")
+	operator := apitest.Must[string](t)(access.AddOperatorToken(path, "operator"))
+	authority := apitest.Must[string](t)(access.AddToken(path, "own", w.Own.Code))
+	operated := apitest.Must[string](t)(access.AddToken(path, "operated", w.Operated.Code))
+	busy := fmt.Errorf("%w: 4096 writes are waiting", consensus.ErrBusy)
+	writer := &registryWriter{writes{busy}, writes{busy}}
+	f := w.FrontWith(t, func(cfg *apitest.Config) {
+		cfg.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
+		cfg.Issuing.StatusLog, cfg.Lists, cfg.Operate.Members = writer, writer, busyCluster{err: busy}
+	})
+	_, handle := apitest.Issue(t, w.Own)
+	signed := string(w.Own.Batch(1, apitest.Revoked(handle)...))
+	events := fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.Operated.Code, handle)
+	national := string(w.NextNational())
+	list := string(w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil))
+	for _, c := range []struct {
+		in    apitest.Request
+		bound *route.BodyQuota
+	}{
+		{apitest.Request{Path: apitest.BatchesPath, Kind: api.BatchType, Token: authority, Body: signed}, f.Shared.TokenBodies},
+		{apitest.Request{Path: apitest.BatchesPath, Kind: route.JSONType, Token: operated, Body: events}, f.Shared.TokenBodies},
+		{apitest.Request{Path: "/v1/national-list", Kind: route.JSONType, Body: national}, f.Shared.ListBodies},
+		{apitest.Request{Path: "/v1/trust-lists", Kind: route.JSONType, Body: list}, f.Shared.ListBodies},
+		{apitest.Request{Path: "/v1/cluster/join-tokens", Kind: route.JSONType, Token: operator, Body: `{"seconds":60}`}, nil},
+		{apitest.Request{Path: "/v1/cluster/promote", Kind: route.JSONType, Token: operator, Body: `{"id":"n2"}`}, nil},
+		{apitest.Request{Path: "/v1/cluster/demote", Kind: route.JSONType, Token: operator, Body: `{"id":"n2"}`}, nil},
+		{apitest.Request{Path: "/v1/cluster/remove", Kind: route.JSONType, Token: operator, Body: `{"id":"n2"}`}, nil},
+		{apitest.Request{Path: "/v1/cluster/transfer-leader", Kind: route.JSONType, Token: operator, Body: `{"id":"n2"}`}, nil},
+		{apitest.Request{Path: "/v1/cluster/join", Kind: route.JSONType, Token: "a join token", Body: `{"id":"n2","address":"a:1"}`}, nil},
+	} {
+		c.in.Method = http.MethodPost
+		apitest.WantProblem(t, f.Send(c.in).Result(), http.StatusServiceUnavailable, "busy")
+		if c.bound == nil {
+			continue
+		}
+		if held, _ := c.bound.Used(); held != 0 {
+			t.Errorf("%s: %d bytes are held after the answer, want none", c.in.Path, held)
+		}
+		writer.StatusLog, writer.Lists = w.Registry, w.Registry // the real registry is not busy
+		release := fill(t, c.bound, c.bound.Limit()-len(c.in.Body)+1)
+		before := w.Held()
+		apitest.WantProblem(t, f.Send(c.in).Result(), http.StatusServiceUnavailable, "busy")
+		if after := w.Held(); after != before {
+			t.Errorf("%s: the registry holds %+v, want what it held: %+v", c.in.Path, after, before)
+		}
+		release()
+		writer.StatusLog, writer.Lists = writes{busy}, writes{busy}
+	}
+}
+
+// A registryWriter lets a test replace the parts that a running server writes to.
+type registryWriter struct {
+	issuing.StatusLog
+	lists.Lists
+}
+
+// fill claims n bytes of a quota for other addresses.
+func fill(t *testing.T, quota *route.BodyQuota, n int) (release func()) {
+	t.Helper()
+	var claims []*route.Claim
+	for host := 1; n > 0; host++ {
+		share := min(n, quota.Limit()/4)
+		claim := quota.Claim(&http.Request{RemoteAddr: fmt.Sprintf("203.0.113.%d:1", host)})
+		if err := claim.Add(share); err != nil {
+			t.Fatal(err)
+		}
+		claims, n = append(claims, claim), n-share
+	}
+	return func() {
+		for _, claim := range claims {
+			claim.Release()
+		}
+	}
+}
+
+// A busyCluster rejects the changes of its members.
+type busyCluster struct {
+	operate.Members
+	err error
+}
+
+func (c busyCluster) AddJoinToken(context.Context, trust.Digest, trust.Time) error  { return c.err }
+func (c busyCluster) Join(context.Context, trust.Digest, consensus.NewMember) error { return c.err }
+func (c busyCluster) Promote(context.Context, string, bool) error                   { return c.err }
+func (c busyCluster) Demote(context.Context, string, bool) error                    { return c.err }
+func (c busyCluster) Remove(context.Context, string, bool) error                    { return c.err }
+func (c busyCluster) TransferLeader(context.Context, string) error                  { return c.err }

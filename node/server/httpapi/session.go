@@ -1,0 +1,153 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/access/limit"
+	"github.com/hutong-project/hutong/node/security/access/login"
+	"github.com/hutong-project/hutong/node/security/access/openid"
+	"github.com/hutong-project/hutong/node/security/access/session"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+)
+
+var (
+	errInsecure    = route.NewProblem(http.StatusForbidden, "insecure", "Signing in requires HTTPS", "see api.tls and api.trustedProxies in the node's configuration")
+	errCrossOrigin = route.NewProblem(http.StatusForbidden, "cross-origin", "Pages of other origins cannot use a session", "")
+)
+
+// A sessionHandler keeps sessions in cookies.
+type sessionHandler struct {
+	province trust.Province
+	sessions *session.Manager
+	oidc     *openid.Client // may be nil
+	provider *limit.Queue   // for the calls of oidc
+
+	signatures *login.Verifier // nil disables log-in by certificate
+	challenge  string
+}
+
+func newSessionHandler(cfg Config) *sessionHandler {
+	return &sessionHandler{
+		province: cfg.Shared.Province, sessions: cfg.Sessions, oidc: cfg.OIDC, provider: limit.NewQueue(openid.MaxCalls),
+		signatures: cfg.Signatures, challenge: cfg.Challenge,
+	}
+}
+
+// ownPages is the policy of the routes that change a session. It rejects plain HTTP, and POST requests from other origins.
+func ownPages(c *route.Call) error {
+	if !access.SecureContext(c.R) {
+		return errInsecure
+	}
+	if new(http.CrossOriginProtection).Check(c.R) != nil {
+		return errCrossOrigin
+	}
+	return nil
+}
+
+// cookie returns a cookie that lasts until the browser closes; an empty value deletes it. The name includes the province because all
+// ports of a host share their cookies. Some browsers refuse Secure cookies from http://localhost.
+func (h *sessionHandler) cookie(r *http.Request, kind, value string) *http.Cookie {
+	c := &http.Cookie{Name: "hutong-" + kind + "-" + string(h.province), Value: value, Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode}
+	if access.HTTPS(r) {
+		c.Name, c.Secure = "__Host-"+c.Name, true
+	}
+	if value == "" {
+		c.MaxAge = -1
+	}
+	return c
+}
+
+// cookieValue returns "" if the cookie is missing or came over an insecure connection.
+func (h *sessionHandler) cookieValue(r *http.Request, kind string) string {
+	c, err := r.Cookie(h.cookie(r, kind, "").Name)
+	if err != nil || !access.SecureContext(r) {
+		return ""
+	}
+	return c.Value
+}
+
+// current returns the session that r asks to use. It returns session.ErrEnded if somebody else has signed in from another tab.
+func (h *sessionHandler) current(r *http.Request) (session.Session, error) {
+	if site := r.Header.Get("Sec-Fetch-Site"); site != "" && site != "same-origin" {
+		return session.Session{}, errCrossOrigin
+	}
+	s, err := h.sessions.Open(h.cookieValue(r, "session"))
+	if err != nil || s.User != r.Header.Get(api.SessionHeader) {
+		return session.Session{}, session.ErrEnded
+	}
+	return s, nil
+}
+
+// asBearer turns the session of r into a bearer token, so that policies and the leader treat both alike. It returns r itself if r does
+// not ask to use a session.
+func (h *sessionHandler) asBearer(r *http.Request) (*http.Request, error) {
+	if h.sessions == nil || r.Header.Get(api.SessionHeader) == "" || r.Header.Get("Authorization") != "" {
+		return r, nil
+	}
+	s, err := h.current(r)
+	if err != nil {
+		return nil, err
+	}
+	r = r.Clone(r.Context())
+	r.Header.Set("Authorization", "Bearer "+s.Ticket)
+	return r, nil
+}
+
+func (h *sessionHandler) state(c *route.Call) error {
+	s, _ := h.sessions.Open(h.cookieValue(c.R, "session")) // without a session, the response has no user
+	return h.describe(c, s)
+}
+
+func (h *sessionHandler) signIn(c *route.Call) error {
+	s, err := h.sessions.StartWithToken(route.BearerToken(c.R))
+	if err != nil {
+		return err
+	}
+	c.Log.Info("signed in", "token", s.Principal.Name)
+	return h.store(c, s)
+}
+
+func (h *sessionHandler) renew(c *route.Call) error {
+	s, err := h.current(c.R)
+	if err == nil {
+		s, err = h.sessions.Renew(s)
+	}
+	if err != nil {
+		return err
+	}
+	return h.store(c, s)
+}
+
+func (h *sessionHandler) signOut(c *route.Call) error {
+	s, err := h.current(c.R)
+	if err != nil {
+		return err
+	}
+	if err := h.sessions.End(context.WithoutCancel(c.R.Context()), s); err != nil {
+		return err
+	}
+	return h.store(c, session.Session{})
+}
+
+// store sets the cookie and describes s. The zero session deletes the cookie.
+func (h *sessionHandler) store(c *route.Call, s session.Session) error {
+	c.Trail.Identify(s.Principal)
+	http.SetCookie(c.W, h.cookie(c.R, "session", s.Ticket))
+	return h.describe(c, s)
+}
+
+func (h *sessionHandler) describe(c *route.Call, s session.Session) error {
+	state := api.SessionState{Secure: access.SecureContext(c.R), OIDC: h.oidc != nil, Certificate: clientCertificate(c.R) != nil}
+	if p := s.Principal; s.Ticket != "" {
+		state.User = &api.SessionUser{
+			ID: s.User, Name: p.Name, DisplayName: s.DisplayName, Role: cmp.Or(p.Role, access.RoleAuthority), Authority: p.Asker(),
+			SecondsLeft: int(s.Left.Seconds()),
+		}
+	}
+	return c.WritePrivateJSON(state)
+}

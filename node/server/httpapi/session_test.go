@@ -1,0 +1,116 @@
+package httpapi_test
+
+import (
+	"crypto/tls"
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/access/session"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+)
+
+// recorderProxy contains the address from which front.send sends.
+var recorderProxy = access.Proxies{netip.MustParsePrefix("192.0.2.1/32")}
+
+func sessionFront(t *testing.T, w *apitest.World, proxies access.Proxies) *apitest.Front {
+	return w.FrontWith(t, func(c *apitest.Config) {
+		c.Sessions, c.Proxies = session.New(session.Config{Tokens: w.Tokens, Clock: time.Now}), proxies
+	})
+}
+
+func TestSignInNeedsASecureContext(t *testing.T) {
+	w := apitest.Open(t)
+	for _, c := range []struct {
+		base, header, value string
+		proxies             access.Proxies
+		want                int
+	}{
+		{base: "https://node.example", want: 200},
+		{base: "http://localhost:8100", want: 200},
+		{base: "http://[::1]:8100", want: 200},
+		{base: "http://notlocalhost", want: 403},
+		{"http://node.example", "X-Forwarded-Proto", "https", nil, 403},
+		{"http://node.example", "X-Forwarded-Proto", "https", recorderProxy, 200},
+		{"https://node.example", "X-Forwarded-Proto", "https, http", recorderProxy, 403},
+		{"https://node.example", "Origin", "https://evil.example", nil, 403},
+	} {
+		got := sessionFront(t, w, c.proxies).Send(apitest.Request{Method: "POST", Path: c.base + "/v1/session", Token: w.OwnToken, Header: http.Header{c.header: {c.value}}})
+		if cookies := got.Result().Cookies(); got.Code != c.want || (len(cookies) > 0) != (c.want == 200) {
+			t.Errorf("%+v: status %d with %d cookies", c, got.Code, len(cookies))
+		}
+	}
+}
+
+func TestSessionCookie(t *testing.T) {
+	const base = "https://node.example/v1/"
+	w := apitest.Open(t)
+	f := sessionFront(t, w, nil)
+	got := f.Send(apitest.Request{Method: "POST", Path: base + "session", Token: w.OwnToken})
+	var state api.SessionState
+	apitest.Read(t, got, &state)
+	cookie, id := got.Result().Cookies()[0], state.User.ID
+	if !strings.HasPrefix(cookie.Name, "__Host-") || !cookie.Secure || !cookie.HttpOnly || cookie.SameSite != http.SameSiteStrictMode || cookie.MaxAge != 0 {
+		t.Errorf("cookie = %v, want __Host-, Secure, HttpOnly, SameSite=Strict and no lifetime", cookie)
+	}
+	if shown := got.Body.String() + f.Log.String(); strings.Contains(shown, w.OwnToken) || strings.Contains(shown, cookie.Value) {
+		t.Errorf("the response or the log contains a secret: %s", shown)
+	}
+	for _, c := range []struct {
+		name, method, path, user, site string
+		want                           int
+	}{
+		{"own page, empty body", "POST", "status-previews", id, "same-origin", 400},
+		{"form of another page", "POST", "status-previews", "", "", 401},
+		{"sibling host", "POST", "status-previews", id, "same-site", 403},
+		{"preflight", "OPTIONS", "status-previews", "", "cross-site", 405},
+		{"tab of another user", "POST", "status-previews", "other", "same-origin", 401},
+		{"another role's route", "GET", "federation", id, "", 403},
+		{"anonymous", "GET", "federation", "", "", 200},
+		{"new session from an old one", "POST", "session", id, "", 401},
+		{"forged sign-out", "POST", "session/end", "", "", 401},
+		{"renewal", "POST", "session/renew", id, "", 200},
+		{"sign-out", "POST", "session/end", id, "", 200},
+		{"after sign-out", "POST", "status-previews", id, "", 401},
+	} {
+		header := http.Header{"Cookie": {cookie.Name + "=" + cookie.Value}, api.SessionHeader: {c.user}, "Sec-Fetch-Site": {c.site}}
+		if got := f.Send(apitest.Request{Method: c.method, Path: base + c.path, Kind: route.JSONType, Header: header}); got.Code != c.want {
+			t.Errorf("%s: status %d %s, want %d", c.name, got.Code, got.Body, c.want)
+		}
+	}
+}
+
+func TestLimitsCountTheClientBehindAProxy(t *testing.T) {
+	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
+		c.Proxies, c.Gate = recorderProxy, apitest.Gate(t, []string{"10.0.0.0/8"}, 1e-6, 1)
+	})
+	for _, c := range []struct {
+		client string
+		want   int
+	}{{"10.0.0.1", 200}, {"10.0.0.1", 429}, {"10.0.0.9, 10.0.0.1", 429}, {"10.0.0.2", 200}, {"10.0.0.3, 203.0.113.1", 403}, {"unknown", 403}} {
+		if got := f.Send(apitest.Request{Path: "/livez", Header: http.Header{"X-Forwarded-For": {c.client}}}); got.Code != c.want {
+			t.Errorf("X-Forwarded-For %s: status %d, want %d", c.client, got.Code, c.want)
+		}
+	}
+}
+
+type proxyConn struct{ net.TCPConn }
+
+func (*proxyConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)} }
+
+func TestTLSConnectionsOfAProxy(t *testing.T) {
+	c := apitest.Open(t).FrontWith(t, func(c *apitest.Config) { c.Proxies, c.Connections, c.PerAddress = recorderProxy, 3, 1 }).Connections()
+	for i := range 4 {
+		conn := new(proxyConn)
+		if got := c.Admit(conn); got != (i < 3) {
+			t.Errorf("admit(connection %d) = %t, want only the total limit of 3", i+1, got)
+		}
+		c.Track(tls.Server(conn, nil), http.StateActive)
+	}
+}

@@ -1,0 +1,110 @@
+package operate
+
+import (
+	"cmp"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// A ProvinceSync is the state of the exchange with one province.
+type ProvinceSync struct {
+	Province  trust.Province `json:"province"`
+	Source    string         `json:"source,omitzero"` // peer id that the newest data came from
+	LastError string         `json:"lastError,omitzero"`
+	CatchUp   *api.CatchUp   `json:"catchUp,omitzero"`
+
+	LastErrorAt             trust.Time        `json:"lastErrorAt,omitzero"`
+	HeadLag, LogLag         uint64            `json:"-"` // behind the highest validly signed head seen, in heads and leaves
+	Refusals                map[string]uint64 `json:"-"` // since the node started, by reason
+	LastPush, LastPushError string            `json:"-"`
+	Peers                   []api.PeerState   `json:"-"`
+}
+
+func (h *Handler) federation(c *route.Call) error {
+	v, now, sync := h.Source.View(), h.Now(), h.syncStates()
+	state := api.FederationState{
+		Province: h.Province, Reads: cmp.Or(v.Reads, national.NewestFormat), National: nationalState(v, now), Contested: v.Contested,
+		Provinces: []api.FederationProvince{},
+	}
+	for _, fork := range v.Forks {
+		state.Forks = append(state.Forks, fork.Sequence)
+	}
+	for _, code := range v.Codes() {
+		p := v.Provinces[code]
+		if p.Entry == nil {
+			continue
+		}
+		f := federationProvince(v, p, sync[code], now, c.Principal.Operator())
+		route.Translate(c.W, c.R, &f.LastError)
+		state.Provinces = append(state.Provinces, f)
+	}
+	return c.WriteJSON(state)
+}
+
+func federationProvince(v *registry.View, p *registry.Province, sync ProvinceSync, now trust.Time, operator bool) api.FederationProvince {
+	known := provinceState(v, p, now)
+	f := api.FederationProvince{
+		Province: p.Code, NameZH: known.NameZH, Local: p.Local, Status: known.Status, Standing: v.Standing(p.Code, now),
+		Oldest: known.Oldest, Session: known.Session, Sequence: known.Sequence, AgeSeconds: known.AgeSeconds, Log: known.Log,
+		HeadLag: sync.HeadLag, LogLag: sync.LogLag, Equivocation: known.Evidence, Diverged: p.Diverged, Shrunk: p.Shrunk,
+		NationalList: known.NationalList, Holds: known.Holds, FormatVersion: formatVersion(v, p, sync.Peers),
+		Refused: known.Refused, Ending: endingAnchors(p, now), NotCovered: p.List.Marked(list.Uncovered).Count(0),
+		Refusals: sync.Refusals, LastError: sync.LastError, LastErrorAt: sync.LastErrorAt,
+	}
+	if operator {
+		f.Source, f.LastPush, f.LastPushError, f.Peers = sync.Source, sync.LastPush, sync.LastPushError, sync.Peers
+	}
+	return f
+}
+
+// FormatVersions returns the format version of each province of v; see api.FederationProvince.
+func (h *Handler) FormatVersions(v *registry.View) map[trust.Province]uint64 {
+	all, sync := map[trust.Province]uint64{}, h.syncStates()
+	for code, p := range v.Provinces {
+		if p.Entry != nil {
+			all[code] = formatVersion(v, p, sync[code].Peers)
+		}
+	}
+	return all
+}
+
+// formatVersion returns the lowest format version announced by the peers of a province.
+func formatVersion(v *registry.View, p *registry.Province, peers []api.PeerState) uint64 {
+	lowest := uint64(0)
+	if p.Local {
+		lowest = uint64(cmp.Or(v.Reads, national.NewestFormat))
+	}
+	for _, peer := range peers {
+		if peer.FormatVersion > 0 && (lowest == 0 || peer.FormatVersion < lowest) {
+			lowest = peer.FormatVersion
+		}
+	}
+	return lowest
+}
+
+func endingAnchors(p *registry.Province, now trust.Time) []api.EndingAnchor {
+	ending := []api.EndingAnchor{}
+	if p.List == nil {
+		return ending
+	}
+	for _, a := range p.List.Expiring(now.Add(list.ExpiryWarning)) {
+		ending = append(ending, api.EndingAnchor{ID: a.ID, NotAfter: a.End()})
+	}
+	return ending
+}
+
+// evidence responds with the stored proofs of equivocation (docs/formats/evidence.md).
+func (h *Handler) evidence(c *route.Call) error {
+	reading := h.Source.Reading()
+	defer reading.Close()
+	f, err := reading.Evidence()
+	if err != nil {
+		return err
+	}
+	return c.WriteJSON(f)
+}

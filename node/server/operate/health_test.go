@@ -1,0 +1,106 @@
+package operate_test
+
+import (
+	"context"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+)
+
+type healthy consensus.Health
+
+// Health implements Health.
+func (h healthy) Health() consensus.Health { return consensus.Health(h) }
+
+// ClockInDoubt implements Health.
+func (h healthy) ClockInDoubt() bool { return h.Clock != "" }
+
+// Missing implements Health.
+func (h healthy) Missing(context.Context) []consensus.NodeHealth {
+	return []consensus.NodeHealth{{ID: "310000-2", Since: time.Unix(1_799_999_000, 0)}, {ID: "310000-3"}}
+}
+
+// A suspect disk or clock makes the node unready before it stops itself.
+func TestReadyAsksTheNode(t *testing.T) {
+	const now = trust.Time(1_800_000_000)
+	for _, test := range []struct {
+		health healthy
+		status int
+		line   string
+	}{
+		{healthy{}, http.StatusOK, "[+] disk ok\n"},
+		{healthy{Disk: "a test write has been under way for 3s"}, http.StatusServiceUnavailable, "[-] disk: a test write has been under way for 3s\n"},
+		{healthy{Clock: "this node's clock is 31s behind"}, http.StatusServiceUnavailable, "[-] clock: this node's clock is 31s behind\n"},
+		{healthy{}, http.StatusOK, "[!] node 310000-2 of this cluster is down or far behind since 2027-01-15T07:43:20Z\n[!] node 310000-3 of this cluster is down or far behind\n"},
+	} {
+		f := apitest.Open(t).FrontWith(t, func(cfg *apitest.Config) {
+			cfg.Reader = apitest.FixedView{View: registry.New(healthyView(now)), LeaderID: "a"}
+			cfg.Clock, cfg.Operate.Health = func() time.Time { return now.Std() }, test.health
+		})
+		got := f.Send(apitest.Request{Path: "/readyz?verbose"})
+		if got.Code != test.status || !strings.Contains(got.Body.String(), test.line) {
+			t.Errorf("GET /readyz?verbose with %+v = %d %q, want %d and %q", test.health, got.Code, got.Body, test.status, test.line)
+		}
+	}
+}
+
+// A truncated token file and an own head from the future are reported, and the node stays ready.
+func TestWarnings(t *testing.T) {
+	const now = trust.Time(1_800_000_000)
+	w := apitest.Open(t)
+	synctest.Test(t, func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "access.yaml")
+		apitest.Must[string](t)(access.AddOperatorToken(file, "a"))
+		tokens, intact := apitest.Must[*access.Tokens](t)(access.OpenTokens(file)), apitest.Must[[]byte](t)(os.ReadFile(file))
+		for _, test := range []struct {
+			tokens []byte
+			head   trust.Time
+			want   string
+		}{
+			{intact[:20], now, "token file"},
+			{intact, now + 60, ""},
+			{intact, now + 8*3600, "hutong national new-session"},
+		} {
+			if err := os.WriteFile(file, test.tokens, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(2 * time.Second)
+			v := healthyView(now)
+			issued(test.head, "310000")(&v)
+			f := w.FrontWith(t, func(cfg *apitest.Config) {
+				cfg.Reader, cfg.Clock, cfg.Tokens = apitest.FixedView{View: registry.New(v), LeaderID: "a"}, now.Std, tokens
+			})
+			for _, path := range []string{"/readyz?verbose", "/v1/node"} {
+				got := f.Send(apitest.Request{Path: path})
+				for _, text := range []string{"token file", "hutong national new-session"} {
+					if got.Code != http.StatusOK || strings.Contains(got.Body.String(), text) != (text == test.want) {
+						t.Errorf("GET %s = %d %s, want 200 with only the warning %q", path, got.Code, got.Body, test.want)
+					}
+				}
+			}
+		}
+	})
+}
+
+// A node whose clock is far ahead and in doubt does not call a genuine credential expired.
+func TestVerdictWithClockInDoubt(t *testing.T) {
+	w := apitest.Open(t)
+	code, _ := apitest.Issue(t, w.Operated)
+	f := w.FrontWith(t, func(cfg *apitest.Config) {
+		cfg.Clock, cfg.Operate.Health = func() time.Time { return time.Now().AddDate(30, 0, 0) }, healthy{Clock: "ahead"}
+	})
+	got := f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/verify", Kind: "text/plain", Body: code}).Body.String()
+	if !strings.Contains(got, `"result":"indeterminate"`) || !strings.Contains(got, "clock-in-doubt") {
+		t.Errorf("POST /v1/verify = %s, want indeterminate with clock-in-doubt", got)
+	}
+}

@@ -1,0 +1,239 @@
+package operate
+
+import (
+	"context"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/base/expiry"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+// Health reports the health of this node and its cluster.
+type Health interface {
+	Health() consensus.Health
+	ClockInDoubt() bool
+	Missing(ctx context.Context) []consensus.NodeHealth // nodes of the cluster that are down or far behind
+}
+
+// Peers reports the exchange with other provinces.
+type Peers interface {
+	Provinces() []ProvinceSync
+	Connected() int // number of peers that have responded on a stream
+}
+
+// Certificate describes the node's TLS certificate for cluster traffic.
+type Certificate interface {
+	Expires() time.Time
+	Deadlines() []expiry.Deadline
+}
+
+// Holidays returns the end of the holiday calendar, if there is one.
+type Holidays func(now trust.Time) []expiry.Deadline
+
+// Pairs returns the expiry of the TLCP certificates other than the cluster's.
+type Pairs func() []expiry.Deadline
+
+func (h *Handler) state(c *route.Call) error {
+	v := h.Source.View()
+	leader, _, leading := h.Source.Leader()
+	state := api.NodeState{
+		Kind: api.KindNode, Node: h.Node, Province: h.Province, Leader: leader, Leading: leading, Applied: v.Applied, Recovering: recoveryReason(v), Split: v.Split,
+		National: nationalState(v, h.Now()), Installing: h.installing(), Provinces: h.provinceStates(v), Deadlines: h.deadlines(v),
+		Clock: h.clockDoubt(v), Warnings: h.warnings(v),
+	}
+	if l := v.Loss; l != nil && l.Acknowledged.IsZero() {
+		state.Loss = &api.LossPeriod{Since: min(l.Since, l.UnpublishedSince), Until: l.Finished}
+	}
+	if h.cfg.Mirror != nil {
+		state.Kind, state.Mirror = api.KindMirror, new(h.cfg.Mirror.State())
+	}
+	if h.cfg.Health != nil {
+		state.Excluded, state.Missing = h.cfg.Health.Health().Against, h.missing(c.R.Context())
+	}
+	if h.cfg.Peers != nil {
+		state.Connected = h.cfg.Peers.Connected()
+	}
+	if h.cfg.Mirrors != nil {
+		state.Mirrors = h.cfg.Mirrors()
+	}
+	if h.cfg.Certificate != nil {
+		state.CertificateExpires = trust.TimeOf(h.cfg.Certificate.Expires())
+	}
+	for i := range state.Warnings {
+		route.Translate(c.W, c.R, &state.Warnings[i])
+	}
+	return c.WriteJSON(state)
+}
+
+// nationalState returns nil if no national list has been adopted.
+func nationalState(v *registry.View, now trust.Time) *api.NationalState {
+	n := v.National
+	if n == nil {
+		return nil
+	}
+	return &api.NationalState{
+		Sequence: n.List.Sequence, FormatVersion: n.Policy.FormatVersion, Digest: n.Digest, NextUpdate: n.List.NextUpdate,
+		Freshness: v.NationalAge(now).Freshness.String(),
+	}
+}
+
+func (h *Handler) syncStates() map[trust.Province]ProvinceSync {
+	states := map[trust.Province]ProvinceSync{}
+	if h.cfg.Peers != nil {
+		for _, p := range h.cfg.Peers.Provinces() {
+			states[p.Province] = p
+		}
+	}
+	return states
+}
+
+func (h *Handler) provinces(c *route.Call) error {
+	return c.WriteJSON(h.provinceStates(h.Source.View()))
+}
+
+func (h *Handler) provinceStates(v *registry.View) []api.ProvinceState {
+	sync := h.syncStates()
+	now := h.Now()
+	states := []api.ProvinceState{}
+	for _, code := range v.Codes() {
+		p := v.Provinces[code]
+		if p.Entry == nil {
+			continue
+		}
+		state := provinceState(v, p, now)
+		state.Silent = silentOf(v, p)
+		state.Source, state.LastError, state.CatchUp = sync[code].Source, sync[code].LastError, sync[code].CatchUp
+		states = append(states, state)
+	}
+	return states
+}
+
+// deadlines returns the expiring items, ordered by kind.
+func (h *Handler) deadlines(v *registry.View) []api.DeadlineState {
+	now := h.Now()
+	all := expiry.Of(v, now)
+	if h.cfg.Certificate != nil {
+		all = append(all, h.cfg.Certificate.Deadlines()...)
+	}
+	if h.cfg.Pairs != nil {
+		all = append(all, h.cfg.Pairs()...)
+	}
+	if h.cfg.Holidays != nil {
+		all = append(all, h.cfg.Holidays(now)...)
+	}
+	states := make([]api.DeadlineState, 0, len(all))
+	for _, d := range all {
+		states = append(states, api.DeadlineState{What: string(d.Kind), Province: d.Province, Until: d.Until, Due: d.Due(now), Detail: d.Text(now)})
+	}
+	return states
+}
+
+// installing returns nil unless a snapshot is being installed.
+func (h *Handler) installing() *api.InstallingState {
+	if h.cfg.Health == nil {
+		return nil
+	}
+	i := h.cfg.Health.Health().Installing
+	if i == nil {
+		return nil
+	}
+	return &api.InstallingState{Phase: i.Phase, Received: i.Received, Expected: i.Expected, Entry: i.Entry, Since: trust.TimeOf(i.Since)}
+}
+
+func (h *Handler) missing(ctx context.Context) []api.MissingNode {
+	if h.cfg.Health == nil {
+		return nil
+	}
+	var all []api.MissingNode
+	for _, node := range h.cfg.Health.Missing(ctx) {
+		m := api.MissingNode{ID: node.ID}
+		if !node.Since.IsZero() {
+			m.Since = trust.TimeOf(node.Since)
+		}
+		all = append(all, m)
+	}
+	return all
+}
+
+func provinceState(v *registry.View, p *registry.Province, now trust.Time) api.ProvinceState {
+	age := v.Age(p.Code, now)
+	state := api.ProvinceState{
+		Province: p.Code, NameZH: p.Entry.NameZH, NameEN: p.Entry.NameEN, Status: string(p.Entry.Status),
+		Local: p.Local, Freshness: age.Freshness.String(), Session: p.Entry.Session,
+		Log: route.LogState(p),
+	}
+	if !state.Admitted() {
+		state.StatusSince, state.StatusReason, state.Compromised = p.Entry.Since, p.Entry.Reason, p.Entry.InCompromisedSession()
+	}
+	if age.Freshness != registry.Fresh {
+		state.Oldest = age.Part.String()
+	}
+	if h := p.Head; h != nil {
+		state.Sequence, state.Issued = h.Head.Sequence, h.Head.Issued
+		state.AgeSeconds = max(0, int64(now-h.Head.Issued))
+	}
+	if l := p.List; l != nil {
+		state.List, state.ListDigest, state.Anchors = l.Number, l.Digest, int(l.Counting)
+		state.Refused = refusedOf(v, p, now)
+	}
+	state.NationalList, state.Holds = v.Holds(p)
+	state.Diverged, state.Shrunk = p.Diverged, p.Shrunk
+	if p.Equivocation != nil {
+		state.Evidence = p.Equivocation.Why
+	}
+	return state
+}
+
+// silentOf returns the silent authorities of the own province. Those of other provinces are their operators' concern.
+func silentOf(v *registry.View, p *registry.Province) (silent []api.SilentAuthority) {
+	lives := v.Silent(p)
+	if !p.Local || len(lives) == 0 {
+		return nil
+	}
+	for _, l := range lives {
+		name := ""
+		for _, a := range p.List.Part(l.Authority).Anchors {
+			name = a.Name
+		}
+		silent = append(silent, api.SilentAuthority{Authority: l.Authority, Name: name, Interval: l.Interval, AsOf: l.Latest})
+	}
+	return silent
+}
+
+// refusedOf returns what the operator of the own province must mend, or the rejected anchors of another province.
+func refusedOf(v *registry.View, p *registry.Province, now trust.Time) (refused []api.RefusedAnchor) {
+	var anchors []list.RefusedAnchor
+	if p.Local {
+		anchors = p.List.ToMend(v.National, now)
+	} else if p.List.Refused > 0 {
+		anchors = p.List.Refusals()
+	}
+	for _, a := range anchors {
+		refused = append(refused, api.RefusedAnchor{ID: a.ID, Code: string(a.Code), Detail: a.Detail})
+	}
+	return refused
+}
+
+func (h *Handler) heads(c *route.Call) error {
+	reading := h.Source.Reading()
+	defer reading.Close()
+	now := h.Now()
+	heads := []api.HeadState{}
+	view := reading.Published()
+	for _, code := range view.Codes() {
+		p := view.Provinces[code]
+		if p.Head == nil {
+			continue
+		}
+		heads = append(heads, api.HeadState{
+			Province: code, AgeSeconds: max(0, int64(now-p.Head.Head.Issued)),
+			Freshness: view.Age(code, now).Freshness.String(), Envelope: p.Head.Raw,
+		})
+	}
+	return c.WriteJSON(heads)
+}

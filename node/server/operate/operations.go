@@ -1,0 +1,73 @@
+package operate
+
+import (
+	"context"
+	"net/url"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/backups"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/server/vitals"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// Operations collects reports from all members, and manages backup tickets that any member accepts once.
+type Operations interface {
+	Reports(ctx context.Context) Reports
+	IssueTicket() string
+	RedeemTicket(ctx context.Context, ticket string) bool
+}
+
+// Reports holds the report of each member that responded.
+type Reports struct {
+	Now     trust.Time `json:"now"`
+	Nodes   []Report   `json:"nodes"`
+	Missing []string   `json:"missing"` // ids of the other members
+}
+
+// A Report holds what only the member itself knows.
+type Report struct {
+	ID        string              `json:"id"`
+	Version   string              `json:"version"`
+	DiskSize  uint64              `json:"diskBytes"` // 0 if unknown
+	Backup    backups.State       `json:"backup"`
+	Deadlines []api.DeadlineState `json:"deadlines,omitzero"`
+	Samples   []vitals.Sample     `json:"samples"` // oldest first; at most 24 hours
+}
+
+// A BackupLink downloads one backup without a token, within a minute.
+type BackupLink struct {
+	Path string `json:"path"`
+}
+
+func (h *Handler) reports(c *route.Call) error {
+	return c.WritePrivateJSON(h.cfg.Operations.Reports(c.R.Context()))
+}
+
+func (h *Handler) newLink(c *route.Call) error {
+	c.Log.Info("issuing a backup link")
+	ticket := h.cfg.Operations.IssueTicket()
+	c.Trail.NoteTicket(ticket)
+	return c.WritePrivateJSON(BackupLink{"/v1/snapshot-links/" + url.PathEscape(ticket)})
+}
+
+func (h *Handler) followLink(c *route.Call) error {
+	c.Trail.NoteTicket(c.R.PathValue("ticket"))
+	c.W.Header().Set("Cache-Control", "no-store")
+	if err := refuseHead(c); err != nil {
+		return err
+	}
+	if !h.cfg.Operations.RedeemTicket(c.R.Context(), c.R.PathValue("ticket")) {
+		return route.NotFound("The link is unknown, used or expired")
+	}
+	c.W.Header().Set("Content-Disposition", "attachment")
+	return h.snapshot(c)
+}
+
+func (h *Handler) checkpoint(c *route.Call) error {
+	seal := h.Audit.Checkpoint()
+	if seal == nil {
+		return route.ErrAuditUnavailable
+	}
+	return c.Write(route.JSONType, seal)
+}

@@ -1,0 +1,287 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// A check is one condition of readiness.
+type check struct {
+	name    string
+	failure string // empty if the check passed
+}
+
+// livez responds with 200 as long as the process serves requests.
+func livez(c *route.Call) error { return c.Write(plainText, []byte("ok\n")) }
+
+const plainText = "text/plain; charset=utf-8"
+
+// readyz responds with 200 if this node's verdicts are reliable, and with 503 otherwise. With ?verbose it lists every check. A node
+// of a suspended province says so, but stays ready: see docs/decisions/0116-the-national-list-is-offered.md.
+func (h *Handler) readyz(c *route.Call) error {
+	v := h.Source.View()
+	checks := h.checks(v)
+	if route.ScopeOf(c.R) == route.MonitorOnly && h.cfg.TLCP != nil { // a gateway that asks over an open connection can go on using it
+		checks = append(checks, h.handshakeCheck())
+	}
+	c.W.Header().Set("Content-Type", plainText)
+	for i := range checks {
+		route.Translate(c.W, c.R, &checks[i].failure)
+	}
+	result := "ready"
+	if slices.ContainsFunc(checks, check.failed) {
+		result = "not ready"
+		c.W.Header().Set("Retry-After", "1")
+		c.W.WriteHeader(http.StatusServiceUnavailable)
+	}
+	if c.R.URL.Query().Has("verbose") {
+		h.writeDetails(c.R.Context(), c.W, v, checks)
+	}
+	if own := suspendedOwn(v); own != nil {
+		state := provinceState(v, own, h.Now())
+		text := state.Suspension().String()
+		route.Translate(c.W, c.R, &text)
+		fmt.Fprintf(c.W, "[!] %s\n", text)
+	}
+	fmt.Fprintln(c.W, result)
+	return nil
+}
+
+// suspendedOwn returns the own province if it is suspended or withdrawn, and otherwise nil.
+func suspendedOwn(v *registry.View) *registry.Province {
+	if own := v.Provinces[v.Own]; own != nil && own.Entry != nil && own.Entry.Status != national.Admitted {
+		return own
+	}
+	return nil
+}
+
+// Ready reports whether /readyz responds with 200.
+func (h *Handler) Ready() bool { return !slices.ContainsFunc(h.checks(h.Source.View()), check.failed) }
+
+// Doubt returns why this node may show other data than its cluster has, or judge its age wrongly. It returns "" if there is no such reason.
+func (h *Handler) Doubt(v *registry.View) string {
+	for _, c := range h.checks(v) {
+		if c.failed() && !slices.Contains([]string{"national-list", "federation", "shutdown"}, c.name) {
+			return c.failure
+		}
+	}
+	return ""
+}
+
+func (c check) failed() bool { return c.failure != "" }
+
+// writeDetails writes the checks, then warnings [!] and information [i]. Only the checks affect readiness: one stale province must not
+// stop a counter.
+func (h *Handler) writeDetails(ctx context.Context, w io.Writer, v *registry.View, checks []check) {
+	for _, c := range checks {
+		if c.failure == "" {
+			fmt.Fprintf(w, "[+] %s ok\n", c.name)
+		} else {
+			fmt.Fprintf(w, "[-] %s: %s\n", c.name, c.failure)
+		}
+	}
+	for _, d := range h.deadlines(v) {
+		sign := "i"
+		if d.Due {
+			sign = "!"
+		}
+		fmt.Fprintf(w, "[%s] %s\n", sign, d.Detail)
+	}
+	for _, warning := range h.warnings(v) {
+		fmt.Fprintf(w, "[!] %s\n", warning)
+	}
+	for _, m := range h.missing(ctx) {
+		fmt.Fprintf(w, "[!] %s\n", m)
+	}
+	if h.cfg.Health != nil {
+		if health := h.cfg.Health.Health(); health.Against != "" && health.Apart == "" {
+			fmt.Fprintf(w, "[i] excluded by another node, against a majority: %s\n", health.Against)
+		}
+	}
+	if i := h.installing(); i != nil {
+		fmt.Fprintf(w, "[i] installing a snapshot up to entry %d, %s: %d of %d bytes\n", i.Entry, i.Phase, i.Received, i.Expected)
+	}
+	for _, p := range h.provinceStates(v) {
+		fmt.Fprintf(w, "[i] province %s %s\n", p.Province, v.Standing(p.Province, h.Now()))
+	}
+}
+
+func (h *Handler) checks(v *registry.View) []check {
+	own := h.nodeChecks
+	if h.cfg.Mirror != nil {
+		own = h.mirrorChecks
+	}
+	all := own(v)
+	if h.Draining() {
+		all = append(all, check{name: "shutdown", failure: "this node is about to stop"})
+	}
+	return all
+}
+
+func (h *Handler) nodeChecks(v *registry.View) []check {
+	now := h.Now()
+	leader := check{name: "leader"}
+	if id, _, _ := h.Source.Leader(); id == "" {
+		leader.failure = "the cluster has no leader"
+	}
+	caughtUp := check{name: "caught-up"}
+	if !h.Source.CaughtUp() {
+		caughtUp.failure = "this node has not caught up with the cluster since it started"
+	}
+	clock := check{name: "clock", failure: h.clockDoubt(v)}
+	all := []check{
+		leader, caughtUp, {name: "recovery", failure: recoveryReason(v)}, clock, {name: "agreement", failure: v.Split},
+		nationalCheck(v, now), othersCheck(v, now),
+	}
+	if h.cfg.Health != nil {
+		health := h.cfg.Health.Health()
+		if i := health.Installing; i != nil && all[1].failure == "" {
+			all[1].failure = fmt.Sprintf("this node is far behind and is installing a snapshot: %s, %d of %d bytes", i.Phase, i.Received, i.Expected)
+		}
+		all = append(all, check{name: "disk", failure: health.Disk}, check{name: "membership", failure: health.Apart})
+	}
+	return all
+}
+
+// handshakeCheck fails while the API's TLCP keys are in a key holder that does not work.
+func (h *Handler) handshakeCheck() check {
+	c, id := check{name: "tlcp"}, h.cfg.TLCP.Identity()
+	if h.cfg.HolderWarning != nil && h.cfg.HolderWarning() == HolderWarning && (id.SignKey.Holder() != nil || id.EncryptKey.Holder() != nil) {
+		c.failure = "no client can connect while the TLCP keys are unavailable"
+	}
+	return c
+}
+
+// clockDoubt returns why this node's clock is in doubt, or "".
+func (h *Handler) clockDoubt(v *registry.View) string {
+	if h.cfg.Mirror != nil {
+		return h.cfg.Mirror.Clock()
+	}
+	if clockBehind(v, h.Now()) {
+		return fmt.Sprintf("this node's clock is behind the newest committed time %s", v.Newest)
+	}
+	if h.cfg.Health == nil {
+		return ""
+	}
+	return h.cfg.Health.Health().Clock
+}
+
+// HolderWarning is among a node's warnings while its key holder fails.
+const HolderWarning = "the key holder does not work: this node cannot sign or decrypt, and must not be restarted"
+
+// MarkWarning is among a node's warnings while a mark of its key holder forbids the next head or audit seal.
+const MarkWarning = "the key holder refuses a number that it has passed, so revocations may not reach other provinces"
+
+// warnings returns the problems that need an operator although this node's verdicts are reliable.
+func (h *Handler) warnings(v *registry.View) (all []string) {
+	if h.cfg.Mirror != nil {
+		all = h.cfg.Mirror.Warnings()
+	}
+	if h.cfg.HolderWarning != nil {
+		if warning := h.cfg.HolderWarning(); warning != "" {
+			all = append(all, warning)
+		}
+	}
+	if h.cfg.RecoveryWarning != nil && v.Recovering != nil {
+		if warning := h.cfg.RecoveryWarning(v); warning != "" {
+			all = append(all, warning)
+		}
+	}
+	if h.cfg.PairWarnings != nil {
+		all = append(all, h.cfg.PairWarnings()...)
+	}
+	if h.cfg.DoubtWarnings != nil {
+		all = append(all, h.cfg.DoubtWarnings()...)
+	}
+	if h.Audit != nil {
+		all = append(all, h.Audit.Warnings()...)
+	}
+	if h.cfg.Tokens != nil && h.cfg.Tokens.Stale() { // the error may quote the file, so only the log has it
+		all = append(all, "the token file (api.tokens) is unusable: removed tokens still work and new ones do not; the node's log has the reason")
+	}
+	if v.National == nil || h.clockDoubt(v) != "" {
+		return all
+	}
+	if p := v.Provinces[v.Own]; p != nil && p.Head != nil && p.Head.Issued > h.Now()+trust.Time(v.National.Policy.Skew) {
+		all = append(all, fmt.Sprintf("the head of %[1]s is dated %[2]s because the cluster's clocks were ahead. Until then other provinces "+
+			"reject its heads and miss its revocations. Ask the coordinator to run `hutong national new-session --dir DIR %[1]s --node URL` "+
+			"with a node of another province, then publish a new trust list (docs/operate/cluster.md)", v.Own, p.Head.Issued))
+	}
+	return all
+}
+
+// recoveryReason returns why the cluster is recovering and what it waits for, or "" if it is not recovering.
+func recoveryReason(v *registry.View) string {
+	switch u := v.Recovering; {
+	case u == nil:
+		return ""
+	case u.Trouble == "":
+		return u.Why
+	default:
+		return u.Why + "; " + u.Trouble
+	}
+}
+
+func nationalCheck(v *registry.View, now trust.Time) check {
+	c := check{name: "national-list"}
+	switch age := v.NationalAge(now); {
+	case v.UnreadFormat() > 0:
+		c.failure = fmt.Sprintf("list %d asks for format version %d, which this node does not read: install the version of hutong that the other provinces run", v.National.Sequence, v.UnreadFormat())
+	case age.Freshness == registry.Unavailable:
+		c.failure = "none adopted yet"
+	case age.Freshness == registry.Expired:
+		c.failure = "past grace: " + age.Part.String()
+	}
+	return c
+}
+
+// othersCheck fails if there are at least two other provinces and all their heads are older than maxHeadAge, which suggests that this
+// node is cut off. A single other province may itself be down. The age of lists is irrelevant, because it is the same everywhere.
+func othersCheck(v *registry.View, now trust.Time) check {
+	c := check{name: "federation"}
+	if v.National == nil {
+		return c // nationalCheck reports this
+	}
+	if suspendedOwn(v) != nil {
+		return c // no node of the cluster is better connected
+	}
+	others := 0
+	for _, code := range v.Codes() {
+		p := v.Provinces[code]
+		if p.Local || p.Entry == nil || p.Entry.Status != national.Admitted {
+			continue
+		}
+		others++
+		if p.Head != nil && now <= p.Head.Issued.Add(maxHeadAge(v, p)) {
+			return c
+		}
+	}
+	if others > 1 {
+		c.failure = fmt.Sprintf("none of %d other provinces has a fresh head", others)
+	}
+	return c
+}
+
+func maxHeadAge(v *registry.View, p *registry.Province) time.Duration {
+	return time.Duration(p.Entry.ClocksOf(v.National.List.Policy).MaxHeadAge) * time.Second
+}
+
+// clockBehind reports whether now trails the newest committed time by more than the allowed skew.
+func clockBehind(v *registry.View, now trust.Time) bool {
+	skew := trust.Time(defaultSkew)
+	if v.National != nil {
+		skew = trust.Time(v.National.List.Policy.Skew)
+	}
+	return now+skew < v.Newest
+}
+
+const defaultSkew = 60 // seconds; applies until a national list is adopted

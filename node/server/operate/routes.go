@@ -1,0 +1,203 @@
+// Package operate serves the routes of operators and their monitoring: the state of the node and the federation, probes, metrics, the
+// members of the cluster, and backups.
+package operate
+
+import (
+	"net/http"
+	"strconv"
+	"sync"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/tlcp"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust/registry"
+)
+
+// Config holds the settings and dependencies of a Handler. Every field may be zero.
+type Config struct {
+	Members    Members      // nil disables the cluster routes
+	Backups    Backups      // nil disables the snapshot route
+	Operations Operations   // nil disables reports and backup links
+	Metrics    http.Handler // nil disables the route of the metrics
+
+	// The sources of the node's state and readiness.
+	Mirror      Mirror // nil for a node
+	Peers       Peers
+	Health      Health
+	Certificate Certificate
+	Pairs       Pairs
+	Holidays    Holidays
+	Tokens      *access.Tokens
+	TLCP        *tlcp.Config // of the API
+
+	Mirrors func() []api.AdmittedMirror
+
+	DoubtWarnings func() []string // about statuses in doubt
+	PairWarnings  func() []string // about the pair of federation.tlcp
+	HolderWarning func() string   // returns HolderWarning, MarkWarning or ""
+	// RecoveryWarning is called while the cluster recovers, and may return "".
+	RecoveryWarning func(*registry.View) string
+}
+
+// A Handler reports on the node and changes its cluster.
+type Handler struct {
+	*route.Shared
+	cfg    Config
+	saving sync.Mutex // allows one backup at a time
+}
+
+// New returns a Handler.
+func New(s *route.Shared, cfg Config) *Handler { return &Handler{Shared: s, cfg: cfg} }
+
+// Routes returns the routes of h.
+func (h *Handler) Routes() []route.Route {
+	noCluster, noLinks := h.cfg.Members == nil, h.cfg.Backups == nil || h.cfg.Operations == nil
+	return route.Noting(noteBody, []route.Route{
+		{
+			Pattern: "GET /v1/trust-lists", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.provinces,
+			ZH: "各省信任清单的状态", EN: "State of each province's trust list", Out: []api.ProvinceState{},
+		},
+		{
+			Pattern: "GET /v1/heads", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.heads,
+			ZH: "各省最新声明", EN: "Each province's newest head", Out: []api.HeadState{},
+		},
+		{
+			Pattern: "GET /v1/federation", Policy: route.AnonymousOrOperator, Audit: route.AuditLookup, Door: route.NoDoor,
+			Handle: h.federation,
+			ZH:     "与各省的互通情况", EN: "State of the exchange with each province", Out: api.FederationState{},
+		},
+		{
+			Pattern: "GET /v1/federation/evidence", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.evidence,
+			ZH: "自相矛盾的证据", EN: "Proofs of equivocation", Answer: "application/json",
+		},
+		{
+			Pattern: "GET /v1/snapshot", Policy: route.OperatorOnly, Audit: route.AuditChange, Door: route.NoDoor,
+			Handle: h.snapshot, Off: h.cfg.Backups == nil,
+			ZH: "备份", EN: "Take a backup", Token: "operator", Answer: "application/vnd.hutong.backup",
+		},
+		{
+			Pattern: "POST /v1/snapshot-links", Policy: route.OperatorOnly, Audit: route.AuditChange, Door: route.NoDoor,
+			Handle: h.newLink, Off: noLinks,
+			ZH: "生成一次性备份链接", EN: "Create a single-use backup link", Token: "operator", Out: BackupLink{},
+		},
+		{ // the ticket authorizes it
+			Pattern: "GET /v1/snapshot-links/{ticket}", Policy: route.Anyone, Audit: route.AuditChange, Door: route.NoDoor,
+			Handle: h.followLink, Off: noLinks,
+			ZH: "凭链接下载备份", EN: "Take a backup through a link", Answer: "application/vnd.hutong.backup",
+		},
+		{
+			Pattern: "GET /v1/audit/checkpoint", Policy: route.OperatorOnly, Audit: route.AuditLookup, Door: route.NoDoor,
+			Handle: h.checkpoint, Off: h.Audit == nil,
+			ZH: "审计日志的最新检查点", EN: "The latest seal of the audit log", Token: "operator", Answer: "application/json",
+		},
+		{
+			Pattern: "GET /v1/cluster/reports", Policy: route.OperatorOnly, Audit: route.AuditLookup, Door: route.NoDoor,
+			Handle: h.reports, Off: h.cfg.Operations == nil,
+			ZH: "各节点运行情况", EN: "Disk, deadlines, backups and use of each node", Token: "operator", Out: Reports{},
+		},
+		{
+			Pattern: "GET /v1/cluster/members", Policy: route.OperatorOnly, Audit: route.AuditLookup, Door: route.NoDoor,
+			Handle: h.listMembers, Off: noCluster,
+			ZH: "集群成员", EN: "The nodes of the cluster", Token: "operator", Out: api.Cluster{},
+		},
+		{
+			Pattern: "POST /v1/cluster/join-tokens", Policy: route.OperatorOnly, Audit: route.AuditChange, Door: route.NoDoor,
+			Handle: h.newJoinToken, Off: noCluster,
+			ZH: "签发入群令牌", EN: "Create a join token", Token: "operator", In: api.TokenRequest{}, Out: api.JoinToken{},
+		},
+		{
+			Pattern: "POST /v1/cluster/promote", Policy: route.OperatorOnly, Audit: route.AuditChange, Door: route.NoDoor,
+			Handle: h.changeMember, Off: noCluster,
+			ZH: "授予成员投票权", EN: "Make a member a voter", Token: "operator", In: api.MemberChange{}, Out: api.Done{},
+		},
+		{
+			Pattern: "POST /v1/cluster/demote", Policy: route.OperatorOnly, Audit: route.AuditChange, Door: route.NoDoor,
+			Handle: h.changeMember, Off: noCluster,
+			ZH: "取消成员投票权", EN: "Make a member a non-voter", Token: "operator", In: api.MemberChange{}, Out: api.Done{},
+		},
+		{
+			Pattern: "POST /v1/cluster/remove", Policy: route.OperatorOnly, Audit: route.AuditChange, Door: route.NoDoor,
+			Handle: h.changeMember, Off: noCluster,
+			ZH: "移除成员", EN: "Remove a member", Token: "operator", In: api.MemberChange{}, Out: api.Done{},
+		},
+		{
+			Pattern: "POST /v1/cluster/move", Policy: route.OperatorOnly, Audit: route.AuditChange, Door: route.NoDoor,
+			Handle: h.changeMember, Off: noCluster,
+			ZH: "变更成员地址", EN: "Change a member's address", Token: "operator", In: api.MemberChange{}, Out: api.Done{},
+		},
+		{
+			Pattern: "POST /v1/cluster/transfer-leader", Policy: route.OperatorOnly, Audit: route.AuditChange, Door: route.NoDoor,
+			Handle: h.changeMember, Off: noCluster,
+			ZH: "移交领导权", EN: "Transfer leadership", Token: "operator", In: api.MemberChange{}, Out: api.Done{},
+		},
+		{
+			Pattern: "POST /v1/cluster/give-up", Policy: route.OperatorOnly, Audit: route.AuditChange, Door: route.NoDoor,
+			Handle: h.giveUp, Off: noCluster,
+			ZH: "恢复时不再等待某省", EN: "Finish a recovery without a province", Token: "operator", In: api.GiveUp{}, Out: api.Done{},
+		},
+		{
+			Pattern: "GET /v1/cluster/loss", Policy: route.OperatorOnly, Audit: route.AuditLookup, Door: route.NoDoor,
+			Handle: h.loss, Off: noCluster,
+			ZH: "最近一次恢复的报告", EN: "The report of the latest recovery", Token: "operator", Out: registry.Loss{},
+		},
+		{
+			Pattern: "POST /v1/cluster/loss", Policy: route.OperatorOnly, Audit: route.AuditChange, Door: route.NoDoor,
+			Handle: h.acknowledgeLoss, Off: noCluster,
+			ZH: "确认已阅恢复报告", EN: "Acknowledge the report of a recovery", Token: "operator", In: api.LossRead{}, Out: registry.Loss{},
+		},
+		{
+			Pattern: "GET /v1/cluster/upgrade", Policy: route.OperatorOnly, Audit: route.AuditLookup, Door: route.NoDoor,
+			Handle: h.versions, Off: noCluster,
+			ZH: "升级进度", EN: "The progress of an upgrade", Token: "operator", Out: api.Versions{},
+		},
+		{
+			Pattern: "POST /v1/cluster/upgrade", Policy: route.OperatorOnly, Audit: route.AuditChange, Door: route.NoDoor,
+			Handle: h.finalize, Off: noCluster,
+			ZH: "确认升级", EN: "Finalize an upgrade", Token: "operator", Out: api.Versions{},
+		},
+		{ // the cluster checks the join token
+			Pattern: "POST /v1/cluster/join", Policy: route.Anyone, Audit: route.AuditChange, Door: route.NoDoor,
+			Handle: h.join, Off: noCluster,
+			ZH: "加入集群", EN: "Join the cluster", Token: "join token", In: api.Join{}, Out: api.Cluster{},
+		},
+		{
+			Pattern: "GET /v1/node", Policy: route.Anyone, Audit: route.AuditNone, Door: route.NoDoor, Handle: h.state,
+			ZH: "节点状态", EN: "State of this node", Out: api.NodeState{},
+		},
+		{
+			Pattern: "GET /livez", Policy: route.Anyone, Audit: route.AuditNone, Door: route.NoDoor, Handle: livez,
+			ZH: "进程存活", EN: "Liveness of the process", Answer: "text/plain",
+		},
+		{
+			Pattern: "GET /readyz", Policy: route.Anyone, Audit: route.AuditNone, Door: route.NoDoor, Handle: h.readyz,
+			ZH: "是否可依赖本节点的结论", EN: "Whether this node's verdicts can be relied on", Query: "verbose", Answer: "text/plain",
+		},
+		{
+			Pattern: "GET /metrics", Policy: route.Anyone, Audit: route.AuditNone, Door: route.NoDoor,
+			Handle: h.metrics, Off: h.cfg.Metrics == nil,
+			ZH: "指标", EN: "Prometheus metrics", Answer: "text/plain",
+		},
+	})
+}
+
+func (h *Handler) metrics(c *route.Call) error {
+	h.cfg.Metrics.ServeHTTP(c.W, c.R)
+	return nil
+}
+
+// noteBody implements route.Route.Note.
+func noteBody(c *route.Call, body any) {
+	switch b := body.(type) {
+	case *api.MemberChange:
+		c.Trail.Note("member", b.ID)
+		c.Trail.Note("address", b.Address)
+		c.Trail.Note("force", strconv.FormatBool(b.Force))
+	case *api.Join:
+		c.Trail.Note("member", b.ID)
+		c.Trail.Note("address", b.Address)
+		c.Trail.NoteTicket(route.BearerToken(c.R))
+	case api.JoinToken:
+		c.Trail.NoteTicket(b.Token)
+	}
+}

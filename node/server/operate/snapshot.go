@@ -1,0 +1,61 @@
+package operate
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/backup"
+	"github.com/hutong-project/hutong/node/server/route"
+)
+
+// SnapshotType is the media type of a backup of the cluster's state.
+const SnapshotType = "application/vnd.hutong.backup"
+
+// Backups writes backups of the node's applied state.
+type Backups interface {
+	WriteBackup(w io.Writer) (backup.Label, error)
+}
+
+// snapshot sends a backup of the whole state. The digest at its end lets the client detect truncation.
+func (h *Handler) snapshot(c *route.Call) error {
+	if err := refuseHead(c); err != nil {
+		return err
+	}
+	if !h.saving.TryLock() {
+		return fmt.Errorf("%w: another snapshot is being written", consensus.ErrBusy)
+	}
+	defer h.saving.Unlock()
+	// A follower may lack acknowledged writes. A cluster that has lost its majority needs a backup most, so a leader is not required.
+	if err := h.Source.Await(c.R.Context(), route.Linearizable, 0); err != nil {
+		if !h.Source.CaughtUp() {
+			return err
+		}
+		c.Log.Warn("a snapshot may lack the newest writes", "error", err)
+	}
+	c.W.Header().Set("Content-Type", SnapshotType)
+	out := c.Download()
+	label, err := h.cfg.Backups.WriteBackup(out)
+	switch {
+	case err == nil:
+		c.Log.Info("wrote a snapshot", "applied", label.Index, "bytes", out.Written)
+	case out.Written == 0:
+		return err
+	default:
+		c.Log.Warn("a snapshot was interrupted", "bytes", out.Written, "error", err)
+		// Break the connection. A browser does not check the digest, and would report a complete download.
+		_ = http.NewResponseController(c.W).SetWriteDeadline(time.Unix(1, 0))
+	}
+	return nil
+}
+
+// refuseHead rejects HEAD, which matches every GET route. The server would discard the backup and still count it as sent.
+func refuseHead(c *route.Call) error {
+	if c.R.Method != http.MethodHead {
+		return nil
+	}
+	c.W.Header().Set("Allow", http.MethodGet)
+	return route.ErrMethod
+}

@@ -1,0 +1,144 @@
+package route
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"mime"
+	"net/http"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/access/login"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+)
+
+// MaxSmallBody bounds a body with one credential as text, or with another small request, in bytes.
+const MaxSmallBody = 64 << 10
+
+// Time limits of a request. Reading and proposing together fit into WriteTimeout.
+const (
+	ReadTimeout    = 10 * time.Second // for header and body together
+	WriteTimeout   = 30 * time.Second
+	ProposeTimeout = 10 * time.Second // for the cluster to commit a write
+	MaxWaiting     = 10 * time.Second // for a turn in a queue
+)
+
+// JSONType is the media type of most bodies.
+const JSONType = "application/json"
+
+// A Call is one HTTP request and its response, as a handler sees them.
+type Call struct {
+	W         http.ResponseWriter
+	R         *http.Request
+	Log       *slog.Logger
+	Principal access.Principal // zero unless a policy has checked a token
+	Claim     *Claim           // memory of the body, released when the handler returns; nil if none was claimed
+	Trail     *Trail           // nil without an audit log
+
+	tokens access.Authenticator
+	note   func(*Call, any) // see Route.Note
+}
+
+// ReadBody reads a body of at most limit bytes and charges it to quota. It returns consensus.ErrBusy if the quota is exhausted.
+// quota may be nil if limit is small or only operators can reach the route. A handler calls ReadBody at most once.
+func (c *Call) ReadBody(quota *BodyQuota, limit int64) ([]byte, error) {
+	// Many clients read no answer until they have sent everything, so a body that is a little too long is still read.
+	if c.R.ContentLength > 2*limit {
+		return nil, &http.MaxBytesError{Limit: limit}
+	}
+	if quota == nil {
+		body, err := io.ReadAll(http.MaxBytesReader(c.W, c.R.Body, limit))
+		return body, ReadError(err)
+	}
+	c.Claim = quota.Claim(c.R)
+	return c.Claim.read(c.W, c.R, limit)
+}
+
+// ReadJSON is ReadBody followed by strict decoding into v.
+func (c *Call) ReadJSON(quota *BodyQuota, limit int64, v any) error {
+	body, err := c.ReadBody(quota, limit)
+	if err != nil {
+		return err
+	}
+	if err := strictjson.Unmarshal(body, v); err != nil {
+		return Malformed("", err)
+	}
+	c.noteBody(v)
+	return nil
+}
+
+func (c *Call) noteBody(v any) {
+	if c.Trail != nil && c.note != nil {
+		c.note(c, v)
+	}
+}
+
+// ReadError reports an error from reading a body as the client's fault. It returns nil for nil.
+func ReadError(err error) error {
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge || err == nil || errors.Is(err, login.ErrBody) {
+		return err
+	}
+	return trust.Refuse(trust.Malformed, "the body was truncated or arrived too slowly")
+}
+
+// MediaType returns the media type of the request, without parameters.
+func (c *Call) MediaType() string {
+	kind, _, _ := mime.ParseMediaType(c.R.Header.Get("Content-Type"))
+	return kind
+}
+
+// Proposing returns a context that limits the wait for the cluster to commit a write.
+func (c *Call) Proposing() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(c.R.Context(), ProposeTimeout)
+}
+
+// Write sends a 200 response. It always returns nil: after a failed write there is no client to report to.
+func (c *Call) Write(contentType string, body []byte) error {
+	c.W.Header().Set("Content-Type", contentType)
+	_, _ = c.W.Write(body)
+	return nil
+}
+
+// WriteJSON sends a 200 response with v.
+func (c *Call) WriteJSON(v any) error {
+	c.noteBody(v)
+	body, err := strictjson.Marshal(v)
+	if err != nil {
+		return err
+	}
+	return c.Write(JSONType, body)
+}
+
+// WritePrivateJSON is WriteJSON for a response that caches must not store.
+func (c *Call) WritePrivateJSON(v any) error {
+	c.W.Header().Set("Cache-Control", "no-store")
+	return c.WriteJSON(v)
+}
+
+// NotModified sets the entity tag. If the client already has that version, it sends 304 and returns true.
+func (c *Call) NotModified(version string) bool {
+	tag := `"` + version + `"`
+	c.W.Header().Set("ETag", tag)
+	if c.R.Header.Get("If-None-Match") != tag {
+		return false
+	}
+	c.W.WriteHeader(http.StatusNotModified)
+	return true
+}
+
+// IdempotencyKey returns the request's key, or "". Signed batches need no key, because their digest identifies them.
+func IdempotencyKey(r *http.Request) (string, error) {
+	values := r.Header.Values(api.IdempotencyKey)
+	if len(values) == 0 {
+		return "", nil
+	}
+	if len(values) > 1 || values[0] == "" || len(values[0]) > consensus.MaxKeyBytes {
+		return "", trust.Refuse(trust.Malformed, "%s: want one value of 1 to %d visible ASCII characters", api.IdempotencyKey, consensus.MaxKeyBytes)
+	}
+	return values[0], nil
+}

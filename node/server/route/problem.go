@@ -1,0 +1,190 @@
+package route
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"regexp"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/access/session"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+)
+
+// A ProblemError is an error that carries its own response.
+type ProblemError struct{ api.Problem }
+
+func (e *ProblemError) Error() string { return e.Title }
+
+// The errors that several subjects or the server return.
+var (
+	errNotOperator       = Forbidden("This requires an operator's access token")
+	ErrOtherAuthority    = Forbidden("The access token belongs to another authority")
+	errOnlyUses          = Forbidden("This requires the access token of an authority or an operator")
+	errUsesForbidden     = Forbidden("This requires the access token of an authority or of the holder platform")
+	ErrMethod            = NewProblem(http.StatusMethodNotAllowed, "method-not-allowed", "Method not allowed", "")
+	ErrNoSubjectKey      = NewProblem(http.StatusConflict, "no-subject-key", "The province keeps no statuses by identifier: its trust list names no subject key", "")
+	ErrSubjectKeyMissing = Unavailable("subject-key-missing", "This node does not have the province's subject keys yet")
+	errUnknownOutcome    = Unavailable("unknown-outcome", "The request may or may not have taken effect; send it again unchanged")
+	ErrInternal          = NewProblem(http.StatusInternalServerError, "internal", "Internal error; see the node's log", "")
+)
+
+// refusalStatus maps refusal codes to HTTP statuses. The default is 422.
+var refusalStatus = map[trust.RefusalCode]int{
+	trust.TooLarge:         http.StatusRequestEntityTooLarge,
+	trust.Malformed:        http.StatusBadRequest,
+	trust.BadSignature:     http.StatusForbidden,
+	trust.UnknownKey:       http.StatusForbidden,
+	trust.ThresholdMissed:  http.StatusForbidden,
+	trust.ForeignProvince:  http.StatusForbidden,
+	trust.UnknownProvince:  http.StatusForbidden,
+	trust.UnknownAuthority: http.StatusForbidden,
+	trust.Rollback:         http.StatusConflict,
+	trust.FastForward:      http.StatusConflict,
+	trust.WrongSession:     http.StatusConflict,
+	trust.WrongNumber:      http.StatusConflict,
+	trust.WrongSuccession:  http.StatusConflict,
+	trust.Equivocation:     http.StatusConflict,
+	trust.NotPinned:        http.StatusConflict,
+	trust.NotReady:         http.StatusServiceUnavailable,
+	trust.KeyReused:        http.StatusConflict,
+	trust.BadToken:         http.StatusForbidden,
+	trust.UnknownMember:    http.StatusNotFound,
+	trust.MemberExists:     http.StatusConflict,
+	trust.NoQuorum:         http.StatusConflict,
+	trust.Behind:           http.StatusConflict,
+	trust.Baseless:         http.StatusConflict,
+	api.WrongSignature:     http.StatusUnauthorized,
+	api.WrongAudience:      http.StatusUnauthorized,
+	api.Replayed:           http.StatusUnauthorized,
+	api.StaleChallenge:     http.StatusUnauthorized,
+	api.WrongTime:          http.StatusUnauthorized,
+	api.LoginLimited:       http.StatusTooManyRequests,
+	state.Conflict:         http.StatusConflict,
+	state.SameOfficer:      http.StatusForbidden,
+	state.ApprovalRequired: http.StatusForbidden,
+	state.QuotaUsed:        http.StatusTooManyRequests,
+}
+
+// errorTable maps errors of other packages to responses. The first match wins. ErrUnknownOutcome is first because it wraps its cause,
+// and the response for the cause would claim that the request had no effect.
+var errorTable = []struct {
+	err      error
+	response *ProblemError
+}{
+	{consensus.ErrUnknownOutcome, errUnknownOutcome},
+	{consensus.ErrNoLeader, Unavailable("no-leader", "The cluster has no leader; try again")},
+	{consensus.ErrBusy, Unavailable("busy", "Too much is in flight; try again")},
+	{consensus.ErrClosed, Unavailable("stopping", "The node is stopping")},
+	{consensus.ErrStopped, Unavailable("stopping", "The node has stopped itself")},
+	{sm2sig.ErrUnavailable, Unavailable("not-ready", "The key holder is unavailable; try again")},
+	{context.Canceled, errUnknownOutcome}, // the client has disconnected
+	{context.DeadlineExceeded, errUnknownOutcome},
+	{session.ErrEnded, NewProblem(http.StatusUnauthorized, "session-ended", "The session has ended; sign in again", "")},
+	{access.ErrUnknownCertificate, NewProblem(http.StatusUnauthorized, "unknown-certificate", "The certificate is not enrolled", "")},
+	{access.ErrCertificateExpired, NewProblem(http.StatusUnauthorized, "certificate-expired", "The certificate has expired or is not yet valid", "")},
+	{access.ErrCertificateRequired, NewProblem(http.StatusUnauthorized, "certificate-required", "People must sign in with a certificate", "")},
+	{session.ErrMachine, NewProblem(http.StatusForbidden, "machine", "Only a person may do this", "")},
+	{access.ErrUnknownToken, NewProblem(http.StatusUnauthorized, "unauthorized", "The access token is not known", "")},
+}
+
+// ProblemOf returns the response for err. An unexpected error becomes a plain 500.
+func ProblemOf(err error) (p api.Problem, unexpected bool) {
+	if number, ok := errors.AsType[*consensus.NumberError](err); ok {
+		p = NewProblem(http.StatusConflict, string(trust.WrongNumber), "Unexpected batch number", err.Error()).Problem
+		p.Expected = number.Expected
+		return p, false
+	}
+	if r, ok := trust.AsRefusal(err); ok {
+		return NewProblem(cmp.Or(refusalStatus[r.Code], http.StatusUnprocessableEntity), string(r.Code), "Refused", r.Detail).Problem, false
+	}
+	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		detail := fmt.Sprintf("at most %d bytes", tooLarge.Limit)
+		return NewProblem(http.StatusRequestEntityTooLarge, string(trust.TooLarge), "The body is too large", detail).Problem, false
+	}
+	for _, row := range errorTable {
+		if errors.Is(err, row.err) {
+			return row.response.Problem, false
+		}
+	}
+	if own, ok := errors.AsType[*ProblemError](err); ok {
+		return own.Problem, false
+	}
+	return ErrInternal.Problem, true
+}
+
+// NewProblem returns an error with its own response. A feature declares its errors with it. docs/reference/http-api.md lists the codes.
+func NewProblem(status int, code, title, detail string) *ProblemError {
+	return &ProblemError{api.Problem{Type: "urn:hutong:problem:" + code, Title: title, Status: status, Detail: detail, Code: code}}
+}
+
+// NotFound returns the error for a 404 response.
+func NotFound(title string) error { return NewProblem(http.StatusNotFound, "not-found", title, "") }
+
+// Forbidden returns the error for a 403 response.
+func Forbidden(title string) error { return NewProblem(http.StatusForbidden, "forbidden", title, "") }
+
+// Unsupported returns the error for a 415 response.
+func Unsupported(title string) error {
+	return NewProblem(http.StatusUnsupportedMediaType, "unsupported-media-type", title, "")
+}
+
+// Unavailable returns the error for a 503 response.
+func Unavailable(code, title string) *ProblemError {
+	return NewProblem(http.StatusServiceUnavailable, code, title, "")
+}
+
+// quoted matches the parts of a parser's message that repeat its input.
+var quoted = regexp.MustCompile(`"(\\.|[^"\\])*"`)
+
+// Malformed turns a parse error into a refusal and removes quoted input, which may be personal data. where optionally names the JSON
+// field. It returns nil for nil.
+func Malformed(where string, err error) error {
+	if err == nil {
+		return nil
+	}
+	text := err.Error()
+	if r, ok := trust.AsRefusal(err); ok {
+		text = r.Detail
+	}
+	if where != "" {
+		text = where + ": " + text
+	}
+	return trust.Refuse(trust.Malformed, "%s", quoted.ReplaceAllString(text, "…"))
+}
+
+// WriteProblem sends p in the language of the request.
+func WriteProblem(w http.ResponseWriter, r *http.Request, p api.Problem) {
+	Translate(w, r, &p.Title, &p.Detail)
+	body, err := strictjson.Marshal(p)
+	if err != nil {
+		http.Error(w, p.Title, p.Status)
+		return
+	}
+	w.Header().Set("Content-Type", "application/problem+json")
+	if p.Status == http.StatusServiceUnavailable || p.Status == http.StatusTooManyRequests {
+		w.Header().Set("Retry-After", "1")
+	}
+	if p.Status == http.StatusUnauthorized {
+		w.Header().Set("WWW-Authenticate", `Bearer realm="hutong"`)
+	}
+	w.WriteHeader(p.Status)
+	_, _ = w.Write(body)
+}
+
+// LoggedProblem returns the response for err and logs an unexpected error. The log line names the route, never the body.
+func LoggedProblem(log *slog.Logger, route string, err error) api.Problem {
+	p, unexpected := ProblemOf(err)
+	if unexpected {
+		log.Error("handling a request", "route", route, "error", err)
+	}
+	return p
+}

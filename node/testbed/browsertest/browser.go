@@ -1,0 +1,79 @@
+// Package browsertest tests the console in a real browser, against real nodes.
+//
+// Its tests are skipped without the build tag e2e. With -pictures DIR, Page.Audit also saves a screenshot of each state.
+// The flag -browser chooses today's Chromium, Chromium 87 or Firefox. The same tests run in all three.
+package browsertest
+
+import (
+	"context"
+	"flag"
+	"os"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
+)
+
+var (
+	pictures = flag.String("pictures", "", "save a screenshot of each audited state in this `directory`")
+	patience = flag.Duration("patience", 45*time.Second, "limit of each wait for the browser")
+)
+
+// RemoteHost is a name that the browser resolves to 127.0.0.1 but treats as another machine, so plain HTTP is not a secure context.
+const RemoteHost = "node.test"
+
+var stopBrowser = func() {}
+
+// scratch returns a directory that lasts until Main ends.
+var scratch = sync.OnceValue(func() string { return trusttest.Must(os.MkdirTemp("", "browsertest")) })
+
+// Main runs the tests, stops the browser and exits. TestMain must call it.
+func Main(m *testing.M) {
+	code := m.Run()
+	stopBrowser()
+	_ = os.RemoveAll(scratch())
+	os.Exit(code)
+}
+
+// Require skips the test without the build tag e2e.
+func Require(t testing.TB) {
+	t.Helper()
+	tier.E2E.Require(t)
+	if _, err := verifier(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Start calls Require, starts a federation in this process, and waits until every node has every trust list. It sets plan.Dir.
+// The nodes stop when the test ends.
+func Start(t testing.TB, plan nodetest.Plan) *nodetest.Federation {
+	t.Helper()
+	Require(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	plan.Dir = t.TempDir()
+	f, err := nodetest.Start(ctx, plan)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := f.Close(); err != nil {
+			t.Errorf("stopping the nodes: %v", err)
+		}
+	})
+	if err := f.PublishAll(ctx); err != nil {
+		t.Fatal(err)
+	}
+	for _, n := range f.Nodes() {
+		if err := f.WaitLists(ctx, n); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return f
+}
+
+// URL returns the plain HTTP address of a console page at n. The empty name stands for the check page.
+func URL(n *nodetest.Node, page string) string { return "http://" + n.API() + "/console/" + page }

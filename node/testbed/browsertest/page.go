@@ -1,0 +1,170 @@
+package browsertest
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+
+	"github.com/chromedp/cdproto/input"
+	"github.com/chromedp/cdproto/page"
+	"github.com/chromedp/cdproto/runtime"
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+)
+
+// A Page is a browser window with its own cookies and storage. Its methods end the test on failure.
+type Page struct {
+	t      testing.TB
+	window window
+
+	mu     sync.Mutex
+	faults []string // uncaught exceptions and policy violations that have not been reported yet
+}
+
+// Open opens url in a new window of desktop size, after running the actions in before. The window closes when the test ends.
+// An uncaught exception or a violation of the Content-Security-Policy at any time fails the test.
+func Open(t testing.TB, url string, before ...chromedp.Action) *Page {
+	t.Helper()
+	Require(t)
+	p := &Page{t: t}
+	t.Cleanup(func() { // runs after the window has closed
+		for _, fault := range p.takeFaults() {
+			t.Error(fault)
+		}
+	})
+	var err error
+	if p.window, err = openWindow(t, p.addFault); err != nil {
+		t.Fatalf("opening a browser window: %v", err)
+	}
+	p.Run(Script(auditScript))
+	p.Resize(Desktop)
+	p.Run(before...)
+	p.Go(url)
+	return p
+}
+
+// Script returns an action that makes every later document run source before its own scripts.
+func Script(source string) chromedp.Action {
+	return chromedp.ActionFunc(func(ctx context.Context) error {
+		_, err := page.AddScriptToEvaluateOnNewDocument(source).Do(ctx)
+		return err
+	})
+}
+
+func (p *Page) addFault(fault string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.faults = append(p.faults, fault)
+}
+
+func (p *Page) takeFaults() (faults []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	faults, p.faults = p.faults, nil
+	return faults
+}
+
+// Run runs chromedp actions. Firefox takes only those that firefox.go translates.
+func (p *Page) Run(actions ...chromedp.Action) {
+	p.t.Helper()
+	ctx, cancel := context.WithTimeout(p.window.context(), *patience)
+	defer cancel()
+	if err := p.window.run(ctx, actions...); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+// Go navigates to url and waits for the load event.
+func (p *Page) Go(url string) {
+	p.t.Helper()
+	p.Run(p.window.navigate(url))
+}
+
+// Eval evaluates JavaScript, awaits it if it is a promise, and decodes the value into result, which may be nil.
+func (p *Page) Eval(script string, result any) {
+	p.t.Helper()
+	p.Run(chromedp.Evaluate(script, result, awaitPromise))
+}
+
+func awaitPromise(e *runtime.EvaluateParams) *runtime.EvaluateParams { return e.WithAwaitPromise(true) }
+
+// Wait waits until a JavaScript expression is truthy. The expression may use await, and the page may navigate meanwhile.
+func (p *Page) Wait(expression string) {
+	p.t.Helper()
+	ctx, cancel := context.WithTimeout(p.window.context(), *patience)
+	defer cancel()
+	var thrown error
+	err := nodetest.Until(ctx, expression, func() (ok bool, _ error) {
+		if faults := p.takeFaults(); len(faults) > 0 {
+			return false, fmt.Errorf("waiting until %s: %q", expression, faults)
+		}
+		err := p.window.run(ctx, chromedp.Evaluate("(async () => Boolean("+expression+"))()", &ok, awaitPromise))
+		if ctx.Err() == nil {
+			thrown = err
+		}
+		return err == nil && ok, nil
+	})
+	if err != nil {
+		p.t.Fatalf("%v; its last error is %v; the page shows:\n%s", err, thrown, p.Text("body"))
+	}
+}
+
+// WaitText waits until a visible element that matches selector contains text.
+func (p *Page) WaitText(selector, text string) {
+	p.t.Helper()
+	p.Wait(fmt.Sprintf("audit.find(%q, %q)", selector, text))
+}
+
+// Text returns the text of the first visible element that matches selector, or "" if there is none.
+func (p *Page) Text(selector string) (text string) {
+	p.t.Helper()
+	p.Eval(fmt.Sprintf(`audit.find(%q, "")?.innerText ?? ""`, selector), &text)
+	return text
+}
+
+// Keys presses keys. Package kb names the special ones.
+func (p *Page) Keys(keys string) {
+	p.t.Helper()
+	for _, key := range keys {
+		for _, event := range kb.Encode(key) {
+			p.Run(event)
+		}
+	}
+}
+
+// Press waits for an enabled button, link or summary that contains text, focuses it and presses Enter.
+func (p *Page) Press(text string) {
+	p.t.Helper()
+	p.Wait(fmt.Sprintf(`audit.focus("button, a[href], summary", %q)`, text))
+	// Keys would send the character as a separate event, which can activate the element that gets the focus next.
+	enter := func(kind input.KeyType) *input.DispatchKeyEventParams {
+		return input.DispatchKeyEvent(kind).WithKey("Enter").WithCode("Enter").WithWindowsVirtualKeyCode(13)
+	}
+	p.Run(enter(input.KeyDown).WithText(kb.Enter), enter(input.KeyUp))
+}
+
+// Fill waits for the field that matches selector, focuses it and replaces its text.
+func (p *Page) Fill(selector, text string) {
+	p.t.Helper()
+	p.Wait(fmt.Sprintf(`audit.focus(%q, "")`, selector))
+	p.Eval(fmt.Sprintf(`document.activeElement.select(); document.execCommand("insertText", false, %q)`, text), nil)
+}
+
+// Upload chooses files, given by absolute path, in the file input that matches selector.
+func (p *Page) Upload(selector string, paths ...string) {
+	p.t.Helper()
+	p.Wait(fmt.Sprintf("document.querySelector(%q)", selector))
+	p.Run(p.window.upload(selector, paths))
+}
+
+// Intercept answers the requests whose URL matches pattern (with * as wildcard) with a JSON body, until stop is called. It is for states
+// that a real node cannot cheaply be put in. A page has one interception at a time.
+func (p *Page) Intercept(pattern string, status int, body string) (stop func()) {
+	p.t.Helper()
+	start, end := p.window.intercept(pattern, status, body)
+	p.Run(start)
+	return func() { p.Run(end) }
+}

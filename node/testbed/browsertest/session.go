@@ -1,0 +1,62 @@
+package browsertest
+
+import (
+	"context"
+	"net/http"
+	"testing"
+
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+)
+
+// SignIn waits for the sign-in form, submits an access token, and waits until the form has gone.
+func (p *Page) SignIn(token string) {
+	p.t.Helper()
+	p.Fill("#signin-token", token)
+	p.Keys(kb.Enter)
+	p.Wait(`!document.querySelector("#signin-token")`)
+}
+
+// EndSession ends the session without telling the page. The node then responds as it does after the session has expired.
+func (p *Page) EndSession() {
+	p.t.Helper()
+	p.Eval(`import("/console/lib/session.js").then((session) => session.signOut())`, nil)
+}
+
+// Token adds an access token to the cluster of n and returns it. An empty authority makes it an operator's token. A node that has looked
+// up a token within the last second learns of the new one only after that second, so Token waits until n and the nodes in also accept it.
+func Token(t testing.TB, n *nodetest.Node, name, authority string, also ...*nodetest.Node) (token string) {
+	t.Helper()
+	var err error
+	if authority == "" {
+		token, err = access.AddOperatorToken(n.Config.API.Tokens, name)
+	} else {
+		token, err = access.AddToken(n.Config.API.Tokens, name, authority)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), *patience)
+	defer cancel()
+	for _, n := range append(also, n) {
+		if err := nodetest.Until(ctx, "the node accepts the token", func() (bool, error) { return accepts(ctx, n, token) }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return token
+}
+
+func accepts(ctx context.Context, n *nodetest.Node, token string) (bool, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, n.Client.Base()+"/v1/session", nil)
+	if err != nil {
+		return false, err
+	}
+	req.Header.Set("Authorization", "Bearer "+token)
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return false, err
+	}
+	return resp.StatusCode == http.StatusOK, resp.Body.Close()
+}

@@ -1,0 +1,118 @@
+// Package builder compiles the verifier of the console's offline page when a node first asks for it (decision 0072).
+//
+// It runs the Go tool in the working directory, which must be in a clone of the repository. Only the demo and the browser tests use it.
+// A node never does: it only fetches the result over loopback.
+package builder
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/hutong-project/hutong/node/server/console"
+)
+
+const generator = "github.com/hutong-project/hutong/cmd/hutong-wasm/generate"
+
+// A Builder serves the verifier's files on loopback. It is safe for concurrent use.
+type Builder struct {
+	port   int
+	server *http.Server
+	served chan struct{}
+	ctx    context.Context // ends with Close
+	cancel context.CancelFunc
+	failed func(error)
+
+	mu    sync.Mutex        // held during a build, so that one runs at a time
+	files map[string][]byte // by name; nil until a build succeeds
+}
+
+// Open listens on a free port and builds nothing yet. It calls failed when a build for a node fails; the next request tries again.
+func Open(failed func(error)) (*Builder, error) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
+	b := &Builder{port: l.Addr().(*net.TCPAddr).Port, served: make(chan struct{}), failed: failed}
+	b.ctx, b.cancel = context.WithCancel(context.Background())
+	b.server = &http.Server{Handler: http.HandlerFunc(b.serve), ReadHeaderTimeout: 10 * time.Second}
+	go func() {
+		defer close(b.served)
+		_ = b.server.Serve(l) // ends with Close
+	}()
+	return b, nil
+}
+
+// Port returns the value for console.BuilderVariable.
+func (b *Builder) Port() string { return strconv.Itoa(b.port) }
+
+// Close stops listening, ends a build in progress and waits for it.
+func (b *Builder) Close() error {
+	b.cancel()
+	err := b.server.Close()
+	<-b.served
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.files = nil
+	return err
+}
+
+// Build returns the verifier's files by name, and builds them unless that has been done. The caller must not change them.
+func (b *Builder) Build() (files map[string][]byte, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.files == nil {
+		if b.files, err = generate(b.ctx); err != nil {
+			return nil, fmt.Errorf("building the verifier of the offline page, which needs Go and a clone of the repository: %w", err)
+		}
+	}
+	return b.files, nil
+}
+
+func (b *Builder) serve(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path != "/"+console.ProgramFile && r.URL.Path != "/"+console.SupportFile {
+		http.NotFound(w, r)
+		return
+	}
+	files, err := b.Build()
+	if err != nil {
+		if b.ctx.Err() == nil {
+			b.failed(err)
+		}
+		w.WriteHeader(http.StatusServiceUnavailable)
+		return
+	}
+	_, _ = w.Write(files[r.URL.Path[1:]])
+}
+
+// generate writes nothing into the clone.
+func generate(ctx context.Context) (map[string][]byte, error) {
+	dir, err := os.MkdirTemp("", "hutong-verifier-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	cmd := exec.CommandContext(ctx, "go", "run", generator, "-fast", "-o", dir)
+	cmd.WaitDelay = time.Second // a compiler may outlive the killed command and keep its output open
+	if out, err := cmd.CombinedOutput(); err != nil {
+		if out = bytes.TrimSpace(out); len(out) > 0 {
+			err = fmt.Errorf("%w: %s", err, out)
+		}
+		return nil, err
+	}
+	files := map[string][]byte{}
+	for _, name := range []string{console.ProgramFile, console.SupportFile} {
+		if files[name], err = os.ReadFile(filepath.Join(dir, name)); err != nil {
+			return nil, err
+		}
+	}
+	return files, nil
+}

@@ -1,0 +1,256 @@
+package localnet
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/goccy/go-yaml"
+
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/mirror"
+	"github.com/hutong-project/hutong/node/security/connect"
+	"github.com/hutong-project/hutong/node/security/signedfile"
+	"github.com/hutong-project/hutong/node/security/tlcp"
+	"github.com/hutong-project/hutong/node/security/tlcpcert"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// A Node is a node, or a mirror if Config has that section. It can be started and stopped repeatedly. Start, Stop and Kill must not run concurrently with each other, and the fields may only
+// change while the node is stopped. The other methods are safe for concurrent use.
+type Node struct {
+	Name       string
+	ConfigFile string         // read at each Start
+	Config     config.Config  // written by Configure; paths are relative to ConfigFile
+	Client     *client.Client // set by Configure
+	Pin        string         // the value of HUTONG_CONFIG_PIN, for a signed configuration
+	// TLCP configures Client for a node with api.tlcp. Nil means an anonymous client that trusts api.tlcp.ca.
+	TLCP *tlcp.Config
+
+	// If Binary is set, the node is a child process: `Binary node --config ConfigFile`. It logs to ConfigFile + ".log".
+	Binary string
+	Env    []string // added to the child's environment
+	Args   []string // replace the arguments, to run another server such as a licence store
+
+	// Otherwise the node runs in this process.
+	Logger *slog.Logger     // required
+	Clock  func() time.Time // nil means the system's
+	Reads  int              // newest format version that the node understands, to imitate another build; 0 means this build's
+
+	input   string              // of the child
+	current atomic.Pointer[run] // nil while stopped
+}
+
+// A run lasts from a node's start to its exit.
+type run struct {
+	process *os.Process   // nil if the node runs in this process
+	stop    func()        // requests a graceful shutdown
+	grace   time.Duration // time allowed for the shutdown
+	done    chan struct{}
+	err     error // set before done is closed
+}
+
+// Configure writes Config to ConfigFile and creates Client.
+func (n *Node) Configure() error {
+	text, err := yaml.Marshal(n.Config)
+	if err != nil {
+		return err
+	}
+	if n.Client, err = n.newClient(); err != nil {
+		return err
+	}
+	return config.Write(n.ConfigFile, text)
+}
+
+func (n *Node) newClient() (*client.Client, error) {
+	if n.Config.API.TLCP == nil {
+		return client.New("http://"+n.API(), client.Config{})
+	}
+	if n.TLCP != nil {
+		return connect.TLCP("https://"+n.API(), n.TLCP)
+	}
+	ca := n.Config.API.TLCP.CA
+	if !filepath.IsAbs(ca) {
+		ca = filepath.Join(filepath.Dir(n.ConfigFile), ca)
+	}
+	files, err := tlcpcert.Open(tlcpcert.Config{Paths: tlcpcert.Paths{CA: ca}})
+	if err != nil {
+		return nil, err
+	}
+	return connect.TLCP("https://"+n.API(), files.ClientConfig())
+}
+
+// API returns the host and port of the HTTP API.
+func (n *Node) API() string { return n.Config.API.Listen }
+
+// DataDir returns the path of the data directory.
+func (n *Node) DataDir() string { return filepath.Join(filepath.Dir(n.ConfigFile), n.Config.DataDir) }
+
+// Running reports whether the node has been started and has not been stopped or killed since.
+func (n *Node) Running() bool { return n.current.Load() != nil }
+
+// Process returns the child process of a running node.
+func (n *Node) Process() *os.Process { return n.current.Load().process }
+
+// Start starts a stopped node. An in-process node is listening when Start returns; a child process may not be.
+func (n *Node) Start() error {
+	if n.Running() {
+		return fmt.Errorf("starting node %s: it is already running", n.Name)
+	}
+	start := n.open
+	if n.Binary != "" {
+		start = n.spawn
+	}
+	r := &run{done: make(chan struct{})}
+	wait, err := start(r)
+	if err != nil {
+		return fmt.Errorf("starting node %s: %w", n.Name, err)
+	}
+	go func() {
+		r.err = wait()
+		close(r.done)
+	}()
+	n.current.Store(r)
+	return nil
+}
+
+func (n *Node) open(r *run) (wait func() error, err error) {
+	cfg, err := config.Load(n.ConfigFile)
+	if err != nil {
+		return nil, err
+	}
+	cfg.Reads, cfg.Keys.Passphrase, cfg.Source.Pin = n.Reads, n.Config.Keys.Passphrase, n.Pin
+	var opened interface{ Run(context.Context) error }
+	if env, log := (node.Environment{Clock: n.Clock}), n.Logger.With("node", n.Name); cfg.Mirror != nil {
+		opened, err = mirror.Open(mirror.Config{Settings: cfg, Logger: log, Environment: env})
+	} else {
+		opened, err = node.OpenIn(env, cfg, log)
+	}
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	r.stop, r.grace = cancel, 30*time.Second
+	return func() error { return opened.Run(ctx) }, nil
+}
+
+func (n *Node) spawn(r *run) (wait func() error, err error) {
+	log, err := os.OpenFile(n.ConfigFile+".log", os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	defer log.Close()
+	cmd := exec.Command(n.Binary, "node", "--config", n.ConfigFile)
+	if n.Config.Mirror != nil {
+		cmd.Args[1] = "mirror"
+	}
+	if n.Args != nil {
+		cmd = exec.Command(n.Binary, n.Args...)
+	}
+	cmd.Env, cmd.SysProcAttr = append(os.Environ(), n.Env...), childAttributes()
+	cmd.Env = append(cmd.Env, signedfile.PinVariable+"="+n.Pin)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(n.input), log, log
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	r.process, r.grace = cmd.Process, 15*time.Second
+	r.stop = func() { _ = askToStop(cmd.Process) } // it may have exited already
+	return cmd.Wait, nil
+}
+
+// Stop shuts the node down and returns an error unless it exits cleanly. It does nothing if the node is stopped. After the grace period,
+// a child process is killed and an in-process node is abandoned.
+func (n *Node) Stop() error {
+	r := n.current.Swap(nil)
+	if r == nil {
+		return nil
+	}
+	if n.Client != nil {
+		n.Client.Close()
+	}
+	r.stop()
+	select {
+	case <-r.done:
+	case <-time.After(r.grace):
+		if r.process != nil {
+			r.kill()
+		}
+		return fmt.Errorf("stopping node %s: still running after %v", n.Name, r.grace)
+	}
+	if r.err != nil {
+		return n.exitError(r)
+	}
+	return nil
+}
+
+// Kill sends SIGKILL to a running child process and waits for it. It returns an error if the process exited for another reason.
+func (n *Node) Kill() error {
+	if err := n.Exited(); err != nil {
+		return err
+	}
+	r := n.current.Swap(nil)
+	r.kill()
+	if exit, ok := errors.AsType[*exec.ExitError](r.err); !ok || !wasKilled(exit) {
+		return n.exitError(r)
+	}
+	return nil
+}
+
+func (r *run) kill() {
+	_ = r.process.Kill() // it may have exited already
+	<-r.done
+}
+
+// Exited returns an error if the node has exited without a call to Stop or Kill. The error wraps the cause, such as an *exec.ExitError.
+func (n *Node) Exited() error {
+	if r := n.current.Load(); r != nil {
+		select {
+		case <-r.done:
+			return n.exitError(r)
+		default:
+		}
+	}
+	return nil
+}
+
+func (n *Node) exitError(r *run) error {
+	err := fmt.Errorf("node %s exited: %w", n.Name, cmp.Or(r.err, errors.New("exit status 0")))
+	if log, _ := os.ReadFile(n.ConfigFile + ".log"); len(log) > 0 {
+		return fmt.Errorf("%w; the end of its log:\n%s", err, log[max(0, len(log)-2000):])
+	}
+	return err
+}
+
+// Ready returns an error unless the node reports that it is ready.
+func (n *Node) Ready(ctx context.Context) error {
+	ready, text, err := n.Client.Ready(ctx)
+	if err == nil && !ready {
+		err = fmt.Errorf("node %s is not ready: %s", n.Name, strings.TrimSpace(text))
+	}
+	return err
+}
+
+// ProvinceState returns the node's state of a province and its applied Raft index. It fails if the node does not know the province.
+func (n *Node) ProvinceState(ctx context.Context, code trust.Province) (p api.ProvinceState, applied uint64, err error) {
+	state, err := n.Client.Node(ctx)
+	if err != nil {
+		return p, 0, err
+	}
+	for _, p := range state.Provinces {
+		if p.Province == code {
+			return p, state.Applied, nil
+		}
+	}
+	return p, 0, fmt.Errorf("node %s does not know province %s", n.Name, code)
+}

@@ -1,0 +1,369 @@
+package model_test
+
+import (
+	"crypto/rand"
+	"fmt"
+	"math/big"
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/testbed/model"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// The operations of authorities and CAs.
+
+const hour = 3600
+
+func (w *world) issueCodes() bool    { return w.issue(true, false) }
+func (w *world) issueFile() bool     { return w.issue(false, true) }
+func (w *world) issueAllForms() bool { return w.issue(true, true) }
+
+func (w *world) issue(codes, file bool) bool {
+	p := w.someProvince()
+	a := pick(w, "anchor", p.anchors)
+	l := w.newLicence(a, now(), codes, file)
+	l.sign()
+	if l.identifier != "" {
+		must(p.store.Add(l.forms[len(l.forms)-1].data))
+	}
+	w.notef("%s, as codes: %v, as a file: %v", l, codes, file)
+	w.touch(l)
+	return true
+}
+
+var statuses = []string{
+	"suspended", "suspended", "suspended", "suspended", "suspended", "valid", "valid", "valid", "valid", "valid", "valid", "valid",
+	"revoked", "revoked", "rescinded", "cancelled", "lapsed", "superseded", "transferred", "not-active", "other",
+}
+
+// maxEvents bounds the events about one licence. The cost of a check doubles with each event whose fate is open.
+const maxEvents = 10
+
+func describe(f *model.Fact) string {
+	text := fmt.Sprintf("%s %s since %s", f.About, f.Status, trust.Time(f.Since))
+	if f.Expires != 0 {
+		text += fmt.Sprint(", expires ", trust.Time(f.Expires))
+	}
+	if f.Corrects != nil {
+		text += ", corrects (" + describe(f.Corrects) + ")"
+	}
+	return text
+}
+
+// A draft is an event that has not been sent.
+type draft struct {
+	by      *authority
+	licence *licence // nil unless the event is about a licence's status, from its own authority
+	fact    model.Fact
+	name    object // how the request names the subject
+	target  *api.Position
+}
+
+// draftEvent returns an event about some genuine licence whose cluster is running, or nil.
+func (w *world) draftEvent(keep func(*licence) bool) *draft {
+	l := w.someLicence(func(l *licence) bool {
+		return l.drafts < maxEvents && len(running(l.home().nodes)) > 0 && keep(l)
+	})
+	if l == nil {
+		return nil
+	}
+	w.touch(l)
+	l.drafts++
+	f := model.Fact{Kind: model.Event, Province: l.home().name(), About: l.truth.Licence, Status: pick(w, "status", statuses), Since: int64(now())}
+	if w.chance("late", 15) {
+		f.Since -= int64(w.number("seconds", 60))
+	}
+	if !model.Final(f.Status) && w.chance("expires", 50) && !l.truth.File {
+		f.Expires = int64(now()) + hour
+	}
+	return &draft{by: l.authority(), licence: l, fact: f, name: l.name(w.chance("by identifier", 50))}
+}
+
+func (w *world) statusEvent() bool {
+	d := w.draftEvent(func(*licence) bool { return true })
+	if d != nil {
+		w.submit(d)
+	}
+	return d != nil
+}
+
+// meanwhile sometimes has an authority of p state an event in the middle of another operation. Faults need that more often than chance
+// would bring it about.
+func (w *world) meanwhile(p *province) {
+	if !w.chance("an event meanwhile", 60) {
+		return
+	}
+	if d := w.draftEvent(func(l *licence) bool { return l.home() == p && w.inForce(l) }); d != nil {
+		w.submit(d)
+	}
+}
+
+// inForce reports whether the log has nothing against l.
+func (w *world) inForce(l *licence) bool {
+	return w.truth.Healed(l.home().nodes[0].truth, l.truth, model.Status, int64(now())) == model.Valid
+}
+
+// inLog reports whether the log surely has an event.
+func (w *world) inLog(e loggedEvent) bool {
+	return !e.fact.Open() && slices.Contains(w.truth.Facts(), e.fact)
+}
+
+// correction reverses a final event whose position is known.
+func (w *world) correction() bool {
+	final := func(e loggedEvent) bool {
+		return model.Final(e.fact.Status) && w.inLog(e) && !slices.Contains(w.moved, e.fact)
+	}
+	d := w.draftEvent(func(l *licence) bool { return slices.ContainsFunc(l.events, final) })
+	if d == nil {
+		return false
+	}
+	wrong := pick(w, "event", where(d.licence.events, final))
+	d.fact.Status, d.fact.Corrects, d.target = pick(w, "status", []string{"valid", "valid", "suspended"}), wrong.fact, &wrong.position
+	w.submit(d)
+	return true
+}
+
+// json returns the request for the operator to sign. The reason lets settle recognize the event.
+func (d *draft) json(reason string) object {
+	e := object{"status": d.fact.Status, "effective": trust.Time(d.fact.Since), "reason": reason}
+	for name, value := range d.name {
+		e[name] = value
+	}
+	if d.fact.Expires != 0 {
+		e["expires"] = trust.Time(d.fact.Expires)
+	}
+	if d.target != nil {
+		e["corrects"] = d.target
+	}
+	return object{"authority": d.by.Code, "events": []object{e}}
+}
+
+// event returns the event for the authority to sign.
+func (d *draft) event(reason string) statuslog.Event {
+	e := statuslog.Event{
+		Kind: statuslog.KindCredential, Status: must(statuslog.ParseStatus(d.fact.Status)), Reason: reason,
+		Effective: trust.Time(d.fact.Since), Expires: trust.Time(d.fact.Expires),
+	}
+	if d.target != nil {
+		e.Corrects = &statuslog.EventRef{Position: d.target.Position, Index: d.target.Index}
+	}
+	switch l := d.licence; {
+	case d.name["seal"] != nil:
+		e.Kind, e.Subject = statuslog.KindSeal, statuslog.SealSubject(sealID, d.name["seal"].(object)["name"].(string))
+	case d.name["file"] != nil:
+		e.Kind, e.Subject = statuslog.KindFile, d.by.home.subjectKeys[0].File(d.name["file"].(trust.Digest))
+		if d.fact.Kind == model.Affirmation {
+			e.Kind = statuslog.KindAffirmation
+		}
+	case l == nil:
+		e.Kind, e.Subject = statuslog.KindCertificate, d.name["subject"].(trust.Subject)
+	case d.name["identifier"] != nil:
+		e.Subject = l.home().subjectKeys[0].Subject(l.identifier) // the oldest key, because the type has codes
+	default:
+		e.Subject = statuslog.HandleSubject(l.handle[:])
+	}
+	return e
+}
+
+// submit sends an event to some node of its province, and tells the model what became of it.
+func (w *world) submit(d *draft) {
+	a, n, f := d.by, pick(w, "node", running(d.by.home.nodes)), w.truth.State(d.fact)
+	w.notef("%s states: %s, as %v", a.ID, describe(f), d.name)
+	q := request{route: "POST /v1/status-batches", token: a.Token, body: d.json(label(f))}
+	wait := w.chance("wait", 60)
+	if wait {
+		q.route += "?wait=published"
+	}
+	if !a.Operated {
+		q.mediaType, q.body = "application/cose", a.NextBatch(d.event(label(f)))
+	}
+	var receipt api.Receipt
+	r := w.write(n, q, &receipt)
+	switch r.problem.Code {
+	case "wrong-number": // earlier batches were lost, and the authority gives them up
+		a.Number = r.problem.Expected - 1
+		q.body = a.NextBatch(d.event(label(f)))
+		r = w.write(n, q, &receipt)
+	case "approval-required":
+		if p := w.propose(n, d, f); p != nil {
+			w.approve(n, p)
+		}
+		return
+	}
+	if r.problem.Receipt != nil {
+		receipt = *r.problem.Receipt
+	}
+	switch {
+	case r.refused():
+		w.truth.Drop(f)
+	case receipt.Number != 0:
+		w.logged(n, d, f, api.Position{Position: receipt.Position, Index: uint32(receipt.First)}, wait && r.ok())
+	}
+}
+
+// logged tells the model that the cluster has acknowledged an event.
+func (w *world) logged(n *member, d *draft, f *model.Fact, at api.Position, published bool) {
+	if d.licence != nil {
+		d.licence.events = append(d.licence.events, loggedEvent{f, at})
+	}
+	if published {
+		w.truth.Publish(f)
+	}
+	w.acknowledge(n, func(other *model.Fact) bool { return other == f })
+	if n.home.oldSession {
+		w.truth.Cut(f)
+	}
+}
+
+// A proposal is an event that waits for a second officer.
+type proposal struct {
+	*draft
+	id     string
+	stated *model.Fact // its label is the event's reason
+	seen   int         // number of the licence's events at the time
+}
+
+func (w *world) propose(n *member, d *draft, f *model.Fact) *proposal {
+	w.truth.Drop(f) // it has no effect before the approval
+	var out struct{ ID string }
+	if !w.write(n, request{route: "POST /v1/status-proposals", token: d.by.Token, key: rand.Text(), body: d.json(label(f))}, &out).ok() {
+		return nil
+	}
+	p := &proposal{draft: d, id: out.ID, stated: f}
+	n.home.proposed = append(n.home.proposed, p)
+	if d.licence != nil {
+		p.seen = len(d.licence.events)
+	}
+	return p
+}
+
+func (w *world) approve(n *member, p *proposal) {
+	f := w.truth.Repeat(p.stated)
+	var out struct{ Position *uint64 }
+	switch r := w.write(n, request{route: "POST /v1/status-proposals/" + p.id + "/approve", token: p.by.secondToken}, &out); {
+	case r.refused():
+		w.truth.Drop(f)
+	case r.ok() && p.licence != nil && slices.ContainsFunc(p.licence.events[p.seen:], w.inLog):
+		w.failf("the approval has succeeded, although %s has changed since the proposal", p.licence)
+	case out.Position != nil:
+		w.logged(n, p.draft, f, api.Position{Position: *out.Position}, false)
+	}
+}
+
+func (w *world) proposal() bool {
+	d := w.draftEvent(func(l *licence) bool { return l.authority().Operated })
+	if d == nil {
+		return false
+	}
+	w.notef("an officer proposes: %s", describe(&d.fact))
+	if p := w.propose(pick(w, "node", running(d.by.home.nodes)), d, w.truth.State(d.fact)); p != nil {
+		w.proposals = append(w.proposals, p)
+	}
+	return true
+}
+
+func (w *world) approval() bool {
+	i := slices.IndexFunc(w.proposals, func(p *proposal) bool { return len(running(p.by.home.nodes)) > 0 })
+	if i < 0 {
+		return false
+	}
+	p := w.proposals[i]
+	w.proposals = slices.Delete(w.proposals, i, i+1)
+	w.notef("a second officer approves: %s", describe(p.stated))
+	w.touch(p.licence)
+	w.approve(pick(w, "node", running(p.by.home.nodes)), p)
+	return true
+}
+
+// usedAnchor returns the anchor of some licence whose cluster is running, or nil.
+func (w *world) usedAnchor() *anchor {
+	anyStatus := w.chance("whatever its status", 30)
+	l := w.someLicence(func(l *licence) bool { return len(running(l.home().nodes)) > 0 && (anyStatus || w.inForce(l)) })
+	if l == nil {
+		return nil
+	}
+	w.touch(l)
+	return l.anchor
+}
+
+// certificateDraft returns an event of an authority about the certificate of an anchor.
+func (w *world) certificateDraft(by *authority, about *anchor, status string) *draft {
+	since := now() - trust.Time(w.number("hours ago", 2)*hour)
+	return &draft{
+		by: by, fact: model.Fact{Kind: model.Certificate, Province: by.home.name(), About: about.id, Status: status, Since: int64(since)},
+		name: object{"kind": "certificate", "subject": statuslog.CertificateSubject(about.certificate.Issuer(), about.certificate.SerialDER)},
+	}
+}
+
+func (w *world) ownCertificateEvent() bool {
+	a := w.usedAnchor()
+	if a != nil {
+		w.submit(w.certificateDraft(a.authority, a, pick(w, "status", []string{"suspended", "valid", "valid", "cancelled", "revoked"})))
+	}
+	return a != nil
+}
+
+// foreignCertificateEvent has an authority revoke the certificate of another. That must have no effect.
+func (w *world) foreignCertificateEvent() bool {
+	a := w.usedAnchor()
+	if a == nil {
+		return false
+	}
+	others := where(a.authority.home.authorities, func(other *authority) bool { return other != a.authority })
+	by := others[w.number("authority", 4)/3] // mostly the one that lists the CA
+	d := w.certificateDraft(by, a, "revoked")
+	d.fact.About += ", which is not its own," // so the fact concerns no credential
+	w.submit(d)
+	return true
+}
+
+var crlStatuses = map[certs.Reason]string{
+	certs.KeyCompromise: "revoked", certs.CessationOfOperation: "cancelled", certs.CertificateHold: "suspended", certs.RemoveFromCRL: "valid",
+}
+
+// crl has the CA list a certificate or lift its hold. The authority that lists the CA imports the CRL.
+func (w *world) crl() bool {
+	a := w.usedAnchor()
+	if a == nil {
+		return false
+	}
+	p := a.authority.home
+	time.Sleep(time.Second) // CRLs differ in their dates
+	entries := p.crl.Entries
+	switch i := slices.IndexFunc(entries, func(e certs.RevokedEntry) bool { return slices.Equal(e.SerialDER, a.certificate.SerialDER) }); {
+	case i < 0:
+		reason := pick(w, "reason", []certs.Reason{certs.KeyCompromise, certs.CessationOfOperation, certs.CertificateHold, certs.CertificateHold})
+		entries = append(entries, certs.RevokedEntry{SerialDER: a.certificate.SerialDER, Reason: reason, Revoked: now() - trust.Time(w.number("hours ago", 2)*hour)})
+	case entries[i].Reason == certs.CertificateHold:
+		entries[i].Reason, entries[i].Revoked = certs.RemoveFromCRL, now()
+	}
+	w.affected = p
+	p.crl = certs.CRLTemplate{Number: big.NewInt(int64(now())), ThisUpdate: now(), NextUpdate: now() + year, Entries: entries}
+	var stated []*model.Fact
+	for _, e := range entries {
+		i := slices.IndexFunc(p.anchors, func(a *anchor) bool { return slices.Equal(e.SerialDER, a.certificate.SerialDER) })
+		stated = append(stated, w.state(p, model.CRL, p.anchors[i].id, crlStatuses[e.Reason], e.Revoked))
+		w.notef("the CA states: %s", describe(stated[len(stated)-1]))
+	}
+	published := p.crl
+	published.Entries = where(entries, func(e certs.RevokedEntry) bool { return e.Reason != certs.RemoveFromCRL })
+	n := pick(w, "node", running(p.nodes))
+	r := w.write(n, request{route: "POST /v1/crls", token: p.authorities[0].Token, mediaType: api.CRLType, body: p.CA.CRL(published)}, nil)
+	for _, f := range w.truth.Facts() {
+		if r.ok() && f.Kind == model.CRL && f.Province == p.name() && !p.oldSession {
+			w.truth.Settle(f, true, int64(now())) // this CRL repeats or replaces what was lost
+		}
+	}
+	for _, f := range stated {
+		if r.refused() {
+			w.truth.Drop(f)
+		} else if r.ok() {
+			w.logged(n, new(draft), f, api.Position{}, false)
+		}
+	}
+	return true
+}

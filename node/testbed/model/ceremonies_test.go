@@ -1,0 +1,202 @@
+package model_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/node/testbed/model"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// The ceremonies of provinces and of the coordinator.
+
+// listAnchor publishes a trust list with a new anchor of an authority.
+func (w *world) listAnchor(of *authority, since trust.Time) *anchor {
+	p := of.home
+	a := &anchor{id: fmt.Sprintf("%s.%d", of.ID, len(w.history)), authority: of, key: trusttest.NewKey()}
+	a.certificate = p.CA.Certify(certs.Template{CommonName: a.id, OrganizationCode: of.Code}, a.key.Public())
+	p.anchors, p.NewAnchors = append(p.anchors, a), []list.Anchor{w.entryOf(a, since)}
+	w.notef("%s is granted since %s", a.id, since)
+	w.publishList(p, func(*list.List) {})
+	return a
+}
+
+func (w *world) addAnchor() bool {
+	w.listAnchor(pick(w, "authority", w.someProvince().authorities), now())
+	return true
+}
+
+func entryIn(l *list.List, id string) *list.Anchor {
+	return &l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == id })]
+}
+
+// setStanding gives the entry of a a new status from now on.
+func (w *world) setStanding(a *anchor, e *list.Anchor, status list.Status) {
+	e.History = append(slices.Clone(e.History), list.Period{Status: e.Status, Since: e.Since})
+	e.Status, e.Since = status, max(now(), e.Since+1)
+	w.notef("%s", describe(w.state(a.authority.home, model.Standing, a.id, string(status), e.Since)))
+}
+
+// anchorStanding suspends, grants or withdraws an anchor.
+func (w *world) anchorStanding() bool {
+	a := w.usedAnchor()
+	if a == nil || entryIn(&a.authority.home.list().List, a.id).Status == list.Withdrawn {
+		return false
+	}
+	w.publishList(a.authority.home, func(l *list.List) {
+		e, next := entryIn(l, a.id), list.Granted
+		if e.Status == list.Granted {
+			next = pick(w, "status", []list.Status{list.Suspended, list.Suspended, list.Withdrawn})
+		}
+		w.setStanding(a, e, next)
+	})
+	return true
+}
+
+// nextPosition heals the federation and returns the position of the next batch of p.
+func (w *world) nextPosition(p *province) uint64 {
+	w.heal()
+	s, _ := w.stateOf(p.nodes[0])
+	return provinceIn(s, p).Log.Next
+}
+
+// grant has the coordinator take away or give back a type that one authority claims. Without it, the authority's anchors are refused.
+func (w *world) grant() bool {
+	p := w.someProvince()
+	types, status := []string{"*"}, "granted"
+	refused := slices.IndexFunc(p.authorities, func(a *authority) bool { return !w.entry(p).MayGrant(a.ownType) })
+	if refused < 0 {
+		refused, types, status = max(w.number("authority", 4)-1, 0), []string{licenceType}, "refused"
+		for _, a := range slices.Delete(slices.Clone(p.authorities), refused, refused+1) {
+			types = append(types, a.ownType)
+		}
+	}
+	w.state(p, model.Grant, p.authorities[refused].Code, status, now())
+	w.notef("the anchors of %s are %s", p.authorities[refused].ID, status)
+	w.signNational(p, func(e *national.Province) { e.Types = types })
+	w.announce()
+	w.touchProvince(p)
+	return true
+}
+
+func (w *world) setMembership(p *province, status national.Status, change func(*national.Province)) {
+	if w.restored != nil {
+		w.heal()
+	}
+	w.expelled = true
+	time.Sleep(time.Second) // periods differ in their dates
+	w.signNational(p, func(e *national.Province) {
+		e.History = append(slices.Clone(e.History), national.Period{Status: e.Status, Since: e.Since})
+		e.Status, e.Since = status, now()
+		change(e)
+	})
+	w.notef("%s", describe(w.state(p, model.Membership, p.name(), string(status), now())))
+	w.announce()
+}
+
+// outcast returns the province that is not admitted, or nil. There is at most one, so that a recovery finds its witnesses.
+func (w *world) outcast() *province {
+	if all := where(w.provinces, func(p *province) bool { return !w.admitted(p) }); len(all) > 0 {
+		return all[0]
+	}
+	return nil
+}
+
+// membership suspends a province, or admits the suspended one again.
+func (w *world) membership() bool {
+	p, next := w.outcast(), national.Admitted
+	if p == nil {
+		p, next = w.someProvince(), national.Suspended
+	}
+	if w.entry(p).Status == national.Withdrawn {
+		return false
+	}
+	if w.touchProvince(p); p.pinned > 0 {
+		w.replaceStolenKeys(p)
+	} else {
+		w.setMembership(p, next, func(*national.Province) {})
+	}
+	return true
+}
+
+// lastHead returns the head of p that another province has.
+func (w *world) lastHead(p *province) *head.Document {
+	var heads []struct {
+		Province trust.Province
+		Envelope json.RawMessage
+	}
+	w.call(where(w.provinces, w.admitted)[0].nodes[0], request{route: "GET /v1/heads"}, &heads)
+	for _, h := range heads {
+		if h.Province == p.Code {
+			return must(head.Read(h.Envelope))
+		}
+	}
+	return nil
+}
+
+func refOf(h *head.Document) *national.HeadRef {
+	return &national.HeadRef{Session: h.Session, Sequence: h.Sequence, Digest: h.Digest}
+}
+
+func (w *world) withdrawal() bool {
+	p := w.outcast()
+	if p == nil || w.entry(p).Status == national.Withdrawn {
+		return false
+	}
+	w.heal()
+	h := w.lastHead(p)
+	if h == nil || h.Session != w.entry(p).Session {
+		return false
+	}
+	w.touchProvince(p)
+	w.setMembership(p, national.Withdrawn, func(e *national.Province) { e.LastHead = refOf(h) })
+	return true
+}
+
+// newSession restarts a province's numbering from a log on which all once agreed. Its later events are cut.
+func (w *world) newSession() bool {
+	p := w.someProvince()
+	if !w.admitted(p) {
+		return false
+	}
+	if w.chance("from the whole log", 40) {
+		w.heal()
+	} else {
+		w.meanwhile(p)
+	}
+	w.beginSession(p, p.checkpoints[max(0, len(p.checkpoints)-1-w.number("checkpoints back", 3)/2)])
+	w.announce()
+	if nodes := running(p.nodes); len(nodes) > 0 && w.chance("list at once", 50) {
+		w.sendList(nodes[0])
+	}
+	w.touchProvince(p)
+	return true
+}
+
+// beginSession signs the lists of a new session.
+func (w *world) beginSession(p *province, from checkpoint) {
+	p.checkpoints, p.oldSession, p.inCeremony = []checkpoint{from}, true, true
+	for _, f := range w.truth.Facts() {
+		if f.Province == p.name() && f.Kind.Record() == model.StatusLog && !from.facts[f] {
+			w.notef("cut: %s", describe(f))
+			if w.truth.Cut(f); w.restored == p {
+				w.truth.Lose(f) // `hutong national new-session` asks the coordinator to accept that
+			}
+		}
+	}
+	w.signNational(p, func(e *national.Province) { e.Session, e.LogState = e.Session+1, &from.log })
+	w.notef("%s begins session %d from %d leaves", p.Code, w.entry(p).Session, from.log.Size)
+	w.signFirstList(p)
+}
+
+// signFirstList signs the first trust list of the province's new session.
+func (w *world) signFirstList(p *province) {
+	p.signList(func(l *list.List) { l.Session, l.Number, l.Previous = w.entry(p).Session, 1, trust.Digest{} })
+}

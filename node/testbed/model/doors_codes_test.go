@@ -1,0 +1,67 @@
+package model_test
+
+import (
+	"encoding/json"
+	"path"
+	"strings"
+
+	"github.com/hutong-project/hutong/node/testbed/model"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/node/tools/licences"
+)
+
+// showCode returns a fresh code from the holder's app: the form of a licence that only its home can read.
+func (v *visit) showCode() string {
+	v.detail = "the app's code"
+	p := v.licence.home()
+	start := nodetest.Patterns(p.Code)[0].Start
+	if p.store == nil {
+		return start + strings.Repeat("0", licences.CodeDigits)
+	}
+	return must(p.store.NewCode(licences.CodeRequest{Start: start, Identifiers: []string{v.licence.identifier}})).Code
+}
+
+// askCode presents a live code in the name of an office. Of a receipt it reads the result that is signed.
+func askCode(v *visit) {
+	var out struct {
+		judgement
+		Verdict  judgement
+		Envelope string
+	}
+	body := object{"credential": v.showCode(), "purpose": "测试"}
+	if v.turn%2 == 0 {
+		body["holderName"], body["holderNumber"] = v.licence.holder, v.licence.number
+	}
+	if !v.send(request{token: v.node.home.askerToken, body: body}, &out).ok() {
+		return
+	}
+	if out.Envelope != "" {
+		var envelope struct{ Payload []byte }
+		var signed struct{ Result string }
+		check(json.Unmarshal([]byte(out.Envelope), &envelope))
+		check(json.Unmarshal(envelope.Payload, &signed))
+		out.judgement, out.Result = out.Verdict, signed.Result
+	}
+	v.hear(out.judgement)
+}
+
+// askByQRCode presents a live code as existing clients do. They take any data for a licence in force.
+func askByQRCode(v *visit) {
+	var out struct {
+		Head struct {
+			Status  json.Number
+			Message string
+		}
+	}
+	data := object{"qrcode": v.showCode(), "useCause": "测试"}
+	v.send(request{route: "POST " + path.Join("/", v.route), body: object{"head": object{"accessToken": v.node.home.askerToken}, "data": data}}, &out)
+	v.detail += " " + out.Head.Message
+	switch out.Head.Status {
+	case "0":
+		v.hearStatus("valid", true)
+	case "21", "22", "23":
+		v.Says = model.Invalid
+	case "1":
+		v.excused = true // kiosks have one status for all refusals
+	}
+}

@@ -1,0 +1,119 @@
+package model_test
+
+import (
+	"crypto/sha256"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/fxamacker/cbor/v2"
+
+	"github.com/hutong-project/hutong/node/testbed/model"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/offline/pack"
+	"github.com/hutong-project/hutong/trust/offline/pack/packtest"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// These doors hand out a copy of the data, from which the reader judges: the feed and offline packs.
+
+// A feedReader keeps a table as docs/integrate/feed.md describes. It computes the subjects of its licences anew only after a reset.
+type feedReader struct {
+	cursor string
+	keys   []*statuslog.SubjectKey
+	rows   map[feedRow]feedChange
+}
+
+type feedRow struct {
+	Authority, Kind string
+	Subject         trust.Subject
+}
+
+type feedChange struct {
+	feedRow
+	Position uint64
+	Status   string
+}
+
+type feedPage struct {
+	Standing, Reset, Next string
+	Silent                []string
+	More                  bool
+	Changes               []feedChange
+}
+
+func (v *visit) feedPage(after string) (page feedPage, ok bool) {
+	q := request{route: strings.Replace(v.route, "{province}", v.licence.home().name(), 1) + "?after=" + after, token: v.node.home.operatorToken}
+	return page, v.send(q, &page).ok()
+}
+
+func askFeed(v *visit) {
+	l, reader := v.licence, v.node.feeds[v.licence.home()]
+	if reader == nil {
+		reader = new(feedReader)
+		v.node.feeds[l.home()] = reader
+	}
+	page, ok := feedPage{More: true}, false
+	for page.More {
+		if page, ok = v.feedPage(reader.cursor); !ok {
+			return
+		}
+		if reader.cursor = page.Next; page.Reset != "" {
+			reader.rows, reader.keys = map[feedRow]feedChange{}, l.home().subjectKeys
+		}
+		for _, c := range page.Changes {
+			reader.rows[c.feedRow] = c
+		}
+	}
+	last, kind := feedChange{}, "credential"
+	if l.truth.File {
+		kind = "file"
+	}
+	for _, s := range l.subjects(reader.keys) {
+		if c, ok := reader.rows[feedRow{l.authority().Code, kind, s}]; ok && c.Position >= last.Position {
+			last = c
+		}
+	}
+	v.detail += page.Standing
+	v.hearStatus(last.Status, page.Standing == "fresh" && !slices.Contains(page.Silent, l.authority().Code))
+}
+
+// A reading is a pack that has been verified. Nodes that agree hand out the same content, so they share the reading.
+type reading func() (judge func(credential string) *verdict.Verdict, err error)
+
+// judgeBy judges a form by a document. read runs only if the content is new.
+func (v *visit) judgeBy(f form, content []byte, read reading) {
+	shared, _ := v.readings.LoadOrStore(sha256.Sum256(content), reading(sync.OnceValues(read)))
+	if judge, err := shared.(reading)(); err != nil {
+		v.detail += " " + err.Error()
+	} else {
+		v.hearVerdict(judge(string(f.data)))
+	}
+}
+
+func askPack(v *visit) {
+	f := v.choose(v.licence.forms)
+	// A phone has no subject keys, and a pack does not say what has happened to a certificate.
+	v.excused = v.Scope >= model.Sealed || slices.ContainsFunc(v.truth.Facts(), func(f *model.Fact) bool {
+		return f.About == v.licence.anchor.id && f.Kind.Record() == model.StatusLog
+	})
+	r := v.send(request{body: object{"provinces": []object{{"province": v.licence.home().Code}}}}, nil)
+	if !r.ok() {
+		return
+	}
+	var signed [][]byte
+	var content pack.Manifest
+	manifest, _, _, err := pack.Receive(r.body)
+	check(err)
+	check(cbor.Unmarshal(manifest, &signed))
+	check(cbor.Unmarshal(signed[0], &content))
+	content.Signer, content.Issued = "", 0
+	v.judgeBy(f, must(cbor.Marshal(content)), func() (func(string) *verdict.Verdict, error) {
+		verified, err := packtest.Open(r.body)
+		received := now()
+		return func(credential string) *verdict.Verdict {
+			return must(verified.Judge(verdict.Request{Credential: credential}, pack.Clock{Now: now(), Received: received, Latest: now()}))
+		}, err
+	})
+}

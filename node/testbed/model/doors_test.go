@@ -1,0 +1,406 @@
+package model_test
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"testing/synctest"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/testbed/model"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// answerWithin is how long a client waits at a door. A door without a response has said "unknown".
+const answerWithin = 300 * time.Millisecond
+
+// A door is one way to learn whether a credential is in force.
+type door struct {
+	name         string
+	routes       []string // as the product declares them; each visit takes one
+	scope        model.Scope
+	source       source
+	neverInvalid bool
+	at           site
+	serves       func(*member, *licence) bool // nil: every node, about every licence
+	ask          func(*visit)
+}
+
+// A source says whose state a door reads.
+type source int
+
+const (
+	ownState  source = iota // the node's current state
+	homeState               // that of a node of the licence's province
+	dated                   // a document with a date
+)
+
+// A site says who has a door.
+type site int
+
+const (
+	nodesOnly site = iota
+	everywhere
+	mirrorsOnly
+)
+
+func (s site) has(n *member) bool { return s == everywhere || (s == mirrorsOnly) == (n.mirror != nil) }
+
+var doors = []*door{
+	{name: "verify", routes: []string{"POST /v1/verify"}, scope: model.Verdict, at: everywhere, ask: askVerify},
+	{name: "batch", routes: []string{"POST /v1/verify/batch"}, scope: model.Verdict, serves: coded, at: everywhere, ask: askBatch},
+	{name: "status look-up", routes: []string{"GET /v1/credentials/status", "POST /v1/credentials/status"}, at: everywhere, ask: askStatus},
+	{name: "receipt", routes: []string{"POST /v1/verify/receipt"}, scope: model.Verdict, ask: askReceipt},
+	{name: "page", routes: []string{"POST /v1/verify/pages/{number}"}, scope: model.Verdict, at: everywhere, ask: askPage},
+	{name: "verifyfile", routes: []string{"verifyfile", "/certshare/verifyfile"}, scope: model.Verdict, ask: askVerifyFile},
+	{name: "verifyinfo", routes: []string{"verifyinfo", "/certshare/verifycertinfo"}, source: homeState, serves: stored, ask: askVerifyInfo},
+	{name: "questions", routes: []string{"POST /v1/questions"}, source: homeState, serves: stored, at: everywhere, ask: askQuestion},
+	{name: "live code", routes: []string{"POST /v1/verify", "POST /v1/verify/receipt"}, source: homeState, serves: stored, at: everywhere, ask: askCode},
+	{name: "live code, old clients", routes: []string{"/certshare/querycertinfobyqrcode", "/certshare/getdatebyqrcode", "verifyqrcode.do"}, source: homeState, serves: stored, ask: askByQRCode},
+	{name: "identity check", routes: []string{"POST /v1/identity-checks"}, source: homeState, neverInvalid: true, serves: stored, at: everywhere, ask: askIdentity},
+	{name: "history", routes: []string{"POST /v1/credentials/history"}, serves: inConsole, ask: askHistory},
+	{name: "own batches", routes: []string{"GET /v1/authority/batches"}, serves: atHome, ask: askOwnBatches},
+	{name: "feed", routes: []string{"GET /v1/feed/{province}"}, at: everywhere, ask: askFeed},
+	{name: "offline pack", routes: []string{"POST /v1/offline-pack"}, scope: model.Verdict, source: dated, neverInvalid: true, ask: askPack},
+	{name: "mirror's folder", routes: []string{folderRoute}, scope: model.Verdict, at: mirrorsOnly, ask: askFolder},
+}
+
+// cheapDoors need one signature check at most.
+var cheapDoors = doors[:3]
+
+func coded(_ *member, l *licence) bool     { return l.hasCodes() }
+func stored(_ *member, l *licence) bool    { return l.identifier != "" }
+func atHome(n *member, l *licence) bool    { return n.home == l.home() }
+func inConsole(n *member, l *licence) bool { return atHome(n, l) && !l.truth.File }
+
+// A visit is one question at one door, and its answer.
+type visit struct {
+	*world
+	model.Statement
+	door    *door
+	node    *member
+	licence *licence
+	route   string
+	turn    int // selects a form or a variant of the question
+
+	detail  string
+	inDoubt bool // the status look-up has found a void event
+	excused bool // the door cannot answer this question even if all is healed
+}
+
+// ask asks the doors about l at every running node, and checks the answers against the model. A node may make progress between two
+// answers, so doors contradict each other only if they do so twice.
+func (w *world) ask(l *licence, doors []*door) []*visit {
+	turn := w.number("turn", 720)
+	for again := false; ; again = true {
+		all, contradiction := w.visitAll(l, doors, turn), false
+		for _, n := range running(w.verifiers()) {
+			var statements []model.Statement
+			visits := where(all, func(v *visit) bool { return v.node == n })
+			for _, v := range visits {
+				w.tally.add("doors", v.door.name, v.Says.String())
+				if n.mirror != nil {
+					w.tally.add("doors of mirrors", v.door.name, v.Says.String())
+				}
+				w.tally.add("routes of doors", v.door.name+": "+v.route, v.Says.String())
+				if l.truth.File {
+					w.tally.add("doors, about a PDF", v.door.name, v.Says.String())
+				}
+				statements = append(statements, v.Statement)
+				if kind := l.truth.Outsider; kind != 0 {
+					w.tally.add("outsiders", outsiders[kind], v.Says.String())
+				}
+			}
+			err := w.truth.Check(n.truth, l.truth, statements, int64(now()))
+			if found := w.truth.Contradiction(l.truth, statements, int64(now())); found != nil && again {
+				err = cmp.Or(err, found)
+			} else if found != nil {
+				contradiction = true
+			}
+			if err != nil {
+				w.failf("about %s, at %s: %v\n%v", l, n.name, err, visits)
+			}
+		}
+		if !contradiction {
+			return all
+		}
+	}
+}
+
+// visitAll asks all doors at the same time.
+func (w *world) visitAll(l *licence, doors []*door, turn int) (all []*visit) {
+	synctest.Wait()
+	var group sync.WaitGroup
+	for i, n := range running(w.verifiers()) {
+		for j, d := range doors {
+			if !d.at.has(n) || !l.enrolled() && d.scope == model.Status || d.serves != nil && !d.serves(n, l) {
+				continue
+			}
+			v := &visit{world: w, door: d, node: n, licence: l, turn: turn + i + j}
+			v.route = d.routes[v.turn/3%len(d.routes)]
+			v.Statement = model.Statement{Door: d.name, Scope: d.scope, Says: model.Unknown, Live: d.source == ownState || d.source == homeState && atHome(n, l) && n.mirror == nil}
+			all = append(all, v)
+			group.Go(func() { d.ask(v) })
+		}
+	}
+	group.Wait()
+	return all
+}
+
+func (v *visit) String() string {
+	return fmt.Sprintf("\t%s at %s says %s (%s)\n", v.Door, v.node.name, v.Says, v.detail)
+}
+
+// send sends a request to the visit's route, unless it names another.
+func (v *visit) send(q request, out any) response {
+	if q.within = answerWithin; q.route == "" {
+		q.route = v.route
+	}
+	r := v.call(v.node, q, out)
+	if !r.ok() {
+		v.detail += " " + r.String() + " " + r.problem.Detail
+	}
+	return r
+}
+
+func (v *visit) choose(forms []form) form {
+	f := forms[v.turn%len(forms)]
+	switch v.detail = f.format; f.format {
+	case ofd.Format, pdf.Format, pdfCopy, printout:
+		v.Scope = model.Sealed
+	case extendedPDF:
+		v.Scope = model.Extended
+	}
+	return f
+}
+
+// claimsFresh records that the door has called its data fresh.
+func (v *visit) claimsFresh() { v.AsOf = int64(now()) - maxHeadAge - 1 }
+
+// A judgement is the part of a verdict that the model reads.
+type judgement struct {
+	Result      string
+	Reasons     []struct{ Code string }
+	EvaluatedAt trust.Time
+	Evidence    struct{ Head *struct{ AgeSeconds int64 } }
+}
+
+var results = map[string]model.Answer{"valid": model.Valid, "invalid": model.Invalid}
+
+func (v *visit) hear(j judgement) {
+	if a, ok := results[j.Result]; ok {
+		v.Says = a
+	}
+	if v.Says == model.Valid {
+		v.claimsFresh()
+	}
+	if h := j.Evidence.Head; h != nil {
+		v.AsOf = max(v.AsOf, int64(j.EvaluatedAt)-h.AgeSeconds)
+	}
+	v.detail += fmt.Sprint(" ", j.Reasons)
+}
+
+func (v *visit) hearVerdict(in *verdict.Verdict) {
+	var j judgement
+	check(json.Unmarshal(must(json.Marshal(in)), &j))
+	v.hear(j)
+}
+
+// hearStatus records a status of the log or of a question. The empty status means that the log has no event.
+func (v *visit) hearStatus(status string, fresh bool) {
+	v.detail += " " + status
+	switch status {
+	case "", "valid", "active":
+		if fresh {
+			v.Says = model.Valid
+			v.claimsFresh()
+		}
+	case "unknown", "in-doubt", "transferred", "other":
+	default:
+		v.Says = model.Invalid
+	}
+}
+
+func askVerify(v *visit) {
+	var j judgement
+	if v.send(request{body: v.choose(v.licence.forms).data, mediaType: "application/octet-stream"}, &j).ok() {
+		v.hear(j)
+	}
+}
+
+func askPage(v *visit) {
+	var out struct{ Verdict judgement }
+	if v.send(request{route: "POST /v1/verify/pages/1", body: v.choose(v.licence.forms).data, mediaType: "application/octet-stream"}, &out).ok() {
+		v.hear(out.Verdict)
+	}
+}
+
+func askBatch(v *visit) {
+	var line struct{ Verdict judgement }
+	if v.send(request{body: slices.Concat(v.choose(v.licence.codes()).data, []byte("\n")), mediaType: "text/plain"}, &line).ok() {
+		v.hear(line.Verdict)
+	}
+}
+
+// askReceipt reads the result that is signed.
+func askReceipt(v *visit) {
+	var out struct {
+		Verdict  judgement
+		Envelope string
+	}
+	if v.send(request{body: v.choose(v.licence.forms).data, mediaType: "application/octet-stream"}, &out).ok() {
+		var envelope struct{ Payload []byte }
+		var signed struct{ Result string }
+		check(json.Unmarshal([]byte(out.Envelope), &envelope))
+		check(json.Unmarshal(envelope.Payload, &signed))
+		out.Verdict.Result = signed.Result
+		v.hear(out.Verdict)
+	}
+}
+
+// share calls an operation of a sharing interface and returns its result.
+func (v *visit) share(national, certShare object) string {
+	route, data := "POST /license/national/"+v.route, national
+	if path.IsAbs(v.route) {
+		route, data = "POST "+v.route, certShare
+	}
+	var out struct {
+		Head struct{ Message string }
+		Data struct{ Result, Message string }
+	}
+	v.send(request{route: route, body: object{"head": object{"accessToken": v.node.home.askerToken}, "data": data}}, &out)
+	v.detail += " " + out.Head.Message + " " + out.Data.Message
+	return out.Data.Result
+}
+
+func askVerifyFile(v *visit) {
+	file := v.choose(v.licence.forms).data
+	switch v.share(object{"certificate": file}, object{"contentType": "base64", "content": file}) {
+	case "0":
+		v.hearStatus("valid", true)
+	case "1", "3", "7":
+		v.Says = model.Invalid
+	}
+}
+
+func askVerifyInfo(v *visit) {
+	fields := string(must(json.Marshal(object{"ZZBS": v.licence.identifier})))
+	switch v.share(object{"certificateData": fields}, object{"certTypeCode": licenceType, "certData": fields}) {
+	case "0":
+		v.hearStatus("valid", true)
+	case "1", "2", "3":
+		v.Says = model.Invalid
+	}
+}
+
+func askQuestion(v *visit) {
+	v.detail = []string{"status", "compare", "info", "status", "copy"}[v.turn%5]
+	q := object{"operation": v.detail, "identifier": v.licence.identifier, "province": v.licence.home().Code, "purpose": "测试"}
+	if v.detail == "compare" {
+		q["fields"] = object{"certificateHolderName": v.licence.holder}
+	}
+	if v.detail == "copy" {
+		q["format"] = []string{"ofd", "pdf"}[v.turn/5%2]
+	}
+	v.excused = v.detail == "copy" // a copy has no status, and needs a valid seal
+	var a api.Answer
+	v.send(request{token: v.node.home.askerToken, body: q}, &a)
+	v.detail += " " + string(a.Outcome) + " " + a.Reason
+	switch {
+	case a.File != nil:
+		v.Says, v.EventsOnly = model.Valid, true // claims only that the log has nothing against the licence, however old it is
+	case a.Status != "":
+		v.hearStatus(a.Status, true)
+	case a.Reason == "not-in-force":
+		v.Says = model.Invalid
+	}
+}
+
+func askIdentity(v *visit) {
+	var a api.Answer
+	l := v.licence
+	name, number := l.holder, l.number
+	if number[16]%2 == 0 { // every other holder is asked for in another spelling, which must not change the answer
+		name, number = "\u202d"+name+"\ufe00", number[:6]+number[8:17]
+	}
+	v.send(request{token: v.node.home.askerToken, body: object{"province": l.home().Code, "name": name, "number": number, "purpose": "测试"}}, &a)
+	v.detail += fmt.Sprint(a.Outcome, " ", a.Reason, " ", a.Match)
+	switch a.Match {
+	case "same":
+		v.hearStatus("valid", true)
+	case "different":
+		v.Says = model.Invalid
+	}
+}
+
+// name returns the members by which a request names the licence: its identifier, its handle or its signed range.
+func (l *licence) name(byIdentifier bool) object {
+	if l.truth.File {
+		return object{"file": l.signed}
+	}
+	if byIdentifier && l.identifier != "" || !l.hasCodes() {
+		return object{"identifier": l.identifier}
+	}
+	return object{"handle": l.handleText()}
+}
+
+func askStatus(v *visit) {
+	l := v.licence
+	q := request{route: fmt.Sprintf("%s?province=%s&handle=%s", v.route, l.home().Code, l.handleText())}
+	if !l.hasCodes() {
+		v.route = "POST /v1/credentials/status"
+	}
+	if strings.HasPrefix(v.route, "POST") {
+		body := l.name(v.turn%3 != 0)
+		body["province"] = l.home().Code
+		q = request{token: v.node.home.operatorToken, body: body}
+	}
+	var out struct {
+		Standing string
+		Silent   []string
+		Statuses []struct{ Authority, Status string }
+	}
+	if !v.send(q, &out).ok() {
+		return
+	}
+	status := ""
+	for _, s := range out.Statuses {
+		if s.Authority == l.authority().Code {
+			status = s.Status
+		}
+	}
+	v.detail, v.inDoubt = v.detail+out.Standing, status == "in-doubt"
+	v.hearStatus(status, out.Standing == "fresh" && !slices.Contains(out.Silent, l.authority().Code))
+}
+
+func askHistory(v *visit) {
+	var h struct {
+		Events []struct {
+			Event         struct{ Status string }
+			InForce, Void bool
+		}
+	}
+	if !v.send(request{token: v.licence.authority().Token, body: v.licence.name(v.turn%2 == 0)}, &h).ok() {
+		return
+	}
+	status := ""
+	for _, e := range h.Events {
+		if e.InForce {
+			status = e.Event.Status
+		}
+		v.excused = v.excused || e.Void
+	}
+	if v.excused && (status == "" || status == "valid") {
+		status = "in-doubt" // the officer sees the void event
+	}
+	v.EventsOnly = true // the authority reads what it has reported itself
+	v.hearStatus(status, true)
+}

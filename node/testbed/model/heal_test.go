@@ -1,0 +1,233 @@
+package model_test
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/testbed/model"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// patience is how long a healed federation may take to agree. It exceeds libp2p's longest backoff.
+const patience = 10 * time.Minute
+
+// A checkpoint is a status log on which all provinces have agreed.
+type checkpoint struct {
+	log   national.LogState
+	facts model.Knowledge
+}
+
+// await polls until obstacle returns "", or fails.
+func (w *world) await(obstacle func() string) {
+	for start, pause := time.Now(), 300*time.Millisecond; ; pause = min(pause*3/2, 10*time.Second) {
+		why := obstacle()
+		if why == "" {
+			return
+		}
+		if time.Since(start) > patience {
+			w.failf("%v after all was healed: %s", patience, why)
+		}
+		time.Sleep(pause)
+	}
+}
+
+// heal starts all nodes, joins the network, repeats the ceremonies that were lost, and waits until the admitted provinces agree.
+func (w *world) heal() {
+	if w.calm {
+		return
+	}
+	w.notef("all heals")
+	w.readings.Clear() // bounds the memory
+	w.divide(func(*member) int { return 1 })
+	w.start(w.nodes()...)
+	admitted := where(w.provinces, w.admitted)
+	logs := map[*province]api.LogState{}
+	start := time.Now()
+	w.await(func() string {
+		if p := w.restored; p != nil && p.inCeremony && time.Since(start) > time.Minute {
+			w.giveUpLog(p)
+			start = time.Now()
+		}
+		return w.disagreement(admitted, logs)
+	})
+	names := w.healMirrors(admitted, logs)
+	for _, p := range admitted {
+		w.settle(p)
+		names = append(names, p.name())
+	}
+	w.truth.Agree(names, int64(now()))
+	for _, p := range admitted {
+		log := national.LogState{Size: logs[p].Size, Root: logs[p].Root}
+		p.checkpoints, p.inCeremony = append(p.checkpoints, checkpoint{log, p.nodes[0].truth.Knowledge()}), false
+	}
+	for _, p := range where(admitted, func(p *province) bool { return p.loss != nil }) {
+		w.checkLoss(p)
+	}
+	for _, p := range where(admitted, func(p *province) bool { return p.backups == nil }) {
+		w.backUp(p.nodes[0])
+	}
+	w.calm, w.restored, w.expelled = true, nil, false
+}
+
+// giveUpLog begins a session from the log that a restored cluster has, if the cluster asks for that. It cannot fetch its leaves if it was
+// lost between a change of its national entry and its next head: see docs/operate/backup.md.
+func (w *world) giveUpLog(p *province) {
+	s, _ := w.stateOf(p.nodes[0])
+	if own := provinceIn(s, p); own.Diverged || strings.Contains(s.Recovering, "only a new session") {
+		w.tally.add("operations", "new session after a restore in a ceremony", "run")
+		w.beginSession(p, checkpoint{log: national.LogState{Size: own.Log.Size, Root: own.Log.Root}})
+		p.checkpoints = nil
+	}
+}
+
+// giveUpCutLeaves accepts the loss of what a new session has cut. The cluster was restored before it could append that again.
+func (w *world) giveUpCutLeaves(n *member) {
+	for _, f := range where(w.truth.Facts(), func(f *model.Fact) bool {
+		return f.Province == n.home.name() && f.Kind.Record() == model.StatusLog && f.Open()
+	}) {
+		w.truth.Lose(f)
+	}
+	w.tally.add("operations", "give up the leaves that a session cut", "run")
+	w.write(n, request{route: "POST /v1/cluster/give-up", token: n.home.operatorToken, body: object{"province": n.home.Code}}, nil)
+}
+
+// disagreement returns what keeps the provinces from agreeing, and does what their operators would do about it.
+func (w *world) disagreement(admitted []*province, logs map[*province]api.LogState) (why string) {
+	states := map[*member]api.NodeState{}
+	for _, p := range admitted {
+		for _, n := range p.nodes {
+			s, _ := w.stateOf(n)
+			states[n] = s
+			switch own := provinceIn(s, p); {
+			case s.Leader == "":
+				why = n.name + " has no leader"
+			case !s.Leading:
+			case s.National == nil || s.National.Digest != w.National().Digest:
+				w.sendNational(n)
+				why = n.name + " lacks the national list"
+			case own.ListDigest != p.list().Digest && (s.Recovering == "" || own.List == 0 || own.Session != p.list().Session):
+				w.sendList(n)
+				why = n.name + " lacks its trust list"
+			case s.Recovering != "":
+				if out := w.outcast(); out != nil && strings.Contains(s.Recovering, out.name()) { // the others have all that it had
+					w.write(n, request{route: "POST /v1/cluster/give-up", token: p.operatorToken, body: object{"province": out.Code}}, nil)
+				}
+				if strings.Contains(s.Recovering, "give-up "+p.name()) {
+					w.giveUpCutLeaves(n)
+				}
+				why = n.name + " is recovering: " + s.Recovering
+			case !w.catchUp(n):
+				why = fmt.Sprintf("%s serves no linearizable read: %+v", n.name, own)
+			default:
+				s, _ = w.stateOf(n)
+				states[n], logs[p], p.oldSession = s, provinceIn(s, p).Log, false
+			}
+		}
+	}
+	for n, s := range states {
+		why = cmp.Or(why, w.behind(n, s, admitted, logs))
+	}
+	return why
+}
+
+// behind returns what n lacks of the logs and lists of the admitted provinces, or "".
+func (w *world) behind(n *member, s api.NodeState, admitted []*province, logs map[*province]api.LogState) string {
+	for _, p := range admitted {
+		got, want := provinceIn(s, p), logs[p]
+		agrees := got.Log.Root == want.Root && got.ListDigest == p.list().Digest
+		if !agrees || got.Freshness != "fresh" || s.National == nil || s.National.Digest != w.National().Digest {
+			return fmt.Sprintf("%s has %+v, and the home has the log %+v", n.name, got, want)
+		}
+	}
+	return ""
+}
+
+// label is the reason of the event that states f.
+func label(f *model.Fact) string { return fmt.Sprintf("fact %p", f) }
+
+// settle finds out which writes with an open outcome have taken effect. Either outcome is right, so the model takes the log's word.
+func (w *world) settle(p *province) {
+	open := where(w.truth.Facts(), func(f *model.Fact) bool { return f.Province == p.name() && f.Open() })
+	if len(open) == 0 {
+		return
+	}
+	var reasons strings.Builder
+	for page := (api.Page{More: true}); page.More; {
+		q := request{route: "GET /v1/feed/" + p.name() + "?after=" + page.Next, token: p.operatorToken}
+		w.await(func() string {
+			page = api.Page{}
+			if r := w.call(p.nodes[0], q, &page); !r.ok() {
+				return fmt.Sprintf("the feed of %s responds with %s", p.Code, r)
+			}
+			return ""
+		})
+		for _, c := range page.Changes {
+			reasons.WriteString(c.Reason + "\n")
+		}
+	}
+	for _, f := range open {
+		switch {
+		case f.Kind == model.CRL: // open until the next import
+		case f.Kind.Record() == model.StatusLog:
+			logged := strings.Contains(reasons.String(), label(f)+"\n")
+			w.notef("%s is logged: %v", describe(f), logged)
+			if !logged {
+				p.backups = nil // they might bring it back
+			}
+			w.moved = append(w.moved, f)
+			w.truth.Settle(f, logged, int64(now()))
+		default:
+			w.truth.Settle(f, true, int64(now())) // the latest lists have it
+		}
+	}
+}
+
+// divide assigns each node to a side of the network.
+func (w *world) divide(side func(*member) int) {
+	sides := map[*host]int{}
+	for _, n := range w.verifiers() {
+		sides[n.host] = side(n)
+	}
+	w.network.move(sides)
+}
+
+// expect waits until every door at every admitted node gives the model's answer about l. It follows heal.
+func (w *world) expect(l *licence) {
+	if !w.admitted(l.home()) {
+		w.ask(l, doors) // its news reach nobody
+		return
+	}
+	w.await(func() string {
+		maker := l.home().authorities[0] // of the seal
+		for _, a := range slices.Compact([]*authority{l.authority(), maker}) {
+			if a.promises && a.reporting {
+				w.signOfLife(a)
+			}
+		}
+		visits := w.ask(l, doors)
+		if h := w.lostDoubt(visits); h != nil {
+			return fmt.Sprintf("about %s, the upstream has a doubt:%v", l, h)
+		}
+		for _, h := range visits {
+			want := w.truth.Healed(h.node.truth, l.truth, h.Scope, int64(now()))
+			if !h.EventsOnly {
+				want = w.truth.UnderSilence(l.truth, want, int64(now()))
+			}
+			if h.Scope != model.Status { // a silent maker may owe the report of a lost seal; only some forms have one
+				want |= w.truth.UnderSilence(model.Credential{Authority: maker.Code}, want, int64(now()))
+			}
+			refused := h.door.source == homeState && !w.entry(l.home()).MayGrant(l.authority().ownType) // its events no longer bind the store
+			if h.door.neverInvalid && want&model.Invalid != 0 || refused || h.excused {
+				want |= model.Unknown
+			}
+			if w.current(h.node) && h.Says&want == 0 {
+				return fmt.Sprintf("about %s, want %s:%v", l, want, h)
+			}
+		}
+		return ""
+	})
+}

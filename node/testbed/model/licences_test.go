@@ -1,0 +1,158 @@
+package model_test
+
+import (
+	"crypto/rand"
+	"encoding/hex"
+	"fmt"
+	"slices"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/testbed/model"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/copies"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+var formats = []string{qrcode.FormatHT1, ofd.Format, pdf.Format}
+
+// A licence is one credential in its forms.
+type licence struct {
+	truth  model.Credential
+	anchor *anchor
+
+	holder, number string
+	identifier     string           // empty if it has no OFD form
+	handle         trusttest.Handle // zero if it has no codes
+	signed         trust.Digest     // of the signed range; zero unless it is a PDF, which has no other form
+	forms          []form
+
+	events []loggedEvent
+	drafts int // events, logged or not
+}
+
+type form struct {
+	format string
+	data   []byte
+}
+
+type loggedEvent struct {
+	fact     *model.Fact
+	position api.Position
+}
+
+func (l *licence) home() *province       { return l.anchor.authority.home }
+func (l *licence) authority() *authority { return l.anchor.authority }
+func (l *licence) handleText() string    { return hex.EncodeToString(l.handle[:]) }
+
+// codes returns the forms that are text.
+func (l *licence) codes() []form {
+	return where(l.forms, func(f form) bool { return f.format != ofd.Format && f.format != pdfCopy })
+}
+
+func (l *licence) String() string {
+	if l.truth.Forged {
+		return fmt.Sprintf("the forgery of %s under %s", l.truth.Licence, l.anchor.id)
+	}
+	return fmt.Sprintf("%s of %s", l.truth.Licence, l.anchor.id)
+}
+
+// newLicence returns a licence without forms.
+func (w *world) newLicence(a *anchor, issued trust.Time, codes, file bool) *licence {
+	serial := len(w.licences) + 1
+	l := &licence{anchor: a, holder: "张三", number: citizenNumber(serial), truth: model.Credential{
+		Licence: fmt.Sprint("licence-", serial), Anchor: a.id, Authority: a.authority.Code, Province: a.authority.home.name(), Issued: int64(issued),
+	}}
+	if file {
+		l.identifier = must(identifier.NewLicence(licenceType, a.authority.Code, fmt.Sprintf("MODEL%011d", serial), 1)).Text()
+	}
+	if codes && file {
+		l.handle = statuslog.IdentifierHandle(l.home().subjectKeys[0].Bytes(), l.identifier)
+	} else if codes {
+		must(rand.Read(l.handle[:]))
+	}
+	w.licences = append(w.licences, l)
+	return l
+}
+
+// citizenNumber returns a 公民身份号码 with the check character of GB 11643.
+func citizenNumber(serial int) string {
+	digits, sum := fmt.Sprintf("31010119900101%03d", serial), 0
+	for _, d := range digits {
+		sum = (sum + int(d-'0')) * 2 % 11
+	}
+	return digits + string("10X98765432"[sum])
+}
+
+func (l *licence) hasCodes() bool { return l.handle != trusttest.Handle{} }
+
+// sign makes the forms of a licence. The file is the last.
+func (l *licence) sign() {
+	if l.forms = nil; l.hasCodes() {
+		l.signCode()
+	}
+	if l.identifier != "" {
+		l.sealFile()
+		l.forms = slices.Insert(l.forms, len(l.forms)-1, l.copies()...)
+	}
+}
+
+// The names of the forms of an annotated copy.
+const pdfCopy, printout = "PDF copy", "code of a printout"
+
+// copies returns a PDF copy of the file, and the code on it. They date from the file's own second, so they must share its verdict.
+func (l *licence) copies() []form {
+	issued := trust.Time(l.truth.Issued)
+	order := copies.Order{Cause: "测试", Format: copies.PDF, Now: issued, Until: issued.Add(copies.MaxLife)}
+	file := must(copies.Make(l.forms[len(l.forms)-1].data, order, copies.Sealer{Key: l.anchor.key}))
+	return []form{{pdfCopy, file}, {printout, []byte(must(qrcode.EncodeCopy(must(pdf.Read(file, nil)), l.anchor.key)))}}
+}
+
+func (l *licence) signCode() {
+	a, p, issued := l.anchor, l.home(), trust.Time(l.truth.Issued)
+	code := must(qrcode.Encode(qrcode.Claims{
+		Province: p.Code, Anchor: a.id, Type: licenceType, Authority: a.authority.Code, Handle: l.handle, Issued: issued,
+		Face: []credential.Claim{{Name: "姓名", Value: l.holder}},
+	}, a.key, nil))
+	l.forms = []form{{qrcode.FormatHT1, []byte(code)}}
+}
+
+func (l *licence) seal() []byte {
+	a, maker, issued := l.anchor, l.home().sealMaker, trust.Time(l.truth.Issued)
+	info := ofdbuild.SealInfo{Version: 4, ID: sealID, Name: a.id, Signers: [][]byte{a.certificate.Raw}, Created: issued, From: issued, Until: issued + year}
+	return must(ofdbuild.Sign(info.DER(), maker.Key, maker.Certificate.Raw))
+}
+
+func (l *licence) sealFile() {
+	a, issued := l.anchor, trust.Time(l.truth.Issued)
+	document := ofdbuild.Document("证照标识", l.identifier, "证照名称", "居民身份证", "持证主体", l.holder, "持证主体代码", l.number)
+	l.forms = append(l.forms, form{ofd.Format, must(must(document.Seal(l.seal(), a.key, a.certificate.Raw, issued)).Zip())})
+}
+
+// subjects returns the subjects under which a reader with these keys looks for l in the log.
+func (l *licence) subjects(keys []*statuslog.SubjectKey) []trust.Subject {
+	all := []trust.Subject{statuslog.HandleSubject(l.handle[:])}
+	for _, key := range keys {
+		if l.identifier != "" {
+			all = append(all, key.Subject(l.identifier))
+		} else if l.truth.File {
+			all = append(all, key.File(l.signed))
+		}
+	}
+	return all
+}
+
+// forge returns a thief's copy of l for another holder. It has the same handle and identifier, and claims the same age.
+func (w *world) forge(l *licence) *licence {
+	forged := *l
+	forged.holder, forged.truth.Forged = "李四", true
+	forged.sign()
+	w.licences = append(w.licences, &forged)
+	return &forged
+}

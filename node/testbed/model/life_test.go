@@ -1,0 +1,83 @@
+package model_test
+
+import (
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/testbed/model"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+// The operations of authorities that promise signs of life.
+
+// coveredAuthority returns the authority of some licence that the log covers, or nil.
+func (w *world) coveredAuthority() *authority {
+	l := w.someLicence(func(l *licence) bool { return l.authority().covered && w.inForce(l) })
+	if l == nil {
+		return nil
+	}
+	w.touch(l)
+	return l.authority()
+}
+
+// togglePromise has the province list or drop the promise of an authority. Only one of its anchors has it.
+func (w *world) togglePromise(a *authority) {
+	interval, status := uint32(model.Interval), "made"
+	if a.promises = !a.promises; !a.promises {
+		interval, status = 0, "dropped"
+	}
+	a.reporting = true
+	w.notef("%s", describe(w.state(a.home, model.Promise, a.Code, status, now())))
+	w.publishList(a.home, func(l *list.List) { entryIn(l, a.ID).StatusCoverage.Interval = interval })
+}
+
+func (w *world) promise() bool {
+	a := w.coveredAuthority()
+	if a != nil {
+		w.togglePromise(a)
+	}
+	return a != nil
+}
+
+// silence has an authority report, fall silent and report again. All doors must follow each time.
+func (w *world) silence() bool {
+	a := w.coveredAuthority()
+	if a == nil {
+		return false
+	}
+	if !a.promises {
+		w.togglePromise(a)
+		w.calm = false
+	}
+	w.healAndExpect()
+	w.notef("%s falls silent", a.ID)
+	a.reporting = false
+	time.Sleep((model.Interval + 1) * time.Second)
+	w.expect(w.recent[0])
+	a.reporting = true
+	w.expect(w.recent[0])
+	if w.chance("drops its promise", 50) { // or most of its licences would be unknown from now on
+		w.togglePromise(a)
+	}
+	return true
+}
+
+// signOfLife sends a sign of life under the epoch that the authority's profile shows.
+func (w *world) signOfLife(a *authority) {
+	nodes := running(a.home.nodes)
+	if len(nodes) == 0 {
+		return
+	}
+	n := pick(w, "node", nodes)
+	var profile api.AuthorityProfile
+	if !w.call(n, request{route: "GET /v1/authority", token: a.Token}, &profile).ok() {
+		return
+	}
+	sign := api.SignOfLife{Province: a.home.Code, Authority: a.Code, Epoch: profile.Epoch, Time: now(), Batch: profile.LastBatch}
+	q := request{route: "POST /v1/signs-of-life", token: a.Token, body: sign}
+	if !a.Operated {
+		q.mediaType, q.body = api.EnvelopeType, must(sign.Sign(a.StatusKey))
+	}
+	w.truth.SignOfLife(a.Code, int64(now()))
+	w.write(n, q, nil)
+}

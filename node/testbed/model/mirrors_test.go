@@ -1,0 +1,184 @@
+package model_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/mirror"
+	"github.com/hutong-project/hutong/node/mirror/folder"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/server"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/node/testbed/model"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// A chain of two mirrors follows the nodes of one province. To the model each is a cluster of its own that publishes nothing.
+
+// folderRoute stands for the door that is no route: `hutong verify --registry` and its library.
+const folderRoute = "folder.Open"
+
+// A mirrorRole is what a mirror has beyond a member.
+type mirrorRole struct {
+	away    int  // the number of heals that it will miss
+	current bool // it had all data at the last heal
+}
+
+func (w *world) verifiers() []*member { return append(w.nodes(), w.mirrors...) }
+
+// current reports whether the doors of n must reach the model's answers after a heal.
+func (w *world) current(n *member) bool {
+	return w.admitted(n.home) && (n.mirror == nil || n.mirror.current)
+}
+
+// addMirrors configures the mirrors. Their home is the favourite province or another one, which keeps the events that are cut there.
+func (w *world) addMirrors(dir string) {
+	home := pick(w, "home of the mirrors", w.provinces)
+	var nodes []string
+	for _, n := range home.nodes {
+		nodes = append(nodes, "http://"+n.cfg.API.Listen)
+	}
+	upstreams := nodes
+	for i, name := range []string{"city-mirror", "county-mirror"} {
+		m := localnet.NewMirror(dir, name, fmt.Sprint("127.0.0.1:", 8201+i), w.Chain[0].Digest, upstreams...)
+		admitMirror(&m.Config, dir, home, nodes)
+		check(m.Configure())
+		w.mirrors = append(w.mirrors, &member{
+			name: name, home: home, cfg: must(config.Load(m.ConfigFile)), host: &host{network: w.network, side: 1},
+			truth: w.truth.AddNode(name), feeds: map[*province]*feedReader{}, mirror: new(mirrorRole),
+		})
+		upstreams = []string{"http://" + m.Config.API.Listen}
+	}
+}
+
+// admitMirror links a mirror to the nodes of its home, with subject keys. It accepts their tokens.
+func admitMirror(cfg *config.Config, dir string, home *province, nodes []string) {
+	node := home.nodes[0].cfg
+	cfg.Disk.CacheMiB, cfg.Verify.TablesMiB, cfg.API.Tokens, cfg.Keys.Passphrase = 8, new(0), node.API.Tokens, node.Keys.Passphrase
+	cfg.Mirror.Home, cfg.Mirror.TokenFile = nodes, filepath.Join(dir, cfg.Node+".token")
+	token := must(access.AddMirrorToken(node.API.Tokens, access.Principal{Name: cfg.Node, Region: home.name(), SubjectKeys: true}))
+	check(os.WriteFile(cfg.Mirror.TokenFile, []byte(token), 0o600))
+}
+
+func (w *world) startMirror(n *member) {
+	if n.stop != nil {
+		return
+	}
+	opened, err := mirror.Open(mirror.Config{Settings: n.cfg, Logger: w.log.With("node", n.name), Environment: server.Environment{Network: n.host, KeyRounds: 1}})
+	if err != nil {
+		w.failf("%s does not start: %v", n.name, err)
+	}
+	n.stop = background(opened.Run)
+}
+
+// restartMirror asks a mirror straight after its start. Cut off, it must still know all that it has shown.
+func (w *world) restartMirror() bool {
+	n := pick(w, "mirror", w.mirrors)
+	n.mirror.away = 0
+	w.restart(n)
+	return true
+}
+
+// mirrorAway stops a mirror for some heals, so that it misses new sessions and other ceremonies.
+func (w *world) mirrorAway() bool {
+	n := pick(w, "mirror", w.mirrors)
+	n.mirror.away = 1 + w.number("heals", 6)
+	w.notef("%s is away for %d heals", n.name, n.mirror.away)
+	w.stop(n)
+	return true
+}
+
+// replaceMirror starts a mirror anew. It has then seen no event that was cut before.
+func (w *world) replaceMirror() bool {
+	w.renew(pick(w, "mirror", w.mirrors))
+	w.touchProvince(w.favourite)
+	time.Sleep(pick(w, "pause", []time.Duration{0, time.Second}))
+	return true
+}
+
+// renew deletes the registry of a mirror. A running mirror stops for that.
+func (w *world) renew(n *member) {
+	w.notef("%s loses its registry", n.name)
+	defer w.start(running([]*member{n})...)
+	w.stop(n)
+	check(os.RemoveAll(filepath.Join(n.cfg.DataDir, "registry")))
+	w.truth.Restore(n.name, model.Knowledge{})
+}
+
+// healMirrors starts the mirrors that are not away, after the nodes have agreed on logs. It waits for those that have a way to an
+// admitted province, and returns their names. A mirror may have heads that its restored home has lost: see docs/operate/backup.md.
+func (w *world) healMirrors(admitted []*province, logs map[*province]api.LogState) (names []string) {
+	linked := w.admitted(w.mirrors[0].home)
+	for _, n := range w.mirrors {
+		if n.mirror.away > 0 && n.stop == nil {
+			n.mirror.away, linked = n.mirror.away-1, false
+		} else {
+			w.start(n)
+		}
+		if n.mirror.current = linked; !linked {
+			if w.restored == n.home {
+				w.renew(n)
+			}
+			continue
+		}
+		start := time.Now()
+		w.await(func() string {
+			s, _ := w.stateOf(n)
+			why := w.behind(n, s, admitted, logs)
+			if why == "" {
+				return ""
+			}
+			if w.restored == n.home && time.Since(start) > time.Minute {
+				w.tally.add("operations", "renew a mirror after a restore", "run")
+				w.renew(n)
+				start = time.Now()
+			}
+			return fmt.Sprintf("%s; %+v", why, s.Mirror)
+		})
+		names = append(names, n.name)
+	}
+	return names
+}
+
+// lostDoubt returns the visit of a current mirror that says valid although a node that it follows has the status in doubt, or nil. The
+// model allows any node to forget a void event, but a mirror must get it from its upstream.
+func (w *world) lostDoubt(visits []*visit) *visit {
+	if !slices.ContainsFunc(visits, func(v *visit) bool { return v.inDoubt && slices.Contains(w.mirrors[0].home.nodes, v.node) }) {
+		return nil
+	}
+	w.tally.add("doors of mirrors", "the upstream has a doubt", "checked")
+	for _, v := range visits {
+		if v.node.mirror != nil && v.node.mirror.current && v.door.source == ownState && v.Says == model.Valid {
+			return v
+		}
+	}
+	return nil
+}
+
+// askFolder opens the folder of the running mirror, with the subject keys of the licence's province.
+func askFolder(v *visit) {
+	f := v.choose(v.licence.forms)
+	r, err := folder.Open(v.node.cfg.DataDir, folder.Config{Pin: v.Chain[0].Digest, SubjectKeys: keyring(v.licence.home().subjectKeys)})
+	if err != nil {
+		v.detail += " " + err.Error()
+		return
+	}
+	defer r.Close()
+	v.hearVerdict(r.Judge(string(f.data), verdict.Input{}))
+}
+
+type keyring []*statuslog.SubjectKey
+
+func (keys keyring) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
+	if i := slices.IndexFunc(keys, func(k *statuslog.SubjectKey) bool { return k.Digest() == digest }); i >= 0 {
+		return keys[i]
+	}
+	return nil
+}

@@ -1,0 +1,343 @@
+package model_test
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"log/slog"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/metrics"
+	"pgregory.net/rapid"
+
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/query/sharing"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/model"
+)
+
+var (
+	totalSteps = flag.Int("steps", 200, "number of steps in all histories together")
+	length     = flag.Int("length", 100, "number of steps in one history")
+	firstSeed  = flag.Uint64("seed", 1, "seed of the first history; the next ones count on; 0 picks one at random")
+	only       = flag.String("only", "", "operations to use, separated by commas")
+	without    = flag.String("without", "", "operations to omit, separated by commas")
+	allDoors   = flag.Int("all-doors", 100, "percentage of the steps after which all doors are asked; otherwise verify, batch and status look-up")
+	nodeLogs   = flag.Bool("logs", false, "print the history and the nodes' logs as they happen")
+)
+
+// An operation is one step of a history. run returns false if the state does not allow it.
+type operation struct {
+	name   string
+	weight int
+	run    func(*world) bool
+}
+
+// The first basicOperations operations are in every history. Each history omits a third of the others, so that the rest meet more often.
+const basicOperations = 8
+
+var operations = []operation{
+	{"issue-codes", 15, (*world).issueCodes},
+	{"issue-file", 15, (*world).issueFile},
+	{"issue-all-forms", 30, (*world).issueAllForms},
+	{"issue-pdf", 20, (*world).issuePDF},
+	{"event", 180, (*world).statusEvent},
+	{"wait", 50, (*world).wait},
+	{"silence", 10, (*world).silence},
+	{"heal", 20, (*world).healAndExpect},
+
+	{"correction", 40, (*world).correction},
+	{"affirmation", 20, (*world).affirmation},
+	{"hearsay", 10, (*world).hearsay},
+	{"proposal", 20, (*world).proposal},
+	{"approval", 30, (*world).approval},
+	{"connector", 30, (*world).synchronize},
+	{"own-certificate", 8, (*world).ownCertificateEvent},
+	{"foreign-certificate", 8, (*world).foreignCertificateEvent},
+	{"seal", 30, (*world).sealEvent},
+	{"crl", 15, (*world).crl},
+	{"promise", 10, (*world).promise},
+
+	{"add-anchor", 8, (*world).addAnchor},
+	{"anchor-standing", 10, (*world).anchorStanding},
+	{"anchor-theft", 4, (*world).anchorTheft},
+	{"outsider", 20, (*world).outsider},
+	{"disguise", 3, (*world).disguise},
+	{"completeness", 8, (*world).completeness},
+	{"next-day", 9, (*world).nextDay},
+	{"grant", 12, (*world).grant},
+	{"root-crl", 10, (*world).rootCRL},
+	{"membership", 10, (*world).membership},
+	{"withdrawal", 3, (*world).withdrawal},
+	{"province-theft", 3, (*world).provinceTheft},
+	{"compromised", 4, (*world).compromised},
+	{"new-session", 10, (*world).newSession},
+
+	{"rotate-status-key", 3, (*world).rotateStatusKey},
+	{"rotate-list-key", 3, (*world).rotateListKey},
+	{"rotate-head-key", 3, (*world).rotateHeadKey},
+	{"rotate-subject-key", 3, (*world).rotateSubjectKey},
+	{"rotate-national-key", 3, (*world).rotateNationalKey},
+
+	{"long-wait", 3, (*world).longWait},
+	{"stop", 15, (*world).stopNode},
+	{"start", 50, (*world).startNode},
+	{"restart", 12, (*world).restartNode},
+	{"lose-subject-keys", 6, (*world).loseSubjectKeys},
+	{"partition", 30, (*world).partition},
+	{"reconnect", 15, (*world).reconnect},
+	{"backup", 8, (*world).backup},
+	{"restore", 14, (*world).restore},
+	{"recover", 3, (*world).recoverNode},
+	{"restart-mirror", 12, (*world).restartMirror},
+	{"mirror-away", 10, (*world).mirrorAway},
+	{"replace-mirror", 8, (*world).replaceMirror},
+}
+
+func TestMain(m *testing.M) {
+	metrics.NewBandwidthCounter().LogSentMessage(1) // starts a goroutine that libp2p never ends, so it must be outside of any bubble
+	debug.SetGCPercent(400)
+	os.Exit(m.Run())
+}
+
+// checkOnce makes each rapid.Check of t run one history, with a fixed seed.
+func checkOnce(t *testing.T) {
+	for name, value := range map[string]string{"rapid.checks": "1", "rapid.seed": "1", "rapid.nofailfile": "true", "rapid.shrinktime": "0s"} {
+		before := flag.Lookup(name).Value.String()
+		t.Cleanup(func() { check(flag.Set(name, before)) })
+		check(flag.Set(name, value))
+	}
+	if testing.Short() {
+		check(flag.Set("rapid.checks", "5")) // rapid divides by five
+	}
+}
+
+// TestModel drives a federation through random histories, and checks every door against the model after each step. See docs/evidence/model.md.
+func TestModel(t *testing.T) {
+	checkOnce(t)
+	counts, start := new(tally), time.Now()
+	defer func() { t.Logf("%d steps in %v\n%s", counts.steps, time.Since(start).Round(time.Second), counts) }()
+	for seed := cmp.Or(*firstSeed, uint64(rand.Uint32())); counts.steps < *totalSteps; seed++ {
+		check(flag.Set("rapid.seed", fmt.Sprint(seed)))
+		rapid.Check(t, func(r *rapid.T) {
+			// Goroutines and timers of the nodes are not deterministic, so a failure is reported as it happened instead of being shrunk.
+			w := &world{rapid: r, tally: counts, log: slog.New(slog.DiscardHandler)}
+			if failure := w.live(t, w.run); failure != nil {
+				t.Errorf("the history with -seed %d:\n%s\nfails at step %d of the run: %v", seed, strings.Join(w.history, "\n"), counts.steps, failure)
+			}
+		})
+	}
+	for _, d := range doors {
+		for _, route := range d.routes {
+			if route = d.name + ": " + route; *totalSteps**allDoors >= 100*100 && counts.counts[[3]string{"routes of doors", route, "valid"}] == 0 {
+				t.Errorf("%s has never said valid, so nothing about it was checked", route)
+			}
+		}
+		if d.at != nodesOnly && *totalSteps**allDoors >= 100*100 && counts.counts[[3]string{"doors of mirrors", d.name, "valid"}] == 0 {
+			t.Errorf("%s has never said valid at a mirror", d.name)
+		}
+		if takesPDF := d.scope == model.Verdict && d.serves == nil && !d.neverInvalid; takesPDF && *totalSteps**allDoors >= 200*100 &&
+			counts.counts[[3]string{"doors, about a PDF", d.name, "valid"}] == 0 {
+			t.Errorf("%s has never called a PDF valid", d.name)
+		}
+	}
+}
+
+func TestEveryDoorIsAsked(t *testing.T) {
+	var asked []string
+	for _, d := range doors {
+		asked = append(asked, d.routes...)
+	}
+	declared := append(sharing.Doors(), folderRoute)
+	for _, rt := range node.Routes() {
+		if rt.Door == route.Door {
+			declared = append(declared, rt.Pattern)
+		}
+	}
+	asked = slices.Compact(slices.Sorted(slices.Values(asked))) // a live code takes another way behind the same route
+	if slices.Sort(declared); !slices.Equal(asked, declared) {
+		t.Errorf("TestModel asks\n%q\nand the routes declare these doors:\n%q", asked, declared)
+	}
+}
+
+// A failure ends a history.
+type failure string
+
+func (w *world) failf(format string, args ...any) { panic(failure(fmt.Sprintf(format, args...))) }
+
+// notef adds a line to the history.
+func (w *world) notef(format string, args ...any) {
+	line := time.Now().UTC().Format("02T15:04:05.000 ") + fmt.Sprintf(format, args...)
+	if w.history = append(w.history, line); *nodeLogs {
+		fmt.Fprintln(os.Stderr, line)
+	}
+}
+
+// live runs one history in a bubble, and returns what ended it early.
+func (w *world) live(t *testing.T, history func()) (failed any) {
+	dir, err := os.MkdirTemp("/dev/shm", "hutong-model") // memory, where fsync is free
+	if err != nil {
+		dir = t.TempDir()
+	}
+	defer os.RemoveAll(dir)
+	if *nodeLogs {
+		w.log = slog.New(slog.NewTextHandler(os.Stderr, nil))
+	}
+	guarded := func(run func()) {
+		defer func() {
+			r := recover()
+			if _, expected := r.(failure); r != nil && !expected {
+				r = fmt.Sprintf("%v\n%s", r, debug.Stack())
+			}
+			if failed == nil {
+				failed = r
+			} else if r != nil {
+				failed = fmt.Sprintf("%v\nand then: %v", failed, r)
+			}
+		}()
+		run()
+	}
+	synctest.Test(t, func(*testing.T) {
+		time.Sleep(time.Until(time.Date(2026, 11, 2, 8, 0, 0, 0, time.UTC)))
+		guarded(func() { w.found(dir); history() })
+		guarded(w.shutDown)
+		time.Sleep(time.Hour) // for the last timeouts
+	})
+	return failed
+}
+
+func (w *world) run() {
+	var urn []operation
+	for i, o := range operations {
+		named := func(list string) bool { return slices.Contains(strings.Split(list, ","), o.name) }
+		if !named(*without) && (i < basicOperations || named(*only) || *only == "" && w.chance("in this history", 67)) {
+			urn = append(urn, slices.Repeat([]operation{o}, o.weight)...)
+		}
+	}
+	w.issueCodes()
+	w.issueFile()
+	w.issuePDF()
+	for step := 1; step <= *length; step++ {
+		w.tally.steps++
+		w.step(step, urn)
+	}
+	w.heal()
+	for _, l := range w.licences {
+		w.expect(l)
+	}
+}
+
+// step runs one operation and asks the doors: about the licence that it touched, about another, and about those of an affected province.
+func (w *world) step(number int, urn []operation) {
+	for {
+		o, lines := pick(w, "operation", urn), len(w.history)
+		w.notef("STEP %d: %s", number, o.name)
+		if o.run(w) {
+			w.tally.add("operations", o.name, "run")
+			w.calm = w.calm && o.name == "heal"
+			break
+		}
+		w.history = slices.Delete(w.history, lines, lines+1)
+	}
+	time.Sleep(pick(w, "pause", []time.Duration{0, 0, 100 * time.Millisecond, 300 * time.Millisecond}))
+	other, asked := pick(w, "licence", w.licences), cheapDoors
+	if w.chance("all doors", *allDoors) {
+		asked = doors
+	}
+	w.ask(w.recent[0], asked)
+	w.ask(other, cheapDoors[:1])
+	for _, l := range where(w.licences, func(l *licence) bool { return l.home() == w.affected }) {
+		w.ask(l, cheapDoors[:1])
+	}
+	w.affected = nil
+}
+
+func (w *world) healAndExpect() bool {
+	w.heal()
+	w.expect(w.recent[0])
+	return true
+}
+
+// number draws a number below n. It is uniform, whereas rapid's integers favour the ends of their range.
+func (w *world) number(name string, n int) (v int) {
+	for _, bit := range rapid.SliceOfN(rapid.Bool(), 16, 16).Draw(w.rapid, name) {
+		if v *= 2; bit {
+			v++
+		}
+	}
+	return v * n >> 16
+}
+
+func (w *world) chance(name string, percent int) bool { return w.number(name, 100) < percent }
+
+func pick[T any](w *world, name string, from []T) T { return from[w.number(name, len(from))] }
+
+// someProvince returns a province that is not in a compromised session.
+func (w *world) someProvince() *province {
+	if w.chance("favourite", 70) && w.favourite.pinned == 0 {
+		return w.favourite
+	}
+	return pick(w, "province", where(w.provinces, func(p *province) bool { return p.pinned == 0 }))
+}
+
+// someLicence returns a genuine licence that keep accepts, often a recent one, or nil.
+func (w *world) someLicence(keep func(*licence) bool) *licence {
+	all := where(w.recent, func(l *licence) bool { return l.enrolled() && l.home().pinned == 0 && keep(l) })
+	if len(all) == 0 {
+		return nil
+	}
+	if w.chance("recent", 40) {
+		return all[0]
+	}
+	return pick(w, "licence", all)
+}
+
+// touch makes l the licence about which all doors are asked next.
+func (w *world) touch(l *licence) {
+	w.recent = append([]*licence{l}, where(w.recent, func(other *licence) bool { return other != l })...)
+}
+
+// touchProvince has all licences of p verified next, and touches the most recent one.
+func (w *world) touchProvince(p *province) {
+	w.affected = p
+	if all := where(w.recent, func(l *licence) bool { return l.home() == p }); len(all) > 0 {
+		w.touch(all[0])
+	}
+}
+
+// A tally counts outcomes by table and row.
+type tally struct {
+	steps  int
+	counts map[[3]string]int
+}
+
+func (t *tally) add(table, row, outcome string) {
+	if t.counts == nil {
+		t.counts = map[[3]string]int{}
+	}
+	t.counts[[3]string{table, row, outcome}]++
+}
+
+func (t *tally) String() string {
+	var b strings.Builder
+	var last [3]string
+	for _, key := range slices.SortedFunc(maps.Keys(t.counts), func(x, y [3]string) int { return slices.Compare(x[:], y[:]) }) {
+		if key[0] != last[0] {
+			fmt.Fprintf(&b, "\n%s", key[0])
+		}
+		if key[1] != last[1] {
+			fmt.Fprintf(&b, "\n  %-40s", key[1])
+		}
+		fmt.Fprintf(&b, " %7d %s", t.counts[key], key[2])
+		last = key
+	}
+	return b.String()
+}

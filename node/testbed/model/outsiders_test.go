@@ -1,0 +1,81 @@
+package model_test
+
+import (
+	"crypto/rand"
+	"fmt"
+	"time"
+
+	"github.com/hutong-project/hutong/node/testbed/model"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+const notJoined = "530000"
+
+var outsiders = map[model.Outsider]string{model.Stranger: "stranger", model.Unenrolled: "unenrolled", model.Renewed: "renewed", model.Impostor: "impostor"}
+
+// enrolled reports whether a listed authority issued l under an anchor, and so keeps its status.
+func (l *licence) enrolled() bool { return !l.truth.Forged && l.truth.Outsider == 0 }
+
+func selfMade(name, code string, key *sm2sig.PrivateKey) *certs.Certificate {
+	t := certs.Template{CommonName: name, OrganizationCode: code, NotBefore: now() - year, NotAfter: now() + year}
+	return must(certs.Parse(must(certs.SelfSigned(rand.Reader, t, key))))
+}
+
+// outsider has somebody seal a file under a certificate that no list has.
+func (w *world) outsider() bool {
+	p, kind := w.someProvince(), model.Outsider(1+w.number("outsider", len(outsiders)))
+	a := &anchor{id: fmt.Sprint(outsiders[kind], ".", len(w.history)), authority: pick(w, "authority", p.authorities), key: trusttest.NewKey()}
+	region, ca := p.name(), p.CA
+	if kind == model.Stranger {
+		region, ca = notJoined, w.Root
+	}
+	if kind == model.Stranger || kind == model.Unenrolled {
+		a.authority = &authority{Authority: &trusttest.Authority{Grant: trusttest.Grant{Code: string(must(identifier.MakeUSCC("11", region, "99999999")))}}, home: p}
+	}
+	if a.certificate = ca.Certify(certs.Template{CommonName: a.id, OrganizationCode: a.authority.Code}, a.key.Public()); kind == model.Impostor {
+		a.certificate = selfMade(a.id, a.authority.Code, a.key)
+	}
+	l := w.newLicence(a, now(), false, true)
+	l.truth.Outsider, l.truth.Province = kind, region
+	l.sign()
+	w.notef("an outsider seals %s in the name of %s", l, a.authority.Code)
+	w.touch(l)
+	return true
+}
+
+// disguise withdraws an anchor, whose key then seals a file under a self-made certificate. That must not make it an outsider.
+func (w *world) disguise() bool {
+	listed := w.usedAnchor()
+	if listed == nil {
+		return false
+	}
+	if p := listed.authority.home; entryIn(&p.list().List, listed.id).Status != list.Withdrawn {
+		w.publishList(p, func(l *list.List) { w.setStanding(listed, entryIn(l, listed.id), list.Withdrawn) })
+	}
+	time.Sleep(time.Second)
+	a := *listed
+	a.certificate = selfMade("somebody else", "", a.key)
+	l := w.newLicence(&a, now(), false, true)
+	l.truth.Forged = true
+	l.sign()
+	w.notef("the withdrawn key seals %s under a self-made certificate", l)
+	w.touch(l)
+	return true
+}
+
+// completeness has a province state that it has listed all issuers of the licences, or take that back.
+func (w *world) completeness() bool {
+	p := w.someProvince()
+	types, status := []string{licenceType}, "stated"
+	if len(p.list().CompleteTypes) > 0 {
+		types, status = nil, "dropped"
+	}
+	w.notef("completeness of %s", describe(w.state(p, model.Completeness, p.name(), status, now())))
+	w.publishList(p, func(l *list.List) { l.CompleteTypes = types })
+	w.touchProvince(p)
+	return true
+}

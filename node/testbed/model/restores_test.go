@@ -1,0 +1,192 @@
+package model_test
+
+import (
+	"fmt"
+	"log/slog"
+	"net/url"
+	"slices"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/testbed/model"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// What a restore does to the state that is never published.
+
+// A loss is a restore or a recovery whose report nobody has acknowledged.
+type loss struct {
+	period    api.LossPeriod // the report must cover it
+	proposals []*proposal    // made before it
+	passes    []pass         // likewise
+	seen      bool           // an earlier heal has found the report
+}
+
+// A pass is a holder's code or a download link. It may be used once.
+type pass struct {
+	name string
+	use  func(*member) (accepted bool)
+}
+
+// passes returns a new code and a new link for some licence of p, as far as its cluster gives them now.
+func (w *world) passes(p *province) (all []pass) {
+	nodes := running(p.nodes)
+	i := slices.IndexFunc(w.licences, func(l *licence) bool {
+		return l.enrolled() && l.home() == p && l.identifier != "" && len(l.events) == 0
+	})
+	if i < 0 || len(nodes) == 0 {
+		return nil
+	}
+	id, asker := w.licences[i].identifier, p.authorities[0]
+
+	var code api.HolderCode
+	body := object{"identifier": id, "province": p.Code, "authority": asker.Code, "purpose": "测试"}
+	if w.call(nodes[0], request{route: "POST /v1/holder-codes", token: p.holdersToken, body: body, within: answerWithin}, &code).ok() {
+		all = append(all, pass{"holder's code", func(n *member) bool {
+			var a api.Answer
+			q := object{"operation": "info", "identifier": id, "province": p.Code, "purpose": "测试", "holderCode": code.HolderCode}
+			return w.call(n, request{route: "POST /v1/questions", token: asker.Token, body: q}, &a).ok() && len(a.Fields) > 0
+		}})
+	}
+
+	var link struct{ Data struct{ Content string } }
+	body = object{"head": object{"accessToken": p.askerToken}, "data": object{"certificateIdentifier": id}}
+	if w.call(nodes[0], request{route: "POST /license/national/getdownloadurl", body: body, within: answerWithin}, &link); link.Data.Content != "" {
+		all = append(all, pass{"download link", func(n *member) bool {
+			return w.call(n, request{route: "GET " + must(url.Parse(link.Data.Content)).RequestURI()}, nil).ok()
+		}})
+	}
+	return all
+}
+
+// lose stops the cluster of p, and notes what must not outlive its data.
+func (w *world) lose(p *province) {
+	p.loss = &loss{proposals: p.proposed, passes: w.passes(p)}
+	w.stop(p.nodes...)
+	p.loss.period = api.LossPeriod{Since: now(), Until: now()}
+}
+
+// checkLoss checks a healed province that has lost data. Its operator acknowledges the report at the second heal.
+func (w *world) checkLoss(p *province) {
+	n, want := p.nodes[0], p.loss.period
+	w.awaitReport(p, fmt.Sprintf("%q", want), func(got *api.LossPeriod) bool {
+		return got != nil && got.Since <= want.Since && got.Until >= want.Until
+	})
+	for _, old := range p.loss.proposals {
+		var got api.Proposal
+		w.call(n, request{route: "GET /v1/status-proposals/" + old.id, token: old.by.secondToken}, &got)
+		if got.Stage == "pending" || got.Stage == "approved" {
+			w.failf("a proposal from before the restore is %s at %s: %s", got.Stage, n.name, describe(old.stated))
+		}
+		w.tally.add("after a restore", "proposal", "not open")
+	}
+	for _, old := range p.loss.passes {
+		if old.use(n) {
+			w.failf("%s accepts a %s from before the restore", n.name, old.name)
+		}
+		w.tally.add("after a restore", old.name, "refused")
+	}
+	if !p.loss.seen {
+		p.loss.seen = true
+		return
+	}
+	s, _ := w.stateOf(n)
+	if s.Loss != nil && w.write(n, request{route: "POST /v1/cluster/loss", token: p.operatorToken, body: api.LossRead{Finished: s.Loss.Until}}, nil).ok() {
+		w.awaitReport(p, "none", func(got *api.LossPeriod) bool { return got == nil })
+		p.loss = nil
+	}
+}
+
+// awaitReport waits until the report that each node of p shows is right.
+func (w *world) awaitReport(p *province, want string, right func(*api.LossPeriod) bool) {
+	w.await(func() string {
+		for _, n := range p.nodes {
+			if s, ok := w.stateOf(n); !ok || !right(s.Loss) {
+				return fmt.Sprintf("%s reports the loss %v, want %s", n.name, s.Loss, want)
+			}
+		}
+		return ""
+	})
+}
+
+// TestRestoreUndoesNoDecision runs a history that chance rarely brings about: the backup has an open proposal and an open objection, and
+// the decisions on both are lost.
+func TestRestoreUndoesNoDecision(t *testing.T) {
+	checkOnce(t)
+	rapid.Check(t, func(r *rapid.T) {
+		w := &world{rapid: r, tally: new(tally), log: slog.New(slog.DiscardHandler)}
+		if failure := w.live(t, w.loseDecisions); failure != nil {
+			t.Error(failure)
+		}
+	})
+}
+
+func (w *world) loseDecisions() {
+	p := w.provinces[0]
+	l := w.newLicence(p.anchors[0], now(), false, true)
+	l.sign()
+	must(p.store.Add(l.forms[len(l.forms)-1].data))
+	officer := func(route string, body, out any) {
+		if r := w.write(p.nodes[0], request{route: route, token: l.authority().secondToken, body: body}, out); !r.ok() {
+			w.failf("%s: %s %s", route, r, r.problem.Detail)
+		}
+	}
+	var objection struct{ ID string }
+	step := func(state api.ObjectionState, disputed bool) {
+		officer("POST /v1/objections/"+objection.ID+"/steps", api.Decision{State: state, Note: "测试"}, nil)
+		w.expectMark(l, disputed)
+	}
+	heal := func() { w.calm = false; w.heal() }
+
+	d := &draft{by: l.authority(), licence: l, name: l.name(true)}
+	d.fact = model.Fact{Kind: model.Event, Province: p.name(), About: l.truth.Licence, Status: "revoked", Since: int64(now())}
+	proposed := w.propose(p.nodes[0], d, w.truth.State(d.fact))
+	officer("POST /v1/objections", object{"identifier": l.identifier, "item": "certificateHolderName", "ground": "测试"}, &objection)
+	step(api.ObjectionAccepted, true)
+	p.backups = nil
+	heal() // makes a backup
+
+	officer("POST /v1/status-proposals/"+proposed.id+"/reject", nil, nil)
+	step(api.ObjectionUpheld, false)
+	spent := w.spendPasses(p)
+	w.lose(p)
+	p.loss.passes = append(p.loss.passes, spent...)
+	w.restoreFrom(p, p.backups[0])
+	heal()
+	w.expectMark(l, false)
+	step(api.ObjectionChecking, true)
+	w.spendPasses(p)
+
+	w.stop(p.nodes...)
+	if heal(); p.loss != nil {
+		w.failf("the report cannot be acknowledged")
+	}
+	w.expect(l)
+}
+
+// spendPasses requires that a new code and a new link work.
+func (w *world) spendPasses(p *province) []pass {
+	spent := where(w.passes(p), func(fresh pass) bool { return fresh.use(p.nodes[0]) })
+	if len(spent) != 2 {
+		w.failf("of a new code and a new link, only these work: %v", spent)
+	}
+	return spent
+}
+
+// expectMark lets the leader look at the objections twice. Then every node must show l as disputed, or none.
+func (w *world) expectMark(l *licence, disputed bool) {
+	time.Sleep(time.Minute)
+	w.await(func() string {
+		for _, n := range w.nodes() {
+			var got struct{ DisputedSince trust.Time }
+			r := w.call(n, request{route: "POST /v1/verify", body: l.forms[len(l.forms)-1].data, mediaType: "application/octet-stream"}, &got)
+			if !r.ok() || got.DisputedSince.IsZero() == disputed {
+				return fmt.Sprintf("%s at %s: %s, disputed = %v, want %v", l, n.name, r, !got.DisputedSince.IsZero(), disputed)
+			}
+		}
+		return ""
+	})
+}

@@ -1,0 +1,125 @@
+package model_test
+
+import (
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/node/testbed/model"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// anchorTheft has a thief forge a licence with a stolen key. The province then lists the key as compromised.
+func (w *world) anchorTheft() bool {
+	l := w.someLicence(func(l *licence) bool {
+		return !l.anchor.stolen && !l.truth.File && len(l.events) > 0 && w.admitted(l.home())
+	})
+	if l == nil {
+		return false
+	}
+	a, last := l.anchor, max(w.nextPosition(l.home()), 1)-1
+	time.Sleep(time.Second)
+	a.stolen = true
+	w.touch(w.forge(l))
+	w.notef("a thief has the key of %s, and makes %s", a.id, w.recent[0])
+	w.state(l.home(), model.Compromise, a.id, "", now())
+	w.publishList(l.home(), func(next *list.List) {
+		e := entryIn(next, a.id)
+		if e.CompromisedSince, e.LastTrustedIndex = now(), &last; e.Status != list.Withdrawn {
+			w.setStanding(a, e, list.Withdrawn)
+		}
+	})
+	return true
+}
+
+// stealProvince has a thief with a province's keys list a backdated anchor, issue under it, and declare a licence valid. It returns the
+// province and the thief's statements, or nil.
+func (w *world) stealProvince() (*province, []*model.Fact) {
+	if w.outcast() != nil {
+		return nil, nil
+	}
+	p := w.someProvince()
+	w.heal()
+	honest := len(w.truth.Facts())
+	time.Sleep(time.Second)
+	a := w.listAnchor(p.authorities[0], now()-100*trusttest.Day)
+	p.anchors = p.anchors[:len(p.anchors)-1] // no honest operation uses it
+	time.Sleep(time.Second)
+	if d := w.draftEvent(func(l *licence) bool { return l.home() == p && l.authority().Operated }); d != nil {
+		d.fact.Status = "valid"
+		w.submit(d)
+	}
+	l := w.newLicence(a, now()-50*trusttest.Day, true, true)
+	l.truth.Forged = true
+	l.sign()
+	w.notef("a thief has listed %s, and makes %s", a.id, l)
+	w.touchProvince(p)
+	w.touch(l)
+	w.calm = false
+	return p, w.truth.Facts()[honest:]
+}
+
+// provinceTheft has the coordinator answer a theft with a suspension alone.
+func (w *world) provinceTheft() bool {
+	p, _ := w.stealProvince()
+	if p != nil {
+		w.setMembership(p, national.Suspended, func(*national.Province) {})
+	}
+	return p != nil
+}
+
+// compromised has the coordinator answer a theft by pinning the last head with an honest trust list.
+func (w *world) compromised() bool {
+	p, stolen := w.stealProvince()
+	if p == nil {
+		return false
+	}
+	w.meanwhile(p) // the pin cuts it for good
+	time.Sleep(time.Second)
+	var history struct{ Heads [][]byte }
+	witness := where(w.provinces, func(other *province) bool { return other != p })[0].nodes[0]
+	w.write(witness, request{route: "GET /v1/trust-lists/" + p.name() + "/history"}, &history)
+	var last *head.Document
+	for _, raw := range history.Heads {
+		if h := must(head.Read(raw)); h.TrustList.Digest == p.Lists[len(p.Lists)-2].Digest {
+			last = h
+		}
+	}
+	if last == nil {
+		w.failf("%s remembers no head with the last honest trust list of %s", witness.name, p.Code)
+	}
+	w.notef("the coordinator pins the head of %s, with %d leaves", last.Issued, last.Log.Size)
+	p.pinned = len(p.Lists) - 1
+	pin := w.state(p, model.Pin, p.name(), "pinned", now())
+	for _, f := range w.truth.Facts() {
+		if slices.Contains(stolen, f) {
+			f.VoidedBy = pin
+		}
+		if f.Province == p.name() && f.Kind.Record() == model.StatusLog && !f.AcknowledgedBefore(int64(last.Issued)) {
+			w.truth.Lose(f)
+		}
+	}
+	w.setMembership(p, national.Suspended, func(e *national.Province) {
+		e.Compromised = &national.Compromise{Head: *refOf(last), TrustList: last.TrustList.Digest, Log: last.Log}
+	})
+	return true
+}
+
+// replaceStolenKeys brings a compromised province back: with new keys, in a session that continues the pinned list and log.
+func (w *world) replaceStolenKeys(p *province) {
+	headKeys := w.newHeadKey(p)
+	w.setMembership(p, national.Admitted, func(e *national.Province) {
+		e.Session, e.LogState, e.ListKeys, e.HeadKeys = e.Session+1, &e.Compromised.Log, p.newListKey(), headKeys
+	})
+	p.Lists, p.pinned, p.checkpoints = p.Lists[:p.pinned], 0, nil
+	w.signFirstList(p)
+	if w.calm = false; w.chance("a mirror that never had the cut events", 50) {
+		w.renew(pick(w, "mirror", w.mirrors))
+	}
+	w.heal()
+	for _, l := range where(w.licences, func(l *licence) bool { return l.home() == p && len(l.events) > 0 }) {
+		w.expect(l)
+	}
+}

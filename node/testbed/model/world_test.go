@@ -1,0 +1,355 @@
+package model_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/node/testbed/model"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/node/tools/licences"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/copies"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+var codes = []trust.Province{"310000", "330000", "440000", "510000"} // the first has three nodes
+
+const (
+	headInterval = 30 // seconds
+	maxHeadAge   = 60
+	year         = 365 * trusttest.Day
+	licenceType  = nodetest.LicenceType
+)
+
+// A world is a federation of real nodes together with its model. It lives in one synctest bubble.
+type world struct {
+	*trusttest.World
+	truth   model.World
+	rapid   *rapid.T
+	tally   *tally
+	log     *slog.Logger
+	history []string
+
+	network *network
+	outside *host // of the clients and the licence stores, which reach every node
+	client  *http.Transport
+
+	provinces []*province
+	mirrors   []*member // each follows the one before; the first follows the nodes of its home
+	favourite *province // gets most operations, so that they interact
+	licences  []*licence
+	recent    []*licence // the subjects of the latest operations, the newest first
+	affected  *province  // by the latest operation; may be nil
+	proposals []*proposal
+	moved     []*model.Fact // events that may have another position than in their receipt
+	readings  sync.Map      // by the SHA-256 of their content
+
+	// Since the last heal:
+	calm     bool      // nothing has happened
+	restored *province // has lost data; may be nil
+	expelled bool      // a province was suspended, perhaps with the only copy of a published event
+}
+
+type province struct {
+	*trusttest.Province
+	dir         string
+	nodes       []*member
+	authorities []*authority
+	anchors     []*anchor
+	sealMaker   *trusttest.Authority
+	listKey     *sm2sig.PrivateKey
+	subjectKeys []*statuslog.SubjectKey // the current one is last
+
+	operatorToken, askerToken, holdersToken string
+
+	store     *licences.Store
+	stopStore func()
+
+	crl         certs.CRLTemplate // the latest of its CA
+	backups     []backup
+	checkpoints []checkpoint
+	proposed    []*proposal // decided or not
+	loss        *loss       // may be nil
+	pinned      int         // in a compromised session, the number of its trust lists that count; otherwise 0
+	inCeremony  bool        // it has a new session or new keys since the last heal
+	oldSession  bool        // the cluster may not know yet that a new session has begun
+}
+
+func (p *province) name() string { return string(p.Code) }
+
+type authority struct {
+	*trusttest.Authority
+	home        *province
+	secondToken string // of another officer
+	table       *table // of its connector; may be nil
+	ownType     string // a type that only its anchors claim
+	covered     bool   // the log covers its credentials
+	promises    bool   // the latest trust list has an interval for it
+	reporting   bool   // it sends signs of life while the test waits for the doors
+}
+
+type anchor struct {
+	sealDrafts int // events about its seal, logged or not
+
+	id          string
+	authority   *authority
+	key         *sm2sig.PrivateKey
+	certificate *certs.Certificate
+	stolen      bool
+}
+
+// A member is one node of a cluster, or a mirror.
+type member struct {
+	name  string
+	home  *province
+	cfg   *config.Config
+	host  *host
+	truth *model.Node
+	stop  func() error // nil while it is stopped
+	feeds map[*province]*feedReader
+
+	mirror *mirrorRole // nil for a node
+}
+
+func must[T any](v T, err error) T { return trusttest.Must(v, err) }
+
+func check(err error) { must(0, err) }
+
+func now() trust.Time { return trust.TimeOf(time.Now()) }
+
+// found creates the federation, starts it and waits until it has agreed on the first lists.
+func (w *world) found(dir string) {
+	w.network = &network{listeners: map[string]*listener{}, conns: map[*conn]bool{}}
+	w.outside = &host{network: w.network}
+	w.client = &http.Transport{
+		MaxIdleConnsPerHost: 32, DisableCompression: true,
+		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return w.outside.Dial(ctx, address) },
+	}
+	port := 7000
+	plan := nodetest.Plan{Dir: dir, Questions: true, Policy: national.DefaultPolicy(), Ports: func(n int) (ports []int, _ error) {
+		for range n {
+			port++
+			ports = append(ports, port)
+		}
+		return ports, nil
+	}}
+	plan.Policy.Clocks.HeadInterval, plan.Policy.Clocks.MaxHeadAge = headInterval, maxHeadAge
+	for _, code := range codes {
+		plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{Province: code, Codes: true, Authorities: []trusttest.Grant{
+			{ID: "operated-" + string(code), Operated: true}, {ID: "signing-" + string(code)}, {ID: "uncovered-" + string(code), Operated: true},
+		}})
+	}
+	plan.Clusters[0].Nodes = 3
+	f := must(nodetest.New(plan))
+	w.World = f.World
+	for _, c := range f.Clusters {
+		w.addProvince(c, f.Askers[c.Province].Token)
+	}
+	w.favourite = pick(w, "favourite", w.provinces[:2])
+	w.addMirrors(dir)
+	w.heal()
+}
+
+// addProvince completes the files of a cluster and signs its first trust list. The first authority lists the CA that certifies all.
+func (w *world) addProvince(c *localnet.Cluster, askerToken string) {
+	p := &province{Province: w.Provinces[c.Province], dir: c.Dir, askerToken: askerToken}
+	w.provinces = append(w.provinces, p)
+	p.listKey, p.ListLifetime = p.ListKey(), year
+	tokens := c.Nodes[0].Config.API.Tokens
+	p.operatorToken = must(access.AddOperatorToken(tokens, "operator"))
+	p.holdersToken = must(access.AddHoldersToken(tokens, "platform"))
+	for i, a := range p.Authorities {
+		p.authorities = append(p.authorities, &authority{
+			Authority: a, home: p, secondToken: must(access.AddToken(tokens, "second-"+a.ID, a.Code)), ownType: fmt.Sprint("own-type-", i), covered: i < 2,
+		})
+		p.anchors = append(p.anchors, &anchor{id: a.ID, authority: p.authorities[i], key: a.Key, certificate: a.Certificate})
+	}
+	p.sealMaker = p.AddAuthority(trusttest.Grant{ID: "seal-maker", Types: []string{}})
+	ca, maker := p.NewAnchors[0], p.NewAnchors[len(p.NewAnchors)-1]
+	ca.Authority, ca.CredentialTypes = p.authorities[0].Code, []string{p.authorities[0].ownType}
+	maker.Roles, maker.Formats = []list.Role{list.RoleSealMaker}, formats
+	maker.Authority, maker.StatusKeys, maker.StatusSigner = ca.Authority, ca.StatusKeys, ca.StatusSigner
+	p.NewAnchors = []list.Anchor{ca, maker}
+	for _, a := range p.anchors {
+		entry := w.entryOf(a, a.certificate.NotBefore)
+		if !a.authority.Operated {
+			entry.StatusKeys = []list.StatusKey{{Key: a.authority.StatusKey.Public()}}
+		}
+		p.NewAnchors = append(p.NewAnchors, entry)
+	}
+
+	check(licences.Create(p.storeDir(), nodetest.Guard))
+	for _, n := range c.Nodes {
+		m := &member{
+			name: n.Name, home: p, cfg: must(config.Load(n.ConfigFile)), host: &host{network: w.network, side: 1},
+			truth: w.truth.AddNode(p.name()), feeds: map[*province]*feedReader{},
+		}
+		configure(m.cfg, p)
+		p.nodes = append(p.nodes, m)
+	}
+	digest := p.addSubjectKey()
+	p.signList(func(l *list.List) {
+		l.SubjectKeyDigest, l.EncryptionKey = digest, p.EncryptionKey().Public()
+		l.Codes = nodetest.Patterns(p.Code)
+		if w.chance("second officer", 30) {
+			l.ApprovalAbove = 10
+		}
+	})
+}
+
+func configure(cfg *config.Config, p *province) {
+	cfg.Cluster.Heartbeat, cfg.Federation.Exchange = config.Duration(time.Second), config.Duration(10*time.Second)
+	cfg.Disk.ReserveMiB, cfg.Disk.CacheMiB, cfg.Verify.TablesMiB = new(0), 8, new(0)
+	cfg.Stores = licences.NodeConfig(p.storeDir(), "http://"+p.storeAddress(), "gbt36906")
+	cfg.Services = config.Services{IdentityType: licenceType, MissesPerPerson: 1_000_000, MissesPerAsker: 1_000_000}
+	cfg.Stores = append(cfg.Stores, nodetest.ResolvingStore(p.storeDir(), "http://"+p.storeAddress()))
+	cfg.Services.Codes = []config.CodeRelease{{Pattern: "app", Fields: []string{"certificateHolderName", "certificateHolderCode"}}}
+	for _, code := range codes {
+		right := config.Right{Province: string(code), Authority: "*", Operations: []string{"identity", "search", "info", "copy"}, Types: []string{licenceType}, Law: "测试"}
+		cfg.Services.Rights = append(cfg.Services.Rights, right)
+	}
+}
+
+// entryOf returns the entry of a new anchor for a trust list, and tells the model.
+func (w *world) entryOf(a *anchor, since trust.Time) list.Anchor {
+	e := trusttest.Anchor(a.id, a.authority.Code, a.certificate)
+	e.Since, e.Formats, e.CredentialTypes = since, formats, []string{licenceType, a.authority.ownType}
+	if a.authority.Operated {
+		e.StatusSigner = list.SignerOperator
+	}
+	if !a.authority.covered {
+		e.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
+	}
+	w.state(a.authority.home, model.Standing, a.id, "granted", since)
+	return e
+}
+
+func (w *world) state(p *province, kind model.Kind, about, status string, since trust.Time) *model.Fact {
+	return w.truth.State(model.Fact{Kind: kind, Province: p.name(), About: about, Status: status, Since: int64(since)})
+}
+
+// addSubjectKey creates a subject key. The nodes read it at their next start.
+func (p *province) addSubjectKey() trust.Digest {
+	file := filepath.Join(p.dir, fmt.Sprintf("subject-%d.pem", len(p.subjectKeys)))
+	key := must(keyfile.NewSubjectKey(file, nodetest.Guard))
+	p.subjectKeys = append(p.subjectKeys, key)
+	for _, n := range p.nodes {
+		n.cfg.Keys.Subject = append([]string{file}, n.cfg.Keys.Subject...)
+	}
+	return key.Digest()
+}
+
+func (p *province) storeDir() string     { return filepath.Join(p.dir, "licences") }
+func (p *province) storeAddress() string { return "127.0.0.1:80" + p.name()[:2] }
+
+// openStore starts the province's licence store unless it is running. It believes that every licence is in force.
+func (w *world) openStore(p *province) {
+	if p.store != nil {
+		return
+	}
+	var sealers []copies.Sealer
+	for _, a := range p.authorities {
+		sealers = append(sealers, copies.Sealer{Key: a.Key})
+	}
+	store, l := must(licences.Open(p.storeDir(), nodetest.Guard, sealers...)), must(w.outside.Listen(p.storeAddress()))
+	stop := background(func(ctx context.Context) error { return store.Serve(ctx, l, w.log) })
+	p.store, p.stopStore = store, func() {
+		check(stop())
+		check(store.Close())
+		p.store = nil
+	}
+}
+
+func background(run func(context.Context) error) (stop func() error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	ended := make(chan error, 1)
+	go func() { ended <- run(ctx) }()
+	return func() error {
+		cancel()
+		return <-ended
+	}
+}
+
+// start starts the nodes that are stopped.
+func (w *world) start(nodes ...*member) {
+	for _, n := range nodes {
+		if n.mirror != nil {
+			w.startMirror(n)
+		} else if n.stop == nil {
+			w.openStore(n.home)
+			opened, err := node.OpenIn(node.Environment{Network: n.host, KeyRounds: 1}, n.cfg, w.log.With("node", n.name))
+			if err != nil {
+				w.failf("%s does not start: %v", n.name, err)
+			}
+			n.stop = background(opened.Run)
+			w.truth.CatchUp(n.truth)
+		}
+	}
+}
+
+// stop stops the nodes that are running, all at once.
+func (w *world) stop(nodes ...*member) {
+	w.client.CloseIdleConnections()
+	err := localnet.Parallel(running(nodes), func(n *member) error {
+		stop := n.stop
+		n.stop = nil
+		return stop()
+	})
+	if err != nil {
+		w.failf("a node has failed: %v", err)
+	}
+}
+
+// shutDown stops all nodes and stores, so that time passes without work.
+func (w *world) shutDown() {
+	defer func() {
+		for _, p := range w.provinces {
+			if p.store != nil {
+				p.stopStore()
+			}
+		}
+	}()
+	w.stop(w.verifiers()...)
+}
+
+func (w *world) nodes() (all []*member) {
+	for _, p := range w.provinces {
+		all = append(all, p.nodes...)
+	}
+	return all
+}
+
+func running(nodes []*member) []*member {
+	return where(nodes, func(n *member) bool { return n.stop != nil })
+}
+
+func where[T any](all []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(v T) bool { return !keep(v) })
+}
+
+// entry returns the province's entry in the latest national list.
+func (w *world) entry(p *province) *national.Province {
+	e, _ := w.National().Province(p.Code)
+	return e
+}
+
+func (w *world) admitted(p *province) bool { return w.entry(p).Status == national.Admitted }

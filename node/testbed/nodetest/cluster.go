@@ -1,0 +1,183 @@
+package nodetest
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/clustertls"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// Passphrase encrypts all key files.
+const Passphrase = "nodetest"
+
+// Guard opens all key files. Tests derive their keys in one round. Benchmarks keep the real cost, which is part of a node's start.
+var Guard = func() keyfile.Guard {
+	g := keyfile.Under(Passphrase)
+	if testing.Testing() {
+		g.Rounds = 1
+	}
+	return g
+}()
+
+// addCluster admits a province and writes the files of its nodes, except for the configurations.
+func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
+	c := &localnet.Cluster{Province: cp.Province, Dir: filepath.Join(plan.Dir, string(cp.Province))}
+	f.Clusters = append(f.Clusters, c)
+	p := f.Admit(cp.Province)
+	if cp.Types != nil {
+		p.Entry.Types = cp.Types
+	}
+	if f.withCodes[p.Code] = cp.Codes; cp.Codes {
+		p.Entry.CodeStarts = []pattern.Grant{{Kind: pattern.Live}, {Start: Patterns(p.Code)[0].Start, Kind: pattern.Live}}
+	}
+	if plan.Roots == nil {
+		p.CA = f.Root.Subordinate("测试省级认证中心 " + string(p.Code))
+		p.NewAnchors = append(p.NewAnchors, trusttest.BareAnchor("ca", p.CA.Certificate.Raw))
+	}
+	for _, g := range cp.Authorities {
+		p.AddAuthority(g)
+	}
+	if cp.Store != "" {
+		f.Stores[p.Code] = newStore(p)
+	}
+	shared, err := writeSecrets(c.Dir, p)
+	if err != nil {
+		return err
+	}
+	log := cmp.Or(plan.Logger, slog.New(slog.DiscardHandler))
+	if s := f.Stores[p.Code]; s != nil {
+		if err := s.start(c.Dir, cp.Store, &shared, log); err != nil {
+			return err
+		}
+		if cp.Codes {
+			shared.Stores = append(shared.Stores, ResolvingStore(filepath.Join(c.Dir, "licences"), s.URL))
+		}
+	}
+	if cp.SubjectKey {
+		shared.Keys.Subject = []string{filepath.Join(c.Dir, "subject.pem")}
+		if f.SubjectKeys[p.Code], err = keyfile.NewSubjectKey(shared.Keys.Subject[0], Guard); err != nil {
+			return err
+		}
+	}
+	if plan.Questions {
+		asker := Asker{Code: trusttest.AuthorityCode(p.Code, 9000)}
+		if asker.Token, err = access.AddAskerToken(shared.API.Tokens, "test-asker", asker.Code); err != nil {
+			return err
+		}
+		f.Askers[p.Code], shared.API.Sharing = asker, &config.Sharing{}
+		shared.Keys.Encryption = []string{filepath.Join(c.Dir, "encryption.pem")}
+		if err := keyfile.SaveSM2(shared.Keys.Encryption[0], keyholder.RoleEncryption, p.EncryptionKey(), Guard); err != nil {
+			return err
+		}
+	}
+	ips := cp.IPs
+	if ips == nil {
+		ips = slices.Repeat([]string{"127.0.0.1"}, max(cp.Nodes, 1))
+	}
+	if p.Entry.Peers, err = addNodes(c, shared, ips, plan.Ports); err != nil {
+		return err
+	}
+	for _, n := range c.Nodes {
+		n.Binary, n.Logger = plan.Binary, log
+		if cp.Configure != nil {
+			cp.Configure(&n.Config)
+		}
+	}
+	if cp.TLCP {
+		return writePairs(c, NodeAuthority(f.World, p))
+	}
+	if cp.TLS {
+		return writeCertificates(c)
+	}
+	return nil
+}
+
+// writeSecrets writes a cluster's passphrase, tokens and online keys, and returns the configuration that its nodes share.
+func writeSecrets(dir string, own *trusttest.Province) (config.Config, error) {
+	cfg := config.Config{
+		Province: string(own.Code), DataDir: "data",
+		Cluster: config.Cluster{Bootstrap: true, Heartbeat: config.Duration(DefaultHeartbeat)},
+		// Many nodes share one disk, so a slow sync must not terminate the process.
+		Disk:       config.Disk{ReserveMiB: new(1), Limit: config.Duration(2 * time.Minute)},
+		Federation: config.Federation{Identity: "peer.pem", Exchange: config.Duration(DefaultExchange)},
+		API:        config.API{Allow: []string{"127.0.0.0/8"}, Tokens: filepath.Join(dir, "access.yaml")},
+		Keys: config.Keys{
+			Head:     []string{filepath.Join(dir, "head-"+string(own.Code)+".pem")},
+			Operator: filepath.Join(dir, "operator.pem"), Secret: filepath.Join(dir, "secret.pem"), PassphraseFile: filepath.Join(dir, "passphrase"),
+		},
+		Log: config.Log{Level: "info"},
+	}
+	err := errors.Join(os.MkdirAll(dir, 0o700), keyfile.Write(cfg.Keys.PassphraseFile, []byte(Passphrase+"\n")), access.Create(cfg.API.Tokens))
+	if err != nil {
+		return cfg, err
+	}
+	for _, a := range own.Authorities {
+		if a.Token, err = access.AddToken(cfg.API.Tokens, a.ID, a.Code); err != nil {
+			return cfg, err
+		}
+	}
+	keys := map[string]*sm2sig.PrivateKey{cfg.Keys.Head[0]: own.HeadKey(), cfg.Keys.Operator: own.OperatorKey(), cfg.Keys.Secret: trusttest.NewKey()}
+	roles := map[string]keyholder.Role{cfg.Keys.Head[0]: keyholder.RoleHead, cfg.Keys.Operator: keyholder.RoleOperator, cfg.Keys.Secret: keyholder.RoleClusterSecret}
+	// Key derivation is slow, so use all cores.
+	return cfg, localnet.Parallel(slices.Collect(maps.Keys(keys)), func(file string) error {
+		return keyfile.SaveSM2(file, roles[file], keys[file], Guard)
+	})
+}
+
+// addNodes adds a node on free ports of each IP address, and returns the peers for the national list.
+func addNodes(c *localnet.Cluster, cfg config.Config, ips []string, take func(int) ([]int, error)) (peers []national.Peer, err error) {
+	ports, err := take(3 * len(ips))
+	if err != nil {
+		return nil, err
+	}
+	cfg.Cluster.Members = make([]config.Member, len(ips)) // shared by all nodes
+	for i, ip := range ips {
+		raft, p2p, api := ports[3*i], ports[3*i+1], ports[3*i+2]
+		cfg.Node = fmt.Sprintf("node-%d", i+1)
+		cfg.Cluster.Members[i] = config.Member{ID: cfg.Node, Address: fmt.Sprint(ip, ":", raft)}
+		cfg.Federation.Listen, cfg.API.Listen = fmt.Sprint(ip, ":", p2p), fmt.Sprint("127.0.0.1:", api)
+		dir := filepath.Join(c.Dir, cfg.Node)
+		if err := os.Mkdir(dir, 0o700); err != nil {
+			return nil, err
+		}
+		id, err := keyfile.NewIdentity(filepath.Join(dir, cfg.Federation.Identity), cfg.Node, Guard)
+		if err != nil {
+			return nil, err
+		}
+		peers = append(peers, national.Peer{ID: id.String(), Addrs: []string{fmt.Sprintf("/ip4/%s/tcp/%d", ip, p2p)}})
+		c.Nodes = append(c.Nodes, &Node{Name: cfg.Province + "/" + cfg.Node, ConfigFile: filepath.Join(dir, "node.yaml"), Config: cfg})
+	}
+	return peers, nil
+}
+
+// writeCertificates gives the cluster an ID, a CA and a certificate for each node.
+func writeCertificates(c *localnet.Cluster) error {
+	now := time.Now()
+	ca := trusttest.Must(clustertls.NewAuthority(c.Province, now))
+	return localnet.Parallel(c.Nodes, func(n *Node) error {
+		key := trusttest.Must(clustertls.NewKey())
+		certificate := trusttest.Must(ca.Issue(c.Province, n.Config.Node, &key.PublicKey, now, now.AddDate(0, 0, clustertls.DefaultDays)))
+		prefix := filepath.Join(filepath.Dir(n.ConfigFile), "cluster")
+		files := &config.TLS{Certificate: prefix + ".pem", Key: prefix + "-key.pem", CA: prefix + "-ca.pem"}
+		n.Config.Cluster.TLS, n.Config.Cluster.ID = files, sm3.Sum(ca.PEM()).String()
+		return errors.Join(keyfile.Write(files.Certificate, certificate), keyfile.Write(files.CA, ca.PEM()), keyfile.SaveECDSA(files.Key, keyholder.RoleSecret, key, Guard))
+	})
+}

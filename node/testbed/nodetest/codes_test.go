@@ -1,0 +1,123 @@
+package nodetest_test
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+
+	"rsc.io/qr"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/verdict"
+	"github.com/hutong-project/hutong/trust/verdict/receipt"
+)
+
+// A scanning is a visit that shows live codes.
+type scanning struct {
+	visit
+	id      string
+	secrets []string // of all codes, without their start
+}
+
+func (s *scanning) show(shape int) verdict.Request {
+	p := nodetest.Patterns(home)[shape]
+	code := must(s.store.Show(p, s.id))
+	s.secrets = append(s.secrets, strings.TrimPrefix(code, p.Start))
+	return verdict.Request{Credential: code, Purpose: purpose, Clerk: clerk}
+}
+
+// want checks the result, basis and first reason of a verdict, or the HTTP status of a refusal.
+func (s *scanning) want(token string, q verdict.Request, want string) *verdict.Verdict {
+	s.Helper()
+	v, err := s.counter.Client.VerifyAs(s.ctx, token, q)
+	got := fmt.Sprint(err)
+	if p, ok := errors.AsType[*client.ProblemError](err); ok {
+		got = fmt.Sprint(p.Status)
+	} else if err == nil {
+		got = fmt.Sprint(v.Result, " ", v.Basis, " ", v.Reasons[0].Code)
+	}
+	if text := string(must(json.Marshal(v))) + fmt.Sprint(err); got != want || strings.Contains(text, s.secrets[len(s.secrets)-1]) {
+		s.Fatalf("Verify = %s in %s, want %s without the code", got, text, want)
+	}
+	return v
+}
+
+// everyDoor presents live codes at each door. Whatever does not reach the home must leave the code unspent.
+func (s *scanning) everyDoor() {
+	const valid = "valid home home-vouches"
+	token, q := s.asker.Token, s.show(0)
+	with := func(change func(*verdict.Request)) verdict.Request {
+		changed := q
+		change(&changed)
+		return changed
+	}
+	s.want("", q, "indeterminate  code-needs-home")
+	s.want(token[:len(token)-4]+"AAAA", q, fmt.Sprint(http.StatusUnauthorized))
+	s.want(token, with(func(q *verdict.Request) { q.Purpose = "" }), "indeterminate home code-needs-purpose")
+	s.want(token, with(func(q *verdict.Request) { q.Clerk = q.Credential }), fmt.Sprint(http.StatusBadRequest))
+	s.want(token, with(func(q *verdict.Request) { q.ValidAt = 1_795_334_400 }), fmt.Sprint(http.StatusBadRequest))
+	s.want(token, with(func(q *verdict.Request) { q.Province = string(relaying) }), "indeterminate  code-ambiguous")
+	l := s.want(token, q, valid).Home.Licences[0]
+	s.ask(api.Question{Operation: ask.Info, Identifier: l.Identifier, HolderCode: l.HolderCode}, ask.Answered)
+	s.want(token, q, "indeterminate home code-used")
+	s.want(token, with(func(q *verdict.Request) { q.Credential = q.Credential[:len(q.Credential)-32] + strings.Repeat("0", 32) }), "indeterminate home code-unknown")
+
+	q = s.show(1)
+	if v := s.want(token, q, "indeterminate  code-ambiguous"); len(v.Candidates) != 2 {
+		s.Errorf("the candidates of a bare number = %v, want two", v.Candidates)
+	}
+	s.want(token, with(func(q *verdict.Request) { q.Province = string(home) }), valid)
+	q = s.show(0)
+	s.want(token, with(func(q *verdict.Request) { q.HolderName = clerk }), "indeterminate home code-of-another")
+	q = s.show(0)
+	s.want(token, with(func(q *verdict.Request) { q.Credential = string(must(qr.Encode(q.Credential, qr.M)).PNG()) }), valid)
+
+	s.receipt()
+	s.oldClients()
+}
+
+func (s *scanning) receipt() {
+	q := s.show(0)
+	q.HolderNumber = number
+	var signed api.SignedVerdict
+	s.must(json.Unmarshal(s.http(s.counter, "POST", "/v1/verify/receipt", s.asker.Token, string(must(json.Marshal(q)))), &signed))
+	r := must(receipt.Read([]byte(signed.Envelope), nil)).Receipt
+	want := fmt.Sprintf(`{"question":%q,"pattern":"app","compared":["number"],"match":"same","types":{"active":[%q]}}`, signed.Verdict.Home.Question, nodetest.LicenceType)
+	if got := string(must(json.Marshal(r.Home))); got != want || r.Result != verdict.Valid || r.IssuedIn != home || !r.Credential.IsZero() {
+		s.Errorf("the receipt = %+v with %s, want valid with %s and no digest", r, got, want)
+	}
+	uses := s.http(s.home, "POST", "/v1/credentials/uses", s.store.HoldersToken, fmt.Sprintf(`{"identifier":%q}`, s.id))
+	if !strings.Contains(string(uses), r.Home.Question) {
+		s.Errorf("the holder's records lack question %s: %s", r.Home.Question, uses)
+	}
+}
+
+func (s *scanning) oldClients() {
+	data := map[string]any{"useCause": purpose, "certCodes": []string{nodetest.LicenceType}, "certTypeCode": nodetest.LicenceType}
+	call := func(path, want string) string {
+		s.Helper()
+		got := string(s.http(s.counter, "POST", path, s.asker.Token, string(must(json.Marshal(map[string]any{"data": data})))))
+		m := regexp.MustCompile(want).FindStringSubmatch(got)
+		if m == nil {
+			s.Fatalf("%s = %s, want %s", path, got, want)
+		}
+		return m[len(m)-1]
+	}
+	data["qrcode"] = s.show(0).Credential
+	call("/CertShare/queryCertInfoByQRcode", `"status":0.*"czzt":"`+name)
+	call("/gb/csj/zzj/verifyqrcode.do", `"status":"1".*二维码已失效`)
+	data["qrcode"] = s.show(1).Credential
+	call("/gb/csj/zzj/verifyqrcode.do", `"status":"1".*330000.*440000.*code-ambiguous`)
+	data["province"] = home
+	call("/gb/csj/zzj/verifyqrcode.do", `"status":"0".*"userinfo":{"idCard":"`+number+`","userName":"`+name)
+	data["qrcode"] = s.show(0).Credential
+	data["trxId"] = call("/ChannelVerify/begin/verify", `"trxId":"([^"]+)"`)
+	call("/ChannelVerify/current/status", `"verifyStatus":2`)
+	call("/CertShare/queryCertInfosByVerifyTrx", `"status":0.*`+number)
+}

@@ -1,0 +1,119 @@
+package nodetest
+
+import (
+	"context"
+	"errors"
+	"io"
+	"path/filepath"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	raftport "github.com/hutong-project/hutong/consensus/transport"
+	"github.com/hutong-project/hutong/federation/admission"
+	"github.com/hutong-project/hutong/federation/transport"
+	"github.com/hutong-project/hutong/node/security/clustertls"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/tlcpcert"
+	"github.com/hutong-project/hutong/node/security/tlcpnodes"
+	"github.com/hutong-project/hutong/node/testbed/tlcpcerttest"
+	"github.com/hutong-project/hutong/trust/registry"
+)
+
+// A ClusterPort is the Raft port of a node that does not run.
+type ClusterPort struct {
+	*raftport.Port
+	members consensustest.Servers
+	id      string
+}
+
+// OpenClusterPort listens with the node's TLS or TLCP. change edits the configuration first and may be nil.
+func OpenClusterPort(n *Node, change func(*raftport.Config)) (p *ClusterPort, err error) {
+	cfg := &n.Config
+	p = &ClusterPort{id: cfg.Node}
+	for _, m := range cfg.Cluster.Members {
+		p.members.Add(m.ID, m.Address)
+	}
+	c := raftport.Config{Bind: cfg.Self().Address, Own: cfg.Code(), Members: p.members.All}
+	if t := cfg.Cluster.TLS; t != nil {
+		c.Credentials, err = clustertls.Open(clustertls.Config{
+			Province: c.Own, Node: cfg.Node, Certificate: t.Certificate, Key: t.Key, CA: t.CA, Guard: Guard, Logger: n.Logger,
+		})
+	} else {
+		c.Channel, err = tlcpnodes.OpenCluster(tlcpcert.Config{Paths: *cfg.Cluster.TLCP, LoadKey: tlcpcerttest.LoadKey}, c.Own, cfg.Node)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if change != nil {
+		change(&c)
+	}
+	p.Port, err = raftport.Listen(c)
+	return p, err
+}
+
+// Handshake connects to another port, sends one byte and disconnects. It returns the errors of both ends. A failure closes the other port.
+func (p *ClusterPort) Handshake(to *ClusterPort) error {
+	accepted := make(chan error, 1)
+	go func() {
+		conn, err := to.Accept()
+		if err == nil {
+			_, err = io.ReadFull(conn, make([]byte, 1))
+			conn.Close()
+		}
+		accepted <- err
+	}()
+	address := to.members[0].Address
+	for _, m := range to.members {
+		if string(m.ID) == to.id {
+			address = m.Address
+		}
+	}
+	conn, err := p.Dial(address, time.Minute)
+	if err != nil {
+		return errors.Join(err, to.Close(), <-accepted)
+	}
+	defer conn.Close()
+	_, err = conn.Write([]byte{0})
+	return errors.Join(err, <-accepted)
+}
+
+// A FederationPort is the libp2p transport of a node that does not run.
+type FederationPort struct{ *transport.Transport }
+
+// OpenPort listens like the node and admits the peers of the national list. change edits the configuration first and may be nil.
+func (f *Federation) OpenPort(n *Node, change func(*transport.Config)) (p *FederationPort, err error) {
+	cfg := &n.Config
+	c := transport.Config{Listen: cfg.Federation.Listen, Logger: n.Logger, Registerer: prometheus.NewRegistry(), Rejected: func(string) {}}
+	c.Identity, err = keyfile.LoadIdentity(filepath.Join(filepath.Dir(n.ConfigFile), cfg.Federation.Identity), cfg.Node, Guard)
+	if t := cfg.Federation.TLCP; t != nil && err == nil {
+		c.TLCP, err = tlcpnodes.OpenFederation(tlcpcert.Config{Paths: *t, LoadKey: tlcpcerttest.LoadKey}, cfg.Code(), cfg.Node, f.National)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if change != nil {
+		change(&c)
+	}
+	p = new(FederationPort)
+	if p.Transport, err = transport.Open(c); err != nil {
+		return nil, err
+	}
+	p.Admit(admission.Derive(&registry.View{National: f.National()}, cfg.Code(), p.Host().ID()))
+	return p, nil
+}
+
+// Handshake connects to another port, waits for its answer to libp2p's identify request, and disconnects.
+func (p *FederationPort) Handshake(ctx context.Context, to *FederationPort) error {
+	id := to.Host().ID()
+	if err := p.Host().Connect(network.WithForceDirectDial(ctx, ""), peer.AddrInfo{ID: id}); err != nil { // without backoff
+		return err
+	}
+	if !to.Connected(p.Host().ID()) {
+		return errors.New("the other port dropped the connection")
+	}
+	return p.Host().Network().ClosePeer(id)
+}

@@ -1,0 +1,50 @@
+package nodetest
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+
+	"github.com/hutong-project/hutong/consensus/transport/freeports"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/mirror"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// StartMirror starts a mirror that follows upstreams, which are addresses or directories. It belongs to the first cluster's province, and
+// runs like that cluster's nodes. change may edit it before its start, and may be nil. The mirror may not be ready yet: see WaitReady.
+// The caller stops it.
+func (f *Federation) StartMirror(name string, change func(*Node), upstreams ...string) (*Node, error) {
+	ports, err := freeports.Take(1)
+	if err != nil {
+		return nil, err
+	}
+	c := f.Clusters[0]
+	like := c.Nodes[0]
+	m := localnet.NewMirror(filepath.Dir(c.Dir), name, fmt.Sprint("127.0.0.1:", ports[0]), like.Config.Pin(), upstreams...)
+	m.Config.Province, m.Binary, m.Logger = string(c.Province), like.Binary, like.Logger
+	if change != nil {
+		change(m)
+	}
+	if err := m.Configure(); err != nil {
+		return nil, err
+	}
+	return m, m.Start()
+}
+
+// WaitReady waits until a node or a mirror is ready.
+func WaitReady(ctx context.Context, n *Node) error {
+	return localnet.Retry(ctx, n.Name+" to be ready", localnet.Timeout, n.Ready, n)
+}
+
+// FillFolder does what `hutong mirror --once` does.
+func FillFolder(ctx context.Context, upstream string, pin trust.Digest, dir string) error {
+	cfg := &config.Config{DataDir: dir, NationalPin: pin.String(), Mirror: &config.Mirror{Upstreams: []string{upstream}}}
+	if err := cfg.Complete(); err != nil {
+		return err
+	}
+	_, err := mirror.Once(ctx, mirror.Config{Settings: cfg, Logger: slog.New(slog.DiscardHandler)})
+	return err
+}

@@ -1,0 +1,116 @@
+package nodetest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/tools/licences"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/copies"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// LicenceType is the type of the licences in a Store. Identity checks use it too.
+const LicenceType = "11100000000013127D001"
+
+// An Asker is an office that issues nothing.
+type Asker struct{ Code, Token string }
+
+// A Store is a province's licence store. It serves from this process, between New and Federation.Close.
+type Store struct {
+	Authority    *trusttest.Authority // seals the licences; the cluster signs its status events
+	HoldersToken string
+	URL          string
+
+	licences   *licences.Store
+	maker      *trusttest.Authority
+	subjectKey trust.Digest
+	serial     atomic.Int64
+	stop       func() error
+}
+
+// newStore grants a store's authorities.
+func newStore(p *trusttest.Province) *Store {
+	grant := func(id string, role list.Role, types ...string) *trusttest.Authority {
+		a := p.AddAuthority(trusttest.Grant{ID: id, Types: append([]string{}, types...), Operated: true})
+		anchor := &p.NewAnchors[len(p.NewAnchors)-1]
+		anchor.Roles, anchor.Formats = []list.Role{role}, []string{ofd.Format}
+		return a
+	}
+	return &Store{
+		Authority: grant("store", list.RoleIssuer, LicenceType), maker: grant("store-seal-maker", list.RoleSealMaker),
+		stop: func() error { return nil },
+	}
+}
+
+// start creates the store below a cluster's directory and adds it to the nodes' configuration.
+func (s *Store) start(clusterDir, dialect string, cfg *config.Config, log *slog.Logger) error {
+	cfg.Keys.Subject = []string{filepath.Join(clusterDir, "store-subject.pem")}
+	key, err := keyfile.NewSubjectKey(cfg.Keys.Subject[0], Guard)
+	if err != nil {
+		return err
+	}
+	s.subjectKey = key.Digest()
+	if s.HoldersToken, err = access.AddHoldersToken(cfg.API.Tokens, "store-holders"); err != nil {
+		return err
+	}
+	dir := filepath.Join(clusterDir, "licences")
+	if err := licences.Create(dir, Guard); err != nil {
+		return err
+	}
+	if s.licences, err = licences.Open(dir, Guard, copies.Sealer{Key: s.Authority.Key}); err != nil {
+		return err
+	}
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return errors.Join(err, s.licences.Close())
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	ended := make(chan error)
+	go func() { ended <- s.licences.Serve(ctx, l, log) }()
+	s.stop = sync.OnceValue(func() error {
+		cancel()
+		err := <-ended
+		return errors.Join(err, s.licences.Close())
+	})
+	s.URL = "http://" + l.Addr().String()
+	cfg.Stores, cfg.Services.IdentityType = licences.NodeConfig(dir, s.URL, dialect), LicenceType
+	cfg.Services.OpenTypes = []string{LicenceType}
+	cfg.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"identity"}, Law: "test"}}
+	return nil
+}
+
+// Issue seals a licence for a person, with more files in its package, and adds it to the store. Call it after the trust list is published.
+func (s *Store) Issue(name, number string, more ...ofdbuild.File) (id string, file []byte, err error) {
+	a, now := s.Authority, trust.TimeOf(time.Now())
+	id = trusttest.Must(identifier.NewLicence(LicenceType, a.Code, fmt.Sprintf("TEST%012d", s.serial.Add(1)), 1)).Text()
+	info := ofdbuild.SealInfo{Version: 4, Name: "测试专用章", Signers: [][]byte{a.Certificate.Raw}, Created: now, From: now, Until: now + trusttest.Day}
+	seal := trusttest.Must(ofdbuild.Sign(info.DER(), s.maker.Key, s.maker.Certificate.Raw))
+	document := append(ofdbuild.Document("证照标识", id, "证照名称", "居民身份证", "持证主体", name, "持证主体代码", number), more...)
+	file = trusttest.Must(trusttest.Must(document.Seal(seal, a.Key, a.Certificate.Raw, now)).Zip())
+	_, err = s.licences.Add(file)
+	return id, file, err
+}
+
+// Close stops the nodes, the stand-ins and the stores. Only the nodes can be started again.
+func (f *Federation) Close() error {
+	err := errors.Join(f.Federation.Close(), f.standIns.close())
+	for _, s := range f.Stores {
+		err = errors.Join(err, s.stop())
+	}
+	return err
+}

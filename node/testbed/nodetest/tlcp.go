@@ -1,0 +1,33 @@
+package nodetest
+
+import (
+	"errors"
+	"path/filepath"
+	"time"
+
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/tlcpcert"
+	"github.com/hutong-project/hutong/node/security/tlcpnodes"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/node/testbed/tlcpcerttest"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// NodeAuthority returns a new CA under the world's root that may certify the nodes of p in the federation.
+func NodeAuthority(w *trusttest.World, p *trusttest.Province) *tlcpcert.Authority {
+	key := trusttest.NewKey()
+	t := certs.Template{CommonName: string(p.Code), Organization: p.Entry.NameZH, CA: true}
+	return &tlcpcert.Authority{Key: key, Certificate: w.Root.Certify(t, key.Public())}
+}
+
+// writePairs gives each node cluster.tlcp and federation.tlcp.
+func writePairs(c *localnet.Cluster, provincial *tlcpcert.Authority) error {
+	own, caFile := trusttest.Must(tlcpcert.NewAuthority("cluster", trusttest.NewKey(), time.Now())), filepath.Join(c.Dir, "tlcp-nodes-ca.pem")
+	return errors.Join(keyfile.Write(caFile, own.PEM()), localnet.Parallel(c.Nodes, func(n *Node) error {
+		cfg, dir, subject := &n.Config, filepath.Dir(n.ConfigFile), tlcpnodes.Subject(c.Province, n.Config.Node)
+		cfg.Cluster.TLCP = new(tlcpcert.Beside(filepath.Join(dir, "tlcp-cluster.pem"), caFile))
+		cfg.Federation.TLCP = new(tlcpcert.Beside(filepath.Join(dir, "tlcp-federation.pem"), ""))
+		return errors.Join(tlcpcerttest.Write(own, subject, *cfg.Cluster.TLCP), tlcpcerttest.Write(provincial, subject, *cfg.Federation.TLCP))
+	}))
+}

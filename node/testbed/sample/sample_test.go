@@ -1,0 +1,101 @@
+package sample_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/testbed/sample"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+func TestProvince(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	p, err := sample.Open(ctx, sample.Config{Dir: t.TempDir() + "/data", Issuers: 2, Neighbours: []trust.Province{"330000"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := p.Close(); err != nil {
+			t.Errorf("Close() = %v, want nil", err)
+		}
+	})
+	for _, is := range p.Issuers {
+		text, handle := is.Issue()
+		if got := judge(t, p, text); got.Result != verdict.Valid {
+			t.Errorf("a fresh credential of %s is %s %v, want valid", is.ID, got.Result, got.Reasons)
+		}
+		if _, err := p.SetStatus(ctx, is, statuslog.StatusRevoked, handle); err != nil {
+			t.Fatal(err)
+		}
+		if got := judge(t, p, text); got.Result != verdict.Invalid || !got.Has(verdict.CredentialRevoked) {
+			t.Errorf("a revoked credential of %s is %s %v, want invalid", is.ID, got.Result, got.Reasons)
+		}
+	}
+	if err := p.WaitHead(ctx); err != nil {
+		t.Error(err)
+	}
+	raw := p.NextNational()
+	if err := p.Registry.AdoptNational(ctx, [][]byte{raw}); err != nil {
+		t.Errorf("AdoptNational(next) = %v, want nil", err)
+	}
+}
+
+func judge(t *testing.T, p *sample.Province, text string) *verdict.Verdict {
+	t.Helper()
+	c, err := qrcode.Decode(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	reading := p.Registry.Reading()
+	defer reading.Close()
+	return verdict.Judge(reading.View, reading, c, verdict.Input{Now: trust.TimeOf(time.Now())})
+}
+
+// The cached status of an anchor's certificates is dropped when the state changes.
+func TestCertificateRevoked(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	p, err := sample.Open(ctx, sample.Config{Dir: t.TempDir() + "/data", Issuers: 2})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := p.Close(); err != nil {
+			t.Errorf("Close() = %v, want nil", err)
+		}
+	})
+	is := p.Issuers[0]
+	text, _ := is.Issue()
+	before := p.Registry.Reading()
+	defer before.Close()
+	for range 2 { // looked up, then cached
+		if got := judge(t, p, text); got.Result != verdict.Valid {
+			t.Fatalf("a fresh credential is %s %v, want valid", got.Result, got.Reasons)
+		}
+	}
+	var subject trust.Subject
+	for _, a := range before.View.Provinces[sample.Code].List.Evaluated().Anchors {
+		if a.ID == is.ID {
+			subject = statuslog.CertificateSubject(a.Certificate.Issuer(), a.Certificate.SerialDER)
+		}
+	}
+	signed := is.Batch(1, statuslog.Event{
+		Kind: statuslog.KindCertificate, Subject: subject, Status: statuslog.StatusRevoked, Effective: trust.TimeOf(time.Now().Add(-24 * time.Hour)),
+	})
+	if _, err := p.Registry.AppendBatch(ctx, signed); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		if got := judge(t, p, text); got.Result != verdict.Invalid || !got.Has(verdict.CertificateRevoked) {
+			t.Errorf("with its issuer's certificate revoked it is %s %v, want invalid", got.Result, got.Reasons)
+		}
+	}
+	if entries, err := before.Events(sample.Code, "", statuslog.KindCertificate, subject); err != nil || len(entries) != 0 {
+		t.Errorf("the earlier reading has %d events, %v, want none", len(entries), err)
+	}
+}

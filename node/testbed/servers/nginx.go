@@ -1,0 +1,90 @@
+package servers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+
+	"github.com/hutong-project/hutong/consensus/transport/freeports"
+	"github.com/hutong-project/hutong/node/security/apitls"
+)
+
+// An NginxSite describes what nginx serves.
+type NginxSite struct {
+	File  string   // path of deploy/nginx/hutong.conf
+	Nodes []string // host:port of each
+	Path  string   // such as /hutong; empty means the root
+	Port  int      // 0 means a free one
+}
+
+// Nginx is Debian's nginx with the configuration that the project ships. It connects to the nodes from 127.0.0.1, and its cache of files serves
+// only that address.
+type Nginx struct {
+	*process
+	URL         string // https://127.0.0.1:PORT, with the path
+	Certificate string // PEM file, self-signed
+	AccessLog   string // file
+}
+
+// nginxMain stands in for Debian's nginx.conf. One process runs as the caller, who need not be root.
+const nginxMain = `daemon off; master_process off; pid nginx.pid; error_log stderr;
+events {}
+http {
+	access_log off;
+	client_body_temp_path temp; proxy_temp_path temp; fastcgi_temp_path temp; scgi_temp_path temp; uwsgi_temp_path temp;
+	include hutong.conf;
+}`
+
+// Start starts nginx. It changes only what an operator would: addresses, file names and the path.
+func (s NginxSite) Start(ctx context.Context) (_ *Nginx, err error) {
+	program, err := find("nginx")
+	if err != nil {
+		return nil, err
+	}
+	shipped, err := os.ReadFile(s.File)
+	if err != nil {
+		return nil, err
+	}
+	if s.Port == 0 {
+		ports, err := freeports.Take(1)
+		if err != nil {
+			return nil, err
+		}
+		s.Port = ports[0]
+	}
+	dir, err := os.MkdirTemp("", "nginx")
+	if err != nil {
+		return nil, err
+	}
+	address := fmt.Sprintf("127.0.0.1:%d", s.Port)
+	n := &Nginx{URL: "https://" + address + s.Path, Certificate: filepath.Join(dir, "hutong.crt"), AccessLog: filepath.Join(dir, "hutong.log")}
+	site := strings.NewReplacer("listen 443 ", "listen "+address+" ", "/etc/nginx/", dir+"/", "/var/log/nginx/", dir+"/",
+		"/var/lib/nginx/", dir+"/", "10.31.0.0/16 ", "127.0.0.1/32 ", "location / {", "location "+s.Path+"/ {").Replace(string(shipped))
+	site = regexp.MustCompile(`(?m)(?:^ +server 10\.\S+( .*\n))+`).ReplaceAllString(site, "server "+strings.Join(s.Nodes, "${1}server ")+"${1}")
+	err = errors.Join(
+		apitls.Create(apitls.Config{Certificate: n.Certificate, Key: filepath.Join(dir, "hutong.key")}, []string{"127.0.0.1"}),
+		os.WriteFile(filepath.Join(dir, "hutong.conf"), []byte(site), 0o600),
+		os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(nginxMain), 0o600))
+	if err != nil {
+		return nil, errors.Join(err, os.RemoveAll(dir))
+	}
+	cmd := exec.Command(program, "-p", dir, "-c", filepath.Join(dir, "nginx.conf"), "-e", "stderr")
+	n.process, err = run(ctx, dir, cmd, syscall.SIGTERM, func(ctx context.Context) error {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	})
+	if err != nil {
+		return nil, err
+	}
+	return n, nil
+}

@@ -1,0 +1,65 @@
+// Package tlcpcerttest writes TLCP certificate pairs for tests.
+package tlcpcerttest
+
+import (
+	"errors"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/node/security/tlcpcert"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// Passphrase encrypts the keys. It equals nodetest.Passphrase.
+const Passphrase = "nodetest"
+
+// A CA is a root CA and the file of its certificate.
+type CA struct {
+	*tlcpcert.Authority
+	File string
+}
+
+// New creates a CA.
+func New(t testing.TB) *CA {
+	t.Helper()
+	ca := &CA{trusttest.Must(tlcpcert.NewAuthority("test", trusttest.Must(sm2sig.Generate(nil)), time.Now())), filepath.Join(t.TempDir(), "tlcp-ca.pem")}
+	if err := keyfile.Write(ca.File, ca.PEM()); err != nil {
+		t.Fatal(err)
+	}
+	return ca
+}
+
+// Issue writes a pair with new keys.
+func (ca *CA) Issue(t testing.TB, s tlcpcert.Subject) tlcpcert.Paths {
+	t.Helper()
+	p := tlcpcert.Beside(filepath.Join(t.TempDir(), "pair.pem"), ca.File)
+	if err := Write(ca.Authority, s, p); err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+// Open issues a pair and opens it.
+func (ca *CA) Open(t testing.TB, s tlcpcert.Subject) *tlcpcert.Files {
+	t.Helper()
+	return trusttest.Must(tlcpcert.Open(tlcpcert.Config{Paths: ca.Issue(t, s), LoadKey: LoadKey}))
+}
+
+// Write writes a pair with new keys to the new files of p. It ignores p.CA.
+func Write(ca *tlcpcert.Authority, s tlcpcert.Subject, p tlcpcert.Paths) error {
+	sign, encrypt := trusttest.Must(sm2sig.Generate(nil)), trusttest.Must(sm2sig.Generate(nil))
+	return errors.Join(
+		keyfile.Write(p.Certificate, trusttest.Must(ca.Issue(s, sign.Public(), encrypt.Public(), time.Now()))),
+		keyfile.SaveSM2(p.SignKey, keyholder.RoleTLCPSign, sign, keyfile.Under(Passphrase)),
+		keyfile.SaveSM2(p.EncryptKey, keyholder.RoleTLCPEncrypt, encrypt, keyfile.Under(Passphrase)),
+	)
+}
+
+// LoadKey opens a key of this package.
+func LoadKey(path string) (*sm2sig.PrivateKey, error) {
+	return keyfile.LoadSM2(path, keyfile.Under(Passphrase))
+}

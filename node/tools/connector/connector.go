@@ -1,0 +1,306 @@
+package connector
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A Source has an authority's rows.
+type Source interface {
+	// Read calls each with every row of one snapshot. If since is not zero, it may leave out the licences whose rows have not changed since
+	// then. Two calls may run at once.
+	Read(ctx context.Context, since time.Time, each func(*source.Row) error) (source.Result, error)
+}
+
+// Config holds the dependencies and settings of a Connector.
+type Config struct {
+	Node   *client.Client
+	Token  string // of the authority
+	Signer Signer // nil: the operator signs
+	Source Source
+	Dir    string // the state directory; created if it is missing
+	Log    *slog.Logger
+
+	Words   map[string]statuslog.Status // the source's own words for statuses
+	Zone    *time.Location              // of the times that have none; nil: such a time is an error
+	Poll    time.Duration               // between two passes of Run; default: DefaultPoll
+	Compare time.Duration               // at most between two comparisons of a source that can follow changes; default: DefaultCompare
+	Limit   int                         // changes of one kind in a day that need no confirmation; default: by the size of the table
+}
+
+// The defaults of Config.
+const (
+	DefaultPoll    = time.Second
+	DefaultCompare = 10 * time.Minute
+)
+
+// idleCatchUp is how often a connector without changes asks whether the log has lost any.
+const idleCatchUp = 30 * time.Second
+
+// An Outcome is the state after a pass.
+type Outcome struct {
+	Rows     int   `json:"rows"`          // of the source at the last comparison
+	Sent     int   `json:"sent"`          // events that this Connector has appended since it was opened
+	Waiting  int   `json:"waiting"`       // changes that a second officer has not approved
+	Reported int   `json:"reported"`      // lines of the report
+	Hold     *Hold `json:"held,omitzero"` // what waits for Confirm
+
+	Silent bool `json:"silent,omitzero"` // set by Apply: the authority owes a sign of life, which Apply does not send
+}
+
+// A Connector brings one source into the log. It is not safe for concurrent use.
+type Connector struct {
+	cfg       Config
+	store     *store
+	authority *authority            // nil until the node has named it
+	noted     map[trust.Digest]bool // the open proposals that the store has
+
+	compared  *reading    // the last comparison, without its rows; nil: the next pass must start with one
+	running   *comparison // may be nil
+	failed    bool        // the last comparison in the background
+	slow      bool        // the last comparison took too long for the promise
+	since     time.Time   // where the next read follows changes
+	newest    int64       // see reading.newest
+	unsettled bool        // the store may have pending rows
+
+	caughtUp, signed time.Time
+	outcome          Outcome
+	total            int
+	warnedLocal      atomic.Bool // of local names; a comparison sets it too
+}
+
+// A comparison runs in the background.
+type comparison struct {
+	since  time.Time // of the connector at its start
+	cancel func()
+	done   chan struct{} // closed when result or err is set
+	result *reading
+	err    error
+}
+
+// Open opens the state directory, which it locks. It calls neither the node nor the source.
+func Open(cfg Config) (*Connector, error) {
+	cfg.Poll, cfg.Compare = cmp.Or(cfg.Poll, DefaultPoll), cmp.Or(cfg.Compare, DefaultCompare)
+	s, err := openStore(cfg.Dir)
+	if err != nil {
+		return nil, err
+	}
+	return &Connector{cfg: cfg, store: s, noted: map[trust.Digest]bool{}, unsettled: true}, nil
+}
+
+// Close ends a running comparison and unlocks the state directory.
+func (c *Connector) Close() error {
+	c.abandon()
+	return c.store.db.Close()
+}
+
+// ReportPath returns the path of the report.
+func (c *Connector) ReportPath() string { return filepath.Join(c.cfg.Dir, ReportFile) }
+
+// Run makes passes until ctx ends. It returns an error only if the first pass fails, which usually means a wrong setting. Later failures
+// are logged, and no sign of life is sent while they last.
+func (c *Connector) Run(ctx context.Context) error {
+	for first, failure := true, ""; ; first = false {
+		start := time.Now()
+		_, err := c.Pass(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case err != nil && first:
+			return err
+		case err != nil && err.Error() != failure:
+			failure = err.Error()
+			c.cfg.Log.Error("the log is not being kept up to date", "error", err)
+		case err == nil && (first || failure != ""):
+			failure = ""
+			c.cfg.Log.Info("following the source", "rows", c.compared.count)
+		}
+		rest := c.within(c.cfg.Poll, 10)
+		if c.compared == nil || !c.compared.Follows || c.unsettled && !first { // the next pass will be as long, and must not keep the source busy
+			rest = max(rest, min(time.Since(start), c.within(c.cfg.Compare, 4)))
+		}
+		if pause(ctx, rest) != nil {
+			return nil
+		}
+	}
+}
+
+// within shortens d to a part of the interval that the authority has promised, if any.
+func (c *Connector) within(d, parts time.Duration) time.Duration {
+	if c.authority == nil || c.authority.Interval == 0 {
+		return d
+	}
+	return min(d, time.Duration(c.authority.Interval)*time.Second/parts)
+}
+
+// Pass treats the source as the whole table. It reads it, sends what the log lacks, and sends a sign of life if one is due and nothing is
+// held back. The first pass compares the whole table. Later ones follow changes, and compare in the background.
+func (c *Connector) Pass(ctx context.Context) (Outcome, error) {
+	err := again(func() error { return c.pass(ctx) })
+	if c.outcome.Sent = c.total; c.compared != nil {
+		c.outcome.Rows = c.compared.count
+	}
+	return c.outcome, err
+}
+
+// again repeats an attempt that another writer of the authority has overtaken. Each repetition has less to send.
+func again(attempt func() error) (err error) {
+	for range 100 {
+		if err = attempt(); !errors.Is(err, errMoved) {
+			break
+		}
+	}
+	return err
+}
+
+// pass decides only on rows that were read after the copy of the log. Otherwise an old row could undo what a faster connector has sent.
+func (c *Connector) pass(ctx context.Context) error {
+	start := time.Now()
+	if c.compared == nil || c.unsettled || start.Sub(c.caughtUp) > idleCatchUp {
+		if _, err := c.catchUp(ctx); err != nil {
+			return err
+		}
+	}
+	if err := c.refresh(ctx); err != nil {
+		return err
+	}
+	if c.unsettled && c.caughtUp.Before(start) {
+		if news, err := c.catchUp(ctx); err != nil {
+			return err
+		} else if news {
+			return errMoved
+		}
+	}
+	if c.unsettled {
+		sent := c.total
+		if err := c.settle(ctx); err != nil {
+			return err
+		}
+		if c.total > sent {
+			if _, err := c.catchUp(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	if c.compared == nil { // the log has lost its past meanwhile
+		return errMoved
+	}
+	asOf := c.compared.AsOf // a later read of changes misses deleted rows, late commits and updates that leave the time alone
+	if c.unsettled || c.failed || c.authority.Interval == 0 || asOf.Sub(c.signed) < c.within(time.Minute, 4) {
+		return nil
+	}
+	return c.signOfLife(ctx, asOf)
+}
+
+// refresh brings the copy of the table up to date.
+func (c *Connector) refresh(ctx context.Context) error {
+	if c.compared == nil || !c.compared.Follows {
+		c.abandon()
+		whole, err := c.compare(ctx, c.authority)
+		if err == nil {
+			err = c.adopt(ctx, whole)
+		}
+		if err != nil {
+			return err
+		}
+		c.since = whole.since(0)
+		return nil
+	}
+	if err := c.tend(ctx); err != nil {
+		return err
+	}
+	changes, err := c.read(ctx, c.authority, c.since, true)
+	if err == nil {
+		err = c.absorb(ctx, changes, false)
+	}
+	if err != nil {
+		return err
+	}
+	c.since, c.newest = changes.since(c.newest), max(c.newest, changes.newest)
+	return nil
+}
+
+// adopt makes the result of a comparison the connector's.
+func (c *Connector) adopt(ctx context.Context, whole *reading) error {
+	c.compared = nil // until all of it is absorbed
+	if err := c.absorb(ctx, whole, true); err != nil {
+		return err
+	}
+	if s := c.store; whole.count > 0 && s.Emptied != 0 {
+		s.Emptied, c.unsettled = 0, true
+	} else if whole.count == 0 && s.Emptied == 0 {
+		s.Pass++
+		s.Emptied, c.unsettled = s.Pass, true
+	}
+	slow := c.within(whole.took, 4) < whole.took // a sign must last for two comparisons and the rest between them
+	if slow && !c.slow {
+		c.cfg.Log.Warn("the table is too large for the promised interval, so the authority may fall silent; promise at least four times what a comparison takes",
+			"comparison", whole.took.Round(time.Millisecond), "interval", time.Duration(c.authority.Interval)*time.Second)
+	}
+	whole.rows, c.slow = nil, slow
+	c.compared, c.newest, c.failed = whole, whole.newest, false
+	return nil
+}
+
+// tend starts a comparison in the background if one is due, and adopts one that has ended.
+func (c *Connector) tend(ctx context.Context) error {
+	r := c.running
+	if r == nil {
+		if a := c.authority; time.Since(c.compared.ended) >= c.betweenComparisons() || a != c.compared.authority {
+			ctx, cancel := context.WithCancel(ctx)
+			r = &comparison{since: c.since, cancel: cancel, done: make(chan struct{})}
+			c.running = r
+			go func() {
+				defer close(r.done)
+				r.result, r.err = c.compare(ctx, a)
+			}()
+		}
+		return nil
+	}
+	select {
+	case <-r.done:
+	default:
+		return nil
+	}
+	r.cancel()
+	if c.running = nil; r.err != nil {
+		if !c.failed {
+			c.cfg.Log.Error("comparing the whole table has failed, so no sign of life is sent", "error", r.err)
+		}
+		c.failed = true
+		return nil
+	}
+	c.since = r.since // its rows are older than those that were followed meanwhile, so read those again
+	return c.adopt(ctx, r.result)
+}
+
+// betweenComparisons lets comparisons take a hundredth of the time, or a fifth while a held table waits to be repaired. A promise may
+// need more, because each sign of life needs a comparison.
+func (c *Connector) betweenComparisons() time.Duration {
+	longest := c.within(c.cfg.Compare, 4)
+	if h := c.outcome.Hold; h != nil && h.Unnamed == 0 {
+		return min(4*c.compared.took, longest)
+	}
+	return min(max(100*c.compared.took, 10*c.cfg.Poll), longest)
+}
+
+// abandon ends the comparison in the background, if there is one.
+func (c *Connector) abandon() {
+	if r := c.running; r != nil {
+		r.cancel()
+		if <-r.done; r.result != nil {
+			r.result.rows.close()
+		}
+		c.running = nil
+	}
+}

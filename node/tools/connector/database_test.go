@@ -1,0 +1,259 @@
+package connector_test
+
+import (
+	"context"
+	"errors"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/testbed/servers"
+	"github.com/hutong-project/hutong/node/tools/connector"
+	"github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
+)
+
+// exampleRate is that of configs/node.yaml.
+var exampleRate = config.Rate{PerSecond: 200, Burst: 400}
+
+func TestDatabases(t *testing.T) {
+	tier.Integration.Require(t)
+	program := tier.Program(t)
+	for name, start := range map[string]func(context.Context) (*servers.Database, error){"PostgreSQL": servers.StartPostgreSQL, "MariaDB": servers.StartMariaDB} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			db, w := servers.ForTest(t, start), newWorld(t, exampleRate, 0)
+			for name, test := range map[string]func(*office){
+				"following": following, "bad rows": badRows, "first load": firstLoad, "mass changes": massChanges, "restored": restored,
+				"restored without times": restoredWithoutTimes, "zones": zones, "bad queries": badQueries, "two at once": twoAtOnce,
+				"spellings": spellings, "unnamed": unnamed, "time of a sign": timeOfSign, "restored in place": restoredInPlace,
+				"files by path": filesByPath, "files in rows": filesInRows,
+				"killed": func(o *office) { killed(o, program) },
+			} {
+				t.Run(name, func(t *testing.T) { test(w.office(t, db, 100)) })
+			}
+			t.Run("TLS", func(t *testing.T) { ownCA(w.office(t, db, 100)) }) // last, because it changes the server
+			t.Run("second officer", func(t *testing.T) { secondOfficer(newWorld(t, config.Rate{}, 3).office(t, db, 100)) })
+			t.Run("rate limit", func(t *testing.T) {
+				o := newWorld(t, config.Rate{PerSecond: 2, Burst: 2}, 0).office(t, db, 100)
+				o.set("吊销", "n < 40")
+				o.once(40, false) // a pass has more requests than the burst
+			})
+		})
+	}
+}
+
+func following(o *office) {
+	o.set("吊销", "n = 0")
+	o.cfg.Poll = time.Hour // no comparison follows the first
+	c, done := o.open()
+	pass := func(sent int) {
+		o.Helper()
+		if out := must(c.Pass(o.Context())); out.Sent != sent {
+			o.Fatalf("Pass() = %+v, want %d sent so far", out, sent)
+		}
+	}
+	pass(1)
+	if o.profile().Silent {
+		o.Error("the authority is silent after its first load")
+	}
+	o.set("暂扣", "n IN (1, 2)")
+	pass(3)
+	pass(3)
+	o.set("正常", "n = 1")
+	o.sql("INSERT INTO $T VALUES (2, '%s', '正常', CURRENT_TIMESTAMP(6))", o.id(2)) // beside the row that suspends it
+	o.sql("UPDATE $T SET zt = '注销' WHERE n = 3; DELETE FROM $T WHERE n = 4")      // like a late commit, these leave no new time
+	pass(4)
+	o.want("revoked valid suspended - -")
+	done()
+
+	o.cfg.Compare = time.Nanosecond
+	o.once(2, false)
+	c, done = o.open()
+	defer done()
+	pass(0)
+	o.sql("UPDATE $T SET zt = '注销' WHERE n = 5; DELETE FROM $T WHERE n = 6")
+	o.until(c, "a comparison in the background has found both", func(out connector.Outcome) bool { return out.Sent == 2 })
+	o.want("revoked valid suspended cancelled other cancelled other -")
+	o.wantReport("missing", "twice")
+}
+
+func badRows(o *office) {
+	o.set("挂起", "n = 0")
+	o.set("吊销", "n = 3")
+	o.sql("UPDATE $T SET zt = NULL WHERE n = 1; INSERT INTO $T VALUES (2, '%s', '吊销', NULL), (3, '%s', '吊销', NULL)", strings.ToLower(o.id(2)+"x"), o.id(3))
+	other := &office{Authority: o.Provinces[province].Authorities[0]}
+	o.sql("INSERT INTO $T VALUES (102, '%s', '吊销', NULL), (-1, NULL, '吊销', NULL), (-2, '%s', '吊销', NULL)", o.id(2), other.id(1))
+	must(0, connector.Confirm(o.cfg.Dir, o.once(5, true).Hold.Code))
+	o.once(0, false)
+	o.want("other other other revoked -")
+	if got := o.status("verbatim:" + o.id(2) + "X"); got != "revoked" || o.profile().Silent {
+		o.Errorf("the odd identifier is %s, and the authority is silent: %v", got, o.profile().Silent)
+	}
+	o.wantReport("no-licence", "odd-identifier", "other-authority", "twice", "unknown-status")
+	o.once(0, false)
+
+	o.cfg.Words["挂起"] = 2
+	o.set("正常", "n = 1")
+	o.sql("DELETE FROM $T WHERE n = 102 OR n < 0; UPDATE $T SET id = CONCAT('verbatim:', id) WHERE zt = '吊销' AND n = 2")
+	o.once(3, false)
+	o.want("suspended valid valid revoked -")
+	o.wantReport()
+}
+
+func firstLoad(o *office) {
+	right := o.database.Query
+	c, done := o.open()
+	if out := must(c.Apply(o.Context())); !out.Silent {
+		o.Error("a list of changes does not say that the authority owes a sign of life")
+	}
+	done()
+	for _, wrong := range []string{
+		"SELECT id AS identifier, zt AS status FROM $T WHERE n < 0",
+		"SELECT n AS identifier, zt AS status FROM $T",
+		"SELECT id AS identifier, n AS status FROM $T",
+		"SELECT id AS identifier, '吊销' AS status FROM $T",
+	} {
+		o.database.Query = strings.ReplaceAll(wrong, "$T", o.table)
+		if o.once(0, true); !o.profile().Silent {
+			o.Fatalf("a sign of life after %s", wrong)
+		}
+	}
+	o.database.Query = right
+	if o.once(0, false); o.profile().Silent {
+		o.Error("no sign of life after the right query")
+	}
+	o.wantReport()
+}
+
+func massChanges(o *office) {
+	o.cfg.Compare = time.Nanosecond
+	c, done := o.open()
+	defer done()
+	held := func(out connector.Outcome) bool { return out.Hold != nil }
+	free := func(out connector.Outcome) bool { return out.Hold == nil }
+	o.until(c, "the first load", free)
+
+	o.sql("DELETE FROM $T")
+	o.until(c, "an empty table is held", held)
+	o.insert(0, 50)
+	o.until(c, "half a table is held", func(out connector.Outcome) bool { return held(out) && out.Hold.Missing == 50 })
+	o.set("吊销", "n = 0")
+	o.until(c, "one revocation passes the hold", func(out connector.Outcome) bool { return held(out) && out.Sent == 1 })
+	o.insert(50, 100)
+	o.until(c, "the table is whole again", free)
+
+	o.set("暂扣", "n BETWEEN 1 AND 20")
+	o.until(c, "the first slice passes", func(out connector.Outcome) bool { return out.Sent == 21 })
+	o.set("暂扣", "n BETWEEN 21 AND 40")
+	code := o.until(c, "the second slice is held", held).Hold.Code
+	o.wantReport("unconfirmed")
+	o.set("暂扣", "n > 40")
+	if connector.Confirm(o.cfg.Dir, "1-0123456789") == nil {
+		o.Error("Confirm accepts a wrong code")
+	}
+	must(0, connector.Confirm(o.cfg.Dir, code))
+	out := o.until(c, "the confirmed slice passes", func(out connector.Outcome) bool { return out.Sent > 21 })
+	if out.Sent != 41 || out.Hold == nil || out.Hold.Adverse != 59 {
+		o.Fatalf("after the confirmation: %+v with the hold %+v, want 41 sent and the later 59 held", out, out.Hold)
+	}
+	o.set("正常", "n > 0")
+	o.until(c, "the reinstatements are held", func(out connector.Outcome) bool { return held(out) && out.Hold.Lifted == 40 && out.Sent == 41 })
+}
+
+func restored(o *office) {
+	o.once(0, false)
+	o.sql("CREATE TABLE b$T AS SELECT * FROM $T")
+	o.set("吊销", "n = 0")
+	o.set("暂扣", "n = 1")
+	o.state(2, "suspended")
+	o.insert(100, 101)
+	o.once(2, false)
+	o.sql("DELETE FROM $T; INSERT INTO $T SELECT * FROM b$T")
+	o.once(1, false)
+	o.set("正常", "n < 3") // a change of address
+	o.once(0, false)
+	o.want("revoked suspended suspended -")
+	o.wantReport("by-person", "final", "missing", "older")
+
+	must(0, os.RemoveAll(o.cfg.Dir))
+	o.sql("UPDATE $T SET changed = %s WHERE n = 1", longAgo)
+	o.once(0, false)
+	o.wantReport("by-person", "final", "older")
+}
+
+func restoredWithoutTimes(o *office) {
+	o.database.Query = "SELECT id AS identifier, zt AS status FROM " + o.table
+	o.set("吊销", "n = 0")
+	o.set("暂扣", "n IN (1, 2)")
+	o.once(3, false)
+	o.set("正常", "n = 2")
+	o.once(1, false)
+	o.set("正常", "n < 2")
+	o.once(0, true)
+	code := o.once(0, true).Hold.Code
+	o.want("revoked suspended valid")
+	must(0, connector.Confirm(o.cfg.Dir, code))
+	o.once(1, false)
+	o.want("revoked valid valid")
+}
+
+func zones(o *office) {
+	zone := o.cfg.Zone
+	o.set("吊销", "n = 0")
+	o.cfg.Zone, o.database.Zone = nil, nil
+	if _, err := o.try(); !errors.Is(err, source.ErrNoZone) || !o.profile().Silent {
+		o.Fatalf("Pass() without a zone = %v, want %v and no sign of life", err, source.ErrNoZone)
+	}
+	zoned := "timestamptz"
+	if strings.HasPrefix(o.db.Address, "mysql") {
+		zoned = "timestamp NULL"
+	}
+	o.sql("ALTER TABLE $T ADD zoned %s; UPDATE $T SET zoned = %s, changed = %[2]s", zoned, longAgo)
+	for n, column := range []string{"zoned", "changed"} {
+		o.database.Query = "SELECT id AS identifier, zt AS status, " + column + " AS effective FROM " + o.table
+		o.sql("UPDATE $T SET zt = '吊销' WHERE n = %d", n)
+		o.once(1, false)
+		o.cfg.Zone, o.database.Zone = zone, zone
+	}
+	for _, b := range must(o.node.OwnBatches(o.Context(), o.Token, "")).Batches {
+		if got := must(b.Entries())[0].Effective.String(); got != "2024-01-01T00:00:00Z" {
+			o.Errorf("effective = %s, want 2024-01-01T00:00:00Z", got)
+		}
+	}
+}
+
+func badQueries(o *office) {
+	sleep, write := "pg_sleep(600) IS NULL", "nextval('s$T') > 0"
+	if strings.HasPrefix(o.db.Address, "mysql") {
+		sleep, write = "SLEEP(600) = 0", "NEXTVAL(s$T) > 0"
+	}
+	o.sql("CREATE SEQUENCE s$T")
+	const start = "SELECT id AS identifier, zt AS status FROM $T"
+	fails := func(what, want string) {
+		o.Helper()
+		if _, err := o.try(); err == nil || !strings.Contains(strings.ToLower(err.Error()), want) || strings.Contains(err.Error(), servers.DatabasePassword) {
+			o.Errorf("Pass() with %s = %v, want an error with %q and no password", what, err, want)
+		}
+	}
+	queries := map[string]string{
+		"DELETE FROM $T": "syntax", start + "; DELETE FROM $T": "syntax", start + " WHERE " + write: "only transaction", "SELECT * FROM $T": `unknown name "n"`,
+	}
+	if strings.HasPrefix(o.db.Address, "postgres") {
+		queries[start+" WHERE id::int > 0"] = "fails on a value"
+	}
+	for query, want := range queries {
+		o.database.Query = strings.ReplaceAll(query, "$T", o.table)
+		fails(query, want)
+	}
+	o.database.Address = strings.Replace(o.db.Address, "127.0.0.1", "0.0.0.0", 1) // not loopback by its name
+	fails("a server without TLS", "tls")
+	o.database.Address = strings.Replace(o.db.Address, "@", "x@", 1)
+	fails("a wrong password", "password")
+	o.database = source.Config{Address: o.db.Address, Query: strings.ReplaceAll(start, "$T", o.table) + " WHERE " + sleep, Timeout: 200 * time.Millisecond}
+	if fails("a database that hangs", "has sent nothing"); !o.profile().Silent {
+		o.Error("a sign of life without a successful read")
+	}
+}

@@ -1,0 +1,248 @@
+package connector
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+const dayOne trust.Time = 1_700_000_000
+
+// play runs a story about one licence, and returns the status in the log and the last problem. A step is STATUS@DAY for a row of the table,
+// with the prefix "person:" for a statement in the console or "void:" for an event that was taken back, or "missing" or "twice".
+func play(t *testing.T, story string) string {
+	h, now := history{subject: someKey.subject()}, dayOne+100*trusttest.Day
+	var last *row
+	var problem Problem
+	for i, step := range strings.Fields(story) {
+		text, day := step, trust.Time(0)
+		if before, after, dated := strings.Cut(step, "@"); dated {
+			text = before
+			trusttest.Must(fmt.Sscan(after, (*int64)(&day)))
+		}
+		who, word, stated := strings.Cut(text, ":")
+		status, _ := statuslog.ParseStatus(cmp.Or(word, who))
+		entry := statuslog.Entry{Ref: statuslog.EventRef{Position: uint64(i)}, Recorded: dayOne + day*trusttest.Day, Void: who == "void"}
+		if stated {
+			entry.Event = statuslog.Event{Kind: statuslog.KindCredential, Subject: h.subject, Status: status, Effective: entry.Recorded}
+			h.entries = append(h.entries, entry)
+			continue
+		}
+		r := row{key: someKey, status: status, at: int64(entry.Recorded) * 1e6, missing: step == "missing"}
+		if step == "twice" {
+			r = merge([]row{{key: someKey, status: statuslog.StatusValid}, {key: someKey, status: statuslog.StatusRevoked}})
+		} else if status == 0 {
+			r.status, r.flaw = statuslog.StatusOther, UnknownStatus
+		}
+		r, _ = r.after(last, last, uint64(i))
+		var e *statuslog.Event
+		if e, problem = decide(&r, h, now); e != nil {
+			entry.Event = *e
+			h.entries = append(h.entries, entry)
+			if again, _ := decide(&r, h, now); again != nil {
+				t.Errorf("%s: step %d is sent twice", story, i)
+			}
+		}
+		last = &r
+	}
+	return fmt.Sprint(h.state().Status, " ", problem)
+}
+
+func TestDecide(t *testing.T) {
+	var flapping string
+	for day := range 31 {
+		flapping += fmt.Sprintf("suspended@%d valid@%d ", 2*day-70, 2*day-69)
+	}
+	for story, want := range map[string]string{
+		"valid@1 suspended@2 valid@3":                          "valid -",
+		"suspended@2 not-active@3":                             "not-active -",
+		"valid@1 revoked@2 valid@3":                            "revoked final",
+		"revoked@2 cancelled@3":                                "revoked -",
+		"valid@1 suspended@2 valid@1":                          "suspended older", // a restore
+		"valid@1 suspended@2 valid@1 valid@9":                  "suspended older", // and then a change of address
+		"valid@1 suspended@1 valid@1":                          "suspended older", // the suspension left the time alone
+		"suspended@1 valid@1":                                  "suspended older",
+		"valid@1 gibberish@1 valid@1":                          "other older",
+		"suspended@2 valid@3 suspended@2 valid@3":              "valid -", // a slow comparison
+		"valid@1 suspended@2 valid@1 missing valid@9":          "suspended older",
+		"valid@1 suspended@2 valid@1 twice valid@9":            "suspended older",
+		"valid@1 suspended@2 valid@1 suspended@4 valid@5":      "valid -",
+		"valid@1 person:suspended@2 valid@3":                   "suspended by-person",
+		"person:suspended@2 valid@3":                           "suspended by-person",
+		"valid@1 person:suspended@2 gibberish@3 valid@4":       "suspended by-person",
+		"valid@1 person:suspended@2 suspended@3 valid@4":       "valid -",
+		"suspended@1 person:suspended@5 valid@4":               "suspended by-person",
+		"suspended@1 person:valid@5 suspended@1":               "suspended -",
+		"valid@1 gibberish@2":                                  "other unknown-status",
+		"valid@1 gibberish@2 valid@2":                          "valid -", // the word was mapped
+		"valid@1 gibberish@2 suspended@2":                      "suspended -",
+		"valid@1 gibberish@2 valid@1":                          "other older",
+		"valid@1 twice":                                        "other twice",
+		"twice valid@1":                                        "valid -",
+		"valid@1 missing":                                      "other missing",
+		"valid@1 missing valid@1":                              "valid -",
+		"suspended@1 missing":                                  "suspended missing",
+		"revoked@1 missing":                                    "revoked -",
+		"void:revoked@1 valid@2":                               "in-doubt in-doubt",
+		"void:revoked@1 revoked@1":                             "revoked -",
+		flapping + "suspended@2 valid@3":                       "suspended history-full",
+		flapping + "suspended@2 revoked@3":                     "revoked -",
+		flapping + "person:other@2 person:valid@3 suspended@4": "other history-full",
+	} {
+		if got := play(t, story); got != want {
+			t.Errorf("%s: got %s, want %s", strings.TrimPrefix(story, flapping), got, want)
+		}
+	}
+}
+
+const licenceType = "11100000MB03271699001"
+
+var own, neighbour, stranger = trusttest.AuthorityCode("310000", 1), trusttest.AuthorityCode("310000", 2), trusttest.AuthorityCode("310000", 3)
+
+func licenceOf(issuer string) string {
+	return trusttest.Must(identifier.NewLicence(licenceType, issuer, "1", 1)).Text()
+}
+
+func testParser(keys ...byte) *parser {
+	a := &authority{province: "310000", listed: map[string]bool{own: true, neighbour: true}}
+	for _, k := range keys {
+		a.keys = append(a.keys, trusttest.Must(statuslog.ReadSubjectKey(append(make([]byte, 31), k))))
+	}
+	a.Authority = own
+	return &parser{authority: a, words: map[string]statuslog.Status{"正常": statuslog.StatusValid}, now: time.Unix(int64(dayOne), 0), codes: map[string]bool{}}
+}
+
+func TestParse(t *testing.T) {
+	type fields = map[source.Column]string
+	for _, c := range []struct {
+		with fields
+		want string
+	}{
+		{nil, "revoked -"},
+		{fields{source.Status: "正常"}, "valid -"},
+		{fields{source.Status: "01"}, "other unknown-status"}, // there is a mapping
+		{fields{source.Status: ""}, "other unknown-status"},
+		{fields{source.Identifier: "沪字第1号"}, "revoked no-licence"},
+		{fields{source.Identifier: "", source.Handle: "12"}, "revoked no-licence"},
+		{fields{source.Identifier: "A 1"}, "revoked no-licence"},
+		{fields{source.Identifier: "A 1", source.Status: "正常"}, "valid no-licence"},
+		{fields{source.Identifier: "", source.Handle: "００0102030405060708090a0b0c0d0e0f\u200b"}, "revoked -"},
+		{fields{source.Identifier: "A-1"}, "revoked odd-identifier"},
+		{fields{source.Identifier: "verbatim:A-1"}, "revoked -"},
+		{fields{source.Identifier: licenceOf(neighbour)}, "revoked other-authority"},
+		{fields{source.Identifier: licenceOf(stranger)}, "revoked odd-identifier"},
+		{fields{source.Effective: "soon"}, "revoked bad-time"},
+		{fields{source.Effective: "1900-01-01"}, "revoked -"},
+		{fields{source.Effective: "2099-01-01T00:00:00Z"}, "other future"},
+		{fields{source.Changed: "2099-01-01T00:00:00Z"}, "revoked bad-time"},
+		{fields{source.Reason: "a\nb"}, "revoked bad-reason"},
+		{fields{source.Corrects: "x"}, "other malformed"},
+	} {
+		var in source.Row
+		in.Fields[source.Identifier], in.Fields[source.Status] = licenceOf(own), "吊销"
+		for column, text := range c.with {
+			in.Fields[column] = text
+		}
+		r, err := parseRow(testParser(1), &in)
+		if got := fmt.Sprint(r.status, " ", r.flaw); err != nil || got != c.want {
+			t.Errorf("parse(%v) = %s, %v, want %s", c.with, got, err, c.want)
+		}
+	}
+}
+
+func TestComparisonsFollowThePromise(t *testing.T) {
+	var log strings.Builder
+	c := trusttest.Must(Open(Config{Dir: t.TempDir(), Log: slog.New(slog.NewTextHandler(&log, nil))}))
+	defer c.Close()
+	c.authority = &authority{}
+	c.authority.Interval = 60
+	for i, took := range []time.Duration{10 * time.Second, 20 * time.Second} {
+		if err := c.adopt(t.Context(), &reading{rows: &sorter{}, count: 1, took: took}); err != nil {
+			t.Fatal(err)
+		}
+		if rest := c.betweenComparisons(); rest != 15*time.Second || strings.Count(log.String(), "too large") != i {
+			t.Errorf("after a comparison of %s the rest is %s, want 15s and %d warnings in %q", took, rest, i, &log)
+		}
+	}
+}
+
+// TestSeveralKeys follows the three rules of docs/formats/status-batch.md.
+func TestSeveralKeys(t *testing.T) {
+	s, id := trusttest.Must(openStore(t.TempDir())), licenceOf(own)
+	defer s.db.Close()
+	subject := func(p *parser) trust.Subject {
+		r, v := row{name: id}, s.view()
+		defer v.close()
+		r.key = keyOf(statuslog.KindCredential, p.identify(&r))
+		return v.history(&r).subject
+	}
+	files, codes := testParser(3, 2, 1), testParser(3, 2, 1)
+	codes.anchors = []list.Anchor{{Roles: []list.Role{list.RoleIssuer}, CredentialTypes: []string{licenceType}, Formats: []string{"HT1"}}}
+	if subject(files) != files.keys[0].Subject(id) || subject(codes) != codes.keys[2].Subject(id) {
+		t.Error("a first event must use the current key, or the oldest if the type has codes")
+	}
+	w, used := s.change(), files.keys[1].Subject(id)
+	if err := cmp.Or(w.putEntry(&statuslog.Entry{Event: statuslog.Event{Kind: statuslog.KindCredential, Subject: used}}), w.commit(false)); err != nil {
+		t.Fatal(err)
+	}
+	if subject(files) != used || subject(codes) != used {
+		t.Error("a later event must use the key of the earlier ones")
+	}
+}
+
+func TestSorter(t *testing.T) {
+	s, want := &sorter{dir: t.TempDir()}, map[key][]row{}
+	defer s.close()
+	for i := range 3000 {
+		r := row{key: keyOf(1, trust.Subject(sm3.Sum(fmt.Append(nil, rand.N(1000))))), name: strings.Repeat("n", i%500), at: int64(i), turned: i%2 == 0}
+		r.key[0] %= 4 // so that buffers fill
+		r.subjects = []trust.Subject{r.key.subject()}
+		if want[r.key] = append(want[r.key], r); s.add(&r) != nil {
+			t.Fatal("add fails")
+		}
+	}
+	var last key
+	for group, err := range s.groups(t.Context()) {
+		if err != nil || !last.less(group[0].key) || !reflect.DeepEqual(group, want[group[0].key]) {
+			t.Fatalf("a group is out of order or differs from what was added (%v)", err)
+		}
+		last = group[0].key
+		delete(want, last)
+	}
+	if len(want) > 0 || s.file == nil {
+		t.Errorf("%d keys are lost, and the file is %v", len(want), s.file)
+	}
+}
+
+func parseRow(p *parser, in *source.Row) (row, error) { return p.parse(in, p.name) }
+
+func TestLocalNames(t *testing.T) {
+	const kind = "11990000000000001G001"
+	p, r := testParser(1), row{name: identifier.LocalName(kind, neighbour, "1")}
+	if subject := p.identify(&r); !subject.IsZero() || r.flaw != OtherAuthority {
+		t.Errorf("another authority's local name has the flaw %s, want other-authority and no subject", r.flaw)
+	}
+	var log strings.Builder
+	rows := "identifier,status\n" + identifier.LocalName(kind, own, "1") + ",revoked\n"
+	c := trusttest.Must(Open(Config{Dir: t.TempDir(), Source: source.File{Content: strings.NewReader(rows)}, Log: slog.New(slog.NewTextHandler(&log, nil))}))
+	defer c.Close()
+	for range 2 {
+		trusttest.Must(c.read(t.Context(), p.authority, time.Time{}, true)).rows.close()
+	}
+	if strings.Count(log.String(), "local name") != 1 {
+		t.Errorf("the log = %q, want one warning of local names", &log)
+	}
+}

@@ -1,0 +1,216 @@
+package connector
+
+import (
+	"cmp"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/fxamacker/cbor/v2"
+
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/tools/connector/ownfiles"
+	"github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A row of the source that names a sealed PDF becomes one row for each signed range. These follow the rules of any licence. Besides, the
+// last range of a valid row is affirmed.
+
+// namedFile is what a row of the source says about a PDF.
+type namedFile struct {
+	ownfiles.File
+	name     string         // for the report
+	earlier  []trust.Digest // all ranges that were ever read at its path
+	bad      bool           // it is not there as it was issued; File is what is left, or what was there before
+	byDigest bool
+}
+
+// each calls f with the rows for one row of the source. Its errors are those of parse and f, and of the state directory.
+func (p *parser) each(in *source.Row, f func(row) error) error {
+	emit := func(name func(*source.Row, *row) error) error {
+		r, err := p.parse(in, name)
+		if err != nil {
+			return err
+		}
+		return f(r)
+	}
+	fields := &in.Fields
+	hasFile := cmp.Or(fields[source.Path], fields[source.Digest], fields[source.Content]) != ""
+	if !hasFile || cmp.Or(fields[source.Identifier], fields[source.Handle], fields[source.Subject]) != "" {
+		if err := emit(p.name); err != nil || !hasFile {
+			return err
+		}
+	}
+	file, err := p.file(in)
+	if err != nil {
+		return err
+	}
+	ranges := file.Ranges
+	if status, _ := p.status(fields[source.Status]); status != statuslog.StatusValid {
+		ranges = union(file.earlier, ranges) // a file that was replaced is still in somebody's hands
+	}
+	if len(ranges) == 0 {
+		return emit(func(in *source.Row, r *row) error {
+			r.name = file.name
+			r.namesNothing(in)
+			return nil
+		})
+	}
+	for _, d := range ranges {
+		if err := emit(func(_ *source.Row, r *row) error { p.nameRange(&file, d, r); return nil }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// nameRange makes r the row about one range of a file. Like that of an identifier, its key is the subject under the oldest subject key.
+func (p *parser) nameRange(file *namedFile, d trust.Digest, r *row) {
+	for _, k := range p.keys {
+		r.subjects = append(r.subjects, k.File(d))
+	}
+	r.name, r.key = cmp.Or(file.name, d.String()), keyOf(statuslog.KindFile, r.subjects[len(p.keys)-1])
+	r.affirms = file.Whole && d == file.Ranges[len(file.Ranges)-1]
+	if r.byDigest = r.affirms && file.byDigest; file.bad {
+		r.flaw = BadFile
+	}
+}
+
+// file reads the PDF of a row. A digest goes first, because it cannot change.
+func (p *parser) file(in *source.Row) (f namedFile, err error) {
+	fields := &in.Fields
+	f.name = cmp.Or(fields[source.Path], fields[source.Identifier], fields[source.Digest])
+	switch {
+	case len(p.keys) == 0:
+		return f, route.ErrNoSubjectKey
+	case fields[source.Digest] != "":
+		for text := range strings.FieldsSeq(strings.ToLower(fields[source.Digest])) {
+			d, err := trust.ParseDigest(text)
+			if err != nil {
+				return namedFile{name: f.name}, nil
+			}
+			f.Ranges = union(f.Ranges, []trust.Digest{d})
+		}
+		f.Whole, f.byDigest = true, true
+	case fields[source.Content] != "":
+		f.File, _ = p.files.Read(decodeContent(fields[source.Content])) // no range after an error
+		f.bad = !f.Whole
+	default:
+		err = p.readPath(fields[source.Path], &f)
+	}
+	return f, err
+}
+
+// decodeContent accepts a file as it is, in base64, or as PostgreSQL writes a bytea.
+func decodeContent(text string) []byte {
+	decode := base64.StdEncoding.DecodeString
+	if strings.HasPrefix(text, `\x`) {
+		decode = func(text string) ([]byte, error) { return hex.DecodeString(text[2:]) }
+	}
+	if data, err := decode(text); err == nil {
+		return data
+	}
+	return []byte(text)
+}
+
+// A fileNote is what the connector has read at one path. It saves reading the file again, and lets a revocation reach a file that is gone.
+type fileNote struct {
+	_     struct{} `cbor:",toarray"`
+	Stamp string   // the size and modification time at which Last was read; empty if it was not whole
+	Last  ownfiles.File
+	All   []trust.Digest
+}
+
+// readPath fills f from a path and from its note, which it updates. The next durable change of the store includes that.
+func (p *parser) readPath(path string, f *namedFile) (err error) {
+	if path, err = filepath.Abs(path); err != nil {
+		return err
+	}
+	p.store.files.Lock()
+	defer p.store.files.Unlock()
+	sum := sm3.Sum([]byte(path))
+	at, note := append([]byte{tableFiles}, sum[:]...), fileNote{}
+	if value, closer, err := p.store.db.Get(at); err == nil {
+		if err := errors.Join(cbor.Unmarshal(value, &note), closer.Close()); err != nil {
+			return errDamaged
+		}
+	} else if !errors.Is(err, pebble.ErrNotFound) {
+		return err
+	}
+	f.File, f.earlier, f.bad = note.Last, note.All, true
+	info, err := os.Stat(path)
+	if err != nil || !info.Mode().IsRegular() || info.Size() > pdf.MaxFile {
+		return nil
+	}
+	stamp := fmt.Sprint(info.Size(), " ", info.ModTime().UnixNano())
+	if stamp == note.Stamp {
+		f.bad = false
+		return nil
+	}
+	data, _ := os.ReadFile(path) // what an error leaves is no PDF
+	found, err := p.files.Read(data)
+	switch {
+	case err != nil:
+		return nil
+	case found.Whole:
+		note.Stamp, note.Last, f.bad = stamp, found, false
+	case !slices.Contains(note.Last.Ranges, found.Ranges[len(found.Ranges)-1]):
+		note.Stamp, note.Last = "", found
+	}
+	note.All = union(note.All, found.Ranges)
+	f.File, f.earlier = note.Last, note.All
+	value, err := cbor.Marshal(note)
+	if err != nil {
+		return err
+	}
+	return p.store.db.Set(at, value, pebble.NoSync)
+}
+
+// union returns a, and then the digests of b that a lacks.
+func union(a, b []trust.Digest) []trust.Digest {
+	a = slices.Clip(a)
+	for _, d := range b {
+		if !slices.Contains(a, d) {
+			a = append(a, d)
+		}
+	}
+	return a
+}
+
+// affirmation returns the event that affirms the file of a valid row, or changes its end. It returns nil if the log needs none.
+func (v *view) affirmation(r *row, now trust.Time) *statuslog.Event {
+	if !r.affirms || r.missing || r.links != "" || r.status != statuslog.StatusValid || r.flaw.hidesStatus() || r.flaw == BadTime || r.effective > now.Add(clockSlack) {
+		return nil
+	}
+	h := v.historyOf(statuslog.KindAffirmation, r)
+	s := h.state()
+	e := &statuslog.Event{Kind: statuslog.KindAffirmation, Subject: h.subject, Status: statuslog.StatusValid, SourceCode: mark, Expires: r.expires}
+	ended := func(end trust.Time) bool { return !end.IsZero() && end <= now+1 }
+	switch {
+	case s.Entry == nil && r.flaw == BadFile:
+		return nil
+	case s.Entry == nil:
+		if e.Effective = min(cmp.Or(r.effective, now), now); ended(r.expires) {
+			e.Effective = min(e.Effective, r.expires-1)
+		}
+	case s.Expires == r.expires, ended(s.Expires) && ended(r.expires), len(h.entries) >= statuslog.MaxHistory:
+		return nil
+	case r.expires.IsZero() && !marked(s.Entry): // a table without that column must not undo a person's date
+		return nil
+	default:
+		if e.Effective = max(now, s.Since); ended(r.expires) { // an event cannot end before it begins
+			e.Expires = e.Effective + 1
+		}
+	}
+	return e
+}

@@ -1,0 +1,122 @@
+package connector_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// pdf returns a file that the office has sealed.
+func (o *office) pdf(serial int) pdfbuild.File {
+	return o.sealAgain(pdfbuild.New(pdfbuild.Page{Lines: []string{pdftest.Line, fmt.Sprint(o.table, " ", serial)}}))
+}
+
+func (o *office) sealAgain(f pdfbuild.File) pdfbuild.File {
+	signer := ofdtest.Holder{Certificate: o.Certificate, Key: o.Key}
+	return pdftest.Seal(o.T, f, pdftest.Signing{Value: ofdtest.Value{Signer: signer, Time: trust.TimeOf(time.Now())}})
+}
+
+// wantVerdict waits for the first reason, or "valid". A sign of life counts only from the next head on.
+func (o *office) wantVerdict(want string, files ...pdfbuild.File) {
+	o.Helper()
+	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
+	defer cancel()
+	for i, f := range files {
+		got := ""
+		must(0, nodetest.Until(ctx, "a sign of life", func() (bool, error) {
+			v := must(client.WhileBusy(o.Context(), func() (*verdict.Verdict, error) {
+				return o.node.Verify(o.Context(), verdict.Request{Credential: string(f.Data)})
+			}))
+			if got = string(v.Result); v.Result != verdict.Valid {
+				got = string(v.Reasons[0].Code)
+			}
+			return got != string(verdict.AuthorityNotLoaded), nil
+		}))
+		if got != want {
+			o.Errorf("file %d is %s, want %s", i, got, want)
+		}
+	}
+}
+
+// filesByPath has files that change, vanish and are replaced under their rows.
+func filesByPath(o *office) {
+	dir := o.TempDir()
+	write := func(n int, data []byte) { must(0, os.WriteFile(filepath.Join(dir, fmt.Sprint(n)), data, 0o600)) }
+	var files []pdfbuild.File
+	for n := range 7 {
+		files = append(files, o.pdf(n))
+		write(n, files[n].Data)
+	}
+	twice := o.sealAgain(files[3])
+	write(3, twice.Data)
+	write(4, slices.Concat(files[4].Data, []byte("%later\n")))
+	write(5, pdftest.Alter(files[5].Data))
+	o.database.Query = fmt.Sprintf("SELECT CONCAT('%s/', n) AS file, zt AS status, changed FROM %s WHERE n < 7", dir, o.table)
+	o.set("暂扣", "n = 6")
+	o.once(5, false)
+	o.wantVerdict("valid", files[0], files[1], files[2], twice)
+	o.wantVerdict("file-status-not-stated", files[3], files[4], files[5])
+	o.wantVerdict("credential-suspended", files[6])
+	o.wantReport("bad-file", "no-licence")
+
+	must(0, os.Remove(filepath.Join(dir, "0")))
+	write(1, pdftest.Alter(files[1].Data))
+	o.once(0, false)
+	o.wantVerdict("valid", files[0], files[1]) // the issued files are as good as before
+
+	replacement := o.sealAgain(o.pdf(102))
+	write(2, replacement.Data)
+	o.set("吊销", "n < 5")
+	o.set("正常", "n = 6")
+	o.once(10, false)
+	o.wantVerdict("credential-revoked", files[0], files[1], files[2], replacement, files[3], twice, files[4])
+	o.wantVerdict("valid", files[6])
+	o.once(0, false)
+
+	o.set("吊销", "n = 5")
+	if hold := o.once(0, true).Hold; hold.Unnamed != 1 {
+		o.Errorf("the hold is %+v, want one for the revoked file that was never read", hold)
+	}
+}
+
+// filesInRows has a column of bytes, one of digests, and an end that changes.
+func filesInRows(o *office) {
+	kind, literal := "bytea", `'\x%x'`
+	if strings.HasPrefix(o.db.Address, "mysql") {
+		kind, literal = "longblob", "x'%x'"
+	}
+	o.sql("ALTER TABLE $T ADD pdf %s, ADD sm3 varchar(200), ADD ends varchar(20)", kind)
+	files := []pdfbuild.File{o.pdf(0), o.pdf(1), o.pdf(2), o.pdf(3)}
+	for n, f := range files[:3] {
+		o.sql("UPDATE $T SET pdf = "+literal+" WHERE n = %d", f.Data, n)
+	}
+	from, to := pdftest.Gap(files[3].Data)
+	o.sql("UPDATE $T SET sm3 = '%s' WHERE n = 3", trust.Digest(sm3.Sum(files[3].Data[:from], files[3].Data[to:])))
+	o.sql("UPDATE $T SET ends = '2020-01-01' WHERE n = 2")
+	o.database.Query = "SELECT id AS identifier, pdf AS content, sm3 AS digest, ends AS expires, zt AS status, changed FROM " + o.table + " WHERE n < 4"
+	o.once(4, false)
+	o.wantVerdict("valid", files[0], files[1], files[3])
+	o.wantVerdict("expired", files[2])
+
+	o.sql("UPDATE $T SET ends = '2999-01-01' WHERE n = 2; DELETE FROM $T WHERE n = 1")
+	o.set("吊销", "n = 3")
+	o.once(5, false)
+	o.want("- other - revoked")
+	o.wantVerdict("credential-status-other", files[1])
+	o.wantVerdict("valid", files[2])
+	o.wantVerdict("credential-revoked", files[3])
+	o.once(0, false)
+}

@@ -1,0 +1,201 @@
+package connector
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/tools/connector/ownfiles"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// An authority is what the node says about the token's authority under one trust list. It is immutable.
+type authority struct {
+	api.AuthorityProfile
+	province trust.Province
+	list     trust.Digest
+	anchors  []list.Anchor
+	listed   map[string]bool         // the codes of the province's authorities
+	keys     []*statuslog.SubjectKey // the current one first
+	files    *ownfiles.Reader
+}
+
+// patience is how long one request is repeated while the node responds with 429 or 503.
+const patience = 5 * time.Minute
+
+// ask repeats a request while the node is busy or not ready. Every request of the connector is safe to repeat.
+func ask[T any](ctx context.Context, c *Connector, send func() (T, error)) (T, error) {
+	for start, first := time.Now(), true; ; first = false {
+		out, err := send()
+		p, refused := errors.AsType[*client.ProblemError](err)
+		if !refused || p.Status != http.StatusTooManyRequests && p.Status != http.StatusServiceUnavailable || time.Since(start) > patience {
+			return out, err
+		}
+		if first {
+			c.cfg.Log.Info("waiting for the node", "error", err)
+		}
+		if pause(ctx, time.Second/2+rand.N(time.Second/2)) != nil {
+			return out, err
+		}
+	}
+}
+
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
+
+func hasCode[C ~string](err error, code C) bool {
+	p, ok := errors.AsType[*client.ProblemError](err)
+	return ok && p.Code == string(code)
+}
+
+// catchUp brings the copy of the authority's events up to date. It reports whether that changed it.
+func (c *Connector) catchUp(ctx context.Context) (news bool, _ error) {
+	for {
+		page, err := ask(ctx, c, func() (api.OwnBatches, error) { return c.cfg.Node.OwnBatches(ctx, c.cfg.Token, c.store.Cursor) })
+		if err != nil {
+			return news, fmt.Errorf("reading the authority's batches: %w", err)
+		}
+		if c.authority == nil || c.authority.list != page.TrustList {
+			if err := c.meet(ctx, page.Province, page.TrustList); err != nil {
+				return news, err
+			}
+		}
+		if err := c.keep(&page); err != nil {
+			return news, err
+		}
+		if news = news || page.Reset != "" || len(page.Batches) > 0; !page.More {
+			c.caughtUp = time.Now()
+			return news, nil
+		}
+	}
+}
+
+// keep stores a page together with its cursor.
+func (c *Connector) keep(page *api.OwnBatches) error {
+	if page.Next == c.store.Cursor && page.Reset == "" {
+		return nil
+	}
+	w, number := c.store.change(), c.store.Number
+	if page.Reset != "" {
+		if page.Reset != api.ResetStart {
+			c.cfg.Log.Warn("the status log has changed its past, and is read again", "cause", page.Reset)
+		}
+		w.clear(tableLog)
+		number, c.compared = 0, nil
+	}
+	for i := range page.Batches {
+		entries, err := page.Batches[i].Entries()
+		if err != nil {
+			return err
+		}
+		slices.SortFunc(entries, func(a, b statuslog.Entry) int { return bytes.Compare(a.Subject[:], b.Subject[:]) }) // Pebble is faster so
+		for j := range entries {
+			if err := w.putEntry(&entries[j]); err != nil {
+				return err
+			}
+			if !entries[j].Void {
+				number = max(number, entries[j].Number)
+			}
+		}
+	}
+	before := c.store.progress
+	c.store.Cursor, c.store.Number = page.Next, number
+	err := w.commit(false)
+	if err != nil {
+		c.store.progress = before
+	}
+	return err
+}
+
+// meet learns who the authority is under a trust list.
+func (c *Connector) meet(ctx context.Context, province trust.Province, digest trust.Digest) (err error) {
+	node, token := c.cfg.Node, c.cfg.Token
+	a := &authority{province: province, list: digest, listed: map[string]bool{}}
+	if a.AuthorityProfile, err = ask(ctx, c, func() (api.AuthorityProfile, error) { return node.Profile(ctx, token) }); err != nil {
+		return err
+	}
+	raw, err := ask(ctx, c, func() ([]byte, error) {
+		return node.Raw(ctx, fmt.Sprintf("/v1/trust-lists/%s?digest=%s", province, digest))
+	})
+	if err != nil {
+		return fmt.Errorf("reading the trust list: %w", err)
+	}
+	d, err := list.Read(raw)
+	if err != nil {
+		return err
+	}
+	a.anchors, a.files = d.Anchors, ownfiles.NewReader(d.Anchors, a.Authority)
+	for i := range a.anchors {
+		a.listed[a.anchors[i].Authority] = true
+	}
+	keys, err := ask(ctx, c, func() (api.SubjectKeys, error) { return node.SubjectKeys(ctx, token) })
+	if err != nil && !hasCode(err, route.ErrNoSubjectKey.Code) {
+		return err
+	}
+	for _, k := range keys.Keys {
+		secret, _ := hex.DecodeString(k.Key) // too short after an error
+		key, err := statuslog.ReadSubjectKey(secret)
+		if err != nil {
+			return err
+		}
+		a.keys = append(a.keys, key)
+	}
+	if err := c.checkAuthority(a); err != nil {
+		return err
+	}
+	c.authority, c.store.Authority = a, string(province)+" "+a.Authority
+	return nil
+}
+
+func (c *Connector) checkAuthority(a *authority) error {
+	switch name := string(a.province) + " " + a.Authority; {
+	case c.store.Authority != "" && c.store.Authority != name:
+		return fmt.Errorf("%s belongs to the authority %s, and the token to %s", c.cfg.Dir, c.store.Authority, name)
+	case !a.listed[a.Authority]:
+		return fmt.Errorf("the trust list has no anchor of the authority %s", a.Authority)
+	case c.cfg.Signer == nil && !a.Operated:
+		return fmt.Errorf("the authority %s signs for itself; name its key directory with --dir", a.Authority)
+	}
+	return nil
+}
+
+// signOfLife states that the log has all that the source had at asOf. The caller must have held nothing back.
+func (c *Connector) signOfLife(ctx context.Context, asOf time.Time) error {
+	a := c.compared.authority // its epoch was read before the comparison
+	s := api.SignOfLife{Province: a.province, Authority: a.Authority, Epoch: a.Epoch, Time: trust.TimeOf(asOf), Batch: c.store.Number}
+	_, err := ask(ctx, c, func() (none api.AuthorityProfile, _ error) {
+		if c.cfg.Signer == nil {
+			return c.cfg.Node.PushLife(ctx, c.cfg.Token, s)
+		}
+		envelope, err := c.cfg.Signer.SignLife(s)
+		if err != nil {
+			return none, err
+		}
+		return c.cfg.Node.PushSignedLife(ctx, c.cfg.Token, envelope)
+	})
+	if hasCode(err, "conflict") { // the log may have lost changes
+		c.authority, c.compared, c.signed = nil, nil, time.Time{}
+		return errMoved
+	}
+	if err != nil {
+		return fmt.Errorf("sending a sign of life: %w", err)
+	}
+	c.signed = asOf
+	return nil
+}

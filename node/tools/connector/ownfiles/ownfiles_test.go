@@ -1,0 +1,59 @@
+package ownfiles_test
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/tools/connector/ownfiles"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+func TestRead(t *testing.T) {
+	const code = "11310000002420084Y"
+	own, other := ofdtest.NewAuthority(t, code), ofdtest.NewAuthority(t, "11310000002420164J")
+	seal := func(f pdfbuild.File, by ofdtest.Holder) (pdfbuild.File, trust.Digest) {
+		f = pdftest.Seal(t, f, pdftest.Signing{Value: ofdtest.Value{Signer: by}})
+		from, to := pdftest.Gap(f.Data)
+		return f, sm3.Sum(f.Data[:from], f.Data[to:])
+	}
+	once, first := seal(pdftest.Document(), own.Signer)
+	twice, second := seal(once, own.Signer)
+	countersigned, _ := seal(once, other.Signer)
+	thrice, third := seal(countersigned, own.Signer)
+	others, _ := seal(pdftest.Document(), other.Signer)
+	neighbour := list.Anchor{Authority: "another", Certificate: other.Signer.Certificate.Raw}
+	for _, anchor := range []list.Anchor{
+		{Authority: code, Certificate: own.Signer.Certificate.Raw},
+		{Authority: code, Certificate: own.CA.Certificate.Raw, Subjects: []string{code}},
+	} {
+		r := ownfiles.NewReader([]list.Anchor{neighbour, anchor}, code)
+		for _, c := range []struct {
+			name   string
+			data   []byte
+			ranges []trust.Digest
+			whole  bool
+			err    error
+		}{
+			{"signed once", once.Data, []trust.Digest{first}, true, nil},
+			{"signed twice", twice.Data, []trust.Digest{first, second}, true, nil},
+			{"another has signed in between", thrice.Data, []trust.Digest{first, third}, true, nil},
+			{"countersigned", countersigned.Data, []trust.Digest{first}, false, nil},
+			{"extended", slices.Concat(once.Data, []byte("%\n")), []trust.Digest{first}, false, nil},
+			{"altered", pdftest.Alter(once.Data), nil, false, ownfiles.ErrAltered},
+			{"another's", others.Data, nil, false, ownfiles.ErrOthers},
+			{"rewritten", pdftest.Rewrite(once.Data), nil, false, credential.ErrRewritten},
+			{"unsigned", pdftest.Document().Data, nil, false, credential.ErrUnsigned},
+		} {
+			if got, err := r.Read(c.data); !slices.Equal(got.Ranges, c.ranges) || got.Whole != c.whole || !errors.Is(err, c.err) {
+				t.Errorf("Read(%s) = %+v, %v, want %v, whole = %v, %v", c.name, got, err, c.ranges, c.whole, c.err)
+			}
+		}
+	}
+}

@@ -1,0 +1,283 @@
+package connector
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A key names what a row is about: a subject and then its kind. A licence with an identifier has its subject under the oldest subject key,
+// which never changes. A row that names nothing has the kind 0 and a digest of its status and its text.
+type key [33]byte
+
+func keyOf(kind statuslog.Kind, s trust.Subject) (k key) {
+	k[copy(k[:], s[:])] = byte(kind)
+	return k
+}
+
+func (k key) less(other key) bool    { return bytes.Compare(k[:], other[:]) < 0 }
+func (k key) kind() statuslog.Kind   { return statuslog.Kind(k[32]) }
+func (k key) subject() trust.Subject { return trust.Subject(k[:32]) }
+
+// A row is what the source says about one licence. The fields after flaw are those of a table's copy: see row.after.
+type row struct {
+	key                key
+	subjects           []trust.Subject // under each of several subject keys, the one for a first event first; nil: only that of key
+	name               string          // for the report
+	status             statuslog.Status
+	effective, expires trust.Time // may be zero
+	reason, word       string     // word is the source's own code
+	links              string     // predecessor, successor and corrects, separated by spaces; empty: none
+	at                 int64      // when the row got this status, in Unix microseconds
+	undated            bool       // the source does not say when, so at is the time of a read
+	spelling           int64      // the sum of source.Row.Spelling over the licence's rows; 0: unknown. For the kind 0, their number
+	bySubject          bool
+	affirms            bool // it is about the range that reaches the end of a file
+	byDigest           bool // and the source gave only that range's digest
+	flaw               Problem
+
+	missing bool   // the table has lost the row; the other fields are the last that it had
+	before  int64  // the latest value of at under an earlier status; only a later row lifts anything
+	turned  bool   // the status that was settled before this one was against the licence
+	since   uint64 // the pass that first saw this status
+}
+
+// longAgo is the time of a row whose time of change is empty or wrong. Such a row lifts nothing.
+const longAgo = 1
+
+// clockSlack is how far the source's clock may be ahead.
+const clockSlack = time.Minute
+
+var errOnlyChanges = errors.New("only a file of changes may have a kind, a link or a correction")
+
+// A parser turns the rows of one read into those of the connector.
+type parser struct {
+	*authority
+	words map[string]statuslog.Status
+	zone  *time.Location
+	now   time.Time
+	store *store          // for its notes about files
+	codes map[string]bool // caches registry.GrantsCodes
+
+	sawLocal bool // some row had a local name
+}
+
+// parse fails only for a fault of the configuration, which is likely to concern every row. A fault of the row becomes its flaw. name
+// sets the key and the name.
+func (p *parser) parse(in *source.Row, name func(*source.Row, *row) error) (r row, err error) {
+	f := &in.Fields
+	r.reason, r.word = f[source.Reason], cmp.Or(f[source.SourceCode], f[source.Status])
+	status, known := p.status(f[source.Status])
+	if !known || in.Malformed {
+		status = statuslog.StatusOther
+	}
+	r.status, r.spelling = status, int64(in.Spelling)
+	if err := name(in, &r); err != nil {
+		return r, err
+	}
+	if !known {
+		r.flaw = max(r.flaw, UnknownStatus)
+	}
+	if in.Malformed {
+		r.flaw, r.at = max(r.flaw, Malformed), longAgo
+	} else if err := p.times(in, &r); err != nil {
+		return r, err
+	}
+	if links := f[source.Predecessor:]; links[0] != "" || links[1] != "" || links[2] != "" {
+		r.links = strings.Join(links, " ")
+	}
+	if (r.reason != "" || f[source.SourceCode] != "") && !p.acceptable(row{key: someKey, status: statuslog.StatusOther, reason: r.reason, word: f[source.SourceCode]}) {
+		r.reason, r.word, r.flaw = "", "", max(r.flaw, BadReason)
+	}
+	if (r.links != "" || r.key.kind() != statuslog.KindCredential) && !p.acceptable(r) {
+		r.flaw = max(r.flaw, Malformed)
+	}
+	if r.flaw.hidesStatus() { // the word may be from the wrong column, and so be personal data
+		r.status, r.effective, r.reason, r.word, r.links = statuslog.StatusOther, 0, "", "", ""
+	}
+	if r.key.kind() == 0 { // the status decides whether the row holds back signs of life
+		r.status, r.spelling = status, 1
+	}
+	return r, nil
+}
+
+var someKey = keyOf(statuslog.KindCredential, trust.Subject{1})
+
+// acceptable reports whether a node would accept the event of r.
+func (p *parser) acceptable(r row) bool {
+	e, err := r.event(r.key.subject(), trust.TimeOf(p.now))
+	b := statuslog.Batch{Province: p.province, Authority: p.Authority, Number: 1, Time: e.Effective, Events: []statuslog.Event{e}}
+	return err == nil && b.Check() == nil
+}
+
+// status accepts the codes of certState only without a mapping, because another system may give the same digits other meanings.
+func (p *parser) status(word string) (statuslog.Status, bool) {
+	if s, mapped := p.words[word]; mapped {
+		return s, true
+	}
+	s, err := statuslog.ParseStatus(word)
+	return s, err == nil && (len(p.words) == 0 || word[0] > '9')
+}
+
+// name sets the key and the name. The identifier goes first, because it reaches every form of a licence.
+func (p *parser) name(in *source.Row, r *row) error {
+	f := &in.Fields
+	kind, err := statuslog.ParseKind(cmp.Or(f[source.Kind], statuslog.KindCredential.String()))
+	var subject trust.Subject
+	switch r.name = cmp.Or(f[source.Identifier], f[source.Handle], f[source.Subject]); {
+	case err != nil:
+	case f[source.Identifier] != "" && len(p.keys) == 0:
+		return route.ErrNoSubjectKey
+	case f[source.Identifier] != "" && kind == statuslog.KindCredential:
+		subject = p.identify(r)
+	case f[source.Handle] != "" && kind != statuslog.KindSeal:
+		subject, _ = route.HandleSubject(plain(r.name)) // zero after an error
+	case subject.UnmarshalText([]byte(strings.ToLower(plain(f[source.Subject])))) != nil:
+		subject = trust.Subject{}
+	default:
+		r.bySubject = true
+	}
+	if r.key = keyOf(kind, subject); subject.IsZero() || kind.OfFile() && !r.bySubject {
+		r.namesNothing(in)
+	}
+	return nil
+}
+
+// namesNothing gives r the key and the flaw of a row without a licence.
+func (r *row) namesNothing(in *source.Row) {
+	if r.name = fmt.Sprintf("%.256s", r.name); r.name == "" && in.Line > 0 {
+		r.name = "#" + strconv.Itoa(in.Line)
+	}
+	r.key, r.flaw = keyOf(0, trust.Subject(sm3.Sum([]byte{byte(r.status)}, []byte(r.name)))), cmp.Or(r.flaw, NoLicence)
+}
+
+// plain removes white space and invisible characters, and replaces full-width forms by ASCII. No identifier or handle has any of them.
+func plain(text string) string {
+	return strings.Map(func(r rune) rune {
+		switch {
+		case ' ' < r && r <= '~':
+		case '！' <= r && r <= '～':
+			return r - '！' + '!'
+		case unicode.IsSpace(r) || unicode.Is(unicode.Cf, r):
+			return -1
+		}
+		return r
+	}, text)
+}
+
+// identify returns the subject of an identifier under the oldest key, or zero. It follows "Several keys" in docs/formats/status-batch.md.
+func (p *parser) identify(r *row) trust.Subject {
+	licence, _, err := identifier.ParseLicence(identifier.Canonical(r.name))
+	if err != nil {
+		if meant, _, fault := identifier.ParseLicence(identifier.Canonical(plain(r.name))); fault == nil {
+			licence, r.name, err = meant, plain(r.name), nil
+		}
+	}
+	bare, marked := strings.CutPrefix(r.name, identifier.Verbatim)
+	var local identifier.Name
+	if err != nil {
+		local, _ = identifier.ParseName(identifier.Canonical(r.name))
+	}
+	if local.Issuer == p.Authority { // a local name of this authority is not odd
+		marked, p.sawLocal = true, true
+	}
+	switch foreign := err == nil && licence.Issuer != p.Authority; {
+	case foreign && p.listed[licence.Issuer], local.Issuer != p.Authority && p.listed[local.Issuer]:
+		r.flaw = OtherAuthority
+		return trust.Subject{}
+	case err != nil && identifier.Check(identifier.Verbatim+bare) != nil:
+		return trust.Subject{}
+	case !marked && (err != nil || foreign && licence.Strict()): // a real licence may carry it
+		r.flaw = OddIdentifier
+	}
+	if len(p.keys) == 1 {
+		return p.keys[0].Subject(r.name)
+	}
+	for _, k := range p.keys {
+		r.subjects = append(r.subjects, k.Subject(r.name))
+	}
+	oldest := r.subjects[len(p.keys)-1]
+	codes, known := p.codes[licence.Type]
+	if !known {
+		if codes = err == nil && registry.GrantsCodes(p.anchors, licence.Type); len(p.codes) < 1000 {
+			p.codes[licence.Type] = codes
+		}
+	}
+	if codes {
+		slices.Reverse(r.subjects)
+	}
+	return oldest
+}
+
+func (p *parser) times(in *source.Row, r *row) (err error) {
+	parse := func(c source.Column) time.Time {
+		t, fault := source.ParseTime(in.Fields[c], p.zone)
+		if errors.Is(fault, source.ErrNoZone) {
+			err = fault
+		} else if fault != nil {
+			r.flaw = max(r.flaw, BadTime)
+		}
+		return t
+	}
+	effective, expires, changed := parse(source.Effective), parse(source.Expires), parse(source.Changed)
+	latest := p.now.Add(clockSlack)
+	if !effective.IsZero() {
+		r.effective = trust.TimeOf(effective)
+	}
+	if !expires.IsZero() {
+		if len(in.Fields[source.Expires]) <= len(time.DateOnly) { // a licence is good through its last day
+			expires = expires.AddDate(0, 0, 1)
+		}
+		r.expires = trust.TimeOf(expires)
+	}
+	if effective.After(latest) && r.status != statuslog.StatusValid {
+		r.flaw = max(r.flaw, Future)
+	}
+	switch {
+	case changed.After(latest):
+		r.at, r.flaw = longAgo, max(r.flaw, BadTime)
+	case in.Dated:
+		r.at = max(changed.UnixMicro(), longAgo)
+	case !effective.IsZero() && !effective.After(latest):
+		r.at = effective.UnixMicro()
+	}
+	return err
+}
+
+// event returns the row as an event. It fails if the links are malformed.
+func (r *row) event(subject trust.Subject, effective trust.Time) (e statuslog.Event, err error) {
+	e = statuslog.Event{Kind: r.key.kind(), Subject: subject, Status: r.status, Reason: r.reason, SourceCode: r.word, Effective: effective}
+	if r.expires > effective && e.Kind != statuslog.KindFile { // a file's end is in its affirmation
+		e.Expires = r.expires
+	}
+	if r.links == "" {
+		return e, nil
+	}
+	parts := strings.SplitN(r.links, " ", 3)
+	for i, link := range []**statuslog.Link{&e.Predecessor, &e.Successor} {
+		if province, subject, _ := strings.Cut(parts[i], "/"); parts[i] != "" {
+			*link = &statuslog.Link{Province: trust.Province(province)}
+			err = cmp.Or(err, (*link).Subject.UnmarshalText([]byte(subject)))
+		}
+	}
+	if position, index, _ := strings.Cut(parts[2], "/"); parts[2] != "" {
+		p, errPosition := strconv.ParseUint(position, 10, 53)
+		i, errIndex := strconv.ParseUint(cmp.Or(index, "0"), 10, 12)
+		e.Corrects, err = &statuslog.EventRef{Position: p, Index: uint32(i)}, cmp.Or(err, errPosition, errIndex)
+	}
+	return e, err
+}

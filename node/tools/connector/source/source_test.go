@@ -1,0 +1,105 @@
+package source_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/tools/connector/source"
+)
+
+func TestParseTime(t *testing.T) {
+	shanghai, err := source.ParseZone("Asia/Shanghai")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const none = "0001-01-01T00:00:00Z"
+	for text, want := range map[string]string{
+		"2026-12-26 16:52:17+08": "2026-12-26T08:52:17Z", "2026-12-26 16:52:17.25+05:30": "2026-12-26T11:22:17.25Z",
+		"2026-12-26T16:52:17Z": "2026-12-26T16:52:17Z", "2026-12-26T16:52:17-0100": "2026-12-26T17:52:17Z",
+		"2026-12-26 16:52:17": "2026-12-26T08:52:17Z", "2026/1/2 9:05": "2026-01-02T01:05:00Z", "2026/1/2": "2026-01-01T16:00:00Z",
+		"2026-12-26": "2026-12-25T16:00:00Z", "20261226": "2026-12-25T16:00:00Z",
+		"": none, "长期": none, "infinity": none, "0000-00-00 00:00:00": none, "1970-01-01 08:00:00": none, "9999-12-31": none, "1900-01-01 00:00:00+08:05:43": none,
+	} {
+		if got, err := source.ParseTime(text, shanghai); err != nil || got.UTC().Format(time.RFC3339Nano) != want {
+			t.Errorf("ParseTime(%q) = %v, %v, want %s", text, got, err, want)
+		}
+	}
+	for text, want := range map[string]error{
+		"2026-12-26 16:52:17": source.ErrNoZone, "2026-12-26": source.ErrNoZone, "1900-01-01": nil,
+		"yesterday": source.ErrNoTime, "2026-02-30 00:00:00+08": source.ErrNoTime, "2026-12-26 16:52:17 CST": source.ErrNoTime,
+	} {
+		if _, err := source.ParseTime(text, nil); !errors.Is(err, want) {
+			t.Errorf("ParseTime(%q) without a zone = %v, want %v", text, err, want)
+		}
+	}
+}
+
+func readFile(text string) (rows []string, _ error) {
+	_, err := source.File{Content: strings.NewReader(text)}.Read(context.Background(), time.Time{}, func(r *source.Row) error {
+		fields := slices.DeleteFunc(slices.Clone(r.Fields[:]), func(f string) bool { return f == "" })
+		rows = append(rows, fmt.Sprint(r.Line, fields, r.Malformed))
+		return nil
+	})
+	return rows, err
+}
+
+const known = "identifier (证照标识), handle (状态句柄), subject (主体), file (文件), digest (文件摘要), content (文件内容), " +
+	"status (状态), effective (生效时间), expires (有效期截止日期), reason (原因), " +
+	"sourceCode (源状态码), changed (更新时间)"
+
+var files = []struct{ name, text, want string }{
+	{"nothing", "", ""},
+	{"a spreadsheet", "\ufeff状态,证照标识\r\n吊销, A \r\n,\r\n\"a,b\",B\r\n", "2 [A 吊销] false|4 [B a,b] false"},
+	{"GB 18030", "handle,\xd7\xb4\xcc\xac\nA,\xb5\xf5\xcf\xfa\n", "2 [A 吊销] false"},
+	{"GBK that is valid UTF-8", "handle,status\nA,\xca\xa7\xd0\xa7\n", "2 [A 失效] false"},
+	{"bytes of no encoding", "handle,status\nA,\xfe\x59\nB,\xff\n", "2 [A \u9fb4] false|3 [B \xff] true"},
+	{"a line that is cut", "HANDLE,status,reason\nA,valid\n", "2 [A valid] true"},
+	{"JSON", `{"handle":"A","状态":7,"reason":null,"corrects":{"position":3,"index":1}}` + "\n" + `{"handle":"B","statu":"x"}` + "\n{", "1 [A 7 3/1] false|2 [B] true|3 [] true"},
+	{"no header", "SECRET,valid\n", "line 1: column 1 has an unknown name; the first line must name the columns, from: " + known},
+	{"a wrong name", "handle,zt\n", `line 1: column 2 has the unknown name "zt"; drop it, or rename it (in a query with AS) to one of: ` + known},
+	{"no status", "handle,reason\n", "line 1: a column is missing: want status, and handle, identifier, subject, file, digest or content"},
+	{"a column twice", "handle,status,状态\n", "line 1: column status appears twice"},
+	{"a long line", "handle,status\n" + strings.Repeat("x", 9000), "line 2 has more than 8192 bytes"},
+}
+
+func TestFile(t *testing.T) {
+	for _, c := range files {
+		rows, err := readFile(c.text)
+		if err != nil {
+			rows = []string{err.Error()}
+		}
+		if got := strings.Join(rows, "|"); got != c.want {
+			t.Errorf("Read(%s) = %s, want %s", c.name, got, c.want)
+		}
+	}
+}
+
+func FuzzFile(f *testing.F) {
+	for _, c := range files {
+		f.Add(c.text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		if rows, _ := readFile(text); len(rows) > strings.Count(text, "\n")+1 {
+			t.Errorf("%d rows from fewer lines", len(rows))
+		}
+		_, _ = source.ParseTime(text, time.UTC)
+	})
+}
+
+func TestWrongAddressesHideThePassword(t *testing.T) {
+	for _, address := range []string{
+		"host=db password=SECRET", "oracle://u:SECRET@db/x", "postgres://u:SECRET%zz@db/x", "postgres://u:12/SECRET@db/x", "postgres://u:SECRET@db/x?sslmode=maybe",
+		"postgres://u:12?SECRET@db/x", "postgres://u:12#SECRET@db/x", "postgres://u:SECRET@db/x?sslmode=disable&sslrootcert=/missing",
+		"postgres://u:SECRET@localhost/x?sslrootcert=/missing", "mysql://u:SECRET@localhost/x?sslrootcert=/missing",
+		"mysql://u:SECRET@db/x?sslmode=prefer", "mysql://u:SECRET@db/x?allowAllFiles=true", "mysql://u:SECRET@db/x?sslrootcert=/missing",
+	} {
+		if _, err := source.NewDatabase(source.Config{Address: address}); err == nil || strings.Contains(err.Error(), "SECRET") {
+			t.Errorf("NewDatabase(%s) = %v, want an error without the password", address, err)
+		}
+	}
+}

@@ -1,0 +1,195 @@
+package connector
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"iter"
+	"time"
+
+	"github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// overlap is how long a change is read again, because its transaction may commit late or the source's clock may lag. A comparison finds
+// what is later still.
+const overlap = time.Minute
+
+// progressEvery is the time between two log lines about long work.
+const progressEvery = 5 * time.Second
+
+// A reading is the result of one read of the source.
+type reading struct {
+	source.Result
+	rows      *sorter
+	authority *authority
+	count     int       // rows of the source
+	newest    int64     // the latest time of change, in Unix microseconds
+	ended     time.Time // of a comparison
+	took      time.Duration
+}
+
+// read reads the source. It may run beside a pass. The caller must close the rows.
+func (c *Connector) read(ctx context.Context, a *authority, since time.Time, table bool) (_ *reading, err error) {
+	out := &reading{rows: &sorter{dir: c.cfg.Dir}, authority: a}
+	p := parser{authority: a, words: c.cfg.Words, zone: c.cfg.Zone, now: time.Now(), store: c.store, codes: map[string]bool{}}
+	shown := p.now
+	out.Result, err = c.cfg.Source.Read(ctx, since, func(in *source.Row) error {
+		if out.count%1024 == 0 { // the snapshot may be later than the start of the read
+			if p.now = time.Now(); p.now.Sub(shown) > progressEvery {
+				shown = p.now
+				c.cfg.Log.Info("reading the source", "rows", out.count)
+			}
+		}
+		out.count++
+		return p.each(in, func(r row) error {
+			switch {
+			case table && (r.links != "" || r.key.kind() > statuslog.KindCredential && in.Fields[source.Kind] != ""):
+				return errOnlyChanges
+			case !table && in.Fields[source.SourceCode] == "":
+				r.word = ""
+			}
+			out.newest = max(out.newest, min(r.at, p.now.UnixMicro()))
+			return out.rows.add(&r)
+		})
+	})
+	if err != nil {
+		out.rows.close()
+		return nil, err
+	}
+	if p.sawLocal && !c.warnedLocal.Swap(true) {
+		c.cfg.Log.Warn("a status under a local name does not reach files and codes that carry a 证照标识; give such licences a second row with it")
+	}
+	return out, nil
+}
+
+// since returns the time from which the next read must follow changes, given the latest time of change so far. That time covers a source
+// whose clock or zone is far behind.
+func (r *reading) since(newest int64) time.Time {
+	return time.UnixMicro(min(r.AsOf.Add(-overlap).UnixMicro(), max(newest, r.newest)+time.Second.Microseconds()))
+}
+
+// compare reads the whole table, and keeps the rows that need attention: those that are new to the connector, missing from the table, or
+// at odds with the log. It changes nothing, and so may run beside a pass.
+func (c *Connector) compare(ctx context.Context, a *authority) (*reading, error) {
+	start := time.Now()
+	whole, err := c.read(ctx, a, time.Time{}, true)
+	if err != nil {
+		return nil, err
+	}
+	defer whole.rows.close()
+	out, v := *whole, c.store.view()
+	out.rows = &sorter{dir: c.cfg.Dir}
+	err = differences(ctx, v, whole.rows, out.rows.add)
+	if err = errors.Join(err, v.close()); err != nil {
+		out.rows.close()
+		return nil, err
+	}
+	out.ended, out.took = time.Now(), time.Since(start)
+	return &out, nil
+}
+
+func differences(ctx context.Context, v *view, table *sorter, found func(*row) error) (err error) {
+	now := trust.TimeOf(time.Now())
+	nextPending, stopPending := iter.Pull(v.rows(tablePending))
+	defer stopPending()
+	nextSettled, stopSettled := iter.Pull(v.rows(tableSettled))
+	defer stopSettled()
+	pending, _ := nextPending()
+	settled, _ := nextSettled()
+	// known returns the connector's next row unless its key is above k, which may be nil.
+	known := func(k *key) (r *row) {
+		if r = pending; r == nil || settled != nil && settled.key.less(r.key) {
+			r = settled
+		}
+		if r == nil || k != nil && k.less(r.key) {
+			return nil
+		}
+		if pending != nil && pending.key == r.key {
+			pending, _ = nextPending()
+		}
+		if settled != nil && settled.key == r.key {
+			settled, _ = nextSettled()
+		}
+		return r
+	}
+	check := func(r row, last *row) {
+		next, changed := r.after(last, nil, 0)
+		if !changed {
+			e, problem := decide(&next, v.history(&next), now)
+			noted := cmp.Or(v.row(tableProblems, r.key), &row{})
+			changed = e != nil || v.affirmation(&next, now) != nil || problem != noted.flaw || next.forgotten(now)
+		}
+		if changed && err == nil {
+			err = found(&r)
+		}
+	}
+	for group, failed := range table.groups(ctx) {
+		if err = cmp.Or(err, failed); err != nil {
+			return err
+		}
+		r := merge(group)
+		last := known(&r.key)
+		for ; last != nil && last.key != r.key; last = known(&r.key) {
+			check(row{key: last.key, missing: true}, last)
+		}
+		check(r, last)
+	}
+	for last := known(nil); last != nil; last = known(nil) {
+		check(row{key: last.key, missing: true}, last)
+	}
+	return err
+}
+
+// absorb makes the rows of a reading pending if they say something new. It does so for all rows of a comparison.
+func (c *Connector) absorb(ctx context.Context, in *reading, comparison bool) (err error) {
+	defer in.rows.close()
+	if in.rows.rows == 0 {
+		return nil
+	}
+	v, w, pass := c.store.view(), c.store.change(), c.store.Pass+1
+	defer func() { err = errors.Join(err, v.close()) }()
+	var encoded []byte
+	var dropped [][]string
+	for group, err := range in.rows.groups(ctx) {
+		if err != nil {
+			return err
+		}
+		r := merge(group)
+		if r.at == 0 {
+			r.at, r.undated = in.AsOf.UnixMicro(), true
+		}
+		pending, settled := v.row(tablePending, r.key), v.row(tableSettled, r.key)
+		last := cmp.Or(pending, settled)
+		if !comparison && !r.partial(last) {
+			continue
+		}
+		if c.store.drops(&r, pending, settled) {
+			dropped = append(dropped, pending.line(Unconfirmed))
+		}
+		next, changed := r.after(last, settled, pass)
+		switch {
+		case v.err != nil:
+			return nil // close reports it
+		case r.missing && settled == nil: // it came with a table that was never accepted
+			w.delete(tablePending, r.key)
+		case changed || comparison:
+			encoded = next.appendTo(encoded[:0])
+			w.set(tablePending, r.key[:], encoded)
+		default:
+			continue
+		}
+		c.store.Pass, c.unsettled = pass, true
+		if len(dropped) == maxLimit {
+			err, dropped = c.noteDropped(dropped), nil
+		}
+		if err := cmp.Or(err, w.commitIfLarge()); err != nil {
+			return err
+		}
+	}
+	if err := c.noteDropped(dropped); err != nil || c.store.Pass != pass {
+		return err
+	}
+	return w.commit(false)
+}

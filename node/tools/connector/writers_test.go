@@ -1,0 +1,165 @@
+package connector_test
+
+import (
+	"context"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/node/tools/connector"
+	"github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+func (o *office) wantEvents(subjects, each int) {
+	o.Helper()
+	all := o.events()
+	for _, n := range all {
+		if n != each {
+			o.Fatalf("a licence has %d events, want %d", n, each)
+		}
+	}
+	if len(all) != subjects {
+		o.Fatalf("%d licences have events, want %d", len(all), subjects)
+	}
+}
+
+// killed ends the program with SIGKILL: at random times, and while a batch is on its way. That batch reaches the node only just before
+// its successor's.
+func killed(o *office, program string) {
+	const rows = 2*statuslog.MaxEvents + 100
+	o.insert(100, rows)
+	node := httputil.NewSingleHostReverseProxy(must(url.Parse(o.node.Base())))
+	node.ErrorHandler = func(http.ResponseWriter, *http.Request, error) {} // the client is dead
+	var victim atomic.Pointer[os.Process]
+	var delayed atomic.Pointer[http.Request]
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/status-batches" {
+			if late := delayed.Swap(nil); late != nil {
+				node.ServeHTTP(httptest.NewRecorder(), late)
+			} else if p := victim.Swap(nil); p != nil {
+				body, err := io.ReadAll(r.Body)
+				late := r.Clone(o.Context())
+				if late.Body = io.NopCloser(strings.NewReader(string(body))); err == nil {
+					delayed.Store(late)
+				}
+				_ = p.Kill()
+				return
+			}
+		}
+		node.ServeHTTP(w, r)
+	}))
+	defer proxy.Close()
+	run := func(kill func(*os.Process)) ([]byte, error) {
+		cmd := exec.Command(program, "issuer", "sync", "--once", "--node", proxy.URL, "--state", o.cfg.Dir, "--query", o.database.Query,
+			"--map", "正常=valid", "--zone", "Asia/Shanghai", "--limit", "100000")
+		var output strings.Builder
+		cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), "HUTONG_TOKEN="+o.Token, "HUTONG_DATABASE="+o.db.Address), &output, &output
+		must(0, cmd.Start())
+		kill(cmd.Process)
+		err := cmd.Wait()
+		return []byte(output.String()), err
+	}
+	for round, word := range []string{"暂扣", "正常"} {
+		o.sql("UPDATE $T SET zt = '%s', changed = '2025-01-0%d 00:00:00'", word, round+1)
+		start := time.Now()
+		if _, err := run(victim.Store); err == nil || delayed.Load() == nil {
+			o.Fatalf("the run ended with %v, want it killed with a batch on its way", err)
+		}
+		for took, i := time.Since(start), 0; i < 4; i++ {
+			_, _ = run(func(p *os.Process) { time.AfterFunc(rand.N(2*took), func() { _ = p.Kill() }) })
+		}
+		if output, err := run(func(*os.Process) {}); err != nil {
+			o.Fatalf("the last run: %v\n%s", err, output)
+		}
+		o.wantEvents(rows, round+1)
+	}
+	o.want("valid valid")
+}
+
+// A meeting lets two connectors finish their first read together, so that both decide on the same log.
+type meeting struct {
+	connector.Source
+	arrive func()
+}
+
+func (m meeting) Read(ctx context.Context, since time.Time, each func(*source.Row) error) (source.Result, error) {
+	defer m.arrive()
+	return m.Source.Read(ctx, since, each)
+}
+
+func twoAtOnce(o *office) {
+	o.set("暂扣", "n < 30")
+	db := must(source.NewDatabase(o.database))
+	defer db.Close()
+	var read, ended sync.WaitGroup
+	read.Add(2)
+	for range 2 {
+		o.cfg.Dir, o.cfg.Source = o.TempDir(), meeting{db, sync.OnceFunc(func() { read.Done(); read.Wait() })}
+		c, done := o.open()
+		ended.Go(func() {
+			defer done()
+			if _, err := c.Pass(o.Context()); err != nil {
+				o.Error(err)
+			}
+		})
+	}
+	ended.Wait()
+	o.wantEvents(30, 1)
+}
+
+func secondOfficer(o *office) {
+	officer := o.secondOfficer()
+	decide := func(decision string) {
+		o.Helper()
+		var open []string
+		for _, p := range must(o.node.Proposals(o.Context(), o.Token)) {
+			if p.Stage == "pending" {
+				open = append(open, p.ID.String())
+			}
+		}
+		if len(open) != 1 {
+			o.Fatalf("%d proposals are open, want 1", len(open))
+		}
+		r := must(http.NewRequest(http.MethodPost, o.node.Base()+"/v1/status-proposals/"+open[0]+"/"+decision, nil))
+		r.Header.Set("Authorization", "Bearer "+officer)
+		ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
+		defer cancel()
+		must(0, nodetest.Until(ctx, "the node knows the officer's token", func() (bool, error) {
+			resp, err := http.DefaultClient.Do(r)
+			return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK, err
+		}))
+	}
+	o.set("吊销", "n < 2")
+	o.set("暂扣", "n = 2")
+	o.once(1, false)
+	must(0, os.RemoveAll(o.cfg.Dir))
+	if out := o.once(0, false); out.Waiting != 2 || !o.profile().Silent {
+		o.Fatalf("Pass() = %+v, want 2 waiting and no sign of life", out)
+	}
+	decide("approve")
+	if out := o.once(0, false); out.Waiting != 0 || o.profile().Silent {
+		o.Fatalf("Pass() after the approval = %+v, want none waiting and a sign of life", out)
+	}
+	o.set("暂扣", "n BETWEEN 3 AND 6") // above the day's number
+	o.once(0, false)
+	decide("reject")
+	o.once(0, false)
+	o.wantReport("rejected")
+	o.set("正常", "n BETWEEN 3 AND 6")
+	o.once(0, false)
+	o.wantReport()
+	if o.want("revoked revoked suspended -"); len(must(o.node.Proposals(o.Context(), o.Token))) != 2 {
+		o.Error("a change was proposed twice")
+	}
+}

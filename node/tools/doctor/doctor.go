@@ -1,0 +1,101 @@
+// Package doctor examines a node and says what is wrong, who can fix it, and how (docs/operate/doctor.md).
+//
+// It reads the configuration, the files that it names, and the routes that need no token. It never opens the state and changes nothing.
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/connect"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// A Level is the urgency of a finding.
+type Level string
+
+// The levels.
+const (
+	Problem Level = "problem" // act now
+	Warning Level = "warning" // act on the next working day
+)
+
+// The people who can act.
+const (
+	operator      = "this node's operator"
+	administrator = "the administrator of the machine or network"
+	listSigners   = "the holders of this province's list keys"
+	coordinator   = "the national coordinator"
+	authority     = "the issuing authority"
+)
+
+// timeout bounds all requests to the node together.
+const timeout = 15 * time.Second
+
+// A Finding is one thing that is wrong.
+type Finding struct {
+	Level   Level  `json:"level"`
+	Check   string `json:"check"` // a stable name, for scripts
+	Symptom string `json:"symptom"`
+	Who     string `json:"who"`
+	Remedy  string `json:"remedy"`
+}
+
+// A Report is the result of an examination.
+type Report struct {
+	Examined []string  `json:"examined"` // the configuration file and the node's address
+	Findings []Finding `json:"findings"` // problems first
+	// RecordDays is how many days of records of use fit at the present rate. It is absent without records, and with PostgreSQL.
+	RecordDays int64 `json:"recordDays,omitzero"`
+}
+
+// Problems counts the findings of that level.
+func (r *Report) Problems() (n int) {
+	for _, f := range r.Findings {
+		if f.Level == Problem {
+			n++
+		}
+	}
+	return n
+}
+
+type advice struct{ who, remedy string }
+
+func (r *Report) add(level Level, check, symptom string, a advice) {
+	r.Findings = append(r.Findings, Finding{level, check, symptom, a.who, a.remedy})
+}
+
+func problemIf(urgent bool) Level {
+	if urgent {
+		return Problem
+	}
+	return Warning
+}
+
+// Options say what to examine. Config, Node or both must be set.
+type Options struct {
+	Config         string         // file
+	Node           string         // address; default: from Config
+	PassphraseFile string         // overrides keys.passphraseFile
+	Client         connect.Config // for requests to the node
+	Now            trust.Time
+}
+
+// Examine runs all checks that the options allow. A file or node that it cannot read is a finding.
+func Examine(ctx context.Context, o Options) *Report {
+	r := &Report{Findings: []Finding{}}
+	var cfg *config.Config
+	if o.Config != "" {
+		cfg = r.configuration(o)
+	}
+	if cfg != nil || o.Node != "" {
+		if responds := r.running(ctx, cfg, o); !responds && cfg != nil {
+			r.machine(ctx, cfg)
+		}
+	}
+	slices.SortStableFunc(r.Findings, func(a, b Finding) int { return cmp.Compare(a.Level, b.Level) })
+	return r
+}

@@ -1,0 +1,107 @@
+package doctor
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/connect"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// The command's script doctor.txtar covers real files and nodes.
+func TestFindings(t *testing.T) {
+	const now, day = 1_800_000_000, 86400
+	type state = api.ProvinceState
+	province := func(p state) func(*Report) {
+		p.Province, p.List = "440000", 1
+		if p.Status == "" {
+			p.Status = "admitted"
+		}
+		return func(r *Report) { r.province(&p) }
+	}
+	deadline := func(what string, days trust.Time, due bool) func(*Report) {
+		return func(r *Report) {
+			r.state(&api.NodeState{Deadlines: []api.DeadlineState{{What: what, Until: now + days*day, Due: due}}}, now)
+		}
+	}
+	own := func(status string) func(*Report) {
+		cutOff := state{Province: "330000", Status: "admitted", Oldest: "head", Sequence: 1}
+		return func(r *Report) {
+			r.state(&api.NodeState{Province: "440000", Provinces: []state{cutOff, {Province: "440000", Status: status, Local: true}}}, now)
+		}
+	}
+	metrics := func(text string) func(*Report) { return func(r *Report) { r.metrics(text, now) } }
+	checks := func(text string) func(*Report) { return func(r *Report) { r.notReady(text) } }
+	crl := func(standing api.CRLStanding, fault string) func(*Report) {
+		return func(r *Report) {
+			r.crls(api.CRLs{Partitions: []api.CRLPartition{{Standing: standing, Addresses: []api.CRLAddress{{Error: fault}}}}})
+		}
+	}
+	for name, c := range map[string]struct {
+		examine func(*Report)
+		want    string
+	}{
+		"fresh":              {province(state{Freshness: "fresh"}), ""},
+		"silent neighbour":   {province(state{Oldest: "head", Sequence: 1}), "problem freshness the operator of province 440000"},
+		"new neighbour":      {province(state{Oldest: "head"}), "warning freshness the operator of province 440000"},
+		"own head":           {province(state{Oldest: "head", Local: true}), "problem freshness " + operator},
+		"own list":           {province(state{Oldest: "trust list", Local: true}), "problem freshness " + listSigners},
+		"fork":               {province(state{Oldest: "contested national list", Sequence: 1}), "problem freshness " + coordinator},
+		"equivocation":       {province(state{Evidence: "two heads"}), "problem equivocation " + coordinator},
+		"diverged":           {province(state{Diverged: true}), "problem diverged " + coordinator},
+		"suspended":          {province(state{Status: "suspended", Local: true}), "problem suspended " + coordinator},
+		"own suspended":      {own("suspended"), "problem suspended " + coordinator},
+		"own withdrawn":      {own("withdrawn"), "problem withdrawn " + operator},
+		"other withdrawn":    {province(state{Status: "withdrawn", Evidence: "two heads", Oldest: "head"}), ""},
+		"other suspended":    {province(state{Status: "suspended"}), ""},
+		"rejected anchor":    {province(state{Freshness: "fresh", Local: true, Refused: make([]api.RefusedAnchor, 1)}), "problem anchor " + listSigners},
+		"silent authorities": {province(state{Freshness: "fresh", Local: true, Silent: make([]api.SilentAuthority, 200)}), "problem silent " + authority},
+		"not due":            {deadline("trust-list", 30, false), ""},
+		"due":                {deadline("trust-list", 10, true), "warning trust-list " + listSigners},
+		"nearly expired":     {deadline("national-list", 2, true), "problem national-list " + coordinator},
+		"fresh CRL":          {crl(api.CRLFresh, ""), ""},
+		"failing CRL":        {crl(api.CRLFailing, "refused"), "warning crl " + operator},
+		"overdue CRL":        {crl(api.CRLStale, ""), "problem crl " + operator},
+		"CRL never fetched":  {crl(api.CRLNotLoaded, "refused"), "problem crl " + operator},
+		"unneeded CRL":       {crl(api.CRLUnneeded, "refused"), ""},
+		"holidays ended":     {deadline("holidays", -30, true), "warning holidays " + operator},
+		"no metrics":         {metrics(""), ""},
+		"disk filling":       {metrics("hutong_disk_free_bytes 1e10\nhutong_disk_size_bytes 1e11"), "warning disk-space " + administrator},
+		"disk full":          {metrics("hutong_disk_free_bytes 0\nhutong_disk_size_bytes 1e11"), "problem disk-space " + administrator},
+		"open files":         {metrics("process_open_fds 900\nprocess_max_fds 1024"), "warning open-files " + administrator},
+		"recent backup":      {metrics("hutong_backup_due_timestamp_seconds 1.9e9"), ""},
+		"clock":              {checks("[+] leader ok\n[-] clock: behind\n"), "problem clock " + administrator},
+		"old build":          {checks("[-] national-list: list 2 asks for format version 2"), "problem national-list " + operator},
+		"unknown check":      {checks("[-] new: failed"), "problem new " + operator},
+		"no reason":          {checks("Bad Gateway"), "problem ready " + operator},
+	} {
+		var r Report
+		c.examine(&r)
+		var got []string
+		for _, f := range r.Findings {
+			got = append(got, fmt.Sprintf("%s %s %s", f.Level, f.Check, f.Who))
+		}
+		if strings.Join(got, "\n") != c.want {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestNodeDownBehindProxy(t *testing.T) {
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "<html>", http.StatusBadGateway) }))
+	defer proxy.Close()
+	n, err := connect.Open(proxy.URL, connect.Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	_, err = n.Node(t.Context())
+	var r Report
+	if r.unreachable(err) || r.Findings[0].Check != "down" {
+		t.Errorf("findings for %v = %+v, want that the node is down", err, r.Findings)
+	}
+}

@@ -1,0 +1,167 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/connect"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/security/tlcp"
+	"github.com/hutong-project/hutong/node/security/tlcpcert"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// running checks the running node and reports whether it responds. cfg may be nil.
+func (r *Report) running(ctx context.Context, cfg *config.Config, o Options) (responds bool) {
+	n, err := Connect(cfg, o.Node, o.Client)
+	if err != nil {
+		return r.unreachable(err)
+	}
+	defer n.Close()
+	r.Examined = append(r.Examined, n.Base())
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	state, err := n.Node(limited)
+	if err != nil {
+		return r.unreachable(err)
+	}
+	if cfg != nil && (state.Node != cfg.Node || state.Province != cfg.Code()) {
+		r.add(Problem, "identity", fmt.Sprintf("node %s of %s responds, but the configuration is for node %s of %s", state.Node, state.Province, cfg.Node, cfg.Province),
+			advice{operator, "Check --node and api.listen, and that this machine has its own node's configuration."})
+	}
+	ready, checks, readyErr := n.Ready(limited)
+	metrics, metricsErr := n.Raw(limited, "/metrics")
+	if err := cmp.Or(readyErr, metricsErr); err != nil {
+		r.unreachable(err)
+	}
+	first := len(r.Findings)
+	if readyErr == nil && !ready {
+		r.notReady(checks)
+	}
+	if cfg != nil && (state.Leader == "" || len(state.Missing) > 0) {
+		r.members(ctx, cfg)
+	}
+	r.state(&state, o.Now)
+	if state.Mirror != nil {
+		adviseMirror(r.Findings[first:], state.Mirror)
+	}
+	if crls, err := n.CRLs(limited); err == nil {
+		r.crls(crls)
+	} else if ready && state.Mirror == nil { // only a node fetches CRLs
+		r.unreachable(err)
+	}
+	r.metrics(string(metrics), o.Now)
+	return true
+}
+
+// Connect returns a client for address, or else for api.listen. There it trusts the certificate that the configuration names.
+func Connect(cfg *config.Config, address string, with connect.Config) (*client.Client, error) {
+	if address != "" {
+		return connect.Open(address, with)
+	}
+	host, port, _ := net.SplitHostPort(cfg.API.Listen)
+	if host == "" || net.ParseIP(host).IsUnspecified() {
+		host = "127.0.0.1"
+	}
+	address = net.JoinHostPort(host, port)
+	if cfg.API.TLCP != nil {
+		return connectTLCP(cfg.API, address, with)
+	}
+	if cfg.API.TLS == nil {
+		return connect.Open("http://"+address, with)
+	}
+	leaf, err := keydir.Parse(cfg.API.TLS.Certificate, firstCertificate)
+	if err != nil {
+		return nil, err
+	}
+	if len(leaf.DNSNames) > 0 {
+		host = strings.Replace(leaf.DNSNames[0], "*", "node", 1)
+	} else if len(leaf.IPAddresses) > 0 {
+		host = leaf.IPAddresses[0].String()
+	}
+	with.CAFile = cfg.API.TLS.Certificate
+	with.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) { // the name may belong to a load balancer
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+	return connect.Open("https://"+net.JoinHostPort(host, port), with)
+}
+
+// connectTLCP prefers api.monitor, which needs neither the key holder nor a client certificate.
+func connectTLCP(api config.API, address string, with connect.Config) (*client.Client, error) {
+	if api.Monitor != "" {
+		return connect.Open("http://"+api.Monitor, with)
+	}
+	own, err := tlcpcert.ReadPair(api.TLCP.Certificate)
+	if err != nil {
+		return nil, err
+	}
+	return connect.TLCP("https://"+address, &tlcp.Config{VerifyPeer: func(p *tlcp.Peer) error {
+		if p.Sign.Digest() != own.Sign.Digest() {
+			return errors.New("the server does not use the certificate of api.tlcp")
+		}
+		return nil
+	}})
+}
+
+// unreachable explains a failed request and reports whether a server responded.
+func (r *Report) unreachable(err error) (responds bool) {
+	var certificate *tls.CertificateVerificationError
+	var problem *client.ProblemError
+	switch {
+	case errors.As(err, &certificate):
+		r.add(Problem, "https", err.Error(), advice{operator, "Set HUTONG_CACERT to the node's certificate or its CA, and use a name in that certificate. If it has expired, replace the files of api.tls."})
+	case errors.Is(err, tlcp.ErrHandshake):
+		r.add(Problem, "https", err.Error(), advice{operator, "Check api.allow, the key holder, --cacert and --tlcp-cert. With api.monitor, this command needs no TLCP."})
+	case errors.As(err, &problem) && problem.Status == http.StatusForbidden:
+		r.add(Problem, "access", err.Error(), advice{operator, "Add this machine's address to api.allow and restart the node."})
+	case problem != nil, errors.Is(err, client.ErrResponse), errors.Is(err, http.ErrSchemeMismatch):
+		r.add(Problem, "response", err.Error(), advice{operator, "Check the port and the choice of http or https. Use the same version of hutong as the node."})
+	default:
+		r.add(Problem, "down", err.Error(), advice{operator, "Check the address. Run `systemctl status hutong` and `journalctl -u hutong -n 50` on the node, and look up the exit code in docs/operate/runbook.md."})
+		return false
+	}
+	return true
+}
+
+// metrics checks the samples without labels in Prometheus text. It skips a check whose metric is absent.
+func (r *Report) metrics(text string, now trust.Time) {
+	m := map[string]float64{}
+	for line := range strings.SplitSeq(text, "\n") {
+		name, number, _ := strings.Cut(line, " ")
+		if value, err := strconv.ParseFloat(number, 64); err == nil {
+			m[name] = value
+		}
+	}
+	r.records(m)
+	if free, ok := m["hutong_disk_free_bytes"]; ok {
+		r.disk(free, m["hutong_disk_size_bytes"])
+	}
+	if open, limit := m["process_open_fds"], m["process_max_fds"]; limit > 0 && open > 0.8*limit {
+		r.add(Warning, "open-files", fmt.Sprintf("the node has %d of at most %d files open", int64(open), int64(limit)),
+			advice{administrator, "Raise LimitNOFILE with `systemctl edit hutong` and restart the node."})
+	}
+	if due, ok := m["hutong_backup_due_timestamp_seconds"]; ok && due < float64(now) {
+		r.add(Warning, "backup", "this node has sent no backup within the last two days",
+			advice{operator, "Run `hutong snapshot save` daily, unless another node of the cluster supplies the backups."})
+	}
+}
+
+func firstCertificate(text []byte) (*x509.Certificate, error) {
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == "CERTIFICATE" {
+			return x509.ParseCertificate(block.Bytes)
+		}
+	}
+	return nil, errors.New("the file has no certificate")
+}

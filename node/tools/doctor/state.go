@@ -1,0 +1,178 @@
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/base/expiry"
+	"github.com/hutong-project/hutong/node/server/operate"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+var (
+	readLog         = advice{operator, "Follow the message. `journalctl -u hutong -n 50` has the details."}
+	wait            = advice{operator, "Wait, and do not restart the node. `hutong status --ready --wait 10m` returns when it is ready."}
+	publishNational = advice{coordinator, "Send the newest national list with `hutong national publish`. If it is due, first sign the next one with `hutong national sign`."}
+	publishList     = advice{listSigners, "Run `hutong province list sign` and `hutong province list publish`."}
+	signHeads       = advice{operator, "The cluster needs a leader, correct clocks, and a key in keys.head that the national list names. Read the leader's log."}
+	newSession      = advice{coordinator, "Save any proof with `hutong federation evidence`. Once the cause is removed, run `hutong national new-session`, sign and publish."}
+	checkMirror     = advice{operator, "Run `hutong status` against the mirror, and check its upstreams, --home and --token-file. A mirror behind a one-way gate never reports."}
+	readmit         = advice{coordinator, "Once the cause is removed, run `hutong national readmit`, sign and publish."}
+	upgrade         = advice{operator, "Install the version of hutong that the other provinces run, one node at a time."}
+)
+
+// forCheck has the advice for the checks of /readyz.
+var forCheck = map[string]advice{
+	"leader":        {operator, "Start the other nodes and check the network between them. A majority must run. Delete no data directory."},
+	"tlcp":          startHolder,
+	"caught-up":     wait,
+	"recovery":      {operator, "The cluster fetches its data from other provinces. Check with `hutong federation status` that it reaches two of them (docs/operate/backup.md)."},
+	"clock":         {administrator, "Check `timedatectl` and NTP on all nodes and correct the clock. No restart is needed."},
+	"agreement":     {operator, "Compare `hutong version` on all nodes. Stop the wrong node and run `hutong cluster resync` there (docs/operate/cluster.md)."},
+	"national-list": publishNational,
+	"federation":    {administrator, "Check the link to other provinces, the firewall and federation.networkKey. `hutong federation status` shows the last errors."},
+	"disk":          {administrator, "Check the data disk with `df -h` and `dmesg`."},
+	"membership":    {operator, "Run `hutong cluster members` against another node. Replace a removed node under a new id (docs/operate/cluster.md)."},
+}
+
+var forDeadline = map[expiry.Kind]advice{
+	expiry.NationalList:       publishNational,
+	expiry.TrustList:          publishList,
+	expiry.Head:               signHeads,
+	expiry.Anchor:             {authority, "Run `hutong issuer init`. The province lists the new key with `hutong province anchor add`, signs and publishes."},
+	expiry.ClusterCertificate: {operator, "Run `hutong province renew` and copy each certificate to its node. No restart is needed."},
+	expiry.ClusterCA:          {operator, "Replace the cluster's CA as docs/operate/cluster.md describes."},
+	expiry.APICertificate:     {operator, "Replace the files of api.tls. No restart is needed."},
+	expiry.TLCPCertificate:    {operator, "Run `hutong province renew` and copy each certificate to its node. No restart is needed."},
+}
+
+// notReady reports the failed checks in the text of /readyz?verbose. It always reports a problem, even for an unknown check.
+func (r *Report) notReady(text string) {
+	before := len(r.Findings)
+	for line := range strings.SplitSeq(text, "\n") {
+		if failed, ok := strings.CutPrefix(line, "[-] "); ok {
+			check, symptom, _ := strings.Cut(failed, ": ")
+			a := cmp.Or(forCheck[check], readLog)
+			if check == "national-list" && strings.Contains(symptom, "format version") {
+				a = upgrade
+			}
+			r.add(Problem, check, symptom, a)
+		}
+	}
+	if len(r.Findings) == before {
+		r.add(Problem, "ready", "the node is not ready and gives no reason", readLog)
+	}
+}
+
+func (r *Report) state(s *api.NodeState, now trust.Time) {
+	for _, m := range s.Missing {
+		r.add(Problem, "member", m.String(), advice{operator, "Run `hutong doctor` on that node. Restart no other node until it is back."})
+	}
+	if s.Loss != nil {
+		r.add(Problem, "loss", s.Loss.String(), advice{operator, "Read `hutong cluster loss`, tell the authorities, and acknowledge it."})
+	}
+	for _, warning := range s.Warnings { // removed tokens still work, or revocations do not spread
+		if warning == operate.MarkWarning {
+			r.add(Problem, "key-holder", warning, resetMark)
+			continue
+		}
+		if warning == operate.HolderWarning {
+			r.add(Problem, "key-holder", warning, startHolder)
+			continue
+		}
+		r.add(Problem, "node", warning, readLog)
+	}
+	for _, d := range s.Deadlines {
+		if d.Due && d.What == string(expiry.Holidays) {
+			r.holidays(d.Detail)
+		} else if d.Due {
+			const weekend = 3 * 24 * 60 * 60
+			r.add(problemIf(d.Until < now+weekend), d.What, d.Detail, cmp.Or(forDeadline[expiry.Kind(d.What)], readLog))
+		}
+	}
+	for _, m := range s.Mirrors {
+		if trouble := m.Trouble(); trouble != "" { // a warning, because this node is well and clients go to another address
+			r.add(Warning, "mirror", trouble, checkMirror)
+		}
+	}
+	if own := s.Suspended(); own != nil { // it explains the age of all other provinces, and nothing can be published
+		a := readmit
+		if own.Status == string(national.Withdrawn) {
+			a = advice{operator, "A withdrawal is permanent. Send the counters elsewhere, and stop the nodes when nobody needs their records."}
+		}
+		r.add(Problem, own.Status, own.Suspension().String(), a)
+		return
+	}
+	for i := range s.Provinces {
+		r.province(&s.Provinces[i])
+	}
+}
+
+func (r *Report) province(p *api.ProvinceState) {
+	switch {
+	case !p.Admitted():
+		if p.Local && p.Status == string(national.Suspended) {
+			r.add(Problem, "suspended", p.Suspension().String(), readmit)
+		}
+		return
+	case p.Evidence != "":
+		r.add(Problem, "equivocation", fmt.Sprintf("%s contradicts itself: %s", p.Province, p.Evidence), newSession)
+	case p.Diverged:
+		r.add(Problem, "diverged", fmt.Sprintf("the log of %s differs from the one that the national list names", p.Province), newSession)
+	case p.List == 0 && p.Local:
+		r.add(Problem, "trust-list", fmt.Sprintf("%s has published no trust list", p.Province), publishList)
+	case p.Freshness != registry.Fresh.String():
+		r.stale(p)
+	}
+	for _, a := range p.Refused {
+		if p.Local {
+			r.add(Problem, "anchor", fmt.Sprintf("%s: anchor %s is rejected: %s: %s", p.Province, a.ID, a.Code, a.Detail),
+				advice{listSigners, "Correct the entry with `hutong province anchor`, sign and publish. If its CA is revoked, list a new certificate and withdraw the anchor."})
+		}
+	}
+	r.silent(p.Silent)
+}
+
+// silent reports all silent authorities in one finding, because one cause often silences hundreds.
+func (r *Report) silent(all []api.SilentAuthority) {
+	if len(all) == 0 {
+		return
+	}
+	const named = 10
+	var names []string
+	for _, a := range all[:min(len(all), named)] {
+		names = append(names, a.Name+" ("+a.Authority+")")
+	}
+	r.add(Problem, "silent", fmt.Sprintf("authorities that owe a sign of life: %d, among them %s; their credentials are indeterminate", len(all), strings.Join(names, ", ")),
+		advice{authority, "Start the program that reports the statuses, and read its log. `hutong status -o json` lists all silent authorities."})
+}
+
+// stale attributes old data to the people who renew its oldest part.
+func (r *Report) stale(p *api.ProvinceState) {
+	a := signHeads
+	switch is := func(part registry.Part) bool { return p.Oldest == part.String() }; {
+	case is(registry.PartNationalList):
+		return // it affects all provinces, and its deadline is reported once
+	case is(registry.PartNationalHead):
+		a = publishNational
+	case is(registry.PartNationalFork):
+		a = advice{coordinator, "Two national lists have the same number. Find out who signed them, drop those keys with `hutong national rotate`, and publish the next list."}
+	case is(registry.PartFormat):
+		a = upgrade
+	case p.CatchUp != nil:
+		a = advice{operator, "Wait while the node fetches the log. `hutong status` shows the progress."}
+	case !p.Local:
+		a = advice{fmt.Sprintf("the operator of province %s", p.Province), "Run `hutong doctor` in that province. If it finds nothing, check the link with `hutong federation status` on both sides."}
+	case is(registry.PartTrustList), is(registry.PartListKeys):
+		a = publishList
+	}
+	symptom := fmt.Sprintf("the data of %s is old or missing: %s", p.Province, p.Oldest)
+	if p.LastError != "" {
+		symptom += "; " + p.LastError
+	}
+	r.add(problemIf(p.Local || p.Sequence > 0), "freshness", symptom, a) // a newly admitted province may not have started yet
+}

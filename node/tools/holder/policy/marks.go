@@ -1,0 +1,75 @@
+package policy
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"strconv"
+
+	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+var logName = regexp.MustCompile(`^[!-~]{1,128}$`)
+
+// markOf returns nil for a kind without numbers. It uses the verifiers' parser, so both read the same numbers.
+func markOf(kind string, payload []byte) (*keyholder.Mark, error) {
+	mark := func(series string, session, number uint64) *keyholder.Mark {
+		return &keyholder.Mark{Series: series, Session: session, Number: number, Payload: sm3.Sum(payload)}
+	}
+	switch kind {
+	case "head":
+		h, err := head.ReadPayload(payload)
+		if err != nil {
+			return nil, err
+		}
+		return mark("head/"+string(h.Province), h.Session, h.Sequence), nil
+	case "trust-list":
+		var l list.List
+		if err := strictjson.Unmarshal(payload, &l); err != nil {
+			return nil, err
+		}
+		if _, err := trust.ParseProvince(string(l.Province)); err != nil {
+			return nil, err
+		}
+		return mark("list/"+string(l.Province), l.Session, l.Number), nil
+	case "national-list":
+		var l national.List
+		if err := strictjson.Unmarshal(payload, &l); err != nil {
+			return nil, err
+		}
+		return mark("national", 0, l.Sequence), nil
+	case "audit-seal":
+		var seal struct {
+			Log    string       `json:"log"`
+			Number uint64       `json:"number"`
+			Chain  trust.Digest `json:"chain"`
+		}
+		if err := strictjson.Unmarshal(payload, &seal); err != nil || !logName.MatchString(seal.Log) {
+			return nil, cmp.Or(err, strconv.ErrSyntax)
+		}
+		return mark("audit/"+seal.Log, 0, seal.Number), nil
+	}
+	return nil, nil
+}
+
+// A Conflict is an error that a mark causes.
+type Conflict struct{ error }
+
+// Follows returns a Conflict unless next is higher than last or is the same statement.
+func Follows(last, next keyholder.Mark) (err error) {
+	switch order := cmp.Or(cmp.Compare(next.Session, last.Session), cmp.Compare(next.Number, last.Number)); {
+	case order < 0:
+		err = fmt.Errorf("%s: (%d, %d) is below (%d, %d), which it has signed", next.Series, next.Session, next.Number, last.Session, last.Number)
+	case order == 0 && next.Payload != last.Payload:
+		err = fmt.Errorf("%s: it has signed another payload as (%d, %d)", next.Series, next.Session, next.Number)
+	default:
+		return nil
+	}
+	return Conflict{fmt.Errorf("%w; if nobody has that statement, stop the holder and run `hutong keys reset-mark %s --dir DIR --reason TEXT`", err, next.Series)}
+}

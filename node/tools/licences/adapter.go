@@ -1,0 +1,72 @@
+package licences
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/hutong-project/hutong/node/query/adapter"
+	"github.com/hutong-project/hutong/node/query/sharing/dialect"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+)
+
+// holders returns the licence's holders. The metadata of a shared title joins them with commas.
+func (l *Licence) holders() (all []ask.Holder) {
+	split := func(name string) []string {
+		return strings.FieldsFunc(l.Fields[name], func(r rune) bool { return strings.ContainsRune(",，、;；", r) })
+	}
+	names, types, numbers := split(dialect.HolderName), split(dialect.HolderType), split(dialect.HolderNumber)
+	if len(numbers) < 2 {
+		return []ask.Holder{{Name: l.Fields[dialect.HolderName], Number: l.Fields[dialect.HolderNumber], NumberType: l.Fields[dialect.HolderType]}}
+	}
+	for i, number := range numbers {
+		h := ask.Holder{Number: strings.TrimSpace(number)}
+		if len(names) == len(numbers) {
+			h.Name = strings.TrimSpace(names[i])
+		}
+		if len(types) > 0 {
+			h.NumberType = strings.TrimSpace(types[min(i, len(types)-1)])
+		}
+		all = append(all, h)
+	}
+	return all
+}
+
+func (l *Licence) record() adapter.Licence {
+	name, _ := identifier.ParseName(l.Identifier()) // Add has checked it
+	return adapter.Licence{Identifier: name.Text(), Authority: name.Issuer, Type: name.Type, Holders: l.holders(), Fields: l.Fields, Status: l.status()}
+}
+
+// Find implements adapter.Adapter. The store has no local numbers.
+func (s answerer) Find(_ context.Context, r adapter.FindRequest) (adapter.Found, error) {
+	answer := adapter.Found{Licences: []adapter.Licence{}}
+	if r.LocalNumber != "" {
+		return answer, adapter.ErrNotOffered
+	}
+	found, err := s.find(&ask.Question{Identifier: r.Identifier, Type: r.Type, Holder: r.Holder})
+	if errors.Is(err, ErrNotFound) {
+		return answer, nil
+	} else if err != nil {
+		return answer, err
+	}
+	for _, l := range found {
+		if record := l.record(); record.HeldBy(ask.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) == ask.Same {
+			answer.Licences = append(answer.Licences, record)
+		}
+	}
+	return answer, nil
+}
+
+// Copy implements adapter.Adapter.
+func (s answerer) Copy(ctx context.Context, r adapter.CopyRequest) (adapter.File, error) {
+	switch a := s.Ask(ctx, ask.Question{Operation: ask.Copy, Identifier: r.Identifier, Purpose: r.Cause, Format: r.Format, Until: r.Until}); a.Outcome {
+	case ask.Answered:
+		return adapter.File{File: a.File}, nil
+	case ask.NotProvided:
+		return adapter.File{}, adapter.ErrNotOffered
+	case ask.TryLater:
+		return adapter.File{}, errors.New("the database failed")
+	}
+	return adapter.File{}, adapter.ErrRefused
+}

@@ -1,0 +1,92 @@
+package licences
+
+import (
+	"context"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/query/adapter"
+	"github.com/hutong-project/hutong/node/query/upstream"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+)
+
+// A flawed adapter changes what a good one finds, or resolves any code to one answer.
+type flawed struct {
+	adapter.Adapter
+	request func(*adapter.FindRequest)
+	state   adapter.State
+}
+
+func (f flawed) Find(ctx context.Context, r adapter.FindRequest) (adapter.Found, error) {
+	if f.request != nil {
+		f.request(&r)
+	}
+	return f.Adapter.Find(ctx, r)
+}
+
+func (f flawed) Resolve(ctx context.Context, r adapter.ResolveRequest) (adapter.Resolution, error) {
+	if f.state != "" {
+		return adapter.Resolution{State: f.state}, nil
+	}
+	return f.Adapter.Resolve(ctx, r)
+}
+
+func TestAdapterAndItsCheck(t *testing.T) {
+	s := create(t)
+	defer s.Close()
+	must(s.Add(must(sealed("ZZBS", id(1), "持证主体", "示例乙,"+name, "CZZTDM", "2,"+number).Zip())))
+	must(s.Add(original(2, number, "长期")))
+	must(s.Add(original(3, "3", "长期")))
+	server := httptest.NewServer(must(s.Handler(discard)))
+	defer server.Close()
+	node := must(upstream.Open(NodeConfig(s.dir, server.URL, config.AdapterDialect)[0], guard))
+	admin := string(must(os.ReadFile(filepath.Join(s.dir, AdminTokenFile))))
+	use := adapter.Use{Asker: adapter.Asker{Province: "440000", Authority: issuer.Code}}
+	newCode := func(token string, ids ...string) (Code, error) {
+		return RequestCode(t.Context(), server.URL, token, CodeRequest{Start: "app:", Identifiers: ids})
+	}
+
+	for want, change := range map[string]func(*adapter.Probe){
+		"":      func(*adapter.Probe) {},
+		"token": func(p *adapter.Probe) { p.Stranger = node },
+		"find":  func(p *adapter.Probe) { p.Sample = must(identifier.ParseName(id(9))) },
+		"absent": func(p *adapter.Probe) {
+			p.Adapter = flawed{Adapter: node, request: func(r *adapter.FindRequest) { r.Identifier = id(1) }}
+		},
+		"holders": func(p *adapter.Probe) {
+			p.Adapter = flawed{Adapter: node, request: func(r *adapter.FindRequest) { r.Holder.Number = strings.TrimSuffix(r.Holder.Number, "X") }}
+		},
+		"unknown-code good-code": func(p *adapter.Probe) { p.Adapter = flawed{Adapter: node, state: adapter.Used} },
+		"good-code used-code":    func(p *adapter.Probe) { p.Adapter = flawed{Adapter: node, state: adapter.Unknown} },
+	} {
+		code := must(newCode(admin, id(1), id(2)))
+		p := adapter.Probe{Adapter: node, Stranger: node.AsStranger(), Use: use, Sample: must(identifier.ParseName(id(1))), Pattern: "app", Code: []byte(code.Code)}
+		change(&p)
+		var broken []string
+		for _, f := range p.Run(t.Context()) {
+			if f.Err != nil {
+				broken = append(broken, f.Rule)
+			}
+		}
+		if got := strings.Join(broken, " "); got != want {
+			t.Errorf("broken rules: %q, want %q", got, want)
+		}
+	}
+
+	for want, c := range map[string][]string{"another admin.token": {"wrong", id(1)}, "no licence with": {admin, id(9)}, "the same holder": {admin, id(1), id(3)}} {
+		if _, err := newCode(c[0], c[1:]...); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("RequestCode = %v, want %q", err, want)
+		}
+	}
+	s.codes.all["old"] = liveCode{[]string{id(1)}, now() - 1}
+	if _, state := s.codes.spend("old"); state != adapter.Expired {
+		t.Errorf("an old code is %s, want expired", state)
+	}
+	if f, err := node.Copy(t.Context(), adapter.CopyRequest{Use: use, Identifier: id(2), Format: "ofd", Cause: "示例", Until: now() + 3600}); err != nil || len(f.File) == 0 {
+		t.Errorf("Copy = %d bytes, %v, want a file", len(f.File), err)
+	}
+}

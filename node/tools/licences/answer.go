@@ -1,0 +1,116 @@
+package licences
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+
+	"github.com/hutong-project/hutong/node/query/sharing/dialect"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential/copies"
+	"github.com/hutong-project/hutong/trust/names"
+)
+
+// An answerer answers the questions of the sharing interface.
+type answerer struct {
+	*Store
+	log *slog.Logger
+}
+
+// Ask reports a failing database as "try later", never as "not found".
+func (s answerer) Ask(_ context.Context, q ask.Question) ask.Answer {
+	a, err := s.answer(&q)
+	switch {
+	case errors.Is(err, ErrNotFound) && q.Operation == ask.Compare:
+		a.Match = ask.NoRecord
+	case errors.Is(err, ErrNotFound):
+		a.Outcome = ask.NotFound
+	case err != nil:
+		s.log.Error("reading the database", "error", err)
+		a = ask.Answer{Outcome: ask.TryLater}
+	}
+	a.ID, a.Outcome = q.ID, cmp.Or(a.Outcome, ask.Answered)
+	return a
+}
+
+func (s answerer) answer(q *ask.Question) (a ask.Answer, err error) {
+	if !slices.Contains([]ask.Operation{ask.Search, ask.Status, ask.Info, ask.Compare, ask.Copy}, q.Operation) {
+		return ask.Answer{Outcome: ask.NotProvided}, nil
+	}
+	found, err := s.find(q)
+	if err != nil || len(found) == 0 {
+		return a, cmp.Or(err, ErrNotFound)
+	}
+	switch first := found[0]; q.Operation {
+	case ask.Search:
+		for _, l := range found {
+			if names.Finds(q.Holder.Name, l.compare(q)) {
+				a.Found = append(a.Found, l.Summary())
+			}
+		}
+		if a.Found == nil {
+			err = ErrNotFound
+		}
+	case ask.Status:
+		a.Status = first.status()
+	case ask.Info:
+		a.Status, a.Fields = first.status(), first.Fields
+		maps.DeleteFunc(a.Fields, func(name, _ string) bool { return len(q.Wanted) > 0 && !slices.Contains(q.Wanted, name) })
+	case ask.Compare:
+		a.Match = first.compare(q)
+		for _, l := range found {
+			if l.compare(q) == ask.Same && a.Status != "active" {
+				a.Match, a.Status = ask.Same, l.status()
+			}
+		}
+	case ask.Copy:
+		return s.copy(first, q)
+	}
+	return a, err
+}
+
+// find returns the licence with the question's identifier, or else the holder's licences of its type.
+func (s *Store) find(q *ask.Question) (found []*Licence, err error) {
+	id, number := cmp.Or(q.Identifier, q.Fields[dialect.Identifier]), cmp.Or(q.Holder.Number, q.Fields[dialect.HolderNumber])
+	if id != "" || number == "" {
+		l, err := s.licence(id)
+		return []*Licence{l}, err
+	}
+	if names.Partial(number) { // it is the key of everybody whose number is masked alike
+		return nil, nil
+	}
+	err = s.scan(s.key(tableHolder, cmp.Or(q.Type, q.Fields[dialect.TypeCode]), names.NumberKey(number)), func(l *Licence) { found = append(found, l) })
+	return found, err
+}
+
+// copy uses the purpose as the cause. The original never leaves the store.
+func (s answerer) copy(l *Licence, q *ask.Question) (ask.Answer, error) {
+	i := slices.IndexFunc(s.sealers, func(sealer copies.Sealer) bool {
+		return len(l.Signer) == len(trust.KeyID{}) && sealer.Copies(trust.KeyID(l.Signer))
+	})
+	if i < 0 {
+		s.log.Warn("cannot make a copy: no --issuer copies the originals of this signer", "type", l.Fields[dialect.TypeCode])
+		return ask.Answer{Outcome: ask.NotProvided}, nil
+	}
+	original, err := s.get(tableFile, l.Identifier())
+	if err != nil {
+		return ask.Answer{}, err
+	}
+	order := copies.Order{Cause: q.Purpose, Format: cmp.Or(q.Format, "ofd"), Now: now(), Until: q.Until}
+	order.Warn = func(g copies.Gaps) {
+		s.log.Warn("a PDF copy lacks something, and says so", "type", l.Fields[dialect.TypeCode], "standIns", g.StandIns, "omitted", g.Omitted, "noCode", g.NoCode)
+	}
+	file, err := copies.Make(original, order, s.sealers[i])
+	switch {
+	case errors.Is(err, copies.ErrExpiry):
+		return ask.Answer{Outcome: ask.Malformed}, nil
+	case err != nil:
+		s.log.Warn("cannot make a copy", "type", l.Fields[dialect.TypeCode], "error", err)
+		return ask.Answer{Outcome: ask.NotProvided}, nil
+	}
+	return ask.Answer{Format: order.Format, File: file}, nil
+}

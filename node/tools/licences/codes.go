@@ -1,0 +1,186 @@
+package licences
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hutong-project/hutong/node/query/adapter"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+)
+
+// CodeDigits is the number of lower-case hexadecimal digits that follow the start of a live code.
+const CodeDigits = 32
+
+const (
+	codeLife = 5 * time.Minute
+	// codeMemory is how long an ended code is still told from an unknown one.
+	codeMemory = time.Hour
+	maxCodes   = 1 << 18
+	maxShown   = 16 // licences of one code
+)
+
+// A CodeRequest is the body of POST /codes. The caller plays the holder's app, and must have authenticated the holder.
+type CodeRequest struct {
+	Start       string   `json:"start"`       // of the province's pattern
+	Identifiers []string `json:"identifiers"` // 1 to 16, of one holder
+}
+
+// A Code is a live code. It shows its licences once, to whoever presents it.
+type Code struct {
+	Code    string     `json:"code"`
+	Expires trust.Time `json:"expires"`
+}
+
+// liveCodes are kept in memory, so a restart ends them. The zero value is ready for concurrent use.
+type liveCodes struct {
+	mu    sync.Mutex
+	all   map[string]liveCode // by keyed digest
+	swept trust.Time
+}
+
+type liveCode struct {
+	identifiers []string // nil once used
+	expires     trust.Time
+}
+
+// NewCode makes a live code. It returns a trust.Refusal for licences that the store lacks or that have no holder in common.
+func (s *Store) NewCode(r CodeRequest) (Code, error) {
+	if len(r.Identifiers) == 0 || len(r.Identifiers) > maxShown || len(r.Start) > ask.MaxText {
+		return Code{}, trust.Refuse(trust.Malformed, "want 1 to %d identifiers, and a start of at most %d bytes", maxShown, ask.MaxText)
+	}
+	shown, err := s.show(r.Identifiers)
+	if errors.Is(err, ErrNotFound) {
+		return Code{}, trust.Refuse(trust.Malformed, "the store has no licence with this identifier; `hutong store list` prints those that it has")
+	} else if err != nil {
+		return Code{}, err
+	}
+	if shown.Check() != nil {
+		return Code{}, trust.Refuse(trust.Malformed, "a code shows different licences that all name the same holder")
+	}
+	var secret [CodeDigits / 2]byte
+	_, _ = rand.Read(secret[:]) // never fails
+	code := Code{r.Start + hex.EncodeToString(secret[:]), now().Add(codeLife)}
+	return code, s.codes.add(s.codeKey([]byte(code.Code)), liveCode{r.Identifiers, code.Expires})
+}
+
+func (s *Store) codeKey(code []byte) string {
+	return string(s.key(0, "code", hex.EncodeToString(code)))
+}
+
+func (s *Store) show(identifiers []string) (adapter.Resolution, error) {
+	r := adapter.Resolution{State: adapter.Good}
+	for _, id := range identifiers {
+		l, err := s.licence(identifier.Canonical(id))
+		if err != nil {
+			return adapter.Resolution{}, err
+		}
+		r.Licences = append(r.Licences, l.record())
+	}
+	return r, nil
+}
+
+func (c *liveCodes) add(key string, code liveCode) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if now := now(); now > c.swept.Add(time.Minute) {
+		c.swept = now
+		maps.DeleteFunc(c.all, func(_ string, old liveCode) bool { return now > old.expires.Add(codeMemory) })
+	}
+	if len(c.all) >= maxCodes {
+		return trust.Refuse(trust.TooCostly, "the store has made too many codes within an hour")
+	}
+	if c.all == nil {
+		c.all = map[string]liveCode{}
+	}
+	c.all[key] = code
+	return nil
+}
+
+func (c *liveCodes) spend(key string) ([]string, adapter.State) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	code, known := c.all[key]
+	switch {
+	case !known:
+		return nil, adapter.Unknown
+	case code.identifiers == nil:
+		return nil, adapter.Used
+	case now() > code.expires:
+		return nil, adapter.Expired
+	}
+	c.all[key] = liveCode{expires: code.expires}
+	return code.identifiers, adapter.Good
+}
+
+// Resolve implements adapter.Adapter. It spends the code.
+func (s answerer) Resolve(_ context.Context, r adapter.ResolveRequest) (adapter.Resolution, error) {
+	identifiers, state := s.codes.spend(s.codeKey(r.Code))
+	if state != adapter.Good {
+		return adapter.Resolution{State: state}, nil
+	}
+	return s.show(identifiers)
+}
+
+func (s answerer) serveCode(w http.ResponseWriter, r *http.Request) {
+	var request CodeRequest
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, ask.MaxBody))
+	if err != nil || strictjson.Unmarshal(body, &request) != nil {
+		http.Error(w, "请求格式有误 want {start, identifiers}", http.StatusBadRequest)
+		return
+	}
+	code, err := s.NewCode(request)
+	if refusal, refused := trust.AsRefusal(err); refused {
+		http.Error(w, refusal.Detail, http.StatusUnprocessableEntity)
+		return
+	}
+	if err != nil {
+		s.log.Error("reading the database", "error", err)
+		http.Error(w, "数据库故障 the database failed", http.StatusInternalServerError)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Cache-Control", "no-store")
+	_ = json.NewEncoder(w).Encode(code) // the client may have left
+}
+
+// RequestCode asks the running store at url for a live code. token is the content of AdminTokenFile.
+func RequestCode(ctx context.Context, url, token string, r CodeRequest) (code Code, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	body, _ := json.Marshal(r) // only strings
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimSuffix(url, "/")+"/codes", bytes.NewReader(body))
+	if err != nil {
+		return code, err
+	}
+	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(token))
+	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request) // no proxy or redirect gets the token
+	if err != nil {
+		return code, fmt.Errorf("no store answers at %s; start `hutong store`, and give its address with --url: %w", url, err)
+	}
+	defer response.Body.Close()
+	body, err = io.ReadAll(io.LimitReader(response.Body, 1<<10))
+	switch {
+	case response.StatusCode == http.StatusUnauthorized:
+		return code, fmt.Errorf("the store at %s has another admin.token; --dir must be its directory", url)
+	case response.StatusCode == http.StatusUnprocessableEntity:
+		return code, trust.Refuse(trust.Malformed, "%s", bytes.TrimSpace(body))
+	case response.StatusCode != http.StatusOK || cmp.Or(err, strictjson.Unmarshal(body, &code)) != nil:
+		return code, fmt.Errorf("%s gave HTTP status %d and no code; is it the address of `hutong store`?", url, response.StatusCode)
+	}
+	return code, nil
+}

@@ -1,0 +1,135 @@
+package licences
+
+import (
+	"cmp"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/hutong-project/hutong/node/query/sharing/dialect"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
+	"github.com/hutong-project/hutong/trust/names"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// MaxFile is the size in bytes of the largest original. It leaves room for the marks within the 8 MiB of an answer.
+const MaxFile = 7 << 20
+
+// A Licence is the metadata of an original. It is personal data.
+type Licence struct {
+	Fields map[string]string `json:"fields"` // by long name, where GB/T 36903 has one
+	From   trust.Time        `json:"from,omitzero"`
+	Until  trust.Time        `json:"until,omitzero"`
+	Signer []byte            `json:"signer"` // key ID
+}
+
+// Identifier returns the 证照标识.
+func (l *Licence) Identifier() string { return l.Fields[dialect.Identifier] }
+
+// Summary returns the identifier and the title.
+func (l *Licence) Summary() ask.Found {
+	return ask.Found{Identifier: l.Identifier(), Name: l.Fields[dialect.Title]}
+}
+
+func now() trust.Time { return trust.TimeOf(time.Now()) }
+
+func (l *Licence) status() string {
+	switch now := now(); {
+	case now < l.From:
+		return "not-yet-valid"
+	case !l.Until.IsZero() && now > l.Until:
+		return "expired"
+	}
+	return "active"
+}
+
+func readLicence(file []byte) (*Licence, error) {
+	if len(file) > MaxFile {
+		return nil, trust.Refuse(trust.TooLarge, "the file has more than %d bytes", MaxFile)
+	}
+	c, err := ofd.Read(file, budget.New(verdict.MaxWork, nil))
+	if err != nil {
+		return nil, trust.Refuse(trust.Malformed, "not a sealed OFD file: %v", err)
+	}
+	if !intact(file) {
+		return nil, trust.Refuse(trust.Malformed, "a seal of the file is broken")
+	}
+	id, _, err := identifier.ParseLicence(c.Identifier)
+	if err != nil {
+		return nil, trust.Refuse(trust.Malformed, "the file has no valid identifier (证照标识)")
+	}
+	l := &Licence{Fields: map[string]string{}, From: c.NotBefore, Until: c.Expires, Signer: c.KID}
+	for _, claim := range c.Face {
+		name, value := dialect.LongName(claim.Name), strings.TrimSpace(claim.Value)
+		if name == "" || value == "" {
+			continue
+		}
+		if before, twice := l.Fields[name]; twice && before != value {
+			return nil, trust.Refuse(trust.Malformed, "the metadata has two values for one field")
+		}
+		l.Fields[name] = value
+	}
+	if !c.CopyUntil.IsZero() || l.Fields["certificateCopyCause"] != "" {
+		return nil, trust.Refuse(trust.Malformed, "the file is an annotated copy, not an original")
+	}
+	l.Fields[dialect.Identifier], l.Fields[dialect.TypeCode] = id.Text(), id.Type
+	return l, nil
+}
+
+// intact reports whether the file passes the checks that need no trust list.
+func intact(file []byte) bool {
+	p, err := ofd.Open(file, budget.New(verdict.MaxWork, nil))
+	if err != nil {
+		return false
+	}
+	report, err := p.Verify(sealcheck.Trust{Now: now(), Skew: 300})
+	if err != nil {
+		return false
+	}
+	for i := range report.Signatures {
+		if report.Signatures[i].Outcome() == sealcheck.Failed {
+			return false
+		}
+	}
+	return true
+}
+
+// compare returns CannotTell if a stated field cannot be compared and all others agree. Originals often omit the number's type, so a
+// missing type agrees.
+func (l *Licence) compare(q *ask.Question) ask.Match {
+	best := ask.Different
+	for _, h := range l.holders() { // one of several is enough
+		one := Licence{Fields: maps.Clone(l.Fields)}
+		one.Fields[dialect.HolderName], one.Fields[dialect.HolderNumber], one.Fields[dialect.HolderType] = h.Name, h.Number, h.NumberType
+		if match := one.compareFields(q); match == ask.Same || best == ask.Different {
+			best = match
+		}
+	}
+	if best == ask.Different {
+		return l.compareFields(q)
+	}
+	return best
+}
+
+func (l *Licence) compareFields(q *ask.Question) ask.Match {
+	holder := ask.Holder{Number: cmp.Or(q.Holder.Number, q.Fields[dialect.HolderNumber]), NumberType: cmp.Or(q.Holder.NumberType, q.Fields[dialect.HolderType])}
+	if names.OtherPapers(holder, ask.Holder{Number: l.Fields[dialect.HolderNumber], NumberType: l.Fields[dialect.HolderType]}) {
+		return ask.Different
+	}
+	stated := [][2]string{{dialect.TypeCode, q.Type}, {dialect.HolderName, q.Holder.Name}, {dialect.HolderNumber, q.Holder.Number}, {dialect.HolderType, q.Holder.NumberType}}
+	for name, value := range q.Fields {
+		stated = append(stated, [2]string{name, value})
+	}
+	match := ask.Same
+	for _, pair := range stated {
+		if stored, value := l.Fields[pair[0]], strings.TrimSpace(pair[1]); value != "" && (stored != "" || pair[0] != dialect.HolderType) {
+			match = match.And(dialect.Compare(pair[0], value, stored))
+		}
+	}
+	return match
+}

@@ -1,0 +1,239 @@
+// Package licences is a small licence store (证照库), for trials and for provinces that have none. It runs outside the node.
+//
+// It keeps sealed OFD files in Pebble, answers questions from their metadata, makes annotated copies, and resolves its own live codes.
+// Values are encrypted and keys
+// are keyed digests. It knows neither trust lists, rights nor revocations: the node in front of it applies those. See docs/operate/store.md.
+package licences
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/hutong-project/hutong/node/query/sharing/dialect"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/signedfile"
+	"github.com/hutong-project/hutong/trust/credential/copies"
+	"github.com/hutong-project/hutong/trust/credential/pdf/fonts"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/crypto/sm4"
+	"github.com/hutong-project/hutong/trust/names"
+)
+
+// Files in a store's directory.
+const (
+	NodeTokenFile  = "node.token"  // allows questions
+	AdminTokenFile = "admin.token" // allows adding licences over HTTP
+	keyFile        = "key.pem"
+	databaseDir    = "db"
+)
+
+// The first byte of a database key.
+const (
+	tableLicence = 'l' // digest of the identifier → Licence
+	tableFile    = 'f' // digest of the identifier → the original
+	tableHolder  = 'h' // digest of type and holder's number ‖ the key in tableLicence → Licence
+)
+
+// ErrNotFound is returned when the store has no licence with an identifier.
+var ErrNotFound = errors.New("the store has no such licence")
+
+// A Store is safe for concurrent use. Only one process can open it.
+type Store struct {
+	dir      string
+	db       *pebble.DB
+	indexKey [32]byte
+	cipher   *sm4.Cipher
+	guard    keyfile.Guard
+	signed   *signedfile.Verifier
+	sealers  []copies.Sealer
+	writing  sync.Mutex // keeps the three tables consistent
+	codes    liveCodes
+}
+
+// Create creates an empty store in a new directory.
+func Create(dir string, guard keyfile.Guard) error {
+	if err := keydir.Create(dir); err != nil {
+		return err
+	}
+	for _, name := range []string{NodeTokenFile, AdminTokenFile} {
+		token, _ := access.NewToken()
+		if err := keyfile.Write(filepath.Join(dir, name), []byte(token+"\n")); err != nil {
+			return err
+		}
+	}
+	if _, err := keyfile.NewSubjectKey(filepath.Join(dir, keyFile), guard); err != nil {
+		return err
+	}
+	s, err := open(dir, guard, &pebble.Options{})
+	if err != nil {
+		return err
+	}
+	return errors.Join(s.db.Set(s.marker(), nil, pebble.Sync), s.Close())
+}
+
+// Open opens an existing store. It makes each copy with the first sealer that copies the original's signer.
+func Open(dir string, guard keyfile.Guard, sealers ...copies.Sealer) (*Store, error) {
+	s, err := open(dir, guard, &pebble.Options{ErrorIfNotExists: true})
+	if err != nil {
+		return nil, err
+	}
+	_, closer, err := s.db.Get(s.marker())
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("checking that %s belongs to the database in %s: %w", keyFile, dir, err), s.Close())
+	}
+	s.guard, s.sealers = guard, sealers
+	return s, closer.Close()
+}
+
+// UseFonts gives all sealers the fonts for PDF copies. Call it before Serve.
+func (s *Store) UseFonts(set *fonts.Set) {
+	for i := range s.sealers {
+		s.sealers[i].Fonts = set
+	}
+}
+
+// marker binds the database to its key. With another key, every answer would be "not found".
+func (s *Store) marker() []byte { return s.key(0, "version 1") }
+
+func open(dir string, guard keyfile.Guard, o *pebble.Options) (*Store, error) {
+	secret, err := keyfile.LoadSubjectKey(filepath.Join(dir, keyFile), guard)
+	if errors.Is(err, sm2sig.ErrUnavailable) || errors.Is(err, keyfile.ErrNoHolder) {
+		return nil, err
+	} else if err != nil {
+		return nil, keydir.Remedy(err, "hutong store init")
+	}
+	valueKey := sm3.HMAC(secret.Bytes(), []byte("hutong store values"))
+	s := &Store{dir: dir, indexKey: sm3.HMAC(secret.Bytes(), []byte("hutong store keys")), cipher: sm4.New([sm4.KeySize]byte(valueKey[:]))}
+	o.Logger = quiet{pebble.DefaultLogger}
+	if s.db, err = pebble.Open(filepath.Join(dir, databaseDir), o); err != nil {
+		return nil, fmt.Errorf("opening the database in %s, which only one process may use: %w", dir, err)
+	}
+	return s, nil
+}
+
+type quiet struct{ pebble.Logger }
+
+func (quiet) Infof(string, ...any) {}
+
+// Close closes the database. No other call may be in progress.
+func (s *Store) Close() error { return s.db.Close() }
+
+func (s *Store) key(table byte, parts ...string) []byte {
+	digest := sm3.HMAC(s.indexKey[:], []byte{table}, []byte(strings.ToUpper(strings.Join(parts, "\x00"))))
+	return append([]byte{table}, digest[:]...)
+}
+
+// keys returns the keys of a licence: in tableFile, in tableLicence, and in tableHolder for each holder.
+func (s *Store) keys(l *Licence) [][]byte {
+	own := s.key(tableLicence, l.Identifier())
+	all := [][]byte{s.key(tableFile, l.Identifier()), own}
+	for _, h := range l.holders() {
+		all = append(all, append(s.key(tableHolder, l.Fields[dialect.TypeCode], names.NumberKey(h.Number)), own...))
+	}
+	return all
+}
+
+// Add stores an original durably and replaces one with the same identifier. An unusable file results in a trust.Refusal.
+func (s *Store) Add(file []byte) (*Licence, error) {
+	l, err := readLicence(file)
+	if err != nil {
+		return nil, err
+	}
+	record, err := json.Marshal(l)
+	if err != nil {
+		return nil, err
+	}
+	return l, s.write(func(b *pebble.Batch) error {
+		err := s.remove(b, l.Identifier())
+		if errors.Is(err, ErrNotFound) {
+			err = nil
+		}
+		value := file
+		for _, key := range s.keys(l) {
+			err, value = errors.Join(err, b.Set(key, s.cipher.Seal(value, key), nil)), record
+		}
+		return err
+	})
+}
+
+// Remove deletes a licence. Its ciphertext remains on disk until Pebble compacts it.
+func (s *Store) Remove(identifier string) error {
+	return s.write(func(b *pebble.Batch) error { return s.remove(b, identifier) })
+}
+
+func (s *Store) remove(b *pebble.Batch, identifier string) error {
+	l, err := s.licence(identifier)
+	if err != nil {
+		return err
+	}
+	for _, key := range s.keys(l) {
+		err = errors.Join(err, b.Delete(key, nil))
+	}
+	return err
+}
+
+func (s *Store) write(fill func(*pebble.Batch) error) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	b := s.db.NewBatch()
+	defer b.Close()
+	if err := fill(b); err != nil {
+		return err
+	}
+	return b.Commit(pebble.Sync)
+}
+
+func (s *Store) get(table byte, identifier string) ([]byte, error) {
+	key := s.key(table, identifier)
+	sealed, closer, err := s.db.Get(key)
+	if errors.Is(err, pebble.ErrNotFound) {
+		return nil, ErrNotFound
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer closer.Close()
+	return s.cipher.Open(sealed, key)
+}
+
+func (s *Store) licence(identifier string) (*Licence, error) {
+	record, err := s.get(tableLicence, identifier)
+	if err != nil {
+		return nil, err
+	}
+	l := new(Licence)
+	return l, json.Unmarshal(record, l)
+}
+
+// Each calls visit for every licence, in no useful order.
+func (s *Store) Each(visit func(*Licence)) error { return s.scan([]byte{tableLicence}, visit) }
+
+func (s *Store) scan(prefix []byte, visit func(*Licence)) (err error) {
+	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: slices.Concat(prefix, slices.Repeat([]byte{0xff}, 33))})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, it.Close()) }()
+	for it.First(); it.Valid(); it.Next() {
+		record, err := s.cipher.Open(it.Value(), it.Key())
+		if err != nil {
+			return err
+		}
+		l := new(Licence)
+		if err := json.Unmarshal(record, l); err != nil {
+			return err
+		}
+		visit(l)
+	}
+	return nil
+}

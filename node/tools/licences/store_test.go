@@ -1,0 +1,171 @@
+package licences
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/query/upstream"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential/copies"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/names"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+const kind, name, number = "11100000000013127D001", "示例甲", "99000019900101001X"
+
+var (
+	guard   = keyfile.Under("test")
+	issuer  = trusttest.NewWorld(trusttest.Config{}).Admit("440000").AddAuthority(trusttest.Grant{ID: "police"})
+	discard = slog.New(slog.DiscardHandler)
+)
+
+func id(serial int) string {
+	return must(identifier.NewLicence(kind, issuer.Code, fmt.Sprint(serial), 1)).Text()
+}
+
+func sealed(metadata ...string) ofdbuild.Files {
+	certificate := issuer.Certificate.Raw
+	info := ofdbuild.SealInfo{Version: 4, Name: "章", Signers: [][]byte{certificate}, Created: now(), From: now(), Until: now() + trusttest.Day}
+	return must(ofdbuild.Document(metadata...).Seal(must(ofdbuild.Sign(info.DER(), issuer.Key, certificate)), issuer.Key, certificate, now()))
+}
+
+func original(serial int, holder, until string) []byte {
+	return must(sealed("ZZBS", id(serial), "证照名称", "示例证", "持证主体", name, "CZZTDM", holder, "证照有效期截止日期", until).Zip())
+}
+
+func create(t *testing.T) *Store {
+	dir := filepath.Join(t.TempDir(), "store")
+	if err := Create(dir, guard); err != nil {
+		t.Fatal(err)
+	}
+	return must(Open(dir, guard, copies.Sealer{Key: issuer.Key}))
+}
+
+func TestBothDialects(t *testing.T) {
+	s := create(t)
+	defer s.Close()
+	must(s.Add(original(1, number, "20991231")))
+	must(s.Add(original(2, "2", "20200101")))
+	must(s.Add(original(4, "110105491231002", "长期")))
+	must(s.Add(original(3, "3", "长期")))
+	must(s.Add(original(7, "990000199001010017", "长期")))
+	must(s.Add(original(5, "990000********001X", "长期")))
+	must(s.Add(must(sealed("ZZBS", id(6), "CZZTDM", "330106600101234", "CZZTDMLXDM", "099").Zip()))) // a shop's registration number
+	if err := s.db.Set(s.key(tableLicence, id(3)), []byte("damaged"), nil); err != nil {
+		t.Fatal(err)
+	}
+	server := httptest.NewServer(must(s.Handler(discard)))
+	defer server.Close()
+	type fields = map[string]string
+	for _, dialect := range []string{"gbt36906", "certshare"} {
+		node := must(upstream.Open(NodeConfig(s.dir, server.URL, dialect)[0], guard))
+		for i, c := range []struct {
+			q    ask.Question
+			want string
+		}{
+			{ask.Question{Operation: ask.Search, Holder: ask.Holder{Number: strings.ToLower(number), NumberType: "111"}}, "answered"},
+			{ask.Question{Operation: ask.Search, Holder: ask.Holder{Number: "9", NumberType: "111"}}, "not-found"},
+			{ask.Question{Operation: ask.Search, Holder: ask.Holder{Name: "示例\u200b甲", Number: "11010519491231002Ｘ"}}, "answered"},
+			{ask.Question{Operation: ask.Compare, Identifier: id(4), Fields: fields{"CZZT": "示例 甲", "CZZTDM": "11010519491231002X"}}, "same active"},
+			{ask.Question{Operation: ask.Search, Holder: ask.Holder{Number: "990000********001X"}}, "not-found"},
+			{ask.Question{Operation: ask.Search, Holder: ask.Holder{Number: "330106600101234", NumberType: "099"}}, "answered"},
+			{ask.Question{Operation: ask.Search, Holder: ask.Holder{Number: names.NumberKey("330106600101234")}}, "not-found"},
+			{ask.Question{Operation: ask.Search, Holder: ask.Holder{Number: "990000900101001", NumberType: "099"}}, "not-found"},
+			{ask.Question{Operation: ask.Status, Identifier: id(1)}, "answered active"},
+			{ask.Question{Operation: ask.Status, Identifier: id(2)}, "answered expired"},
+			{ask.Question{Operation: ask.Status, Identifier: id(3)}, "try-later"},
+			{ask.Question{Operation: ask.Info, Identifier: id(9)}, "not-found"},
+			{ask.Question{Operation: ask.Compare, Identifier: id(1), Fields: fields{"certificateExpiringDate": "2099-12-31"}}, "same active"},
+			{ask.Question{Operation: ask.Compare, Identifier: id(1), Fields: fields{"certificateHolderName": "示例乙"}}, "different"},
+			{ask.Question{Operation: ask.Compare, Identifier: id(1), Fields: fields{"colour": "red"}}, "cannot-tell"},
+			{ask.Question{Operation: ask.Copy, Identifier: id(1), Format: "ofd"}, "answered"},
+			{ask.Question{Operation: ask.Copy, Identifier: id(1), Format: "pdf"}, "answered"},
+		} {
+			q := c.q
+			q.ID, q.From, q.Authority, q.Type, q.Purpose = ask.NewID(), "310000", identifier.USCC(issuer.Code), kind, "示例事项"
+			a := node.Ask(t.Context(), q)
+			if got := strings.TrimSpace(cmp.Or(string(a.Match), string(a.Outcome)) + " " + a.Status); !strings.HasPrefix(got, c.want) {
+				t.Errorf("%s, question %d (%s) = %s %s, want %s", dialect, i, q.Operation, got, a.Reason, c.want)
+			}
+			if _, err := s.Add(a.File); err == nil {
+				t.Errorf("%s, question %d: the answer passes as an original", dialect, i)
+			}
+		}
+	}
+}
+
+func TestTokensAndUploads(t *testing.T) {
+	s := create(t)
+	defer s.Close()
+	handler := must(s.Handler(discard))
+	query := fmt.Appendf(nil, `{"data":{"certificateIdentifier":%q}}`, id(1))
+	for _, c := range []struct {
+		path, token string
+		body        []byte
+		want        string
+	}{
+		{"/licences", NodeTokenFile, original(1, number, "长期"), "未获得授权"},
+		{"/licences", AdminTokenFile, original(1, number, "长期"), id(1)},
+		{"/licences", AdminTokenFile, []byte("<html>"), "not a sealed OFD"},
+		{"/licences", AdminTokenFile, make([]byte, MaxFile+1), "more than"},
+		{"/licences", AdminTokenFile, must(sealed("持证主体", name).Zip()), "no valid identifier"},
+		{"/licences", AdminTokenFile, must(sealed("ZZBS", id(1), "持证主体", "甲", "CZZT", "乙").Zip()), "two values"},
+		{"/licences", AdminTokenFile, must(sealed("ZZBS", id(1)).With(ofdbuild.PageFile, []byte("<a/>")).Zip()), "broken"},
+		{"/license/national/queryinfo", AdminTokenFile, query, "未获得授权"},
+		{"/license/national/queryinfo", NodeTokenFile, query, name},
+	} {
+		r, w := httptest.NewRequest("POST", c.path, bytes.NewReader(c.body)), httptest.NewRecorder()
+		r.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(must(os.ReadFile(filepath.Join(s.dir, c.token))))))
+		if handler.ServeHTTP(w, r); !strings.Contains(w.Body.String(), c.want) {
+			t.Errorf("%s with %s = %.200s, want %s", c.path, c.token, w.Body, c.want)
+		}
+	}
+}
+
+func TestChangesSurviveARestart(t *testing.T) {
+	s := create(t)
+	for _, file := range [][]byte{original(1, "before", "长期"), original(1, number, "长期"), original(2, number, "长期"), original(3, number, "长期")} {
+		must(s.Add(file))
+	}
+	if err := errors.Join(s.Remove(id(2)), s.Close()); err != nil {
+		t.Fatal(err)
+	}
+	s = must(Open(s.dir, guard))
+	for holder, want := range map[string]int{"before": 0, number: 2} {
+		if found := must(s.find(&ask.Question{Type: kind, Holder: ask.Holder{Number: holder}})); len(found) != want {
+			t.Errorf("holder %s has %d licences, want %d", holder, len(found), want)
+		}
+	}
+	if a := (answerer{s, discard}).Ask(t.Context(), ask.Question{Operation: ask.Copy, Identifier: id(1), Purpose: "事"}); a.Outcome != ask.NotProvided {
+		t.Errorf("a copy without the issuer's key = %s, want not-provided", a.Outcome)
+	}
+	if err := errors.Join(s.Close(), os.Remove(filepath.Join(s.dir, keyFile))); err != nil {
+		t.Fatal(err)
+	}
+	must(keyfile.NewSubjectKey(filepath.Join(s.dir, keyFile), guard))
+	if _, err := Open(s.dir, guard); err == nil {
+		t.Error("the store opens with another key")
+	}
+}
+
+func FuzzReadLicence(f *testing.F) {
+	f.Add(original(1, number, "长期"))
+	f.Fuzz(func(t *testing.T, file []byte) {
+		if l, err := readLicence(file); err == nil && l.compare(&ask.Question{Fields: l.Fields}) == ask.Different {
+			t.Error("a licence differs from itself")
+		}
+	})
+}
+
+func must[T any](v T, err error) T { return trusttest.Must(v, err) }

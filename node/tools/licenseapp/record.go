@@ -1,0 +1,127 @@
+package licenseapp
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/hutong-project/hutong/node/query/adapter"
+	"github.com/hutong-project/hutong/node/query/sharing/dialect"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+)
+
+// A record is a licence as the library has it.
+type record struct {
+	Code       string `json:"license_code"`
+	Item       string `json:"license_item_code"`
+	Status     string `json:"license_status"`
+	Title      string `json:"name"`
+	Number     string `json:"id_code"`
+	Issuer     string `json:"issue_org_code"`
+	IssuerName string `json:"issue_org_name"`
+	Issued     string `json:"issue_date"`
+	From       string `json:"begin_date"`
+	Until      string `json:"expiry_date"`
+	Fields     string `json:"data_fields"` // JSON
+
+	// Several holders are joined by commas.
+	HolderNames   string `json:"holder_name"`
+	HolderTypes   string `json:"holder_identity_type"`
+	HolderNumbers string `json:"holder_identity_num"`
+}
+
+// licence translates a record. It has an identifier only if the record's fields state one.
+func (a *Adapter) licence(r record) (l adapter.Licence, err error) {
+	l = adapter.Licence{LocalNumber: strings.TrimSpace(r.Code), Type: a.cfg.Types[r.Item], Authority: cmp.Or(a.cfg.Authorities[r.Issuer], r.Issuer)}
+	if l.Type == "" || l.LocalNumber == "" {
+		return l, unusable("license_code, license_item_code")
+	}
+	if _, err := identifier.ParseUSCC(l.Authority); err != nil { // no status could be found under it
+		return l, unusable("issue_org_code")
+	}
+	if l.Fields, err = r.fields(); err != nil {
+		return l, err
+	}
+	if l.Holders, err = r.holders(); err != nil {
+		return l, err
+	}
+	l.Identifier, l.Status = l.Fields[dialect.Identifier], r.status(time.Now())
+	return l, l.Check()
+}
+
+// fields reads data_fields, which is an object or a list of {name, value}. Unreadable fields could hide the identifier, so they fail.
+func (r *record) fields() (map[string]string, error) {
+	var list []struct {
+		Name  string
+		Value json.RawMessage
+	}
+	text := []byte(cmp.Or(strings.TrimSpace(r.Fields), "{}"))
+	if json.Unmarshal(text, &list) == nil {
+		var members []string
+		for _, f := range list {
+			name, _ := json.Marshal(f.Name) // a string
+			members = append(members, string(name)+":"+cmp.Or(string(f.Value), "null"))
+		}
+		text = []byte("{" + strings.Join(members, ",") + "}")
+	}
+	var reader dialect.Reader
+	fields := reader.Fields(string(text))
+	if reader.Err != nil {
+		return nil, unusable("data_fields")
+	}
+	day := func(text string) string { return text[:min(len(text), len(time.DateOnly))] }
+	own := map[string]string{
+		dialect.Title: r.Title, dialect.Number: r.Number, "certificateIssuingAuthorityName": r.IssuerName,
+		"certificateIssuedDate": day(r.Issued), "certificateEffectiveDate": day(r.From), "certificateExpiringDate": day(r.Until),
+	}
+	maps.DeleteFunc(own, func(_, value string) bool { return value == "" })
+	maps.Copy(fields, own)
+	return fields, nil
+}
+
+// numberTypes translates the library's types of a holder's number into those of GB/T 36903.
+var numberTypes = map[string]string{"10": "111", "49": "001"}
+
+func (r *record) holders() (all []ask.Holder, _ error) {
+	split := func(text string) []string { return strings.Split(strings.ReplaceAll(text, "，", ","), ",") }
+	names, types, numbers := split(r.HolderNames), split(r.HolderTypes), split(r.HolderNumbers)
+	if len(numbers) == 1 {
+		names = []string{r.HolderNames} // a company's name may have a comma
+	}
+	if len(names) != len(numbers) || len(types) != len(numbers) && len(types) != 1 {
+		return nil, unusable("holder_name, holder_identity_type, holder_identity_num")
+	}
+	for i := range numbers {
+		kind := strings.TrimSpace(types[min(i, len(types)-1)])
+		all = append(all, ask.Holder{Name: strings.TrimSpace(names[i]), Number: strings.TrimSpace(numbers[i]), NumberType: cmp.Or(numberTypes[kind], kind)})
+	}
+	return all, nil
+}
+
+func (r *record) status(now time.Time) string {
+	today := now.In(trust.China).Format(time.DateOnly)
+	day := func(text string) (string, bool) {
+		text, _, _ = strings.Cut(text, " ")
+		_, err := time.Parse(time.DateOnly, text)
+		return cmp.Or(text, today), err == nil || text == ""
+	}
+	from, fromRead := day(r.From)
+	until, untilRead := day(strings.TrimPrefix(r.Until, "长期"))
+	switch {
+	case r.Status == "ABOLISHED":
+		return "revoked"
+	case r.Status == "DRAFT" || r.Status == "REGISTERED":
+		return "not-yet-valid"
+	case r.Status != "ISSUED" || !fromRead || !untilRead:
+		return "unknown"
+	case today < from:
+		return "not-yet-valid"
+	case today > until:
+		return "expired"
+	}
+	return "active"
+}

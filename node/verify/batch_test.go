@@ -1,0 +1,282 @@
+package verify_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"fmt"
+	"log/slog"
+	"math/big"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/knownkeys"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/node/testbed/sample"
+	"github.com/hutong-project/hutong/node/verify"
+	"github.com/hutong-project/hutong/node/verify/ndjson"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/qrcode/qrcodetest"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+const verifyLines = "/v1/verify/batch"
+
+// answers parses the response lines.
+func answers(t testing.TB, body []byte) []api.LineResponse {
+	t.Helper()
+	var all []api.LineResponse
+	for line := range bytes.Lines(body) {
+		var a api.LineResponse
+		if err := strictjson.Unmarshal(bytes.TrimSuffix(line, []byte("\n")), &a); err != nil {
+			t.Fatalf("%v in %s", err, line)
+		}
+		all = append(all, a)
+	}
+	return all
+}
+
+// short returns the result or error code of a line.
+func short(a *api.LineResponse) string {
+	if a.Error != nil {
+		return a.Error.Code
+	}
+	return string(a.Verdict.Result)
+}
+
+// TestVerifyBatch checks that every line gets its own response, in order and independent of other lines.
+func TestVerifyBatch(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.Front(t)
+	good, _ := apitest.Issue(t, w.Own)
+	bad, handle := apitest.Issue(t, w.Operated)
+	if _, err := w.SetStatus(t.Context(), w.Operated, statuslog.StatusRevoked, handle); err != nil {
+		t.Fatal(err)
+	}
+	if err := w.WaitHead(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	long := strings.Repeat("x", ndjson.MaxLine+1)
+	before := trust.TimeOf(time.Now()).Add(-48 * time.Hour).String()
+	var body strings.Builder
+	var want []string
+	for _, c := range []struct{ line, id, want string }{
+		{`{"credential":"` + good + `"}`, ``, "valid"},
+		{`{"id":17,"credential":"` + good + `"}`, `17`, "valid"},
+		{`{"id":"a\"b号","credential":"` + good + `"}`, `"a\"b号"`, "valid"},
+		{good, ``, "valid"},
+		{`{"credential":"` + bad + `","id":"revoked"}`, `"revoked"`, "invalid"},
+		{`{"credential":"` + good + `","validAt":"` + before + `"}`, ``, "invalid"},
+		{`{"credential":"` + good + `","as":"pdf"}`, ``, "not-read"},
+		{`HT1:NO CREDENTIAL`, ``, "not-read"},
+		{``, ``, "malformed"},
+		{`{"id":1}`, `1`, "malformed"},
+		{`{"id":2,"credential":"a","consistency":"local"}`, `2`, "malformed"},
+		{`{"id":3,"credential":7}`, `3`, "malformed"},
+		{`{"id":3,"credential":"a","disclose":"true"}`, `3`, "malformed"},
+		{`{"id":null,"credential":"a"}`, ``, "malformed"},
+		{`{"id":"` + strings.Repeat("i", verify.MaxID+1) + `","credential":"a"}`, ``, "malformed"},
+		{`{"credential":"a","credential":"b"}`, ``, "malformed"},
+		{`{"credential":"a"`, ``, "malformed"},
+		{`{"credential":"PK\u0003\u0004"}`, ``, "malformed"},
+		{long, ``, "not-read"},
+		{`{"id":"last","credential":"` + good + `"}`, `"last"`, "valid"},
+	} {
+		body.WriteString(c.line + "\n")
+		want = append(want, c.id+" "+c.want)
+	}
+	answer := f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines, Kind: api.LinesType, Body: body.String()})
+	if got := answer.Header().Get("Content-Type"); answer.Code != http.StatusOK || got != api.LinesType {
+		t.Errorf("status %d, Content-Type %q", answer.Code, got)
+	}
+	all := answers(t, answer.Body.Bytes())
+	if len(all) != len(want) {
+		t.Fatalf("%d answers to %d lines", len(all), len(want))
+	}
+	for i := range all {
+		if got := string(all[i].ID) + " " + short(&all[i]); got != want[i] || all[i].Line != uint64(i+1) {
+			t.Errorf("line %d: answer %d is %s, want %s", i+1, all[i].Line, got, want[i])
+		}
+	}
+	if strings.Contains(answer.Body.String(), "姓名") {
+		t.Error("face claims are told that nobody asked for")
+	}
+	answer = f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines + "?disclose=true&validAt=" + before, Body: good})
+	if all = answers(t, answer.Body.Bytes()); len(all) != 1 || short(&all[0]) != "invalid" || len(all[0].Verdict.Credential.Face) == 0 {
+		t.Errorf("with parameters in the query: %s", answer.Body)
+	}
+	apitest.WantProblem(t, f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines + "?validAt=today", Body: good}).Result(), 400, "malformed")
+	refused := apitest.WantProblem(t, f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines, Kind: "application/ofd", Body: good}).Result(), 415, "unsupported-media-type")
+	if !strings.Contains(refused.Title, "POST /v1/verify") {
+		t.Errorf("a file in place of a batch: %q does not say where files are judged", refused.Title)
+	}
+}
+
+// TestPanicInALine checks that a panic fails only its line.
+func TestPanicInALine(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.FrontWith(t, func(c *apitest.Config) { c.SubjectKeys = nil })
+	good, _ := apitest.Issue(t, w.Own)
+	calls := 0
+	h := f.Verifying.LineHandler(&route.Call{R: &http.Request{}, Log: slog.New(slog.NewTextHandler(f.Log, nil))}, verdict.Request{})
+	now := *f.Verifying.Parts().Now
+	*f.Verifying.Parts().Now = func() trust.Time {
+		if calls++; calls == 2 {
+			panic("test")
+		}
+		return now()
+	}
+	out := h.Handle(t.Context(), []ndjson.Line{{Number: 1, Text: []byte(good)}, {Number: 2, Text: []byte(good)}, {Number: 3, Text: []byte(good)}}, nil)
+	all := answers(t, out)
+	if len(all) != 3 || short(&all[0]) != "valid" || short(&all[1]) != "internal" || short(&all[2]) != "valid" {
+		t.Errorf("answers %s", out)
+	}
+	if !strings.Contains(f.Log.String(), "panic") {
+		t.Error("nothing is logged of the panic")
+	}
+}
+
+// TestProvokedCollisions uses an issuer whose key is the generator, which can make all table sums collide. Each signature in the batch
+// must get the same verdict as on its own.
+func TestProvokedCollisions(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
+	defer cancel()
+	p, err := sample.Open(ctx, sample.Config{Dir: filepath.Join(t.TempDir(), "data"), Issuers: 2})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Close()
+	generator := apitest.Must[*sm2sig.PublicKey](t)(sm2sig.FromPoint(apitest.Must[[]byte](t)(hex.DecodeString(
+		"0432c4ae2c1f1981195f9904466a39c9948fe30bbff2660be1715a4589334c74c7bc3736a2f4f6779c59bdcee36b692153d0a9877cc62a474002df32e52139f0a0"))))
+	certificate := p.CA.Certify(certs.Template{CommonName: "generator"}, generator)
+	is := p.Issuers[0]
+	if err := p.Publish(ctx, func(l *list.List) {
+		a := trusttest.Anchor("z-generator", is.Code, certificate)
+		a.CredentialTypes = []string{sample.CredentialType}
+		l.Anchors = append(l.Anchors, a)
+	}); err != nil {
+		t.Fatal(err)
+	}
+	for s := p.Known.Stats(); s.Tables < 4; s = p.Known.Stats() { // CA, two issuers, the generator
+		for a := range p.Registry.View().Provinces[sample.Code].List.Marked(list.RoleIssuer.Mark()).Anchors() {
+			a.Certificate.Verify(certs.SM2, nil, make([]byte, sm2sig.RawSize)) // a key gets its table through use
+		}
+		select {
+		case <-ctx.Done():
+			t.Fatalf("%d of %d keys have tables", s.Tables, s.Known)
+		case <-time.After(time.Millisecond):
+		}
+	}
+	w := &apitest.World{Province: p, Tokens: apitest.Open(t).Tokens}
+	f := w.Front(t)
+	order, _ := new(big.Int).SetString("fffffffeffffffffffffffffffffffff7203df6b21c6052b53bbf40939d54123", 16)
+	forge := func(r, s *big.Int) string {
+		claims := is.Claims()
+		claims.Anchor = "z-generator"
+		text := is.Encode(claims)
+		cose := apitest.Must[[]byte](t)(qrcodetest.Unpack(text))
+		own, its := is.Key.Public().ID(), generator.ID()
+		cose = bytes.Replace(cose, own[:8], its[:8], 1)
+		r.Mod(r, order).FillBytes(cose[len(cose)-64 : len(cose)-32])
+		s.Mod(s, order).FillBytes(cose[len(cose)-32:])
+		return qrcodetest.Pack(cose)
+	}
+	var body strings.Builder
+	var want []string
+	for i := range int64(96) {
+		if i%4 == 3 {
+			text, _ := apitest.Issue(t, is)
+			fmt.Fprintln(&body, text)
+			want = append(want, "valid")
+			continue
+		}
+		j := big.NewInt(i + 1)
+		far := new(big.Int).Lsh(j, uint(8+i)) // t = s + r begins with the same digits as s
+		text := forge(far, new(big.Int).Set(j))
+		if i%4 == 2 { // s·G = −t·P: the sum is infinity
+			text = forge(new(big.Int).Lsh(j, 1), new(big.Int).Neg(j))
+		}
+		var v verdict.Verdict
+		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: "text/plain", Body: text}), &v)
+		if v.Result != verdict.Invalid || !v.Has(verdict.SignatureInvalid) {
+			t.Fatalf("a forged signature alone is %s %v", v.Result, v.Reasons)
+		}
+		fmt.Fprintln(&body, text)
+		want = append(want, "invalid")
+	}
+	all := answers(t, f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines, Body: body.String()}).Body.Bytes())
+	if len(all) != len(want) {
+		t.Fatalf("%d answers to %d lines", len(all), len(want))
+	}
+	for i := range all {
+		if got := short(&all[i]); got != want[i] {
+			t.Errorf("line %d is %s, want %s", i+1, got, want[i])
+		}
+	}
+}
+
+// TestSwitchInTraffic toggles the tables of known keys during batch and single requests. No response may change or be lost.
+func TestSwitchInTraffic(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.Front(t)
+	good, _ := apitest.Issue(t, w.Own)
+	body := strings.Repeat(good+"\n", 100)
+	begun, ended := make(chan struct{}), make(chan struct{})
+	go func() { // one change for each round, at any moment of it
+		defer close(ended)
+		n := int64(0)
+		for range begun {
+			n++
+			w.Known.SetBudget(n % 2 * knownkeys.DefaultBudget)
+		}
+		w.Known.SetBudget(knownkeys.DefaultBudget)
+	}()
+	for range 20 {
+		begun <- struct{}{}
+		answer := f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines, Body: body})
+		if got := strings.Count(answer.Body.String(), `"verdict":{"result":"valid"`); got != 100 {
+			t.Errorf("%d of 100 credentials are valid: %.300s", got, answer.Body)
+		}
+		var v verdict.Verdict
+		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Body: good}), &v)
+		if v.Result != verdict.Valid {
+			t.Errorf("a good credential is %s", v.Result)
+		}
+	}
+	close(begun)
+	<-ended
+}
+
+func BenchmarkMarshalVerdict(b *testing.B) {
+	w := apitest.Open(b)
+	good, _ := apitest.Issue(b, w.Own)
+	v, err := w.Front(b).Verifying.JudgeFor(httptest.NewRequest(http.MethodPost, apitest.VerifyPath, nil), nil, "", verdict.Request{Credential: good}, nil)
+	if err != nil {
+		b.Fatal(err)
+	}
+	for name, marshal := range map[string]func() ([]byte, error){
+		"short": func() ([]byte, error) { return verify.MarshalVerdict(v) },
+		"usual": func() ([]byte, error) { return strictjson.Marshal(v) },
+	} {
+		b.Run(name, func(b *testing.B) {
+			b.ReportAllocs()
+			for b.Loop() {
+				if _, err := marshal(); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,54 @@
+package verify
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/names"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// An Asker sends a question to its home, at most once. It reports failures as outcomes.
+type Asker interface {
+	Ask(context.Context, ask.Question) ask.Answer
+}
+
+var (
+	errOnlyNow   = trust.Refuse(trust.Malformed, "validAt does not apply to a province's own code")
+	errStrayScan = trust.Refuse(trust.Malformed, "a parameter contains a live code; remove it and scan again")
+)
+
+// askHome sends a province's own code to its home in the name of an authority, and returns the verdict on the answer. The home writes the
+// record of use. After an error the code has gone nowhere.
+func (h *Handler) askHome(ctx context.Context, t *route.Trail, authority string, in verdict.Request, scan *verdict.Scan) (*verdict.Verdict, error) {
+	start, view, code, p := time.Now(), h.Source.View(), scan.Code.Text(), scan.Home.Pattern
+	in.HolderName, in.HolderNumber = names.Tidy(in.HolderName), names.Tidy(in.HolderNumber)
+	kept := strings.Join([]string{in.Purpose, in.Clerk, in.Matter, in.MatterName, in.Case, in.HolderName, in.HolderNumber}, "\n") // in logs
+	switch {
+	case !in.ValidAt.IsZero():
+		return nil, errOnlyNow
+	case view.Patterns().HoldsLive(kept) || p.Kind == pattern.Live && strings.Contains(kept, code):
+		return nil, errStrayScan
+	}
+	q := ask.CodeRequest{Code: []byte(code), Pattern: p.ID, Disclose: in.Disclose}.Question(ask.Question{
+		Home: scan.Home.Province, Authority: identifier.USCC(authority), Purpose: strings.TrimSpace(in.Purpose), Clerk: in.Clerk,
+		Matter: ask.Matter{Code: in.Matter, Name: in.MatterName}, Case: in.Case,
+		Type: in.Type, Holder: ask.Holder{Name: in.HolderName, Number: in.HolderNumber, NumberType: in.NumberType},
+	})
+	checked := q
+	checked.ID, checked.Time, checked.From = ask.NewID(), h.Now(), q.Home
+	if err := checked.Check(); err != nil { // the client's fault must not look like the home's
+		return nil, err
+	}
+	a := t.Asked(&q, func() ask.Answer { return h.asker.Ask(ctx, q) })
+	about := verdict.HomeAnswer{Pattern: p.ID, Name: p.Name, Printed: p.Kind != pattern.Live}
+	v := verdict.OfHome(view, verdict.Input{Request: in, Now: h.Now()}, about, &q, &a)
+	h.Usage.Judged(v.Result, "code", time.Since(start))
+	return v, nil
+}

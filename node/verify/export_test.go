@@ -1,0 +1,40 @@
+package verify
+
+import (
+	"github.com/hutong-project/hutong/node/security/access/limit"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/verify/ndjson"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+const (
+	MaxBatches   = maxBatches
+	MaxID        = maxID
+	FormType     = formType
+	MaxFormParts = maxFormParts
+	MaxFormValue = maxFormValue
+)
+
+var (
+	MaxFiles       = maxFiles()
+	MarshalVerdict = marshalVerdict
+)
+
+// Parts points to what tests watch or replace in a Handler.
+type Parts struct {
+	Files   **limit.Queue
+	Batches **limit.Slots
+	Cores   *chan struct{}
+	Now     *func() trust.Time
+	Keys    *[]*sm2sig.PrivateKey
+}
+
+func (h *Handler) Parts() Parts {
+	return Parts{&h.files, &h.batches, &h.cores, &h.base.Now, &h.signer.keys}
+}
+
+func (h *Handler) LineHandler(c *route.Call, defaults verdict.Request) ndjson.Handler {
+	return h.lineHandler(c, defaults)
+}

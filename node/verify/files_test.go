@@ -1,0 +1,63 @@
+package verify_test
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/node/verify"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/trusttest/costly"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// TestCodesPassFiles checks that codes are verified while all slots for files are in use and another file waits.
+func TestCodesPassFiles(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.Front(t)
+	for range verify.MaxFiles {
+		if err := (*f.Verifying.Parts().Files).Acquire(t.Context(), netip.Prefix{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	file := string(costly.OFD(t, 1, 100))
+	waiting := make(chan *httptest.ResponseRecorder, 1)
+	go func() {
+		waiting <- f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: formats.OFDType, Body: file})
+	}()
+	good, _ := apitest.Issue(t, w.Own)
+	var v verdict.Verdict
+	apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: formats.TextType, Body: good}), &v)
+	if v.Result != verdict.Valid {
+		t.Errorf("a code is %s %v meanwhile", v.Result, v.Reasons)
+	}
+	select {
+	case <-waiting:
+		t.Error("a file was judged with all slots in use")
+	default:
+	}
+	(*f.Verifying.Parts().Files).Release()
+	apitest.Read(t, <-waiting, &v)
+}
+
+// TestCostlyFile checks that a costly file gets the reason too-costly and that work stops when the client disconnects.
+func TestCostlyFile(t *testing.T) {
+	f := apitest.Open(t).Front(t)
+	file := string(costly.Passes(4096, 3072, 256))
+	var v verdict.Verdict
+	apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: "image/jpeg", Body: file}), &v)
+	if v.Result != verdict.Indeterminate || !v.Has(verdict.TooCostly) {
+		t.Errorf("a costly picture is %s %v, want %s", v.Result, v.Reasons, verdict.TooCostly)
+	}
+	ctx, hangUp := context.WithCancel(t.Context())
+	hangUp()
+	r := httptest.NewRequestWithContext(ctx, http.MethodPost, apitest.VerifyPath, strings.NewReader(""))
+	got, err := f.Verifying.JudgeFor(r, nil, "", verdict.Request{Credential: string(costly.OFD(t, 1, 100))}, nil)
+	if err == nil && !got.Has(verdict.TooCostly) {
+		t.Errorf("a file of somebody who has gone is %s %v", got.Result, got.Reasons)
+	}
+}

@@ -1,0 +1,97 @@
+package verify
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"io"
+	"mime/multipart"
+	"net/http"
+	"net/url"
+	"path"
+	"runtime"
+	"strings"
+
+	"github.com/hutong-project/hutong/node/security/access/limit"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/photo"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// MaxFile is the size limit, in bytes, of a file to verify, including any wrapping. The OFD format itself allows more.
+const MaxFile = photo.MaxBytes
+
+// maxFiles limits the files judged at a time. It leaves one core for cheaper requests.
+func maxFiles() int { return limit.Files(runtime.GOMAXPROCS(0) - 1) }
+
+// formType is the media type of a browser form. The credential, as text or file, and each parameter are one part.
+const formType = "multipart/form-data"
+
+// MaxFormFrame bounds the bytes of a form other than the credential.
+const MaxFormFrame = 64 << 10
+
+// Limits of the parts of a form.
+const (
+	maxFormParts = 24
+	maxFormValue = 2 << 10 // bytes per parameter
+)
+
+// readForm parses a form. Errors do not repeat the names of parts, which are untrusted input.
+func readForm(body []byte, boundary string) (in verdict.Request, err error) {
+	if boundary == "" {
+		return in, trust.Refuse(trust.Malformed, "the form has no boundary")
+	}
+	form := multipart.NewReader(bytes.NewReader(body), boundary)
+	rest := url.Values{}
+	found := false
+	for parts := 0; ; parts++ {
+		part, err := form.NextRawPart()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		switch {
+		case err != nil:
+			return verdict.Request{}, trust.Refuse(trust.Malformed, "the form cannot be read")
+		case parts == maxFormParts:
+			return verdict.Request{}, trust.Refuse(trust.Malformed, "the form has more than %d parts", maxFormParts)
+		case found && part.FormName() == "credential":
+			return verdict.Request{}, trust.Refuse(trust.Malformed, "the form has two credentials; send one at a time")
+		case !plainEncoding(part.Header.Get("Content-Transfer-Encoding")):
+			return verdict.Request{}, trust.Refuse(trust.Malformed, "a part of the form has a transfer encoding; send parts unencoded")
+		}
+		most := int64(maxFormValue)
+		var value strings.Builder
+		if part.FormName() == "credential" {
+			most = MaxFile
+			value.Grow(len(body)) // allocate once: the quota covers only one copy of the body
+		}
+		size, err := io.Copy(&value, io.LimitReader(part, most+1))
+		switch {
+		case err != nil:
+			return verdict.Request{}, trust.Refuse(trust.Malformed, "the form cannot be read")
+		case size > most && part.FormName() == "credential":
+			return verdict.Request{}, &http.MaxBytesError{Limit: most}
+		case size > most:
+			return verdict.Request{}, trust.Refuse(trust.TooLarge, "a part of the form has more than %d bytes", most)
+		case part.FormName() != "credential":
+			rest.Add(part.FormName(), value.String())
+			continue
+		}
+		found = true
+		kind, _, _ := strings.Cut(part.Header.Get("Content-Type"), ";")
+		in.Credential, in.As = value.String(), cmp.Or(strings.TrimPrefix(path.Ext(part.FileName()), "."), declaredKinds[kind])
+	}
+	if !found {
+		return verdict.Request{}, trust.Refuse(trust.Malformed, "the form has no part named credential")
+	}
+	return withParameters(in, rest)
+}
+
+// plainEncoding reports whether a transfer encoding leaves the content unchanged.
+func plainEncoding(name string) bool {
+	switch strings.ToLower(name) {
+	case "", "7bit", "8bit", "binary":
+		return true
+	}
+	return false
+}

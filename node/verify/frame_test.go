@@ -1,0 +1,74 @@
+package verify_test
+
+import (
+	"bytes"
+	"image"
+	"image/draw"
+	"image/jpeg"
+	"image/png"
+	"net/http"
+	"strings"
+	"testing"
+
+	"rsc.io/qr"
+
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// frameOf returns a JPEG file that shows codes side by side.
+func frameOf(t *testing.T, texts ...string) string {
+	frame, right := image.NewGray(image.Rect(0, 0, 1400, 788)), 0
+	draw.Draw(frame, frame.Rect, image.White, image.Point{}, draw.Src)
+	for _, text := range texts {
+		code := trusttest.Must(png.Decode(bytes.NewReader(qrPNG(text))))
+		draw.Draw(frame, code.Bounds().Add(image.Pt(right, 0)), code, image.Point{}, draw.Src)
+		right += code.Bounds().Dx()
+	}
+	var file strings.Builder
+	if err := jpeg.Encode(&file, frame, nil); err != nil {
+		t.Fatal(err)
+	}
+	return file.String()
+}
+
+func TestFrame(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.Front(t)
+	one, _ := apitest.Issue(t, w.Own)
+	other, _ := apitest.Issue(t, w.Own)
+	empty := frameOf(t)
+	for _, c := range []struct {
+		name, body string
+		status     int
+		codes      string
+	}{
+		{"empty", empty, http.StatusOK, "none"},
+		{"a credential", frameOf(t, one), http.StatusOK, "one"},
+		{"two credentials", frameOf(t, one, other), http.StatusOK, "several"},
+		{"maybe a province's own code", frameOf(t, "https://app.example/1", "https://shop.example/pay"), http.StatusOK, "one"},
+		{"text", one, http.StatusBadRequest, ""},
+		{"cut off", empty[:100], http.StatusBadRequest, ""},
+		{"too large", empty + strings.Repeat(" ", formats.MaxFrame), http.StatusRequestEntityTooLarge, ""},
+		{"after the refusals", empty, http.StatusOK, "none"},
+	} {
+		response := f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/verify/frame", Kind: "image/jpeg", Body: c.body})
+		var got formats.Sighting
+		if response.Code == http.StatusOK {
+			apitest.Read(t, response, &got)
+		}
+		if response.Code != c.status || got.Codes != c.codes {
+			t.Errorf("%s: status %d with codes %q, want %d with %q", c.name, response.Code, got.Codes, c.status, c.codes)
+		}
+	}
+}
+
+// qrPNG also draws texts that are no credential.
+func qrPNG(text string) []byte {
+	if file, err := qrcode.PNG(text); err == nil {
+		return file
+	}
+	return trusttest.Must(qr.Encode(text, qr.M)).PNG()
+}

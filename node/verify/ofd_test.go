@@ -1,0 +1,43 @@
+package verify_test
+
+import (
+	"encoding/base64"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/node/verify"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// TestVerifyOFD checks that an OFD file is judged in full and that other files are rejected.
+func TestVerifyOFD(t *testing.T) {
+	f := apitest.Open(t).Front(t)
+	a := ofdtest.NewAuthority(t, "")
+	seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}.Make(t)
+	signing := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.V4, Signer: a.Signer, Seal: seal}}
+	file := string(ofdtest.Document("ZZBH", "1").With("large.bin", apitest.Noise(100<<10)).Sign(t, signing).Zip(t))
+	if len(file) <= route.MaxSmallBody {
+		t.Fatalf("the file has %d bytes, want more than %d", len(file), route.MaxSmallBody)
+	}
+	for _, c := range []struct {
+		name, body string
+		want       verdict.Code
+	}{
+		{"by an authority that nobody lists", file, verdict.IssuerNotEnrolled},
+		{"the same in base64", base64.StdEncoding.EncodeToString([]byte(file)), verdict.IssuerNotEnrolled},
+		{"cut off", file[:len(file)-1], verdict.Malformed},
+		{"too large", strings.Repeat("P", verify.MaxFile+1), verdict.TooLarge},
+		{"unsigned", string(ofdtest.Document().Zip(t)), verdict.Unsigned},
+	} {
+		var v verdict.Verdict
+		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: formats.OFDType, Body: c.body}), &v)
+		if v.Result == verdict.Valid || !v.Has(c.want) {
+			t.Errorf("%s: %s %v, want %s", c.name, v.Result, v.Reasons, c.want)
+		}
+	}
+}

@@ -1,0 +1,128 @@
+package verify
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/access/limit"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/verdict"
+	"github.com/hutong-project/hutong/trust/verdict/receipt"
+)
+
+// A receiptSigner is the identity under which a node signs receipts.
+type receiptSigner struct {
+	province trust.Province
+	node     string
+	keys     []*sm2sig.PrivateKey
+	turns    *limit.Queue // not the files' queue, which a slow key holder would block
+}
+
+// maxSigning bounds the receipts being signed. Anybody can ask for one, and heads need the key holder too.
+const maxSigning = 2
+
+var errNoReceiptKey = route.Unavailable("not-ready", "This node has no key that may sign receipts")
+
+// receipt verifies one credential and signs the verdict.
+func (h *Handler) receipt(c *route.Call) error {
+	v, err := h.answer(c)
+	if err != nil {
+		return err
+	}
+	signed := api.SignedVerdict{Verdict: v, Province: h.signer.province, Node: h.signer.node}
+	if signed.Envelope, signed.PNG, err = h.signReceipt(c.R, v); err != nil && v.Home == nil {
+		return err
+	} else if err != nil { // the code may be spent, so the client must get the verdict and not try again
+		c.Log.Warn("cannot sign the receipt for a code", "error", err)
+	}
+	return c.WritePrivateJSON(signed)
+}
+
+func (h *Handler) signReceipt(r *http.Request, v *verdict.Verdict) (text string, png []byte, err error) {
+	view := h.Source.View()
+	if view.National == nil {
+		return "", nil, errNoReceiptKey
+	}
+	if err := view.CheckState(); err != nil {
+		return "", nil, err
+	}
+	envelope, err := h.signer.sign(r, &view.National.List, v)
+	if errors.Is(err, receipt.ErrNoKey) {
+		return "", nil, errNoReceiptKey
+	} else if err != nil {
+		return "", nil, err
+	}
+	// Drawing the code costs far more than judging one, so receipts share the cores that files may use.
+	if err := h.awaitFileSlot(r); err != nil {
+		return "", nil, err
+	}
+	defer h.files.Release()
+	png, err = receipt.PNG(envelope)
+	return string(envelope), png, err
+}
+
+func (s receiptSigner) sign(r *http.Request, l *national.List, v *verdict.Verdict) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(r.Context(), route.MaxWaiting)
+	defer cancel()
+	if s.turns.Acquire(ctx, limit.Address(r.RemoteAddr)) != nil {
+		return nil, consensus.ErrBusy
+	}
+	defer s.turns.Release()
+	return receipt.New(s.province, s.node, v).Sign(l, s.keys)
+}
+
+var errNoNational = route.Unavailable("not-ready", "No national list has been adopted yet")
+
+// checkReceipt says whether a receipt of any province is genuine.
+func (h *Handler) checkReceipt(c *route.Call) error {
+	in, err := h.readRequest(c)
+	if err != nil {
+		return err
+	}
+	found, err := h.examine(c.R, in.Credential)
+	if err != nil {
+		return err
+	}
+	return c.WritePrivateJSON(found)
+}
+
+// examine releases a file's slot before the response, so that a slow client does not hold it.
+func (h *Handler) examine(r *http.Request, input string) (none receipt.Finding, _ error) {
+	if formats.IsFile(input) {
+		if err := h.awaitFileSlot(r); err != nil {
+			return none, err
+		}
+		defer h.files.Release()
+	}
+	view := h.Source.View()
+	if view.National == nil {
+		return none, errNoNational
+	}
+	if err := view.CheckState(); err != nil { // it may not know that a key was retired
+		return none, err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), maxJudging)
+	defer cancel()
+	return receipt.Check([]byte(input), &view.National.List, h.earlierList, budget.New(verdict.MaxWork, ctx.Done()))
+}
+
+// earlierList implements receipt.Earlier.
+func (h *Handler) earlierList(sequence uint64) (*national.List, error) {
+	chain, err := h.Source.NationalChain(sequence, 1)
+	if err != nil || len(chain) == 0 {
+		return nil, err
+	}
+	d, err := national.Read(chain[0])
+	if err != nil || d.List.Sequence != sequence {
+		return nil, err
+	}
+	return &d.List, nil
+}

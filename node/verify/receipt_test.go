@@ -1,0 +1,94 @@
+package verify_test
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/access/limit"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/verdict"
+	"github.com/hutong-project/hutong/trust/verdict/receipt"
+)
+
+func TestReceiptsQueueWithFiles(t *testing.T) {
+	f, queue := apitest.Open(t).Front(t), limit.NewQueue(0)
+	*f.Verifying.Parts().Files = queue
+	*f.Verifying.Parts().Keys = []*sm2sig.PrivateKey{apitest.Open(t).HeadKey()}
+	from := limit.Address("192.0.2.1:1") // of httptest.NewRequest
+	status := make(chan int, 1)
+	go func() {
+		status <- f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/verify/receipt", Kind: "text/plain", Body: "HT1:"}).Code
+	}()
+	for ; queue.Waiting(from) == 0; runtime.Gosched() {
+		if len(status) > 0 {
+			t.Fatalf("status %d without waiting for a slot", <-status)
+		}
+	}
+	queue.Release()
+	<-status
+	now, cancel := context.WithCancel(t.Context())
+	cancel()
+	if queue.Acquire(now, from) != nil || queue.Acquire(now, from) == nil {
+		t.Error("want exactly one free slot afterwards")
+	}
+}
+
+func TestAReceiptIsNoCredential(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.Front(t)
+	*f.Verifying.Parts().Keys = []*sm2sig.PrivateKey{w.HeadKey()}
+	post := func(path, kind, body string, out any) {
+		t.Helper()
+		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: path, Kind: kind, Body: body}), out)
+	}
+	var signed api.SignedVerdict
+	post("/v1/verify/receipt", "text/plain", "HT1:", &signed)
+	for kind, body := range map[string]string{
+		"application/json": signed.Envelope, "text/plain": receipt.Code([]byte(signed.Envelope)), "image/png": string(signed.PNG),
+	} {
+		var v verdict.Verdict
+		if post("/v1/verify", kind, body, &v); v.Result != verdict.NotRead || !v.Has(verdict.IsAReceipt) {
+			t.Errorf("the verdict on a receipt as %s = %s %v, want not-read, is-a-receipt", kind, v.Result, v.Reasons)
+		}
+		var found receipt.Finding
+		if post("/v1/receipts/check", kind, body, &found); found.Outcome != receipt.Confirmed || len(found.Reasons) != 1 {
+			t.Errorf("checking a receipt as %s = %+v, want confirmed, with its reason", kind, found)
+		}
+	}
+}
+
+// A watchedResponse calls onWrite where a slow client would block the handler.
+type watchedResponse struct {
+	*httptest.ResponseRecorder
+	onWrite func()
+}
+
+func (w watchedResponse) Write(b []byte) (int, error) {
+	w.onWrite()
+	return w.ResponseRecorder.Write(b)
+}
+
+func TestNoResponseHoldsTheSlotOfAFile(t *testing.T) {
+	f, queue := apitest.Open(t).Front(t), limit.NewQueue(1)
+	*f.Verifying.Parts().Files = queue
+	now, cancel := context.WithCancel(t.Context())
+	cancel()
+	frame := frameOf(t)
+	for _, path := range []string{"/v1/receipts/check", "/v1/verify/pages/1", "/v1/verify/frame"} {
+		free := false
+		response := watchedResponse{httptest.NewRecorder(), func() {
+			if free = queue.Acquire(now, limit.Address("192.0.2.2:1")) == nil; free {
+				queue.Release()
+			}
+		}}
+		if f.ServeHTTP(response, httptest.NewRequest(http.MethodPost, path, strings.NewReader(frame))); !free || response.Code != http.StatusOK {
+			t.Errorf("%s: status %d, and free = %v while it is sent, want 200 and true", path, response.Code, free)
+		}
+	}
+}

@@ -1,0 +1,101 @@
+// Package verify serves the routes that judge credentials: one, a stream of many, or one with a signed receipt or its page.
+//
+// Anybody may call them, so each kind of work has its own bound. Text never waits for files, and one address cannot take all slots.
+// Every verdict of the API passes Verifier.Conclude, or askHome for a province's own code. Package verdict decides it.
+package verify
+
+import (
+	"fmt"
+	"runtime"
+	"strings"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/access/limit"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/verdict"
+	"github.com/hutong-project/hutong/trust/verdict/disclosure"
+	"github.com/hutong-project/hutong/trust/verdict/receipt"
+)
+
+// Health reports what a verdict must know about the node.
+type Health interface {
+	ClockInDoubt() bool // called for every verdict
+}
+
+// Records keeps records of use.
+type Records interface {
+	// Judged records a verdict. It neither blocks nor fails. asker is the code of the requesting authority, or "".
+	Judged(v *verdict.Verdict, asker string)
+}
+
+// Config holds the dependencies of a Handler. All may be nil.
+type Config struct {
+	Health  Health
+	Records Records
+	Leaving func() bool // whether the node has handed over its records, and must add none
+	Asker   Asker       // of the homes of provinces' own codes
+	Relay   Relay       // replaces Asker at a mirror
+}
+
+// A Handler verifies credentials, singly and in batches.
+type Handler struct {
+	*route.Shared
+	base        Verifier // copied and completed for each request
+	asker       Asker
+	relay       Relay
+	leaving     func() bool
+	signer      receiptSigner
+	files       *limit.Queue // limits the files being judged; text credentials never wait
+	batches     *limit.Slots
+	batchBodies *route.BodyQuota
+	cores       chan struct{} // limits the chunks of batches being judged, so that single requests soon find a free core
+}
+
+// New returns a Handler.
+func New(s *route.Shared, cfg Config) *Handler {
+	return &Handler{
+		Shared: s, asker: cfg.Asker, relay: cfg.Relay, leaving: cfg.Leaving,
+		base:   Verifier{SubjectKeys: s.Keys.Held, Now: s.Now, health: cfg.Health, Records: cfg.Records, usage: s.Usage},
+		signer: receiptSigner{s.Province, s.Node, s.HeadKeys, limit.NewQueue(maxSigning)},
+		files:  limit.NewQueue(maxFiles()), batches: limit.NewSlots(maxBatches, maxBatches/4), cores: make(chan struct{}, runtime.GOMAXPROCS(0)),
+		batchBodies: route.QuotaWithinMemory(maxBatchBodies),
+	}
+}
+
+// Routes returns the routes of h.
+func (h *Handler) Routes() []route.Route {
+	query := strings.Trim(fmt.Sprint(allParameters), "[]")
+	return []route.Route{
+		{
+			Pattern: "POST /v1/verify", Policy: route.Anyone, Audit: route.AuditVerdicts, Door: route.Door, Handle: h.single,
+			ZH: "核验一份证照", EN: "Verify one credential", Query: query,
+			Media: "text/plain application/ofd application/pdf image/png image/jpeg image/webp application/zip message/rfc822 multipart/form-data",
+			In:    verdict.Request{}, Out: verdict.Verdict{},
+		},
+		{
+			Pattern: "POST /v1/verify/frame", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.frame,
+			ZH: "查看摄像头的一帧中有没有二维码", EN: "Tell whether a camera's frame shows a code", Media: "image/jpeg", Out: formats.Sighting{},
+		},
+		{
+			Pattern: "POST /v1/verify/batch", Policy: route.Anyone, Audit: route.AuditVerdicts, Door: route.Door, Handle: h.batch,
+			ZH: "核验多份证照，一行一份", EN: "Verify many credentials, one per line", Query: query,
+			Media: "application/x-ndjson", Out: api.LineResponse{}, Answer: api.LinesType,
+		},
+		{
+			Pattern: "POST /v1/verify/pages/{number}", Policy: route.Anyone, Audit: route.AuditVerdicts, Door: route.Door, Handle: h.page,
+			ZH: "核验一份证照并显示其字段和一页版面", EN: "Verify one credential and show its fields and one page", Query: query,
+			Media: "application/ofd application/pdf text/plain application/octet-stream multipart/form-data", In: verdict.Request{}, Out: disclosure.Showing{},
+		},
+		{
+			Pattern: "POST /v1/verify/receipt", Policy: route.Anyone, Audit: route.AuditVerdicts, Door: route.Door, Handle: h.receipt,
+			ZH: "核验一份证照并签发回执", EN: "Verify one credential and sign a receipt", Query: query,
+			Media: "text/plain application/octet-stream multipart/form-data", In: verdict.Request{}, Out: api.SignedVerdict{},
+		},
+		{ // no door: a receipt repeats a past verdict, and no status is read
+			Pattern: "POST /v1/receipts/check", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.checkReceipt,
+			ZH: "查验回执的真伪", EN: "Check that a receipt is genuine",
+			Media: "text/plain application/json image/png image/jpeg image/webp", Out: receipt.Finding{},
+		},
+	}
+}

@@ -1,0 +1,261 @@
+package verify_test
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/access/limit"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/trust/registry"
+)
+
+// A stream is a batch in flight on an unbuffered connection in a synctest bubble.
+type stream struct {
+	*apitest.Front
+	listener *apitest.Pipes
+	dial     func() net.Conn // another connection to the server
+	conn     net.Conn
+	answer   *bufio.Reader // of the body, after begin
+	ended    chan error
+}
+
+// streaming runs f in a bubble against a server with an empty registry, so that lines are cheap.
+func streaming(t *testing.T, g func(t testing.TB) *access.Gate, f func(t *testing.T, s *stream)) {
+	w := apitest.Open(t)
+	synctest.Test(t, func(t *testing.T) {
+		front := w.FrontWith(t, func(c *apitest.Config) {
+			c.Reader, c.Gate, c.Consistency = apitest.FixedView{View: registry.New(registry.View{})}, g(t), never{}
+		})
+		*front.Verifying.Parts().Cores = make(chan struct{}, 1) // a batch that kept its core would block all others
+		l := &apitest.Pipes{Conns: make(chan net.Conn), Done: make(chan struct{})}
+		s := &stream{Front: front, listener: l, ended: make(chan error, 1)}
+		go func() { s.ended <- s.Serve(l) }()
+		s.dial = func() net.Conn {
+			here, there := net.Pipe()
+			l.Conns <- there
+			return here
+		}
+		s.conn = s.dial()
+		f(t, s)
+		_ = s.conn.Close()
+		if err := errors.Join(s.Shutdown(t.Context()), <-s.ended); err != nil {
+			t.Errorf("ending the server: %v", err)
+		}
+		if (*s.Verifying.Parts().Batches).Used() != 0 || len(*s.Verifying.Parts().Cores) != 0 {
+			t.Errorf("%d batches and %d parts are still counted", (*s.Verifying.Parts().Batches).Used(), len(*s.Verifying.Parts().Cores))
+		}
+	})
+}
+
+const streamHead = "POST /v1/verify/batch HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n"
+
+// say sends one piece of the body.
+func (s *stream) say(text string) error {
+	_, err := fmt.Fprintf(s.conn, "%x\r\n%s\r\n", len(text), text)
+	return err
+}
+
+// begin sends the first piece and reads the response header.
+func (s *stream) begin(t *testing.T, text string) {
+	t.Helper()
+	if _, err := io.WriteString(s.conn, streamHead); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.say(text); err != nil {
+		t.Fatal(err)
+	}
+	resp, err := http.ReadResponse(bufio.NewReader(s.conn), nil)
+	if err != nil || resp.StatusCode != http.StatusOK {
+		t.Fatalf("the answer begins with %v, %v", resp, err)
+	}
+	s.answer = bufio.NewReader(resp.Body)
+}
+
+// expect reads one response line and checks its number and content.
+func (s *stream) expect(t *testing.T, line int, word string) {
+	t.Helper()
+	text, err := s.answer.ReadString('\n')
+	if err != nil || !strings.HasPrefix(text, fmt.Sprintf(`{"line":%d,`, line)) || !strings.Contains(text, word) {
+		t.Fatalf("the answer to line %d is %.200q, %v, want %s", line, text, err, word)
+	}
+}
+
+func admitAll(t testing.TB) *access.Gate { return apitest.Everybody(t) }
+
+// TestLongBatch checks that a slow batch has no overall time limit while slots are free.
+func TestLongBatch(t *testing.T) {
+	streaming(t, admitAll, func(t *testing.T, s *stream) {
+		s.begin(t, "a\n")
+		s.expect(t, 1, `"result":"not-read"`)
+		for i := range 500 {
+			time.Sleep(20 * time.Second)
+			begun := time.Now()
+			if err := s.say("a\n"); err != nil {
+				t.Fatal(err)
+			}
+			s.expect(t, i+2, `"result":"not-read"`)
+			if waited := time.Since(begun); waited > 0 {
+				t.Fatalf("an answer came after %s, want at once", waited)
+			}
+		}
+		if _, err := io.WriteString(s.conn, "0\r\n\r\n"); err != nil {
+			t.Fatal(err)
+		}
+		if rest, err := io.ReadAll(s.answer); len(rest) > 0 || err != nil {
+			t.Errorf("after the last answer came %q, %v", rest, err)
+		}
+	})
+}
+
+// TestSlowLines checks that a line has 30 seconds to begin and 10 to complete, and that the last response reports the timeout.
+func TestSlowLines(t *testing.T) {
+	for _, c := range []struct {
+		name, piece string
+		within      time.Duration
+	}{{"byte by byte", "x", route.ReadTimeout}, {"nothing", "", route.WriteTimeout}} {
+		t.Run(c.name, func(t *testing.T) {
+			streaming(t, admitAll, func(t *testing.T, s *stream) {
+				s.begin(t, "a\n"+c.piece)
+				s.expect(t, 1, `"result":"not-read"`)
+				begun := time.Now()
+				stop, stopped := make(chan struct{}), make(chan struct{})
+				go func() {
+					defer close(stopped)
+					for c.piece != "" {
+						select {
+						case <-time.After(time.Second):
+						case <-stop:
+							return
+						}
+						if s.say(c.piece) != nil {
+							return
+						}
+					}
+				}()
+				s.expect(t, 2, "the body was truncated or paused for too long")
+				if took := time.Since(begun); took < c.within-2*time.Second || took > c.within+2*time.Second {
+					t.Errorf("it ended after %s, want about %s", took, c.within)
+				}
+				close(stop)
+				_ = s.conn.Close()
+				<-stopped
+			})
+		})
+	}
+}
+
+// TestNeverReads checks that the server stops reading from a client that reads no responses, and disconnects it after 30 seconds.
+func TestNeverReads(t *testing.T) {
+	streaming(t, admitAll, func(t *testing.T, s *stream) {
+		if _, err := io.WriteString(s.conn, streamHead); err != nil {
+			t.Fatal(err)
+		}
+		begun, sent := time.Now(), 0
+		piece := strings.Repeat("a\n", 1000)
+		for s.say(piece) == nil {
+			sent += len(piece)
+		}
+		if took := time.Since(begun); took < route.WriteTimeout-time.Second || took > route.WriteTimeout+2*time.Second {
+			t.Errorf("the connection ended after %s, want %s", took, route.WriteTimeout)
+		}
+		if sent > 256<<10 {
+			t.Errorf("%d bytes were read of a client that takes no answers", sent)
+		}
+	})
+}
+
+// TestStopDuringBatch checks that a stopping node responds to the lines it has read, reports the shutdown, and does not wait.
+func TestStopDuringBatch(t *testing.T) {
+	streaming(t, admitAll, func(t *testing.T, s *stream) {
+		s.begin(t, "a\nb\nc")
+		s.expect(t, 1, `"result":"not-read"`)
+		s.expect(t, 2, `"result":"not-read"`)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		down := make(chan error, 1)
+		go func() { down <- s.Shutdown(ctx) }()
+		s.expect(t, 3, `"code":"stopping"`)
+		_, _ = io.Copy(io.Discard, s.answer)
+		_ = s.conn.Close()
+		if err := <-down; err != nil {
+			t.Errorf("Shutdown = %v, want that it need not wait", err)
+		}
+	})
+	streaming(t, admitAll, func(t *testing.T, s *stream) { // a client that does not read must not delay it either
+		if _, err := io.WriteString(s.conn, streamHead); err != nil {
+			t.Fatal(err)
+		}
+		if err := s.say("a\n"); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		if err := s.Shutdown(ctx); err != nil {
+			t.Errorf("Shutdown = %v, want that it need not wait", err)
+		}
+	})
+}
+
+// TestBatchRate checks that a batch waits for the rate limit per credential while single requests still pass.
+func TestBatchRate(t *testing.T) {
+	limited := func(t testing.TB) *access.Gate { return apitest.Gate(t, []string{"127.0.0.0/8"}, 10, 40) }
+	streaming(t, limited, func(t *testing.T, s *stream) {
+		begun := time.Now()
+		s.begin(t, strings.Repeat("a\n", 220))
+		for i := range 220 {
+			s.expect(t, i+1, `"result":"not-read"`)
+			if i == 150 {
+				r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, apitest.VerifyPath, strings.NewReader("a"))
+				if err != nil {
+					t.Fatal(err)
+				}
+				r.RemoteAddr = "127.0.0.1:7"
+				if status := s.Shared.Gate.Admit(r); status != 0 {
+					t.Errorf("a single question beside the batch is refused with %d", status)
+				}
+			}
+		}
+		if took := time.Since(begun); took < 19*time.Second || took > 22*time.Second {
+			t.Errorf("220 credentials at 10 a second after 20 at once took %s, want about 20 s", took)
+		}
+	})
+}
+
+// TestBatchEviction checks that a new address evicts the oldest batch of the address with the most slots, which ends with busy.
+func TestBatchEviction(t *testing.T) {
+	streaming(t, admitAll, func(t *testing.T, s *stream) {
+		*s.Verifying.Parts().Batches = limit.NewSlots(2, 2)
+		s.begin(t, "a\n")
+		s.expect(t, 1, `"result":"not-read"`)
+		same := (*s.Verifying.Parts().Batches).Acquire("127.0.0.1:2", func() { t.Error("the later batch of the address was ended, want the longest") })
+		other := (*s.Verifying.Parts().Batches).Acquire("192.0.2.9:1", func() {})
+		if same == nil || other == nil {
+			t.Fatalf("enter() = %v for the same address, %v for another one, want a place for both", same, other)
+		}
+		s.expect(t, 2, `"code":"busy"`)
+		if rest, err := io.ReadAll(s.answer); len(rest) > 0 {
+			t.Errorf("after the last answer came %q, %v", rest, err)
+		}
+		(*s.Verifying.Parts().Batches).Release(same)
+		(*s.Verifying.Parts().Batches).Release(other)
+	})
+}
+
+// TestManyBatches checks that batches beyond the total or per-address limit are rejected immediately.
+func TestManyBatches(t *testing.T) {
+	f := apitest.Open(t).Front(t)
+	*f.Verifying.Parts().Batches = limit.NewSlots(0, 0)
+	apitest.WantProblem(t, f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines, Body: "a"}).Result(), http.StatusServiceUnavailable, "busy")
+}

@@ -1,0 +1,290 @@
+// Package subjectkeys manages a node's subject keys. The own province's keys are configured. Other keys that trust lists name are
+// fetched from admitted peers.
+//
+// Each key is checked against its SM3 and stored encrypted, readable only by its owner. Keys never appear in logs, metrics, errors or
+// the registry, so snapshots and backups contain none. A node fetches lost keys again. See docs/decisions/0005-subject-keys.md.
+package subjectkeys
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+const (
+	backoff       = 30 * time.Second // after a failed fetch
+	maxConcurrent = 4                // fetches for one province
+	extension     = ".pem"           // follows the key's SM3 in a file name
+)
+
+// Registry provides the cluster's state.
+type Registry interface {
+	View() *registry.View     // the newest applied view; never nil
+	Changed() <-chan struct{} // closed at the next change of View
+}
+
+// A Source fetches a province's subject key from another node by its SM3.
+type Source interface {
+	SubjectKey(ctx context.Context, code trust.Province, digest trust.Digest) (*statuslog.SubjectKey, error)
+}
+
+// Config configures a Keeper.
+type Config struct {
+	Dir      string                  // for fetched keys; created if absent, mode 0700
+	Guard    keyfile.Guard           // encrypts the stored keys
+	Own      []*statuslog.SubjectKey // the configured keys
+	Registry Registry
+	Logger   *slog.Logger
+}
+
+// A Keeper holds subject keys. Its methods are safe for concurrent use.
+type Keeper struct {
+	cfg Config
+	own map[trust.Digest]bool
+
+	files sync.Mutex // serializes keep and forget, so that a forgotten key leaves no file; locked before mu
+
+	mu   sync.RWMutex
+	held map[trust.Digest]*statuslog.SubjectKey // nil for an unreadable file
+	busy map[trust.Province]bool                // provinces with a running fetchAll
+
+	tried map[listing]time.Time // owned by Run
+}
+
+// A listing is a key that a province's trust list names. Several provinces may name the same key.
+type listing struct {
+	province trust.Province
+	digest   trust.Digest
+}
+
+// Open loads previously fetched keys. Run fetches unreadable ones again. Until then their files stay, because a mistyped passphrase must
+// not cost a mirror without a link its keys.
+func Open(cfg Config) (*Keeper, error) {
+	k := &Keeper{
+		cfg: cfg, own: map[trust.Digest]bool{}, held: map[trust.Digest]*statuslog.SubjectKey{},
+		busy: map[trust.Province]bool{}, tried: map[listing]time.Time{},
+	}
+	for _, key := range cfg.Own {
+		k.held[key.Digest()], k.own[key.Digest()] = key, true
+	}
+	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
+		return nil, fmt.Errorf("opening the subject keys: %w", err)
+	}
+	entries, err := os.ReadDir(cfg.Dir)
+	if err != nil {
+		return nil, fmt.Errorf("opening the subject keys: %w", err)
+	}
+	var group errgroup.Group
+	group.SetLimit(runtime.GOMAXPROCS(0))
+	for _, e := range entries {
+		name, isKey := strings.CutSuffix(e.Name(), extension)
+		if digest, err := trust.ParseDigest(name); isKey && err == nil {
+			group.Go(func() error { return k.load(digest) })
+		}
+	}
+	if err := group.Wait(); err != nil {
+		return nil, fmt.Errorf("opening the subject keys: %w", err)
+	}
+	return k, nil
+}
+
+// load reads a stored key, or notes that its file is unreadable.
+func (k *Keeper) load(digest trust.Digest) error {
+	key, err := loadKey(k.path(digest), digest, k.cfg.Guard)
+	if errors.Is(err, sm2sig.ErrUnavailable) {
+		return err
+	} else if err != nil {
+		k.cfg.Logger.Warn("a stored subject key cannot be read and is fetched again", "file", filepath.Base(k.path(digest)), "error", err)
+		key = nil
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.held[digest] = cmp.Or(key, k.held[digest])
+	return nil
+}
+
+// SubjectKey returns the key with the given SM3, or nil.
+func (k *Keeper) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	return k.held[digest]
+}
+
+// Missing returns the number of listed keys that this node lacks.
+func (k *Keeper) Missing() int {
+	missing := 0
+	for digest := range wanted(k.cfg.Registry.View()) {
+		if k.SubjectKey(digest) == nil {
+			missing++
+		}
+	}
+	return missing
+}
+
+// Run fetches missing keys and drops unlisted ones until ctx ends. Provinces are fetched independently, so a slow one delays only its
+// own keys.
+func (k *Keeper) Run(ctx context.Context, from Source) error {
+	pace := time.NewTicker(backoff / 2)
+	defer pace.Stop()
+	var fetchers sync.WaitGroup
+	defer fetchers.Wait()
+	for {
+		changed := k.cfg.Registry.Changed() // before the view is read, so that no change is missed
+		view := k.cfg.Registry.View()
+		k.forget(view)
+		for code, digests := range k.claimDue(view) {
+			fetchers.Go(func() { k.fetchAll(ctx, from, code, digests) })
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
+		case <-pace.C:
+			continue
+		}
+		// Limit the rate: views change with every head, but keys rarely do.
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+// wanted maps each listed key to the provinces that list it.
+func wanted(view *registry.View) map[trust.Digest][]trust.Province {
+	named := map[trust.Digest][]trust.Province{}
+	for code, p := range view.Provinces {
+		if p.List == nil {
+			continue
+		}
+		for _, digest := range p.List.SubjectKeys() {
+			named[digest] = append(named[digest], code)
+		}
+	}
+	return named
+}
+
+// claimDue returns the missing keys that are not in backoff, and marks their provinces as busy. It skips provinces that are already busy.
+func (k *Keeper) claimDue(view *registry.View) map[trust.Province][]trust.Digest {
+	named, due := wanted(view), map[trust.Province][]trust.Digest{}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for digest, codes := range named {
+		for _, code := range codes {
+			if at := (listing{code, digest}); k.held[digest] == nil && !k.busy[code] && time.Since(k.tried[at]) >= backoff {
+				due[code], k.tried[at] = append(due[code], digest), time.Now()
+			}
+		}
+	}
+	for code := range due {
+		k.busy[code] = true
+	}
+	return due
+}
+
+// fetchAll fetches keys of one province and then clears its busy mark.
+func (k *Keeper) fetchAll(ctx context.Context, from Source, code trust.Province, digests []trust.Digest) {
+	var group errgroup.Group
+	group.SetLimit(maxConcurrent)
+	for _, digest := range digests {
+		group.Go(func() error {
+			key, err := from.SubjectKey(ctx, code, digest)
+			if err == nil {
+				err = k.keep(digest, key)
+			}
+			if err != nil && ctx.Err() == nil {
+				k.cfg.Logger.Debug("a subject key cannot be fetched yet", "province", code, "digest", digest.Short(), "error", err)
+			}
+			return nil
+		})
+	}
+	_ = group.Wait() // the tasks log their errors
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	delete(k.busy, code)
+}
+
+// keep stores a fetched key. If the write fails, the key stays in memory until the node stops.
+func (k *Keeper) keep(digest trust.Digest, key *statuslog.SubjectKey) error {
+	if key.Digest() != digest {
+		return trust.Refuse(trust.Contradiction, "a subject key does not have the requested SM3")
+	}
+	k.files.Lock()
+	defer k.files.Unlock()
+	k.mu.Lock()
+	old, stored := k.held[digest]
+	k.held[digest] = key
+	k.mu.Unlock()
+	if stored && old == nil {
+		if err := k.remove(digest); err != nil {
+			return err
+		}
+	}
+	err := keyfile.SaveSubjectKey(k.path(digest), key, k.cfg.Guard)
+	if errors.Is(err, fs.ErrExist) {
+		return nil
+	}
+	return err
+}
+
+// forget deletes fetched keys that are no longer listed. It does nothing until a national list is adopted.
+func (k *Keeper) forget(view *registry.View) {
+	if view.National == nil {
+		return
+	}
+	k.keepOnly(wanted(view))
+}
+
+// Drop deletes all fetched keys from memory and disk. Run must not be running.
+func (k *Keeper) Drop() { k.keepOnly(nil) }
+
+func (k *Keeper) keepOnly(named map[trust.Digest][]trust.Province) {
+	maps.DeleteFunc(k.tried, func(at listing, _ time.Time) bool { return named[at.digest] == nil })
+	k.files.Lock()
+	defer k.files.Unlock()
+	k.mu.Lock()
+	var gone []trust.Digest
+	for digest := range k.held {
+		if named[digest] == nil && !k.own[digest] {
+			gone = append(gone, digest)
+			delete(k.held, digest)
+		}
+	}
+	k.mu.Unlock()
+	for _, digest := range gone {
+		if err := k.remove(digest); err != nil {
+			k.cfg.Logger.Warn("an unlisted subject key cannot be removed", "digest", digest.Short(), "error", err)
+		}
+	}
+}
+
+func (k *Keeper) path(digest trust.Digest) string {
+	return filepath.Join(k.cfg.Dir, digest.String()+extension)
+}
+
+func (k *Keeper) remove(digest trust.Digest) error {
+	err := os.Remove(k.path(digest))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,229 @@
+package verify
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/security/access/limit"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// A Verifier judges credentials against one state of a registry.
+type Verifier struct {
+	View        *registry.View
+	Status      registry.StatusReader
+	SubjectKeys registry.SubjectKeys // may be nil
+	Now         func() trust.Time
+
+	health    Health  // may be nil
+	Records   Records // may be nil
+	requester string  // the authority to name in records of use, if any
+	usage     *route.Usage
+	Trail     *route.Trail // may be nil
+}
+
+// Conclude returns the verdict on c, or on the error from parsing it. Every verdict that needs no other province is made, recorded and counted here.
+func (v *Verifier) Conclude(in verdict.Input, c *credential.Credential, parseErr error) (out *verdict.Verdict) {
+	start, format := time.Now(), "none"
+	in.Now, in.SubjectKeys = v.Now(), v.SubjectKeys
+	in.ClockInDoubt = v.health != nil && v.health.ClockInDoubt()
+	if parseErr != nil {
+		out = verdict.Unreadable(v.View, parseErr, in)
+	} else {
+		out = verdict.Judge(v.View, v.Status, c, in)
+		if c != nil {
+			format = c.Format
+		}
+		if v.Records != nil {
+			v.Records.Judged(out, v.requester)
+		}
+	}
+	v.Trail.Judged(c, out)
+	v.usage.Judged(out.Result, format, time.Since(start))
+	return out
+}
+
+func (h *Handler) single(c *route.Call) error {
+	v, err := h.answer(c)
+	if kept, ok := c.R.Body.(keptBody); ok && errors.Is(err, errForHome) {
+		return h.relay.Pass(c, kept.bytes)
+	}
+	if err != nil {
+		return err
+	}
+	body, err := marshalVerdict(v)
+	if err != nil {
+		return err
+	}
+	if about := v.Credential; v.Home != nil || about != nil && (about.Disclosed || about.Counter != nil) {
+		c.W.Header().Set("Cache-Control", "no-store")
+	}
+	c.W.Header().Set("Content-Length", strconv.Itoa(len(body)))
+	return c.Write(route.JSONType, body)
+}
+
+// An inquiry is a request about one credential.
+type inquiry struct {
+	verdict.Request
+	parseErr  error                  // set if the credential is known to be unreadable
+	requester string                 // the authority to name in records of use, or ""
+	then      func(*verdict.Verdict) // if set, it runs in the verdict's slot and time, and no code goes home
+}
+
+// inquiryOf takes the results of readRequest.
+func inquiryOf(in verdict.Request, err error) (inquiry, error) {
+	if large, ok := errors.AsType[*http.MaxBytesError](err); ok { // gets a verdict, because the person at the counter needs its advice
+		return inquiry{parseErr: trust.Refuse(trust.TooLarge, "more than %d bytes", large.Limit)}, nil
+	}
+	return inquiry{Request: in}, err
+}
+
+// answer reads a request about one credential and returns the verdict.
+func (h *Handler) answer(c *route.Call) (*verdict.Verdict, error) {
+	q, err := inquiryOf(h.readRequest(c))
+	if err != nil {
+		return nil, err
+	}
+	return h.judge(c, q.Request, q.parseErr)
+}
+
+// judge parses the credential, unless parseErr is already set, and returns the verdict. It stops work if the client disconnects.
+func (h *Handler) judge(c *route.Call, in verdict.Request, parseErr error) (*verdict.Verdict, error) {
+	authority, refused := requester(c)
+	v, err := h.JudgeFor(c.R, c.Trail, authority, in, parseErr)
+	if err == nil && refused != nil && v.Candidates != nil { // the token decides whether the code is checked
+		return nil, refused
+	}
+	return v, err
+}
+
+// JudgeFor is the work of POST /v1/verify for a credential that has been read. It waits for the same slots. requester is the authority to
+// name in records of use and to ask a code's home for, or "". t may be nil.
+func (h *Handler) JudgeFor(r *http.Request, t *route.Trail, requester string, in verdict.Request, parseErr error) (*verdict.Verdict, error) {
+	v, scan, err := h.judgeHere(r, t, inquiry{Request: in, parseErr: parseErr, requester: requester})
+	if scan != nil {
+		return h.askHome(r.Context(), t, requester, in, scan)
+	}
+	return v, err
+}
+
+// await waits until the node may give verdicts with this consistency.
+func (h *Handler) await(ctx context.Context, consistency string, index uint64) error {
+	if h.leaving != nil && h.leaving() {
+		return trust.Refuse(trust.NotReady, "this node is being removed from its cluster: ask another")
+	}
+	return h.Source.Await(ctx, consistency, index)
+}
+
+// judgeHere returns a verdict, or else a code to send home. Waiting for the home must hold neither a file's slot nor a reading.
+func (h *Handler) judgeHere(r *http.Request, t *route.Trail, q inquiry) (*verdict.Verdict, *verdict.Scan, error) {
+	in, parseErr := q.Request, q.parseErr
+	if err := h.await(r.Context(), in.Consistency, in.Index); err != nil {
+		return nil, nil, err
+	}
+	if formats.IsFile(in.Credential) {
+		if err := h.awaitFileSlot(r); err != nil {
+			return nil, nil, err
+		}
+		defer h.files.Release()
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), maxJudging)
+	defer cancel()
+	work := budget.New(verdict.MaxWork, ctx.Done())
+	var parsed *credential.Credential
+	if parseErr == nil {
+		parsed, parseErr = formats.ReadAs(in.Credential, in.As, work)
+	}
+	reading := h.Source.Reading()
+	defer reading.Close()
+	if parseErr != nil && q.requester != "" && h.asker != nil && q.then == nil {
+		if scan, ok := verdict.ScanOf(reading.View, parseErr, in); ok {
+			return nil, &scan, nil
+		}
+	}
+	if parseErr != nil && q.then == nil && h.mayRelay(r) && verdict.Unreadable(reading.View, parseErr, verdict.Input{Request: in, Now: h.Now()}).Candidates != nil {
+		return nil, nil, errForHome
+	}
+	v := h.verifier(reading, q.requester, t)
+	out := v.Conclude(verdict.Input{Request: in, Budget: work}, parsed, parseErr)
+	if q.then != nil {
+		q.then(out)
+	}
+	return out, nil, nil
+}
+
+func (h *Handler) verifier(reading *consensus.Reading, requester string, t *route.Trail) Verifier {
+	v := h.base
+	v.View, v.Status, v.requester, v.Trail = reading.View, reading, requester, t
+	return v
+}
+
+// requester returns the authority whose token accompanies the call, or "" and why a token was refused. Checking a signature needs no
+// token, so the refusal matters only for a province's own code.
+func requester(c *route.Call) (authority string, refused error) {
+	if route.BearerToken(c.R) == "" {
+		return "", nil
+	}
+	if err := route.AskersOnly(c); err != nil {
+		return "", err
+	}
+	return c.Principal.Asker(), nil
+}
+
+func (h *Handler) awaitFileSlot(r *http.Request) error {
+	ctx, cancel := context.WithTimeout(r.Context(), route.MaxWaiting)
+	defer cancel()
+	err := h.files.Acquire(ctx, limit.Address(r.RemoteAddr))
+	if err != nil && r.Context().Err() == nil {
+		return fmt.Errorf("%w: other files are being judged", consensus.ErrBusy)
+	}
+	return err
+}
+
+var smallBodies = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
+// readRequest reads and parses the request. Small bodies use pooled buffers and bypass the quota, so that files cannot crowd them out.
+func (h *Handler) readRequest(c *route.Call) (verdict.Request, error) {
+	contentType, query := c.R.Header.Get("Content-Type"), c.R.URL.RawQuery
+	if c.R.ContentLength >= 0 && c.R.ContentLength <= route.MaxSmallBody {
+		body := smallBodies.Get().(*bytes.Buffer)
+		body.Reset()
+		defer smallBodies.Put(body)
+		if _, err := body.ReadFrom(http.MaxBytesReader(c.W, c.R.Body, route.MaxSmallBody)); err != nil {
+			return verdict.Request{}, route.ReadError(err)
+		}
+		if h.mayRelay(c.R) {
+			c.R.Body = keptBody{c.R.Body, bytes.Clone(body.Bytes())}
+		}
+		return readVerify(contentType, query, body.Bytes())
+	}
+	body, err := c.ReadBody(h.VerifyBodies, MaxFile+MaxFormFrame)
+	if err == nil {
+		err = c.Claim.Add(len(body)) // the body and the request's copy of it coexist during parsing
+	}
+	if err != nil {
+		return verdict.Request{}, err
+	}
+	if h.mayRelay(c.R) {
+		c.R.Body = keptBody{c.R.Body, body}
+	} else {
+		defer c.Claim.Drop(len(body))
+	}
+	return readVerify(contentType, query, body)
+}
+
+// maxJudging limits one verification, in addition to its work budget: one core-second of work on a busy machine.
+const maxJudging = 5 * time.Second
