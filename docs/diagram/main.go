@@ -5,11 +5,13 @@ package main
 //go:generate go run .
 
 import (
+	"cmp"
 	"fmt"
 	"log"
 	"maps"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -17,13 +19,14 @@ import (
 const (
 	module = "github.com/hutong-project/hutong/"
 	image  = "../images/groups.svg"
+	page   = "../explain/architecture.md"
 )
 
 var colours = map[string]string{"cmd": "#f3f3f3", "node": "#e3eefb", "consensus": "#fdeedc", "federation": "#f0e6f8", "trust": "#e3f4e6"}
 
 // A layer is a top-level directory.
 type layer struct {
-	groups  map[string]bool // its subdirectories that have packages below them
+	groups  []string        // its subdirectories that have packages below them; for node, all directories from top to bottom
 	imports map[string]bool // other layers
 }
 
@@ -58,10 +61,11 @@ func load() (graph, error) {
 		parts := strings.Split(dir, "/")
 		from := parts[0]
 		if _, known := g[from]; !known {
-			g[from] = layer{groups: map[string]bool{}, imports: map[string]bool{}}
+			g[from] = layer{imports: map[string]bool{}}
 		}
-		if len(parts) > 2 {
-			g[from].groups[parts[1]] = true
+		if l := g[from]; len(parts) > 2 && !slices.Contains(l.groups, parts[1]) {
+			l.groups = slices.Sorted(slices.Values(append(l.groups, parts[1])))
+			g[from] = l
 		}
 		for _, path := range paths[1:] {
 			dir, own := strings.CutPrefix(path, module)
@@ -70,7 +74,18 @@ func load() (graph, error) {
 			}
 		}
 	}
-	return g.reduced(), nil
+	order, err := nodeOrder()
+	g["node"] = layer{groups: order, imports: g["node"].imports}
+	return g.reduced(), err
+}
+
+// nodeOrder returns the directories of node as the page lists them. The tests of cmd/internal/lint compare that list with the imports.
+func nodeOrder() (order []string, err error) {
+	text, err := os.ReadFile(page)
+	for _, row := range regexp.MustCompile(`(?m)^\| \[node/?(\w*)\]`).FindAllStringSubmatch(string(text), -1) {
+		order = append(order, cmp.Or(row[1], "*.go"))
+	}
+	return order, err
 }
 
 func (g graph) reduced() graph {
@@ -85,17 +100,20 @@ func (g graph) reduced() graph {
 	return result
 }
 
-// dot returns the graph in the DOT language. A layer is a table with its name above its groups.
+// dot returns the graph in the DOT language. A layer is a table with its name above its groups. Those of node stand in a column.
 func (g graph) dot() string {
 	var b strings.Builder
 	b.WriteString("digraph groups { ranksep=0.25; nodesep=0.4; edge [arrowsize=0.7]\nnode [shape=plain, fontname=Helvetica, fontsize=11]\n")
 	for _, name := range slices.Sorted(maps.Keys(g)) {
-		groups := slices.Sorted(maps.Keys(g[name].groups))
-		fmt.Fprintf(&b, `%q [label=<<table bgcolor=%q color="#999999" cellborder="0" cellspacing="4" cellpadding="4"><tr><td colspan="%d"><b>%s</b></td></tr>`,
-			name, colours[name], max(len(groups), 1), name)
+		const cell = `<td bgcolor="white">`
+		groups, between, columns := g[name].groups, "</td>"+cell, max(len(g[name].groups), 1)
+		if name == "node" {
+			between, columns = "</td></tr><tr>"+cell, 1
+		}
+		fmt.Fprintf(&b, `%q [label=<<table bgcolor=%q color="#999999" cellborder="0" cellspacing="3" cellpadding="3"><tr><td colspan="%d"><b>%s</b></td></tr>`,
+			name, colours[name], columns, name)
 		if len(groups) > 0 {
-			const cell = `<td bgcolor="white">`
-			b.WriteString("<tr>" + cell + strings.Join(groups, "</td>"+cell) + "</td></tr>")
+			b.WriteString("<tr>" + cell + strings.Join(groups, between) + "</td></tr>")
 		}
 		b.WriteString("</table>>]\n")
 		for _, to := range slices.Sorted(maps.Keys(g[name].imports)) {

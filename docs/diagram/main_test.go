@@ -4,7 +4,6 @@ import (
 	"encoding/xml"
 	"maps"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -33,7 +32,7 @@ func TestImageShowsTheImports(t *testing.T) {
 		got[part.Title] = strings.Join(part.Texts, " ")
 	}
 	for name, l := range g {
-		want[name] = strings.Join(append([]string{name}, slices.Sorted(maps.Keys(l.groups))...), " ")
+		want[name] = strings.Join(append([]string{name}, l.groups...), " ")
 		for to := range l.imports {
 			want[name+"->"+to] = ""
 		}

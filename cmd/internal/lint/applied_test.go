@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/token"
 	"go/types"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -132,7 +133,7 @@ func why(name, path string) string {
 	if why := forbidden[path]; why != "" {
 		return why
 	}
-	if contains(deterministic, path) || strings.HasPrefix(name, "(encoding/asn1.") || name == "encoding/asn1.NullBytes" {
+	if slices.Contains(deterministic, path) || strings.HasPrefix(name, "(encoding/asn1.") || name == "encoding/asn1.NullBytes" {
 		return ""
 	}
 	return "not reviewed; check that it behaves the same in every build and add its package to `deterministic`"

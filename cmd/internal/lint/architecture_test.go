@@ -64,6 +64,13 @@ func checkGroups(t *testing.T, program *reach) {
 			t.Errorf("%s has no package comment that says what belongs there: add a doc.go", dir)
 		}
 	}
+	var rows []string
+	for _, m := range regexp.MustCompile(`(?m)^\| \[node/?(\w*)\]`).FindAllStringSubmatch(string(page), -1) {
+		rows = append(rows, m[1])
+	}
+	if !slices.Equal(rows, nodeOrder) {
+		t.Errorf("docs/explain/architecture.md lists the directories of node as %q, want %q", rows, nodeOrder)
+	}
 }
 
 // journeyStep matches a list item such as "  - [`Type.method`](../package/file.go)".

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -26,6 +27,16 @@ var layers = map[string][]string{
 	"configs":    {"configs", "node", "trust"},
 	"docs":       {},
 	"deploy":     {"deploy", "node", "trust"},
+}
+
+// nodeOrder lists the directories of node from top to bottom. "" stands for the files of node itself. Outside tests, a directory imports
+// only itself and those after it.
+var nodeOrder = []string{"testbed", "tools", "", "mirror", "coordinator", "records", "query", "publish", "issuing", "verify", "server", "config", "security", "base", "api"}
+
+// nodeRank returns the position in nodeOrder of a package below node, or -1.
+func nodeRank(dir string) int {
+	group, _, _ := strings.Cut(strings.TrimPrefix(dir+"/", "node/"), "/")
+	return slices.Index(nodeOrder, group)
 }
 
 // importers maps a restricted library to the directories that may import it, tests included.
@@ -95,6 +106,9 @@ func checkFile(t *testing.T, path string) error {
 		t.Errorf("%s: %q is not a known top-level directory; see docs/explain/architecture.md", path, layer)
 		return nil
 	}
+	if layer == "node" && nodeRank(dir) < 0 {
+		t.Errorf("%s: its directory is not in nodeOrder; see docs/explain/architecture.md", path)
+	}
 	for _, imp := range parsed.Imports {
 		name, err := strconv.Unquote(imp.Path.Value)
 		if err != nil {
@@ -105,8 +119,11 @@ func checkFile(t *testing.T, path string) error {
 				t.Errorf("%s imports %s: the reference model shares no code with the product", path, name)
 			}
 			target, _, _ := strings.Cut(rest, "/")
-			if !contains(allowed, target) {
+			if !slices.Contains(allowed, target) {
 				t.Errorf("%s imports %s: %s may import %v", path, name, layer, allowed)
+			}
+			if layer == "node" && target == "node" && !strings.HasSuffix(path, "_test.go") && nodeRank(rest) < nodeRank(dir) {
+				t.Errorf("%s imports %s, which stands above it; see docs/explain/architecture.md", path, name)
 			}
 			continue
 		}
@@ -129,7 +146,7 @@ func checkLibrary(t *testing.T, path, dir, name string) {
 		}
 	}
 	inTest := strings.HasSuffix(path, "_test.go") || strings.HasPrefix(dir, "trust/trusttest")
-	if strings.HasPrefix(dir, "trust") && !inTest && contains(ioPackages, name) {
+	if strings.HasPrefix(dir, "trust") && !inTest && slices.Contains(ioPackages, name) {
 		t.Errorf("%s imports %s: trust does no I/O", path, name)
 	}
 }
@@ -155,10 +172,10 @@ func TestWhatShips(t *testing.T) {
 				t.Errorf("the program imports %s", name)
 			}
 		}
-		if contains(strings.Fields(imports), module+"/node/testbed/builder") && name != module+"/cmd/internal/demo" {
+		if slices.Contains(strings.Fields(imports), module+"/node/testbed/builder") && name != module+"/cmd/internal/demo" {
 			t.Errorf("%s imports the builder: only the demo may run the Go tool", name)
 		}
-		if own := strings.HasPrefix(name, module+"/"); own && (strings.HasSuffix(name, "test") || contains(strings.Fields(imports), "testing")) {
+		if own := strings.HasPrefix(name, module+"/"); own && (strings.HasSuffix(name, "test") || slices.Contains(strings.Fields(imports), "testing")) {
 			t.Errorf("the program imports %s, which is for tests", name)
 		}
 	}
@@ -187,13 +204,4 @@ func TestDirectDependenciesAreDocumented(t *testing.T) {
 			t.Errorf("docs/develop/dependencies.md has no line that starts %q", line)
 		}
 	}
-}
-
-func contains(list []string, s string) bool {
-	for _, e := range list {
-		if e == s {
-			return true
-		}
-	}
-	return false
 }

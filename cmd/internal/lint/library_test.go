@@ -2,6 +2,7 @@ package lint
 
 import (
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -27,10 +28,10 @@ func TestLibraryStaysSmall(t *testing.T) {
 			name, imports := fields[0], fields[2:]
 			modules[fields[1]] = true
 			own, isOwn := strings.CutPrefix(name, module+"/")
-			if layer, _, _ := strings.Cut(own, "/"); isOwn && layer != "trust" && !contains(beyondTrust, own) {
+			if layer, _, _ := strings.Cut(own, "/"); isOwn && layer != "trust" && !slices.Contains(beyondTrust, own) {
 				t.Errorf("%s links %s, want only trust and %v", dir, own, beyondTrust)
 			}
-			if isOwn && contains(imports, "os") {
+			if isOwn && slices.Contains(imports, "os") {
 				t.Errorf("%s imports os: files and the environment belong to the program that uses %s", own, dir)
 			}
 			for _, server := range []string{"raft", "pebble", "libp2p"} {
