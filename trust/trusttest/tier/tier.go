@@ -34,6 +34,31 @@ func (r Tier) Require(t testing.TB) {
 	}
 }
 
+// Need returns the path of a tool: a program on the PATH, or a file if name is absolute. If the tool is missing, it calls Lacks with the
+// name of the Debian package that provides it.
+func Need(t testing.TB, name, debianPackage string) string {
+	t.Helper()
+	path, err := exec.LookPath(name)
+	if filepath.IsAbs(name) {
+		path = name
+		_, err = os.Stat(name)
+	}
+	if err != nil {
+		Lacks(t, name+": install the package "+debianPackage)
+	}
+	return path
+}
+
+// Lacks ends a test that cannot run on this machine. what completes "needs ...". The test is skipped, unless the variable CI is set. Then
+// it fails, because a skip would pass unnoticed.
+func Lacks(t testing.TB, what string) {
+	t.Helper()
+	if os.Getenv("CI") != "" {
+		t.Fatal("needs " + what)
+	}
+	t.Skip("needs " + what)
+}
+
 // Program returns the path of a static hutong. It builds one for t, unless HUTONG_BINARY names one. The working directory must be
 // inside the module.
 func Program(t testing.TB) string {
