@@ -21,7 +21,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 	if len(names) == 0 {
 		t.Fatal("found no metric in federation/metrics.go: the test looks for the wrong thing")
 	}
-	known, err := os.ReadFile("status/knownkeys/keeper.go")
+	known, err := os.ReadFile("server/knownkeys/keeper.go")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,7 +29,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 	if len(whole) == 0 {
 		t.Fatal("found no metric in knownkeys/keeper.go: the test looks for the wrong thing")
 	}
-	uses, err := os.ReadFile("services/records/metrics.go")
+	uses, err := os.ReadFile("records/metrics.go")
 	if err != nil {
 		t.Fatal(err)
 	}
