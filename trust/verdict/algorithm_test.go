@@ -2,17 +2,11 @@ package verdict_test
 
 import (
 	"crypto/x509"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
-	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
-	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -84,44 +78,6 @@ func TestAnotherAlgorithmHidesNothing(t *testing.T) {
 		change(w)
 		if v := w.judge(); v.Result != verdict.Invalid || !v.Has(want) || !v.Has(verdict.AlgorithmNotAccepted) {
 			t.Errorf("verdict = %s %v, want invalid with %s", v.Result, codesOf(v), want)
-		}
-	}
-}
-
-// TestConformanceMakersHabits judges files in encodings that real seal software writes.
-func TestConformanceMakersHabits(t *testing.T) {
-	read := func(name string) []byte {
-		data, err := os.ReadFile(filepath.Join(conformance.Dir(t), "..", "cases", "files", name))
-		if err != nil {
-			t.Skipf("no such case: %v", err)
-		}
-		return data
-	}
-	certificate := func(name string) []byte { return must(certs.ParsePEM(read("anchors/" + name + ".pem")))[0].Raw }
-	for name, defect := range map[string]string{
-		"ofd-two-digit-year/licence.ofd":                  "time-kind-unusual",
-		"ofd-signer-list-type/licence.ofd":                "list-type-unusual",
-		"signed-message-forms/control.ofd":                "",
-		"signed-message-forms/indefinite-length.ofd":      "not-der",
-		"signed-message-forms/stray-digest-algorithm.ofd": "stray-digest",
-	} {
-		c, err := ofd.Read(read(name), nil)
-		if err != nil {
-			t.Errorf("Read(%s) = %v", name, err)
-			continue
-		}
-		w := newWorld(t)
-		w.sealed(plain)
-		w.c, w.national.Roots = c, append(w.national.Roots, certificate("ca"))
-		issuer, maker := w.police(), w.anchor(shanghai, "second")
-		issuer.Certificate, issuer.Authority, issuer.CredentialTypes, issuer.Since = certificate("signer"), c.Authority, []string{c.Type}, ofdtest.Begin
-		maker.Certificate, maker.Since = certificate("maker"), ofdtest.Begin
-		var defects []string
-		for _, d := range c.Defects {
-			defects = append(defects, d.Detail)
-		}
-		if v := w.judge(); v.Result != verdict.Valid || !strings.Contains(strings.Join(defects, " "), defect) {
-			t.Errorf("%s is %s %v with the defects %q, want valid with %q", name, v.Result, v.Reasons, defects, defect)
 		}
 	}
 }

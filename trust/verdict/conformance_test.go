@@ -1,17 +1,156 @@
+//go:build integration
+
 package verdict_test
 
 import (
 	"bytes"
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
+
+// TestConformanceLapses judges files that were modelled on real ones, with their parties listed and with nobody listed.
+func TestConformanceLapses(t *testing.T) {
+	dir := filepath.Join(conformance.Dir(t), "..", "cases", "files")
+	if _, err := os.Stat(dir); err != nil {
+		t.Fatal(err)
+	}
+	read := func(name string) []byte { return must(os.ReadFile(filepath.Join(dir, name))) }
+	certificate := func(name string) []byte { return must(certs.ParsePEM(read("anchors/" + name + ".pem")))[0].Raw }
+	for file, want := range map[string]struct {
+		result verdict.Result
+		code   verdict.Code
+	}{
+		"ofd-maker-expired/licence.ofd":           {verdict.Valid, verdict.SealMakerUnusual},
+		"ofd-maker-usage/server.ofd":              {verdict.Valid, verdict.SealMakerUnusual},
+		"ofd-maker-usage/code-and-stamping.ofd":   {verdict.Valid, verdict.SealMakerUnusual},
+		"time-stamper-without-usage/no-usage.ofd": {verdict.Valid, verdict.TimeStamped},
+	} {
+		c := must(formats.Read(string(read(file)), nil))
+		w := newWorld(t)
+		w.c, w.q.Now = c, must(trust.ParseTime("2027-01-10T00:00:00Z"))
+		w.national.NextUpdate, w.national.Issued, w.national.Roots = w.q.Now+day, w.q.Now-day, append(w.national.Roots, certificate("ca"))
+		w.lists[shanghai].Issued, w.lists[shanghai].NextUpdate, w.lists[shanghai].Anchors = w.q.Now-day, w.q.Now+day, []list.Anchor{}
+		w.age(10)
+		if v := w.judge(); !slices.Equal(codesOf(v), notEnrolled) || !v.Claimed.Signed || !v.Claimed.ChainsToRoot {
+			t.Errorf("%s, nobody listed: %v %+v, want only issuer-not-enrolled, signed and chained", file, codesOf(v), v.Claimed)
+		}
+		for _, name := range []string{"maker", "maker-code", "maker-ended", "maker-server", "signer", "stamper-plain"} {
+			a := anchor(name, c.Authority, certificate(name))
+			a.Since, a.StatusCoverage = must(trust.ParseTime("2024-01-01T00:00:00Z")), list.Coverage{Kind: list.CoverageNone}
+			a.Formats, a.CredentialTypes = []string{"OFD"}, []string{c.Type}
+			a.Roles = map[string][]list.Role{"ma": {list.RoleSealMaker}, "si": {list.RoleIssuer}, "st": {list.RoleTimeStamp}}[name[:2]]
+			w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
+		}
+		if v := w.judge(); v.Result != want.result || !v.Has(want.code) {
+			t.Errorf("%s: %s %v, want %v", file, v.Result, v.Reasons, want)
+		}
+		for _, a := range w.view().Provinces[shanghai].List.Evaluated().Anchors {
+			if err := a.CheckRoles(); err != nil {
+				t.Errorf("an import would refuse %s: %v", a.ID, err)
+			}
+		}
+	}
+}
+
+// TestConformanceUnlisted judges other makers' files while nobody lists their issuers. Only the one that was tampered with is invalid.
+func TestConformanceUnlisted(t *testing.T) {
+	dir, claimed := conformance.Dir(t), 0
+	for _, pattern := range []string{"ofd/*.ofd", "../cases/real/*.ofd", "../cases/real/sm2*.pdf"} {
+		for _, file := range must(filepath.Glob(filepath.Join(dir, pattern))) {
+			c, err := formats.Read(string(must(os.ReadFile(file))), nil)
+			if err != nil {
+				continue
+			}
+			w := newWorld(t)
+			w.c = c
+			v := w.judge()
+			t.Log(filepath.Base(file), v.Result, codesOf(v))
+			if want := filepath.Base(file) == "tampered-invoice.ofd"; (v.Result == verdict.Invalid) != want || !want && !v.Has(verdict.IssuerNotEnrolled) {
+				t.Errorf("%s: %s %v", file, v.Result, v.Reasons)
+			} else if v.Claimed.Signed {
+				claimed++
+			} else {
+				t.Errorf("%s: claimed %+v, want a signature that verifies", file, v.Claimed)
+			}
+		}
+	}
+	if claimed < 5 {
+		t.Errorf("%d files were judged, want at least 5", claimed)
+	}
+}
+
+// TestConformanceSealStatus ends the seals of real documents under the esID and name that an independent parser has read.
+func TestConformanceSealStatus(t *testing.T) {
+	dir := filepath.Join(conformance.Dir(t), "ofd")
+	var samples struct {
+		Files []struct {
+			File       string
+			Signatures []struct{ Seal *struct{ EsID, Name string } }
+		}
+	}
+	if err := json.Unmarshal(must(os.ReadFile(filepath.Join(dir, "expected.json"))), &samples); err != nil {
+		t.Fatal(err)
+	}
+	judged := 0
+	for _, f := range samples.Files {
+		c, err := ofd.Read(must(os.ReadFile(filepath.Join(dir, f.File))), nil)
+		if err != nil || len(c.Seals) == 0 {
+			continue
+		}
+		for _, s := range f.Signatures {
+			if s.Seal == nil {
+				continue
+			}
+			subject := must(statuslog.NamedSeal(s.Seal.EsID, s.Seal.Name))
+			for _, row := range []struct {
+				event change
+				want  verdict.Code
+			}{
+				{aboutSeal(subject, police, sealLost, c.Issued-day), verdict.SealLost},
+				{aboutSeal(subject, cityHall, sealLost, c.Issued+day), verdict.SealLostUnproven},
+				{aboutSeal(subject, police, sealEnded, c.Issued+day), verdict.SealRetiredLater},
+				{aboutSeal(subject, library, sealLost, c.Issued-day), ""},
+			} {
+				w := newWorld(t)
+				w.c, w.q.Now = c, max(now, c.Issued+day)
+				// They are single signers, because the CAs of the real documents are not available.
+				w.national.Roots = slices.CompactFunc([][]byte{c.Signer.Raw, c.Seals[0].Maker.Raw}, bytes.Equal)
+				issuer, maker := anchor("police", police, c.Signer.Raw), anchor("maker", cityHall, c.Seals[0].Maker.Raw)
+				maker.Roles, maker.CredentialTypes = []list.Role{list.RoleSealMaker}, []string{}
+				issuer.Since, maker.Since = c.Issued-day, c.Issued-day
+				w.lists[shanghai].Anchors = []list.Anchor{maker, issuer}
+				before := w.judge()
+				if before.Issuer == nil { // the sample's signature is broken
+					continue
+				}
+				row.event(w)
+				added := slices.Compact(slices.DeleteFunc(codesOf(w.judge()), before.Has))
+				if judged++; row.want == "" && len(added) > 0 || row.want != "" && !slices.Equal(added, codes{row.want}) {
+					t.Errorf("%s: the event adds %v, want %q", f.File, added, row.want)
+				}
+			}
+		}
+	}
+	if t.Logf("%d verdicts", judged); judged < 4*6 {
+		t.Errorf("%d verdicts, want those on at least 6 seals", judged)
+	}
+}
 
 // TestConformanceProvincialCAs checks that real provincial CAs vouch only for listed subjects whose certificates they issued.
 func TestConformanceProvincialCAs(t *testing.T) {
@@ -32,7 +171,7 @@ func TestConformanceProvincialCAs(t *testing.T) {
 		}
 	}
 	if len(roots) == 0 || len(cas) == 0 {
-		t.Skip("no genuine root and CA certificates")
+		t.Fatal("no genuine root and CA certificates")
 	}
 	for _, ca := range cas {
 		for _, subjects := range [][]string{{}, {police}} {
@@ -61,8 +200,128 @@ func sortGenuine(w *world) {
 	slices.SortFunc(w.lists[shanghai].Anchors, func(a, b list.Anchor) int { return bytes.Compare([]byte(a.ID), []byte(b.ID)) })
 }
 
-// newWorldJudged judges the ordinary credential in w.
-func newWorldJudged(w *world) *verdict.Verdict {
-	w.c = w.issue(claims(), keys().policeKey)
-	return w.judge()
+// TestConformanceMakersHabits judges files in encodings that real seal software writes.
+func TestConformanceMakersHabits(t *testing.T) {
+	read := func(name string) []byte {
+		data, err := os.ReadFile(filepath.Join(conformance.Dir(t), "..", "cases", "files", name))
+		if err != nil {
+			t.Fatalf("no such case: %v", err)
+		}
+		return data
+	}
+	certificate := func(name string) []byte { return must(certs.ParsePEM(read("anchors/" + name + ".pem")))[0].Raw }
+	for name, defect := range map[string]string{
+		"ofd-two-digit-year/licence.ofd":                  "time-kind-unusual",
+		"ofd-signer-list-type/licence.ofd":                "list-type-unusual",
+		"signed-message-forms/control.ofd":                "",
+		"signed-message-forms/indefinite-length.ofd":      "not-der",
+		"signed-message-forms/stray-digest-algorithm.ofd": "stray-digest",
+	} {
+		c, err := ofd.Read(read(name), nil)
+		if err != nil {
+			t.Errorf("Read(%s) = %v", name, err)
+			continue
+		}
+		w := newWorld(t)
+		w.sealed(plain)
+		w.c, w.national.Roots = c, append(w.national.Roots, certificate("ca"))
+		issuer, maker := w.police(), w.anchor(shanghai, "second")
+		issuer.Certificate, issuer.Authority, issuer.CredentialTypes, issuer.Since = certificate("signer"), c.Authority, []string{c.Type}, ofdtest.Begin
+		maker.Certificate, maker.Since = certificate("maker"), ofdtest.Begin
+		var defects []string
+		for _, d := range c.Defects {
+			defects = append(defects, d.Detail)
+		}
+		if v := w.judge(); v.Result != verdict.Valid || !strings.Contains(strings.Join(defects, " "), defect) {
+			t.Errorf("%s is %s %v with the defects %q, want valid with %q", name, v.Result, v.Reasons, defects, defect)
+		}
+	}
+}
+
+// The answers are those of the README beside the files.
+func TestConformanceSealedPDF(t *testing.T) {
+	cases := filepath.Join(conformance.Dir(t), "..", "cases", "files")
+	w := newWorld(t)
+	w.pdfWorld()
+	certificate := func(name string) []byte {
+		return must(certs.ParseFile(must(os.ReadFile(filepath.Join(cases, "anchors", name+".pem")))))[0].Raw
+	}
+	w.national.Roots = [][]byte{certificate("ca"), certificate("rsa-signer")}
+	w.lists[shanghai].Anchors = nil
+	for _, name := range []string{"maker", "rsa-signer", "signer"} {
+		a := anchor(name, police, certificate(name))
+		a.Formats, a.Since = []string{pdf.Format}, ofdtest.Begin
+		if name == "maker" {
+			a.Roles, a.CredentialTypes = []list.Role{list.RoleSealMaker}, []string{}
+		}
+		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
+	}
+	check := func(name string, result verdict.Result, code verdict.Code) {
+		t.Helper()
+		v := w.shown().verdictOn(must(os.ReadFile(filepath.Join(cases, "sealed-pdf", name+".pdf"))))
+		if v.Result != result || v.Reasons[0].Code != code {
+			t.Errorf("%s: %s %v, want %s %s", name, v.Result, codesOf(v), result, code)
+		}
+	}
+	for _, name := range []string{"seal-z-digest-no-form", "seal-plain-digest", "cms-sm2", "cms-sm2-twice", "cms-sm2-digest-inside"} {
+		check(name, verdict.Indeterminate, verdict.FileStatusNotStated)
+	}
+	check("seal-z-digest-saved-by-viewer", verdict.Indeterminate, verdict.ChangedAfterSealing)
+	check("seal-z-digest-rewritten", verdict.Indeterminate, verdict.FileRewritten)
+	check("cms-sm2-altered", verdict.Invalid, verdict.ContentAltered)
+	check("unsigned", verdict.NotRead, verdict.Unsigned)
+	check("cms-rsa-no-attributes", verdict.Indeterminate, verdict.AlgorithmNotAccepted)
+	w.province(shanghai).Algorithms = []string{"SM2", "RS256"}
+	check("cms-rsa-no-attributes", verdict.Indeterminate, verdict.FileStatusNotStated)
+}
+
+// TestConformanceCodes grants the shapes of real codes all at once. The lists have room for three members, which stand in for the homes.
+func TestConformanceCodes(t *testing.T) {
+	signed := shape("suishenma-signed", "https://s.sh.gov.cn/", 100, 600, pattern.Base64, pattern.Live)
+	signed.End = "##"
+	homes := map[trust.Province][]pattern.Pattern{
+		shanghai: {shape("suishenma-token", "https://s.sh.gov.cn/", 63, 63, pattern.Hex, pattern.Live), signed},
+		zhejiang: {
+			shape("ankangma", "https://akm.ahzwfw.gov.cn/akm-sj-mgr/", 80, 300, pattern.ASCII, pattern.Live),
+			shape("shandong-number", "", 12, 12, pattern.Digits, pattern.Live),
+			shape("health-card", "", 66, 66, pattern.ASCII, pattern.Live),
+		},
+		hainan: {shape("land-title", "", 70, 200, pattern.Text, pattern.Printed)},
+		pattern.Ministries: {
+			shape("chsi", "https://www.chsi.com.cn/xlcx/bg.do?vcode=", 53, 57, pattern.Alphanumeric, pattern.Printed),
+			shape("gsxt", "http://www.gsxt.gov.cn/index.html?uniscid=", 60, 60, pattern.Alphanumeric, pattern.Printed),
+			shape("yibao", "", 28, 28, pattern.Digits, pattern.Live),
+		},
+	}
+	w, homeOf := newWorld(t), map[string]trust.Province{}
+	for home, patterns := range homes {
+		for _, p := range patterns {
+			if homeOf[p.ID] = home; home == pattern.Ministries {
+				w.national.OutsideCodes = append(w.national.OutsideCodes, pattern.Outside{Pattern: p, App: "官方应用"})
+			} else {
+				w.serve(home, p)
+			}
+		}
+	}
+	recognized := 0
+	for line := range strings.Lines(string(must(os.ReadFile(filepath.Join(conformance.Dir(t), "..", "cases", "real", "codes.tsv"))))) {
+		row := strings.Split(strings.TrimSpace(line), "\t")
+		if len(row) != 4 || homeOf[row[0]] == "" {
+			continue
+		}
+		name, kind, text := row[0], pattern.Kind(row[2]), row[3]
+		if v, _ := newWorld(t).scan(text); v.Result != verdict.NotRead {
+			t.Errorf("%s without a grant = %s, want not-read", name, v.Result)
+		}
+		for _, input := range []string{text, photoOf(text)} {
+			v, _ := w.scan(input)
+			if c := v.Candidates; v.Result != verdict.Indeterminate || len(c) != 1 || c[0].Pattern != name || c[0].Province != homeOf[name] || c[0].Kind != kind {
+				t.Errorf("%s = %s %v with %v, want the one candidate of %s", name, v.Result, codesOf(v), c, homeOf[name])
+			}
+		}
+		recognized++
+	}
+	if recognized != 9 {
+		t.Errorf("found %d shapes, want 9", recognized)
+	}
 }

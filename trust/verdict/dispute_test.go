@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 func TestDisputeChangesOnlyItsField(t *testing.T) {
@@ -29,4 +30,10 @@ func TestDisputeChangesOnlyItsField(t *testing.T) {
 		w.say(shanghai, statuslog.DisputeAuthority, 2, e)
 		check("settled")
 	}
+}
+
+// newWorldJudged judges the ordinary credential in w.
+func newWorldJudged(w *world) *verdict.Verdict {
+	w.c = w.issue(claims(), keys().policeKey)
+	return w.judge()
 }

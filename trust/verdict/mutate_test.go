@@ -2,13 +2,11 @@ package verdict_test
 
 import (
 	"bytes"
-	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/formats"
-	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/credential/qrcode/qrcodetest"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -55,45 +53,15 @@ func (s *shown) never(t *testing.T, what string, data []byte, step int, text fun
 	}
 }
 
-// everyStep returns 1, or with -short a stride that keeps the test under a second.
-func everyStep(short int) int {
-	if testing.Short() {
-		return short
-	}
-	return 1
-}
-
 // TestNeverValidCodes flips each byte of the signed structure in a code, and cuts its text at each length.
 func TestNeverValidCodes(t *testing.T) {
 	w := newWorld(t)
 	text := must(qrcode.Encode(claims(), keys().policeKey, nil))
 	s := w.shown()
-	s.never(t, "HT1", must(qrcodetest.Unpack(text)), everyStep(5), qrcodetest.Pack)
+	s.never(t, "HT1", must(qrcodetest.Unpack(text)), 1, qrcodetest.Pack)
 	for n := range text {
 		if s.result(text[:n]) == verdict.Valid {
 			t.Errorf("valid with %d of %d characters", n, len(text))
-		}
-	}
-}
-
-// TestNeverValidOFD flips a sample of the signed bytes and signature bytes in each sealed form and checks the verdict. Package ofd
-// tests every byte.
-func TestNeverValidOFD(t *testing.T) {
-	for version, form := range map[int]string{1: ofdtest.V1, 4: ofdtest.V4, 5: ofdtest.V5} {
-		w := newWorld(t)
-		var files ofdtest.Files
-		w.sealed(func(x *sealing) {
-			x.form, x.seal.Version = form, version
-			x.after = func(f ofdtest.Files) ofdtest.Files { files = f; return f }
-		})
-		s := w.shown()
-		for _, file := range files {
-			if strings.HasSuffix(file.Name, "Signatures.xml") {
-				continue // not signed: it only says where the signatures are
-			}
-			s.never(t, fmt.Sprint(form, " ", file.Name), file.Data, 7*everyStep(9), func(b []byte) string {
-				return string(files.With(file.Name, b).Zip(t))
-			})
 		}
 	}
 }

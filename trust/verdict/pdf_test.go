@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"crypto/rand"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -21,7 +19,6 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
-	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -206,52 +203,6 @@ func (s *shown) verdictOn(file []byte) *verdict.Verdict {
 	return verdict.Judge(s.view, s.log, c, s.q)
 }
 
-func passesOrIsGenuine(v *verdict.Verdict) bool {
-	return v.Result == verdict.Valid || v.Has(verdict.FileStatusNotStated)
-}
-
-// TestNeverValidPDF changes every byte of an affirmed file and of a revoked one.
-func TestNeverValidPDF(t *testing.T) {
-	for name, signings := range map[string]func(*world) []pdftest.Signing{
-		"a seal":       func(w *world) []pdftest.Signing { return []pdftest.Signing{asPatent(w)} },
-		"two messages": func(*world) []pdftest.Signing { return []pdftest.Signing{byPolice(), byPolice()} },
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			good, revoked := newWorld(t), newWorld(t)
-			good.pdfWorld()
-			revoked.pdfWorld()
-			f := pdftest.Document()
-			for _, s := range signings(good) {
-				f = pdftest.Seal(t, f, s)
-				for _, w := range []*world{good, revoked} {
-					affirms(police, rangeOf(f.Data))(w)
-				}
-				states(police, rangeOf(f.Data), statuslog.StatusRevoked)(revoked)
-			}
-			inForce, ended := good.shown(), revoked.shown()
-			if a, b := inForce.verdictOn(f.Data), ended.verdictOn(f.Data); a.Result != verdict.Valid || !b.Has(verdict.CredentialRevoked) {
-				t.Fatalf("the file itself is %v if affirmed, and %v if revoked", codesOf(a), codesOf(b))
-			}
-			from, to := pdftest.Gap(f.Data)
-			file := bytes.Clone(f.Data)
-			for at := 0; at < len(file); at += everyStep(13) {
-				file[at] ^= 1 << (at % 8)
-				signed, v := at < from || at >= to, ended.verdictOn(file)
-				if signed && passesOrIsGenuine(inForce.verdictOn(file)) || passesOrIsGenuine(v) {
-					t.Errorf("byte %d of %d is changed, and the file passes", at, len(file))
-				}
-				if !signed && !v.Has(verdict.CredentialRevoked) && !v.Has(verdict.FileRevokedByOther) {
-					t.Errorf("unsigned byte %d hides the revocation: %v", at, codesOf(v))
-				}
-				if file[at] = f.Data[at]; at%7 == 0 && passesOrIsGenuine(ended.verdictOn(file[:at])) {
-					t.Errorf("the first %d bytes of the revoked file pass", at)
-				}
-			}
-		})
-	}
-}
-
 func TestSealedVersionOfAChangedPDF(t *testing.T) {
 	w := newWorld(t)
 	shownPDF(statuslog.StatusValid, signedAgain(byHarbour, replacedPage()))(w)
@@ -263,41 +214,4 @@ func TestSealedVersionOfAChangedPDF(t *testing.T) {
 	if c := sealed.Credential; c.Type != "" || c.SealedBytes != 0 {
 		t.Errorf("credential = %+v, want neither the anchor's type nor a length", c)
 	}
-}
-
-// The answers are those of the README beside the files.
-func TestConformanceSealedPDF(t *testing.T) {
-	cases := filepath.Join(conformance.Dir(t), "..", "cases", "files")
-	w := newWorld(t)
-	w.pdfWorld()
-	certificate := func(name string) []byte {
-		return must(certs.ParseFile(must(os.ReadFile(filepath.Join(cases, "anchors", name+".pem")))))[0].Raw
-	}
-	w.national.Roots = [][]byte{certificate("ca"), certificate("rsa-signer")}
-	w.lists[shanghai].Anchors = nil
-	for _, name := range []string{"maker", "rsa-signer", "signer"} {
-		a := anchor(name, police, certificate(name))
-		a.Formats, a.Since = []string{pdf.Format}, ofdtest.Begin
-		if name == "maker" {
-			a.Roles, a.CredentialTypes = []list.Role{list.RoleSealMaker}, []string{}
-		}
-		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
-	}
-	check := func(name string, result verdict.Result, code verdict.Code) {
-		t.Helper()
-		v := w.shown().verdictOn(must(os.ReadFile(filepath.Join(cases, "sealed-pdf", name+".pdf"))))
-		if v.Result != result || v.Reasons[0].Code != code {
-			t.Errorf("%s: %s %v, want %s %s", name, v.Result, codesOf(v), result, code)
-		}
-	}
-	for _, name := range []string{"seal-z-digest-no-form", "seal-plain-digest", "cms-sm2", "cms-sm2-twice", "cms-sm2-digest-inside"} {
-		check(name, verdict.Indeterminate, verdict.FileStatusNotStated)
-	}
-	check("seal-z-digest-saved-by-viewer", verdict.Indeterminate, verdict.ChangedAfterSealing)
-	check("seal-z-digest-rewritten", verdict.Indeterminate, verdict.FileRewritten)
-	check("cms-sm2-altered", verdict.Invalid, verdict.ContentAltered)
-	check("unsigned", verdict.NotRead, verdict.Unsigned)
-	check("cms-rsa-no-attributes", verdict.Indeterminate, verdict.AlgorithmNotAccepted)
-	w.province(shanghai).Algorithms = []string{"SM2", "RS256"}
-	check("cms-rsa-no-attributes", verdict.Indeterminate, verdict.FileStatusNotStated)
 }

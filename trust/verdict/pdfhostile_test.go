@@ -12,7 +12,6 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
-	"github.com/hutong-project/hutong/trust/trusttest/costly"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -117,11 +116,10 @@ func TestHostilePDFs(t *testing.T) {
 	}
 }
 
-func TestCostlyPDFs(t *testing.T) {
-	huge := make([]byte, 100<<20) // never touched, so it takes no memory
-	copy(huge, "%PDF-1.7\n")
-	_, err := pdf.Read(huge, budget.New(0, nil))
-	w := newWorld(t)
-	wantUndecided(t, "100 MB", verdict.Unreadable(w.view(), err, w.q), verdict.TooLarge)
-	wantUndecided(t, "many values in every revision", w.judgePDF(costly.PDF(8, 200_000)), verdict.TooCostly)
+// wantUndecided checks that the verdict has the reason, and calls the file neither valid nor invalid.
+func wantUndecided(t *testing.T, name string, v *verdict.Verdict, want verdict.Code) {
+	t.Helper()
+	if v.Result == verdict.Valid || v.Result == verdict.Invalid || !v.Has(want) {
+		t.Errorf("%s: verdict = %s %v, want %s", name, v.Result, v.Reasons, want)
+	}
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package verdict_test
 
 import (
@@ -23,7 +25,7 @@ type workshop string
 
 func (dir workshop) run(t *testing.T, words ...string) {
 	t.Helper()
-	command := exec.Command(words[0], words[1:]...)
+	command := exec.Command(tier.Tool(t, words[0]), words[1:]...)
 	command.Dir = string(dir)
 	if out, err := command.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", words, err, out)
@@ -73,15 +75,11 @@ document.save(scriptArgs[1], "incremental");`
 
 // TestPDFTools judges files that PDFBox and BouncyCastle signed, and files that PDFBox, qpdf and MuPDF saved afterwards.
 func TestPDFTools(t *testing.T) {
-	tier.Integration.Require(t)
 	var jars []string
 	for name := range strings.FieldsSeq("pdfbox2 fontbox2 commons-logging bcprov bcpkix bcutil") {
-		jars = append(jars, "/usr/share/java/"+name+".jar")
+		jars = append(jars, tier.Tool(t, "/usr/share/java/"+name+".jar"))
 	}
-	missingJar := slices.ContainsFunc(jars, func(jar string) bool { _, err := os.Stat(jar); return err != nil })
-	if missingJar || slices.ContainsFunc([]string{"javac", "qpdf", "mutool"}, func(p string) bool { _, err := exec.LookPath(p); return err != nil }) {
-		t.Skip("needs a JDK, libpdfbox2-java, libbcpkix-java, qpdf and mupdf-tools")
-	}
+	tier.Tool(t, "javac")
 	dir := workshop(t.TempDir())
 	dir.run(t, "java", "-cp", strings.Join(jars, ":"), must(filepath.Abs("testdata/SignPDF.java")), fmt.Sprint(int64(issued)))
 	dir.write(t, "update.js", []byte(updateScript))
@@ -131,14 +129,6 @@ func TestPDFTools(t *testing.T) {
 				wantReadable(t, name+": "+command, dir.read("out.pdf"))
 			}
 		}
-	}
-}
-
-// wantUndecided checks that the verdict has the reason, and calls the file neither valid nor invalid.
-func wantUndecided(t *testing.T, name string, v *verdict.Verdict, want verdict.Code) {
-	t.Helper()
-	if v.Result == verdict.Valid || v.Result == verdict.Invalid || !v.Has(want) {
-		t.Errorf("%s: verdict = %s %v, want %s", name, v.Result, v.Reasons, want)
 	}
 }
 

@@ -8,8 +8,6 @@ import (
 	"image"
 	"image/draw"
 	"image/png"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -22,7 +20,6 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/registry/pattern"
-	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 	"github.com/hutong-project/hutong/trust/verdict"
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
@@ -223,56 +220,5 @@ func TestCredentialsWinOverPatterns(t *testing.T) {
 		if _, err := formats.Read(input, nil); err != nil {
 			t.Errorf("Read(a credential) = %v, want no error, so that no pattern sees it", err)
 		}
-	}
-}
-
-// TestConformanceCodes grants the shapes of real codes all at once. The lists have room for three members, which stand in for the homes.
-func TestConformanceCodes(t *testing.T) {
-	signed := shape("suishenma-signed", "https://s.sh.gov.cn/", 100, 600, pattern.Base64, pattern.Live)
-	signed.End = "##"
-	homes := map[trust.Province][]pattern.Pattern{
-		shanghai: {shape("suishenma-token", "https://s.sh.gov.cn/", 63, 63, pattern.Hex, pattern.Live), signed},
-		zhejiang: {
-			shape("ankangma", "https://akm.ahzwfw.gov.cn/akm-sj-mgr/", 80, 300, pattern.ASCII, pattern.Live),
-			shape("shandong-number", "", 12, 12, pattern.Digits, pattern.Live),
-			shape("health-card", "", 66, 66, pattern.ASCII, pattern.Live),
-		},
-		hainan: {shape("land-title", "", 70, 200, pattern.Text, pattern.Printed)},
-		pattern.Ministries: {
-			shape("chsi", "https://www.chsi.com.cn/xlcx/bg.do?vcode=", 53, 57, pattern.Alphanumeric, pattern.Printed),
-			shape("gsxt", "http://www.gsxt.gov.cn/index.html?uniscid=", 60, 60, pattern.Alphanumeric, pattern.Printed),
-			shape("yibao", "", 28, 28, pattern.Digits, pattern.Live),
-		},
-	}
-	w, homeOf := newWorld(t), map[string]trust.Province{}
-	for home, patterns := range homes {
-		for _, p := range patterns {
-			if homeOf[p.ID] = home; home == pattern.Ministries {
-				w.national.OutsideCodes = append(w.national.OutsideCodes, pattern.Outside{Pattern: p, App: "官方应用"})
-			} else {
-				w.serve(home, p)
-			}
-		}
-	}
-	recognized := 0
-	for line := range strings.Lines(string(must(os.ReadFile(filepath.Join(conformance.Dir(t), "..", "cases", "real", "codes.tsv"))))) {
-		row := strings.Split(strings.TrimSpace(line), "\t")
-		if len(row) != 4 || homeOf[row[0]] == "" {
-			continue
-		}
-		name, kind, text := row[0], pattern.Kind(row[2]), row[3]
-		if v, _ := newWorld(t).scan(text); v.Result != verdict.NotRead {
-			t.Errorf("%s without a grant = %s, want not-read", name, v.Result)
-		}
-		for _, input := range []string{text, photoOf(text)} {
-			v, _ := w.scan(input)
-			if c := v.Candidates; v.Result != verdict.Indeterminate || len(c) != 1 || c[0].Pattern != name || c[0].Province != homeOf[name] || c[0].Kind != kind {
-				t.Errorf("%s = %s %v with %v, want the one candidate of %s", name, v.Result, codesOf(v), c, homeOf[name])
-			}
-		}
-		recognized++
-	}
-	if recognized != 9 {
-		t.Errorf("found %d shapes, want 9", recognized)
 	}
 }

@@ -1,13 +1,6 @@
 package verdict_test
 
 import (
-	"bytes"
-	"encoding/json"
-	"os"
-	"path/filepath"
-	"slices"
-	"testing"
-
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/copies"
 	"github.com/hutong-project/hutong/trust/credential/formats"
@@ -17,7 +10,6 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
-	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -226,61 +218,4 @@ var sealStatusRows = []row{
 // sealSays is says, about the issuer's seal.
 func sealSays(name string, changes ...change) defect {
 	return defect{name: name, timed: true, not: onlyOFD, after: func(w *world, _ *column) { steps(changes...)(w) }}
-}
-
-// TestConformanceSealStatus ends the seals of real documents under the esID and name that an independent parser has read.
-func TestConformanceSealStatus(t *testing.T) {
-	dir := filepath.Join(conformance.Dir(t), "ofd")
-	var samples struct {
-		Files []struct {
-			File       string
-			Signatures []struct{ Seal *struct{ EsID, Name string } }
-		}
-	}
-	if err := json.Unmarshal(must(os.ReadFile(filepath.Join(dir, "expected.json"))), &samples); err != nil {
-		t.Fatal(err)
-	}
-	judged := 0
-	for _, f := range samples.Files {
-		c, err := ofd.Read(must(os.ReadFile(filepath.Join(dir, f.File))), nil)
-		if err != nil || len(c.Seals) == 0 {
-			continue
-		}
-		for _, s := range f.Signatures {
-			if s.Seal == nil {
-				continue
-			}
-			subject := must(statuslog.NamedSeal(s.Seal.EsID, s.Seal.Name))
-			for _, row := range []struct {
-				event change
-				want  verdict.Code
-			}{
-				{aboutSeal(subject, police, sealLost, c.Issued-day), verdict.SealLost},
-				{aboutSeal(subject, cityHall, sealLost, c.Issued+day), verdict.SealLostUnproven},
-				{aboutSeal(subject, police, sealEnded, c.Issued+day), verdict.SealRetiredLater},
-				{aboutSeal(subject, library, sealLost, c.Issued-day), ""},
-			} {
-				w := newWorld(t)
-				w.c, w.q.Now = c, max(now, c.Issued+day)
-				// They are single signers, because the CAs of the real documents are not available.
-				w.national.Roots = slices.CompactFunc([][]byte{c.Signer.Raw, c.Seals[0].Maker.Raw}, bytes.Equal)
-				issuer, maker := anchor("police", police, c.Signer.Raw), anchor("maker", cityHall, c.Seals[0].Maker.Raw)
-				maker.Roles, maker.CredentialTypes = []list.Role{list.RoleSealMaker}, []string{}
-				issuer.Since, maker.Since = c.Issued-day, c.Issued-day
-				w.lists[shanghai].Anchors = []list.Anchor{maker, issuer}
-				before := w.judge()
-				if before.Issuer == nil { // the sample's signature is broken
-					continue
-				}
-				row.event(w)
-				added := slices.Compact(slices.DeleteFunc(codesOf(w.judge()), before.Has))
-				if judged++; row.want == "" && len(added) > 0 || row.want != "" && !slices.Equal(added, codes{row.want}) {
-					t.Errorf("%s: the event adds %v, want %q", f.File, added, row.want)
-				}
-			}
-		}
-	}
-	if t.Logf("%d verdicts", judged); judged < 4*6 {
-		t.Errorf("%d verdicts, want those on at least 6 seals", judged)
-	}
 }

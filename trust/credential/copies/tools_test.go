@@ -1,3 +1,5 @@
+//go:build integration
+
 package copies
 
 import (
@@ -25,7 +27,7 @@ type desk string
 func (dir desk) run(t *testing.T, line string) string {
 	t.Helper()
 	words := strings.Fields(line)
-	command := exec.Command(words[0], words[1:]...)
+	command := exec.Command(tier.Tool(t, words[0]), words[1:]...)
 	command.Dir, command.Env = string(dir), append(os.Environ(), "FONTCONFIG_FILE="+filepath.Join(string(dir), "fonts.conf"))
 	out, err := command.CombinedOutput()
 	if err != nil && words[0] != "pdfsig" { // it fails for a signature that it cannot verify
@@ -43,7 +45,6 @@ func (dir desk) write(t *testing.T, name string, data []byte) {
 
 // TestPDFInOtherPrograms needs Poppler, MuPDF, qpdf, ZXingReader and Noto Serif CJK. No font has the character U+E000.
 func TestPDFInOtherPrograms(t *testing.T) {
-	tier.Integration.Require(t)
 	const holder, issuer = "王𠅤明", "示例市行政审批局"
 	dir := desk(*pictures)
 	if dir == "" {

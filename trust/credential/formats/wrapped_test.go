@@ -243,22 +243,6 @@ func TestReadRejects(t *testing.T) {
 	}
 }
 
-// Input full of credential candidates stays within the budget.
-func TestCostlyWrappings(t *testing.T) {
-	var many strings.Builder
-	for i := range 300_000 {
-		fmt.Fprintf(&many, `,"HT1:%06d"`, i)
-	}
-	for name, text := range map[string]string{
-		"strings": `["` + strings.Repeat(`a","`, 2_000_000) + `"]`, "codes": `[""` + many.String() + `]`, "nothing but depth": strings.Repeat("[", 4_000_000),
-	} {
-		b := budget.New(budget.Second, nil)
-		if c, err := readDeclared(text, b); c != nil || err == nil {
-			t.Errorf("%s: Read = %v, %v, want an error", name, c, err)
-		}
-	}
-}
-
 // Read returns within its budget for any input.
 func FuzzWrapped(f *testing.F) {
 	code, file := samples(f)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package identifier_test
 
 import (
@@ -43,7 +45,7 @@ func readVectors(t *testing.T) (v vectors) {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(conformance.Dir(t), "identifiers.json"))
 	if errors.Is(err, fs.ErrNotExist) {
-		t.Skip("the conformance data has no identifiers.json")
+		t.Fatal("the conformance data has no identifiers.json")
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package ofd_test
 
 import (
@@ -78,7 +80,7 @@ func readSamples(t *testing.T) (dir string, s samples) {
 	dir = filepath.Join(conformance.Dir(t), "ofd")
 	data, err := os.ReadFile(filepath.Join(dir, "expected.json"))
 	if os.IsNotExist(err) {
-		t.Skipf("no expected.json in %s", dir)
+		t.Fatalf("no expected.json in %s", dir)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -347,7 +349,7 @@ func TestConformanceOFDStrictChain(t *testing.T) {
 	dir, all := readSamples(t)
 	const ca = "certs/ofdrw-root.pem"
 	if _, err := os.Stat(filepath.Join(dir, ca)); err != nil {
-		t.Skipf("no %s in %s", ca, dir)
+		t.Fatalf("no %s in %s", ca, dir)
 	}
 	root := readPEM(t, dir, ca)
 	checked := 0
@@ -376,6 +378,6 @@ func TestConformanceOFDStrictChain(t *testing.T) {
 		}
 	}
 	if checked == 0 {
-		t.Skip("no file of the folder is pinned to that CA alone")
+		t.Fatal("no file of the folder is pinned to that CA alone")
 	}
 }

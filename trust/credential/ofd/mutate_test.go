@@ -1,16 +1,15 @@
+//go:build integration
+
 package ofd_test
 
 import (
 	"bytes"
-	"hash/crc32"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 )
-
-func crc(data []byte) uint32 { return crc32.ChecksumIEEE(data) }
 
 // TestMutations flips each byte of the referenced files, Signature.xml and the SignedValue, in each form. A mutant may pass only if it
 // parses to the same values and reports an additional defect.

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"runtime"
 	"strings"
 	"testing"
@@ -343,3 +344,5 @@ func zip64(t *testing.T, name string, data []byte) []byte {
 	file = le.AppendUint32(le.AppendUint32(file, 0xffffffff), 0xffffffff)
 	return append(file, 0, 0)
 }
+
+func crc(data []byte) uint32 { return crc32.ChecksumIEEE(data) }

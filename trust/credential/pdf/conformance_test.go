@@ -1,3 +1,5 @@
+//go:build integration
+
 package pdf_test
 
 import (
@@ -7,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust/credential"
-	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
@@ -45,13 +46,4 @@ func TestConformanceSignaturesVerify(t *testing.T) {
 			t.Errorf("Read(%s): intact %v, %d of %d bytes sealed at %s, want %+v", name, intact, c.File.Sealed, len(file), c.Issued, want)
 		}
 	}
-}
-
-// read is Read with a flaw as its error.
-func read(file []byte) (*credential.Credential, error) {
-	c, err := pdf.Read(file, nil)
-	if err == nil {
-		err = c.File.Flaw
-	}
-	return c, err
 }

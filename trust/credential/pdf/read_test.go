@@ -182,3 +182,12 @@ func FuzzRead(f *testing.F) {
 		c.Sealed.Parties(nil)
 	})
 }
+
+// read is Read with a flaw as its error.
+func read(file []byte) (*credential.Credential, error) {
+	c, err := pdf.Read(file, nil)
+	if err == nil {
+		err = c.File.Flaw
+	}
+	return c, err
+}

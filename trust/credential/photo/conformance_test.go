@@ -1,3 +1,5 @@
+//go:build integration
+
 package photo
 
 import (
@@ -14,7 +16,7 @@ func TestConformanceImages(t *testing.T) {
 	root := filepath.Join(conformance.Dir(t), "dcc", "png")
 	raw, err := os.ReadFile(filepath.Join(root, "index.json"))
 	if err != nil {
-		t.Skipf("no pictures in %s", root)
+		t.Fatalf("no pictures in %s", root)
 	}
 	var index []struct {
 		File string  `json:"file"`

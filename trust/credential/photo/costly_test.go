@@ -11,33 +11,6 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/costly"
 )
 
-// A JPEG with hundreds of scans exhausts the budget. A striped image costs only in proportion to its pixels.
-func TestCostlyImages(t *testing.T) {
-	const ten = 10 * budget.Second
-	for _, c := range []struct {
-		name string
-		data []byte
-		want error
-		most budget.Work // 0 if the budget must be exhausted
-	}{
-		{"a JPEG of 256 passes", costly.Passes(4096, 3072, 256), budget.ErrSpent, 0},
-		{"a JPEG of one pass", costly.Passes(4096, 3072, 1), credential.ErrNoCode, budget.Second},
-		{"stripes", costly.Stripes(t, 4096, 3072), credential.ErrNoCode, budget.Second},
-		{"16 bits a channel", costly.Deep(t, 4096, 3072), credential.ErrNoCode, budget.Second},
-		{"corners everywhere", asPNG(t, corners(160, 120)), credential.ErrNoCode, budget.Second},
-	} {
-		have := ten
-		if c.most == 0 {
-			have = budget.Second
-		}
-		b := budget.New(have, nil)
-		_, err := Read(c.data, nil, b)
-		if spent := have - b.Left(); !errors.Is(err, c.want) || c.most != 0 && spent > c.most {
-			t.Errorf("%s (%d bytes): Read = %v after %d ns of work, want %v after at most %d", c.name, len(c.data), err, spent, c.want, c.most)
-		}
-	}
-}
-
 // Decoding and scanning stop when the request is canceled.
 func TestCanceled(t *testing.T) {
 	ended := make(chan struct{})

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"image"
-	"image/draw"
 	"math"
 	"strings"
 	"testing"
@@ -23,35 +22,6 @@ func sheet(t testing.TB, across, down int) image.Image {
 	}
 	put[image.Pt((across-1)*132, (down-1)*132)] = code(t, text, 3)
 	return canvas(across*132+20, down*132+20, put)
-}
-
-func TestSeveralCodes(t *testing.T) {
-	type codes = map[image.Point]image.Image
-	shop, second := "https://shop.example/pay", text+"0"
-	inverted := changed(code(t, second, 4), func(p *image.Gray, x, y, _ int) byte { return ^p.GrayAt(x, y).Y })
-	carpet := texture(1000, 1000, 2)
-	draw.Draw(carpet, image.Rect(300, 300, 600, 600), code(t, text, 6), image.Point{}, draw.Src)
-	for _, c := range []struct {
-		name string
-		img  image.Image
-		want string // "" for ErrManyCodes
-	}{
-		{"a shop's code alone", code(t, shop, 4), shop},
-		{"two shops' codes", canvas(500, 250, codes{{0, 0}: code(t, shop, 4), {250, 0}: code(t, shop+"2", 4)}), ""},
-		{"beside a shop's code", canvas(600, 300, codes{{20, 20}: code(t, text, 4), {280, 10}: code(t, shop, 8)}), text},
-		{"tiny beside a shop's code", canvas(1700, 800, codes{{21, 21}: code(t, text, 2), {700, 10}: code(t, shop, 20)}), text},
-		{"on a carpet", carpet, text},
-		{"among 47 shops' codes", sheet(t, 8, 6), text},
-		{"two credentials", canvas(500, 250, codes{{20, 20}: code(t, text, 4), {280, 40}: code(t, second, 4)}), ""},
-		{"a large and a tiny credential", canvas(1700, 800, codes{{21, 21}: code(t, text, 2), {700, 10}: code(t, second, 16)}), ""},
-		{"the same in a large photo", canvas(2400, 800, codes{{21, 21}: code(t, text, 3), {700, 10}: code(t, second, 16)}), ""},
-		{"a dark and a light credential", canvas(500, 250, codes{{20, 20}: code(t, text, 4), {280, 40}: inverted}), ""},
-	} {
-		got, err := Read(asJPEG(t, c.img, 85), isCredential, budget.New(budget.Second, nil))
-		if got != c.want || (c.want == "") != errors.Is(err, credential.ErrManyCodes) {
-			t.Errorf("%s: Read = %q, %v, want %q", c.name, got, err, c.want)
-		}
-	}
 }
 
 // No budget, however small, turns two credentials into one.

@@ -1,19 +1,14 @@
 package photo
 
 import (
-	"bytes"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"testing"
 
 	"rsc.io/qr"
 
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/trusttest"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // The widths of photos of 2 and of 12 megapixels.
@@ -32,41 +27,6 @@ func simulate(t testing.TB, k kind, width int, rng *rand.Rand) (file []byte, tex
 	pitch := pose.size * float64(width) * 3 / 4 / float64(code.Size) // pixels along a module
 	paper := newPaper(code, max(k.blur, 0.45/pitch))                 // no lens is sharper than its pixels
 	return asJPEG(t, pose.shoot(paper, width, rng), 90), string(letters)
-}
-
-// Read gives no wrong text and reads at least 97 % of the photos. In no kind does it read fewer than zxing-cpp.
-func TestSimulatedPhotos(t *testing.T) {
-	tier.Integration.Require(t)
-	zxing, err := exec.LookPath("ZXingReader")
-	if err != nil {
-		t.Skip("needs ZXingReader, from Debian's zxing-cpp-tools")
-	}
-	widths := []int{smallWidth, smallWidth, smallWidth, smallWidth, smallWidth, largeWidth}
-	path, read := filepath.Join(t.TempDir(), "photo.jpg"), 0
-	for i, k := range kinds {
-		var ours, theirs int
-		for n, width := range widths {
-			file, text := simulate(t, k, width, rand.New(rand.NewPCG(uint64(i), uint64(n))))
-			if got, err := Read(file, isCredential, budget.New(budget.Second, nil)); got == text {
-				ours++
-			} else if err == nil {
-				t.Errorf("%s, photo %d: Read = %.20q, want %.20q", k.name, n, got, text)
-			}
-			if err := os.WriteFile(path, file, 0o600); err != nil {
-				t.Fatal(err)
-			}
-			if out := trusttest.Must(exec.Command(zxing, "-format", "QRCode", "-1", path).Output()); bytes.Contains(out, []byte(text)) {
-				theirs++
-			}
-		}
-		t.Logf("%s: of %d photos, Read reads %d and ZXingReader %d", k.name, len(widths), ours, theirs)
-		if read += ours; ours < theirs {
-			t.Errorf("%s: Read reads %d photos, want at least ZXingReader's %d", k.name, ours, theirs)
-		}
-	}
-	if all := len(kinds) * len(widths); 100*read < 97*all {
-		t.Errorf("Read reads %d of %d photos, want at least 97 %%", read, all)
-	}
 }
 
 // BenchmarkSimulatedPhotos reads one photo of each kind in turn. The time includes decoding the JPEG.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package qrcode
 
 import (
@@ -38,7 +40,7 @@ func TestConformanceLayers(t *testing.T) {
 	root := filepath.Join(conformance.Dir(t), "dcc")
 	files, err := filepath.Glob(filepath.Join(root, "*", "*.json"))
 	if err != nil || len(files) == 0 {
-		t.Skipf("no cases in %s", root)
+		t.Fatalf("no cases in %s", root)
 	}
 	checked := map[string]int{}
 	for _, file := range files {

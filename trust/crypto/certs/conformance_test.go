@@ -1,3 +1,5 @@
+//go:build integration
+
 package certs_test
 
 import (
@@ -49,7 +51,7 @@ func readJSON(t *testing.T, path string, into any) {
 	t.Helper()
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		t.Skipf("no %s", path)
+		t.Fatalf("no %s", path)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -129,7 +131,7 @@ func TestConformanceProvincialChains(t *testing.T) {
 		}
 	}
 	if len(roots) == 0 {
-		t.Skip("the folder has no root")
+		t.Fatal("the folder has no root")
 	}
 	readOthers(t, dir)
 	for i, want := range file.Certs {
@@ -211,7 +213,7 @@ func TestConformanceTestChain(t *testing.T) {
 		}
 	}
 	if len(roots) == 0 {
-		t.Skip("the chain has no root in the folder")
+		t.Fatal("the chain has no root in the folder")
 	}
 	today, _ := trust.ParseTime("2026-11-22T00:00:00Z")
 	for _, want := range file.Certs {
@@ -281,7 +283,7 @@ func TestConformanceOtherAlgorithms(t *testing.T) {
 		}
 	}
 	if read == 0 {
-		t.Skip("the folder has no such certificate")
+		t.Fatal("the folder has no such certificate")
 	}
 	t.Logf("%d certificates read", read)
 }

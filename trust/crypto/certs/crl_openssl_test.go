@@ -1,3 +1,5 @@
+//go:build integration
+
 package certs_test
 
 import (
@@ -10,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // revokedIndex is an "openssl ca" database with one revocation per line.
@@ -44,10 +47,7 @@ onlyuser = TRUE
 
 // We parse and verify CRLs that OpenSSL creates with each algorithm.
 func TestOpenSSLMakesCRLs(t *testing.T) {
-	openssl, err := exec.LookPath("openssl")
-	if err != nil {
-		t.Skip("no openssl on PATH; this test compares with it")
-	}
+	openssl := tier.Tool(t, "openssl")
 	want := []certs.RevokedEntry{ // OpenSSL sorts them
 		{SerialDER: []byte{2, 1, 5}, Revoked: date("2026-05-01")},
 		{SerialDER: []byte{2, 1, 8}, Revoked: date("2026-05-04"), Reason: certs.Superseded},
@@ -75,7 +75,7 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 				cmd.Dir = dir
 				if out, err := cmd.CombinedOutput(); err != nil {
 					if args[0] == "genpkey" && strings.Contains(string(out), "not found") {
-						t.Skipf("this openssl has no such keys: %s", out)
+						tier.Lacks(t, "an openssl with these keys: "+string(out))
 					}
 					t.Fatalf("openssl %s: %v\n%s", strings.Join(args, " "), err, out)
 				}
@@ -138,10 +138,7 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 }
 
 func TestOpenSSLAcceptsOurCRL(t *testing.T) {
-	openssl, err := exec.LookPath("openssl")
-	if err != nil {
-		t.Skip("no openssl on PATH; this test compares with it")
-	}
+	openssl := tier.Tool(t, "openssl")
 	ca := testCA(t)
 	der, err := certs.MakeCRL(certs.CRLTemplate{ThisUpdate: date("2026-06-01"), NextUpdate: date("2026-07-01"), Entries: []certs.RevokedEntry{
 		{SerialDER: []byte{2, 2, 0, 0xab}, Revoked: date("2026-05-01"), Reason: certs.KeyCompromise, Invalid: date("2026-04-01")},

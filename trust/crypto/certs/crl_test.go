@@ -2,7 +2,6 @@ package certs_test
 
 import (
 	"bytes"
-	"crypto/x509/pkix"
 	"encoding/base64"
 	"encoding/pem"
 	"errors"
@@ -362,43 +361,6 @@ func manyEntries(n int) []certs.RevokedEntry {
 		}
 	}
 	return entries
-}
-
-// A CRL with 100,000 entries round-trips through our parser and the library's.
-func TestMadeCRL(t *testing.T) {
-	ca := testCA(t)
-	want := manyEntries(100_000)
-	der, err := certs.MakeCRL(certs.CRLTemplate{Number: big.NewInt(1 << 40), ThisUpdate: date("2026-06-01"), NextUpdate: date("2026-07-01"), Entries: want}, ca.Certificate, ca.key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	got, err := certs.ParseCRL(der)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := got.CheckSignatureFrom(ca.Certificate); err != nil {
-		t.Fatal(err)
-	}
-	if !slices.EqualFunc(slices.Collect(got.Entries()), want, sameEntry) || len(got.Defects) > 0 || got.Number != "1099511627776" {
-		t.Errorf("number %s, defects %q, or other entries than were written", got.Number, got.Defects)
-	}
-	theirs, err := smx509.ParseRevocationList(der)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(theirs.RevokedCertificateEntries) != len(want) || theirs.Number.Int64() != 1<<40 {
-		t.Errorf("the other library reads %d entries, number %s", len(theirs.RevokedCertificateEntries), theirs.Number)
-	}
-	if _, err := certs.MakeCRL(certs.CRLTemplate{}, ca.Certificate, newKey(t)); err == nil {
-		t.Error("MakeCRL with another key: no error")
-	}
-	delta := pkix.Extension{Id: []int{2, 5, 29, 27}, Critical: true, Value: []byte{2, 1, 1}}
-	der, err = certs.MakeCRL(certs.CRLTemplate{ThisUpdate: date("2026-06-01"), NextUpdate: date("2026-07-01"), Extra: []pkix.Extension{delta}}, ca.Certificate, ca.key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, err = certs.ParseCRL(der)
-	wantRefused(t, "made delta", err, trust.Malformed, "delta")
 }
 
 func BenchmarkParseCRL(b *testing.B) {

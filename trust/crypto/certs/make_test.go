@@ -2,14 +2,8 @@ package certs_test
 
 import (
 	"crypto/rand"
-	"encoding/pem"
 	"errors"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -202,40 +196,5 @@ func TestVerifySM2(t *testing.T) {
 	}
 	if c.Verify(certs.SM2, []byte("other"), raw) || c.Verify(certs.SM2, message, nil) {
 		t.Error("a bad signature verifies")
-	}
-}
-
-// OpenSSL is an independent implementation.
-func TestOpenSSLAcceptsTheChain(t *testing.T) {
-	openssl, err := exec.LookPath("openssl")
-	if err != nil {
-		t.Skip("no openssl on PATH; this test compares with it")
-	}
-	root := newRoot(t, caTemplate("Test Root", -1))
-	sub := root.issue(t, caTemplate("Test CA", 0))
-	leaf := sub.issue(t, leafTemplate("Leaf"))
-	dir := t.TempDir()
-	write := func(name string, c authority) string {
-		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw}), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
-	// OpenSSL applies the user ID only to the last certificate, so check each link separately.
-	verify := func(issuer, subject string) (string, error) {
-		out, err := exec.Command(openssl, "verify", "-x509_strict", "-partial_chain", "-vfyopt", "distid:1234567812345678",
-			"-attime", strconv.FormatInt(int64(begin.Add(day)), 10), "-CAfile", issuer, subject).CombinedOutput()
-		return strings.TrimSpace(string(out)), err
-	}
-	rootFile, subFile, leafFile := write("root", root), write("sub", sub), write("leaf", leaf)
-	for _, link := range [][2]string{{rootFile, subFile}, {subFile, leafFile}, {rootFile, rootFile}} {
-		if out, err := verify(link[0], link[1]); err != nil {
-			t.Errorf("openssl verify of %s under %s: %v: %s", link[1], link[0], err, out)
-		}
-	}
-	other := newRoot(t, caTemplate("Test Root", -1))
-	if out, err := verify(write("other", other), subFile); err == nil {
-		t.Errorf("openssl verify under another root = %s, want an error", out)
 	}
 }

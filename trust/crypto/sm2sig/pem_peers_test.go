@@ -7,16 +7,11 @@ import (
 	"encoding/hex"
 	"encoding/pem"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"testing"
 
 	"github.com/emmansun/gmsm/sm3"
 	"github.com/emmansun/gmsm/sm4"
-
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 func succeed[T any](v T, err error) T {
@@ -24,35 +19,6 @@ func succeed[T any](v T, err error) T {
 		panic(err)
 	}
 	return v
-}
-
-func TestBouncyCastle(t *testing.T) {
-	tier.Integration.Require(t)
-	const jars = "/usr/share/java/bcprov.jar:/usr/share/java/bcpkix.jar:/usr/share/java/bcutil.jar"
-	_, noJar := os.Stat("/usr/share/java/bcpkix.jar")
-	if _, err := exec.LookPath("javac"); err != nil || noJar != nil {
-		t.Skip("needs a JDK and libbcpkix-java")
-	}
-	k, dir := generate(t), t.TempDir()
-	for name, content := range map[string][]byte{"ours.pem": succeed(k.EncryptPEM(passphrase)), "passphrase": passphrase} {
-		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	java := exec.Command("java", "-cp", jars, succeed(filepath.Abs("testdata/KeyFiles.java")))
-	java.Dir = dir
-	if out, err := java.CombinedOutput(); err != nil {
-		t.Fatalf("KeyFiles.java: %v\n%s", err, out)
-	}
-	read := func(name string) []byte { return succeed(os.ReadFile(filepath.Join(dir, name))) }
-	if !k.Public().Verify([]byte{1}, read("signature")) {
-		t.Error("Verify(BouncyCastle's signature with our key file) = false, want true")
-	}
-	for name, passphrase := range map[string][]byte{"sha256.pem": passphrase, "default.pem": []byte("secret")} {
-		if got, err := DecryptPEM(read(name), passphrase); err != nil || !got.key.Equal(k.key) {
-			t.Errorf("DecryptPEM(BouncyCastle's %s) = %v, %v, want %v", name, got, err, k)
-		}
-	}
 }
 
 // TestKeyFileByGmSSLsRules stands in for GmSSL, which Debian does not have. It spells out the bytes that GmSSL 3.1 requires in

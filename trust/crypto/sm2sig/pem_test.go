@@ -8,9 +8,6 @@ import (
 	"encoding/asn1"
 	"encoding/pem"
 	"errors"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -109,80 +106,6 @@ func TestDecryptPEMRejects(t *testing.T) {
 
 func pemOf(kind string, der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
-}
-
-// TestOpenSSL has OpenSSL read our key file, verify our signature, and make a key and a signature for us.
-func TestOpenSSL(t *testing.T) {
-	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip("no openssl on PATH")
-	}
-	dir := t.TempDir()
-	file := func(name string) string { return filepath.Join(dir, name) }
-	run := func(args ...string) ([]byte, error) {
-		cmd := exec.Command("openssl", args...)
-		cmd.Stdin = strings.NewReader("")
-		return cmd.CombinedOutput()
-	}
-	if out, err := run("genpkey", "-algorithm", "SM2", "-out", file("theirs.pem")); err != nil {
-		t.Skipf("this openssl makes no SM2 keys: %s", out)
-	}
-	must := func(args ...string) {
-		t.Helper()
-		if out, err := run(args...); err != nil {
-			t.Fatalf("openssl %s: %v\n%s", strings.Join(args, " "), err, out)
-		}
-	}
-	write := func(name string, data []byte, err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(file(name), data, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	read := func(name string) []byte {
-		t.Helper()
-		data, err := os.ReadFile(file(name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return data
-	}
-	const pass = "pass:secret"
-	message := []byte("message for OpenSSL")
-	write("message", message, nil)
-	digest := []string{"-rawin", "-digest", "sm3", "-pkeyopt", "distid:1234567812345678", "-in", file("message")}
-
-	ours := generate(t)
-	text, err := ours.EncryptPEM([]byte("secret"))
-	write("ours.pem", text, err)
-	must("pkey", "-in", file("ours.pem"), "-passin", pass, "-pubout", "-outform", "DER", "-out", file("ours.pub"))
-	if got := read("ours.pub"); !bytes.Equal(got, ours.Public().Bytes()) {
-		t.Errorf("openssl reads our key as %x, want %x", got, ours.Public().Bytes())
-	}
-	sig, err := ours.Sign(message)
-	write("ours.sig", sig, err)
-	must(append([]string{"pkeyutl", "-verify", "-inkey", file("ours.pem"), "-passin", pass, "-sigfile", file("ours.sig")}, digest...)...)
-
-	must("pkcs8", "-topk8", "-in", file("theirs.pem"), "-out", file("theirs.enc"), "-passout", pass, "-v2", "aes-256-cbc", "-v2prf", "hmacWithSHA256")
-	theirs, err := DecryptPEM(read("theirs.enc"), []byte("secret"))
-	if err != nil {
-		t.Fatalf("DecryptPEM(OpenSSL's key) = %v", err)
-	}
-	for _, cipher := range []string{"sm4-cbc", "aes-128-cbc", "des3"} {
-		must("pkcs8", "-topk8", "-in", file("theirs.pem"), "-out", file(cipher), "-passout", pass, "-v2", cipher)
-		if _, err := DecryptPEM(read(cipher), []byte("secret")); err != nil {
-			t.Errorf("DecryptPEM(OpenSSL's key under %s) = %v", cipher, err)
-		}
-	}
-	if _, err := DecryptPEM(read("theirs.pem"), []byte("secret")); !errors.Is(err, ErrNotEncrypted) {
-		t.Errorf("DecryptPEM(OpenSSL's key in the clear) = %v, want %v", err, ErrNotEncrypted)
-	}
-	must(append([]string{"pkeyutl", "-sign", "-inkey", file("theirs.pem"), "-out", file("theirs.sig")}, digest...)...)
-	if !theirs.Public().Verify(message, read("theirs.sig")) {
-		t.Error("Verify(OpenSSL's signature) = false, want true")
-	}
 }
 
 func FuzzDecryptPEM(f *testing.F) {

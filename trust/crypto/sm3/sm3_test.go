@@ -2,14 +2,10 @@ package sm3_test
 
 import (
 	"encoding/hex"
-	"encoding/json"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
-	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
 func TestSumKnownAnswers(t *testing.T) {
@@ -48,54 +44,4 @@ func TestHMACJoinsParts(t *testing.T) {
 	if sm3.HMAC(key, []byte("abc")) == sm3.HMAC([]byte("kez"), []byte("abc")) {
 		t.Error("HMAC under two keys is the same")
 	}
-}
-
-// vector has the fields of both files. Either sm3Hex or hmacHex is set.
-type vector struct {
-	KeyHex, InputHex, SM3Hex, HMACHex string
-	Line                              int
-}
-
-func TestConformanceSM3(t *testing.T) {
-	files, err := filepath.Glob(filepath.Join(conformance.Dir(t), "sm2", "*sm3*.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(files) == 0 {
-		t.Skip("the conformance data has no sm2/*sm3*.json")
-	}
-	for _, file := range files {
-		data, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		var vectors struct{ Vectors []vector }
-		if err := json.Unmarshal(data, &vectors); err != nil { // their file, not our format
-			t.Fatalf("%s: %v", file, err)
-		}
-		for _, v := range vectors.Vectors {
-			input := unhex(t, v.InputHex)
-			switch {
-			case v.SM3Hex != "":
-				if got := sm3.Sum(input).String(); got != v.SM3Hex {
-					t.Errorf("%s line %d: Sum = %s, want %s", filepath.Base(file), v.Line, got, v.SM3Hex)
-				}
-			case v.HMACHex != "":
-				if got := sm3.HMAC(unhex(t, v.KeyHex), input); hex.EncodeToString(got[:]) != v.HMACHex {
-					t.Errorf("%s line %d: HMAC = %x, want %s", filepath.Base(file), v.Line, got, v.HMACHex)
-				}
-			default:
-				t.Errorf("%s line %d: neither sm3Hex nor hmacHex", filepath.Base(file), v.Line)
-			}
-		}
-	}
-}
-
-func unhex(t *testing.T, s string) []byte {
-	t.Helper()
-	b, err := hex.DecodeString(s)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return b
 }

@@ -3,8 +3,6 @@ package dsse_test
 import (
 	"errors"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -83,43 +81,5 @@ func TestFormatPage(t *testing.T) {
 	var few *dsse.ThresholdError
 	if _, err := e.Verify(exampleType, keys, 3); !errors.As(err, &few) {
 		t.Errorf("Verify with a threshold of 3 = %v, want a ThresholdError", err)
-	}
-}
-
-// TestFormatPageCommand runs the page's OpenSSL command on the page's example.
-func TestFormatPageCommand(t *testing.T) {
-	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip("no openssl on PATH")
-	}
-	if exec.Command("openssl", "genpkey", "-algorithm", "SM2").Run() != nil {
-		t.Skip("this openssl does not know SM2")
-	}
-	example := pageExample(t)
-	e, err := dsse.Parse([]byte(example["envelope"]), limit)
-	if err != nil {
-		t.Fatal(err)
-	}
-	page, err := os.ReadFile("../../../docs/formats/envelope.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	command := regexp.MustCompile(`(?m)^openssl pkeyutl .*$`).FindString(string(page))
-	if command == "" {
-		t.Fatal("docs/formats/envelope.md has no openssl command")
-	}
-	keys := pageKeys(t, example["keys"])
-	dir := t.TempDir()
-	for i, signer := range []int{0, 2} {
-		for name, data := range map[string][]byte{"pae": []byte(example["pae"]), "sig": e.Signatures[i].Sig, "key": keys[signer].Bytes()} {
-			if err := os.WriteFile(filepath.Join(dir, name), data, 0o600); err != nil {
-				t.Fatal(err)
-			}
-		}
-		args := strings.Fields(command)
-		cmd := exec.Command(args[0], args[1:]...)
-		cmd.Dir = dir
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Errorf("signature %d: %s: %v\n%s", i, command, err, out)
-		}
 	}
 }

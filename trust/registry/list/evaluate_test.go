@@ -2,12 +2,8 @@ package list_test
 
 import (
 	"crypto/rand"
-	"encoding/json"
-	"encoding/pem"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 
@@ -16,7 +12,6 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
-	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
 func TestEvaluate(t *testing.T) {
@@ -252,54 +247,6 @@ func TestStatusSigners(t *testing.T) {
 		if codeOf(err) != test.want || (err == nil) != got.Equal(key(test.n).Public()) || errors.Is(err, list.ErrOutsideSpan) != test.outside {
 			t.Errorf("%s: Key(), CheckSigner() = %v, %v, want %q (outside a span: %v)", test.name, got, err, test.want, test.outside)
 		}
-	}
-}
-
-// TestConformanceGenuineAnchors makes trust lists of genuine provincial CA certificates: they chain to the genuine
-// national root, a certificate of another root is refused, and the rest counts.
-func TestConformanceGenuineAnchors(t *testing.T) {
-	dir := filepath.Join(conformance.Dir(t), "certs")
-	var expected struct {
-		Certs []struct {
-			File, ProvinceCode, ChainsTo, Result string
-			SelfSigned                           bool
-		}
-	}
-	text, err := os.ReadFile(filepath.Join(dir, "expected.json"))
-	if err != nil {
-		t.Skipf("no genuine certificates: %v", err)
-	}
-	if err := json.Unmarshal(text, &expected); err != nil {
-		t.Fatalf("reading expected.json: %v", err)
-	}
-	read := func(file string) []byte {
-		block, _ := pem.Decode(must(os.ReadFile(filepath.Join(dir, file))))
-		if block == nil {
-			t.Fatalf("%s holds no PEM block", file)
-		}
-		return block.Bytes
-	}
-	tried := 0
-	for _, c := range expected.Certs {
-		if c.SelfSigned || c.ProvinceCode == "" || c.ChainsTo == "" {
-			continue
-		}
-		tried++
-		l, e := list1(), entry()
-		l.Province, e.Code, e.Types = trust.Province(c.ProvinceCode), trust.Province(c.ProvinceCode), []string{"*"}
-		l.Anchors = []list.Anchor{anchor("foreign", pkiOnce().stranger), anchor("genuine", read(c.File))}
-		e.Authorities = []string{l.Anchors[0].Authority}
-		got := list.Evaluate(signed(t, l, 0, 1), e, []*certs.Certificate{must(certs.Parse(read(c.ChainsTo)))})
-		if len(got.Anchors) != 1 || got.Anchors[0].ID != "genuine" || len(got.Refused) != 1 || got.Refused[0].Code != trust.NotChained {
-			t.Errorf("%s: Evaluate() = %d counting and %v refused, want the genuine one counting and the foreign one not-chained", c.File, len(got.Anchors), got.Refused)
-			continue
-		}
-		if got.Anchors[0].SpeaksFor(must(certs.Parse(pkiOnce().leaf))) {
-			t.Errorf("%s: SpeaksFor() with empty subjects = true, want false", c.File)
-		}
-	}
-	if tried == 0 {
-		t.Skip("expected.json names no provincial certificate")
 	}
 }
 

@@ -115,3 +115,9 @@ func FuzzFindings(f *testing.F) {
 		h.Keys()
 	})
 }
+
+func (s *sample) hold(f list.Findings, cache *list.Cache) *list.Held {
+	source := reading(s.doc.Raw)
+	source.Cache = cache
+	return list.Hold(source, s.doc.Summary(), &f, s.roots)
+}

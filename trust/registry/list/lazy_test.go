@@ -1,3 +1,5 @@
+//go:build integration
+
 package list_test
 
 import (
@@ -16,12 +18,6 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
-
-func (s *sample) hold(f list.Findings, cache *list.Cache) *list.Held {
-	source := reading(s.doc.Raw)
-	source.Cache = cache
-	return list.Hold(source, s.doc.Summary(), &f, s.roots)
-}
 
 // Every search of a stored or surveyed list finds what a walk over the evaluated list finds, also from several goroutines, and also
 // with room for one anchor.

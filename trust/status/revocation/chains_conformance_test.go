@@ -1,3 +1,5 @@
+//go:build integration
+
 package revocation_test
 
 import (
@@ -102,7 +104,7 @@ func readPKITS(t *testing.T) (cases []*chainCase) {
 	dir := filepath.Join(conformance.Dir(t), "chains")
 	data, err := os.ReadFile(filepath.Join(dir, "pkits.json"))
 	if errors.Is(err, os.ErrNotExist) {
-		t.Skip("the folder has no cases of PKITS")
+		t.Fatal("the folder has no cases of PKITS")
 	}
 	var file struct {
 		TrustAnchor    string
@@ -139,7 +141,7 @@ func readPKITS(t *testing.T) (cases []*chainCase) {
 func readLimbo(t *testing.T) (cases []*chainCase) {
 	data, err := os.ReadFile(filepath.Join(conformance.Dir(t), "chains", "x509-limbo.json"))
 	if errors.Is(err, os.ErrNotExist) {
-		t.Skip("the folder has no cases of x509-limbo")
+		t.Fatal("the folder has no cases of x509-limbo")
 	}
 	var file struct {
 		TestCases []struct {

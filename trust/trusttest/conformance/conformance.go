@@ -8,13 +8,13 @@ import (
 )
 
 // Dir returns the directory of the conformance data: $HUTONG_CONFORMANCE, or ../shared/conformance relative to the module root. It
-// skips the test if the directory does not exist.
+// skips the test if the default directory does not exist. A test fails if the data is there and lacks a file.
 func Dir(t testing.TB) string {
 	t.Helper()
-	dir := os.Getenv("HUTONG_CONFORMANCE")
-	if dir == "" {
-		dir = filepath.Join(moduleRoot(t), "..", "shared", "conformance")
+	if dir := os.Getenv("HUTONG_CONFORMANCE"); dir != "" {
+		return dir
 	}
+	dir := filepath.Join(moduleRoot(t), "..", "shared", "conformance")
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 		t.Skipf("no conformance data at %s; set HUTONG_CONFORMANCE to its directory to run this test", dir)
 	}

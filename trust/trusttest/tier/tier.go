@@ -3,6 +3,7 @@
 package tier
 
 import (
+	"cmp"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -32,6 +33,21 @@ func (r Tier) Require(t testing.TB) {
 	if !r.Enabled() {
 		t.Skipf("needs -tags %s", r)
 	}
+}
+
+// debianPackages maps a tool to the Debian package that provides it, where their names differ.
+var debianPackages = map[string]string{
+	"java": "openjdk-17-jdk-headless", "javac": "openjdk-17-jdk-headless", "node": "nodejs", "iconv": "libc-bin",
+	"mutool": "mupdf-tools", "ZXingReader": "zxing-cpp-tools", "NotoSerifCJK-Regular.ttc": "fonts-noto-cjk",
+	"pdftotext": "poppler-utils", "pdftoppm": "poppler-utils", "pdffonts": "poppler-utils", "pdfsig": "poppler-utils",
+	"bcprov.jar": "libbcprov-java", "bcpkix.jar": "libbcpkix-java", "bcutil.jar": "libbcpkix-java",
+	"pdfbox2.jar": "libpdfbox2-java", "fontbox2.jar": "libpdfbox2-java", "commons-logging.jar": "libpdfbox2-java",
+}
+
+// Tool is Need with the package from the table.
+func Tool(t testing.TB, name string) string {
+	t.Helper()
+	return Need(t, name, cmp.Or(debianPackages[filepath.Base(name)], filepath.Base(name)))
 }
 
 // Need returns the path of a tool: a program on the PATH, or a file if name is absolute. If the tool is missing, it calls Lacks with the

@@ -1,7 +1,8 @@
+//go:build integration
+
 package draw_test
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,19 +15,6 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
-
-var pictures = flag.String("pictures", "", "write the pages that the tests draw into this directory")
-
-// keep writes a page for a person to look at.
-func keep(t *testing.T, name string, p *draw.Page) {
-	t.Helper()
-	if *pictures == "" {
-		return
-	}
-	if err := os.WriteFile(filepath.Join(*pictures, name+".svg"), p.SVG(), 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
 
 // Every page of every readable file is drawn within one request's budget. A file that has no intact signature is drawn as if unsigned.
 func TestConformancePages(t *testing.T) {

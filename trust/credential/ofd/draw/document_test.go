@@ -2,6 +2,9 @@ package draw_test
 
 import (
 	"errors"
+	"flag"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -236,5 +239,18 @@ func BenchmarkSpecimen(b *testing.B) {
 	file := ofdtest.NewAuthority(b, "").Specimen(b, "证照名称", "示例许可证", "持证主体", "示例甲").Zip(b)
 	for b.Loop() {
 		must(must(draw.OpenOwn(file, nil)).Page(1)).SVG()
+	}
+}
+
+var pictures = flag.String("pictures", "", "write the pages that the tests draw into this directory")
+
+// keep writes a page for a person to look at.
+func keep(t *testing.T, name string, p *draw.Page) {
+	t.Helper()
+	if *pictures == "" {
+		return
+	}
+	if err := os.WriteFile(filepath.Join(*pictures, name+".svg"), p.SVG(), 0o600); err != nil {
+		t.Fatal(err)
 	}
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package objects_test
 
 import (
@@ -14,7 +16,7 @@ func TestConformanceOtherWriters(t *testing.T) {
 	for _, pattern := range []string{"real/*.pdf", "files/sealed-pdf/*.pdf"} {
 		paths, _ := filepath.Glob(filepath.Join(conformance.Dir(t), "..", "cases", pattern))
 		if len(paths) == 0 {
-			t.Skipf("no files match %s", pattern)
+			t.Fatalf("no files match %s", pattern)
 		}
 		for _, path := range paths {
 			data, err := os.ReadFile(path)

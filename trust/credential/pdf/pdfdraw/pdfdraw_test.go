@@ -2,17 +2,9 @@ package pdfdraw
 
 import (
 	"bytes"
-	"image"
-	"image/color"
-	"image/png"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust/credential/ofd/draw"
-	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 func square(x, y, side float64) draw.Path {
@@ -20,10 +12,6 @@ func square(x, y, side float64) draw.Path {
 		{Op: draw.Move, Points: []float64{x, y}}, {Op: draw.Line, Points: []float64{x + side, y}},
 		{Op: draw.Line, Points: []float64{x + side, y + side}}, {Op: draw.Line, Points: []float64{x, y + side}}, {Op: draw.Close},
 	}
-}
-
-func fill(path draw.Path, c draw.Color) *draw.Shape {
-	return &draw.Shape{Matrix: draw.Matrix{1, 0, 0, 1, 0, 0}, Path: path, Paint: draw.Paint{Fill: c, EvenOdd: true}}
 }
 
 func TestDamagedPictureIsReported(t *testing.T) {
@@ -43,57 +31,5 @@ func TestEmbeddedGlyphKeepsItsCharacter(t *testing.T) {
 	}
 	if page.Text(0, 0, 1, "𠅤𠅤"); d.StandIns() != 1 {
 		t.Errorf("%d stand-ins once the box is shown, want 1", d.StandIns())
-	}
-}
-
-// TestMuPDFShowsTheMarks renders at one pixel a millimetre.
-func TestMuPDFShowsTheMarks(t *testing.T) {
-	tier.Integration.Require(t)
-	halves := image.NewNRGBA(image.Rect(0, 0, 1, 8)) // blue above, transparent below
-	for y := range 4 {
-		halves.Set(0, y, color.NRGBA{B: 255, A: 255})
-	}
-	var encoded bytes.Buffer
-	if err := png.Encode(&encoded, halves); err != nil {
-		t.Fatal(err)
-	}
-	red, yellow, cyan := draw.Color{R: 1, A: 1}, draw.Color{R: 1, G: 1, A: 1}, draw.Color{G: 1, B: 1, A: 1}
-	d := New(nil)
-	d.AddPage(100, 40).Draw([]draw.Mark{
-		&draw.Group{Clip: square(0, 0, 10), Marks: []draw.Mark{fill(square(0, 0, 20), red)}},
-		fill(append(square(20, 0, 20), square(26, 6, 8)...), red),
-		fill(square(40, 0, 20), yellow), &draw.Group{Multiply: true, Marks: []draw.Mark{fill(square(40, 0, 20), cyan)}},
-		&draw.Picture{Matrix: draw.Matrix{20, 0, 0, 20, 60, 0}, Image: &draw.Image{Type: "png", Data: encoded.Bytes(), Width: 1, Height: 8}, Alpha: 1},
-		&draw.Text{Matrix: draw.Matrix{1, 0, 0, 1, 80, 0}, Paint: draw.Paint{Fill: cyan}, Glyphs: []draw.Glyph{
-			{Chars: "证", Matrix: draw.Matrix{20, 0, 0, 20, 0, 20}, Outline: square(0, -1, 1), Width: 1},
-		}},
-	}, nil)
-	render := exec.Command("mutool", "draw", "-q", "-r", "25.4", "-F", "png", "-o", "-", "page.pdf")
-	render.Dir = t.TempDir()
-	if err := os.WriteFile(filepath.Join(render.Dir, "page.pdf"), pdfbuild.File{}.Update(d.Objects("", "")).Data, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	out, err := render.Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	page, err := png.Decode(bytes.NewReader(out))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, row := range map[string]struct {
-		x, y int
-		want uint32
-	}{
-		"inside a clip": {5, 5, 0xff0000}, "outside it": {15, 15, 0xffffff}, "a ring": {22, 2, 0xff0000}, "its hole": {30, 10, 0xffffff},
-		"multiplied": {50, 10, 0x00ff00}, "a picture's top": {70, 3, 0x0000ff}, "its transparent part": {70, 17, 0xffffff},
-		"an embedded glyph": {90, 10, 0x00ffff}, "the paper": {50, 30, 0xffffff},
-	} {
-		if r, g, b, _ := page.At(row.x, row.y).RGBA(); r>>8<<16|g>>8<<8|b>>8 != row.want {
-			t.Errorf("%s = %02x%02x%02x, want %06x", name, r>>8, g>>8, b>>8, row.want)
-		}
-	}
-	if d.StandIns() != 0 {
-		t.Error("a glyph with an outline counts as missing")
 	}
 }

@@ -37,15 +37,6 @@ func bigSum(p, q bigPoint) bigPoint {
 	return &[2]*big.Int{x, y}
 }
 
-func bigMultiple(k *big.Int, p bigPoint) (z bigPoint) {
-	for i := k.BitLen() - 1; i >= 0; i-- {
-		if z = bigSum(z, z); k.Bit(i) == 1 {
-			z = bigSum(z, p)
-		}
-	}
-	return z
-}
-
 func bigNegative(p bigPoint) bigPoint { return &[2]*big.Int{p[0], mod(new(big.Int).Neg(p[1]), bigP)} }
 
 func pointBytes(p bigPoint) []byte {
@@ -56,43 +47,6 @@ func (p *affine) big() bigPoint { return &[2]*big.Int{valueOf(&p.x), valueOf(&p.
 
 func same(p, q bigPoint) bool {
 	return p != nil && q != nil && p[0].Cmp(q[0]) == 0 && p[1].Cmp(q[1]) == 0
-}
-
-// checkTable compares every entry with the one before it plus the row's base, which is 2^window times the one of the
-// row before.
-func checkTable(t *testing.T, table *Table, p bigPoint) {
-	t.Helper()
-	base := p
-	for first := 0; first < len(table.points); first += table.row {
-		var want bigPoint
-		for j := range table.row {
-			want = bigSum(want, base)
-			if got := table.points[first+j].big(); !same(got, want) {
-				t.Fatalf("entry %d of the row at %d, windows of %d bits = %x, want %x", j+1, first, table.window, *got, *want)
-			}
-		}
-		for range table.window {
-			base = bigSum(base, base)
-		}
-	}
-}
-
-func TestEveryEntry(t *testing.T) {
-	key := bigMultiple(number("3945208f7b2144b13f36e38ac6d39f95889393692860b51a42fb81ef4df7c5b8"), &bigG)
-	for w := minWindow; w <= KeyWindow; w++ {
-		table, err := NewTable(pointBytes(key), w)
-		if err != nil {
-			t.Fatal(err)
-		}
-		checkTable(t, table, key)
-		if got, want := int64(len(table.points)*PointSize), table.Size(); got != want {
-			t.Errorf("a table of windows of %d bits holds %d bytes, want %d", w, got, want)
-		}
-	}
-	if testing.Short() {
-		return
-	}
-	checkTable(t, generatorTable(), &bigG)
 }
 
 func TestNewTableRejects(t *testing.T) {

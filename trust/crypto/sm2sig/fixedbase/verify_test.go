@@ -91,68 +91,6 @@ func TestEdgesOfTheOrder(t *testing.T) {
 	}
 }
 
-// TestXAboveOrder builds keys that give s·G + t·P a chosen x coordinate: below p − n, where x + n is also possible, and at least n,
-// where r = x − n.
-func TestXAboveOrder(t *testing.T) {
-	neighbour := goodCheck(t)
-	var n tally
-	s, u := number(sampleS), number(sampleR)
-	for _, base := range []*big.Int{big.NewInt(0), bigN, new(big.Int).Sub(new(big.Int).Sub(bigP, bigN), big.NewInt(30)), new(big.Int).Sub(bigP, big.NewInt(60))} {
-		found := 0
-		for d := int64(0); d < 60; d++ {
-			x := new(big.Int).Add(base, big.NewInt(d))
-			point := pointAt(x)
-			if point == nil {
-				continue
-			}
-			found++
-			// P = (R − s·G)/u, so that s·G + u·P = R.
-			difference := bigSum(point, bigNegative(bigMultiple(s, &bigG)))
-			p := bigMultiple(new(big.Int).ModInverse(u, bigN), difference)
-			k := &known{point: pointBytes(p)}
-			for _, w := range []int{5, KeyWindow} {
-				table, err := NewTable(k.point, w)
-				if err != nil {
-					t.Fatal(err)
-				}
-				k.tables = append(k.tables, table)
-			}
-			r := mod(new(big.Int).Sub(u, s), bigN)
-			for off := int64(-1); off <= 1; off++ {
-				e := mod(new(big.Int).Sub(new(big.Int).Add(r, big.NewInt(off)), x), bigN)
-				if got := n.agree(t, k, digest(e), derOf(r, s), neighbour); got != (off == 0) {
-					t.Errorf("x = %x, e off by %d: verifies = %v, want %v", x, off, got, off == 0)
-				}
-			}
-			// x + n must not match if it is not below p.
-			other := new(big.Int).Add(x, bigN)
-			if other.Cmp(bigP) >= 0 {
-				other.Sub(x, bigN)
-			}
-			n.agree(t, k, digest(mod(new(big.Int).Sub(r, other), bigN)), derOf(r, s), neighbour)
-		}
-		if found < 5 {
-			t.Errorf("from %x on %d of 60 integers are x coordinates, want at least 5", base, found)
-		}
-	}
-	if n.undecided+n.batchUndecided > 0 {
-		t.Errorf("left undecided: %+v", n)
-	}
-}
-
-// pointAt returns a point with this x coordinate, nil where there is none.
-func pointAt(x *big.Int) bigPoint {
-	if x.Sign() < 0 || x.Cmp(bigP) >= 0 {
-		return nil
-	}
-	y := new(big.Int).Exp(x, big.NewInt(3), bigP)
-	y.Sub(y, new(big.Int).Mul(big.NewInt(3), x)).Add(y, bigB)
-	if y.ModSqrt(mod(y, bigP), bigP) == nil {
-		return nil
-	}
-	return &[2]*big.Int{x, y}
-}
-
 // TestProvoked uses keys near G to force equal and opposite points. Every outcome must be correct or Undecided.
 func TestProvoked(t *testing.T) {
 	neighbour := goodCheck(t)

@@ -1,0 +1,108 @@
+//go:build integration
+
+package photo
+
+import (
+	"bytes"
+	"errors"
+	"image"
+	"image/draw"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/costly"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
+)
+
+// A JPEG with hundreds of scans exhausts the budget. A striped image costs only in proportion to its pixels.
+func TestCostlyImages(t *testing.T) {
+	const ten = 10 * budget.Second
+	for _, c := range []struct {
+		name string
+		data []byte
+		want error
+		most budget.Work // 0 if the budget must be exhausted
+	}{
+		{"a JPEG of 256 passes", costly.Passes(4096, 3072, 256), budget.ErrSpent, 0},
+		{"a JPEG of one pass", costly.Passes(4096, 3072, 1), credential.ErrNoCode, budget.Second},
+		{"stripes", costly.Stripes(t, 4096, 3072), credential.ErrNoCode, budget.Second},
+		{"16 bits a channel", costly.Deep(t, 4096, 3072), credential.ErrNoCode, budget.Second},
+		{"corners everywhere", asPNG(t, corners(160, 120)), credential.ErrNoCode, budget.Second},
+	} {
+		have := ten
+		if c.most == 0 {
+			have = budget.Second
+		}
+		b := budget.New(have, nil)
+		_, err := Read(c.data, nil, b)
+		if spent := have - b.Left(); !errors.Is(err, c.want) || c.most != 0 && spent > c.most {
+			t.Errorf("%s (%d bytes): Read = %v after %d ns of work, want %v after at most %d", c.name, len(c.data), err, spent, c.want, c.most)
+		}
+	}
+}
+
+func TestSeveralCodes(t *testing.T) {
+	type codes = map[image.Point]image.Image
+	shop, second := "https://shop.example/pay", text+"0"
+	inverted := changed(code(t, second, 4), func(p *image.Gray, x, y, _ int) byte { return ^p.GrayAt(x, y).Y })
+	carpet := texture(1000, 1000, 2)
+	draw.Draw(carpet, image.Rect(300, 300, 600, 600), code(t, text, 6), image.Point{}, draw.Src)
+	for _, c := range []struct {
+		name string
+		img  image.Image
+		want string // "" for ErrManyCodes
+	}{
+		{"a shop's code alone", code(t, shop, 4), shop},
+		{"two shops' codes", canvas(500, 250, codes{{0, 0}: code(t, shop, 4), {250, 0}: code(t, shop+"2", 4)}), ""},
+		{"beside a shop's code", canvas(600, 300, codes{{20, 20}: code(t, text, 4), {280, 10}: code(t, shop, 8)}), text},
+		{"tiny beside a shop's code", canvas(1700, 800, codes{{21, 21}: code(t, text, 2), {700, 10}: code(t, shop, 20)}), text},
+		{"on a carpet", carpet, text},
+		{"among 47 shops' codes", sheet(t, 8, 6), text},
+		{"two credentials", canvas(500, 250, codes{{20, 20}: code(t, text, 4), {280, 40}: code(t, second, 4)}), ""},
+		{"a large and a tiny credential", canvas(1700, 800, codes{{21, 21}: code(t, text, 2), {700, 10}: code(t, second, 16)}), ""},
+		{"the same in a large photo", canvas(2400, 800, codes{{21, 21}: code(t, text, 3), {700, 10}: code(t, second, 16)}), ""},
+		{"a dark and a light credential", canvas(500, 250, codes{{20, 20}: code(t, text, 4), {280, 40}: inverted}), ""},
+	} {
+		got, err := Read(asJPEG(t, c.img, 85), isCredential, budget.New(budget.Second, nil))
+		if got != c.want || (c.want == "") != errors.Is(err, credential.ErrManyCodes) {
+			t.Errorf("%s: Read = %q, %v, want %q", c.name, got, err, c.want)
+		}
+	}
+}
+
+// Read gives no wrong text and reads at least 97 % of the photos. In no kind does it read fewer than zxing-cpp.
+func TestSimulatedPhotos(t *testing.T) {
+	zxing := tier.Tool(t, "ZXingReader")
+	widths := []int{smallWidth, smallWidth, smallWidth, smallWidth, smallWidth, largeWidth}
+	path, read := filepath.Join(t.TempDir(), "photo.jpg"), 0
+	for i, k := range kinds {
+		var ours, theirs int
+		for n, width := range widths {
+			file, text := simulate(t, k, width, rand.New(rand.NewPCG(uint64(i), uint64(n))))
+			if got, err := Read(file, isCredential, budget.New(budget.Second, nil)); got == text {
+				ours++
+			} else if err == nil {
+				t.Errorf("%s, photo %d: Read = %.20q, want %.20q", k.name, n, got, text)
+			}
+			if err := os.WriteFile(path, file, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			if out := trusttest.Must(exec.Command(zxing, "-format", "QRCode", "-1", path).Output()); bytes.Contains(out, []byte(text)) {
+				theirs++
+			}
+		}
+		t.Logf("%s: of %d photos, Read reads %d and ZXingReader %d", k.name, len(widths), ours, theirs)
+		if read += ours; ours < theirs {
+			t.Errorf("%s: Read reads %d photos, want at least ZXingReader's %d", k.name, ours, theirs)
+		}
+	}
+	if all := len(kinds) * len(widths); 100*read < 97*all {
+		t.Errorf("Read reads %d of %d photos, want at least 97 %%", read, all)
+	}
+}

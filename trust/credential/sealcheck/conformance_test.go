@@ -1,0 +1,48 @@
+//go:build integration
+
+package sealcheck_test
+
+import (
+	"encoding/hex"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/credential/eseal"
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
+	"github.com/hutong-project/hutong/trust/trusttest/conformance"
+)
+
+// TestConformanceValuesOfPDFs reads the signed values that other programs put into PDFs.
+func TestConformanceValuesOfPDFs(t *testing.T) {
+	ranges := regexp.MustCompile(`/ByteRange\s*\[\s*0\s+(\d+)\s+(\d+)\s+(\d+)`)
+	for _, name := range []string{
+		"real/sm2sign", "real/rsasign", "files/sealed-pdf/seal-z-digest-no-form", "files/sealed-pdf/seal-plain-digest", "files/sealed-pdf/cms-sm2",
+		"files/sealed-pdf/cms-sm2-twice", "files/sealed-pdf/cms-sm2-digest-inside", "files/sealed-pdf/cms-rsa-no-attributes",
+	} {
+		file, err := os.ReadFile(filepath.Join(conformance.Dir(t), "..", "cases", name+".pdf"))
+		if err != nil {
+			t.Fatalf("no such case: %v", err)
+		}
+		found := ranges.FindAllSubmatch(file, -1)
+		if len(found) == 0 {
+			t.Errorf("%s has no byte range", name)
+		}
+		for _, m := range found {
+			number := func(i int) int { n, _ := strconv.Atoi(string(m[i])); return n }
+			value, _ := hex.DecodeString(string(file[number(1)+1 : number(2)-1]))
+			s := read(t, value, slices.Concat(file[:number(1)], file[number(2):][:number(3)]))
+			if outcome(s, sealcheck.Untrusted()) != sealcheck.Passed {
+				t.Errorf("%s: %v, want signature and content to pass", name, s.Verify(sealcheck.Untrusted(), false).Checks)
+			}
+			if token, over := s.Parsed.Stamp(); token != nil {
+				if stamp, err := eseal.ParseTimeStamp(token); err != nil || !stamp.Covers(over) {
+					t.Errorf("%s: its time stamp is not read (%v), or covers something else", name, err)
+				}
+			}
+		}
+	}
+}

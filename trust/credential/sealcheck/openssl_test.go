@@ -1,0 +1,167 @@
+//go:build integration
+
+package sealcheck_test
+
+import (
+	"bytes"
+	stdasn1 "encoding/asn1"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/eseal"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/sealcheck"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/encoding/der"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
+)
+
+// A workshop runs OpenSSL in a directory that has the document.
+type workshop struct {
+	*testing.T
+	dir string
+}
+
+func newWorkshop(t *testing.T) workshop {
+	tier.Tool(t, "openssl")
+	w := workshop{t, t.TempDir()}
+	w.write("document", document)
+	return w
+}
+
+func (w workshop) write(name string, data []byte) {
+	if err := os.WriteFile(filepath.Join(w.dir, name), data, 0o600); err != nil {
+		w.Fatal(err)
+	}
+}
+
+func (w workshop) run(args string) []byte {
+	w.Helper()
+	var messages bytes.Buffer
+	c := exec.CommandContext(w.Context(), "openssl", strings.Fields(args)...)
+	c.Dir, c.Stderr = w.dir, &messages
+	out, err := c.Output()
+	if err != nil {
+		w.Fatalf("openssl %s: %v: %s", args, err, &messages)
+	}
+	return out
+}
+
+// withStamp returns a message of ofdtest with a time stamp as an unsigned attribute. It uses indefinite lengths, as streaming signers do.
+func withStamp(t *testing.T, message []byte, stamp func(signature []byte) []byte) []byte {
+	v, err := eseal.ParseValue(message)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, signature := v.Stamp()
+	var rebuild func(element []byte, depth int) []byte
+	rebuild = func(element []byte, depth int) []byte {
+		var outer, last stdasn1.RawValue
+		_, err := stdasn1.Unmarshal(element, &outer)
+		for rest := outer.Bytes; len(rest) > 0 && err == nil; {
+			rest, err = stdasn1.Unmarshal(rest, &last)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if depth == 0 { // SignerInfo
+			attribute := der.Sequence(der.OID(1, 2, 840, 113549, 1, 9, 16, 2, 14), der.Set(stamp(signature)))
+			return der.Sequence(outer.Bytes, der.Tagged(1, attribute))
+		}
+		return slices.Concat([]byte{element[0], 0x80}, bytes.TrimSuffix(outer.Bytes, last.FullBytes), rebuild(last.FullBytes, depth-1), []byte{0, 0})
+	}
+	return rebuild(message, 4)
+}
+
+const stamperConfig = `[tsa]
+default_tsa = t
+[t]
+serial = serial
+signer_digest = sha256
+default_policy = 1.2.3
+digests = sha1, sha256, sm3
+`
+
+func TestOpenSSLSigns(t *testing.T) {
+	w := newWorkshop(t)
+	w.run("req -x509 -newkey rsa:2048 -nodes -subj /CN=long -keyout long.key -out long.pem")
+	w.run("req -x509 -newkey rsa:1024 -nodes -subj /CN=short -keyout short.key -out short.pem")
+	w.write("sha256", w.run("dgst -sha256 -binary document"))
+	w.write("sha1", w.run("dgst -sha1 -binary document"))
+	const long = "-signer long.pem -inkey long.key -md sha256 "
+	for options, want := range map[string]sealcheck.Outcome{
+		long + "-in document":                                       sealcheck.Passed,
+		long + "-in document -noattr":                               sealcheck.Passed,
+		long + "-in document -keyid -certfile short.pem":            sealcheck.Passed,
+		long + "-in document -nodetach -stream":                     sealcheck.Passed, // BER
+		long + "-in sha256 -nodetach -noattr":                       sealcheck.Passed,
+		long + "-in sha1 -nodetach":                                 sealcheck.Unknown,
+		long + "-in document -keyopt rsa_padding_mode:pss":          sealcheck.Unknown,
+		"-signer long.pem -inkey long.key -md sha1 -in document":    sealcheck.Unknown,
+		"-signer short.pem -inkey short.key -in document -noattr":   sealcheck.Unknown,
+		"-signer short.pem -inkey short.key -md sha1 -in document ": sealcheck.Unknown,
+	} {
+		value := w.run("cms -sign -binary -outform DER " + options)
+		checkShape(t, options, value, want)
+		s := read(t, value, document)
+		if got := s.Credential("PDF").Algorithm; s.Unusable() != nil || (got == string(certs.RS256)) != (want == sealcheck.Passed) {
+			t.Errorf("%s: algorithm %s, unusable: %v", options, got, s.Unusable())
+		}
+		if got := outcome(s, sealcheck.Trust{}); got != sealcheck.Unknown {
+			t.Errorf("%s without a grant of RSA: %v, want unknown", options, got)
+		}
+	}
+}
+
+func TestTimeStampAttribute(t *testing.T) {
+	w, a := newWorkshop(t), ofdtest.NewAuthority(t, "")
+	w.write("tsa.cnf", []byte(stamperConfig))
+	w.run("req -x509 -newkey rsa:2048 -nodes -subj /CN=tsa -keyout tsa.key -out tsa.pem -addext extendedKeyUsage=critical,timeStamping")
+	stamper, err := certs.Parse(w.run("x509 -in tsa.pem -outform DER"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	byOpenSSL := func(digest string, more ...byte) func([]byte) []byte {
+		return func(signature []byte) []byte {
+			w.write("signature", slices.Concat(signature, more))
+			w.run("ts -query -data signature -cert -out query -" + digest)
+			return w.run("ts -reply -config tsa.cnf -queryfile query -signer tsa.pem -inkey tsa.key -token_out")
+		}
+	}
+	bySM2 := func(value []byte) []byte { return ofdtest.Stamp{By: a.Maker, Time: ofdtest.Signed}.Make(t, value) }
+	message := ofdtest.Value{Form: ofdtest.Message, Signer: a.Signer, Attributes: true}.Make(t, document)
+	for name, c := range map[string]struct {
+		stamp func([]byte) []byte
+		rsa   bool
+		want  sealcheck.Code
+	}{
+		"SM2":                      {bySM2, false, sealcheck.CodeStamped},
+		"RSA":                      {byOpenSSL("sha256"), true, sealcheck.CodeStamped},
+		"RSA with an SM3 imprint":  {byOpenSSL("sm3"), true, sealcheck.CodeStamped},
+		"RSA without a grant":      {byOpenSSL("sha256"), false, sealcheck.CodeStampNotCounted},
+		"a SHA-1 imprint":          {byOpenSSL("sha1"), true, sealcheck.CodeStampNotCounted},
+		"no token":                 {func([]byte) []byte { return der.Sequence(der.Int(1)) }, true, sealcheck.CodeStampNotCounted},
+		"over a different message": {byOpenSSL("sha256", 0), true, sealcheck.CodeStampInvalid},
+	} {
+		value := withStamp(t, message, c.stamp)
+		checkShape(t, name, value, sealcheck.Passed)
+		s := read(t, value, document).Verify(sealcheck.Trust{
+			Now: trust.TimeOf(time.Now().Add(time.Hour)), RSA: c.rsa,
+			TimeStamper: func(_ trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
+				if named(stamper) {
+					return stamper
+				}
+				return a.Maker.Certificate
+			},
+		}, false)
+		if !s.Has(c.want) || (s.Stamped != 0) != (c.want == sealcheck.CodeStamped) {
+			t.Errorf("%s: stamped %v with %v, want %s", name, s.Stamped, s.Checks, c.want)
+		}
+	}
+}

@@ -1,0 +1,51 @@
+//go:build integration
+
+package dsse_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
+)
+
+// TestFormatPageCommand runs the page's OpenSSL command on the page's example.
+func TestFormatPageCommand(t *testing.T) {
+	tier.Tool(t, "openssl")
+	if exec.Command("openssl", "genpkey", "-algorithm", "SM2").Run() != nil {
+		tier.Lacks(t, "an openssl with SM2")
+	}
+	example := pageExample(t)
+	e, err := dsse.Parse([]byte(example["envelope"]), limit)
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, err := os.ReadFile("../../../docs/formats/envelope.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	command := regexp.MustCompile(`(?m)^openssl pkeyutl .*$`).FindString(string(page))
+	if command == "" {
+		t.Fatal("docs/formats/envelope.md has no openssl command")
+	}
+	keys := pageKeys(t, example["keys"])
+	dir := t.TempDir()
+	for i, signer := range []int{0, 2} {
+		for name, data := range map[string][]byte{"pae": []byte(example["pae"]), "sig": e.Signatures[i].Sig, "key": keys[signer].Bytes()} {
+			if err := os.WriteFile(filepath.Join(dir, name), data, 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		args := strings.Fields(command)
+		cmd := exec.Command(args[0], args[1:]...)
+		cmd.Dir = dir
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Errorf("signature %d: %s: %v\n%s", i, command, err, out)
+		}
+	}
+}

@@ -1,0 +1,69 @@
+//go:build integration
+
+package names_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/names"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
+)
+
+const javaPairs = `class Pairs { public static void main(String[] a) throws Exception {
+	for (int lead = 0x81; lead < 0xff; lead++) for (int trail = 0x40; trail < 0xff; trail++) {
+		byte[] code = {(byte) lead, (byte) trail};
+		String old = new String(code, "GBK"), now = new String(code, "GB18030");
+		if (Character.getType(old.charAt(0)) == Character.PRIVATE_USE) System.out.write((old + "\t" + now + "\n").getBytes("UTF-8"));
+	}
+	System.out.flush();
+} }`
+
+const pythonPairs = `
+import unicodedata as u
+for first, last in (0xc0, 0x2af), (0x386, 0x3ce), (0x400, 0x52f), (0x1e00, 0x1eff), (0x2e80, 0x2fdf), (0xf900, 0xfaff), (0xff01, 0xff5e), (0x2f800, 0x2fa1f):
+    for c in map(chr, range(first, last + 1)):
+        print(c, u.normalize("NFD" if ord(c) < 0x2000 else "NFKD", c), sep="\t")
+        if len(c.upper()) == 1: print(c, c.upper(), sep="\t")`
+
+const perlPairs = `no warnings; for (11..0xe0fff) { print "A", chr, "\tA\n" if chr =~ /[\p{Default_Ignorable_Code_Point}\p{White_Space}]/ }`
+
+func output(t *testing.T, command ...string) string {
+	tier.Tool(t, command[0])
+	out, err := exec.Command(command[0], command[1:]...).Output()
+	if err != nil || len(out) < 1000 {
+		t.Fatalf("%s wrote %d bytes: %v", command[0], len(out), err)
+	}
+	return string(out)
+}
+
+// Each program prints pairs of texts that it takes for the same.
+func TestTableAgainstOtherPrograms(t *testing.T) {
+	java := filepath.Join(t.TempDir(), "Pairs.java")
+	if err := os.WriteFile(java, []byte(javaPairs), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, command := range [][]string{{"java", java}, {"python3", "-X", "utf8", "-c", pythonPairs}, {"perl", "-CS", "-e", perlPairs}} {
+		t.Run(command[0], func(t *testing.T) {
+			for line := range strings.Lines(output(t, command...)) {
+				if a, b, _ := strings.Cut(line, "\t"); names.Key(a) != names.Key(b) {
+					t.Errorf("%+q and %+q have different keys", a, b)
+				}
+			}
+		})
+	}
+}
+
+func TestMarksStandForWhatGB2312Loses(t *testing.T) {
+	const lose = `print("".join(map(chr, range(0x4e00, 0xa000))).encode("gb2312", "replace").decode("gb2312"), end="")`
+	for i, r := range []rune(output(t, "python3", "-X", "utf8", "-c", lose)) {
+		stored := "王" + string(rune(0x4e00+i))
+		if got := names.Compare("王?", stored); (got == ask.CannotTell) != (r == '?') {
+			t.Errorf("Compare(王?, %s) = %s, and GB 2312 writes %c", stored, got, r)
+		}
+	}
+}

@@ -1,0 +1,95 @@
+//go:build integration
+
+package verdict_test
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest/costly"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+func passesOrIsGenuine(v *verdict.Verdict) bool {
+	return v.Result == verdict.Valid || v.Has(verdict.FileStatusNotStated)
+}
+
+// TestNeverValidPDF changes every byte of an affirmed file and of a revoked one.
+func TestNeverValidPDF(t *testing.T) {
+	for name, signings := range map[string]func(*world) []pdftest.Signing{
+		"a seal":       func(w *world) []pdftest.Signing { return []pdftest.Signing{asPatent(w)} },
+		"two messages": func(*world) []pdftest.Signing { return []pdftest.Signing{byPolice(), byPolice()} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			good, revoked := newWorld(t), newWorld(t)
+			good.pdfWorld()
+			revoked.pdfWorld()
+			f := pdftest.Document()
+			for _, s := range signings(good) {
+				f = pdftest.Seal(t, f, s)
+				for _, w := range []*world{good, revoked} {
+					affirms(police, rangeOf(f.Data))(w)
+				}
+				states(police, rangeOf(f.Data), statuslog.StatusRevoked)(revoked)
+			}
+			inForce, ended := good.shown(), revoked.shown()
+			if a, b := inForce.verdictOn(f.Data), ended.verdictOn(f.Data); a.Result != verdict.Valid || !b.Has(verdict.CredentialRevoked) {
+				t.Fatalf("the file itself is %v if affirmed, and %v if revoked", codesOf(a), codesOf(b))
+			}
+			from, to := pdftest.Gap(f.Data)
+			file := bytes.Clone(f.Data)
+			for at := 0; at < len(file); at++ {
+				file[at] ^= 1 << (at % 8)
+				signed, v := at < from || at >= to, ended.verdictOn(file)
+				if signed && passesOrIsGenuine(inForce.verdictOn(file)) || passesOrIsGenuine(v) {
+					t.Errorf("byte %d of %d is changed, and the file passes", at, len(file))
+				}
+				if !signed && !v.Has(verdict.CredentialRevoked) && !v.Has(verdict.FileRevokedByOther) {
+					t.Errorf("unsigned byte %d hides the revocation: %v", at, codesOf(v))
+				}
+				if file[at] = f.Data[at]; at%7 == 0 && passesOrIsGenuine(ended.verdictOn(file[:at])) {
+					t.Errorf("the first %d bytes of the revoked file pass", at)
+				}
+			}
+		})
+	}
+}
+
+// TestNeverValidOFD flips a sample of the signed bytes and signature bytes in each sealed form and checks the verdict. Package ofd
+// tests every byte.
+func TestNeverValidOFD(t *testing.T) {
+	for version, form := range map[int]string{1: ofdtest.V1, 4: ofdtest.V4, 5: ofdtest.V5} {
+		w := newWorld(t)
+		var files ofdtest.Files
+		w.sealed(func(x *sealing) {
+			x.form, x.seal.Version = form, version
+			x.after = func(f ofdtest.Files) ofdtest.Files { files = f; return f }
+		})
+		s := w.shown()
+		for _, file := range files {
+			if strings.HasSuffix(file.Name, "Signatures.xml") {
+				continue // not signed: it only says where the signatures are
+			}
+			s.never(t, fmt.Sprint(form, " ", file.Name), file.Data, 7, func(b []byte) string {
+				return string(files.With(file.Name, b).Zip(t))
+			})
+		}
+	}
+}
+
+func TestCostlyPDFs(t *testing.T) {
+	huge := make([]byte, 100<<20) // never touched, so it takes no memory
+	copy(huge, "%PDF-1.7\n")
+	_, err := pdf.Read(huge, budget.New(0, nil))
+	w := newWorld(t)
+	wantUndecided(t, "100 MB", verdict.Unreadable(w.view(), err, w.q), verdict.TooLarge)
+	wantUndecided(t, "many values in every revision", w.judgePDF(costly.PDF(8, 200_000)), verdict.TooCostly)
+}
