@@ -1,6 +1,6 @@
 version: "2"
 run:
-  build-tags: [integration, e2e, long, encrypted]
+  build-tags: [integration, e2e, release, long, encrypted]
   relative-path-mode: wd
 linters:
   default: none

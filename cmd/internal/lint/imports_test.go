@@ -69,6 +69,15 @@ var importers = map[string][]string{
 var ioPackages = []string{"os", "net", "net/http", "io/ioutil", "os/exec", "database/sql"}
 
 func TestImportsRunOneWay(t *testing.T) {
+	eachGoFile(t, func(path string) {
+		if err := checkFile(t, path); err != nil {
+			t.Fatal(err)
+		}
+	})
+}
+
+// eachGoFile calls visit with the slash-separated path of each Go file outside testdata.
+func eachGoFile(t *testing.T, visit func(path string)) {
 	files := 0
 	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -84,7 +93,8 @@ func TestImportsRunOneWay(t *testing.T) {
 			return nil
 		}
 		files++
-		return checkFile(t, filepath.ToSlash(path))
+		visit(filepath.ToSlash(path))
+		return nil
 	})
 	if err != nil {
 		t.Fatal(err)
