@@ -10,6 +10,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -166,7 +167,7 @@ func (c *catchUp) work(ctx context.Context, id peer.ID) {
 			c.gaveUp(err)
 			return
 		}
-		if pause(ctx, retryDelay) != nil {
+		if delay.Sleep(ctx, retryDelay) != nil {
 			return
 		}
 	}
@@ -270,7 +271,7 @@ func (c *catchUp) stageRun(ctx context.Context, run leafRun) error {
 			c.track.staged(run.end())
 			return nil
 		}
-		if refusalCode(err) != "" || attempt == len(stageBackoff) || pause(c.fetcher.net.Context(), stageBackoff[attempt]) != nil {
+		if refusalCode(err) != "" || attempt == len(stageBackoff) || delay.Sleep(c.fetcher.net.Context(), stageBackoff[attempt]) != nil {
 			return stagingFailed(c.update.Province, err)
 		}
 	}

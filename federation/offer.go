@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/federation/transport"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
@@ -75,13 +76,13 @@ func (o *offerer) keepOffering(ctx context.Context, list *national.Document, to 
 		return err == nil
 	}
 	for retry := offerRetry; ; {
-		delay := retry
+		wait := retry
 		retry = min(2*retry, longest)
 		ids := append(o.net.PeersOf(to.Code), o.net.Admitted().Excluded().ByProvince[to.Code]...)
 		if inTurn(ctx, ids, offerHedge, send, succeeded) {
-			delay, retry = offerRepeat, offerRetry
+			wait, retry = offerRepeat, offerRetry
 		}
-		if pause(ctx, jitter(delay)) != nil {
+		if delay.Sleep(ctx, jitter(wait)) != nil {
 			return
 		}
 	}

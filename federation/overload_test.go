@@ -9,6 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/federation/transport"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
@@ -131,7 +132,7 @@ func TestSlowFetchTakesPart(t *testing.T) {
 		later(time.Second)
 		home, slow := w.at[sh], w.at[zj].reg
 		slow.mu.Lock()
-		slow.hold = func(ctx context.Context, _ registry.Update) error { return pause(ctx, 3*patience) }
+		slow.hold = func(ctx context.Context, _ registry.Update) error { return delay.Sleep(ctx, 3*patience) }
 		slow.mu.Unlock()
 		for i := range uint64(4) {
 			home.reg.cut(leaf(i, 100))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/federation/transport"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
@@ -97,7 +98,7 @@ func (p *pusher) run(t *target) {
 	for doc := p.next(t); doc != nil; doc = p.next(t) {
 		retry := p.registry.Leading() && p.push(t, doc)
 		if retry && attempt < len(pushBackoff) && p.putBack(t, doc) {
-			_ = pause(p.net.Context(), pushBackoff[attempt]) // after Close the remaining attempts fail immediately
+			_ = delay.Sleep(p.net.Context(), pushBackoff[attempt]) // after Close the remaining attempts fail immediately
 			attempt++
 		} else {
 			attempt = 0

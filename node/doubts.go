@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
@@ -57,10 +58,8 @@ func (w *doubtWatch) run(ctx context.Context) error {
 		if err := w.count(ctx); err != nil && ctx.Err() == nil {
 			w.log.Warn("counting the statuses in doubt", "error", err)
 		}
-		select {
-		case <-ctx.Done():
+		if delay.Sleep(ctx, doubtRest+doubtShare*time.Since(start)) != nil {
 			return nil
-		case <-time.After(doubtRest + doubtShare*time.Since(start)):
 		}
 	}
 }

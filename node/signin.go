@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access/login"
 	"github.com/hutong-project/hutong/node/security/access/openid"
@@ -58,10 +59,8 @@ const signOutInterval = 10 * time.Second
 func (n *Node) repeatSignOuts(ctx context.Context) error {
 	for {
 		n.exchangeSignOuts(ctx)
-		select {
-		case <-ctx.Done():
+		if delay.Sleep(ctx, signOutInterval) != nil {
 			return nil
-		case <-time.After(signOutInterval):
 		}
 	}
 }

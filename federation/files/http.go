@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/trust/offline/delta"
 )
 
@@ -80,7 +81,7 @@ func (s *httpSource) Fetch(ctx context.Context, name string) ([]byte, error) {
 			return nil, ErrMissing
 		case status == http.StatusUnauthorized || status == http.StatusForbidden:
 			return nil, fmt.Errorf("status %d: the upstream must list this address in api.allow, and also in api.followers unless it gets a token", status)
-		case status != http.StatusTooManyRequests || attempt == rateRetries || pause(ctx, rateDelay) != nil:
+		case status != http.StatusTooManyRequests || attempt == rateRetries || delay.Sleep(ctx, rateDelay) != nil:
 			return nil, fmt.Errorf("status %d (%s)", status, http.StatusText(status))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/offline/delta"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -127,7 +128,7 @@ func (p *Publisher) Run(ctx context.Context) error {
 			due = time.After(headDelay)
 		}
 		p.setFailure(err)
-		if pause(ctx, deltaInterval) != nil {
+		if delay.Sleep(ctx, deltaInterval) != nil {
 			return nil
 		}
 		select {

@@ -61,12 +61,3 @@ func refusalCode(err error) trust.RefusalCode {
 	}
 	return ""
 }
-
-// pause waits for d, or returns the error of ctx.
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err()
-}

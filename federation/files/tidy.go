@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/trust/offline/delta"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -27,7 +28,7 @@ const (
 // minutes. It leaves other names alone, and a directory in which nothing arrives. It runs until ctx ends, and then returns nil.
 func (d *Directory) Tidy(ctx context.Context, log *slog.Logger) error {
 	s, children, failing := sweeper{dir: d}, map[string][]statuslog.Node{}, false
-	for pause(ctx, tidyInterval) == nil {
+	for delay.Sleep(ctx, tidyInterval) == nil {
 		base, _ := d.newestBase(ctx) // the follower reports that; without a base nothing is needed
 		d.mu.Lock()
 		quiet := d.arrived.IsZero() || time.Since(d.arrived) > keepFiles/2

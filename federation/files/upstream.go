@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/offline/delta"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -48,7 +49,7 @@ type upstream struct {
 
 // follow reads the source until ctx ends. It calls offered after each manifest.
 func (u *upstream) follow(ctx context.Context, offered func()) {
-	for wait := time.Duration(0); pause(ctx, wait) == nil; {
+	for wait := time.Duration(0); delay.Sleep(ctx, wait) == nil; {
 		advanced, err := u.advance(ctx)
 		offered()
 		switch wait = minRetry; {

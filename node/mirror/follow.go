@@ -15,6 +15,7 @@ import (
 
 	"github.com/hutong-project/hutong/federation/files"
 	"github.com/hutong-project/hutong/node/base/atomicfile"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/connect"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -129,7 +130,7 @@ func (m *Mirror) markCaughtUp() error {
 // watchCatchUp waits for the first catch-up and reports its progress. It returns nil when ctx ends.
 func (m *Mirror) watchCatchUp(ctx context.Context) error {
 	log, reported, busy := m.server.Log, time.Now(), time.Now()
-	for !m.caughtUp.Load() && pause(ctx, 20*time.Millisecond) {
+	for !m.caughtUp.Load() && delay.Sleep(ctx, 20*time.Millisecond) == nil {
 		status := m.follower.Status()
 		if !status.Loaded || len(status.Progress) > 0 {
 			busy = time.Now()
@@ -150,7 +151,7 @@ func (m *Mirror) watchCatchUp(ctx context.Context) error {
 
 // watchClock logs when a doubt about the clock begins and ends. It returns nil when ctx ends.
 func (m *Mirror) watchClock(ctx context.Context) error {
-	for before := ""; pause(ctx, time.Second); {
+	for before := ""; delay.Sleep(ctx, time.Second) == nil; {
 		doubt := m.Clock()
 		if doubt != "" && before == "" {
 			m.server.Log.Error("the clock is in doubt, so verdicts are indeterminate", "error", doubt)
@@ -160,16 +161,6 @@ func (m *Mirror) watchClock(ctx context.Context) error {
 		before = doubt
 	}
 	return nil
-}
-
-// pause waits for d. It returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }
 
 func logProgress(log *slog.Logger, status files.Status) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/federation/files"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/publish/mirrorfiles"
 	"github.com/hutong-project/hutong/node/server/feature"
 )
@@ -16,10 +17,8 @@ func (m *Mirror) publishFeature() feature.Feature {
 	}
 	return feature.Feature{Run: func(ctx context.Context) error {
 		for !m.caughtUp.Load() { // a follower would take a part of the data for all
-			select {
-			case <-ctx.Done():
+			if delay.Sleep(ctx, 100*time.Millisecond) != nil {
 				return nil
-			case <-time.After(100 * time.Millisecond):
 			}
 		}
 		return m.publish(ctx, (*files.Writer).Run)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/node/server/operate"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -79,10 +80,8 @@ func (w *holderWatch) fail(err error) {
 func (w *holderWatch) run(ctx context.Context) error {
 	for {
 		before := w.failures.Load()
-		select {
-		case <-ctx.Done():
+		if delay.Sleep(ctx, holderProbeEvery) != nil {
 			return nil
-		case <-time.After(holderProbeEvery):
 		}
 		if err := w.probe(); err != nil {
 			w.fail(err)

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/storage/osfile"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -119,7 +120,7 @@ func (s *story) serve(ctx context.Context, host *member, tokens string) (err err
 		defer page.Close()
 		err = errors.Join(s.showSharing(tokens), s.showConsole(host, tokens, page.URL))
 	}
-	for err == nil && localnet.Sleep(ctx, time.Second) == nil {
+	for err == nil && delay.Sleep(ctx, time.Second) == nil {
 		err = errors.Join(s.Exited(), s.visit.store.Exited())
 	}
 	return err

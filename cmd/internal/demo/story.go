@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
@@ -289,7 +290,7 @@ func (s *story) issuerWithdrawn(ctx context.Context) error {
 	s.heading("An issuer is withdrawn")
 	m, at := s.members[2], s.members[0]
 	// Signed times are whole seconds. Wait for the next one, so that the withdrawal is later than the earlier credential.
-	if err := localnet.Sleep(ctx, time.Until((now() + 1).Std())); err != nil {
+	if err := delay.Sleep(ctx, time.Until((now() + 1).Std())); err != nil {
 		return err
 	}
 	since := now()

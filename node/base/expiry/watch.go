@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -20,10 +21,8 @@ const (
 func Watch(ctx context.Context, deadlines func() []Deadline, now func() trust.Time, log *slog.Logger) error {
 	logged := map[string]time.Time{}
 	for pause := startDelay; ; pause = checkInterval {
-		select {
-		case <-ctx.Done():
+		if delay.Sleep(ctx, pause) != nil {
 			return nil
-		case <-time.After(pause):
 		}
 		for _, d := range deadlines() {
 			key := string(d.Kind) + string(d.Province)

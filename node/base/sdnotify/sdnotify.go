@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/hutong-project/hutong/node/base/delay"
 )
 
 const (
@@ -81,7 +83,7 @@ func (s *Service) starting(step, extra, most time.Duration) (opened func()) {
 	done.Go(func() {
 		for {
 			s.send("STATUS=opening the registry", extend(extra))
-			if !pause(ctx, step) {
+			if delay.Sleep(ctx, step) != nil {
 				return
 			}
 		}
@@ -100,7 +102,7 @@ func (s *Service) Serving(ctx context.Context, alive func(context.Context) error
 		every = min(every, s.watchdog/3)
 	}
 	for !s.check(ctx, max(every, retryInterval), alive) {
-		if !pause(ctx, every) {
+		if delay.Sleep(ctx, every) != nil {
 			return
 		}
 	}
@@ -109,7 +111,7 @@ func (s *Service) Serving(ctx context.Context, alive func(context.Context) error
 		return
 	}
 	every = s.watchdog / 3
-	for pause(ctx, every) {
+	for delay.Sleep(ctx, every) == nil {
 		if s.check(ctx, every, alive) {
 			s.send("WATCHDOG=1")
 		}
@@ -153,15 +155,5 @@ func (s *Service) send(lines ...string) {
 	}
 	if err != nil {
 		s.log.Warn("the service manager could not be notified", "what", lines[0], "error", err)
-	}
-}
-
-// pause waits for d. It returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }

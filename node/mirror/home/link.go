@@ -20,6 +20,7 @@ import (
 
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/mirror/mirrors"
 	"github.com/hutong-project/hutong/node/records"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -98,10 +99,8 @@ func (l *Link) keepInTouch(ctx context.Context) error {
 		if err == nil || errors.Is(err, errNotAdmitted) { // a mirror that is only cut off keeps its keys
 			keys.set(ctx, grant.SubjectKeys)
 		}
-		select {
-		case <-ctx.Done():
+		if delay.Sleep(ctx, l.cfg.Every) != nil {
 			return nil
-		case <-time.After(l.cfg.Every):
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/atomicfile"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -151,10 +152,8 @@ func (b *Board) merge(data []byte) {
 // Run copies the reports of the other members and saves them, until ctx ends. Without mirrors it does neither.
 func (b *Board) Run(ctx context.Context) error {
 	for saved := time.Now(); ; {
-		select {
-		case <-ctx.Done():
+		if delay.Sleep(ctx, b.cfg.Every) != nil {
 			return nil
-		case <-time.After(b.cfg.Every):
 		}
 		if len(b.cfg.Admitted()) == 0 {
 			continue

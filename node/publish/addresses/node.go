@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/server/feature"
@@ -82,9 +83,7 @@ func repeat(ctx context.Context, step func(context.Context) bool) error {
 		if step(ctx) {
 			wait = refresh
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if delay.Sleep(ctx, wait) != nil {
 			return nil
 		}
 	}

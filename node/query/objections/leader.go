@@ -11,6 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 )
@@ -27,7 +28,7 @@ func (s *Service) Run(ctx context.Context) error {
 	var group sync.WaitGroup
 	defer group.Wait()
 	group.Go(func() {
-		for wait(ctx, roundEvery) {
+		for delay.Sleep(ctx, roundEvery) == nil {
 			if s.writesAsLeader() > 0 {
 				s.report("sending objections", s.exchangeAll(ctx))
 			}
@@ -35,27 +36,18 @@ func (s *Service) Run(ctx context.Context) error {
 	})
 	var seen uint64
 	var last time.Time
-	for wait(ctx, watchEvery) {
+	for delay.Sleep(ctx, watchEvery) == nil {
 		writes := s.writesAsLeader()
 		if writes == 0 && seen != 0 {
 			s.publish(nil)
 		} else if writes != 0 && (writes != seen || time.Since(last) > roundEvery) {
 			last = time.Now()
 			s.report("maintaining objections", s.maintain(ctx))
-			wait(ctx, min(restFactor*time.Since(last), roundEvery))
+			_ = delay.Sleep(ctx, min(restFactor*time.Since(last), roundEvery))
 		}
 		seen = writes
 	}
 	return nil
-}
-
-func wait(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }
 
 // writesAsLeader returns the number of changes of objections, or 0 on a follower.

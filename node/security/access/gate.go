@@ -13,6 +13,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/hutong-project/hutong/federation/subscriber"
+	"github.com/hutong-project/hutong/node/base/delay"
 )
 
 // maxClients limits the number of rate limiters in memory.
@@ -90,9 +91,7 @@ func (g *Gate) Wait(ctx context.Context, r *http.Request, n int) error {
 			continue
 		}
 		pause := max(time.Duration(lacking/float64(g.perSecond)*float64(time.Second)), time.Millisecond)
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if delay.Sleep(ctx, pause) != nil {
 			return context.Cause(ctx)
 		}
 	}

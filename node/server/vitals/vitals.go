@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -47,12 +48,10 @@ func New(metrics prometheus.Gatherer, clock func() time.Time) *History {
 func (h *History) Run(ctx context.Context) error {
 	for {
 		now := h.clock()
-		select {
-		case <-ctx.Done():
+		if delay.Sleep(ctx, now.Truncate(Step).Add(Step).Sub(now)) != nil {
 			return nil
-		case <-time.After(now.Truncate(Step).Add(Step).Sub(now)):
-			h.sample()
 		}
+		h.sample()
 	}
 }
 

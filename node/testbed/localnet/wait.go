@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/hutong-project/hutong/node/base/delay"
 )
 
 // Permanent marks err so that Retry returns it immediately.
@@ -29,7 +31,7 @@ func Retry(ctx context.Context, what string, within time.Duration, try func(cont
 		if err := exited(watched); err != nil {
 			return err
 		}
-		if err := Sleep(ctx, 5*time.Millisecond); err != nil {
+		if err := delay.Sleep(ctx, 5*time.Millisecond); err != nil {
 			return fmt.Errorf("waiting for %s: %w", what, errors.Join(err, last))
 		}
 	}
@@ -40,15 +42,6 @@ func exited(nodes []*Node) (err error) {
 		err = errors.Join(err, n.Exited())
 	}
 	return err
-}
-
-// Sleep waits until d has passed or ctx is done. It returns ctx.Err().
-func Sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err()
 }
 
 // Parallel calls fn concurrently for all items, waits for the calls, and joins their errors.

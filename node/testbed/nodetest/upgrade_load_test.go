@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -55,7 +56,7 @@ func startUpgradeLoad(ctx context.Context, t *testing.T, f *nodetest.Federation)
 		b := &backend{Client: trusttest.Must(client.New(n.Client.Base(), client.Config{}))}
 		l.backends = append(l.backends, b)
 		group.Go(func() {
-			for localnet.Sleep(running, probeEvery) == nil {
+			for delay.Sleep(running, probeEvery) == nil {
 				if ready, _, _ := b.Ready(ctx); ready {
 					b.failures.Store(0)
 				} else {
@@ -65,7 +66,7 @@ func startUpgradeLoad(ctx context.Context, t *testing.T, f *nodetest.Federation)
 		})
 	}
 	group.Go(func() {
-		for localnet.Sleep(running, 100*time.Millisecond) == nil {
+		for delay.Sleep(running, 100*time.Millisecond) == nil {
 			if err := l.revoke(ctx, f.Provinces[f.Clusters[0].Province].Authorities[0]); err != nil {
 				t.Error(err)
 			}
@@ -74,7 +75,7 @@ func startUpgradeLoad(ctx context.Context, t *testing.T, f *nodetest.Federation)
 	var next atomic.Int64
 	for range 32 {
 		group.Go(func() {
-			for localnet.Sleep(running, time.Until(l.began.Add(time.Duration(next.Add(1))*time.Millisecond))) == nil {
+			for delay.Sleep(running, time.Until(l.began.Add(time.Duration(next.Add(1))*time.Millisecond))) == nil {
 				l.ask(ctx)
 			}
 		})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -129,7 +130,7 @@ func (c *Connector) Run(ctx context.Context) error {
 		if c.compared == nil || !c.compared.Follows || c.unsettled && !first { // the next pass will be as long, and must not keep the source busy
 			rest = max(rest, min(time.Since(start), c.within(c.cfg.Compare, 4)))
 		}
-		if pause(ctx, rest) != nil {
+		if delay.Sleep(ctx, rest) != nil {
 			return nil
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/tools/connector/ownfiles"
 	"github.com/hutong-project/hutong/trust"
@@ -45,18 +46,10 @@ func ask[T any](ctx context.Context, c *Connector, send func() (T, error)) (T, e
 		if first {
 			c.cfg.Log.Info("waiting for the node", "error", err)
 		}
-		if pause(ctx, time.Second/2+rand.N(time.Second/2)) != nil {
+		if delay.Sleep(ctx, time.Second/2+rand.N(time.Second/2)) != nil {
 			return out, err
 		}
 	}
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err()
 }
 
 func hasCode[C ~string](err error, code C) bool {

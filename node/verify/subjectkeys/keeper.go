@@ -22,6 +22,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -161,10 +162,8 @@ func (k *Keeper) Run(ctx context.Context, from Source) error {
 			continue
 		}
 		// Limit the rate: views change with every head, but keys rarely do.
-		select {
-		case <-ctx.Done():
+		if delay.Sleep(ctx, time.Second) != nil {
 			return nil
-		case <-time.After(time.Second):
 		}
 	}
 }

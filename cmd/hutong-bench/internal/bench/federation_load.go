@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -27,7 +28,7 @@ func (l *load) during(ctx context.Context, f *nodetest.Federation, fn func(conte
 	group, ctx := errgroup.WithContext(ctx)
 	for i, c := range f.Clusters {
 		group.Go(func() error {
-			_ = localnet.Sleep(ctx, gap*time.Duration(i)) // push checks ctx
+			_ = delay.Sleep(ctx, gap*time.Duration(i)) // push checks ctx
 			return l.push(ctx, c.Nodes[0], f.Provinces[c.Province].Authorities[loadingIssuer], gap*time.Duration(len(f.Clusters)))
 		})
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -114,7 +115,7 @@ func (r *Overload) measure(ctx context.Context, f *nodetest.Federation, o Overlo
 	r.Wait = float64(l.longest.Milliseconds())
 	err = cmp.Or(err, waitDrained(ctx, f))
 	r.Drained = round(time.Since(end).Seconds(), 1)
-	if err := cmp.Or(err, probes.Wait(), localnet.Sleep(ctx, calmWithin-time.Since(end))); err != nil {
+	if err := cmp.Or(err, probes.Wait(), delay.Sleep(ctx, calmWithin-time.Since(end))); err != nil {
 		return err
 	}
 	r.Samples, r.Max = len(p.singles), float64(slices.Max(p.singles).Milliseconds())
@@ -158,7 +159,7 @@ func (p *prober) run(ctx context.Context, d time.Duration) (err error) {
 				return p.follow(ctx, p.f.Clusters[i], events)
 			})
 		}
-		err = localnet.Sleep(ctx, probeGap)
+		err = delay.Sleep(ctx, probeGap)
 	}
 	return cmp.Or(group.Wait(), err)
 }
@@ -190,7 +191,7 @@ func (p *prober) follow(ctx context.Context, home *localnet.Cluster, size int) e
 	for _, n := range f.Nodes() {
 		group.Go(func() error {
 			return nodetest.Until(ctx, n.Name+" has the revocation", func() (bool, error) {
-				_ = localnet.Sleep(ctx, probePause) // Verify checks ctx
+				_ = delay.Sleep(ctx, probePause) // Verify checks ctx
 				v, err := n.Client.Verify(ctx, verdict.Request{Credential: text})
 				return err == nil && v.Result == verdict.Invalid && slices.ContainsFunc(v.Reasons, revoked), nil // a failed poll only adds time
 			})
@@ -220,7 +221,7 @@ func waitDrained(ctx context.Context, f *nodetest.Federation) error {
 			}
 			for _, p := range state.Provinces {
 				if size, seen := sizes[string(p.Province)]; seen && size != p.Log.Size {
-					return false, localnet.Sleep(ctx, probePause)
+					return false, delay.Sleep(ctx, probePause)
 				}
 				sizes[string(p.Province)] = p.Log.Size
 			}
@@ -255,7 +256,7 @@ func (l *flood) run(ctx context.Context, first int, d time.Duration, rate float6
 		c := l.f.Clusters[i%len(l.f.Clusters)]
 		a := l.f.Provinces[c.Province].Authorities[first+i/len(l.f.Clusters)]
 		group.Go(func() error {
-			for due := time.Now().Add(gap * time.Duration(i)); localnet.Sleep(ctx, time.Until(due)) == nil; due = due.Add(gap * time.Duration(writers)) {
+			for due := time.Now().Add(gap * time.Duration(i)); delay.Sleep(ctx, time.Until(due)) == nil; due = due.Add(gap * time.Duration(writers)) {
 				if err := l.send(ctx, c.Nodes[0].Client, a); err != nil && ctx.Err() == nil {
 					return err
 				}

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -108,7 +109,7 @@ func (s *Spread) publishNational(ctx context.Context, f *nodetest.Federation) er
 			return err
 		}
 		s.National = max(s.National, float64(time.Since(start).Milliseconds()))
-		_ = localnet.Sleep(ctx, counterLag) // every province signs a head that names the list
+		_ = delay.Sleep(ctx, counterLag) // every province signs a head that names the list
 	}
 	return nil
 }
@@ -118,7 +119,7 @@ func sampleAll(ctx context.Context, f *nodetest.Federation, samples int) (took l
 	for i := range samples {
 		c := f.Clusters[i%len(f.Clusters)]
 		d, err := revoke(ctx, f, c)
-		if err = cmp.Or(err, localnet.Sleep(ctx, samplePause)); err != nil {
+		if err = cmp.Or(err, delay.Sleep(ctx, samplePause)); err != nil {
 			return nil, fmt.Errorf("following a revocation of %s: %w", c.Province, err)
 		}
 		took = append(took, d)
@@ -179,7 +180,7 @@ func (s *Spread) underLoad(ctx context.Context, f *nodetest.Federation) error {
 		}
 		cpu, events := cpuTime(), l.events()
 		s.Loaded = round(events/time.Since(start).Seconds(), 1)
-		err = localnet.Sleep(ctx, min(cpuMax, cpuPerSample*time.Duration(s.Samples)))
+		err = delay.Sleep(ctx, min(cpuMax, cpuPerSample*time.Duration(s.Samples)))
 		if events = l.events() - events; events > 0 {
 			spent := float64((cpuTime() - cpu).Microseconds()) / events
 			s.CPUPerEvent, s.CPUPerProvince = round(spent, 1), round(spent/float64(s.Provinces), 1)
@@ -203,7 +204,7 @@ func (s *Spread) underLoad(ctx context.Context, f *nodetest.Federation) error {
 
 // wireBytes waits for the counters to update and returns the bytes that all nodes have sent to each other.
 func wireBytes(ctx context.Context, f *nodetest.Federation) (sum float64, err error) {
-	_ = localnet.Sleep(ctx, counterLag) // readMetrics checks ctx
+	_ = delay.Sleep(ctx, counterLag) // readMetrics checks ctx
 	values, err := readMetrics(ctx, f.Nodes(), `hutong_federation_wire_bytes_total{direction="sent"}`)
 	for _, v := range values {
 		sum += v

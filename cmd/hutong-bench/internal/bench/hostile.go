@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust"
@@ -72,7 +73,7 @@ func Hostile(ctx context.Context, binary string, progress func(stage string)) (*
 			return err
 		}
 		progress("idle")
-		rest := func() error { return localnet.Sleep(ctx, hostileIdle) }
+		rest := func() error { return delay.Sleep(ctx, hostileIdle) }
 		cpu, err := h.cpuDuring(rest)
 		if err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/node/testbed/sample"
@@ -133,7 +134,7 @@ func (m *mirrorRun) download(ctx context.Context, start time.Time) (d Download, 
 func calm(ctx context.Context, n *localnet.Node) error {
 	return localnet.Retry(ctx, n.Name+" to calm down", syncWithin, func(ctx context.Context) error {
 		used := processorTimeSince([]int{n.Process().Pid})
-		return cmp.Or(localnet.Sleep(ctx, time.Second), require(used() < 100*time.Millisecond, "it is busy"))
+		return cmp.Or(delay.Sleep(ctx, time.Second), require(used() < 100*time.Millisecond, "it is busy"))
 	}, n)
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hutong-project/hutong/federation/files/filestest"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
@@ -108,7 +109,7 @@ func (c *country) send(i int, first uint64, events int) error {
 
 // signHeads makes the other provinces sign a head in each interval, evenly spread, until ctx ends.
 func (c *country) signHeads(ctx context.Context, interval time.Duration) (err error) {
-	for i := 0; err == nil && localnet.Sleep(ctx, interval/time.Duration(len(c.others))) == nil; i++ {
+	for i := 0; err == nil && delay.Sleep(ctx, interval/time.Duration(len(c.others))) == nil; i++ {
 		err = c.signHead(i % len(c.others))
 	}
 	return err
@@ -132,7 +133,7 @@ func (c *country) signHead(i int) error {
 // awaitData waits until n is ready and has the list and the log of every province. No call of send may be running.
 func (c *country) awaitData(ctx context.Context, n *localnet.Node) error {
 	return localnet.Retry(ctx, n.Name+" to catch up", time.Hour, func(ctx context.Context) error {
-		_ = localnet.Sleep(ctx, 250*time.Millisecond) // frequent requests would add to its CPU time
+		_ = delay.Sleep(ctx, 250*time.Millisecond) // frequent requests would add to its CPU time
 		state, err := n.Client.Node(ctx)
 		for _, p := range c.Provinces {
 			current := func(s api.ProvinceState) bool {

@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hutong-project/hutong/federation/files"
-	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/trust/offline/delta"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -64,7 +64,7 @@ func (m *mirrorRun) revoke(ctx context.Context) error {
 	const samples = 9
 	var quiet, busy latencies
 	for range samples {
-		if err := cmp.Or(localnet.Sleep(ctx, 500*time.Millisecond), m.revokeOne(ctx, &quiet)); err != nil {
+		if err := cmp.Or(delay.Sleep(ctx, 500*time.Millisecond), m.revokeOne(ctx, &quiet)); err != nil {
 			return err
 		}
 	}
@@ -95,7 +95,7 @@ func (m *mirrorRun) revokeOne(ctx context.Context, took *latencies) error {
 func (m *mirrorRun) idle(ctx context.Context) (err error) {
 	percent := func(ctx context.Context) (float64, error) {
 		used, start := processorTimeSince([]int{m.node.Process().Pid}), time.Now()
-		err := localnet.Sleep(ctx, m.interval)
+		err := delay.Sleep(ctx, m.interval)
 		return round(100*used().Seconds()/time.Since(start).Seconds(), 2), err
 	}
 	m.wire.bytes.Store(0)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -44,7 +45,7 @@ func (c *country) idleNode(ctx context.Context, interval time.Duration) (float64
 	if _, err := restart(ctx, c.node, c.busy[0]); err != nil {
 		return 0, err
 	}
-	err := cmp.Or(localnet.Retry(ctx, "the node to be ready", syncWithin, c.node.Ready, c.node), localnet.Sleep(ctx, interval/3))
+	err := cmp.Or(localnet.Retry(ctx, "the node to be ready", syncWithin, c.node.Ready, c.node), delay.Sleep(ctx, interval/3))
 	return mib(memoryOf(c.node.Process().Pid).resident), err
 }
 

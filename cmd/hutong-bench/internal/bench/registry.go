@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -140,7 +141,7 @@ func (m *registryRun) writeBulk(ctx context.Context) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
-		for localnet.Sleep(ctx, 5*time.Second) == nil {
+		for delay.Sleep(ctx, 5*time.Second) == nil {
 			m.options.Progress(fmt.Sprintf("bulk, %d of %d events written", m.writer.events.Load(), n))
 		}
 	}()

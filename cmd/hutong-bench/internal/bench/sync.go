@@ -19,8 +19,8 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/node/testbed/sample"
 	"github.com/hutong-project/hutong/node/testbed/servers"
@@ -202,7 +202,7 @@ func (s *syncRun) follow(ctx context.Context) error {
 			claims := s.office.Claims()
 			claims.Handle = s.SubjectKeys[sample.Code].Handle(s.id(n))
 			code := s.office.Encode(claims)
-			if err := cmp.Or(await(code, verdict.Valid), localnet.Sleep(ctx, rand.N(time.Second))); err != nil { // at any time between two polls
+			if err := cmp.Or(await(code, verdict.Valid), delay.Sleep(ctx, rand.N(time.Second))); err != nil { // at any time between two polls
 				return err
 			}
 			start := time.Now()

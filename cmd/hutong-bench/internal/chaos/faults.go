@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 )
 
@@ -197,13 +198,13 @@ func (t *injector) restart(ctx context.Context, n *node) error {
 
 // sleep waits for least to most milliseconds and reports whether ctx is still active.
 func sleep(ctx context.Context, rng *rand.Rand, least, most int) bool {
-	return localnet.Sleep(ctx, time.Duration(least+rng.IntN(most-least))*time.Millisecond) == nil
+	return delay.Sleep(ctx, time.Duration(least+rng.IntN(most-least))*time.Millisecond) == nil
 }
 
 // poll reports whether condition becomes true before within has passed and before ctx is done.
 func poll(ctx context.Context, interval, within time.Duration, condition func() bool) bool {
 	for start := time.Now(); !condition(); {
-		if time.Since(start) > within || localnet.Sleep(ctx, interval) != nil {
+		if time.Since(start) > within || delay.Sleep(ctx, interval) != nil {
 			return false
 		}
 	}

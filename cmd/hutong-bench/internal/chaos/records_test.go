@@ -15,6 +15,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -80,7 +81,7 @@ func (r *recordsTrial) play(database *servers.Database) {
 		database.Stop()
 		for start := time.Now(); time.Since(start) < *outage; {
 			r.verify(r.Nodes()[len(r.checks)%nodes], false)
-			r.must(localnet.Sleep(ctx, time.Second)) // the pace of the load
+			r.must(delay.Sleep(ctx, time.Second)) // the pace of the load
 		}
 		r.must(database.Start(ctx))
 		r.compare(false)

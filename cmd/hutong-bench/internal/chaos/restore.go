@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/hutong-bench/internal/netlab"
 	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -28,7 +29,7 @@ type savedBackup struct {
 
 // save waits for the given time, and then requests backups from random nodes until one succeeds.
 func (t *injector) save(ctx context.Context, after time.Duration) {
-	_ = localnet.Sleep(ctx, after) // the loop checks ctx
+	_ = delay.Sleep(ctx, after) // the loop checks ctx
 	for attempt := 0; t.saved.file == "" && sleep(ctx, t.rng, 5, 50); attempt++ {
 		n, file := t.nodes[t.rng.IntN(nodes)], filepath.Join(t.options.Dir, fmt.Sprint(attempt, ".backup"))
 		p, _, err := n.ProvinceState(ctx, code)

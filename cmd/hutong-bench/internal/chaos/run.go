@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 )
 
@@ -186,7 +187,7 @@ func (c *cluster) drive(ctx context.Context, o Options, h *history, t *tally) er
 		})
 	}
 	poll(ctx, calm, warmWithin, func() bool { return h.receipts.Load() >= least })
-	err := cmp.Or(c.inject(ctx, o, h, t), c.Exited(), localnet.Sleep(ctx, calm))
+	err := cmp.Or(c.inject(ctx, o, h, t), c.Exited(), delay.Sleep(ctx, calm))
 	stopLoad()
 	clients.Wait()
 	t.pending.Wait()

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/base/expiry"
-	"github.com/hutong-project/hutong/node/testbed/localnet"
 )
 
 // Options configure a run.
@@ -87,7 +87,7 @@ func (w *world) live(ctx context.Context, today int) (err error) {
 	if err := each(ctx, w.injectFault, w.changeStatuses, w.watchDeadlines, w.runProject, w.nightJobs, w.sample); err != nil {
 		return err
 	}
-	return localnet.Sleep(ctx, time.Until(evening))
+	return delay.Sleep(ctx, time.Until(evening))
 }
 
 // each runs the steps in order until one fails.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
 	"github.com/hutong-project/hutong/cmd/internal/admin/founding"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust"
@@ -108,7 +109,7 @@ func (w *world) retry(ctx context.Context, what string, try func(context.Context
 	return localnet.Retry(ctx, what, patience, func(ctx context.Context) error {
 		err := try(ctx)
 		if err != nil {
-			_ = localnet.Sleep(ctx, 40*time.Millisecond) // leaves the processor to the nodes
+			_ = delay.Sleep(ctx, 40*time.Millisecond) // leaves the processor to the nodes
 		}
 		return err
 	}, nodes...)

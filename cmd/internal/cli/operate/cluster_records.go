@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
@@ -39,10 +40,8 @@ existing records. --wait shows the progress and ends when the database has them.
 				shown = state.DaysToMove
 				cli.Stderr(c).Printf("days that PostgreSQL lacks: %d\n", shown)
 			}
-			select {
-			case <-time.After(time.Second):
-			case <-c.Context().Done():
-				return c.Context().Err()
+			if err := delay.Sleep(c.Context(), time.Second); err != nil {
+				return err
 			}
 		}
 	})

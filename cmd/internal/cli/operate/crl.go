@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -41,10 +42,8 @@ func crlFetch() *cobra.Command {
 			if pause > time.Second {
 				cli.Stderr(c).Printf("waiting for %d addresses\n", pendingCRLs(state))
 			}
-			select {
-			case <-c.Context().Done():
-				return c.Context().Err()
-			case <-time.After(pause):
+			if err := delay.Sleep(c.Context(), pause); err != nil {
+				return err
 			}
 			state, err = n.CRLs(c.Context())
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -176,10 +177,7 @@ func pollNodes[T any](ctx context.Context, nodes []string, wait time.Duration, a
 	for _, address := range nodes {
 		result, done, err := ask(ctx, address)
 		for !done && time.Now().Before(deadline) && ctx.Err() == nil {
-			select {
-			case <-ctx.Done():
-			case <-time.After(100 * time.Millisecond):
-			}
+			_ = delay.Sleep(ctx, 100*time.Millisecond) // the loop checks ctx
 			result, done, err = ask(ctx, address)
 		}
 		all, failed = append(all, result), cmp.Or(failed, err)
