@@ -259,19 +259,23 @@ func (c *catchUp) stage(ctx context.Context, exhausted <-chan struct{}) (registr
 	}
 }
 
-// stageBackoff lists the delays between attempts to stage one run. The cluster may briefly have no leader.
-var stageBackoff = []time.Duration{250 * time.Millisecond, 500 * time.Millisecond, time.Second, 2 * time.Second}
+// Staging one run is retried stageRetries times, after pauses that double. The cluster may briefly have no leader.
+const (
+	stageRetries              = 4
+	stageRetry, stageRetryMax = 250 * time.Millisecond, 2 * time.Second
+)
 
 func (c *catchUp) stageRun(ctx context.Context, run leafRun) error {
 	piece := c.update
 	piece.From, piece.Leaves = run.from, run.leaves
+	pauses := delay.Backoff(stageRetry, stageRetryMax)
 	for attempt := 0; ; attempt++ {
 		err := c.fetcher.registry.StageLeaves(ctx, piece)
 		if err == nil {
 			c.track.staged(run.end())
 			return nil
 		}
-		if refusalCode(err) != "" || attempt == len(stageBackoff) || delay.Sleep(c.fetcher.net.Context(), stageBackoff[attempt]) != nil {
+		if refusalCode(err) != "" || attempt == stageRetries || delay.Sleep(c.fetcher.net.Context(), pauses.NextBackOff()) != nil {
 			return stagingFailed(c.update.Province, err)
 		}
 	}

@@ -75,14 +75,14 @@ func (o *offerer) keepOffering(ctx context.Context, list *national.Document, to 
 		}
 		return err == nil
 	}
-	for retry := offerRetry; ; {
-		wait := retry
-		retry = min(2*retry, longest)
+	for pauses := delay.Backoff(offerRetry, longest); ; {
+		wait := pauses.NextBackOff()
 		ids := append(o.net.PeersOf(to.Code), o.net.Admitted().Excluded().ByProvince[to.Code]...)
 		if inTurn(ctx, ids, offerHedge, send, succeeded) {
-			wait, retry = offerRepeat, offerRetry
+			wait = jitter(offerRepeat)
+			pauses.Reset()
 		}
-		if delay.Sleep(ctx, jitter(wait)) != nil {
+		if delay.Sleep(ctx, wait) != nil {
 			return
 		}
 	}

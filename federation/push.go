@@ -89,19 +89,24 @@ func (p *pusher) forgetOffers() {
 	}
 }
 
-// pushBackoff lists the delays between attempts to push one head. After the last attempt, the periodic exchange delivers the head.
-var pushBackoff = []time.Duration{time.Second, 2 * time.Second, 4 * time.Second}
+// The push of one head is retried pushRetries times, after pauses that double. After the last attempt, the periodic exchange delivers
+// the head.
+const (
+	pushRetries             = 3
+	pushRetry, pushRetryMax = time.Second, 4 * time.Second
+)
 
 // run pushes until no head waits for the target. It does not retry a head that a newer one has replaced.
 func (p *pusher) run(t *target) {
-	attempt := 0
+	attempt, pauses := 0, delay.Backoff(pushRetry, pushRetryMax)
 	for doc := p.next(t); doc != nil; doc = p.next(t) {
 		retry := p.registry.Leading() && p.push(t, doc)
-		if retry && attempt < len(pushBackoff) && p.putBack(t, doc) {
-			_ = delay.Sleep(p.net.Context(), pushBackoff[attempt]) // after Close the remaining attempts fail immediately
+		if retry && attempt < pushRetries && p.putBack(t, doc) {
+			_ = delay.Sleep(p.net.Context(), pauses.NextBackOff()) // after Close the remaining attempts fail immediately
 			attempt++
 		} else {
 			attempt = 0
+			pauses.Reset()
 		}
 	}
 }

@@ -4,7 +4,10 @@ import (
 	"errors"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/federation/transport"
+
+	"github.com/cenkalti/backoff/v5"
 )
 
 var errSuperseded = errors.New("superseded by a newer head")
@@ -19,8 +22,8 @@ const (
 // A queue orders the received heads of one province: one is being pulled, and the newest of the others waits.
 type queue struct {
 	current, next *candidate
-	failures      int       // consecutive pulls that could not fetch or stage their data
-	notBefore     time.Time // end of the backoff
+	pauses        backoff.BackOff // nil unless the last pull could not fetch or stage its data
+	notBefore     time.Time       // end of the backoff
 }
 
 // offer queues c or finishes it with Retry. It returns the candidate to wait for: c, or a queued candidate with the same head.
@@ -64,9 +67,11 @@ func (q *queue) advance(r result) *candidate {
 // Any other result resets the backoff.
 func (q *queue) backOff(err error) {
 	if !errors.As(err, new(*fetchError)) && !errors.Is(err, errStaging) {
-		q.failures, q.notBefore = 0, time.Time{}
+		q.pauses, q.notBefore = nil, time.Time{}
 		return
 	}
-	q.notBefore = time.Now().Add(min(minBackoff<<min(q.failures, 10), maxBackoff))
-	q.failures++
+	if q.pauses == nil {
+		q.pauses = delay.Backoff(minBackoff, maxBackoff)
+	}
+	q.notBefore = time.Now().Add(q.pauses.NextBackOff())
 }

@@ -9,10 +9,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/evidence"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
+
+	"github.com/cenkalti/backoff/v5"
 )
 
 // A Registry adopts what a Follower fetches. The methods without a comment are those of federation.Registry. It must be safe for
@@ -131,19 +134,20 @@ const (
 
 // A retry records the failures of some work. The zero value means that the work has not failed.
 type retry struct {
-	err   error
-	since time.Time // of the first failure in a row, by the follower's clock
-	at    time.Time // of the next attempt
-	delay time.Duration
+	err    error
+	since  time.Time     // of the first failure in a row, by the follower's clock
+	at     time.Time     // of the next attempt
+	delay  time.Duration // the last of pauses
+	pauses backoff.BackOff
 }
 
 // failed schedules the next attempt. Cheap work is repeated soon, and costly work takes at most about a tenth of the time. It reports
 // whether the failure is new.
 func (r *retry) failed(err error, began, now time.Time) (first bool) {
 	if first = r.err == nil; first {
-		r.since = now
+		r.since, r.pauses = now, delay.Backoff(minRetry, cheapRetry)
 	}
-	r.err, r.delay = err, min(max(2*r.delay, minRetry), cheapRetry)
+	r.err, r.delay = err, r.pauses.NextBackOff()
 	if r.at = time.Now().Add(r.delay); !first {
 		r.at = time.Now().Add(min(max(r.delay, 10*time.Since(began)), maxRetry))
 	}

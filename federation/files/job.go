@@ -119,7 +119,7 @@ func (j *job) adopt(ctx context.Context) error {
 		err = j.cfg.Registry.AdoptUpdate(ctx, j.update) // it gives the reason, and records a contradiction
 	default:
 		if err = j.adoptHead(ctx, held); err == nil {
-			j.patience = minPatience
+			j.resetPatience()
 		}
 	}
 	if now := j.held().Head; proof != nil && now != nil && now.Session == h.Session { // no head is adopted after the proof

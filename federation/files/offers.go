@@ -11,6 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/offline/delta"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
+
+	"github.com/cenkalti/backoff/v5"
 )
 
 const (
@@ -97,16 +99,23 @@ type province struct {
 	progress *Progress
 
 	// Owned by the worker.
-	patience time.Duration           // doubles until a head is adopted, because the link may be slow
-	cuts     map[*upstream]cutReport // nil before the first
+	patience time.Duration              // doubles until a head is adopted, because the link may be slow
+	timeouts backoff.ExponentialBackOff // the next values of patience
+	cuts     map[*upstream]cutReport    // nil before the first
 }
 
 // province returns the province with a code. The caller holds mu.
 func (f *Follower) province(code trust.Province) *province {
 	if f.provinces[code] == nil {
-		f.provinces[code] = &province{Follower: f, code: code, wake: make(chan struct{}, 1), patience: minPatience}
+		f.provinces[code] = &province{Follower: f, code: code, wake: make(chan struct{}, 1)}
+		f.provinces[code].resetPatience()
 	}
 	return f.provinces[code]
+}
+
+func (p *province) resetPatience() {
+	p.timeouts = backoff.ExponentialBackOff{InitialInterval: minPatience, MaxInterval: maxPatience, Multiplier: 2}
+	p.patience = p.timeouts.NextBackOff()
 }
 
 // next returns the offer to try next, or nil, and the time until it is due. The caller holds mu.
@@ -177,7 +186,7 @@ func (p *province) try(ctx context.Context, o *offer, impatient bool) {
 		o.retry = retry{}
 	case j.slow:
 		if j.fetching {
-			p.patience = min(2*p.patience, maxPatience)
+			p.patience = p.timeouts.NextBackOff()
 		}
 		return
 	case o.failed(fmt.Errorf("%s: %w", p.code, err), j.began, p.cfg.Clock()) && j.held() != nil: // a source can invent provinces

@@ -13,6 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/national"
+
+	"github.com/cenkalti/backoff/v5"
 )
 
 // The spacing between the heads of a province that keeps changing. The first change is published immediately. The spacing doubles as
@@ -37,15 +39,17 @@ type signer struct {
 
 	last        time.Time // of the last attempt
 	spacing     time.Duration
-	obstacle    string     // as last logged
-	failure     string     // as last logged
-	result      chan error // of the attempt in progress; nil if there is none
-	unavailable time.Time  // since when the key holder has failed every attempt; may be zero
+	spacings    backoff.BackOff // without jitter, because only the leader signs
+	obstacle    string          // as last logged
+	failure     string          // as last logged
+	result      chan error      // of the attempt in progress; nil if there is none
+	unavailable time.Time       // since when the key holder has failed every attempt; may be zero
 }
 
 // newSigner returns a signer for one period of leadership.
 func newSigner(l *Leader) *signer {
-	return &signer{Leader: l, finished: make(chan struct{}, 1), spacing: minSpacing}
+	spacings := &backoff.ExponentialBackOff{InitialInterval: minSpacing, MaxInterval: MaxSpacing, Multiplier: 2}
+	return &signer{Leader: l, finished: make(chan struct{}, 1), spacing: minSpacing, spacings: spacings}
 }
 
 // attemptEnded signals that an attempt has ended.
@@ -113,12 +117,10 @@ func (s *signer) cut(ctx context.Context, d *state.Reading) time.Duration {
 
 // next records an attempt and adjusts the spacing.
 func (s *signer) next(now time.Time) {
-	if now.Sub(s.last) < 2*s.spacing {
-		s.spacing = min(2*s.spacing, MaxSpacing)
-	} else {
-		s.spacing = minSpacing
+	if now.Sub(s.last) >= 2*s.spacing {
+		s.spacings.Reset()
 	}
-	s.last = now
+	s.last, s.spacing = now, s.spacings.NextBackOff()
 }
 
 // due returns the key for the province's next head and the time until it is due. The key is nil if no head may be signed.

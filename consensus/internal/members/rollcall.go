@@ -11,6 +11,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/datadir"
 	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/transport"
+
+	"github.com/cenkalti/backoff/v5"
 )
 
 const (
@@ -31,7 +33,8 @@ func (n *Peers) Run(ctx context.Context) error {
 	}
 	n.core.Life().Go(func() error { return n.logUnreachable(ctx) })
 	n.core.Life().Go(func() error { return n.stayConnected(ctx) })
-	for logged, backoff := "", minBackoff; ; {
+	pauses := backoff.ExponentialBackOff{InitialInterval: minBackoff, MaxInterval: rollTimeout, Multiplier: 2}
+	for logged := ""; ; {
 		unmet, err := n.rollCall(ctx)
 		if err != nil {
 			return err
@@ -45,12 +48,12 @@ func (n *Peers) Run(ctx context.Context) error {
 		}
 		pause := n.cfg.RollCall
 		if !n.Participates() {
-			pause, backoff = min(pause, backoff), min(2*backoff, rollTimeout)
+			pause = min(pause, pauses.NextBackOff())
 		}
 		select {
 		case <-time.After(pause):
 		case <-n.wake:
-			backoff = minBackoff
+			pauses.Reset()
 		case <-ctx.Done():
 			return nil
 		}

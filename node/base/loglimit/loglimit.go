@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/cenkalti/backoff/v5"
 )
 
 const (
@@ -35,6 +37,7 @@ type seen struct {
 type warning struct {
 	from    time.Time // when it was last logged
 	pause   time.Duration
+	pauses  backoff.ExponentialBackOff // the next values of pause
 	omitted int
 }
 
@@ -113,17 +116,16 @@ func (s *seen) allow(about string, now time.Time) (emit bool, omitted int) {
 		if len(s.warnings) >= maxKept {
 			clear(s.warnings)
 		}
-		s.warnings[about] = &warning{from: now, pause: minPause}
-		return true, 0
+		w = &warning{pauses: backoff.ExponentialBackOff{InitialInterval: minPause, MaxInterval: maxPause, Multiplier: 2}}
+		s.warnings[about] = w
 	case now.Sub(w.from) < w.pause && !now.Before(w.from):
 		w.omitted++
 		return false, 0
 	}
 	omitted = w.omitted
-	w.pause = min(2*w.pause, maxPause)
-	if omitted == 0 { // the condition had cleared
-		w.pause = minPause
+	if omitted == 0 { // the condition is new, or had cleared
+		w.pauses.Reset()
 	}
-	w.from, w.omitted = now, 0
+	w.from, w.pause, w.omitted = now, w.pauses.NextBackOff(), 0
 	return true, omitted
 }

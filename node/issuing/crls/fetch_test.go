@@ -157,9 +157,13 @@ func TestSchedule(t *testing.T) {
 			t.Errorf("refreshAfter(%d bytes, %d, %s) = %s, want %s", c.size, c.now, c.interval, got, c.want)
 		}
 	}
-	for failures, want := range map[int]time.Duration{1: firstRetry, 2: 2 * firstRetry, 1000: maxRetry} {
-		if got := retryAfter(failures, day); got != want {
-			t.Errorf("retryAfter(%d) = %s, want %s", failures, got, want)
+	for failures, most := range map[int]time.Duration{1: firstRetry, 2: 2 * firstRetry, 1000: maxRetry} {
+		var a attempt
+		for range failures - 1 {
+			a.failed(day)
+		}
+		if got := a.failed(day); got > most || got <= most*3/4 {
+			t.Errorf("the wait after %d failures = %s, want the last quarter of %s", failures, got, most)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -18,6 +19,8 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/crladdress"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
+
+	"github.com/cenkalti/backoff/v5"
 )
 
 const (
@@ -51,9 +54,10 @@ type use struct {
 type attempt struct {
 	at, success trust.Time
 	fault       string
-	failures    int       // in a row
-	round       int       // of the keeper, at the start
-	next        time.Time // by the system's clock, like all timers
+	failures    int             // in a row
+	pauses      backoff.BackOff // after those failures
+	round       int             // of the keeper, at the start
+	next        time.Time       // by the system's clock, like all timers
 }
 
 // A keeper schedules the fetches.
@@ -224,8 +228,7 @@ func (k *keeper) record(u use, round int, crl *certs.CRL, err error) {
 		a.success, a.fault, a.failures = now, "", 0
 		a.next = time.Now().Add(refreshAfter(crl, now, k.interval))
 	} else {
-		a.fault, a.failures = faultText(err), a.failures+1
-		a.next = time.Now().Add(retryAfter(a.failures, k.interval))
+		a.fault, a.next = faultText(err), time.Now().Add(a.failed(k.interval))
 	}
 	k.attempts[u.target] = a
 	k.mu.Unlock()
@@ -244,9 +247,12 @@ func refreshAfter(crl *certs.CRL, now trust.Time, interval time.Duration) time.D
 	return max(time.Second, min(wait, (now+left).Std().Sub(now.Std()))) // Sub does not overflow
 }
 
-// retryAfter returns the wait after a number of failures in a row.
-func retryAfter(failures int, interval time.Duration) time.Duration {
-	return min(firstRetry<<min(failures-1, 10), maxRetry, interval)
+// failed counts a failure, and returns the wait after it.
+func (a *attempt) failed(interval time.Duration) time.Duration {
+	if a.failures++; a.failures == 1 {
+		a.pauses = delay.Backoff(firstRetry, min(maxRetry, interval))
+	}
+	return a.pauses.NextBackOff()
 }
 
 // faultText makes an error fit for display. It may quote a name from a certificate.

@@ -78,8 +78,8 @@ func ownURL(cfg *config.Config, listening string) string {
 
 // repeat calls step until ctx ends. step reports whether it has all that it wants.
 func repeat(ctx context.Context, step func(context.Context) bool) error {
-	for pause := refresh / 256; ; pause = min(2*pause, refresh) {
-		wait := pause
+	for pauses := delay.Backoff(refresh/256, refresh); ; {
+		wait := pauses.NextBackOff()
 		if step(ctx) {
 			wait = refresh
 		}

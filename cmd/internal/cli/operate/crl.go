@@ -38,7 +38,8 @@ func crlFetch() *cobra.Command {
 	c := cli.Command("fetch --node URL", cobra.NoArgs, "Fetch all CRLs now and wait for the results; fail if a CRL arrives from none of its addresses")
 	return cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
 		state, err := n.FetchCRLs(c.Context(), token)
-		for pause := 50 * time.Millisecond; err == nil && pendingCRLs(state) > 0; pause = min(2*pause, 5*time.Second) {
+		for pauses := delay.Backoff(50*time.Millisecond, 5*time.Second); err == nil && pendingCRLs(state) > 0; {
+			pause := pauses.NextBackOff()
 			if pause > time.Second {
 				cli.Stderr(c).Printf("waiting for %d addresses\n", pendingCRLs(state))
 			}
