@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/hutong-project/hutong/consensus/storage/osfile"
 )
@@ -15,15 +16,27 @@ import (
 // Replace first calls read on a temporary file in the same directory. read must parse it as the file's consumer does, so that the
 // consumer's limits also bind the writer. If read fails, the file is unchanged.
 func Replace(path string, data []byte, read func(path string) error) error {
+	return replace(path, read, func(tmp *os.File) error {
+		_, err := tmp.Write(data)
+		return writing(path, cmp.Or(err, keepOwner(tmp, path)))
+	})
+}
+
+// Write replaces path with the output of write, which need not fit into memory. The file belongs to this process's user, and has mode
+// 0600 unless write changes it. If write fails, the file is unchanged and Write returns that error as it is.
+func Write(path string, write func(*os.File) error) error {
+	return replace(path, func(string) error { return nil }, write)
+}
+
+func replace(path string, read func(path string) error, write func(*os.File) error) error {
 	dir := filepath.Dir(path)
-	tmp, err := osfile.CreateTemp(dir, "."+filepath.Base(path)+".") // mode 0600
+	tmp, err := osfile.CreateTemp(dir, temporaryPrefix(path)) // mode 0600
 	if err != nil {
-		return fmt.Errorf("writing %s: %w", path, err)
+		return writing(path, err)
 	}
 	defer os.Remove(tmp.Name()) // no effect after the rename
-	_, err = tmp.Write(data)
-	if err := cmp.Or(err, keepOwner(tmp, path), tmp.Sync(), tmp.Close()); err != nil {
-		return fmt.Errorf("writing %s: %w", path, err)
+	if err := cmp.Or(write(tmp), writing(path, tmp.Sync()), writing(path, tmp.Close())); err != nil {
+		return err
 	}
 	if err := read(tmp.Name()); err != nil {
 		return fmt.Errorf("writing %s: nothing was changed, because the new content would be unreadable: %w", path, err)
@@ -31,10 +44,29 @@ func Replace(path string, data []byte, read func(path string) error) error {
 	if err = os.Rename(tmp.Name(), path); err == nil {
 		err = SyncDir(dir)
 	}
-	if err != nil {
-		return fmt.Errorf("writing %s: %w", path, err)
+	return writing(path, err)
+}
+
+// writing adds the path to an error. It returns nil for nil.
+func writing(path string, err error) error {
+	if err == nil {
+		return nil
 	}
-	return nil
+	return fmt.Errorf("writing %s: %w", path, err)
+}
+
+func temporaryPrefix(path string) string { return "." + filepath.Base(path) + "." }
+
+// RemoveTemporary removes the temporary files that a crash left while path was being replaced. It ignores failures. No write of path may
+// be in progress.
+func RemoveTemporary(path string) {
+	dir := filepath.Dir(path)
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), temporaryPrefix(path)) {
+			_ = os.Remove(filepath.Join(dir, e.Name()))
+		}
+	}
 }
 
 // SyncDir makes the entries of a directory durable.

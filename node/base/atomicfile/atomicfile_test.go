@@ -1,6 +1,7 @@
 package atomicfile
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"path/filepath"
@@ -38,5 +39,32 @@ func TestReplace(t *testing.T) {
 	}
 	if left, _ := os.ReadDir(filepath.Dir(path)); len(left) != 1 {
 		t.Errorf("%d files are left, want the one", len(left))
+	}
+}
+
+func TestFailedWriteAndCrashLeaveOnlyTheOldFile(t *testing.T) {
+	dir := t.TempDir()
+	path, failure := filepath.Join(dir, "report"), errors.New("the source failed")
+	var temporary string
+	for _, step := range []struct {
+		text string
+		err  error
+	}{{"old", nil}, {"new", failure}} {
+		err := Write(path, func(f *os.File) error {
+			temporary = f.Name()
+			_, err := f.WriteString(step.text)
+			return cmp.Or(err, step.err)
+		})
+		if !errors.Is(err, step.err) {
+			t.Fatalf("Write(%q) = %v, want %v", step.text, err, step.err)
+		}
+	}
+	if err := os.WriteFile(temporary, []byte("as after a crash"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	RemoveTemporary(path)
+	entries, _ := os.ReadDir(dir)
+	if got, err := os.ReadFile(path); string(got) != "old" || len(entries) != 1 {
+		t.Errorf("the file has %q, %v, and the directory %v; want only the old file", got, err, entries)
 	}
 }

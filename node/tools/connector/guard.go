@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hutong-project/hutong/node/base/atomicfile"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
@@ -99,7 +100,7 @@ func (c *Connector) publish(hold *Hold) error {
 			"adverse", hold.Adverse, "lifted", hold.Lifted, "missing", hold.Missing, "flawed", hold.Flawed)
 	}
 	codes = append(codes[max(0, len(codes)-maxCodes):], hold.Code)
-	return replace(path, func(f *os.File) error {
+	return atomicfile.Write(path, func(f *os.File) error {
 		_, err := f.WriteString(strings.Join(codes, "\n") + "\n")
 		return err
 	})
@@ -135,7 +136,7 @@ func Confirm(dir, code string) error {
 	if !slices.Contains(codes, code) {
 		return fmt.Errorf("no change with the code %.40q is held in %s", code, dir)
 	}
-	return replace(filepath.Join(dir, confirmedFile), func(f *os.File) error {
+	return atomicfile.Write(filepath.Join(dir, confirmedFile), func(f *os.File) error {
 		_, err := f.WriteString(code + "\n")
 		return errors.Join(err, f.Chmod(0o644)) // the connector may run as another user
 	})

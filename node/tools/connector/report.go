@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/hutong-project/hutong/node/base/atomicfile"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -70,7 +71,7 @@ func (r *row) line(p Problem) []string {
 
 // writeReport replaces the report with the lines that fill adds, and returns their number.
 func writeReport(dir string, fill func(reporter) error) (lines int, _ error) {
-	err := replace(filepath.Join(dir, ReportFile), func(f *os.File) error {
+	err := atomicfile.Write(filepath.Join(dir, ReportFile), func(f *os.File) error {
 		w := csv.NewWriter(f) // it keeps its first error
 		_ = w.Write([]string{"licence", "status", "problem"})
 		err := fill(func(r *row, p Problem) {

@@ -14,7 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/fxamacker/cbor/v2"
 
-	"github.com/hutong-project/hutong/consensus/storage/osfile"
+	"github.com/hutong-project/hutong/node/base/atomicfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -30,7 +30,7 @@ const (
 	tableProgress = 'z' // one value, without a key of a row
 )
 
-// Temporary starts the names of the files in the state directory that a crash may leave behind.
+// Temporary starts the names of the scratch files in the state directory that a crash may leave behind.
 const Temporary = "tmp-"
 
 // progress is stored with every change of the database, so a crash leaves both in step.
@@ -72,6 +72,9 @@ func openStore(dir string) (*store, error) {
 	left, _ := filepath.Glob(filepath.Join(dir, Temporary+"*")) // a name with a bracket only keeps its files
 	for _, name := range left {
 		_ = os.Remove(name)
+	}
+	for _, name := range []string{ReportFile, heldFile} { // not confirmedFile, which another process may be writing
+		atomicfile.RemoveTemporary(filepath.Join(dir, name))
 	}
 	value, closer, err := db.Get([]byte{tableProgress})
 	if err == nil {
@@ -250,16 +253,4 @@ func (v *view) historyOf(kind statuslog.Kind, r *row) history {
 	}
 	statuslog.SortEntries(h.entries)
 	return h
-}
-
-// replace writes a private file of the state directory in one step.
-func replace(path string, write func(*os.File) error) error {
-	f, err := osfile.CreateTemp(filepath.Dir(path), Temporary)
-	if err != nil {
-		return err
-	}
-	if err = errors.Join(write(f), f.Close()); err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return os.Rename(f.Name(), path)
 }
