@@ -25,6 +25,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/outbound"
 	"github.com/hutong-project/hutong/node/security/tlcp"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -42,6 +43,7 @@ type Store struct {
 	cfg       config.Store
 	dialect   dialect.Dialect
 	key       *sm2sig.PrivateKey // may be nil
+	link      outbound.Config    // of transport
 	transport *http.Transport    // used directly, so that no redirect or proxy gets the token
 
 	tokenFile *keyfile.Secret
@@ -51,11 +53,9 @@ type Store struct {
 
 // Open reads the files that cfg names. It does not contact the store. guard opens cfg.Key.
 func Open(cfg config.Store, guard keyfile.Guard) (_ *Store, err error) {
-	s := &Store{Log: slog.New(slog.DiscardHandler), cfg: cfg, transport: &http.Transport{
-		MaxConnsPerHost: cfg.Calls(), MaxIdleConnsPerHost: cfg.Calls(), IdleConnTimeout: 15 * time.Second,
-		DialContext: (&net.Dialer{Timeout: answerWithin}).DialContext, TLSHandshakeTimeout: answerWithin,
-		MaxResponseHeaderBytes: 16 << 10, DisableCompression: true,
-	}}
+	s := &Store{Log: slog.New(slog.DiscardHandler), cfg: cfg}
+	s.link = outbound.Config{MaxConns: cfg.Calls(), ConnectTimeout: answerWithin, IdleTimeout: 15 * time.Second}
+	s.transport = outbound.NewTransport(s.link)
 	if cfg.Dialect == "certshare" {
 		s.dialect = dialect.CertShare
 	}
@@ -80,15 +80,20 @@ func Open(cfg config.Store, guard keyfile.Guard) (_ *Store, err error) {
 
 // UseRoots supplies the certificates of the setting ca. Call it before the first question.
 func (s *Store) UseRoots(roots *x509.CertPool) {
-	s.transport.TLSClientConfig = &tls.Config{RootCAs: roots}
+	s.link.Roots = roots
+	s.transport = outbound.NewTransport(s.link)
 }
 
 // UseTLCP supplies the opened files of the setting tlcp. Call it before the first question.
-func (s *Store) UseTLCP(c *tlcp.Config) { tlcp.ConfigureTransport(s.transport, c) }
+func (s *Store) UseTLCP(c *tlcp.Config) {
+	s.link.TLCP = c
+	s.transport = outbound.NewTransport(s.link)
+}
 
-// DialWith sets the function that opens connections. Call it before UseTLCP and the first question.
+// DialWith sets the function that opens connections. Call it before the first question.
 func (s *Store) DialWith(dial func(ctx context.Context, address string) (net.Conn, error)) {
-	s.transport.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) }
+	s.link.Dial = func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) }
+	s.transport = outbound.NewTransport(s.link)
 }
 
 // Close closes idle connections.

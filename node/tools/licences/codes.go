@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/query/adapter"
+	"github.com/hutong-project/hutong/node/security/outbound"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
@@ -168,7 +169,7 @@ func RequestCode(ctx context.Context, url, token string, r CodeRequest) (code Co
 		return code, err
 	}
 	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(token))
-	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request) // no proxy or redirect gets the token
+	response, err := outbound.NewTransport(outbound.Config{}).RoundTrip(request) // no proxy or redirect gets the token
 	if err != nil {
 		return code, fmt.Errorf("no store answers at %s; start `hutong store`, and give its address with --url: %w", url, err)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/query/adapter"
+	"github.com/hutong-project/hutong/node/security/outbound"
 	"github.com/hutong-project/hutong/trust/ask"
 )
 
@@ -49,9 +50,8 @@ func New(cfg Config) (*Adapter, error) {
 	case len(cfg.Login) == 0 || len(cfg.Operator) == 0 || len(cfg.Types) == 0:
 		return nil, errors.New("want login, operator and types")
 	}
-	return &Adapter{cfg: cfg, session: session{turn: make(chan struct{}, 1)}, transport: &http.Transport{
-		MaxIdleConnsPerHost: 512, IdleConnTimeout: idleTimeout, MaxResponseHeaderBytes: 16 << 10,
-	}}, nil
+	transport := outbound.NewTransport(outbound.Config{IdleTimeout: idleTimeout})
+	return &Adapter{cfg: cfg, session: session{turn: make(chan struct{}, 1)}, transport: transport}, nil
 }
 
 // Find asks license/auth, by holder or by local number. The library knows no identifiers, and demands the matter.

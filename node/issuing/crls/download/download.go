@@ -18,6 +18,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/hutong-project/hutong/node/security/outbound"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -25,7 +26,6 @@ import (
 const (
 	dialTimeout  = 10 * time.Second
 	maxRedirects = 3
-	maxHeader    = 16 << 10 // bytes
 )
 
 // ErrNotPublic is returned for an address that a Guard does not allow.
@@ -88,15 +88,14 @@ func (g Guard) Dial(ctx context.Context, network, address string) (net.Conn, err
 // Client returns an HTTP client without a proxy that dials through g. It follows redirects only within the server. It trusts the
 // system's CAs.
 func (g Guard) Client() *http.Client {
-	return &http.Client{
-		Transport: &http.Transport{DialContext: g.Dial, DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeader},
-		CheckRedirect: func(r *http.Request, via []*http.Request) error {
-			if len(via) > maxRedirects || r.URL.User != nil || !sameServer(via[len(via)-1].URL, r.URL) {
-				return errRedirect
-			}
-			return nil
-		},
+	client := outbound.NewClient(outbound.Config{Dial: g.Dial})
+	client.CheckRedirect = func(r *http.Request, via []*http.Request) error {
+		if len(via) > maxRedirects || r.URL.User != nil || !sameServer(via[len(via)-1].URL, r.URL) {
+			return errRedirect
+		}
+		return nil
 	}
+	return client
 }
 
 // sameServer reports whether a redirect keeps the host, the scheme and the port, or goes from http to the host's standard https port.

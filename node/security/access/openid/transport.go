@@ -1,11 +1,12 @@
 package openid
 
 import (
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"net/http"
 	"time"
+
+	"github.com/hutong-project/hutong/node/security/outbound"
 )
 
 // Limits of one request to the provider. Finish makes at most four, which fit into the API's write timeout.
@@ -19,11 +20,9 @@ const (
 const MaxCalls = 16
 
 func newHTTPClient(roots *x509.CertPool) *http.Client {
-	base := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true, MaxConnsPerHost: MaxCalls}
-	return &http.Client{
-		Transport: strictTransport{base}, Timeout: requestTimeout,
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}
+	client := outbound.NewClient(outbound.Config{Roots: roots, MaxConns: MaxCalls})
+	client.Transport, client.Timeout = strictTransport{client.Transport}, requestTimeout
+	return client
 }
 
 var errPlainHTTP = errors.New("the address does not use https")

@@ -1,0 +1,63 @@
+// Package outbound makes the HTTP transports for servers that are not Hutong's: those of CAs, identity providers and licence stores.
+//
+// A transport speaks HTTP/1.1, uses no proxy, asks for no compression and accepts at most 16 KiB of response headers. The caller bounds
+// the time of a request and the size of the response body. Package connect makes the clients of a node's API.
+package outbound
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/hutong-project/hutong/node/security/tlcp"
+)
+
+const (
+	maxHeader             = 16 << 10 // bytes
+	defaultIdleConns      = 512      // per server
+	defaultConnectTimeout = 10 * time.Second
+)
+
+// Config holds what differs between servers. All fields are optional.
+type Config struct {
+	Roots *x509.CertPool // the only CAs to trust; nil selects the system's
+	TLCP  *tlcp.Config   // selects TLCP instead of TLS, and refuses http addresses
+
+	// Dial opens the connections, and must bound its own time. Nil selects the system's network.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+
+	MaxConns       int           // per server; 0 means no limit
+	ConnectTimeout time.Duration // for the system's dial, and again for the TLS handshake; 0 means 10 s
+	IdleTimeout    time.Duration // how long an unused connection stays open; 0 closes it after one request
+}
+
+// NewTransport returns a transport, which has no connection yet. Its RoundTrip follows no redirect, and unlike an http.Client it does not
+// quote the address in errors.
+func NewTransport(cfg Config) *http.Transport {
+	timeout := cmp.Or(cfg.ConnectTimeout, defaultConnectTimeout)
+	if cfg.Dial == nil {
+		cfg.Dial = (&net.Dialer{Timeout: timeout}).DialContext
+	}
+	t := &http.Transport{
+		DialContext: cfg.Dial, TLSClientConfig: &tls.Config{RootCAs: cfg.Roots}, TLSHandshakeTimeout: timeout,
+		MaxConnsPerHost: cfg.MaxConns, MaxIdleConnsPerHost: cmp.Or(cfg.MaxConns, defaultIdleConns),
+		IdleConnTimeout: cfg.IdleTimeout, DisableKeepAlives: cfg.IdleTimeout == 0,
+		MaxResponseHeaderBytes: maxHeader, DisableCompression: true,
+	}
+	if cfg.TLCP != nil {
+		tlcp.ConfigureTransport(t, cfg.TLCP)
+	}
+	return t
+}
+
+// NewClient returns a client over NewTransport. It returns a redirect as the response, unless the caller replaces CheckRedirect.
+func NewClient(cfg Config) *http.Client {
+	return &http.Client{
+		Transport:     NewTransport(cfg),
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+}
