@@ -6,7 +6,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
@@ -28,8 +30,8 @@ func (p Printer) Printf(format string, args ...any) {
 // Sprintf translates each line of format and then fills in args. A line without an entry stays as it is.
 //
 // An argument is data and is printed as fmt prints it, with these exceptions: a phrase.Text is translated in the same way; an error goes
-// through Explain, a phrase.Message through Message; a trust.Time is shown in local time, with UTC in parentheses if that differs.
-// In English, "%d peers" becomes "1 peer": see singulars.
+// through Explain, a phrase.Message through Message; an api.Sentence gives its text in l; a trust.Time is shown in local time, with
+// UTC in parentheses if that differs. In English, "%d peers" becomes "1 peer": see singulars.
 func (l Language) Sprintf(format string, args ...any) string {
 	if false {
 		_ = fmt.Sprintf(format, args...) // makes go vet check the callers
@@ -50,6 +52,8 @@ func (l Language) argument(arg any) any {
 		return l.Sprintf(arg.Format, arg.Args...)
 	case phrase.Message:
 		return l.Message(string(arg))
+	case api.Sentence:
+		return l.Pick(arg.ZH, arg.EN)
 	case error:
 		return l.Explain(arg)
 	case trust.Time:
@@ -58,6 +62,21 @@ func (l Language) argument(arg any) any {
 		}
 	}
 	return arg
+}
+
+// Sentence returns the result of Sprintf in both languages, for a response whose reader is not known.
+func Sentence(format string, args ...any) api.Sentence {
+	return api.Sentence{ZH: ZH.Sprintf(format, args...), EN: EN.Sprintf(format, args...)}
+}
+
+// Printable replaces the characters that could steer a terminal or reorder a line.
+func Printable(s string) string {
+	return strings.Map(func(r rune) rune {
+		if !unicode.IsGraphic(r) {
+			return unicode.ReplacementChar
+		}
+		return r
+	}, s)
 }
 
 // Text translates a text of the program that has no arguments, such as help.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/coordinator/sentence"
+	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
@@ -15,12 +15,12 @@ const (
 
 // oneLine returns t in both languages, as one line of bounded length.
 func oneLine(t phrase.Text) api.Sentence {
-	s := sentence.Of(t)
+	s := words.Sentence("%s", t)
 	for _, text := range []*string{&s.ZH, &s.EN} {
 		if runes := []rune(*text); len(runes) > maxRunes {
 			*text = string(runes[:maxRunes]) + "…"
 		}
-		*text = sentence.Printable(*text)
+		*text = words.Printable(*text)
 	}
 	return s
 }

@@ -2,7 +2,7 @@ package drafts
 
 import (
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/coordinator/sentence"
+	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -72,7 +72,7 @@ func describe(d *draft.Draft) api.NationalDraft {
 func sentences(texts []phrase.Text) []api.Sentence {
 	out := make([]api.Sentence, len(texts))
 	for i, t := range texts {
-		out[i] = sentence.Of(t)
+		out[i] = words.Sentence("%s", t)
 	}
 	return out
 }

@@ -5,7 +5,9 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -38,13 +40,12 @@ func (c Config) Country(v *registry.View, now trust.Time) api.Country {
 	for _, m := range members {
 		out.Members = append(out.Members, m.judged(unreliable))
 	}
-	out.Level, out.Headline, out.Summary = api.LevelOK, say("一切正常，没有要处理的事", "All is well; nothing is due"), summary(&out)
+	out.Level, out.Headline, out.Summary = api.LevelOK, words.Sentence("All is well; nothing is due"), summary(&out)
 	if len(out.Due) > 0 {
 		out.Level, out.Headline = out.Due[0].Level, out.Due[0].Title
 	}
 	if unreliable {
-		out.Summary = say("因此本节点不评判其他成员，所示数据可能已过时。请改问其他节点。",
-			"So it does not judge the other members, and its figures may be old. Ask another node.")
+		out.Summary = words.Sentence("So it does not judge the other members, and its figures may be old. Ask another node.")
 	}
 	return out
 }
@@ -100,13 +101,13 @@ func summary(c *api.Country) api.Sentence {
 			holding++
 		}
 	}
-	return say("已接入的 %[3]d 个成员中，%[2]d 个持有第 %[1]d 号国家清单。共有 %[4]d 个签发机关。", "National list %d is held by %d of %d admitted members, with %d authorities in all.",
+	return words.Sentence("National list %d is held by %d of %d admitted members, with %d authorities in all.",
 		c.National.Sequence, holding, admitted, authorities)
 }
 
 // doubt reports whether the node's own data is unreliable, and what to do about it.
 func (c Config) doubt(v *registry.View, now trust.Time) (d api.Due, unreliable bool) {
-	d = api.Due{Kind: "node", Level: api.LevelUnknown, Who: ownOperator, Command: "hutong doctor --config FILE"}
+	d = api.Due{Kind: "node", Level: api.LevelUnknown, Who: both(ownOperator), Command: "hutong doctor --config FILE"}
 	reason := c.Node().Doubt(v)
 	if err := v.CheckState(); reason == "" && err != nil {
 		reason = err.Error()
@@ -114,21 +115,21 @@ func (c Config) doubt(v *registry.View, now trust.Time) (d api.Due, unreliable b
 	own := v.Provinces[v.Own]
 	switch {
 	case reason != "":
-		d.Title, d.Text = say("本节点自身的数据不可靠", "This node's own data is unreliable"), quote(reason)
+		d.Title, d.Text = words.Sentence("This node's own data is unreliable"), words.Sentence("%s", phrase.Message(reason))
 	case v.National == nil:
-		d.Kind, d.Who, d.Command = "no-list", coordinator, "hutong national publish --dir DIR --node URL"
-		d.Title = say("本节点还没有国家清单", "This node has no national list yet")
-		d.Text = say("收到国家清单之前，本节点不能核验。", "It gives no verdicts until it has one.")
+		d.Kind, d.Who, d.Command = "no-list", both(coordinator), "hutong national publish --dir DIR --node URL"
+		d.Title = words.Sentence("This node has no national list yet")
+		d.Text = words.Sentence("It gives no verdicts until it has one.")
 	case own != nil && own.Entry != nil && own.Entry.Status != national.Admitted:
-		d.Kind, d.Who, d.Command, d.Since = "not-admitted", coordinator, "", own.Entry.Since
-		d.Title, d.Text = say("本节点所属的成员收不到其他成员的数据", "This node's member receives no data of the others"), exclusion(own.Entry).Text
+		d.Kind, d.Who, d.Command, d.Since = "not-admitted", both(coordinator), "", own.Entry.Since
+		d.Title, d.Text = words.Sentence("This node's member receives no data of the others"), exclusion(own.Entry).Text
 	case v.NewerList(headsOf(v)) > 0:
-		d.Title = say("本节点缺少最新的国家清单", "This node lacks the newest national list")
-		d.Text = say("许多成员已持有第 %d 号国家清单。", "Many members hold national list %d.", v.NewerList(headsOf(v)))
+		d.Title = words.Sentence("This node lacks the newest national list")
+		d.Text = words.Sentence("Many members hold national list %d.", v.NewerList(headsOf(v)))
 	case cutOff(v, now):
 		d.Kind, d.Command = "cut-off", "hutong federation status --node URL"
-		d.Title = say("本节点收不到任何其他成员的数据", "This node hears no other member")
-		d.Text = say("问题多半在本节点的网络或时钟。", "The fault is probably in its own network or clock.")
+		d.Title = words.Sentence("This node hears no other member")
+		d.Text = words.Sentence("The fault is probably in its own network or clock.")
 	default:
 		return api.Due{}, false
 	}

@@ -2,10 +2,12 @@ package overview
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/expiry"
+	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 )
@@ -37,7 +39,7 @@ func earlier(a, b trust.Time) trust.Time {
 func membersDue(members []*member) (all []api.Due) {
 	for _, t := range troubles {
 		for _, level := range levels {
-			d := api.Due{Kind: t.kind, Level: level, Text: t.text, Who: t.who, Command: t.command}
+			d := api.Due{Kind: t.kind, Level: level, Command: t.command}
 			var concerned []*api.Member
 			for _, m := range members {
 				for _, f := range m.findings {
@@ -51,7 +53,8 @@ func membersDue(members []*member) (all []api.Due) {
 				d.Command = strings.Replace(d.Command, "CODE", string(d.Members[0]), 1)
 			}
 			if len(concerned) > 0 {
-				d.Title = say("%s：%s", "%s: %s", namesOf(concerned), t.title)
+				d.Title = words.Sentence("%s: %s", namesOf(concerned), t.title)
+				d.Text, d.Who = both(t.text), both(t.who)
 				all = append(all, d)
 			}
 		}
@@ -64,10 +67,9 @@ func forkDue(v *registry.View) []api.Due {
 		return nil
 	}
 	return []api.Due{{
-		Kind: "fork", Level: api.LevelUrgent, Who: signers, Command: saveProof,
-		Title: say("国家清单出现分叉", "The national list has forked"),
-		Text: say("有两份签署完整的同号清单，所有证照都“无法判定”。请保存证据，查明是谁签署的，并在下一份清单中去掉这些密钥。",
-			"Two fully signed lists have the same number, so all credentials are indeterminate. Save the proof, find out who signed, and drop those keys in the next list."),
+		Kind: "fork", Level: api.LevelUrgent, Who: both(signers), Command: saveProof,
+		Title: words.Sentence("The national list has forked"),
+		Text:  words.Sentence("Two fully signed lists have the same number, so all credentials are indeterminate. Save the proof, find out who signed, and drop those keys in the next list."),
 	}}
 }
 
@@ -78,21 +80,21 @@ const rootNotice = 180 * day
 func listDue(l *api.CountryList, now trust.Time) (all []api.Due) {
 	if level := renewal(l.Issued, l.NextUpdate, now); level != api.LevelOK {
 		d := api.Due{
-			Kind: "national-list", Level: level, Who: signers, Command: "hutong national sign --dir DIR --key FILE --node URL", Until: l.NextUpdate,
-			Title: say("第 %d 号国家清单即将到期", "National list %d expires soon", l.Sequence),
-			Text:  say("到期后所有证照都“无法判定”。即使没有变更，也请签署下一份。", "After its expiry, all credentials are indeterminate. Sign the next list, even without a change."),
+			Kind: "national-list", Level: level, Who: both(signers), Command: "hutong national sign --dir DIR --key FILE --node URL", Until: l.NextUpdate,
+			Title: words.Sentence("National list %d expires soon", l.Sequence),
+			Text:  words.Sentence("After its expiry, all credentials are indeterminate. Sign the next list, even without a change."),
 		}
 		if now > l.NextUpdate {
-			d.Title = say("第 %d 号国家清单已到期", "National list %d has expired", l.Sequence)
+			d.Title = words.Sentence("National list %d has expired", l.Sequence)
 		}
 		all = append(all, d)
 	}
 	for _, root := range l.Roots {
 		if now <= root.Until && root.Until < now+rootNotice {
 			all = append(all, api.Due{
-				Kind: "root", Level: api.LevelNotice, Who: coordinator, Until: root.Until,
-				Title: say("根证书“%s”即将到期", "The root %q expires soon", root.Name),
-				Text:  say("到期后，其下的机关不能签发新证照。请先列入接替它的根证书。", "The authorities below it cannot issue afterwards. List its successor before that."),
+				Kind: "root", Level: api.LevelNotice, Who: both(coordinator), Until: root.Until,
+				Title: words.Sentence("The root %s expires soon", api.Sentence{ZH: "“" + root.Name + "”", EN: strconv.Quote(root.Name)}),
+				Text:  words.Sentence("The authorities below it cannot issue afterwards. List its successor before that."),
 			})
 		}
 	}
@@ -105,12 +107,12 @@ func (c Config) draftsDue() (all []api.Due) {
 	}
 	for _, draft := range c.Drafts() {
 		d := api.Due{
-			Kind: "draft", Level: api.LevelWarning, Who: signers, Command: "hutong national sign --key FILE --node URL", Since: draft.Issued,
-			Title: say("第 %d 号国家清单还差 %d 个签名", "National list %d waits for %d signatures", draft.Number, draft.Missing),
-			Text:  say("它没有任何变更。", "It changes nothing."),
+			Kind: "draft", Level: api.LevelWarning, Who: both(signers), Command: "hutong national sign --key FILE --node URL", Since: draft.Issued,
+			Title: words.Sentence("National list %d waits for %d signatures", draft.Number, draft.Missing),
+			Text:  words.Sentence("It changes nothing."),
 		}
 		if draft.Emergency {
-			d.Kind, d.Level, d.Title = "emergency", api.LevelUrgent, say("紧急：%s", "Emergency. %s", d.Title)
+			d.Kind, d.Level, d.Title = "emergency", api.LevelUrgent, words.Sentence("Emergency. %s", d.Title)
 		}
 		if len(draft.Changes) > 0 {
 			d.Text = andMore(draft.Changes[0], len(draft.Changes)-1)
@@ -125,7 +127,7 @@ func andMore(first api.Sentence, more int) api.Sentence {
 	if more == 0 {
 		return first
 	}
-	return say("%s（另有 %d 项）", "%s (and %d more)", first, more)
+	return words.Sentence("%s (and %d more)", first, more)
 }
 
 // warningsDue returns one item for all recent warnings about changes, and marks their members.
@@ -134,7 +136,7 @@ func (c Config) warningsDue(members []*member) []api.Due {
 		return nil
 	}
 	warnings := c.Warnings()
-	d := api.Due{Kind: suspect.kind, Level: suspect.level, Who: coordinator, Command: "hutong national changes --node URL"}
+	d := api.Due{Kind: suspect.kind, Level: suspect.level, Who: both(coordinator), Command: "hutong national changes --node URL"}
 	var concerned []*api.Member
 	total := 0
 	for _, w := range warnings {
@@ -144,7 +146,7 @@ func (c Config) warningsDue(members []*member) []api.Due {
 		}
 		m := members[at]
 		if total == 0 {
-			d.Text = say("%s：%s", "%s: %s", m.Name, w.Text)
+			d.Text = words.Sentence("%s: %s", m.Name, w.Text)
 		}
 		total, d.Since = total+1+w.More, earlier(d.Since, w.Time)
 		if !slices.Contains(d.Members, m.Province) {
@@ -157,6 +159,6 @@ func (c Config) warningsDue(members []*member) []api.Due {
 	if total == 0 {
 		return nil
 	}
-	d.Title, d.Text = say("%s：近期有可疑的变更", "%s: a recent change looks wrong", namesOf(concerned)), andMore(d.Text, total-1)
+	d.Title, d.Text = words.Sentence("%s: a recent change looks wrong", namesOf(concerned)), andMore(d.Text, total-1)
 	return []api.Due{d}
 }

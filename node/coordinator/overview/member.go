@@ -5,7 +5,9 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
@@ -105,16 +107,16 @@ func (m *member) examineBuild(v *registry.View) {
 // judged returns the member with the level and the word of its worst finding.
 func (m *member) judged(unreliable bool) api.Member {
 	out := m.Member
-	out.Level, out.State = api.LevelOK, say("正常", "well")
+	out.Level, out.State = api.LevelOK, words.Sentence("well")
 	switch {
 	case m.Standing == registry.StandingWithdrawn:
-		out.State = say("已退出", "withdrawn")
+		out.State = words.Sentence("withdrawn")
 	case unreliable && len(m.findings) == 0:
-		out.Level, out.State = api.LevelUnknown, say("无法判断", "unknown")
+		out.Level, out.State = api.LevelUnknown, api.Sentence{ZH: "无法判断", EN: "unknown"}
 	}
 	for _, f := range m.findings {
 		if rank(f.level) > rank(out.Level) {
-			out.Level, out.State = f.level, f.word
+			out.Level, out.State = f.level, both(f.word)
 		}
 	}
 	return out
@@ -130,16 +132,16 @@ func withoutBlame(members []*member) []*member {
 
 // exclusion returns the coordinator's decision about a member that is not admitted.
 func exclusion(e *national.Province) api.MemberEvidence {
-	out := api.MemberEvidence{Kind: string(e.Status), Since: e.Since, Text: say("协调方已暂停该成员。", "The coordinator has suspended it.")}
+	out := api.MemberEvidence{Kind: string(e.Status), Since: e.Since, Text: words.Sentence("The coordinator has suspended it.")}
 	switch {
 	case e.Status == national.Withdrawn:
-		out.Text = say("该成员已永久退出。", "It is withdrawn for good.")
+		out.Text = words.Sentence("It is withdrawn for good.")
 	case e.InCompromisedSession():
 		out.Kind = compromised.kind
-		out.Text = say("其密钥被盗，第 %d 号声明之后的数据一律不予采信。", "Its keys were stolen, and nothing after its head %d counts.", e.Compromised.Head.Sequence)
+		out.Text = words.Sentence("Its keys were stolen, and nothing after its head %d counts.", e.Compromised.Head.Sequence)
 	}
 	if e.Reason != "" {
-		out.Text = say("%s原因：%s", "%s Reason: %s", out.Text, e.Reason)
+		out.Text = words.Sentence("%s Reason: %s", out.Text, e.Reason)
 	}
 	return out
 }
@@ -151,20 +153,20 @@ func evidenceOf(p *registry.Province, holds registry.Holding) (all []api.MemberE
 		all = append(all, exclusion(p.Entry))
 	}
 	if e := p.Equivocation; e != nil {
-		add(equivocation.kind, say("它签署了两份互相矛盾的声明：%s", "It signed two heads that contradict each other: %s", quote(e.Why)))
+		add(equivocation.kind, words.Sentence("It signed two heads that contradict each other: %s", phrase.Message(e.Why)))
 	}
 	if holds == registry.HoldsRival {
 		ref := p.Head.NationalList
-		add(rivalList.kind, say("其声明指向另一份第 %d 号国家清单，摘要为 %s。", "Its head names another national list %d, with digest %s.", ref.Sequence, ref.Digest.Short()))
+		add(rivalList.kind, words.Sentence("Its head names another national list %d, with digest %s.", ref.Sequence, ref.Digest.Short()))
 	}
 	if p.Diverged {
-		add(diverged.kind, say("本节点保存的该成员状态日志与国家清单指定的不同。", "Its status log at this node differs from the one that the national list names."))
+		add(diverged.kind, words.Sentence("Its status log at this node differs from the one that the national list names."))
 	}
 	if p.Shrunk != "" {
-		add(shrunk.kind, say("其信任清单删去了原有内容：%s", "Its trust list dropped earlier content: %s", quote(p.Shrunk)))
+		add(shrunk.kind, words.Sentence("Its trust list dropped earlier content: %s", phrase.Message(p.Shrunk)))
 	}
 	if p.List != nil && p.List.Refused > 0 { // nothing is due, because no list can remove an anchor
-		add("refused-anchors", say("其信任清单中有 %d 个信任锚未被接受。", "In its trust list, %d anchors are rejected.", p.List.Refused))
+		add("refused-anchors", words.Sentence("In its trust list, %d anchors are rejected.", p.List.Refused))
 	}
 	return all
 }

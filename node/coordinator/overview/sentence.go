@@ -3,33 +3,31 @@ package overview
 import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/words"
-	"github.com/hutong-project/hutong/node/coordinator/sentence"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-var say = sentence.New
-
-// quote returns a finished English message of the program with its translation.
-func quote(message string) api.Sentence {
-	return api.Sentence{ZH: words.ZH.Message(message), EN: message}
-}
+func both(t phrase.Text) api.Sentence { return words.Sentence(t.Format, t.Args...) }
 
 // namesOf names up to three members, and counts the others.
 func namesOf(members []*api.Member) api.Sentence {
 	const named = 3
 	names := members[0].Name
 	for _, m := range members[1:min(len(members), named)] {
-		names = say("%s、%s", "%s, %s", names, m.Name)
+		names = api.Sentence{ZH: names.ZH + "、" + m.Name.ZH, EN: names.EN + ", " + m.Name.EN}
 	}
 	if len(members) > named {
-		return say("%s及另外 %d 个成员", "%s and %d more", names, len(members)-named)
+		return words.Sentence("%[1]s and %[2]d more", names, len(members)-named) // the indexes select an entry that counts members
 	}
 	return names
 }
 
+// ambiguous returns a word with its own Chinese. The catalogue has one translation for each text, and uses these words in another sense.
+func ambiguous(word api.Sentence) phrase.Text { return phrase.New("%s", word) }
+
 // Who must act.
 var (
-	coordinator = say("国家协调方", "the coordinator")
-	signers     = say("国家清单的签署人", "the signers of the national list")
-	itsOperator = say("该成员的运维人员", "the member's operator")
-	ownOperator = say("本节点的运维人员", "this node's operator")
+	coordinator = ambiguous(api.Sentence{ZH: "国家协调方", EN: "the coordinator"})
+	signers     = phrase.New("the signers of the national list")
+	itsOperator = phrase.New("the member's operator")
+	ownOperator = phrase.New("this node's operator")
 )

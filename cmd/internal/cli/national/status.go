@@ -10,7 +10,6 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/words"
-	"github.com/hutong-project/hutong/node/coordinator/sentence"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -20,7 +19,7 @@ import (
 const nameColumns = 14
 
 // say returns a node's sentence for the terminal. The node may be a thief's.
-func say(w words.Printer, s api.Sentence) string { return sentence.Printable(w.Pick(s.ZH, s.EN)) }
+func say(w words.Printer, s api.Sentence) string { return words.Printable(w.Pick(s.ZH, s.EN)) }
 
 func nationalStatus() *cobra.Command {
 	c := cli.Command("status --node URL [CODE]", cobra.MaximumNArgs(1), "Show the state of all members and what is due, or one member with its authorities")
@@ -94,7 +93,7 @@ func printDue(w words.Printer, due []api.Due) {
 		}
 		w.Printf("  who acts: %s\n", say(w, d.Who))
 		if d.Command != "" {
-			w.Printf("  %s\n", sentence.Printable(d.Command))
+			w.Printf("  %s\n", words.Printable(d.Command))
 		}
 	}
 }
@@ -137,7 +136,7 @@ func printMember(w words.Printer, d api.MemberDetail) {
 		cli.Hanging(w, 0, "! %s", say(w, e.Text))
 	}
 	for _, r := range d.Refused {
-		cli.Hanging(w, 2, "anchor %s is rejected: %s: %s", sentence.Printable(r.ID), sentence.Printable(r.Code), phrase.Message(sentence.Printable(r.Detail)))
+		cli.Hanging(w, 2, "anchor %s is rejected: %s: %s", words.Printable(r.ID), words.Printable(r.Code), phrase.Message(words.Printable(r.Detail)))
 	}
 	if printDue(w, d.Due); len(d.Authorities) == 0 {
 		return
@@ -150,7 +149,7 @@ func printMember(w words.Printer, d api.MemberDetail) {
 		if a.Silent {
 			coverage = phrase.New("SILENT")
 		}
-		t.Row(sentence.Printable(a.Authority), coverage, a.Until.Std().Format(time.DateOnly), sentence.Printable(a.Name))
+		t.Row(words.Printable(a.Authority), coverage, a.Until.Std().Format(time.DateOnly), words.Printable(a.Name))
 	}
 	t.Print(w)
 }
