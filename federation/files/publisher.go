@@ -77,6 +77,15 @@ type Publisher struct {
 	kept    []*edition    // consecutive; never changed in place
 	failure error         // why the last look at the registry gave no state
 	changed chan struct{} // closed and replaced after each change of the fields above
+
+	look     look          // the newest, which may be in progress; guarded by mu
+	nextDone chan struct{} // the done of the look after it; guarded by mu
+}
+
+// A look is one round of Run: it describes the registry, and publishes what is urgent.
+type look struct {
+	outdated <-chan struct{} // closed at the first change of the registry that the look may have missed
+	done     chan struct{}   // closed at its end
 }
 
 // An edition is the state after one delta.
@@ -95,6 +104,7 @@ func NewPublisher(cfg PublisherConfig) *Publisher {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	p := &Publisher{cfg: cfg, wanted: make(chan struct{}), stopped: make(chan struct{}), changed: make(chan struct{})}
 	p.want, p.parts.turn = sync.OnceFunc(func() { close(p.wanted) }), make(chan struct{}, 1)
+	p.nextDone = make(chan struct{})
 	_, _ = rand.Read(p.series[:]) // never fails
 	return p
 }
@@ -115,7 +125,7 @@ func (p *Publisher) Run(ctx context.Context) error {
 	seen, published := new(state), new(state)
 	var due <-chan time.Time // set while heads or a failure wait
 	for overdue := false; ; {
-		changed := p.cfg.Registry.Changed()
+		current := p.beginLook()
 		next, err := describe(p.cfg.Registry, seen, trust.TimeOf(p.cfg.Clock()))
 		if err == nil {
 			seen = next
@@ -128,17 +138,57 @@ func (p *Publisher) Run(ctx context.Context) error {
 			due = time.After(headDelay)
 		}
 		p.setFailure(err)
+		close(current.done)
 		if delay.Sleep(ctx, deltaInterval) != nil {
 			return nil
 		}
 		select {
-		case <-changed:
+		case <-current.outdated:
 			overdue = false
 		case <-due:
 			overdue, due = true, nil
 		case <-ctx.Done():
 			return nil
 		}
+	}
+}
+
+func (p *Publisher) beginLook() look {
+	outdated := p.cfg.Registry.Changed()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.look, p.nextDone = look{outdated, p.nextDone}, make(chan struct{})
+	return p.look
+}
+
+// awaitLook waits until Run has looked at the registry as it is now, or at a later state. Otherwise a reader that asks right after a
+// change would get a pointer to the state before it. Requests start no look of their own, so they add no work and wait about
+// deltaInterval at most. It returns ErrNotReady if the wait ends first. Run must have begun its first look.
+func (p *Publisher) awaitLook(ctx context.Context) error {
+	p.mu.Lock()
+	done := p.look.done
+	if isClosed(p.look.outdated) {
+		done = p.nextDone
+	}
+	p.mu.Unlock()
+	select {
+	case <-done:
+	case <-p.stopped:
+	case <-time.After(maxWait):
+	case <-ctx.Done():
+	}
+	if !isClosed(done) {
+		return ErrNotReady
+	}
+	return nil
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
 	}
 }
 
@@ -232,7 +282,7 @@ func (p *Publisher) Fetch(ctx context.Context, name string) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case n.Kind == delta.KindPointer:
-		return (&delta.Pointer{Series: p.series, Base: kept[len(kept)-1].number, Written: trust.TimeOf(p.cfg.Clock())}).Marshal(), nil
+		return p.pointer(ctx)
 	case !manifest:
 		return p.parts.get(ctx, name, func() ([]byte, error) { return makePart(p.cfg.Registry, kept, n) })
 	case n.Number < kept[0].number || n.Kind == delta.KindDelta && n.Number == 0:
@@ -248,4 +298,13 @@ func (p *Publisher) Fetch(ctx context.Context, name string) ([]byte, error) {
 		m.Provinces = append(m.Provinces, entry.Province)
 	}
 	return m.Marshal(), nil
+}
+
+// pointer returns a pointer to a base with every change so far, except heads that pin nothing new. There must be an edition.
+func (p *Publisher) pointer(ctx context.Context) ([]byte, error) {
+	if err := p.awaitLook(ctx); err != nil {
+		return nil, err
+	}
+	kept, _, _ := p.editions()
+	return (&delta.Pointer{Series: p.series, Base: kept[len(kept)-1].number, Written: trust.TimeOf(p.cfg.Clock())}).Marshal(), nil
 }

@@ -62,6 +62,32 @@ func TestHeadsThatPinNothingNewShareADelta(t *testing.T) {
 	})
 }
 
+func TestOnceRightAfterAChangeHasIt(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		m := w.site()
+		for _, handle := range []string{"a", "b", "c"} {
+			w.revoke(w.a, handle)
+			w.check(m.follower(w.origin.publisher).Once(t.Context()))
+			m.wantStatus(w.a, handle, statuslog.StatusRevoked)
+		}
+	})
+}
+
+func TestRequestsForThePointerCauseNoDelta(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		base := func() uint64 {
+			return must(delta.ReadPointer(must(w.origin.publisher.Fetch(t.Context(), delta.PointerName)))).Base
+		}
+		first := base()
+		for range 10 { // about one second
+			w.revoke(w.a) // a head that pins nothing new
+			if got := base(); got != first {
+				t.Fatalf("the pointer names base %d, want still %d", got, first)
+			}
+		}
+	})
+}
+
 func TestADownloadResumesFromAnotherSource(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.grow(w.a, 16) // with the first leaf: one subtree of 16 leaves in four runs, and one leaf

@@ -181,7 +181,7 @@ func (s *site) follow(sources ...files.Source) *files.Follower {
 	return f
 }
 
-// once follows a source once, after its publisher has seen the last change.
+// once follows a source once, after its publisher has also published the heads that pin nothing new.
 func (s *site) once(source files.Source) error {
 	pass(3 * time.Second)
 	return s.follower(source).Once(s.w.t.Context())
