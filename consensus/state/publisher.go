@@ -12,6 +12,11 @@ type Publisher struct{ s *Source }
 func (w *Publisher) Announce() {
 	w.s.mu.Lock()
 	defer w.s.mu.Unlock()
+	w.announce()
+}
+
+// announce is Announce for a caller that holds the source's mutex.
+func (w *Publisher) announce() {
 	close(w.s.changed)
 	w.s.changed = make(chan struct{})
 }
@@ -24,8 +29,8 @@ func (w *Publisher) Publish(applied *registry.View, v *store.View) error {
 	old := w.s.newest
 	w.s.newest = next
 	w.s.derive()
+	w.announce() // under the same lock, so that no reader sees the new state while the old channel is still open
 	w.s.mu.Unlock()
-	w.Announce()
 	if old == nil {
 		return nil
 	}
