@@ -26,7 +26,7 @@ func TestWriteFailsOverToADiscoveredNode(t *testing.T) {
 		}
 	}
 	grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}, Operated: true}}
-	f, err := nodetest.Start(ctx, nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: 3, Authorities: grants}}})
+	f, err := nodetest.Start(ctx, nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: 3, Authorities: grants}}})
 	check(err)
 	defer f.Close()
 	seed, police := f.Nodes()[0], f.Provinces[home].Authorities[0]

@@ -50,7 +50,7 @@ func TestRecoveryTakesOwnDataFromADirectory(t *testing.T) {
 	mirror := t.TempDir()
 	check(nodetest.Until(ctx, "the stick has the revocation", func() (bool, error) {
 		if errors.Join(files.NewWriter(files.WriterConfig{Dir: written, Source: files.HTTP(here.URL(), nil, "")}).Once(ctx),
-			nodetest.FillFolder(ctx, written, here.Config.Pin(), mirror)) != nil {
+			f.FillFolder(ctx, written, here.Config.Pin(), mirror)) != nil {
 			return false, nil
 		}
 		held := trusttest.Must(folder.Open(mirror, folder.Config{}))

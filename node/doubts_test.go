@@ -76,7 +76,7 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 			t.Errorf("the feed has %+v, want it to end in doubt", rows)
 		}
 		dir := t.TempDir()
-		check(nodetest.Until(ctx, "a new mirror has the doubt", func() (bool, error) { return doubtsByFolder(ctx, there, dir, text) }))
+		check(nodetest.Until(ctx, "a new mirror has the doubt", func() (bool, error) { return doubtsByFolder(ctx, f, there, dir, text) }))
 		response := trusttest.Must(http.Post(there.Client.Base()+"/v1/offline-pack", "application/json", strings.NewReader(`{"provinces":[{"province":"`+string(home)+`"}]}`)))
 		packed := trusttest.Must(packtest.Of(response.Body).Judge(verdict.Request{Credential: text}, pack.Clock{Now: now, Received: now}))
 		wants(t, "pack", packed, verdict.Indeterminate, verdict.AskOnline)
@@ -105,8 +105,8 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 }
 
 // doubtsByFolder brings a mirror's folder up to date from n, and reports whether it leaves the status of a credential in doubt.
-func doubtsByFolder(ctx context.Context, n *nodetest.Node, dir, credential string) (bool, error) {
-	if err := nodetest.FillFolder(ctx, n.URL(), n.Config.Pin(), dir); err != nil {
+func doubtsByFolder(ctx context.Context, f *nodetest.Federation, n *nodetest.Node, dir, credential string) (bool, error) {
+	if err := f.FillFolder(ctx, n.URL(), n.Config.Pin(), dir); err != nil {
 		return false, err
 	}
 	held, err := folder.Open(dir, folder.Config{})

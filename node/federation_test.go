@@ -381,7 +381,7 @@ func TestSubjectsDecide(t *testing.T) {
 // start builds and starts a federation, which ends with the test.
 func start(t *testing.T, ctx context.Context, plan nodetest.Plan) *nodetest.Federation {
 	t.Helper()
-	plan.Dir = t.TempDir()
+	plan.Dir, plan.Sockets = t.TempDir(), true
 	f, err := nodetest.Start(ctx, plan)
 	if err != nil {
 		t.Fatal(err)

@@ -38,7 +38,7 @@ func TestImportedCRLReachesThePack(t *testing.T) {
 		}
 	}
 	grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}, Operated: true}}
-	f, err := nodetest.Start(ctx, nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: home, Authorities: grants}}})
+	f, err := nodetest.Start(ctx, nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: home, Authorities: grants}}})
 	check(err)
 	defer f.Close()
 	n, police := f.Nodes()[0], f.Provinces[home].Authorities[0]

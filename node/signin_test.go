@@ -27,7 +27,7 @@ import (
 
 // startWithOperator starts one cluster without lists and returns an operator's token.
 func startWithOperator(t *testing.T, plan nodetest.ClusterPlan) ([]*nodetest.Node, string) {
-	f, err := nodetest.New(nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{plan}})
+	f, err := nodetest.New(nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{plan}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,7 @@ func TestStartRefused(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
-	f, err := nodetest.New(nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: home}, {Province: elsewhere}}})
+	f, err := nodetest.New(nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: home}, {Province: elsewhere}}})
 	if err != nil {
 		t.Fatal(err)
 	}

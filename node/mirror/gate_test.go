@@ -32,7 +32,7 @@ func TestRevocationPassesADirectory(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	f := trusttest.Must(nodetest.Start(ctx, nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{
+	f := trusttest.Must(nodetest.Start(ctx, nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{
 		Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
 	}}}))
 	t.Cleanup(func() { _ = f.Close() })

@@ -41,7 +41,7 @@ func expect(t *testing.T, name string, run func(*collector, pending), want ...Re
 }
 
 func TestPlainNode(t *testing.T) {
-	f := trusttest.Must(nodetest.Start(t.Context(), nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: "310000", TLS: true}}}))
+	f := trusttest.Must(nodetest.Start(t.Context(), nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: "310000", TLS: true}}}))
 	defer f.Close()
 	cfg := trusttest.Must(config.LoadChecked(f.Nodes()[0].ConfigFile))
 	r := trusttest.Must(Collect(t.Context(), cfg, Options{}))

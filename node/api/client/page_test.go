@@ -59,13 +59,13 @@ func TestProgramsOfThePage(t *testing.T) {
 	run("go", "build", "-buildvcs=false", "-o", "bin/", "./...")
 
 	ctx, folder := t.Context(), t.TempDir()
-	f := trusttest.Must(nodetest.Start(ctx, nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{
+	f := trusttest.Must(nodetest.Start(ctx, nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{
 		Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
 	}}}))
 	defer f.Close()
 	address := f.Nodes()[0].URL()
 	if err := errors.Join(f.PublishAll(ctx), nodetest.Until(ctx, "the folder has a head", func() (bool, error) {
-		return nodetest.FillFolder(ctx, address, f.Chain[0].Digest, folder) == nil, nil
+		return f.FillFolder(ctx, address, f.Chain[0].Digest, folder) == nil, nil
 	})); err != nil {
 		t.Fatal(err)
 	}

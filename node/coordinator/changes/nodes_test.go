@@ -37,7 +37,7 @@ func start(t *testing.T) *country {
 	tier.Integration.Require(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	t.Cleanup(cancel)
-	f, err := nodetest.Start(ctx, nodetest.Plan{Dir: t.TempDir(), StandIns: []trust.Province{centre}, Clusters: []nodetest.ClusterPlan{
+	f, err := nodetest.Start(ctx, nodetest.Plan{Sockets: true, Dir: t.TempDir(), StandIns: []trust.Province{centre}, Clusters: []nodetest.ClusterPlan{
 		{Province: shanghai, Authorities: []trusttest.Grant{{ID: "police", Types: types}}},
 		{Province: zhejiang},
 	}})

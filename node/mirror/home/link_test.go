@@ -61,7 +61,7 @@ func check(t *testing.T, errs ...error) {
 func startCity(t *testing.T) *city {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
-	f, err := nodetest.Start(ctx, nodetest.Plan{Dir: t.TempDir(), Questions: true, Clusters: []nodetest.ClusterPlan{{
+	f, err := nodetest.Start(ctx, nodetest.Plan{Sockets: true, Dir: t.TempDir(), Questions: true, Clusters: []nodetest.ClusterPlan{{
 		Province: province, Store: config.AdapterDialect, Codes: true, Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
 		Configure: func(c *config.Config) { c.Services.OpenTypes = []string{nodetest.LicenceType} },
 	}}})
@@ -262,7 +262,7 @@ func TestEveryNodeShowsAReport(t *testing.T) {
 	tier.Integration.Require(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	f, err := nodetest.Start(ctx, nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: province, Nodes: 2}}})
+	f, err := nodetest.Start(ctx, nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: province, Nodes: 2}}})
 	check(t, err)
 	defer func() { check(t, f.Close()) }()
 	check(t, f.PublishAll(ctx), f.WaitLists(ctx, f.Nodes()[0]))

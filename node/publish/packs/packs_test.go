@@ -38,7 +38,7 @@ func TestPacksFollowTheLog(t *testing.T) {
 		}
 	}
 	grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}}, {ID: "trade", Types: []string{"permit"}}}
-	f, err := nodetest.Start(ctx, nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}}})
+	f, err := nodetest.Start(ctx, nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}}})
 	check(err)
 	defer f.Close()
 	n, police, trade := f.Nodes()[0], f.Provinces["310000"].Authorities[0], f.Provinces["310000"].Authorities[1]

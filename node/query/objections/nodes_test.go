@@ -27,7 +27,7 @@ func TestAcrossProvinces(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	f, err := nodetest.Start(ctx, nodetest.Plan{Dir: t.TempDir(), Questions: true, Clusters: []nodetest.ClusterPlan{
+	f, err := nodetest.Start(ctx, nodetest.Plan{Sockets: true, Dir: t.TempDir(), Questions: true, Clusters: []nodetest.ClusterPlan{
 		{Province: "440000", Nodes: 3, Store: "gbt36906"}, {Province: "310000"},
 	}})
 	check(err)

@@ -30,7 +30,7 @@ import (
 )
 
 func TestCluster(t *testing.T) {
-	f := trusttest.Must(nodetest.New(nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: "310000", Nodes: 2, TLCP: true}}}))
+	f := trusttest.Must(nodetest.New(nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: "310000", Nodes: 2, TLCP: true}}}))
 	ca, other := tlcpcerttest.New(t), tlcpcerttest.New(t)
 	if err := os.WriteFile(other.File, append(other.PEM(), ca.PEM()...), 0o600); err != nil {
 		t.Fatal(err)
@@ -114,7 +114,7 @@ func gateway(t *testing.T, to string, channel transport.Channel, seen io.Writer)
 }
 
 func TestFederation(t *testing.T) {
-	f := trusttest.Must(nodetest.New(nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{
+	f := trusttest.Must(nodetest.New(nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{
 		{Province: "310000", TLCP: true}, {Province: "330000", TLCP: true}, {Province: "340000", TLCP: true},
 	}}))
 	second := f.Nodes()[1].Config.Federation.Listen

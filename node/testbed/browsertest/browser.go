@@ -47,32 +47,15 @@ func Require(t testing.TB) {
 	}
 }
 
-// Start calls Require, starts a federation in this process, and waits until every node has every trust list. It sets plan.Dir.
+// Start calls Require, starts a federation in this process, and waits until every node has every trust list. It sets plan.Sockets.
 // The nodes stop when the test ends.
 func Start(t testing.TB, plan nodetest.Plan) *nodetest.Federation {
 	t.Helper()
 	Require(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	plan.Dir = t.TempDir()
-	f, err := nodetest.Start(ctx, plan)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := f.Close(); err != nil {
-			t.Errorf("stopping the nodes: %v", err)
-		}
-	})
-	if err := f.PublishAll(ctx); err != nil {
-		t.Fatal(err)
-	}
-	for _, n := range f.Nodes() {
-		if err := f.WaitLists(ctx, n); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return f
+	plan.Sockets = true
+	return nodetest.Ready(t, ctx, plan)
 }
 
 // URL returns the plain HTTP address of a console page at n. The empty name stands for the check page.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,10 +21,10 @@ import (
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/mirror"
-	"github.com/hutong-project/hutong/node/security/connect"
 	"github.com/hutong-project/hutong/node/security/signedfile"
 	"github.com/hutong-project/hutong/node/security/tlcp"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
+	"github.com/hutong-project/hutong/node/testbed/memnet"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -34,6 +35,7 @@ type Node struct {
 	ConfigFile string         // read at each Start
 	Config     config.Config  // written by Configure; paths are relative to ConfigFile
 	Client     *client.Client // set by Configure
+	HTTP       *http.Client   // set by Configure: the one that Client uses
 	Pin        string         // the value of HUTONG_CONFIG_PIN, for a signed configuration
 	// TLCP configures Client for a node with api.tlcp. Nil means an anonymous client that trusts api.tlcp.ca.
 	TLCP *tlcp.Config
@@ -44,9 +46,11 @@ type Node struct {
 	Args   []string // replace the arguments, to run another server such as a licence store
 
 	// Otherwise the node runs in this process.
-	Logger *slog.Logger     // required
-	Clock  func() time.Time // nil means the system's
-	Reads  int              // newest format version that the node understands, to imitate another build; 0 means this build's
+	Logger    *slog.Logger     // required
+	Clock     func() time.Time // nil means the system's
+	Reads     int              // newest format version that the node understands, to imitate another build; 0 means this build's
+	Host      *memnet.Host     // its place on a network in memory, which Client then uses too; nil means real sockets
+	KeyRounds int              // see keyfile.Guard.Rounds
 
 	input   string              // of the child
 	current atomic.Pointer[run] // nil while stopped
@@ -67,28 +71,40 @@ func (n *Node) Configure() error {
 	if err != nil {
 		return err
 	}
-	if n.Client, err = n.newClient(); err != nil {
+	transport, err := n.transport()
+	if err != nil {
+		return err
+	}
+	n.HTTP = &http.Client{Transport: transport}
+	if n.Client, err = client.New(n.URL(), client.Config{HTTP: n.HTTP}); err != nil {
 		return err
 	}
 	return config.Write(n.ConfigFile, text)
 }
 
-func (n *Node) newClient() (*client.Client, error) {
+func (n *Node) transport() (*http.Transport, error) {
+	t := client.NewTransport()
+	if n.Host != nil {
+		t.DialContext = n.Host.Network.DialContext
+	}
 	if n.Config.API.TLCP == nil {
-		return client.New("http://"+n.API(), client.Config{})
+		return t, nil
 	}
-	if n.TLCP != nil {
-		return connect.TLCP("https://"+n.API(), n.TLCP)
+	settings := n.TLCP
+	if settings == nil {
+		ca := n.Config.API.TLCP.CA
+		if !filepath.IsAbs(ca) {
+			ca = filepath.Join(filepath.Dir(n.ConfigFile), ca)
+		}
+		files, err := tlcpcert.Open(tlcpcert.Config{Paths: tlcpcert.Paths{CA: ca}})
+		if err != nil {
+			return nil, err
+		}
+		settings = files.ClientConfig()
 	}
-	ca := n.Config.API.TLCP.CA
-	if !filepath.IsAbs(ca) {
-		ca = filepath.Join(filepath.Dir(n.ConfigFile), ca)
-	}
-	files, err := tlcpcert.Open(tlcpcert.Config{Paths: tlcpcert.Paths{CA: ca}})
-	if err != nil {
-		return nil, err
-	}
-	return connect.TLCP("https://"+n.API(), files.ClientConfig())
+	tlcp.ConfigureTransport(t, settings)
+	t.IdleConnTimeout = api.TLCPIdleTimeout - time.Minute // no request races with the node's close
+	return t, nil
 }
 
 // API returns the host and port of the HTTP API.
@@ -131,8 +147,12 @@ func (n *Node) open(r *run) (wait func() error, err error) {
 		return nil, err
 	}
 	cfg.Reads, cfg.Keys.Passphrase, cfg.Source.Pin = n.Reads, n.Config.Keys.Passphrase, n.Pin
+	env := node.Environment{Clock: n.Clock, KeyRounds: n.KeyRounds}
+	if n.Host != nil {
+		env.Network = n.Host
+	}
 	var opened interface{ Run(context.Context) error }
-	if env, log := (node.Environment{Clock: n.Clock}), n.Logger.With("node", n.Name); cfg.Mirror != nil {
+	if log := n.Logger.With("node", n.Name); cfg.Mirror != nil {
 		opened, err = mirror.Open(mirror.Config{Settings: cfg, Logger: log, Environment: env})
 	} else {
 		opened, err = node.OpenIn(env, cfg, log)

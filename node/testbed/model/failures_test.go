@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/datadir"
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/testbed/memnet"
 	"github.com/hutong-project/hutong/node/testbed/model"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -71,7 +72,7 @@ func (w *world) stopNode() bool {
 // isolate cuts a node off from all others.
 func (w *world) isolate(n *member) {
 	w.notef("%s is cut off", n.name)
-	w.network.move(map[*host]int{n.host: 10 + len(w.history)})
+	w.network.Move(map[*memnet.Host]int{n.host: 10 + len(w.history)})
 }
 
 func (w *world) startNode() bool {
@@ -178,10 +179,10 @@ func (w *world) disaster() *province {
 	}
 	w.meanwhile(p)
 	w.lose(p)
-	if side := p.nodes[0].host.side; w.chance("its neighbours fail too", 60) {
+	if side := p.nodes[0].host.Side(); w.chance("its neighbours fail too", 60) {
 		w.notef("the provinces that %s reached are cut off, and it reaches the others", p.Code)
 		w.divide(func(n *member) int {
-			if n.home != p && n.host.side == side {
+			if n.home != p && n.host.Side() == side {
 				return 2
 			}
 			return 1

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/testbed/memnet"
 	"github.com/hutong-project/hutong/node/testbed/model"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
@@ -188,11 +189,11 @@ func (w *world) settle(p *province) {
 
 // divide assigns each node to a side of the network.
 func (w *world) divide(side func(*member) int) {
-	sides := map[*host]int{}
+	sides := map[*memnet.Host]int{}
 	for _, n := range w.verifiers() {
 		sides[n.host] = side(n)
 	}
-	w.network.move(sides)
+	w.network.Move(sides)
 }
 
 // expect waits until every door at every admitted node gives the model's answer about l. It follows heal.

@@ -51,7 +51,7 @@ func (w *world) addMirrors(dir string) {
 		admitMirror(&m.Config, dir, home, nodes)
 		check(m.Configure())
 		w.mirrors = append(w.mirrors, &member{
-			name: name, home: home, cfg: must(config.Load(m.ConfigFile)), host: &host{network: w.network, side: 1},
+			name: name, home: home, cfg: must(config.Load(m.ConfigFile)), host: w.network.NewHost(),
 			truth: w.truth.AddNode(name), feeds: map[*province]*feedReader{}, mirror: new(mirrorRole),
 		})
 		upstreams = []string{"http://" + m.Config.API.Listen}

@@ -2,6 +2,7 @@ package model_test
 
 import (
 	"cmp"
+	"context"
 	"flag"
 	"fmt"
 	"log/slog"
@@ -12,16 +13,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/metrics"
 	"pgregory.net/rapid"
 
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/query/sharing"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/testbed/model"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
 )
 
 var (
@@ -103,7 +103,6 @@ var operations = []operation{
 }
 
 func TestMain(m *testing.M) {
-	metrics.NewBandwidthCounter().LogSentMessage(1) // starts a goroutine that libp2p never ends, so it must be outside of any bubble
 	debug.SetGCPercent(400)
 	os.Exit(m.Run())
 }
@@ -205,11 +204,9 @@ func (w *world) live(t *testing.T, history func()) (failed any) {
 		}()
 		run()
 	}
-	synctest.Test(t, func(*testing.T) {
-		time.Sleep(time.Until(time.Date(2026, 11, 2, 8, 0, 0, 0, time.UTC)))
+	nodetest.Bubble(t, func(*testing.T, context.Context) {
 		guarded(func() { w.found(dir); history() })
 		guarded(w.shutDown)
-		time.Sleep(time.Hour) // for the last timeouts
 	})
 	return failed
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"path/filepath"
 	"slices"
@@ -18,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/node/testbed/memnet"
 	"github.com/hutong-project/hutong/node/testbed/model"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/node/tools/licences"
@@ -49,8 +49,7 @@ type world struct {
 	log     *slog.Logger
 	history []string
 
-	network *network
-	outside *host // of the clients and the licence stores, which reach every node
+	network *memnet.Network
 	client  *http.Transport
 
 	provinces []*province
@@ -122,7 +121,7 @@ type member struct {
 	name  string
 	home  *province
 	cfg   *config.Config
-	host  *host
+	host  *memnet.Host
 	truth *model.Node
 	stop  func() error // nil while it is stopped
 	feeds map[*province]*feedReader
@@ -138,20 +137,7 @@ func now() trust.Time { return trust.TimeOf(time.Now()) }
 
 // found creates the federation, starts it and waits until it has agreed on the first lists.
 func (w *world) found(dir string) {
-	w.network = &network{listeners: map[string]*listener{}, conns: map[*conn]bool{}}
-	w.outside = &host{network: w.network}
-	w.client = &http.Transport{
-		MaxIdleConnsPerHost: 32, DisableCompression: true,
-		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return w.outside.Dial(ctx, address) },
-	}
-	port := 7000
-	plan := nodetest.Plan{Dir: dir, Questions: true, Policy: national.DefaultPolicy(), Ports: func(n int) (ports []int, _ error) {
-		for range n {
-			port++
-			ports = append(ports, port)
-		}
-		return ports, nil
-	}}
+	plan := nodetest.Plan{Dir: dir, Questions: true, Policy: national.DefaultPolicy()}
 	plan.Policy.Clocks.HeadInterval, plan.Policy.Clocks.MaxHeadAge = headInterval, maxHeadAge
 	for _, code := range codes {
 		plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{Province: code, Codes: true, Authorities: []trusttest.Grant{
@@ -160,7 +146,8 @@ func (w *world) found(dir string) {
 	}
 	plan.Clusters[0].Nodes = 3
 	f := must(nodetest.New(plan))
-	w.World = f.World
+	w.World, w.network = f.World, f.Network
+	w.client = &http.Transport{MaxIdleConnsPerHost: 32, DisableCompression: true, DialContext: w.network.DialContext}
 	for _, c := range f.Clusters {
 		w.addProvince(c, f.Askers[c.Province].Token)
 	}
@@ -200,7 +187,7 @@ func (w *world) addProvince(c *localnet.Cluster, askerToken string) {
 	check(licences.Create(p.storeDir(), nodetest.Guard))
 	for _, n := range c.Nodes {
 		m := &member{
-			name: n.Name, home: p, cfg: must(config.Load(n.ConfigFile)), host: &host{network: w.network, side: 1},
+			name: n.Name, home: p, cfg: must(config.Load(n.ConfigFile)), host: n.Host,
 			truth: w.truth.AddNode(p.name()), feeds: map[*province]*feedReader{},
 		}
 		configure(m.cfg, p)
@@ -270,7 +257,7 @@ func (w *world) openStore(p *province) {
 	for _, a := range p.authorities {
 		sealers = append(sealers, copies.Sealer{Key: a.Key})
 	}
-	store, l := must(licences.Open(p.storeDir(), nodetest.Guard, sealers...)), must(w.outside.Listen(p.storeAddress()))
+	store, l := must(licences.Open(p.storeDir(), nodetest.Guard, sealers...)), must(w.network.Listen(p.storeAddress()))
 	stop := background(func(ctx context.Context) error { return store.Serve(ctx, l, w.log) })
 	p.store, p.stopStore = store, func() {
 		check(stop())

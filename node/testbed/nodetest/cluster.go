@@ -64,7 +64,7 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 	}
 	log := cmp.Or(plan.Logger, slog.New(slog.DiscardHandler))
 	if s := f.Stores[p.Code]; s != nil {
-		if err := s.start(c.Dir, cp.Store, &shared, log); err != nil {
+		if err := s.start(f.outside(), c.Dir, cp.Store, &shared, log); err != nil {
 			return err
 		}
 		if cp.Codes {
@@ -92,11 +92,12 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 	if ips == nil {
 		ips = slices.Repeat([]string{"127.0.0.1"}, max(cp.Nodes, 1))
 	}
-	if p.Entry.Peers, err = addNodes(c, shared, ips, plan.Ports); err != nil {
+	if p.Entry.Peers, err = addNodes(c, shared, ips, f.Ports); err != nil {
 		return err
 	}
 	for _, n := range c.Nodes {
 		n.Binary, n.Logger = plan.Binary, log
+		f.place(n)
 		if cp.Configure != nil {
 			cp.Configure(&n.Config)
 		}

@@ -1,7 +1,8 @@
 // Package nodetest gives a trusttest.World real nodes, for tests, benchmarks and fault injection runs.
 //
 // It writes key and configuration files below the plan's directory, and runs the nodes with package localnet. The nodes use Raft and
-// libp2p over TCP and keep their state on disk. The package makes no assertions: failures are returned as errors.
+// libp2p, and keep their state on disk. A test calls Run: its nodes then run in fake time on a network in memory, so that neither the load
+// of the machine nor the hour can change a result. Plan.Sockets is for what only real sockets can show.
 package nodetest
 
 import (
@@ -10,13 +11,14 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net/http"
 	"slices"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/transport/freeports"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/node/testbed/memnet"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -36,8 +38,10 @@ type Plan struct {
 	StandIns []trust.Province
 	// Questions gives each cluster an encryption key, which Publish adds to its trust lists, an asker and the sharing interface.
 	Questions bool
-	// Ports returns n unused ports. Nil means free ports of this machine.
-	Ports func(n int) ([]int, error)
+	// Sockets puts the nodes on the loopback interface, where other programs can reach them. They cannot run in a Bubble then. Binary implies it.
+	Sockets bool
+	// Network is for a test whose own servers must exist before the nodes. Nil means a new one, unless Sockets is set.
+	Network *memnet.Network
 }
 
 // A ClusterPlan describes a province that has nodes.
@@ -68,8 +72,10 @@ type Node = localnet.Node
 type Federation struct {
 	*trusttest.World
 	localnet.Federation
-	Stores map[trust.Province]*Store
-	Askers map[trust.Province]Asker // with Plan.Questions
+	Network *memnet.Network // nil with Plan.Sockets
+	HTTP    *http.Client    // reaches every address of the nodes' network
+	Stores  map[trust.Province]*Store
+	Askers  map[trust.Province]Asker // with Plan.Questions
 
 	SubjectKeys map[trust.Province]*statuslog.SubjectKey // with ClusterPlan.SubjectKey
 
@@ -84,13 +90,14 @@ func New(plan Plan) (*Federation, error) {
 		plan.Policy = national.DefaultPolicy()
 		plan.Policy.Clocks.HeadInterval = 2
 	}
-	if plan.Ports == nil {
-		plan.Ports = freeports.Take
+	if plan.Network == nil && !plan.Sockets && plan.Binary == "" {
+		plan.Network = memnet.New()
 	}
 	if plan.Questions {
 		plan.Policy.FormatVersion = max(plan.Policy.FormatVersion, list.EncryptionFormat)
 	}
 	f := &Federation{questions: plan.Questions, World: trusttest.NewWorld(trusttest.Config{Policy: plan.Policy, Roots: plan.Roots})}
+	f.useNetwork(plan.Network)
 	f.Stores, f.Askers = map[trust.Province]*Store{}, map[trust.Province]Asker{}
 	f.SubjectKeys = map[trust.Province]*statuslog.SubjectKey{}
 	f.withCodes = map[trust.Province]bool{}

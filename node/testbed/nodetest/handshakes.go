@@ -30,7 +30,7 @@ type ClusterPort struct {
 	id      string
 }
 
-// OpenClusterPort listens with the node's TLS or TLCP. change edits the configuration first and may be nil.
+// OpenClusterPort listens on a real socket with the node's TLS or TLCP. change edits the configuration first and may be nil.
 func OpenClusterPort(n *Node, change func(*raftport.Config)) (p *ClusterPort, err error) {
 	cfg := &n.Config
 	p = &ClusterPort{id: cfg.Node}
@@ -84,7 +84,7 @@ func (p *ClusterPort) Handshake(to *ClusterPort) error {
 // A FederationPort is the libp2p transport of a node that does not run.
 type FederationPort struct{ *transport.Transport }
 
-// OpenPort listens like the node and admits the peers of the national list. change edits the configuration first and may be nil.
+// OpenPort listens on a real socket like the node, and admits the peers of the national list. change edits the configuration first and may be nil.
 func (f *Federation) OpenPort(n *Node, change func(*transport.Config)) (p *FederationPort, err error) {
 	cfg := &n.Config
 	c := transport.Config{Listen: cfg.Federation.Listen, Logger: n.Logger, Registerer: prometheus.NewRegistry(), Rejected: func(string) {}}

@@ -6,9 +6,9 @@ import (
 	"log/slog"
 	"path/filepath"
 
-	"github.com/hutong-project/hutong/consensus/transport/freeports"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/mirror"
+	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -17,7 +17,7 @@ import (
 // runs like that cluster's nodes. change may edit it before its start, and may be nil. The mirror may not be ready yet: see WaitReady.
 // The caller stops it.
 func (f *Federation) StartMirror(name string, change func(*Node), upstreams ...string) (*Node, error) {
-	ports, err := freeports.Take(1)
+	ports, err := f.Ports(1)
 	if err != nil {
 		return nil, err
 	}
@@ -25,6 +25,7 @@ func (f *Federation) StartMirror(name string, change func(*Node), upstreams ...s
 	like := c.Nodes[0]
 	m := localnet.NewMirror(filepath.Dir(c.Dir), name, fmt.Sprint("127.0.0.1:", ports[0]), like.Config.Pin(), upstreams...)
 	m.Config.Province, m.Binary, m.Logger = string(c.Province), like.Binary, like.Logger
+	f.place(m)
 	if change != nil {
 		change(m)
 	}
@@ -40,11 +41,11 @@ func WaitReady(ctx context.Context, n *Node) error {
 }
 
 // FillFolder does what `hutong mirror --once` does.
-func FillFolder(ctx context.Context, upstream string, pin trust.Digest, dir string) error {
+func (f *Federation) FillFolder(ctx context.Context, upstream string, pin trust.Digest, dir string) error {
 	cfg := &config.Config{DataDir: dir, NationalPin: pin.String(), Mirror: &config.Mirror{Upstreams: []string{upstream}}}
 	if err := cfg.Complete(); err != nil {
 		return err
 	}
-	_, err := mirror.Once(ctx, mirror.Config{Settings: cfg, Logger: slog.New(slog.DiscardHandler)})
+	_, err := mirror.Once(ctx, mirror.Config{Settings: cfg, Logger: slog.New(slog.DiscardHandler), Environment: server.Environment{Network: f.outside()}})
 	return err
 }

@@ -33,7 +33,7 @@ func TestOldClients(t *testing.T) {
 func testOldClients(t *testing.T, store string) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	f := must(nodetest.Start(ctx, nodetest.Plan{Dir: t.TempDir(), Questions: true, Clusters: []nodetest.ClusterPlan{
+	f := must(nodetest.Start(ctx, nodetest.Plan{Sockets: true, Dir: t.TempDir(), Questions: true, Clusters: []nodetest.ClusterPlan{
 		{Province: asking, Nodes: 3},
 		{Province: home, Store: store, Configure: func(c *config.Config) {
 			c.Services.Rights = append(c.Services.Rights, config.Right{Province: string(asking), Authority: "*", Operations: []string{"search", "copy"}, Law: "test"})

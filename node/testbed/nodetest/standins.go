@@ -42,7 +42,7 @@ func (f *Federation) addStandIns(plan Plan) error {
 	if len(plan.StandIns) == 0 {
 		return nil
 	}
-	ports, err := plan.Ports(len(plan.StandIns))
+	ports, err := f.Ports(len(plan.StandIns))
 	if err != nil {
 		return err
 	}
@@ -55,6 +55,7 @@ func (f *Federation) addStandIns(plan Plan) error {
 		f.Admit(code).Entry.Peers = []national.Peer{{ID: id.String(), Addrs: []string{address}}}
 		s.configs = append(s.configs, federation.Config{
 			Identity: key, Listen: fmt.Sprint("127.0.0.1:", ports[i]), Own: code, Registry: s, Logger: slog.New(slog.DiscardHandler),
+			Network: f.outside(),
 		})
 	}
 	return nil

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -58,7 +58,7 @@ func newStore(p *trusttest.Province) *Store {
 }
 
 // start creates the store below a cluster's directory and adds it to the nodes' configuration.
-func (s *Store) start(clusterDir, dialect string, cfg *config.Config, log *slog.Logger) error {
+func (s *Store) start(network transport.Network, clusterDir, dialect string, cfg *config.Config, log *slog.Logger) error {
 	cfg.Keys.Subject = []string{filepath.Join(clusterDir, "store-subject.pem")}
 	key, err := keyfile.NewSubjectKey(cfg.Keys.Subject[0], Guard)
 	if err != nil {
@@ -75,7 +75,7 @@ func (s *Store) start(clusterDir, dialect string, cfg *config.Config, log *slog.
 	if s.licences, err = licences.Open(dir, Guard, copies.Sealer{Key: s.Authority.Key}); err != nil {
 		return err
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := transport.OrTCP(network).Listen("127.0.0.1:0")
 	if err != nil {
 		return errors.Join(err, s.licences.Close())
 	}
@@ -109,6 +109,7 @@ func (s *Store) Issue(name, number string, more ...ofdbuild.File) (id string, fi
 // Close stops the nodes, the stand-ins and the stores. Only the nodes can be started again.
 func (f *Federation) Close() error {
 	err := errors.Join(f.Federation.Close(), f.standIns.close())
+	f.HTTP.CloseIdleConnections()
 	for _, s := range f.Stores {
 		err = errors.Join(err, s.stop())
 	}

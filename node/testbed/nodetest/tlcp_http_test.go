@@ -28,7 +28,7 @@ func TestStoreOverTLCP(t *testing.T) {
 	ca, subject := tlcpcerttest.New(t), tlcpcert.Subject{Name: "server", Hosts: []string{"127.0.0.1"}}
 	pair, settings := ca.Issue(t, subject), ca.Open(t, subject).ServerConfig(true)
 	store, front := tlcp.NewListener(must(net.Listen("tcp", "127.0.0.1:0")), settings), new(http.Server)
-	f := must(nodetest.Start(ctx, nodetest.Plan{Dir: t.TempDir(), Questions: true, Clusters: []nodetest.ClusterPlan{{
+	f := must(nodetest.Start(ctx, nodetest.Plan{Sockets: true, Dir: t.TempDir(), Questions: true, Clusters: []nodetest.ClusterPlan{{
 		Province: home, Store: "gbt36906",
 		Configure: func(c *config.Config) {
 			front.Handler = httputil.NewSingleHostReverseProxy(must(url.Parse(c.Stores[0].Address)))

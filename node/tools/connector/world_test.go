@@ -50,7 +50,7 @@ func newWorld(t *testing.T, rate config.Rate, approvalAbove uint32) *world {
 	for i := range 24 {
 		plan.Authorities = append(plan.Authorities, trusttest.Grant{ID: fmt.Sprint("office-", i), Types: []string{licenceType}, Operated: true})
 	}
-	f := must(nodetest.New(nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{plan}}))
+	f := must(nodetest.New(nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{plan}}))
 	t.Cleanup(func() { must(0, f.Close()) })
 	must(0, f.Start())
 	must(client.WhileBusy(t.Context(), func() (int, error) { return 0, f.PublishNational(t.Context()) }))

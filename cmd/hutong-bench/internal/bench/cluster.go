@@ -51,7 +51,7 @@ func withTempDir(use func(dir string) error) error {
 // withFederation starts a federation, publishes its lists, calls use and stops the federation. Another program can take a port between
 // its selection and its use, so the start is attempted up to five times.
 func withFederation(ctx context.Context, plan nodetest.Plan, use func(*nodetest.Federation) error) error {
-	plan.Policy = national.DefaultPolicy()
+	plan.Policy, plan.Sockets = national.DefaultPolicy(), true
 	return withTempDir(func(dir string) error {
 		for attempt := 1; ; attempt++ {
 			plan.Dir = filepath.Join(dir, strconv.Itoa(attempt))

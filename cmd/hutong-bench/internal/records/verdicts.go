@@ -44,7 +44,7 @@ func verdictMicroseconds(ctx context.Context, parent string) (float64, error) {
 	if err := keyfile.SaveSM2(key, keyholder.RoleAudit, trusttest.NewKey(), nodetest.Guard); err != nil {
 		return 0, err
 	}
-	f, err := nodetest.Start(ctx, nodetest.Plan{Dir: dir, Clusters: []nodetest.ClusterPlan{{
+	f, err := nodetest.Start(ctx, nodetest.Plan{Sockets: true, Dir: dir, Clusters: []nodetest.ClusterPlan{{
 		Province: "310000", Nodes: 3, Authorities: []trusttest.Grant{{ID: "issuer", Types: []string{"11100000000013127D001"}}},
 		Configure: func(c *config.Config) {
 			c.Keys.Audit, c.Audit.Readers = key, []string{string(trusttest.Must(trusttest.NewKey().Public().MarshalText()))}

@@ -18,7 +18,7 @@ import (
 var manifest = string(trusttest.Must(os.ReadFile("../../../../deploy/kubernetes/hutong.yaml")))
 
 func TestPack(t *testing.T) {
-	f := trusttest.Must(nodetest.New(nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: "310000", Nodes: 3, TLS: true}}}))
+	f := trusttest.Must(nodetest.New(nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: "310000", Nodes: 3, TLS: true}}}))
 	o := Options{Guard: nodetest.Guard}
 	var files []string
 	for _, n := range f.Nodes() {

@@ -16,7 +16,7 @@ import (
 
 func TestSeveralAddresses(t *testing.T) {
 	grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}
-	f := trusttest.Must(nodetest.Start(t.Context(), nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}}}))
+	f := trusttest.Must(nodetest.Start(t.Context(), nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}}}))
 	t.Cleanup(func() { _ = f.Close() })
 	if err := errors.Join(f.PublishAll(t.Context()), f.WaitLists(t.Context(), f.Nodes()[0])); err != nil {
 		t.Fatal(err)

@@ -18,7 +18,7 @@ import (
 )
 
 func TestVerifyReceipt(t *testing.T) {
-	f := trusttest.Must(nodetest.New(nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: "310000"}}}))
+	f := trusttest.Must(nodetest.New(nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: "310000"}}}))
 	t.Cleanup(func() { _ = f.Close() })
 	if err := errors.Join(f.Start(), f.PublishNational(t.Context())); err != nil {
 		t.Fatal(err)
@@ -53,7 +53,7 @@ func TestVerifyReceipt(t *testing.T) {
 
 	dir := t.TempDir()
 	if err := errors.Join(f.PublishAll(t.Context()), nodetest.Until(t.Context(), "the folder has a head", func() (bool, error) {
-		return nodetest.FillFolder(t.Context(), url, f.Chain[0].Digest, dir) == nil, nil
+		return f.FillFolder(t.Context(), url, f.Chain[0].Digest, dir) == nil, nil
 	})); err != nil {
 		t.Fatal(err)
 	}
