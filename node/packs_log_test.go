@@ -1,4 +1,4 @@
-package packs_test
+package node_test
 
 import (
 	"context"
