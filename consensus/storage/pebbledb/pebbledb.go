@@ -13,6 +13,13 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
+// Format is the on-disk version of every database. Raising it is irreversible, so the previous release must already read the new
+// version. The upgrade must not wait for a compaction; see Open.
+//
+// Pebble's default is an older version with row-oriented tables. Their writer keeps channels in a global sync.Pool, and a test crashes
+// if such a channel leaves the synctest bubble that made it.
+const Format = pebble.FormatTableFormatV6
+
 // Open is pebble.Open, but compactions start only when the database has been open for delay, which may be 0. Manual compactions and
 // stalled writes wait until then. Open does not change o, and ignores its CompactionScheduler.
 //

@@ -3,6 +3,8 @@ package store
 import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
+
+	"github.com/hutong-project/hutong/consensus/storage/pebbledb"
 )
 
 // filterBits is the bloom filter size per key. According to Pebble's documentation, 10 bits give about 1% false positives. Each costs a
@@ -21,17 +23,13 @@ func openTables() int {
 	return int(max(1000, min(fileLimit()/4, 1<<16)))
 }
 
-// formatMajorVersion is Pebble's on-disk version. Raising it is irreversible, so the previous release must already read the new
-// version. The upgrade must not wait for a compaction; see pebbledb.Open.
-const formatMajorVersion = pebble.FormatTableFormatV6
-
 func optionsOf(s *Store) *pebble.Options {
 	fs := &dirSyncFS{s.watched, s.cfg.Fatal} // a pointer, because Pebble compares file systems on ingestion
 	o := &pebble.Options{
 		FS:                 fs,
 		Cleaner:            deleter(),
 		Comparer:           comparer,
-		FormatMajorVersion: formatMajorVersion,
+		FormatMajorVersion: pebbledb.Format,
 		Logger:             logger{s.cfg.Logger, s.cfg.Fatal},
 		MaxOpenFiles:       openTables(),
 		MemTableSize:       memTableSize,

@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/fxamacker/cbor/v2"
 
+	"github.com/hutong-project/hutong/consensus/storage/pebbledb"
 	"github.com/hutong-project/hutong/node/base/atomicfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -63,7 +64,7 @@ func openStore(dir string) (*store, error) {
 	if err := os.MkdirAll(filepath.Join(dir, "db"), 0o700); err != nil {
 		return nil, err
 	}
-	options := &pebble.Options{Logger: quiet{pebble.DefaultLogger}, CacheSize: 24 << 20, MemTableSize: 8 << 20}
+	options := &pebble.Options{Logger: quiet{pebble.DefaultLogger}, CacheSize: 24 << 20, MemTableSize: 8 << 20, FormatMajorVersion: pebbledb.Format}
 	db, err := pebble.Open(filepath.Join(dir, "db"), options)
 	if err != nil {
 		return nil, fmt.Errorf("opening %s, which only one connector may use at a time: %w", dir, err)

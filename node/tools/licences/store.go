@@ -16,6 +16,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/hutong-project/hutong/consensus/storage/pebbledb"
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
@@ -114,7 +115,7 @@ func open(dir string, guard keyfile.Guard, o *pebble.Options) (*Store, error) {
 	}
 	valueKey := sm3.HMAC(secret.Bytes(), []byte("hutong store values"))
 	s := &Store{dir: dir, indexKey: sm3.HMAC(secret.Bytes(), []byte("hutong store keys")), cipher: sm4.New([sm4.KeySize]byte(valueKey[:]))}
-	o.Logger = quiet{pebble.DefaultLogger}
+	o.Logger, o.FormatMajorVersion = quiet{pebble.DefaultLogger}, pebbledb.Format
 	if s.db, err = pebble.Open(filepath.Join(dir, databaseDir), o); err != nil {
 		return nil, fmt.Errorf("opening the database in %s, which only one process may use: %w", dir, err)
 	}
