@@ -1,3 +1,5 @@
+//go:build integration
+
 package node_test
 
 import (
@@ -155,42 +157,42 @@ func (g *genuine) anchors(code trust.Province, subject string) []list.Anchor {
 // root, and looks at what every province's node makes of them.
 func TestConformanceGenuineAnchors(t *testing.T) {
 	t.Parallel()
-	g := readGenuine(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
-	defer cancel()
-	plan := nodetest.Plan{Roots: [][]byte{g.root.Raw}, Clusters: []nodetest.ClusterPlan{{Province: observer}}}
-	for code := range g.provinces {
-		plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{Province: code})
-	}
-	f := start(t, ctx, plan)
-	for code := range g.provinces {
-		j := f.Provinces[code]
-		l := j.DraftList()
-		l.Anchors = g.anchors(code, subjectOf(t, code))
-		if err := f.Publish(ctx, l); err != nil {
-			t.Fatalf("a list with %d foreign certificates is taken, so that the rest counts: %v", len(g.foreign), err)
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		g := readGenuine(t)
+		plan := nodetest.Plan{Roots: [][]byte{g.root.Raw}, Clusters: []nodetest.ClusterPlan{{Province: observer}}}
+		for code := range g.provinces {
+			plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{Province: code})
 		}
-	}
-	var first []api.ProvinceState
-	for _, c := range f.Clusters {
-		n := c.Nodes[0]
-		if err := f.WaitLists(ctx, n); err != nil {
-			t.Fatal(err)
+		f := nodetest.Started(t, ctx, plan)
+		for code := range g.provinces {
+			j := f.Provinces[code]
+			l := j.DraftList()
+			l.Anchors = g.anchors(code, subjectOf(t, code))
+			if err := f.Publish(ctx, l); err != nil {
+				t.Fatalf("a list with %d foreign certificates is taken, so that the rest counts: %v", len(g.foreign), err)
+			}
 		}
-		pictures := g.pictures(t, ctx, n)
-		if first == nil {
-			first = pictures
+		var first []api.ProvinceState
+		for _, c := range f.Clusters {
+			n := c.Nodes[0]
+			if err := f.WaitLists(ctx, n); err != nil {
+				t.Fatal(err)
+			}
+			pictures := g.pictures(t, ctx, n)
+			if first == nil {
+				first = pictures
+			}
+			if !reflect.DeepEqual(pictures, first) {
+				t.Errorf("%s shows\n%+v, want what %s shows\n%+v", n.Name, pictures, f.Clusters[0].Nodes[0].Name, first)
+			}
 		}
-		if !reflect.DeepEqual(pictures, first) {
-			t.Errorf("%s shows\n%+v, want what %s shows\n%+v", n.Name, pictures, f.Clusters[0].Nodes[0].Name, first)
+		for code, cas := range g.provinces {
+			for i := range cas {
+				checkSilent(t, ctx, f.Clusters[0].Nodes[0], code, i)
+			}
 		}
-	}
-	for code, cas := range g.provinces {
-		for i := range cas {
-			checkSilent(t, ctx, f.Clusters[0].Nodes[0], code, i)
-		}
-	}
-	t.Logf("%d provinces, %d certificates under other roots", len(g.provinces), len(g.foreign))
+		t.Logf("%d provinces, %d certificates under other roots", len(g.provinces), len(g.foreign))
+	})
 }
 
 func subjectOf(t *testing.T, code trust.Province) string {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package node_test
 
 import (
@@ -30,6 +32,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+// The holder has a real socket, so the test runs on the real clock.
 func TestAuditLogWithAHolder(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -48,7 +51,7 @@ func TestAuditLogWithAHolder(t *testing.T) {
 		c.Keys.Holder, c.Keys.Audit = holder.Socket, keyFile
 		c.Audit = config.Audit{MinFreeMiB: 1, Readers: []string{string(trusttest.Must(reader.Public().MarshalText()))}}
 	}
-	f := start(t, ctx, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: "gbt36906", Configure: audited}, {Province: elsewhere}}})
+	f := nodetest.Started(t, ctx, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: "gbt36906", Configure: audited}, {Province: elsewhere}}})
 	n, abroad, token := f.Clusters[0].Nodes[0], f.Clusters[1].Nodes[0], f.Askers[home].Token
 	check(f.PublishAll(ctx))
 	check(f.WaitLists(ctx, n))
@@ -59,7 +62,7 @@ func TestAuditLogWithAHolder(t *testing.T) {
 	post := func(path, token, body string) {
 		r := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodPost, "http://"+n.API()+path, strings.NewReader(body)))
 		r.Header.Set("Authorization", "Bearer "+token)
-		check(trusttest.Must(http.DefaultClient.Do(r)).Body.Close())
+		check(trusttest.Must(n.HTTP.Do(r)).Body.Close())
 	}
 
 	loginFile := filepath.Join(t.TempDir(), "li.pem")
@@ -70,7 +73,7 @@ func TestAuditLogWithAHolder(t *testing.T) {
 	signed := func(path, signed, sent string) string {
 		r := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodPost, "http://"+n.API()+path, strings.NewReader(sent)))
 		check(signer.Sign(r, []byte(signed), nonces.Challenge, time.Now()))
-		resp := trusttest.Must(http.DefaultClient.Do(r))
+		resp := trusttest.Must(n.HTTP.Do(r))
 		defer resp.Body.Close()
 		return string(trusttest.Must(io.ReadAll(resp.Body)))
 	}

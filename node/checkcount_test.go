@@ -1,3 +1,5 @@
+//go:build integration
+
 package node_test
 
 import (
@@ -9,7 +11,6 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
@@ -39,37 +40,37 @@ func (w work) matches(want work) bool {
 //
 // The test is not parallel, because the probe observes the whole process.
 func TestChecksOfOneRevocation(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
-	defer cancel()
-	p := startPair(t, ctx, 3)
-	leader, err := p.Clusters[0].WaitLeader(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	nodes := p.Clusters[0].Nodes
-	follower := nodes[(slices.Index(nodes, leader)+1)%len(nodes)]
-	for _, test := range []struct {
-		name      string
-		authority *trusttest.Authority
-		through   *nodetest.Node
-		want      []work // any of them
-	}{
-		{"three nodes to one, through the leader", p.police, leader, []work{{6, 2, 9, 2, 2}}},
-		{"three nodes to one, through a follower", p.police, follower, []work{{7, 2, 9, 2, 2}}},
-		{"three nodes to one, signed by the operator", p.hospital, leader, []work{{6, 2, 9, 2, 2}}},
-		{"one node to three, received by the leader or by a follower", p.bureau, p.there, []work{{6, 2, 7, 2, 4}, {6, 2, 8, 3, 5}}},
-	} {
-		// The periodic exchange of heads or the audit may coincide with a revocation, so one undisturbed attempt is enough.
-		var got []work
-		for len(got) == 0 || !slices.ContainsFunc(test.want, got[len(got)-1].matches) {
-			if len(got) == 4 {
-				t.Errorf("%s: work = %+v, want one of %+v", test.name, got, test.want)
-				break
-			}
-			got = append(got, countRevocation(t, ctx, p, test.authority, test.through))
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		p := startPair(t, ctx, 3)
+		leader, err := p.Clusters[0].WaitLeader(ctx)
+		if err != nil {
+			t.Fatal(err)
 		}
-		t.Logf("%s: %+v", test.name, got[len(got)-1])
-	}
+		nodes := p.Clusters[0].Nodes
+		follower := nodes[(slices.Index(nodes, leader)+1)%len(nodes)]
+		for _, test := range []struct {
+			name      string
+			authority *trusttest.Authority
+			through   *nodetest.Node
+			want      []work // any of them
+		}{
+			{"three nodes to one, through the leader", p.police, leader, []work{{6, 2, 9, 2, 2}}},
+			{"three nodes to one, through a follower", p.police, follower, []work{{7, 2, 9, 2, 2}}},
+			{"three nodes to one, signed by the operator", p.hospital, leader, []work{{6, 2, 9, 2, 2}}},
+			{"one node to three, received by the leader or by a follower", p.bureau, p.there, []work{{6, 2, 7, 2, 4}, {6, 2, 8, 3, 5}}},
+		} {
+			// The periodic exchange of heads or the audit may coincide with a revocation, so one undisturbed attempt is enough.
+			var got []work
+			for len(got) == 0 || !slices.ContainsFunc(test.want, got[len(got)-1].matches) {
+				if len(got) == 4 {
+					t.Errorf("%s: work = %+v, want one of %+v", test.name, got, test.want)
+					break
+				}
+				got = append(got, countRevocation(t, ctx, p, test.authority, test.through))
+			}
+			t.Logf("%s: %+v", test.name, got[len(got)-1])
+		}
+	})
 }
 
 // countRevocation revokes a credential and returns the work on its batch and on the first head that pins the batch.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package node_test
 
 import (
@@ -7,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/node"
@@ -20,50 +21,50 @@ import (
 // One node has the province's subject key. The other members fetch it once a trust list names it, and a non-member never gets it.
 func TestSubjectKeySpreadsInsideTheCluster(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		check := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	p := startPair(t, ctx, 3)
-	nodes := p.Clusters[0].Nodes
-	check(p.there.Stop()) // no other province can relay the key
-	check(nodes[2].Stop())
-	cfg, err := config.Load(nodes[2].ConfigFile)
-	check(err)
-	cfg.Keys.Subject = []string{filepath.Join(t.TempDir(), "subject.pem")}
-	key, err := keyfile.NewSubjectKey(cfg.Keys.Subject[0], nodetest.Guard)
-	check(err)
-	holder, err := node.Open(cfg, slog.New(slog.DiscardHandler))
-	check(err)
-	running, stop := context.WithCancel(ctx) // it may win an election, and must then do a leader's work
-	ended := make(chan error, 1)
-	go func() { ended <- holder.Run(running) }()
-	defer func() { stop(); <-ended }()
+		p := startPair(t, ctx, 3)
+		nodes := p.Clusters[0].Nodes
+		check(p.there.Stop()) // no other province can relay the key
+		check(nodes[2].Stop())
+		cfg, err := config.Load(nodes[2].ConfigFile)
+		check(err)
+		cfg.Keys.Subject = []string{filepath.Join(t.TempDir(), "subject.pem")}
+		key, err := keyfile.NewSubjectKey(cfg.Keys.Subject[0], nodetest.Guard)
+		check(err)
+		holder, err := node.OpenIn(node.Environment{Network: nodes[2].Host, KeyRounds: 1}, cfg, slog.New(slog.DiscardHandler))
+		check(err)
+		running, stop := context.WithCancel(ctx) // it may win an election, and must then do a leader's work
+		ended := make(chan error, 1)
+		go func() { ended <- holder.Run(running) }()
+		defer func() { stop(); <-ended }()
 
-	member, err := config.Load(nodes[0].ConfigFile)
-	check(err)
-	request := func(from string) ([]byte, error) {
-		return transport.Ask[[]byte](ctx, holder.LinkFrom(from), cfg.Node, "subject-key", key.Digest())
-	}
-	if got, err := request(member.Node); err != nil || len(got) != 0 {
-		t.Errorf("request for an unlisted key = %d bytes, %v, want none", len(got), err)
-	}
-	next := p.lists.DraftList()
-	next.SubjectKeyDigest = key.Digest()
-	check(p.Publish(ctx, next))
-	check(nodetest.Until(ctx, "a member has stored the key", func() (bool, error) {
-		_, err := os.Stat(filepath.Join(member.DataDir, "subject-keys", key.Digest().String()+".pem"))
-		return err == nil, nil
-	}))
-	if got, err := request(member.Node); err != nil || !bytes.Equal(got, key.Bytes()) {
-		t.Errorf("request of a member = %d bytes, %v, want the key", len(got), err)
-	}
-	_, err = request("removed")
-	if refusal, ok := trust.AsRefusal(err); !ok || refusal.Code != trust.UnknownMember {
-		t.Errorf("request of a non-member = %v, want %s", err, trust.UnknownMember)
-	}
+		member, err := config.Load(nodes[0].ConfigFile)
+		check(err)
+		request := func(from string) ([]byte, error) {
+			return transport.Ask[[]byte](ctx, holder.LinkFrom(from), cfg.Node, "subject-key", key.Digest())
+		}
+		if got, err := request(member.Node); err != nil || len(got) != 0 {
+			t.Errorf("request for an unlisted key = %d bytes, %v, want none", len(got), err)
+		}
+		next := p.lists.DraftList()
+		next.SubjectKeyDigest = key.Digest()
+		check(p.Publish(ctx, next))
+		check(nodetest.Until(ctx, "a member has stored the key", func() (bool, error) {
+			_, err := os.Stat(filepath.Join(member.DataDir, "subject-keys", key.Digest().String()+".pem"))
+			return err == nil, nil
+		}))
+		if got, err := request(member.Node); err != nil || !bytes.Equal(got, key.Bytes()) {
+			t.Errorf("request of a member = %d bytes, %v, want the key", len(got), err)
+		}
+		_, err = request("removed")
+		if refusal, ok := trust.AsRefusal(err); !ok || refusal.Code != trust.UnknownMember {
+			t.Errorf("request of a non-member = %v, want %s", err, trust.UnknownMember)
+		}
+	})
 }

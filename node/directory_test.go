@@ -1,3 +1,5 @@
+//go:build integration
+
 package node_test
 
 import (
@@ -7,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/federation/files"
@@ -19,52 +20,51 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // A revocation is in no backup, and the only other province never answers. A memory stick gives it back to the restored cluster.
 func TestRecoveryTakesOwnDataFromADirectory(t *testing.T) {
-	tier.Integration.Require(t)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	check := func(errs ...error) {
-		t.Helper()
-		if err := errors.Join(errs...); err != nil {
-			t.Fatal(err)
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		check := func(errs ...error) {
+			t.Helper()
+			if err := errors.Join(errs...); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	token, written, stick := "", t.TempDir(), filepath.Join(t.TempDir(), "stick")
-	f := start(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
-		{Province: home, Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}}}, Configure: func(c *config.Config) {
-			token, c.Federation.Directory = trusttest.Must(access.AddOperatorToken(c.API.Tokens, "operator")), stick
-		}},
-		{Province: elsewhere},
-	}})
-	here, police := f.Clusters[0].Nodes[0], f.Provinces[home].Authorities[0]
-	check(f.PublishAll(ctx), f.WaitLists(ctx, here), f.Clusters[1].Nodes[0].Stop())
-	var backup bytes.Buffer
-	trusttest.Must(here.Client.Snapshot(ctx, token, &backup))
-	code, handle := police.Issue()
-	trusttest.Must(here.Client.PushBatch(ctx, police.Token, police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked))))
-	mirror := t.TempDir()
-	check(nodetest.Until(ctx, "the stick has the revocation", func() (bool, error) {
-		if errors.Join(files.NewWriter(files.WriterConfig{Dir: written, Source: files.HTTP(here.URL(), nil, "")}).Once(ctx),
-			f.FillFolder(ctx, written, here.Config.Pin(), mirror)) != nil {
-			return false, nil
-		}
-		held := trusttest.Must(folder.Open(mirror, folder.Config{}))
-		return held.Judge(code, verdict.Input{}).Has(verdict.CredentialRevoked), held.Close()
-	}))
+		token, written, stick := "", t.TempDir(), filepath.Join(t.TempDir(), "stick")
+		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+			{Province: home, Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}}}, Configure: func(c *config.Config) {
+				token, c.Federation.Directory = trusttest.Must(access.AddOperatorToken(c.API.Tokens, "operator")), stick
+			}},
+			{Province: elsewhere},
+		}})
+		here, police := f.Clusters[0].Nodes[0], f.Provinces[home].Authorities[0]
+		check(f.PublishAll(ctx), f.WaitLists(ctx, here), f.Clusters[1].Nodes[0].Stop())
+		var backup bytes.Buffer
+		trusttest.Must(here.Client.Snapshot(ctx, token, &backup))
+		code, handle := police.Issue()
+		trusttest.Must(here.Client.PushBatch(ctx, police.Token, police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked))))
+		mirror := t.TempDir()
+		check(nodetest.Until(ctx, "the stick has the revocation", func() (bool, error) {
+			if errors.Join(files.NewWriter(files.WriterConfig{Dir: written, Source: files.HTTP(here.URL(), f.HTTP, "")}).Once(ctx),
+				f.FillFolder(ctx, written, here.Config.Pin(), mirror)) != nil {
+				return false, nil
+			}
+			held := trusttest.Must(folder.Open(mirror, folder.Config{}))
+			return held.Judge(code, verdict.Input{}).Has(verdict.CredentialRevoked), held.Close()
+		}))
 
-	check(here.Stop(), os.RemoveAll(here.DataDir()))
-	trusttest.Must(node.Restore(trusttest.Must(config.Load(here.ConfigFile)), &backup, repair.RestoreOptions{}, here.Logger))
-	check(here.Start(), os.Rename(written, stick))
-	here.Client.Close()
-	check(nodetest.Until(ctx, "the cluster has its batch back", func() (bool, error) {
-		p, _, err := here.ProvinceState(ctx, home)
-		return err == nil && p.Log.Size == 1, nil
-	}))
-	check(here.Client.ChangeMember(ctx, token, "give-up", api.GiveUp{Province: elsewhere}), nodetest.WaitReady(ctx, here))
-	becomes(t, ctx, here, code, verdict.Invalid, verdict.CredentialRevoked)
+		check(here.Stop(), os.RemoveAll(here.DataDir()))
+		trusttest.Must(node.Restore(trusttest.Must(config.Load(here.ConfigFile)), &backup, repair.RestoreOptions{}, here.Logger))
+		check(here.Start(), os.Rename(written, stick))
+		here.Client.Close()
+		check(nodetest.Until(ctx, "the cluster has its batch back", func() (bool, error) {
+			p, _, err := here.ProvinceState(ctx, home)
+			return err == nil && p.Log.Size == 1, nil
+		}))
+		check(here.Client.ChangeMember(ctx, token, "give-up", api.GiveUp{Province: elsewhere}), nodetest.WaitReady(ctx, here))
+		becomes(t, ctx, here, code, verdict.Invalid, verdict.CredentialRevoked)
+	})
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package node_test
 
 import (
@@ -9,7 +11,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,6 +24,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/connect"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/node/security/keys/keyholder/frame"
@@ -33,7 +35,6 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -72,8 +73,8 @@ func (h *faultyHolder) relay(node net.Conn) {
 }
 
 // startHeld starts a pair, moves the keys at home into holders, and restarts those nodes without a passphrase.
+// A holder has a real socket, so these tests run on the real clock.
 func startHeld(t *testing.T, ctx context.Context, nodes int, tlcp bool) (*pair, map[*nodetest.Node]*faultyHolder) {
-	tier.Integration.Require(t)
 	t.Parallel()
 	must := func(err error) {
 		t.Helper()
@@ -99,6 +100,10 @@ func startHeld(t *testing.T, ctx context.Context, nodes int, tlcp bool) (*pair, 
 	return p, holders
 }
 
+func examine(ctx context.Context, n *nodetest.Node) *doctor.Report {
+	return doctor.Examine(ctx, doctor.Options{Node: n.URL(), Client: connect.Config{Dial: n.Host.Network.DialContext}, Now: trust.TimeOf(time.Now())})
+}
+
 func awaitHolderWarning(t *testing.T, ctx context.Context, n *nodetest.Node, want bool) {
 	t.Helper()
 	if err := nodetest.Until(ctx, "the status tells the holder's state", func() (bool, error) {
@@ -107,10 +112,10 @@ func awaitHolderWarning(t *testing.T, ctx context.Context, n *nodetest.Node, wan
 	}); err != nil {
 		t.Fatal(err)
 	}
-	response := trusttest.Must(http.Get("http://" + n.API() + "/metrics"))
+	response := trusttest.Must(n.HTTP.Get("http://" + n.API() + "/metrics"))
 	defer response.Body.Close()
 	metric := strings.Contains(string(trusttest.Must(io.ReadAll(response.Body))), "\nhutong_key_holder_failing 1")
-	report := doctor.Examine(ctx, doctor.Options{Node: "http://" + n.API(), Now: trust.TimeOf(time.Now())})
+	report := examine(ctx, n)
 	found := slices.ContainsFunc(report.Findings, func(f doctor.Finding) bool { return f.Check == "key-holder" })
 	log := string(trusttest.Must(os.ReadFile(n.ConfigFile + ".log")))
 	logged := strings.LastIndex(log, "holder does not work") > strings.LastIndex(log, "holder works again")
@@ -141,7 +146,7 @@ func TestNodeOutlivesItsKeyHolder(t *testing.T) {
 				return err
 			}
 			refused(t, ctx, p, []refusal{{"events", push, 503, "busy"}})
-			response := trusttest.Must(http.Post("http://"+p.here.API()+"/v1/verify/receipt", "text/plain", strings.NewReader(text)))
+			response := trusttest.Must(p.HTTP.Post("http://"+p.here.API()+"/v1/verify/receipt", "text/plain", strings.NewReader(text)))
 			if response.Body.Close(); response.StatusCode != 503 {
 				t.Errorf("a receipt: %s, want 503", response.Status)
 			}
@@ -229,7 +234,7 @@ func TestRestoreBelowAMark(t *testing.T) {
 	must(p.here.Stop(), os.RemoveAll(p.here.DataDir()))
 	trusttest.Must(node.Restore(trusttest.Must(config.Load(p.here.ConfigFile)), &backup, repair.RestoreOptions{}, p.here.Logger))
 	must(p.there.Start(), p.here.Start(), nodetest.Until(ctx, "the doctor names the way out", func() (bool, error) {
-		report := doctor.Examine(ctx, doctor.Options{Node: "http://" + p.here.API(), Now: trust.TimeOf(time.Now())})
+		report := examine(ctx, p.here)
 		return strings.Contains(fmt.Sprint(report.Findings), "keys reset-mark"), nil
 	}))
 	trusttest.Must(holders[p.here].Server.ResetMark("head/"+string(home), "restored"))

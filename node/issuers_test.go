@@ -30,11 +30,9 @@ type twoIssuers struct {
 	a, b *trusttest.Authority
 }
 
-func startTwoIssuers(t *testing.T) twoIssuers {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	t.Cleanup(cancel)
+func startTwoIssuers(t *testing.T, ctx context.Context) twoIssuers {
 	types := []string{nodetest.LicenceType}
-	f := start(t, ctx, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{{
+	f := nodetest.Started(t, ctx, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{{
 		Province: home, Store: "gbt36906", Authorities: []trusttest.Grant{{ID: "a", Types: types, Operated: true}, {ID: "b", Types: types, Operated: true}},
 	}}})
 	w := twoIssuers{t, ctx, f, f.Nodes()[0], f.Provinces[home].Authorities[0], f.Provinces[home].Authorities[1]}
@@ -70,50 +68,56 @@ func (w twoIssuers) refused(what string, err error, code string) {
 }
 
 func TestADoubtIsNotClearedCheaply(t *testing.T) {
-	w := startTwoIssuers(t)
-	p, now := w.f.Provinces[home], trust.TimeOf(time.Now())
-	stolen, _ := w.a.Issue()
-	older := p.CA.CRL(certs.CRLTemplate{Number: big.NewInt(1), ThisUpdate: now - 600, NextUpdate: now + trusttest.Day})
-	newer := p.CA.CRL(certs.CRLTemplate{Number: big.NewInt(2), ThisUpdate: now - 60, NextUpdate: now + trusttest.Day, Entries: []certs.RevokedEntry{
-		{SerialDER: w.a.Certificate.SerialDER, Revoked: now - 60, Invalid: now - trusttest.Day, Reason: certs.KeyCompromise},
-	}})
-	trusttest.Must(w.n.Client.ImportCRL(w.ctx, w.a.Token, newer))
-	revoked, handle := w.b.Issue()
-	event := api.Event{Handle: hex.EncodeToString(handle[:]), Status: "revoked"}
-	last := trusttest.Must(w.push(w.b, "revocation", event))
-	w.publish(func(l *list.List) {
-		l.OperatorStatusKeys, l.ApprovalAbove = []list.StatusKey{{Key: p.OperatorKey().Public(), From: last.Position + 1}}, 100
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		w := startTwoIssuers(t, ctx)
+		p, now := w.f.Provinces[home], trust.TimeOf(time.Now())
+		stolen, _ := w.a.Issue()
+		older := p.CA.CRL(certs.CRLTemplate{Number: big.NewInt(1), ThisUpdate: now - 600, NextUpdate: now + trusttest.Day})
+		newer := p.CA.CRL(certs.CRLTemplate{Number: big.NewInt(2), ThisUpdate: now - 60, NextUpdate: now + trusttest.Day, Entries: []certs.RevokedEntry{
+			{SerialDER: w.a.Certificate.SerialDER, Revoked: now - 60, Invalid: now - trusttest.Day, Reason: certs.KeyCompromise},
+		}})
+		trusttest.Must(w.n.Client.ImportCRL(w.ctx, w.a.Token, newer))
+		revoked, handle := w.b.Issue()
+		event := api.Event{Handle: hex.EncodeToString(handle[:]), Status: "revoked"}
+		last := trusttest.Must(w.push(w.b, "revocation", event))
+		w.publish(func(l *list.List) {
+			l.OperatorStatusKeys, l.ApprovalAbove = []list.StatusKey{{Key: p.OperatorKey().Public(), From: last.Position + 1}}, 100
+		})
+
+		trusttest.Must(w.n.Client.ImportCRL(w.ctx, w.b.Token, older))
+		w.want("after an older CRL", stolen, verdict.StatusInDoubt)
+		trusttest.Must(w.n.Client.ImportCRL(w.ctx, w.a.Token, newer))
+		w.want("after the same CRL again", stolen, verdict.CertificateRevoked)
+
+		event.Status = "valid"
+		_, err := w.push(w.b, "lift", event)
+		w.refused("a lift by one officer", err, "approval-required")
+		w.want("after that", revoked, verdict.StatusInDoubt)
 	})
-
-	trusttest.Must(w.n.Client.ImportCRL(w.ctx, w.b.Token, older))
-	w.want("after an older CRL", stolen, verdict.StatusInDoubt)
-	trusttest.Must(w.n.Client.ImportCRL(w.ctx, w.a.Token, newer))
-	w.want("after the same CRL again", stolen, verdict.CertificateRevoked)
-
-	event.Status = "valid"
-	_, err := w.push(w.b, "lift", event)
-	w.refused("a lift by one officer", err, "approval-required")
-	w.want("after that", revoked, verdict.StatusInDoubt)
 }
 
 func TestOneAuthorityOwnsAnIdentifier(t *testing.T) {
-	w := startTwoIssuers(t)
-	id := trusttest.Must(identifier.NewLicence(nodetest.LicenceType, w.a.Code, "X1", 1)).Text()
-	_, err := w.push(w.b, "foreign", api.Event{Identifier: id, Status: "revoked"})
-	w.refused("an event about another's identifier", err, "malformed")
-	lookUp := api.StatusRequest{Province: home, Identifier: id}
-	_, err = w.n.Client.LookupStatus(w.ctx, w.b.Token, lookUp)
-	w.refused("a look-up of it", err, "unknown-authority")
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		w := startTwoIssuers(t, ctx)
+		id := trusttest.Must(identifier.NewLicence(nodetest.LicenceType, w.a.Code, "X1", 1)).Text()
+		_, err := w.push(w.b, "foreign", api.Event{Identifier: id, Status: "revoked"})
+		w.refused("an event about another's identifier", err, "malformed")
+		lookUp := api.StatusRequest{Province: home, Identifier: id}
+		_, err = w.n.Client.LookupStatus(w.ctx, w.b.Token, lookUp)
+		w.refused("a look-up of it", err, "unknown-authority")
 
-	claims := w.b.Claims()
-	copy(claims.Handle[:], trusttest.Must(hex.DecodeString(trusttest.Must(w.n.Client.LookupStatus(w.ctx, w.a.Token, lookUp)).Handle)))
-	claims.Face = []credential.Claim{{Name: "证照标识", Value: id}}
-	w.want("a code with it", w.b.Encode(claims), verdict.AuthorityMismatch)
+		claims := w.b.Claims()
+		copy(claims.Handle[:], trusttest.Must(hex.DecodeString(trusttest.Must(w.n.Client.LookupStatus(w.ctx, w.a.Token, lookUp)).Handle)))
+		claims.Face = []credential.Claim{{Name: "证照标识", Value: id}}
+		w.want("a code with it", w.b.Encode(claims), verdict.AuthorityMismatch)
 
-	id = trusttest.Must(identifier.NewLicence(nodetest.LicenceType, trusttest.AuthorityCode(home, 77), "X1", 1)).Text()
-	trusttest.Must(w.push(w.b, "unlisted", api.Event{Identifier: id, Status: "revoked"}))
-	question := api.Question{Operation: ask.Status, Identifier: id, Province: home}
-	if a := trusttest.Must(w.n.Client.Ask(w.ctx, w.f.Askers[home].Token, question)); a.Status == "revoked" || a.Status == "active" {
-		t.Errorf("the status of an identifier that either authority may have issued = %q, want none", a.Status)
-	}
+		id = trusttest.Must(identifier.NewLicence(nodetest.LicenceType, trusttest.AuthorityCode(home, 77), "X1", 1)).Text()
+		trusttest.Must(w.push(w.b, "unlisted", api.Event{Identifier: id, Status: "revoked"}))
+		question := api.Question{Operation: ask.Status, Identifier: id, Province: home}
+		if a := trusttest.Must(w.n.Client.Ask(w.ctx, w.f.Askers[home].Token, question)); a.Status == "revoked" || a.Status == "active" {
+			t.Errorf("the status of an identifier that either authority may have issued = %q, want none", a.Status)
+		}
+	})
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package node_test
 
 import (
@@ -25,70 +27,69 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // A province loses all three nodes under load and restores an old backup. Every published batch returns at its position, no two
 // observed heads conflict, and the province accepts new batches.
 func TestLosingACluster(t *testing.T) {
-	tier.Integration.Require(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
-	defer cancel()
-	watching, stop := context.WithCancel(ctx)
-	defer stop()
-	l := startLoss(ctx, t, watching)
-	f := l.f
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		watching, stop := context.WithCancel(ctx)
+		defer stop()
+		l := startLoss(ctx, t, watching)
+		f := l.f
 
-	l.push(ctx)
-	saved := l.backup(ctx)
-	load, stopLoad := context.WithCancel(ctx)
-	var group sync.WaitGroup
-	group.Go(func() { l.load(load) })
-	l.push(ctx)
-	l.until(ctx, "load since the backup that others hold", func() bool { return l.heldByOthers(ctx) >= 20 })
-	l.loseAll()
-	stopLoad()
-	group.Wait()
-	_, old, err := backup.Inspect(bytes.NewReader(saved), store.Disk, t.TempDir(), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.survived = l.heldByOthers(ctx)
-	if had := old.Provinces[home].Log.Size; had+10 > l.survived {
-		t.Errorf("the backup has %d of %d leaves that others hold, want it to lack some", had, l.survived)
-	}
-	l.restore(saved)
-
-	for _, n := range f.Clusters[0].Nodes {
-		if err := n.Start(); err != nil {
+		l.push(ctx)
+		saved := l.backup(ctx)
+		load, stopLoad := context.WithCancel(ctx)
+		var group sync.WaitGroup
+		group.Go(func() { l.load(load) })
+		l.push(ctx)
+		l.until(ctx, "load since the backup that others hold", func() bool { return l.heldByOthers(ctx) >= 20 })
+		l.loseAll()
+		stopLoad()
+		group.Wait()
+		_, old, err := backup.Inspect(bytes.NewReader(saved), store.Disk, t.TempDir(), nil)
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	l.until(ctx, "the cluster is settled", func() bool {
-		state, err := f.Clusters[0].Nodes[0].Client.Node(ctx)
-		return err == nil && state.Leader != "" && state.Recovering == ""
+		l.survived = l.heldByOthers(ctx)
+		if had := old.Provinces[home].Log.Size; had+10 > l.survived {
+			t.Errorf("the backup has %d of %d leaves that others hold, want it to lack some", had, l.survived)
+		}
+		l.restore(saved)
+
+		for _, n := range f.Clusters[0].Nodes {
+			if err := n.Start(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		l.until(ctx, "the cluster is settled", func() bool {
+			state, err := f.Clusters[0].Nodes[0].Client.Node(ctx)
+			return err == nil && state.Leader != "" && state.Recovering == ""
+		})
+		l.checkPublished(ctx)
+		l.push(ctx)
+		if got := l.heldByOthers(ctx); got <= l.survived {
+			t.Errorf("leaves that another province holds after the next batch = %d, want more than %d", got, l.survived)
+		}
+		stop()
+		l.checkHeads()
 	})
-	l.checkPublished(ctx)
-	l.push(ctx)
-	if got := l.heldByOthers(ctx); got <= l.survived {
-		t.Errorf("leaves that another province holds after the next batch = %d, want more than %d", got, l.survived)
-	}
-	stop()
-	l.checkHeads()
 }
 
 // startLoss starts three nodes of home with an authority, and two other provinces, and watches the heads that these see until
 // watching ends.
 func startLoss(ctx context.Context, t *testing.T, watching context.Context) *loss {
 	t.Helper()
-	f := start(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+	f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 		{Province: home, Nodes: 3, Types: []string{licence}, Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}}}},
 		{Province: elsewhere}, {Province: "440000"},
 	}})
 	if err := f.PublishAll(ctx); err != nil {
 		t.Fatal(err)
 	}
-	l := &loss{t: t, f: f, police: f.Provinces[home].Authorities[0]}
+	l := &loss{t: t, f: f, police: f.Provinces[home].Authorities[0], pushing: make(chan struct{}, 1)}
 	for _, n := range []*nodetest.Node{l.witness(1), l.witness(2)} {
 		if err := f.WaitLists(ctx, n); err != nil {
 			t.Fatal(err)
@@ -106,7 +107,7 @@ type loss struct {
 
 	survived uint64 // leaves that other provinces hold of the lost cluster
 
-	pushing sync.Mutex // batches have numbers
+	pushing chan struct{} // a lock, because batches have numbers; waiting for a sync.Mutex would stop the fake clock
 
 	mu      sync.Mutex
 	taken   []taken
@@ -159,8 +160,8 @@ func (l *loss) batch() []byte {
 // push publishes a batch. It adopts the number that the cluster expects, because unpublished batches are lost.
 func (l *loss) push(ctx context.Context) {
 	l.t.Helper()
-	l.pushing.Lock()
-	defer l.pushing.Unlock()
+	l.pushing <- struct{}{}
+	defer func() { <-l.pushing }()
 	signed := l.batch()
 	l.until(ctx, "a batch is published", func() bool {
 		receipt, err := l.f.Clusters[0].Nodes[0].Client.PushPublished(ctx, l.police.Token, signed)
@@ -190,10 +191,10 @@ func (l *loss) keep(receipt api.Receipt, signed []byte, err error) {
 // load pushes batches until ctx ends. A batch that was not taken is sent again before the next one.
 func (l *loss) load(ctx context.Context) {
 	for ctx.Err() == nil {
-		l.pushing.Lock()
+		l.pushing <- struct{}{}
 		signed := l.batch()
 		receipt, err := l.insist(ctx, signed)
-		l.pushing.Unlock()
+		<-l.pushing
 		l.keep(receipt, signed, err)
 		if err != nil {
 			l.unknown++

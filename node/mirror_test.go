@@ -35,21 +35,11 @@ type world struct {
 	police *trusttest.Authority
 }
 
-func newWorld(t *testing.T) *world {
-	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	t.Cleanup(cancel)
-	f, err := nodetest.Start(ctx, nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{
+func newWorld(t *testing.T, ctx context.Context) *world {
+	f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 		{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}},
 	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	w := &world{f, t, ctx, f.Nodes()[0], f.Provinces["310000"].Authorities[0]}
-	t.Cleanup(func() { w.must(f.Close()) })
-	w.must(f.PublishAll(ctx))
-	w.must(f.WaitLists(ctx, w.node))
-	return w
+	return &world{f, t, ctx, f.Nodes()[0], f.Provinces["310000"].Authorities[0]}
 }
 
 func (w *world) must(err error) {
@@ -105,7 +95,7 @@ func cutOff(s api.NodeState) bool { return s.Mirror.LastError != "" }
 func (w *world) problemOf(n *nodetest.Node, method, path, body string) (int, string) {
 	req := trusttest.Must(http.NewRequestWithContext(w.ctx, method, n.URL()+path, strings.NewReader(body)))
 	req.Header.Set("Content-Type", "text/plain")
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := n.HTTP.Do(req)
 	w.must(err)
 	defer resp.Body.Close()
 	var p api.Problem
@@ -115,116 +105,128 @@ func (w *world) problemOf(n *nodetest.Node, method, path, body string) (int, str
 
 // A mirror of a mirror judges like the node, and refuses what only a node can do.
 func TestChain(t *testing.T) {
-	w := newWorld(t)
-	near := w.mirror("near", nil, w.node.URL())
-	far := w.mirror("far", nil, near.URL())
-	w.must(nodetest.WaitReady(w.ctx, far))
-	valid, handle := w.police.Issue()
-	revoked := w.revoked()
-	w.await(far, revoked, verdict.CredentialRevoked)
-	for _, code := range []string{valid, revoked, valid[:len(valid)-3] + "000", "no code"} {
-		var got, want []byte
-		w.must(nodetest.Until(w.ctx, "both judge in one second and by one head", func() (bool, error) {
-			a, b := w.judge(far, code), w.judge(w.node, code)
-			got, want = trusttest.Must(strictjson.Marshal(a)), trusttest.Must(strictjson.Marshal(b))
-			return a.EvaluatedAt == b.EvaluatedAt && reflect.DeepEqual(a.Evidence, b.Evidence), nil
-		}))
-		if string(got) != string(want) {
-			t.Errorf("the mirror says\n%s\nand the node\n%s", got, want)
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		w := newWorld(t, ctx)
+		near := w.mirror("near", nil, w.node.URL())
+		far := w.mirror("far", nil, near.URL())
+		w.must(nodetest.WaitReady(w.ctx, far))
+		valid, handle := w.police.Issue()
+		revoked := w.revoked()
+		w.await(far, revoked, verdict.CredentialRevoked)
+		for _, code := range []string{valid, revoked, valid[:len(valid)-3] + "000", "no code"} {
+			var got, want []byte
+			w.must(nodetest.Until(w.ctx, "both judge in one second and by one head", func() (bool, error) {
+				a, b := w.judge(far, code), w.judge(w.node, code)
+				got, want = trusttest.Must(strictjson.Marshal(a)), trusttest.Must(strictjson.Marshal(b))
+				return a.EvaluatedAt == b.EvaluatedAt && reflect.DeepEqual(a.Evidence, b.Evidence), nil
+			}))
+			if string(got) != string(want) {
+				t.Errorf("the mirror says\n%s\nand the node\n%s", got, want)
+			}
 		}
-	}
-	status := "/v1/credentials/status?province=310000&handle=" + hex.EncodeToString(handle[:])
-	for _, request := range []string{
-		"POST /v1/verify/receipt", "POST /v1/verify?consistency=linearizable", "POST /v1/verify?index=1", "GET " + status + "&index=1",
-		"POST /v1/status-batches", "POST /v1/national-list", "POST /v1/offline-pack", "GET /v1/authority/batches", "GET /v1/snapshot", "POST /CertShare/x",
-	} {
-		method, path, _ := strings.Cut(request, " ")
-		if got, code := w.problemOf(far, method, path, valid); got != http.StatusMisdirectedRequest || code != api.NodeOnly {
-			t.Errorf("%s = %d %s, want 421 %s", request, got, code, api.NodeOnly)
+		status := "/v1/credentials/status?province=310000&handle=" + hex.EncodeToString(handle[:])
+		for _, request := range []string{
+			"POST /v1/verify/receipt", "POST /v1/verify?consistency=linearizable", "POST /v1/verify?index=1", "GET " + status + "&index=1",
+			"POST /v1/status-batches", "POST /v1/national-list", "POST /v1/offline-pack", "GET /v1/authority/batches", "GET /v1/snapshot", "POST /CertShare/x",
+		} {
+			method, path, _ := strings.Cut(request, " ")
+			if got, code := w.problemOf(far, method, path, valid); got != http.StatusMisdirectedRequest || code != api.NodeOnly {
+				t.Errorf("%s = %d %s, want 421 %s", request, got, code, api.NodeOnly)
+			}
 		}
-	}
-	byIdentifier := `{"province": "310000", "identifier": "1.2.156.3005.2.1"}`
-	if got, code := w.problemOf(far, http.MethodPost, "/v1/credentials/status", byIdentifier); code != api.NodeOnly {
-		t.Errorf("a look-up by identifier = %d %s, want %s", got, code, api.NodeOnly)
-	}
-	for _, path := range []string{status, "/v1/national-list", "/v1/credential-types", "/v1/country", "/v1/country/members/310000",
-		"/v1/trust-lists", "/v1/trust-lists/310000", "/v1/heads", "/livez", "/metrics", "/console/"} {
-		if got, code := w.problemOf(far, http.MethodGet, path, ""); got != http.StatusOK {
-			t.Errorf("GET %s = %d %s, want 200", path, got, code)
+		byIdentifier := `{"province": "310000", "identifier": "1.2.156.3005.2.1"}`
+		if got, code := w.problemOf(far, http.MethodPost, "/v1/credentials/status", byIdentifier); code != api.NodeOnly {
+			t.Errorf("a look-up by identifier = %d %s, want %s", got, code, api.NodeOnly)
 		}
-	}
+		for _, path := range []string{status, "/v1/national-list", "/v1/credential-types", "/v1/country", "/v1/country/members/310000",
+			"/v1/trust-lists", "/v1/trust-lists/310000", "/v1/heads", "/livez", "/metrics", "/console/"} {
+			if got, code := w.problemOf(far, http.MethodGet, path, ""); got != http.StatusOK {
+				t.Errorf("GET %s = %d %s, want 200", path, got, code)
+			}
+		}
+	})
 }
 
 // A mirror that is cut off answers from its folder, also after a restart, until its data is stale. One without data gives no verdict.
 func TestCutOff(t *testing.T) {
-	w := newWorld(t)
-	valid, _ := w.police.Issue()
-	revoked := w.revoked()
-	m := w.mirror("mirror", nil, w.node.URL())
-	w.await(m, revoked, verdict.CredentialRevoked)
-	w.must(errors.Join(w.node.Stop(), m.Stop(), m.Start()))
-	w.must(m.Ready(w.ctx))
-	if a, b := w.judge(m, valid), w.judge(m, revoked); a.Result != verdict.Valid || b.Result != verdict.Invalid {
-		t.Errorf("after a restart the verdicts are %s and %s, want valid and invalid", a.Result, b.Result)
-	}
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		w := newWorld(t, ctx)
+		valid, _ := w.police.Issue()
+		revoked := w.revoked()
+		m := w.mirror("mirror", nil, w.node.URL())
+		w.await(m, revoked, verdict.CredentialRevoked)
+		w.must(errors.Join(w.node.Stop(), m.Stop(), m.Start()))
+		w.must(m.Ready(w.ctx))
+		if a, b := w.judge(m, valid), w.judge(m, revoked); a.Result != verdict.Valid || b.Result != verdict.Invalid {
+			t.Errorf("after a restart the verdicts are %s and %s, want valid and invalid", a.Result, b.Result)
+		}
 
-	w.must(m.Stop())
-	m.Clock = func() time.Time { return time.Now().Add(2 * time.Hour) }
-	w.must(m.Start())
-	state := w.awaitState(m, "the mirror misses its upstream", cutOff)
-	if state.Kind != api.KindMirror || state.Province != "310000" || state.Mirror.AgeSeconds < 7200 || len(state.Warnings) == 0 {
-		t.Errorf("two hours later the state is %+v with %+v, want a mirror with old data and a warning", state, state.Mirror)
-	}
-	w.must(m.Ready(w.ctx))
-	if v := w.judge(m, valid); v.Result != verdict.Indeterminate || !v.Has(verdict.StaleHead) {
-		t.Errorf("two hours later the verdict is %s %v, want %s", v.Result, v.Reasons, verdict.StaleHead)
-	}
+		w.must(m.Stop())
+		m.Clock = func() time.Time { return time.Now().Add(2 * time.Hour) }
+		w.must(m.Start())
+		state := w.awaitState(m, "the mirror misses its upstream", cutOff)
+		if state.Kind != api.KindMirror || state.Province != "310000" || state.Mirror.AgeSeconds < 7200 || len(state.Warnings) == 0 {
+			t.Errorf("two hours later the state is %+v with %+v, want a mirror with old data and a warning", state, state.Mirror)
+		}
+		w.must(m.Ready(w.ctx))
+		if v := w.judge(m, valid); v.Result != verdict.Indeterminate || !v.Has(verdict.StaleHead) {
+			t.Errorf("two hours later the verdict is %s %v, want %s", v.Result, v.Reasons, verdict.StaleHead)
+		}
 
-	w.must(errors.Join(m.Stop(), os.RemoveAll(filepath.Join(m.DataDir(), "registry")), m.Start()))
-	if got, code := w.problemOf(m, http.MethodPost, "/v1/verify", valid); got != http.StatusServiceUnavailable || code != "not-ready" || m.Ready(w.ctx) == nil {
-		t.Errorf("without data POST /v1/verify = %d %s, want 503 not-ready from a mirror that is not ready", got, code)
-	}
+		w.must(errors.Join(m.Stop(), os.RemoveAll(filepath.Join(m.DataDir(), "registry")), m.Start()))
+		if got, code := w.problemOf(m, http.MethodPost, "/v1/verify", valid); got != http.StatusServiceUnavailable || code != "not-ready" || m.Ready(w.ctx) == nil {
+			t.Errorf("without data POST /v1/verify = %d %s, want 503 not-ready from a mirror that is not ready", got, code)
+		}
+	})
 }
 
 func TestWrongPin(t *testing.T) {
-	w := newWorld(t)
-	m := w.mirror("mirror", func(m *nodetest.Node) { m.Config.NationalPin = trust.Digest{1}.String() }, w.node.URL())
-	w.awaitState(m, "the mirror refuses its upstream", cutOff)
-	if ready, text, err := m.Client.Ready(w.ctx); ready || err != nil || !strings.Contains(text, "federation") {
-		t.Errorf("Ready() = %t, %q, %v, want a text about another federation", ready, text, err)
-	}
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		w := newWorld(t, ctx)
+		m := w.mirror("mirror", func(m *nodetest.Node) { m.Config.NationalPin = trust.Digest{1}.String() }, w.node.URL())
+		w.awaitState(m, "the mirror refuses its upstream", cutOff)
+		if ready, text, err := m.Client.Ready(w.ctx); ready || err != nil || !strings.Contains(text, "federation") {
+			t.Errorf("Ready() = %t, %q, %v, want a text about another federation", ready, text, err)
+		}
+	})
 }
 
 // A clock that is a day off makes verdicts indeterminate, whether it was wrong from the start or not. Its correction ends that.
 func TestWrongClock(t *testing.T) {
 	for name, offset := range map[string]time.Duration{"ahead": day, "behind": -day} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
-			var shift atomic.Int64
-			shift.Store(int64(offset))
-			m := w.mirror("mirror", func(m *nodetest.Node) {
-				m.Clock = func() time.Time { return time.Now().Add(time.Duration(shift.Load())).Round(0) }
-			}, w.node.URL())
-			claims := w.police.Claims()
-			claims.Expires = trust.TimeOf(time.Now().Add(day / 2))
-			code := w.police.Encode(claims)
-			for range 2 {
+			t.Parallel()
+			nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+				w := newWorld(t, ctx)
+				var shift atomic.Int64
 				shift.Store(int64(offset))
-				w.awaitState(m, "the mirror doubts its clock", func(s api.NodeState) bool { return s.Clock != "" })
-				v, err := m.Client.Verify(w.ctx, verdict.Request{Credential: code, AcceptStale: true})
-				if p, ok := errors.AsType[*client.ProblemError](err); !(ok && p.Code == "not-ready" || err == nil && v.Result == verdict.Indeterminate) {
-					t.Errorf("Verify() = %+v, %v, want indeterminate or not-ready", v, err)
+				m := w.mirror("mirror", func(m *nodetest.Node) {
+					m.Clock = func() time.Time { return time.Now().Add(time.Duration(shift.Load())).Round(0) }
+				}, w.node.URL())
+				claims := w.police.Claims()
+				claims.Expires = trust.TimeOf(time.Now().Add(day / 2))
+				code := w.police.Encode(claims)
+				for range 2 {
+					shift.Store(int64(offset))
+					w.awaitState(m, "the mirror doubts its clock", func(s api.NodeState) bool { return s.Clock != "" })
+					v, err := m.Client.Verify(w.ctx, verdict.Request{Credential: code, AcceptStale: true})
+					if p, ok := errors.AsType[*client.ProblemError](err); !(ok && p.Code == "not-ready" || err == nil && v.Result == verdict.Indeterminate) {
+						t.Errorf("Verify() = %+v, %v, want indeterminate or not-ready", v, err)
+					}
+					if m.Ready(w.ctx) == nil {
+						t.Error("the mirror is ready")
+					}
+					shift.Store(0)
+					w.must(nodetest.WaitReady(w.ctx, m))
+					w.await(m, w.revoked(), verdict.CredentialRevoked)
+					if v := w.judge(m, code); v.Result != verdict.Valid {
+						t.Errorf("with the right clock the verdict is %s %v, want valid", v.Result, v.Reasons)
+					}
 				}
-				if m.Ready(w.ctx) == nil {
-					t.Error("the mirror is ready")
-				}
-				shift.Store(0)
-				w.must(nodetest.WaitReady(w.ctx, m))
-				w.await(m, w.revoked(), verdict.CredentialRevoked)
-				if v := w.judge(m, code); v.Result != verdict.Valid {
-					t.Errorf("with the right clock the verdict is %s %v, want valid", v.Result, v.Reasons)
-				}
-			}
+			})
 		})
 	}
 }

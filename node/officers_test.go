@@ -1,3 +1,5 @@
+//go:build integration
+
 package node_test
 
 import (
@@ -50,7 +52,7 @@ func (o officer) call(path string, in, out any) string {
 			r.Header.Set("Authorization", fmt.Sprint("Bearer ", o.token))
 		}
 		r.Close = true
-		resp := trusttest.Must(http.DefaultClient.Do(r))
+		resp := trusttest.Must(o.node.HTTP.Do(r))
 		defer resp.Body.Close()
 		into := any(&problem)
 		if resp.StatusCode == http.StatusOK {
@@ -98,63 +100,66 @@ type officers struct {
 }
 
 func TestOfficers(t *testing.T) {
-	f := start(t, t.Context(), nodetest.Plan{Clusters: []nodetest.ClusterPlan{
-		{Province: home, Nodes: 3, Authorities: []trusttest.Grant{
-			{ID: "police", Types: []string{licence}, Operated: true}, {ID: "hospital", Types: []string{health}, Operated: true},
-		}},
-		{Province: elsewhere},
-	}})
-	nodes, authorities := f.Clusters[0].Nodes, f.Provinces[home].Authorities
-	add := func(name string, n *nodetest.Node) officer {
-		return officer{t, n, trusttest.Must(access.AddToken(n.Config.API.Tokens, name, authorities[0].Code))}
-	}
-	o := officers{t, authorities[0], add("li", nodes[0]), add("wang", nodes[1]), add("zhao", nodes[2]), officer{t, nodes[0], authorities[1].Token}}
-	rule := f.Provinces[home].DraftList()
-	rule.ApprovalAbove = 100
-	if err := cmp.Or(f.Publish(t.Context(), rule), f.PublishAll(t.Context())); err != nil {
-		t.Fatal(err)
-	}
-	for _, n := range nodes {
-		o.li.until("the tokens are loaded", func() bool { return officer{t, n, o.zhao.token}.call("authority", nil, nil) == "ok" })
-	}
-	file, tokens := filepath.Join(t.TempDir(), "wang.pem"), nodes[0].Config.API.Tokens
-	certificate := trusttest.Must(login.Create(file, "wang", 1, nodetest.Guard))
-	if err := access.Enrol(tokens, access.Principal{Name: "wang", Authority: o.authority.Code}, certificate); err != nil {
-		t.Fatal(err)
-	}
-	o.wang.token = trusttest.Must(login.Load(file, home, nodetest.Guard))
-	machine := officer{t, nodes[0], trusttest.Must(access.Add(tokens, access.Principal{Name: "robot", Authority: o.authority.Code, Machine: true}))}
-	machine.want("machine", "session", struct{}{}, nil)
-	machine.want("machine", "status-proposals/"+trust.Digest{}.String()+"/approve", struct{}{}, nil)
-	alias := officer{t, nodes[2], trusttest.Must(access.Add(tokens, access.Principal{Name: "night shift", Person: "LI", Authority: o.authority.Code}))}
-	alias.want("same-officer", o.propose(o.change(o.credential(), "revoked"))+"/approve", "", nil)
-	position := o.approval()
-	for range 5 {
-		o.decisionsAtOnce()
-		o.changesAtOnce()
-	}
-	o.outdatedRevision()
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+			{Province: home, Nodes: 3, Authorities: []trusttest.Grant{
+				{ID: "police", Types: []string{licence}, Operated: true}, {ID: "hospital", Types: []string{health}, Operated: true},
+			}},
+			{Province: elsewhere},
+		}})
+		nodes, authorities := f.Clusters[0].Nodes, f.Provinces[home].Authorities
+		add := func(name string, n *nodetest.Node) officer {
+			return officer{t, n, trusttest.Must(access.AddToken(n.Config.API.Tokens, name, authorities[0].Code))}
+		}
+		o := officers{t, authorities[0], add("li", nodes[0]), add("wang", nodes[1]), add("zhao", nodes[2]), officer{t, nodes[0], authorities[1].Token}}
+		rule := f.Provinces[home].DraftList()
+		rule.ApprovalAbove = 100
+		if err := cmp.Or(f.Publish(ctx, rule), f.PublishAll(ctx)); err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range nodes {
+			o.li.until("the tokens are loaded", func() bool { return officer{t, n, o.zhao.token}.call("authority", nil, nil) == "ok" })
+		}
+		file, tokens := filepath.Join(t.TempDir(), "wang.pem"), nodes[0].Config.API.Tokens
+		certificate := trusttest.Must(login.Create(file, "wang", 1, nodetest.Guard))
+		if err := access.Enrol(tokens, access.Principal{Name: "wang", Authority: o.authority.Code}, certificate); err != nil {
+			t.Fatal(err)
+		}
+		o.wang.token = trusttest.Must(login.Load(file, home, nodetest.Guard))
+		machine := officer{t, nodes[0], trusttest.Must(access.Add(tokens, access.Principal{Name: "robot", Authority: o.authority.Code, Machine: true}))}
+		machine.want("machine", "session", struct{}{}, nil)
+		machine.want("machine", "status-proposals/"+trust.Digest{}.String()+"/approve", struct{}{}, nil)
+		alias := officer{t, nodes[2], trusttest.Must(access.Add(tokens, access.Principal{Name: "night shift", Person: "LI", Authority: o.authority.Code}))}
+		alias.want("same-officer", o.propose(o.change(o.credential(), "revoked"))+"/approve", "", nil)
+		position := o.approval()
+		for range 5 {
+			o.decisionsAtOnce()
+			o.changesAtOnce()
+		}
+		o.outdatedRevision()
 
-	var progress issuing.Progress
-	confirmed := func(at officer, position uint64) bool {
-		return at.call(fmt.Sprint("status-progress/", position), nil, &progress) == "ok" && progress.Provinces[0].Confirmed
-	}
-	for _, at := range []officer{o.li, o.wang, o.zhao} {
-		at.until("the other province confirms", func() bool { return confirmed(at, position) })
-	}
-	there := f.Clusters[1].Nodes[0]
-	if held, _, err := there.ProvinceState(t.Context(), home); err != nil || held.Log.Size <= position {
-		t.Errorf("the province that confirmed has %d leaves, %v, want more than %d", held.Log.Size, err, position)
-	}
-	if err := there.Stop(); err != nil {
-		t.Fatal(err)
-	}
-	var receipt api.Receipt
-	o.li.want("ok", "status-batches", o.change(o.credential(), "suspended"), &receipt)
-	if confirmed(o.li, receipt.Position) || progress.Position != receipt.Position || len(progress.Provinces) != 1 {
-		t.Errorf("progress with a stopped province = %+v, want one that has not confirmed", progress)
-	}
-	o.li.want("not-found", fmt.Sprint("status-progress/", receipt.Position+1), nil, nil)
+		var progress issuing.Progress
+		confirmed := func(at officer, position uint64) bool {
+			return at.call(fmt.Sprint("status-progress/", position), nil, &progress) == "ok" && progress.Provinces[0].Confirmed
+		}
+		for _, at := range []officer{o.li, o.wang, o.zhao} {
+			at.until("the other province confirms", func() bool { return confirmed(at, position) })
+		}
+		there := f.Clusters[1].Nodes[0]
+		if held, _, err := there.ProvinceState(ctx, home); err != nil || held.Log.Size <= position {
+			t.Errorf("the province that confirmed has %d leaves, %v, want more than %d", held.Log.Size, err, position)
+		}
+		if err := there.Stop(); err != nil {
+			t.Fatal(err)
+		}
+		var receipt api.Receipt
+		o.li.want("ok", "status-batches", o.change(o.credential(), "suspended"), &receipt)
+		if confirmed(o.li, receipt.Position) || progress.Position != receipt.Position || len(progress.Provinces) != 1 {
+			t.Errorf("progress with a stopped province = %+v, want one that has not confirmed", progress)
+		}
+		o.li.want("not-found", fmt.Sprint("status-progress/", receipt.Position+1), nil, nil)
+	})
 }
 
 func (o officers) credential() (h api.History) {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package node_test
 
 import (
@@ -8,7 +10,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
@@ -19,55 +20,56 @@ import (
 
 // TestAlertsUseRealMetrics checks that a node times a change, and exports the metrics that the rules and the dashboard name.
 func TestAlertsUseRealMetrics(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	p := startPairWith(t, ctx, nodetest.ClusterPlan{Nodes: 1, Configure: func(c *config.Config) {
-		reader := trusttest.Must(sm2sig.Generate(nil)).Public()
-		c.Keys.Audit = c.Keys.Operator
-		c.Audit = config.Audit{MinFreeMiB: 1, Readers: []string{string(trusttest.Must(reader.MarshalText()))}}
-	}})
-	n := p.Clusters[0].Nodes[0]
-	if _, err := n.Client.PushPublished(ctx, p.police.Token, p.police.NextBatch(trusttest.Event(p.police.Claims().Handle, statuslog.StatusRevoked))); err != nil {
-		t.Fatal(err)
-	}
-	read := func(response *http.Response, err error) string {
-		if err != nil {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		p := startPairWith(t, ctx, nodetest.ClusterPlan{Nodes: 1, Configure: func(c *config.Config) {
+			reader := trusttest.Must(sm2sig.Generate(nil)).Public()
+			c.Keys.Audit = c.Keys.Operator
+			c.Audit = config.Audit{MinFreeMiB: 1, Readers: []string{string(trusttest.Must(reader.MarshalText()))}}
+		}})
+		n := p.Clusters[0].Nodes[0]
+		if _, err := n.Client.PushPublished(ctx, p.police.Token, p.police.NextBatch(trusttest.Event(p.police.Claims().Handle, statuslog.StatusRevoked))); err != nil {
 			t.Fatal(err)
 		}
-		defer response.Body.Close()
-		body, _ := io.ReadAll(response.Body)
-		return string(body)
-	}
-	read(http.Post("http://"+n.API()+"/v1/verify", "text/plain", strings.NewReader("HT1:X")))
-	read(http.Post("http://"+n.API()+"/v1/snapshot-links", "", nil))
-	want := []string{"hutong_publication_seconds_count 1", `hutong_http_errors_total{status="401"}`}
-	for _, path := range []string{"../deploy/prometheus/rules.yml", "../deploy/grafana/hutong.json"} {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
+		read := func(response *http.Response, err error) string {
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer response.Body.Close()
+			body, _ := io.ReadAll(response.Body)
+			return string(body)
 		}
-		want = append(want, regexp.MustCompile(`hutong_\w+`).FindAllString(string(text), -1)...)
-	}
-	for _, name := range want {
-		if name == "hutong_services_answers_total" || name == "hutong_authority_silent" { // absent until a question or a promise
-			continue
+		read(n.HTTP.Post("http://"+n.API()+"/v1/verify", "text/plain", strings.NewReader("HT1:X")))
+		read(n.HTTP.Post("http://"+n.API()+"/v1/snapshot-links", "", nil))
+		want := []string{"hutong_publication_seconds_count 1", `hutong_http_errors_total{status="401"}`}
+		for _, path := range []string{"../deploy/prometheus/rules.yml", "../deploy/grafana/hutong.json"} {
+			text, err := os.ReadFile(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			want = append(want, regexp.MustCompile(`hutong_\w+`).FindAllString(string(text), -1)...)
 		}
-		if name == "hutong_suspended_timestamp_seconds" { // TestSuspendedProvinceRaisesItsAlert sees it
-			continue
+		for _, name := range want {
+			if name == "hutong_services_answers_total" || name == "hutong_authority_silent" { // absent until a question or a promise
+				continue
+			}
+			if name == "hutong_suspended_timestamp_seconds" { // TestSuspendedProvinceRaisesItsAlert sees it
+				continue
+			}
+			if name == "hutong_change_warnings" { // absent without a warning; package changes checks it
+				continue
+			}
+			if strings.HasPrefix(name, "hutong_mirrors_") { // absent without mirrors; package mirrors checks them
+				continue
+			}
+			if strings.HasPrefix(name, "hutong_crl_") && strings.HasSuffix(name, "_seconds") { // absent until a fetch fails; TestSlapd sees them
+				continue
+			}
+			if err := nodetest.Until(ctx, name, func() (bool, error) {
+				return strings.Contains(read(n.HTTP.Get("http://"+n.API()+"/metrics")), "\n"+name), nil
+			}); err != nil {
+				t.Fatal(err)
+			}
 		}
-		if name == "hutong_change_warnings" { // absent without a warning; package changes checks it
-			continue
-		}
-		if strings.HasPrefix(name, "hutong_mirrors_") { // absent without mirrors; package mirrors checks them
-			continue
-		}
-		if strings.HasPrefix(name, "hutong_crl_") && strings.HasSuffix(name, "_seconds") { // absent until a fetch fails; TestSlapd sees them
-			continue
-		}
-		if err := nodetest.Until(ctx, name, func() (bool, error) {
-			return strings.Contains(read(http.Get("http://"+n.API()+"/metrics")), "\n"+name), nil
-		}); err != nil {
-			t.Fatal(err)
-		}
-	}
+	})
 }

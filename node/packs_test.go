@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/big"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -22,39 +21,36 @@ import (
 func judgeOffline(t *testing.T, n *nodetest.Node, credential string, later time.Duration) *verdict.Verdict {
 	t.Helper()
 	request := fmt.Sprintf(`{"provinces":[{"province":%q}]}`, home)
-	response := trusttest.Must(http.Post("http://"+n.API()+"/v1/offline-pack", "application/json", strings.NewReader(request)))
+	response := trusttest.Must(n.HTTP.Post("http://"+n.API()+"/v1/offline-pack", "application/json", strings.NewReader(request)))
 	p := packtest.Of(response.Body)
 	now := trust.TimeOf(time.Now())
 	return trusttest.Must(p.Judge(verdict.Request{Credential: credential, AcceptStale: true}, pack.Clock{Now: now.Add(later), Received: now}))
 }
 
 func TestImportedCRLReachesThePack(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		check := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}, Operated: true}}
-	f, err := nodetest.Start(ctx, nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: home, Authorities: grants}}})
-	check(err)
-	defer f.Close()
-	n, police := f.Nodes()[0], f.Provinces[home].Authorities[0]
-	check(f.PublishAll(ctx))
-	check(f.WaitLists(ctx, n))
-	text, _ := police.Issue()
-	hold := []certs.RevokedEntry{{SerialDER: police.Certificate.SerialDER, Revoked: f.Now() - 100, Reason: certs.CertificateHold}}
-	for i, entries := range [][]certs.RevokedEntry{nil, hold, nil} {
-		crl := certs.CRLTemplate{Number: big.NewInt(int64(i + 1)), ThisUpdate: f.Now() + trust.Time(i-10), NextUpdate: f.Now().Add(time.Hour), Entries: entries}
-		trusttest.Must(n.Client.ImportCRL(ctx, police.Token, f.Provinces[home].CA.CRL(crl)))
-		check(nodetest.Until(ctx, fmt.Sprint("the pack follows CRL ", i+1), func() (bool, error) {
-			v := judgeOffline(t, n, text, 0)
-			return v.Has(verdict.AskOnline) == (entries != nil) && (v.Result == verdict.Valid) == (entries == nil), nil
-		}))
-	}
-	if v := judgeOffline(t, n, text, 2*time.Hour); !v.Has(verdict.CRLStale) {
-		t.Errorf("after the CRL's next update: %s %v, want %s", v.Result, v.Reasons, verdict.CRLStale)
-	}
+		grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}, Operated: true}}
+		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Authorities: grants}}})
+		n, police := f.Nodes()[0], f.Provinces[home].Authorities[0]
+		text, _ := police.Issue()
+		hold := []certs.RevokedEntry{{SerialDER: police.Certificate.SerialDER, Revoked: f.Now() - 100, Reason: certs.CertificateHold}}
+		for i, entries := range [][]certs.RevokedEntry{nil, hold, nil} {
+			crl := certs.CRLTemplate{Number: big.NewInt(int64(i + 1)), ThisUpdate: f.Now() + trust.Time(i-10), NextUpdate: f.Now().Add(time.Hour), Entries: entries}
+			trusttest.Must(n.Client.ImportCRL(ctx, police.Token, f.Provinces[home].CA.CRL(crl)))
+			check(nodetest.Until(ctx, fmt.Sprint("the pack follows CRL ", i+1), func() (bool, error) {
+				v := judgeOffline(t, n, text, 0)
+				return v.Has(verdict.AskOnline) == (entries != nil) && (v.Result == verdict.Valid) == (entries == nil), nil
+			}))
+		}
+		if v := judgeOffline(t, n, text, 2*time.Hour); !v.Has(verdict.CRLStale) {
+			t.Errorf("after the CRL's next update: %s %v, want %s", v.Result, v.Reasons, verdict.CRLStale)
+		}
+	})
 }

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"reflect"
 	"strings"
@@ -24,7 +23,6 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -83,94 +81,92 @@ func newKey(t *testing.T) *sm2sig.PrivateKey {
 // Invalid status batches are refused.
 func TestBatchesRefused(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
-	defer cancel()
-	p := startPair(t, ctx, 1)
-	claims := p.police.Claims()
-	event := trusttest.Event(claims.Handle, statuslog.StatusRevoked)
-	text := issue(t, p.police, claims)
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		p := startPair(t, ctx, 1)
+		claims := p.police.Claims()
+		event := trusttest.Event(claims.Handle, statuslog.StatusRevoked)
+		text := issue(t, p.police, claims)
 
-	// Signs a batch of the police after a change, and pushes it with a token.
-	push := func(token string, key *sm2sig.PrivateKey, change func(b *statuslog.Batch)) func() error {
-		return func() error {
-			b := p.police.DraftBatch(p.police.Number+1, event)
-			if change != nil {
-				change(b)
-			}
-			signed, err := b.Sign(key)
-			if err != nil {
+		// Signs a batch of the police after a change, and pushes it with a token.
+		push := func(token string, key *sm2sig.PrivateKey, change func(b *statuslog.Batch)) func() error {
+			return func() error {
+				b := p.police.DraftBatch(p.police.Number+1, event)
+				if change != nil {
+					change(b)
+				}
+				signed, err := b.Sign(key)
+				if err != nil {
+					return err
+				}
+				_, err = p.here.Client.PushBatch(ctx, token, signed)
 				return err
 			}
-			_, err = p.here.Client.PushBatch(ctx, token, signed)
-			return err
 		}
-	}
-	police, key, stranger := p.police.Token, p.police.StatusKey, newKey(t)
-	raw := func(n *nodetest.Node, token, kind string, body []byte) func() error {
-		return func() error { return post(ctx, n, "/v1/status-batches", token, kind, body) }
-	}
-	signed, err := p.police.DraftBatch(p.police.Number+1, event).Sign(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	flipped := bytes.Clone(signed)
-	flipped[len(flipped)-1] ^= 1
-	events := `{"authority":"` + p.hospital.Code + `","events":[{"handle":"00112233445566778899aabbccddeeff","status":"revoked"}]}`
-	refused(t, ctx, p, []refusal{
-		{"without a token", push("", key, nil), 401, "unauthorized"},
-		{"with a wrong token", push("ht_wrong", key, nil), 401, "unauthorized"},
-		{"with another province's token", push(p.bureau.Token, key, nil), 401, "unauthorized"},
-		{"with another authority's token", push(p.hospital.Token, key, nil), 403, "forbidden"},
-		{"for another authority", push(police, key, func(b *statuslog.Batch) { b.Authority = p.hospital.Code }), 403, "forbidden"},
-		{"signed by another authority", push(police, p.bureau.StatusKey, nil), 403, "unknown-key"},
-		{"signed by the key of its credentials", push(police, p.police.Key, nil), 403, "unknown-key"},
-		{"signed by no listed key", push(police, stranger, nil), 403, "unknown-key"},
-		{"signed by the operator", push(police, p.lists.OperatorKey(), nil), 403, "unknown-key"},
-		{"signed by the operator, and marked so", push(police, p.lists.OperatorKey(), func(b *statuslog.Batch) { b.Operator = true }), 403, "unknown-key"},
-		{"of another province", push(police, key, func(b *statuslog.Batch) { b.Province = elsewhere }), 403, "foreign-province"},
-		{"number 2 first", push(police, key, func(b *statuslog.Batch) { b.Number = 2 }), 409, "wrong-number"},
-		{"an hour in the future", push(police, key, func(b *statuslog.Batch) { b.Time = b.Time.Add(time.Hour) }), 422, "from-future"},
-		{"effective an hour in the future", push(police, key, func(b *statuslog.Batch) {
-			b.Events = []statuslog.Event{event}
-			b.Events[0].Effective = b.Time.Add(time.Hour)
-		}), 422, "from-future"},
-		{"one flipped bit", raw(p.here, police, api.BatchType, flipped), 403, "bad-signature"},
-		{"broken off", raw(p.here, police, api.BatchType, signed[:len(signed)-1]), 400, "malformed"},
-		{"with more behind it", raw(p.here, police, api.BatchType, append(bytes.Clone(signed), 0)), 400, "malformed"},
-		{"at another province", raw(p.there, p.bureau.Token, api.BatchType, signed), 403, "forbidden"},
-		{"as another type", raw(p.here, police, "text/plain", signed), 415, "unsupported-media-type"},
-		{"over a megabyte", raw(p.here, police, api.BatchType, make([]byte, statuslog.MaxBatchBytes+1)), 413, "too-large"},
-		{"a credential", raw(p.here, police, api.BatchType, []byte(text)), 400, "malformed"},
+		police, key, stranger := p.police.Token, p.police.StatusKey, newKey(t)
+		raw := func(n *nodetest.Node, token, kind string, body []byte) func() error {
+			return func() error { return post(ctx, n, "/v1/status-batches", token, kind, body) }
+		}
+		signed, err := p.police.DraftBatch(p.police.Number+1, event).Sign(key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		flipped := bytes.Clone(signed)
+		flipped[len(flipped)-1] ^= 1
+		events := `{"authority":"` + p.hospital.Code + `","events":[{"handle":"00112233445566778899aabbccddeeff","status":"revoked"}]}`
+		refused(t, ctx, p, []refusal{
+			{"without a token", push("", key, nil), 401, "unauthorized"},
+			{"with a wrong token", push("ht_wrong", key, nil), 401, "unauthorized"},
+			{"with another province's token", push(p.bureau.Token, key, nil), 401, "unauthorized"},
+			{"with another authority's token", push(p.hospital.Token, key, nil), 403, "forbidden"},
+			{"for another authority", push(police, key, func(b *statuslog.Batch) { b.Authority = p.hospital.Code }), 403, "forbidden"},
+			{"signed by another authority", push(police, p.bureau.StatusKey, nil), 403, "unknown-key"},
+			{"signed by the key of its credentials", push(police, p.police.Key, nil), 403, "unknown-key"},
+			{"signed by no listed key", push(police, stranger, nil), 403, "unknown-key"},
+			{"signed by the operator", push(police, p.lists.OperatorKey(), nil), 403, "unknown-key"},
+			{"signed by the operator, and marked so", push(police, p.lists.OperatorKey(), func(b *statuslog.Batch) { b.Operator = true }), 403, "unknown-key"},
+			{"of another province", push(police, key, func(b *statuslog.Batch) { b.Province = elsewhere }), 403, "foreign-province"},
+			{"number 2 first", push(police, key, func(b *statuslog.Batch) { b.Number = 2 }), 409, "wrong-number"},
+			{"an hour in the future", push(police, key, func(b *statuslog.Batch) { b.Time = b.Time.Add(time.Hour) }), 422, "from-future"},
+			{"effective an hour in the future", push(police, key, func(b *statuslog.Batch) {
+				b.Events = []statuslog.Event{event}
+				b.Events[0].Effective = b.Time.Add(time.Hour)
+			}), 422, "from-future"},
+			{"one flipped bit", raw(p.here, police, api.BatchType, flipped), 403, "bad-signature"},
+			{"broken off", raw(p.here, police, api.BatchType, signed[:len(signed)-1]), 400, "malformed"},
+			{"with more behind it", raw(p.here, police, api.BatchType, append(bytes.Clone(signed), 0)), 400, "malformed"},
+			{"at another province", raw(p.there, p.bureau.Token, api.BatchType, signed), 403, "forbidden"},
+			{"as another type", raw(p.here, police, "text/plain", signed), 415, "unsupported-media-type"},
+			{"over a megabyte", raw(p.here, police, api.BatchType, make([]byte, statuslog.MaxBatchBytes+1)), 413, "too-large"},
+			{"a credential", raw(p.here, police, api.BatchType, []byte(text)), 400, "malformed"},
 
-		{"events of who signs itself", raw(p.here, police, "application/json", []byte(strings.ReplaceAll(events, p.hospital.Code, p.police.Code))), 403, "unknown-key"},
-		{"events with another's token", raw(p.here, police, "application/json", []byte(events)), 403, "forbidden"},
-		{"events with a key that stands twice", raw(p.here, p.hospital.Token, "application/json", []byte(strings.Replace(events, `"status"`, `"status":"valid","status"`, 1))), 400, "malformed"},
-		{"events with an unknown field", raw(p.here, p.hospital.Token, "application/json", []byte(strings.Replace(events, `"status"`, `"states":1,"status"`, 1))), 400, "malformed"},
-		{"events with other letter case", raw(p.here, p.hospital.Token, "application/json", []byte(strings.Replace(events, `"status"`, `"Status"`, 1))), 400, "malformed"},
-		{"events with more behind them", raw(p.here, p.hospital.Token, "application/json", []byte(events+"{}")), 400, "malformed"},
-		{"events with an unknown status", raw(p.here, p.hospital.Token, "application/json", []byte(strings.Replace(events, "revoked", "gone", 1))), 400, "malformed"},
-		{"no events", raw(p.here, p.hospital.Token, "application/json", []byte(`{"authority":"`+p.hospital.Code+`","events":[]}`)), 400, "malformed"},
+			{"events of who signs itself", raw(p.here, police, "application/json", []byte(strings.ReplaceAll(events, p.hospital.Code, p.police.Code))), 403, "unknown-key"},
+			{"events with another's token", raw(p.here, police, "application/json", []byte(events)), 403, "forbidden"},
+			{"events with a key that stands twice", raw(p.here, p.hospital.Token, "application/json", []byte(strings.Replace(events, `"status"`, `"status":"valid","status"`, 1))), 400, "malformed"},
+			{"events with an unknown field", raw(p.here, p.hospital.Token, "application/json", []byte(strings.Replace(events, `"status"`, `"states":1,"status"`, 1))), 400, "malformed"},
+			{"events with other letter case", raw(p.here, p.hospital.Token, "application/json", []byte(strings.Replace(events, `"status"`, `"Status"`, 1))), 400, "malformed"},
+			{"events with more behind them", raw(p.here, p.hospital.Token, "application/json", []byte(events+"{}")), 400, "malformed"},
+			{"events with an unknown status", raw(p.here, p.hospital.Token, "application/json", []byte(strings.Replace(events, "revoked", "gone", 1))), 400, "malformed"},
+			{"no events", raw(p.here, p.hospital.Token, "application/json", []byte(`{"authority":"`+p.hospital.Code+`","events":[]}`)), 400, "malformed"},
+		})
+		if v := judge(t, ctx, p.there, verdict.Request{Credential: text}); v.Result != "valid" {
+			t.Errorf("after all refusals: Verify() = %s, want valid", explain(v))
+		}
 	})
-	if v := judge(t, ctx, p.there, verdict.Request{Credential: text}); v.Result != "valid" {
-		t.Errorf("after all refusals: Verify() = %s, want valid", explain(v))
-	}
 }
 
 // Invalid trust lists and national lists are refused.
 func TestListsRefused(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
-	defer cancel()
-	p := startPair(t, ctx, 1)
-	if err := p.Publish(ctx, p.lists.DraftList()); err != nil { // number 2, so that there is a lower one
-		t.Fatal(err)
-	}
-	if err := p.WaitLists(ctx, p.there); err != nil {
-		t.Fatal(err)
-	}
-	t.Run("trust list", func(t *testing.T) { testTrustListsRefused(t, ctx, p) })
-	t.Run("national list", func(t *testing.T) { testNationalListsRefused(t, ctx, p) })
-	t.Run("elsewhere", func(t *testing.T) {
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		p := startPair(t, ctx, 1)
+		if err := p.Publish(ctx, p.lists.DraftList()); err != nil { // number 2, so that there is a lower one
+			t.Fatal(err)
+		}
+		if err := p.WaitLists(ctx, p.there); err != nil {
+			t.Fatal(err)
+		}
+		testTrustListsRefused(t, ctx, p)
+		testNationalListsRefused(t, ctx, p)
 		refused(t, ctx, p, []refusal{
 			{"a head has no way in over HTTP", func() error { return post(ctx, p.here, "/v1/heads", "", "application/json", []byte("{}")) }, 405, "method-not-allowed"},
 			{"a question with a key that stands twice", func() error {
@@ -306,7 +302,7 @@ func post(ctx context.Context, n *nodetest.Node, path, token, kind string, body 
 	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := n.HTTP.Do(req)
 	if err != nil {
 		return err
 	}
@@ -327,47 +323,43 @@ func post(ctx context.Context, n *nodetest.Node, path, token, kind string, body 
 
 // TestBodyThatNeverEnds: a body that drips costs one connection for the ten seconds of docs/reference/http-api.md.
 func TestBodyThatNeverEnds(t *testing.T) {
-	tier.Integration.Require(t)
-	if testing.Short() {
-		t.Skip("takes the ten seconds of the read timeout")
-	}
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	f := start(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home}}})
-	n := f.Clusters[0].Nodes[0]
-	conn, err := net.Dial("tcp", n.API())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	begun := time.Now()
-	if _, err := io.WriteString(conn, "POST /v1/verify HTTP/1.1\r\nHost: node\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n"); err != nil {
-		t.Fatal(err)
-	}
-	ended := make(chan error, 1)
-	go func() {
-		_, err := io.Copy(io.Discard, conn) // the answer, until the node ends the connection
-		ended <- err
-	}()
-	drip := time.NewTicker(250 * time.Millisecond)
-	defer drip.Stop()
-	const limit = 15 * time.Second
-	for {
-		select {
-		case <-ended:
-			if took := time.Since(begun); took > limit {
-				t.Errorf("the connection ended after %v, want at most %v", took, limit)
-			}
-			if _, err := n.Client.Node(ctx); err != nil {
-				t.Errorf("Node() = %v, want an answer as before", err)
-			}
-			return
-		case <-drip.C:
-			_, _ = io.WriteString(conn, "1\r\nA\r\n") // the node may have ended it meanwhile
-			if time.Since(begun) > limit {
-				t.Fatalf("the connection is open after %v, want it ended", limit)
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home}}})
+		n := f.Clusters[0].Nodes[0]
+		conn, err := f.Network.Dial(ctx, n.API())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		begun := time.Now()
+		if _, err := io.WriteString(conn, "POST /v1/verify HTTP/1.1\r\nHost: node\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n"); err != nil {
+			t.Fatal(err)
+		}
+		ended := make(chan error, 1)
+		go func() {
+			_, err := io.Copy(io.Discard, conn) // the answer, until the node ends the connection
+			ended <- err
+		}()
+		drip := time.NewTicker(250 * time.Millisecond)
+		defer drip.Stop()
+		const limit = 15 * time.Second
+		for {
+			select {
+			case <-ended:
+				if took := time.Since(begun); took > limit {
+					t.Errorf("the connection ended after %v, want at most %v", took, limit)
+				}
+				if _, err := n.Client.Node(ctx); err != nil {
+					t.Errorf("Node() = %v, want an answer as before", err)
+				}
+				return
+			case <-drip.C:
+				_, _ = io.WriteString(conn, "1\r\nA\r\n") // the node may have ended it meanwhile
+				if time.Since(begun) > limit {
+					t.Fatalf("the connection is open after %v, want it ended", limit)
+				}
 			}
 		}
-	}
+	})
 }

@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"context"
 	"net/http"
 	"slices"
 	"testing"
@@ -15,18 +16,21 @@ import (
 
 // A head key must not give access to the console.
 func TestOnlyTheClusterSecretMakesSessions(t *testing.T) {
-	nodes, token := startWithOperator(t, nodetest.ClusterPlan{Province: home})
-	cfg := &nodes[0].Config
-	tokens := trusttest.Must(access.OpenTokens(cfg.API.Tokens))
-	for _, file := range append(slices.Clone(cfg.Keys.Head), cfg.Keys.Secret) {
-		key := trusttest.Must(trusttest.Must(keyfile.LoadSM2(file, nodetest.Guard)).DeriveKey("hutong/v1/session/" + string(home)))
-		s := trusttest.Must(session.New(session.Config{Key: key, Tokens: tokens, Clock: time.Now}).StartWithToken(token))
-		req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, nodes[0].Client.Base()+"/v1/cluster/members", nil)
-		req.Header.Set("Authorization", "Bearer "+s.Ticket)
-		resp := trusttest.Must(http.DefaultClient.Do(req))
-		resp.Body.Close()
-		if refused := resp.StatusCode == http.StatusUnauthorized; refused == (file == cfg.Keys.Secret) {
-			t.Errorf("a ticket made with %s: status %d", file, resp.StatusCode)
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		nodes, token := startWithOperator(t, nodetest.ClusterPlan{Province: home})
+		cfg := &nodes[0].Config
+		tokens := trusttest.Must(access.OpenTokens(cfg.API.Tokens))
+		for _, file := range append(slices.Clone(cfg.Keys.Head), cfg.Keys.Secret) {
+			key := trusttest.Must(trusttest.Must(keyfile.LoadSM2(file, nodetest.Guard)).DeriveKey("hutong/v1/session/" + string(home)))
+			s := trusttest.Must(session.New(session.Config{Key: key, Tokens: tokens, Clock: time.Now}).StartWithToken(token))
+			req, _ := http.NewRequestWithContext(ctx, http.MethodGet, nodes[0].Client.Base()+"/v1/cluster/members", nil)
+			req.Header.Set("Authorization", "Bearer "+s.Ticket)
+			resp := trusttest.Must(nodes[0].HTTP.Do(req))
+			resp.Body.Close()
+			if refused := resp.StatusCode == http.StatusUnauthorized; refused == (file == cfg.Keys.Secret) {
+				t.Errorf("a ticket made with %s: status %d", file, resp.StatusCode)
+			}
 		}
-	}
+	})
 }

@@ -12,6 +12,7 @@ import (
 
 // A credential issued in one province is valid in the other, and so is one of a stand-in.
 func TestTwoProvinces(t *testing.T) {
+	t.Parallel()
 	police := trusttest.Grant{ID: "police", Types: []string{"licence"}}
 	plan := nodetest.Plan{
 		Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: []trusttest.Grant{police}}, {Province: "330000"}},

@@ -1,7 +1,10 @@
+//go:build integration
+
 package node_test
 
 import (
 	"bytes"
+	"context"
 	"encoding/hex"
 	"errors"
 	"io/fs"
@@ -25,7 +28,6 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/trusttest"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -44,92 +46,94 @@ func filesWith(dir, text string) map[string][]byte {
 
 // A cluster switches encryption on, one node at a time. An officer's name and a subject are on its disks before, and gone afterwards.
 func TestEncryptingACluster(t *testing.T) {
-	tier.Integration.Require(t)
-	const name = "欧阳示例"
-	must := func(err error) {
-		if t.Helper(); err != nil {
-			t.Fatal(err)
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		const name = "欧阳示例"
+		must := func(err error) {
+			if t.Helper(); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	f := start(t, t.Context(), nodetest.Plan{Clusters: []nodetest.ClusterPlan{
-		{Province: home, Nodes: 3, Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}, Operated: true}}},
-	}})
-	nodes, police, key := f.Nodes(), f.Provinces[home].Authorities[0], filepath.Join(t.TempDir(), "storage.pem")
-	first := nodes[0]
-	trusttest.Must(keydir.NewKey(key, keyholder.RoleStorage, nodetest.Guard))
-	o := officers{T: t, authority: police, li: officer{t, first, trusttest.Must(access.AddToken(first.Config.API.Tokens, name, police.Code))}}
-	must(f.PublishAll(t.Context()))
-	o.li.until("the token is loaded", func() bool { return o.li.call("authority", nil, nil) == "ok" })
-	code, handle := police.Issue()
-	var h api.History
-	o.li.want("ok", "credentials/history", api.HistoryRequest{Handle: hex.EncodeToString(handle[:])}, &h)
-	subject, records := string(h.Subject[:]), filepath.Join(first.DataDir(), "records")
-	work := func() string {
-		o.li.until("a verdict", func() bool {
-			v, err := first.Client.Verify(t.Context(), verdict.Request{Credential: code})
-			return err == nil && v.Result == verdict.Valid
-		})
-		return o.propose(o.change(o.credential(), "revoked"))
-	}
-	proposal := work()
-	must(first.Stop())
-	plain := filesWith(records, subject)
-	if len(plain) == 0 || len(filesWith(first.DataDir(), name)) < 2 {
-		t.Fatal("the search misses the subject in the plain records, or the name in the plain state and Raft log")
-	}
-	for _, n := range nodes {
-		must(n.Stop())
-		must(config.SetStorageKeys(n.ConfigFile, []string{key}))
-		trusttest.Must(node.EncryptStorage(trusttest.Must(config.Load(n.ConfigFile)), true))
-		must(n.Start())
-		work()
-	}
-	var p api.Proposal
-	if o.li.want("ok", proposal, nil, &p); p.Proposer != name {
-		t.Errorf("proposer = %q, want %q", p.Proposer, name)
-	}
-	for _, n := range nodes {
-		must(n.Stop())
-		for _, secret := range []string{name, subject, police.Code} {
-			for path := range filesWith(n.DataDir(), secret) {
-				// The history of trust lists names authorities, but no person or credential.
-				if dir := filepath.Base(filepath.Dir(path)); secret != police.Code || dir != "changes" {
-					t.Errorf("%s contains %q", path, secret)
+		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+			{Province: home, Nodes: 3, Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}, Operated: true}}},
+		}})
+		nodes, police, key := f.Nodes(), f.Provinces[home].Authorities[0], filepath.Join(t.TempDir(), "storage.pem")
+		first := nodes[0]
+		trusttest.Must(keydir.NewKey(key, keyholder.RoleStorage, nodetest.Guard))
+		o := officers{T: t, authority: police, li: officer{t, first, trusttest.Must(access.AddToken(first.Config.API.Tokens, name, police.Code))}}
+		must(f.PublishAll(ctx))
+		o.li.until("the token is loaded", func() bool { return o.li.call("authority", nil, nil) == "ok" })
+		code, handle := police.Issue()
+		var h api.History
+		o.li.want("ok", "credentials/history", api.HistoryRequest{Handle: hex.EncodeToString(handle[:])}, &h)
+		subject, records := string(h.Subject[:]), filepath.Join(first.DataDir(), "records")
+		work := func() string {
+			o.li.until("a verdict", func() bool {
+				v, err := first.Client.Verify(ctx, verdict.Request{Credential: code})
+				return err == nil && v.Result == verdict.Valid
+			})
+			return o.propose(o.change(o.credential(), "revoked"))
+		}
+		proposal := work()
+		must(first.Stop())
+		plain := filesWith(records, subject)
+		if len(plain) == 0 || len(filesWith(first.DataDir(), name)) < 2 {
+			t.Fatal("the search misses the subject in the plain records, or the name in the plain state and Raft log")
+		}
+		for _, n := range nodes {
+			must(n.Stop())
+			must(config.SetStorageKeys(n.ConfigFile, []string{key}))
+			trusttest.Must(node.EncryptStorage(trusttest.Must(config.Load(n.ConfigFile)), true))
+			must(n.Start())
+			work()
+		}
+		var p api.Proposal
+		if o.li.want("ok", proposal, nil, &p); p.Proposer != name {
+			t.Errorf("proposer = %q, want %q", p.Proposer, name)
+		}
+		for _, n := range nodes {
+			must(n.Stop())
+			for _, secret := range []string{name, subject, police.Code} {
+				for path := range filesWith(n.DataDir(), secret) {
+					// The history of trust lists names authorities, but no person or credential.
+					if dir := filepath.Base(filepath.Dir(path)); secret != police.Code || dir != "changes" {
+						t.Errorf("%s contains %q", path, secret)
+					}
 				}
 			}
 		}
-	}
 
-	// A plain file among the records is refused, and the node discards nothing.
-	for path, data := range plain {
-		must(os.WriteFile(path, data, 0o600))
-		must(first.Start())
-		must(first.Stop())
-		if _, err := node.Check(trusttest.Must(config.Load(first.ConfigFile))); err == nil || !strings.Contains(err.Error(), path) {
-			t.Errorf("Check() = %v, want a refusal of %s", err, path)
+		// A plain file among the records is refused, and the node discards nothing.
+		for path, data := range plain {
+			must(os.WriteFile(path, data, 0o600))
+			must(first.Start())
+			must(first.Stop())
+			if _, err := node.Check(trusttest.Must(config.Load(first.ConfigFile))); err == nil || !strings.Contains(err.Error(), path) {
+				t.Errorf("Check() = %v, want a refusal of %s", err, path)
+			}
+			must(os.Remove(path))
 		}
-		must(os.Remove(path))
-	}
 
-	// A changed byte in the state keeps the node from starting.
-	logs := trusttest.Must(filepath.Glob(filepath.Join(first.DataDir(), "state", "*", "*.log")))
-	path := logs[len(logs)-1]
-	data := trusttest.Must(os.ReadFile(path))
-	data[len(data)/2] ^= 1
-	must(os.WriteFile(path, data, 0o600))
-	err := first.Start()
-	if stop, ok := errors.AsType[*consensus.StopError](err); !ok || stop.Code != consensus.ExitState || !strings.Contains(err.Error(), path) {
-		t.Errorf("Start() = %v, want exit code 77 for %s", err, path)
-	}
+		// A changed byte in the state keeps the node from starting.
+		logs := trusttest.Must(filepath.Glob(filepath.Join(first.DataDir(), "state", "*", "*.log")))
+		path := logs[len(logs)-1]
+		data := trusttest.Must(os.ReadFile(path))
+		data[len(data)/2] ^= 1
+		must(os.WriteFile(path, data, 0o600))
+		err := first.Start()
+		if stop, ok := errors.AsType[*consensus.StopError](err); !ok || stop.Code != consensus.ExitState || !strings.Contains(err.Error(), path) {
+			t.Errorf("Start() = %v, want exit code 77 for %s", err, path)
+		}
+	})
 }
 
-// Without its holder a node writes backups but does not start, and it keeps its data.
+// Without its holder a node writes backups but does not start, and it keeps its data. The holder has a real socket, so the test
+// runs on the real clock.
 func TestStorageOutlivesTheHolder(t *testing.T) {
-	tier.Integration.Require(t)
 	h, key := holdertest.Start(t), filepath.Join(t.TempDir(), "storage.pem")
 	trusttest.Must(keydir.NewKey(key, keyholder.RoleStorage, keyfile.Guard{Holder: h.Client}))
 	var token string
-	n := start(t, t.Context(), nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Configure: func(c *config.Config) {
+	n := nodetest.Started(t, t.Context(), nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Configure: func(c *config.Config) {
 		c.Keys.Holder, c.Keys.Storage = h.Socket, []string{key}
 		token = trusttest.Must(access.AddOperatorToken(c.API.Tokens, "backup"))
 	}}}}).Nodes()[0]

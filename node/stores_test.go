@@ -1,25 +1,25 @@
+//go:build integration
+
 package node_test
 
 import (
 	"context"
 	"errors"
 	"log/slog"
-	"net/http/httptest"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/query/adapter"
 	"github.com/hutong-project/hutong/node/query/upstream"
+	"github.com/hutong-project/hutong/node/testbed/memnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/trusttest"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // A numbering adapter gives the one licence of a store a local number.
@@ -43,58 +43,62 @@ func (n *numbering) Find(ctx context.Context, r adapter.FindRequest) (adapter.Fo
 }
 
 func TestALocalNumberFromAnotherProvince(t *testing.T) {
-	tier.Integration.Require(t)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		check := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	front := &numbering{number: "440300202000000001"}
-	server := httptest.NewServer(adapter.Handler(front, func(string) bool { return true }, slog.New(slog.DiscardHandler)))
-	defer server.Close()
-	var behind config.Store
-	f := start(t, ctx, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: config.AdapterDialect, Configure: func(c *config.Config) {
-		behind = c.Stores[0]
-		c.Stores = []config.Store{{Dialect: config.AdapterDialect, Address: server.URL, TokenFile: behind.TokenFile, LocalNumbers: true}}
-		c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"info", "copy"}, Law: "test"}}
-	}}, {Province: elsewhere}}})
-	check(f.PublishAll(ctx))
-	own, abroad, s := f.Nodes()[0], f.Nodes()[1], f.Stores[home]
-	check(f.WaitLists(ctx, own))
-	check(f.WaitLists(ctx, abroad))
-	id, _, err := s.Issue("示例甲", "990000199001010017")
-	check(err)
-	front.id, front.Adapter = id, trusttest.Must(upstream.Open(behind, nodetest.Guard))
+		front := &numbering{number: "440300202000000001"}
+		network := memnet.New()
+		server := network.Server(adapter.Handler(front, func(string) bool { return true }, slog.New(slog.DiscardHandler)))
+		server.Start()
+		defer server.Close()
+		var behind config.Store
+		f := nodetest.Started(t, ctx, nodetest.Plan{Network: network, Questions: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: config.AdapterDialect, Configure: func(c *config.Config) {
+			behind = c.Stores[0]
+			c.Stores = []config.Store{{Dialect: config.AdapterDialect, Address: server.URL, TokenFile: behind.TokenFile, LocalNumbers: true}}
+			c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"info", "copy"}, Law: "test"}}
+		}}, {Province: elsewhere}}})
+		check(f.PublishAll(ctx))
+		own, abroad, s := f.Nodes()[0], f.Nodes()[1], f.Stores[home]
+		check(f.WaitLists(ctx, own))
+		check(f.WaitLists(ctx, abroad))
+		id, _, err := s.Issue("示例甲", "990000199001010017")
+		check(err)
+		store := trusttest.Must(upstream.Open(behind, nodetest.Guard))
+		store.DialWith(network.Dial)
+		front.id, front.Adapter = id, store
 
-	q := api.Question{Operation: ask.Copy, Province: home, Type: nodetest.LicenceType, LocalNumber: front.number, Purpose: "示例事项"}
-	until := func(what string, holds func(api.Answer) bool) {
-		t.Helper()
-		var a api.Answer
-		if err := nodetest.Until(ctx, what, func() (_ bool, err error) {
-			a, err = abroad.Client.Ask(ctx, f.Askers[elsewhere].Token, q)
-			return holds(a), err
-		}); err != nil {
-			t.Fatalf("%v; the last answer is %s %s %s", err, a.Outcome, a.Reason, a.Status)
+		q := api.Question{Operation: ask.Copy, Province: home, Type: nodetest.LicenceType, LocalNumber: front.number, Purpose: "示例事项"}
+		until := func(what string, holds func(api.Answer) bool) {
+			t.Helper()
+			var a api.Answer
+			if err := nodetest.Until(ctx, what, func() (_ bool, err error) {
+				a, err = abroad.Client.Ask(ctx, f.Askers[elsewhere].Token, q)
+				return holds(a), err
+			}); err != nil {
+				t.Fatalf("%v; the last answer is %s %s %s", err, a.Outcome, a.Reason, a.Status)
+			}
 		}
-	}
-	until("the store demands the matter", func(a api.Answer) bool { return a.Reason == "store-refused" })
-	q.Matter, q.Case = ask.Matter{Code: "M1"}, "办件 42"
-	until("a copy arrives", func(a api.Answer) bool { return len(a.File) > 0 })
+		until("the store demands the matter", func(a api.Answer) bool { return a.Reason == "store-refused" })
+		q.Matter, q.Case = ask.Matter{Code: "M1"}, "办件 42"
+		until("a copy arrives", func(a api.Answer) bool { return len(a.File) > 0 })
 
-	local := identifier.LocalName(q.Type, s.Authority.Code, front.number)
-	_, err = own.Client.PushEvents(ctx, s.Authority.Token, api.Events{Authority: s.Authority.Code, Events: []api.Event{{Identifier: local, Status: "revoked"}}})
-	check(err)
-	q.Operation, q.Identifier, q.LocalNumber = ask.Status, id, ""
-	until("the identifier is revoked too", func(a api.Answer) bool { return a.Status == "revoked" })
-	for _, name := range []string{id, local} {
-		page, err := own.Client.Uses(ctx, s.HoldersToken, api.UsesRequest{Identifier: name})
-		if !slices.ContainsFunc(page.Uses, func(u api.Use) bool { return u.Operation == "copy" && u.Matter == "M1" && u.Case == q.Case }) {
-			t.Errorf("the records of use are %+v, %v, want the copy with its matter and case", page.Uses, err)
+		local := identifier.LocalName(q.Type, s.Authority.Code, front.number)
+		_, err = own.Client.PushEvents(ctx, s.Authority.Token, api.Events{Authority: s.Authority.Code, Events: []api.Event{{Identifier: local, Status: "revoked"}}})
+		check(err)
+		q.Operation, q.Identifier, q.LocalNumber = ask.Status, id, ""
+		until("the identifier is revoked too", func(a api.Answer) bool { return a.Status == "revoked" })
+		for _, name := range []string{id, local} {
+			page, err := own.Client.Uses(ctx, s.HoldersToken, api.UsesRequest{Identifier: name})
+			if !slices.ContainsFunc(page.Uses, func(u api.Use) bool { return u.Operation == "copy" && u.Matter == "M1" && u.Case == q.Case }) {
+				t.Errorf("the records of use are %+v, %v, want the copy with its matter and case", page.Uses, err)
+			}
 		}
-	}
+	})
 }
 
 // A crowded adapter answers nobody until a number of calls are open at once.
@@ -120,36 +124,38 @@ func (c *crowded) Find(ctx context.Context, r adapter.FindRequest) (adapter.Foun
 
 // No bound between a client in one province and the store of another is lower than the courier's.
 func Test512QuestionsReachAStoreAtOnce(t *testing.T) {
-	tier.Integration.Require(t)
-	const open = 512
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	store := &crowded{full: make(chan struct{})}
-	store.missing.Store(open)
-	server := httptest.NewServer(adapter.Handler(store, func(string) bool { return true }, slog.New(slog.DiscardHandler)))
-	defer server.Close()
-	f := start(t, ctx, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: config.AdapterDialect, Configure: func(c *config.Config) {
-		c.Stores = []config.Store{{Dialect: config.AdapterDialect, Address: server.URL, TokenFile: c.Stores[0].TokenFile, MaxCalls: 600}}
-		c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"info"}, Law: "test"}}
-	}}, {Province: elsewhere}}})
-	id := trusttest.Must(identifier.NewLicence(nodetest.LicenceType, f.Stores[home].Authority.Code, "1", 1)).Text()
-	answered := func(purpose string) (bool, error) {
-		a, err := f.Nodes()[1].Client.Ask(ctx, f.Askers[elsewhere].Token, api.Question{Operation: ask.Info, Identifier: id, Purpose: purpose})
-		return a.Outcome == ask.NotFound, err
-	}
-	if err := errors.Join(f.PublishAll(ctx), nodetest.Until(ctx, "the home answers", func() (bool, error) { return answered("") })); err != nil {
-		t.Fatal(err)
-	}
-	var group sync.WaitGroup
-	var got atomic.Int32
-	for range open {
-		group.Go(func() {
-			if ok, _ := answered("crowd"); ok {
-				got.Add(1)
-			}
-		})
-	}
-	if group.Wait(); got.Load() != open {
-		t.Errorf("%d questions reached the store and %d were answered, want %d", open-store.missing.Load(), got.Load(), open)
-	}
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		const open = 512
+		store := &crowded{full: make(chan struct{})}
+		store.missing.Store(open)
+		network := memnet.New()
+		server := network.Server(adapter.Handler(store, func(string) bool { return true }, slog.New(slog.DiscardHandler)))
+		server.Start()
+		defer server.Close()
+		f := nodetest.Started(t, ctx, nodetest.Plan{Network: network, Questions: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: config.AdapterDialect, Configure: func(c *config.Config) {
+			c.Stores = []config.Store{{Dialect: config.AdapterDialect, Address: server.URL, TokenFile: c.Stores[0].TokenFile, MaxCalls: 600}}
+			c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"info"}, Law: "test"}}
+		}}, {Province: elsewhere}}})
+		id := trusttest.Must(identifier.NewLicence(nodetest.LicenceType, f.Stores[home].Authority.Code, "1", 1)).Text()
+		answered := func(purpose string) (bool, error) {
+			a, err := f.Nodes()[1].Client.Ask(ctx, f.Askers[elsewhere].Token, api.Question{Operation: ask.Info, Identifier: id, Purpose: purpose})
+			return a.Outcome == ask.NotFound, err
+		}
+		if err := errors.Join(f.PublishAll(ctx), nodetest.Until(ctx, "the home answers", func() (bool, error) { return answered("") })); err != nil {
+			t.Fatal(err)
+		}
+		var group sync.WaitGroup
+		var got atomic.Int32
+		for range open {
+			group.Go(func() {
+				if ok, _ := answered("crowd"); ok {
+					got.Add(1)
+				}
+			})
+		}
+		if group.Wait(); got.Load() != open {
+			t.Errorf("%d questions reached the store and %d were answered, want %d", open-store.missing.Load(), got.Load(), open)
+		}
+	})
 }

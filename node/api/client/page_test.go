@@ -1,3 +1,5 @@
+//go:build integration
+
 package client_test
 
 import (
@@ -12,12 +14,10 @@ import (
 
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // TestProgramsOfThePage builds the programs of docs/integrate/go.md in a module of their own, and runs them against a node and a mirror's folder.
 func TestProgramsOfThePage(t *testing.T) {
-	tier.Integration.Require(t)
 	root := trusttest.Must(filepath.Abs("../../.."))
 	read := func(name string) string { return string(trusttest.Must(os.ReadFile(filepath.Join(root, name)))) }
 	programs := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(read("docs/integrate/go.md"), -1)

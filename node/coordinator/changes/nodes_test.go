@@ -1,3 +1,5 @@
+//go:build integration
+
 package changes_test
 
 import (
@@ -17,7 +19,6 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 const centre, shanghai, zhejiang trust.Province = "100000", "310000", "330000"
@@ -33,18 +34,11 @@ type country struct {
 	p           *trusttest.Province // 上海
 }
 
-func start(t *testing.T) *country {
-	tier.Integration.Require(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	t.Cleanup(cancel)
-	f, err := nodetest.Start(ctx, nodetest.Plan{Sockets: true, Dir: t.TempDir(), StandIns: []trust.Province{centre}, Clusters: []nodetest.ClusterPlan{
+func start(t *testing.T, ctx context.Context) *country {
+	f := nodetest.Started(t, ctx, nodetest.Plan{StandIns: []trust.Province{centre}, Clusters: []nodetest.ClusterPlan{
 		{Province: shanghai, Authorities: []trusttest.Grant{{ID: "police", Types: types}}},
 		{Province: zhejiang},
 	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = f.Close() })
 	c := &country{f, t, ctx, f.Clusters[0].Nodes[0], f.Clusters[1].Nodes[0], f.Provinces[shanghai]}
 	name(f.Provinces[centre], "mps", "公安部")
 	c.check(f.PublishAll(ctx))
@@ -122,70 +116,76 @@ func kindsOf(got api.CountryChanges) string {
 }
 
 func TestHonestWorkAndThenEveryWarning(t *testing.T) {
-	c := start(t)
-	police := c.p.Authorities[0]
-	c.revoke(police, 100)
-	name(c.p, "school", "上海市教育委员会")
-	c.publish(func(a *list.Anchor) { // an ordinary renewal of the status key
-		a.StatusKeys[0].Until = new(uint64(2))
-		a.StatusKeys = append(a.StatusKeys, list.StatusKey{Key: trusttest.NewKey().Public()})
-	})
-	all := c.await(c.other, "", func(got api.CountryChanges) bool { return got.Behind == nil })
-	if len(all.Warnings) != 0 || len(all.History) != 4 || !strings.Contains(fmt.Sprint(all.History), "上海市教育委员会") {
-		t.Fatalf("after honest work: %+v, want four lists and no warning", all)
-	}
-
-	c.revoke(police, 1)
-	c.await(c.other, shanghai, func(got api.CountryChanges) bool { return kindsOf(got) == "revocations" })
-	name(c.p, "fake", "公安部")
-	name(c.p, "old", "上海市民政局").Since -= 90 * trusttest.Day
-	got := c.publish(func(a *list.Anchor) { a.StatusKeys[0].Until = new(uint64(1)) })
-	if kindsOf(got) != "foreign-name backdated closed-key revocations" || got.History[0].Warnings != 3 {
-		t.Fatalf("warnings = %+v, want one of each kind", got.Warnings)
-	}
-	if w := got.Warnings[0]; !strings.Contains(w.Text.ZH, "名称“公安部”") || w.List != 3 || !w.Recent || w.Before == nil || w.Before.Leaves != 2 {
-		t.Errorf("the first warning = %+v, with the cut point %+v", w, w.Before)
-	}
-	metrics, err := c.other.Client.Raw(c.ctx, "/metrics")
-	if want := `hutong_change_warnings{kind="foreign-name",province="310000"} 1`; err != nil || !strings.Contains(string(metrics), want) {
-		t.Errorf("the metrics lack %s: %v", want, err)
-	}
-	c.check(nodetest.Until(c.ctx, "the warning is due", func() (bool, error) {
-		state, err := c.other.Client.Raw(c.ctx, "/v1/country")
-		return strings.Contains(string(state), "名称“公安部”"), err
-	}))
-
-	c.check(c.other.Stop())
-	c.check(c.other.Start())
-	again := c.await(c.other, shanghai, func(got api.CountryChanges) bool { return got.Behind == nil })
-	if !reflect.DeepEqual(again, got) {
-		t.Errorf("after a restart: %+v, want %+v", again, got)
-	}
-	for _, code := range []trust.Province{"990000", "340000", "../x"} {
-		if _, err := c.other.Client.CountryChanges(c.ctx, code); err == nil {
-			t.Errorf("CountryChanges(%q) succeeds", code)
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		c := start(t, ctx)
+		police := c.p.Authorities[0]
+		c.revoke(police, 100)
+		name(c.p, "school", "上海市教育委员会")
+		c.publish(func(a *list.Anchor) { // an ordinary renewal of the status key
+			a.StatusKeys[0].Until = new(uint64(2))
+			a.StatusKeys = append(a.StatusKeys, list.StatusKey{Key: trusttest.NewKey().Public()})
+		})
+		all := c.await(c.other, "", func(got api.CountryChanges) bool { return got.Behind == nil })
+		if len(all.Warnings) != 0 || len(all.History) != 4 || !strings.Contains(fmt.Sprint(all.History), "上海市教育委员会") {
+			t.Fatalf("after honest work: %+v, want four lists and no warning", all)
 		}
-	}
+
+		c.revoke(police, 1)
+		c.await(c.other, shanghai, func(got api.CountryChanges) bool { return kindsOf(got) == "revocations" })
+		name(c.p, "fake", "公安部")
+		name(c.p, "old", "上海市民政局").Since -= 90 * trusttest.Day
+		got := c.publish(func(a *list.Anchor) { a.StatusKeys[0].Until = new(uint64(1)) })
+		if kindsOf(got) != "foreign-name backdated closed-key revocations" || got.History[0].Warnings != 3 {
+			t.Fatalf("warnings = %+v, want one of each kind", got.Warnings)
+		}
+		if w := got.Warnings[0]; !strings.Contains(w.Text.ZH, "名称“公安部”") || w.List != 3 || !w.Recent || w.Before == nil || w.Before.Leaves != 2 {
+			t.Errorf("the first warning = %+v, with the cut point %+v", w, w.Before)
+		}
+		metrics, err := c.other.Client.Raw(c.ctx, "/metrics")
+		if want := `hutong_change_warnings{kind="foreign-name",province="310000"} 1`; err != nil || !strings.Contains(string(metrics), want) {
+			t.Errorf("the metrics lack %s: %v", want, err)
+		}
+		c.check(nodetest.Until(c.ctx, "the warning is due", func() (bool, error) {
+			state, err := c.other.Client.Raw(c.ctx, "/v1/country")
+			return strings.Contains(string(state), "名称“公安部”"), err
+		}))
+
+		c.check(c.other.Stop())
+		c.check(c.other.Start())
+		again := c.await(c.other, shanghai, func(got api.CountryChanges) bool { return got.Behind == nil })
+		if !reflect.DeepEqual(again, got) {
+			t.Errorf("after a restart: %+v, want %+v", again, got)
+		}
+		for _, code := range []trust.Province{"990000", "340000", "../x"} {
+			if _, err := c.other.Client.CountryChanges(c.ctx, code); err == nil {
+				t.Errorf("CountryChanges(%q) succeeds", code)
+			}
+		}
+	})
 }
 
 // The anchor is gone before the node examines it: here because the node has lost its file, which it may also do at any time.
 func TestRemovedAnchorStaysInTheHistory(t *testing.T) {
-	c := start(t)
-	p := c.Provinces[centre]
-	first := p.Lists[0].Anchors
-	name(p, "fake", "浙江省公安厅")
-	c.check(c.Publish(c.ctx, p.DraftList()))
-	c.examined(c.other, centre)
-	c.check(c.other.Stop())
-	for range 30 {
-		p.NextList(func(l *list.List) { l.Anchors = first })
-	}
-	c.SignHead(p, nil)
-	c.check(os.WriteFile(filepath.Join(c.other.DataDir(), "changes", string(centre)), []byte("{"), 0o600))
-	c.check(c.other.Start())
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		c := start(t, ctx)
+		p := c.Provinces[centre]
+		first := p.Lists[0].Anchors
+		name(p, "fake", "浙江省公安厅")
+		c.check(c.Publish(c.ctx, p.DraftList()))
+		c.examined(c.other, centre)
+		c.check(c.other.Stop())
+		for range 30 {
+			p.NextList(func(l *list.List) { l.Anchors = first })
+		}
+		c.SignHead(p, nil)
+		c.check(os.WriteFile(filepath.Join(c.other.DataDir(), "changes", string(centre)), []byte("{"), 0o600))
+		c.check(c.other.Start())
 
-	got := c.examined(c.other, centre)
-	if kindsOf(got) != "foreign-name closed-key" || len(got.History) != 3 || got.History[0].Skipped != 29 {
-		t.Errorf("got %+v, want warnings of the anchor and its removal, and three lists with a gap of 29", got)
-	}
+		got := c.examined(c.other, centre)
+		if kindsOf(got) != "foreign-name closed-key" || len(got.History) != 3 || got.History[0].Skipped != 29 {
+			t.Errorf("got %+v, want warnings of the anchor and its removal, and three lists with a gap of 29", got)
+		}
+	})
 }

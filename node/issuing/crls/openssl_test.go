@@ -1,3 +1,5 @@
+//go:build integration
+
 package crls_test
 
 import (
@@ -13,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // An opensslCA is an SM2 CA whose certificates and CRLs OpenSSL makes.
@@ -25,9 +28,7 @@ type opensslCA struct {
 }
 
 func newOpenSSLCA(t *testing.T, above *trusttest.CA) *opensslCA {
-	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip(err)
-	}
+	tier.Need(t, "openssl", "openssl")
 	ca := &opensslCA{t: t, dir: t.TempDir(), start: time.Now().Add(-time.Hour)}
 	ca.run("genpkey", "-algorithm", "SM2", "-out", "key.pem")
 	public := trusttest.Must(sm2sig.ParsePublicKey(ca.run("pkey", "-in", "key.pem", "-pubout", "-outform", "DER")))

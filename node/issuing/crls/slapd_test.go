@@ -1,3 +1,5 @@
+//go:build integration
+
 package crls_test
 
 import (
@@ -24,7 +26,6 @@ import (
 	"github.com/hutong-project/hutong/trust/offline/pack/packtest"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/trusttest"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -55,7 +56,6 @@ type world struct {
 }
 
 func start(t *testing.T, nodes int, interval time.Duration) *world {
-	tier.Integration.Require(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	t.Cleanup(cancel)
 	w := &world{T: t, ctx: ctx, slapd: servers.ForTest(t, servers.StartLDAP), certificates: map[string]*certs.Certificate{}, licences: map[string]string{}}

@@ -1,3 +1,5 @@
+//go:build integration
+
 package home_test
 
 import (
@@ -23,6 +25,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/access/login"
+	"github.com/hutong-project/hutong/node/security/connect"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/node/testbed/nodetest/search"
@@ -31,7 +34,6 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/trusttest"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -58,17 +60,13 @@ func check(t *testing.T, errs ...error) {
 	}
 }
 
-func startCity(t *testing.T) *city {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	t.Cleanup(cancel)
-	f, err := nodetest.Start(ctx, nodetest.Plan{Sockets: true, Dir: t.TempDir(), Questions: true, Clusters: []nodetest.ClusterPlan{{
+func startCity(t *testing.T, ctx context.Context) *city {
+	f := nodetest.Ready(t, ctx, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{{
 		Province: province, Store: config.AdapterDialect, Codes: true, Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
 		Configure: func(c *config.Config) { c.Services.OpenTypes = []string{nodetest.LicenceType} },
 	}}})
-	check(t, err)
-	t.Cleanup(func() { check(t, f.Close()) })
 	c := &city{Federation: f, ctx: ctx, node: f.Nodes()[0], logs: t.TempDir()}
-	check(t, f.PublishAll(ctx), f.WaitLists(ctx, c.node))
+	var err error
 	c.id, c.file, err = f.Stores[province].Issue(holder, number)
 	check(t, err)
 
@@ -95,14 +93,16 @@ func wantProblem(t *testing.T, what string, err error, code string) {
 
 // The steps share one city, and the later ones change it.
 func TestMirrorAndItsHome(t *testing.T) {
-	tier.Integration.Require(t)
-	c := startCity(t)
-	t.Run("the token opens nothing else", c.tokenOpensNothing)
-	t.Run("questions and live codes", c.relay)
-	t.Run("lag", c.lag)
-	t.Run("subject keys", c.subjectKeys)
-	t.Run("cut off", c.cutOff)
-	t.Run("removed", c.removed)
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		c := startCity(t, ctx)
+		c.tokenOpensNothing(t)
+		c.relay(t)
+		c.lag(t)
+		c.subjectKeys(t)
+		c.cutOff(t)
+		c.removed(t)
+	})
 }
 
 func (c *city) tokenOpensNothing(t *testing.T) {
@@ -114,7 +114,7 @@ func (c *city) tokenOpensNothing(t *testing.T) {
 		}
 		r := trusttest.Must(http.NewRequestWithContext(c.ctx, method, c.node.URL()+strings.NewReplacer("{", "", "}", "").Replace(path), nil))
 		r.Header.Set("Authorization", "Bearer "+c.token)
-		resp := trusttest.Must(http.DefaultClient.Do(r))
+		resp := trusttest.Must(c.HTTP.Do(r))
 		if _ = resp.Body.Close(); resp.StatusCode != http.StatusForbidden && resp.StatusCode != http.StatusNotFound {
 			t.Errorf("%s with a mirror's token = %d, want 403, or 404 if it is off", rt.Pattern, resp.StatusCode)
 		}
@@ -167,7 +167,7 @@ func (c *city) relay(t *testing.T) {
 
 // likeTheCheckPage signs in at the mirror, and sends a live code in that session.
 func (c *city) likeTheCheckPage(t *testing.T) {
-	browser := &http.Client{Jar: trusttest.Must(cookiejar.New(nil))}
+	browser := &http.Client{Transport: c.HTTP.Transport, Jar: trusttest.Must(cookiejar.New(nil))}
 	send := func(method, path, header, value string, in, out any) {
 		body := strings.NewReader(string(trusttest.Must(json.Marshal(in))))
 		r := trusttest.Must(http.NewRequestWithContext(c.ctx, method, c.mirror.URL()+path, body))
@@ -197,7 +197,7 @@ func (c *city) lag(t *testing.T) {
 		m := state.Mirrors
 		return len(m) == 2 && m[0].Standing == api.MirrorCurrent && m[1].Standing == api.MirrorNeverHeard, err
 	}))
-	findings := doctor.Examine(c.ctx, doctor.Options{Node: c.node.URL(), Now: c.Now()}).Findings
+	findings := doctor.Examine(c.ctx, doctor.Options{Node: c.node.URL(), Client: connect.Config{Dial: c.Network.DialContext}, Now: c.Now()}).Findings
 	if findings = slices.DeleteFunc(findings, func(f doctor.Finding) bool { return f.Check != "mirror" }); len(findings) != 1 || !strings.Contains(findings[0].Symptom, "xuhui") {
 		t.Errorf("the doctor finds %+v, want only the mirror that has never reported", findings)
 	}
@@ -259,24 +259,21 @@ func (c *city) removed(t *testing.T) {
 }
 
 func TestEveryNodeShowsAReport(t *testing.T) {
-	tier.Integration.Require(t)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	f, err := nodetest.Start(ctx, nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: province, Nodes: 2}}})
-	check(t, err)
-	defer func() { check(t, f.Close()) }()
-	check(t, f.PublishAll(ctx), f.WaitLists(ctx, f.Nodes()[0]))
-	token := trusttest.Must(access.AddMirrorToken(f.Nodes()[0].Config.API.Tokens, access.Principal{Name: pudong, Region: "310115"}))
-	report := strings.NewReader(`{"heads":[],"waitingSeconds":0,"recordsLost":0}`)
-	r := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodPost, f.Nodes()[0].URL()+"/v1/mirrors/report", report))
-	r.Header.Set("Authorization", "Bearer "+token)
-	resp := trusttest.Must(http.DefaultClient.Do(r))
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		t.Fatalf("the report = %d %s, want 200", resp.StatusCode, trusttest.Must(io.ReadAll(resp.Body)))
-	}
-	check(t, nodetest.Until(ctx, "the other node shows the mirror without data as behind", func() (bool, error) {
-		state, err := f.Nodes()[1].Client.Node(ctx)
-		return len(state.Mirrors) == 1 && state.Mirrors[0].Standing == api.MirrorBehind && state.Mirrors[0].Lacking == 1, err
-	}))
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: province, Nodes: 2}}})
+		token := trusttest.Must(access.AddMirrorToken(f.Nodes()[0].Config.API.Tokens, access.Principal{Name: pudong, Region: "310115"}))
+		report := strings.NewReader(`{"heads":[],"waitingSeconds":0,"recordsLost":0}`)
+		r := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodPost, f.Nodes()[0].URL()+"/v1/mirrors/report", report))
+		r.Header.Set("Authorization", "Bearer "+token)
+		resp := trusttest.Must(f.HTTP.Do(r))
+		defer resp.Body.Close()
+		if resp.StatusCode != http.StatusOK {
+			t.Fatalf("the report = %d %s, want 200", resp.StatusCode, trusttest.Must(io.ReadAll(resp.Body)))
+		}
+		check(t, nodetest.Until(ctx, "the other node shows the mirror without data as behind", func() (bool, error) {
+			state, err := f.Nodes()[1].Client.Node(ctx)
+			return len(state.Mirrors) == 1 && state.Mirrors[0].Standing == api.MirrorBehind && state.Mirrors[0].Lacking == 1, err
+		}))
+	})
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package objections_test
 
 import (
@@ -5,90 +7,84 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/trusttest"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // An office in 上海 objects to a licence of 广东, which has three nodes and loses its leader on the way.
 func TestAcrossProvinces(t *testing.T) {
-	tier.Integration.Require(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		check := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	f, err := nodetest.Start(ctx, nodetest.Plan{Sockets: true, Dir: t.TempDir(), Questions: true, Clusters: []nodetest.ClusterPlan{
-		{Province: "440000", Nodes: 3, Store: "gbt36906"}, {Province: "310000"},
-	}})
-	check(err)
-	defer f.Close()
-	home, counter, store := f.Clusters[0], f.Clusters[1].Nodes[0], f.Stores["440000"]
-	check(f.PublishAll(ctx))
-	check(f.WaitLists(ctx, counter))
-	id, file, err := store.Issue("示例甲", "990000199001010017")
-	check(err)
-	unissued := trusttest.Must(identifier.NewLicence(nodetest.LicenceType, store.Authority.Code, "NEW", 1)).Text()
+		f := nodetest.Ready(t, ctx, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{
+			{Province: "440000", Nodes: 3, Store: "gbt36906"}, {Province: "310000"},
+		}})
+		home, counter, store := f.Clusters[0], f.Clusters[1].Nodes[0], f.Stores["440000"]
+		id, file, err := store.Issue("示例甲", "990000199001010017")
+		check(err)
+		unissued := trusttest.Must(identifier.NewLicence(nodetest.LicenceType, store.Authority.Code, "NEW", 1)).Text()
 
-	hall := client.Objections{Client: counter.Client, Token: f.Askers["310000"].Token}
-	follower := func(token string) client.Objections {
+		hall := client.Objections{Client: counter.Client, Token: f.Askers["310000"].Token}
+		follower := func(token string) client.Objections {
+			leader := trusttest.Must(home.WaitLeader(ctx))
+			i := slices.IndexFunc(home.Nodes, func(n *nodetest.Node) bool { return n != leader && n.Running() })
+			return client.Objections{Client: home.Nodes[i].Client, Token: token}
+		}
+		reach := func(want api.ObjectionState, call func() (api.Objection, error)) (o api.Objection) {
+			t.Helper()
+			check(nodetest.Until(ctx, string(want), func() (_ bool, err error) { o, err = call(); return o.State == want, err }))
+			return o
+		}
+		object := func(at client.Objections, id string, want api.ObjectionState) api.Objection {
+			key := client.NewKey()
+			return reach(want, func() (api.Objection, error) {
+				return at.File(ctx, key, api.Complaint{Identifier: id, Item: "姓名", Ground: "有误"})
+			})
+		}
+		if o := object(hall, unissued, api.ObjectionRefused); o.Reason != "not-found" {
+			t.Errorf("an objection to an unknown credential has the reason %q", o.Reason)
+		}
+		object(follower(store.HoldersToken), id, api.ObjectionFiled)
+		filed := object(hall, id, api.ObjectionFiled).ID.String()
+		decide := func(d api.Decision, result string, disputed bool) {
+			t.Helper()
+			reach(d.State, func() (api.Objection, error) { return follower(store.Authority.Token).Decide(ctx, filed, d) })
+			reach(d.State, func() (api.Objection, error) { return hall.Find(ctx, filed) })
+			check(nodetest.Until(ctx, "上海 says "+result, func() (bool, error) {
+				v, err := counter.Client.Verify(ctx, verdict.Request{Credential: string(file)})
+				return err == nil && string(v.Result) == result && v.DisputedSince.IsZero() != disputed, err
+			}))
+		}
+		decide(api.Decision{State: api.ObjectionAccepted}, "valid", true)
+
+		correction := api.Decision{State: api.ObjectionCorrected, Successor: unissued, Supersede: true}
+		setRule := func(above uint32) {
+			draft := f.Provinces[home.Province].DraftList()
+			draft.ApprovalAbove = above
+			check(f.Publish(ctx, draft))
+		}
+		setRule(1)
+		if _, err := follower(store.Authority.Token).Decide(ctx, filed, correction); err == nil || !strings.Contains(err.Error(), "approval-required") {
+			t.Errorf("superseding without the second officer = %v", err)
+		}
+		setRule(0)
+
 		leader := trusttest.Must(home.WaitLeader(ctx))
-		i := slices.IndexFunc(home.Nodes, func(n *nodetest.Node) bool { return n != leader && n.Running() })
-		return client.Objections{Client: home.Nodes[i].Client, Token: token}
-	}
-	reach := func(want api.ObjectionState, call func() (api.Objection, error)) (o api.Objection) {
-		t.Helper()
-		check(nodetest.Until(ctx, string(want), func() (_ bool, err error) { o, err = call(); return o.State == want, err }))
-		return o
-	}
-	object := func(at client.Objections, id string, want api.ObjectionState) api.Objection {
-		key := client.NewKey()
-		return reach(want, func() (api.Objection, error) {
-			return at.File(ctx, key, api.Complaint{Identifier: id, Item: "姓名", Ground: "有误"})
-		})
-	}
-	if o := object(hall, unissued, api.ObjectionRefused); o.Reason != "not-found" {
-		t.Errorf("an objection to an unknown credential has the reason %q", o.Reason)
-	}
-	object(follower(store.HoldersToken), id, api.ObjectionFiled)
-	filed := object(hall, id, api.ObjectionFiled).ID.String()
-	decide := func(d api.Decision, result string, disputed bool) {
-		t.Helper()
-		reach(d.State, func() (api.Objection, error) { return follower(store.Authority.Token).Decide(ctx, filed, d) })
-		reach(d.State, func() (api.Objection, error) { return hall.Find(ctx, filed) })
-		check(nodetest.Until(ctx, "上海 says "+result, func() (bool, error) {
-			v, err := counter.Client.Verify(ctx, verdict.Request{Credential: string(file)})
-			return err == nil && string(v.Result) == result && v.DisputedSince.IsZero() != disputed, err
-		}))
-	}
-	decide(api.Decision{State: api.ObjectionAccepted}, "valid", true)
+		check(leader.Stop())
+		decide(correction, "invalid", false)
 
-	correction := api.Decision{State: api.ObjectionCorrected, Successor: unissued, Supersede: true}
-	setRule := func(above uint32) {
-		draft := f.Provinces[home.Province].DraftList()
-		draft.ApprovalAbove = above
-		check(f.Publish(ctx, draft))
-	}
-	setRule(1)
-	if _, err := follower(store.Authority.Token).Decide(ctx, filed, correction); err == nil || !strings.Contains(err.Error(), "approval-required") {
-		t.Errorf("superseding without the second officer = %v", err)
-	}
-	setRule(0)
-
-	leader := trusttest.Must(home.WaitLeader(ctx))
-	check(leader.Stop())
-	decide(correction, "invalid", false)
-
-	check(leader.Start())
-	restarted := client.Objections{Client: leader.Client, Token: store.Authority.Token}
-	reach(api.ObjectionCorrected, func() (api.Objection, error) { return restarted.Find(ctx, filed) })
+		check(leader.Start())
+		restarted := client.Objections{Client: leader.Client, Token: store.Authority.Token}
+		reach(api.ObjectionCorrected, func() (api.Objection, error) { return restarted.Find(ctx, filed) })
+	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/node/query/adapter"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/node/testbed/memnet"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -31,14 +32,14 @@ type Resolver struct {
 	server *httptest.Server
 }
 
-// Start serves on loopback, and writes a token into dir. The caller must call Close.
-func (r *Resolver) Start(dir string) error {
+// Start serves on a network, and writes a token into dir. The caller must call Close.
+func (r *Resolver) Start(network *memnet.Network, dir string) error {
 	token := filepath.Join(dir, fmt.Sprintf("resolver-%s.token", r.Province))
 	if err := keyfile.Write(token, []byte("resolver")); err != nil {
 		return err
 	}
 	authority := trusttest.AuthorityCode(r.Province, 1)
-	r.server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+	r.server = network.Server(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		var in adapter.ResolveRequest
 		if json.NewDecoder(req.Body).Decode(&in) != nil {
 			w.WriteHeader(http.StatusBadRequest)
@@ -48,6 +49,7 @@ func (r *Resolver) Start(dir string) error {
 			LocalNumber: r.Called(in), Authority: authority, Type: LicenceType, Status: "active", Holders: []ask.Holder{{Name: "示例甲"}},
 		}}})
 	}))
+	r.server.Start()
 	r.Store = config.Store{Dialect: config.AdapterDialect, Address: r.server.URL, Patterns: []string{r.Pattern.ID}, TokenFile: token}
 	return nil
 }

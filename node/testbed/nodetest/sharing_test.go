@@ -1,3 +1,5 @@
+//go:build integration
+
 package nodetest_test
 
 import (
@@ -13,37 +15,31 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 func TestOldClients(t *testing.T) {
-	tier.Integration.Require(t)
 	for _, store := range []string{"gbt36906", "certshare"} {
-		t.Run(store, func(t *testing.T) { testOldClients(t, store) })
+		t.Run(store, func(t *testing.T) {
+			t.Parallel()
+			nodetest.Bubble(t, func(t *testing.T, ctx context.Context) { testOldClients(t, ctx, store) })
+		})
 	}
 }
 
-func testOldClients(t *testing.T, store string) {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	f := must(nodetest.Start(ctx, nodetest.Plan{Sockets: true, Dir: t.TempDir(), Questions: true, Clusters: []nodetest.ClusterPlan{
+func testOldClients(t *testing.T, ctx context.Context, store string) {
+	f := nodetest.Ready(t, ctx, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{
 		{Province: asking, Nodes: 3},
 		{Province: home, Store: store, Configure: func(c *config.Config) {
 			c.Services.Rights = append(c.Services.Rights, config.Right{Province: string(asking), Authority: "*", Operations: []string{"search", "copy"}, Law: "test"})
 		}},
-	}}))
-	defer f.Close()
+	}})
 	nodes := f.Nodes()
 	v := visit{T: t, ctx: ctx, counter: nodes[0], relay: nodes[1], home: nodes[3], asker: f.Askers[asking], store: f.Stores[home]}
-	v.must(f.PublishAll(ctx))
-	v.must(localnet.Parallel(nodes, func(n *nodetest.Node) error { return f.WaitLists(ctx, n) }))
 	id, original, err := v.store.Issue(name, number)
 	v.must(err)
 
@@ -86,7 +82,7 @@ func testOldClients(t *testing.T, store string) {
 
 	link := must(url.Parse(call(0, "/CertShare/downloadUrl", content))).RequestURI()
 	copied := v.http(nodes[1], "GET", link, "", "")
-	again := must(http.Get(nodes[2].Client.Base() + link))
+	again := must(f.HTTP.Get(nodes[2].Client.Base() + link))
 	if v.must(again.Body.Close()); again.StatusCode != http.StatusForbidden {
 		t.Errorf("the second use of a link = %s", again.Status)
 	}

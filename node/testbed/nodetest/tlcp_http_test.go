@@ -1,53 +1,51 @@
+//go:build integration
+
 package nodetest_test
 
 import (
 	"context"
-	"net"
 	"net/http"
 	"net/http/httputil"
 	"net/url"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/tlcp"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
+	"github.com/hutong-project/hutong/node/testbed/memnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/node/testbed/tlcpcerttest"
 	"github.com/hutong-project/hutong/trust/ask"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // A node reaches a store that requires its certificate. The client reaches the node over TLCP too.
 func TestStoreOverTLCP(t *testing.T) {
-	tier.Integration.Require(t)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	ca, subject := tlcpcerttest.New(t), tlcpcert.Subject{Name: "server", Hosts: []string{"127.0.0.1"}}
-	pair, settings := ca.Issue(t, subject), ca.Open(t, subject).ServerConfig(true)
-	store, front := tlcp.NewListener(must(net.Listen("tcp", "127.0.0.1:0")), settings), new(http.Server)
-	f := must(nodetest.Start(ctx, nodetest.Plan{Sockets: true, Dir: t.TempDir(), Questions: true, Clusters: []nodetest.ClusterPlan{{
-		Province: home, Store: "gbt36906",
-		Configure: func(c *config.Config) {
-			front.Handler = httputil.NewSingleHostReverseProxy(must(url.Parse(c.Stores[0].Address)))
-			c.Stores[0].Address = "https://" + store.Addr().String()
-			c.API.TLCP, c.Stores[0].TLCP = new(pair), new(pair)
-		},
-	}}}))
-	defer f.Close()
-	n, token, v := f.Nodes()[0], f.Askers[home].Token, visit{T: t, ctx: ctx}
-	v.must(f.PublishAll(ctx))
-	v.must(f.WaitLists(ctx, n))
-	var running sync.WaitGroup
-	defer running.Wait()
-	defer front.Close()
-	defer cancel()
-	running.Go(func() { _ = front.Serve(store) })
-	_, _, err := f.Stores[home].Issue(name, number)
-	v.must(err)
-	if a := must(n.Client.CheckIdentity(ctx, token, api.IdentityCheck{Province: home, Name: name, Number: number, Purpose: purpose})); a.Outcome != ask.Answered {
-		t.Errorf("the store's answer = %s %s", a.Outcome, a.Reason)
-	}
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		ca, subject := tlcpcerttest.New(t), tlcpcert.Subject{Name: "server", Hosts: []string{"127.0.0.1"}}
+		pair, settings := ca.Issue(t, subject), ca.Open(t, subject).ServerConfig(true)
+		network := memnet.New()
+		store, front := tlcp.NewListener(must(network.Listen("127.0.0.1:0")), settings), new(http.Server)
+		f := nodetest.Ready(t, ctx, nodetest.Plan{Network: network, Questions: true, Clusters: []nodetest.ClusterPlan{{
+			Province: home, Store: "gbt36906",
+			Configure: func(c *config.Config) {
+				proxy := httputil.NewSingleHostReverseProxy(must(url.Parse(c.Stores[0].Address)))
+				front.Handler, proxy.Transport = proxy, &http.Transport{DialContext: network.DialContext}
+				c.Stores[0].Address = "https://" + store.Addr().String()
+				c.API.TLCP, c.Stores[0].TLCP = new(pair), new(pair)
+			},
+		}}})
+		n, token, v := f.Nodes()[0], f.Askers[home].Token, visit{T: t, ctx: ctx}
+		var running sync.WaitGroup
+		defer running.Wait()
+		defer front.Close()
+		running.Go(func() { _ = front.Serve(store) })
+		_, _, err := f.Stores[home].Issue(name, number)
+		v.must(err)
+		if a := must(n.Client.CheckIdentity(ctx, token, api.IdentityCheck{Province: home, Name: name, Number: number, Purpose: purpose})); a.Outcome != ask.Answered {
+			t.Errorf("the store's answer = %s %s", a.Outcome, a.Reason)
+		}
+	})
 }

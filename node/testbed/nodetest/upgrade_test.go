@@ -1,3 +1,5 @@
+//go:build release
+
 package nodetest_test
 
 import (
@@ -26,7 +28,6 @@ import (
 // TestRollingUpgrade upgrades from this build to a made-up next release, and from the last release to this build. See
 // docs/operate/upgrades.md.
 func TestRollingUpgrade(t *testing.T) {
-	tier.E2E.Require(t)
 	this := tier.Program(t)
 	t.Run("to the next release", func(t *testing.T) { rollUpgrade(t, this, buildNextRelease(t), true) })
 	t.Run("from the last release", func(t *testing.T) { rollUpgrade(t, buildLastRelease(t), this, false) })

@@ -1,3 +1,5 @@
+//go:build integration
+
 package connector_test
 
 import (
@@ -19,7 +21,6 @@ import (
 var exampleRate = config.Rate{PerSecond: 200, Burst: 400}
 
 func TestDatabases(t *testing.T) {
-	tier.Integration.Require(t)
 	program := tier.Program(t)
 	for name, start := range map[string]func(context.Context) (*servers.Database, error){"PostgreSQL": servers.StartPostgreSQL, "MariaDB": servers.StartMariaDB} {
 		t.Run(name, func(t *testing.T) {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package connector_test
 
 import (
@@ -26,7 +28,6 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 const (
@@ -45,7 +46,6 @@ type world struct {
 }
 
 func newWorld(t *testing.T, rate config.Rate, approvalAbove uint32) *world {
-	tier.Integration.Require(t)
 	plan := nodetest.ClusterPlan{Province: province, SubjectKey: true, Configure: func(cfg *config.Config) { cfg.API.Rate = rate }}
 	for i := range 24 {
 		plan.Authorities = append(plan.Authorities, trusttest.Grant{ID: fmt.Sprint("office-", i), Types: []string{licenceType}, Operated: true})

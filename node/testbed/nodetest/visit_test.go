@@ -1,0 +1,207 @@
+//go:build integration || e2e
+
+package nodetest_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/node/testbed/nodetest/search"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+const (
+	asking, relaying, home trust.Province = "310000", "330000", "440000"
+
+	name    = "欧阳示例甲"
+	number  = "990000198711230466" // not that of the examples, which are part of the program
+	purpose = "申请某种疾病的医疗救助"
+	clerk   = "三号窗口的司马示例"
+	ground  = "姓名中有一个错别字"
+)
+
+// whoLearnsWhat checks docs/explain/privacy.md. 上海 asks 广东. 浙江 relays everyone's lists and logs.
+// With a program the nodes are processes, and it searches their memory too (Linux).
+func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
+	dir := t.TempDir()
+	logFile := must(os.Create(filepath.Join(dir, "log")))
+	defer logFile.Close()
+	log := slog.New(slog.NewJSONHandler(logFile, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	debug := func(c *config.Config) { c.Log.Level = "debug" }
+	f := nodetest.Ready(t, ctx, nodetest.Plan{Dir: dir, Binary: program, Questions: true, Logger: log, Clusters: []nodetest.ClusterPlan{
+		{Province: asking, Configure: debug},
+		{Province: relaying, Codes: true, Configure: debug},
+		{Province: home, Store: "certshare", Codes: true, Configure: func(c *config.Config) {
+			debug(c)
+			c.Services.Codes = []config.CodeRelease{{Pattern: "app", HolderCode: []string{"info"}}, {Pattern: "bare"}}
+			for i := range c.Services.Codes {
+				c.Services.Codes[i].Fields = []string{"certificateHolderName", "certificateHolderCode"}
+			}
+		}},
+	}})
+	nodes := f.Nodes()
+	v := visit{T: t, ctx: ctx, counter: nodes[0], relay: nodes[1], home: nodes[2], asker: f.Askers[asking], store: f.Stores[home]}
+
+	id, original, err := v.store.Issue(name, number)
+	v.must(err)
+	v.until("the counter has the subject key", func() bool {
+		return must(v.counter.Client.Verify(ctx, verdict.Request{Credential: string(original)})).Result == verdict.Valid
+	})
+	copied, code := v.copyWithConsent(id)
+	v.otherServices(id)
+	scans := &scanning{visit: v, id: id}
+	scans.everyDoor()
+	v.revoke(id, copied.File)
+	scans.want(v.asker.Token, scans.show(0), "invalid home credential-revoked")
+
+	serial := strings.Split(id, ".")[7]
+	secrets := search.For(append(scans.secrets, name, number, purpose, clerk, ground, id, serial, code, string(copied.File[100:130]))...)
+	for _, n := range nodes {
+		if found := secrets.In(v.http(n, "GET", "/metrics", "", "")); found != nil {
+			t.Errorf("the metrics of %s contain %q", n.Name, found)
+		}
+	}
+	if sent := string(v.http(v.counter, "GET", "/metrics", "", "")); !strings.Contains(sent, `"sent",province="440000"`) || strings.Contains(sent, `"sent",province="330000"`) {
+		t.Error("want questions to 广东, and none to 浙江, whose codes look alike")
+	}
+	if program != "" {
+		if !slices.Contains(search.For(name).InMemory(v.counter.Process()), name) {
+			t.Error("the search misses the name in the asking node's memory")
+		}
+		if found := secrets.InMemory(v.relay.Process()); found != nil {
+			t.Errorf("the memory of the relay contains %q", found)
+		}
+	}
+	v.must(f.Close())
+	for path, found := range secrets.InDir(t, dir) {
+		t.Errorf("%s contains %q", path, found)
+	}
+	if len(search.For(v.asker.Code).InDir(t, filepath.Join(v.home.DataDir(), "records"))) == 0 {
+		t.Error("the search misses the asker in the records of use")
+	}
+}
+
+// A visit uses every service once.
+type visit struct {
+	*testing.T
+	ctx                  context.Context
+	counter, relay, home *nodetest.Node
+	asker                nodetest.Asker
+	store                *nodetest.Store
+}
+
+func (v visit) must(err error) {
+	v.Helper()
+	if err != nil {
+		v.Fatal(err)
+	}
+}
+
+func (v visit) until(what string, done func() bool) {
+	v.Helper()
+	v.must(nodetest.Until(v.ctx, what, func() (bool, error) { return done(), nil }))
+}
+
+func (v visit) ask(q api.Question, want ask.Outcome) api.Answer {
+	v.Helper()
+	q.Province, q.Purpose, q.Clerk = home, purpose, clerk
+	a, err := v.counter.Client.Ask(v.ctx, v.asker.Token, q)
+	if err != nil || a.Outcome != want {
+		v.Fatalf("%s = %s %s, %v, want %s", q.Operation, a.Outcome, a.Reason, err, want)
+	}
+	return a
+}
+
+func (v visit) http(n *nodetest.Node, method, path, token, body string) []byte {
+	v.Helper()
+	r := must(http.NewRequestWithContext(v.ctx, method, n.Client.Base()+path, strings.NewReader(body)))
+	r.Close = true
+	r.Header.Set("Content-Type", "application/json")
+	if token != "" {
+		r.Header.Set("Authorization", "Bearer "+token)
+	}
+	response := must(n.HTTP.Do(r))
+	defer response.Body.Close()
+	data := must(io.ReadAll(response.Body))
+	if response.StatusCode >= 300 {
+		v.Fatalf("%s %s = %s %s", method, path, response.Status, data)
+	}
+	return data
+}
+
+func (v visit) copyWithConsent(id string) (copied api.Answer, code string) {
+	q := api.Question{Operation: ask.Consent, Identifier: id}
+	q.Consent.ID = v.ask(q, ask.Answered).Consent.ID
+	v.must(v.home.Client.DecideConsent(v.ctx, v.store.HoldersToken, q.Consent.ID, api.ConsentDecision{Granted: true}))
+	q = api.Question{Operation: ask.Copy, Identifier: id, HolderCode: v.ask(q, ask.Answered).Consent.Grants[0].HolderCode}
+	copied = v.ask(q, ask.Answered)
+	v.ask(q, ask.NotAllowed)
+	return copied, q.HolderCode
+}
+
+func (v visit) otherServices(id string) {
+	code := func() string {
+		r := api.HolderCodeRequest{Identifier: id, Province: asking, Authority: v.asker.Code, Purpose: purpose}
+		return must(v.home.Client.HolderCode(v.ctx, v.store.HoldersToken, r)).HolderCode
+	}
+	v.ask(api.Question{Operation: ask.Info, Identifier: id, HolderCode: code()}, ask.Answered)
+	v.ask(api.Question{Operation: ask.Compare, Identifier: id, Holder: ask.Holder{Name: name}}, ask.Answered)
+	for want, h := range map[ask.Match][2]string{ask.Same: {name, number}, ask.Different: {clerk, number}, ask.NoRecord: {name, "990000199001010025"}} {
+		check := api.IdentityCheck{Province: home, Name: h[0], Number: h[1], Purpose: purpose}
+		if a := must(v.counter.Client.CheckIdentity(v.ctx, v.asker.Token, check)); a.Match != want {
+			v.Fatalf("the identity check = %+v, want %s", a, want)
+		}
+	}
+
+	request := fmt.Sprintf(`{"data":{"certificateIdentifier":%q,"certificateCopyCause":%q,"authCode":%q}}`, id, purpose, code())
+	var link struct{ Data struct{ Content string } }
+	v.must(json.Unmarshal(v.http(v.counter, "POST", "/license/national/getdownloadurl", v.asker.Token, request), &link))
+	if file := v.http(v.counter, "GET", must(url.Parse(link.Data.Content)).RequestURI(), "", ""); search.For(name).In(file) == nil {
+		v.Fatalf("the download is %.200q, want the copy", file)
+	}
+	v.http(v.counter, "POST", "/CertShare/queryCertInfo", v.asker.Token, request[:len(request)-3])
+
+	var objection struct{ ID, State string }
+	request = fmt.Sprintf(`{"identifier":%q,"item":"certificateHolderName","ground":%q}`, id, ground)
+	v.must(json.Unmarshal(v.http(v.counter, "POST", "/v1/objections", v.asker.Token, request), &objection))
+	path := "/v1/objections/" + objection.ID
+	v.until("the objection is filed", func() bool {
+		v.must(json.Unmarshal(v.http(v.counter, "GET", path, v.asker.Token, ""), &objection))
+		return objection.State == "filed"
+	})
+	v.http(v.home, "POST", path+"/steps", v.store.Authority.Token, fmt.Sprintf(`{"state":"accepted","note":%q}`, name))
+	v.http(v.counter, "GET", path, v.asker.Token, "")
+}
+
+// revoke returns when the revocation has reached both other provinces.
+func (v visit) revoke(id string, copied []byte) {
+	a := v.store.Authority
+	must(v.home.Client.PushEvents(v.ctx, a.Token, api.Events{Authority: a.Code, Events: []api.Event{{Identifier: id, Status: "revoked"}}}))
+	v.until("the copy is invalid", func() bool {
+		return must(v.counter.Client.Verify(v.ctx, verdict.Request{Credential: string(copied)})).Result == verdict.Invalid
+	})
+	seen, _, err := v.counter.ProvinceState(v.ctx, home)
+	v.must(err)
+	v.until("the relay has the log", func() bool {
+		relayed, _, _ := v.relay.ProvinceState(v.ctx, home)
+		return relayed.Sequence >= seen.Sequence
+	})
+}
+
+func must[T any](v T, err error) T { return trusttest.Must(v, err) }
