@@ -2,16 +2,11 @@ package model_test
 
 import (
 	"fmt"
-	"log/slog"
 	"net/url"
 	"slices"
-	"testing"
 	"time"
 
-	"pgregory.net/rapid"
-
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/testbed/model"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -110,61 +105,6 @@ func (w *world) awaitReport(p *province, want string, right func(*api.LossPeriod
 		}
 		return ""
 	})
-}
-
-// TestRestoreUndoesNoDecision runs a history that chance rarely brings about: the backup has an open proposal and an open objection, and
-// the decisions on both are lost.
-func TestRestoreUndoesNoDecision(t *testing.T) {
-	checkOnce(t)
-	rapid.Check(t, func(r *rapid.T) {
-		w := &world{rapid: r, tally: new(tally), log: slog.New(slog.DiscardHandler)}
-		if failure := w.live(t, w.loseDecisions); failure != nil {
-			t.Error(failure)
-		}
-	})
-}
-
-func (w *world) loseDecisions() {
-	p := w.provinces[0]
-	l := w.newLicence(p.anchors[0], now(), false, true)
-	l.sign()
-	must(p.store.Add(l.forms[len(l.forms)-1].data))
-	officer := func(route string, body, out any) {
-		if r := w.write(p.nodes[0], request{route: route, token: l.authority().secondToken, body: body}, out); !r.ok() {
-			w.failf("%s: %s %s", route, r, r.problem.Detail)
-		}
-	}
-	var objection struct{ ID string }
-	step := func(state api.ObjectionState, disputed bool) {
-		officer("POST /v1/objections/"+objection.ID+"/steps", api.Decision{State: state, Note: "测试"}, nil)
-		w.expectMark(l, disputed)
-	}
-	heal := func() { w.calm = false; w.heal() }
-
-	d := &draft{by: l.authority(), licence: l, name: l.name(true)}
-	d.fact = model.Fact{Kind: model.Event, Province: p.name(), About: l.truth.Licence, Status: "revoked", Since: int64(now())}
-	proposed := w.propose(p.nodes[0], d, w.truth.State(d.fact))
-	officer("POST /v1/objections", object{"identifier": l.identifier, "item": "certificateHolderName", "ground": "测试"}, &objection)
-	step(api.ObjectionAccepted, true)
-	p.backups = nil
-	heal() // makes a backup
-
-	officer("POST /v1/status-proposals/"+proposed.id+"/reject", nil, nil)
-	step(api.ObjectionUpheld, false)
-	spent := w.spendPasses(p)
-	w.lose(p)
-	p.loss.passes = append(p.loss.passes, spent...)
-	w.restoreFrom(p, p.backups[0])
-	heal()
-	w.expectMark(l, false)
-	step(api.ObjectionChecking, true)
-	w.spendPasses(p)
-
-	w.stop(p.nodes...)
-	if heal(); p.loss != nil {
-		w.failf("the report cannot be acknowledged")
-	}
-	w.expect(l)
 }
 
 // spendPasses requires that a new code and a new link work.

@@ -1,0 +1,102 @@
+//go:build integration
+
+package model_test
+
+import (
+	"cmp"
+	"flag"
+	"log/slog"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/testbed/model"
+)
+
+var (
+	totalSteps = flag.Int("steps", 200, "number of steps in all histories together")
+	length     = flag.Int("length", 100, "number of steps in one history")
+	firstSeed  = flag.Uint64("seed", 1, "seed of the first history; the next ones count on; 0 picks one at random")
+)
+
+// TestModel drives a federation through random histories, and checks every door against the model after each step. See docs/evidence/model.md.
+func TestModel(t *testing.T) {
+	checkOnce(t)
+	counts, start := new(tally), time.Now()
+	defer func() { t.Logf("%d steps in %v\n%s", counts.steps, time.Since(start).Round(time.Second), counts) }()
+	for seed := cmp.Or(*firstSeed, uint64(rand.Uint32())); counts.steps < *totalSteps; seed++ {
+		runHistory(t, counts, seed, *length)
+	}
+	for _, d := range doors {
+		for _, route := range d.routes {
+			if route = d.name + ": " + route; *totalSteps**allDoors >= 100*100 && counts.counts[[3]string{"routes of doors", route, "valid"}] == 0 {
+				t.Errorf("%s has never said valid, so nothing about it was checked", route)
+			}
+		}
+		if d.at != nodesOnly && *totalSteps**allDoors >= 100*100 && counts.counts[[3]string{"doors of mirrors", d.name, "valid"}] == 0 {
+			t.Errorf("%s has never said valid at a mirror", d.name)
+		}
+		if takesPDF := d.scope == model.Verdict && d.serves == nil && !d.neverInvalid; takesPDF && *totalSteps**allDoors >= 200*100 &&
+			counts.counts[[3]string{"doors, about a PDF", d.name, "valid"}] == 0 {
+			t.Errorf("%s has never called a PDF valid", d.name)
+		}
+	}
+}
+
+// TestRestoreUndoesNoDecision runs a history that chance rarely brings about: the backup has an open proposal and an open objection, and
+// the decisions on both are lost.
+func TestRestoreUndoesNoDecision(t *testing.T) {
+	checkOnce(t)
+	rapid.Check(t, func(r *rapid.T) {
+		w := &world{rapid: r, tally: new(tally), log: slog.New(slog.DiscardHandler)}
+		if failure := w.live(t, w.loseDecisions); failure != nil {
+			t.Error(failure)
+		}
+	})
+}
+
+func (w *world) loseDecisions() {
+	p := w.provinces[0]
+	l := w.newLicence(p.anchors[0], now(), false, true)
+	l.sign()
+	must(p.store.Add(l.forms[len(l.forms)-1].data))
+	officer := func(route string, body, out any) {
+		if r := w.write(p.nodes[0], request{route: route, token: l.authority().secondToken, body: body}, out); !r.ok() {
+			w.failf("%s: %s %s", route, r, r.problem.Detail)
+		}
+	}
+	var objection struct{ ID string }
+	step := func(state api.ObjectionState, disputed bool) {
+		officer("POST /v1/objections/"+objection.ID+"/steps", api.Decision{State: state, Note: "测试"}, nil)
+		w.expectMark(l, disputed)
+	}
+	heal := func() { w.calm = false; w.heal() }
+
+	d := &draft{by: l.authority(), licence: l, name: l.name(true)}
+	d.fact = model.Fact{Kind: model.Event, Province: p.name(), About: l.truth.Licence, Status: "revoked", Since: int64(now())}
+	proposed := w.propose(p.nodes[0], d, w.truth.State(d.fact))
+	officer("POST /v1/objections", object{"identifier": l.identifier, "item": "certificateHolderName", "ground": "测试"}, &objection)
+	step(api.ObjectionAccepted, true)
+	p.backups = nil
+	heal() // makes a backup
+
+	officer("POST /v1/status-proposals/"+proposed.id+"/reject", nil, nil)
+	step(api.ObjectionUpheld, false)
+	spent := w.spendPasses(p)
+	w.lose(p)
+	p.loss.passes = append(p.loss.passes, spent...)
+	w.restoreFrom(p, p.backups[0])
+	heal()
+	w.expectMark(l, false)
+	step(api.ObjectionChecking, true)
+	w.spendPasses(p)
+
+	w.stop(p.nodes...)
+	if heal(); p.loss != nil {
+		w.failf("the report cannot be acknowledged")
+	}
+	w.expect(l)
+}
