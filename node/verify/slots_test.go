@@ -8,15 +8,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/node/testbed/memnet"
 	"github.com/hutong-project/hutong/node/verify"
 )
 
 // from returns a new connection to the server of s from the address 10.0.0.host.
 func (s *stream) from(host int) *stream {
-	here, there := net.Pipe()
-	s.listener.Conns <- &apitest.Pipe{Conn: there, From: net.IPv4(10, 0, 0, byte(host))}
-	return &stream{conn: here}
+	return &stream{conn: memnet.DialUnbuffered(s.listener, net.IPv4(10, 0, 0, byte(host)))}
 }
 
 // TestSlowBatchesYield fills all slots with slow batches from different addresses. Another client must get a slot and keep it while

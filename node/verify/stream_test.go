@@ -17,13 +17,15 @@ import (
 	"github.com/hutong-project/hutong/node/security/access/limit"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/node/testbed/memnet"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 // A stream is a batch in flight on an unbuffered connection in a synctest bubble.
 type stream struct {
 	*apitest.Front
-	listener *apitest.Pipes
+	listener net.Listener
 	dial     func() net.Conn // another connection to the server
 	conn     net.Conn
 	answer   *bufio.Reader // of the body, after begin
@@ -38,14 +40,10 @@ func streaming(t *testing.T, g func(t testing.TB) *access.Gate, f func(t *testin
 			c.Reader, c.Gate, c.Consistency = apitest.FixedView{View: registry.New(registry.View{})}, g(t), never{}
 		})
 		*front.Verifying.Parts().Cores = make(chan struct{}, 1) // a batch that kept its core would block all others
-		l := &apitest.Pipes{Conns: make(chan net.Conn), Done: make(chan struct{})}
+		l := trusttest.Must(memnet.New().Listen("127.0.0.1:0"))
 		s := &stream{Front: front, listener: l, ended: make(chan error, 1)}
 		go func() { s.ended <- s.Serve(l) }()
-		s.dial = func() net.Conn {
-			here, there := net.Pipe()
-			l.Conns <- there
-			return here
-		}
+		s.dial = func() net.Conn { return memnet.DialUnbuffered(l, net.IPv4(127, 0, 0, 1)) }
 		s.conn = s.dial()
 		f(t, s)
 		_ = s.conn.Close()

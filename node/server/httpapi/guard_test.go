@@ -16,8 +16,10 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/node/testbed/memnet"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 func TestAddresses(t *testing.T) {
@@ -199,11 +201,10 @@ func TestEndless(t *testing.T) {
 func dialInBubble(t *testing.T, w *apitest.World) net.Conn {
 	t.Helper()
 	s := apitest.ServerOf(w.Province, w.Tokens)
-	l := &apitest.Pipes{Conns: make(chan net.Conn), Done: make(chan struct{})}
+	l := trusttest.Must(memnet.New().Listen("127.0.0.1:0"))
 	ended := make(chan error, 1)
 	go func() { ended <- s.Serve(l) }()
-	here, there := net.Pipe()
-	l.Conns <- there
+	here := memnet.DialUnbuffered(l, net.IPv4(127, 0, 0, 1))
 	t.Cleanup(func() {
 		_ = here.Close()
 		if err := errors.Join(s.Shutdown(context.Background()), <-ended); err != nil {

@@ -1,7 +1,8 @@
 // Package memnet is a network in memory, for tests in a testing/synctest bubble. A goroutine that waits on a real socket would stop the
 // bubble's clock.
 //
-// Connections behave like TCP without delay or loss, and a write never blocks. An address is an IP address and a port: there are no names.
+// Connections behave like TCP without delay or loss, and a write never blocks, except after DialUnbuffered. An address is an IP address and
+// a port: there are no names.
 // All methods are safe for concurrent use. A Network must not be shared between bubbles.
 package memnet
 
