@@ -11,8 +11,10 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
@@ -41,7 +43,10 @@ func (w work) matches(want work) bool {
 // The test is not parallel, because the probe observes the whole process.
 func TestChecksOfOneRevocation(t *testing.T) {
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		p := startPair(t, ctx, 3)
+		// The periodic exchange would deliver some heads a second time, so it must not occur during the test.
+		plan := pairPlan(nodetest.ClusterPlan{Nodes: 3, Configure: func(c *config.Config) { c.Federation.Exchange = config.Duration(time.Hour) }})
+		plan.Clusters[1].Configure = plan.Clusters[0].Configure
+		p := startPairOf(t, ctx, plan)
 		leader, err := p.Clusters[0].WaitLeader(ctx)
 		if err != nil {
 			t.Fatal(err)
@@ -59,16 +64,9 @@ func TestChecksOfOneRevocation(t *testing.T) {
 			{"three nodes to one, signed by the operator", p.hospital, leader, []work{{6, 2, 9, 2, 2}}},
 			{"one node to three, received by the leader or by a follower", p.bureau, p.there, []work{{6, 2, 7, 2, 4}, {6, 2, 8, 3, 5}}},
 		} {
-			// The periodic exchange of heads or the audit may coincide with a revocation, so one undisturbed attempt is enough.
-			var got []work
-			for len(got) == 0 || !slices.ContainsFunc(test.want, got[len(got)-1].matches) {
-				if len(got) == 4 {
-					t.Errorf("%s: work = %+v, want one of %+v", test.name, got, test.want)
-					break
-				}
-				got = append(got, countRevocation(t, ctx, p, test.authority, test.through))
+			if got := countRevocation(t, ctx, p, test.authority, test.through); !slices.ContainsFunc(test.want, got.matches) {
+				t.Errorf("%s: work = %+v, want one of %+v", test.name, got, test.want)
 			}
-			t.Logf("%s: %+v", test.name, got[len(got)-1])
 		}
 	})
 }

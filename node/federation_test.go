@@ -57,12 +57,22 @@ func startPair(t *testing.T, ctx context.Context, homeNodes int) *pair {
 // startPairWith takes Nodes and Configure of the home cluster, and TLCP of both, from plan.
 func startPairWith(t *testing.T, ctx context.Context, plan nodetest.ClusterPlan) *pair {
 	t.Helper()
-	f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+	return startPairOf(t, ctx, pairPlan(plan))
+}
+
+func pairPlan(plan nodetest.ClusterPlan) nodetest.Plan {
+	return nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 		{Province: home, Nodes: plan.Nodes, TLCP: plan.TLCP, Configure: plan.Configure, Types: []string{licence, health}, Authorities: []trusttest.Grant{
 			{ID: "hospital", Types: []string{health}, Operated: true}, {ID: "police", Types: []string{licence}},
 		}},
 		{Province: elsewhere, TLCP: plan.TLCP, Types: []string{licence, passport}, Authorities: []trusttest.Grant{{ID: "bureau", Types: []string{licence}}}},
-	}})
+	}}
+}
+
+// startPairOf starts a plan from pairPlan.
+func startPairOf(t *testing.T, ctx context.Context, plan nodetest.Plan) *pair {
+	t.Helper()
+	f := nodetest.Ready(t, ctx, plan)
 	p := &pair{Federation: f, here: f.Clusters[0].Nodes[0], there: f.Clusters[1].Nodes[0], lists: f.Provinces[home]}
 	p.hospital, p.police = p.lists.Authorities[0], p.lists.Authorities[1]
 	p.bureau = f.Provinces[elsewhere].Authorities[0]

@@ -20,10 +20,10 @@ import (
 // Config holds the dependencies of a Handler.
 type Config struct {
 	StatusLog     StatusLog
-	Publication   Publication       // if nil, no batch is ever confirmed as published
-	Proposals     Proposals         // nil disables the routes of proposals
-	Confirmations Confirmations     // nil disables the progress route
-	Lives         Lives             // nil disables the route of signs of life
+	Publication   Publication    // if nil, no batch is ever confirmed as published
+	Proposals     Proposals      // nil disables the routes of proposals
+	Confirmations Confirmations  // nil disables the progress route
+	Lives         Lives          // nil disables the route of signs of life
 	Records       verify.Records // may be nil
 }
 

@@ -43,13 +43,13 @@ type Mirror struct {
 	auditKey  *sm2sig.PrivateKey // nil without keys.audit
 	registry  *standalone.Registry
 	follower  *files.Follower
-	clients   []*http.Client  // of the upstreams and the home nodes
+	clients   []*http.Client      // of the upstreams and the home nodes
 	files     mirrorfiles.Service // for the mirrors that follow this one
 	operate   *operate.Handler
 	dirs      []*files.Directory // among the upstreams
 	clock     *clockWatch
-	home      *home.Link       // nil in Once
-	caughtUp  atomic.Bool      // the folder has had all data at some time
+	home      *home.Link    // nil in Once
+	caughtUp  atomic.Bool   // the folder has had all data at some time
 	verifying verify.Config // earlier features may add to it
 }
 

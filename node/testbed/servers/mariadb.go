@@ -18,8 +18,8 @@ const mariaDBUser = "CREATE DATABASE hutong;\nCREATE USER hutong@'127.0.0.1' IDE
 
 // StartMariaDB starts MariaDB. It does not sync its files at a commit.
 func StartMariaDB(ctx context.Context) (*Database, error) {
-	install, errInstall := find("mariadb-install-db")
-	program, err := find("mariadbd")
+	install, errInstall := find("mariadb-install-db", "mariadb-server")
+	program, err := find("mariadbd", "mariadb-server")
 	if err = errors.Join(errInstall, err); err != nil {
 		return nil, err
 	}

@@ -44,7 +44,7 @@ http {
 
 // Start starts nginx. It changes only what an operator would: addresses, file names and the path.
 func (s NginxSite) Start(ctx context.Context) (_ *Nginx, err error) {
-	program, err := find("nginx")
+	program, err := find("nginx", "nginx-light")
 	if err != nil {
 		return nil, err
 	}

@@ -18,7 +18,7 @@ import (
 
 // StartPostgreSQL starts PostgreSQL. It does not sync its files.
 func StartPostgreSQL(ctx context.Context) (*Database, error) {
-	initdb, err := find("initdb", "/usr/lib/postgresql/*/bin")
+	initdb, err := find("initdb", "postgresql", "/usr/lib/postgresql/*/bin")
 	if err != nil {
 		return nil, err
 	}

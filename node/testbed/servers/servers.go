@@ -11,17 +11,19 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // ErrNotInstalled is returned when a server's program is not on this machine.
 var ErrNotInstalled = errors.New("not installed")
 
-// ForTest starts a server for the length of a test. It skips the test if the server is not installed; .ci/run installs them all.
+// ForTest starts a server for the length of a test. If the server is not installed, it calls tier.Lacks.
 func ForTest[S interface{ Close() error }](t testing.TB, start func(context.Context) (S, error)) S {
 	t.Helper()
 	s, err := start(t.Context())
 	if errors.Is(err, ErrNotInstalled) {
-		t.Skip(err)
+		tier.Lacks(t, err.Error())
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -35,7 +37,7 @@ func ForTest[S interface{ Close() error }](t testing.TB, start func(context.Cont
 }
 
 // find returns the path of a program, from PATH or else from the directories that match a pattern.
-func find(program string, patterns ...string) (string, error) {
+func find(program, debianPackage string, patterns ...string) (string, error) {
 	if path, err := exec.LookPath(program); err == nil {
 		return path, nil
 	}
@@ -44,7 +46,7 @@ func find(program string, patterns ...string) (string, error) {
 			return paths[len(paths)-1], nil
 		}
 	}
-	return "", fmt.Errorf("%s: %w", program, ErrNotInstalled)
+	return "", fmt.Errorf("%s, which is %w: install the package %s", program, ErrNotInstalled, debianPackage)
 }
 
 // A process is a running server.

@@ -43,7 +43,7 @@ type LDAP struct {
 
 // StartLDAP starts slapd with an empty tree.
 func StartLDAP(ctx context.Context) (*LDAP, error) {
-	program, err := find("slapd")
+	program, err := find("slapd", "slapd")
 	if err != nil {
 		return nil, err
 	}
