@@ -15,10 +15,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/release"
-	"github.com/hutong-project/hutong/node/server/backups"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/operate"
-	"github.com/hutong-project/hutong/node/server/vitals"
 )
 
 // publicationLimit is the longest time that hutong_publication_seconds records.
@@ -27,9 +25,9 @@ const publicationLimit = time.Minute
 // operations implements operate.Operations.
 type operations struct {
 	node         *Node
-	history      *vitals.History
-	journal      *backups.Journal
-	tickets      backups.Tickets
+	history      *operate.History
+	journal      *operate.Journal
+	tickets      operate.Tickets
 	publications prometheus.Histogram
 	doubts       *doubtWatch
 }
@@ -47,8 +45,8 @@ func (s *startup) operationsFeature() feature.Feature {
 
 func (s *startup) openOperations() error {
 	o, f := &s.cluster.operations, promauto.With(s.metrics)
-	o.node, o.history = s.Node, vitals.New(s.metrics, s.clock)
-	o.journal = backups.Open(filepath.Join(s.cfg.DataDir, "last-backup.json"), s.registry.WriteBackup, s.now, s.log)
+	o.node, o.history = s.Node, operate.NewHistory(s.metrics, s.clock)
+	o.journal = operate.OpenJournal(filepath.Join(s.cfg.DataDir, "last-backup.json"), s.registry.WriteBackup, s.now, s.log)
 	o.doubts = newDoubtWatch(s.registry.Source, f, s.log)
 	o.publications = f.NewHistogram(prometheus.HistogramOpts{
 		Name: "hutong_publication_seconds", Help: "Time from applying a status change until another province confirmed it.",
@@ -57,7 +55,7 @@ func (s *startup) openOperations() error {
 	f.NewGaugeFunc(prometheus.GaugeOpts{Name: "hutong_disk_size_bytes", Help: "Size of the disk of the data directory."},
 		func() float64 { return float64(o.diskSize()) })
 	f.NewGaugeFunc(prometheus.GaugeOpts{Name: "hutong_backup_due_timestamp_seconds", Help: "Two days after this node's last backup."},
-		func() float64 { return float64(o.journal.State().Last.Add(backups.Interval)) })
+		func() float64 { return float64(o.journal.State().Last.Add(operate.BackupInterval)) })
 	return nil
 }
 

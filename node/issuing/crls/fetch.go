@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/hutong-project/hutong/node/issuing/crls/download"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/encoding/crladdress"
 )
@@ -28,13 +27,13 @@ type found struct {
 
 // A fetcher downloads CRLs. It is safe for concurrent use.
 type fetcher struct {
-	guard   download.Guard
+	guard   guard
 	client  *http.Client
 	timeout time.Duration
 	large   chan struct{} // held while a large LDAP response is decoded
 }
 
-func newFetcher(g download.Guard, timeout time.Duration) *fetcher {
+func newFetcher(g guard, timeout time.Duration) *fetcher {
 	return &fetcher{guard: g, client: g.Client(), timeout: timeout, large: make(chan struct{}, 1)}
 }
 
@@ -65,7 +64,7 @@ func (f *fetcher) within(ctx context.Context, a crladdress.Address, fetch func(c
 }
 
 func (f *fetcher) get(ctx context.Context, a crladdress.Address) ([]found, error) {
-	raw, err := download.Get(ctx, f.client, a.URL, "application/pkix-crl, */*;q=0.5", maxBytes)
+	raw, err := download(ctx, f.client, a.URL, "application/pkix-crl, */*;q=0.5", maxBytes)
 	if err != nil {
 		return nil, err
 	}

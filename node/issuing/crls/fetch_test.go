@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/issuing/crls/download"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/encoding/crladdress"
@@ -56,7 +55,7 @@ func entryMessage(values ...[]byte) []byte {
 	return der.Sequence(der.Int(1), der.Element(0x64, der.Octets([]byte("cn=crl1,c=cn")), der.Sequence(attribute)))
 }
 
-func fetchFrom(t *testing.T, g download.Guard, timeout time.Duration, address string) error {
+func fetchFrom(t *testing.T, g guard, timeout time.Duration, address string) error {
 	f := newFetcher(g, timeout)
 	_, err := f.fetch(t.Context(), trusttest.Must(crladdress.Parse(address)))
 	if len(f.large) > 0 {
@@ -107,7 +106,7 @@ func TestHostileServers(t *testing.T) {
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		err := fetchFrom(t, download.Guard{Allow: loopback}, time.Minute, c.address)
+		err := fetchFrom(t, guard{Allow: loopback}, time.Minute, c.address)
 		runtime.ReadMemStats(&after)
 		if mib := (after.TotalAlloc - before.TotalAlloc) >> 20; err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "SECRET") || mib > c.mib {
 			t.Errorf("%s: fetch() = %v with %d MiB, want %q with at most %d", c.name, err, mib, c.want, c.mib)
@@ -118,7 +117,7 @@ func TestHostileServers(t *testing.T) {
 func TestServerHangs(t *testing.T) {
 	for _, scheme := range []string{"ldap", "http"} {
 		address := scheme + strings.TrimPrefix(serve(t, once(nil)), "ldap")
-		if err := fetchFrom(t, download.Guard{Allow: loopback}, 50*time.Millisecond, address); err == nil || !strings.Contains(err.Error(), "within 50ms") {
+		if err := fetchFrom(t, guard{Allow: loopback}, 50*time.Millisecond, address); err == nil || !strings.Contains(err.Error(), "within 50ms") {
 			t.Errorf("fetch(%s) = %v, want a timeout", address, err)
 		}
 	}
@@ -133,7 +132,7 @@ func TestGuard(t *testing.T) {
 		allowed bool
 	}{{cluster("127.0.0.1:7101"), true}, {cluster("10.31.0.1:7101"), false}, {cluster("node.example:7101", "127.0.0.1/32"), true}} {
 		err := fetchFrom(t, guardOf(c.cfg), time.Minute, serve(t, once([]byte("hello"))))
-		if errors.Is(err, download.ErrNotPublic) == c.allowed {
+		if errors.Is(err, errNotPublic) == c.allowed {
 			t.Errorf("fetch from loopback by a node at %s = %v, want allowed: %v", c.cfg.Cluster.Members[0].Address, err, c.allowed)
 		}
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/issuing/crls/download"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/route"
 )
@@ -51,8 +50,8 @@ func prefixes(texts ...string) (all []netip.Prefix) {
 
 // guardOf allows private networks, where the directories of government CAs are. It allows this machine only if the whole cluster is on
 // it, because real certificates name 127.0.0.1 by mistake.
-func guardOf(cfg *config.Config) download.Guard {
-	g := download.Guard{Allow: slices.Concat(private, cfg.CRLs.Ranges())}
+func guardOf(cfg *config.Config) guard {
+	g := guard{Allow: slices.Concat(private, cfg.CRLs.Ranges())}
 	remote := func(m config.Member) bool {
 		host, _, _ := net.SplitHostPort(m.Address)
 		return host != "localhost" && !net.ParseIP(host).IsLoopback()

@@ -5,9 +5,7 @@ import (
 	"net/url"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/server/backups"
 	"github.com/hutong-project/hutong/node/server/route"
-	"github.com/hutong-project/hutong/node/server/vitals"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -30,9 +28,9 @@ type Report struct {
 	ID        string              `json:"id"`
 	Version   string              `json:"version"`
 	DiskSize  uint64              `json:"diskBytes"` // 0 if unknown
-	Backup    backups.State       `json:"backup"`
+	Backup    BackupState         `json:"backup"`
 	Deadlines []api.DeadlineState `json:"deadlines,omitzero"`
-	Samples   []vitals.Sample     `json:"samples"` // oldest first; at most 24 hours
+	Samples   []Sample            `json:"samples"` // oldest first; at most 24 hours
 }
 
 // A BackupLink downloads one backup without a token, within a minute.

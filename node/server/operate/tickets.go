@@ -1,4 +1,4 @@
-package backups
+package operate
 
 import (
 	"crypto/rand"
@@ -9,8 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// TicketLife is how long a ticket is valid.
-const TicketLife = time.Minute
+// ticketLife is how long a ticket is valid.
+const ticketLife = time.Minute
 
 // Tickets holds the 16 newest tickets in memory. The zero value is ready for concurrent use.
 type Tickets struct {
@@ -29,7 +29,7 @@ func (t *Tickets) Issue(now trust.Time) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.next = (t.next + 1) % len(t.ring)
-	t.ring[t.next] = ticket{rand.Text(), now.Add(TicketLife)}
+	t.ring[t.next] = ticket{rand.Text(), now.Add(ticketLife)}
 	return t.ring[t.next].secret
 }
 

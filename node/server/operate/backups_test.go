@@ -1,4 +1,4 @@
-package backups
+package operate
 
 import (
 	"io"
@@ -15,21 +15,21 @@ const now trust.Time = 1_800_000_000
 func TestTickets(t *testing.T) {
 	var all Tickets
 	secret := all.Issue(now)
-	got := [...]bool{all.Redeem("", now), all.Redeem(secret, now.Add(TicketLife)), all.Redeem(secret, now), all.Redeem(secret, now)}
+	got := [...]bool{all.Redeem("", now), all.Redeem(secret, now.Add(ticketLife)), all.Redeem(secret, now), all.Redeem(secret, now)}
 	if want := [...]bool{false, false, true, false}; got != want {
 		t.Errorf("Redeem of empty, expired, valid, used = %v, want %v", got, want)
 	}
 }
 
 func TestJournalKeepsOnlyCompleteBackups(t *testing.T) {
-	for failure, want := range map[error]State{nil: {Last: now, Bytes: 3}, io.ErrClosedPipe: {}} {
+	for failure, want := range map[error]BackupState{nil: {Last: now, Bytes: 3}, io.ErrClosedPipe: {}} {
 		path := filepath.Join(t.TempDir(), "journal")
-		j := Open(path, func(w io.Writer) (backup.Label, error) {
+		j := OpenJournal(path, func(w io.Writer) (backup.Label, error) {
 			_, _ = io.WriteString(w, "abc")
 			return backup.Label{}, failure
 		}, func() trust.Time { return now }, slog.Default())
 		_, err := j.WriteBackup(io.Discard)
-		if got := Open(path, nil, nil, nil).State(); err != failure || got != want || j.State() != want {
+		if got := OpenJournal(path, nil, nil, nil).State(); err != failure || got != want || j.State() != want {
 			t.Errorf("got %+v, %v, want %+v, %v", got, err, want, failure)
 		}
 	}

@@ -1,4 +1,4 @@
-package vitals
+package operate
 
 import (
 	"testing"
@@ -11,8 +11,8 @@ func TestSamples(t *testing.T) {
 	metrics := prometheus.NewRegistry()
 	seconds := prometheus.NewHistogram(prometheus.HistogramOpts{Name: "hutong_verdict_seconds", Buckets: []float64{1, 2, 4}})
 	metrics.MustRegister(seconds)
-	h := New(metrics, time.Now)
-	for range 2 * kept {
+	h := NewHistory(metrics, time.Now)
+	for range 2 * keptSamples {
 		seconds.Observe(3)
 		h.sample()
 	}
@@ -21,7 +21,7 @@ func TestSamples(t *testing.T) {
 	}
 	seconds.Observe(3)
 	all := h.Samples()
-	if last := all[len(all)-1]; len(all) != kept+1 || last.Verdicts != 100 || last.VerdictMicros != 2e6 || last.PublishMicros != 0 {
-		t.Errorf("got %d samples ending in %+v, want %d ending in 100 verdicts within 2 s", len(all), last, kept+1)
+	if last := all[len(all)-1]; len(all) != keptSamples+1 || last.Verdicts != 100 || last.VerdictMicros != 2e6 || last.PublishMicros != 0 {
+		t.Errorf("got %d samples ending in %+v, want %d ending in 100 verdicts within 2 s", len(all), last, keptSamples+1)
 	}
 }

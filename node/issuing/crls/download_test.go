@@ -1,4 +1,4 @@
-package download
+package crls
 
 import (
 	"crypto/tls"
@@ -69,31 +69,31 @@ func TestGet(t *testing.T) {
 	defer server.Close()
 	roots := x509.NewCertPool()
 	roots.AddCert(server.Certificate())
-	get := func(g Guard, roots *x509.CertPool, address string) ([]byte, error) {
+	get := func(g guard, roots *x509.CertPool, address string) ([]byte, error) {
 		client := g.Client()
 		client.Transport.(*http.Transport).TLSClientConfig = &tls.Config{RootCAs: roots}
-		return Get(t.Context(), client, address, mediaType, 1<<20)
+		return download(t.Context(), client, address, mediaType, 1<<20)
 	}
 
-	loopback := Guard{Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}}
+	loopback := guard{Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}}
 	for _, path := range []string{"/crl", "/moved"} {
 		if got, err := get(loopback, roots, server.URL+path); err != nil || string(got) != "content" {
-			t.Errorf("Get(%s) = %q, %v, want the content", path, got, err)
+			t.Errorf("download(%s) = %q, %v, want the content", path, got, err)
 		}
 	}
 	for _, path := range []string{"/circle", "/plain", "/endless", "/none"} {
 		if got, err := get(loopback, roots, server.URL+path); err == nil {
-			t.Errorf("Get(%s) = %d bytes, want an error", path, len(got))
+			t.Errorf("download(%s) = %d bytes, want an error", path, len(got))
 		}
 	}
 	// Private addresses are rejected, whether literal or resolved, unless the configuration allows them.
 	port := server.URL[strings.LastIndex(server.URL, ":"):]
 	for _, inside := range []string{server.URL, "https://localhost" + port, "https://[::1]" + port, "https://169.254.169.254"} {
-		if got, err := get(Guard{}, roots, inside+"/crl"); !errors.Is(err, ErrNotPublic) {
-			t.Errorf("Get(%s) = %q, %v, want %v", inside, got, err, ErrNotPublic)
+		if got, err := get(guard{}, roots, inside+"/crl"); !errors.Is(err, errNotPublic) {
+			t.Errorf("download(%s) = %q, %v, want %v", inside, got, err, errNotPublic)
 		}
 	}
 	if got, err := get(loopback, x509.NewCertPool(), server.URL+"/crl"); !errors.Is(err, errCertificate) {
-		t.Errorf("Get from a server with an untrusted certificate = %q, %v, want %v", got, err, errCertificate)
+		t.Errorf("download from a server with an untrusted certificate = %q, %v, want %v", got, err, errCertificate)
 	}
 }

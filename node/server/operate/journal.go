@@ -1,5 +1,4 @@
-// Package backups records when a node last wrote a backup, and issues the single-use tickets with which a browser downloads one.
-package backups
+package operate
 
 import (
 	"encoding/json"
@@ -14,11 +13,11 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Interval is the time from one backup until the next is due.
-const Interval = 48 * time.Hour
+// BackupInterval is the time from one backup until the next is due.
+const BackupInterval = 48 * time.Hour
 
-// A State describes the backups of one node.
-type State struct {
+// A BackupState describes the backups of one node.
+type BackupState struct {
 	Last    trust.Time `json:"last,omitzero"`         // when it last sent a whole backup
 	Bytes   int64      `json:"bytes,omitzero"`        // size of that backup
 	Sending int64      `json:"sendingBytes,omitzero"` // progress of a running backup
@@ -32,20 +31,20 @@ type Journal struct {
 	log   *slog.Logger
 
 	mu    sync.Mutex
-	state State
+	state BackupState
 }
 
-// Open reads the journal at path. A missing or damaged file counts as no backup.
-func Open(path string, write func(io.Writer) (backup.Label, error), now func() trust.Time, log *slog.Logger) *Journal {
+// OpenJournal reads the journal at path. A missing or damaged file counts as no backup.
+func OpenJournal(path string, write func(io.Writer) (backup.Label, error), now func() trust.Time, log *slog.Logger) *Journal {
 	j := &Journal{path: path, write: write, now: now, log: log}
 	if data, err := os.ReadFile(path); err != nil || json.Unmarshal(data, &j.state) != nil {
-		j.state = State{}
+		j.state = BackupState{}
 	}
 	return j
 }
 
 // State returns the current state.
-func (j *Journal) State() State {
+func (j *Journal) State() BackupState {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.state

@@ -1,5 +1,4 @@
-// Package vitals keeps the last 24 hours of a few of a node's metrics in memory, for the console's plots.
-package vitals
+package operate
 
 import (
 	"context"
@@ -14,10 +13,10 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Step is the interval between samples. Intervals begin at multiples of it, so those of different nodes match.
-const Step = 5 * time.Minute
+// sampleStep is the interval between samples. Intervals begin at multiples of it, so those of different nodes match.
+const sampleStep = 5 * time.Minute
 
-const kept = int(24 * time.Hour / Step)
+const keptSamples = int(24 * time.Hour / sampleStep)
 
 // A Sample summarizes one interval.
 type Sample struct {
@@ -29,7 +28,7 @@ type Sample struct {
 	DiskFree      uint64     `json:"diskFreeBytes"`          // at the end of the interval
 }
 
-// A History samples metrics. It is safe for concurrent use.
+// A History keeps the last 24 hours of a few metrics in memory, for the console's plots. It is safe for concurrent use.
 type History struct {
 	metrics prometheus.Gatherer
 	clock   func() time.Time
@@ -39,16 +38,16 @@ type History struct {
 	samples []Sample
 }
 
-// New returns an empty history. The histograms of metrics must still be empty.
-func New(metrics prometheus.Gatherer, clock func() time.Time) *History {
+// NewHistory returns an empty history. The histograms of metrics must still be empty.
+func NewHistory(metrics prometheus.Gatherer, clock func() time.Time) *History {
 	return &History{metrics: metrics, clock: clock, last: reading{at: trust.TimeOf(clock())}}
 }
 
-// Run takes a sample every Step until ctx is done. It returns nil.
+// Run takes a sample every sampleStep until ctx is done. It returns nil.
 func (h *History) Run(ctx context.Context) error {
 	for {
 		now := h.clock()
-		if delay.Sleep(ctx, now.Truncate(Step).Add(Step).Sub(now)) != nil {
+		if delay.Sleep(ctx, now.Truncate(sampleStep).Add(sampleStep).Sub(now)) != nil {
 			return nil
 		}
 		h.sample()
@@ -60,7 +59,7 @@ func (h *History) sample() {
 	defer h.mu.Unlock()
 	r := h.read()
 	h.samples = append(h.samples, r.since(h.last))
-	h.samples, h.last = h.samples[max(0, len(h.samples)-kept):], r
+	h.samples, h.last = h.samples[max(0, len(h.samples)-keptSamples):], r
 }
 
 // Samples returns the samples, oldest first. The last one covers the unfinished interval.

@@ -1,6 +1,4 @@
-// Package download connects to the addresses that a trust list names, within limits of size, time and network. The author of a trust
-// list must not reach services behind this node's firewall.
-package download
+package crls
 
 import (
 	"cmp"
@@ -28,8 +26,8 @@ const (
 	maxRedirects = 3
 )
 
-// ErrNotPublic is returned for an address that a Guard does not allow.
-var ErrNotPublic = errors.New("the address is not public")
+// errNotPublic is returned for an address that a guard does not allow.
+var errNotPublic = errors.New("the address is not public")
 
 // These errors replace those of libraries, which quote the server. Anyone may read the error of a download.
 var (
@@ -56,13 +54,14 @@ func public(a netip.Addr) bool {
 	return a.IsGlobalUnicast() && !a.IsPrivate() && !slices.ContainsFunc(notPublic, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
-// A Guard connects only to public addresses and those in Allow. It checks the resolved address, which defeats DNS rebinding.
-type Guard struct {
+// A guard connects only to public addresses and those in Allow, because the author of a trust list must not reach services behind this
+// node's firewall. It checks the resolved address, which defeats DNS rebinding.
+type guard struct {
 	Allow []netip.Prefix
 }
 
 // Dial is like net.Dialer.DialContext.
-func (g Guard) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+func (g guard) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	dialer := net.Dialer{Timeout: dialTimeout, Control: func(_, address string, _ syscall.RawConn) error {
 		to, err := netip.ParseAddrPort(address)
 		if err != nil {
@@ -70,7 +69,7 @@ func (g Guard) Dial(ctx context.Context, network, address string) (net.Conn, err
 		}
 		a := to.Addr().Unmap().WithZone("")
 		if !public(a) && !slices.ContainsFunc(g.Allow, func(p netip.Prefix) bool { return p.Contains(a) }) {
-			return fmt.Errorf("%w; add the range of %s to crls.allow", ErrNotPublic, a)
+			return fmt.Errorf("%w; add the range of %s to crls.allow", errNotPublic, a)
 		}
 		return nil
 	}}
@@ -87,7 +86,7 @@ func (g Guard) Dial(ctx context.Context, network, address string) (net.Conn, err
 
 // Client returns an HTTP client without a proxy that dials through g. It follows redirects only within the server. It trusts the
 // system's CAs.
-func (g Guard) Client() *http.Client {
+func (g guard) Client() *http.Client {
 	client := outbound.NewClient(outbound.Config{Dial: g.Dial})
 	client.CheckRedirect = func(r *http.Request, via []*http.Request) error {
 		if len(via) > maxRedirects || r.URL.User != nil || !sameServer(via[len(via)-1].URL, r.URL) {
@@ -122,8 +121,8 @@ func ownWords(ctx context.Context, err error) error {
 	return errResponse
 }
 
-// Get downloads at most limit bytes. accept lists media types. ctx must have a deadline. No error quotes the server.
-func Get(ctx context.Context, client *http.Client, address, accept string, limit int) ([]byte, error) {
+// download downloads at most limit bytes. accept lists media types. ctx must have a deadline. No error quotes the server.
+func download(ctx context.Context, client *http.Client, address, accept string, limit int) ([]byte, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return nil, err
