@@ -30,7 +30,7 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 	if err := server.CheckHeld(guard, server.SecretFiles(cfg)); err != nil {
 		return false, err
 	}
-	if err := errors.Join(readable(cfg), checkSignIn(cfg, guard)); err != nil {
+	if err := errors.Join(readable(cfg), server.CheckSignIn(cfg, guard)); err != nil {
 		return false, err
 	}
 	if address := cfg.Records.Postgres; address != "" {
@@ -52,9 +52,9 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 	if noGuard != nil {
 		return false, fmt.Errorf("reading %s: %w", cfg.Keys.PassphraseFile, noGuard)
 	}
-	if held, err := openKeys(cfg, guard); err != nil {
+	if held, _, err := openKeys(cfg, guard); err != nil {
 		return false, err
-	} else if err := checkStorage(cfg, held.storage); err != nil {
+	} else if err := checkStorage(cfg, held.Storage); err != nil {
 		return false, err
 	}
 	if err := server.CheckPairs(cfg, guard); err != nil {
@@ -64,8 +64,8 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 		return false, err
 	}
 	certificate, err := openClusterCertificate(cfg, guard, slog.New(slog.DiscardHandler))
-	if err == nil && certificate != nil {
-		err = certificate.CheckValidity()
+	if err == nil {
+		err = certificate.checkValidity()
 	}
 	return err == nil, err
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // LinkFrom returns a link that delivers calls to n as if the node from had an open connection.
-func (n *Node) LinkFrom(from string) transport.Link { return openLink{n.cluster.table, from} }
+func (n *Node) LinkFrom(from string) transport.Link { return openLink{n.calls, from} }
 
 type openLink struct {
 	table transport.Table

@@ -1,83 +1,121 @@
 package node
 
 import (
+	"github.com/hutong-project/hutong/federation"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/coordinator/catalogue"
+	"github.com/hutong-project/hutong/node/coordinator/changes"
+	"github.com/hutong-project/hutong/node/coordinator/drafts"
+	"github.com/hutong-project/hutong/node/coordinator/overview"
+	"github.com/hutong-project/hutong/node/issuing"
 	"github.com/hutong-project/hutong/node/issuing/crls"
+	"github.com/hutong-project/hutong/node/mirror/mirrors"
+	"github.com/hutong-project/hutong/node/publish/addresses"
 	"github.com/hutong-project/hutong/node/publish/feed"
+	"github.com/hutong-project/hutong/node/publish/lists"
 	"github.com/hutong-project/hutong/node/publish/mirrorfiles"
 	"github.com/hutong-project/hutong/node/publish/packs"
+	"github.com/hutong-project/hutong/node/query/objections"
+	"github.com/hutong-project/hutong/node/query/questions"
+	"github.com/hutong-project/hutong/node/query/sharing"
+	"github.com/hutong-project/hutong/node/query/upstream"
+	"github.com/hutong-project/hutong/node/records"
+	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/httpapi"
+	"github.com/hutong-project/hutong/node/server/operate"
 	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/verify"
 )
 
-// list returns all parts of a node in the order in which they open. A new feature is one more line before the HTTP interface.
-func (s *startup) list() []feature.Feature {
+// features returns all parts of a node in the order in which they open. A new feature is one more entry before the HTTP interface.
+//
+// The variables are the services that other features use. Each is a zero value until its own entry opens it. A feature may use an earlier
+// one from Open on, and a later one in its routes, its calls and Run.
+func (n *Node) features() []feature.Feature {
+	var (
+		s, peers    = n.server, &n.peers
+		signIn      = new(server.SignIn)
+		subjectKeys = new(verify.SubjectKeys)
+		listChanges = new(changes.Watcher)
+		listDrafts  = new(drafts.Board)
+		uses        = new(records.Keeper)
+		reporter    = new(operate.Reporter)
+		objected    = new(objections.Service)
+		mirrored    = new(mirrors.Board)
+		stores      = new(upstream.Stores)
+		asked       = new(questions.Service)
+		verifier    = new(verify.Handler)
+		operated    = new(operate.Handler)
+	)
+	var recorder recorder // nil with records.off
+	if !s.Config.Records.Off {
+		recorder = uses
+	}
 	return []feature.Feature{
-		feature.Step("checking the signed files", s.server.CheckSignature),
-		s.server.GuardFeature(true),
-		feature.Step("opening the keys", s.openKeys),
-		feature.Step("setting up access control", s.server.OpenAccess),
-		s.sessionsFeature(),
-		feature.Step("listening for HTTP on api.listen", s.listen), // the most common failure; nothing has been written yet
-		feature.Step("setting up api.tls", s.server.OpenHTTPS),
-		feature.Step("setting up cluster.tls or cluster.tlcp", s.openCertificate),
-		feature.Step("setting up federation.tlcp", s.openFederationTLCP),
-		feature.Step("setting up TLCP for HTTP, api.console and api.monitor", s.server.OpenListeners),
-		s.registryFeature(),
-		feature.Step("opening the audit log", s.openAudit),
-		s.cachesFeature(),
-		s.changes.Feature(),
-		s.draftsFeature(),
-		s.recordsFeature(),
-		s.operationsFeature(),
-		s.objectionsFeature(),
-		s.federationFeature(),
-		s.mirrorsFeature(),
+		feature.Step("checking the signed files", s.CheckSignature),
+		s.GuardFeature(true),
+		feature.Step("opening the keys", n.openKeys),
+		feature.Step("setting up access control", s.OpenAccess),
+		signIn.Feature(),
+		feature.Step("listening for HTTP on api.listen", n.listen), // the most common failure; nothing has been written yet
+		feature.Step("setting up api.tls", s.OpenHTTPS),
+		feature.Step("setting up cluster.tls or cluster.tlcp", n.openClusterCertificate),
+		feature.Step("setting up federation.tlcp", n.openFederationTLCP),
+		feature.Step("setting up TLCP for HTTP, api.console and api.monitor", s.OpenListeners),
+		n.registryFeature(signIn),
+		feature.Step("opening the audit log", func() error { return s.OpenAudit(s.Registry) }),
+
+		subjectKeys.Feature(verify.SubjectKeysConfig{Federation: peers}),
+		s.KnownKeysFeature(),
+		listChanges.Feature(),
+		listDrafts.Feature(),
+		uses.Feature(records.FeatureConfig{Federation: peers}),
+		reporter.Feature(operate.ReporterConfig{Federation: peers, Deadlines: n.deadlines}),
+		objected.Feature(objections.FeatureConfig{Questions: asked, SubjectKeys: subjectKeys}),
+		n.federationFeature(subjectKeys, recorder),
+		mirrored.Feature(mirrors.FeatureConfig{Records: recorder, SubjectKey: subjectKeys.Listed}),
 		directoryFeature(),
-		s.upstreamFeature(),
-		s.questionsFeature(),
-		s.verifyingFeature(),
-		s.sharingFeature(),
-		s.issuingFeature(),
-		s.listsFeature(),
-		s.operateFeature(),
-		s.addressesFeature(),
-		s.overviewFeature(),
+		stores.Feature(),
+		asked.Feature(questions.FeatureConfig{Federation: peers, SubjectKeys: subjectKeys, Stores: stores.All, Objections: objected, Records: recorder}),
+		verifier.Feature(verify.Config{Health: &s.Published, Records: recorder, Leaving: uses.Leaving, Asker: asked}),
+		sharing.Feature(sharing.FeatureConfig{Questions: asked, Verifier: verifier, Tokens: signIn}),
+		issuing.Feature(issuing.FeatureConfig{Federation: peers, Records: recorder}),
+		lists.Feature(),
+		operated.Feature(operate.Config{
+			Backups: reporter, Operations: reporter, Records: recorder, Peers: peers, Mirrors: mirrored.States,
+			Deadlines: n.deadlines, Certificate: &n.certificate, Pairs: n.pairDeadlines,
+			DoubtWarnings: reporter.DoubtWarnings, PairWarnings: n.pairWarnings, HolderWarning: s.HolderWarning, RecoveryWarning: peers.unlistedWarning,
+		}),
+		addresses.OfNode(addresses.NodeConfig{Listening: s.Addr, Ready: operated.Ready}),
+		overview.Feature(overview.Config{
+			Node: operated, Drafts: func() []api.NationalDraft { return listDrafts.Waiting().Drafts }, Warnings: listChanges.Recent,
+		}),
 		catalogue.Feature(),
 		crls.Feature(),
 		feed.Feature(),
 		packs.Feature(),
 		mirrorfiles.Feature(),
-		s.server.HTTPFeature(s.completeHTTP),
+
+		s.HTTPFeature(func(common *route.Config, c *httpapi.Config) {
+			common.Reader, common.Consistency, common.HeadKeys, common.SubjectKeys = s.Registry, s.Registry, s.Keys.Head, subjectKeys
+			signIn.Complete(c)
+		}),
 	}
 }
 
-// opening adapts a method of startup, which needs no Host, to feature.Feature.Open.
-func opening(open func() error) func(*feature.Host) error {
-	return func(*feature.Host) error { return open() }
-}
-
-// openFeatures opens the features in order.
-func (s *startup) openFeatures() error {
-	all := s.list()
-	s.cluster.table = feature.Table(all, s.cluster.admit)
-	if err := s.server.OpenFeatures(all, s.offer); err != nil {
-		return err
-	}
-	s.cluster.serving.Store(true)
-	return nil
-}
-
-func (s *startup) offer(h *feature.Host) {
-	h.Registry, h.Members, h.HeadKeys = s.registry, s.cluster.Members, s.keys.head
-	if s.registry != nil {
-		h.Source = s.registry.Source
-	}
+// A recorder is what the other features need of the records of use.
+type recorder interface {
+	verify.Records
+	questions.Records
+	federation.Records
+	mirrors.Records
+	operate.Records
 }
 
 // Routes describes every route that a node can serve, whether it is on or off. Their handlers must not be called.
 func Routes() []route.Route {
-	s := &startup{Node: new(Node)}
-	return append(httpapi.Routes(), feature.Routes(s.list(), route.NewShared(route.Config{}))...)
+	n := newNode(Environment{}, new(config.Config), nil)
+	return append(httpapi.Routes(), feature.Routes(n.features(), route.NewShared(route.Config{}))...)
 }

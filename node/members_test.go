@@ -6,6 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/transport"
 	federationwire "github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/testbed/sample"
 	"github.com/hutong-project/hutong/trust"
@@ -15,12 +16,12 @@ import (
 func TestCallsAreForMembersOnly(t *testing.T) {
 	p := trusttest.Must(sample.Open(t.Context(), sample.Config{Dir: filepath.Join(t.TempDir(), "data"), Issuers: 1}))
 	defer p.Close()
-	s := &startup{Node: new(Node)}
-	s.cluster.Registry = p.Registry
-	s.cluster.serving.Store(true)
-	table := feature.Table(s.list(), s.cluster.admit)
+	n := newNode(Environment{}, new(config.Config), nil)
+	n.server.SetRegistry(p.Registry)
+	n.serving.Store(true)
+	table := feature.Table(n.features(), n.admit)
 	for kind, request := range map[string]any{
-		"uses": federationwire.UseQuery{}, callSubjectKey: trust.Digest{}, callPublished: uint64(1),
+		"uses": federationwire.UseQuery{}, "subject-key": trust.Digest{}, "published": uint64(1),
 	} {
 		_, err := table.Serve(t.Context(), "outsider", kind, trusttest.Must(transport.Marshal(request)))
 		if refusal, ok := trust.AsRefusal(err); !ok || refusal.Code != trust.UnknownMember {

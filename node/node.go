@@ -9,47 +9,38 @@ package node
 import (
 	"context"
 	"log/slog"
-	"time"
+	"slices"
+	"sync/atomic"
 
-	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/federation"
+	"github.com/libp2p/go-libp2p/core/crypto"
+
+	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/node/base/expiry"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/tlcpnodes"
 	"github.com/hutong-project/hutong/node/server"
-	"github.com/hutong-project/hutong/node/verify/subjectkeys"
-	"github.com/hutong-project/hutong/trust"
 )
 
 // A Node is a running node.
 type Node struct {
-	server      *server.Server
-	cfg         *config.Config
-	log         *slog.Logger
-	clock       func() time.Time
-	registry    *consensus.Registry
-	federation  *federation.Node
-	cluster     cluster
-	subjects    *subjectkeys.Keeper
-	certificate clusterCertificate // nil for plain TCP
+	server *server.Server // its Host has the configuration, the keys and the registry
+	peers  peers
 
+	calls   transport.Table // that the features answer to the other nodes of the cluster
+	serving atomic.Bool     // all features are open; the Raft port opens before that
+
+	identity       crypto.PrivKey // in the federation
+	certificate    clusterCertificate
 	federationTLCP *tlcpnodes.Federation // nil without federation.tlcp
 }
 
 // Addr returns the address on which HTTP is served.
 func (n *Node) Addr() string { return n.server.Addr() }
 
-func (n *Node) now() trust.Time { return n.server.Now() }
-
 // deadlines returns the expiry times of the lists, heads and certificates that the node depends on.
 func (n *Node) deadlines() []expiry.Deadline {
-	all := expiry.Of(registryAdapter{n.registry}.View(), n.now())
-	all = append(all, n.server.HTTPSDeadlines()...)
-	if n.certificate != nil {
-		all = append(all, n.certificate.Deadlines()...)
-	}
-	all = append(all, n.pairDeadlines()...)
-	return append(all, n.cfg.HolidayDeadlines(n.now())...)
+	s := n.server
+	return slices.Concat(expiry.Of(s.Published.View(), s.Now()), s.HTTPSDeadlines(), n.certificate.Deadlines(), n.pairDeadlines(), s.Config.HolidayDeadlines(s.Now()))
 }
 
 // Run serves until ctx ends or a component fails, and then stops the node. It returns nil after a clean shutdown.
@@ -58,15 +49,15 @@ func (n *Node) Run(ctx context.Context) error { return n.server.Run(ctx) }
 // Close releases everything that Open acquired, without waiting for requests. It is idempotent.
 func (n *Node) Close() error {
 	return n.server.Close(func() error { // the federation receives questions and writes records
-		if n.federation == nil {
+		if n.peers.Node == nil {
 			return nil
 		}
-		return n.federation.Close()
+		return n.peers.Close()
 	}, func() error {
-		if n.registry == nil {
+		if n.server.Registry == nil {
 			return nil
 		}
-		return n.registry.Close()
+		return n.server.Registry.Close()
 	})
 }
 
@@ -82,17 +73,4 @@ func Run(ctx context.Context, cfg *config.Config, log *slog.Logger, changes <-ch
 		}
 		return n.server, nil
 	})
-}
-
-func (n *Node) owner() server.Owner {
-	return server.Owner{
-		Close: n.Close,
-		Probe: func() {
-			reading := n.registry.Reading()
-			defer reading.Close()
-			n.registry.Leader()
-			n.federation.Connected()
-		},
-		Details: func() []any { return []any{"p2p", n.federation.Addrs(), "peer", n.federation.ID().String()} },
-	}
 }

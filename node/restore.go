@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/federation/admission"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/records"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -35,8 +36,8 @@ func Restore(cfg *config.Config, file io.Reader, how repair.RestoreOptions, log 
 		return label, err
 	}
 	// A failure is only logged: the cluster is restored, and a second restore would delete the records.
-	before := filepath.Join(cfg.DataDir+datadir.BeforeRestore, recordsDir)
-	if err := store.MoveDir(store.Disk, before, filepath.Join(cfg.DataDir, recordsDir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	before := filepath.Join(cfg.DataDir+datadir.BeforeRestore, records.Folder)
+	if err := store.MoveDir(store.Disk, before, filepath.Join(cfg.DataDir, records.Folder)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		log.Warn("cannot move the records of use into the restored data directory; move them before starting the node", "records", before, "error", err)
 	}
 	return label, nil
@@ -94,9 +95,7 @@ func Resync(ctx context.Context, cfg *config.Config, from string, log *slog.Logg
 	if err != nil {
 		return repair.Resynced{}, err
 	}
-	if certificate != nil {
-		certificate.protect(&registry)
-	}
+	certificate.protect(&registry)
 	return repair.Resync(ctx, registry, from)
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/records"
 	"github.com/hutong-project/hutong/node/records/local"
 	"github.com/hutong-project/hutong/node/server"
+	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
@@ -51,7 +52,7 @@ type database struct {
 
 func databasesOf(cfg *config.Config, keys *atrest.Keys) (state, uses database) {
 	c := consensus.Config{Dir: cfg.DataDir, Storage: keys}.Store()
-	return database{c.Files(), c.Dir}, database{records.Config{FS: store.Disk, Keys: keys}.Files(), filepath.Join(cfg.DataDir, recordsDir)}
+	return database{c.Files(), c.Dir}, database{records.Config{FS: store.Disk, Keys: keys}.Files(), filepath.Join(cfg.DataDir, records.Folder)}
 }
 
 // Databases returns the format of the files of the state and of the records of use, by directory.
@@ -128,5 +129,5 @@ func verifyAfter(cfg *config.Config, change func(consensus.Config) error) (r Sto
 // stoppedRegistry configures work on the files of a stopped node, which needs only the storage keys.
 func stoppedRegistry(cfg *config.Config, log *slog.Logger) (consensus.Config, error) {
 	storage, err := StorageKeys(cfg)
-	return registryConfig(cfg, keys{storage: storage}, &witnesses{}, log), err
+	return registryConfig(cfg, feature.Keys{Storage: storage}, &witnesses{}, log), err
 }

@@ -1,6 +1,9 @@
 package config
 
 import (
+	"crypto/x509"
+	"fmt"
+	"os"
 	"path/filepath"
 	"reflect"
 
@@ -56,4 +59,23 @@ func LoadChecked(path string) (*Config, error) {
 		return nil, err
 	}
 	return cfg, nil
+}
+
+// ReadRoots reads the PEM certificates in the file that a setting names. Without a file it returns nil, which means the system's roots.
+func (c *Config) ReadRoots(setting, file string) (*x509.CertPool, error) {
+	if file == "" {
+		return nil, nil
+	}
+	text, err := os.ReadFile(file)
+	if err == nil {
+		err = c.Source.Signed.CheckCovered(file, text)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading %s: %w", setting, err)
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("reading %s: %s contains no usable PEM certificate", setting, file)
+	}
+	return roots, nil
 }

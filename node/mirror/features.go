@@ -9,12 +9,15 @@ import (
 	"github.com/hutong-project/hutong/consensus/standalone"
 	"github.com/hutong-project/hutong/node/coordinator/catalogue"
 	"github.com/hutong-project/hutong/node/coordinator/overview"
+	"github.com/hutong-project/hutong/node/issuing"
 	"github.com/hutong-project/hutong/node/publish/feed"
+	"github.com/hutong-project/hutong/node/publish/lists"
 	"github.com/hutong-project/hutong/node/security/access/limit"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/httpapi"
+	"github.com/hutong-project/hutong/node/server/operate"
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
@@ -36,18 +39,20 @@ func (m *Mirror) list() []feature.Feature {
 		feature.Step("listening for HTTP on api.listen", m.server.Listen),
 		feature.Step("setting up api.tls", m.server.OpenHTTPS),
 		feature.Step("setting up TLCP for HTTP, api.console and api.monitor", m.server.OpenListeners),
-		feature.Step("opening the audit log", func() error { return m.server.OpenAudit(m.auditKey, reader{m.registry, m}) }),
-		m.knownKeysFeature(),
+		feature.Step("opening the audit log", func() error { return m.server.OpenAudit(reader{m.registry, m}) }),
+		m.server.KnownKeysFeature(),
 		m.homeFeature(),
-		m.verifyingFeature(),
-		m.afterCatchUp(m.files.Feature()),
+		only(m.verifyingFeature(), "POST /v1/verify", "POST /v1/verify/frame", "POST /v1/verify/batch", "POST /v1/verify/pages/{number}", "POST /v1/receipts/check"),
+		around(m.files.Feature(), m.afterCatchUp),
 		m.publishFeature(),
 		feed.MirrorFeature(m.files.Admit), // its pages say no more than the files
-		statusFeature(),
-		listsFeature(),
+		around(only(issuing.Feature(issuing.FeatureConfig{}), "GET /v1/credentials/status", "POST /v1/credentials/status"), unknownTokenIsForNodes),
+		only(lists.Feature(), "GET /v1/national-list", "GET /v1/trust-lists/{province}"),
 		catalogue.Feature(),
-		m.operateFeature(),
-		overview.Feature(overview.Config{Node: func() overview.Node { return m.operate }}),
+		feature.Feature{Open: func(h *feature.Host) error { return h.Metrics.Register(collector{m}) }},
+		only(m.operate.Feature(operate.Config{Mirror: m, Deadlines: m.deadlines, Pairs: m.server.PairDeadlines, HolderWarning: m.server.HolderWarning}),
+			"GET /v1/node", "GET /livez", "GET /readyz", "GET /metrics", "GET /v1/trust-lists", "GET /v1/heads", "GET /v1/federation/evidence", "GET /v1/audit/checkpoint"),
+		overview.Feature(overview.Config{Node: &m.operate}),
 		m.addressesFeature(),
 		nodeOnlyFeature(),
 		m.server.HTTPFeature(m.completeHTTP),
@@ -56,12 +61,12 @@ func (m *Mirror) list() []feature.Feature {
 
 // openKeys opens the only keys that a mirror can have. They protect its own files, and no list names them.
 func (m *Mirror) openKeys() (err error) {
-	if m.storage, err = server.OpenStorageKeys(m.cfg, m.server.Guard); err != nil {
+	if m.server.Keys.Storage, err = server.OpenStorageKeys(m.cfg, m.server.Guard); err != nil {
 		return err
 	}
-	m.server.HideNames(m.storage)
+	m.server.HideNames()
 	if file := m.cfg.Keys.Audit; file != "" {
-		m.auditKey, err = keyfile.LoadSM2(file, m.server.Guard)
+		m.server.Keys.Audit, err = keyfile.LoadSM2(file, m.server.Guard)
 	}
 	return err
 }
@@ -70,7 +75,7 @@ func (m *Mirror) openKeys() (err error) {
 func (m *Mirror) registryFeature() feature.Feature {
 	f := feature.Step("opening the folder", func() (err error) {
 		m.registry, err = standalone.Open(standalone.Config{
-			Dir: m.cfg.DataDir, Pin: m.cfg.Pin(), Storage: m.storage, Cache: int64(m.cfg.Disk.CacheMiB) << 20,
+			Dir: m.cfg.DataDir, Pin: m.cfg.Pin(), Storage: m.server.Keys.Storage, Cache: int64(m.cfg.Disk.CacheMiB) << 20,
 			Logger: m.server.Log.With("part", "registry"), Clock: m.server.Clock, Reads: m.cfg.Reads,
 		})
 		if errors.Is(err, syscall.EAGAIN) { // the database's lock
@@ -78,15 +83,10 @@ func (m *Mirror) registryFeature() feature.Feature {
 		} else if err != nil {
 			return err
 		}
+		m.server.Source = m.registry.Source
 		return m.loadCaughtUp()
 	})
 	f.Run = func(ctx context.Context) error { return m.registry.Run(ctx) }
-	return f
-}
-
-func (m *Mirror) knownKeysFeature() feature.Feature {
-	f := feature.Step("setting up the caches", func() error { return m.server.OpenKnownKeys(m.registry) })
-	f.Run = func(ctx context.Context) error { return m.server.Known.Run(ctx) }
 	return f
 }
 

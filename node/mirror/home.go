@@ -3,14 +3,11 @@ package mirror
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/node/mirror/home"
 	"github.com/hutong-project/hutong/node/records"
-	"github.com/hutong-project/hutong/node/records/local"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/route"
@@ -66,15 +63,10 @@ func (m *Mirror) homeConfig() (c home.Config, err error) {
 
 // openRecords returns nil if the mirror keeps no records of use. Without a token it could not deliver them.
 func (m *Mirror) openRecords(link home.Config) *records.Keeper {
-	dir, log := filepath.Join(m.cfg.DataDir, "records"), m.server.Log.With("part", "records")
-	if m.cfg.Records.Off {
-		local.Remove(store.Disk, dir, log)
-	}
-	if m.cfg.Records.Off || link.Token == "" {
+	c, off := records.ConfigOf(&m.server.Host)
+	if off != nil || link.Token == "" {
 		return nil
 	}
-	return records.Open(records.Config{
-		Dir: dir, Keep: time.Duration(m.cfg.Records.Keep), MaxBytes: m.cfg.Records.Bytes(), SendEvery: link.Every,
-		Registry: m.registry, Logger: log, Clock: m.server.Clock, FS: store.Disk, Keys: m.storage,
-	})
+	c.Registry, c.SendEvery = m.registry, link.Every
+	return records.Open(c)
 }

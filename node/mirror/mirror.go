@@ -21,8 +21,6 @@ import (
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/operate"
 	"github.com/hutong-project/hutong/node/verify"
-	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
-	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
 // ErrNode is returned for the configuration of a node.
@@ -39,13 +37,11 @@ type Config struct {
 type Mirror struct {
 	server    *server.Server
 	cfg       *config.Config
-	storage   *atrest.Keys       // nil without keys.storage
-	auditKey  *sm2sig.PrivateKey // nil without keys.audit
 	registry  *standalone.Registry
 	follower  *files.Follower
 	clients   []*http.Client      // of the upstreams and the home nodes
 	files     mirrorfiles.Service // for the mirrors that follow this one
-	operate   *operate.Handler
+	operate   operate.Handler
 	dirs      []*files.Directory // among the upstreams
 	clock     *clockWatch
 	home      *home.Link    // nil in Once
@@ -66,16 +62,10 @@ func open(cfg Config, list func(*Mirror) []feature.Feature) (*Mirror, error) {
 		Probe:   func() { m.State() },
 		Details: func() []any { return []any{"dir", m.cfg.DataDir, "upstreams", m.cfg.Mirror.Upstreams} },
 	})
-	if err := m.server.OpenFeatures(list(m), m.offer); err != nil {
+	if err := m.server.OpenFeatures(list(m)); err != nil {
 		return nil, errors.Join(err, m.Close())
 	}
 	return m, nil
-}
-
-func (m *Mirror) offer(h *feature.Host) {
-	if m.registry != nil {
-		h.Source = m.registry.Source
-	}
 }
 
 // Addr returns the address on which HTTP is served.

@@ -10,11 +10,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/standalone"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/expiry"
-	"github.com/hutong-project/hutong/node/issuing"
-	"github.com/hutong-project/hutong/node/publish/lists"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/server/feature"
-	"github.com/hutong-project/hutong/node/server/operate"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/verify"
 )
@@ -24,73 +21,51 @@ var ErrNodeOnly = route.NewProblem(http.StatusMisdirectedRequest, api.NodeOnly, 
 
 var errCatchingUp = route.Unavailable("not-ready", "This mirror has not fetched all data yet")
 
-// only returns the routes with these patterns. A route that is added to a node does not reach mirrors until it is named here.
-func only(routes []route.Route, patterns ...string) []route.Route {
-	return slices.DeleteFunc(routes, func(r route.Route) bool { return !slices.Contains(patterns, r.Pattern) })
+// only keeps the routes of f with these patterns. A route that is added to a node does not reach mirrors until it is named here.
+func only(f feature.Feature, patterns ...string) feature.Feature {
+	routesOf := f.Routes
+	f.Routes = func(shared *route.Shared) []route.Route {
+		return slices.DeleteFunc(routesOf(shared), func(r route.Route) bool { return !slices.Contains(patterns, r.Pattern) })
+	}
+	return f
 }
 
-// afterCatchUp closes the routes of f until the first catch-up has ended. A follower would take a part of the data for all.
-func (m *Mirror) afterCatchUp(f feature.Feature) feature.Feature {
+// around makes handle serve each route of f. It gets the route's own handler as next.
+func around(f feature.Feature, handle func(c *route.Call, next func(*route.Call) error) error) feature.Feature {
 	routesOf := f.Routes
 	f.Routes = func(shared *route.Shared) []route.Route {
 		routes := routesOf(shared)
 		for i, r := range routes {
-			routes[i].Handle = func(c *route.Call) error {
-				if !m.caughtUp.Load() {
-					return errCatchingUp
-				}
-				return r.Handle(c)
-			}
+			routes[i].Handle = func(c *route.Call) error { return handle(c, r.Handle) }
 		}
 		return routes
 	}
 	return f
 }
 
+// afterCatchUp closes a route until the first catch-up has ended. A follower would take a part of the data for all.
+func (m *Mirror) afterCatchUp(c *route.Call, next func(*route.Call) error) error {
+	if !m.caughtUp.Load() {
+		return errCatchingUp
+	}
+	return next(c)
+}
+
+// verifyingFeature makes its handler late, because homeFeature learns only when it opens whether the mirror keeps records.
 func (m *Mirror) verifyingFeature() feature.Feature {
 	return feature.Feature{Routes: func(shared *route.Shared) []route.Route {
 		m.verifying.Health = m.clock
-		return only(verify.New(shared, m.verifying).Routes(),
-			"POST /v1/verify", "POST /v1/verify/frame", "POST /v1/verify/batch", "POST /v1/verify/pages/{number}", "POST /v1/receipts/check")
+		return verify.New(shared, m.verifying).Routes()
 	}}
 }
 
-func statusFeature() feature.Feature {
-	return feature.Feature{Routes: func(shared *route.Shared) []route.Route {
-		routes := only(issuing.New(shared, issuing.Config{}).Routes(), "GET /v1/credentials/status", "POST /v1/credentials/status")
-		for i, r := range routes {
-			routes[i].Handle = func(c *route.Call) error {
-				err := r.Handle(c)
-				if errors.Is(err, access.ErrUnknownToken) { // a look-up by identifier, with a token that a node may know
-					return ErrNodeOnly
-				}
-				return err
-			}
-		}
-		return routes
-	}}
-}
-
-func listsFeature() feature.Feature {
-	return feature.Feature{Routes: func(shared *route.Shared) []route.Route {
-		return only(lists.New(shared, nil).Routes(), "GET /v1/national-list", "GET /v1/trust-lists/{province}")
-	}}
-}
-
-func (m *Mirror) operateFeature() feature.Feature {
-	return feature.Feature{
-		Open: func(h *feature.Host) error {
-			return errors.Join(h.Metrics.Register(expiry.Collector(m.deadlines)), h.Metrics.Register(collector{m}))
-		},
-		Routes: func(shared *route.Shared) []route.Route {
-			c := m.server.OperateConfig()
-			c.Mirror = m
-			m.operate = operate.New(shared, c)
-			return only(m.operate.Routes(), "GET /v1/node", "GET /livez", "GET /readyz", "GET /metrics",
-				"GET /v1/trust-lists", "GET /v1/heads", "GET /v1/federation/evidence", "GET /v1/audit/checkpoint")
-		},
-		Run: func(ctx context.Context) error { return expiry.Watch(ctx, m.deadlines, m.server.Now, m.server.Log) },
+// unknownTokenIsForNodes refers a look-up by identifier to the nodes, which may know its token.
+func unknownTokenIsForNodes(c *route.Call, next func(*route.Call) error) error {
+	err := next(c)
+	if errors.Is(err, access.ErrUnknownToken) {
+		return ErrNodeOnly
 	}
+	return err
 }
 
 func (m *Mirror) deadlines() []expiry.Deadline {

@@ -107,6 +107,12 @@ type Keeper struct {
 
 // Open opens the store in cfg.Dir. If that fails, it logs the error and returns a Keeper that stores nothing, so the node can run.
 func Open(cfg Config) *Keeper {
+	k := new(Keeper)
+	k.open(cfg)
+	return k
+}
+
+func (k *Keeper) open(cfg Config) {
 	if cfg.FS == nil {
 		cfg.FS = vfs.Default
 	}
@@ -119,7 +125,7 @@ func Open(cfg Config) *Keeper {
 	if cfg.Members == nil {
 		cfg.Members = alone{}
 	}
-	k := &Keeper{
+	*k = Keeper{
 		cfg: cfg, store: local.Open(cfg.Files(), cfg.Dir, cfg.Logger), metrics: newMetrics(), opened: time.Now(), securing: make(chan struct{}, 1),
 		losses: map[loss]period{}, gapCounts: map[gapSource]int{}, peers: map[string]*peer{},
 	}
@@ -132,7 +138,6 @@ func Open(cfg Config) *Keeper {
 		k.loseAfter(disks[own], gapCrash)
 	}
 	k.flush(true)
-	return k
 }
 
 func (k *Keeper) now() trust.Time { return trust.TimeOf(k.cfg.Clock()) }

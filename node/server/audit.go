@@ -29,9 +29,9 @@ type Audited interface {
 	ClockInDoubt() bool
 }
 
-// OpenAudit opens the audit log, unless key is nil. The registry must be open: its lock keeps a second process away from the log.
-func (s *Server) OpenAudit(key *sm2sig.PrivateKey, r Audited) error {
-	if key == nil {
+// OpenAudit opens the audit log, if there is a key for it. The registry must be open: its lock keeps a second process away from the log.
+func (s *Server) OpenAudit(r Audited) error {
+	if s.Keys.Audit == nil {
 		return nil
 	}
 	mark, err := auditMark(s.Config)
@@ -40,7 +40,7 @@ func (s *Server) OpenAudit(key *sm2sig.PrivateKey, r Audited) error {
 	}
 	a := s.Config.AuditSettings()
 	s.Audit, err = auditlog.Open(auditlog.Config{
-		Dir: a.Dir, Name: auditName(s.Config), Checkpoint: a.Checkpoint, Mark: mark, Key: key, Readers: a.ReaderKeys(),
+		Dir: a.Dir, Name: auditName(s.Config), Checkpoint: a.Checkpoint, Mark: mark, Key: s.Keys.Audit, Readers: a.ReaderKeys(),
 		Keep: time.Duration(a.KeepDays) * 24 * time.Hour, Anonymous: int64(a.AnonymousMiB) << 20, MinFree: uint64(a.MinFreeMiB) << 20,
 		Now: s.Now, ClockInDoubt: r.ClockInDoubt, Logger: s.Log.With("part", "auditlog"),
 		Secret: func(kind, value string) bool {

@@ -4,29 +4,11 @@ import (
 	"context"
 	"os"
 
-	"github.com/prometheus/client_golang/prometheus/promhttp"
-
-	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/security/tlcp"
 	"github.com/hutong-project/hutong/node/server/console"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/httpapi"
-	"github.com/hutong-project/hutong/node/server/operate"
 	"github.com/hutong-project/hutong/node/server/route"
 )
-
-// APITLCP returns nil without api.tlcp.
-func (s *Server) APITLCP() *tlcp.Config {
-	return s.Pairs[config.APITLCP].ServerConfig(s.Config.API.RequireClientCertificate)
-}
-
-// OperateConfig returns the sources of /v1/node, /readyz and /metrics that belong to the Server.
-func (s *Server) OperateConfig() operate.Config {
-	return operate.Config{
-		Metrics: promhttp.HandlerFor(s.Metrics, promhttp.HandlerOpts{}), Tokens: s.Tokens, TLCP: s.APITLCP(), Pairs: s.PairDeadlines,
-		HolderWarning: s.holder.warning,
-	}
-}
 
 // HTTPFeature serves the routes of all earlier features. Run stops it first. complete adds the registry and whatever else only the
 // owner has.

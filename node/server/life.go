@@ -100,7 +100,7 @@ func awaitParts(ended <-chan error, running int, watching <-chan struct{}) (fail
 // Reconfigure applies the settings that can change at run time. It reports whether other settings changed and need a restart.
 func (s *Server) Reconfigure(cfg *config.Config) (restart bool) {
 	s.auditOwn("reload", cfg)
-	s.Known.SetBudget(cfg.Verify.Tables())
+	s.known.SetBudget(cfg.Verify.Tables())
 	same := *cfg
 	same.Source = s.Config.Source
 	same.Verify.TablesMiB, same.Log, same.Keys.PassphraseFile = s.Config.Verify.TablesMiB, s.Config.Log, s.Config.Keys.PassphraseFile

@@ -18,11 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// Pairs has the TLCP files of the HTTP listeners and clients, by the name of their setting.
-type Pairs map[string]*tlcpcert.Files
-
-func openPairs(cfg *config.Config, guard keyfile.Guard, log *slog.Logger) (Pairs, error) {
-	pairs := Pairs{}
+func openPairs(cfg *config.Config, guard keyfile.Guard, log *slog.Logger) (map[string]*tlcpcert.Files, error) {
+	pairs := map[string]*tlcpcert.Files{}
 	for _, s := range cfg.HTTPOverTLCP() {
 		c := Pair(cfg, s.TLCP, guard, log)
 		c.Setting = s.Name

@@ -12,8 +12,8 @@ import (
 var personal = []string{"account", "approver", "officer", "proposer", "token"}
 
 // HideNames hides names in Log if there are storage keys, because the log reaches a disk unencrypted.
-func (s *Server) HideNames(keys *atrest.Keys) {
-	if keys != nil {
+func (s *Server) HideNames() {
+	if keys := s.Keys.Storage; keys != nil {
 		s.Log = slog.New(pseudonyms{s.Log.Handler(), keys})
 	}
 }

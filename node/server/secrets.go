@@ -25,7 +25,7 @@ func (s *Server) GuardFeature(required bool) feature.Feature {
 		if err != nil && (required || !errors.Is(err, keyfile.ErrNoPassphrase)) {
 			return err
 		}
-		s.Guard.Rounds = s.KeyRounds
+		s.Guard.Rounds = s.keyRounds
 		files := SecretFiles(s.Config)
 		s.holder.probe = func() error { return CheckHeld(s.Guard, files) }
 		return nil
@@ -110,3 +110,6 @@ func OpenStorageKeys(cfg *config.Config, guard keyfile.Guard) (_ *atrest.Keys, e
 	}
 	return atrest.NewKeys(all...)
 }
+
+// HolderWarning implements operate.Config.HolderWarning.
+func (s *Server) HolderWarning() string { return s.holder.warning() }

@@ -2,11 +2,12 @@
 // HTTP interface and the life cycle.
 //
 // Each of the two has a list of features (node/features.go and node/mirror/features.go). The Open methods of a Server are steps of those
-// lists. The package knows neither Raft nor the federation.
+// lists. The package opens neither the registry nor the federation.
 package server
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -22,12 +23,9 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/apitls"
-	"github.com/hutong-project/hutong/node/security/auditlog"
-	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/httpapi"
 	"github.com/hutong-project/hutong/node/server/knownkeys"
-	"github.com/hutong-project/hutong/trust"
 )
 
 // An Environment replaces parts of the machine, for tests and measurements. The zero value replaces nothing.
@@ -37,28 +35,21 @@ type Environment struct {
 	KeyRounds int               // see keyfile.Guard.Rounds
 }
 
-// A Server runs the features of a node or a mirror. The steps set its exported fields, and others only read them.
+// A Server runs the features of a node or a mirror.
 type Server struct {
-	Environment // Clock is never nil
-	Config      *config.Config
-	Log         *slog.Logger // HideNames replaces it
-	Metrics     *prometheus.Registry
+	feature.Host // the steps set its fields, and others only read them
 
-	Guard  keyfile.Guard     // from OpenGuard
-	Tokens *access.Tokens    // from OpenAccess
-	Pairs  Pairs             // from OpenListeners
-	Audit  *auditlog.Log     // from OpenAudit; nil without keys.audit
-	Known  *knownkeys.Keeper // from OpenKnownKeys
-
-	owner    Owner
-	features []feature.Feature // those that are open and on
-	holder   *holderWatch
-	gate     *access.Gate
-	listener net.Listener
-	sides    []sideListener
-	https    *apitls.Files // nil without api.tls
-	api      *httpapi.Server
-	service  *sdnotify.Service // nil without a service manager
+	keyRounds int
+	known     *knownkeys.Keeper
+	owner     Owner
+	features  []feature.Feature // those that are open and on
+	holder    *holderWatch
+	gate      *access.Gate
+	listener  net.Listener
+	sides     []sideListener
+	https     *apitls.Files // nil without api.tls
+	api       *httpapi.Server
+	service   *sdnotify.Service // nil without a service manager
 }
 
 // An Owner is the node or the mirror that a Server runs.
@@ -78,7 +69,8 @@ func New(env Environment, cfg *config.Config, log *slog.Logger, owner Owner) *Se
 	if env.Clock == nil {
 		env.Clock = time.Now
 	}
-	s := &Server{Environment: env, Config: cfg, Log: log, Metrics: prometheus.NewRegistry(), owner: owner}
+	s := &Server{keyRounds: env.KeyRounds, owner: owner}
+	s.Host = feature.Host{Config: cfg, Clock: env.Clock, Network: env.Network, Log: log, Metrics: prometheus.NewRegistry()}
 	s.Metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return s
 }
@@ -86,18 +78,12 @@ func New(env Environment, cfg *config.Config, log *slog.Logger, owner Owner) *Se
 // Addr returns the address on which HTTP is served.
 func (s *Server) Addr() string { return s.listener.Addr().String() }
 
-// Now returns the time of the clock.
-func (s *Server) Now() trust.Time { return trust.TimeOf(s.Clock()) }
-
-// OpenFeatures opens the features in order, and keeps those that are on. complete adds to what the Server offers them. An error names the
-// step that failed.
-func (s *Server) OpenFeatures(all []feature.Feature, complete func(*feature.Host)) error {
+// OpenFeatures opens the features in order, and keeps those that are on. An error names the step that failed.
+func (s *Server) OpenFeatures(all []feature.Feature) error {
 	for _, f := range all {
 		var err error
 		if f.Open != nil {
-			host := &feature.Host{Config: s.Config, Clock: s.Clock, Log: s.Log, Metrics: s.Metrics}
-			complete(host)
-			err = f.Open(host)
+			err = f.Open(&s.Host)
 		}
 		switch {
 		case err == nil:
@@ -120,10 +106,14 @@ func (s *Server) OpenAccess() (err error) {
 	return err
 }
 
-// OpenKnownKeys sets up the tables of verify.tablesMiB. The caller runs Known.
-func (s *Server) OpenKnownKeys(registry knownkeys.Registry) error {
-	s.Known = knownkeys.New(registry, s.Config.Verify.Tables(), s.Log.With("part", "knownkeys"))
-	return s.Known.Register(s.Metrics)
+// KnownKeysFeature keeps the parsed trust lists, and the tables of verify.tablesMiB for their keys.
+func (s *Server) KnownKeysFeature() feature.Feature {
+	f := feature.Step("setting up the caches", func() error {
+		s.known = knownkeys.New(s.Source, s.Config.Verify.Tables(), s.Log.With("part", "knownkeys"))
+		return s.known.Register(s.Metrics)
+	})
+	f.Run = func(ctx context.Context) error { return s.known.Run(ctx) }
+	return f
 }
 
 // Close releases what the steps acquired, without waiting for requests. It is idempotent. The order is: the listeners; sources, which

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/security/access/limit"
+	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -61,6 +62,14 @@ func New(s *route.Shared, cfg Config) *Handler {
 		files:  limit.NewQueue(maxFiles()), batches: limit.NewSlots(maxBatches, maxBatches/4), cores: make(chan struct{}, runtime.GOMAXPROCS(0)),
 		batchBodies: route.QuotaWithinMemory(maxBatchBodies),
 	}
+}
+
+// Feature serves the routes of h, which is the zero value until then.
+func (h *Handler) Feature(cfg Config) feature.Feature {
+	return feature.Feature{Routes: func(s *route.Shared) []route.Route {
+		*h = *New(s, cfg)
+		return h.Routes()
+	}}
 }
 
 // Routes returns the routes of h.

@@ -1,14 +1,32 @@
 package drafts
 
 import (
+	"path/filepath"
+
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/draft"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
+
+// Feature opens b in the data directory, runs it and serves its routes.
+func (b *Board) Feature() feature.Feature {
+	return feature.Feature{
+		Step: "opening the drafts of the national list",
+		Open: func(h *feature.Host) error {
+			return b.Open(Config{
+				Dir: filepath.Join(h.Config.DataDir, "drafts"), Adopt: h.Registry.AdoptNational, Log: h.Log.With("part", "drafts"),
+				InForce: func() *national.Document { return h.Source.View().National },
+			})
+		},
+		Routes: b.Routes,
+		Run:    b.Run,
+	}
+}
 
 // Routes returns the routes of b. They need no token, because the signatures authorize a draft.
 func (b *Board) Routes(s *route.Shared) []route.Route {

@@ -54,7 +54,7 @@ func (c Config) members(v *registry.View, now trust.Time) (all []*member) {
 	if v.National == nil {
 		return nil
 	}
-	formats := c.Node().FormatVersions(v)
+	formats := c.Node.FormatVersions(v)
 	for i := range v.National.Provinces {
 		code := v.National.Provinces[i].Code
 		all = append(all, examine(v, provinceOf(v, code), formats[code], now))
@@ -108,7 +108,7 @@ func summary(c *api.Country) api.Sentence {
 // doubt reports whether the node's own data is unreliable, and what to do about it.
 func (c Config) doubt(v *registry.View, now trust.Time) (d api.Due, unreliable bool) {
 	d = api.Due{Kind: "node", Level: api.LevelUnknown, Who: both(ownOperator), Command: "hutong doctor --config FILE"}
-	reason := c.Node().Doubt(v)
+	reason := c.Node.Doubt(v)
 	if err := v.CheckState(); reason == "" && err != nil {
 		reason = err.Error()
 	}

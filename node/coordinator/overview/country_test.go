@@ -52,7 +52,7 @@ func newScene() *scene {
 			List: list.Hold(source, d.Summary(), new(list.Survey(d, entry, n.Roots)), n.Roots),
 		}
 	}
-	s.config.Node = func() overview.Node { return s }
+	s.config.Node = s
 	return s
 }
 

@@ -26,7 +26,7 @@ type Node interface {
 
 // Config has the other sources of the state. Its functions run for strangers, so they must answer from memory. Only Node is required.
 type Config struct {
-	Node     func() Node                // first called when a request arrives
+	Node     Node
 	Drafts   func() []api.NationalDraft // that wait for signatures
 	Warnings func() []api.ChangeWarning // the recent ones, the worst kind first
 }

@@ -15,8 +15,8 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/atomicfile"
-	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -51,11 +51,16 @@ type Board struct {
 
 // Open reads the reports in cfg.File. A missing or damaged file counts as none.
 func Open(cfg Config) *Board {
-	b := &Board{cfg: cfg, last: map[string]api.AdmittedMirror{}}
+	b := new(Board)
+	b.open(cfg)
+	return b
+}
+
+func (b *Board) open(cfg Config) {
+	b.cfg, b.last = cfg, map[string]api.AdmittedMirror{}
 	if data, err := os.ReadFile(cfg.File); err == nil {
 		b.merge(data)
 	}
-	return b
 }
 
 // Note stores a report of the mirror with a name.
@@ -151,12 +156,10 @@ func (b *Board) merge(data []byte) {
 
 // Run copies the reports of the other members and saves them, until ctx ends. Without mirrors it does neither.
 func (b *Board) Run(ctx context.Context) error {
-	for saved := time.Now(); ; {
-		if delay.Sleep(ctx, b.cfg.Every) != nil {
-			return nil
-		}
+	saved := time.Now()
+	return feature.Poll(ctx, b.cfg.Every, func(ctx context.Context) bool {
 		if len(b.cfg.Admitted()) == 0 {
-			continue
+			return true
 		}
 		for _, data := range b.cfg.Others(ctx) {
 			b.merge(data)
@@ -165,7 +168,8 @@ func (b *Board) Run(ctx context.Context) error {
 			saved = time.Now()
 			b.save()
 		}
-	}
+		return true
+	})
 }
 
 func (b *Board) save() {

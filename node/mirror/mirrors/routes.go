@@ -2,7 +2,6 @@ package mirrors
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 
@@ -35,17 +34,9 @@ type Records interface {
 	FromMirror(name string, uses []wire.Use) (kept int, err error)
 }
 
-// A Service answers the mirrors.
-type Service struct {
-	Board   *Board
-	Records Records // nil if the node keeps none
-	// SubjectKey returns the key with an SM3, or nil unless the node holds it and a trust list names it.
-	SubjectKey func(context.Context, trust.Digest) ([]byte, error)
-}
-
-// Routes returns the routes that only mirrors may call.
-func Routes(shared *route.Shared, s Service) []route.Route {
-	h := handler{shared, s}
+// routes returns the routes that only mirrors may call.
+func (b *Board) routes(shared *route.Shared, cfg FeatureConfig) []route.Route {
+	h := handler{shared, cfg, b}
 	return []route.Route{
 		{
 			Pattern: "POST " + ReportPath, Policy: route.MirrorsOnly, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.report,
@@ -64,7 +55,8 @@ func Routes(shared *route.Shared, s Service) []route.Route {
 
 type handler struct {
 	*route.Shared
-	Service
+	FeatureConfig
+	board *Board
 }
 
 func (h handler) report(c *route.Call) error {
@@ -72,7 +64,7 @@ func (h handler) report(c *route.Call) error {
 	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &in); err != nil {
 		return err
 	}
-	h.Board.Note(c.Principal.Name, &in)
+	h.board.Note(c.Principal.Name, &in)
 	c.Trail.Routine()
 	return c.WritePrivateJSON(api.MirrorGrant{SubjectKeys: c.Principal.SubjectKeys})
 }

@@ -45,7 +45,7 @@ func OfMirror(cfg MirrorConfig) feature.Feature {
 	return feature.Feature{
 		Step: "setting up the address list", Open: m.open,
 		Routes: func(*route.Shared) []route.Route { return routes(m.list) },
-		Run:    func(ctx context.Context) error { return repeat(ctx, m.fetch) },
+		Run:    func(ctx context.Context) error { return feature.Poll(ctx, refresh, m.fetch) },
 	}
 }
 

@@ -9,9 +9,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
@@ -25,8 +23,7 @@ const refresh = 30 * time.Second
 
 // A NodeConfig holds what the feature needs from its node. The functions are called only after the earlier features have opened.
 type NodeConfig struct {
-	Listening func() string             // host:port of the API
-	Mirrors   func() []access.Principal // that the operator has admitted
+	Listening func() string // host:port of the API
 	Ready     func() bool
 }
 
@@ -55,7 +52,7 @@ func OfNode(cfg NodeConfig) feature.Feature {
 		},
 		Routes: func(*route.Shared) []route.Route { return routes(n.list) },
 		Calls:  []feature.Call{feature.Serve(callAddress, func(context.Context, struct{}) (member, error) { return n.own, nil })},
-		Run:    func(ctx context.Context) error { return repeat(ctx, n.askOthers) },
+		Run:    func(ctx context.Context) error { return feature.Poll(ctx, refresh, n.askOthers) },
 	}
 }
 
@@ -76,31 +73,17 @@ func ownURL(cfg *config.Config, listening string) string {
 	return "http://" + net.JoinHostPort(host, port)
 }
 
-// repeat calls step until ctx ends. step reports whether it has all that it wants.
-func repeat(ctx context.Context, step func(context.Context) bool) error {
-	for pauses := delay.Backoff(refresh/256, refresh); ; {
-		wait := pauses.NextBackOff()
-		if step(ctx) {
-			wait = refresh
-		}
-		if delay.Sleep(ctx, wait) != nil {
-			return nil
-		}
-	}
-}
-
 // askOthers reports whether the node knows its cluster and every member's address.
 func (n *node) askOthers(ctx context.Context) bool {
 	complete := n.host.Registry.CaughtUp()
-	for _, id := range n.host.Members.Others() {
-		m, err := feature.Ask[member](ctx, n.host.Members, id, callAddress, struct{}{})
+	feature.AskAll(ctx, n.host.Members, callAddress, struct{}{}, func(id string, m member, err error) {
 		n.mu.Lock()
+		defer n.mu.Unlock()
 		if err == nil {
 			n.others[id] = m
 		}
 		complete = complete && n.others[id] != member{}
-		n.mu.Unlock()
-	}
+	})
 	return complete
 }
 
@@ -115,7 +98,7 @@ func (n *node) list() api.AddressList {
 	}
 	n.mu.Unlock()
 	slices.SortFunc(all, func(a, b api.Address) int { return cmp.Compare(a.Name, b.Name) })
-	for _, m := range n.Mirrors() {
+	for _, m := range n.host.Tokens.Mirrors() {
 		if m.Address != "" {
 			all = append(all, api.Address{Name: m.Name, URL: m.Address, Mirror: true, Region: m.Region})
 		}

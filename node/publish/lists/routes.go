@@ -5,6 +5,7 @@ package lists
 
 import (
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
@@ -17,6 +18,20 @@ type Handler struct {
 
 // New returns a Handler.
 func New(s *route.Shared, lists Lists) *Handler { return &Handler{Shared: s, lists: lists} }
+
+// Feature serves the signed lists. At a mirror only the routes that read work.
+func Feature() feature.Feature {
+	var lists Lists
+	return feature.Feature{
+		Open: func(h *feature.Host) error {
+			if h.Registry != nil {
+				lists = h.Registry
+			}
+			return nil
+		},
+		Routes: func(s *route.Shared) []route.Route { return New(s, lists).Routes() },
+	}
+}
 
 // Routes returns the routes of h.
 func (h *Handler) Routes() []route.Route {

@@ -30,7 +30,7 @@ func Feature() feature.Feature {
 	return feature.Feature{
 		Open: func(host *feature.Host) error {
 			m = New(Config{
-				Own: host.Config.Code(), Source: host.Registry, HeadKeys: host.HeadKeys, Clock: host.Clock,
+				Own: host.Config.Code(), Source: host.Registry, HeadKeys: host.Keys.Head, Clock: host.Clock,
 				Dir: filepath.Join(host.Config.DataDir, "packs"), Logger: host.Log,
 			})
 			return nil

@@ -66,7 +66,13 @@ type Service struct {
 
 // New returns a Service. Retries, marks and expiry need Run.
 func New(cfg Config) *Service {
-	s := &Service{cfg: cfg, storage: storage{ledger: cfg.Ledger, quota: cmp.Or(cfg.Settings.Quota, 10_000)}}
+	s := new(Service)
+	s.open(cfg)
+	return s
+}
+
+func (s *Service) open(cfg Config) {
+	*s = Service{cfg: cfg, storage: storage{ledger: cfg.Ledger, quota: cmp.Or(cfg.Settings.Quota, 10_000)}}
 	for _, key := range cfg.Keys {
 		s.storage.keys = append(s.storage.keys, sm4.New([sm4.KeySize]byte(key[:])))
 	}
@@ -74,7 +80,6 @@ func New(cfg Config) *Service {
 		Name: "hutong_objections", Help: "Objections by side and condition. Only the leader counts them.",
 	}, []string{"side", "condition"})
 	s.publish(nil)
-	return s
 }
 
 // Collector returns the metrics.

@@ -2,10 +2,12 @@ package feature
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/transport"
+	"github.com/hutong-project/hutong/node/base/delay"
 )
 
 // callTimeout bounds a call to another node.
@@ -64,4 +66,35 @@ func (m Members) Call(ctx context.Context, to, kind string, request []byte) ([]b
 // Ask sends a call to one member and returns its response. It returns the errors of transport.Ask.
 func Ask[A any](ctx context.Context, m Members, to, kind string, request any) (A, error) {
 	return transport.Ask[A](ctx, m, to, kind, request)
+}
+
+// AskAll sends a call to all other members at once, and returns when each has responded or failed. It passes each result to take as soon
+// as it arrives, one at a time, so a member that hangs does not delay the results of the others.
+func AskAll[A any](ctx context.Context, m Members, kind string, request any, take func(from string, response A, err error)) {
+	var group sync.WaitGroup
+	var taking sync.Mutex
+	for _, id := range m.Others() {
+		group.Go(func() {
+			response, err := Ask[A](ctx, m, id, kind, request)
+			taking.Lock()
+			defer taking.Unlock()
+			take(id, response, err)
+		})
+	}
+	group.Wait()
+}
+
+// Poll calls round at once and then after each interval, until ctx ends. It returns nil. With AskAll it shares a little state between the
+// nodes without Raft, and so without a leader. round reports whether it has all that it wants; while it has not, the pauses start short
+// and grow to the interval.
+func Poll(ctx context.Context, interval time.Duration, round func(context.Context) (complete bool)) error {
+	for pauses := delay.Backoff(interval/256, interval); ; {
+		wait := pauses.NextBackOff()
+		if round(ctx) {
+			wait = interval
+		}
+		if delay.Sleep(ctx, wait) != nil {
+			return nil
+		}
+	}
 }

@@ -1,21 +1,16 @@
 // Package feature says what a part of a node brings: routes, calls between nodes, background work, and what opens and closes it.
 //
-// The list in node/features.go has one line for each Feature, and the node does the rest. docs/develop/first-change.md has an example.
+// The list in node/features.go has one entry for each Feature, and the node does the rest. docs/develop/first-change.md has an example.
+//
+// A package exports a function Feature, whose Config names the other features that it uses. If other features use it in turn, Feature is
+// a method of its service, and opens the zero value in place. The list can then pass the service on before anything is open.
 package feature
 
 import (
 	"context"
 	"errors"
-	"log/slog"
-	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
-	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/consensus/state"
-	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/server/route"
-	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
 // A Feature is one part of a node. Every field may be zero. Making a Feature must have no effect: that is the task of Open.
@@ -38,18 +33,6 @@ type Feature struct {
 // ErrOff is returned by Open when the configuration disables the feature. The node then uses only its Calls, so that other nodes get an
 // answer. Clients get 404.
 var ErrOff = errors.New("the feature is off")
-
-// A Host is what a node or a mirror offers to a feature. It is complete for the features after the registry.
-type Host struct {
-	Config   *config.Config
-	Source   *state.Source       // reads the registry; a feature that needs no more can also run in a mirror
-	Registry *consensus.Registry // nil in a mirror, like the next two
-	Members  Members
-	HeadKeys []*sm2sig.PrivateKey
-	Clock    func() time.Time
-	Log      *slog.Logger
-	Metrics  prometheus.Registerer
-}
 
 // Step returns a feature that only opens something. name stands before its error.
 func Step(name string, open func() error) Feature {

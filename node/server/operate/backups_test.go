@@ -13,7 +13,7 @@ import (
 const now trust.Time = 1_800_000_000
 
 func TestTickets(t *testing.T) {
-	var all Tickets
+	var all tickets
 	secret := all.Issue(now)
 	got := [...]bool{all.Redeem("", now), all.Redeem(secret, now.Add(ticketLife)), all.Redeem(secret, now), all.Redeem(secret, now)}
 	if want := [...]bool{false, false, true, false}; got != want {
@@ -24,12 +24,12 @@ func TestTickets(t *testing.T) {
 func TestJournalKeepsOnlyCompleteBackups(t *testing.T) {
 	for failure, want := range map[error]BackupState{nil: {Last: now, Bytes: 3}, io.ErrClosedPipe: {}} {
 		path := filepath.Join(t.TempDir(), "journal")
-		j := OpenJournal(path, func(w io.Writer) (backup.Label, error) {
+		j := openJournal(path, func(w io.Writer) (backup.Label, error) {
 			_, _ = io.WriteString(w, "abc")
 			return backup.Label{}, failure
 		}, func() trust.Time { return now }, slog.Default())
 		_, err := j.WriteBackup(io.Discard)
-		if got := OpenJournal(path, nil, nil, nil).State(); err != failure || got != want || j.State() != want {
+		if got := openJournal(path, nil, nil, nil).State(); err != failure || got != want || j.State() != want {
 			t.Errorf("got %+v, %v, want %+v, %v", got, err, want, failure)
 		}
 	}

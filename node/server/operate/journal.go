@@ -13,8 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// BackupInterval is the time from one backup until the next is due.
-const BackupInterval = 48 * time.Hour
+// backupInterval is the time from one backup until the next is due.
+const backupInterval = 48 * time.Hour
 
 // A BackupState describes the backups of one node.
 type BackupState struct {
@@ -23,8 +23,8 @@ type BackupState struct {
 	Sending int64      `json:"sendingBytes,omitzero"` // progress of a running backup
 }
 
-// A Journal writes backups and remembers the last complete one in a file.
-type Journal struct {
+// A journal writes backups and remembers the last complete one in a file.
+type journal struct {
 	path  string
 	write func(io.Writer) (backup.Label, error)
 	now   func() trust.Time
@@ -34,9 +34,9 @@ type Journal struct {
 	state BackupState
 }
 
-// OpenJournal reads the journal at path. A missing or damaged file counts as no backup.
-func OpenJournal(path string, write func(io.Writer) (backup.Label, error), now func() trust.Time, log *slog.Logger) *Journal {
-	j := &Journal{path: path, write: write, now: now, log: log}
+// openJournal reads the journal at path. A missing or damaged file counts as no backup.
+func openJournal(path string, write func(io.Writer) (backup.Label, error), now func() trust.Time, log *slog.Logger) *journal {
+	j := &journal{path: path, write: write, now: now, log: log}
 	if data, err := os.ReadFile(path); err != nil || json.Unmarshal(data, &j.state) != nil {
 		j.state = BackupState{}
 	}
@@ -44,14 +44,14 @@ func OpenJournal(path string, write func(io.Writer) (backup.Label, error), now f
 }
 
 // State returns the current state.
-func (j *Journal) State() BackupState {
+func (j *journal) State() BackupState {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.state
 }
 
 // WriteBackup writes a backup to w and records it if it is complete. Calls must not overlap.
-func (j *Journal) WriteBackup(w io.Writer) (backup.Label, error) {
+func (j *journal) WriteBackup(w io.Writer) (backup.Label, error) {
 	label, err := j.write(progress{w, j})
 	j.mu.Lock()
 	if err == nil {
@@ -71,7 +71,7 @@ func (j *Journal) WriteBackup(w io.Writer) (backup.Label, error) {
 
 type progress struct {
 	w io.Writer
-	j *Journal
+	j *journal
 }
 
 func (p progress) Write(b []byte) (int, error) {

@@ -28,7 +28,7 @@ type Peers interface {
 
 // Certificate describes the node's TLS certificate for cluster traffic.
 type Certificate interface {
-	Expires() time.Time
+	Expires() time.Time // zero if the cluster uses plain TCP
 	Deadlines() []expiry.Deadline
 }
 
@@ -61,7 +61,7 @@ func (h *Handler) state(c *route.Call) error {
 	if h.cfg.Mirrors != nil {
 		state.Mirrors = h.cfg.Mirrors()
 	}
-	if h.cfg.Certificate != nil {
+	if h.cfg.Certificate != nil && !h.cfg.Certificate.Expires().IsZero() {
 		state.CertificateExpires = trust.TimeOf(h.cfg.Certificate.Expires())
 	}
 	for i := range state.Warnings {
@@ -126,6 +126,10 @@ func (h *Handler) deadlines(v *registry.View) []api.DeadlineState {
 	if h.cfg.Holidays != nil {
 		all = append(all, h.cfg.Holidays(now)...)
 	}
+	return deadlineStates(all, now)
+}
+
+func deadlineStates(all []expiry.Deadline, now trust.Time) []api.DeadlineState {
 	states := make([]api.DeadlineState, 0, len(all))
 	for _, d := range all {
 		states = append(states, api.DeadlineState{What: string(d.Kind), Province: d.Province, Until: d.Until, Due: d.Due(now), Detail: d.Text(now)})

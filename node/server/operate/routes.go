@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/base/expiry"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/tlcp"
 	"github.com/hutong-project/hutong/node/server/route"
@@ -38,9 +39,13 @@ type Config struct {
 	HolderWarning func() string   // returns HolderWarning, MarkWarning or ""
 	// RecoveryWarning is called while the cluster recovers, and may return "".
 	RecoveryWarning func(*registry.View) string
+
+	// Only Feature uses the rest.
+	Deadlines func() []expiry.Deadline // all that the node or mirror depends on; required
+	Records   Records                  // nil if records are off
 }
 
-// A Handler reports on the node and changes its cluster.
+// A Handler reports on the node and changes its cluster. The zero value is ready for Feature.
 type Handler struct {
 	*route.Shared
 	cfg    Config

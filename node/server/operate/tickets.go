@@ -12,8 +12,8 @@ import (
 // ticketLife is how long a ticket is valid.
 const ticketLife = time.Minute
 
-// Tickets holds the 16 newest tickets in memory. The zero value is ready for concurrent use.
-type Tickets struct {
+// tickets holds the 16 newest tickets in memory. The zero value is ready for concurrent use.
+type tickets struct {
 	mu   sync.Mutex
 	ring [16]ticket
 	next int
@@ -25,7 +25,7 @@ type ticket struct {
 }
 
 // Issue returns a new ticket: at least 128 random bits in base32.
-func (t *Tickets) Issue(now trust.Time) string {
+func (t *tickets) Issue(now trust.Time) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.next = (t.next + 1) % len(t.ring)
@@ -34,7 +34,7 @@ func (t *Tickets) Issue(now trust.Time) string {
 }
 
 // Redeem reports whether secret is a valid ticket, and invalidates it.
-func (t *Tickets) Redeem(secret string, now trust.Time) bool {
+func (t *tickets) Redeem(secret string, now trust.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for i, held := range t.ring {

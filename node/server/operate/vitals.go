@@ -28,8 +28,8 @@ type Sample struct {
 	DiskFree      uint64     `json:"diskFreeBytes"`          // at the end of the interval
 }
 
-// A History keeps the last 24 hours of a few metrics in memory, for the console's plots. It is safe for concurrent use.
-type History struct {
+// A history keeps the last 24 hours of a few metrics in memory, for the console's plots. It is safe for concurrent use.
+type history struct {
 	metrics prometheus.Gatherer
 	clock   func() time.Time
 
@@ -38,13 +38,13 @@ type History struct {
 	samples []Sample
 }
 
-// NewHistory returns an empty history. The histograms of metrics must still be empty.
-func NewHistory(metrics prometheus.Gatherer, clock func() time.Time) *History {
-	return &History{metrics: metrics, clock: clock, last: reading{at: trust.TimeOf(clock())}}
+// newhistory returns an empty history. The histograms of metrics must still be empty.
+func newHistory(metrics prometheus.Gatherer, clock func() time.Time) *history {
+	return &history{metrics: metrics, clock: clock, last: reading{at: trust.TimeOf(clock())}}
 }
 
 // Run takes a sample every sampleStep until ctx is done. It returns nil.
-func (h *History) Run(ctx context.Context) error {
+func (h *history) Run(ctx context.Context) error {
 	for {
 		now := h.clock()
 		if delay.Sleep(ctx, now.Truncate(sampleStep).Add(sampleStep).Sub(now)) != nil {
@@ -54,7 +54,7 @@ func (h *History) Run(ctx context.Context) error {
 	}
 }
 
-func (h *History) sample() {
+func (h *history) sample() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	r := h.read()
@@ -63,7 +63,7 @@ func (h *History) sample() {
 }
 
 // Samples returns the samples, oldest first. The last one covers the unfinished interval.
-func (h *History) Samples() []Sample {
+func (h *history) Samples() []Sample {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return append(slices.Clone(h.samples), h.read().since(h.last))
@@ -76,7 +76,7 @@ type reading struct {
 	diskFree               uint64
 }
 
-func (h *History) read() reading {
+func (h *history) read() reading {
 	r := reading{at: trust.TimeOf(h.clock())}
 	histograms := map[string]*histogram{"hutong_verdict_seconds": &r.verdicts, "hutong_publication_seconds": &r.publications}
 	families, _ := h.metrics.Gather() // after an error, the other metrics are still there

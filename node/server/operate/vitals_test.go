@@ -11,7 +11,7 @@ func TestSamples(t *testing.T) {
 	metrics := prometheus.NewRegistry()
 	seconds := prometheus.NewHistogram(prometheus.HistogramOpts{Name: "hutong_verdict_seconds", Buckets: []float64{1, 2, 4}})
 	metrics.MustRegister(seconds)
-	h := NewHistory(metrics, time.Now)
+	h := newHistory(metrics, time.Now)
 	for range 2 * keptSamples {
 		seconds.Observe(3)
 		h.sample()

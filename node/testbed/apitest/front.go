@@ -104,10 +104,12 @@ func (w *World) FrontWith(t testing.TB, change func(*Config)) *Front {
 
 // Host returns what a node of the world would offer to a feature.
 func (w *World) Host() *feature.Host {
-	return &feature.Host{
-		Config: &config.Config{Province: string(sample.Code)}, Source: w.Registry.Source, Registry: w.Registry, Members: feature.Members{Registry: w.Registry},
-		HeadKeys: []*sm2sig.PrivateKey{w.HeadKey()}, Clock: time.Now, Log: slog.New(slog.DiscardHandler), Metrics: prometheus.NewRegistry(),
+	h := &feature.Host{
+		Config: &config.Config{Province: string(sample.Code)}, Keys: feature.Keys{Head: []*sm2sig.PrivateKey{w.HeadKey()}}, Tokens: w.Tokens,
+		Clock: time.Now, Log: slog.New(slog.DiscardHandler), Metrics: prometheus.NewRegistry(),
 	}
+	h.SetRegistry(w.Registry)
+	return h
 }
 
 // With opens a feature and returns the change that adds its routes to a Config. It does not start Run. The end of the test closes it.

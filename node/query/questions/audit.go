@@ -1,10 +1,9 @@
-package node
+package questions
 
 import (
 	"context"
 
 	"github.com/hutong-project/hutong/node/query/courier"
-	"github.com/hutong-project/hutong/node/query/questions"
 	"github.com/hutong-project/hutong/node/security/auditlog"
 	"github.com/hutong-project/hutong/trust/ask"
 )
@@ -18,7 +17,7 @@ type auditedHome struct {
 func (h auditedHome) Ask(ctx context.Context, q ask.Question) ask.Answer {
 	e := auditlog.Entry{Action: "question", Request: q.ID, Who: string(q.From), Role: "province", Office: string(q.Authority)}
 	asked := q
-	_ = questions.Normalize(&asked) // the home reports the fault
+	_ = Normalize(&asked) // the home reports the fault
 	e.NoteQuestion(&asked)
 	later := ask.Answer{ID: q.ID, Outcome: ask.TryLater}
 	if auditlog.Changes(&q) && h.log.Begin(e) != nil {

@@ -1,0 +1,34 @@
+package objections
+
+import (
+	"github.com/hutong-project/hutong/node/query/questions"
+	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust/registry"
+)
+
+// FeatureConfig names the other features that the objections use.
+type FeatureConfig struct {
+	Questions   *questions.Service
+	SubjectKeys registry.SubjectKeys
+}
+
+// Feature opens the zero Service s, runs it and serves its routes. It opens before the questions, which pass incoming objections to it.
+func (s *Service) Feature(cfg FeatureConfig) feature.Feature {
+	return feature.Feature{
+		Step: "setting up the objections",
+		Open: func(h *feature.Host) error {
+			keys, err := h.ClusterKeys("objections")
+			if err != nil {
+				return err
+			}
+			s.open(Config{
+				Own: h.Config.Code(), Settings: h.Config.Objections, Keys: keys, Ledger: h.Published, StatusLog: h.Published, Registry: h.Published,
+				SubjectKeys: cfg.SubjectKeys, Send: cfg.Questions.Ask, AskOwn: cfg.Questions.AskOwn, Now: h.Now, Logger: h.Log.With("part", "objections"),
+			})
+			return h.Metrics.Register(s.Collector())
+		},
+		Routes: func(shared *route.Shared) []route.Route { return Routes(shared, s) },
+		Run:    s.Run,
+	}
+}

@@ -1,0 +1,62 @@
+package upstream
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/query/questions"
+	"github.com/hutong-project/hutong/node/server/feature"
+)
+
+// Stores are the connections to the province's licence stores. The zero value is ready for Feature.
+type Stores struct {
+	all       []questions.Store
+	upstreams []*Store
+}
+
+// Feature opens and closes the connections.
+func (s *Stores) Feature() feature.Feature {
+	return feature.Feature{
+		Step: "setting up the licence store", Open: s.open,
+		Close: func() error {
+			for _, u := range s.upstreams {
+				u.Close()
+			}
+			return nil
+		},
+	}
+}
+
+// All returns the stores in the order of the configuration.
+func (s *Stores) All() []questions.Store { return s.all }
+
+func (s *Stores) open(h *feature.Host) error {
+	for i, cfg := range h.Config.Stores {
+		setting := config.StoreSetting(i)
+		roots, err := h.Config.ReadRoots(setting+".ca", cfg.CA)
+		if err != nil {
+			return err
+		}
+		u, err := Open(cfg, h.Guard)
+		if err != nil {
+			return fmt.Errorf("%s: %w", setting, err)
+		}
+		cfg.Name = cmp.Or(cfg.Name, setting)
+		u.Log = h.Log.With("part", "store", "store", cfg.Name)
+		if h.Network != nil {
+			u.DialWith(h.Network.Dial)
+		}
+		if files := h.Pairs[config.StoreTLCP(i)]; files != nil {
+			u.UseTLCP(files.ClientConfig())
+		} else if roots != nil {
+			u.UseRoots(roots)
+		}
+		store := questions.Store{Settings: cfg, Dialect: u}
+		if cfg.Dialect == config.AdapterDialect {
+			store = questions.Store{Settings: cfg, Adapter: u}
+		}
+		s.upstreams, s.all = append(s.upstreams, u), append(s.all, store)
+	}
+	return nil
+}

@@ -1,0 +1,120 @@
+package feature
+
+import (
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/consensus/transport"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/auditlog"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/tlcp"
+	"github.com/hutong-project/hutong/node/security/tlcpcert"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A Host is what a node or a mirror offers to every feature. The first steps of the list fill it. It is complete once the audit log is
+// open, and does not change afterwards.
+type Host struct {
+	Config  *config.Config
+	Clock   func() time.Time  // never nil
+	Network transport.Network // nil: the machine's
+	Log     *slog.Logger
+	Metrics *prometheus.Registry
+
+	Guard  keyfile.Guard
+	Keys   Keys
+	Tokens *access.Tokens
+	Pairs  map[string]*tlcpcert.Files // the TLCP files of the HTTP listeners and clients, by the name of their setting
+	Audit  *auditlog.Log              // nil without keys.audit
+
+	Source    *state.Source       // reads the registry; a feature that needs no more can also run in a mirror
+	Registry  *consensus.Registry // nil in a mirror, where the next two are unusable
+	Published Published
+	Members   Members
+}
+
+// SetRegistry sets the four fields that lead to the registry of a node.
+func (h *Host) SetRegistry(r *consensus.Registry) {
+	h.Source, h.Registry, h.Published, h.Members = r.Source, r, Published{r}, Members{r}
+}
+
+// Now returns the time of the clock.
+func (h *Host) Now() trust.Time { return trust.TimeOf(h.Clock()) }
+
+// APITLCP returns nil without api.tlcp.
+func (h *Host) APITLCP() *tlcp.Config {
+	return h.Pairs[config.APITLCP].ServerConfig(h.Config.API.RequireClientCertificate)
+}
+
+// Keys are the private keys that the features use. A mirror has at most Audit and Storage.
+type Keys struct {
+	Head           []*sm2sig.PrivateKey
+	Secret         *sm2sig.PrivateKey
+	EarlierSecrets []*sm2sig.PrivateKey
+	Operator       *sm2sig.PrivateKey // may be nil, like Audit and Storage
+	Audit          *sm2sig.PrivateKey
+	Encryption     []*sm2sig.PrivateKey
+	Subject        []*statuslog.SubjectKey
+	Storage        *atrest.Keys
+}
+
+// ClusterKey derives the key for a purpose from keys.secret, so all nodes of the cluster get the same. It fails if the key holder does.
+func (h *Host) ClusterKey(purpose string) ([32]byte, error) { return h.derive(h.Keys.Secret, purpose) }
+
+// ClusterKeys is ClusterKey for stored data: it returns the keys from the earlier secrets, and then the current one.
+func (h *Host) ClusterKeys(purpose string) (all [][32]byte, _ error) {
+	for _, secret := range append(slices.Clip(h.Keys.EarlierSecrets), h.Keys.Secret) {
+		key, err := h.derive(secret, purpose)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, key)
+	}
+	return all, nil
+}
+
+func (h *Host) derive(secret *sm2sig.PrivateKey, purpose string) ([32]byte, error) {
+	return secret.DeriveKey("hutong/v1/" + purpose + "/" + h.Config.Province)
+}
+
+// Published is the registry for the federation and the other readers of its published view.
+type Published struct{ *consensus.Registry }
+
+// View returns the newest applied view as other provinces may see it. Views are immutable and outlive their Reading.
+func (p Published) View() *registry.View {
+	reading := p.Reading()
+	defer reading.Close()
+	return reading.Published()
+}
+
+// Leading reports whether this node leads its cluster.
+func (p Published) Leading() bool {
+	_, _, self := p.Leader()
+	return self
+}
+
+// Read calls f with one consistent state, as this node has applied it.
+func (p Published) Read(f func(*registry.View, registry.StatusReader)) {
+	reading := p.Reading()
+	defer reading.Close()
+	f(reading.View, reading)
+}
+
+// ReadNotes calls f with the local database and returns its error.
+func (p Published) ReadNotes(f func(store.Reader) error) error {
+	reading := p.Reading()
+	defer reading.Close()
+	return f(reading.Store())
+}

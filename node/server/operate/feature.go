@@ -1,0 +1,77 @@
+package operate
+
+import (
+	"context"
+
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/base/expiry"
+	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// Feature serves the routes of h, and warns of cfg.Deadlines in the log and the metrics. It takes Metrics, Tokens and TLCP from the host,
+// and at a node also Members, Health and Holidays.
+func (h *Handler) Feature(cfg Config) feature.Feature {
+	var host *feature.Host
+	return feature.Feature{
+		Open: func(opened *feature.Host) error {
+			host = opened
+			cfg.Metrics, cfg.Tokens, cfg.TLCP = promhttp.HandlerFor(host.Metrics, promhttp.HandlerOpts{}), host.Tokens, host.APITLCP()
+			if r := host.Registry; r != nil {
+				cfg.Members, cfg.Health, cfg.Holidays = membership{r.Cluster(), cfg.Records}, r, host.Config.HolidayDeadlines
+			}
+			return host.Metrics.Register(expiry.Collector(cfg.Deadlines))
+		},
+		Routes: func(s *route.Shared) []route.Route {
+			h.Shared, h.cfg = s, cfg
+			return h.Routes()
+		},
+		Run: func(ctx context.Context) error { return expiry.Watch(ctx, cfg.Deadlines, host.Now, host.Log) },
+	}
+}
+
+// Records are the records of use; see records.Keeper.HandOver.
+type Records interface {
+	HandOver(ctx context.Context, id string, remove func() error) error
+}
+
+// membership implements Members.
+type membership struct {
+	*consensus.Cluster
+	records Records // nil if records are off
+}
+
+// Nodes returns the members of the cluster.
+func (m membership) Nodes(ctx context.Context) ([]api.ClusterNode, error) {
+	nodes := []api.ClusterNode{}
+	for _, s := range m.Members(ctx) {
+		n := api.ClusterNode{
+			ID: s.ID, Address: s.Address,
+			Voter: s.Voter, Leader: s.Leader, Reachable: s.Reachable, Applied: s.Applied, ReadOnly: s.ReadOnly, Health: api.HealthUnknown,
+		}
+		if s.Health != nil {
+			n.Health, n.HealthSince = api.HealthBad, trust.TimeOf(s.Health.Since)
+			if s.Health.Healthy {
+				n.Health = api.HealthGood
+			}
+		}
+		nodes = append(nodes, n)
+	}
+	return nodes, nil
+}
+
+// Remove removes a member after it has handed over its records of use. With force it does not wait for them.
+func (m membership) Remove(ctx context.Context, id string, force bool) error {
+	if m.records == nil || force {
+		return m.Cluster.Remove(ctx, id, force)
+	}
+	return m.records.HandOver(ctx, id, func() error {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), route.ProposeTimeout) // the handover may have used up the time
+		defer cancel()
+		return m.Cluster.Remove(ctx, id, false)
+	})
+}

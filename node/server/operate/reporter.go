@@ -1,0 +1,174 @@
+package operate
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/hutong-project/hutong/consensus/backup"
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/node/base/expiry"
+	"github.com/hutong-project/hutong/node/base/release"
+	"github.com/hutong-project/hutong/node/server/feature"
+)
+
+// The calls between the nodes; see docs/formats/cluster-calls.md.
+const (
+	callVitals = "vitals"
+	callTicket = "backup-ticket"
+)
+
+// publicationLimit is the longest time that hutong_publication_seconds records.
+const publicationLimit = time.Minute
+
+// A Federation learns how much of the own log the other provinces hold.
+type Federation interface {
+	// AwaitPublished returns nil once another province has confirmed a head that pins size leaves.
+	AwaitPublished(ctx context.Context, size uint64) error
+}
+
+// ReporterConfig names what a Reporter uses.
+type ReporterConfig struct {
+	Federation Federation
+	Deadlines  func() []expiry.Deadline // all that the node depends on
+}
+
+// A Reporter keeps what only this node knows: its backups, its recent metrics and the statuses in doubt. It implements Operations and
+// Backups. The zero value is ready for Feature.
+type Reporter struct {
+	cfg          ReporterConfig
+	host         *feature.Host
+	history      *history
+	journal      *journal
+	tickets      tickets
+	publications prometheus.Histogram
+	doubts       *doubtWatch
+}
+
+// Feature opens and runs r, and answers the Reporters of the other nodes.
+func (r *Reporter) Feature(cfg ReporterConfig) feature.Feature {
+	r.cfg = cfg
+	return feature.Feature{
+		Step: "setting up the reports", Open: r.open,
+		Calls: []feature.Call{feature.Serve(callVitals, r.serveReport), feature.Serve(callTicket, r.serveTicket)},
+		Run: func(ctx context.Context) error {
+			return feature.Together(ctx, r.history.Run, r.timePublications, r.doubts.run)
+		},
+	}
+}
+
+func (r *Reporter) open(h *feature.Host) error {
+	f := promauto.With(h.Metrics)
+	r.host, r.history = h, newHistory(h.Metrics, h.Clock)
+	r.journal = openJournal(filepath.Join(h.Config.DataDir, "last-backup.json"), h.Registry.WriteBackup, h.Now, h.Log)
+	r.doubts = newDoubtWatch(h.Source, f, h.Log)
+	r.publications = f.NewHistogram(prometheus.HistogramOpts{
+		Name: "hutong_publication_seconds", Help: "Time from applying a status change until another province confirmed it.",
+		Buckets: prometheus.ExponentialBuckets(0.025, 2, 13),
+	})
+	f.NewGaugeFunc(prometheus.GaugeOpts{Name: "hutong_disk_size_bytes", Help: "Size of the disk of the data directory."},
+		func() float64 { return float64(r.diskSize()) })
+	f.NewGaugeFunc(prometheus.GaugeOpts{Name: "hutong_backup_due_timestamp_seconds", Help: "Two days after this node's last backup."},
+		func() float64 { return float64(r.journal.State().Last.Add(backupInterval)) })
+	return nil
+}
+
+func (r *Reporter) diskSize() uint64 {
+	usage, _ := store.Disk.GetDiskUsage(r.host.Config.DataDir) // zero means unknown
+	return usage.TotalBytes
+}
+
+// WriteBackup writes a backup to w and records it if it is complete. Calls must not overlap.
+func (r *Reporter) WriteBackup(w io.Writer) (backup.Label, error) { return r.journal.WriteBackup(w) }
+
+// DoubtWarnings returns one line for each province with a status in doubt.
+func (r *Reporter) DoubtWarnings() []string { return r.doubts.warnings() }
+
+// Reports asks all members at once. The own report is the first, and the others keep the order of the members.
+func (r *Reporter) Reports(ctx context.Context) Reports {
+	all := Reports{Now: r.host.Now(), Nodes: []Report{r.report()}, Missing: []string{}}
+	ids, responses := r.host.Members.Others(), map[string][]byte{}
+	feature.AskAll(ctx, r.host.Members, callVitals, true, func(id string, response []byte, err error) {
+		if err == nil {
+			responses[id] = response
+		}
+	})
+	for _, id := range ids {
+		var theirs Report
+		if json.Unmarshal(responses[id], &theirs) == nil {
+			all.Nodes = append(all.Nodes, theirs)
+		} else {
+			all.Missing = append(all.Missing, id)
+		}
+	}
+	return all
+}
+
+// serveReport responds in JSON, so that nodes of different versions can read each other's reports.
+func (r *Reporter) serveReport(context.Context, bool) ([]byte, error) {
+	return json.Marshal(r.report())
+}
+
+func (r *Reporter) report() Report {
+	own := Report{
+		ID: r.host.Config.Node, Version: release.Version, DiskSize: r.diskSize(), Backup: r.journal.State(), Samples: r.history.Samples(),
+	}
+	if all := r.cfg.Deadlines(); len(all) > 0 {
+		own.Deadlines = deadlineStates(all, r.host.Now())
+	}
+	return own
+}
+
+// IssueTicket returns a ticket that names this node.
+func (r *Reporter) IssueTicket() string {
+	return r.tickets.Issue(r.host.Now()) + "." + r.host.Config.Node
+}
+
+// RedeemTicket asks the member that issued the ticket. It returns false if that member does not respond.
+func (r *Reporter) RedeemTicket(ctx context.Context, ticket string) bool {
+	secret, issuer, _ := strings.Cut(ticket, ".")
+	if len(secret) > 64 || !slices.Contains(r.host.Members.Others(), issuer) {
+		return issuer == r.host.Config.Node && r.tickets.Redeem(secret, r.host.Now())
+	}
+	valid, err := feature.Ask[bool](ctx, r.host.Members, issuer, callTicket, secret)
+	return err == nil && valid
+}
+
+func (r *Reporter) serveTicket(_ context.Context, secret string) (bool, error) {
+	return r.tickets.Redeem(secret, r.host.Now()), nil
+}
+
+// timePublications measures, on the leader and for one change at a time, how soon another province confirms the own log.
+func (r *Reporter) timePublications(ctx context.Context) error {
+	registry := r.host.Published
+	logSize := func() uint64 {
+		if p := registry.View().Provinces[r.host.Config.Code()]; p != nil {
+			return p.Log.Size
+		}
+		return 0
+	}
+	for {
+		changed := registry.Changed()
+		before := logSize()
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
+		}
+		if size := logSize(); size > before && registry.Leading() {
+			start := time.Now()
+			wait, cancel := context.WithTimeout(ctx, publicationLimit)
+			if r.cfg.Federation.AwaitPublished(wait, size) == nil || wait.Err() != nil && registry.Leading() {
+				r.publications.Observe(time.Since(start).Seconds())
+			}
+			cancel()
+		}
+	}
+}

@@ -1,0 +1,141 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/access/login"
+	"github.com/hutong-project/hutong/node/security/access/openid"
+	"github.com/hutong-project/hutong/node/security/access/session"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/server/httpapi"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+)
+
+// The calls between the nodes; see docs/formats/cluster-calls.md.
+const (
+	callSignOut = "sign-out"
+	callNonce   = "nonce"
+)
+
+// signOutInterval bounds how long a node that missed a sign-out stays ignorant once it can reach a node that has it.
+const signOutInterval = 10 * time.Second
+
+// SignIn identifies the callers of a node by more than a token: by sessions, OpenID Connect and signed requests. The zero value is ready
+// for Feature.
+type SignIn struct {
+	*session.Manager
+	host   *feature.Host
+	oidc   *openid.Client // nil without api.oidc
+	nonces *login.Nonces
+}
+
+// Feature opens s, and exchanges sign-outs with the other nodes. It opens before the registry, which checks forwarded sessions with it.
+func (s *SignIn) Feature() feature.Feature {
+	return feature.Feature{
+		Step: "setting up sessions", Open: s.open,
+		Calls: []feature.Call{feature.Serve(callSignOut, s.serveSignOut), feature.Serve(callNonce, s.serveNonce)},
+		Run: func(ctx context.Context) error {
+			return feature.Poll(ctx, signOutInterval, func(ctx context.Context) bool {
+				s.exchangeSignOuts(ctx)
+				return true
+			})
+		},
+	}
+}
+
+func (s *SignIn) open(h *feature.Host) error {
+	key, err := h.ClusterKey("session")
+	if err != nil {
+		return err
+	}
+	c := session.Config{Key: key, Tokens: h.Tokens, File: filepath.Join(h.Config.DataDir, "sign-outs.json"), Announce: s.exchangeSignOuts, Clock: h.Clock}
+	if o := h.Config.API.OIDC; o != nil {
+		provider, err := readOIDC(h.Config, h.Guard)
+		if err != nil {
+			return err
+		}
+		if provider.Key, err = h.ClusterKey("oidc"); err != nil {
+			return err
+		}
+		provider.Clock = h.Clock
+		s.oidc, c.Grants = openid.New(provider), o.Roles
+	}
+	s.Manager, s.host, s.nonces = session.New(c), h, login.NewNonces(h.Config.Node)
+	return s.Load()
+}
+
+// Complete adds the ways to sign in to the settings of the HTTP interface.
+func (s *SignIn) Complete(c *httpapi.Config) {
+	key := func(certificate trust.Digest) (*sm2sig.PublicKey, error) {
+		p, err := s.host.Tokens.ByCertificate(certificate)
+		if err != nil {
+			return nil, err
+		}
+		return p.Enrolled().SM2Key(), nil
+	}
+	c.Sessions, c.OIDC, c.Challenge = s.Manager, s.oidc, s.nonces.Challenge()
+	c.Signatures = login.NewVerifier(login.Config{Audience: s.host.Config.Code(), Key: key, Spend: s.spendNonce, Clock: s.host.Clock})
+}
+
+// exchangeSignOuts gives the other members all sign-outs and records theirs. It needs no leader, and waits for at most the time of one call.
+func (s *SignIn) exchangeSignOuts(ctx context.Context) {
+	feature.AskAll(ctx, s.host.Members, callSignOut, s.SignOuts(), func(_ string, theirs session.SignOuts, _ error) { // the next exchange tries again
+		if err := s.Record(theirs); err != nil {
+			s.host.Log.Warn("storing sign-outs", "error", err)
+		}
+	})
+}
+
+func (s *SignIn) serveSignOut(_ context.Context, theirs session.SignOuts) (session.SignOuts, error) {
+	err := s.Record(theirs)
+	return s.SignOuts(), err
+}
+
+// spendNonce spends a nonce on the node that issued its challenge.
+func (s *SignIn) spendNonce(ctx context.Context, nonce login.Nonce) error {
+	if !slices.Contains(s.host.Members.Others(), nonce.Node()) {
+		return s.nonces.Spend(nonce, s.host.Clock())
+	}
+	_, err := feature.Ask[bool](ctx, s.host.Members, nonce.Node(), callNonce, nonce)
+	if r, refused := trust.AsRefusal(err); err == nil || refused && slices.Contains([]trust.RefusalCode{api.Replayed, api.WrongTime, api.LoginLimited}, r.Code) {
+		return err
+	}
+	return login.ErrStale
+}
+
+func (s *SignIn) serveNonce(_ context.Context, nonce login.Nonce) (bool, error) {
+	return true, s.nonces.Spend(nonce, s.host.Clock())
+}
+
+// readOIDC reads the files that api.oidc names. The result lacks Key and Clock.
+func readOIDC(cfg *config.Config, guard keyfile.Guard) (c openid.Config, err error) {
+	o := cfg.API.OIDC
+	c = openid.Config{Issuer: o.Issuer, ClientID: o.ClientID, RedirectURL: o.RedirectURL, Scopes: o.Scopes, NameClaim: o.NameClaim, GroupsClaim: o.GroupsClaim}
+	if o.ClientSecretFile != "" {
+		secret, err := keyfile.LoadSecret(o.ClientSecretFile, guard)
+		if err != nil {
+			return c, err
+		}
+		c.ClientSecret = strings.TrimSpace(string(secret))
+	}
+	c.Roots, err = cfg.ReadRoots("api.oidc.ca", o.CA)
+	return c, err
+}
+
+// CheckSignIn reads the files of api.oidc and api.tls, and creates none.
+func CheckSignIn(cfg *config.Config, guard keyfile.Guard) error {
+	var oidcErr error
+	if cfg.API.OIDC != nil {
+		_, oidcErr = readOIDC(cfg, guard)
+	}
+	return errors.Join(oidcErr, CheckHTTPS(cfg, guard))
+}

@@ -1,0 +1,85 @@
+package verify
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+
+	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/verify/subjectkeys"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// callSubjectKey asks another node for a subject key; see docs/formats/cluster-calls.md.
+const callSubjectKey = "subject-key"
+
+// SubjectKeysConfig names what SubjectKeys uses.
+type SubjectKeysConfig struct {
+	Federation subjectkeys.Source
+}
+
+// SubjectKeys are the subject keys of a node: its own, and those that it has fetched. The zero value is ready for Feature.
+type SubjectKeys struct {
+	host   *feature.Host
+	keeper *subjectkeys.Keeper
+}
+
+// Feature opens k, fetches the keys that it lacks, and gives listed keys to the other nodes.
+func (k *SubjectKeys) Feature(cfg SubjectKeysConfig) feature.Feature {
+	return feature.Feature{
+		Step: "setting up the caches", Open: k.open,
+		Calls: []feature.Call{feature.Serve(callSubjectKey, k.Listed)},
+		Run:   func(ctx context.Context) error { return k.keeper.Run(ctx, keySource{cfg.Federation, k.host.Members}) },
+	}
+}
+
+func (k *SubjectKeys) open(h *feature.Host) (err error) {
+	k.host = h
+	k.keeper, err = subjectkeys.Open(subjectkeys.Config{
+		Dir: filepath.Join(h.Config.DataDir, subjectkeys.Folder), Guard: h.Guard, Own: h.Keys.Subject,
+		Registry: h.Published, Logger: h.Log.With("part", "subjectkeys"),
+	})
+	if err != nil {
+		return err
+	}
+	return h.Metrics.Register(k.keeper.Collector())
+}
+
+// SubjectKey returns the key with the given SM3, or nil.
+func (k *SubjectKeys) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
+	return k.keeper.SubjectKey(digest)
+}
+
+// Listed returns the bytes of a key, or nil unless the node holds it and an adopted trust list names it. It never fails.
+func (k *SubjectKeys) Listed(_ context.Context, digest trust.Digest) ([]byte, error) {
+	key, view := k.SubjectKey(digest), k.host.Published.View()
+	for _, p := range view.Provinces {
+		if key != nil && p.List != nil && slices.Contains(p.List.SubjectKeys(), digest) {
+			return key.Bytes(), nil
+		}
+	}
+	return nil, nil
+}
+
+type keySource struct {
+	federation subjectkeys.Source
+	members    feature.Members
+}
+
+// SubjectKey implements subjectkeys.Source. It asks other provinces first, then the other members.
+func (s keySource) SubjectKey(ctx context.Context, code trust.Province, digest trust.Digest) (*statuslog.SubjectKey, error) {
+	key, err := s.federation.SubjectKey(ctx, code, digest)
+	if err == nil {
+		return key, nil
+	}
+	for _, id := range s.members.Others() {
+		raw, callErr := feature.Ask[[]byte](ctx, s.members, id, callSubjectKey, digest)
+		if key, err := statuslog.ReadSubjectKey(raw); err == nil && key.Digest() == digest {
+			return key, nil
+		}
+		err = errors.Join(err, callErr)
+	}
+	return nil, err
+}
