@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"maps"
@@ -9,6 +10,7 @@ import (
 
 // A fate says how far a fact has come. A fact without any may or may not have taken effect.
 type fate struct {
+	order        int              // in which the facts were last stated
 	acknowledged map[string]int64 // when the cluster of a province first confirmed it
 	published    bool             // other provinces confirmed it too, so it survives the loss of its cluster
 	cut          bool             // a new session started from a log without it
@@ -26,6 +28,7 @@ func (f *Fact) AcknowledgedBefore(t int64) bool {
 type Node struct {
 	province string
 	knows    Knowledge
+	lost     []*Fact // events that left their log after the node last took part in Agree; it may still apply them
 }
 
 // Knowledge is a set of facts.
@@ -36,8 +39,9 @@ func (n *Node) Knowledge() Knowledge { return maps.Clone(n.knows) }
 
 // A World is the history of a federation. The zero value is empty.
 type World struct {
-	facts []*Fact // in the order in which they were stated
-	nodes []*Node
+	facts  []*Fact // in the order in which they were stated
+	stated int     // number of facts, including the dropped ones
+	nodes  []*Node
 
 	doubted []*Fact          // events that have left the log; a node may remember them as void
 	signs   map[string]int64 // when each authority last sent a sign of life
@@ -45,7 +49,7 @@ type World struct {
 
 // AddNode adds a node to the cluster of a province.
 func (w *World) AddNode(province string) *Node {
-	w.nodes = append(w.nodes, &Node{province, Knowledge{}})
+	w.nodes = append(w.nodes, &Node{province: province, knows: Knowledge{}})
 	return w.nodes[len(w.nodes)-1]
 }
 
@@ -55,8 +59,7 @@ func (w *World) Facts() []*Fact { return slices.Clone(w.facts) }
 // State records that f was signed or sent. From now on any node may know it.
 func (w *World) State(f Fact) *Fact {
 	f.acknowledged = map[string]int64{}
-	w.facts = append(w.facts, &f)
-	return &f
+	return w.Repeat(&f)
 }
 
 // Drop records that f was refused, or that it was lost before it was published.
@@ -66,7 +69,8 @@ func (w *World) Drop(f *Fact) {
 
 // Repeat records that f was sent again after Drop, and returns it.
 func (w *World) Repeat(f *Fact) *Fact {
-	w.facts = append(w.facts, f)
+	w.stated++
+	w.facts, f.order = append(w.facts, f), w.stated
 	return f
 }
 
@@ -101,6 +105,7 @@ func (w *World) Agree(provinces []string, now int64) {
 	}
 	for _, n := range w.nodes {
 		if slices.Contains(provinces, n.province) {
+			n.lost = nil
 			w.CatchUp(n)
 		}
 	}
@@ -140,7 +145,8 @@ func (w *World) Lose(f *Fact) {
 	}
 }
 
-// Settle records whether the log of its province has the open fact f, after all has healed.
+// Settle records whether the log of its province has the open fact f, after all has healed. A node that received f learns
+// of its loss only from the other provinces, so it may apply f until its next Agree. A province that is not admitted takes part in none.
 func (w *World) Settle(f *Fact, logged bool, now int64) {
 	if logged {
 		f.cut = false
@@ -150,6 +156,9 @@ func (w *World) Settle(f *Fact, logged bool, now int64) {
 	w.doubted = append(w.doubted, f)
 	if !f.published {
 		w.Drop(f)
+		for _, n := range w.nodes {
+			n.lost = append(n.lost, f)
+		}
 	}
 }
 
@@ -180,6 +189,12 @@ func (w *World) split(n *Node, c Credential, s Statement) (facts, optional []*Fa
 		}
 		facts = append(facts, f)
 	}
+	for _, f := range n.lost {
+		if f.concerns(c, s.Scope) {
+			facts, optional = append(facts, f), append(optional, f)
+		}
+	}
+	slices.SortFunc(facts, func(a, b *Fact) int { return cmp.Compare(a.order, b.order) })
 	return facts, optional
 }
 

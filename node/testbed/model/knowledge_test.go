@@ -37,6 +37,11 @@ func TestWhatANodeMustKnow(t *testing.T) {
 		own, foreign *Node
 		revocation   *Fact
 	}
+	lose := func(s scene) { // and heal without the foreign node
+		s.Cut(s.revocation)
+		s.Settle(s.revocation, false, now)
+		s.Agree([]string{home}, now)
+	}
 	for _, row := range []struct {
 		name  string
 		wrong string // a part of the error; empty if the statement is allowed
@@ -72,6 +77,23 @@ func TestWhatANodeMustKnow(t *testing.T) {
 		{"a refused event", "says invalid", func(s scene) (*Node, Statement) {
 			s.Drop(s.revocation)
 			return s.own, says(Invalid)
+		}},
+		{"a lost event, at a province that took part in the heal", "says invalid", func(s scene) (*Node, Statement) {
+			lose(s)
+			return s.own, says(Invalid)
+		}},
+		{"a lost event, at a province that missed the heal", "", func(s scene) (*Node, Statement) {
+			lose(s)
+			return s.foreign, says(Invalid)
+		}},
+		{"a lost event may never have reached that province", "", func(s scene) (*Node, Statement) {
+			lose(s)
+			return s.foreign, says(Valid)
+		}},
+		{"a lost event, after that province's next heal", "says invalid", func(s scene) (*Node, Statement) {
+			lose(s)
+			s.Agree([]string{home, "440000"}, now)
+			return s.foreign, says(Invalid)
 		}},
 	} {
 		w := new(World)

@@ -1,0 +1,62 @@
+//go:build integration
+
+package model_test
+
+import (
+	"log/slog"
+	"slices"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/testbed/model"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// An event reaches only one other province, which is then suspended. The home loses the event in a restore. The suspended province cannot
+// learn of the loss, so it goes on applying the event. The model must allow that there, and nowhere else.
+func TestSuspendedProvinceKeepsALostEvent(t *testing.T) {
+	checkOnce(t)
+	rapid.Check(t, func(r *rapid.T) {
+		w := &world{rapid: r, tally: new(tally), log: slog.New(slog.DiscardHandler)}
+		if failure := w.live(t, w.loseEventDuringSuspension); failure != nil {
+			t.Error(failure)
+		}
+	})
+}
+
+func (w *world) loseEventDuringSuspension() {
+	home, suspended := w.provinces[0], w.provinces[len(w.provinces)-1]
+	l := w.newLicence(home.anchors[0], now(), true, false)
+	l.sign()
+	heal := func() { w.calm = false; w.heal() }
+	heal()
+
+	w.divide(func(n *member) int {
+		if n.home == home || n.home == suspended {
+			return 2
+		}
+		return 1
+	})
+	d := &draft{by: l.authority(), licence: l, name: l.name(false)}
+	f := w.truth.State(model.Fact{Kind: model.Event, Province: home.name(), About: l.truth.Licence, Status: "suspended", Since: int64(now())})
+	d.fact = *f
+	if r := w.write(home.nodes[0], request{route: "POST /v1/status-batches", token: d.by.Token, body: d.json(label(f))}, nil); !r.ok() {
+		w.failf("the event is refused: %s %s", r, r.problem.Detail)
+	}
+	w.logged(home.nodes[0], d, f, api.Position{}, false)
+	time.Sleep(election) // the event reaches the other province
+
+	w.lose(home)
+	w.setMembership(suspended, national.Suspended, func(*national.Province) {})
+	w.restored = home
+	w.restoreFrom(home, home.backups[0])
+	heal()
+	visits := w.ask(l, doors)
+	if !slices.ContainsFunc(visits, func(v *visit) bool { return v.node.home == suspended && v.Says == model.Invalid }) {
+		w.failf("%s does not apply the lost event, so this history checks nothing:%v", suspended.Code, visits)
+	}
+	w.expect(l)
+}
