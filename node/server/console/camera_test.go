@@ -69,6 +69,7 @@ func TestCamera(t *testing.T) {
 }
 
 func (c *counter) testCameraReads(t *testing.T, p *browsertest.Page) {
+	p.Eval(noonScript(), nil)
 	p.AllowCamera()
 	p.Press("摄像头扫码")
 	p.Wait(`sent.length >= 3 && mostOpen === 1 && sent.every(({ path }) => path === "verify/frame")`)
@@ -148,7 +149,7 @@ func (c *counter) testCameraOffline(t *testing.T, p *browsertest.Page) {
 // TestSmallCopyFirst lists the width of each picture that the page sends for a verdict and then for its receipt.
 func TestSmallCopyFirst(t *testing.T) {
 	c := newCounter(t)
-	p := browsertest.Open(t, browsertest.URL(c.node, ""), browsertest.Script(cameraScript))
+	p := browsertest.Open(t, browsertest.URL(c.node, ""), browsertest.Script(cameraScript+noonScript()))
 	for side, want := range map[int]string{1500: "1400,1400", 193: "1400,4000,4000"} {
 		photo := scene(4000, 3000, side, c.valid)
 		_, _ = rand.NewChaCha8([32]byte{}).Read(photo.Pix[2800*photo.Stride:]) // makes the file as large as a real one

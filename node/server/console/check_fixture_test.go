@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chromedp/cdproto/input"
 
@@ -91,6 +92,12 @@ const counterScript = `{
 	URL.createObjectURL = (blob) => realURL((window.lastBlob = blob));
 	HTMLAnchorElement.prototype.click = () => {}; // saves no downloads
 }`
+
+// noonScript returns a script that sets the page's clock to noon in Beijing, so that its count of today's checks stays within one day.
+func noonScript() string {
+	shift := time.Until(time.Now().Truncate(24 * time.Hour).Add(4 * time.Hour))
+	return fmt.Sprintf(`{ const real = Date.now; Date.now = () => real() + %d; }`, shift.Milliseconds())
+}
 
 func counterPaste(p *browsertest.Page, text string) {
 	p.Eval(fmt.Sprintf(`{

@@ -31,7 +31,7 @@ func TestCheck(t *testing.T) {
 	url := strings.Replace(browsertest.URL(c.node, ""), "127.0.0.1", browsertest.RemoteHost, 1)
 	run := func(name string, test func(*testing.T, *browsertest.Page)) {
 		t.Run(name, func(t *testing.T) {
-			p := browsertest.Open(t, url, browsertest.Script(counterScript))
+			p := browsertest.Open(t, url, browsertest.Script(counterScript+noonScript()))
 			p.WaitText(".node", "上海市")
 			test(t, p)
 		})
