@@ -1,3 +1,5 @@
+//go:build integration
+
 package federation
 
 import (
@@ -64,14 +66,6 @@ func (r *fakeRegistry) adoptAll(p *registry.Province, from *fakeRegistry) {
 // begin has the late node learn of 上海's newest head from source.
 func (a *absence) begin(source trust.Province) *candidate {
 	return a.late.node.receiveRelayed(a.at[source].id, a.truth.View().Provinces[sh].Head.Raw)
-}
-
-func manyLeaves(n, size int) [][]byte {
-	leaves := make([][]byte, n)
-	for i := range leaves {
-		leaves[i] = leaf(uint64(i), size+i%7)
-	}
-	return leaves
 }
 
 // serves counts how many leaves the provinces handed out.

@@ -273,6 +273,14 @@ func leaf(position uint64, size int) []byte {
 	return statuslog.Leaf{Position: position, Recorded: trust.TimeOf(time.Now()), Signed: signed}.Marshal()
 }
 
+func manyLeaves(n, size int) [][]byte {
+	leaves := make([][]byte, n)
+	for i := range leaves {
+		leaves[i] = leaf(uint64(i), size+i%7)
+	}
+	return leaves
+}
+
 func issueHead(h head.Head, code trust.Province) []byte {
 	return must(h.Sign(key(string(code) + " head")))
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package federation
 
 import (
@@ -14,7 +16,6 @@ import (
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/national"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // startTCP starts c's node on a free port of loopback.
@@ -93,7 +94,6 @@ func TestNetworkKey(t *testing.T) {
 
 // Nodes with different network keys cannot connect and keep their data. They reconnect once both have the new key.
 func TestNetworkKeyIsChanged(t *testing.T) {
-	tier.Integration.Require(t)
 	w := newWorld(t, sh, zj)
 	old, new := [32]byte{1}, [32]byte{2}
 	with := func(key *[32]byte) func(*Config) { return func(cfg *Config) { cfg.NetworkKey = key } }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package federation
 
 import (
@@ -6,7 +8,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
+
+	"github.com/hutong-project/hutong/federation/transport"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -261,5 +268,31 @@ func TestListExpiresAtNight(t *testing.T) {
 		w.at[sh].reg.cut()
 		later(time.Second)
 		is(registry.Fresh, registry.PartNone)
+	})
+}
+
+// No province signs a head or exchanges. Only one leads, so no province relays the list. The first peer of one province is silent.
+func TestNationalListIsEverywhereAtOnce(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := newWorld(t, identifier.Provinces()...)
+		w.mn.SetLinkDefaults(mocknet.LinkOptions{Latency: 50 * time.Millisecond})
+		silent := w.unlisted("silent")
+		silent.swallow(wire.OfferProtocol)
+		for _, code := range w.order {
+			w.at[code].exchange = time.Hour
+			w.at[code].reg.setLeading(code == sh)
+		}
+		w.startAll()
+		later(time.Minute)
+		w.adopt(sh, func(l *national.List) {
+			for i := range l.Provinces {
+				if p := &l.Provinces[i]; p.Code == zj {
+					p.Peers = append([]national.Peer{{ID: silent.id.String(), Addrs: []string{silent.addr}}}, p.Peers...)
+				}
+			}
+		})
+		w.at[sh].node.net.Update(w.at[zj].id, func(p *transport.PeerState) { p.LastOK = time.Time{} })
+		later(2 * time.Second)
+		w.holdsNational(2, w.order...)
 	})
 }

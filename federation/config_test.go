@@ -1,0 +1,30 @@
+package federation
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestConfigIsChecked(t *testing.T) {
+	good := func() Config {
+		return Config{Identity: identityOf("x"), Listen: "127.0.0.1:0", Own: sh, Registry: newFakeRegistry(sh, newWorld(t, sh).Chain[0].Raw)}
+	}
+	if _, err := good().complete(); err != nil {
+		t.Fatalf("complete() of a good configuration = %v", err)
+	}
+	for want, spoil := range map[string]func(*Config){
+		"identity":             func(c *Config) { c.Identity = nil },
+		`listen: ""`:           func(c *Config) { c.Listen = "" },
+		"want host:port":       func(c *Config) { c.Listen = "/ip4/127.0.0.1/udp/1/quic-v1" },
+		"listen: \"nonsense\"": func(c *Config) { c.Listen = "nonsense" },
+		"own":                  func(c *Config) { c.Own = "31" },
+		"registry":             func(c *Config) { c.Registry = nil },
+		"exchange":             func(c *Config) { c.Exchange = -1 },
+	} {
+		c := good()
+		spoil(&c)
+		if _, err := c.complete(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("complete() with a wrong %q = %v, want an error that names it", want, err)
+		}
+	}
+}
