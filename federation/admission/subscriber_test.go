@@ -1,8 +1,10 @@
-package subscriber
+package admission
 
 import (
 	"net/netip"
 	"testing"
+
+	"github.com/hutong-project/hutong/federation/subscriber"
 )
 
 func TestOf(t *testing.T) {
@@ -14,11 +16,11 @@ func TestOf(t *testing.T) {
 		{"2001:db8:0:ab00::1", "2001:db8:0:ab00::/56"},
 		{"fe80::1%eth0", "fe80::/56"},
 	} {
-		if got := Of(netip.MustParseAddr(c.addr)); got.String() != c.want {
+		if got := subscriber.Of(netip.MustParseAddr(c.addr)); got.String() != c.want {
 			t.Errorf("Of(%s) = %s, want %s", c.addr, got, c.want)
 		}
 	}
-	if got := Of(netip.Addr{}); got != (netip.Prefix{}) {
+	if got := subscriber.Of(netip.Addr{}); got != (netip.Prefix{}) {
 		t.Errorf("Of(no address) = %s, want none", got)
 	}
 }

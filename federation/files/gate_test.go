@@ -1,4 +1,4 @@
-package filestest_test
+package files_test
 
 import (
 	"fmt"
