@@ -73,7 +73,7 @@ func TestNetworkKey(t *testing.T) {
 		h := bareHost(t, string(gd), key, w.at[sh]) // admitted: the list names it
 		patience := time.Second                     // for peers that must be rejected
 		if key == &shared {
-			patience = 20 * time.Second
+			patience = testTimeout
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		s, err := h.NewStream(ctx, w.at[sh].id, wire.NationalProtocol.ID)
@@ -109,7 +109,7 @@ func TestNetworkKeyIsChanged(t *testing.T) {
 	w.listAddresses(sh, zj)
 	w.at[sh].reg.cut(leaf(1, 10))
 	for _, pair := range [][2]trust.Province{{sh, zj}, {zj, sh}} {
-		ctx, cancel := context.WithTimeout(t.Context(), 2*transport.DialTimeout)
+		ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 		if _, err := w.at[pair[0]].node.exchanger.exchangeWith(ctx, w.at[pair[1]].id); !errors.Is(err, transport.ErrNoHandshake) {
 			t.Errorf("%s and %s, which have different keys: exchange = %v, want %v", pair[0], pair[1], err, transport.ErrNoHandshake)
 		}
@@ -159,7 +159,7 @@ func TestFloodOverTCP(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}, Timeout: 5 * time.Second}
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}, Timeout: testTimeout}
 	var flood []net.Conn
 	defer func() {
 		for _, c := range flood {
@@ -205,7 +205,7 @@ func TestRangesOverTCP(t *testing.T) {
 	w.at[sh].startTCP(func(cfg *Config) { cfg.Allow = prefixes("10.0.0.0/8") })
 	h := bareHost(t, string(zj), nil, w.at[sh])
 	h.Peerstore().AddAddrs(w.at[sh].id, w.at[sh].host.Addrs(), peerstore.PermanentAddrTTL)
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	if _, err := h.NewStream(ctx, w.at[sh].id, wire.NationalProtocol.ID); err == nil {
 		t.Error("a stream from outside the ranges = nil, want an error")

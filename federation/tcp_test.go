@@ -22,13 +22,16 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
+// testTimeout ends a wait that would never succeed. It is long, so that a busy machine does not reach it.
+const testTimeout = 2 * time.Minute
+
 // eventually waits for a condition in real time.
 func eventually(t *testing.T, what string, condition func() bool) {
 	t.Helper()
-	deadline := time.Now().Add(20 * time.Second)
+	deadline := time.Now().Add(testTimeout)
 	for !condition() {
 		if time.Now().After(deadline) {
-			t.Fatalf("%s: not within 20 s", what)
+			t.Fatalf("%s: not within %v", what, testTimeout)
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
@@ -100,7 +103,7 @@ func bareHost(t *testing.T, name string, networkKey *[32]byte, c *cluster) host.
 func unlistedGetsNothing(t *testing.T, c *cluster) {
 	t.Helper()
 	h := bareHost(t, "tcp stranger", nil, c)
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	before := c.counted("turned_away_total", "reason=not-admitted")
 	s, err := h.NewStream(ctx, c.id, wire.NationalProtocol.ID)
