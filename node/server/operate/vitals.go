@@ -38,7 +38,7 @@ type history struct {
 	samples []Sample
 }
 
-// newhistory returns an empty history. The histograms of metrics must still be empty.
+// newHistory returns an empty history. The histograms of metrics must still be empty.
 func newHistory(metrics prometheus.Gatherer, clock func() time.Time) *history {
 	return &history{metrics: metrics, clock: clock, last: reading{at: trust.TimeOf(clock())}}
 }
