@@ -6,5 +6,5 @@
 //   - A disk that fills up stops the writes, not the readings. They age like those of a mirror that is cut off.
 //   - Nothing that a wrong clock leaves in the state changes a verdict once the clock is right.
 //
-// It fetches nothing; see package federation/files.
+// It fetches nothing; see package federation/files. Its tests share the test program of package consensus.
 package standalone

@@ -1,4 +1,4 @@
-package cryptfs
+package store_test
 
 import (
 	"bytes"
@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/hutong-project/hutong/consensus/storage/cryptfs"
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
@@ -41,7 +43,7 @@ type quiet struct{ pebble.Logger }
 func (quiet) Infof(string, ...any)  {}
 func (quiet) Errorf(string, ...any) {}
 
-func open(d Database) (*pebble.DB, error) {
+func open(d cryptfs.Database) (*pebble.DB, error) {
 	return pebble.Open("/db", &pebble.Options{
 		FS: d.FS(), Logger: quiet{pebble.DefaultLogger}, FormatMajorVersion: pebble.FormatTableFormatV6, DisableAutomaticCompactions: true,
 		DisableTableStats: true, EventListener: &pebble.EventListener{DataCorruption: func(pebble.DataCorruptionInfo) {}},
@@ -49,7 +51,7 @@ func open(d Database) (*pebble.DB, error) {
 }
 
 // fill leaves rows in two tables and in a log. It reports how many are durable.
-func fill(d Database, durable func(int)) {
+func fill(d cryptfs.Database, durable func(int)) {
 	db := must(open(d))
 	for i := range rows {
 		must(0, db.Set(key(i), value, pebble.Sync))
@@ -61,7 +63,7 @@ func fill(d Database, durable func(int)) {
 	must(0, db.Close())
 }
 
-func read(d Database, n int) error {
+func read(d cryptfs.Database, n int) error {
 	if err := d.Check("/db"); err != nil {
 		return err
 	}
@@ -84,22 +86,23 @@ func read(d Database, n int) error {
 }
 
 // crashing calls f before each write, with disks that have lost all or half of the unsynced data.
-func crashing(mem *vfs.MemFS, f func(crash func() Database)) Database {
-	return Database{errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+func crashing(mem *vfs.MemFS, f func(crash func() cryptfs.Database)) cryptfs.Database {
+	return cryptfs.Database{Disk: errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		for _, percent := range []int{0, 50} {
 			if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
-				f(func() Database {
-					return Database{mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(rand.Uint64(), 0))}), keys, "test"}
+				f(func() cryptfs.Database {
+					clone := mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(rand.Uint64(), 0))})
+					return cryptfs.Database{Disk: clone, Keys: keys, Name: "test"}
 				})
 			}
 		}
 		return nil
-	})), keys, "test"}
+	})), Keys: keys, Name: "test"}
 }
 
 func TestACrashLosesNoSyncedWrite(t *testing.T) {
 	var durable, crashes atomic.Int64
-	fill(crashing(vfs.NewCrashableMem(), func(crash func() Database) {
+	fill(crashing(vfs.NewCrashableMem(), func(crash func() cryptfs.Database) {
 		if n := int(durable.Load()); n > 0 {
 			crashes.Add(1)
 			if err := read(crash(), n); err != nil {
@@ -114,20 +117,20 @@ func TestACrashLosesNoSyncedWrite(t *testing.T) {
 
 func TestEncryptResumesAfterACrash(t *testing.T) {
 	mem := vfs.NewCrashableMem()
-	fill(Database{Disk: mem}, func(int) {})
-	d := Database{mem, keys, "test"}
+	fill(cryptfs.Database{Disk: mem}, func(int) {})
+	d := cryptfs.Database{Disk: mem, Keys: keys, Name: "test"}
 	for _, err := range []error{read(d, rows), d.Encrypt("/db", false)} {
 		if !errors.Is(err, atrest.ErrPlain) || disk.IsDamaged(err) {
 			t.Errorf("plain files: %v, want ErrPlain and no damage", err)
 		}
 	}
-	must(0, crashing(mem, func(crash func() Database) {
+	must(0, crashing(mem, func(crash func() cryptfs.Database) {
 		d := crash()
 		if err := errors.Join(d.Encrypt("/db", true), d.Verify("/db"), read(d, rows)); err != nil {
 			t.Error(err)
 		}
 	}).Encrypt("/db", true))
-	if err := read(Database{Disk: mem}, rows); !errors.Is(err, atrest.ErrKey) || disk.IsDamaged(err) {
+	if err := read(cryptfs.Database{Disk: mem}, rows); !errors.Is(err, atrest.ErrKey) || disk.IsDamaged(err) {
 		t.Errorf("without keys: %v, want ErrKey and no damage", err)
 	}
 	must(0, read(d, rows))
@@ -135,14 +138,13 @@ func TestEncryptResumesAfterACrash(t *testing.T) {
 
 func TestTamperingIsRefusedByName(t *testing.T) {
 	mem := vfs.NewCrashableMem()
-	d := Database{mem, keys, "test"}
+	d := cryptfs.Database{Disk: mem, Keys: keys, Name: "test"}
 	fill(d, func(int) {})
 	content := func(fs vfs.FS, path string) []byte { return must(io.ReadAll(must(fs.Open(path)))) }
 	newest := map[string]string{}
-	must(0, d.walk("/db", func(path string, _ []byte) error {
-		newest[strings.Trim(mem.PathBase(path), "0123456789")] = path
-		return nil
-	}))
+	for _, name := range slices.Sorted(slices.Values(must(mem.List("/db")))) {
+		newest[strings.Trim(name, "0123456789")] = "/db/" + name
+	}
 	for _, kind := range []string{".sst", ".log", "MANIFEST-"} {
 		path := newest[kind]
 		changed, plain := content(mem, path), content(d.FS(), path)
@@ -151,7 +153,7 @@ func TestTamperingIsRefusedByName(t *testing.T) {
 		}
 		changed[len(changed)/2] ^= 1
 		for what, bad := range map[string][]byte{"changed": changed, "plain": plain, "renamed": keys.Seal(plain, "test/000099.sst")} {
-			d := Database{mem.CrashClone(vfs.CrashCloneCfg{}), keys, "test"}
+			d := cryptfs.Database{Disk: mem.CrashClone(vfs.CrashCloneCfg{}), Keys: keys, Name: "test"}
 			must(0, disk.WriteSynced(d.Disk, path, bytes.NewReader(bad)))
 			for _, err := range []error{d.Verify("/db"), read(d, rows)} {
 				if err == nil || !strings.Contains(err.Error(), path) || pebble.IsCorruptionError(err) == (what == "plain") {

@@ -1,4 +1,4 @@
-package standalone
+package consensus_test
 
 import (
 	"slices"
@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/standalone"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -15,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-func cutOf(r *Registry) ([]statuslog.Entry, state.CutVersion) {
+func cutOf(r *standalone.Registry) ([]statuslog.Entry, state.CutVersion) {
 	d := r.Reading()
 	defer d.Close()
 	return must(d.CutEvents(code)), must(d.CutVersion(code))
@@ -44,7 +45,7 @@ func TestCutEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 	w.check(late.Close())
 	late = w.open()
 
-	for name, r := range map[string]*Registry{"witness": witness, "late": late} {
+	for name, r := range map[string]*standalone.Registry{"witness": witness, "late": late} {
 		t.Run(name, func(t *testing.T) {
 			wantStatus(t, r, "lost", statuslog.StatusInDoubt)
 			wantStatus(t, r, "again", statuslog.StatusRevoked)

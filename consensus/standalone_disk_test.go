@@ -1,4 +1,4 @@
-package standalone
+package consensus_test
 
 import (
 	"errors"
@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/datadir"
 	"github.com/hutong-project/hutong/consensus/internal/replica"
+	"github.com/hutong-project/hutong/consensus/standalone"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -30,7 +31,7 @@ func TestPowerLossUnlearnsNothing(t *testing.T) {
 		seen uint64 // leaves
 	}
 	var crashes []crash
-	var running atomic.Pointer[Registry]
+	var running atomic.Pointer[standalone.Registry]
 	note := func() {
 		c := crash{}
 		if r := running.Load(); r != nil {
@@ -81,7 +82,7 @@ func TestAFailedSyncExitsBeforeAnybodySeesTheWrite(t *testing.T) {
 	})
 	exits := make(chan int, 8)
 	w.cfg.Exit = func(code int) { exits <- code }
-	r := must(Open(w.cfg)) // never closed, like the database of a process that exits
+	r := must(standalone.Open(w.cfg)) // never closed, like the database of a process that exits
 	w.check(r.AdoptNational(t.Context(), w.Raws()))
 	broken.Store(true)
 	go func() { t.Errorf("AdoptUpdate() returned %v", r.AdoptUpdate(t.Context(), w.revoke("a"))) }()
@@ -111,6 +112,7 @@ func (fs tightFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
 }
 
 func TestAFullDiskStopsOnlyTheWrites(t *testing.T) {
+	const leastRoom = 32 << 20 // as docs/explain/consensus.md promises
 	w := newWorld(t)
 	var free atomic.Uint64
 	free.Store(2 * leastRoom)
@@ -120,8 +122,8 @@ func TestAFullDiskStopsOnlyTheWrites(t *testing.T) {
 	next := w.revoke("b")
 	wantFull := func() {
 		t.Helper()
-		if err := r.AdoptUpdate(t.Context(), next); !errors.Is(err, ErrFull) || r.Health().Disk == "" {
-			t.Errorf("AdoptUpdate() = %v with health %q, want %v", err, r.Health().Disk, ErrFull)
+		if err := r.AdoptUpdate(t.Context(), next); !errors.Is(err, standalone.ErrFull) || r.Health().Disk == "" {
+			t.Errorf("AdoptUpdate() = %v with health %q, want %v", err, r.Health().Disk, standalone.ErrFull)
 		}
 		wantStatus(t, r, "a", statuslog.StatusRevoked)
 	}
@@ -147,23 +149,23 @@ func TestWrongFolders(t *testing.T) {
 	w := newWorld(t)
 	w.check(w.open().Close())
 	must(datadir.Claim(w.disk, "/node", datadir.Identity{Province: code, Node: "n1", Pin: w.cfg.Pin, Version: 1}))
-	for name, change := range map[string]func(*Config){
-		"another pin":   func(c *Config) { c.Pin[0] ^= 1 },
-		"a node's":      func(c *Config) { c.Dir = "/node" },
-		"a part of one": func(c *Config) { c.Dir = "/mirror/registry" },
+	for name, change := range map[string]func(*standalone.Config){
+		"another pin":   func(c *standalone.Config) { c.Pin[0] ^= 1 },
+		"a node's":      func(c *standalone.Config) { c.Dir = "/node" },
+		"a part of one": func(c *standalone.Config) { c.Dir = "/mirror/registry" },
 	} {
 		cfg := w.cfg
 		change(&cfg)
-		_, openErr := Open(cfg)
-		if _, readErr := Read(cfg.Dir, cfg); !errors.Is(openErr, datadir.ErrWrong) || !errors.Is(readErr, datadir.ErrWrong) {
+		_, openErr := standalone.Open(cfg)
+		if _, readErr := standalone.Read(cfg.Dir, cfg); !errors.Is(openErr, datadir.ErrWrong) || !errors.Is(readErr, datadir.ErrWrong) {
 			t.Errorf("%s: Open() = %v, Read() = %v; want %v", name, openErr, readErr, datadir.ErrWrong)
 		}
 	}
-	if _, err := Read("/nothing", w.cfg); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := standalone.Read("/nothing", w.cfg); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("Read() of no folder = %v, want %v", err, fs.ErrNotExist)
 	}
 	w.open()
-	if _, err := Open(w.cfg); err == nil {
+	if _, err := standalone.Open(w.cfg); err == nil {
 		t.Error("two mirrors open one folder")
 	}
 }
@@ -172,17 +174,17 @@ func TestMistypedPinIsCorrected(t *testing.T) {
 	w := newWorld(t)
 	mistyped := w.cfg
 	mistyped.Pin[0] ^= 1
-	r := must(Open(mistyped))
+	r := must(standalone.Open(mistyped))
 	w.wantRefusal("the national lists under a mistyped pin", r.AdoptNational(t.Context(), w.Raws()), trust.NotPinned)
-	if _, err := Open(w.cfg); !errors.Is(err, datadir.ErrWrong) {
+	if _, err := standalone.Open(w.cfg); !errors.Is(err, datadir.ErrWrong) {
 		t.Errorf("Open() beside the running mirror = %v, want %v", err, datadir.ErrWrong)
 	}
 	w.check(r.Close())
 	w.check(w.open().Close())
-	w.check(must(Read(w.cfg.Dir, w.cfg)).Close())
+	w.check(must(standalone.Read(w.cfg.Dir, w.cfg)).Close())
 }
 
-func TestDamagedFiles(t *testing.T) {
+func TestDamagedFilesOfAMirror(t *testing.T) {
 	for _, pattern := range []string{"CURRENT", "SEAL", "*/MANIFEST-*", "*/*.log", "*/*.sst"} {
 		t.Run(pattern, func(t *testing.T) {
 			w := newWorld(t)
@@ -197,8 +199,8 @@ func TestDamagedFiles(t *testing.T) {
 				raw[len(raw)/8] ^= 1
 				w.check(os.WriteFile(path, raw, 0o600))
 			}
-			_, readErr := Read(w.cfg.Dir, w.cfg)
-			_, openErr := Open(w.cfg)
+			_, readErr := standalone.Read(w.cfg.Dir, w.cfg)
+			_, openErr := standalone.Open(w.cfg)
 			for _, err := range []error{readErr, openErr} {
 				if stop := new(replica.StopError); !errors.As(err, &stop) || stop.Code != replica.ExitState || !strings.Contains(err.Error(), "restart the mirror") {
 					t.Errorf("got %v, want exit code %d and advice for a mirror", err, replica.ExitState)
@@ -216,7 +218,7 @@ func TestReadWhileTheMirrorWrites(t *testing.T) {
 			w.cfg.FS, w.cfg.Dir, w.cfg.Storage = nil, t.TempDir(), keys
 			r := w.open()
 			w.check(r.AdoptUpdate(t.Context(), w.revoke("0")))
-			first := must(Read(w.cfg.Dir, Config{Storage: keys}))
+			first := must(standalone.Read(w.cfg.Dir, standalone.Config{Storage: keys}))
 			defer first.Close()
 			var adopted atomic.Int64
 			const last = 24
@@ -225,7 +227,7 @@ func TestReadWhileTheMirrorWrites(t *testing.T) {
 				readers.Go(func() {
 					for n := int64(0); n < last && !t.Failed(); runtime.Gosched() {
 						n = adopted.Load()
-						reader, err := Read(w.cfg.Dir, w.cfg)
+						reader, err := standalone.Read(w.cfg.Dir, w.cfg)
 						if err != nil {
 							t.Error(err)
 							return
@@ -258,10 +260,10 @@ func TestReadChangesNothing(t *testing.T) {
 		t.Errorf("Read() causes %s", op)
 		return consensustest.Failed
 	})
-	r = must(Read(w.cfg.Dir, w.cfg))
+	r = must(standalone.Read(w.cfg.Dir, w.cfg))
 	wantStatus(t, r, "a", statuslog.StatusRevoked)
-	if err := r.AdoptUpdate(t.Context(), w.revoke("b")); !errors.Is(err, ErrReadOnly) {
-		t.Errorf("AdoptUpdate() = %v, want %v", err, ErrReadOnly)
+	if err := r.AdoptUpdate(t.Context(), w.revoke("b")); !errors.Is(err, standalone.ErrReadOnly) {
+		t.Errorf("AdoptUpdate() = %v, want %v", err, standalone.ErrReadOnly)
 	}
 	w.check(r.Close())
 }

@@ -1,4 +1,4 @@
-package standalone
+package consensus_test
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/standalone"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -34,7 +35,7 @@ func BenchmarkAdopt(b *testing.B) {
 
 		b.StopTimer()
 		begun := time.Now()
-		reader := must(Read(w.cfg.Dir, Config{}))
+		reader := must(standalone.Read(w.cfg.Dir, standalone.Config{}))
 		wantStatus(b, reader, fmt.Sprint(n), statuslog.StatusRevoked)
 		slowest = max(slowest, time.Since(begun))
 		w.check(reader.Close())

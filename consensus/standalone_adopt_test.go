@@ -1,10 +1,11 @@
-package standalone
+package consensus_test
 
 import (
 	"slices"
 	"testing"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/standalone"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/evidence"
@@ -46,18 +47,18 @@ func TestALyingUpstreamChangesNothing(t *testing.T) {
 func TestAnotherFederationIsRefused(t *testing.T) {
 	w := newWorld(t)
 	w.cfg.Pin[0] ^= 1
-	r := must(Open(w.cfg))
+	r := must(standalone.Open(w.cfg))
 	defer r.Close()
 	w.wantRefusal("its national list", r.AdoptNational(t.Context(), w.Raws()), trust.NotPinned)
 	w.wantRefusal("its head", r.AdoptUpdate(t.Context(), w.revoke()), trust.NotReady)
 }
 
 func TestContradictionsAreKept(t *testing.T) {
-	for name, present := range map[string]func(w *world, r *Registry, a, b []byte){
-		"a second head": func(w *world, r *Registry, _, b []byte) {
+	for name, present := range map[string]func(w *world, r *standalone.Registry, a, b []byte){
+		"a second head": func(w *world, r *standalone.Registry, _, b []byte) {
 			w.wantRefusal("it", r.AdoptUpdate(w.t.Context(), registry.Update{Province: code, Head: b}), trust.Equivocation)
 		},
-		"a proof": func(w *world, r *Registry, a, b []byte) {
+		"a proof": func(w *world, r *standalone.Registry, a, b []byte) {
 			w.check(r.AdoptProof(w.t.Context(), evidence.Proof{Kind: evidence.Heads, Province: code, A: a, B: b}))
 		},
 	} {

@@ -1,4 +1,4 @@
-package pebbledb
+package store_test
 
 import (
 	"fmt"
@@ -12,10 +12,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/storage/pebbledb"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-func must(t *testing.T, err error) {
+func check(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -26,8 +27,8 @@ func must(t *testing.T, err error) {
 func overwrite(t *testing.T, db *pebble.DB, n int) {
 	t.Helper()
 	for i := range n {
-		must(t, db.Set([]byte("key"), fmt.Append(nil, i), pebble.NoSync))
-		must(t, db.Flush())
+		check(t, db.Set([]byte("key"), fmt.Append(nil, i), pebble.NoSync))
+		check(t, db.Flush())
 	}
 }
 
@@ -36,14 +37,14 @@ func overdue(t *testing.T) consensustest.HeldCompactions {
 	t.Helper()
 	fs := consensustest.HoldCompactions(vfs.NewMem())
 	db, err := pebble.Open("db", &pebble.Options{FS: fs, DisableAutomaticCompactions: true})
-	must(t, err)
+	check(t, err)
 	overwrite(t, db, 6)
-	must(t, db.Set([]byte("key"), []byte("last"), pebble.Sync))
-	must(t, db.Close())
+	check(t, db.Set([]byte("key"), []byte("last"), pebble.Sync))
+	check(t, db.Close())
 	return fs
 }
 
-// The first case shows that the test's database makes Pebble wait. If it fails after an upgrade of Pebble, this package is obsolete.
+// The first case shows that the test's database makes Pebble wait. If it fails after an upgrade of Pebble, package pebbledb is obsolete.
 func TestWhoWaitsForACompaction(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -51,7 +52,7 @@ func TestWhoWaitsForACompaction(t *testing.T) {
 		waits bool
 	}{
 		{"pebble.Open", pebble.Open, true},
-		{"Open", func(dir string, o *pebble.Options) (*pebble.DB, error) { return Open(dir, o, 0) }, false},
+		{"Open", func(dir string, o *pebble.Options) (*pebble.DB, error) { return pebbledb.Open(dir, o, 0) }, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			fs := overdue(t)
@@ -67,8 +68,8 @@ func TestWhoWaitsForACompaction(t *testing.T) {
 				t.Errorf("%s waits for the compaction: %v, want %v", c.name, waits, c.waits)
 			}
 			close(fs.Proceed)
-			must(t, <-opened)
-			must(t, db.Close())
+			check(t, <-opened)
+			check(t, db.Close())
 		})
 	}
 }
@@ -77,8 +78,8 @@ func TestWhoWaitsForACompaction(t *testing.T) {
 func TestCompactionsRunAfterOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := overdue(t)
-		db, err := Open("db", &pebble.Options{FS: fs}, 0)
-		must(t, err)
+		db, err := pebbledb.Open("db", &pebble.Options{FS: fs}, 0)
+		check(t, err)
 		defer db.Close()
 		synctest.Wait()
 		if n := db.Metrics().Compact.NumInProgress; n != 1 {
@@ -103,8 +104,8 @@ func TestCompactionsRunAfterOpen(t *testing.T) {
 func TestCompactionsStartAfterTheDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := overdue(t)
-		db, err := Open("db", &pebble.Options{FS: fs}, 3*time.Second)
-		must(t, err)
+		db, err := pebbledb.Open("db", &pebble.Options{FS: fs}, 3*time.Second)
+		check(t, err)
 		defer db.Close()
 		defer close(fs.Proceed)
 		for want := range int64(2) {
@@ -119,9 +120,9 @@ func TestCompactionsStartAfterTheDelay(t *testing.T) {
 // Close does not wait for the delay, and the end of the delay does not touch the closed database.
 func TestCloseDuringTheDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		db, err := Open("db", &pebble.Options{FS: overdue(t)}, time.Second)
-		must(t, err)
-		must(t, db.Close())
+		db, err := pebbledb.Open("db", &pebble.Options{FS: overdue(t)}, time.Second)
+		check(t, err)
+		check(t, db.Close())
 		time.Sleep(2 * time.Second)
 	})
 }
@@ -129,16 +130,16 @@ func TestCloseDuringTheDelay(t *testing.T) {
 // A scheduler serves one database, so it must not stay in the caller's options.
 func TestOptionsAreUnchanged(t *testing.T) {
 	o := &pebble.Options{FS: vfs.NewMem()}
-	db, err := Open("db", o, 0)
-	must(t, err)
-	must(t, db.Close())
+	db, err := pebbledb.Open("db", o, 0)
+	check(t, err)
+	check(t, db.Close())
 	if o.Experimental.CompactionScheduler != nil {
 		t.Error("Open() left its scheduler in the options")
 	}
 }
 
 func TestErrorOfPebbleIsReturned(t *testing.T) {
-	if db, err := Open("db", &pebble.Options{FS: vfs.NewMem(), ErrorIfNotExists: true}, 0); db != nil || err == nil {
+	if db, err := pebbledb.Open("db", &pebble.Options{FS: vfs.NewMem(), ErrorIfNotExists: true}, 0); db != nil || err == nil {
 		t.Errorf("Open(missing database) = %v, %v, want an error", db, err)
 	}
 }
@@ -147,10 +148,10 @@ func TestErrorOfPebbleIsReturned(t *testing.T) {
 func TestWritesResumeAfterAFailedCompaction(t *testing.T) {
 	tier.Integration.Require(t)
 	fs := &failingCompaction{FS: vfs.NewMem()}
-	db, err := Open("db", &pebble.Options{FS: fs, L0CompactionThreshold: 1, L0StopWritesThreshold: 2}, 0)
-	must(t, err)
+	db, err := pebbledb.Open("db", &pebble.Options{FS: fs, L0CompactionThreshold: 1, L0StopWritesThreshold: 2}, 0)
+	check(t, err)
 	overwrite(t, db, 1)
-	must(t, db.Compact(t.Context(), []byte("a"), []byte("z"), false))
+	check(t, db.Compact(t.Context(), []byte("a"), []byte("z"), false))
 	fs.fail.Store(true)
 	done := make(chan struct{})
 	go func() { defer close(done); overwrite(t, db, 6) }()
@@ -162,7 +163,7 @@ func TestWritesResumeAfterAFailedCompaction(t *testing.T) {
 	if fs.fail.Load() {
 		t.Error("no compaction has failed")
 	}
-	must(t, db.Close())
+	check(t, db.Close())
 }
 
 // A failingCompaction fails the next table that a compaction creates, once fail is set.

@@ -1,4 +1,4 @@
-package standalone
+package consensus_test
 
 import (
 	"slices"
@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/standalone"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -28,7 +29,7 @@ type world struct {
 	*consensustest.World
 	t     testing.TB
 	p     *consensustest.Province
-	cfg   Config
+	cfg   standalone.Config
 	disk  *vfs.MemFS
 	ahead atomic.Int64 // seconds by which the mirror's clock is ahead
 }
@@ -37,7 +38,7 @@ func newWorld(t testing.TB) *world {
 	w := &world{World: consensustest.New(), t: t, disk: vfs.NewCrashableMem()}
 	w.p = w.Provinces[code]
 	w.p.NextList(nil)
-	w.cfg = Config{
+	w.cfg = standalone.Config{
 		Dir: "/mirror", Pin: w.Chain[0].Digest, FS: w.disk, Clock: func() time.Time { return (start + trust.Time(w.ahead.Load())).Std() },
 		Exit: func(code int) { t.Errorf("the mirror exits with %d", code) },
 	}
@@ -45,9 +46,9 @@ func newWorld(t testing.TB) *world {
 }
 
 // open opens the mirror and gives it the national lists.
-func (w *world) open() *Registry {
+func (w *world) open() *standalone.Registry {
 	w.t.Helper()
-	r, err := Open(w.cfg)
+	r, err := standalone.Open(w.cfg)
 	w.check(err)
 	w.t.Cleanup(func() { r.Close() })
 	w.check(r.AdoptNational(w.t.Context(), w.Raws()))
@@ -84,7 +85,7 @@ func (w *world) nextEntry(change func(*national.Province)) {
 }
 
 // status returns the status of a credential, which is zero without an event.
-func status(t testing.TB, r *Registry, handle string) statuslog.Status {
+func status(t testing.TB, r *standalone.Registry, handle string) statuslog.Status {
 	t.Helper()
 	d := r.Reading()
 	defer d.Close()
@@ -95,7 +96,7 @@ func status(t testing.TB, r *Registry, handle string) statuslog.Status {
 	return statuslog.Fold(entries, start).Status
 }
 
-func wantStatus(t testing.TB, r *Registry, handle string, want statuslog.Status) {
+func wantStatus(t testing.TB, r *standalone.Registry, handle string, want statuslog.Status) {
 	t.Helper()
 	if got := status(t, r, handle); got != want {
 		t.Errorf("status(%q) = %v, want %v", handle, got, want)

@@ -1,0 +1,66 @@
+package consensus_test
+
+import (
+	"errors"
+	"io/fs"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/hutong-project/hutong/consensus/datadir"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// A directory keeps its identity across a restart and rejects other nodes.
+func TestDirectoryKeepsItsIdentity(t *testing.T) {
+	disk, want := vfs.NewMem(), datadir.Identity{Cluster: trust.Digest{1}, Province: "310000", Pin: trust.Digest{2}, Node: "n1", Founding: true}
+	if _, err := datadir.Load(disk, "data", want); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("Load(nothing) = %v, want fs.ErrNotExist", err)
+	}
+	first, err := datadir.Claim(disk, "data", want)
+	if err != nil {
+		t.Fatal(err)
+	}
+	met := map[string]state.Incarnation{"n2": {7}}
+	if err := first.Change(func(id *datadir.Identity) { id.Begun, id.Met = true, met }); err != nil {
+		t.Fatal(err)
+	}
+	for name, open := range map[string]func(vfs.FS, string, datadir.Identity) (*datadir.Dir, error){"Claim": datadir.Claim, "Load": datadir.Load} {
+		again, err := open(disk, "data", want)
+		if err != nil {
+			t.Fatalf("%s(the same node) = %v", name, err)
+		}
+		if got, held := again.Identity(), first.Identity(); !got.Begun || got.Incarnation.IsZero() || got.Incarnation != held.Incarnation || got.Met["n2"] != met["n2"] {
+			t.Errorf("%s() says %+v, want %+v", name, got, held)
+		}
+		for what, change := range map[string]func(*datadir.Identity){
+			"cluster":       func(id *datadir.Identity) { id.Cluster = trust.Digest{9} },
+			"province":      func(id *datadir.Identity) { id.Province = "330000" },
+			"national list": func(id *datadir.Identity) { id.Pin = trust.Digest{9} },
+			"node":          func(id *datadir.Identity) { id.Node = "n2" },
+		} {
+			other := want
+			change(&other)
+			if _, err := open(disk, "data", other); !errors.Is(err, datadir.ErrWrong) {
+				t.Errorf("%s(another %s) = %v, want ErrWrong", name, what, err)
+			}
+		}
+	}
+}
+
+// No new directory is created after an interrupted restore or recovery.
+func TestNoNewDirectoryAfterInterruptedRestore(t *testing.T) {
+	for _, made := range []string{datadir.Restoring, datadir.Recovering} {
+		disk := vfs.NewMem()
+		if err := disk.MkdirAll("data"+made, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := datadir.Claim(disk, "data", datadir.Identity{Node: "n1"}); !errors.Is(err, datadir.ErrWrong) {
+			t.Errorf("Claim(beside data%s) = %v, want ErrWrong", made, err)
+		}
+		if _, err := datadir.Load(disk, "data", datadir.Identity{Node: "n1"}); !errors.Is(err, datadir.ErrWrong) {
+			t.Errorf("Load(beside data%s) = %v, want ErrWrong", made, err)
+		}
+	}
+}
