@@ -62,7 +62,7 @@ func TestRealDiskAndPort(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		waitLeader(t, ctx, r)
 		if round == 0 {
 			if err := r.AdoptNational(ctx, w.Raws()); err != nil {

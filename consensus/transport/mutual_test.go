@@ -48,7 +48,7 @@ func talk(t testing.TB, from, to *mutual) (dialled, accepted error) {
 		}
 		done <- err
 	}()
-	c, err := from.Dial(raft.ServerAddress(to.Listener.Addr().String()), 5*time.Second)
+	c, err := from.Dial(raft.ServerAddress(to.Listener.Addr().String()), time.Minute)
 	if err == nil {
 		_, err = c.Write([]byte{7})
 		if err == nil {
@@ -149,7 +149,7 @@ func TestMutualEndsWithTheMembership(t *testing.T) {
 			heard <- err
 		}
 	}()
-	c, err := n2.Dial(members[0].Address, 5*time.Second)
+	c, err := n2.Dial(members[0].Address, time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}

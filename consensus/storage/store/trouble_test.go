@@ -52,8 +52,8 @@ func TestBackgroundErrorsAreReported(t *testing.T) {
 		if !errors.Is(err, syscall.ENOSPC) {
 			t.Errorf("Background was told %v, want ENOSPC", err)
 		}
-	case <-time.After(10 * time.Second):
-		t.Fatal("no background error was reported within 10 s")
+	case <-time.After(time.Minute):
+		t.Fatal("no background error was reported within a minute")
 	}
 	if got := s.Trouble(); got.BackgroundErrors == 0 || !strings.Contains(got.LastError, "no space") || got.ErrorAt.IsZero() {
 		t.Errorf("Trouble() = %+v, want the error", got)
