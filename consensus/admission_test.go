@@ -1,9 +1,16 @@
+//go:build integration
+
 package consensus
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
+	"io"
+	"log/slog"
 	"maps"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,6 +22,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/datadir"
 	"github.com/hutong-project/hutong/consensus/internal/members"
+	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -372,13 +380,65 @@ func TestNoCallsBeforeRaftRuns(t *testing.T) {
 	})
 }
 
-func records(r *Registry) members.Records { return members.NewRecords(r.Source, r.cfg.Logger) }
-
 // identity returns the identity on the node's disk.
 func identity(r *Registry) datadir.Identity {
 	return consensustest.Must(datadir.Load(r.cfg.Disk(), r.cfg.Dir, r.cfg.Identity())).Identity()
 }
 
-func registered(r *Registry, id string) bool {
-	return !records(r).Registrations()[id].Incarnation.IsZero()
+// A data directory is registered only if its node confirms it. Otherwise one member could lock out another.
+func TestDirectoryIsConfirmedByItsNode(t *testing.T) {
+	w := newWired(t, "n1", "n2", "n3")
+	w.start("n1", "n2", "n3")
+	w.begin()
+	leader := w.leader()
+	liar := w.nodes["n1"]
+	if liar == leader {
+		liar = w.nodes["n2"]
+	}
+	for id, r := range w.nodes {
+		if r == leader || r == liar {
+			continue
+		}
+		wrong := members.Register{ID: id, Incarnation: state.Incarnation{1}}
+		if _, err := forwardOnce(w.ctx, liar.core.Calls(), leader.cfg.NodeID, wrong); codeOf(err) != trust.Contradiction {
+			t.Errorf("the leader was told of another directory of %s: %v, want %s", id, err, trust.Contradiction)
+		}
+		if err := insist(w.ctx, func() error {
+			return liar.write(w.ctx, members.Register{ID: id, Incarnation: identity(r).Incarnation})
+		}); err != nil {
+			t.Errorf("the leader was told of the directory of %s: %v, want no error", id, err)
+		}
+	}
+}
+
+// A node of build 7ef8cff uses protocol 1. It gets a rejection that it can decode and log, and the new node logs it too.
+func TestOldNodeIsRejected(t *testing.T) {
+	w, log := newWired(t, "n1", "n2"), newMessages()
+	cfg := w.configs["n1"]
+	cfg.Logger = slog.New(log)
+	w.configs["n1"] = cfg
+	w.start("n1")
+	conn := consensustest.Must(net.Dial("tcp", cfg.Bind))
+	defer conn.Close()
+	conn.SetDeadline(time.Now().Add(time.Minute))
+
+	nonce := [16]byte{7}
+	hello := []any{1, 2, cfg.ClusterID(), "n2", cfg.Address("n2"), state.Incarnation{9}, [16]byte{8}, true, false, nonce}
+	var reply [5]any
+	if err := cmp.Or(sendFrame(conn, hello), readFrame(conn, &reply)); err != nil || !bytes.Equal(reply[3].([]byte), nonce[:]) {
+		t.Fatalf("reply to the old hello = %v, %v, want the nonce echoed", reply, err)
+	}
+	var got handshakeResult
+	if err := cmp.Or(sendFrame(conn, reply[4:]), readFrame(conn, &got)); err != nil {
+		t.Fatal(err)
+	}
+	if want := (handshakeResult{Answer: 2, Text: `"n2" uses cluster protocol 1, n1 uses 5: install the same version of hutong on all nodes`}); got != want {
+		t.Errorf("result = %+v, want %+v", got, want)
+	}
+	if _, err := conn.Read(make([]byte, 1)); err != io.EOF {
+		t.Errorf("Read() after the rejection = %v, want EOF", err)
+	}
+	if n, met := log.count("a node was rejected"), identity(w.nodes["n1"]).Met; n != 1 || len(met) != 0 {
+		t.Errorf("the new node logged %d rejections and noted %v, want 1 and nothing", n, met)
+	}
 }

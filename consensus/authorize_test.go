@@ -115,29 +115,3 @@ func TestRemovedFoundingNodeIsRecorded(t *testing.T) {
 		}
 	})
 }
-
-// A data directory is registered only if its node confirms it. Otherwise one member could lock out another.
-func TestDirectoryIsConfirmedByItsNode(t *testing.T) {
-	w := newWired(t, "n1", "n2", "n3")
-	w.start("n1", "n2", "n3")
-	w.begin()
-	leader := w.leader()
-	liar := w.nodes["n1"]
-	if liar == leader {
-		liar = w.nodes["n2"]
-	}
-	for id, r := range w.nodes {
-		if r == leader || r == liar {
-			continue
-		}
-		wrong := members.Register{ID: id, Incarnation: state.Incarnation{1}}
-		if _, err := forwardOnce(w.ctx, liar.core.Calls(), leader.cfg.NodeID, wrong); codeOf(err) != trust.Contradiction {
-			t.Errorf("the leader was told of another directory of %s: %v, want %s", id, err, trust.Contradiction)
-		}
-		if err := insist(w.ctx, func() error {
-			return liar.write(w.ctx, members.Register{ID: id, Incarnation: identity(r).Incarnation})
-		}); err != nil {
-			t.Errorf("the leader was told of the directory of %s: %v, want no error", id, err)
-		}
-	}
-}

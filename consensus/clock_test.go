@@ -12,60 +12,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/internal/leader"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
-
-// A leader signs nothing while its clock differs from the other provinces' by more than half of skew (60 s), and reports it. It still
-// accepts batches that authorities signed.
-func TestClockInDoubtSignsNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var behind atomic.Int64
-		var known atomic.Bool
-		c := startCluster(t, 3, func(cfg *Config) {
-			cfg.PeerClock = func() (time.Duration, bool) { return time.Duration(behind.Load()), known.Load() }
-		})
-		c.begin()
-		m := c.leader()
-		sequence := func() uint64 {
-			if h := m.View().Provinces[own].Head; h != nil {
-				return h.Sequence
-			}
-			return 0
-		}
-		for _, test := range []struct {
-			behind time.Duration
-			known  bool
-			signs  bool
-		}{
-			{0, false, true}, {time.Hour, false, true}, {30 * time.Second, true, true}, {-30 * time.Second, true, true},
-			{31 * time.Second, true, false}, {-31 * time.Second, true, false}, {0, true, true},
-		} {
-			behind.Store(int64(test.behind))
-			known.Store(test.known)
-			time.Sleep(5 * time.Second)
-			before := sequence()
-			time.Sleep(2 * time.Minute)
-			if got := sequence() > before; got != test.signs {
-				t.Errorf("clock off by %s (known %v): heads were signed: %v, want %v", test.behind, test.known, got, test.signs)
-			}
-			if doubt := m.Health().Clock; (doubt == "") != test.signs {
-				t.Errorf("clock off by %s (known %v): Health().Clock = %q", test.behind, test.known, doubt)
-			}
-			_, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{consensustest.Revoked("o" + test.behind.String() + "x")})
-			if want := trust.RefusalCode(""); test.signs && err != nil || !test.signs && codeOf(err) != trust.NotReady {
-				t.Errorf("clock off by %s: AppendEvents() = %v, want %q", test.behind, err, want)
-			}
-			if !test.signs && !strings.Contains(err.Error(), "signs nothing") {
-				t.Errorf("AppendEvents() = %v, want why", err)
-			}
-		}
-		behind.Store(int64(time.Hour))
-		known.Store(true)
-		if _, err := m.AppendBatch(t.Context(), c.world.Provinces[own].Batch(1, consensustest.Revoked("a"))); err != nil {
-			t.Errorf("AppendBatch() of what an authority signed = %v", err)
-		}
-	})
-}
 
 // ownClocks gives each node of a cluster a clock of its own.
 type ownClocks map[string]*jumpingClock
@@ -75,36 +22,6 @@ func (c ownClocks) set(cfg *Config) {
 		c[cfg.NodeID] = new(jumpingClock)
 	}
 	cfg.Clock = c[cfg.NodeID].now
-}
-
-// A leader with a wrong clock steps down before it logs a time, whether the clock was wrong at the election or jumped later. No other
-// node doubts its own clock.
-func TestLeaderWithAWrongClock(t *testing.T) {
-	for _, off := range []time.Duration{10 * time.Minute, 8 * time.Hour, -time.Hour} {
-		t.Run(off.String(), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				all := ownClocks{}
-				c := startCluster(t, 3, all.set)
-				c.begin()
-				c.push(1, "before")
-				led := c.leader()
-				all[led.cfg.NodeID].jump(off)
-				follower := c.follower() // its clock must be right, because a node rejects future times
-				if _, err := follower.AppendBatch(t.Context(), c.world.Provinces[own].Batch(2, consensustest.Revoked("after the jump"))); err != nil {
-					t.Fatal(err)
-				}
-				if next := c.leader(); next == led {
-					t.Errorf("%s still leads with a clock that is %s off", led.cfg.NodeID, off)
-				}
-				time.Sleep(time.Minute)
-				for _, m := range c.nodes {
-					if newest := m.View().Newest; newest > trust.TimeOf(time.Now()) || newest < trust.TimeOf(time.Now().Add(-time.Minute)) {
-						t.Errorf("%s holds %s as the latest time, now is %s", m.cfg.NodeID, newest, trust.TimeOf(time.Now()))
-					}
-				}
-			})
-		})
-	}
 }
 
 // If all clocks differ, nothing is written until they agree or the other provinces decide.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package consensus
 
 import (
@@ -119,9 +121,6 @@ func damages(content []byte) map[string][]byte {
 
 // For every damaged file, the node either keeps its state or names the file and a remedy, at the start or at the first read.
 func TestDamagedFiles(t *testing.T) {
-	if !tier.Long.Enabled() {
-		tier.Integration.Require(t)
-	}
 	for _, crashed := range []bool{false, true} {
 		t.Run(fmt.Sprintf("crashed=%v", crashed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

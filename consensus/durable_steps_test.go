@@ -1,3 +1,5 @@
+//go:build integration
+
 package consensus
 
 import (
@@ -49,9 +51,6 @@ func lifeWith(t *testing.T, i *injector) (l *diskLife) {
 // Each kind of durable step fails, early and late, with and without effect. After a restart the node leads and has every acknowledged
 // write.
 func TestEachStepOfANodeFails(t *testing.T) {
-	if !tier.Long.Enabled() {
-		tier.Integration.Require(t)
-	}
 	whole := &injector{}
 	lifeWith(t, whole)
 	for _, kind := range []string{
@@ -128,7 +127,7 @@ func TestReserveThatCannotBeHeld(t *testing.T) {
 		if err != nil {
 			t.Fatalf("Open() with a reserve that is %s = %v", what, err)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		waitLeader(t, ctx, r)
 		held := func() bool {
 			info, err := os.Stat(reserve)

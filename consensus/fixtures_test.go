@@ -55,3 +55,13 @@ func unpublishedBackup(c *cluster, batch []byte) []byte {
 	}
 	return backupOf(c.t, mute.nodes[0])
 }
+
+// sizeOf returns how many leaves a node's own log has.
+func sizeOf(r *Registry) uint64 {
+	d := r.Reading()
+	defer d.Close()
+	if p := d.View.Provinces[own]; p != nil {
+		return p.Log.Size
+	}
+	return 0
+}

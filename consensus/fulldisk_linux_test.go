@@ -1,3 +1,5 @@
+//go:build integration
+
 package consensus
 
 import (
@@ -20,6 +22,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 const fullDiskDir = "HUTONG_TEST_FULL_DISK" // makes the test binary run the node
@@ -33,7 +36,7 @@ func TestFullDiskOfARealProcess(t *testing.T) {
 	}
 	mount := t.TempDir()
 	if err := syscall.Mount("tmpfs", mount, "tmpfs", 0, "size=80m"); err != nil {
-		t.Skipf("SKIPPED: a small disk needs the right to mount one (run as root): %v", err)
+		tier.Lacks(t, "root, to mount a small disk: "+err.Error())
 	}
 	t.Cleanup(func() {
 		if err := syscall.Unmount(mount, 0); err != nil {
@@ -41,7 +44,7 @@ func TestFullDiskOfARealProcess(t *testing.T) {
 		}
 	})
 	dir := filepath.Join(mount, "node")
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	child := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestFullDiskOfARealProcess$")
 	child.Env = append(os.Environ(), fullDiskDir+"="+dir)

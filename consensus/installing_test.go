@@ -1,23 +1,11 @@
 package consensus
 
 import (
-	"fmt"
 	"io"
-	"math/rand/v2"
-	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
-	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/hashicorp/raft"
-
-	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/internal/replica"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // An incoming snapshot reports its progress and changes nothing until it is adopted. A truncated or corrupt one changes nothing at all.
@@ -89,82 +77,4 @@ func TestInstalling(t *testing.T) {
 			t.Errorf("the state before the snapshot is adopted = %s, want %s", got, want)
 		}
 	})
-}
-
-// After a power loss at any point of an installation, the node has the old or the new state and catches up.
-func TestCrashWhileInstalling(t *testing.T) {
-	tier.Integration.Require(t)
-	outcomes := map[string]int{}
-	// The stride is small enough to reach writes after the switch.
-	for stop, whole := 1, false; !whole; stop += 1 + min(stop, 20)/10 {
-		synctest.Test(t, func(t *testing.T) {
-			crash := &crashing{t: t, at: stop}
-			c := startCluster(t, 3, func(cfg *Config) {
-				cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 10, time.Second, 2
-				cfg.FS = errorfs.Wrap(cfg.FS, errorfs.InjectorFunc(crash.inject))
-			})
-			c.begin()
-			m := c.follower()
-			c.settle()
-			c.cut(m)
-			if err := m.core.Store().Sync(); err != nil { // or the old state would be the empty one until the log is replayed
-				t.Fatal(err)
-			}
-			for number := range uint64(30) {
-				if _, err := c.leader().AppendBatch(t.Context(), c.world.Provinces[own].Batch(number+1, consensustest.Revoked(fmt.Sprint(number)))); err != nil {
-					t.Fatal(err)
-				}
-				time.Sleep(200 * time.Millisecond)
-			}
-			crash.snapshots = m.core.Snapshots()
-			crash.node.Store(m)
-			c.join(m)
-			c.eventually("the end of the installation", func() bool { return m.core.Store().Restored() > 0 })
-			crash.node.Store(nil)
-			c.cut(m)
-			c.stop(m)
-			if crash.fs != nil {
-				m.fs, m.logs = crash.fs, crash.logs
-			}
-			c.start(m)
-			before := m.View().Provinces[own].Log.Size
-			outcomes[fmt.Sprintf("crashed=%v new=%v", crash.fs != nil, before >= 28)]++
-			c.checkEqual()
-			whole = crash.fs == nil // it makes fewer changes than that
-		})
-	}
-	if outcomes["crashed=true new=false"] == 0 || outcomes["crashed=true new=true"] == 0 {
-		t.Errorf("after crashes %v, want the old state and the new one, each seen", outcomes)
-	}
-}
-
-// crashing copies the files and the log of a node before its at-th change of a file.
-type crashing struct {
-	t    *testing.T
-	node atomic.Pointer[node] // nil: none
-	at   int
-
-	snapshots *replica.Snapshots // of node; the other nodes read it while that one stops
-
-	mu   sync.Mutex
-	seen int
-	fs   *vfs.MemFS
-	logs *raft.InmemStore
-}
-
-func (c *crashing) inject(op errorfs.Op) error {
-	m := c.node.Load()
-	if m == nil || op.Kind.ReadOrWrite() != errorfs.OpIsWrite || strings.HasSuffix(op.Path, "canary") {
-		return nil
-	}
-	if c.snapshots.Installing() == nil { // the other nodes write too, but receive no snapshot
-		return nil
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.seen++; c.seen == c.at {
-		c.logs = copyLogs(m.logs)
-		c.fs = m.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rand.New(rand.NewPCG(uint64(c.at), 1))})
-	}
-	return nil
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package consensus
 
 import (
@@ -33,7 +35,7 @@ var edges = map[string]func(*list.List){
 	"a lone percent sign":           func(l *list.List) { l.SupplyPoints = []string{"https://a.example/%"} },
 }
 
-// TestKeepLogs makes the logs that every build must apply alike: go test ./consensus -run TestKeepLogs -keep
+// TestKeepLogs makes the logs that every build must apply alike: go test -tags integration ./consensus -run TestKeepLogs -keep
 func TestKeepLogs(t *testing.T) {
 	if !*keep {
 		t.Skip("run with -keep to make them anew")

@@ -1,15 +1,12 @@
 package consensus
 
 import (
-	"fmt"
 	"slices"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -62,58 +59,5 @@ func TestLeafCountsOnceItsKeyIsListed(t *testing.T) {
 			c.start(m)
 		}
 		checkEvents(t, c.nodes[0], foreign, event, 0)
-	})
-}
-
-// A foreign key can validate any number of leaves. Each command marks a bounded number, so other writes are not delayed.
-func TestLeavesAreMarkedInParts(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const leaves = state.MaxMarks + 100
-		var mu sync.Mutex
-		var marked []int
-		c := startCluster(t, 1, func(cfg *Config) {
-			cfg.Judge = func(command any) error {
-				mu.Lock()
-				defer mu.Unlock()
-				switch x := command.(type) {
-				case *state.MarkLeaves:
-					marked = append(marked, len(x.Verified))
-				case *state.AdoptUpdate:
-					marked = append(marked, len(x.Verified))
-				}
-				return nil
-			}
-		})
-		c.begin()
-		p := c.world.Provinces[foreign]
-		late := consensustest.Key("late")
-		l := p.NextList(nil)
-		for number := range uint64(leaves) {
-			batch := statuslog.Batch{Province: foreign, Authority: consensustest.Police, Number: number + 1, Time: now(), Events: []statuslog.Event{consensustest.Revoked(fmt.Sprint(number))}}
-			p.Append(now(), consensustest.Must(batch.Sign(late)))
-		}
-		p.NextHead(now(), nil)
-		m := c.leader()
-		if err := m.AdoptUpdate(t.Context(), update(p, l, 0)); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(time.Second)
-		l = p.NextList(func(l *list.List) {
-			a := &l.Anchors[1]
-			a.StatusKeys = append(append([]list.StatusKey{}, a.StatusKeys...), list.StatusKey{Key: late.Public()})
-		})
-		p.NextHead(now(), nil)
-		if err := m.AdoptUpdate(t.Context(), update(p, l, leaves)); err != nil {
-			t.Fatal(err)
-		}
-		if want := []int{0, state.MaxMarks, 100}; !slices.Equal(marked, want) {
-			t.Errorf("commands mark %d leaves, want %d", marked, want)
-		}
-		if n := len(m.View().Provinces[foreign].NotCounting); n != 0 {
-			t.Errorf("%d leaves do not count, want none", n)
-		}
-		for _, number := range []int{0, state.MaxMarks - 1, state.MaxMarks, leaves - 1} {
-			checkEvents(t, m, foreign, consensustest.Revoked(fmt.Sprint(number)), 1)
-		}
 	})
 }

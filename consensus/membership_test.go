@@ -288,3 +288,9 @@ func TestDirectorySurvives(t *testing.T) {
 		wantCode(t, "Join(token used before the restart)", m.Cluster().Join(t.Context(), token, n5), trust.BadToken)
 	})
 }
+
+func records(r *Registry) members.Records { return members.NewRecords(r.Source, r.cfg.Logger) }
+
+func registered(r *Registry, id string) bool {
+	return !records(r).Registrations()[id].Incarnation.IsZero()
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -187,5 +189,29 @@ func TestQueueIsBounded(t *testing.T) {
 		if got := m.View().Provinces[trust.Province(own)].Log.Size; got > batchLanes {
 			t.Errorf("the log holds %d batches, want those at most that were under way", got)
 		}
+	})
+}
+
+const writers = 64
+
+// authorityOf names the authority of a writer.
+func authorityOf(i int) string { return fmt.Sprintf("11310000MB00%05dX", i) }
+
+func writerKey(i int) string { return fmt.Sprint("writer ", i) }
+
+// manyAuthorities gives each writer an authority with a status key of its own.
+func manyAuthorities(l *list.List) {
+	police := l.Anchors[1]
+	for i := range writers {
+		a := police
+		a.ID, a.Authority = fmt.Sprintf("writer-%02d", i), authorityOf(i)
+		a.StatusKeys = []list.StatusKey{{Key: consensustest.Key(writerKey(i)).Public()}}
+		l.Anchors = append(l.Anchors, a)
+	}
+	slices.SortFunc(l.Anchors, func(a, b list.Anchor) int {
+		if a.ID < b.ID {
+			return -1
+		}
+		return 1
 	})
 }

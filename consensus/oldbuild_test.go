@@ -2,17 +2,12 @@ package consensus
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
-	"io"
-	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
@@ -22,42 +17,9 @@ import (
 	"github.com/hutong-project/hutong/consensus/datadir"
 	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/repair"
-	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust/registry"
 )
-
-// A node of build 7ef8cff uses protocol 1. It gets a rejection that it can decode and log, and the new node logs it too.
-func TestOldNodeIsRejected(t *testing.T) {
-	w, log := newWired(t, "n1", "n2"), newMessages()
-	cfg := w.configs["n1"]
-	cfg.Logger = slog.New(log)
-	w.configs["n1"] = cfg
-	w.start("n1")
-	conn := consensustest.Must(net.Dial("tcp", cfg.Bind))
-	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(time.Minute))
-
-	nonce := [16]byte{7}
-	hello := []any{1, 2, cfg.ClusterID(), "n2", cfg.Address("n2"), state.Incarnation{9}, [16]byte{8}, true, false, nonce}
-	var reply [5]any
-	if err := cmp.Or(sendFrame(conn, hello), readFrame(conn, &reply)); err != nil || !bytes.Equal(reply[3].([]byte), nonce[:]) {
-		t.Fatalf("reply to the old hello = %v, %v, want the nonce echoed", reply, err)
-	}
-	var got handshakeResult
-	if err := cmp.Or(sendFrame(conn, reply[4:]), readFrame(conn, &got)); err != nil {
-		t.Fatal(err)
-	}
-	if want := (handshakeResult{Answer: 2, Text: `"n2" uses cluster protocol 1, n1 uses 5: install the same version of hutong on all nodes`}); got != want {
-		t.Errorf("result = %+v, want %+v", got, want)
-	}
-	if _, err := conn.Read(make([]byte, 1)); err != io.EOF {
-		t.Errorf("Read() after the rejection = %v, want EOF", err)
-	}
-	if n, met := log.count("a node was rejected"), identity(w.nodes["n1"]).Met; n != 1 || len(met) != 0 {
-		t.Errorf("the new node logged %d rejections and noted %v, want 1 and nothing", n, met)
-	}
-}
 
 // A data directory of an earlier format is rejected with one line before anything is opened.
 func TestOldDataDirectoryIsRejected(t *testing.T) {

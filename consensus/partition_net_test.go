@@ -1,3 +1,5 @@
+//go:build integration
+
 package consensus
 
 import (
@@ -190,16 +192,6 @@ func (l *workload) read(m *node) {
 			time.Sleep(15 * time.Millisecond)
 		}
 	})
-}
-
-// sizeOf returns how many leaves a node's own log has.
-func sizeOf(r *Registry) uint64 {
-	d := r.Reading()
-	defer d.Close()
-	if p := d.View.Provinces[own]; p != nil {
-		return p.Log.Size
-	}
-	return 0
 }
 
 // drop stops a node permanently.

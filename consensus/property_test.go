@@ -1,3 +1,5 @@
+//go:build integration
+
 package consensus
 
 import (
@@ -17,7 +19,6 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // A prediction is the model's expected outcome of a command.
@@ -266,7 +267,6 @@ func (d *driver) disturb(t *rapid.T) {
 // For any sequence of commands, floors never decrease, positions are unique, times increase and statuses follow from list and log. The
 // same log gives the same bytes despite batching and faults. For a longer run use -rapid.checks=5000.
 func TestRandomCommands(t *testing.T) {
-	tier.Integration.Require(t)
 	seen := map[string]int{}
 	total := 0
 	rapid.Check(t, func(t *rapid.T) {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package consensus
 
 import (
@@ -17,7 +19,6 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/transport"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // lines carry Raft's traffic in memory over the real transport. All connections of a node share one link of limited bandwidth.
@@ -156,7 +157,6 @@ func (c *cluster) revoking() (stop func() (int, time.Duration)) {
 
 // A node catches up without an election, during writes, although its backlog takes much longer than one request timeout.
 func TestNodeCatchesUpOverASlowLink(t *testing.T) {
-	tier.Integration.Require(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := startOverLines(t)
 		c.begin()
@@ -189,7 +189,6 @@ func TestNodeCatchesUpOverASlowLink(t *testing.T) {
 
 // The largest command crosses slow links while revocations continue.
 func TestLargestCommandOverSlowLinks(t *testing.T) {
-	tier.Integration.Require(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := startOverLines(t)
 		c.begin()

@@ -1,3 +1,5 @@
+//go:build integration
+
 package consensus
 
 import (
@@ -19,7 +21,6 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/head"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // A splitCluster has nodes that refuse the second trust list, as builds with other character tables would. Nodes with the same
@@ -172,7 +173,6 @@ func TestMinorityStops(t *testing.T) {
 
 // Without a majority no node stops, writes, publishes or judges, even after restarts.
 func TestNoMajority(t *testing.T) {
-	tier.Integration.Require(t)
 	const a, b = trust.Malformed, trust.OverClaim
 	for _, c := range []struct {
 		name    string

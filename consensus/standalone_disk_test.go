@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -19,7 +18,6 @@ import (
 	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/standalone"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -206,47 +204,6 @@ func TestDamagedFilesOfAMirror(t *testing.T) {
 					t.Errorf("got %v, want exit code %d and advice for a mirror", err, replica.ExitState)
 				}
 			}
-		})
-	}
-}
-
-// Readers open the folder while the mirror writes, restarts and thereby replaces its files. Each sees all that was adopted before.
-func TestReadWhileTheMirrorWrites(t *testing.T) {
-	for name, keys := range map[string]*atrest.Keys{"plain": nil, "encrypted": must(atrest.NewKeys(consensustest.Key("storage")))} {
-		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
-			w.cfg.FS, w.cfg.Dir, w.cfg.Storage = nil, t.TempDir(), keys
-			r := w.open()
-			w.check(r.AdoptUpdate(t.Context(), w.revoke("0")))
-			first := must(standalone.Read(w.cfg.Dir, standalone.Config{Storage: keys}))
-			defer first.Close()
-			var adopted atomic.Int64
-			const last = 24
-			var readers sync.WaitGroup
-			for range 2 {
-				readers.Go(func() {
-					for n := int64(0); n < last && !t.Failed(); runtime.Gosched() {
-						n = adopted.Load()
-						reader, err := standalone.Read(w.cfg.Dir, w.cfg)
-						if err != nil {
-							t.Error(err)
-							return
-						}
-						wantStatus(t, reader, fmt.Sprint(n), statuslog.StatusRevoked)
-						reader.Close()
-					}
-				})
-			}
-			for n := int64(1); n <= last; n++ {
-				w.check(r.AdoptUpdate(t.Context(), w.revoke(fmt.Sprint(n))))
-				if adopted.Store(n); n%4 == 0 {
-					w.check(r.Close())
-					r = w.open()
-				}
-			}
-			readers.Wait()
-			wantStatus(t, first, "0", statuslog.StatusRevoked)
-			wantStatus(t, first, "1", 0)
 		})
 	}
 }

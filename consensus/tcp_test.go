@@ -1,3 +1,5 @@
+//go:build integration
+
 package consensus
 
 import (
@@ -9,7 +11,9 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
+	"github.com/hutong-project/hutong/trust"
 )
 
 // wires are the registries of one process.
@@ -147,4 +151,49 @@ func leaderOf(t testing.TB, ctx context.Context, nodes wires) string {
 			t.Fatal("no leader")
 		}
 	}
+}
+
+// Three nodes with TLS elect a leader, write, and accept the old leader again.
+func TestThreeNodesOverTLS(t *testing.T) {
+	w, ca := consensustest.New(), consensustest.NewCA()
+	board := &switchboard{nodes: wires{}}
+	nodes := board.nodes
+	var members []Member
+	for _, id := range []string{"n1", "n2", "n3"} {
+		members = append(members, Member{ID: id, Address: freeports.Address()})
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	var running sync.WaitGroup
+	for _, m := range members {
+		cfg := onDisk(t, w, filepath.Join(t.TempDir(), "node"))
+		cfg.NodeID, cfg.Bind, cfg.Members = m.ID, m.Address, members
+		cfg.HeartbeatTimeout, cfg.TLS, cfg.Founded = 150*time.Millisecond, ca.Issue(transport.NodeURI(own, m.ID), nil), trust.Digest{5}
+		r, err := Open(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		board.put(m.ID, r)
+	}
+	for _, r := range nodes {
+		running.Go(func() { r.Run(ctx) })
+	}
+	leader := leaderOf(t, ctx, nodes)
+	if err := insist(ctx, func() error { return nodes[leader].AdoptNational(ctx, w.Raws()) }); err != nil {
+		t.Fatal(err)
+	}
+	d := nodes[leader].Reading()
+	applied := d.View.Applied
+	d.Close()
+	for id, r := range nodes {
+		if err := r.WaitApplied(ctx, applied); err != nil {
+			t.Errorf("%s did not get what was written: %v", id, err)
+		}
+	}
+	for _, r := range nodes {
+		if err := r.Close(); err != nil {
+			t.Error(err)
+		}
+	}
+	running.Wait()
 }

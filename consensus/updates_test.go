@@ -286,45 +286,6 @@ func TestEquivocationIsKept(t *testing.T) {
 	})
 }
 
-// A log that is too large for one command is staged in pieces, which have no effect until the head is adopted.
-func TestLargeLogIsStaged(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
-		c.begin()
-		p := c.world.Provinces[foreign]
-		l := p.NextList(nil)
-		for number := range uint64(20) {
-			var events []statuslog.Event
-			for i := range 2500 {
-				e := consensustest.Revoked(fmt.Sprintf("%d %d", number, i))
-				e.Reason = "a reason that is long enough to fill the batch with bytes, 中文 included, up to about two hundred bytes each"
-				events = append(events, e)
-			}
-			p.Append(now(), p.Batch(number+1, events...))
-		}
-		p.NextHead(now(), nil)
-		m := c.leader()
-		u := update(p, l, 0)
-		// Stage the start of a log that is never completed.
-		wrong := statuslog.Leaf{Position: 0, Recorded: now(), Signed: p.Batch(1, consensustest.Revoked("wrong"))}.Marshal()
-		piece := u
-		piece.Leaves = [][]byte{wrong}
-		if err := m.StageLeaves(t.Context(), piece); err != nil {
-			t.Fatal(err)
-		}
-		checkEvents(t, m, foreign, consensustest.Revoked("wrong"), 0)
-		if err := m.AdoptUpdate(t.Context(), u); err != nil {
-			t.Fatal(err)
-		}
-		if got := m.View().Provinces[foreign].Log.Size; got != 20 {
-			t.Errorf("log size = %d, want 20", got)
-		}
-		checkEvents(t, m, foreign, consensustest.Revoked("19 2499"), 1)
-		checkEvents(t, m, foreign, consensustest.Revoked("wrong"), 0)
-		c.checkEqual()
-	})
-}
-
 func TestWritesAreRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -387,5 +348,39 @@ func TestWritesAreRefused(t *testing.T) {
 			t.Errorf("log size after refusals only = %d, want 0", got)
 		}
 		c.checkEqual()
+	})
+}
+
+// A trust list does not replace a later one, although its signature is good and a new head pins it.
+func TestOlderListIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, nil)
+		c.begin()
+		m, p := c.leader(), c.world.Provinces[own]
+		if err := m.PublishList(t.Context(), p.NextList(nil).Raw); err != nil {
+			t.Fatal(err)
+		}
+		if err := m.PublishList(t.Context(), p.Lists[0].Raw); codeOf(err) != trust.Rollback {
+			t.Errorf("PublishList(the list before) = %v, want %s", err, trust.Rollback)
+		}
+
+		p = c.world.Provinces[foreign]
+		for range 2 {
+			l := p.NextList(nil)
+			p.NextHead(now(), nil)
+			if err := m.AdoptUpdate(t.Context(), update(p, l, 0)); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Minute)
+		}
+		p.NextHead(now(), func(h *head.Head) { h.TrustList = p.Heads[0].TrustList })
+		if err := m.AdoptUpdate(t.Context(), update(p, p.Lists[0], 0)); codeOf(err) != trust.Equivocation { // it contradicts the head before
+			t.Errorf("AdoptUpdate(a new head that pins the list before) = %v, want %s", err, trust.Equivocation)
+		}
+		for _, code := range []trust.Province{own, foreign} {
+			if got := m.View().Provinces[code].List.Number; got != 2 {
+				t.Errorf("the list of %s has the number %d, want 2", code, got)
+			}
+		}
 	})
 }

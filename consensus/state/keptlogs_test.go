@@ -17,7 +17,7 @@ import (
 // different decision would split the cluster. .ci/builds runs this test with other toolchains and settings.
 //
 // A changed decision needs a new cluster version (docs/decisions/0042). To record more logs, while this test passes:
-// go test ./consensus -run TestKeepLogs -keep
+// go test -tags integration ./consensus -run TestKeepLogs -keep
 func TestKeptLogs(t *testing.T) {
 	logs := consensustest.Must(consensustest.ReadLogs(consensustest.Must(os.ReadFile("testdata/logs.gz"))))
 	entries := 0

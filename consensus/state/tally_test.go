@@ -1,8 +1,6 @@
 package state
 
 import (
-	"bytes"
-	"fmt"
 	"testing"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
@@ -70,49 +68,5 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 	r.cutHead(later + 1)
 	if m.Digest() != r.all[1].Digest() {
 		t.Error("a node that has started counts otherwise than one that has not")
-	}
-}
-
-// A restart reads only the leaves after the tally's last checkpoint. It ignores a damaged checkpoint.
-func TestRestartCountsFewLeaves(t *testing.T) {
-	const code = consensustest.Own
-	r := newReplicas(t, 2, 2)
-	m, p := r.all[0], r.world.Provinces[code]
-	for held := m.View().Provinces[code].Log.Size; held < countStep+100; {
-		var batches [][]byte
-		for range MaxBatches {
-			held++
-			batches = append(batches, p.Batch(held, consensustest.Revoked(fmt.Sprint(held))))
-		}
-		r.apply(&AppendBatches{Now: later, Batches: batches})
-	}
-	key := store.CountKey(code)
-	v := consensustest.Must(m.store.View())
-	kept := consensustest.Must(v.Load(key))
-	v.Close()
-	change := func(f func(b *store.Batch)) {
-		b := m.store.NewBulkBatch()
-		f(b)
-		if err := b.Commit(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	damaged := bytes.Clone(kept)
-	damaged[len(damaged)/2]++
-	change(func(b *store.Batch) { b.Set(key, damaged) })
-	m.reload()
-	r.cutHead(later + 1)
-	if m.Digest() != r.all[1].Digest() {
-		t.Error("a node that started with a damaged count counts otherwise than one that did not start")
-	}
-
-	change(func(b *store.Batch) {
-		b.Set(key, kept)
-		b.DeleteRange(store.MarkKey(code, 0), store.MarkKey(code, countStep)) // reading them now fails
-	})
-	m.reload()
-	r.cutHead(later + 2)
-	if m.Digest() != r.all[1].Digest() {
-		t.Error("a node that started with what was kept counts otherwise than one that did not start")
 	}
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package disk
 
 import (
@@ -8,13 +10,15 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // The canary detects a full disk even if its file already exists.
 func TestCanaryOnAFullDisk(t *testing.T) {
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=256k"); err != nil {
-		t.Skipf("SKIPPED: a small disk needs the right to mount one (run as root): %v", err)
+		tier.Lacks(t, "root, to mount a small disk: "+err.Error())
 	}
 	t.Cleanup(func() {
 		if err := syscall.Unmount(dir, 0); err != nil {

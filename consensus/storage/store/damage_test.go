@@ -1,10 +1,8 @@
 package store
 
 import (
-	"bytes"
 	"log/slog"
 	"math/rand/v2"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -98,71 +96,4 @@ func TestDamagedBlock(t *testing.T) {
 	if err := <-told; !strings.Contains(err.Error(), table) {
 		t.Errorf("Damaged was told %v, want the name %s", err, table)
 	}
-}
-
-// A snapshot of 200,000 events is sent and received in constant memory.
-func TestArchiveInConstantMemory(t *testing.T) {
-	from, to := openAt(t, Disk, t.TempDir()), openAt(t, Disk, t.TempDir())
-	value := bytes.Repeat([]byte("x"), 120)
-	random := rand.New(rand.NewPCG(1, 1))
-	for index := uint64(1); index <= 200; index++ {
-		b := from.NewBatch()
-		for i := range uint32(1000) {
-			var subject trust.Subject
-			for j := range subject {
-				subject[j] = byte(random.Uint32())
-			}
-			for j := range value {
-				value[j] = byte(random.Uint32())
-			}
-			b.Set(EventKey("310000", 1, subject, "police", index, i), value)
-		}
-		b.SetApplied(index, 1)
-		if err := b.Commit(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	c, err := from.Checkpoint()
-	if err != nil {
-		t.Fatal(err)
-	}
-	archive := c.Reader()
-	defer archive.Close()
-	var before runtime.MemStats
-	runtime.GC()
-	runtime.ReadMemStats(&before)
-	in := &peak{r: archive, from: before.HeapAlloc}
-	if err := to.Restore(in); err != nil {
-		t.Fatal(err)
-	}
-	if size := c.Header().Size; size < 20<<20 {
-		t.Fatalf("the archive has %d bytes: the test shows nothing", size)
-	}
-	if most := uint64(16 << 20); in.most > most {
-		t.Errorf("restoring %d bytes took %d of memory, want %d at most", c.Header().Size, in.most, most)
-	}
-	if got, want := appliedOf(t, to), uint64(200); got != want {
-		t.Errorf("applied after the restore = %d, want %d", got, want)
-	}
-}
-
-// peak records the maximum live heap above from while r is read.
-type peak struct {
-	r          interface{ Read([]byte) (int, error) }
-	from, most uint64
-	read, next int
-}
-
-func (p *peak) Read(b []byte) (int, error) {
-	n, err := p.r.Read(b)
-	if p.read += n; p.read >= p.next {
-		p.next = p.read + 4<<20
-		var now runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&now)
-		if now.HeapAlloc > p.from {
-			p.most = max(p.most, now.HeapAlloc-p.from)
-		}
-	}
-	return n, err
 }

@@ -218,41 +218,6 @@ func lifeArchiveBytes(t *testing.T) []byte {
 	return archiveOf(t, from)
 }
 
-// Each disk operation fails once, with and without taking effect. After a crash the store has all durable entries and no partial ones.
-func TestEachStepFails(t *testing.T) {
-	archive := lifeArchiveBytes(t)
-	for _, fault := range []consensustest.Fault{consensustest.Failed, consensustest.FailedButDone} {
-		c := &checker{t: t}
-		hits, ended := 0, 0
-		for k := 1; ; k++ {
-			l := newLife(archive, func(l *life, op consensustest.Op) consensustest.Fault {
-				l.mu.Lock()
-				defer l.mu.Unlock()
-				if op.N != k {
-					return consensustest.None
-				}
-				l.op = op
-				return fault
-			})
-			clones := l.run()
-			if l.op.N == 0 {
-				break // the run has fewer than k operations
-			}
-			hits++
-			select {
-			case <-l.dead:
-				ended++
-			default:
-			}
-			c.check(fmt.Sprintf("%s %s", l.op, fault), clones, l.promised)
-		}
-		c.enough()
-		if hits < 50 || ended == 0 || ended == hits {
-			t.Errorf("%s: %d operations failed, %d ended the process; want many, and some of each", fault, hits, ended)
-		}
-	}
-}
-
 // The power fails before each disk operation.
 func TestCrashAtEachStep(t *testing.T) {
 	type moment struct {

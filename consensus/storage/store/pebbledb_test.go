@@ -2,8 +2,6 @@ package store_test
 
 import (
 	"fmt"
-	"sync/atomic"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,7 +11,6 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/storage/pebbledb"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 func check(t *testing.T, err error) {
@@ -142,39 +139,4 @@ func TestErrorOfPebbleIsReturned(t *testing.T) {
 	if db, err := pebbledb.Open("db", &pebble.Options{FS: vfs.NewMem(), ErrorIfNotExists: true}, 0); db != nil || err == nil {
 		t.Errorf("Open(missing database) = %v, %v, want an error", db, err)
 	}
-}
-
-// One compaction fails, and writes stall. The test takes 35 s, because Pebble's clock for that ignores fake time.
-func TestWritesResumeAfterAFailedCompaction(t *testing.T) {
-	tier.Integration.Require(t)
-	fs := &failingCompaction{FS: vfs.NewMem()}
-	db, err := pebbledb.Open("db", &pebble.Options{FS: fs, L0CompactionThreshold: 1, L0StopWritesThreshold: 2}, 0)
-	check(t, err)
-	overwrite(t, db, 1)
-	check(t, db.Compact(t.Context(), []byte("a"), []byte("z"), false))
-	fs.fail.Store(true)
-	done := make(chan struct{})
-	go func() { defer close(done); overwrite(t, db, 6) }()
-	select {
-	case <-done:
-	case <-time.After(2 * time.Minute):
-		t.Fatal("the writes are still stalled")
-	}
-	if fs.fail.Load() {
-		t.Error("no compaction has failed")
-	}
-	check(t, db.Close())
-}
-
-// A failingCompaction fails the next table that a compaction creates, once fail is set.
-type failingCompaction struct {
-	vfs.FS
-	fail atomic.Bool
-}
-
-func (f *failingCompaction) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	if category == "pebble-compaction" && f.fail.CompareAndSwap(true, false) {
-		return nil, syscall.EIO
-	}
-	return f.FS.Create(name, category)
 }

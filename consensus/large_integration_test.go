@@ -1,0 +1,109 @@
+//go:build integration
+
+package consensus
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A foreign key can validate any number of leaves. Each command marks a bounded number, so other writes are not delayed.
+func TestLeavesAreMarkedInParts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const leaves = state.MaxMarks + 100
+		var mu sync.Mutex
+		var marked []int
+		c := startCluster(t, 1, func(cfg *Config) {
+			cfg.Judge = func(command any) error {
+				mu.Lock()
+				defer mu.Unlock()
+				switch x := command.(type) {
+				case *state.MarkLeaves:
+					marked = append(marked, len(x.Verified))
+				case *state.AdoptUpdate:
+					marked = append(marked, len(x.Verified))
+				}
+				return nil
+			}
+		})
+		c.begin()
+		p := c.world.Provinces[foreign]
+		late := consensustest.Key("late")
+		l := p.NextList(nil)
+		for number := range uint64(leaves) {
+			batch := statuslog.Batch{Province: foreign, Authority: consensustest.Police, Number: number + 1, Time: now(), Events: []statuslog.Event{consensustest.Revoked(fmt.Sprint(number))}}
+			p.Append(now(), consensustest.Must(batch.Sign(late)))
+		}
+		p.NextHead(now(), nil)
+		m := c.leader()
+		if err := m.AdoptUpdate(t.Context(), update(p, l, 0)); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		l = p.NextList(func(l *list.List) {
+			a := &l.Anchors[1]
+			a.StatusKeys = append(append([]list.StatusKey{}, a.StatusKeys...), list.StatusKey{Key: late.Public()})
+		})
+		p.NextHead(now(), nil)
+		if err := m.AdoptUpdate(t.Context(), update(p, l, leaves)); err != nil {
+			t.Fatal(err)
+		}
+		if want := []int{0, state.MaxMarks, 100}; !slices.Equal(marked, want) {
+			t.Errorf("commands mark %d leaves, want %d", marked, want)
+		}
+		if n := len(m.View().Provinces[foreign].NotCounting); n != 0 {
+			t.Errorf("%d leaves do not count, want none", n)
+		}
+		for _, number := range []int{0, state.MaxMarks - 1, state.MaxMarks, leaves - 1} {
+			checkEvents(t, m, foreign, consensustest.Revoked(fmt.Sprint(number)), 1)
+		}
+	})
+}
+
+// A log that is too large for one command is staged in pieces, which have no effect until the head is adopted.
+func TestLargeLogIsStaged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3, nil)
+		c.begin()
+		p := c.world.Provinces[foreign]
+		l := p.NextList(nil)
+		for number := range uint64(20) {
+			var events []statuslog.Event
+			for i := range 2500 {
+				e := consensustest.Revoked(fmt.Sprintf("%d %d", number, i))
+				e.Reason = "a reason that is long enough to fill the batch with bytes, 中文 included, up to about two hundred bytes each"
+				events = append(events, e)
+			}
+			p.Append(now(), p.Batch(number+1, events...))
+		}
+		p.NextHead(now(), nil)
+		m := c.leader()
+		u := update(p, l, 0)
+		// Stage the start of a log that is never completed.
+		wrong := statuslog.Leaf{Position: 0, Recorded: now(), Signed: p.Batch(1, consensustest.Revoked("wrong"))}.Marshal()
+		piece := u
+		piece.Leaves = [][]byte{wrong}
+		if err := m.StageLeaves(t.Context(), piece); err != nil {
+			t.Fatal(err)
+		}
+		checkEvents(t, m, foreign, consensustest.Revoked("wrong"), 0)
+		if err := m.AdoptUpdate(t.Context(), u); err != nil {
+			t.Fatal(err)
+		}
+		if got := m.View().Provinces[foreign].Log.Size; got != 20 {
+			t.Errorf("log size = %d, want 20", got)
+		}
+		checkEvents(t, m, foreign, consensustest.Revoked("19 2499"), 1)
+		checkEvents(t, m, foreign, consensustest.Revoked("wrong"), 0)
+		c.checkEqual()
+	})
+}

@@ -1,0 +1,49 @@
+//go:build integration
+
+package consensus
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/hashicorp/raft"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+)
+
+// After a power loss that keeps none, some or all unsynced data, the node replays to the state of the others.
+func TestCrashReplaysToTheSameState(t *testing.T) {
+	for _, percent := range []int{0, 30, 60, 100} {
+		for stop := uint64(1); stop <= 40; stop += 6 {
+			synctest.Test(t, func(t *testing.T) {
+				c := startCluster(t, 3, func(cfg *Config) { cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 10, time.Second, 10 })
+				c.begin()
+				m := c.follower()
+				var clone *vfs.MemFS
+				var logs *raft.InmemStore
+				for number := uint64(1); number <= 40; number++ {
+					if _, err := c.leader().AppendBatch(t.Context(), c.world.Provinces[own].Batch(number, consensustest.Revoked(fmt.Sprint(number)))); err != nil {
+						t.Fatal(err)
+					}
+					if number == stop {
+						synctest.Wait() // so that state and log are those of one moment
+						clone = m.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(stop, uint64(percent)))})
+						logs = copyLogs(m.logs)
+						c.cut(m)
+						c.stop(m)
+					}
+					if number%10 == 0 {
+						time.Sleep(2 * time.Second)
+					}
+				}
+				m.fs, m.logs = clone, logs
+				c.start(m)
+				c.checkEqual()
+			})
+		}
+	}
+}

@@ -1,0 +1,124 @@
+//go:build integration
+
+package state
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// Another province controls how much is staged and when it becomes useless. One command deletes at most as much as the largest leaf
+// contains.
+func TestStagedLeavesAreDroppedInParts(t *testing.T) {
+	const large = 4 // leaves with the maximum number of events
+	for name, c := range map[string]struct {
+		adopts bool       // true: a head causes the drop; false: it is requested
+		issued trust.Time // seconds between the staged leaves and the head, which pins the first of them; at 0 it pins another leaf
+	}{
+		"asked for":         {},
+		"of another log":    {adopts: true},
+		"older than a head": {adopts: true, issued: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newReplicas(t, 2, 0)
+			p := r.world.Provinces[consensustest.Foreign]
+			doc := p.NextList(nil)
+			first := p.Batch(1, consensustest.Revoked("first"))
+			p.Append(consensustest.Start, first)
+			for number := range uint64(large) {
+				var events []statuslog.Event
+				for i := range statuslog.MaxEvents {
+					events = append(events, consensustest.Revoked(fmt.Sprint(number, " ", i)))
+				}
+				p.Append(consensustest.Start, p.Batch(number+2, events...))
+			}
+			most := 0 // bytes written for the largest leaf
+			for i, leaf := range p.Leaves {
+				r.apply(&StageLeaves{Now: later, Province: p.Code, List: doc.Digest, From: uint64(i), Leaves: [][]byte{leaf}})
+				most = max(most, r.last)
+			}
+			var command any = &StageLeaves{Now: later, Province: p.Code, List: doc.Digest}
+			if c.adopts {
+				if c.issued == 0 {
+					first = p.Batch(1, consensustest.Revoked("other"))
+				}
+				p.Restart().Append(consensustest.Start, first)
+				entry, _ := r.world.National().Province(p.Code)
+				update := &AdoptUpdate{
+					Now: later, Basis: r.basis(), Province: p.Code, Head: p.NextHead(consensustest.Start+c.issued, nil).Raw, List: doc.Raw,
+					Leaves: p.Leaves, StagedList: doc.Digest, New: &NewList{Facts: *NewFacts(doc, entry, r.world.National().Roots)},
+				}
+				if c.issued > 0 {
+					update.Basis.Size = 1 // the first leaf is staged
+				}
+				command = update
+			}
+			commands := 0
+			for done := false; !done; commands++ {
+				reply := r.try(command)
+				if r.last > most {
+					t.Errorf("command %d writes %d bytes, want at most %d", commands, r.last, most)
+				}
+				r.all[1].reload() // the remainder must be on disk
+				done = r.all[0].provinces[p.Code].log.staged == nil
+				if want := map[bool]Outcome{true: Applied, false: Moved}[done || !c.adopts]; reply.Outcome != want {
+					t.Fatalf("command %d = %+v, want outcome %d", commands, reply, want)
+				}
+			}
+			if commands < large {
+				t.Errorf("%d leaves went with %d commands", large, commands)
+			}
+			r.checkEqual("afterwards")
+		})
+	}
+}
+
+// A restart reads only the leaves after the tally's last checkpoint. It ignores a damaged checkpoint.
+func TestRestartCountsFewLeaves(t *testing.T) {
+	const code = consensustest.Own
+	r := newReplicas(t, 2, 2)
+	m, p := r.all[0], r.world.Provinces[code]
+	for held := m.View().Provinces[code].Log.Size; held < countStep+100; {
+		var batches [][]byte
+		for range MaxBatches {
+			held++
+			batches = append(batches, p.Batch(held, consensustest.Revoked(fmt.Sprint(held))))
+		}
+		r.apply(&AppendBatches{Now: later, Batches: batches})
+	}
+	key := store.CountKey(code)
+	v := consensustest.Must(m.store.View())
+	kept := consensustest.Must(v.Load(key))
+	v.Close()
+	change := func(f func(b *store.Batch)) {
+		b := m.store.NewBulkBatch()
+		f(b)
+		if err := b.Commit(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	damaged := bytes.Clone(kept)
+	damaged[len(damaged)/2]++
+	change(func(b *store.Batch) { b.Set(key, damaged) })
+	m.reload()
+	r.cutHead(later + 1)
+	if m.Digest() != r.all[1].Digest() {
+		t.Error("a node that started with a damaged count counts otherwise than one that did not start")
+	}
+
+	change(func(b *store.Batch) {
+		b.Set(key, kept)
+		b.DeleteRange(store.MarkKey(code, 0), store.MarkKey(code, countStep)) // reading them now fails
+	})
+	m.reload()
+	r.cutHead(later + 2)
+	if m.Digest() != r.all[1].Digest() {
+		t.Error("a node that started with what was kept counts otherwise than one that did not start")
+	}
+}

@@ -1,0 +1,84 @@
+//go:build integration
+
+package raftlog
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hutong-project/hutong/consensus/storage/disk"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
+)
+
+// The test flips bits in many bytes of a small file, including all of bbolt's structures, and truncates it at many sizes.
+func TestDamagedLog(t *testing.T) {
+	path, content := sample(t, 5)
+	const high = 6
+	refused, tried := 0, 0
+	random := rand.New(rand.NewPCG(7, 7))
+	page := os.Getpagesize()
+	for at := range content {
+		if !tier.Long.Enabled() && at%page >= 32 && at%197 != 0 {
+			continue
+		}
+		bad := bytes.Clone(content)
+		bad[at] ^= 1 << random.IntN(8)
+		tried++
+		if checkDamaged(t, fmt.Sprintf("a bit flipped in byte %d", at), path, bad, high) {
+			refused++
+		}
+	}
+	if refused < 100 {
+		t.Errorf("%d of %d flipped bits were noticed: the test shows nothing", refused, tried)
+	}
+	for size := 1; size < len(content); size += 4093 {
+		if !checkDamaged(t, fmt.Sprintf("%d of %d bytes", size, len(content)), path, content[:size], high) && size < len(content)/2 {
+			t.Errorf("a file cut to %d of %d bytes was taken", size, len(content))
+		}
+	}
+}
+
+// checkDamaged requires that a damaged file is rejected by name or returns only correct data.
+func checkDamaged(t *testing.T, what, path string, content []byte, high uint64) (refused bool) {
+	t.Helper()
+	if err := os.WriteFile(path, content, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	l, err := openSynced(path, false)
+	if err != nil {
+		if !disk.IsDamaged(err) || !strings.Contains(err.Error(), path) {
+			t.Errorf("Open(%s) = %v, want a damaged file with its name", what, err)
+		}
+		return true
+	}
+	defer l.Close()
+	if last, err := l.LastIndex(); last != high || err != nil {
+		t.Errorf("LastIndex() with %s = %d, %v, want %d or a refusal", what, last, err, high)
+	}
+	for key, want := range map[string]string{"CurrentTerm": "\x00\x00\x00\x00\x00\x00\x00\x03", "LastVoteTerm": "\x00\x00\x00\x00\x00\x00\x00\x03", "LastVoteCand": "n1"} {
+		if got, err := l.Get([]byte(key)); err != nil || string(got) != want {
+			t.Errorf("Get(%s) with %s = %q, %v, want %q or a refusal", key, what, got, err, want)
+		}
+	}
+	for index := uint64(1); index <= high; index++ {
+		var got raft.Log
+		err := l.GetLog(index, &got)
+		if err == nil {
+			if want := entry(index, got.Term); !bytes.Equal(got.Data, want.Data) || got.Index != index || got.Type != want.Type || got.Term != 1 && index < high {
+				t.Fatalf("GetLog(%d) with %s is not what was stored", index, what)
+			}
+		} else if disk.IsDamaged(err) {
+			refused = true
+		} else if !errors.Is(err, raft.ErrLogNotFound) { // a leader then sends a snapshot, and a node that needs the entry reports an error
+			t.Errorf("GetLog(%d) with %s = %v, want the entry or a damaged file", index, what, err)
+		}
+	}
+	return refused
+}

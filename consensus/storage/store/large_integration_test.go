@@ -1,0 +1,179 @@
+//go:build integration
+
+package store
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+	"math/rand/v2"
+	"runtime"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/hutong-project/hutong/trust"
+)
+
+// Pebble v2.1.7 charges its memtables to the cache (DB.newMemTable). A cache that is smaller than they are keeps no block.
+func TestSmallCacheStillCaches(t *testing.T) {
+	cfg := openAt(t, vfs.NewMem()).cfg
+	cfg.FS, cfg.Cache = vfs.NewMem(), 8<<20
+	s, err := Open(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { s.Close() })
+	for position := range uint64(3 * memTableSize / 4000) { // lets the memtables reach their full size
+		b := s.NewBatch()
+		b.Set(PartKey("310000", position, 0), make([]byte, 4000))
+		if err := b.Commit(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	v := settled(t, s)
+	_, missed := blocksRead(s, func() {
+		for i := range uint64(1000) {
+			if _, err := v.Load(PartKey("310000", i%10*100, 0)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+	if missed > 500 {
+		t.Errorf("1000 reads of 10 keys missed the cache %d times, want a few", missed)
+	}
+}
+
+// One filter for this many keys would be larger than a shard, and every look-up would read it again.
+func TestFiltersStayInTheCache(t *testing.T) {
+	const events, asked = 1_800_000, 1000
+	s := openWithSmallShards(t)
+	subject := func(n uint64) (s trust.Subject) {
+		binary.BigEndian.PutUint64(s[:], n*(math.MaxUint64/(2*events)))
+		return s
+	}
+	if err := s.Fill("events", func(put func(key, value []byte)) {
+		for n := range uint64(events) {
+			put(EventKey("310000", 1, subject(2*n), "police", n, 0), nil)
+		}
+	}); err != nil {
+		t.Fatal(err)
+	}
+	v := settled(t, s)
+	ask := func() {
+		for i := range uint64(asked) {
+			n, found := i*(2*events/asked)+i%2, uint64(0)
+			if err := v.ScanPrefix(EventPrefix("310000", 1, subject(n)), func(_, _ []byte) error { found++; return nil }); err != nil || found != 1-n%2 {
+				t.Fatalf("subject %d: %d events, %v, want %d", n, found, err, 1-n%2)
+			}
+		}
+	}
+	ask()
+	if _, missed := blocksRead(s, ask); missed > asked/100 {
+		t.Errorf("repeating %d look-ups missed the cache %d times, want hardly ever", asked, missed)
+	}
+}
+
+// A value that is larger than a shard is never cached. The keys before it must not be read with it.
+func TestLargeValuesDoNotSlowOtherKeys(t *testing.T) {
+	s := openWithSmallShards(t)
+	large := make([]byte, 2*minShard)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(large)
+	tables := []byte{tableList, tableFacts}
+	b := s.NewBatch()
+	for _, table := range tables {
+		b.Set([]byte{table - 1, 1}, []byte{1})
+		b.Set([]byte{table, 1}, large)
+	}
+	if err := b.Commit(); err != nil {
+		t.Fatal(err)
+	}
+	v := settled(t, s)
+	for _, table := range tables {
+		ask := func() {
+			for i := range byte(99) {
+				if got, err := v.Load([]byte{table - 1, i % 3}); err != nil || (got != nil) != (i%3 == 1) {
+					t.Fatalf("Load(key %d before table %c) = %v, %v", i%3, table, got, err)
+				}
+			}
+		}
+		ask()
+		if _, missed := blocksRead(s, ask); missed > 10 {
+			t.Errorf("repeating 99 reads before table %c missed the cache %d times, want hardly ever", table, missed)
+		}
+	}
+}
+
+// A snapshot of 200,000 events is sent and received in constant memory.
+func TestArchiveInConstantMemory(t *testing.T) {
+	from, to := openAt(t, Disk, t.TempDir()), openAt(t, Disk, t.TempDir())
+	value := bytes.Repeat([]byte("x"), 120)
+	random := rand.New(rand.NewPCG(1, 1))
+	for index := uint64(1); index <= 200; index++ {
+		b := from.NewBatch()
+		for i := range uint32(1000) {
+			var subject trust.Subject
+			for j := range subject {
+				subject[j] = byte(random.Uint32())
+			}
+			for j := range value {
+				value[j] = byte(random.Uint32())
+			}
+			b.Set(EventKey("310000", 1, subject, "police", index, i), value)
+		}
+		b.SetApplied(index, 1)
+		if err := b.Commit(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c, err := from.Checkpoint()
+	if err != nil {
+		t.Fatal(err)
+	}
+	archive := c.Reader()
+	defer archive.Close()
+	var before runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&before)
+	in := &peak{r: archive, from: before.HeapAlloc}
+	if err := to.Restore(in); err != nil {
+		t.Fatal(err)
+	}
+	if size := c.Header().Size; size < 20<<20 {
+		t.Fatalf("the archive has %d bytes: the test shows nothing", size)
+	}
+	if most := uint64(16 << 20); in.most > most {
+		t.Errorf("restoring %d bytes took %d of memory, want %d at most", c.Header().Size, in.most, most)
+	}
+	if got, want := appliedOf(t, to), uint64(200); got != want {
+		t.Errorf("applied after the restore = %d, want %d", got, want)
+	}
+}
+
+// peak records the maximum live heap above from while r is read.
+type peak struct {
+	r          interface{ Read([]byte) (int, error) }
+	from, most uint64
+	read, next int
+}
+
+func (p *peak) Read(b []byte) (int, error) {
+	n, err := p.r.Read(b)
+	if p.read += n; p.read >= p.next {
+		p.next = p.read + 4<<20
+		var now runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&now)
+		if now.HeapAlloc > p.from {
+			p.most = max(p.most, now.HeapAlloc-p.from)
+		}
+	}
+	return n, err
+}
+
+// openWithSmallShards opens a store as on 12 cores, where the default cache has its smallest shards, of 3.3 MiB.
+func openWithSmallShards(t *testing.T) *Store {
+	t.Helper()
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(12))
+	return openAt(t, vfs.NewMem())
+}
