@@ -1,4 +1,4 @@
-package drafts_test
+package coordinator_test
 
 import (
 	"context"

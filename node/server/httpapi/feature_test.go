@@ -1,4 +1,4 @@
-package feature_test
+package httpapi_test
 
 import (
 	"net/http"
@@ -11,11 +11,9 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 )
 
-func TestMain(m *testing.M) { apitest.Main(m) }
-
 // TestExampleIsServed serves the feature that docs/develop/first-change.md shows.
 func TestExampleIsServed(t *testing.T) {
-	source := apitest.Must[[]byte](t)(os.ReadFile("testdata/anchors/anchors.go"))
+	source := apitest.Must[[]byte](t)(os.ReadFile("../feature/testdata/anchors/anchors.go"))
 	page := apitest.Must[[]byte](t)(os.ReadFile("../../../docs/develop/first-change.md"))
 	if !strings.Contains(string(page), "```go\n"+string(source)+"```") {
 		t.Error("first-change.md differs from testdata/anchors/anchors.go")

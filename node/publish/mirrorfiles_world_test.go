@@ -1,4 +1,4 @@
-package mirrorfiles_test
+package publish_test
 
 import (
 	"cmp"
@@ -16,15 +16,12 @@ import (
 	"github.com/hutong-project/hutong/consensus/standalone"
 	"github.com/hutong-project/hutong/federation/files"
 	"github.com/hutong-project/hutong/node/publish/mirrorfiles"
-	"github.com/hutong-project/hutong/node/testbed/apitest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/offline/delta"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
-
-func TestMain(m *testing.M) { apitest.Main(m) }
 
 const day = 86400
 

@@ -1,4 +1,4 @@
-package operate_test
+package httpapi_test
 
 import (
 	"context"
@@ -12,7 +12,6 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/security/access"
-	"github.com/hutong-project/hutong/node/server/operate"
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
@@ -128,7 +127,7 @@ func TestMembers(t *testing.T) {
 				apitest.WantProblem(t, f.Send(bad).Result(), http.StatusBadRequest, "malformed")
 			}
 			large := test.send
-			large.Body = `{"id":"` + strings.Repeat("n", operate.MaxMemberBody) + `"}`
+			large.Body = `{"id":"` + strings.Repeat("n", 4<<10) + `"}` // the routes accept 4 KiB
 			apitest.WantProblem(t, f.Send(large).Result(), http.StatusRequestEntityTooLarge, "too-large")
 		}
 		if c.asked != nil {

@@ -1,4 +1,4 @@
-package route
+package httpapi_test
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/server/route"
 )
 
 // TestUnknownOutcomeStaysUnknown checks that the cause of an unknown outcome does not change the response.
@@ -14,7 +15,7 @@ func TestUnknownOutcomeStaysUnknown(t *testing.T) {
 		consensus.ErrStopped, consensus.ErrClosed, consensus.ErrNoLeader, consensus.ErrBusy, context.DeadlineExceeded,
 	} {
 		err := fmt.Errorf("appending: %w: %w", consensus.ErrUnknownOutcome, why)
-		if p, log := ProblemOf(err); p.Code != "unknown-outcome" || p.Status != 503 || log {
+		if p, log := route.ProblemOf(err); p.Code != "unknown-outcome" || p.Status != 503 || log {
 			t.Errorf("problemOf(%v) = %d %s, logged %v, want 503 %s", err, p.Status, p.Code, log, "unknown-outcome")
 		}
 	}

@@ -1,4 +1,4 @@
-package mirrorfiles_test
+package publish_test
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package local
+package records_test
 
 import (
 	"errors"
@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/cryptfs"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/records/ledger"
+	"github.com/hutong-project/hutong/node/records/local"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -26,7 +27,7 @@ func TestCrashDuringRewrite(t *testing.T) {
 	var crashes []crash
 	var synced atomic.Int64
 	disk, log, id := vfs.NewCrashableMem(), slog.New(slog.DiscardHandler), ledger.Shelf{Kind: ledger.Verdicts, Day: 20000}
-	s := Open(cryptfs.Database{Disk: errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+	s := local.Open(cryptfs.Database{Disk: errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if n := synced.Load(); n > 0 && op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
 			mu.Lock()
 			defer mu.Unlock()
@@ -39,13 +40,13 @@ func TestCrashDuringRewrite(t *testing.T) {
 		_, err := s.Write(map[ledger.Shelf][]wire.Use{id: {{Time: id.Day.First() + trust.Time(synced.Load())}}})
 		return nil, errors.Join(err, s.Sync())
 	}
-	edit := Edit{Sender: func(*ledger.Row) string { return "sender" }, Before: add}
+	edit := local.Edit{Sender: func(*ledger.Row) string { return "sender" }, Before: add}
 	_, err := add(false)
 	if err := errors.Join(err, s.Rewrite(t.Context(), id, edit), s.Rewrite(t.Context(), id, edit), s.Close(false)); err != nil || len(crashes) < 20 {
 		t.Fatalf("%d crashes, %v", len(crashes), err)
 	}
 	for i, c := range crashes {
-		again, rows := Open(cryptfs.Database{Disk: c.disk}, "records", log), int64(0)
+		again, rows := local.Open(cryptfs.Database{Disk: c.disk}, "records", log), int64(0)
 		for _, damage := range again.Rows(id, ledger.Key{}, ledger.EndKey) {
 			rows, err = rows+1, errors.Join(err, damage)
 		}

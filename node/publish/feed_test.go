@@ -1,4 +1,4 @@
-package feed_test
+package publish_test
 
 import (
 	"context"
@@ -13,8 +13,6 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
-
-func TestMain(m *testing.M) { apitest.Main(m) }
 
 // A polledReader calls waiting when a request begins to wait.
 type polledReader struct {

@@ -1,4 +1,4 @@
-package overview_test
+package coordinator_test
 
 import (
 	"slices"

@@ -1,4 +1,4 @@
-package lists_test
+package publish_test
 
 import (
 	"testing"

@@ -1,3 +1,0 @@
-package operate
-
-const MaxMemberBody = maxMemberBody
