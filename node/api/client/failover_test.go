@@ -35,40 +35,43 @@ func TestVerifyFailsOver(t *testing.T) {
 	}
 	for name, fail := range failures {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			a, b, good := newMirror(t), newMirror(t), newMirror(t)
-			cfg := Config{Patience: 5 * hasty}
-			running := near(t, cfg, a, b, good)
-			fail(a)
-			fail(b)
-			verifies(t, running, verdict.Valid)
-			verifies(t, open(t, cfg, a, b, good), verdict.Valid)
+			inFakeTime(t, func(t *testing.T) {
+				a, b, good := newMirror(t), newMirror(t), newMirror(t)
+				cfg := Config{Patience: 5 * hasty}
+				running := near(t, cfg, a, b, good)
+				fail(a)
+				fail(b)
+				verifies(t, running, verdict.Valid)
+				verifies(t, open(t, cfg, a, b, good), verdict.Valid)
+			})
 		})
 	}
 }
 
 func TestCallThatHangsGetsHalfOfTheTime(t *testing.T) {
-	t.Parallel()
-	c := near(t, Config{}, newNode(t).does(hangs), newNode(t))
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-	defer cancel()
-	if _, err := c.Verify(ctx, verdict.Request{}); err != nil {
-		t.Errorf("Verify() = %v, want the second node's verdict", err)
-	}
+	inFakeTime(t, func(t *testing.T) {
+		c := near(t, Config{}, newNode(t).does(hangs), newNode(t))
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		if _, err := c.Verify(ctx, verdict.Request{}); err != nil {
+			t.Errorf("Verify() = %v, want the second node's verdict", err)
+		}
+	})
 }
 
 func TestSlowCallIsNotRepeated(t *testing.T) {
-	t.Parallel()
-	slow, other := newNode(t), newNode(t)
-	slow.does(func(w http.ResponseWriter, r *http.Request) {
-		for before := slow.contacts(); slow.contacts() < before+2 && r.Context().Err() == nil; { // until the client has probed twice
-			<-time.After(hasty)
+	inFakeTime(t, func(t *testing.T) {
+		slow, other := newNode(t), newNode(t)
+		slow.does(func(w http.ResponseWriter, r *http.Request) {
+			for before := slow.contacts(); slow.contacts() < before+2 && r.Context().Err() == nil; { // until the client has probed twice
+				<-time.After(hasty)
+			}
+			judges(verdict.Valid)(w, r)
+		})
+		if verifies(t, near(t, Config{Patience: 400 * time.Millisecond}, slow, other), verdict.Valid); other.called() != 0 {
+			t.Error("a call to a slow node went to another one too")
 		}
-		judges(verdict.Valid)(w, r)
 	})
-	if verifies(t, near(t, Config{Patience: 400 * time.Millisecond}, slow, other), verdict.Valid); other.called() != 0 {
-		t.Error("a call to a slow node went to another one too")
-	}
 }
 
 func TestFinalAnswers(t *testing.T) {
@@ -100,35 +103,39 @@ func TestStaleEverywhere(t *testing.T) {
 }
 
 func TestRefusalDoesNotEndTheWaitForASlowAddress(t *testing.T) {
-	t.Parallel()
-	slow := newNode(t)
-	slow.with(func() { slow.delay = 900 * time.Millisecond })
-	verifies(t, open(t, Config{Patience: 300 * time.Millisecond}, newMirror(t).does(refuses(503, "not-ready")), slow), verdict.Valid)
+	inFakeTime(t, func(t *testing.T) {
+		slow := newNode(t)
+		slow.with(func() { slow.delay = 900 * time.Millisecond })
+		verifies(t, open(t, Config{Patience: 300 * time.Millisecond}, newMirror(t).does(refuses(503, "not-ready")), slow), verdict.Valid)
+	})
 }
 
 func TestPrefersNearAndFresh(t *testing.T) {
-	in := func(region string, fresh bool) *site { return newSite(t, api.Responder{Region: region, Fresh: fresh}) }
-	far, city, cutOff := in("330200", true), in("330100", true), in("330106", false)
-	if verifies(t, open(t, Config{Region: "330106"}, far, cutOff, city), verdict.Valid); city.called() != 1 {
-		t.Error("the fresh address in the caller's city was not chosen")
-	}
-	far.with(func() { far.delay = 500 * time.Millisecond })
-	c := open(t, Config{}, far, city)
-	settle(t, c)
-	c.book.used = true
-	if verifies(t, c, verdict.Valid); city.called() != 2 {
-		t.Error("the address with the shorter round trip was not chosen")
-	}
+	inFakeTime(t, func(t *testing.T) {
+		in := func(region string, fresh bool) *site { return newSite(t, api.Responder{Region: region, Fresh: fresh}) }
+		far, city, cutOff := in("330200", true), in("330100", true), in("330106", false)
+		if verifies(t, open(t, Config{Region: "330106"}, far, cutOff, city), verdict.Valid); city.called() != 1 {
+			t.Error("the fresh address in the caller's city was not chosen")
+		}
+		far.with(func() { far.delay = 500 * time.Millisecond })
+		c := open(t, Config{}, far, city)
+		settle(t, c)
+		c.book.used = true
+		if verifies(t, c, verdict.Valid); city.called() != 2 {
+			t.Error("the address with the shorter round trip was not chosen")
+		}
+	})
 }
 
 func TestRecoveredAddressIsUsedAgain(t *testing.T) {
-	t.Parallel()
-	own, other := newMirror(t), newNode(t)
-	c := near(t, Config{Patience: 10 * hasty}, own, other)
-	own.with(func() { own.hung = true })
-	eventually(t, c, func() bool { return other.called() > 0 })
-	own.with(func() { own.hung, own.calls = false, nil })
-	eventually(t, c, func() bool { return own.called() > 0 })
+	inFakeTime(t, func(t *testing.T) {
+		own, other := newMirror(t), newNode(t)
+		c := near(t, Config{Patience: 10 * hasty}, own, other)
+		own.with(func() { own.hung = true })
+		eventually(t, c, func() bool { return other.called() > 0 })
+		own.with(func() { own.hung, own.calls = false, nil })
+		eventually(t, c, func() bool { return own.called() > 0 })
+	})
 }
 
 func TestFirstCallDoesNotProbe(t *testing.T) {
@@ -155,55 +162,57 @@ func TestCloseEndsTheProbes(t *testing.T) {
 }
 
 func TestNoCallFailsWhileOneIsLeft(t *testing.T) {
-	t.Parallel()
-	var sites []*site
-	for range 16 {
-		sites = append(sites, newMirror(t))
-	}
-	c := near(t, Config{Patience: 10 * hasty}, sites...)
-	for i, s := range sites[:15] {
-		var callers sync.WaitGroup
-		for range 8 {
-			callers.Go(func() {
-				if _, err := c.Verify(t.Context(), verdict.Request{}); err != nil {
-					t.Errorf("Verify() while mirror %d dies = %v", i, err)
-				}
-			})
+	inFakeTime(t, func(t *testing.T) {
+		var sites []*site
+		for range 16 {
+			sites = append(sites, newMirror(t))
 		}
-		if i%7 == 0 {
-			s.with(func() { s.hung = true })
-		} else {
-			s.kill()
+		c := near(t, Config{Patience: 10 * hasty}, sites...)
+		for i, s := range sites[:15] {
+			var callers sync.WaitGroup
+			for range 8 {
+				callers.Go(func() {
+					if _, err := c.Verify(t.Context(), verdict.Request{}); err != nil {
+						t.Errorf("Verify() while mirror %d dies = %v", i, err)
+					}
+				})
+			}
+			if i%7 == 0 {
+				s.with(func() { s.hung = true })
+			} else {
+				s.kill()
+			}
+			callers.Wait()
 		}
-		callers.Wait()
-	}
+	})
 }
 
 func TestLiveCodeIsSpentOnce(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct {
-		fail   func(*site)
-		second int
-	}{
-		"refused":         {(*site).kill, 1},
-		"no leader":       {func(s *site) { s.does(refuses(503, "no-leader")) }, 1},
-		"no audit log":    {func(s *site) { s.does(refuses(503, "audit-unavailable")) }, 1},
-		"unknown outcome": {func(s *site) { s.does(refuses(503, "unknown-outcome")) }, 0},
-		"reset":           {func(s *site) { s.does(resets) }, 0},
-		"silent after it": {func(s *site) {
-			s.does(func(w http.ResponseWriter, r *http.Request) { s.with(func() { s.hung = true }); hangs(w, r) })
-		}, 0},
-	} {
-		first, second := newNode(t), newNode(t)
-		client := near(t, Config{}, first, second)
-		client.Close() // a connection that has just died would leave the outcome unknown
-		c.fail(first)
-		ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
-		_, err := client.VerifyAs(ctx, "token", verdict.Request{Credential: "code", Purpose: "p"})
-		if cancel(); second.called() != c.second || (err == nil) != (c.second == 1) {
-			t.Errorf("%s: VerifyAs() = %v with %d calls of the second node, want %d", name, err, second.called(), c.second)
+	inFakeTime(t, func(t *testing.T) {
+		for name, c := range map[string]struct {
+			fail   func(*site)
+			second int
+		}{
+			"refused":         {(*site).kill, 1},
+			"no leader":       {func(s *site) { s.does(refuses(503, "no-leader")) }, 1},
+			"no audit log":    {func(s *site) { s.does(refuses(503, "audit-unavailable")) }, 1},
+			"unknown outcome": {func(s *site) { s.does(refuses(503, "unknown-outcome")) }, 0},
+			"reset":           {func(s *site) { s.does(resets) }, 0},
+			"silent after it": {func(s *site) {
+				s.does(func(w http.ResponseWriter, r *http.Request) { s.with(func() { s.hung = true }); hangs(w, r) })
+			}, 0},
+		} {
+			first, second := newNode(t), newNode(t)
+			client := near(t, Config{}, first, second)
+			client.Close() // a connection that has just died would leave the outcome unknown
+			c.fail(first)
+			ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
+			_, err := client.VerifyAs(ctx, "token", verdict.Request{Credential: "code", Purpose: "p"})
+			if cancel(); second.called() != c.second || (err == nil) != (c.second == 1) {
+				t.Errorf("%s: VerifyAs() = %v with %d calls of the second node, want %d", name, err, second.called(), c.second)
+			}
 		}
-	}
+	})
 }
 
 // A refusal would tell the caller that nothing was logged, although the first node may have logged it.

@@ -9,16 +9,28 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/testbed/memnet"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A site is a node or mirror on a real socket. It misbehaves on demand.
+// network carries the connections of the test that runs inFakeTime. It is nil for the others, which use real sockets.
+var network *memnet.Network
+
+// inFakeTime runs a test whose result depends on how long the client waits.
+func inFakeTime(t *testing.T, test func(*testing.T)) {
+	network = memnet.New()
+	defer func() { network = nil }()
+	synctest.Test(t, test)
+}
+
+// A site is a node or mirror. It misbehaves on demand.
 type site struct {
 	*httptest.Server
 
@@ -34,7 +46,12 @@ type site struct {
 
 func newSite(t *testing.T, self api.Responder) *site {
 	s := &site{list: api.AddressList{Self: self, Addresses: []api.Address{}}, handle: judges(verdict.Valid)}
-	s.Server = httptest.NewServer(s)
+	if network == nil {
+		s.Server = httptest.NewServer(s)
+	} else {
+		s.Server = network.Server(s)
+		s.Start()
+	}
 	t.Cleanup(s.kill)
 	return s
 }
@@ -148,6 +165,9 @@ func openAt(t *testing.T, cfg Config, addresses ...string) *Client {
 	if cfg.Patience == 0 {
 		cfg.Patience = unhurried
 	}
+	if network != nil {
+		cfg.HTTP = &http.Client{Transport: &http.Transport{DialContext: network.DialContext}}
+	}
 	c := trusttest.Must(New(strings.Join(addresses, ","), cfg))
 	t.Cleanup(c.Close)
 	return c
@@ -181,10 +201,10 @@ func verifies(t *testing.T, c *Client, want verdict.Result) {
 	}
 }
 
-// eventually verifies until done.
+// eventually verifies until done. It needs fake time.
 func eventually(t *testing.T, c *Client, done func() bool) {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); !done(); {
+	for end := time.Now().Add(time.Minute); !done(); time.Sleep(hasty) {
 		if verifies(t, c, verdict.Valid); time.Now().After(end) {
 			t.Fatal("the client never changed its address")
 		}

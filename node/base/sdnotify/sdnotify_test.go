@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -191,16 +192,15 @@ func TestHungCheck(t *testing.T) {
 func TestStartingAsksAgainUpToItsLimit(t *testing.T) {
 	m := inFolder(t)
 	s := m.connect()
-	opened := s.starting(time.Millisecond, time.Minute, 50*time.Millisecond)
-	m.want("STATUS=opening the registry\nEXTEND_TIMEOUT_USEC=60000000")
-	m.want("STATUS=opening the registry\nEXTEND_TIMEOUT_USEC=60000000")
-	deadline := time.Now().Add(10 * time.Second)
-	for m.next(200*time.Millisecond) != "" {
-		if time.Now().After(deadline) {
-			t.Fatal("it still asks for time 10s after its limit of 50ms")
-		}
+	synctest.Test(t, func(*testing.T) {
+		defer s.starting(time.Second, time.Minute, 2500*time.Millisecond)()
+		time.Sleep(5 * time.Second)
+	})
+	for range 3 {
+		m.want("STATUS=opening the registry\nEXTEND_TIMEOUT_USEC=60000000")
 	}
-	opened()
+	s.send("END")
+	m.want("END")
 }
 
 // TestUnwatched: without a watchdog, or with one for another process, READY=1 is all there is.
