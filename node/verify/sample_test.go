@@ -1,4 +1,4 @@
-package sample_test
+package verify_test
 
 import (
 	"context"
