@@ -28,26 +28,47 @@ type Description struct {
 		Responses   map[string]struct{ Content map[string]*bodySchema }
 	}
 	Components struct{ Schemas map[string]*jsonschema.Schema }
+
+	// bodies has a member for each bodySchema. They are resolved together, because resolving the components again for each would take
+	// longer than the tests.
+	bodies *jsonschema.Resolved
 }
 
 type bodySchema struct {
 	Schema *jsonschema.Schema
 	Line   *jsonschema.Schema `json:"x-itemSchema"` // of each line of a stream
 
-	once     sync.Once
-	resolved *jsonschema.Resolved
-	err      error
+	member string // in Description.bodies
 }
 
-// Describe parses an OpenAPI document.
+// Describe parses an OpenAPI document. It fails if the JSON or one of its schemas is malformed.
 func Describe(document []byte) (*Description, error) {
 	d := new(Description)
 	err := json.Unmarshal(bytes.ReplaceAll(document, []byte("#/components/schemas/"), []byte("#/$defs/")), d)
+	if err != nil {
+		return nil, err
+	}
 	for _, s := range d.Components.Schemas {
 		if s.AdditionalProperties == nil {
 			s.AdditionalProperties = &jsonschema.Schema{Not: new(jsonschema.Schema)}
 		}
 	}
+	all := &jsonschema.Schema{Defs: d.Components.Schemas, Properties: map[string]*jsonschema.Schema{}}
+	add := func(content map[string]*bodySchema) {
+		for _, b := range content {
+			b.member = "body" + strconv.Itoa(len(all.Properties))
+			all.Properties[b.member] = cmp.Or(b.Line, b.Schema)
+		}
+	}
+	for _, methods := range d.Paths {
+		for _, operation := range methods {
+			add(operation.RequestBody.Content)
+			for _, response := range operation.Responses {
+				add(response.Content)
+			}
+		}
+	}
+	d.bodies, err = all.Resolve(nil)
 	return d, err
 }
 
@@ -97,20 +118,12 @@ func (d *Description) FitsResponse(pattern string, code int, kind string, body [
 }
 
 func (b *bodySchema) validate(d *Description, texts ...[]byte) error {
-	b.once.Do(func() {
-		schema := *cmp.Or(b.Line, b.Schema)
-		schema.Defs = d.Components.Schemas
-		b.resolved, b.err = schema.CloneSchemas().Resolve(nil)
-	})
-	if b.err != nil {
-		return b.err
-	}
 	for _, text := range texts {
 		var value any
 		if err := json.Unmarshal(text, &value); err != nil {
 			return err
 		}
-		if err := b.resolved.Validate(value); err != nil {
+		if err := d.bodies.Validate(map[string]any{b.member: value}); err != nil {
 			return err
 		}
 	}
