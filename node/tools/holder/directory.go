@@ -22,9 +22,11 @@ const (
 	masterName = "holder.json"
 	recordName = "record"
 
-	rounds    = 200_000 // of PBKDF2-HMAC-SM3
 	maxRounds = 10_000_000
 )
+
+// rounds is the cost of PBKDF2-HMAC-SM3 for a new directory. Only tests change it.
+var rounds = 200_000
 
 // A masterFile contains the master keys, wrapped under a passphrase or by a device.
 type masterFile struct {
