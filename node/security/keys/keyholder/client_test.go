@@ -75,7 +75,11 @@ func TestBadHolders(t *testing.T) {
 		"other role":    answers(frame.OK, fileOf(RoleList)),
 	} {
 		var observed []error
-		c := fake(t, Config{Timeout: 50 * time.Millisecond, Observe: func(_ string, _ time.Duration, err error) { observed = append(observed, err) }}, b)
+		timeout, hangs := time.Minute, name == "silent" || name == "stalls" // a timeout would hide a wrong answer that is accepted
+		if hangs {
+			timeout = 50 * time.Millisecond
+		}
+		c := fake(t, Config{Timeout: timeout, Observe: func(_ string, _ time.Duration, err error) { observed = append(observed, err) }}, b)
 		key := trusttest.Must(c.Open(fileOf(RoleHead)))
 		for i, err := range []error{
 			errOf(key.Sign(message)), errOf(key.DeriveKey("a")), errOf(c.Unwrap(fileOf(RoleSecret))), errOf(c.Generate(RoleHead, "")),
@@ -85,7 +89,7 @@ func TestBadHolders(t *testing.T) {
 				t.Errorf("%s: call %d = %v, observed %v, want ErrUnavailable", name, i, err, observed[i])
 			}
 		}
-		if (name == "silent" || name == "stalls") && c.takeIdle() != nil {
+		if hangs && c.takeIdle() != nil {
 			t.Errorf("%s: a late answer could reach the next call", name)
 		}
 	}
