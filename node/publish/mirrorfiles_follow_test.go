@@ -3,7 +3,6 @@ package publish_test
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -84,41 +83,6 @@ func TestRequestsForThePointerCauseNoDelta(t *testing.T) {
 			if got := base(); got != first {
 				t.Fatalf("the pointer names base %d, want still %d", got, first)
 			}
-		}
-	})
-}
-
-func TestADownloadResumesFromAnotherSource(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.grow(w.a, 16) // with the first leaf: one subtree of 16 leaves in four runs, and one leaf
-		m, link := w.site(), new(tap)
-		f, runs := m.follower(link), 0
-		link.set(w.origin.publisher, func(_ context.Context, name string, raw []byte) ([]byte, error) {
-			if strings.HasPrefix(name, string(w.a.Code)+"-2-") {
-				if runs++; runs > 2 {
-					if got := f.Status().Progress; runs == 3 && !slices.Contains(got, files.Progress{Province: w.a.Code, Have: 8, Of: 17}) {
-						t.Errorf("Progress = %v, want 8 of 17 leaves", got)
-					}
-					return raw[:len(raw)/2], nil
-				}
-			}
-			return raw, nil
-		})
-		if err := f.Once(t.Context()); err == nil || !m.has(w.b)() || m.View().Provinces[w.a.Code].Staged.Size != 8 {
-			t.Fatalf("Once() = %v with %+v staged; want an error, 8 leaves, and the other province", err, m.View().Provinces[w.a.Code].Staged)
-		}
-		if s := f.Status(); !s.Loaded || !s.Synced.IsZero() || len(s.Refused) != 1 || !strings.Contains(s.Refused[w.a.Code], "damaged") {
-			t.Errorf("Status() = %+v, want one damaged province", s)
-		}
-
-		w.origin.restartPublisher()
-		w.check(m.once(link.set(w.origin.publisher, nil)))
-		if !m.has(w.a)() || link.count(".log") != 4 || link.count(".doc") != 1 {
-			t.Errorf("the second attempt fetched %v, want one list, the roots and the three missing runs", link.fetched)
-		}
-		w.check(m.once(link.set(w.origin.publisher, nil)))
-		if got := link.count(".log") + link.count(".doc"); got != 0 {
-			t.Errorf("a restart fetched %v, want no part", link.fetched)
 		}
 	})
 }

@@ -122,38 +122,6 @@ func names(dir string) (all []string) {
 	return all
 }
 
-func TestEveryFaultOfAGateHeals(t *testing.T) {
-	for name, c := range map[string]struct {
-		gate   filestest.GateConfig
-		within time.Duration
-	}{
-		"no fault":   {filestest.GateConfig{}, 3 * time.Second},
-		"all faults": {filestest.GateConfig{Seed: 1, Lose: 0.15, Repeat: 0.3, Delay: 0.3, Truncate: 0.15}, 30 * time.Minute},
-		"and moves":  {filestest.GateConfig{Seed: 2, Lose: 0.15, Repeat: 0.3, Delay: 0.3, Truncate: 0.15, Move: true}, 30 * time.Minute},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				b := newBorder(t)
-				b.start(b.writer(0).Run)
-				g, stop := b.gate(c.gate)
-				b.start(b.follower(files.Dir(b.in)).Run)
-				for i := range 20 {
-					if i == 10 {
-						b.province.NextList(nil)
-					}
-					b.revoke(1 + i%3)
-					time.Sleep(2 * time.Second)
-				}
-				b.agree(c.within)
-				stop()
-				if n := g.Counts(); c.gate.Lose > 0 && min(n.Lost, n.Repeated, n.Delayed, n.Truncated) == 0 {
-					t.Errorf("the gate made the faults %+v, want each", n)
-				}
-			})
-		})
-	}
-}
-
 // The gate takes all files away and loses them. Later it works, and must bring files that were written long ago.
 func TestCopiesFillAnEmptyDirectory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

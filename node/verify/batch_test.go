@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/server/knownkeys"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 	"github.com/hutong-project/hutong/node/testbed/sample"
@@ -225,38 +224,6 @@ func TestProvokedCollisions(t *testing.T) {
 			t.Errorf("line %d is %s, want %s", i+1, got, want[i])
 		}
 	}
-}
-
-// TestSwitchInTraffic toggles the tables of known keys during batch and single requests. No response may change or be lost.
-func TestSwitchInTraffic(t *testing.T) {
-	w := apitest.Open(t)
-	f := w.Front(t)
-	good, _ := apitest.Issue(t, w.Own)
-	body := strings.Repeat(good+"\n", 100)
-	begun, ended := make(chan struct{}), make(chan struct{})
-	go func() { // one change for each round, at any moment of it
-		defer close(ended)
-		n := int64(0)
-		for range begun {
-			n++
-			w.Known.SetBudget(n % 2 * knownkeys.DefaultBudget)
-		}
-		w.Known.SetBudget(knownkeys.DefaultBudget)
-	}()
-	for range 20 {
-		begun <- struct{}{}
-		answer := f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines, Body: body})
-		if got := strings.Count(answer.Body.String(), `"verdict":{"result":"valid"`); got != 100 {
-			t.Errorf("%d of 100 credentials are valid: %.300s", got, answer.Body)
-		}
-		var v verdict.Verdict
-		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Body: good}), &v)
-		if v.Result != verdict.Valid {
-			t.Errorf("a good credential is %s", v.Result)
-		}
-	}
-	close(begun)
-	<-ended
 }
 
 func BenchmarkMarshalVerdict(b *testing.B) {

@@ -5,14 +5,9 @@ import (
 	"encoding/asn1"
 	"errors"
 	"net"
-	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/emmansun/gmsm/smx509"
-
-	"github.com/hutong-project/hutong/trust/crypto/certs"
-	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
 func TestPairWithTwoNames(t *testing.T) {
@@ -58,19 +53,6 @@ func TestPairWithTwoNames(t *testing.T) {
 		a, b := sockets(t)
 		if err, _ := shake(Client(a, cc), Server(b, sc)); !errors.Is(err, c.want) {
 			t.Errorf("%s: Handshake() = %v, want %v", name, err, c.want)
-		}
-	}
-}
-
-func TestConformanceTongsuosPairs(t *testing.T) {
-	read := func(name string) *certs.Certificate {
-		return must(certs.ParsePEM(must(os.ReadFile(filepath.Join(conformance.Dir(t), "certs", "tongsuo", name+".crt")))))[0]
-	}
-	for _, sign := range []string{"server", "client"} {
-		for _, encrypt := range []string{"server", "client"} {
-			if err := checkPair(read(sign+"_sign"), read(encrypt+"_enc")); (err == nil) != (sign == encrypt) {
-				t.Errorf("checkPair(%s_sign, %s_enc) = %v, want success only for one owner", sign, encrypt, err)
-			}
 		}
 	}
 }

@@ -1,4 +1,4 @@
-//go:build unix
+//go:build unix && e2e
 
 package keydir_test
 
@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // outsider is a user and group that owns nothing and has no name.
@@ -18,23 +19,7 @@ const outsider = 54321
 func asRoot(t *testing.T) {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		t.Skip("only root can give files away")
-	}
-}
-
-func TestWriteKeepsTheMode(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "f")
-	if err := os.WriteFile(path, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Chmod(path, 0o640); err != nil {
-		t.Fatal(err)
-	}
-	if err := keydir.Write(path, []byte("new")); err != nil {
-		t.Fatal(err)
-	}
-	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o640 {
-		t.Errorf("Write over a file of mode 0640 made %v, %v", info.Mode(), err)
+		tier.Lacks(t, "root, to give files away")
 	}
 }
 

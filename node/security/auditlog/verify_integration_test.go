@@ -1,0 +1,80 @@
+//go:build integration
+
+package auditlog
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestTamperingIsNamed(t *testing.T) {
+	edit := func(n uint64, f func([]string) []string) func(*site) { return func(s *site) { s.edit(n, f) } }
+	drop := func(n uint64, from, to int) func(*site) {
+		return edit(n, func(l []string) []string { return slices.Delete(l, from, to) })
+	}
+	remove := func(n uint64) func(*site) { return func(s *site) { check(os.Remove(s.path(n))) } }
+	for name, c := range map[string]struct {
+		do   func(*site)
+		want Code
+	}{
+		"entry out":             {drop(2, 2, 3), LineRemoved},
+		"seal out":              {drop(2, 3, 4), LineRemoved},
+		"header out":            {drop(1, 0, 1), LineRemoved},
+		"end of a segment out":  {drop(2, 6, 10), LineRemoved},
+		"changed":               {edit(2, func(l []string) []string { l[2] = strings.Replace(l[2], "entries 1 ", "entries 1 AAAA", 1); return l }), LineChanged},
+		"changed and rechained": {edit(3, func(l []string) []string { l[2] = l[4]; return rechain(l) }), LineChanged},
+		"swapped":               {edit(2, func(l []string) []string { l[2], l[6] = l[6], l[2]; return l }), LinesReordered},
+		"repeated":              {edit(2, func(l []string) []string { return slices.Insert(l, 2, l[2]) }), LinesReordered},
+		"seals replaced":        {edit(3, func(l []string) []string { return rechain(append(l[:2:2], slices.Repeat(l[2:3], 9)...)) }), Rewritten},
+		"first segment":         {remove(1), SegmentRemoved},
+		"middle segment":        {remove(2), SegmentRemoved},
+		"emptied segment":       {drop(2, 0, 10), SegmentRemoved},
+		"last segment":          {remove(3), EndCutOff},
+		"last line":             {drop(3, 9, 10), EndCutOff},
+		"cut at a seal":         {drop(3, 4, 10), EndCutOff},
+		"cut and checkpoint rolled back": {func(s *site) {
+			s.edit(3, func(l []string) []string {
+				old, _ := parseLine([]byte(l[3]))
+				check(os.WriteFile(s.cfg.Checkpoint, old.body, 0o600))
+				return l[:4]
+			})
+		}, EndCutOff},
+		"cut within a line":    {edit(3, func(l []string) []string { return append(l[:4], l[4][:90]) }), EndCutOff},
+		"cut without a holder": {func(s *site) { remove(3)(s); s.mark.Store(&Witness{}) }, EndCutOff},
+		"everything":           {func(s *site) { check(os.RemoveAll(filepath.Dir(s.cfg.Dir))) }, EndCutOff},
+		"another node's":       {func(s *site) { s.cfg.Name = "310000/b" }, OtherLog},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			for range 3 {
+				s.run()
+			}
+			s.wantProven()
+			c.do(s)
+			s.want(s.check(), c.want)
+			if s.rotate(); !s.run().Tampered && c.want == EndCutOff {
+				t.Error("the restart did not report the cut")
+			}
+			s.run()
+			s.want(s.check(), c.want)
+		})
+	}
+}
+
+func TestEveryByteCounts(t *testing.T) {
+	s := newSite(t)
+	s.open().Close()
+	text, c := must(os.ReadFile(s.path(1))), s.check()
+	f := must(os.OpenFile(s.path(1), os.O_WRONLY, 0))
+	defer f.Close()
+	for i, b := range text {
+		must(f.WriteAt([]byte{b ^ 1<<(i%8)}, int64(i)))
+		if must(Verify(c)).Err() == nil {
+			t.Errorf("changing byte %d went unnoticed", i)
+		}
+		must(f.WriteAt([]byte{b}, int64(i)))
+	}
+}

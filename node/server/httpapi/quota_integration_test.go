@@ -1,0 +1,125 @@
+//go:build integration
+
+package httpapi_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/node/verify"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// flood starts n requests from one address that announce one length, send fewer bytes and stall until the test ends. It waits until
+// each has stalled or finished, and returns the number rejected as busy.
+func flood(t *testing.T, f *apitest.Front, n int, r apitest.Request, announced, sent int) (busy int) {
+	t.Helper()
+	end := make(chan struct{})
+	var settled, answered sync.WaitGroup
+	var mu sync.Mutex
+	for range n {
+		settled.Add(1)
+		settle := sync.OnceFunc(settled.Done)
+		in := httptest.NewRequest(http.MethodPost, r.Path, &stalled{left: sent, resting: settle, end: end})
+		in.ContentLength, in.RemoteAddr = int64(announced), "198.51.100.7:1"
+		in.Header.Set("Content-Type", r.Kind)
+		in.Header.Set("Authorization", "Bearer "+r.Token)
+		answered.Go(func() {
+			out := httptest.NewRecorder()
+			f.ServeHTTP(out, in)
+			if out.Code == http.StatusServiceUnavailable {
+				mu.Lock()
+				busy++
+				mu.Unlock()
+			}
+			settle()
+		})
+	}
+	t.Cleanup(func() { close(end); answered.Wait() })
+	settled.Wait()
+	mu.Lock()
+	defer mu.Unlock()
+	return busy
+}
+
+// TestFloodOfBodies checks that one host with large unfinished bodies cannot stop others from verifying files, revoking credentials or
+// publishing lists. Announced lengths do not even count against that host.
+func TestFloodOfBodies(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.Front(t)
+	kinds := []struct {
+		apitest.Request
+		size int
+		in   *route.BodyQuota
+	}{
+		{apitest.Request{Path: apitest.VerifyPath, Kind: formats.OFDType}, verify.MaxFile, f.Shared.VerifyBodies},
+		{apitest.Request{Path: "/v1/trust-lists", Kind: route.JSONType}, list.MaxBytes, f.Shared.ListBodies},
+		{apitest.Request{Path: apitest.BatchesPath, Kind: api.BatchType, Token: w.OwnToken}, statuslog.MaxBatchBytes, f.Shared.TokenBodies},
+	}
+	others := func(t *testing.T) {
+		var v verdict.Verdict
+		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: formats.OFDType, Body: strings.Repeat("x", verify.MaxFile)}), &v)
+		var adopted api.Adopted
+		next := w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil)
+		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/trust-lists", Kind: route.JSONType, Body: string(next)}), &adopted)
+		_, handle := apitest.Issue(t, w.Operated)
+		events := fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.Operated.Code, handle)
+		var receipt api.Receipt
+		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, Kind: route.JSONType, Token: w.OperatedToken, Body: events}), &receipt)
+		huge := apitest.Request{Method: http.MethodPost, Path: apitest.CRLsPath, Kind: api.CRLType, Token: w.OwnToken, Body: string(make([]byte, certs.MaxCRLSize))}
+		apitest.WantProblem(t, f.Send(huge).Result(), http.StatusBadRequest, "malformed")
+	}
+	t.Run("announced", func(t *testing.T) {
+		for _, k := range kinds {
+			if busy := flood(t, f, 1000, k.Request, k.size, 1); busy > 0 {
+				t.Errorf("%s: %d of 1000 bodies of one byte were refused", k.Path, busy)
+			}
+		}
+		others(t)
+	})
+	t.Run("sent", func(t *testing.T) {
+		for _, k := range kinds {
+			n := k.in.Limit()/k.size + 1
+			busy := flood(t, f, n, k.Request, k.size, k.size-1)
+			if used, _ := k.in.Used(); busy == 0 || busy == n || used > k.in.Limit()/4 {
+				t.Errorf("%s: %d of %d bodies were refused, %d bytes are held; want some, and at most a quarter of %d", k.Path, busy, n, used, k.in.Limit())
+			}
+		}
+		others(t)
+	})
+	for _, k := range kinds {
+		if used, addresses := k.in.Used(); used != 0 || addresses != 0 {
+			t.Errorf("%s: %d bytes are held after the answers, of %d addresses", k.Path, used, addresses)
+		}
+	}
+}
+
+// A stalled body delivers some bytes and then blocks until the test ends it.
+type stalled struct {
+	left    int
+	resting func() // called once, when all has been read
+	end     <-chan struct{}
+}
+
+func (s *stalled) Read(b []byte) (int, error) {
+	if s.left > 0 {
+		n := min(s.left, len(b))
+		s.left -= n
+		return n, nil
+	}
+	s.resting()
+	<-s.end
+	return 0, io.ErrUnexpectedEOF
+}
