@@ -1,3 +1,5 @@
+//go:build release
+
 // Package kubernetes tests the manifest.
 package kubernetes
 
@@ -66,7 +68,6 @@ type secret struct {
 }
 
 func TestKubernetes(t *testing.T) {
-	tier.E2E.Require(t)
 	binary = tier.Program(t)
 	deploy := trusttest.Must(filepath.Abs(".."))
 	t.Chdir(t.TempDir())

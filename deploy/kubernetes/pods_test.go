@@ -1,3 +1,5 @@
+//go:build release
+
 package kubernetes
 
 import (
@@ -17,6 +19,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // A workload is a StatefulSet or a Deployment.
@@ -49,7 +52,7 @@ type probe struct{ Exec struct{ Command []string } }
 // replaces two pods, which swap their IP addresses.
 func testPods(t *testing.T, set workload, secrets []secret, dockerfile string) {
 	if os.Geteuid() != 0 || exec.Command("docker", "version").Run() != nil {
-		t.Skip("needs root and a Docker engine")
+		tier.Lacks(t, "root and a Docker engine")
 	}
 	spec, id := set.Spec.Template.Spec, "hutong-pods-"+strings.ToLower(rand.Text()[:8])
 	container, pods := spec.Containers[0], []string{"hutong-0", "hutong-1", "hutong-2"}

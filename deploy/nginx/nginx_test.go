@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package nginx_test runs hutong.conf in Debian's nginx, in front of real nodes.
 package nginx_test
 
@@ -43,7 +45,6 @@ const (
 )
 
 func startNodes(t *testing.T, nodes int, rate config.Rate) *nodetest.Federation {
-	tier.Integration.Require(t)
 	f := trusttest.Must(nodetest.Start(t.Context(), nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{
 		Province: "310000", Nodes: nodes, Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
 		Configure: func(c *config.Config) {

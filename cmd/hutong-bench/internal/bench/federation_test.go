@@ -1,17 +1,14 @@
+//go:build integration
+
 package bench
 
 import (
 	"bytes"
-	"encoding/json"
 	"encoding/xml"
 	"errors"
 	"io"
-	"strings"
 	"testing"
 	"time"
-	"unicode/utf8"
-
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 func TestMetric(t *testing.T) {
@@ -63,70 +60,6 @@ func TestPlotIsSVG(t *testing.T) {
 		if elements < 80 {
 			t.Errorf("the plot has %d elements, want four diagrams", elements)
 		}
-	}
-}
-
-// The smallest federation runs all stages and reports every figure.
-func TestFederationOfTwo(t *testing.T) {
-	tier.Integration.Require(t)
-	if testing.Short() {
-		t.Skip("starts nodes")
-	}
-	report, err := Federation(t.Context(), FederationOptions{
-		Provinces: []int{2}, Samples: 1, Events: []int{2000}, Singles: 40, Progress: func(string) {},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	f, q := report.Figures, report.Ratios
-	for name, value := range map[string]float64{
-		"in_step_s": f.InSync, "everywhere_p99_ms_idle": f.IdleP99, "everywhere_p99_ms_loaded": f.LoadedP99, "loaded_events_per_s": f.Loaded,
-		"wire_bytes_per_event": f.WirePerEvent, "encoded_bytes_per_event": f.EncodedPerEvent, "goroutines_per_node": f.Goroutines,
-		"local_bulk_events_per_s": f.LocalBulk, "catchup_events_per_s": f.Bulk, "wire_over_encoded": q.Wire, "catchup_over_local": q.CatchUp,
-	} {
-		if value <= 0 {
-			t.Errorf("%s = %v, want it measured", name, value)
-		}
-	}
-	if q.Wire < 1 {
-		t.Errorf("wire_over_encoded = %v, want at least 1: every leaf went to the other province", q.Wire)
-	}
-	encoded, err := json.Marshal(report)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var read struct{ Figures, Ratios map[string]float64 }
-	if err := json.Unmarshal(encoded, &read); err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range []string{"everywhere_p99_ms_idle", "everywhere_p99_ms_loaded", "rss_mib_per_node", "provinces", "samples", "cores"} {
-		if _, ok := read.Figures[name]; !ok {
-			t.Errorf("the JSON object has no figures.%s", name)
-		}
-	}
-	for _, name := range []string{"wire_over_encoded", "catchup_over_local", "catchup_singles_over_local"} {
-		if _, ok := read.Ratios[name]; !ok {
-			t.Errorf("the JSON object has no ratios.%s", name)
-		}
-	}
-	var printed bytes.Buffer
-	report.Print(&printed)
-	for line := range strings.Lines(printed.String()) {
-		if utf8.RuneCountInString(line) > 100 {
-			t.Errorf("Print wrote a line of %d characters, want at most 100: %s", utf8.RuneCountInString(line), line)
-		}
-	}
-}
-
-func TestOverloadOfTwo(t *testing.T) {
-	tier.Integration.Require(t)
-	report, err := Overloaded(t.Context(), OverloadOptions{Provinces: []int{2}, Duration: time.Second, Batch: 32, Progress: func(string) {}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	f := report.Figures
-	if min(f.Accepted, f.Max, f.BatchMax, f.Receipt) <= 0 || f.Receipt > max(f.Max, f.BatchMax) {
-		t.Errorf("figures = %+v, want them measured, and no receipt before its request", f)
 	}
 }
 

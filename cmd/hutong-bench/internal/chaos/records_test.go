@@ -1,3 +1,5 @@
+//go:build release
+
 package chaos
 
 import (
@@ -46,7 +48,6 @@ type recordsTrial struct {
 
 // Real nodes are killed, wiped and all replaced. Every verdict then has exactly one record. Only the last ones before a kill may have a gap instead.
 func TestRecords(t *testing.T) {
-	tier.E2E.Require(t)
 	for _, store := range []string{"embedded", "postgres"} {
 		t.Run(store, func(t *testing.T) {
 			t.Parallel()

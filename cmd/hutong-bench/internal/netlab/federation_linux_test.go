@@ -1,3 +1,5 @@
+//go:build release
+
 package netlab
 
 import (
@@ -14,7 +16,6 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 var (
@@ -103,9 +104,6 @@ func (f *federation) has(at, of *site) bool {
 	return false
 }
 
-// limit bounds each wait.
-const limit = 2 * time.Minute
-
 // within waits for a condition.
 func (f *federation) within(what string, condition func() bool) {
 	f.t.Helper()
@@ -159,7 +157,6 @@ func (f *federation) eventEverywhere() {
 
 // All provinces converge after a partial partition, after slow, lossy and one-way links, and after a province was isolated.
 func TestFederationOnBadNetworks(t *testing.T) {
-	tier.E2E.Require(t)
 	f := build(t)
 	a, b, d := f.sites[0], f.sites[1], f.sites[3]
 	f.eventEverywhere()

@@ -1,3 +1,5 @@
+//go:build integration || release
+
 package netlab
 
 import (
@@ -7,12 +9,16 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 const passphrase = "HUTONG_PASSPHRASE=netlab"
+
+// limit bounds each wait.
+const limit = 2 * time.Minute
 
 // A bed runs hutong's commands and nodes on the hosts of a lab, all in one directory.
 type bed struct {
@@ -27,7 +33,7 @@ func newBed(t *testing.T, hosts int) *bed {
 	t.Helper()
 	lab, err := New(hosts)
 	if errors.Is(err, ErrUnavailable) {
-		t.Skipf("NOT RUN: %v", err)
+		tier.Lacks(t, "root on Linux: "+err.Error())
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package netlab
 
 import (
@@ -6,13 +8,15 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // A cut link blocks data, and the data arrives once the link is restored.
 func TestLab(t *testing.T) {
 	m, err := New(2)
 	if errors.Is(err, ErrUnavailable) {
-		t.Skipf("SKIPPED: a network of its own needs root on Linux: %v", err)
+		tier.Lacks(t, "root on Linux: "+err.Error())
 	}
 	if err != nil {
 		t.Fatal(err)

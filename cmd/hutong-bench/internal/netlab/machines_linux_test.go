@@ -1,3 +1,5 @@
+//go:build integration
+
 package netlab
 
 import (
@@ -10,7 +12,6 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/testbed/localnet"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // A machines is a province whose nodes run on separate hosts. Their addresses are not loopback, so they need the cluster's certificates.
@@ -21,9 +22,6 @@ type machines struct {
 
 func newMachines(t *testing.T, n int) *machines {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts real nodes")
-	}
 	return &machines{newBed(t, n), map[int]*localnet.Node{}}
 }
 
@@ -80,7 +78,6 @@ func (h *machines) members(i, machine int) (ids []string) {
 // A cluster on several machines is restored from a backup, and then recovered from a single node. Both commands use only the files of
 // stopped nodes.
 func TestRestoreAndRecoverOnMachines(t *testing.T) {
-	tier.Integration.Require(t)
 	h := newMachines(t, 3)
 	h.found()
 	for i := 1; i <= 3; i++ {
@@ -114,7 +111,6 @@ func TestRestoreAndRecoverOnMachines(t *testing.T) {
 // A restore does not need current membership in the configurations. In the first case, a node was replaced after they were written. In
 // the second, all machines are new and the operator lists them with --members.
 func TestRestoreWithOtherNodes(t *testing.T) {
-	tier.Integration.Require(t)
 	h := newMachines(t, 6)
 	h.found()
 	old := map[int][]byte{}

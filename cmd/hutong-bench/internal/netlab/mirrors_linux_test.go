@@ -1,3 +1,5 @@
+//go:build release
+
 package netlab
 
 import (
@@ -18,13 +20,11 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // Clients ask without pause while mirrors and nodes are killed. No answer is wrong, and no call fails while one fresh address is left.
 func TestSixteenMirrors(t *testing.T) {
-	tier.E2E.Require(t)
 	c := newCountry(t)
 	d := newDrill(c)
 	m, behindGate := c.mirrors, c.mirrors[mirrors-1]

@@ -1,3 +1,5 @@
+//go:build integration
+
 package soak
 
 import (
@@ -9,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 func TestResults(t *testing.T) {
@@ -105,7 +108,7 @@ func TestStateGrowsWithTheEvents(t *testing.T) {
 
 func TestUsageSeesALeak(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		t.Skip("needs /proc")
+		tier.Lacks(t, "the /proc of Linux")
 	}
 	table, err := os.Create(filepath.Join(t.TempDir(), "000001.sst"))
 	if err != nil {

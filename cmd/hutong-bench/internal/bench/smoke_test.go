@@ -1,0 +1,165 @@
+//go:build release
+
+package bench
+
+import (
+	"bytes"
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf8"
+
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+)
+
+// The smallest federation runs all stages and reports every figure.
+func TestFederationOfTwo(t *testing.T) {
+	report, err := Federation(t.Context(), FederationOptions{
+		Provinces: []int{2}, Samples: 1, Events: []int{2000}, Singles: 40, Progress: func(string) {},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, q := report.Figures, report.Ratios
+	for name, value := range map[string]float64{
+		"in_step_s": f.InSync, "everywhere_p99_ms_idle": f.IdleP99, "everywhere_p99_ms_loaded": f.LoadedP99, "loaded_events_per_s": f.Loaded,
+		"wire_bytes_per_event": f.WirePerEvent, "encoded_bytes_per_event": f.EncodedPerEvent, "goroutines_per_node": f.Goroutines,
+		"local_bulk_events_per_s": f.LocalBulk, "catchup_events_per_s": f.Bulk, "wire_over_encoded": q.Wire, "catchup_over_local": q.CatchUp,
+	} {
+		if value <= 0 {
+			t.Errorf("%s = %v, want it measured", name, value)
+		}
+	}
+	if q.Wire < 1 {
+		t.Errorf("wire_over_encoded = %v, want at least 1: every leaf went to the other province", q.Wire)
+	}
+	encoded, err := json.Marshal(report)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var read struct{ Figures, Ratios map[string]float64 }
+	if err := json.Unmarshal(encoded, &read); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"everywhere_p99_ms_idle", "everywhere_p99_ms_loaded", "rss_mib_per_node", "provinces", "samples", "cores"} {
+		if _, ok := read.Figures[name]; !ok {
+			t.Errorf("the JSON object has no figures.%s", name)
+		}
+	}
+	for _, name := range []string{"wire_over_encoded", "catchup_over_local", "catchup_singles_over_local"} {
+		if _, ok := read.Ratios[name]; !ok {
+			t.Errorf("the JSON object has no ratios.%s", name)
+		}
+	}
+	var printed bytes.Buffer
+	report.Print(&printed)
+	for line := range strings.Lines(printed.String()) {
+		if utf8.RuneCountInString(line) > 100 {
+			t.Errorf("Print wrote a line of %d characters, want at most 100: %s", utf8.RuneCountInString(line), line)
+		}
+	}
+}
+
+func TestOverloadOfTwo(t *testing.T) {
+	report, err := Overloaded(t.Context(), OverloadOptions{Provinces: []int{2}, Duration: time.Second, Batch: 32, Progress: func(string) {}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := report.Figures
+	if min(f.Accepted, f.Max, f.BatchMax, f.Receipt) <= 0 || f.Receipt > max(f.Max, f.BatchMax) {
+		t.Errorf("figures = %+v, want them measured, and no receipt before its request", f)
+	}
+}
+
+func TestClusterAcceptsReplicatedAttacks(t *testing.T) {
+	ctx := t.Context()
+	if err := withCluster(ctx, "", 1, func(c *cluster) error {
+		h, err := newHostileRun(ctx, c, 12)
+		if err != nil {
+			return err
+		}
+		for _, kind := range hostileKinds {
+			if !kind.replicated {
+				continue
+			}
+			if got, err := kind.build(h).send(ctx); err != nil || !strings.HasPrefix(got, "accepted") {
+				t.Errorf("sending %s = %q, %v, want accepted", kind.name, got, err)
+			}
+		}
+		for thousands, want := range map[int]string{hostilePaths: "drawn", 1000: "too-costly"} {
+			if got, err := showing(thousands)(h).send(ctx); err != nil || !strings.HasPrefix(got, want) {
+				t.Errorf("showing %d thousand paths = %q, %v, want %s", thousands, got, err, want)
+			}
+		}
+		waits, err := h.waitsDuring(ctx, func() error { return h.waitApplied(ctx) })
+		if waits.Revocation <= 0 {
+			t.Errorf("waitsDuring() = %+v, want a measured revocation", waits)
+		}
+		return err
+	}, followInbox); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestVerify runs a short measurement. It does not check speed.
+func TestVerify(t *testing.T) {
+	r, err := Verify(t.Context(), 120*time.Millisecond, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, got := range map[string]float64{
+		"raw": r.Figures.Raw, "signature": r.Figures.Signature, "in process": r.Figures.InProcess, "http": r.Figures.HTTP,
+		"ratio known key": r.Ratios.KnownKey, "ratio 64 known keys": r.Ratios.KnownKeys64, "ratio batch": r.Ratios.Batch,
+		"p50": r.Figures.HTTPP50, "ratio in process": r.Ratios.InProcess, "ratio http": r.Ratios.HTTP,
+		"http batch": r.Figures.HTTPBatch, "ratio http batch": r.Ratios.HTTPBatch,
+	} {
+		if got <= 0 {
+			t.Errorf("%s = %v, want above 0", name, got)
+		}
+	}
+	if r.Figures.HTTPP99 < r.Figures.HTTPP50 || r.Figures.InProcessP99 < r.Figures.InProcessP50 {
+		t.Errorf("a 99th percentile lies below the median: %+v", r.Figures)
+	}
+	for _, format := range Formats {
+		if f := r.Figures.Formats[format]; f.Raw <= 0 || f.Verdict <= 0 || f.Bytes == 0 || r.Ratios.VerdictOverRaw[format] <= 0 {
+			t.Errorf("%s: %+v, ratio %v", format, f, r.Ratios.VerdictOverRaw[format])
+		}
+	}
+	raw, err := strictjson.Marshal(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{`"bench":"verify"`, `"figures":{`, `"ratios":{`, `"in_process":`, `"http":`, `"http_batch":`,
+		`"known_key_over_gmsm":`, `"known_keys_64_over_gmsm":`, `"batch_over_gmsm":`, `"verdict_over_raw":{"ofd":`, `"ofd_memory_over_unpacked":`} {
+		if !strings.Contains(string(raw), want) {
+			t.Errorf("JSON %s does not hold %s", raw, want)
+		}
+	}
+	var table bytes.Buffer
+	r.Print(&table)
+	for line := range strings.Lines(table.String()) {
+		if n := utf8.RuneCountInString(strings.TrimRight(line, "\n")); n > 80 {
+			t.Errorf("a line of the table has %d characters, want at most 80: %q", n, line)
+		}
+	}
+	t.Logf("\n%s", table.String())
+}
+
+// TestLicences runs a short measurement with few licences.
+func TestLicences(t *testing.T) {
+	defer func(all map[Mix]int) { licences = all }(licences)
+	licences = map[Mix]int{MixShared: 4 * templates, MixOwnFont: 4 * templates, MixUnshared: 4 * templates}
+	r, err := Verify(t.Context(), 60*time.Millisecond, "ofd")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, mix := range mixes {
+		if f := r.Figures.Licences[mix]; f.Raw <= 0 || f.Verdict <= 0 || *r.Ratios.of(mix) <= 0 {
+			t.Errorf("%s: %+v, ratio %v, want all above 0", mix, f, *r.Ratios.of(mix))
+		}
+	}
+	if raw, err := strictjson.Marshal(r); err != nil || !strings.Contains(string(raw), `"ofd_shared_over_raw":`) {
+		t.Errorf("JSON %s, %v, want ofd_shared_over_raw", raw, err)
+	}
+}

@@ -1,0 +1,8 @@
+//go:build e2e
+
+package chaos
+
+import "testing"
+
+// TestOneHistory is one short run under faults. See docs/evidence/reliability.md.
+func TestOneHistory(t *testing.T) { runSeeds(t, 1) }
