@@ -1,3 +1,5 @@
+//go:build integration
+
 package console
 
 import (
@@ -6,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // summaryScript prints the text of the summary of 4,000 routine events, of which five differ.
@@ -27,9 +31,7 @@ console.log(summary(events, 20).join(" "));
 `
 
 func TestSummaryShowsALineWhateverItsRow(t *testing.T) {
-	if _, err := exec.LookPath("node"); err != nil {
-		t.Skip("needs Node.js")
-	}
+	tier.Need(t, "node", "nodejs")
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS("static")); err != nil {
 		t.Fatal(err)

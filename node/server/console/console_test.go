@@ -66,3 +66,22 @@ func TestNotesAreNoWarnings(t *testing.T) {
 		t.Errorf("findings in lib/verdict.js does not know the advice %q", note.Advice.EN)
 	}
 }
+
+// An address that starts at the root fails when a proxy serves the node under a path.
+func TestAddressesAreRelative(t *testing.T) {
+	absolute := regexp.MustCompile("[\"'`(]/(v1|console|readyz|livez|metrics)\\b|(href|src|action)=\"/|location\\.origin")
+	files := os.DirFS("static")
+	err := fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		text, err := fs.ReadFile(files, name)
+		if found := absolute.Find(text); found != nil {
+			t.Errorf("%s has %s; write an address relative to the page, such as ../v1/node", name, found)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}

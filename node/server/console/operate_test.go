@@ -1,3 +1,5 @@
+//go:build e2e
+
 package console_test
 
 import (
@@ -7,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp/kb"
+
 	"github.com/hutong-project/hutong/node/security/access"
 
 	"github.com/hutong-project/hutong/node/testbed/browsertest"

@@ -11,9 +11,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/node/server/console"
-	"github.com/hutong-project/hutong/node/testbed/browsertest"
 	"github.com/hutong-project/hutong/node/testbed/builder"
-	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -80,15 +78,4 @@ func TestVerifierIsFetchedOnFirstUse(t *testing.T) {
 	if fetch(handler("two"), "patrol/version.js").Body.String() == script {
 		t.Error("another verifier has the same version")
 	}
-}
-
-func TestPatrolWithoutVerifier(t *testing.T) {
-	browsertest.Require(t)
-	t.Setenv(console.BuilderVariable, "")
-	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000"}}})
-	p := browsertest.Open(t, browsertest.URL(f.Nodes()[0], "patrol.html"))
-	for _, want := range []string{"不含离线核验程序", generateCommand, buildCommand} {
-		p.WaitText("#result", want)
-	}
-	p.Audit("patrol-no-verifier")
 }

@@ -1,6 +1,6 @@
 // Package browsertest tests the console in a real browser, against real nodes.
 //
-// Its tests are skipped without the build tag e2e. With -pictures DIR, Page.Audit also saves a screenshot of each state.
+// Its callers have the build tag e2e. With -pictures DIR, Page.Audit also saves a screenshot of each state.
 // The flag -browser chooses today's Chromium, Chromium 87 or Firefox. The same tests run in all three.
 package browsertest
 
@@ -38,10 +38,17 @@ func Main(m *testing.M) {
 	os.Exit(code)
 }
 
-// Require skips the test without the build tag e2e.
+// Require calls tier.Need for the chosen browser, and prepares the offline page's verifier for the nodes that start afterwards.
 func Require(t testing.TB) {
 	t.Helper()
-	tier.E2E.Require(t)
+	switch Browser(*chosen) {
+	case Chromium:
+		tier.Need(t, "chromium", "chromium")
+	case Chromium87:
+		tier.Need(t, "/usr/lib/python3/dist-packages/PyQt5/QtWebEngineWidgets.abi3.so", "python3-pyqt5.qtwebengine")
+	case Firefox:
+		tier.Need(t, "firefox-esr", "firefox-esr")
+	}
 	if _, err := verifier(); err != nil {
 		t.Fatal(err)
 	}

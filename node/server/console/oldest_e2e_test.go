@@ -1,0 +1,42 @@
+//go:build e2e
+
+package console_test
+
+import (
+	"io/fs"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/server/console"
+	"github.com/hutong-project/hutong/node/testbed/browsertest"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// TestTooOld takes away a function that came with Chromium 86. The page's modules then fail, as they do in Chromium 85.
+func TestTooOld(t *testing.T) {
+	server := httptest.NewServer(console.New())
+	t.Cleanup(server.Close)
+	p := browsertest.Open(t, "about:blank", browsertest.Script(`delete Element.prototype.replaceChildren;
+		for (const type of ["error", "unhandledrejection"]) addEventListener(type, (event) => event.preventDefault());`))
+	for _, page := range trusttest.Must(fs.Glob(os.DirFS("static"), "*.html")) {
+		if page == "forbidden.html" { // has no script
+			continue
+		}
+		p.Go(server.URL + console.Path + page)
+		p.WaitText("h1", "浏览器版本太旧")
+		if text := p.Text("body"); !strings.Contains(text, "too old") || strings.Contains(text, "节点") {
+			t.Errorf("%s shows %q, want both languages and nothing about the node", page, text)
+		}
+	}
+	p.Audit("too-old")
+}
+
+func TestWithoutWebAssembly(t *testing.T) {
+	server := httptest.NewServer(console.New())
+	t.Cleanup(server.Close)
+	p := browsertest.Open(t, server.URL+console.Path+"patrol.html", browsertest.Script("delete window.WebAssembly;"))
+	p.WaitText("#result", "没有 WebAssembly")
+	p.Audit("patrol-no-webassembly")
+}
