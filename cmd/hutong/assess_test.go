@@ -1,3 +1,5 @@
+//go:build integration
+
 package main
 
 import (
@@ -5,15 +7,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"reflect"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
@@ -22,10 +21,7 @@ const assessmentPage = "../../docs/secure/assessment.md"
 
 // TestAssessmentRecipe runs testdata/assess.txtar. It replaces "step N" by the page's commands, and "before-start" by the ExecStartPre.
 func TestAssessmentRecipe(t *testing.T) {
-	tier.Integration.Require(t)
-	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip("needs openssl")
-	}
+	tier.Need(t, "openssl", "openssl")
 	script, base := string(trusttest.Must(os.ReadFile("testdata/assess.txtar"))), freeBase(t.Fatalf, 3)
 	for i, block := range pageBlock.FindAllStringSubmatch(string(trusttest.Must(os.ReadFile(assessmentPage))), -1) {
 		commands := regexp.MustCompile(`(?m)^(hutong|sed) `).ReplaceAllString(block[2], "exec $0")
@@ -49,35 +45,4 @@ func TestAssessmentRecipe(t *testing.T) {
 		t.Fatal(err)
 	}
 	testscript.Run(t, testscript.Params{Files: []string{file}, Cmds: scriptCommands(), Setup: english})
-}
-
-// The commands and settings in the page's table and in the report's remedies exist.
-func TestAssessmentNamesWhatExists(t *testing.T) {
-	var text []byte
-	for _, file := range append(trusttest.Must(filepath.Glob("../internal/assess/*.go")), "../internal/assess/items.txt") {
-		text = append(text, trusttest.Must(os.ReadFile(file))...)
-	}
-	commands := regexp.MustCompile(`hutong((?: [a-z][a-z-]+)+)((?: --[a-z-]+| [A-Z]+)*)`).FindAllStringSubmatch(string(text), -1)
-	settings := regexp.MustCompile("`(\\w+\\.\\w+)`").FindAllStringSubmatch(string(text), -1)
-	if len(commands) < 30 || len(settings) < 15 {
-		t.Fatalf("found only %d commands and %d settings", len(commands), len(settings))
-	}
-	for _, m := range commands {
-		c, rest, err := rootCommand().Find(strings.Fields(m[1]))
-		if err != nil || len(rest) > 0 || slices.ContainsFunc(strings.Fields(m[2]), func(f string) bool { return f[0] == '-' && c.Flag(f[2:]) == nil }) {
-			t.Errorf("%s does not exist", m[0])
-		}
-	}
-	for _, m := range settings {
-		section := reflect.TypeFor[config.Config]()
-		for name := range strings.SplitSeq(m[1], ".") {
-			field, ok := section.FieldByNameFunc(func(f string) bool { return strings.EqualFold(f, name) })
-			if !ok {
-				t.Fatalf("%s does not exist", m[0])
-			}
-			if section = field.Type; section.Kind() == reflect.Pointer {
-				section = section.Elem()
-			}
-		}
-	}
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package main
 
 import (
@@ -8,12 +10,13 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // Commands for a stopped node refuse to run as root if another user owns the data directory.
 func TestStoppedNodeWantsItsUser(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("only root can give files away")
+		tier.Lacks(t, "root, to change the owner of files")
 	}
 	text, err := os.ReadFile("../../configs/node.yaml")
 	if err != nil {

@@ -3,15 +3,14 @@ package main
 import (
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/tools/holder/sdf"
 
 	"github.com/goccy/go-yaml"
 
@@ -235,34 +234,9 @@ func TestImage(t *testing.T) {
 	}
 }
 
-// Without a container engine, the test script reports that it was skipped and succeeds, and help still works.
-func TestDeployScripts(t *testing.T) {
-	if _, err := exec.LookPath("bash"); err != nil {
-		t.Skip("no bash")
-	}
-	dir := t.TempDir()
-	// This docker always fails, as it does without an engine.
-	if err := os.WriteFile(filepath.Join(dir, "docker"), []byte("#!/bin/sh\nexit 1\n"), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	for _, test := range []struct {
-		args []string
-		code int
-		says string
-	}{
-		{[]string{"test.sh"}, 0, `NO DOCKER ENGINE: the Compose federation was not tried`},
-		{[]string{"up.sh", filepath.Join(dir, "made")}, 1, `no Docker engine answers`},
-		{[]string{"up.sh", "down", filepath.Join(dir, "none")}, 1, `has no compose.env`},
-		{[]string{"up.sh", "--help"}, 0, `takes it down|removes containers`},
-	} {
-		c := exec.CommandContext(t.Context(), "bash", append([]string{filepath.Join("../../deploy/compose", test.args[0])}, test.args[1:]...)...)
-		c.Env = append(os.Environ(), "PATH="+dir+string(os.PathListSeparator)+os.Getenv("PATH"))
-		out, err := c.CombinedOutput()
-		if code := exitOf(err); code != test.code || !regexp.MustCompile(test.says).Match(out) {
-			t.Errorf("%q = %d and\n%s\nwant %d and %q", test.args, code, out, test.code, test.says)
-		}
-	}
-	if _, err := os.Stat(filepath.Join(dir, "made")); err == nil {
-		t.Error("without an engine up.sh made a directory")
+func TestWrongPINIsNotRepeated(t *testing.T) {
+	final := readUnit(t, "../../deploy/hutong-keys.service")["Service.RestartPreventExitStatus"]
+	if code := cli.ExitCode(sdf.ErrPIN); !slices.Contains(final, strconv.Itoa(code)) {
+		t.Errorf("exit code %d, want one of %v, after which systemd does not restart", code, final)
 	}
 }

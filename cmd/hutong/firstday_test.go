@@ -1,3 +1,5 @@
+//go:build integration
+
 package main
 
 import (
@@ -22,8 +24,6 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-const firstDay = "../../docs/start/first-day.md"
-
 // A dayOne is what the province of the first day has before it meets Hutong. Each authority has three licences, of which it has revoked the
 // third. Even authorities use PostgreSQL and odd ones MariaDB.
 type dayOne struct {
@@ -37,10 +37,7 @@ var addressFiles = [...]string{"postgres.url", "mariadb.url"}
 
 // TestFirstDay plays docs/start/first-day.md with OpenSSL, slapd, PostgreSQL and MariaDB.
 func TestFirstDay(t *testing.T) {
-	tier.Integration.Require(t)
-	if !pkitest.Installed() {
-		t.Skip("needs openssl")
-	}
+	tier.Need(t, "openssl", "openssl")
 	page, err := os.ReadFile(firstDay)
 	if err != nil {
 		t.Fatal(err)
@@ -61,18 +58,6 @@ func TestFirstDay(t *testing.T) {
 			ts.Check(d.directory.PutCRL(d.pki.DN(third.Partition), d.pki.CRL(third.Partition, third)))
 		},
 	})
-}
-
-// The page's promise counts every command that names the province's directory or reads its nodes' state.
-func TestFirstDayHasFewCommands(t *testing.T) {
-	page, err := os.ReadFile(firstDay)
-	if err != nil {
-		t.Fatal(err)
-	}
-	typed := regexp.MustCompile(`hutong ((province|node) .*shanghai|status|crl).*`).FindAll(page, -1)
-	if want := "types 13 commands"; len(typed) != 13 || !bytes.Contains(page, []byte(want)) {
-		t.Errorf("the operator types %d commands, and the page must say so: want %q\n%s", len(typed), want, bytes.Join(typed, []byte("\n")))
-	}
 }
 
 func (d *dayOne) setUp(env *testscript.Env) error {

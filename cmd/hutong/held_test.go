@@ -1,13 +1,11 @@
+//go:build integration
+
 package main
 
 import (
 	"errors"
-	"slices"
-	"strconv"
 	"strings"
 	"testing"
-
-	"github.com/hutong-project/hutong/cmd/internal/cli"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
@@ -15,13 +13,10 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/holdertest"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/node/tools/holder"
-	"github.com/hutong-project/hutong/node/tools/holder/sdf"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // TestScriptsWithAHolder repeats scripts with a key holder and without any passphrase.
 func TestScriptsWithAHolder(t *testing.T) {
-	tier.Integration.Require(t)
 	files := []string{"testdata/import-and-pack.txtar"}
 	for _, name := range []string{
 		"documents", "encryption-key", "issue", "network-key", "recover", "rotate", "rotate-head",
@@ -29,7 +24,7 @@ func TestScriptsWithAHolder(t *testing.T) {
 	} {
 		files = append(files, "testdata/script/"+name+".txtar")
 	}
-	testscript.Run(t, testscript.Params{Files: files, Cmds: scriptCommands(), Condition: condition, Setup: func(env *testscript.Env) error {
+	testscript.Run(t, testscript.Params{Files: files, Cmds: scriptCommands(), Setup: func(env *testscript.Env) error {
 		err := setup(env)
 		env.Setenv(keyfile.PassphraseVariable, "")
 		env.Setenv(keyfile.HolderVariable, holdertest.Start(env.T().(testing.TB)).Socket)
@@ -38,7 +33,6 @@ func TestScriptsWithAHolder(t *testing.T) {
 }
 
 func TestHolderProcess(t *testing.T) {
-	tier.Integration.Require(t)
 	mustRun(t, append(strings.Fields(readUnit(t, "../../deploy/hutong-keys.service")["Service.ExecStart"][0])[1:], "--help"))
 	dir, passphrase := t.TempDir(), []byte(holdertest.Passphrase)
 	if err := holder.Create(dir, passphrase); err != nil {
@@ -49,12 +43,5 @@ func TestHolderProcess(t *testing.T) {
 		if err := errors.Join(h.Start(t.Context()), h.Guard.Holder.Ping(), h.Stop()); err != nil {
 			t.Fatal(err)
 		}
-	}
-}
-
-func TestWrongPINIsNotRepeated(t *testing.T) {
-	final := readUnit(t, "../../deploy/hutong-keys.service")["Service.RestartPreventExitStatus"]
-	if code := cli.ExitCode(sdf.ErrPIN); !slices.Contains(final, strconv.Itoa(code)) {
-		t.Errorf("exit code %d, want one of %v, after which systemd does not restart", code, final)
 	}
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package main
 
 import (
@@ -42,13 +44,16 @@ func TestMain(m *testing.M) {
 
 // TestScripts runs testdata/script, which has one file per behaviour.
 func TestScripts(t *testing.T) {
-	tier.Integration.Require(t)
 	testscript.Run(t, testscript.Params{
-		Dir: "testdata/script", RequireExplicitExec: true, RequireUniqueNames: true, Cmds: scriptCommands(), Setup: setup, Condition: condition,
+		Dir: "testdata/script", RequireExplicitExec: true, RequireUniqueNames: true, Cmds: scriptCommands(), Setup: setup,
 	})
 }
 
+// testKey is the key of a script's testing.TB in its values.
+type testKey struct{}
+
 func setup(env *testscript.Env) error {
+	env.Values[testKey{}] = env.T()
 	env.Setenv("HUTONG_PASSPHRASE", "a passphrase of the tests")
 	env.Setenv("POLICE", "11310000002420084Y")
 	env.Setenv("LICENCE", "11100000000013338W011")
@@ -67,15 +72,6 @@ func english(env *testscript.Env) error {
 // bouncyCastle is where Debian's libbcprov-java puts the library that docs/examples/java uses.
 const bouncyCastle = "/usr/share/java/bcprov.jar"
 
-// condition implements the script condition [bouncycastle].
-func condition(name string) (bool, error) {
-	if name != "bouncycastle" {
-		return false, fmt.Errorf("unknown condition %q", name)
-	}
-	_, err := os.Stat(bouncyCastle)
-	return err == nil, nil
-}
-
 // scriptCommands are the commands that scripts have beside testscript's own.
 func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 	return map[string]func(*testscript.TestScript, bool, []string){
@@ -91,6 +87,10 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 			ts.Setenv(args[0]+"_LESS", strconv.Itoa(base-1))
 			ts.Setenv(args[0]+"_API2", fmt.Sprintf("http://127.0.0.1:%d", base+1002))
 			ts.Setenv(args[0]+"_API3", fmt.Sprintf("http://127.0.0.1:%d", base+1003))
+		},
+		// need TOOL PACKAGE: see tier.Need.
+		"need": func(ts *testscript.TestScript, _ bool, args []string) {
+			tier.Need(ts.Value(testKey{}).(testing.TB), args[0], args[1])
 		},
 		// code N PROGRAM ARG…: runs it and wants exit code N.
 		"code": func(ts *testscript.TestScript, _ bool, args []string) {
@@ -130,7 +130,6 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		"seal":       sealDocument,
 		"specimen":   sealSpecimen,
 		"sealed-pdf": sealedPDF,
-		// leaves NODE PROVINCE OUT, carry NODE DIR, without BEFORE AFTER N, follows NODE HOME
 		// crl OUT DIR NUMBER ARG…
 		"crl": makeCRL,
 		// setenv NAME: sets $NAME to what the last command printed.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package main
 
 import (
@@ -12,8 +14,6 @@ import (
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
-
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 const quickstart = "../../docs/quickstart.md"
@@ -21,7 +21,6 @@ const quickstart = "../../docs/quickstart.md"
 // TestQuickstart runs the commands of docs/quickstart.md, all and exactly those, on free ports, and compares what they
 // print with what the page shows. It continues with the first page of each role, whose examples use that federation.
 func TestQuickstart(t *testing.T) {
-	tier.Integration.Require(t)
 	page, err := os.ReadFile(quickstart)
 	if err != nil {
 		t.Fatal(err)
@@ -39,7 +38,6 @@ func TestQuickstart(t *testing.T) {
 // TestCoordinatorPages runs each page of docs/coordinate by itself. A page that founds no federation continues the quickstart after its
 // fifth step. docs/develop/manual.md has the rules for authors.
 func TestCoordinatorPages(t *testing.T) {
-	tier.Integration.Require(t)
 	start, err := os.ReadFile(quickstart)
 	founded, _, cut := strings.Cut(string(start), "\n## 6. ")
 	pages, _ := filepath.Glob("../../docs/coordinate/*.md")

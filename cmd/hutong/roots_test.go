@@ -1,3 +1,5 @@
+//go:build integration
+
 package main
 
 import (
@@ -8,12 +10,10 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // TestConformanceRoots founds a federation on the state's real roots, which lie beside the conformance data.
 func TestConformanceRoots(t *testing.T) {
-	tier.Integration.Require(t)
 	pki := filepath.Join(conformance.Dir(t), "..", "cases", "real", "pki")
 	if _, err := os.Stat(pki); err != nil {
 		t.Skip(err)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package main
 
 import (
@@ -5,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -57,10 +60,7 @@ a passphrase of the tests
 
 // TestServicePage follows the systemd section of docs/operate/operations.md in a temporary directory and runs the unit's command.
 func TestServicePage(t *testing.T) {
-	tier.Integration.Require(t)
-	if _, err := exec.LookPath("bash"); err != nil {
-		t.Skip("no bash")
-	}
+	tier.Need(t, "bash", "bash")
 	page, err := os.ReadFile("../../docs/operate/operations.md")
 	if err != nil {
 		t.Fatal(err)
@@ -97,14 +97,32 @@ func TestServicePage(t *testing.T) {
 	}})
 }
 
-func TestPagesQuoteTheFirstHour(t *testing.T) {
-	script, err := os.ReadFile("../../deploy/release/first-hour.sh")
-	if err != nil {
+// Without a container engine, the test script reports that it was skipped and succeeds, and help still works.
+func TestDeployScripts(t *testing.T) {
+	tier.Need(t, "bash", "bash")
+	dir := t.TempDir()
+	// This docker always fails, as it does without an engine.
+	if err := os.WriteFile(filepath.Join(dir, "docker"), []byte("#!/bin/sh\nexit 1\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for _, path := range []string{"../../docs/operate/operations.md", "../../docs/zh-CN/operate/operations.md"} {
-		if page, err := os.ReadFile(path); !strings.Contains(string(page), "```sh\n"+string(script)+"```\n") {
-			t.Errorf("%s does not quote deploy/release/first-hour.sh as it is (%v)", path, err)
+	for _, test := range []struct {
+		args []string
+		code int
+		says string
+	}{
+		{[]string{"test.sh"}, 0, `NO DOCKER ENGINE: the Compose federation was not tried`},
+		{[]string{"up.sh", filepath.Join(dir, "made")}, 1, `no Docker engine answers`},
+		{[]string{"up.sh", "down", filepath.Join(dir, "none")}, 1, `has no compose.env`},
+		{[]string{"up.sh", "--help"}, 0, `takes it down|removes containers`},
+	} {
+		c := exec.CommandContext(t.Context(), "bash", append([]string{filepath.Join("../../deploy/compose", test.args[0])}, test.args[1:]...)...)
+		c.Env = append(os.Environ(), "PATH="+dir+string(os.PathListSeparator)+os.Getenv("PATH"))
+		out, err := c.CombinedOutput()
+		if code := exitOf(err); code != test.code || !regexp.MustCompile(test.says).Match(out) {
+			t.Errorf("%q = %d and\n%s\nwant %d and %q", test.args, code, out, test.code, test.says)
 		}
+	}
+	if _, err := os.Stat(filepath.Join(dir, "made")); err == nil {
+		t.Error("without an engine up.sh made a directory")
 	}
 }

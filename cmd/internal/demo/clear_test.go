@@ -1,3 +1,5 @@
+//go:build e2e
+
 package demo
 
 import (
@@ -38,7 +40,8 @@ var (
 
 // TestNothingInClear checks docs/demo-gm.md. It needs Linux, tshark, unshare and ip.
 func TestNothingInClear(t *testing.T) {
-	tier.E2E.Require(t)
+	tier.Need(t, "tshark", "tshark")
+	tier.Need(t, "ip", "iproute2")
 	if !isolated(t) {
 		return
 	}

@@ -1,3 +1,5 @@
+//go:build integration
+
 package enrol_test
 
 import (
@@ -49,10 +51,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T) *world {
-	tier.Integration.Require(t)
-	if !pkitest.Installed() {
-		t.Skip("needs openssl")
-	}
+	tier.Need(t, "openssl", "openssl")
 	w := &world{t: t, samples: t.TempDir(), PKI: pkitest.New(t, t.TempDir(), pkitest.Options{Authorities: 2, Partitions: 2, LDAP: "ldap://ca.example"})}
 	w.p = admitted(t, w.Root.Certificate)
 	w.WriteLicences(w.samples, 1)

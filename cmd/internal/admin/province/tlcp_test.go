@@ -1,3 +1,5 @@
+//go:build integration
+
 package province_test
 
 import (
@@ -12,11 +14,9 @@ import (
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
 	"github.com/hutong-project/hutong/node/testbed/tlcpcerttest"
 	"github.com/hutong-project/hutong/trust/trusttest"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 func TestPairsFollowTheNodes(t *testing.T) {
-	tier.Integration.Require(t)
 	w := newWorld(t, province.Options{Nodes: trusttest.Must(province.Layout([]string{"10.0.0.1"}, 7100, 1))})
 	first, c := w.join()[0], w.province.Cluster
 	if _, err := c.TLCP().Enable([]province.Wire{province.APIWire}, nil, keyfile.Under("wrong"), now.Std()); err == nil {

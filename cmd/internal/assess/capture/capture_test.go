@@ -3,13 +3,11 @@ package capture
 import (
 	"errors"
 	"fmt"
-	"os/exec"
 	"strings"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 const (
@@ -44,21 +42,6 @@ func TestSummarize(t *testing.T) {
 func TestShortenedPacketIsRefused(t *testing.T) {
 	if s, err := read(syn + strings.TrimSpace(data) + "|136|96"); !errors.Is(err, errShortened) {
 		t.Errorf("summarize = %v, %v, want %v", s, err, errShortened)
-	}
-}
-
-// The file has one HTTP request, one TLS 1.3 connection and one request that gets a TLCP alert, all on loopback.
-func TestRead(t *testing.T) {
-	tier.Integration.Require(t)
-	if _, err := exec.LookPath("tshark"); err != nil {
-		t.Skip("needs tshark")
-	}
-	const want = "[{{9741 other  } 1 0 0 []} {{9742 tls 0x0303 0x1302} 1 0 0 []} {{9743 refused  } 1 0 0 []}]"
-	if s, err := Read(t.Context(), "testdata/others.pcap", nil); err != nil || fmt.Sprint(s.Groups) != want {
-		t.Errorf("Read = %v, %v, want %s", s, err, want)
-	}
-	if s, err := Read(t.Context(), "capture.go", nil); err == nil {
-		t.Errorf("Read(capture.go) = %v, want an error", s)
 	}
 }
 

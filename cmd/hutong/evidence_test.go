@@ -1,4 +1,4 @@
-package operate
+package main
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli/clitest"
+	"github.com/hutong-project/hutong/cmd/internal/cli/operate"
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	proof "github.com/hutong-project/hutong/trust/registry/evidence"
 	"github.com/hutong-project/hutong/trust/registry/head"
@@ -50,13 +51,13 @@ func TestEvidenceIsVerifiedOffline(t *testing.T) {
 	} {
 		var out, errs bytes.Buffer
 		args := append([]string{"federation", "evidence", "verify", "--national-list", list}, test.args...)
-		if got := clitest.Run(FederationCommand(), args, strings.NewReader(""), &out, &errs); got != test.code || !strings.Contains(out.String(), test.want) {
+		if got := clitest.Run(operate.FederationCommand(), args, strings.NewReader(""), &out, &errs); got != test.code || !strings.Contains(out.String(), test.want) {
 			t.Errorf("%s: exit code %d with %q and %q, want %d with %q", test.name, got, out.String(), errs.String(), test.code, test.want)
 		}
 	}
 	var out, errs bytes.Buffer
-	clitest.Run(FederationCommand(), []string{"federation", "evidence", "verify", "--national-list", list, file(sign(other)), "-o", "json"}, strings.NewReader(""), &out, &errs)
-	var said verifiedEvidence
+	clitest.Run(operate.FederationCommand(), []string{"federation", "evidence", "verify", "--national-list", list, file(sign(other)), "-o", "json"}, strings.NewReader(""), &out, &errs)
+	var said struct{ Proofs []struct{ Proved bool } }
 	if err := json.Unmarshal(out.Bytes(), &said); err != nil || len(said.Proofs) != 1 || !said.Proofs[0].Proved {
 		t.Errorf("-o json = %q, %v, want one proof that holds", out.String(), err)
 	}

@@ -1,4 +1,4 @@
-package verify
+package main
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/cli/verify"
 )
 
 // A batch that ends early gets no summary, which would count the lost lines as one.
@@ -18,7 +19,7 @@ func TestBatchCutOff(t *testing.T) {
 	}))
 	defer node.Close()
 	var out strings.Builder
-	c := Command()
+	c := verify.Command()
 	c.Flags().String("output", "", "")
 	c.Flags().String("lang", "en", "")
 	c.SilenceErrors, c.SilenceUsage = true, true

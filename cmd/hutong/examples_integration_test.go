@@ -1,0 +1,54 @@
+//go:build integration
+
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/testscript"
+)
+
+// addresses replaces the ports in an example by free ones.
+var addresses = strings.NewReplacer(
+	"--base-port 7100", "--base-port $SH", "http://127.0.0.1:8101", "$SH_API",
+	"--base-port 7300", "--base-port $ZJ", "http://127.0.0.1:8301", "$ZJ_API",
+	"127.0.0.1:8200", "$STORE", "127.0.0.1:8400", "127.0.0.1:0", "127.0.0.1:8210", "127.0.0.1:0",
+)
+
+// TestExamples runs the examples against real nodes. In a story, "example NAME" stands for a shell that runs that line of the help.
+// After "confirmed", a terminal answers its question with yes.
+func TestExamples(t *testing.T) {
+	dir, examples := t.TempDir(), examplesByName()
+	for file, story := range readStories(t) {
+		script := exampleLine.ReplaceAllStringFunc(story, func(text string) string {
+			m := exampleLine.FindStringSubmatch(text)
+			prefix, line := m[1], addresses.Replace(examples[m[2]])
+			switch prefix {
+			case "":
+				prefix = "exec "
+			case "confirmed ":
+				prefix = "ttyin -stdin yes\nexec "
+			case "exec ": // in the background, where signals must reach the program
+				line = "exec " + line
+			}
+			return prefix + "sh -c '" + strings.ReplaceAll(line, "'", "''") + "'"
+		})
+		if err := os.WriteFile(filepath.Join(dir, file), []byte(script+"-- yes --\ny\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	testscript.Run(t, testscript.Params{Dir: dir, RequireExplicitExec: true, Cmds: scriptCommands(), Setup: func(env *testscript.Env) error {
+		for _, name := range []string{"SH", "ZJ"} {
+			base := freeBase(env.T().(testing.TB).Fatalf, 4)
+			env.Setenv(name, strconv.Itoa(base))
+			env.Setenv(name+"_API", fmt.Sprint("http://127.0.0.1:", base+1001))
+		}
+		env.Setenv("STORE", fmt.Sprint("127.0.0.1:", freeBase(env.T().(testing.TB).Fatalf, 1)+1))
+		return setup(env)
+	}})
+}
