@@ -21,6 +21,7 @@ const assessmentPage = "../../docs/secure/assessment.md"
 
 // TestAssessmentRecipe runs testdata/assess.txtar. It replaces "step N" by the page's commands, and "before-start" by the ExecStartPre.
 func TestAssessmentRecipe(t *testing.T) {
+	t.Parallel()
 	tier.Need(t, "openssl", "openssl")
 	script, base := string(trusttest.Must(os.ReadFile("testdata/assess.txtar"))), freeBase(t.Fatalf, 3)
 	for i, block := range pageBlock.FindAllStringSubmatch(string(trusttest.Must(os.ReadFile(assessmentPage))), -1) {
@@ -44,5 +45,5 @@ func TestAssessmentRecipe(t *testing.T) {
 	if err := os.WriteFile(file, []byte(strings.NewReplacer(append(changes, "[capture]", "")...).Replace(script)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	testscript.Run(t, testscript.Params{Files: []string{file}, Cmds: scriptCommands(), Setup: english})
+	testscript.RunT(atOnce{t}, testscript.Params{Files: []string{file}, Cmds: scriptCommands(), Setup: english})
 }

@@ -23,6 +23,7 @@ var addresses = strings.NewReplacer(
 // TestExamples runs the examples against real nodes. In a story, "example NAME" stands for a shell that runs that line of the help.
 // After "confirmed", a terminal answers its question with yes.
 func TestExamples(t *testing.T) {
+	t.Parallel()
 	dir, examples := t.TempDir(), examplesByName()
 	for file, story := range readStories(t) {
 		script := exampleLine.ReplaceAllStringFunc(story, func(text string) string {

@@ -37,6 +37,7 @@ var addressFiles = [...]string{"postgres.url", "mariadb.url"}
 
 // TestFirstDay plays docs/start/first-day.md with OpenSSL, slapd, PostgreSQL and MariaDB.
 func TestFirstDay(t *testing.T) {
+	t.Parallel()
 	tier.Need(t, "openssl", "openssl")
 	page, err := os.ReadFile(firstDay)
 	if err != nil {
@@ -131,10 +132,14 @@ func (d *dayOne) connectOthers(ts *testscript.TestScript, _ string) {
 				"--query", "SELECT zzbs AS identifier, zt AS status, gxsj AS changed FROM "+tableOf(i)))
 		}
 	}
-	eventually := scriptCommands()["eventually"]
-	for _, a := range d.pki.Authorities {
-		for serial, code := range []string{"0", "0", "1"} {
-			eventually(ts, false, []string{code, "hutong", "verify", fmt.Sprintf("licences/%s-%d.ofd", a.Code, serial+1), "--node", zhejiang})
+	for serial, want := range []struct{ code, result string }{{"0", "VALID"}, {"0", "VALID"}, {"1", "INVALID"}} {
+		args := []string{want.code, "hutong", "verify", "--node", zhejiang}
+		for _, a := range d.pki.Authorities {
+			args = append(args, fmt.Sprintf("licences/%s-%d.ofd", a.Code, serial+1))
+		}
+		scriptCommands()["eventually"](ts, false, args)
+		if out := ts.ReadFile("stdout"); strings.Count(out, "\n"+want.result+"\n") != len(d.pki.Authorities) {
+			ts.Fatalf("want licence %d of every authority to be %s:\n%s", serial+1, want.result, out)
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 
 // TestScriptsWithAHolder repeats scripts with a key holder and without any passphrase.
 func TestScriptsWithAHolder(t *testing.T) {
+	t.Parallel()
 	files := []string{"testdata/import-and-pack.txtar"}
 	for _, name := range []string{
 		"documents", "encryption-key", "issue", "network-key", "recover", "rotate", "rotate-head",

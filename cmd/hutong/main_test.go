@@ -35,7 +35,7 @@ import (
 
 func TestMain(m *testing.M) {
 	// Scripts mostly wait for elections, so more can run than there are cores. The command line overrides this.
-	flag.Set("test.parallel", strconv.Itoa(max(4, runtime.GOMAXPROCS(0))))
+	flag.Set("test.parallel", strconv.Itoa(max(6, runtime.GOMAXPROCS(0))))
 	if _, set := os.LookupEnv("HUTONG_LANG"); !set { // a script may choose another
 		os.Setenv("HUTONG_LANG", "en")
 	}
@@ -44,6 +44,7 @@ func TestMain(m *testing.M) {
 
 // TestScripts runs testdata/script, which has one file per behaviour.
 func TestScripts(t *testing.T) {
+	t.Parallel()
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata/script", RequireExplicitExec: true, RequireUniqueNames: true, Cmds: scriptCommands(), Setup: setup,
 	})
@@ -62,6 +63,17 @@ func setup(env *testscript.Env) error {
 	env.Setenv("EXAMPLES", examples)
 	env.Setenv("PKI", filepath.Join(examples, "../../cmd/hutong/testdata/pki.sh"))
 	return errors.Join(err, english(env))
+}
+
+// atOnce runs a script in the slot of its test, which is parallel already. As a parallel subtest, a long script would be queued behind all
+// others and then run alone.
+type atOnce struct{ *testing.T }
+
+func (atOnce) Parallel()     {}
+func (atOnce) Verbose() bool { return testing.Verbose() }
+
+func (t atOnce) Run(name string, f func(testscript.T)) {
+	t.T.Run(name, func(t *testing.T) { f(atOnce{t}) })
 }
 
 func english(env *testscript.Env) error {
@@ -232,18 +244,17 @@ func exitOf(err error) int {
 	return -1
 }
 
-// within polls until met returns true or limit has elapsed.
+// within polls until met returns true or limit has elapsed. The pause grows, because most polls start a process, which costs about 50 ms
+// of CPU time: at a fixed short pause, the scripts that wait would take the cores from the nodes that they wait for.
 func within(limit time.Duration, met func() bool) bool {
-	poll := time.NewTicker(100 * time.Millisecond)
-	defer poll.Stop()
-	for end := time.Now().Add(limit); ; <-poll.C {
-		if met() {
-			return true
-		}
+	end := time.Now().Add(limit)
+	for pause := 100 * time.Millisecond; !met(); pause = min(2*pause, time.Second) {
 		if time.Now().After(end) {
 			return false
 		}
+		time.Sleep(pause)
 	}
+	return true
 }
 
 // given are the ports that freeBase has given to a script of this run.

@@ -21,6 +21,7 @@ const quickstart = "../../docs/quickstart.md"
 // TestQuickstart runs the commands of docs/quickstart.md, all and exactly those, on free ports, and compares what they
 // print with what the page shows. It continues with the first page of each role, whose examples use that federation.
 func TestQuickstart(t *testing.T) {
+	t.Parallel()
 	page, err := os.ReadFile(quickstart)
 	if err != nil {
 		t.Fatal(err)
@@ -38,6 +39,7 @@ func TestQuickstart(t *testing.T) {
 // TestCoordinatorPages runs each page of docs/coordinate by itself. A page that founds no federation continues the quickstart after its
 // fifth step. docs/develop/manual.md has the rules for authors.
 func TestCoordinatorPages(t *testing.T) {
+	t.Parallel()
 	start, err := os.ReadFile(quickstart)
 	founded, _, cut := strings.Cut(string(start), "\n## 6. ")
 	pages, _ := filepath.Glob("../../docs/coordinate/*.md")
@@ -108,7 +110,7 @@ func playPage(t *testing.T, page string, setup func(*testscript.Env) error, step
 	commands["step"] = func(ts *testscript.TestScript, _ bool, args []string) {
 		steps[args[0]](ts, strings.Join(args[1:], " "))
 	}
-	testscript.Run(t, testscript.Params{Files: []string{file}, RequireExplicitExec: true, Cmds: commands, Setup: setup})
+	testscript.RunT(atOnce{t}, testscript.Params{Files: []string{file}, RequireExplicitExec: true, Cmds: commands, Setup: setup})
 }
 
 var (

@@ -14,6 +14,7 @@ import (
 
 // TestConformanceRoots founds a federation on the state's real roots, which lie beside the conformance data.
 func TestConformanceRoots(t *testing.T) {
+	t.Parallel()
 	pki := filepath.Join(conformance.Dir(t), "..", "cases", "real", "pki")
 	if _, err := os.Stat(pki); err != nil {
 		t.Skip(err)

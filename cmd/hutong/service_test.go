@@ -60,6 +60,7 @@ a passphrase of the tests
 
 // TestServicePage follows the systemd section of docs/operate/operations.md in a temporary directory and runs the unit's command.
 func TestServicePage(t *testing.T) {
+	t.Parallel()
 	tier.Need(t, "bash", "bash")
 	page, err := os.ReadFile("../../docs/operate/operations.md")
 	if err != nil {
@@ -79,7 +80,7 @@ func TestServicePage(t *testing.T) {
 	if err := os.WriteFile(file, []byte(script.String()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	testscript.Run(t, testscript.Params{Files: []string{file}, RequireExplicitExec: true, Cmds: scriptCommands(), Setup: func(env *testscript.Env) error {
+	testscript.RunT(atOnce{t}, testscript.Params{Files: []string{file}, RequireExplicitExec: true, Cmds: scriptCommands(), Setup: func(env *testscript.Env) error {
 		env.Setenv("HUTONG_LANG", "en")
 		// Stub out the commands that would change the machine.
 		bin := filepath.Join(env.WorkDir, "bin")
