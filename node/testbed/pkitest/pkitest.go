@@ -66,12 +66,6 @@ var CAExtensions = []string{"basicConstraints=critical,CA:TRUE", "keyUsage=criti
 // distID is the default user ID of GM/T 0009. OpenSSL 3.0 uses an empty one unless told.
 const distID = "distid:1234567812345678"
 
-// Installed reports whether OpenSSL is on this machine.
-func Installed() bool {
-	_, err := exec.LookPath("openssl")
-	return err == nil
-}
-
 // New makes a PKI in dir, which it creates. Authority i is a state organ whose certificate is in partition i mod Partitions. The seal maker
 // has no code, and is in partition 0. Each certificate takes two runs of OpenSSL.
 func New(t ofdtest.T, dir string, o Options) *PKI {
