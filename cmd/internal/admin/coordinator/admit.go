@@ -11,7 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
-	"github.com/hutong-project/hutong/federation"
+	"github.com/hutong-project/hutong/federation/admission"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
@@ -89,7 +89,7 @@ func admissible(r *province.Request, old *national.Province, t Terms) error {
 	if _, _, known := identifier.ProvinceName(r.Code); !known {
 		return trust.Refuse(trust.UnknownProvince, "%s is not a province of GB/T 2260", r.Code)
 	}
-	if err := federation.CheckDialable("the request of "+string(r.Code), r.Peers); err != nil {
+	if err := admission.CheckDialable("the request of "+string(r.Code), r.Peers); err != nil {
 		return err
 	}
 	if old == nil || t.Replacing {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
-	"github.com/hutong-project/hutong/federation"
+	"github.com/hutong-project/hutong/federation/admission"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -193,7 +193,7 @@ func (l *TrustList) next(now trust.Time, days int) (*list.Document, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := federation.CheckDialable("peers", d.Peers); err != nil || l.Last() == nil {
+	if err := admission.CheckDialable("peers", d.Peers); err != nil || l.Last() == nil {
 		return d, err
 	}
 	if err := d.CheckFollows(l.Last()); err != nil {

@@ -1,4 +1,4 @@
-package federation
+package admission
 
 import (
 	"github.com/libp2p/go-libp2p/core/peer"

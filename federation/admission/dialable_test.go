@@ -1,4 +1,4 @@
-package federation
+package admission
 
 import (
 	"testing"
