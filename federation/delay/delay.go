@@ -1,5 +1,5 @@
-// Package delay has a sleep that a context can cancel, and the backoff between retries. It repeats node/base/delay, which federation
-// may not import.
+// Package delay has a sleep that a context can cancel, and the backoff between retries. Package node uses it too; it
+// stands here because federation may not import node.
 package delay
 
 import (

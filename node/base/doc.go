@@ -1,3 +1,2 @@
-// Package base groups what every part of a node may use: atomic files, delays, reloading, expiry warnings, translations, log limits and
-// systemd.
+// Package base groups what every part of a node may use: atomic files, reloading, expiry warnings, translations, log limits and systemd.
 package base

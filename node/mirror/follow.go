@@ -13,9 +13,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/federation/files"
 	"github.com/hutong-project/hutong/node/base/atomicfile"
-	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/connect"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/federation/files"
-	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/publish/mirrorfiles"
 	"github.com/hutong-project/hutong/node/server/feature"
 )

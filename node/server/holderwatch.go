@@ -9,7 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/hutong-project/hutong/node/base/delay"
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/node/server/operate"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"

@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/storage/osfile"
-	"github.com/hutong-project/hutong/node/base/delay"
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust/phrase"

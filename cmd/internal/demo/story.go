@@ -13,8 +13,8 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/hutong-project/hutong/node/base/delay"
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/trust"
 )
 

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hutong-project/hutong/node/base/delay"
+	"github.com/hutong-project/hutong/federation/delay"
 )
 
 const (

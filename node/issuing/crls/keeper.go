@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/hutong-project/hutong/node/base/delay"
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"

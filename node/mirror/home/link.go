@@ -18,9 +18,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/mirror/mirrors"
 	"github.com/hutong-project/hutong/node/records"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/federation/subscriber"
-	"github.com/hutong-project/hutong/node/base/delay"
 )
 
 // maxClients limits the number of rate limiters in memory.

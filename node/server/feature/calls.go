@@ -7,7 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/transport"
-	"github.com/hutong-project/hutong/node/base/delay"
+	"github.com/hutong-project/hutong/federation/delay"
 )
 
 // callTimeout bounds a call to another node.

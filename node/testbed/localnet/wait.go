@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hutong-project/hutong/node/base/delay"
+	"github.com/hutong-project/hutong/federation/delay"
 )
 
 // Permanent marks err so that Retry returns it immediately.

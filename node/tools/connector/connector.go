@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"

@@ -11,9 +11,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/tools/connector/ownfiles"
 	"github.com/hutong-project/hutong/trust"

@@ -22,7 +22,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/hutong-project/hutong/node/base/delay"
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"

@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/federation/files/filestest"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"

@@ -17,8 +17,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/federation/files"
-	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/trust/offline/delta"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"

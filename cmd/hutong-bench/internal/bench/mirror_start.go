@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hutong-project/hutong/node/base/delay"
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust/verdict"
 )

@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 )
 

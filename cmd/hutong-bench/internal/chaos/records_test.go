@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"

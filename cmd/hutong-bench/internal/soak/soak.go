@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hutong-project/hutong/node/base/delay"
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/node/base/expiry"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
 	"github.com/hutong-project/hutong/cmd/internal/admin/founding"
-	"github.com/hutong-project/hutong/node/base/delay"
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust"

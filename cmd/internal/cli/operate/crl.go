@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/delay"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
