@@ -102,7 +102,7 @@ func damages(content []byte) map[string][]byte {
 	if len(content) < 1024 {
 		flips = 24
 	}
-	if tier.Long.Enabled() {
+	if tier.Long {
 		cuts, flips = 100, 4000
 	}
 	for i := range min(cuts, len(content)) {

@@ -262,7 +262,7 @@ const lifeBatches = 10
 // The power fails at many points of a run, including inside Pebble's own steps.
 func TestCrashAtManyMoments(t *testing.T) {
 	every := 4
-	if tier.Long.Enabled() {
+	if tier.Long {
 		every = 1
 	}
 	var all []*remains

@@ -54,7 +54,7 @@ func (l *workload) healed() {
 // TestOneWayPartitions: links fail one way, some at a time, while all nodes write and read.
 func TestOneWayPartitions(t *testing.T) {
 	seeds := uint64(3)
-	if tier.Long.Enabled() {
+	if tier.Long {
 		seeds = 60
 	}
 	for seed := range seeds {

@@ -61,7 +61,7 @@ func TestEachStepOfARestoreFails(t *testing.T) {
 					if err == nil && what != "restored" {
 						t.Errorf("%s: Restore() = no error, and after a crash the state is %s", hit, what)
 					}
-					if what != "refused" && !tier.Long.Enabled() {
+					if what != "refused" && !tier.Long {
 						continue // the others are much alike
 					}
 					cfg.FS = left

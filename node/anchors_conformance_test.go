@@ -48,7 +48,7 @@ func readGenuine(t *testing.T) *genuine {
 	dir := filepath.Join(conformance.Dir(t), "certs")
 	text, err := os.ReadFile(filepath.Join(dir, "expected.json"))
 	if err != nil {
-		t.Skipf("no genuine certificates: %v", err)
+		t.Fatalf("no genuine certificates: %v", err)
 	}
 	var expected struct {
 		Certs []struct {
@@ -78,7 +78,7 @@ func readGenuine(t *testing.T) *genuine {
 		}
 	}
 	if g.root == nil || len(g.provinces) == 0 {
-		t.Skipf("%s names no root with provincial certificates under it", dir)
+		t.Fatalf("%s names no root with provincial certificates under it", dir)
 	}
 	g.foreign = findForeign(t, dir, known, g.root)
 	return g

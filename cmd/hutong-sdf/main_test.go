@@ -51,8 +51,8 @@ type rig struct {
 }
 
 func start(t *testing.T, short bool) rig {
-	tier.Need(t, "gcc", "gcc")
-	tier.Need(t, "/usr/include/openssl/evp.h", "libssl-dev")
+	tier.Need(t, "gcc")
+	tier.Need(t, "/usr/include/openssl/evp.h")
 	device, dir := t.TempDir(), t.TempDir()
 	t.Setenv("SDF_DOUBLE", device)
 	s := &sdf.Settings{Program: must(os.Executable()), Library: filepath.Join(device, "libdouble.so"), MasterIndex: 1, Sessions: 3, TimeoutSeconds: 5, ShortDecrypt: short}

@@ -22,7 +22,7 @@ const assessmentPage = "../../docs/secure/assessment.md"
 // TestAssessmentRecipe runs testdata/assess.txtar. It replaces "step N" by the page's commands, and "before-start" by the ExecStartPre.
 func TestAssessmentRecipe(t *testing.T) {
 	t.Parallel()
-	tier.Need(t, "openssl", "openssl")
+	tier.Need(t, "openssl")
 	script, base := string(trusttest.Must(os.ReadFile("testdata/assess.txtar"))), freeBase(t.Fatalf, 3)
 	for i, block := range pageBlock.FindAllStringSubmatch(string(trusttest.Must(os.ReadFile(assessmentPage))), -1) {
 		commands := regexp.MustCompile(`(?m)^(hutong|sed) `).ReplaceAllString(block[2], "exec $0")

@@ -38,7 +38,7 @@ var addressFiles = [...]string{"postgres.url", "mariadb.url"}
 // TestFirstDay plays docs/start/first-day.md with OpenSSL, slapd, PostgreSQL and MariaDB.
 func TestFirstDay(t *testing.T) {
 	t.Parallel()
-	tier.Need(t, "openssl", "openssl")
+	tier.Need(t, "openssl")
 	page, err := os.ReadFile(firstDay)
 	if err != nil {
 		t.Fatal(err)

@@ -100,9 +100,9 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 			ts.Setenv(args[0]+"_API2", fmt.Sprintf("http://127.0.0.1:%d", base+1002))
 			ts.Setenv(args[0]+"_API3", fmt.Sprintf("http://127.0.0.1:%d", base+1003))
 		},
-		// need TOOL PACKAGE: see tier.Need.
+		// need TOOL: see tier.Need.
 		"need": func(ts *testscript.TestScript, _ bool, args []string) {
-			tier.Need(ts.Value(testKey{}).(testing.TB), args[0], args[1])
+			tier.Need(ts.Value(testKey{}).(testing.TB), args[0])
 		},
 		// code N PROGRAM ARG…: runs it and wants exit code N.
 		"code": func(ts *testscript.TestScript, _ bool, args []string) {

@@ -61,7 +61,7 @@ a passphrase of the tests
 // TestServicePage follows the systemd section of docs/operate/operations.md in a temporary directory and runs the unit's command.
 func TestServicePage(t *testing.T) {
 	t.Parallel()
-	tier.Need(t, "bash", "bash")
+	tier.Need(t, "bash")
 	page, err := os.ReadFile("../../docs/operate/operations.md")
 	if err != nil {
 		t.Fatal(err)
@@ -100,7 +100,7 @@ func TestServicePage(t *testing.T) {
 
 // Without a container engine, the test script reports that it was skipped and succeeds, and help still works.
 func TestDeployScripts(t *testing.T) {
-	tier.Need(t, "bash", "bash")
+	tier.Need(t, "bash")
 	dir := t.TempDir()
 	// This docker always fails, as it does without an engine.
 	if err := os.WriteFile(filepath.Join(dir, "docker"), []byte("#!/bin/sh\nexit 1\n"), 0o700); err != nil {

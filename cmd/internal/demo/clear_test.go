@@ -40,8 +40,8 @@ var (
 
 // TestNothingInClear checks docs/demo-gm.md. It needs Linux, tshark, unshare and ip.
 func TestNothingInClear(t *testing.T) {
-	tier.Need(t, "tshark", "tshark")
-	tier.Need(t, "ip", "iproute2")
+	tier.Need(t, "tshark")
+	tier.Need(t, "ip")
 	if !isolated(t) {
 		return
 	}

@@ -25,7 +25,7 @@ func TestDamagedLog(t *testing.T) {
 	random := rand.New(rand.NewPCG(7, 7))
 	page := os.Getpagesize()
 	for at := range content {
-		if !tier.Long.Enabled() && at%page >= 32 && at%197 != 0 {
+		if !tier.Long && at%page >= 32 && at%197 != 0 {
 			continue
 		}
 		bad := bytes.Clone(content)

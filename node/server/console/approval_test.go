@@ -31,7 +31,7 @@ console.log(summary(events, 20).join(" "));
 `
 
 func TestSummaryShowsALineWhateverItsRow(t *testing.T) {
-	tier.Need(t, "node", "nodejs")
+	tier.Need(t, "node")
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS("static")); err != nil {
 		t.Fatal(err)

@@ -43,11 +43,11 @@ func Require(t testing.TB) {
 	t.Helper()
 	switch Browser(*chosen) {
 	case Chromium:
-		tier.Need(t, "chromium", "chromium")
+		tier.Need(t, "chromium")
 	case Chromium87:
-		tier.Need(t, "/usr/lib/python3/dist-packages/PyQt5/QtWebEngineWidgets.abi3.so", "python3-pyqt5.qtwebengine")
+		tier.Need(t, "/usr/lib/python3/dist-packages/PyQt5/QtWebEngineWidgets.abi3.so")
 	case Firefox:
-		tier.Need(t, "firefox-esr", "firefox-esr")
+		tier.Need(t, "firefox-esr")
 	}
 	if _, err := verifier(); err != nil {
 		t.Fatal(err)

@@ -27,7 +27,7 @@ type desk string
 func (dir desk) run(t *testing.T, line string) string {
 	t.Helper()
 	words := strings.Fields(line)
-	command := exec.Command(tier.Tool(t, words[0]), words[1:]...)
+	command := exec.Command(tier.Need(t, words[0]), words[1:]...)
 	command.Dir, command.Env = string(dir), append(os.Environ(), "FONTCONFIG_FILE="+filepath.Join(string(dir), "fonts.conf"))
 	out, err := command.CombinedOutput()
 	if err != nil && words[0] != "pdfsig" { // it fails for a signature that it cannot verify

@@ -78,7 +78,7 @@ func TestSeveralCodes(t *testing.T) {
 
 // Read gives no wrong text and reads at least 97 % of the photos. In no kind does it read fewer than zxing-cpp.
 func TestSimulatedPhotos(t *testing.T) {
-	zxing := tier.Tool(t, "ZXingReader")
+	zxing := tier.Need(t, "ZXingReader")
 	widths := []int{smallWidth, smallWidth, smallWidth, smallWidth, smallWidth, largeWidth}
 	path, read := filepath.Join(t.TempDir(), "photo.jpg"), 0
 	for i, k := range kinds {

@@ -29,7 +29,7 @@ type workshop struct {
 }
 
 func newWorkshop(t *testing.T) workshop {
-	tier.Tool(t, "openssl")
+	tier.Need(t, "openssl")
 	w := workshop{t, t.TempDir()}
 	w.write("document", document)
 	return w

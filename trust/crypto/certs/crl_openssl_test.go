@@ -47,7 +47,7 @@ onlyuser = TRUE
 
 // We parse and verify CRLs that OpenSSL creates with each algorithm.
 func TestOpenSSLMakesCRLs(t *testing.T) {
-	openssl := tier.Tool(t, "openssl")
+	openssl := tier.Need(t, "openssl")
 	want := []certs.RevokedEntry{ // OpenSSL sorts them
 		{SerialDER: []byte{2, 1, 5}, Revoked: date("2026-05-01")},
 		{SerialDER: []byte{2, 1, 8}, Revoked: date("2026-05-04"), Reason: certs.Superseded},
@@ -138,7 +138,7 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 }
 
 func TestOpenSSLAcceptsOurCRL(t *testing.T) {
-	openssl := tier.Tool(t, "openssl")
+	openssl := tier.Need(t, "openssl")
 	ca := testCA(t)
 	der, err := certs.MakeCRL(certs.CRLTemplate{ThisUpdate: date("2026-06-01"), NextUpdate: date("2026-07-01"), Entries: []certs.RevokedEntry{
 		{SerialDER: []byte{2, 2, 0, 0xab}, Revoked: date("2026-05-01"), Reason: certs.KeyCompromise, Invalid: date("2026-04-01")},

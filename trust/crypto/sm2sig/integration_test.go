@@ -17,7 +17,7 @@ import (
 
 // TestOpenSSL has OpenSSL read our key file, verify our signature, and make a key and a signature for us.
 func TestOpenSSL(t *testing.T) {
-	tier.Tool(t, "openssl")
+	tier.Need(t, "openssl")
 	dir := t.TempDir()
 	file := func(name string) string { return filepath.Join(dir, name) }
 	run := func(args ...string) ([]byte, error) {
@@ -89,8 +89,8 @@ func TestOpenSSL(t *testing.T) {
 
 func TestBouncyCastle(t *testing.T) {
 	const jars = "/usr/share/java/bcprov.jar:/usr/share/java/bcpkix.jar:/usr/share/java/bcutil.jar"
-	tier.Tool(t, "javac")
-	tier.Tool(t, "/usr/share/java/bcpkix.jar")
+	tier.Need(t, "javac")
+	tier.Need(t, "/usr/share/java/bcpkix.jar")
 	k, dir := generate(t), t.TempDir()
 	for name, content := range map[string][]byte{"ours.pem": succeed(k.EncryptPEM(passphrase)), "passphrase": passphrase} {
 		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {

@@ -16,7 +16,7 @@ import (
 
 // TestFormatPageCommand runs the page's OpenSSL command on the page's example.
 func TestFormatPageCommand(t *testing.T) {
-	tier.Tool(t, "openssl")
+	tier.Need(t, "openssl")
 	if exec.Command("openssl", "genpkey", "-algorithm", "SM2").Run() != nil {
 		tier.Lacks(t, "an openssl with SM2")
 	}

@@ -2,4 +2,5 @@
 
 package tier
 
-func init() { enabled[Long] = true }
+// Long is true with the build tag long. A test that otherwise takes a sample of its cases then takes all.
+const Long = true

@@ -1,5 +1,4 @@
-// Package tier assigns tests to the tiers of docs/develop/testing.md. The build tags integration, e2e and long switch a tier on. Without its tag
-// a test is still compiled and vetted, and reports itself as skipped.
+// Package tier gives the tagged tests of docs/develop/testing.md what they need: other programs, a built hutong, and the switch Long.
 package tier
 
 import (
@@ -10,49 +9,19 @@ import (
 	"testing"
 )
 
-// A Tier is a group of tests that `go test ./...` omits. Its value is its build tag.
-type Tier string
-
-const (
-	// Integration tests start real nodes or other programs, or take many seconds.
-	Integration Tier = "integration"
-	// E2E tests need a browser, containers or root.
-	E2E Tier = "e2e"
-	// Long makes tests exhaustive that otherwise take a sample.
-	Long Tier = "long"
-)
-
-var enabled = map[Tier]bool{}
-
-// Enabled reports whether the test binary was built with the tier's tag.
-func (r Tier) Enabled() bool { return enabled[r] }
-
-// Require skips t unless the tier is enabled.
-func (r Tier) Require(t testing.TB) {
-	t.Helper()
-	if !r.Enabled() {
-		t.Skipf("needs -tags %s", r)
-	}
-}
-
 // debianPackages maps a tool to the Debian package that provides it, where their names differ.
 var debianPackages = map[string]string{
 	"java": "openjdk-17-jdk-headless", "javac": "openjdk-17-jdk-headless", "node": "nodejs", "iconv": "libc-bin",
+	"evp.h": "libssl-dev", "ip": "iproute2", "pg_config": "postgresql", "QtWebEngineWidgets.abi3.so": "python3-pyqt5.qtwebengine",
 	"mutool": "mupdf-tools", "ZXingReader": "zxing-cpp-tools", "NotoSerifCJK-Regular.ttc": "fonts-noto-cjk",
 	"pdftotext": "poppler-utils", "pdftoppm": "poppler-utils", "pdffonts": "poppler-utils", "pdfsig": "poppler-utils",
 	"bcprov.jar": "libbcprov-java", "bcpkix.jar": "libbcpkix-java", "bcutil.jar": "libbcpkix-java",
 	"pdfbox2.jar": "libpdfbox2-java", "fontbox2.jar": "libpdfbox2-java", "commons-logging.jar": "libpdfbox2-java",
 }
 
-// Tool is Need with the package from the table.
-func Tool(t testing.TB, name string) string {
-	t.Helper()
-	return Need(t, name, cmp.Or(debianPackages[filepath.Base(name)], filepath.Base(name)))
-}
-
 // Need returns the path of a tool: a program on the PATH, or a file if name is absolute. If the tool is missing, it calls Lacks with the
 // name of the Debian package that provides it.
-func Need(t testing.TB, name, debianPackage string) string {
+func Need(t testing.TB, name string) string {
 	t.Helper()
 	path, err := exec.LookPath(name)
 	if filepath.IsAbs(name) {
@@ -60,7 +29,7 @@ func Need(t testing.TB, name, debianPackage string) string {
 		_, err = os.Stat(name)
 	}
 	if err != nil {
-		Lacks(t, name+": install the package "+debianPackage)
+		Lacks(t, name+": install the package "+cmp.Or(debianPackages[filepath.Base(name)], filepath.Base(name)))
 	}
 	return path
 }

@@ -51,7 +51,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T) *world {
-	tier.Need(t, "openssl", "openssl")
+	tier.Need(t, "openssl")
 	w := &world{t: t, samples: t.TempDir(), PKI: pkitest.New(t, t.TempDir(), pkitest.Options{Authorities: 2, Partitions: 2, LDAP: "ldap://ca.example"})}
 	w.p = admitted(t, w.Root.Certificate)
 	w.WriteLicences(w.samples, 1)

@@ -40,7 +40,7 @@ func pageOf(u *fonts.Subset, text []rune) []byte {
 
 func run(t *testing.T, program string, args ...string) []byte {
 	t.Helper()
-	tier.Tool(t, program)
+	tier.Need(t, program)
 	out, err := exec.Command(program, args...).Output()
 	if err != nil {
 		t.Fatalf("%s: %v", program, err)
@@ -88,7 +88,7 @@ func compare(got image.Image, want *image.Alpha, cell int) (ink, wrong int) {
 
 // TestViewers compares what Poppler and MuPDF draw with what package opentype draws from the font file itself.
 func TestViewers(t *testing.T) {
-	noto, err := os.ReadFile(tier.Tool(t, "/usr/share/fonts/opentype/noto/NotoSerifCJK-Regular.ttc"))
+	noto, err := os.ReadFile(tier.Need(t, "/usr/share/fonts/opentype/noto/NotoSerifCJK-Regular.ttc"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -42,7 +42,7 @@ func TestMuPDFShowsTheMarks(t *testing.T) {
 			{Chars: "证", Matrix: draw.Matrix{20, 0, 0, 20, 0, 20}, Outline: square(0, -1, 1), Width: 1},
 		}},
 	}, nil)
-	render := exec.Command(tier.Tool(t, "mutool"), "draw", "-q", "-r", "25.4", "-F", "png", "-o", "-", "page.pdf")
+	render := exec.Command(tier.Need(t, "mutool"), "draw", "-q", "-r", "25.4", "-F", "png", "-o", "-", "page.pdf")
 	render.Dir = t.TempDir()
 	if err := os.WriteFile(filepath.Join(render.Dir, "page.pdf"), pdfbuild.File{}.Update(d.Objects("", "")).Data, 0o600); err != nil {
 		t.Fatal(err)

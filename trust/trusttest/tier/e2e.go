@@ -1,5 +1,0 @@
-//go:build e2e
-
-package tier
-
-func init() { enabled[E2E] = true }

@@ -1,5 +1,0 @@
-//go:build integration
-
-package tier
-
-func init() { enabled[Integration] = true }
