@@ -23,6 +23,10 @@ const assessmentPage = "../../docs/secure/assessment.md"
 func TestAssessmentRecipe(t *testing.T) {
 	t.Parallel()
 	tier.Need(t, "openssl")
+	tier.Need(t, "tshark")
+	if err := exec.Command(tier.Need(t, "tcpdump"), "-i", "lo", "-d", "tcp").Run(); err != nil {
+		tier.Lacks(t, "the right to capture: "+err.Error())
+	}
 	script, base := string(trusttest.Must(os.ReadFile("testdata/assess.txtar"))), freeBase(t.Fatalf, 3)
 	for i, block := range pageBlock.FindAllStringSubmatch(string(trusttest.Must(os.ReadFile(assessmentPage))), -1) {
 		commands := regexp.MustCompile(`(?m)^(hutong|sed) `).ReplaceAllString(block[2], "exec $0")
@@ -37,12 +41,8 @@ func TestAssessmentRecipe(t *testing.T) {
 		"exec hutong keys passphrase", "stdin credentials/holder-passphrase\nexec hutong keys passphrase",
 		"PORTS", fmt.Sprintf("port %d or port %d", base+1, base+1001), "SIGN.SH", trusttest.Must(filepath.Abs("../../deploy/release/sign.sh")),
 	}
-	if exec.Command("sh", "-c", "command -v tshark && tcpdump -i lo -d tcp").Run() != nil {
-		t.Log("no capture: it needs tshark, tcpdump and the right to capture")
-		changes = append(changes, " --capture node.pcap", "", "[capture]", "#")
-	}
 	file := filepath.Join(t.TempDir(), "assess.txtar")
-	if err := os.WriteFile(file, []byte(strings.NewReplacer(append(changes, "[capture]", "")...).Replace(script)), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(strings.NewReplacer(changes...).Replace(script)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	testscript.RunT(atOnce{t}, testscript.Params{Files: []string{file}, Cmds: scriptCommands(), Setup: english})

@@ -10,6 +10,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // TestConformanceRoots founds a federation on the state's real roots, which lie beside the conformance data.
@@ -17,7 +18,7 @@ func TestConformanceRoots(t *testing.T) {
 	t.Parallel()
 	pki := filepath.Join(conformance.Dir(t), "..", "cases", "real", "pki")
 	if _, err := os.Stat(pki); err != nil {
-		t.Skip(err)
+		tier.Lacks(t, "the real roots: "+err.Error())
 	}
 	testscript.Run(t, testscript.Params{Dir: "testdata/conformance", RequireExplicitExec: true, Cmds: scriptCommands(), Setup: func(env *testscript.Env) error {
 		env.Setenv("REAL", pki)

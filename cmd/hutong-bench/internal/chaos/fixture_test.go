@@ -24,7 +24,7 @@ import (
 var (
 	long = flag.Duration("chaos.long", 0, "run for this long, one seed after the other (with -timeout 0)")
 	seed = flag.Uint64("chaos.seed", 1, "the first seed")
-	cuts = flag.Bool("chaos.cuts", false, "fail where the network cannot be cut or a disk not be filled, instead of skipping those faults")
+	cuts = flag.Bool("chaos.cuts", os.Getenv("CI") != "", "fail where the network cannot be cut or a disk not be filled, instead of skipping those faults")
 )
 
 const (
