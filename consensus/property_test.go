@@ -4,6 +4,7 @@ package consensus
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"testing"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // A prediction is the model's expected outcome of a command.
@@ -126,6 +128,7 @@ func (d *driver) propose(body any, want prediction) state.Reply {
 	}
 	l := &raft.Log{Index: d.index, Term: 1 + d.index/50, Type: raft.LogCommand, Data: data}
 	d.log = append(d.log, l)
+	settled := d.view().Recovering == nil
 	reply, ok := d.a.apply([]*raft.Log{l})[d.index]
 	if !ok || reply.Index != d.index {
 		d.t.Fatalf("entry %d, a %T, got the reply %+v", d.index, body, reply)
@@ -139,6 +142,9 @@ func (d *driver) propose(body any, want prediction) state.Reply {
 		d.newest = max(d.newest, d.clock)
 	}
 	d.look()
+	if settled && d.view().Recovering != nil { // uses of the join tokens may be lost, so the start of a recovery ends them all
+		clear(d.tokens)
+	}
 	return reply
 }
 
@@ -265,8 +271,15 @@ func (d *driver) disturb(t *rapid.T) {
 }
 
 // For any sequence of commands, floors never decrease, positions are unique, times increase and statuses follow from list and log. The
-// same log gives the same bytes despite batching and faults. For a longer run use -rapid.checks=5000.
+// same log gives the same bytes despite batching and faults. For a longer run use -rapid.checks=5000. The seed is fixed, so that a run
+// of an unchanged build repeats its commands; -rapid.seed or the tag long explores others.
 func TestRandomCommands(t *testing.T) {
+	if seed := flag.Lookup("rapid.seed").Value; seed.String() == "0" && !tier.Long {
+		defer seed.Set("0")
+		if err := seed.Set("1"); err != nil {
+			t.Fatal(err)
+		}
+	}
 	seen := map[string]int{}
 	total := 0
 	rapid.Check(t, func(t *rapid.T) {
