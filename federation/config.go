@@ -38,7 +38,7 @@ type Config struct {
 	// NetworkKey is an optional key that all nodes of the federation share. A peer without it cannot start a handshake.
 	NetworkKey *[32]byte
 	// TLCP, if set, is the outermost layer of every connection.
-	TLCP transport.Channel
+	TLCP admission.Channel
 	// Via replaces listed addresses by the ports of local gateways. Allow must include the gateways.
 	Via admission.Via
 

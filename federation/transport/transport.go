@@ -37,7 +37,7 @@ type Config struct {
 	Listen     string
 	Allow      []netip.Prefix
 	NetworkKey *[32]byte
-	TLCP       Channel
+	TLCP       admission.Channel
 	Via        admission.Via
 	Network    Network
 	Logger     *slog.Logger

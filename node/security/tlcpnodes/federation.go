@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hutong-project/hutong/federation/transport"
+	"github.com/hutong-project/hutong/federation/admission"
 	"github.com/hutong-project/hutong/node/security/tlcp"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
 	"github.com/hutong-project/hutong/trust"
@@ -42,8 +42,8 @@ func OpenFederation(cfg tlcpcert.Config, own trust.Province, node string, adopte
 	return &Federation{Files: files, national: adopted}, nil
 }
 
-// Secure implements transport.Channel.
-func (f *Federation) Secure(raw net.Conn, server bool, verified func(trust.Province)) transport.SecureConn {
+// Secure implements admission.Channel.
+func (f *Federation) Secure(raw net.Conn, server bool, verified func(trust.Province)) admission.SecureConn {
 	cfg := f.ClientConfig()
 	cfg.Authorities = nil // they depend on the province
 	cfg.VerifyPeer = func(p *tlcp.Peer) error {

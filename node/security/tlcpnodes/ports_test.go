@@ -95,7 +95,7 @@ func (r *transcript) await(t *testing.T, text string) {
 }
 
 // gateway forwards one connection to an address, through a channel unless that is nil. It copies the dialer's bytes to seen.
-func gateway(t *testing.T, to string, channel transport.Channel, seen io.Writer) admission.Via {
+func gateway(t *testing.T, to string, channel admission.Channel, seen io.Writer) admission.Via {
 	l := trusttest.Must(net.Listen("tcp", "127.0.0.1:0"))
 	t.Cleanup(func() { l.Close() })
 	go func() {
@@ -256,11 +256,11 @@ func offer(t *testing.T, from, to *nodetest.FederationPort) error {
 
 // counted writes one byte for each handshake.
 type counted struct {
-	transport.Channel
+	admission.Channel
 	to io.Writer
 }
 
-func (c counted) Secure(raw net.Conn, server bool, verified func(trust.Province)) transport.SecureConn {
+func (c counted) Secure(raw net.Conn, server bool, verified func(trust.Province)) admission.SecureConn {
 	c.to.Write([]byte{0})
 	return c.Channel.Secure(raw, server, verified)
 }
