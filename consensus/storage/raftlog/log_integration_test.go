@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -81,4 +82,56 @@ func checkDamaged(t *testing.T, what, path string, content []byte, high uint64) 
 		}
 	}
 	return refused
+}
+
+// Compact keeps every record, frees space and survives a crash at each step.
+func TestCompact(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "log.db")
+	l := open(t, path)
+	fill(t, l, 1, 300, 1)
+	if err := l.DeleteRange(1, 290); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Compact(path); !errors.Is(err, ErrInUse) {
+		t.Errorf("Compact(a log that is open) = %v, want ErrInUse", err)
+	}
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+	defer func(f func(string) error) { compactStep = f }(compactStep)
+	crash := errors.New("the power is gone")
+	for _, at := range []string{"copy", "verify", "rename", "sync"} {
+		compactStep = func(name string) error {
+			if name == at {
+				return crash
+			}
+			return nil
+		}
+		if _, err := Compact(path); !errors.Is(err, crash) {
+			t.Fatalf("Compact(cut off before %s) = %v, want that", at, err)
+		}
+		l := open(t, path)
+		wantEntries(t, l, 291, 300)
+		if err := l.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := os.Stat(compacting(path)); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("after a start there is still %s: %v", compacting(path), err)
+		}
+	}
+	compactStep = func(string) error { return nil }
+	l = open(t, path)
+	fill(t, l, 301, 600, 1)
+	if err := l.DeleteRange(1, 590); err != nil {
+		t.Fatal(err)
+	}
+	l.Close()
+	s, err := Compact(path)
+	if err != nil || s.Content.First != 591 || s.Content.Last != 600 || s.Content.Records != 11 {
+		t.Errorf("Compact() = %+v, %v, want entries 591 to 600", s, err)
+	}
+	if info, err := os.Stat(path); err != nil || info.Size() != s.After || s.After*2 > s.Before || info.Mode().Perm() != 0o600 {
+		t.Errorf("Compact() from %d bytes left %d, %v with mode %v, want less than half of it, for the owner alone", s.Before, s.After, err, info.Mode())
+	}
+	wantEntries(t, open(t, path), 591, 600)
 }

@@ -78,3 +78,30 @@ func TestEveryByteCounts(t *testing.T) {
 		must(f.WriteAt([]byte{b}, int64(i)))
 	}
 }
+
+// The process dies during each write of its second segment.
+func TestCrashIsNotTampering(t *testing.T) {
+	for written := range 10 {
+		for _, rest := range []string{"", "12 ab", "1\x00\x00\nab\n"} {
+			s := newSite(t)
+			s.run()
+			earlier, mark := must(os.ReadFile(s.cfg.Checkpoint)), *s.mark.Load()
+			s.run()
+			s.edit(2, func(lines []string) []string {
+				for _, text := range lines[:written+1] { // the holder has marked the seal that is being written
+					if l, _ := parseLine([]byte(text)); l.kind == kindSeal {
+						mark = must(ParseCheckpoint(l.body))
+					}
+				}
+				return append(lines[:written], rest)
+			})
+			s.mark.Store(&Witness{Number: mark.Number, Digest: mark.Digest})
+			check(os.WriteFile(s.cfg.Checkpoint, earlier, 0o600))
+			before, state := must(Verify(s.check())), s.run()
+			after, crashed := must(Verify(s.check())), rest != "" || written > 0 && written < 9
+			if before.Err() != nil || state.Tampered || after.Err() != nil || len(after.Unsigned) != written%2 || crashed != (after.Crashes != nil) {
+				t.Errorf("%d lines and %q: %+v, after the restart %+v", written, rest, before, after)
+			}
+		}
+	}
+}

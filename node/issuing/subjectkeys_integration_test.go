@@ -1,0 +1,111 @@
+//go:build integration
+
+package issuing_test
+
+import (
+	"encoding/hex"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/node/testbed/sample"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// TestEventsByIdentifier checks that a credential keeps its subject across a key rotation and that identifiers and keys do not leak.
+func TestEventsByIdentifier(t *testing.T) {
+	k := newKeyed(t)
+	f := k.holding(k.one, k.two)
+	apitest.WantProblem(t, f.Send(k.said(apitest.Licence, "revoked")).Result(), http.StatusConflict, "no-subject-key")
+	apitest.WantProblem(t, f.Send(k.asked(apitest.Licence, k.OperatedToken)).Result(), http.StatusConflict, "no-subject-key")
+	k.name(k.one)
+
+	var receipt api.Receipt
+	apitest.Read(t, f.Send(k.said(strings.ToLower(apitest.Licence), "suspended")), &receipt)
+	if err := k.WaitHead(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	var status api.CredentialStatus
+	apitest.Read(t, f.Send(k.asked(apitest.Licence, k.OperatedToken)), &status)
+	if len(status.Statuses) != 1 || status.Statuses[0].Status != statuslog.StatusSuspended || status.Subject != k.one.Subject(apitest.Licence) {
+		t.Errorf("status = %+v, want suspended under the subject of the key", status)
+	}
+	if apitest.Read(t, f.Send(k.asked(apitest.Licence, k.OwnToken)), &status); len(status.Statuses) != 0 {
+		t.Errorf("status for another authority = %+v, want none", status)
+	}
+	apitest.Read(t, f.Send(k.asked(apitest.OtherLicence, k.OperatedToken)), &status)
+	if len(status.Statuses) != 0 || status.Subject != k.one.Subject(apitest.OtherLicence) {
+		t.Errorf("status of another credential = %+v, want none", status)
+	}
+
+	k.name(k.two, k.one)
+	apitest.Read(t, f.Send(k.said(apitest.Licence, "valid")), &receipt) // must use the subject of the suspension
+	apitest.Read(t, f.Send(k.said(apitest.OtherLicence, "revoked")), &receipt)
+	if err := k.WaitHead(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	reading := k.Registry.Reading()
+	defer reading.Close()
+	for subject, want := range map[trust.Subject]int{
+		k.one.Subject(apitest.Licence): 2, k.two.Subject(apitest.Licence): 0, k.one.Subject(apitest.OtherLicence): 0, k.two.Subject(apitest.OtherLicence): 1,
+	} {
+		entries, err := reading.Events(sample.Code, "", statuslog.KindCredential, subject)
+		if err != nil || len(entries) != want {
+			t.Errorf("events of a subject = %d, %v, want %d", len(entries), err, want)
+		}
+	}
+	status = api.CredentialStatus{}
+	apitest.Read(t, f.Send(k.asked(apitest.Licence, k.OperatedToken)), &status)
+	if len(status.Statuses) != 1 || status.Statuses[0].Status != statuslog.StatusValid {
+		t.Errorf("status after the lift = %+v, want valid", status)
+	}
+
+	for _, secret := range []string{apitest.Licence, "20230000403", hex.EncodeToString(k.one.Bytes()), hex.EncodeToString(k.two.Bytes())} {
+		if strings.Contains(strings.ToUpper(f.Log.String()), strings.ToUpper(secret)) {
+			t.Errorf("the log holds %q: %s", secret, f.Log)
+		}
+	}
+}
+
+// A revocation by either name reaches the other, although the subject key changed after the code was issued.
+func TestHandleAndIdentifierShareAStatus(t *testing.T) {
+	k := newKeyed(t)
+	f := k.holding(k.one, k.two)
+	k.name(k.one)
+	lookUp := func(in api.StatusRequest) (status api.CredentialStatus) {
+		in.Province = sample.Code
+		body := apitest.Must[[]byte](t)(strictjson.Marshal(in))
+		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.StatusPath, Kind: route.JSONType, Token: k.OperatedToken, Body: string(body)}), &status)
+		return status
+	}
+	var ids, handles [2]string
+	for i := range ids {
+		ids[i] = apitest.Must[identifier.Licence](t)(identifier.NewLicence(sample.CredentialType, k.Operated.Code, fmt.Sprint(i), 1)).Text()
+		handles[i] = lookUp(api.StatusRequest{Identifier: ids[i]}).Handle
+	}
+	k.name(k.two, k.one)
+	if got := lookUp(api.StatusRequest{Identifier: ids[0]}).Handle; got != handles[0] || got == "" {
+		t.Fatalf("handle after the rotation = %q, want %q", got, handles[0])
+	}
+	if got := lookUp(api.StatusRequest{Identifier: apitest.Licence}).Handle; got != "" {
+		t.Errorf("handle of a type without codes = %q, want none", got)
+	}
+	body := apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{Authority: k.Operated.Code, Events: []api.Event{
+		{Identifier: strings.TrimPrefix(ids[0], identifier.Root+"."), Status: "revoked"}, {Handle: handles[1], Status: "revoked"},
+	}}))
+	apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, Kind: route.JSONType, Token: k.OperatedToken, Body: string(body)}), new(api.Receipt))
+	for _, other := range []api.StatusRequest{{Handle: handles[0]}, {Identifier: ids[1]}} {
+		if got := lookUp(other).Statuses; len(got) != 1 || got[0].Status != statuslog.StatusRevoked {
+			t.Errorf("statuses of %+v = %+v, want revoked", other, got)
+		}
+	}
+	apitest.WantProblem(t, f.Send(k.said("JY23101010000002", "revoked")).Result(), http.StatusBadRequest, "malformed")
+	apitest.WantProblem(t, f.Send(k.asked("JY23101010000002", k.OperatedToken)).Result(), http.StatusBadRequest, "malformed")
+}
