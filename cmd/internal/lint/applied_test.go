@@ -69,6 +69,7 @@ var harmless = map[string]string{
 // Unicode tables, the environment, the clock, map order, floating point or unstable parsers. Nodes run different builds during an
 // upgrade, and a different result would split the cluster.
 func TestApplyRestsOnStateAndCommand(t *testing.T) {
+	t.Chdir(repository)
 	r := loadReach(t, "./consensus/state", "consensus/storage/store", "consensus/storage/cryptfs", "trust/crypto/sm4/atrest") // the database and its files
 	r.start(t, "consensus/state.Load")
 	r.start(t, "(*consensus/state.Machine).Apply")

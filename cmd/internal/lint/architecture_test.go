@@ -14,6 +14,7 @@ import (
 )
 
 func TestArchitecture(t *testing.T) {
+	t.Chdir(repository)
 	program := loadReach(t, "./cmd/hutong")
 	t.Run("the store hides Pebble's types", func(t *testing.T) { // see consensus/storage/store/opaque.go
 		store := program.packages[module+"/consensus/storage/store"]

@@ -30,6 +30,7 @@ var (
 
 // Each section of a Chinese page has a stamp: the checksum of the English section that it translates.
 func TestChinesePages(t *testing.T) {
+	t.Chdir(repository)
 	pages, _ := filepath.Glob("docs/*.md")
 	for _, dir := range strings.Fields("start console coordinate operate secure integrate reference explain") {
 		more, _ := filepath.Glob("docs/" + dir + "/*.md")

@@ -19,6 +19,7 @@ var (
 
 // The pages link only to files and headings that exist, and cite only tests that exist.
 func TestPagesReferToWhatExists(t *testing.T) {
+	t.Chdir(repository)
 	pages, exists := map[string]string{}, map[string]bool{}
 	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -69,6 +70,7 @@ func TestPagesReferToWhatExists(t *testing.T) {
 
 // The README of these directories is their index.
 func TestIndexesListEveryPage(t *testing.T) {
+	t.Chdir(repository)
 	for _, dir := range []string{"docs/decisions", "docs/formats"} {
 		index, err := os.ReadFile(dir + "/README.md")
 		if err != nil {

@@ -16,6 +16,10 @@ import (
 
 const module = "github.com/hutong-project/hutong"
 
+// repository is the working directory of each test. TestMain must not change to it: the cache of go test would miss that, watch the wrong
+// files, and repeat an old "ok".
+const repository = "../../.."
+
 // layers maps each top-level directory to those it may import. Imports run one way:
 // cmd → node → {consensus, federation} → trust; consensus and federation do not import each other.
 var layers = map[string][]string{
@@ -69,6 +73,7 @@ var importers = map[string][]string{
 var ioPackages = []string{"os", "net", "net/http", "io/ioutil", "os/exec", "database/sql"}
 
 func TestImportsRunOneWay(t *testing.T) {
+	t.Chdir(repository)
 	eachGoFile(t, func(path string) {
 		if err := checkFile(t, path); err != nil {
 			t.Fatal(err)
@@ -163,6 +168,7 @@ func checkLibrary(t *testing.T, path, dir, name string) {
 
 // TestWhatShips checks that the program imports no test helpers, benchmarks or unused transports. libp2p.New would add QUIC and WebRTC.
 func TestWhatShips(t *testing.T) {
+	t.Chdir(repository)
 	out, err := exec.Command("go", "list", "-deps", "-f", `{{.ImportPath}} {{join .Imports " "}}`, "./cmd/hutong").Output()
 	if err != nil {
 		t.Fatal(err)
@@ -193,6 +199,7 @@ func TestWhatShips(t *testing.T) {
 
 // TestDirectDependenciesAreDocumented checks that docs/develop/dependencies.md lists each direct dependency with its version.
 func TestDirectDependenciesAreDocumented(t *testing.T) {
+	t.Chdir(repository)
 	mod, err := os.ReadFile("go.mod")
 	if err != nil {
 		t.Fatal(err)

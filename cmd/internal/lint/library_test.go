@@ -12,6 +12,7 @@ const maxLibraryModules = 15
 
 // TestLibraryStaysSmall checks that the public packages (docs/integrate/go.md) bring no part of the server with them.
 func TestLibraryStaysSmall(t *testing.T) {
+	t.Chdir(repository)
 	for dir, beyondTrust := range map[string][]string{
 		"node/api":        {"node/api"},
 		"node/api/client": {"node/api", "node/api/client"},

@@ -20,6 +20,7 @@ const (
 )
 
 func TestFewHeavyPrograms(t *testing.T) {
+	t.Chdir(repository)
 	out, err := exec.Command("go", "list", "-tags=", "-test", "-f", `{{.ImportPath}} {{join .Deps " "}}`, "./...").Output()
 	if err != nil {
 		t.Fatal(err)
@@ -48,6 +49,7 @@ func TestFewHeavyPrograms(t *testing.T) {
 // CI selects tests by the tier of their file, and runs them with that tag alone. A test that needs two tags would never run, and a test that
 // either tag enables would run twice.
 func TestEveryTestHasOneTier(t *testing.T) {
+	t.Chdir(repository)
 	tiers := []string{"integration", "e2e", "release"}
 	declares := regexp.MustCompile(`(?m)^func (Test|Fuzz)\w*\(\w+ \*testing\.[TF]\)`)
 	tagged := 0

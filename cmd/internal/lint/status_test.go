@@ -23,6 +23,7 @@ var rawReaders = map[string][]string{
 
 // Only a registry.Log reads a status, so no interface can decide for itself whether the log is complete.
 func TestOneSourceOfStatus(t *testing.T) {
+	t.Chdir(repository)
 	r := loadReach(t, "./cmd/hutong")
 	used := map[string]bool{}
 	for name, o := range r.info.Uses {
