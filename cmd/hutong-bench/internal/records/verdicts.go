@@ -65,12 +65,13 @@ func verdictMicroseconds(ctx context.Context, parent string) (float64, error) {
 	for i := range texts {
 		texts[i] = issuer.Encode(issuer.Claims())
 	}
-	link := &http.Transport{MaxIdleConnsPerHost: clients}
-	defer link.CloseIdleConnections()
 	var group errgroup.Group
 	start := time.Now()
 	for c := range clients {
 		group.Go(func() (err error) {
+			// A shared transport dials spare connections. The node closes one that stays unused, and a POST that meets this is not repeated.
+			link := &http.Transport{MaxConnsPerHost: 1}
+			defer link.CloseIdleConnections()
 			url := "http://" + f.Nodes()[c%3].API() + "/v1/verify"
 			for i := 0; i < each && err == nil; i++ {
 				request := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader(texts[(c*each+i)%credentials])))
