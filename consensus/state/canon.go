@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
@@ -86,6 +87,9 @@ func (c canon) event(e *statuslog.Event) canon {
 	}
 	if c = c.flag(e.Corrects != nil); e.Corrects != nil {
 		c = c.number(e.Corrects.Position).number(uint64(e.Corrects.Index))
+	}
+	if e.Kind == statuslog.KindAffirmation {
+		c = c.digest(*cmp.Or(e.Licence, &trust.Subject{}))
 	}
 	return c
 }

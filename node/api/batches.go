@@ -54,6 +54,7 @@ type Event struct {
 	Predecessor *Link          `json:"predecessor,omitzero"`
 	Successor   *Link          `json:"successor,omitzero"`
 	Corrects    *Position      `json:"corrects,omitzero"`
+	Licence     *trust.Subject `json:"licence,omitzero"` // of an affirmation: the subject of the licence that the file shows
 }
 
 // A SealName names an electronic seal (电子印章).

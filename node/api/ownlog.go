@@ -59,7 +59,7 @@ type SubjectKey struct {
 func EventOf(e *statuslog.Event) Event {
 	out := Event{
 		Kind: e.Kind.String(), Subject: &e.Subject, Status: e.Status.String(), Reason: e.Reason, SourceCode: e.SourceCode,
-		Expires: e.Expires, Predecessor: (*Link)(e.Predecessor), Successor: (*Link)(e.Successor),
+		Expires: e.Expires, Predecessor: (*Link)(e.Predecessor), Successor: (*Link)(e.Successor), Licence: e.Licence,
 	}
 	if !e.Effective.IsZero() {
 		out.Effective = &e.Effective

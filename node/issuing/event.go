@@ -52,7 +52,7 @@ func convertEvent(in *api.Event, names route.Names) (e statuslog.Event, err erro
 		return e, err
 	}
 	e.Reason, e.SourceCode = in.Reason, in.SourceCode
-	e.Expires = in.Expires
+	e.Expires, e.Licence = in.Expires, in.Licence
 	if in.Effective != nil {
 		// Databases export a null date as the epoch. From here on zero means "now", which would reorder the event.
 		if e.Effective = *in.Effective; e.Effective.IsZero() {

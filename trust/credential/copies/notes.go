@@ -1,7 +1,6 @@
 package copies
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,35 +8,18 @@ import (
 	"rsc.io/qr"
 
 	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/fields"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdfdraw"
 )
 
-// labels maps the names of GB/T 36903, as ofd.FieldKey gives them, to the Chinese names. 姓名 is none of them: it may be a representative's.
-var labels = func() map[string]string {
-	m := map[string]string{}
-	for label, names := range map[string]string{
-		"证照名称":     "certificateName ZZMC",
-		"证照类型名称":   "certificateTypeName ZZLXMC",
-		"证照类型代码":   "certificateTypeCode ZZLXDM",
-		"证照编号":     "certificateNumber ZZBH",
-		"证照标识":     "certificateIdentifier ZZBS",
-		"证照颁发机构":   "certificateIssuingAuthorityName ZZBFJG 证照颁发机构名称",
-		"证照颁发机构代码": "certificateIssuingAuthorityCode ZZBFJGDM",
-		"证照颁发日期":   "certificateIssuedDate ZZBFRQ",
-		"持证主体":     "certificateHolderName CZZT 持证主体名称",
-		"持证主体代码":   "certificateHolderCode CZZTDM",
-		"有效期起始日期":  "certificateEffectiveDate ZZYXQQSRQ",
-		"有效期截止日期":  "certificateExpiringDate ZZYXQJZRQ",
-	} {
-		for name := range strings.FieldsSeq(label + " " + strings.ToLower(names)) {
-			m[name] = label
-		}
+// labelOf returns the Chinese name of a field of GB/T 36903, and any other name as it is.
+func labelOf(item ofd.Item) string {
+	if f := fields.Of(item.Name); f.Standard() {
+		return f.Chinese()
 	}
-	return m
-}()
-
-func labelOf(item ofd.Item) string { return cmp.Or(labels[ofd.FieldKey(item.Name)], item.Name) }
+	return item.Name
+}
 
 // claimsUnder returns the different values under the first of the labels that has any.
 func claimsUnder(items []ofd.Item, labels ...string) (found []credential.Claim) {

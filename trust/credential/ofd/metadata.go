@@ -10,8 +10,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/credential"
-	"github.com/hutong-project/hutong/trust/credential/eseal"
+	"github.com/hutong-project/hutong/trust/credential/fields"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 )
 
@@ -33,32 +32,6 @@ type Metadata struct {
 	CopyCauses    []string   // 加注件制作事由, without repetitions
 	Defects       []string   // identifier defects, contradictions and unreadable fields
 }
-
-// fieldNames maps Chinese, English and pinyin names to the fields that this package interprets.
-var fieldNames = func() map[string]string {
-	names := make(map[string]string)
-	for field, list := range map[string]string{
-		"type":       "证照类型代码 CertificateTypeCode ZZLXDM",
-		"identifier": strings.Join(credential.IdentifierNames, " "),
-		"authority":  "证照颁发机构代码 CertificateIssuingAuthorityCode ZZBFJGDM",
-		"issued":     "证照颁发日期 CertificateIssuedDate ZZBFRQ",
-		"from":       "证照有效期起始日期 有效期起始日期 CertificateEffectiveDate ZZYXQQSRQ",
-		"until":      "证照有效期截止日期 有效期截止日期 CertificateExpiringDate ZZYXQJZRQ",
-		"cause":      "加注件制作事由 CertificateCopyCause JZJZZSY",
-		"copy":       "加注件有效期截止日期 加注件有效期截止时间 加注件有效期截止 CertificateCopyExpiringTime JZJYXQJZSJ",
-	} {
-		for _, name := range strings.Fields(list) {
-			names[strings.ToLower(name)] = field
-		}
-	}
-	return names
-}()
-
-// nameMarks removes separators, so that certificate_type_code matches CertificateTypeCode.
-var nameMarks = strings.NewReplacer(" ", "", "\u3000", "", ":", "", "\uff1a", "", "_", "", "-", "")
-
-// FieldKey returns the name of a field in lower case and without separators.
-func FieldKey(name string) string { return nameMarks.Replace(strings.ToLower(name)) }
 
 // appendItem appends e if it is a CustomData element. It accepts one vendor's misspelling.
 func appendItem(items *[]Item, e *element) error {
@@ -110,30 +83,31 @@ func MetadataOf(items []Item) *Metadata {
 }
 
 func (m *Metadata) readFields() {
-	values := make(map[string]string)
 	for _, item := range m.Items {
-		field := fieldNames[FieldKey(item.Name)]
-		if field == "" || item.Value == "" {
+		if fields.Empty(item.Value) {
 			continue
 		}
-		if field == "cause" {
-			if !isPlaceholder(item.Value) && !slices.Contains(m.CopyCauses, item.Value) {
+		switch fields.Of(item.Name) {
+		case fields.TypeCode:
+			setOnce(m, "type", &m.TypeCode, item.Value)
+		case fields.Identifier:
+			setOnce(m, "identifier", &m.Identifier, item.Value)
+		case fields.AuthorityCode:
+			setOnce(m, "authority", &m.AuthorityCode, item.Value)
+		case fields.Issued:
+			m.readDate("issued", &m.Issued, fields.Start, item.Value)
+		case fields.From:
+			m.readDate("from", &m.From, fields.Start, item.Value)
+		case fields.Until:
+			m.readDate("until", &m.Until, fields.End, item.Value)
+		case fields.CopyUntil:
+			m.readDate("copy", &m.CopyUntil, fields.End, item.Value)
+		case fields.CopyCause:
+			if !slices.Contains(m.CopyCauses, item.Value) {
 				m.CopyCauses = append(m.CopyCauses, item.Value)
 			}
-			continue
 		}
-		if before, twice := values[field]; twice && before != item.Value {
-			m.Defects = append(m.Defects, "metadata-contradiction: "+field)
-			continue
-		}
-		values[field] = item.Value
 	}
-	m.TypeCode, m.AuthorityCode = values["type"], values["authority"]
-	m.Issued = m.readDate(values, "issued", false)
-	m.From = m.readDate(values, "from", false)
-	m.Until = m.readDate(values, "until", true)
-	m.CopyUntil = m.readDate(values, "copy", true)
-	m.Identifier = values["identifier"]
 	if m.Identifier == "" {
 		return
 	}
@@ -155,9 +129,22 @@ func (m *Metadata) readFields() {
 	})
 }
 
-// isPlaceholder reports whether text is one of the values that templates write into an unused field.
-func isPlaceholder(text string) bool {
-	return slices.Contains([]string{"", "无", "/", "-", "--", "—", "null"}, strings.ToLower(text))
+// setOnce sets a field that the metadata may state under several names. Different values are a contradiction.
+func setOnce[T comparable](m *Metadata, name string, field *T, value T) {
+	if *field = cmp.Or(*field, value); *field != value {
+		m.Defects = append(m.Defects, "metadata-contradiction: "+name)
+	}
+}
+
+func (m *Metadata) readDate(name string, field *trust.Time, parse func(string, *time.Location) (trust.Time, bool), text string) {
+	switch t, ok := parse(text, trust.China); {
+	case !ok && field == &m.Issued: // harmless: the verdict uses the signing time
+		m.Defects = append(m.Defects, "unreadable: "+name)
+	case !ok:
+		m.Defects = append(m.Defects, "metadata-unreadable: "+name)
+	case !t.IsZero():
+		setOnce(m, name, field, t)
+	}
 }
 
 // hidesCodes reports whether the defect makes an identifier's type or issuer unreadable.
@@ -189,8 +176,7 @@ func (m *Metadata) holder() string {
 		return ""
 	}
 	for _, item := range m.Items {
-		switch FieldKey(item.Name) {
-		case "持证主体代码", "certificateholdercode", "czztdm":
+		if fields.Of(item.Name) == fields.HolderNumber {
 			return item.Value
 		}
 	}
@@ -201,52 +187,4 @@ func (m *Metadata) holder() string {
 // Contradicts reports whether a field that affects the verdict is contradictory or unreadable.
 func (m *Metadata) Contradicts() bool {
 	return slices.ContainsFunc(m.Defects, func(d string) bool { return strings.HasPrefix(d, "metadata-") })
-}
-
-// dateText matches a date with an optional time of day.
-var dateText = regexp.MustCompile(`^(\d{4})[-/.年]?(\d{1,2})[-/.月]?(\d{1,2})日?(?:[ T]?(\d{2}):?(\d{2})(?::?(\d{2}))?(?:\.\d+)?)?$`)
-
-// nullDate matches the days that databases write for "no date", with any time of day. Other old dates count as written.
-var nullDate = regexp.MustCompile(`^(0000\D?0?0\D?0?0|(0001|1753|1900|1970)(0101|\D0?1\D0?1)|(1899|1969)\D?12\D?3[01])(\d{6})?(\D|$)`)
-
-// readDate parses a date or time in China's time zone. If last is set, a date means the last second of that day.
-func (m *Metadata) readDate(values map[string]string, field string, last bool) trust.Time {
-	text := strings.TrimSpace(values[field])
-	if isPlaceholder(text) || nullDate.MatchString(text) {
-		return 0
-	}
-	switch strings.ToLower(text) {
-	case "长期", "长期有效", "永久", "永久有效", "终身", "终身有效", "无固定期限", "l":
-		return 0
-	}
-	unreadable := "metadata-unreadable: " + field
-	if field == "issued" {
-		unreadable = "unreadable: " + field // harmless: the verdict uses the signing time
-	}
-	parts := dateText.FindStringSubmatch(text)
-	if parts == nil {
-		if moment, zoned, ok := eseal.ParseTimeText(text); ok && zoned {
-			return moment
-		}
-	}
-	if parts == nil || len(parts[2])+len(parts[3]) < 4 && !strings.ContainsAny(text, "-/.年") {
-		m.Defects = append(m.Defects, unreadable)
-		return 0
-	}
-	layout, joined := "2006-1-2", parts[1]+"-"+parts[2]+"-"+parts[3]
-	if parts[4] != "" {
-		layout, joined = "2006-1-2 15:04:05", joined+" "+parts[4]+":"+parts[5]+":"+cmp.Or(parts[6], "00")
-	}
-	t, err := time.ParseInLocation(layout, joined, trust.China)
-	if err != nil {
-		m.Defects = append(m.Defects, unreadable)
-		return 0
-	}
-	if t.Year() == 9999 {
-		return 0 // a common way to write 长期
-	}
-	if last && parts[4] == "" {
-		t = t.AddDate(0, 0, 1).Add(-time.Second)
-	}
-	return trust.TimeOf(t)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/fields"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -63,7 +64,7 @@ func EncodeCopy(c *credential.Credential, key *sm2sig.PrivateKey) (string, error
 }
 
 func fitsCopy(c credential.Claim) bool {
-	return isFaceText(c.Name, MaxFaceName) && isFaceText(c.Value, MaxFaceValue) && !credential.NamesIdentifier(c.Name)
+	return isFaceText(c.Name, MaxFaceName) && isFaceText(c.Value, MaxFaceValue) && fields.Of(c.Name) != fields.Identifier
 }
 
 func sealSubject(seals []credential.Seal) []byte {

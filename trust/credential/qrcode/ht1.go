@@ -5,6 +5,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/fields"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
@@ -183,7 +184,7 @@ func readClaims(c *credential.Credential, payload []byte) string {
 	c.Issued, c.NotBefore, c.Expires = claims.Issued, claims.NotBefore, claims.Expires
 	c.Face = claims.Face
 	var one bool
-	if c.Identifier, one = credential.IdentifierIn(c.Face); !one {
+	if c.Identifier, one = credential.ValueIn(c.Face, fields.Identifier); !one {
 		return "the claims state two identifiers"
 	}
 	return ""

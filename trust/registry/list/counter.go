@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/fields"
 	"github.com/hutong-project/hutong/trust/encoding/characters"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
@@ -41,7 +41,7 @@ func (c CounterFields) Check() error {
 	}
 	folded := make([]string, len(c.Fields))
 	for i, name := range c.Fields {
-		if slices.ContainsFunc(credential.IdentifierNames, func(id string) bool { return NamesClaim(name, id) }) {
+		if fields.Of(name) == fields.Identifier {
 			return trust.BadField(at, "%s is the identifier, which is shown only on request", name)
 		}
 		folded[i] = lowerASCII(name)

@@ -20,6 +20,8 @@ type State struct {
 	Successor *Link
 	// Predecessor is taken from the latest effective event that names one.
 	Predecessor *Link
+	// Licence is taken from the last affirmation that names one. A later one without a licence does not undo the link.
+	Licence *trust.Subject
 }
 
 // Fold returns the state at time at. The entries must be in log order, must count (see Counter) or be void, and must share
@@ -33,6 +35,7 @@ type State struct {
 func Fold(entries []Entry, at trust.Time) State {
 	var standing, final, theft, expiring, descending *Entry
 	var successor *Link
+	var licence *trust.Subject
 	withdrawn := corrected(entries, at)
 	for i := range entries {
 		e := &entries[i]
@@ -45,6 +48,7 @@ func Fold(entries []Entry, at trust.Time) State {
 		if e.Predecessor != nil && (descending == nil || e.Effective >= descending.Effective) {
 			descending = e
 		}
+		licence = cmp.Or(e.Licence, licence)
 		switch {
 		case e.Status.Final():
 			if final == nil || e.Effective < final.Effective {
@@ -65,7 +69,7 @@ func Fold(entries []Entry, at trust.Time) State {
 			successor = e.Successor
 		}
 	}
-	state := State{Successor: successor}
+	state := State{Successor: successor, Licence: licence}
 	if expiring != nil {
 		state.Expires = expiring.Expires
 	}

@@ -32,6 +32,7 @@ type eventMap struct {
 	Predecessor *linkPair `cbor:"8,keyasint,omitempty"`
 	Successor   *linkPair `cbor:"9,keyasint,omitempty"`
 	Corrects    *refPair  `cbor:"10,keyasint,omitempty"`
+	Licence     []byte    `cbor:"11,keyasint,omitempty"`
 }
 
 type linkPair struct {
@@ -101,6 +102,9 @@ func encodeBatch(b *Batch) []byte {
 			Expires: int64(e.Expires), Reason: e.Reason, SourceCode: e.SourceCode,
 			Predecessor: pairOf(e.Predecessor), Successor: pairOf(e.Successor),
 		}
+		if e.Licence != nil {
+			m.Events[i].Licence = e.Licence[:]
+		}
 		if e.Corrects != nil {
 			m.Events[i].Corrects = &refPair{Position: e.Corrects.Position, Index: e.Corrects.Index}
 		}
@@ -139,6 +143,11 @@ func (m *eventMap) into(e *Event, i int) error {
 	}
 	if m.Corrects != nil {
 		e.Corrects = &EventRef{Position: m.Corrects.Position, Index: m.Corrects.Index}
+	}
+	if len(m.Licence) == trust.HashSize {
+		e.Licence = new(trust.Subject(m.Licence))
+	} else if m.Licence != nil {
+		return trust.Refuse(trust.Malformed, "licence of event %d has %d bytes, want %d", i, len(m.Licence), trust.HashSize)
 	}
 	var err error
 	if e.Predecessor, err = m.Predecessor.link(i); err != nil {

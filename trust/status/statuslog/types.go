@@ -50,6 +50,9 @@ type Event struct {
 	Predecessor *Link      // the origin of a 转入, or the credential that a re-issue replaces
 	Successor   *Link      // of a 转出 or a re-issue
 	Corrects    *EventRef  // the event that this one reverses, usually a final one
+
+	// Licence is the subject of the licence that an affirmed file shows, or nil. The file then also has that licence's status.
+	Licence *trust.Subject
 }
 
 // A Batch is a set of events that one authority signs together. Number starts at 1 and rises by one per authority.

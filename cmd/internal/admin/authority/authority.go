@@ -23,6 +23,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/fields"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
@@ -123,7 +124,7 @@ func (a *Authority) Issue(c Claims) (text string, handle [qrcode.HandleSize]byte
 		return "", handle, err
 	}
 	if handle = c.Handle; handle == [qrcode.HandleSize]byte{} {
-		if id, _ := credential.IdentifierIn(c.Face); id != "" {
+		if id, _ := credential.ValueIn(c.Face, fields.Identifier); id != "" {
 			return "", handle, errors.New("a licence with an identifier needs the handle that a node derives from it")
 		}
 		handle = NewHandle()

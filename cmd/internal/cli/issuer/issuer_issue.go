@@ -19,6 +19,7 @@ import (
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/fields"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -88,7 +89,7 @@ func issuerIssue() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		stated, _ := credential.IdentifierIn(claims.Face)
+		stated, _ := credential.ValueIn(claims.Face, fields.Identifier)
 		if id = cmp.Or(id, stated); stated != "" && identifier.Canonical(id) != identifier.Canonical(stated) {
 			return errors.New("--identifier differs from the claim 证照标识")
 		}

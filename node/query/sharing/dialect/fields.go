@@ -9,6 +9,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential/fields"
 	"github.com/hutong-project/hutong/trust/names"
 )
 
@@ -24,61 +25,34 @@ const (
 	HolderType   = "certificateHolderTypeCode"
 )
 
-// items lists the names of each field: the long one, the Chinese one, the one in CertShare answers, and others in use.
-var items = [][]string{
-	{Identifier, "证照标识", "cert_identifier", "zzbs", "certIdentifier"},
-	{Title, "证照名称", "zzmc", "certName"},
-	{TypeCode, "证照类型代码", "zzlxdm", "certTypeCode"},
-	{Number, "证照编号", "certno", "zzbh"},
-	{HolderName, "持证主体", "czzt", "holder", "certificateHolder"},
-	{HolderNumber, "持证主体代码", "czztdm", "holderCode"},
-	{HolderType, "持证主体代码类型代码", "czztdmlxdm", "holderTypeCode"},
-	{"certificateHolderTypeName", "持证主体代码类型", "czztdmlx"},
-	{"certificateTypeName", "证照类型名称", "zzlxmc"},
-	{"certificateIssuingAuthorityName", "证照颁发机构", "zzbfjg"},
-	{Issuer, "证照颁发机构代码", "zzbfjgdm"},
-	{"certificateIssuedDate", "证照颁发日期", "zzbfrq"},
-	{"certificateEffectiveDate", "证照有效期起始日期", "zzyxqqsrq"},
-	{"certificateExpiringDate", "证照有效期截止日期", "zzyxqjzrq"},
-}
-
-var itemByName = func() map[string][]string {
-	all := map[string][]string{}
-	for _, item := range items {
-		for _, name := range item {
-			all[strings.ToLower(name)] = item
-		}
-	}
-	return all
-}()
-
-func rename(name string, column int) string {
-	if item := itemByName[strings.ToLower(name)]; item != nil {
-		return item[column]
+// LongName returns a field's long name. A name that GB/T 36903 lacks stays as it is.
+func LongName(name string) string {
+	if f := fields.Of(name); f.Standard() {
+		return f.English()
 	}
 	return name
 }
-
-// LongName returns a field's long name. An unknown name stays as it is.
-func LongName(name string) string { return rename(name, 0) }
 
 // IdentifierIn returns the first identifier (GB/T 36904) in the text of a code, or "".
 var IdentifierIn = regexp.MustCompile(`1\.2\.156\.3005\.2(\.[\w-]+){3}\.\d{3}\.[0-9A-Z*]`).FindString
 
 // ShortNames returns the fields under their names in CertShare.
-func ShortNames(fields map[string]string) map[string]string {
-	short := make(map[string]string, len(fields))
-	for name, value := range fields {
-		short[rename(name, 2)] = value
+func ShortNames(long map[string]string) map[string]string {
+	short := make(map[string]string, len(long))
+	for name, value := range long {
+		if f := fields.Of(name); f.Standard() {
+			name = f.Short()
+		}
+		short[name] = value
 	}
 	return short
 }
 
-// Dictionary returns the Chinese names of the standard fields, by their names in CertShare.
+// Dictionary returns the Chinese names of a licence's standard fields, by their names in CertShare.
 func Dictionary() map[string]string {
 	all := map[string]string{}
-	for _, item := range items {
-		all[item[2]] = item[1]
+	for f := fields.Identifier; f <= fields.Until; f++ {
+		all[f.Short()] = f.Chinese()
 	}
 	return all
 }

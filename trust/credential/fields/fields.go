@@ -1,0 +1,114 @@
+// Package fields interprets the metadata of a licence (GB/T 36903-2018): which field a name stands for, and which time a date stands for.
+//
+// Sealed files, codes, stores and tables spell the same field in many ways. A reader with its own list of names misses a date or an
+// identifier that another reader finds, and their verdicts differ. All readers therefore use this package.
+package fields
+
+import "strings"
+
+// A Field is a metadata field. The zero value stands for a name that is not known.
+type Field uint8
+
+// The fields.
+const (
+	Identifier Field = 1 + iota
+	Title
+	TypeCode
+	TypeName
+	Number
+	HolderName
+	HolderNumber
+	HolderType
+	HolderTypeName
+	AuthorityName
+	AuthorityCode
+	Issued
+	From
+	Until
+	CopyCause
+	CopyUntil
+
+	// PersonName and PersonNumber are not of the standard. They usually describe the holder, but on a company's licence they may
+	// describe its representative.
+	PersonName
+	PersonNumber
+)
+
+// names has the names of each field: the standard's English one, its Chinese one, the one in answers of CertShare (GB/T 36906), and
+// others that are in use.
+var names = [...][]string{
+	Identifier:     {"certificateIdentifier", "证照标识", "cert_identifier", "zzbs", "电子证照标识"},
+	Title:          {"certificateName", "证照名称", "zzmc", "certName"},
+	TypeCode:       {"certificateTypeCode", "证照类型代码", "zzlxdm", "certTypeCode"},
+	TypeName:       {"certificateTypeName", "证照类型名称", "zzlxmc"},
+	Number:         {"certificateNumber", "证照编号", "certno", "zzbh"},
+	HolderName:     {"certificateHolderName", "持证主体", "czzt", "持证主体名称", "holder", "certificateHolder"},
+	HolderNumber:   {"certificateHolderCode", "持证主体代码", "czztdm", "holderCode"},
+	HolderType:     {"certificateHolderTypeCode", "持证主体代码类型代码", "czztdmlxdm", "holderTypeCode"},
+	HolderTypeName: {"certificateHolderTypeName", "持证主体代码类型", "czztdmlx"},
+	AuthorityName:  {"certificateIssuingAuthorityName", "证照颁发机构", "zzbfjg", "证照颁发机构名称"},
+	AuthorityCode:  {"certificateIssuingAuthorityCode", "证照颁发机构代码", "zzbfjgdm"},
+	Issued:         {"certificateIssuedDate", "证照颁发日期", "zzbfrq"},
+	From:           {"certificateEffectiveDate", "证照有效期起始日期", "zzyxqqsrq", "有效期起始日期", "有效期自", "有效期起", "有效起始日期"},
+	Until:          {"certificateExpiringDate", "证照有效期截止日期", "zzyxqjzrq", "有效期截止日期", "有效期至", "有效期止", "有效截止日期", "有效期限至"},
+	CopyCause:      {"certificateCopyCause", "加注件制作事由", "jzjzzsy"},
+	CopyUntil:      {"certificateCopyExpiringTime", "加注件有效期截止时间", "jzjyxqjzsj", "加注件有效期截止日期", "加注件有效期截止"},
+	PersonName:     {"name", "姓名", "xm", "持证人"},
+	PersonNumber:   {"idNumber", "公民身份号码", "gmsfhm", "身份证号", "身份证号码", "证件号码"},
+}
+
+var byName = func() map[string]Field {
+	all := map[string]Field{}
+	for field, spellings := range names {
+		for _, name := range spellings {
+			all[string(appendKey(nil, name))] = Field(field)
+		}
+	}
+	return all
+}()
+
+// appendKey appends name without separators and with lower-case ASCII letters. It uses no Unicode table, because all nodes must accept
+// the same trust lists, whatever their toolchain.
+func appendKey(key []byte, name string) []byte {
+	for i := 0; i < len(name); i++ {
+		switch c := name[i]; {
+		case c == ' ' || c == ':' || c == '_' || c == '-':
+		case strings.HasPrefix(name[i:], "\u3000") || strings.HasPrefix(name[i:], "："):
+			i += len("：") - 1
+		case 'A' <= c && c <= 'Z':
+			key = append(key, c+'a'-'A')
+		default:
+			key = append(key, c)
+		}
+	}
+	return key
+}
+
+// Of returns the field that a name stands for, or 0. It ignores the case of ASCII letters, blanks, colons, hyphens and underscores, so
+// certificate_type_code is CertificateTypeCode.
+func Of(name string) Field { return byName[string(appendKey(make([]byte, 0, 64), name))] }
+
+// Standard reports whether GB/T 36903 defines f.
+func (f Field) Standard() bool { return f != 0 && f < PersonName }
+
+// English returns the long name of a known field, such as certificateNumber.
+func (f Field) English() string { return names[f][0] }
+
+// Chinese returns the Chinese name of a known field, such as 证照编号.
+func (f Field) Chinese() string { return names[f][1] }
+
+// Short returns the name of a known field in answers of CertShare, such as certno.
+func (f Field) Short() string { return names[f][2] }
+
+// Empty reports whether text is blank, or one of the placeholders that templates and databases write into an unused field.
+func Empty(text string) bool {
+	text = strings.Trim(text, " \t\r\n\u3000-—－–_/／\\")
+	if len(text) > len("undefined") {
+		return false
+	}
+	switch strings.ToLower(text) {
+	case "", "无", "空", "暂无", "null", "(null)", "nil", "none", "n/a", "undefined":
+		return true
+	}
+	return false
+}
