@@ -108,7 +108,7 @@ api:
 # The licence stores of the province: docs/operate/stores.md. A licence belongs to the first that fits. With tlcp: {ca: tlcp-ca.pem}, the node speaks only TLCP to it.
 # stores:
 #   - {name: housing, types: ["11100000MB03271699001"], dialect: gbt36906, address: "https://titles.example/license/national", tokenFile: keys/titles-token}
-#   - {name: library, patterns: [app-code], localNumbers: true, maxCalls: 512, dialect: adapter, address: "https://adapter.example", tokenFile: keys/adapter-token}
+#   - {name: library, patterns: [app-code], localNumbers: true, allIdentifiers: true, maxCalls: 512, dialect: adapter, address: "https://adapter.example", tokenFile: keys/adapter-token}
 
 keys:
   head: [keys/head.pem]              # shared by the cluster

@@ -26,7 +26,8 @@ type CredentialStatus struct {
 	Silent   []string          `json:"silent,omitzero"` // authorities that owe a sign of life; their revocations may be missing
 	Log      LogState          `json:"log"`
 	Statuses []AuthorityStatus `json:"statuses"`
-	// Affirmations is present in a lookup by file. A file is in force only if its issuer has affirmed it and Statuses has nothing against it.
+	// Affirmations is present in a lookup by file. A file is in force only if its issuer's entry here is valid, and Statuses has nothing
+	// against it. An entry that names a licence shows that licence's status, unless the licence is valid.
 	Affirmations []AuthorityStatus `json:"affirmations,omitzero"`
 	// DisputedSince is present while the province examines an objection. It does not affect the statuses.
 	DisputedSince trust.Time `json:"disputedSince,omitzero"`
@@ -43,7 +44,8 @@ type AuthorityStatus struct {
 	Status    statuslog.Status `json:"status"`
 	StatusZH  string           `json:"statusZh"`
 	Since     trust.Time       `json:"since"`            // effective time
-	Expires   trust.Time       `json:"expires,omitzero"` // of an affirmation
+	Expires   trust.Time       `json:"expires,omitzero"` // the end that the authority has stated
+	Licence   *trust.Subject   `json:"licence,omitzero"` // that an affirmation names
 	Recorded  trust.Time       `json:"recorded"`
 	Position  Position         `json:"position"`
 	Reason    string           `json:"reason,omitzero"`

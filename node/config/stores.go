@@ -22,7 +22,9 @@ type Store struct {
 	Authorities  []string `yaml:"authorities,omitempty"`  // the issuers whose licences it keeps; default: all
 	Patterns     []string `yaml:"patterns,omitempty"`     // IDs of the codes that it resolves; needs an adapter
 	LocalNumbers bool     `yaml:"localNumbers,omitempty"` // each of its licences has a local number; needs an adapter
-	MaxCalls     int      `yaml:"maxCalls,omitempty"`     // open calls from each node; default 64
+	// AllIdentifiers states that a licence for which the adapter reports no 证照标识 has none. Otherwise its status is unknown.
+	AllIdentifiers bool `yaml:"allIdentifiers,omitempty"`
+	MaxCalls       int  `yaml:"maxCalls,omitempty"` // open calls from each node; default 64
 
 	Dialect   string            `yaml:"dialect"`             // adapter, gbt36906 or certshare
 	Address   string            `yaml:"address"`             // the URL of an operation, without its name
@@ -87,8 +89,8 @@ func (s *Store) checkChoice(p *problems, key string) {
 			p.add(key+".authorities", "%.40q, want the issuer's code as its identifiers have it", a)
 		}
 	}
-	if s.Dialect != AdapterDialect && (len(s.Patterns) > 0 || s.LocalNumbers) {
-		p.add(key+".dialect", "patterns and localNumbers need the dialect adapter")
+	if s.Dialect != AdapterDialect && (len(s.Patterns) > 0 || s.LocalNumbers || s.AllIdentifiers) {
+		p.add(key+".dialect", "patterns, localNumbers and allIdentifiers need the dialect adapter")
 	}
 	if s.Dialect == AdapterDialect && (s.AccessID != "" || s.Key != "" || s.Charset != "" || len(s.Fields) > 0) {
 		p.add(key+".dialect", "an adapter takes no accessId, key, charset or fields")

@@ -126,19 +126,19 @@ func statusesOf(log *registry.Log, only string, kind statuslog.Kind, subjects []
 		byAuthority[e.Authority] = append(byAuthority[e.Authority], e)
 	}
 	for _, authority := range order {
-		state := statuslog.Fold(byAuthority[authority], log.Now)
+		state, err := log.State(byAuthority[authority], log.Now)
+		if err != nil {
+			return nil, err
+		}
 		if state.Entry == nil {
 			continue
 		}
 		e := state.Entry
 		all = append(all, api.AuthorityStatus{
-			Authority: authority, Status: state.Status, StatusZH: state.Status.Chinese(), Since: state.Since,
+			Authority: authority, Status: state.Status, StatusZH: state.Status.Chinese(), Since: state.Since, Expires: state.Expires, Licence: state.Licence,
 			Recorded: e.Recorded, Position: api.Position{Position: e.Ref.Position, Index: e.Ref.Index},
 			Reason: e.Event.Reason, Source: e.Event.SourceCode, Operator: e.Operator,
 		})
-		if kind == statuslog.KindAffirmation {
-			all[len(all)-1].Expires = state.Expires
-		}
 	}
 	return all, err
 }

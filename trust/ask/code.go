@@ -47,6 +47,7 @@ type Shown struct {
 	Authority     string            `json:"authority"`            // 统一社会信用代码 of the issuer, or the region code in its place
 	AuthorityName string            `json:"authorityName,omitempty"`
 	Status        string            `json:"status"`               // as in Answer
+	Reason        string            `json:"reason,omitempty"`     // why Status is unknown: the code of a verdict's finding
 	Holder        string            `json:"holder,omitempty"`     // the masked name, such as 张**
 	Fields        map[string]string `json:"fields,omitempty"`     // by the long names of GB/T 36903
 	Identifier    string            `json:"identifier,omitempty"` // only with HolderCode
@@ -84,6 +85,7 @@ func (l *Shown) check() error {
 		require(len(l.Type) == typeLength && characters.Only(l.Type, characters.Digits+characters.Upper, typeLength), "type", "a type code"),
 		require(notUSCC == nil || placed && characters.Only(l.Authority, characters.Digits+characters.Upper, MaxText), "authority", "a code"),
 		require(characters.Only(l.Status, characters.Lower+"-", maxCode), "status", "at most 64 of [a-z-]"),
+		require(l.Reason == "" || characters.Only(l.Reason, characters.Lower+"-", maxCode), "reason", "at most 64 of [a-z-]"),
 		checkText("licences", MaxText, l.TypeName, l.AuthorityName, l.Holder, l.Identifier, l.HolderCode),
 		require(len(l.Fields) <= MaxFields, "fields", "at most 256 entries"),
 		checkText("fields", MaxText, slices.Collect(maps.Keys(l.Fields))...),

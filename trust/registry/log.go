@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"math"
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
@@ -31,7 +32,7 @@ func (v *View) Log(store StatusReader, code trust.Province, now trust.Time, b *b
 }
 
 // CheckLog returns nil if this node has a province's log completely, up to the head that it shows. A complete log may still be old: see
-// Log.Current. Refusals: UnknownProvince, and NotReady with the reason.
+// Log.Standing and Log.Life. Refusals: UnknownProvince, and NotReady with the reason.
 func (v *View) CheckLog(code trust.Province, now trust.Time) error {
 	_, p, err := v.Member(code)
 	if err != nil {
@@ -83,12 +84,6 @@ func (v *View) fetchedAgain(p *Province) bool {
 	return p != nil && !p.Local && p.Head != nil && p.Head.Issued > v.Recovering.Since+trust.Time(v.National.Policy.Skew)
 }
 
-// Current reports whether the absence of an event excludes a revocation by an authority: the province is admitted, its data is fresh,
-// and the authority is not silent.
-func (l *Log) Current(authority string) bool {
-	return l.Standing == StandingFresh && !l.Life(authority).Silent
-}
-
 // Events returns the events about the subjects of one credential or certificate, in log order. An empty authority selects all
 // authorities. After an error the status is unknown; it may wrap budget.ErrSpent. The caller must not modify the result.
 func (l *Log) Events(authority string, kind statuslog.Kind, subjects ...trust.Subject) (all []statuslog.Entry, _ error) {
@@ -111,6 +106,29 @@ func (l *Log) Events(authority string, kind statuslog.Kind, subjects ...trust.Su
 		}
 	}
 	return all, nil
+}
+
+// State returns what one authority's entries about one subject say at a time. Beyond statuslog.Fold, a valid status whose end has passed
+// is statuslog.StatusExpired, and an affirmation that names a licence has that licence's state unless the licence is valid.
+func (l *Log) State(entries []statuslog.Entry, at trust.Time) (statuslog.State, error) {
+	state := statuslog.Fold(entries, at)
+	if state.Status != statuslog.StatusValid {
+		return state, nil
+	}
+	if state.Entry.Kind == statuslog.KindAffirmation {
+		// A link says what the file has always been, so the latest one applies to earlier times too.
+		if state.Licence = statuslog.Fold(entries, math.MaxInt64).Licence; state.Licence != nil {
+			events, err := l.Events(state.Entry.Authority, statuslog.KindCredential, *state.Licence)
+			linked, _ := l.State(events, at) // it reads nothing for this kind
+			if linked.Licence = state.Licence; err != nil || linked.Status != 0 && linked.Status != statuslog.StatusValid {
+				return linked, err
+			}
+		}
+	}
+	if !state.Expires.IsZero() && at > state.Expires {
+		state.Status, state.Since = statuslog.StatusExpired, state.Expires+1
+	}
+	return state, nil
 }
 
 // DisputedSince returns the start of the dispute about a credential that is open at time at. It returns zero if there is none.

@@ -41,8 +41,8 @@ func TestOnlyACompleteLogOpens(t *testing.T) {
 	} {
 		v := view(c.change)
 		log, err := v.Log(nil, here, now, nil)
-		if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) || log.Current("") != c.current {
-			t.Errorf("%s: Log() = current %t, %v, want current %t, refusal %q", name, log.Current(""), err, c.current, c.refusal)
+		if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) || (log.Standing == registry.StandingFresh) != c.current {
+			t.Errorf("%s: Log() = %s, %v, want fresh %t, refusal %q", name, log.Standing, err, c.current, c.refusal)
 		}
 		if age := v.Age(here, now); err != nil && age.Freshness != registry.Unavailable {
 			t.Errorf("%s: Age() = %s for an incomplete log, want unavailable", name, age.Freshness)

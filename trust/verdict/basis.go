@@ -88,7 +88,7 @@ var (
 )
 
 // barredBy maps the statuses of an answer that are not in force to their codes.
-var barredBy = map[string]Code{"revoked": CredentialRevoked, "suspended": CredentialSuspended, "expired": Expired, "not-yet-valid": NotYetValid}
+var barredBy = map[string]Code{ask.Revoked: CredentialRevoked, ask.Suspended: CredentialSuspended, ask.Expired: Expired, ask.NotYetValid: NotYetValid}
 
 // OfHome returns the verdict on a province's own code. q is the question about it, and a the answer, which the caller has authenticated.
 // The result is Valid only for a live code whose licences are all in force and match what q states. It is Invalid only for an expired
@@ -150,7 +150,7 @@ func stated(q *ask.Question) (names []string) {
 func (v *Verdict) judgeShown() {
 	all, active, barred := v.Home.Licences, 0, 0
 	for _, l := range all {
-		if l.Status == "active" {
+		if l.Status == ask.Active {
 			active++
 		} else if barredBy[l.Status] != "" {
 			barred++
@@ -161,13 +161,17 @@ func (v *Verdict) judgeShown() {
 	switch {
 	case barred == len(all):
 		for _, l := range all {
-			if !v.Has(barredBy[l.Status]) {
-				v.report(barredBy[l.Status], "")
-			}
+			v.once(barredBy[l.Status], "")
 		}
 		return
 	case active+barred == 0:
-		v.report(CredentialStatusOther, "")
+		for _, l := range all {
+			if r := reasons[Code(l.Reason)]; r.Outcome == Unknown && (r.Step == StepDates || r.Step == StepStatus) {
+				v.once(r.Code, "")
+			} else {
+				v.once(CredentialStatusOther, "")
+			}
+		}
 	case active < len(all):
 		v.report(LicencesDiffer, "")
 	default:

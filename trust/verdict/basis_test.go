@@ -3,6 +3,7 @@ package verdict_test
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust/ask"
@@ -10,11 +11,12 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// showing returns a home's answer with one licence for each status.
+// showing returns a home's answer with one licence for each status, which a reason may follow.
 func showing(match ask.Match, statuses ...string) ask.Answer {
 	var body ask.CodeAnswer
 	for _, status := range statuses {
-		body.Licences = append(body.Licences, ask.Shown{Type: "11100000000013127D001", Authority: "440100", Status: status})
+		status, reason, _ := strings.Cut(status, " ")
+		body.Licences = append(body.Licences, ask.Shown{Type: "11100000000013127D001", Authority: "440100", Status: status, Reason: reason})
 	}
 	return ask.Answer{Outcome: ask.Answered, Match: match, Body: trusttest.Must(json.Marshal(body))}
 }
@@ -26,27 +28,29 @@ var homeRows = map[string]struct {
 	want    verdict.Result
 	codes   codes
 }{
-	"in force":                {showing("", "active", "active"), false, "", verdict.Valid, codes{verdict.HomeVouches}},
-	"the named holder":        {showing(ask.Same, "active"), false, "甲", verdict.Valid, codes{verdict.HomeVouches}},
-	"the name was ignored":    {showing("", "active"), false, "甲", verdict.Indeterminate, codes{verdict.CodeOfAnother}},
-	"somebody else":           {showing(ask.Different), false, "甲", verdict.Indeterminate, codes{verdict.CodeOfAnother}},
-	"different, yet shown":    {showing(ask.Different, "active"), false, "", verdict.Indeterminate, codes{verdict.HomeSilent}},
-	"no licence":              {showing(""), false, "", verdict.Indeterminate, codes{verdict.HomeSilent}},
-	"all ended":               {showing("", "revoked", "expired", "revoked"), false, "", verdict.Invalid, codes{verdict.Expired, verdict.CredentialRevoked}},
-	"one of two revoked":      {showing("", "active", "revoked"), false, "", verdict.Indeterminate, codes{verdict.LicencesDiffer}},
-	"one of two unclear":      {showing("", "unknown", "revoked"), false, "", verdict.Indeterminate, codes{verdict.LicencesDiffer}},
-	"a new status":            {showing("", "dormant"), false, "", verdict.Indeterminate, codes{verdict.CredentialStatusOther}},
-	"printed":                 {showing("", "active"), true, "", verdict.Indeterminate, codes{verdict.RegisterHasRecord}},
-	"printed and revoked":     {showing("", "revoked"), true, "", verdict.Invalid, codes{verdict.CredentialRevoked}},
-	"unknown":                 {ask.Answer{Outcome: ask.NotFound}, false, "", verdict.Indeterminate, codes{verdict.CodeUnknown}},
-	"printed and unknown":     {ask.Answer{Outcome: ask.NotFound}, true, "", verdict.Indeterminate, codes{verdict.RegisterSilent}},
-	"expired":                 {ask.Answer{Outcome: ask.NotAllowed, Reason: ask.ReasonCodeEnded}, false, "", verdict.Invalid, codes{verdict.CodeEnded}},
-	"used":                    {ask.Answer{Outcome: ask.NotAllowed, Reason: ask.ReasonCodeSpent}, false, "", verdict.Indeterminate, codes{verdict.CodeUsed}},
-	"closed":                  {ask.Answer{Outcome: ask.NotAllowed, Reason: "right-needed"}, false, "", verdict.Indeterminate, codes{verdict.CodeNotAllowed}},
-	"limited":                 {ask.Answer{Outcome: ask.Limited, Reason: "too-many-guesses"}, false, "", verdict.Indeterminate, codes{verdict.CodeLimited}},
-	"unreachable":             {ask.Answer{Outcome: ask.TryLater, Reason: "home-unreachable"}, false, "", verdict.Indeterminate, codes{verdict.HomeSilent}},
-	"answered without a body": {ask.Answer{Outcome: ask.Answered, Status: "active"}, false, "", verdict.Indeterminate, codes{verdict.HomeSilent}},
-	"no purpose":              {ask.Answer{Outcome: ask.Malformed, Reason: "purpose-needed"}, false, "", verdict.Indeterminate, codes{verdict.CodeNeedsPurpose}},
+	"in force":                 {showing("", "active", "active"), false, "", verdict.Valid, codes{verdict.HomeVouches}},
+	"the named holder":         {showing(ask.Same, "active"), false, "甲", verdict.Valid, codes{verdict.HomeVouches}},
+	"the name was ignored":     {showing("", "active"), false, "甲", verdict.Indeterminate, codes{verdict.CodeOfAnother}},
+	"somebody else":            {showing(ask.Different), false, "甲", verdict.Indeterminate, codes{verdict.CodeOfAnother}},
+	"different, yet shown":     {showing(ask.Different, "active"), false, "", verdict.Indeterminate, codes{verdict.HomeSilent}},
+	"no licence":               {showing(""), false, "", verdict.Indeterminate, codes{verdict.HomeSilent}},
+	"all ended":                {showing("", "revoked", "expired", "revoked"), false, "", verdict.Invalid, codes{verdict.Expired, verdict.CredentialRevoked}},
+	"one of two revoked":       {showing("", "active", "revoked"), false, "", verdict.Indeterminate, codes{verdict.LicencesDiffer}},
+	"one of two unclear":       {showing("", "unknown", "revoked"), false, "", verdict.Indeterminate, codes{verdict.LicencesDiffer}},
+	"a new status":             {showing("", "dormant"), false, "", verdict.Indeterminate, codes{verdict.CredentialStatusOther}},
+	"unknown for a reason":     {showing("", "unknown identifier-not-linked"), false, "", verdict.Indeterminate, codes{verdict.IdentifierNotLinked}},
+	"a reason that would pass": {showing("", "unknown coverage-none"), false, "", verdict.Indeterminate, codes{verdict.CredentialStatusOther}},
+	"printed":                  {showing("", "active"), true, "", verdict.Indeterminate, codes{verdict.RegisterHasRecord}},
+	"printed and revoked":      {showing("", "revoked"), true, "", verdict.Invalid, codes{verdict.CredentialRevoked}},
+	"unknown":                  {ask.Answer{Outcome: ask.NotFound}, false, "", verdict.Indeterminate, codes{verdict.CodeUnknown}},
+	"printed and unknown":      {ask.Answer{Outcome: ask.NotFound}, true, "", verdict.Indeterminate, codes{verdict.RegisterSilent}},
+	"expired":                  {ask.Answer{Outcome: ask.NotAllowed, Reason: ask.ReasonCodeEnded}, false, "", verdict.Invalid, codes{verdict.CodeEnded}},
+	"used":                     {ask.Answer{Outcome: ask.NotAllowed, Reason: ask.ReasonCodeSpent}, false, "", verdict.Indeterminate, codes{verdict.CodeUsed}},
+	"closed":                   {ask.Answer{Outcome: ask.NotAllowed, Reason: "right-needed"}, false, "", verdict.Indeterminate, codes{verdict.CodeNotAllowed}},
+	"limited":                  {ask.Answer{Outcome: ask.Limited, Reason: "too-many-guesses"}, false, "", verdict.Indeterminate, codes{verdict.CodeLimited}},
+	"unreachable":              {ask.Answer{Outcome: ask.TryLater, Reason: "home-unreachable"}, false, "", verdict.Indeterminate, codes{verdict.HomeSilent}},
+	"answered without a body":  {ask.Answer{Outcome: ask.Answered, Status: "active"}, false, "", verdict.Indeterminate, codes{verdict.HomeSilent}},
+	"no purpose":               {ask.Answer{Outcome: ask.Malformed, Reason: "purpose-needed"}, false, "", verdict.Indeterminate, codes{verdict.CodeNeedsPurpose}},
 }
 
 func TestOfHome(t *testing.T) {

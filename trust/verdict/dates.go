@@ -7,28 +7,26 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// judgeDates is step 7. Both ends of the validity period are inclusive. The start may be ahead by the allowed clock skew. A credential
-// without an expiry is permanent (长期).
+// judgeDates completes step 7 with the dates that belong to what is shown, and not to the licence: the time of issue, and the end of a
+// presentation code or of an annotated copy. It must follow inForce.
 func (j *judgement) judgeDates(v *Verdict) {
 	if j.clockInDoubt {
 		v.reportIn(StepDates, ClockInDoubt, "")
 		return
 	}
 	v.pass(StepDates)
-	if begin := max(j.cred.Issued, j.cred.NotBefore); j.validAt+j.skew < begin {
-		v.report(NotYetValid, fmt.Sprintf("from %s, requested time %s", begin, j.validAt))
+	if j.validAt+j.skew < j.cred.Issued {
+		v.once(NotYetValid, fmt.Sprintf("from %s, requested time %s", j.cred.Issued, j.validAt))
 	}
-	if !j.cred.Expires.IsZero() && j.validAt > j.cred.Expires {
-		code := Expired
-		if j.cred.Presentation {
-			code = CodeEnded // the underlying credential may still be valid
-		}
-		v.report(code, fmt.Sprintf("until %s, requested time %s", j.cred.Expires, j.validAt))
-	} else if !j.cred.CopyUntil.IsZero() && j.validAt > j.cred.CopyUntil {
-		v.report(CopyEnded, fmt.Sprintf("until %s, requested time %s", j.cred.CopyUntil, j.validAt))
-	} else if j.cred.IsCopy() {
+	switch c := j.cred; {
+	case v.Has(Expired): // the findings below say that the licence has not
+	case c.Presentation && !c.Expires.IsZero() && j.validAt > c.Expires:
+		v.report(CodeEnded, fmt.Sprintf("until %s, requested time %s", c.Expires, j.validAt))
+	case !c.CopyUntil.IsZero() && j.validAt > c.CopyUntil:
+		v.report(CopyEnded, fmt.Sprintf("until %s, requested time %s", c.CopyUntil, j.validAt))
+	case c.IsCopy():
 		v.report(AnnotatedCopy, "")
-		if j.cred.Printout {
+		if c.Printout {
 			v.report(PrintedCopy, "")
 		}
 	}

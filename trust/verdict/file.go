@@ -24,3 +24,19 @@ func (v *Verdict) judgeEnd(f *credential.File) {
 func (j *judgement) typeGranted(a *list.Anchored) bool {
 	return j.cred.IsBareFile() || slices.Contains(a.CredentialTypes, j.cred.Type)
 }
+
+// dropGenuine removes FileStatusNotStated, which calls the file genuine, if another finding leaves that open. Its step counts as skipped
+// unless another finding decides it.
+func (v *Verdict) dropGenuine() {
+	code := FileStatusNotStated
+	if !slices.ContainsFunc(v.Reasons, func(r Reason) bool { return r.Outcome != Passed && r.Code != code }) {
+		return
+	}
+	v.Reasons = slices.DeleteFunc(v.Reasons, func(r Reason) bool { return r.Code == code })
+	if c := &v.Checks[StepStatus-1]; c.Code == code {
+		c.Outcome, c.Code, c.Detail = Skipped, "", ""
+		if i := slices.IndexFunc(v.Reasons, func(r Reason) bool { return r.Step == c.Step && r.Outcome == Unknown }); i >= 0 {
+			c.Outcome, c.Code, c.Detail = Unknown, v.Reasons[i].Code, v.Reasons[i].Detail
+		}
+	}
+}

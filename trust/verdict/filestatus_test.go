@@ -62,7 +62,11 @@ var fileStatusRows = func() []row {
 	affirmed, revoked := affirms(police, lastRange), states(police, lastRange, statuslog.StatusRevoked)
 	suspended, lifted := states(police, lastRange, statuslog.StatusSuspended), states(police, lastRange, statuslog.StatusValid)
 	byNeighbour, byHarbour := states(cityHall, lastRange, statuslog.StatusRevoked), states(harbour, lastRange, statuslog.StatusRevoked)
-	notStated, byOther := codes{verdict.FileStatusNotStated}, codes{verdict.FileRevokedByOther}
+	notStated := codes{verdict.FileStatusNotStated}
+	linked := fileEvent(police, lastRange, statuslog.Event{Kind: statuslog.KindAffirmation, Status: statuslog.StatusValid, Licence: new(credentialSubject())})
+	ofLicence := func(by string, s statuslog.Status) func(*world) {
+		return fileEvent(by, lastRange, statuslog.Event{Subject: credentialSubject(), Status: s})
+	}
 	return []row{
 		{"no statement", asFile(), verdict.Indeterminate, notStated},
 		{"no statement and no coverage", asFile(func(w *world) { w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone} }), verdict.Indeterminate, notStated},
@@ -82,16 +86,23 @@ var fileStatusRows = func() []row {
 		{"reinstated", asFile(affirmed, suspended, lifted), verdict.Valid, nil},
 		{"a reinstatement affirms nothing", asFile(suspended, lifted), verdict.Indeterminate, notStated},
 		{"strangers revoke an affirmed file", asFile(affirmed, byNeighbour, byHarbour), verdict.Valid, nil},
-		{"a neighbour's revoked range", asFile(byNeighbour), verdict.Indeterminate, byOther},
-		{"another province's revoked range, signed again and affirmed", asFile(byHarbour, affirmed), verdict.Indeterminate, byOther},
-		{"the same, and an invented void event claims to be later", asFile(byHarbour, byHarbour, affirmed, func(w *world) {
-			invented := &w.log.entries[subjectOf{zhejiang, statuslog.KindFile, harbourFileKey.File(lastRange)}][0]
-			invented.Void, invented.Recorded = true, now
-		}), verdict.Indeterminate, byOther},
-		{"signed again and affirmed before its issuer revokes it", asFile(affirms(harbour, lastRange), affirmed, byHarbour), verdict.Indeterminate, byOther},
-		{"another's revoked revision, countersigned", asFile(states(harbour, firstRange, statuslog.StatusRevoked), affirmed), verdict.Indeterminate, byOther},
+		{"a neighbour's revoked range", asFile(byNeighbour), verdict.Indeterminate, notStated},
+		{"a stranger revokes it before its issuer affirms it", asFile(byHarbour, affirmed), verdict.Valid, nil},
+		{"a stranger affirms it first and revokes it later", asFile(affirms(harbour, lastRange), affirmed, byHarbour), verdict.Valid, nil},
+		{"a stranger has revoked its first revision", asFile(states(harbour, firstRange, statuslog.StatusRevoked), affirmed), verdict.Valid, nil},
+		{"its licence has no event", asFile(linked), verdict.Valid, nil},
+		{"its licence is revoked", asFile(linked, ofLicence(police, statuslog.StatusRevoked)), verdict.Invalid, codes{verdict.CredentialRevoked}},
+		{"its licence is revoked by a neighbour", asFile(linked, ofLicence(cityHall, statuslog.StatusRevoked)), verdict.Valid, nil},
+		{"affirmed again without its suspended licence", asFile(linked, ofLicence(police, statuslog.StatusSuspended), affirmed), verdict.Invalid, codes{verdict.CredentialSuspended}},
+		{"its licence is reinstated", asFile(linked, ofLicence(police, statuslog.StatusSuspended), ofLicence(police, statuslog.StatusValid)), verdict.Valid, nil},
+		{"reinstating its licence does not lift its own suspension", asFile(linked, suspended, ofLicence(police, statuslog.StatusValid)), verdict.Invalid, codes{verdict.CredentialSuspended}},
+		{"its licence was suspended before the link was stated", asFile(affirmed, ofLicence(police, statuslog.StatusSuspended), linked, func(w *world) { w.q.ValidAt = issued + 1 }),
+			verdict.Invalid, codes{verdict.CredentialSuspended}},
+		{"its licence has ended", asFile(linked, fileEvent(police, lastRange, statuslog.Event{Subject: credentialSubject(), Status: statuslog.StatusValid, Expires: now - day})),
+			verdict.Invalid, codes{verdict.Expired}},
+		{"its licence cannot be read", asFile(linked, func(w *world) { w.breakLog(shanghai, statuslog.KindCredential, credentialSubject()) }), verdict.Indeterminate, codes{verdict.StatusUnavailable}},
 		{"a stranger has lifted its suspension", asFile(states(harbour, lastRange, statuslog.StatusSuspended), states(harbour, lastRange, statuslog.StatusValid), affirmed), verdict.Valid, nil},
-		{"a revoked range with a broken signature", asFile(revoked, func(w *world) { w.c.Signature[9]++ }), verdict.Invalid, codes{verdict.SignatureInvalid, verdict.FileRevokedByOther}},
+		{"a revoked range with a broken signature", asFile(revoked, func(w *world) { w.c.Signature[9]++ }), verdict.Invalid, codes{verdict.SignatureInvalid}},
 		{"one subject key is missing", asFile(affirmed, func(w *world) { w.q.SubjectKeys = heldKeys{fileKey} }), verdict.Indeterminate, codes{verdict.SubjectKeyMissing}},
 		{"offline", asFile(affirmed, func(w *world) { w.q.SubjectKeys, w.q.Offline = nil, true }), verdict.Indeterminate, codes{verdict.NotKnownOffline}},
 		{"a range cannot be read", asFile(affirmed, func(w *world) { w.breakLog(shanghai, statuslog.KindFile, fileKey.File(firstRange)) }), verdict.Indeterminate, codes{verdict.StatusUnavailable}},

@@ -52,7 +52,7 @@ func TestNeverValidPDF(t *testing.T) {
 				if signed && passesOrIsGenuine(inForce.verdictOn(file)) || passesOrIsGenuine(v) {
 					t.Errorf("byte %d of %d is changed, and the file passes", at, len(file))
 				}
-				if !signed && !v.Has(verdict.CredentialRevoked) && !v.Has(verdict.FileRevokedByOther) {
+				if !signed && v.Issuer != nil && !v.Has(verdict.CredentialRevoked) {
 					t.Errorf("unsigned byte %d hides the revocation: %v", at, codesOf(v))
 				}
 				if file[at] = f.Data[at]; at%7 == 0 && passesOrIsGenuine(ended.verdictOn(file[:at])) {

@@ -37,7 +37,7 @@ func Judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 		found.judgeEnd(c.File)
 	}
 	if c != nil && c.IsBareFile() {
-		(&judgement{view: v, status: s, cred: c, in: in, validAt: found.ValidAt}).concludeFile(found)
+		found.dropGenuine()
 	}
 	if err := in.Budget.Err(); err != nil {
 		return Unreadable(v, err, in)
@@ -148,20 +148,18 @@ func (j *judgement) assess(s *signer) *Verdict {
 	v.pass(StepSignature)
 	j.judgeChain(v, s)
 	status := j.readStatus(s)
-	if len(status.subjects) > 0 {
-		v.Subject = status.subjects[0]
-	}
 	j.judgeStanding(v, s, status)
 	j.judgeGrant(v, s)
 	j.judgeFormat(v, s)
-	j.judgeDates(v)
 	v.nameByFace(j.view.National, j.cred.Face)
-	if !a.HasRole(list.RoleCopyMaker) {
-		j.judgeStatus(v, s, status)
-	} else if status.incomplete == nil {
-		j.judgeSigningMeans(v, s, status) // judgeOriginal adds the credential's status
+	if status.incomplete == nil {
+		j.judgeSigningMeans(v, s, status)
+	}
+	if !a.HasRole(list.RoleCopyMaker) { // otherwise the original's anchor decides
+		j.inForce(v, s.province, licenceOf(j.cred, &a.Anchor))
 	}
 	j.judgeOriginal(v, s)
+	j.judgeDates(v)
 	j.judgeFreshness(v, a.Province)
 	return v.conclude()
 }

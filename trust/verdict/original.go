@@ -66,8 +66,9 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 		own.judgeStanding(found, s, status)
 		own.judgeGrant(found, s)
 		if copyMaker && i == 0 {
-			own.judgeStatus(v, s, status)
-		} else if status.incomplete == nil {
+			j.inForce(v, s.province, licenceOf(j.cred, &s.anchor.Anchor))
+		}
+		if status.incomplete == nil {
 			own.judgeSigningMeans(found, s, status)
 		}
 	}

@@ -170,15 +170,15 @@ var pdfRows = func() []row {
 		{"revoked, and a wrong startxref is added", shownPDF(revoked, appended("startxref\n7\n%%EOF\n")), bad, revokedAndChanged},
 		{"revoked, and an update hides the signature", shownPDF(revoked, updated(withoutSignature())), bad, revokedAndChanged},
 		{"revoked, and an archive is added", shownPDF(revoked, appended("PK\x03\x04PK\x01\x02PK\x05\x06")), bad, revokedAndChanged},
-		{"revoked, and a thousand ranges are added", shownPDF(revoked, appended(strings.Repeat("/ByteRange[0 1 2 9999]", 1000))), verdict.NotRead, codes{verdict.TooLarge, verdict.FileRevokedByOther}},
-		{"revoked, and the value is anybody's", shownPDF(revoked, valueOf(byAnybody)), open, codes{verdict.IssuerNotEnrolled, verdict.FileRevokedByOther}},
-		{"revoked, and the value is another authority's", shownPDF(revoked, valueOf(byHarbour)), open, codes{verdict.FileRevokedByOther}},
+		{"revoked, and a thousand ranges are added", shownPDF(revoked, appended(strings.Repeat("/ByteRange[0 1 2 9999]", 1000))), verdict.NotRead, codes{verdict.TooLarge}},
+		{"revoked, and the value is anybody's", shownPDF(revoked, valueOf(byAnybody)), open, codes{verdict.IssuerNotEnrolled}},
+		{"revoked, and the value is another authority's", shownPDF(revoked, valueOf(byHarbour)), open, codes{verdict.FileStatusNotStated}},
 		{"revoked, and the value names another algorithm", shownPDF(revoked, func(_ *world, f pdfbuild.File) []byte {
 			return bytes.ReplaceAll(f.Data, []byte("2a811ccf55018311"), []byte("2a811ccf55018312")) // the OID of SM3
-		}), open, codes{verdict.AlgorithmNotAccepted, verdict.FileRevokedByOther}},
+		}), open, codes{verdict.AlgorithmNotAccepted}},
 		{"revoked, and the value is unreadable", shownPDF(revoked, func(_ *world, f pdfbuild.File) []byte {
 			return pdftest.Replace(f.Data, func([]byte) []byte { return []byte{1} })
-		}), verdict.NotRead, codes{verdict.Malformed, verdict.FileRevokedByOther}},
+		}), verdict.NotRead, codes{verdict.Malformed}},
 	}
 }()
 

@@ -149,13 +149,14 @@ var (
 
 // The codes of step 7, dates. ClockInDoubt also occurs in step 9.
 var (
-	CodeEnded     = define("code-ended", StepDates, Failed, "证照码已过时，请刷新后再出示；证照本身是否有效，此码不能说明", "This presentation code has expired; the credential itself may still be valid. Ask for a fresh code.", refreshCode)
-	AnnotatedCopy = define("annotated-copy", StepDates, Passed, "这是加注件，仅限所注明的接收方和用途", "This is an annotated copy, only for the receiver and purpose marked on it.", compareMarks)
-	PrintedCopy   = define("printed-copy", StepDates, Passed, "仅核验了加注件上的核验码，未核验纸面内容", "Only the code on the copy was judged, not what is printed around it.", comparePrintout)
-	CopyEnded     = define("copy-ended", StepDates, Failed, "这份加注件已过有效期；证照本身没有到期", "This single-purpose copy has expired; the credential itself has not.", newCopy)
-	Expired       = define("expired", StepDates, Failed, "证照已过有效期", "The credential has expired.", renew)
-	NotYetValid   = define("not-yet-valid", StepDates, Failed, "证照尚未生效", "The credential is not yet valid.", waitUntilValid)
-	ClockInDoubt  = define("clock-in-doubt", StepDates, Unknown, "本节点时钟不可信", "This node's clock is in doubt.", askOperator)
+	CodeEnded      = define("code-ended", StepDates, Failed, "证照码已过时，请刷新后再出示；证照本身是否有效，此码不能说明", "This presentation code has expired; the credential itself may still be valid. Ask for a fresh code.", refreshCode)
+	AnnotatedCopy  = define("annotated-copy", StepDates, Passed, "这是加注件，仅限所注明的接收方和用途", "This is an annotated copy, only for the receiver and purpose marked on it.", compareMarks)
+	PrintedCopy    = define("printed-copy", StepDates, Passed, "仅核验了加注件上的核验码，未核验纸面内容", "Only the code on the copy was judged, not what is printed around it.", comparePrintout)
+	CopyEnded      = define("copy-ended", StepDates, Failed, "这份加注件已过有效期；证照本身没有到期", "This single-purpose copy has expired; the credential itself has not.", newCopy)
+	Expired        = define("expired", StepDates, Failed, "证照已过有效期", "The credential has expired.", renew)
+	NotYetValid    = define("not-yet-valid", StepDates, Failed, "证照尚未生效", "The credential is not yet valid.", waitUntilValid)
+	DateUnreadable = define("date-unreadable", StepDates, Unknown, "证照载明的有效期无法识别", "The period of validity that the credential states cannot be read.", askIssuer)
+	ClockInDoubt   = define("clock-in-doubt", StepDates, Unknown, "本节点时钟不可信", "This node's clock is in doubt.", askOperator)
 )
 
 // The codes of step 8, status of the credential and of the certificates.
@@ -187,7 +188,6 @@ var (
 	ProvinceSuspendedLater = define("province-suspended-later", StepStatus, Unknown, "该省份或地区现已暂停：签名无误，证照状态不明", "The province is suspended now. The signature is good, and the status is unknown.", askIssuer)
 
 	FileStatusNotStated = define("file-status-not-stated", StepStatus, Unknown, "文件真实且未被改动，状态不明", "The file is genuine and unchanged; its status is not known.", askWhetherInForce)
-	FileRevokedByOther  = define("file-revoked-by-other", StepStatus, Unknown, "已有机构吊销、暂扣或停用了内容完全相同的文件，而本文件未能证实由该机构签章", "An authority has revoked, suspended or ended a file with exactly this content, and this file is not shown to bear its seal.", askBoth)
 
 	CoverageNone         = define("coverage-none", StepStatus, Passed, "该机构不提供证照状态", "The issuer does not publish the status of its credentials.", statusByOtherMeans)
 	StatusInDoubt        = define("status-in-doubt", StepStatus, Unknown, "曾有对该证照或其证书不利的状态记录，现已不被采信，颁发机构尚未重新确认", "An event against the credential or its certificate no longer counts, and the issuer has not stated the status again.", askIssuer)
@@ -196,6 +196,7 @@ var (
 	AuthoritySilent      = define("authority-silent", StepStatus, Unknown, "发证机关未按承诺的间隔报送状态，证照现状不明", "The issuing authority has not reported within the interval that it promised; the current status is unknown.", authorityBehind)
 	StatusSubjectMissing = define("status-subject-missing", StepStatus, Unknown, "证照没有可查询状态的标识", "The credential has no handle or identifier for looking up its status.", askIssuer)
 	SubjectKeyMissing    = define("subject-key-missing", StepStatus, Unknown, "证照状态不明：本处没有查询所需的主体密钥", "The status is unknown: it is found with the province's subject key, which is not available here.", askOperator)
+	IdentifierNotLinked  = define("identifier-not-linked", StepStatus, Unknown, "证照库只给出本省证照号码，无法查询按证照标识声明的状态", "The licence store gave only a local number, so a status under the licence's identifier could not be looked up.", authorityBehind)
 	HandleMismatch       = define("handle-mismatch", StepStatus, Unknown, "证照的状态编号与其证照标识不符", "The credential's status handle does not belong to the identifier that it states.", askIssuer)
 	StatusNotConfigured  = define("status-not-configured", StepStatus, Unknown, "本节点没有状态日志", "This node has no status log to look in.", askOperator)
 	StatusUnavailable    = define("status-unavailable", StepStatus, Unknown, "状态日志无法读取", "The status log could not be read.", askOperator)

@@ -35,6 +35,8 @@ var tables = map[string][]row{
 	"PDF":                pdfRows,
 	"seal status":        sealStatusRows,
 	"identifiers":        identifierRows,
+	"names":              nameRows,
+	"ends":               endRows,
 	"file status":        fileStatusRows,
 	"status":             statusRows,
 	"certificate status": certificateStatusRows,

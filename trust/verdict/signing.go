@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -77,7 +78,7 @@ func (j *judgement) judgeSigning(v *Verdict, s *signer, f *statusFacts, use sign
 	switch suspended, stolen := state.Status == statuslog.StatusSuspended, state.Status == statuslog.StatusRevoked; {
 	case state.Status == statuslog.StatusInDoubt:
 		v.report(StatusInDoubt, detail)
-	case suspended && j.pastGrace(s):
+	case suspended && j.pastGrace(s.province):
 		v.report(c.suspendedPastGrace, detail)
 	case !suspended && !state.Status.Final():
 		v.report(c.other, detail)
@@ -109,4 +110,15 @@ func hidesDoubt(entries []statuslog.Entry, at trust.Time) bool {
 		}
 		return void.Void && (void.Status == statuslog.StatusRevoked || void.Effective <= at) && !slices.ContainsFunc(entries, settles)
 	})
+}
+
+type statusFacts struct {
+	log        registry.Log
+	incomplete error // why log is not open
+}
+
+func (j *judgement) readStatus(s *signer) *statusFacts {
+	f := new(statusFacts)
+	f.log, f.incomplete = j.log(s.anchor.Province)
+	return f
 }

@@ -160,13 +160,13 @@ func (o *outsider) judgeRevocations() {
 		seen[key] = true
 		s, found := &signer{anchor: a, province: o.view.Provinces[a.Province]}, newVerdict(o.in)
 		f := o.readStatus(s)
-		switch state := statuslog.Fold(f.entries, o.validAt); {
-		case f.incomplete != nil:
+		if f.incomplete != nil {
 			continue
-		case f.err != nil:
-			found.report(statusErrorCode(f.err), "")
-		case state.Status != 0:
-			o.judgeState(found, s, f, state)
+		}
+		l := licenceOf(o.cred, &a.Anchor)
+		names := l.names(s.province, o.in.SubjectKeys)
+		if _, err := o.judgeNames(found, &f.log, l, &names); err != nil {
+			found.report(statusErrorCode(err), "")
 		}
 		o.judgeSealStatuses(found, s, f)
 		o.keep(found, func(r Reason) bool { return r.Outcome != Passed && r.Code != NotKnownOffline })

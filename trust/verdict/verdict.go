@@ -284,6 +284,13 @@ func (v *Verdict) pass(step Step) {
 // report records a finding in the step of its code.
 func (v *Verdict) report(code Code, detail string) { v.reportIn(reasons[code].Step, code, detail) }
 
+// once records a finding unless v has it already.
+func (v *Verdict) once(code Code, detail string) {
+	if !v.Has(code) {
+		v.report(code, detail)
+	}
+}
+
 // reportIn records a finding in the given step. The first of the worst findings decides the step's outcome.
 func (v *Verdict) reportIn(step Step, code Code, detail string) {
 	r := reasons[code]

@@ -1,8 +1,10 @@
 package packs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -28,9 +30,11 @@ const randomRead = 10
 type scan struct {
 	lists   [3]trust.Digest // national list, applied trust list, published trust list
 	log     registry.LogInfo
-	head    []byte    // the newest head whose log the sets cover
-	rest    time.Time // no new scan before
-	pending bool      // an event was not effective yet, so the sets may shrink without a change of the log
+	head    []byte     // the newest head whose log the sets cover
+	rest    time.Time  // no new scan before
+	pending bool       // an event was not effective yet, so the sets may shrink without a change of the log
+	life    trust.Time // seconds for which a pack can make a credential valid
+	due     trust.Time // when the next end that the log states comes within life; 0: never
 	events  int
 
 	// The position of an unfinished scan. Each part reads a newer state than the last, so all parts cover head.
@@ -51,7 +55,7 @@ func (m *Maker) scanned(r *state.Reading, published *registry.Province, now trus
 	lists := [3]trust.Digest{r.View.National.Digest, p.List.Digest, published.List.Digest}
 	last := m.scans[p.Code]
 	reusable := last != nil && last.lists == lists
-	if reusable && last.log == p.Log && !last.pending {
+	if reusable && last.log == p.Log && !last.pending && (last.due.IsZero() || now < last.due) {
 		last.head = published.Head.Raw
 		return last, nil
 	}
@@ -61,7 +65,9 @@ func (m *Maker) scanned(r *state.Reading, published *registry.Province, now trus
 	s := m.unfinished[p.Code]
 	delete(m.unfinished, p.Code)
 	if s == nil || s.lists != lists || m.cfg.Clock().Sub(s.advanced) > maxRest {
+		clocks := p.Entry.ClocksOf(r.View.National.Policy)
 		s = &scan{
+			life:  trust.Time(clocks.MaxHeadAge+clocks.Grace) + trust.Time(maxRest/time.Second),
 			lists: lists, log: p.Log, head: published.Head.Raw, credentials: state.NewSurvey(p),
 			kinds: append(slices.Clone(pack.SetKinds), statuslog.KindCRL),
 		}
@@ -145,6 +151,14 @@ func (s *scan) record(authority string, subject trust.Subject, entries []statusl
 			s.history.Record(authority, kind, subject, is, entries[i].Recorded)
 		}
 		was = is
+	}
+	// Sets have no dates, so a credential must be in the set of every pack that may still be in use when the credential ends.
+	if end := statuslog.Fold(entries, math.MaxInt64).Expires; !was && !end.IsZero() {
+		if due := end - s.life; now >= due {
+			s.history.Record(authority, kind, subject, true, max(due, entries[len(entries)-1].Recorded))
+		} else {
+			s.due = min(cmp.Or(s.due, due), due)
+		}
 	}
 }
 

@@ -43,3 +43,21 @@ func TestLongScanSpansRequests(t *testing.T) {
 		t.Errorf("%d requests read %d events into %v, want 4, 10 and %v", requests, got.events, got.sets, want.sets)
 	}
 }
+
+func TestAnEndInTheLogJoinsTheSetBeforeItPasses(t *testing.T) {
+	p := trusttest.Must(sample.Open(t.Context(), sample.Config{Dir: t.TempDir() + "/data", Issuers: 1}))
+	defer p.Close()
+	now := time.Now()
+	end := trust.TimeOf(now.AddDate(1, 0, 0))
+	event := statuslog.Event{Kind: statuslog.KindCredential, Subject: trust.Subject{1}, Status: statuslog.StatusValid, Expires: end}
+	trusttest.Must(p.Registry.AppendOnce(t.Context(), p.Issuers[0].Code, "", []statuslog.Event{event}))
+	r := p.Registry.Reading()
+	defer r.Close()
+	m := New(Config{Clock: func() time.Time { return now }})
+	for want, at := range []time.Time{now.Add(time.Minute), end.Std().Add(-time.Hour)} {
+		now, m.budget = at, budget.New(budget.Second, nil)
+		if s := trusttest.Must(m.scanned(r, r.View.Provinces[sample.Code], trust.TimeOf(now))); s.whole.subjects != want {
+			t.Errorf("%v before the end, the sets have %d subjects, want %d", end.Sub(trust.TimeOf(now)), s.whole.subjects, want)
+		}
+	}
+}

@@ -188,3 +188,5 @@ func (f *fixture) ReadNotes(read func(store.Reader) error) error {
 	defer f.mu.Unlock()
 	return read(f.batch)
 }
+
+const active, notYetValid, suspended, expired, revoked, unknown = ask.Active, ask.NotYetValid, ask.Suspended, ask.Expired, ask.Revoked, ask.Unknown

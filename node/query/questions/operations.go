@@ -9,6 +9,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/names"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // Limits on a holder's credentials of one type.
@@ -23,26 +24,29 @@ func (in *inquiry) status(ctx context.Context) (ask.Answer, error) {
 	}
 	c := in.concerns[0]
 	if c.barred() {
-		return ask.Answer{Outcome: ask.Answered, Status: c.status}, nil
+		return ask.Answer{Outcome: ask.Answered, Status: c.Status}, nil
 	}
 	a, err := in.askStore(ctx, c, ask.Question{Operation: ask.Status})
-	return ask.Answer{Outcome: ask.Answered, Status: c.over(a.Status)}, err
+	return ask.Answer{Outcome: ask.Answered, Status: c.With(a.Status)}, err
 }
 
 // fields returns all fields of a credential, after checking that they name it.
 func (in *inquiry) fields(ctx context.Context, c logged) (ask.Answer, error) {
 	a, err := in.askStore(ctx, c, ask.Question{Operation: ask.Info})
-	if err == nil && c.record == nil && len(a.Fields) > 0 && a.Fields[fieldIdentifier] != c.Text() {
-		err = errStoreAnswer
+	if err == nil && c.record == nil && len(a.Fields) > 0 {
+		if a.Fields[fieldIdentifier] != c.Text() {
+			return ask.Answer{}, errStoreAnswer
+		}
+		c, err = in.lookUp(ctx, verdict.Record{Fields: a.Fields}, c.Text()) // now with its dates and its number
 	}
 	if errors.Is(err, errNotFound) && c.barred() { // some stores deny that a revoked licence exists
 		err = nil
 	}
-	status := c.over(a.Status)
-	if err == nil && status == unknown && (c.status == unknown || isBarred(a.Status) || !c.fresh) {
+	status := c.With(a.Status)
+	if err == nil && status == ask.Unknown && (c.Status == ask.Unknown || ask.Barred(a.Status)) {
 		err = errUnclear // existing clients see no status, and take fields for a credential in force
 	}
-	if err == nil && len(a.Fields) == 0 && !isBarred(status) {
+	if err == nil && len(a.Fields) == 0 && !ask.Barred(status) {
 		err = errStoreAnswer
 	}
 	return ask.Answer{Outcome: ask.Answered, Status: status, Fields: maps.Clone(a.Fields)}, err
@@ -69,7 +73,7 @@ func (in *inquiry) copy(ctx context.Context) (a ask.Answer, err error) {
 		return a, errUntil
 	case c.barred():
 		return a, errNotInForce
-	case c.status == unknown || !c.fresh:
+	case c.Status == ask.Unknown:
 		return a, errUnclear
 	}
 	if in.home.files.Acquire(ctx, 1) != nil {
@@ -99,9 +103,9 @@ func (in *inquiry) compare(ctx context.Context) (ask.Answer, error) {
 		case err != nil || a.Match == "":
 			return "", "", cmp.Or[error](err, errStoreAnswer)
 		case a.Match == ask.Same:
-			return a.Match, c.over(a.Status), nil
+			return a.Match, c.With(a.Status), nil
 		case c.barred() && a.Match != ask.Different && in.q.Identifier != "": // some stores deny that a revoked licence exists
-			return ask.CannotTell, c.status, nil
+			return ask.CannotTell, c.Status, nil
 		}
 		return a.Match, "", nil
 	})
@@ -116,9 +120,9 @@ func (in *inquiry) identity(ctx context.Context) (ask.Answer, error) {
 			return ask.CannotTell, "", nil
 		case err != nil:
 			return "", "", err
-		case c.record != nil && !isBarred(a.Status) && c.fresh:
+		case c.record != nil && !ask.Barred(a.Status):
 			return c.record.HeldBy(in.q.Holder), "", nil
-		case isBarred(a.Status) || !c.fresh:
+		case ask.Barred(a.Status):
 			return ask.CannotTell, "", nil
 		}
 		switch names.CompareNumbers(in.q.Holder.Number, a.Fields[fieldNumber]) {
@@ -158,7 +162,7 @@ func (in *inquiry) bestMatch(ctx context.Context, credentialType string, compare
 		if slices.Index(rank, match) >= slices.Index(rank, best.Match) {
 			best.Match, best.Status = match, status
 		}
-		if match == ask.Same && !isBarred(status) {
+		if match == ask.Same && !ask.Barred(status) {
 			break
 		}
 	}

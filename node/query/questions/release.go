@@ -22,7 +22,10 @@ var onPaper = []string{"certificateIssuedDate", "certificateEffectiveDate", "cer
 // released returns what the asker learns about a licence. One that is not in force yields neither fields nor a holder's code.
 func (s *showing) released(c logged) ask.Shown {
 	all := c.record.AllFields()
-	l := ask.Shown{Type: c.Type, Authority: c.Issuer, AuthorityName: all[fieldIssuerName], Status: c.over(c.record.Status)}
+	l := ask.Shown{Type: c.Type, Authority: c.Issuer, AuthorityName: all[fieldIssuerName], Status: c.With(c.record.Status)}
+	if l.Status == ask.Unknown {
+		l.Reason = string(c.Reason)
+	}
 	if l.AuthorityName == "" {
 		l.AuthorityName = listedName(s.cfg.Registry.View().Provinces[s.cfg.Own], c)
 	}
@@ -33,7 +36,7 @@ func (s *showing) released(c logged) ask.Shown {
 	if l.TypeName = verdict.TypeName(face); !s.release.MatchOnly {
 		l.Holder = maskedNames(c.record.Holders)
 	}
-	if l.Status != active {
+	if l.Status != ask.Active {
 		return l
 	}
 	whole, paper := s.request.Disclose && s.allowedByLaw(c.Type, ask.Info), !s.live && !s.release.MatchOnly

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/query/adapter"
@@ -18,6 +19,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 const (
@@ -46,7 +48,7 @@ func newDesk(t *testing.T) *desk {
 	entry := &d.view.National.Provinces[0]
 	entry.CodeStarts = []pattern.Grant{{Start: codes[0].Start, Kind: pattern.Live}, {Start: codes[1].Start, Kind: pattern.Printed}}
 	d.view.Provinces[guangdong].Entry.Types = []string{"11990000000000001G*"}
-	d.cfg.Registry, d.cfg.Stores = d, []Store{{Settings: config.Store{Patterns: []string{"app", "paper"}}, Adapter: d}}
+	d.cfg.Registry, d.cfg.Stores = d, []Store{{Settings: config.Store{Patterns: []string{"app", "paper"}, AllIdentifiers: true}, Adapter: d}}
 	d.show(d.card())
 	d.restart()
 	return d
@@ -176,6 +178,48 @@ func TestNoRevocationEscapesThroughACode(t *testing.T) {
 	d.restart()
 	d.kept = []adapter.Licence{both}
 	d.wantShown("another store keeps it", d.about(liveCode), "answered revoked:示**")
+}
+
+// verdictOnCode returns the clerk's verdict on the live code.
+func (d *desk) verdictOnCode() *verdict.Verdict {
+	q := d.about(liveCode)
+	a := d.home.Ask(d.Context(), q)
+	return verdict.OfHome(d.view, verdict.Input{Now: d.now}, verdict.HomeAnswer{Pattern: "app"}, &q, &a)
+}
+
+func TestARecordWithoutItsIdentifier(t *testing.T) {
+	d := newDesk(t)
+	d.show(d.local(cardType, d.police.Code))
+	if v := d.verdictOnCode(); v.Result != verdict.Valid {
+		t.Errorf("from a store that reports all identifiers: %s %v, want valid", v.Result, v.Reasons)
+	}
+	d.cfg.Stores[0].Settings.AllIdentifiers, d.revoked = false, d.id
+	d.restart()
+	if v := d.verdictOnCode(); v.Result != verdict.Indeterminate || !v.Has(verdict.IdentifierNotLinked) {
+		t.Errorf("revoked under an identifier that the store omits: %s %v, want %s", v.Result, v.Reasons, verdict.IdentifierNotLinked)
+	}
+	for _, number := range []string{"L1", "C2"} {
+		l := d.local(cardType, d.police.Code)
+		l.Fields["certificateNumber"], d.revoked = "C2", identifier.LocalName(cardType, d.police.Code, number)
+		d.show(l)
+		if v := d.verdictOnCode(); v.Result != verdict.Invalid {
+			t.Errorf("revoked under the number %s: %s %v, want invalid", number, v.Result, v.Reasons)
+		}
+	}
+}
+
+func TestTheNodeAppliesARecordsDates(t *testing.T) {
+	d := newDesk(t)
+	today := d.now.Std().In(trust.China).Format(time.DateOnly)
+	for _, c := range [][3]string{
+		{"certificateExpiringDate", "1999-01-01", expired}, {"certificateExpiringDate", today + " 00:00:00", active}, {"certificateExpiringDate", "长期", active},
+		{"certificateExpiringDate", "soon", unknown}, {"certificateEffectiveDate", "2999-01-01", notYetValid},
+	} {
+		l := d.card()
+		l.Fields[c[0]] = c[1]
+		d.show(l)
+		d.wantShown(c[0]+" "+c[1], d.about(liveCode), "answered "+c[2]+":示**")
+	}
 }
 
 func TestAHomeSpeaksOnlyForItsOwn(t *testing.T) {

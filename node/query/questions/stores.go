@@ -195,7 +195,7 @@ func (in *inquiry) askStore(ctx context.Context, c logged, q ask.Question) (a as
 	case ask.Compare:
 		a.Match = l.Compare(q.Holder, q.Fields)
 	case ask.Copy:
-		if isBarred(l.Status) {
+		if ask.Barred(l.Status) {
 			return ask.Answer{}, errNotInForce
 		} else if l.Identifier == "" { // no asker could check the copy
 			return ask.Answer{}, errNoSuchCall
@@ -213,7 +213,7 @@ func (in *inquiry) askStore(ctx context.Context, c logged, q ask.Question) (a as
 }
 
 // resolveCode asks the store of a pattern, once, what a code shows. For a good code it adds the licences to the concerns. Each has a
-// record, and c.over(c.record.Status) is its status.
+// record, and c.With(c.record.Status) is its status.
 func (in *inquiry) resolveCode(ctx context.Context, pattern string, code []byte) (adapter.State, error) {
 	i := slices.IndexFunc(in.home.stores, func(s *limitedStore) bool { return slices.Contains(s.Settings.Patterns, pattern) })
 	if i < 0 {
@@ -249,8 +249,8 @@ func (in *inquiry) shown(ctx context.Context, resolver *limitedStore, l *adapter
 		if r, ok := errors.AsType[*refusal](err); ok && r.outcome == ask.TryLater {
 			return logged{}, err
 		}
-		if l.Status == active || isBarred(a.Status) {
-			l.Status = cmp.Or(a.Status, unknown) // some stores deny that a revoked licence exists
+		if l.Status == ask.Active || ask.Barred(a.Status) {
+			l.Status = cmp.Or(a.Status, ask.Unknown) // some stores deny that a revoked licence exists
 		}
 	default:
 		name, _ := identifier.ParseName(l.Names()[0]) // checked
@@ -263,7 +263,7 @@ func (in *inquiry) shown(ctx context.Context, resolver *limitedStore, l *adapter
 		if kept == nil || slices.ContainsFunc(l.Names(), other) || !slices.ContainsFunc(l.Holders, same) {
 			return logged{}, errStoreAnswer
 		}
-		if l.Status != active && !isBarred(kept.Status) {
+		if l.Status != ask.Active && !ask.Barred(kept.Status) {
 			kept.Status = l.Status
 		}
 		l = kept

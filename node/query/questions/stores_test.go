@@ -67,7 +67,7 @@ func (f *fixture) withLibrary() *library {
 		{Identifier: f.id, LocalNumber: strings.ToLower(localNumber) + "  ", Authority: f.police.Code, Type: cardType, Holders: []ask.Holder{owner}, Status: active},
 		{LocalNumber: localNumber, Authority: f.police.Code, Type: titleType, Holders: []ask.Holder{{Name: "示例乙", Number: "2"}, owner}, Status: active},
 	}}
-	f.cfg.Stores = []Store{{Settings: config.Store{LocalNumbers: true}, Adapter: s}}
+	f.cfg.Stores = []Store{{Settings: config.Store{LocalNumbers: true, AllIdentifiers: true}, Adapter: s}}
 	f.cfg.Settings.Rights = []config.Right{rightTo("search", "info", "copy", "identity")}
 	f.restart()
 	return s
@@ -102,7 +102,7 @@ func TestOneLicenceHasOneStatus(t *testing.T) {
 		f.want(f.about(ask.Status, identifier.LocalName(titleType, f.police.Code, localNumber)), "answered active")
 
 		in := inquiry{home: f.home, cfg: &f.home.cfg, q: f.question(ask.Status)}
-		if _, err := in.resolveCode(t.Context(), "app", []byte("code")); err != nil || in.concerns[0].over(active) != status {
+		if _, err := in.resolveCode(t.Context(), "app", []byte("code")); err != nil || in.concerns[0].With(active) != status {
 			t.Errorf("a code shows %+v, %v, want the status %s", in.concerns, err, status)
 		}
 	}

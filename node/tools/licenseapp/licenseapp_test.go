@@ -94,8 +94,8 @@ func TestRecords(t *testing.T) {
 		{"data_fields", `{"ZZBS":"1.2.3"}`, "bad"},
 		{"license_status", "ABOLISHED", id + " revoked"},
 		{"license_status", "NEW", id + " unknown"},
-		{"expiry_date", "2001-01-01 00:00:00", id + " expired"},
-		{"expiry_date", "soon", id + " unknown"},
+		{"expiry_date", "2001-01-01 00:00:00", id + " active until 2001-01-01"}, // the node applies the dates
+		{"expiry_date", "soon", id + " active until soon"},
 		{"license_code", "440300202000000002", "bad"},
 		{"issue_org_code", "008", "bad"},
 		{"holder_name", "示例甲", "bad"},
@@ -108,6 +108,9 @@ func TestRecords(t *testing.T) {
 			got = "bad"
 		} else if len(found.Licences) == 1 {
 			got = found.Licences[0].Identifier + " " + found.Licences[0].Status
+			if c.member == "expiry_date" {
+				got += " until " + found.Licences[0].Fields["certificateExpiringDate"]
+			}
 		}
 		if got != c.want {
 			t.Errorf("with %s %q, Find = %s, want %s", c.member, c.value, got, c.want)

@@ -5,11 +5,9 @@ import (
 	"encoding/json"
 	"maps"
 	"strings"
-	"time"
 
 	"github.com/hutong-project/hutong/node/query/adapter"
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
-	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 )
@@ -49,7 +47,7 @@ func (a *Adapter) licence(r record) (l adapter.Licence, err error) {
 	if l.Holders, err = r.holders(); err != nil {
 		return l, err
 	}
-	l.Identifier, l.Status = l.Fields[dialect.Identifier], r.status(time.Now())
+	l.Identifier, l.Status = l.Fields[dialect.Identifier], r.status()
 	return l, l.Check()
 }
 
@@ -73,7 +71,7 @@ func (r *record) fields() (map[string]string, error) {
 	if reader.Err != nil {
 		return nil, unusable("data_fields")
 	}
-	day := func(text string) string { return text[:min(len(text), len(time.DateOnly))] }
+	day := func(text string) string { return strings.TrimSuffix(text, " 00:00:00") }
 	own := map[string]string{
 		dialect.Title: r.Title, dialect.Number: r.Number, "certificateIssuingAuthorityName": r.IssuerName,
 		"certificateIssuedDate": day(r.Issued), "certificateEffectiveDate": day(r.From), "certificateExpiringDate": day(r.Until),
@@ -102,26 +100,15 @@ func (r *record) holders() (all []ask.Holder, _ error) {
 	return all, nil
 }
 
-func (r *record) status(now time.Time) string {
-	today := now.In(trust.China).Format(time.DateOnly)
-	day := func(text string) (string, bool) {
-		text, _, _ = strings.Cut(text, " ")
-		_, err := time.Parse(time.DateOnly, text)
-		return cmp.Or(text, today), err == nil || text == ""
+// status translates the library's status. The node applies the dates.
+func (r *record) status() string {
+	switch r.Status {
+	case "ISSUED":
+		return ask.Active
+	case "ABOLISHED":
+		return ask.Revoked
+	case "DRAFT", "REGISTERED":
+		return ask.NotYetValid
 	}
-	from, fromRead := day(r.From)
-	until, untilRead := day(strings.TrimPrefix(r.Until, "长期"))
-	switch {
-	case r.Status == "ABOLISHED":
-		return "revoked"
-	case r.Status == "DRAFT" || r.Status == "REGISTERED":
-		return "not-yet-valid"
-	case r.Status != "ISSUED" || !fromRead || !untilRead:
-		return "unknown"
-	case today < from:
-		return "not-yet-valid"
-	case today > until:
-		return "expired"
-	}
-	return "active"
+	return ask.Unknown
 }

@@ -18,13 +18,18 @@ var noDate = regexp.MustCompile(`^(0000\D?0?0\D?0?0|(0001|1753|1900|1970)(0101|\
 // Start parses the date or time at which a licence begins. A date stands for its first second. zone applies to a text without one; for
 // a licence it is trust.China. The time is zero if the text states none: it is Empty, a word such as 长期, a database's placeholder, or
 // in the year 9999. ok is false if the text is unreadable.
-func Start(text string, zone *time.Location) (t trust.Time, ok bool) { return parse(text, zone, false) }
+func Start(text string, zone *time.Location) (t trust.Time, ok bool) { return parse(text, zone, From) }
 
 // End is Start for the end of a licence. A licence is in force through its last day, so a date stands for its last second. So does a
 // date with the time 00:00:00, which is how a column of timestamps holds a date.
-func End(text string, zone *time.Location) (t trust.Time, ok bool) { return parse(text, zone, true) }
+func End(text string, zone *time.Location) (t trust.Time, ok bool) { return parse(text, zone, Until) }
 
-func parse(text string, zone *time.Location, end bool) (trust.Time, bool) {
+// CopyEnd is End for an annotated copy. Its end is a time, not a date, so 00:00:00 counts as written.
+func CopyEnd(text string, zone *time.Location) (t trust.Time, ok bool) {
+	return parse(text, zone, CopyUntil)
+}
+
+func parse(text string, zone *time.Location, f Field) (trust.Time, bool) {
 	switch text = strings.TrimSpace(text); strings.ToLower(text) {
 	case "长期", "长期有效", "永久", "永久有效", "终身", "终身有效", "无固定期限", "l", "infinity", "-infinity":
 		return 0, true
@@ -41,7 +46,7 @@ func parse(text string, zone *time.Location, end bool) (trust.Time, bool) {
 	switch offset := strings.ReplaceAll(parts[7], ":", ""); {
 	case err != nil || t.Year() == 9999:
 		return 0, err == nil
-	case end && t.Hour()+t.Minute()+t.Second() == 0:
+	case f == Until && t.Hour()+t.Minute()+t.Second() == 0, f == CopyUntil && parts[4] == "":
 		t = t.AddDate(0, 0, 1).Add(-time.Second)
 	case offset != "":
 		if len(offset) == len("+08") {

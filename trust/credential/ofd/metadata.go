@@ -101,7 +101,7 @@ func (m *Metadata) readFields() {
 		case fields.Until:
 			m.readDate("until", &m.Until, fields.End, item.Value)
 		case fields.CopyUntil:
-			m.readDate("copy", &m.CopyUntil, fields.End, item.Value)
+			m.readDate("copy", &m.CopyUntil, fields.CopyEnd, item.Value)
 		case fields.CopyCause:
 			if !slices.Contains(m.CopyCauses, item.Value) {
 				m.CopyCauses = append(m.CopyCauses, item.Value)

@@ -96,6 +96,8 @@ const (
 
 	// StatusInDoubt is a result of Fold and never occurs in an event: the authority has not settled a void entry.
 	StatusInDoubt Status = 100
+	// StatusExpired never occurs in an event either: a reader finds it if the end that a valid event states has passed.
+	StatusExpired Status = 101
 )
 
 // statusWords lists each status with its English and Chinese name, its certState code if any, and other spellings that sources use.
@@ -119,6 +121,7 @@ var statusWords = []struct {
 	{StatusSettled, "settled", "异议已办结", "", nil},
 	{StatusOther, "other", "其他", "99", nil},
 	{StatusInDoubt, "in-doubt", "状态存疑", "", nil},
+	{StatusExpired, "expired", "已过期", "", nil},
 }
 
 // parsed maps every accepted spelling to its status. printed maps a status to its English and Chinese name.
@@ -136,7 +139,7 @@ var parsed, printed = func() (map[string]Status, map[Status][2]string) {
 }()
 
 // ParseStatus parses an exact English name ("revoked"), Chinese name ("吊销") or two-digit certState code ("07"). It rejects the
-// statuses that an authority cannot set: those of a dispute, and StatusInDoubt.
+// statuses that an authority cannot set: those of a dispute, and those that a reader derives.
 func ParseStatus(s string) (Status, error) {
 	if v, ok := parsed[s]; ok && v.Known() && !v.ofDispute() {
 		return v, nil
@@ -146,6 +149,8 @@ func ParseStatus(s string) (Status, error) {
 
 // Known reports whether an event may have the status s.
 func (s Status) Known() bool { return s >= StatusValid && s <= StatusSettled || s == StatusOther }
+
+func (s Status) derived() bool { return s == StatusInDoubt || s == StatusExpired }
 
 // String returns the English name, as in JSON, or "none" for the zero Status.
 func (s Status) String() string {
@@ -181,15 +186,15 @@ func (s Status) Final() bool {
 
 // MarshalText returns the English name. It fails for an unknown status.
 func (s Status) MarshalText() ([]byte, error) {
-	if !s.Known() && s != StatusInDoubt {
+	if !s.Known() && !s.derived() {
 		return nil, fmt.Errorf("writing a status: %s is unknown", s)
 	}
 	return []byte(s.String()), nil
 }
 
-// UnmarshalText accepts the same spellings as ParseStatus, the statuses of a dispute, and StatusInDoubt.
+// UnmarshalText accepts the same spellings as ParseStatus, the statuses of a dispute, and those that a reader derives.
 func (s *Status) UnmarshalText(text []byte) (err error) {
-	if *s = parsed[string(text)]; !s.ofDispute() && *s != StatusInDoubt {
+	if *s = parsed[string(text)]; !s.ofDispute() && !s.derived() {
 		*s, err = ParseStatus(string(text))
 	}
 	return err

@@ -105,7 +105,7 @@ func Compare(field, stated, stored string) ask.Match {
 }
 
 func sameDay(a, b string) bool {
-	x, okA := parseTime(a)
-	y, okB := parseTime(b)
-	return okA && okB && x.Format(time.DateOnly) == y.Format(time.DateOnly)
+	x, _ := fields.Start(a, trust.China) // zero if it is unreadable
+	y, _ := fields.Start(b, trust.China)
+	return x != 0 && y != 0 && x.Std().In(trust.China).Format(time.DateOnly) == y.Std().In(trust.China).Format(time.DateOnly)
 }

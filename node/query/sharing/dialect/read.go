@@ -12,9 +12,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/fields"
 )
 
 // Limits of a message.
@@ -195,28 +195,16 @@ func (r *Reader) Expiry(v any) trust.Time {
 	if text == "" {
 		return 0
 	}
-	t, ok := parseTime(text)
+	t, _ := fields.CopyEnd(text, trust.China) // zero if it is unreadable
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && len(text) == 13 {
 		r.Note("milliseconds", true)
-		t, ok = time.UnixMilli(ms), true
+		t = trust.Time(ms / 1000)
 	}
-	if !ok || t.Unix() <= 0 {
+	if t <= 0 {
 		r.fail(errors.New("want a date such as 2027-01-31"))
 		return 0
 	}
-	return trust.TimeOf(t)
-}
-
-func parseTime(text string) (time.Time, bool) {
-	for _, layout := range []string{time.DateOnly, "20060102", time.DateTime, "20060102150405", time.RFC3339} {
-		if t, err := time.ParseInLocation(layout, text, trust.China); err == nil {
-			if len(layout) <= len(time.DateOnly) {
-				t = t.Add(24*time.Hour - time.Second)
-			}
-			return t, true
-		}
-	}
-	return time.Time{}, false
+	return t
 }
 
 // Cause reads useCause as text, as an object, or as an object in a string. Of an object it returns the most specific member.

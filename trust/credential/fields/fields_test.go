@@ -1,0 +1,59 @@
+package fields
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/trust"
+)
+
+func TestNames(t *testing.T) {
+	for field, spellings := range names {
+		for _, name := range spellings {
+			if got := Of(strings.ToUpper(name) + "："); got != Field(field) {
+				t.Errorf("Of(%q) = %d, want %d", name, got, field)
+			}
+		}
+	}
+	for name, want := range map[string]Field{"certificate_type_code": TypeCode, "证照\u3000编号 ": Number, "住址": 0, "": 0} {
+		if got := Of(name); got != want {
+			t.Errorf("Of(%q) = %d, want %d", name, got, want)
+		}
+	}
+}
+
+func TestDates(t *testing.T) {
+	const day, none, unreadable = "2026-05-31T16:00:00Z 2026-06-01T15:59:59Z", "none none", "unreadable unreadable"
+	for want, texts := range map[string][]string{
+		day:        {"2026-06-01", "20260601", "2026年6月1日", "2026/6/1", "2026.06.01", "2026-06-01 00:00:00", "2026-06-01 0:00", "20260601000000", "2026-06-01T00:00:00.000+08:00", "2026-06-01 00:00:00+08"},
+		none:       {"", "长期", "null", "/", "9999-12-31", "10000-01-01 07:59:59+08", "0000-00-00 00:00:00", "1970-01-01 08:00:00", "1899-12-30", "infinity"},
+		unreadable: {"2026111", "2026-02-30", "2026-06", "年底", "2026-06-01 25:00", "2026-06-01 至 2027-06-01"},
+
+		"2026-06-01T02:30:00Z 2026-06-01T02:30:00Z": {"2026-06-01 10:30", "2026-06-01T02:30:00Z", "20260601103000+0800"},
+	} {
+		show := func(at trust.Time, ok bool) string {
+			if !ok {
+				return "unreadable"
+			} else if at.IsZero() {
+				return "none"
+			}
+			return at.String()
+		}
+		for _, text := range texts {
+			if got := show(Start(text, trust.China)) + " " + show(End(text, trust.China)); got != want {
+				t.Errorf("Start and End of %q = %s, want %s", text, got, want)
+			}
+		}
+	}
+}
+
+func FuzzDates(f *testing.F) {
+	f.Add("2026-06-01 00:00:00+08")
+	f.Fuzz(func(t *testing.T, text string) {
+		start, ok := Start(text, trust.China)
+		if end, alsoOK := End(text, trust.China); ok && (!alsoOK || end.Sub(start).Abs() > 72*time.Hour) {
+			t.Errorf("%q starts at %s and ends at %s, %t", text, start, end, alsoOK)
+		}
+	})
+}

@@ -1,0 +1,274 @@
+package verdict
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/fields"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// An AuthorityData is the age of the statuses of an authority that promises signs of life.
+type AuthorityData struct {
+	IntervalSeconds uint32     `json:"intervalSeconds"`     // its promise
+	AsOf            trust.Time `json:"asOf,omitzero"`       // the log has all its changes up to then; absent before its first sign of life
+	AgeSeconds      *int64     `json:"ageSeconds,omitzero"` // of asOf, at evaluatedAt; absent with asOf, and if the clock is in doubt
+}
+
+// inForce decides whether a licence of province p is in force at the requested time, and reports its findings to v as steps 7 and 8.
+// It is the only place of that rule: verdicts on files and codes call it, and so do answers about a store's record (see InForce).
+//
+// A licence is in force if its dates include the time, none of its names has an adverse status, and the log would show one. The last
+// condition matters because most licences have no event at all: the authority must publish its statuses, must have sent its signs of
+// life, and the verifier must be able to derive every subject.
+func (j *judgement) inForce(v *Verdict, p *registry.Province, l *licence) {
+	j.judgePeriod(v, l)
+	names := l.names(p, j.in.SubjectKeys)
+	if len(names.own) > 0 {
+		v.Subject = names.own[0]
+	}
+	v.pass(StepStatus)
+	log, err := j.log(p.Code)
+	if err == errNoStatusLogs {
+		v.report(StatusNotConfigured, "")
+		return
+	} else if err != nil {
+		v.report(StatusUnavailable, err.Error())
+		return
+	}
+	j.judgeLife(v, &log, log.Life(l.authority))
+	stated, err := j.judgeNames(v, &log, l, &names)
+	if err != nil {
+		v.report(statusErrorCode(err), "")
+		return
+	}
+	// A dispute must not change the result, even if its events are unreadable.
+	v.DisputedSince, _ = log.DisputedSince(names.own, j.validAt)
+
+	if j.validAt > log.Now+j.skew {
+		v.report(ValidAtInFuture, fmt.Sprintf("requested time %s, now %s", j.validAt, j.in.Now))
+	}
+	if j.validAt < p.Log.HistoryFrom {
+		v.report(HistoryNotHeld, fmt.Sprintf("requested time %s, history starts at %s", j.validAt, p.Log.HistoryFrom))
+	}
+	if names.missingKeys > 0 && j.in.Offline {
+		v.report(NotKnownOffline, "the status is found with a subject key, and those stay on the nodes")
+	} else if names.missingKeys > 0 { // whatever the coverage, the log may have a revocation under that key
+		v.report(SubjectKeyMissing, fmt.Sprintf("%d subject keys of %s are not available here", names.missingKeys, p.Code))
+	}
+	if names.strayHandle {
+		v.report(HandleMismatch, "")
+	}
+	if l.unlinked {
+		v.report(IdentifierNotLinked, "")
+	}
+	if !stated {
+		j.judgeCoverage(v, p, l, &names)
+	}
+}
+
+// judgePeriod judges the dates that the licence states. Both ends are inclusive, and the start may be ahead by the allowed clock skew.
+// A licence without an end is permanent (长期).
+func (j *judgement) judgePeriod(v *Verdict, l *licence) {
+	from, until := l.from, l.until
+	for _, claim := range l.face {
+		switch fields.Of(claim.Name) {
+		case fields.From:
+			t, ok := fields.Start(claim.Value, trust.China)
+			if from = max(from, t); !ok && l.from.IsZero() {
+				v.report(DateUnreadable, "its start")
+			}
+		case fields.Until:
+			t, ok := fields.End(claim.Value, trust.China)
+			if until = earlier(until, t); !ok && l.until.IsZero() {
+				v.report(DateUnreadable, "its end")
+			}
+		}
+	}
+	if j.validAt+j.skew < from && !j.clockInDoubt {
+		v.once(NotYetValid, fmt.Sprintf("from %s, requested time %s", from, j.validAt))
+	}
+	j.judgeExpiry(v, until)
+}
+
+// judgeExpiry judges an end that the licence or the log states. until may be zero.
+func (j *judgement) judgeExpiry(v *Verdict, until trust.Time) {
+	if c := v.Credential; c != nil {
+		c.Expires = earlier(c.Expires, until)
+	}
+	if !until.IsZero() && j.validAt > until && !j.clockInDoubt {
+		v.once(Expired, fmt.Sprintf("until %s, requested time %s", until, j.validAt))
+	}
+}
+
+// earlier returns the earlier of two ends, of which zero is the latest.
+func earlier(a, b trust.Time) trust.Time { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+
+// judgeLife judges the issuing authority's signs of life. A status against the licence still decides the result.
+func (j *judgement) judgeLife(v *Verdict, log *registry.Log, life registry.Life) {
+	if life.Interval == 0 {
+		return
+	}
+	data := &AuthorityData{IntervalSeconds: life.Interval, AsOf: life.Latest}
+	if !life.Latest.IsZero() && !j.clockInDoubt {
+		data.AgeSeconds = new(int64(max(0, j.in.Now-life.Latest)))
+	}
+	v.Evidence.Authority = data
+	switch {
+	case life.Latest.IsZero():
+		v.report(AuthorityNotLoaded, "")
+	case life.Silent:
+		v.report(AuthoritySilent, fmt.Sprintf("last sign of life %s, promised every %d s", life.Latest, life.Interval))
+	case !log.Covers(life, j.validAt):
+		v.report(StatusNotCovered, fmt.Sprintf("covered since %s, requested time %s", life.First, j.validAt))
+	}
+}
+
+// judgeNames judges the status under each name. Each is folded alone, so an event under one name lifts nothing under another. stated
+// is true if the authority has spoken against the licence, or for it under its own name.
+func (j *judgement) judgeNames(v *Verdict, log *registry.Log, l *licence, n *names) (stated bool, _ error) {
+	for i, name := range append([]name{{kind: n.kind, subjects: n.own}}, n.others...) {
+		state, err := j.stateOf(log, l, name)
+		if err != nil {
+			return false, err
+		}
+		if state.Status == 0 {
+			continue
+		}
+		if i == 0 || state.Status != statuslog.StatusValid {
+			if stated = true; v.Evidence.Log != nil {
+				v.Evidence.Log.Position = new(state.Entry.Ref.Position)
+			}
+		}
+		j.judgeState(v, log, l, n, state)
+	}
+	return stated, nil
+}
+
+// stateOf returns the state under one name, as far as it is certain to be the authority's word about this licence.
+func (j *judgement) stateOf(log *registry.Log, l *licence, n name) (statuslog.State, error) {
+	author := l.authority
+	if l.unlisted {
+		author = "" // some identifiers have a region code in place of the issuer
+	}
+	entries, err := log.Events(author, n.kind, n.subjects...)
+	if err != nil || len(entries) == 0 {
+		return statuslog.State{}, err
+	}
+	state, err := log.State(entries, j.validAt)
+	switch adverse := state.Status != 0 && state.Status != statuslog.StatusValid; {
+	case n.shared && !adverse:
+		state = statuslog.State{}
+	case n.shared, l.unlisted && !fromSoleIssuer(log.Province, l.credentialType, entries):
+		state = statuslog.State{Status: statuslog.StatusOther, Since: entries[0].Effective, Entry: &entries[0]}
+	}
+	return state, err
+}
+
+// fromSoleIssuer reports whether all entries are from the only authority that may issue the type. Any authority can log any subject.
+func fromSoleIssuer(p *registry.Province, credentialType string, entries []statuslog.Entry) bool {
+	author, granted := entries[0].Authority, false
+	for a := range p.List.Select(list.ByType(credentialType)).Anchors() {
+		if a.IssuesType(credentialType) {
+			if granted = a.Authority == author; !granted {
+				return false
+			}
+		}
+	}
+	return granted && !slices.ContainsFunc(entries, func(e statuslog.Entry) bool { return e.Authority != author })
+}
+
+// statusCodes has the findings for the statuses that need no further rule.
+var statusCodes = map[statuslog.Status]Code{
+	statuslog.StatusSuspended: CredentialSuspended, statuslog.StatusRescinded: CredentialRescinded, statuslog.StatusCancelled: CredentialCancelled,
+	statuslog.StatusLapsed: CredentialLapsed, statuslog.StatusRevoked: CredentialRevoked, statuslog.StatusSuperseded: CredentialSuperseded,
+	statuslog.StatusTransferred: CredentialTransferred, statuslog.StatusNotActive: CredentialNotActive,
+}
+
+// judgeState judges a status that the authority has stated.
+func (j *judgement) judgeState(v *Verdict, log *registry.Log, l *licence, n *names, state statuslog.State) {
+	code := cmp.Or(statusCodes[state.Status], CredentialStatusOther)
+	switch {
+	case state.Status == statuslog.StatusValid || state.Status == statuslog.StatusExpired:
+		j.judgeExpiry(v, state.Expires)
+		return
+	case state.Status == statuslog.StatusInDoubt:
+		v.once(StatusInDoubt, fmt.Sprintf("%s since %s", state.Entry.Status, state.Since))
+		return
+	case code == CredentialSuspended && (j.pastGrace(log.Province) || j.silentPastGrace(log.Province, log.Life(l.authority))):
+		code = CredentialSuspendedPastGrace
+	case code == CredentialTransferred && !j.transferConfirmed(log.Province.Code, append(slices.Clip(n.own), state.Entry.Subject), state.Successor):
+		code = TransferPending
+	case code == CredentialTransferred || code == CredentialSuperseded:
+		v.Successor = cmp.Or(v.Successor, successor(state.Successor))
+	}
+	v.StatusSince = earlier(v.StatusSince, state.Since)
+	v.once(code, fmt.Sprintf("%s since %s", state.Status, state.Since))
+}
+
+// judgeCoverage judges a licence without events. A province declares coverage from a date only if the log includes all earlier
+// revocations, so from that date the absence of events means valid. That never holds for a bare file: an authority seals letters too,
+// and they are in no table.
+func (j *judgement) judgeCoverage(v *Verdict, p *registry.Province, l *licence, n *names) {
+	switch coverage := l.coverage; {
+	case l.file != nil:
+		v.report(FileStatusNotStated, "")
+	case coverage.Kind == list.CoverageNone:
+		v.report(CoverageNone, "")
+	case coverage.Kind != list.CoverageLog || j.validAt < coverage.Since:
+		v.report(StatusNotCovered, fmt.Sprintf("covered since %s, requested time %s", coverage.Since, j.validAt))
+	case l.identifier != "" && len(p.List.SubjectKeys())+n.missingKeys == 0:
+		v.report(SubjectKeyMissing, fmt.Sprintf("the trust list of %s names none", p.Code))
+	case l.identifier == "" && len(n.own) == 0:
+		v.report(StatusSubjectMissing, "")
+	}
+}
+
+// transferConfirmed reports whether, at the requested time, an authority of the receiving province names one of the subjects of
+// province from as the predecessor of its successor.
+func (j *judgement) transferConfirmed(from trust.Province, subjects []trust.Subject, to *statuslog.Link) bool {
+	if to == nil {
+		return false
+	}
+	log, err := j.log(to.Province)
+	if err != nil {
+		return false
+	}
+	all, _ := log.Events("", statuslog.KindCredential, to.Subject) // none after an error
+	byAuthority := map[string][]statuslog.Entry{}
+	for _, e := range all {
+		byAuthority[e.Authority] = append(byAuthority[e.Authority], e)
+	}
+	for _, entries := range byAuthority {
+		if link := statuslog.Fold(entries, j.validAt).Predecessor; link != nil && link.Province == from && slices.Contains(subjects, link.Subject) {
+			return true
+		}
+	}
+	return false
+}
+
+// pastGrace reports whether the evidence is so old that a suspension may have been lifted since.
+func (j *judgement) pastGrace(p *registry.Province) bool {
+	return j.view.Age(p.Code, j.in.Now).Freshness >= registry.Expired
+}
+
+// silentPastGrace reports whether the authority has been silent for so long that it may have lifted a suspension since.
+func (j *judgement) silentPastGrace(p *registry.Province, life registry.Life) bool {
+	grace := trust.Time(p.Entry.ClocksOf(j.view.National.Policy).Grace)
+	return life.Silent && !life.Latest.IsZero() && life.Late(life.Interval, j.in.Now-grace)
+}
+
+// log opens the status log of a province for this request.
+func (j *judgement) log(code trust.Province) (registry.Log, error) {
+	if j.status == nil {
+		return registry.Log{}, errNoStatusLogs
+	}
+	return j.view.Log(j.status, code, j.in.Now, j.in.Budget)
+}
+
+var errNoStatusLogs = errors.New("no status logs are configured")

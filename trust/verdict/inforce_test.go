@@ -1,0 +1,100 @@
+package verdict_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+var licenceID = must(identifier.NewLicence(residence, police, "20260001", 1)).Text()
+
+// ofdShowing makes the credential an OFD with this metadata, whose issuer publishes statuses.
+func ofdShowing(metadata ...string) func(*world) {
+	return func(w *world) {
+		identified(onlyOne, onlyOne)(w)
+		w.sealed(func(x *sealing) { x.metadata = metadata })
+		w.police().StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: grant}
+	}
+}
+
+// codeShowing makes the credential a code without an end, with these names and values on its face.
+func codeShowing(face ...string) func(*world) {
+	return func(w *world) {
+		c := claims()
+		c.Expires, c.Face = 0, nil
+		for pair := range slices.Chunk(face, 2) {
+			if c.Face = append(c.Face, credential.Claim{Name: pair[0], Value: pair[1]}); pair[1] == licenceID {
+				c.Handle = one.Handle(licenceID)
+			}
+		}
+		w.lists[shanghai].SubjectKeyDigest, w.q.SubjectKeys, w.c = one.Digest(), heldKeys{one}, w.issue(c, keys().policeKey)
+	}
+}
+
+func inOrder(changes ...func(*world)) func(*world) {
+	return func(w *world) {
+		for _, change := range changes {
+			change(w)
+		}
+	}
+}
+
+// statedUnder logs an event of the police under a name, later than all before it.
+func statedUnder(name string, s statuslog.Status, until trust.Time) func(*world) {
+	return fileEvent(police, trust.Digest{}, statuslog.Event{Subject: one.Subject(name), Status: s, Expires: until})
+}
+
+var nameRows = func() []row {
+	local := identifier.LocalName(residence, police, "L0001")
+	file, code := ofdShowing("ZZBS", licenceID, "证照编号", "l0001"), codeShowing("ZZBS", licenceID, "ZZBH", "L0001")
+	revoked, suspended := statedUnder(local, statuslog.StatusRevoked, 0), statedUnder(local, statuslog.StatusSuspended, 0)
+	offline := func(w *world) { w.q.SubjectKeys, w.q.Offline = nil, true }
+	return []row{
+		{"a file with both names", file, verdict.Valid, nil},
+		{"a file that is revoked under its number", inOrder(file, revoked), verdict.Invalid, codes{verdict.CredentialRevoked}},
+		{"a code that is revoked under its number", inOrder(code, revoked), verdict.Invalid, codes{verdict.CredentialRevoked}},
+		{"a code with a random handle that is revoked under its number", inOrder(codeShowing("证照编号", "L0001"), revoked), verdict.Invalid, codes{verdict.CredentialRevoked}},
+		{"that code offline", inOrder(codeShowing("证照编号", "L0001"), offline), verdict.Indeterminate, codes{verdict.NotKnownOffline}},
+		{"a number that no event can name, offline", inOrder(codeShowing("证照编号", "沪字第1号"), offline), verdict.Valid, nil},
+		{"revoked under both names", inOrder(file, revoked, statedUnder(licenceID, statuslog.StatusRevoked, 0)), verdict.Invalid, codes{verdict.CredentialRevoked}},
+		{"one name lifts nothing under the other", inOrder(file, suspended, statedUnder(licenceID, statuslog.StatusValid, 0)), verdict.Invalid, codes{verdict.CredentialSuspended}},
+		{"lifted under its number", inOrder(file, suspended, statedUnder(local, statuslog.StatusValid, 0)), verdict.Valid, nil},
+		{"its bare number is revoked, perhaps for another type", inOrder(file, statedUnder("L0001", statuslog.StatusRevoked, 0)), verdict.Indeterminate, codes{verdict.CredentialStatusOther}},
+		{"another number is revoked", inOrder(ofdShowing("ZZBS", licenceID, "证照编号", "L0002"), revoked), verdict.Valid, nil},
+	}
+}()
+
+// It is 08:00 on 1 June in China.
+var endRows = func() []row {
+	file, expired := ofdShowing("ZZBS", licenceID), codes{verdict.Expired}
+	ended := statedUnder(licenceID, statuslog.StatusValid, now-day)
+	return []row{
+		{"the log has an end", inOrder(file, statedUnder(licenceID, statuslog.StatusValid, now)), verdict.Valid, nil},
+		{"the end in the log has passed", inOrder(file, ended), verdict.Invalid, expired},
+		{"before the end in the log", inOrder(file, ended, func(w *world) { w.q.ValidAt = now - day }), verdict.Valid, nil},
+		{"renewed in the log", inOrder(file, ended, statedUnder(licenceID, statuslog.StatusValid, now+day)), verdict.Valid, nil},
+		{"the log does not extend a signed end", inOrder(ofdShowing("ZZBS", licenceID, "ZZYXQJZRQ", "2026-05-20"), statedUnder(licenceID, statuslog.StatusValid, now+day)), verdict.Invalid, expired},
+		{"a file's end under a common name", ofdShowing("ZZBS", licenceID, "有效期至", "2026-05-20"), verdict.Invalid, expired},
+		{"one end in two notations", ofdShowing("ZZBS", licenceID, "有效期至", "2026年6月1日", "ZZYXQJZRQ", "20260601"), verdict.Valid, nil},
+		{"the last day, written with a time", ofdShowing("ZZBS", licenceID, "有效期截止日期", "2026-06-01 00:00:00"), verdict.Valid, nil},
+		{"an end on a code's face", codeShowing("有效期至", "2026-05-31"), verdict.Invalid, expired},
+		{"a start on a code's face", codeShowing("有效期自", "2026-06-02"), verdict.Invalid, codes{verdict.NotYetValid}},
+		{"an unreadable end on a code's face", codeShowing("有效期至", "年底"), verdict.Indeterminate, codes{verdict.DateUnreadable}},
+	}
+}()
+
+func TestPlaceholderIsNoIdentifier(t *testing.T) {
+	for _, text := range []string{"无", "null", "NULL", "/", "-", "——", "N/A"} {
+		w := newWorld(t)
+		ofdShowing("ZZLXDM", residence, "ZZBS", text)(w)
+		if v := w.judge(); v.Result != verdict.Indeterminate {
+			t.Errorf("Judge(a file whose identifier is %q) = %s %v, want indeterminate", text, v.Result, codesOf(v))
+		}
+	}
+}

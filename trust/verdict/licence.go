@@ -1,0 +1,118 @@
+package verdict
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/fields"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A licence is what the verifier knows about a licence, from a credential's signed fields or from a store's record.
+type licence struct {
+	credentialType string
+	authority      string        // whose events count
+	unlisted       bool          // the trust list lacks authority, so the events of the type's only issuer count
+	coverage       list.Coverage // what the absence of an event means
+
+	handle      []byte
+	identifier  string           // a 证照标识, a local name, or a local number in place of a 证照标识
+	localNumber string           // of a record that has a 证照标识 too
+	unlinked    bool             // the licence may have a 证照标识 that the verifier does not know
+	file        *credential.File // of a bare file
+
+	from, until trust.Time         // zero if the format has no such date
+	face        []credential.Claim // may state further dates, and a 证照编号
+}
+
+// licenceOf returns the licence that a credential shows, if anchor a has issued it.
+func licenceOf(c *credential.Credential, a *list.Anchor) *licence {
+	l := &licence{
+		credentialType: c.Type, authority: a.Authority, coverage: a.StatusCoverage,
+		handle: c.Handle, identifier: c.Identifier, from: c.NotBefore, face: c.Face,
+	}
+	if !c.Presentation { // the end of a presentation code is its own
+		l.until = c.Expires
+	}
+	if c.IsBareFile() {
+		l.file = c.File
+	}
+	return l
+}
+
+// A name is one way in which an authority may have named a licence in the status log.
+type name struct {
+	kind     statuslog.Kind
+	subjects []trust.Subject // one for each available subject key
+	shared   bool            // a licence of another type may have it too, so a status under it only casts doubt
+}
+
+// names are all names of a licence. docs/formats/status-batch.md lists them under "Names of a licence".
+type names struct {
+	kind   statuslog.Kind  // of the events under own
+	own    []trust.Subject // of its identifier and its handle, or of the range that a bare file's affirmation names
+	others []name
+
+	missingKeys int  // number of the province's subject keys that are needed and unavailable
+	strayHandle bool // the handle does not belong to the identifier, so an event by one name misses the other
+}
+
+func (l *licence) names(p *registry.Province, keys registry.SubjectKeys) names {
+	n := names{kind: statuslog.KindCredential}
+	if l.file != nil {
+		n.kind = statuslog.KindAffirmation
+		n.own, n.missingKeys = p.FileSubjects(keys, l.file.Own)
+		for _, r := range slices.Backward(l.file.Ranges) { // a file can be cut back to an earlier revision
+			subjects, _ := p.FileSubjects(keys, r.Digest)
+			n.others = append(n.others, name{kind: statuslog.KindFile, subjects: subjects})
+		}
+	} else if l.identifier != "" {
+		n.own, n.missingKeys = p.Subjects(keys, l.identifier)
+	}
+	if len(l.handle) == statuslog.HandleSize {
+		if subject := statuslog.HandleSubject(l.handle); !slices.Contains(n.own, subject) {
+			n.strayHandle = len(n.own) > 0 && n.missingKeys == 0
+			n.own = append(n.own, subject)
+		}
+	}
+	var seen []string
+	add := func(text string, shared bool) {
+		if text = identifier.Canonical(text); text != identifier.Canonical(l.identifier) && !slices.Contains(seen, text) {
+			subjects, missing := p.Subjects(keys, text)
+			seen, n.missingKeys = append(seen, text), max(n.missingKeys, missing)
+			n.others = append(n.others, name{statuslog.KindCredential, subjects, shared})
+		}
+	}
+	for _, number := range l.numbers() {
+		stated, _ := identifier.ParseName(identifier.Canonical(l.identifier)) // zero after an error
+		for _, issuer := range [...]string{l.authority, cmp.Or(stated.Issuer, l.authority)} {
+			if local := identifier.LocalName(l.credentialType, issuer, number); identifier.Check(local) == nil { // no event can have any other
+				add(local, false)
+				add(number, true) // a file that has the number in place of an identifier is revoked under the number alone
+			}
+		}
+	}
+	return n
+}
+
+// numbers returns the texts that may be the licence's local number.
+func (l *licence) numbers() (all []string) {
+	if l.localNumber != "" {
+		all = append(all, l.localNumber)
+	}
+	if l.identifier != "" && !strings.Contains(l.identifier, ".") {
+		all = append(all, l.identifier[strings.LastIndexByte(l.identifier, ':')+1:])
+	}
+	for _, claim := range l.face {
+		if fields.Of(claim.Name) == fields.Number && !fields.Empty(claim.Value) {
+			all = append(all, strings.TrimSpace(claim.Value))
+		}
+	}
+	return all
+}

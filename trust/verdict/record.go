@@ -1,0 +1,95 @@
+package verdict
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+// A Record is what a province knows about one of its own licences, from a question and from its licence store.
+type Record struct {
+	Name        identifier.Name   // its 证照标识, or else its local name with the issuer
+	LocalNumber string            // beside a 证照标识; may be empty
+	Fields      map[string]string // those that the store has returned, by name; may be nil
+	// Unlinked reports that Name is a local name, and that the licence may have a 证照标识 which the store does not report.
+	Unlinked bool
+}
+
+// A RecordStatus is the status of a Record before its store's word is heard.
+type RecordStatus struct {
+	Status string // as in ask.Answer; empty if the dates allow it and a current log has no event
+	Reason Code   // the finding that decided Status; may be empty
+}
+
+// statusOfCode translates the findings that fail into the statuses of ask.Answer.
+var statusOfCode = map[Code]string{
+	NotYetValid: ask.NotYetValid, CredentialNotActive: ask.NotYetValid, CredentialSuspended: ask.Suspended,
+	Expired: ask.Expired, CredentialLapsed: ask.Expired,
+}
+
+// InForce reports whether a licence of province p is in force now, by the rule of a verdict's steps 7 and 8. p must have a trust list
+// that counts. It uses in.Now, in.SubjectKeys and in.Budget. The error says why the log could not be read.
+func InForce(view *registry.View, status registry.StatusReader, p *registry.Province, r Record, in Input) (RecordStatus, error) {
+	log, err := view.Log(status, p.Code, in.Now, in.Budget)
+	if err != nil {
+		return RecordStatus{}, err
+	}
+	l := &licence{
+		credentialType: r.Name.Type, authority: r.Name.Issuer, unlisted: !p.HasAuthority(r.Name.Issuer), identifier: r.Name.Text(),
+		localNumber: r.LocalNumber, coverage: list.Coverage{Kind: list.CoverageLog}, // the store answers for what the log does not cover
+	}
+	for name, value := range r.Fields {
+		l.face = append(l.face, credential.Claim{Name: name, Value: value})
+	}
+	issues := func(a *list.Anchored) bool { return a.IssuesType(l.credentialType) }
+	l.unlinked = r.Unlinked && (!l.unlisted || list.First(p.List.Select(list.ByType(l.credentialType)).Anchors(), issues) != nil) // or nobody can log a status
+
+	j, v := &judgement{view: view, status: status, in: in, validAt: log.Now}, newVerdict(in)
+	v.Evidence.Log = new(LogVersion)
+	j.inForce(v, p, l)
+	if l.unlisted { // any issuer of the type may be the one
+		for _, life := range view.Silent(p) {
+			if list.First(p.List.Select(list.ByAuthority(life.Authority)).Anchors(), func(a *list.Anchored) bool { return a.Authority == life.Authority && issues(a) }) != nil {
+				j.judgeLife(v, &log, life)
+			}
+		}
+	}
+	if v.Has(StatusUnavailable) {
+		return RecordStatus{}, cmp.Or(in.Budget.Err(), errors.New("the status log cannot be read"))
+	}
+	var found RecordStatus
+	if log.Standing != registry.StandingFresh {
+		found.Status = ask.Unknown
+	} else if v.Evidence.Log.Position != nil {
+		found.Status = ask.Active
+	}
+	gravity := []string{"", ask.Active, ask.Unknown, ask.NotYetValid, ask.Suspended, ask.Expired, ask.Revoked}
+	for _, reason := range v.Reasons {
+		word := map[Outcome]string{Unknown: ask.Unknown, Failed: cmp.Or(statusOfCode[reason.Code], ask.Revoked)}[reason.Outcome]
+		if slices.Index(gravity, word) > slices.Index(gravity, found.Status) {
+			found = RecordStatus{word, reason.Code}
+		}
+	}
+	return found, nil
+}
+
+// With returns the status of the licence, given the one that its store reports. It is active only if neither contradicts that.
+func (s RecordStatus) With(stored string) string {
+	switch {
+	case ask.Barred(s.Status):
+		return s.Status
+	case s.Status == ask.Active && (stored == ask.Suspended || stored == ask.Revoked): // one of the two is outdated
+		return ask.Unknown
+	case ask.Barred(stored):
+		return stored
+	case stored == ask.Active && s.Status != ask.Unknown:
+		return ask.Active
+	}
+	return ask.Unknown
+}
