@@ -106,16 +106,36 @@ func split(dn string) (rdns []string) {
 		switch {
 		case i+1 < len(dn) && dn[i] == '\\':
 			i++
+		case i < len(dn) && dn[i] == '=':
+			i += quotedLength(dn[i+1:])
 		case i == len(dn) || dn[i] == ',':
 			kind, value, ok := strings.Cut(dn[start:i], "=")
 			if kind = strings.Trim(kind, " "); !ok || !characters.Only(kind, characters.Alphanumeric+".-", MaxBytes) {
 				return nil
+			}
+			if n := quotedLength(value); n > 0 {
+				value = value[strings.IndexByte(value, '"')+1:n-1] + value[n:]
 			}
 			words := strings.FieldsFunc(string(unescape(value, '\\')), func(r rune) bool { return r == ' ' })
 			rdns, start = append(rdns, lower(kind+"="+strings.Join(words, " "))), i+1
 		}
 	}
 	return rdns
+}
+
+// quotedLength returns the length of s up to and including the closing mark if s starts with a value in quotation marks, and else 0.
+// Such a value may contain commas (RFC 2253, 4).
+func quotedLength(s string) int {
+	rest, ok := strings.CutPrefix(strings.TrimLeft(s, " "), `"`)
+	for i := len(s) - len(rest); ok && i < len(s); i++ {
+		switch s[i] {
+		case '\\':
+			i++
+		case '"':
+			return i + 1
+		}
+	}
+	return 0
 }
 
 // unescape replaces mark and two hexadecimal digits by that byte. Otherwise a backslash quotes the next byte, and a percent sign stays.

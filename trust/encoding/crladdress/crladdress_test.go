@@ -31,7 +31,7 @@ func TestParse(t *testing.T) {
 	for _, text := range []string{
 		"", "ca.example/ca.crl", "ftp://ca.example/ca.crl", "file:///etc/passwd", "ldap:///cn=crl1,c=cn", "http://user:word@ca.example/",
 		"ldap://ca.example:99999/c=cn", "ldap://ca.example/ca.crl", "ldap://ca.example/cn=%00", "http://ca.example/\r\nHost: x",
-		"http://127.1/", "http://ca.example/\xff", "http://ca.example/" + strings.Repeat("a", crladdress.MaxBytes),
+		`ldap://ca.example/o="My Co., Ltd.,c=cn`, "http://127.1/", "http://ca.example/\xff", "http://ca.example/" + strings.Repeat("a", crladdress.MaxBytes),
 	} {
 		if got, err := crladdress.Parse(text); err == nil {
 			t.Errorf("Parse(%q) = %+v, want an error", text, got)
@@ -44,6 +44,7 @@ func TestPoint(t *testing.T) {
 		{"ldap://a.example/cn=crl1,o=My CA,c=cn", "LDAP://b.example:2389/CN = CRL1, O=my%20%20ca, C=CN?x", `http://c.example/c=cn,o=My\20CA,cn=crl1`},
 		{"ldap://a.example/cn=crl10,o=My CA,c=cn"},
 		{`ldap://a.example/cn=crl1\,o=My CA,c=cn`},
+		{`ldap://a.example/o=My Co.\, Ltd.,c=cn`, "ldap://a.example/O=%22My%20Co.,%20Ltd.%22,C=CN", `ldap://a.example/c=cn, o= "My Co., Ltd." `},
 		{"http://a.example/a b.crl", "http://A.example:80/a%20b.crl"},
 		{"http://b.example/a b.crl"},
 		{"http://a.example/a b.crl?part=2"},
