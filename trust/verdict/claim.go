@@ -164,7 +164,7 @@ func (c *claim) authoritiesIn(code trust.Province) (authorities []string) {
 func (c *claim) describe(cred *credential.Credential) *Claimed {
 	d := &Claimed{Authority: printable(cmp.Or(cred.Authority, c.code)), ChainsToRoot: c.rooted}
 	if c.leaf != nil {
-		d.Name, d.CertifiedBy, d.Signed = printable(c.leaf.CommonName()), printable(c.leaf.IssuerText), c.signed == nil
+		d.Name, d.CertifiedBy, d.Signed = printable(c.leaf.DisplayName()), printable(c.leaf.IssuerText), c.signed == nil
 	}
 	if len(cred.Seals) > 0 && cred.Seals[0].Additional == nil {
 		d.Seal = printable(cred.Seals[0].Name)

@@ -323,7 +323,7 @@ func (o *outsider) judgeLikeness() {
 		if !p.Counts() {
 			continue
 		}
-		for _, text := range append([]string{o.leaf.CommonName(), o.leaf.SubjectDigest().String()}, o.codes...) {
+		for _, text := range append([]string{o.leaf.DisplayName(), o.leaf.SubjectDigest().String()}, o.codes...) {
 			for known := range p.Known(text) {
 				o.doubt("its signer has the name or the code of %s of %s, under another certificate", known.ID, code)
 				return

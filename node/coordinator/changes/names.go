@@ -67,8 +67,8 @@ func foreignOwner(member *national.Province, a *list.Anchor) (trust.Province, ph
 	}
 	codes := append([]string{a.Authority}, a.Subjects...)
 	if c, err := certs.Parse(a.Certificate); err == nil && !c.CA {
-		if owner := ownerOfName(c.CommonName(), member.Code); foreign(owner) {
-			return owner, phrase.New("a certificate for %s", c.CommonName())
+		if owner := ownerOfName(c.DisplayName(), member.Code); foreign(owner) {
+			return owner, phrase.New("a certificate for %s", c.DisplayName())
 		}
 		codes = append(codes, review.OwnerOf(c).Code)
 	}

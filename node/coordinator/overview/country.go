@@ -81,7 +81,7 @@ func listOf(v *registry.View) *api.CountryList {
 		l.Forks = append(l.Forks, f.Sequence)
 	}
 	for _, root := range n.Roots {
-		l.Roots = append(l.Roots, api.RootEnd{Name: root.CommonName(), Until: root.NotAfter})
+		l.Roots = append(l.Roots, api.RootEnd{Name: root.DisplayName(), Until: root.NotAfter})
 	}
 	slices.SortStableFunc(l.Roots, func(a, b api.RootEnd) int { return cmp.Compare(a.Until, b.Until) })
 	return l

@@ -41,7 +41,7 @@ func issuerName(items []ofd.Item, lock *ofd.Signature) string {
 	if stated := claimsUnder(items, "证照颁发机构"); stated != nil {
 		return stated[0].Value
 	}
-	return lock.Signer.CommonName()
+	return lock.Signer.DisplayName()
 }
 
 // The geometry of the annotation pages, in millimetres from the upper left corner of A4.

@@ -1,6 +1,8 @@
 package certs
 
 import (
+	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -30,13 +32,38 @@ func (c *Certificate) PossibleCodes() (inExtensions, inName []string) {
 	return append(strings.Fields(c.orgCode), c.otherCodes...), inName
 }
 
-// CommonName returns the subject's last common name for display, or SubjectText if it has none.
-func (c *Certificate) CommonName() string {
-	parts, _ := nameParts(c.RawSubject) // Parse has read the name
-	for _, part := range slices.Backward(parts) {
-		if name, ok := strings.CutPrefix(part, "CN="); ok && name != "" {
-			return strings.ReplaceAll(name, `\`, "")
+// CommonName returns the subject's last common name, or "". It may be a serial number, so people get DisplayName instead.
+func (c *Certificate) CommonName() string { return cmp.Or(c.subjectValues("CN")...) }
+
+var (
+	// numbers matches what CAs write beside a name: a code or serial number of at least seven digits, and the counters in 041@…@1.
+	numbers = regexp.MustCompile(`^\d+@|@\d+$|[(（]?(?:[A-Z]*\d){7,}[A-Z]*[)）]?`)
+	// word matches a letter beyond ASCII, or a Latin word of three letters or more. A country code or a serial number has neither.
+	word = regexp.MustCompile(`[^\PL[:ascii:]]|(?:^|[[:^alnum:]])[[:alpha:]]{3,}\d?(?:$|[[:^alnum:]])`)
+)
+
+// OwnerName returns the name of the certificate's owner without codes, or "" if the subject has none. Some CAs fill the common names with
+// a serial number or "CN", so it is the last common name that has a word, or else the last such organization. The applicant may have
+// chosen it.
+func (c *Certificate) OwnerName() string {
+	for _, value := range append(c.subjectValues("CN"), c.subjectValues("O")...) {
+		if name := strings.Trim(numbers.ReplaceAllString(value, ""), " @_-"); word.MatchString(name) {
+			return name
 		}
 	}
-	return c.SubjectText
+	return ""
+}
+
+// DisplayName returns OwnerName, or SubjectText if there is none.
+func (c *Certificate) DisplayName() string { return cmp.Or(c.OwnerName(), c.SubjectText) }
+
+// subjectValues returns the subject's values of an attribute as printable text, the last one first.
+func (c *Certificate) subjectValues(attribute string) (values []string) {
+	parts, _ := nameParts(c.RawSubject) // Parse has read the name
+	for _, part := range slices.Backward(parts) {
+		if value, ok := strings.CutPrefix(part, attribute+"="); ok {
+			values = append(values, strings.ReplaceAll(value, `\`, ""))
+		}
+	}
+	return values
 }
