@@ -90,7 +90,7 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	fake := fakeCA.Authorities[0]
 	company := w.Issue(pkitest.Profile{Name: victim.Name + " " + victim.Code, Code: w.Code("91", 0)})
 	person := w.Issue(pkitest.Profile{Name: victim.Name})
-	named := w.Issue(pkitest.Profile{Name: victim.Code})
+	named := w.Issue(pkitest.Profile{Name: victim.Code + victim.Name})
 	stamper := w.Issue(pkitest.Profile{Name: "时间戳", Extensions: []string{"extendedKeyUsage=critical,timeStamping"}})
 	plainStamper := w.Issue(pkitest.Profile{Name: "无用途的时间戳"})
 	ownMaker := w.Issue(pkitest.Profile{Name: "伪造者的制章系统", Until: time.Now().AddDate(0, -18, 0)})

@@ -79,7 +79,7 @@ func (r *Row) remark(format string, args ...any) {
 func (x *proposal) sighted(key sightingKey, seen *sighting) *Row {
 	c := seen.certificate
 	r := &Row{Samples: seen.samples, First: seen.first, Last: seen.last, ImportedAnchor: province.ImportedAnchor{
-		Certificate: c, ID: province.AnchorID(cmp.Or(idPrefixes[key.role], key.authority, string(key.role)), c), Name: province.NameOf(c),
+		Certificate: c, ID: province.AnchorID(cmp.Or(idPrefixes[key.role], key.authority, string(key.role)), c), Name: province.NameOf(c, key.role),
 		Authority: key.authority, CRLs: x.p.List.CRLAddresses(c),
 		AnchorGrant: province.AnchorGrant{
 			Roles: []list.Role{key.role}, Types: slices.Sorted(maps.Keys(seen.types)), Formats: slices.Sorted(maps.Keys(seen.formats)),
@@ -147,7 +147,7 @@ func (x *proposal) add(r *Row, anyAuthority bool) []*certs.Certificate {
 	}
 	path, err := x.pool.Path(r.Certificate, certs.PathOptions{Issuer: true}, budget.New(budget.Second, nil))
 	if r.Chained = err == nil; !r.Chained {
-		r.remark("cannot be imported: no chain leads to a national root; if the authority confirms it, add the certificate of its CA %s, or ask the coordinator for `hutong national root add`", r.Certificate.IssuerText)
+		r.remark("cannot be imported: no chain leads to a national root; if the authority confirms it, add the certificate of its CA %s, or ask the coordinator for `hutong national root add`, with --single for this certificate alone", r.Certificate.IssuerText)
 	}
 	return path
 }
@@ -181,6 +181,7 @@ func (x *proposal) check(now trust.Time) error {
 		}
 		r.Remarks = append(r.Remarks, result.Warnings...)
 		r.Consent = len(r.Remarks) == 0
+		r.Remarks = append(r.Remarks, result.Notes...)
 		if len(result.Gains) > 0 {
 			r.remark("not listed yet: %s", strings.Join(result.Gains, " "))
 		}

@@ -11,12 +11,14 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/encoding/crladdress"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
-// ImportAnchor adds an anchor for the certificate in file to the draft, with the CRL addresses that it names. It also adds the CAs in
+// ImportAnchor adds an anchor for the certificate in file to the draft, with its usable CRL addresses. It also adds the CAs in
 // file that link it to a national root. The first result is the anchor itself. See PlanImport for the checks.
 func (l *TrustList) ImportAnchor(file []byte, i ImportedAnchor, now trust.Time) ([]Imported, error) {
 	c, others, err := readChain(file)
@@ -63,7 +65,7 @@ func (l *TrustList) RenewAnchor(id string, file []byte, force bool, now trust.Ti
 			Signer: old.StatusSigner, Coverage: old.StatusCoverage.Kind, Interval: old.StatusCoverage.Interval,
 		},
 	}
-	if len(old.CRLs) > 0 || len(before.CRLAddresses()) == 0 { // otherwise the operator chose not to fetch
+	if len(old.CRLs) > 0 || len(l.CRLAddresses(before)) == 0 { // otherwise the operator chose not to fetch
 		i.CRLs = l.CRLAddresses(c)
 	}
 	return l.importWithCAs(i, others, now)
@@ -112,21 +114,37 @@ func (l *TrustList) Pool(others []*certs.Certificate) *certs.Pool {
 // CAAnchor returns the anchor that lists c as an intermediate CA, under the operator's code.
 func (l *TrustList) CAAnchor(c *certs.Certificate) ImportedAnchor {
 	return ImportedAnchor{
-		Certificate: c, ID: AnchorID("ca", c), Name: NameOf(c), Authority: l.enrollment.Request.Authority, CRLs: l.CRLAddresses(c),
+		Certificate: c, ID: AnchorID("ca", c), Name: NameOf(c, list.RoleCA), Authority: l.enrollment.Request.Authority, CRLs: l.CRLAddresses(c),
 		AnchorGrant: AnchorGrant{Roles: []list.Role{list.RoleCA}},
 	}
 }
 
-// CRLAddresses returns the addresses to propose for c. There are none for a CA under a national root, whose CRL the coordinator imports, and
-// none for a single signer, which has no CA to verify a CRL with.
+// CRLAddresses returns the addresses to list for c: those of its own that a trust list accepts. PlanImport reports the others.
 func (l *TrustList) CRLAddresses(c *certs.Certificate) []string {
+	usable, _ := l.splitCRLAddresses(c)
+	return usable
+}
+
+// splitCRLAddresses divides the addresses that c names. There are none for a CA under a national root, whose CRL the coordinator imports,
+// and none for a single signer, which has no CA to verify a CRL with.
+func (l *TrustList) splitCRLAddresses(c *certs.Certificate) (usable []string, omitted []phrase.Text) {
 	underRoot := slices.ContainsFunc(l.enrollment.National.Roots, func(root *certs.Certificate) bool { return root.Subject() == c.Issuer() })
 	single := !c.CA && slices.ContainsFunc(l.enrollment.National.Roots, func(root *certs.Certificate) bool { return root.Digest() == c.Digest() })
 	if c.CA && underRoot || single {
-		return nil
+		return nil, nil
 	}
-	addresses := c.CRLAddresses()
-	return addresses[:min(len(addresses), list.MaxCRLs)]
+	for _, address := range c.CRLAddresses() {
+		_, err := crladdress.Parse(address)
+		if err == nil && len(usable) == list.MaxCRLs {
+			err = fmt.Errorf("an anchor has at most %d addresses", list.MaxCRLs)
+		}
+		if err == nil {
+			usable = append(usable, address)
+		} else {
+			omitted = append(omitted, phrase.New("the CRL address %.200q is omitted: %s", address, phrase.Message(err.Error())))
+		}
+	}
+	return usable, omitted
 }
 
 // fingerprintDigits is the length of the part of a certificate's SM3 that ends a proposed id.
@@ -140,8 +158,11 @@ func AnchorID(prefix string, c *certs.Certificate) string {
 	return strings.ToLower(prefix) + "-" + c.Digest().String()[:fingerprintDigits]
 }
 
-// NameOf returns a display name for an anchor of c.
-func NameOf(c *certs.Certificate) string {
-	name := []rune(strings.TrimSpace(c.CommonName()))
-	return string(name[:min(len(name), national.MaxTextRunes)])
+// NameOf returns the name to propose for an anchor of c. Counters show an issuer's name, so that is "" if c has none.
+func NameOf(c *certs.Certificate, role list.Role) string {
+	if role == list.RoleIssuer && c.OwnerName() == "" {
+		return ""
+	}
+	name := []rune(c.DisplayName())
+	return strings.TrimSpace(string(name[:min(len(name), national.MaxTextRunes)]))
 }

@@ -52,6 +52,14 @@ func (l *TrustList) checkAgainstDraft(r *Imported, c *certs.Certificate) {
 	}
 }
 
+// checkCRLAddresses reports the addresses of c that a new anchor cannot have. Addresses are alternatives, so one is enough.
+func (l *TrustList) checkCRLAddresses(r *Imported, c *certs.Certificate) {
+	_, omitted := l.splitCRLAddresses(c)
+	if r.Notes = omitted; len(omitted) > 0 && len(r.Anchor.CRLs) == 0 {
+		r.Warnings = append(r.Warnings, phrase.New("it has no usable CRL address, so nodes will not learn that its CA revokes it; ask the CA for one"))
+	}
+}
+
 func errCompromised(a *list.Anchor) error {
 	return trust.Refuse(trust.Contradiction, "the key is that of anchor %s, which is compromised since %s", a.ID, a.CompromisedSince)
 }

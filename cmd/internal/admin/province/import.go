@@ -42,6 +42,7 @@ type Imported struct {
 	Gains    []string // the types and formats that a listed anchor gains
 	Err      error    // why it cannot be listed
 	Warnings []phrase.Text
+	Notes    []phrase.Text // warnings that need no decision
 
 	force bool
 }
@@ -112,6 +113,7 @@ func (p *Import) place(r *Imported, c *certs.Certificate) {
 	case listed == nil:
 		r.New = true
 		p.list.checkAgainstDraft(r, c)
+		p.list.checkCRLAddresses(r, c)
 		p.draft.insert(want)
 		return
 	case !bytes.Equal(listed.Certificate, want.Certificate) || listed.Authority != want.Authority || !slices.Equal(listed.Roles, want.Roles):
@@ -171,8 +173,12 @@ func (l *TrustList) anchorOf(i ImportedAnchor, now trust.Time) (a list.Anchor, e
 	switch err := cmp.Or(err, l.enrollment.checkTypes(i.Types, i.Force)); {
 	case err != nil:
 		return a, err
-	case i.ID == "" || i.Name == "" || i.Authority == "":
-		return a, errors.New("importing an anchor: name its id, name and authority, or the request that has them")
+	case i.ID == "":
+		return a, errors.New("importing an anchor: `id` is empty; give it a permanent name")
+	case i.Name == "":
+		return a, errors.New("importing an anchor: `name` is empty; give the name that counters should show")
+	case i.Authority == "":
+		return a, errors.New("importing an anchor: `authority` is empty; ask the issuer for its 统一社会信用代码")
 	case i.Coverage == list.CoverageLog && !hasKey && i.Signer != list.SignerOperator:
 		return a, errNoStatusKey
 	case len(i.Formats) == 0 && i.needsTypes():

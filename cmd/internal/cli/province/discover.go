@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/dryrun"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
@@ -20,15 +21,16 @@ import (
 )
 
 type discoverOutput struct {
-	File      string           `json:"file"`
-	Earlier   string           `json:"earlier,omitzero"` // where the file's earlier content is now
-	Files     int              `json:"files"`
-	Licences  int              `json:"licences"`
-	Skipped   []*enrol.Skipped `json:"skipped"`
-	Rows      int              `json:"rows"`
-	Proposed  int              `json:"proposed"`  // rows with consent
-	Undecided int              `json:"undecided"` // chained rows without consent
-	Unchained int              `json:"unchained"`
+	File      string              `json:"file"`
+	Earlier   string              `json:"earlier,omitzero"` // where the file's earlier content is now
+	National  dryrun.NationalName `json:"national"`
+	Files     int                 `json:"files"`
+	Licences  int                 `json:"licences"`
+	Skipped   []*enrol.Skipped    `json:"skipped"`
+	Rows      int                 `json:"rows"`
+	Proposed  int                 `json:"proposed"`  // rows with consent
+	Undecided int                 `json:"undecided"` // chained rows without consent
+	Unchained int                 `json:"unchained"`
 }
 
 // progressEvery is the time between two lines of progress.
@@ -68,6 +70,7 @@ func provinceAnchorDiscover() *cobra.Command {
 			return err
 		}
 		out := discoverOutput{File: *file, Files: survey.Files, Licences: survey.Licences, Skipped: survey.Skipped, Rows: len(rows)}
+		out.National = dryrun.NationalName{Sequence: p.National.Sequence, Issued: p.National.Issued}
 		for _, r := range rows {
 			switch {
 			case r.Consent:
@@ -83,6 +86,11 @@ func provinceAnchorDiscover() *cobra.Command {
 		}
 		return cli.Emit(c, out, out.print)
 	})
+}
+
+// printNational names the key directory's national list, which may be older than the coordinator's.
+func printNational(w words.Printer, n dryrun.NationalName) {
+	cli.Hanging(w, 0, "It uses national list %d of %s; `hutong province nodes` imports a newer one.", n.Sequence, n.Issued)
 }
 
 // writeKeeping writes a file. If it replaces other content, which a person may have edited, it returns its new name.
@@ -106,6 +114,7 @@ func (out discoverOutput) print(w words.Printer) {
 	w.Printf("  %d with proposed consent\n", out.Proposed)
 	w.Printf("  %d for you to decide; see their remarks\n", out.Undecided)
 	w.Printf("  %d without a chain to a national root\n", out.Unchained)
+	printNational(w, out.National)
 	if out.Earlier != "" {
 		w.Printf("the earlier spreadsheet is now %s\n", out.Earlier)
 	}

@@ -98,7 +98,7 @@ func emitImported(c *cobra.Command, p *province.Province, results []province.Imp
 }
 
 func printWarnings(w words.Printer, r *province.Imported) {
-	for _, warning := range r.Warnings {
+	for _, warning := range slices.Concat(r.Notes, r.Warnings) {
 		cli.Hanging(w, 0, "warning: %s %s: %s", r.Anchor.ID, r.Anchor.Name, warning)
 	}
 }

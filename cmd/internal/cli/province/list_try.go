@@ -128,7 +128,7 @@ func printDryRun(w words.Printer, r *dryrun.Report, all bool) {
 	} else {
 		w.Printf("DRY RUN of trust list %d of %s against list %d (%s)\n", r.Draft, r.Province, r.InForce.Number, r.InForce.Digest.Short())
 	}
-	cli.Hanging(w, 0, "It uses national list %d of %s; `hutong province nodes` imports a newer one.", r.National.Sequence, r.National.Issued)
+	printNational(w, r.National)
 	for _, a := range r.Rejected {
 		cli.Hanging(w, 0, "! %s", phrase.New("every node will reject anchor %s: %s: %s", a.ID, a.Code, phrase.Message(a.Detail)))
 	}
