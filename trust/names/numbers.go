@@ -48,9 +48,9 @@ func CompareNumbers(stated, stored string) ask.Match {
 	return ask.Different
 }
 
-// OtherPapers reports whether two numbers with one key are those of different papers: one is taken for an old identity number, but a
+// otherPapers reports whether two numbers with one key are those of different papers: one is taken for an old identity number, but a
 // type says otherwise. Shops, for example, have registration numbers of 15 digits.
-func OtherPapers(a, b ask.Holder) bool {
+func otherPapers(a, b ask.Holder) bool {
 	return !(mayBeCitizen(a) && mayBeCitizen(b)) && NumberKey(a.Number) == NumberKey(b.Number) &&
 		strings.Map(plain, a.Number) != strings.Map(plain, b.Number)
 }

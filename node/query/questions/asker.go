@@ -201,6 +201,7 @@ func mergeFields(q *ask.Question) (err error) {
 		merge(dialect.LongName(strings.TrimSpace(name)), value)
 	}
 	q.Holder.Name, q.Holder.Number = merge(fieldName, q.Holder.Name), merge(fieldNumber, q.Holder.Number)
+	q.Holder.NumberType = merge(dialect.HolderType, q.Holder.NumberType)
 	q.Identifier, q.Type, q.Fields = merge(fieldIdentifier, q.Identifier), merge(fieldType, q.Type), fields
 	delete(fields, fieldType) // the identifier contains the type, and not every store has it as a field
 	return err

@@ -125,13 +125,11 @@ func (in *inquiry) identity(ctx context.Context) (ask.Answer, error) {
 		case ask.Barred(a.Status):
 			return ask.CannotTell, "", nil
 		}
-		switch names.CompareNumbers(in.q.Holder.Number, a.Fields[fieldNumber]) {
-		case ask.Same:
-			return names.Compare(in.q.Holder.Name, a.Fields[fieldName]), "", nil
-		case ask.CannotTell:
-			return ask.CannotTell, "", nil
+		holders := holdersIn(a.Fields)
+		if names.HeldBy(ask.Holder{Number: in.q.Holder.Number}, holders) == ask.Different {
+			return "", "", errStoreAnswer
 		}
-		return "", "", errStoreAnswer
+		return names.HeldBy(in.q.Holder, holders), "", nil
 	})
 }
 

@@ -270,6 +270,8 @@ func TestACodeOfSomebodyElse(t *testing.T) {
 		"a masked name":         {ask.Holder{Name: name}, holders{{Name: "示**"}}, "cannot-tell"},
 		"two masked names":      {ask.Holder{Name: "示**"}, holders{{Name: "示**"}}, "cannot-tell"},
 		"no number in store":    {own, holders{{Name: name}}, "cannot-tell"},
+		"no type in store":      {ask.Holder{Number: "E1234567", NumberType: "414"}, holders{{Name: name, Number: "E1234567"}}, "same active:示**"},
+		"no type stated":        {own, holders{{Name: name, Number: number, NumberType: "118"}}, "same active:示**"},
 		"another kind of paper": {ask.Holder{Number: "E1234567", NumberType: "414"}, holders{{Number: "E1234567", NumberType: "114"}}, "different"},
 	} {
 		d := newDesk(t)

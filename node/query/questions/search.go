@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/names"
@@ -94,25 +93,13 @@ func (in *inquiry) heldBy(ctx context.Context, c logged, mayCall bool) (ask.Matc
 	case c.record != nil:
 		return c.record.HeldBy(in.q.Holder), nil
 	}
-	return amongHolders(in.q.Holder, a.Fields[fieldName], a.Fields[fieldNumber]), nil
+	holders := slices.DeleteFunc(holdersIn(a.Fields), func(h ask.Holder) bool { // the store has found the number, even if it masks it
+		return names.CompareNumbers(in.q.Holder.Number, h.Number) == ask.Different
+	})
+	return names.HeldBy(ask.Holder{Name: in.q.Holder.Name}, holders), nil
 }
 
-// amongHolders compares h's name with the fields of a store, which may list several holders. If each has a number, h's number picks one.
-func amongHolders(h ask.Holder, nameList, numberList string) ask.Match {
-	split := func(list string) []string {
-		return strings.FieldsFunc(list, func(r rune) bool { return strings.ContainsRune(",，、;；", r) })
-	}
-	holders, numbers := split(nameList), split(numberList)
-	matches := []ask.Match{names.Compare(h.Name, nameList)} // an organisation's name may have a comma
-	for i, name := range holders {
-		if len(numbers) != len(holders) || names.CompareNumbers(h.Number, numbers[i]) != ask.Different {
-			matches = append(matches, names.Compare(h.Name, name))
-		}
-	}
-	for _, best := range []ask.Match{ask.Same, ask.CannotTell} {
-		if slices.Contains(matches, best) {
-			return best
-		}
-	}
-	return ask.Different
+// holdersIn returns the holders in the fields of a store that has searched by the number and its type.
+func holdersIn(fields map[string]string) []ask.Holder {
+	return names.Holders(ask.Holder{Name: fields[fieldName], Number: fields[fieldNumber]})
 }

@@ -24,7 +24,7 @@ func compare(x *exchange, member, credentialType string) (any, error) {
 	q, fields := x.question(ask.Compare), x.in.Fields(x.take(member))
 	x.require(member, len(fields) > 0)
 	q.Fields, q.Identifier, q.Type = fields, fields[dialect.Identifier], cmp.Or(credentialType, fields[dialect.TypeCode])
-	q.Holder = ask.Holder{Name: fields[dialect.HolderName], Number: fields[dialect.HolderNumber], NumberType: fields[dialect.HolderType]}
+	q.Holder = dialect.HolderIn(fields)
 	if licence, _, err := identifier.ParseLicence(q.Identifier); err == nil && q.Type != "" && q.Type != licence.Type {
 		return result(dialect.Matches[ask.Different][x.dialect]), x.check()
 	}

@@ -142,6 +142,10 @@ func respell(claimed, stored map[string]string) ask.Match {
 			claimed[field] = own
 		}
 	}
+	if len(stored) > 0 && stored[dialect.HolderType] == "" && claimed[dialect.HolderType] != "" { // a missing type agrees
+		delete(claimed, dialect.HolderType)
+		changed = true
+	}
 	if !changed {
 		return ask.Different
 	}
@@ -163,12 +167,11 @@ func decodeResult(r *dialect.Reader, data any) ask.Answer {
 }
 
 func match(claimed, stored map[string]string) ask.Match {
-	result := ask.Same
+	stated := map[string]string{}
 	for name, value := range claimed {
-		name = dialect.LongName(name)
-		result = result.And(dialect.Compare(name, value, stored[name]))
+		stated[dialect.LongName(name)] = value
 	}
-	return result
+	return dialect.Match(ask.Holder{}, stated, names.Holders(dialect.HolderIn(stored)), stored)
 }
 
 func (s *Store) copy(ctx context.Context, q *ask.Question) ask.Answer {

@@ -3,20 +3,19 @@ package upstream
 import (
 	"cmp"
 	"context"
-	"slices"
 	"strings"
 	"unicode"
 
-	"github.com/hutong-project/hutong/node/query/adapter"
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
 	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/names"
 )
 
 func (s *Store) search(ctx context.Context, q *ask.Question) ask.Answer {
 	if s.dialect == dialect.CertShare { // takes no name
 		return s.call(ctx, "queryCertInfoByHolderCode", map[string]string{
-			"holderCode": q.Holder.Number, "holderTypeCode": adapter.NumberType(q.Holder), "certTypeCode": q.Type, "useCause": cmp.Or(q.Purpose, defaultCause),
+			"holderCode": q.Holder.Number, "holderTypeCode": numberType(q.Holder), "certTypeCode": q.Type, "useCause": cmp.Or(q.Purpose, defaultCause),
 		}, func(r *dialect.Reader, data any) ask.Answer {
 			return s.found(r, r.Unseal(s.key, r.Object(data)["certData"]), q.Holder)
 		})
@@ -25,6 +24,17 @@ func (s *Store) search(ctx context.Context, q *ask.Question) ask.Answer {
 	return s.call(ctx, "query", map[string]string{
 		"certificateHolder": h.Name, dialect.HolderNumber: h.Number, dialect.HolderType: h.NumberType, dialect.TypeCode: q.Type,
 	}, func(r *dialect.Reader, data any) ask.Answer { return s.found(r, data, h) })
+}
+
+// numberType returns the stated type of a holder's number, which CertShare demands. Without one, the number is an organisation's if it
+// can only be that, and otherwise a citizen's.
+func numberType(h ask.Holder) string {
+	number := names.NumberKey(h.Number)
+	_, notCitizen := identifier.ParseCitizen(number)
+	if _, err := identifier.ParseUSCC(number); err == nil && notCitizen != nil {
+		return cmp.Or(h.NumberType, "001")
+	}
+	return cmp.Or(h.NumberType, names.CitizenType)
 }
 
 // found reads a list of licences, and omits those that state another name.
@@ -38,7 +48,7 @@ func (s *Store) found(r *dialect.Reader, data any, h ask.Holder) (a ask.Answer) 
 		if !mayInclude(f[dialect.HolderNumber], h.Number) || f[dialect.Identifier] == "" {
 			return unusable
 		}
-		if stored := f[dialect.HolderName]; stored == "" || h.Name == "" || mayBeNamed(stored, h.Name) {
+		if stored := f[dialect.HolderName]; stored == "" || names.Finds(h.Name, names.HeldBy(ask.Holder{Name: h.Name}, []ask.Holder{{Name: stored}})) {
 			a.Found = append(a.Found, ask.Found{Identifier: f[dialect.Identifier], Name: f[dialect.Title]})
 		}
 	}
@@ -46,12 +56,6 @@ func (s *Store) found(r *dialect.Reader, data any, h ask.Holder) (a ask.Answer) 
 		a.Outcome = ask.NotFound
 	}
 	return a
-}
-
-// mayBeNamed reports whether a search by name finds a licence's holders, which may be several.
-func mayBeNamed(holders, name string) bool {
-	each := strings.FieldsFunc(holders, func(r rune) bool { return strings.ContainsRune(",，、;；", r) })
-	return slices.ContainsFunc(append(each, holders), func(stored string) bool { return names.Finds(name, names.Compare(name, stored)) })
 }
 
 // mayInclude reports whether a licence's holders, which may be several, masked or absent, can include the whole number.

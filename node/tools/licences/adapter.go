@@ -3,35 +3,15 @@ package licences
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/hutong-project/hutong/node/query/adapter"
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/names"
 )
 
-// holders returns the licence's holders. The metadata of a shared title joins them with commas.
-func (l *Licence) holders() (all []ask.Holder) {
-	split := func(name string) []string {
-		return strings.FieldsFunc(l.Fields[name], func(r rune) bool { return strings.ContainsRune(",，、;；", r) })
-	}
-	names, types, numbers := split(dialect.HolderName), split(dialect.HolderType), split(dialect.HolderNumber)
-	if len(numbers) < 2 {
-		return []ask.Holder{{Name: l.Fields[dialect.HolderName], Number: l.Fields[dialect.HolderNumber], NumberType: l.Fields[dialect.HolderType]}}
-	}
-	for i, number := range numbers {
-		h := ask.Holder{Number: strings.TrimSpace(number)}
-		if len(names) == len(numbers) {
-			h.Name = strings.TrimSpace(names[i])
-		}
-		if len(types) > 0 {
-			h.NumberType = strings.TrimSpace(types[min(i, len(types)-1)])
-		}
-		all = append(all, h)
-	}
-	return all
-}
+func (l *Licence) holders() []ask.Holder { return names.Holders(dialect.HolderIn(l.Fields)) }
 
 func (l *Licence) record() adapter.Licence {
 	name, _ := identifier.ParseName(l.Identifier()) // Add has checked it

@@ -1,8 +1,6 @@
 package licences
 
 import (
-	"cmp"
-	"maps"
 	"strings"
 	"time"
 
@@ -13,7 +11,6 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
-	"github.com/hutong-project/hutong/trust/names"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -99,37 +96,10 @@ func intact(file []byte) bool {
 	return true
 }
 
-// compare returns CannotTell if a stated field cannot be compared and all others agree. Originals often omit the number's type, so a
-// missing type agrees.
+// compare returns CannotTell if a stated field cannot be compared and all others agree.
 func (l *Licence) compare(q *ask.Question) ask.Match {
-	best := ask.Different
-	for _, h := range l.holders() { // one of several is enough
-		one := Licence{Fields: maps.Clone(l.Fields)}
-		one.Fields[dialect.HolderName], one.Fields[dialect.HolderNumber], one.Fields[dialect.HolderType] = h.Name, h.Number, h.NumberType
-		if match := one.compareFields(q); match == ask.Same || best == ask.Different {
-			best = match
-		}
-	}
-	if best == ask.Different {
-		return l.compareFields(q)
-	}
-	return best
-}
-
-func (l *Licence) compareFields(q *ask.Question) ask.Match {
-	holder := ask.Holder{Number: cmp.Or(q.Holder.Number, q.Fields[dialect.HolderNumber]), NumberType: cmp.Or(q.Holder.NumberType, q.Fields[dialect.HolderType])}
-	if names.OtherPapers(holder, ask.Holder{Number: l.Fields[dialect.HolderNumber], NumberType: l.Fields[dialect.HolderType]}) {
+	if q.Type != "" && strings.TrimSpace(q.Type) != l.Fields[dialect.TypeCode] {
 		return ask.Different
 	}
-	stated := [][2]string{{dialect.TypeCode, q.Type}, {dialect.HolderName, q.Holder.Name}, {dialect.HolderNumber, q.Holder.Number}, {dialect.HolderType, q.Holder.NumberType}}
-	for name, value := range q.Fields {
-		stated = append(stated, [2]string{name, value})
-	}
-	match := ask.Same
-	for _, pair := range stated {
-		if stored, value := l.Fields[pair[0]], strings.TrimSpace(pair[1]); value != "" && (stored != "" || pair[0] != dialect.HolderType) {
-			match = match.And(dialect.Compare(pair[0], value, stored))
-		}
-	}
-	return match
+	return dialect.Match(q.Holder, q.Fields, l.holders(), l.Fields)
 }

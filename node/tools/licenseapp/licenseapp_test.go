@@ -120,7 +120,7 @@ func TestRecords(t *testing.T) {
 
 func TestFindByHolder(t *testing.T) {
 	s, a := start(t)
-	for holder, want := range map[ask.Holder]int{{Number: number}: 1, {Number: "E1", NumberType: "20"}: 1, {Number: "E1"}: 0, {Number: "9"}: 0} {
+	for holder, want := range map[ask.Holder]int{{Number: number}: 1, {Number: "E1", NumberType: "20"}: 1, {Number: "E1"}: 1, {Number: "E1", NumberType: "111"}: 0, {Number: "9"}: 0} {
 		if found, err := a.Find(t.Context(), adapter.FindRequest{Use: use, Type: kind, Holder: holder}); err != nil || len(found.Licences) != want {
 			t.Errorf("Find(%v) = %v, %v, want %d licences", holder, found, err, want)
 		}

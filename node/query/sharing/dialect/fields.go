@@ -1,9 +1,11 @@
 package dialect
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -86,6 +88,27 @@ func (r *Reader) field(name string, v any) string {
 		}
 	}
 	return r.Text(v)
+}
+
+// HolderIn returns the holder's fields, which are lists if a licence has several holders.
+func HolderIn(fields map[string]string) ask.Holder {
+	return ask.Holder{Name: fields[HolderName], Number: fields[HolderNumber], NumberType: fields[HolderType]}
+}
+
+// Match compares a stated holder and fields with a licence's holders and fields, all by their long names. The stated fields complete h.
+func Match(h ask.Holder, stated map[string]string, holders []ask.Holder, stored map[string]string) ask.Match {
+	more := HolderIn(stated)
+	h = ask.Holder{Name: cmp.Or(h.Name, more.Name), Number: cmp.Or(h.Number, more.Number), NumberType: cmp.Or(h.NumberType, more.NumberType)}
+	if lists := HolderIn(stored); len(holders) > 1 && (h.Name == lists.Name || h.Number == lists.Number) { // clients repeat a file's metadata
+		holders = append(slices.Clip(holders), lists)
+	}
+	match := names.HeldBy(h, holders)
+	for name, value := range stated {
+		if value = strings.TrimSpace(value); value != "" && name != HolderName && name != HolderNumber && name != HolderType {
+			match = match.And(Compare(name, value, stored[name]))
+		}
+	}
+	return match
 }
 
 // Compare compares the stated value of a field with the stored one: names and numbers as package names does, and dates in any notation.
