@@ -107,10 +107,10 @@ func TestStrayCodes(t *testing.T) {
 		}
 
 		post("/v1/verify", object{"credential": code, "purpose": "办事"}, `"result":"valid"`)
-		post("/v1/verify/receipt", object{"credential": number, "purpose": "办事"}, `"result":"valid"`)
+		post("/v1/verify/receipt", object{"credential": number, "purpose": "办事", "province": elsewhere}, `"result":"valid"`)
 		post("/v1/verify/batch", fmt.Sprintf("{\"credential\":%q}\n", code), "code-needs-home")
 		for _, field := range []string{"purpose", "clerk", "matter", "matterName", "case", "holderName", "holderNumber"} {
-			post("/v1/verify", object{"credential": number, "purpose": "办事", field: "甲" + strings.ToUpper(code)}, "live code")
+			post("/v1/verify", object{"credential": number, "purpose": "办事", "province": elsewhere, field: "甲" + strings.ToUpper(code)}, "live code")
 		}
 		for _, field := range []string{"type", "numberType", "province", "pattern", "as", "consistency", "validAt", code} {
 			post("/v1/verify", object{"credential": "111122223333", "purpose": "办事", "province": counter, field: code}, "")
@@ -128,7 +128,7 @@ func TestStrayCodes(t *testing.T) {
 			"purpose": code, "clerk": code, "case": code, "matter": object{"name": code}, "identifier": code, "localNumber": code, "holderCode": code,
 			"holder": object{"name": code, "number": code},
 		} {
-			q := object{"operation": "info", "province": elsewhere, "purpose": "办事", "identifier": strayLicence, field: value}
+			q := object{"operation": "compare", "province": elsewhere, "purpose": "办事", "identifier": strayLicence, field: value}
 			if field == "localNumber" {
 				q["identifier"] = identifier.LocalName(nodetest.LicenceType, trusttest.AuthorityCode(elsewhere, 1), code)
 				delete(q, field)

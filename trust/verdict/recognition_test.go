@@ -115,7 +115,12 @@ var scanRows = map[string]struct {
 	"beside another's":     {photoOf(number, appCode), nil, verdict.SeveralCodes, "", 0},
 	"beside a wrapped HT1": {photoOf("xHT1:"+secret, appCode), nil, verdict.SeveralCodes, "", 0},
 	"two shops'":           {photoOf(shopCode, shopCode+"2"), nil, verdict.SeveralCodes, "", 0},
-	"a bare number":        {number, nil, verdict.CodeNeedsHome, zhejiang, 1},
+	"a bare number":        {number, nil, verdict.CodeAmbiguous, "", 1},
+	"a payment code":       {"289000000000000017", func(w *world) { w.q.Pattern = "any" }, verdict.CodeAmbiguous, "", 1},
+	"a start of digits": {number, func(w *world) {
+		w.serve(shanghai, shape("digits", number[:4], 12, 12, pattern.Digits, pattern.Live))
+	}, verdict.CodeAmbiguous, "", 1},
+	"its home is named": {number, func(w *world) { w.q.Province = "330000" }, verdict.CodeNeedsHome, zhejiang, 1},
 	"like a prefix": {"shm:" + secret, func(w *world) {
 		w.serve(shanghai, shape("short", "shm:", 20, 20, pattern.Hex, pattern.Live))
 	}, verdict.CodeNeedsHome, shanghai, 1},

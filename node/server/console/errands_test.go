@@ -162,6 +162,8 @@ func (v *visit) copyFromLiveCode() {
 	p.Press("关闭")
 
 	counterPaste(p, trusttest.Must(v.store.Show(nodetest.Patterns("440000")[1], v.identifier)))
+	p.WaitText("#result", "没有送往任何省份") // a bare number, although only one province has its shape
+	p.Press("广东")
 	v.seeErrand("发码省没有给出证照标识", "live-code-without")
 }
 

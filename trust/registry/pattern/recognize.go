@@ -39,6 +39,9 @@ type Recognition struct {
 
 // Home returns the code's one home: the only candidate that is left after the clerk's choice of a province and a pattern, which may be
 // empty. The code may be sent only if ok and home.Served.
+//
+// A code without a distinctive start is a member's only if the clerk names that member. A payment code or a citizen's number that is
+// scanned by mistake can have the same shape.
 func (r Recognition) Home(province trust.Province, id string) (home Candidate, ok bool) {
 	for _, c := range r.Candidates {
 		if (province == "" || c.Province == province) && (id == "" || c.Pattern.ID == id) {
@@ -47,6 +50,9 @@ func (r Recognition) Home(province trust.Province, id string) (home Candidate, o
 			}
 			home, ok = c, true
 		}
+	}
+	if province == "" && home.App == "" && !distinctive(home.Pattern.Start) {
+		return Candidate{}, false
 	}
 	return home, ok
 }

@@ -65,7 +65,7 @@ async function check(source, { inputMethod } = {}) {
   const headers = served.length > 0 && (await officeHeaders());
   if (view !== reading) return;
   if (v.reasons[0]?.code === "is-a-receipt") return showReceiptCheck(credential, v);
-  if (headers && v.candidates.length === 1) return askHome(credential, served[0], headers);
+  if (headers && v.reasons[0].code !== "code-ambiguous") return askHome(credential, served[0], headers);
   if (headers) return showResult(new Result(credential, v, { extra: choices(v.candidates, (c) => askHome(credential, c, headers)) }));
   showResult(new Result(credential, v));
   if (served.length > 0) view.element.append(notice("open", canSignIn() ? textOf(signIn().reasons[0].advice)
