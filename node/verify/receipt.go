@@ -87,6 +87,9 @@ func (h *Handler) checkReceipt(c *route.Call) error {
 	if err != nil {
 		return err
 	}
+	if in != (verdict.Request{Credential: in.Credential, As: in.As}) {
+		return trust.Refuse(trust.Malformed, "the check of a receipt has no parameters")
+	}
 	found, err := h.examine(c.R, in.Credential)
 	if err != nil {
 		return err

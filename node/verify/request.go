@@ -105,7 +105,7 @@ func readVerify(contentType, rawQuery string, body []byte) (verdict.Request, err
 		if rawQuery != "" {
 			return verdict.Request{}, errParameters
 		}
-		if err := cmp.Or(route.Malformed("", err), route.CheckConsistency(in.Consistency)); err != nil {
+		if err := cmp.Or(route.Malformed("", err), checkParameters(in)); err != nil {
 			return verdict.Request{}, err
 		}
 		return in, nil
@@ -135,9 +135,19 @@ func withParameters(in verdict.Request, given url.Values) (verdict.Request, erro
 		if err == nil {
 			in, err = p.set(in, values[0])
 		}
-		if err := cmp.Or(err, route.CheckConsistency(in.Consistency)); err != nil {
+		if err != nil {
 			return verdict.Request{}, err
 		}
 	}
+	if err := checkParameters(in); err != nil {
+		return verdict.Request{}, err
+	}
 	return in, nil
+}
+
+func checkParameters(in verdict.Request) error {
+	if in.NumberType != "" && strings.TrimSpace(in.HolderNumber) == "" {
+		return trust.BadField("numberType", "want holderNumber with it")
+	}
+	return route.CheckConsistency(in.Consistency)
 }

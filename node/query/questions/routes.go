@@ -2,6 +2,7 @@ package questions
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 
 	"github.com/hutong-project/hutong/node/api"
@@ -91,16 +92,42 @@ func (h *handler) ask(c *route.Call) (err error) {
 		}
 		q.Identifier = identifier.LocalName(in.Type, in.Issuer, in.LocalNumber)
 	}
-	switch in.Operation {
-	case ask.Status, ask.Compare, ask.Search, ask.Info, ask.Copy:
-	case ask.Consent:
+	if err := checkMembers(&in); err != nil {
+		return err
+	}
+	if in.Operation == ask.Consent {
 		if q.Body, err = strictjson.Marshal(in.Consent); err != nil {
 			return err
 		}
-	default:
-		return trust.BadField("operation", "want status, compare, search, info, copy or consent")
 	}
 	return h.send(c, q)
+}
+
+// checkMembers refuses a member that the operation would ignore. The asker would take the answer for a comparison with it.
+func checkMembers(in *api.Question) error {
+	is := func(operations ...ask.Operation) bool { return slices.Contains(operations, in.Operation) }
+	if !is(ask.Status, ask.Compare, ask.Search, ask.Info, ask.Copy, ask.Consent) {
+		return trust.BadField("operation", "want status, compare, search, info, copy or consent")
+	}
+	named, _ := identifier.ParseName(identifier.Canonical(in.Identifier)) // the answer reports a fault
+	for _, m := range []struct {
+		name    string
+		ignored bool
+	}{
+		{"identifier, localNumber", in.Identifier+in.LocalNumber != "" && is(ask.Search)},
+		{"issuer", in.Issuer != "" && in.LocalNumber == ""},
+		{"type", in.Type != "" && named.Type != "" && in.Type != named.Type && !is(ask.Compare)},
+		{"holder", in.Holder != ask.Holder{} && !is(ask.Compare, ask.Search)},
+		{"fields", len(in.Fields) > 0 && !is(ask.Compare)},
+		{"wanted", len(in.Wanted) > 0 && !is(ask.Info)},
+		{"format, until", (in.Format != "" || !in.Until.IsZero()) && !is(ask.Copy)},
+		{"consent", in.Consent != ask.ConsentRequest{} && !is(ask.Consent)},
+	} {
+		if m.ignored {
+			return trust.BadField(m.name, "does not fit the operation or the identifier")
+		}
+	}
+	return nil
 }
 
 func (h *handler) checkIdentity(c *route.Call) error {

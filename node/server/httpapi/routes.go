@@ -43,7 +43,7 @@ func ownRoutes(h *sessionHandler) []route.Route {
 		{
 			Pattern: "GET /v1/session/oidc/callback", Policy: ownPages, Audit: route.AuditSignIn, Door: route.NoDoor,
 			Handle: h.inTurn(h.finishOIDC), Off: h.oidc == nil,
-			ZH: "从统一身份认证返回", EN: "Finish signing in with OpenID Connect", Query: "code state error",
+			ZH: "从统一身份认证返回", EN: "Finish signing in with OpenID Connect", Query: "code state error", ForeignQuery: true,
 		},
 		{
 			Pattern: "GET /v1/openapi.json", Policy: route.Anyone, Audit: route.AuditNone, Door: route.NoDoor, Handle: serveOpenAPI,

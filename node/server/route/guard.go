@@ -95,6 +95,9 @@ func run(c *Call, rt *Route) error {
 	if err := rt.Policy(c); err != nil {
 		return err
 	}
+	if err := rt.checkQuery(c.R.URL.RawQuery); err != nil {
+		return err
+	}
 	if err := c.Trail.begin(); err != nil {
 		return err
 	}

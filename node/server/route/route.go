@@ -15,6 +15,11 @@ type Route struct {
 	Handle  func(*Call) error // writes the response, or returns an error that becomes a problem response
 	Off     bool              // the node lacks what the route needs; the response is then 404
 
+	// Query has the parameters, separated by spaces. A request with any other is refused, unless the route has Match or ForeignQuery.
+	Query string
+	// ForeignQuery is for a query that another protocol defines.
+	ForeignQuery bool
+
 	// Note tells the audit log what a JSON body concerns. ReadJSON and WriteJSON call it if there is a log. It may be nil.
 	Note func(c *Call, body any)
 
@@ -28,7 +33,6 @@ type Route struct {
 
 	ZH, EN  string // the summaries
 	Token   string // whose access token it needs; empty: none
-	Query   string // space-separated parameters
 	Header  string // an optional request header
 	In, Out any    // values of the types of the JSON bodies; without Out and Answer, the route redirects
 	Media   string // space-separated media types of the request, other than the JSON of In

@@ -1,0 +1,31 @@
+package route
+
+import (
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust"
+)
+
+// checkQuery refuses a query that has anything but the route's parameters, each once. A handler reads only the names that it knows, so
+// the client of a misspelt parameter would believe that its demand was met. The error repeats nothing of the query, which may have a
+// misplaced credential.
+func (rt *Route) checkQuery(rawQuery string) error {
+	if rawQuery == "" || rt.ForeignQuery || rt.Match != nil {
+		return nil
+	}
+	query, err := url.ParseQuery(rawQuery)
+	if err != nil {
+		return trust.Refuse(trust.Malformed, "the query cannot be read")
+	}
+	known := strings.Fields(rt.Query)
+	for name, values := range query {
+		if !slices.Contains(known, name) {
+			return trust.Refuse(trust.Malformed, "unknown parameter; want one of %v", known)
+		} else if len(values) > 1 {
+			return trust.Refuse(trust.Malformed, "a parameter appears twice")
+		}
+	}
+	return nil
+}
