@@ -1,12 +1,19 @@
 package verify_test
 
 import (
+	"encoding/json"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -15,6 +22,9 @@ func TestVerifyText(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.Front(t)
 	good, _ := apitest.Issue(t, w.Own)
+	claims := w.Own.Claims()
+	claims.Face = []credential.Claim{{Name: "姓名", Value: "张三"}}
+	named := w.Own.Encode(claims)
 	for _, c := range []struct {
 		name, query, kind, body string
 		result                  verdict.Result
@@ -22,6 +32,8 @@ func TestVerifyText(t *testing.T) {
 	}{
 		{"a time in the query", "?validAt=2020-01-01T00:00:00Z", apitest.TextType, good, verdict.Invalid, verdict.NotYetValid},
 		{"a time in JSON", "", route.JSONType, apitest.Question(t, verdict.Request{Credential: good, ValidAt: 1_577_836_800}), verdict.Invalid, verdict.NotYetValid},
+		{"another holder in JSON", "", route.JSONType, apitest.Question(t, verdict.Request{Credential: named, HolderName: "李四"}), verdict.Indeterminate, verdict.DemandNotMet},
+		{"another type in the query", "?type=other", apitest.TextType, good, verdict.Indeterminate, verdict.DemandNotMet},
 		{"too large", "", apitest.TextType, good + strings.Repeat("A", route.MaxSmallBody), verdict.NotRead, verdict.TooLarge},
 	} {
 		var v verdict.Verdict
@@ -29,5 +41,32 @@ func TestVerifyText(t *testing.T) {
 		if v.Result != c.result || !v.Has(c.want) {
 			t.Errorf("%s: %s %v, want %s for %s", c.name, v.Result, v.Reasons, c.result, c.want)
 		}
+	}
+}
+
+// TestDemandsOnEveryRoute sends a photo with the Go client, which must keep the holder out of the URL.
+func TestDemandsOnEveryRoute(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.Front(t)
+	*f.Verifying.Parts().Keys = []*sm2sig.PrivateKey{w.HeadKey()}
+	good, _ := apitest.Issue(t, w.Own)
+	for _, path := range []string{"/v1/verify/batch", "/v1/verify/pages/1", "/v1/verify/receipt"} {
+		var got struct{ Verdict verdict.Verdict }
+		body := f.Send(apitest.Request{Method: http.MethodPost, Path: path + "?type=other", Kind: apitest.TextType, Body: good}).Body.Bytes()
+		if err := json.Unmarshal(body, &got); err != nil || got.Verdict.Result != verdict.Indeterminate || !got.Verdict.Has(verdict.DemandNotMet) {
+			t.Errorf("%s = %s, %v, want indeterminate for demand-not-met", path, body, err)
+		}
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if f.ServeHTTP(w, r); r.URL.RawQuery != "" {
+			t.Errorf("the client sent the query %q, want none", r.URL.RawQuery)
+		}
+	}))
+	defer server.Close()
+	c := trusttest.Must(client.New(server.URL, client.Config{}))
+	defer c.Close()
+	v, err := c.Verify(t.Context(), verdict.Request{Credential: string(trusttest.Must(qrcode.PNG(good))), HolderName: "李四", Type: "other"})
+	if err != nil || !v.Has(verdict.DemandNotMet) {
+		t.Errorf("Verify of a photo = %v, %v, want demand-not-met", v, err)
 	}
 }

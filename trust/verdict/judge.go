@@ -46,6 +46,7 @@ func Judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 		found.report(PartJudged, "found inside "+c.PartOf)
 		found.conclude()
 	}
+	found.judgeDemands(c, in.Request)
 	if found.Result == Valid && c.Sealed != nil {
 		c.Sealed.CacheSharedParts()
 	}

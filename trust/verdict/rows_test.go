@@ -47,6 +47,7 @@ var tables = map[string][]row{
 	"coverage":           coverageRows,
 	"freshness":          freshnessRows,
 	"clock":              clockRows,
+	"demands":            demandRows,
 }
 
 func TestJudge(t *testing.T) {

@@ -95,17 +95,19 @@ type Request struct {
 	CauseOnly bool `json:"-"`
 
 	// These go with a province's own code to its home. That needs an asker's token and Purpose, and never happens in a batch.
-	Purpose      string `json:"purpose,omitzero" batch:"shared"`      // at most 200 characters
-	Province     string `json:"province,omitzero" batch:"shared"`     // chooses among the code's candidates
-	Pattern      string `json:"pattern,omitzero" batch:"shared"`      // chooses among the candidates of one province
-	Clerk        string `json:"clerk,omitzero" batch:"shared"`        // the asker's reference to its clerk
-	Matter       string `json:"matter,omitzero" batch:"shared"`       // 事项编码
-	MatterName   string `json:"matterName,omitzero" batch:"shared"`   // 事项名称
-	Case         string `json:"case,omitzero" batch:"shared"`         // the asker's number of the case
+	Purpose    string `json:"purpose,omitzero" batch:"shared"`    // at most 200 characters
+	Clerk      string `json:"clerk,omitzero" batch:"shared"`      // the asker's reference to its clerk
+	Matter     string `json:"matter,omitzero" batch:"shared"`     // 事项编码
+	MatterName string `json:"matterName,omitzero" batch:"shared"` // 事项名称
+	Case       string `json:"case,omitzero" batch:"shared"`       // the asker's number of the case
+
+	// These are demands. A credential of any format is valid only if it is known to meet them all.
+	Province     string `json:"province,omitzero" batch:"shared"`     // demands this issuing province; it chooses among a code's candidates
+	Pattern      string `json:"pattern,omitzero" batch:"shared"`      // demands a province's own code of this pattern
 	Type         string `json:"type,omitzero" batch:"shared"`         // demands a credential of this type (GB/T 36902)
 	HolderName   string `json:"holderName,omitzero" batch:"shared"`   // demands this holder; send it in a body, not in a URL
 	HolderNumber string `json:"holderNumber,omitzero" batch:"shared"` // likewise
-	NumberType   string `json:"numberType,omitzero" batch:"shared"`   // of HolderNumber; needed unless that has 18 characters
+	NumberType   string `json:"numberType,omitzero" batch:"shared"`   // of HolderNumber; a missing type agrees with any
 
 	// These select the View that the caller passes to Judge. All lines of a batch share them.
 	Consistency string `json:"consistency,omitzero" batch:"shared"` // local (default) or linearizable

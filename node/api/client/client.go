@@ -16,7 +16,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"mime/multipart"
 	"net/http"
+	"net/textproto"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -143,12 +146,29 @@ func verifyRequest(path, token string, in verdict.Request) request {
 	if in.Purpose == "" { // otherwise the home may spend a live code
 		r.again = harmless
 	}
-	if kind := formats.MediaType(in.Credential); kind != formats.TextType {
-		r.path, r.contentType, r.body = path+"?"+api.VerifyQuery(in), kind, bytes.NewReader([]byte(in.Credential))
-	} else {
+	switch kind := formats.MediaType(in.Credential); {
+	case kind == formats.TextType:
 		r.json = in
+	case in.HolderName+in.HolderNumber != "": // proxies log URLs
+		r.contentType, r.body = verifyForm(in, kind)
+	default:
+		r.path, r.contentType, r.body = path+"?"+api.VerifyQuery(in), kind, bytes.NewReader([]byte(in.Credential))
 	}
 	return r
+}
+
+// verifyForm encodes a file of a media type with its parameters. Writing to a buffer cannot fail.
+func verifyForm(in verdict.Request, kind string) (contentType string, _ *bytes.Reader) {
+	var body bytes.Buffer
+	form := multipart.NewWriter(&body)
+	parameters, _ := url.ParseQuery(api.VerifyQuery(in))
+	for name := range parameters {
+		_ = form.WriteField(name, parameters.Get(name))
+	}
+	file, _ := form.CreatePart(textproto.MIMEHeader{"Content-Disposition": {`form-data; name="credential"`}, "Content-Type": {kind}})
+	_, _ = io.WriteString(file, in.Credential)
+	_ = form.Close()
+	return form.FormDataContentType(), bytes.NewReader(body.Bytes())
 }
 
 func verifyTarget(in verdict.Request) target {

@@ -133,7 +133,6 @@ func byHolder(x *exchange, q ask.Question, item func(id string, a ask.Answer) (a
 }
 
 func verifyContent(x *exchange) (any, error) {
-	x.ignore("certTypeCode")
 	x.in.Cause(x.take("useCause"))
 	if !strings.EqualFold(x.required("contentType"), "base64") {
 		return nil, cmp.Or(x.check(), refuse(ask.Malformed, "contentType: want base64"))

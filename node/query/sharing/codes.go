@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/names"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -40,13 +41,14 @@ var codeRefusals = map[verdict.Code]*refusal{
 // resolve has the home of a code judge it, and returns the licences that are in force. If there are none, it returns an error, and the
 // verdict if there is one. q has the members that all operations accept.
 func (x *exchange) resolve(q ask.Question, code string) (v *verdict.Verdict, inForce []ask.Shown, err error) {
-	if err := x.check(); err != nil || x.resources.Verify == nil {
-		return nil, nil, cmp.Or(err, refuse(ask.NotProvided, ""))
-	}
-	v, err = x.resources.Verify(x.r.Context(), x.client.Authority, verdict.Request{
+	request := x.demands(verdict.Request{
 		Credential: code, Disclose: true, Purpose: q.Purpose, Province: string(q.Home), Pattern: x.text("pattern"), Clerk: q.Clerk, Type: q.Type,
 		Matter: q.Matter.Code, MatterName: q.Matter.Name, Case: q.Case,
 	})
+	if err := x.check(); err != nil || x.resources.Verify == nil {
+		return nil, nil, cmp.Or(err, refuse(ask.NotProvided, ""))
+	}
+	v, err = x.resources.Verify(x.r.Context(), x.client.Authority, request)
 	if r, ok := trust.AsRefusal(err); ok && r.Code == trust.Malformed {
 		return nil, nil, refuse(ask.Malformed, r.Detail)
 	} else if err != nil {
@@ -68,11 +70,20 @@ func (x *exchange) resolve(q ask.Question, code string) (v *verdict.Verdict, inF
 
 func isProvincialCode(v *verdict.Verdict) bool { return v.Home != nil || v.Candidates != nil }
 
+// hasType reports whether an identifier has one of the types. It accepts a malformed identifier, which the question then reports.
+func hasType(id string, types ...string) bool {
+	name, err := identifier.ParseName(id)
+	return err != nil || slices.Contains(types, name.Type)
+}
+
 // infoByQRCode returns one object, or a list if the code shows several licences. A text that is no province's code, or that comes with
 // a holder's code, is searched for an identifier.
 func infoByQRCode(x *exchange) (any, error) {
 	q, code := infoQuestion(x), x.required("qrcode")
 	id, credentialType := dialect.IdentifierIn(code), x.text("certTypeCode")
+	if id != "" && credentialType != "" && !hasType(id, credentialType) {
+		return nil, cmp.Or(x.check(), refuse(ask.NotFound, ""))
+	}
 	if id != "" && (q.HolderCode != "" || x.resources.Verify == nil) {
 		return info(x, q, id)
 	}

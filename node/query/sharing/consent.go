@@ -24,6 +24,9 @@ func beginConsent(x *exchange) (any, error) {
 	if q.Identifier = dialect.IdentifierIn(code); q.Identifier == "" {
 		return exchangeCode(x, q, code, types)
 	}
+	if !hasType(q.Identifier, types...) {
+		return nil, cmp.Or(x.check(), refuse(ask.NotFound, ""))
+	}
 	if q.Home == "" && x.cfg.HomeOf != nil {
 		q.Home, _ = x.cfg.HomeOf(q.Identifier) // the Asker reports the failure
 	}

@@ -15,8 +15,10 @@ import (
 	"github.com/hutong-project/hutong/node/security/access/login"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential/fields"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/sm4"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // An exchange is one request. Operations take members without checking errors; ask and verifyFile refuse if any was bad.
@@ -179,6 +181,25 @@ func (x *exchange) question(op ask.Operation) ask.Question {
 		q.Purpose = cmp.Or(q.Purpose, x.cfg.Settings.Purpose, defaultPurpose)
 	}
 	return q
+}
+
+// demands completes r with the members that name a holder or a type, under any of their names. The dialects tolerate unknown members,
+// so a client that adds one to a check would otherwise take the result for a comparison.
+func (x *exchange) demands(r verdict.Request) verdict.Request {
+	targets := map[fields.Field]*string{
+		fields.TypeCode: &r.Type, fields.HolderName: &r.HolderName, fields.HolderNumber: &r.HolderNumber, fields.HolderType: &r.NumberType,
+	}
+	for name := range x.data {
+		target := targets[fields.Of(name)]
+		if target == nil {
+			continue
+		}
+		value := x.text(name)
+		if *target = cmp.Or(*target, value); value != "" && value != *target {
+			x.in.Err = errors.New("a field has two different values")
+		}
+	}
+	return r
 }
 
 // ask asks in the client's name. It returns any outcome but "answered" as an error too.

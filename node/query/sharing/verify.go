@@ -51,10 +51,11 @@ func compare(x *exchange, member, credentialType string) (any, error) {
 // verifyFile judges the file in a member. The message ends with the verdict's result and reason codes in brackets.
 func verifyFile(x *exchange, member string) (any, error) {
 	file := x.in.File(x.required(member))
+	request := x.demands(verdict.Request{Credential: string(file), Disclose: true, CauseOnly: true})
 	if err := x.check(); err != nil {
 		return nil, err
 	}
-	v, err := x.resources.Verify(x.r.Context(), x.client.Authority, verdict.Request{Credential: string(file), Disclose: true, CauseOnly: true})
+	v, err := x.resources.Verify(x.r.Context(), x.client.Authority, request)
 	if err != nil {
 		return nil, err
 	}

@@ -91,6 +91,10 @@ func testOldClients(t *testing.T, ctx context.Context, store string) {
 	judge(copied, purpose+".*", "0")
 	judge(original, "文件验证通过", "0")
 	judge(renamed(original), "", "1")
+	data["certificate"], data["certificateHolderName"] = original, clerk
+	call(0, national+"verifyfile", `indeterminate demand-not-met.*"result":"4"`)
+	delete(data, "certificate")
+	delete(data, "certificateHolderName")
 
 	call(0, national+"query", "right-needed") // stays in 上海, which has granted no right
 	data["province"] = home

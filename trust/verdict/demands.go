@@ -1,0 +1,98 @@
+package verdict
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/fields"
+	"github.com/hutong-project/hutong/trust/names"
+)
+
+// The codes of a request that demands a holder, a type or a province of a signed credential. The detail names the parameter.
+var (
+	DemandNotMet      = define("demand-not-met", StepStatus, Unknown, "证照的持证人、类型或发证省与所要求的不符", "The credential has another holder, type or province than the request demands.", demandedCredential)
+	DemandNotCompared = define("demand-not-compared", StepStatus, Unknown, "无法用签名的内容核对所要求的持证人或类型", "The signed content does not tell whether the credential has the demanded holder or type.", compareYourself)
+)
+
+// Advice for demands.
+var (
+	demandedCredential = Advice{
+		"请核对填写的姓名、号码、证照类型和省份，并请持证人出示本人的该类证照。这不说明证照有假。",
+		"Check the name, number, type and province that were entered, and ask for the holder's own credential of that type. This does not show that the credential is false.",
+	}
+	compareYourself = Advice{
+		"请去掉这项要求再核验一次，然后阅读证照内容，自行核对。请勿因此拒绝持证人。",
+		"Check it again without that demand, then read the credential and compare it yourself. Do not turn the holder away for it.",
+	}
+)
+
+// judgeDemands compares what the request demands with what the issuer signed, and concludes v again. A demand that is met leaves no
+// reason: a receipt would repeat it, and its reader cannot know which name the requester stated.
+//
+// The result reveals nothing to the requester, who can read the same fields in the credential.
+func (v *Verdict) judgeDemands(c *credential.Credential, r Request) {
+	if cmp.Or(r.HolderName, r.HolderNumber, r.NumberType, r.Type, r.Province, r.Pattern) == "" || v.Credential == nil {
+		return
+	}
+	holder := ask.Holder{Name: names.Tidy(r.HolderName), Number: names.Tidy(r.HolderNumber), NumberType: r.NumberType}
+	var holders []ask.Holder
+	var signedType, province string
+	if v.intact() {
+		province = string(v.Issuer.Province)
+		if !c.IsBareFile() { // anybody may have written the metadata of a file that was handed in for sealing
+			holders, signedType = signedHolders(c.Face), c.Type
+		}
+	} else if v.Result == Invalid {
+		return // advice to read the credential would contradict the rejection
+	}
+	held := ask.CannotTell
+	if holders != nil && holder.Check() == nil { // its length bounds the work
+		held = names.HeldBy(holder, holders)
+	}
+	v.reportDemand("holder", holder.Name+holder.Number+holder.NumberType, held)
+	v.reportDemand("type", r.Type, compareCode(r.Type, signedType))
+	v.reportDemand("province", r.Province, compareCode(r.Province, province))
+	v.reportDemand("pattern", r.Pattern, ask.Different) // only a province's own code has one
+	v.conclude()
+}
+
+func (v *Verdict) reportDemand(parameter, stated string, match ask.Match) {
+	switch {
+	case names.Tidy(stated) == "" || match == ask.Same:
+	case match == ask.Different:
+		v.report(DemandNotMet, parameter)
+	default:
+		v.report(DemandNotCompared, parameter)
+	}
+}
+
+func compareCode(stated, signed string) ask.Match {
+	switch signed {
+	case "":
+		return ask.CannotTell
+	case strings.TrimSpace(stated):
+		return ask.Same
+	}
+	return ask.Different
+}
+
+// signedHolders returns the holders that a face states, or nil if a field of the standard has two values.
+//
+// A person's fields may describe a company's representative. They count only if the standard's fields are absent, or if one of those
+// names the same person.
+func signedHolders(face []credential.Claim) []ask.Holder {
+	name, oneName := credential.ValueIn(face, fields.HolderName)
+	number, oneNumber := credential.ValueIn(face, fields.HolderNumber)
+	numberType, oneType := credential.ValueIn(face, fields.HolderType)
+	if !oneName || !oneNumber || !oneType {
+		return nil
+	}
+	personName, _ := credential.ValueIn(face, fields.PersonName)
+	personNumber, _ := credential.ValueIn(face, fields.PersonNumber)
+	if name+number == "" || names.Compare(name, personName) == ask.Same || names.CompareNumbers(number, personNumber) == ask.Same {
+		name, number = cmp.Or(name, personName), cmp.Or(number, personNumber)
+	}
+	return names.Holders(ask.Holder{Name: name, Number: number, NumberType: numberType})
+}
