@@ -119,6 +119,7 @@ var scanRows = map[string]struct {
 	"a payment code":       {"289000000000000017", func(w *world) { w.q.Pattern = "any" }, verdict.CodeAmbiguous, "", 1},
 	"a start of digits": {number, func(w *world) {
 		w.serve(shanghai, shape("digits", number[:4], 12, 12, pattern.Digits, pattern.Live))
+		w.lists[zhejiang].Codes[0].MinLength = 20
 	}, verdict.CodeAmbiguous, "", 1},
 	"its home is named": {number, func(w *world) { w.q.Province = "330000" }, verdict.CodeNeedsHome, zhejiang, 1},
 	"like a prefix": {"shm:" + secret, func(w *world) {
