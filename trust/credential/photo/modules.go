@@ -1,17 +1,8 @@
 package photo
 
 import (
-	"bytes"
 	"math"
 	"slices"
-	"strings"
-
-	"github.com/makiuchi-d/gozxing"
-	"github.com/makiuchi-d/gozxing/qrcode/decoder"
-	"golang.org/x/text/encoding"
-	"golang.org/x/text/encoding/simplifiedchinese"
-
-	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
 const (
@@ -95,39 +86,4 @@ func hasTiming(size int, dark func(x, y int) bool) bool {
 		}
 	}
 	return 100*wrong <= 40*(2*size-27)
-}
-
-// keepBytes returns the bytes of a code that declares no encoding, as a scanner does. The library would take GBK for Latin-1 or Shift JIS.
-var keepBytes = map[gozxing.DecodeHintType]any{gozxing.DecodeHintType_CHARACTER_SET: encoding.Nop}
-
-// decodeModules corrects errors and returns the text, or "". The modules may be mirrored.
-func decodeModules(size int, dark func(x, y int) bool) (text string) {
-	defer func() { _ = recover() }() // the library derives indexes from the bits, and can panic
-	bits, err := gozxing.NewSquareBitMatrix(size)
-	if err != nil {
-		return ""
-	}
-	for y := range size {
-		for x := range size {
-			if dark(x, y) {
-				bits.Set(x, y)
-			}
-		}
-	}
-	result, err := decoder.NewDecoder().Decode(bits, keepBytes)
-	if err != nil {
-		return ""
-	}
-	return restoreGB(result.GetText(), result.GetByteSegments())
-}
-
-// restoreGB puts back the characters that the library has lost in a code that declares GB 18030. segments are the code's runs of bytes.
-func restoreGB(text string, segments [][]byte) string {
-	for _, segment := range segments {
-		lossy, _ := simplifiedchinese.GB18030.NewDecoder().Bytes(segment) // it never fails, but writes U+FFFD
-		if exact, ok := charset.GBK.Decode(segment); ok && bytes.Contains(lossy, []byte("\ufffd")) {
-			text = strings.Replace(text, string(lossy), exact, 1)
-		}
-	}
-	return text
 }
