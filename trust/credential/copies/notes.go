@@ -50,6 +50,7 @@ const (
 	left, valueLeft, right = 20, 66, 190
 	top, bottom            = 26, 278
 	textSize, lineHeight   = 3.6, 5.4
+	smallestSize           = 1.6
 
 	module    = 0.7 // of the QR code; the largest one then fills the column of values
 	quietZone = 4 * module
@@ -131,18 +132,28 @@ func (n *notes) row(label string, paragraphs ...string) {
 		return
 	}
 	names := wrap(n.doc.Ems, (valueLeft-left-2)/textSize, label)
-	values := wrap(n.doc.Ems, (right-valueLeft)/textSize, paragraphs...)
+	values, size := wrap(n.doc.Ems, (right-valueLeft)/textSize, paragraphs...), textSize
+	if word := paragraphs[0]; len(paragraphs) == 1 && len(values) > 1 && isWord(word) {
+		if fitted := (right - valueLeft) / n.doc.Ems(word); fitted >= smallestSize {
+			values, size = paragraphs, fitted
+		}
+	}
 	for i := range max(len(names), len(values)) {
 		n.room(0)
 		if i < len(names) {
 			n.page.Text(left, n.y, textSize, names[i])
 		}
 		if i < len(values) {
-			n.page.Text(valueLeft, n.y, textSize, values[i])
+			n.page.Text(valueLeft, n.y, size, values[i])
 		}
 		n.y += lineHeight
 	}
 	n.y += lineHeight / 4
+}
+
+// isWord reports whether text is ASCII without spaces, such as an identifier. It must stay on one line, or a viewer copies it in pieces.
+func isWord(text string) bool {
+	return !strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' })
 }
 
 func (n *notes) writeCode() {

@@ -23,15 +23,16 @@ type Glyph struct {
 type Subset struct {
 	set     *Set
 	codes   map[rune]uint16
-	runes   []rune  // by code; code 0 stands for no character
-	shapes  []shape // by code
+	widened map[Glyph]uint16 // by the original's code and the new advance
+	runes   []rune           // by code; code 0 stands for no character
+	shapes  []shape          // by code
 	missing []rune
 	unshown map[rune]bool // boxes that are not yet in missing
 }
 
 // Subset returns an empty Subset.
 func (s *Set) Subset() *Subset {
-	return &Subset{set: s, codes: map[rune]uint16{}, unshown: map[rune]bool{}, runes: []rune{0}, shapes: []shape{standIn("")}}
+	return &Subset{set: s, codes: map[rune]uint16{}, widened: map[Glyph]uint16{}, unshown: map[rune]bool{}, runes: []rune{0}, shapes: []shape{standIn("")}}
 }
 
 // Glyph adds r to the subset. If no font has r, its glyph is a box of one em with the code point; copied text still has r itself.
@@ -53,6 +54,26 @@ func (u *Subset) Invisible(r rune) Glyph {
 		u.codes[r] = code
 	}
 	return Glyph{code, float64(u.shapes[code].advance) / em}
+}
+
+// Widened returns a glyph that looks like g and has nearly the given advance, or g if that is as wide. A viewer copies the gap after a
+// narrow glyph as a space, unless the glyph's own advance fills it.
+func (u *Subset) Widened(g Glyph, advance float64) Glyph {
+	const step = em / 20 // viewers ignore gaps below a tenth of an em
+	units := int(math.Round(min(advance, 2)*em)) / step * step
+	if advance = float64(units) / em; advance <= g.Advance || g.Code == 0 {
+		return g
+	}
+	code, known := u.widened[Glyph{g.Code, advance}]
+	if !known {
+		if len(u.shapes) >= math.MaxUint16/2 { // the rest is for characters
+			return g
+		}
+		code = uint16(len(u.shapes))
+		u.runes, u.shapes = append(u.runes, u.runes[g.Code]), append(u.shapes, shape{u.shapes[g.Code].outline, units})
+		u.widened[Glyph{g.Code, advance}] = code
+	}
+	return Glyph{code, advance}
 }
 
 func (u *Subset) add(r rune) uint16 {
@@ -104,10 +125,12 @@ func (u *Subset) toUnicode() []byte {
 	b := []byte("/CIDInit /ProcSet findresource begin\n12 dict begin\nbegincmap\n" +
 		"/CIDSystemInfo << /Registry (Adobe) /Ordering (UCS) /Supplement 0 >> def\n/CMapName /Adobe-Identity-UCS def\n/CMapType 2 def\n" +
 		"1 begincodespacerange\n<0000> <FFFF>\nendcodespacerange\n")
+	code := 0
 	for block := range slices.Chunk(u.runes[1:], maxBlock) {
 		b = fmt.Appendf(b, "%d beginbfchar\n", len(block))
 		for _, r := range block {
-			b = fmt.Appendf(b, "<%04X> <%s>\n", u.codes[r], pdfbuild.Text(string(r)))
+			code++
+			b = fmt.Appendf(b, "<%04X> <%s>\n", code, pdfbuild.Text(string(r)))
 		}
 		b = append(b, "endbfchar\n"...)
 	}

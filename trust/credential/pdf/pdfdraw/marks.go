@@ -123,18 +123,33 @@ func (p *Page) text(t *draw.Text) {
 		mode = filledAndStroked
 	}
 	p.op("BT /F 1 Tf")
-	for _, g := range t.Glyphs {
+	font := p.doc.font
+	for i, g := range t.Glyphs {
 		for _, r := range g.Chars {
 			switch {
 			case unicode.IsSpace(r):
 			case g.Outline == nil:
-				p.glyph(p.doc.font.Glyph(r), g, mode, t.Italic)
+				p.glyph(font.Widened(font.Glyph(r), cell(t.Glyphs[i:])), g, mode, t.Italic)
 			default:
-				p.glyph(p.doc.font.Invisible(r), g, invisible, false)
+				p.glyph(font.Widened(font.Invisible(r), cell(t.Glyphs[i:])), g, invisible, false)
 			}
 		}
 	}
 	p.op("ET")
+}
+
+// cell returns the ems that the first glyph fills on its line. For a proportional font, Width is only an upper limit of one em.
+func cell(glyphs []draw.Glyph) float64 {
+	g := glyphs[0]
+	if len(glyphs) > 1 {
+		next := glyphs[1].Matrix
+		if step := math.Hypot(next[4]-g.Matrix[4], next[5]-g.Matrix[5]) / math.Hypot(g.Matrix[0], g.Matrix[1]); step < g.Width {
+			return step
+		}
+	} else if g.Width == 1 {
+		return 0
+	}
+	return g.Width
 }
 
 // glyph draws own in the place of g, squeezed if it is wider.
