@@ -89,10 +89,13 @@ func extract(file string, entry *zip.File, b *budget.Budget) (string, error) {
 	case zip.Deflate:
 		content = flate.NewReader(compressed) // entry.Open would not report bytes that hide after the stream
 	default:
-		return "", damaged
+		return "", ofd.ErrMethod
 	}
 	data, err := io.ReadAll(io.LimitReader(content, int64(entry.UncompressedSize64)+1))
-	if err != nil || compressed.Len() > 0 || uint64(len(data)) != entry.UncompressedSize64 || crc32.ChecksumIEEE(data) != entry.CRC32 {
+	if namesEntryFile(file[end-int64(compressed.Len()) : end]) { // some vendors leave a checksum or padding after the stream
+		return "", errOFD
+	}
+	if err != nil || uint64(len(data)) != entry.UncompressedSize64 || crc32.ChecksumIEEE(data) != entry.CRC32 {
 		return "", damaged
 	}
 	return string(data), nil

@@ -45,7 +45,7 @@ func (r reader) checkKind(text string) error {
 	case !matches && !isBase64(trimmed):
 		return credential.NotCredential("a web page, or another kind of file than its name or media type says (网页，或与名称、媒体类型不符的文件)")
 	case r.as != AsZip && !r.inside && !isPDF && strings.Contains(text[:min(len(text), pdfHead)], pdfMagic) && IsFile(text):
-		return fmt.Errorf("%w: it is both a PDF and another kind of file", credential.ErrSeveral)
+		return errPDFInside
 	}
 	return nil
 }

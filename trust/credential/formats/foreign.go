@@ -22,7 +22,7 @@ func readScan(scanned string) (*credential.Credential, error) {
 		return c, err
 	}
 	if MediaType(text) != UnknownType { // any byte of a binary code may count
-		scanned = withoutSymbology(strings.TrimFunc(scanned, blank))
+		scanned = withoutFraming(scanned)
 	}
 	return nil, credential.NewForeign(scanned, err)
 }

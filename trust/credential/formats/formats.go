@@ -7,7 +7,6 @@ package formats
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 	"unicode/utf8"
 
@@ -101,7 +100,7 @@ func (r reader) read(text string) (*credential.Credential, error) {
 		return r.readArchive(text)
 	}
 	if strings.HasPrefix(text, pdfMagic) {
-		return r.readPDF(text)
+		return pdf.Read(bytesOf(text), r.b) // an archive among its bytes does not change its format, or it would hide a revocation
 	}
 	if containsZip(text) {
 		return nil, errArchiveToo
@@ -133,18 +132,6 @@ func (r reader) read(text string) (*credential.Credential, error) {
 // readImage returns the text of the code in an image. Among several codes, it takes the credential or receipt.
 func readImage(image []byte, b *budget.Budget) (string, error) {
 	return photo.Read(image, func(shown string) bool { text := normalize(shown); return isCredential(text) || IsReceipt(text) }, b)
-}
-
-var errArchiveToo = fmt.Errorf("%w: it is both an archive and another kind of file", credential.ErrSeveral)
-
-// readPDF parses a sealed PDF. An archive among its unsigned bytes does not change its format, or it would hide a revocation. An
-// archive among its signed bytes is the issuer's attachment.
-func (r reader) readPDF(text string) (*credential.Credential, error) {
-	c, err := pdf.Read(bytesOf(text), r.b)
-	if c == nil && containsZip(text) {
-		return nil, errArchiveToo
-	}
-	return c, err
 }
 
 // containsZip reports whether file has the three records of a zip archive (APPNOTE.TXT, 4.3.6). Other programs open an archive despite

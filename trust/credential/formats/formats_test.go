@@ -6,6 +6,8 @@ import (
 
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
 	"github.com/hutong-project/hutong/trust/credential/photo"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 )
@@ -42,6 +44,28 @@ func TestReadOthers(t *testing.T) {
 	}
 	if _, err := Read(string(ofdtest.Document().Zip(t)), nil); !errors.Is(err, credential.ErrUnsigned) {
 		t.Errorf("Read of an unsigned OFD = %v, want %v", err, credential.ErrUnsigned)
+	}
+	attached := pdftest.Document().Update(pdfbuild.Objects{30: pdfbuild.Stream("/Type/EmbeddedFile", archive(t, "a.txt", "x"))})
+	if _, err := Read(string(attached.Data), nil); !errors.Is(err, credential.ErrUnsigned) {
+		t.Errorf("Read of an unsigned PDF with an attached archive = %v, want %v", err, credential.ErrUnsigned)
+	}
+	if _, err := Read(archive(t, "%PDF-1.7", "as at the start of a stored PDF"), nil); !errors.Is(err, errPDFInside) {
+		t.Errorf("Read of an archive that starts like a PDF = %v, want %v", err, errPDFInside)
+	}
+}
+
+// A province gets its own code as the holder's app wrote it.
+func TestScannerAddsNothing(t *testing.T) {
+	const code = "https://s.bj.example/0123abCD"
+	for scanned, want := range map[string]string{
+		code: code, "]Q1" + code: code, `\000026` + code: code, `]Q2\000029` + code: code, "】Ｑ２、000026" + code: code,
+		"\x02" + code + "\r\n\x03": code, `\000026` + "\ufeff" + code: code,
+		`]Q2a\\000026b\000026c`: `a\000026bc`, `a\\b\000026`: `a\\b\000026`, "\x02\x00\xff\x03": "\x02\x00\xff\x03",
+	} {
+		_, err := Read(scanned, nil)
+		if got, ok := errors.AsType[credential.Foreign](err); !ok || got.Text() != want {
+			t.Errorf("Read(%q) = %v, want a code with the text %q", scanned, err, want)
+		}
 	}
 }
 

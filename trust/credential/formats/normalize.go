@@ -1,9 +1,9 @@
 package formats
 
 import (
+	"regexp"
 	"strings"
 	"unicode"
-	"unicode/utf8"
 
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 )
@@ -15,7 +15,7 @@ func blank(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' || r == '\u
 // normalize trims text and undoes keyboard effects on a QR text. Some scanners emulate a keyboard, so Caps Lock and input methods can
 // produce lower-case, full-width or Chinese characters. Base45 has none of these, so the mapping is unambiguous.
 func normalize(text string) string {
-	text = withoutSymbology(strings.TrimFunc(text, blank))
+	text = withoutFraming(text)
 	if len(text) > 3*qrcode.MaxText || isUpperASCII(text) {
 		return text
 	}
@@ -25,17 +25,32 @@ func normalize(text string) string {
 	return strings.Map(toBase45, text)
 }
 
-// withoutSymbology removes a scanner's symbology identifier (ISO/IEC 15424): ]Q0 to ]Q6 for QR, and ]d0 to ]d6 for Data Matrix.
-func withoutSymbology(text string) string {
-	rest := text
-	for _, allowed := range []string{"]】", "QD", "0123456"} { // Chinese input methods turn ] into 】
-		r, size := utf8.DecodeRuneInString(rest)
-		if size == 0 || !strings.ContainsRune(allowed, toBase45(r)) {
-			return text
-		}
-		rest = rest[size:]
+// What a scanner puts before the text. Chinese input methods turn ] into 】, \ into 、 and the rest into full-width forms.
+var (
+	symbology  = regexp.MustCompile(`^[\]］】][A-Za-zＡ-Ｚａ-ｚ][0-9A-Za-z０-９Ａ-Ｚａ-ｚ]`) // ISO/IEC 15424, such as ]Q1
+	leadingECI = regexp.MustCompile(`^[\\＼、][0-9０-９]{6}`)                        // the code's character set, such as \000026
+	eciEscape  = regexp.MustCompile(`\\(?:[0-9]{6}|(\\))`)
+)
+
+// framing reports whether r can surround a scan: a blank, STX or ETX.
+func framing(r rune) bool { return blank(r) || r == '\x02' || r == '\x03' }
+
+// withoutFraming removes what a scanner adds to the text of a code. For a code that declares a character set, a scanner follows the ECI
+// protocol (ISO/IEC 18004, 14.3): it writes each declaration as a backslash and six digits, and doubles the text's own backslashes.
+func withoutFraming(text string) string {
+	if len(text) > 3*qrcode.MaxText { // no scan
+		return strings.TrimFunc(text, blank)
 	}
-	return rest
+	text = strings.TrimFunc(text, framing)
+	if isCredential(text) {
+		return text
+	}
+	id := symbology.FindString(text)
+	text = text[len(id):]
+	if eci := leadingECI.FindString(text); eci != "" || strings.EqualFold(id, "]Q2") {
+		text = eciEscape.ReplaceAllString(text[len(eci):], "$1")
+	}
+	return strings.TrimFunc(text, blank)
 }
 
 // isUpperASCII reports whether text is ASCII without lower-case letters. This is the common case, which needs no mapping.

@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
@@ -118,6 +119,9 @@ func TestReadWrapped(t *testing.T) {
 		{"a Data Matrix code from such a scanner", "]d2" + code + "\r"},
 		{"a code with another modifier from such a scanner", "]Q3" + code},
 		{"typed by such a scanner with a Chinese input method", "】Ｑ１" + strings.Replace(code, ":", "：", 1)},
+		{"a code of another symbology", "]z0" + code},
+		{"a code that declares its character set", `\000026` + code},
+		{"all that a scanner can add", "\x02]Q2\\000032" + code + "\r\x03"},
 		{"a code as a JSON string", `"` + code + `"`},
 		{"a code in base64", in64(code)},
 		{"a code in base64, without padding", strings.TrimRight(in64(code), "=")},
@@ -144,6 +148,7 @@ func TestReadWrapped(t *testing.T) {
 		"JSON with a portrait":               portrait,
 		"a zip archive":                      archive(t, "证照/licence.OFD", file, "readme.txt", "x"),
 		"a zip archive made by macOS":        archive(t, "a.ofd", file, "__MACOSX/._a.ofd", "\x00\x05\x16\x07"),
+		"an archive with padded streams":     string(ofdtest.Files{{Name: "a.ofd", Data: []byte(file)}}.ZipWithChecksums(t, 0, 0)),
 		"an e-mail":                          email(file),
 		"a forwarded e-mail":                 "MIME-Version: 1.0\r\nContent-Type: message/rfc822\r\n\r\n" + email(file),
 		"an archive in an e-mail":            email(archive(t, "a.ofd", file)),
@@ -203,9 +208,9 @@ func TestReadRejects(t *testing.T) {
 		want       error
 		says       string
 	}{
-		{"an image of a code with an OFD file behind it", string(picture) + file, credential.ErrSeveral, "both an archive and"},
-		{"the same with a byte more", string(picture) + file + "\n", credential.ErrSeveral, "both an archive and"},
-		{"an e-mail with an OFD file behind it", email(file) + file, credential.ErrSeveral, "both an archive and"},
+		{"an image of a code with an OFD file behind it", string(picture) + file, credential.ErrUnknown, "an archive inside"},
+		{"the same with a byte more", string(picture) + file + "\n", credential.ErrUnknown, "an archive inside"},
+		{"an e-mail with an OFD file behind it", email(file) + file, credential.ErrUnknown, "an archive inside"},
 		{"a PDF that is an e-mail too", "%PDF-1.7: x\r\n" + email(file), nil, "the PDF has no startxref"},
 		{"an OFD around another, with a relative name", archive(t, "./OFD.xml", "x", "Doc_0/a.ofd", file), nil, ""},
 		{"an OFD around another, in lower case", archive(t, "ofd.xml", "x", "Doc_0/a.ofd", file), nil, ""},
@@ -219,7 +224,8 @@ func TestReadRejects(t *testing.T) {
 		{"an address", "https://example.org/a?b=HT1:", credential.ErrUnknown, "a web address"},
 		{"a Word document", archive(t, "[Content_Types].xml", "x", "word/document.xml", "x"), credential.ErrUnknown, "a Word document (Word 文档)"},
 		{"an Excel document in base64", in64(archive(t, "[Content_Types].xml", "x", "xl/workbook.xml", "x")), credential.ErrUnknown, "an Excel document (Excel 表格)"},
-		{"a code from a scanner that says that it is none of ours", "]E0" + code, nil, ""},
+		{"a code after other text", "]Q1x" + code, nil, ""},
+		{"a PDF in an archive", archive(t, "a.pdf", string(pdftest.Document().Data)), credential.ErrUnknown, "check the PDF by itself"},
 		{"a barcode", "6901234567892", credential.ErrUnknown, "a number"},
 		{"a page", "<!DOCTYPE html>", credential.ErrUnknown, "a web page"},
 		{"HEIC", "\x00\x00\x00\x24ftypheic\x00\x00\x00\x00", nil, "HEIC"},
