@@ -48,8 +48,12 @@ type Credential struct {
 	// search for an anchor. The signature decides.
 	KID []byte
 
-	Algorithm string   // the claimed algorithm ("SM2", "RS256", or one that is not accepted); the anchor's key decides
+	Algorithm string   // the claimed algorithm (a certs.Algorithm, or one that is not accepted); the anchor's key decides
 	Chain     [][]byte // up to 3 embedded DER certificates, leaf first; unsigned in some formats
+
+	// Unchecked reports that the issuer's signature, its seal or its references use an algorithm that is never accepted. Such a document is
+	// neither intact nor known to be altered.
+	Unchecked bool
 
 	// Signer is Chain[0] if the format's parser has already parsed it, and nil otherwise.
 	Signer *certs.Certificate

@@ -1,6 +1,10 @@
 package credential
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/hutong-project/hutong/trust"
+)
 
 // NotCredential is the error for recognized input that is not a credential. It describes the input in English and Chinese.
 type NotCredential string
@@ -23,6 +27,21 @@ type UnsupportedImage string
 // Error implements error.
 func (p UnsupportedImage) Error() string { return string(p) + " images are not supported" }
 
+// UnacceptedForm is the error for a file in a form that its standard allows and Hutong does not accept. The file need not be damaged.
+// Its value names the form.
+type UnacceptedForm string
+
+// Error implements error.
+func (f UnacceptedForm) Error() string { return "this form is not accepted: " + string(f) }
+
+// Unwrap returns a refusal, for callers that only tell a refused input from a malfunction.
+func (f UnacceptedForm) Unwrap() error {
+	return &trust.Refusal{Code: trust.Malformed, Detail: f.Error()}
+}
+
+// ErrBareRSA is returned for the signature of a PDF with the /SubFilter adbe.x509.rsa_sha1.
+const ErrBareRSA = UnacceptedForm("a bare RSA signature (adbe.x509.rsa_sha1)")
+
 // Errors for a readable image that does not show exactly one code. They imply nothing about the credential.
 var (
 	ErrNoCode    = errors.New("no QR code can be read in the image; retake it closer, in focus and in even light")
@@ -39,7 +58,7 @@ var (
 // Errors for a PDF whose signature cannot be checked. They imply nothing about its content.
 var (
 	ErrRewritten = errors.New("the PDF was saved anew, so its signature no longer fits it")
-	ErrEncrypted = errors.New("the PDF is encrypted")
+	ErrEncrypted = errors.New("the PDF is encrypted, and no signature can be read in it")
 )
 
 // Foreign is the error for a scanned text of none of Hutong's formats. It may be a province's own code, which is a bearer secret, so no
@@ -62,7 +81,7 @@ func (ManyForeign) Unwrap() error { return ErrManyCodes }
 // NewForeign returns the error for text. err says why it is no credential.
 func NewForeign(text string, err error) Foreign { return Foreign{func() string { return text }, err} }
 
-// Text returns the text as it was scanned, without blanks around it and without a scanner's symbology identifier.
+// Text returns the text as it was scanned, without what the scanner has added.
 func (f Foreign) Text() string { return f.text() }
 
 // Error implements error.

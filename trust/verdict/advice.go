@@ -9,16 +9,32 @@ type Advice struct {
 // Advice for unreadable input. Nothing was judged, so the holder is not suspected of forgery.
 var (
 	scanAgain = Advice{
-		"请重新扫描，或重新发送完整内容，不要手工抄录。仍读不出时，请持证人刷新证照码，或出示证照的 OFD 文件。",
-		"Scan the code again, or send all of it again; do not copy it by hand. If it still cannot be read, ask for a fresh code or for the credential's OFD file.",
+		"请重新扫描，或重新发送完整内容，不要手工抄录。仍读不出时，请持证人刷新证照码，或出示带电子签章的证照文件。",
+		"Scan the code again, or send all of it again; do not copy it by hand. If it still cannot be read, ask for a fresh code or for the sealed file.",
+	}
+	anotherCode = Advice{
+		"码已完整读到，重读无用。请持证人刷新证照码，或出示带电子签章的证照文件。",
+		"The code was read whole, so reading it once more will not help. Ask for a fresh code or for the sealed file.",
+	}
+	sendAgain = Advice{
+		"请出示者重新下载，并原样发送完整的文件或图片。仍读不出时，请其出示证照码，或向发证机关核实。",
+		"Ask for the file or image once more, whole and as it was downloaded. If it still cannot be read, ask for the credential's code, or ask the issuing authority.",
+	}
+	otherEvidence = Advice{
+		"文件若经重新打包，请出示者提供签发时的原文件。否则请其出示证照码，或向发证机关核实。",
+		"If the file was packed anew, ask for it as it was issued. Otherwise ask for the credential's code, or ask the issuing authority.",
+	}
+	unpackOrAsk = Advice{
+		"如果是压缩包或邮件，请取出其中的证照文件单独核验。否则请持证人打开证照自己的二维码，或出示带电子签章的证照文件。",
+		"If it is an archive or an e-mail, unpack the credential's file and check that. Otherwise ask the holder to open the credential's own code, or for the sealed file.",
 	}
 	smaller = Advice{
 		"请出示证照码，或换用较小的文件或照片。",
 		"Ask for the credential's code, or use a smaller file or image.",
 	}
 	showCredential = Advice{
-		"请持证人打开证照自己的二维码，或出示证照的 OFD 文件。",
-		"Ask the holder to open the credential's own code, or for the credential's OFD file.",
+		"请持证人打开证照自己的二维码，或出示带电子签章的证照文件。",
+		"Ask the holder to open the credential's own code, or for the sealed file.",
 	}
 	notForReceipt = Advice{
 		"回执不能代替证照，请持证人出示证照本身。要查回执的真伪，请联网在核验页单独提交它。",

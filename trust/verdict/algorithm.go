@@ -13,7 +13,7 @@ import (
 // neverAccepted reports whether c is a sealed document with an algorithm that no list can grant, such as SHA-1 or a short RSA key. Its
 // signature is not checked.
 func neverAccepted(c *credential.Credential) bool {
-	return c.Sealed != nil && c.Algorithm != string(certs.SM2) && c.Algorithm != string(certs.RS256)
+	return c.Sealed != nil && certs.Algorithm(c.Algorithm).Family() == ""
 }
 
 // unchecked returns the verdict on such a document. Anybody can change the name of its algorithm, so what speaks against the credential
@@ -36,9 +36,9 @@ func (j *judgement) unchecked() *Verdict {
 	return v.conclude()
 }
 
-// rsaUngranted reports whether the credential is signed with RS256, and none of the provinces may use that.
+// rsaUngranted reports whether the credential is signed with RSA, and none of the provinces may use that.
 func (j *judgement) rsaUngranted(provinces ...trust.Province) bool {
-	return j.cred.Algorithm == string(certs.RS256) && !slices.ContainsFunc(provinces, func(code trust.Province) bool {
+	return certs.Algorithm(j.cred.Algorithm).Family() == certs.RS256 && !slices.ContainsFunc(provinces, func(code trust.Province) bool {
 		entry, ok := j.view.National.Province(code)
 		return ok && entry.MayUse(certs.RS256)
 	})

@@ -2,9 +2,11 @@ package verdict_test
 
 import (
 	"crypto/x509"
+	"encoding/asn1"
 	"slices"
 	"testing"
 
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -14,6 +16,13 @@ var rsaSigners = map[int]ofdtest.Holder{} // by the size of the key
 
 // rsaSigned is a document that the police signs with RSA, under a web server's certificate that the national list has as a single signer.
 func rsaSigned(bits int, granted bool, after func(ofdtest.Files) ofdtest.Files) func(*world) {
+	return rsaSignedWith(nil, bits, granted, after)
+}
+
+var sha384, sha512 = asn1.ObjectIdentifier{2, 16, 840, 1, 101, 3, 4, 2, 2}, asn1.ObjectIdentifier{2, 16, 840, 1, 101, 3, 4, 2, 3}
+
+// rsaSignedWith uses one digest for the signature and the references. nil stands for SHA-256 and SM3.
+func rsaSignedWith(digest asn1.ObjectIdentifier, bits int, granted bool, after func(ofdtest.Files) ofdtest.Files) func(*world) {
 	return func(w *world) {
 		if rsaSigners[bits].RSA == nil {
 			rsaSigners[bits] = ofdtest.NewRSA(w.t, "registry", bits, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth)
@@ -21,7 +30,8 @@ func rsaSigned(bits int, granted bool, after func(ofdtest.Files) ofdtest.Files) 
 		by := rsaSigners[bits]
 		w.sealed(func(x *sealing) {
 			x.after = func(ofdtest.Files) ofdtest.Files {
-				files := ofdtest.Document(x.metadata...).Sign(w.t, ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: by, Time: issued}})
+				value := ofdtest.Value{Form: ofdtest.Message, Signer: by, Time: issued, Digest: digest}
+				files := ofdtest.Document(x.metadata...).Sign(w.t, ofdtest.Signing{Value: value, CheckMethod: digest.String()})
 				if after != nil {
 					return after(files)
 				}
@@ -46,6 +56,11 @@ func otherSignatureXML(f ofdtest.Files) ofdtest.Files {
 var algorithmRows = []row{
 	{"RSA, granted", rsaSigned(2048, true, nil), verdict.Valid, codes{verdict.CertificateUsageUnusual, verdict.CoverageNone}},
 	{"RSA, granted and altered", rsaSigned(2048, true, otherSignatureXML), verdict.Invalid, codes{verdict.SignatureInvalid}},
+	{"RSA with SHA-384", rsaSignedWith(sha384, 2048, true, nil), verdict.Valid, codes{verdict.CertificateUsageUnusual, verdict.CoverageNone}},
+	{"RSA with SHA-512", rsaSignedWith(sha512, 2048, true, nil), verdict.Valid, codes{verdict.CertificateUsageUnusual, verdict.CoverageNone}},
+	{"RSA with SHA-512, and another page", rsaSignedWith(sha512, 2048, true, func(f ofdtest.Files) ofdtest.Files { return f.With(ofdbuild.PageFile, []byte("<x/>")) }),
+		verdict.Invalid, codes{verdict.ContentAltered, verdict.CertificateUsageUnusual, verdict.CoverageNone}},
+	{"RSA with SHA-512, not granted", rsaSignedWith(sha512, 2048, false, nil), verdict.Indeterminate, codes{verdict.AlgorithmNotAccepted}},
 	{"RSA, not granted", rsaSigned(2048, false, nil), verdict.Indeterminate, codes{verdict.AlgorithmNotAccepted}},
 	{"RSA, granted to another province", andThen(rsaSigned(2048, false, nil), func(w *world) {
 		w.province(zhejiang).Algorithms = []string{"SM2", "RS256"}

@@ -168,7 +168,7 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 		v.report(FormatNotGranted, "format "+quote(j.neededFormat()))
 	}
 	// The anchor's own key was checked when its list was evaluated, but a carried certificate was not.
-	if !slices.Contains(s.province.Entry.Algorithms, j.cred.Algorithm) {
+	if !s.province.Entry.MayUse(certs.Algorithm(j.cred.Algorithm)) {
 		v.reportIn(StepGrant, AlgorithmNotAccepted, "algorithm "+quote(j.cred.Algorithm))
 	}
 	if j.cred.Authority != "" && j.cred.Authority != a.Authority {

@@ -46,11 +46,12 @@ var (
 	WrongPrefix        = define("wrong-prefix", StepStructure, Unread, "编码前缀不受支持", "The prefix names a format that is not supported.", showCredential)
 	BadBase45          = define("bad-base45", StepStructure, Unread, "Base45 编码错误", "The text is not base45.", scanAgain)
 	BadCompression     = define("bad-compression", StepStructure, Unread, "压缩数据错误", "The compressed data is damaged.", scanAgain)
-	BadCOSE            = define("bad-cose", StepStructure, Unread, "签名结构不符合格式", "The signed structure breaks the rules of the format.", scanAgain)
-	BadClaims          = define("bad-claims", StepStructure, Unread, "证照声明不符合格式", "The signed claims break the rules of the format.", scanAgain)
-	Malformed          = define("malformed", StepStructure, Unread, "内容不符合格式", "The content breaks the rules of its format.", scanAgain)
+	BadCOSE            = define("bad-cose", StepStructure, Unread, "签名结构不符合格式", "The signed structure breaks the rules of the format.", anotherCode)
+	BadClaims          = define("bad-claims", StepStructure, Unread, "证照声明不符合格式", "The signed claims break the rules of the format.", anotherCode)
+	Malformed          = define("malformed", StepStructure, Unread, "内容不符合格式", "The content breaks the rules of its format.", sendAgain)
+	FormNotAccepted    = define("form-not-accepted", StepStructure, Unread, "文件采用了不被接受的形式；这不等于损坏或伪造", "The file has a form that is not accepted. This does not mean that it is damaged or forged.", otherEvidence)
 	Unsigned           = define("unsigned", StepStructure, Unread, "文件没有签名或电子签章", "The file has no signature and no electronic seal.", sealedOriginal)
-	NotACredential     = define("not-a-credential", StepStructure, Unread, "不是可核验的证照文件、证照码或其图片", "This is not an OFD or PDF file, the text of a code, or an image of a code.", showCredential)
+	NotACredential     = define("not-a-credential", StepStructure, Unread, "不是可核验的证照文件、证照码或其图片", "This is not an OFD or PDF file, the text of a code, or an image of a code.", unpackOrAsk)
 	IsAReceipt         = define("is-a-receipt", StepStructure, Unread, "这是回执，不是证照", "This is a receipt, not a credential.", notForReceipt)
 	NoCode             = define("no-code", StepStructure, Unread, "图片中没有能识读的二维码", "No QR code can be read in the image.", photographAgain)
 	SeveralCodes       = define("several-codes", StepStructure, Unread, "图片中有多个二维码", "The image shows more than one QR code.", oneCode)
@@ -65,7 +66,7 @@ var (
 var (
 	ChangedAfterSealing = define("changed-after-sealing", StepStructure, Unknown, "文件在签章之后有改动，签章不涵盖改动的部分", "The file was changed after it was sealed; the seal does not cover the change.", sealedVersion)
 	FileRewritten       = define("file-rewritten", StepStructure, Unknown, "文件经软件另存，签章已无法核验", "The file was saved anew by some program, so its seal can no longer be checked.", asIssued)
-	FileEncrypted       = define("file-encrypted", StepStructure, Unread, "文件已加密，无法读取", "The file is encrypted and cannot be read.", unencrypted)
+	FileEncrypted       = define("file-encrypted", StepStructure, Unread, "文件已加密，读不到其中的签名", "The file is encrypted, and no signature can be read in it.", unencrypted)
 )
 
 // The codes of step 2, signature.

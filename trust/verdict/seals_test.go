@@ -226,7 +226,7 @@ var sealRows = []row{
 			x.signing.Cover = func(n string) bool { return n != "OFD.xml" && n != "Doc_0/Signs/Signatures.xml" }
 		})
 	}, verdict.Indeterminate, codes{verdict.ContentNotCovered, verdict.CoverageNone}},
-	{"check method with a key", func(w *world) { w.sealed(func(x *sealing) { x.signing.CheckMethod = "1.2.156.10197.1.401.2" }) },
+	{"check method SHA-1", func(w *world) { w.sealed(func(x *sealing) { x.signing.CheckMethod = "SHA1" }) },
 		verdict.Indeterminate, codes{verdict.ContentNotCovered, verdict.ContentUndecided, verdict.CoverageNone}},
 	{"no metadata", func(w *world) { w.sealed(func(x *sealing) { x.metadata = nil }) }, verdict.Indeterminate, codes{verdict.TypeNotGranted, verdict.CoverageNone}},
 	{"seal forged", func(w *world) { w.sealed(func(x *sealing) { x.seal.Forge = true }) }, verdict.Invalid, codes{verdict.SealInvalid, verdict.CoverageNone}},

@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// Unreadable returns the verdict for err, an error of a format's parser or of the budget. Only step 1 is reported. A defect of the
+// Unreadable returns the verdict for err, an error of a format's parser or of the budget. No later step runs. A defect of the
 // input yields NotRead, never Invalid; any other error yields Indeterminate. view may be nil. If it requires a newer format version,
 // the verdict reports that instead, because the input may be valid in that version. A province's own code is recognized, and Indeterminate.
 func Unreadable(view *registry.View, err error, in Input) *Verdict {
@@ -23,6 +23,9 @@ func Unreadable(view *registry.View, err error, in Input) *Verdict {
 	}
 	v := newVerdict(in)
 	code, detail := structureCode(err)
+	if reasons[code].Step != StepStructure {
+		v.pass(StepStructure)
+	}
 	v.report(code, detail)
 	return v.conclude()
 }
@@ -38,6 +41,12 @@ func structureCode(err error) (code Code, detail string) {
 			code = Malformed
 		}
 		return code, coded.Detail
+	}
+	if form, ok := errors.AsType[credential.UnacceptedForm](err); ok {
+		if form == credential.ErrBareRSA {
+			return AlgorithmNotAccepted, string(form)
+		}
+		return FormNotAccepted, string(form)
 	}
 	if refusal, ok := trust.AsRefusal(err); ok {
 		if refusal.Code == trust.TooLarge {

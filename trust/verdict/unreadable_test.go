@@ -42,6 +42,8 @@ var unreadableRows = []struct {
 	{"a file without a signature", fmt.Errorf("reading: %w", credential.ErrUnsigned), verdict.NotRead, verdict.Unsigned},
 	{"a PDF that was saved anew", credential.ErrRewritten, verdict.Indeterminate, verdict.FileRewritten},
 	{"an encrypted PDF", credential.ErrEncrypted, verdict.NotRead, verdict.FileEncrypted},
+	{"a bare RSA signature", credential.ErrBareRSA, verdict.Indeterminate, verdict.AlgorithmNotAccepted},
+	{"another known form", fmt.Errorf("reading: %w", credential.UnacceptedForm("x")), verdict.NotRead, verdict.FormNotAccepted},
 	{"a file of another kind", credential.ErrUnknown, verdict.NotRead, verdict.NotACredential},
 	{"a PDF", fmt.Errorf("reading: %w", credential.NotCredential("a PDF document")), verdict.NotRead, verdict.NotACredential},
 	{"a picture that no reader reads", credential.UnsupportedImage("HEIC"), verdict.NotRead, verdict.PictureFormat},
@@ -50,6 +52,16 @@ var unreadableRows = []struct {
 	{"nobody waits any more", budget.ErrEnded, verdict.Indeterminate, verdict.TooCostly},
 	{"any other error", errors.New("disk"), verdict.Indeterminate, verdict.ReadingFailed},
 	{"no error", nil, verdict.Indeterminate, verdict.ReadingFailed},
+}
+
+// Scanning again helps only if a scanner or a keyboard may have lost characters.
+func TestOnlyDamagedScansAreRepeated(t *testing.T) {
+	for _, r := range verdict.Table() {
+		again := strings.Contains(r.Advice.EN, "Scan the code again") || strings.Contains(r.Advice.ZH, "重新扫描")
+		if r.Step == verdict.StepStructure && again != (r.Code == verdict.BadBase45 || r.Code == verdict.BadCompression) {
+			t.Errorf("the advice of %s is %q", r.Code, r.Advice.EN)
+		}
+	}
 }
 
 func TestUnreadable(t *testing.T) {

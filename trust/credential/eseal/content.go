@@ -6,6 +6,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/digests"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
@@ -14,13 +15,13 @@ type Content struct {
 	parts  [][]byte
 	size   int
 	budget *budget.Budget
-	sums   map[string][]byte // by the OID of the algorithm
+	sums   map[digests.Algorithm][]byte
 }
 
 // NewContent returns the concatenation of parts without copying them. Hashing is charged to b. Once b is exhausted no digest matches,
 // so callers must check b before they believe a mismatch.
 func NewContent(b *budget.Budget, parts ...[]byte) *Content {
-	c := &Content{parts: parts, budget: b, sums: make(map[string][]byte, 1)}
+	c := &Content{parts: parts, budget: b, sums: make(map[digests.Algorithm][]byte, 1)}
 	for _, part := range parts {
 		c.size += len(part)
 	}
@@ -28,32 +29,28 @@ func NewContent(b *budget.Budget, parts ...[]byte) *Content {
 }
 
 // SetSM3 supplies the SM3 of the content, if the caller has it already.
-func (c *Content) SetSM3(sum trust.Digest) { c.sums[oidSM3] = sum[:] }
+func (c *Content) SetSM3(sum trust.Digest) { c.sums[digests.SM3] = sum[:] }
 
 // SM3 returns the SM3 of the content, or zero if the budget is exhausted.
 func (c *Content) SM3() (sum trust.Digest) {
-	copy(sum[:], c.sum(oidSM3))
+	copy(sum[:], c.sum(digests.SM3))
 	return sum
 }
 
-// sum returns the digest under the algorithm with this OID. It is nil for an unknown algorithm or an exhausted budget.
-func (c *Content) sum(oid string) []byte {
-	if c.sums[oid] == nil && digests[oid] != nil && c.budget.Take(c.size, budget.Byte) == nil {
-		h := digests[oid]()
-		for _, part := range c.parts {
-			h.Write(part)
-		}
-		c.sums[oid] = h.Sum(nil)
+// sum returns a digest. It is nil for an algorithm that is not accepted, or an exhausted budget.
+func (c *Content) sum(a digests.Algorithm) []byte {
+	if c.sums[a] == nil && a.Accepted() && c.budget.Take(c.size, budget.Byte) == nil {
+		c.sums[a] = a.Sum(c.parts...)
 	}
-	return c.sums[oid]
+	return c.sums[a]
 }
 
 // hasDigest reports whether want is the digest of the content. An SM3 may begin with the Z of signer, as SM2 itself hashes a message.
-func (c *Content) hasDigest(oid string, want []byte, signer *certs.Certificate) bool {
-	if len(want) != trust.HashSize { // that of both algorithms
+func (c *Content) hasDigest(a digests.Algorithm, want []byte, signer *certs.Certificate) bool {
+	if !a.Accepted() || len(want) != a.Size() {
 		return false
 	}
-	return bytes.Equal(c.sum(oid), want) || oid == oidSM3 && signer != nil && signer.SM2Key() != nil && c.hasSumAfter(signer.SM2Key().Z(), want)
+	return bytes.Equal(c.sum(a), want) || a == digests.SM3 && signer != nil && signer.SM2Key() != nil && c.hasSumAfter(signer.SM2Key().Z(), want)
 }
 
 // hasSumAfter reports whether want is SM3(z ‖ content).

@@ -6,7 +6,9 @@ import (
 	"golang.org/x/crypto/cryptobyte/asn1"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/digests"
 )
 
 const (
@@ -37,8 +39,9 @@ type Message struct {
 	keyID       []byte // the signer's subjectKeyIdentifier, if Issuer is nil
 	timeStamp   []byte // an unsigned attribute; nil if absent
 
-	digestAlgorithm, algorithm string
-	value                      []byte
+	digestAlgorithm digests.Algorithm
+	algorithm       string // OID
+	value           []byte
 }
 
 // ParseMessage parses a ContentInfo with SignedData. It accepts the content types of GB/T 35275 and PKCS #7.
@@ -63,7 +66,9 @@ func readMessage(r reader) *Message {
 	data.optional(tag(1), "crls")
 	signers := data.enter(asn1.SET, "signerInfos")
 	data.end("SignedData")
-	if n := signers.count(); n != 1 {
+	if n := signers.count(); n > 1 {
+		r.fail(credential.UnacceptedForm("a signed message with several signers"))
+	} else if n != 1 {
 		r.malformed("signerInfos: %d signers, want 1", n)
 	}
 	m.readSigner(signers.sequence("SignerInfo"))
@@ -225,7 +230,7 @@ func (m *Message) checkContent(c *Content, signer *certs.Certificate) error {
 func (m *Message) signed(c *Content) Signed {
 	b := Signed{algorithm: m.algorithm, digest: m.digestAlgorithm, value: m.value}
 	if len(m.Content) == sha1Size { // adbe.pkcs7.sha1: whatever signs it, only SHA-1 ties it to the document
-		b.digest = oidSHA1
+		b.digest = digests.SHA1
 	}
 	switch {
 	case m.attributes != nil:

@@ -2,11 +2,11 @@ package eseal
 
 import (
 	"bytes"
-	"strings"
 
 	"golang.org/x/crypto/cryptobyte/asn1"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/digests"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/encoding/der"
 )
@@ -171,13 +171,10 @@ func (s *Seal) Allows(certificate []byte) (allowed, known bool) {
 	}
 	digest := sm3.Sum(certificate)
 	for _, d := range s.SignerDigests {
-		switch strings.ToUpper(strings.TrimSpace(d.Algorithm)) {
-		case "SM3", "1.2.156.10197.1.401", "1.2.156.10197.1.401.1":
-			if bytes.Equal(d.Value, digest[:]) {
-				return true, true
-			}
-		default:
+		if digests.Named(d.Algorithm) != digests.SM3 {
 			known = false
+		} else if bytes.Equal(d.Value, digest[:]) {
+			return true, true
 		}
 	}
 	return false, known

@@ -7,19 +7,20 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/digests"
 )
 
 // A TimeStamp is a time-stamp token (RFC 3161; GM/T 0033 with SM3 and SM2), in which a third party attests that a value existed.
 type TimeStamp struct {
 	Time trust.Time // genTime
 
-	imprint []byte // digest of the stamped value
-	digest  string // its algorithm
+	imprint []byte            // digest of the stamped value
+	digest  digests.Algorithm // its algorithm
 	token   *Message
 }
 
 // ParseTimeStamp parses a token or a TimeStampResp that contains one. It is strict: genTime must have a zone and the imprint must be an
-// SM3 or SHA-256 digest. The signed content type must be TSTInfo, so that no other signed message can pass as a time stamp.
+// SM3 or SHA-2 digest. The signed content type must be TSTInfo, so that no other signed message can pass as a time stamp.
 func ParseTimeStamp(der []byte) (*TimeStamp, error) {
 	s, imprint, r := readToken(der)
 	switch m := s.token; {
@@ -27,7 +28,7 @@ func ParseTimeStamp(der []byte) (*TimeStamp, error) {
 		return nil, r.err
 	case m.attributes == nil || m.contentType != oidTSTInfo:
 		r.malformed("time stamp: the signed content type is not TSTInfo")
-	case digests[m.digestAlgorithm] == nil:
+	case !m.digestAlgorithm.Accepted():
 		r.fail(ErrAlgorithm)
 	case !NewContent(nil, m.Content).hasDigest(m.digestAlgorithm, m.digest, nil):
 		r.malformed("time stamp: messageDigest does not match the content")
@@ -37,8 +38,10 @@ func ParseTimeStamp(der []byte) (*TimeStamp, error) {
 	s.digest = imprint.digestAlgorithm("messageImprint algorithm")
 	s.imprint = imprint.octets("hashedMessage")
 	imprint.end("messageImprint")
-	if digests[s.digest] == nil || len(s.imprint) != trust.HashSize {
-		r.malformed("messageImprint, want an SM3 or SHA-256 digest")
+	if !s.digest.Accepted() {
+		r.fail(ErrAlgorithm)
+	} else if len(s.imprint) != s.digest.Size() {
+		r.malformed("messageImprint of %d bytes, want %d", len(s.imprint), s.digest.Size())
 	}
 	for _, t := range []asn1.Tag{asn1.SEQUENCE, asn1.BOOLEAN, asn1.INTEGER, tag(0), tag(1)} { // accuracy, ordering, nonce, tsa, extensions
 		r.optional(t, "TSTInfo after genTime")

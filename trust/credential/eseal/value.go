@@ -3,9 +3,12 @@ package eseal
 import (
 	"bytes"
 
+	"golang.org/x/crypto/cryptobyte"
 	"golang.org/x/crypto/cryptobyte/asn1"
 
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/digests"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
@@ -17,7 +20,7 @@ type Value struct {
 }
 
 // ParseValue parses a signed value. The first inner element determines the form: an OID (GB/T 35275), an INTEGER (a bare SM2
-// signature) or a SEQUENCE (a signature with a seal).
+// signature) or a SEQUENCE (a signature with a seal). The error is a *MalformedError, a credential.UnacceptedForm, or wraps ErrTooLarge.
 func ParseValue(data []byte) (*Value, error) {
 	open := within(data, MaxSize, "signed value").open
 	if e, _ := readBER(data); bytes.HasPrefix(e.content, []byte{byte(asn1.OBJECT_IDENTIFIER)}) {
@@ -28,6 +31,8 @@ func ParseValue(data []byte) (*Value, error) {
 	switch {
 	case r.err != nil && len(data) == sm2sig.RawSize:
 		return &Value{Bare: data}, nil
+	case isBareRSA(data):
+		return nil, credential.ErrBareRSA
 	case r.peek(asn1.OBJECT_IDENTIFIER):
 		v.Message = readMessage(r)
 	case r.peek(asn1.INTEGER):
@@ -41,6 +46,12 @@ func ParseValue(data []byte) (*Value, error) {
 		r.malformed("signed value: not a sealed signature, a signed message or an SM2 signature")
 	}
 	return result(v, r)
+}
+
+// isBareRSA reports whether data is one OCTET STRING as long as an RSA key of 512 bits or more (ISO 32000-1, 12.8.3.2).
+func isBareRSA(data cryptobyte.String) bool {
+	var value cryptobyte.String
+	return data.ReadASN1(&value, asn1.OCTET_STRING) && data.Empty() && len(value) >= 64
 }
 
 // Signed returns the signature with the exact bytes that it signs. It vouches for c only if CheckContent accepts c.
@@ -61,7 +72,7 @@ func (v *Value) CheckContent(c *Content, signer *certs.Certificate) error {
 	switch {
 	case v.Message != nil:
 		return v.Message.checkContent(c, signer)
-	case v.Sealed == nil || c.hasDigest(oidSM3, v.Sealed.DataHash, signer):
+	case v.Sealed == nil || c.hasDigest(digests.SM3, v.Sealed.DataHash, signer):
 		return nil
 	case v.Sealed.signed.accepted() == "":
 		return ErrAlgorithm

@@ -171,7 +171,7 @@ func (e *entry) fill(h *header, file []byte) error {
 		}
 		if k = sharedCache.find(e.key, func(k *cachedFile) bool { return bytes.Equal(k.data, data) }); k == nil { // compressors differ
 			e.data = data
-			if h.method == deflated && !h.checksum {
+			if h.method == deflated && !h.tail {
 				e.compressed = compressed
 			}
 			return nil

@@ -37,7 +37,7 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	}
 	chosen := r.issuer(p)
 	if chosen < 0 {
-		return nil, malformed("the file has no readable signature: %v", r.signatures[0].Unusable())
+		return nil, r.signatures[0].refusal()
 	}
 	s := &r.signatures[chosen].Signature
 	c := s.Credential(Format)

@@ -112,7 +112,7 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 		if err := e.fill(h, file); err != nil {
 			return nil, err
 		}
-		if h.checksum && len(p.defects) == 0 {
+		if h.tail && len(p.defects) == 0 {
 			p.defects = append(p.defects, "zip-checksum")
 		}
 	}

@@ -2,12 +2,13 @@ package ofd
 
 import (
 	"bytes"
-	"slices"
-	"strings"
+	"errors"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
+	"github.com/hutong-project/hutong/trust/crypto/digests"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
@@ -28,7 +29,7 @@ type signatureXML struct {
 
 // references is the result of comparing the digests in a Signature.xml with the files. The zero value means they were not compared.
 type references struct {
-	compared         bool
+	method           digests.Algorithm
 	covered, altered map[string]bool
 	missing          int // unresolved references
 }
@@ -64,6 +65,18 @@ func (p *Package) signedValue(of *parts, file string) *signedValue {
 	return v
 }
 
+// refusal returns the error for a file whose first signature is j, and whose signatures are all unusable.
+func (j *verification) refusal() error {
+	why := j.Unusable()
+	if j.value != nil && j.value.err != nil {
+		why = j.value.err
+	}
+	if errors.As(why, new(credential.UnacceptedForm)) {
+		return why
+	}
+	return malformed("the file has no readable signature: %v", j.Unusable())
+}
+
 // digest returns the SM3 of a file and stores it for later calls. It may only be called from within read.
 func (p *Package) digest(file string) trust.Digest {
 	e := &p.entries[p.byPath[file]]
@@ -73,16 +86,24 @@ func (p *Package) digest(file string) trust.Digest {
 	return e.digest
 }
 
-// sm3Names lists the CheckMethod values that mean SM3.
-var sm3Names = []string{"SM3", "1.2.156.10197.1.401", "1.2.156.10197.1.401.1"}
+// hasDigest reports whether want is the digest of a file. It is false if the budget is exhausted.
+func (p *Package) hasDigest(file string, method digests.Algorithm, want []byte) bool {
+	if method == digests.SM3 {
+		digest := p.digest(file)
+		return bytes.Equal(want, digest[:])
+	}
+	data, _ := p.File(file)
+	return p.budget.Take(len(data), budget.Byte) == nil && bytes.Equal(want, method.Sum(data))
+}
 
 // compare checks the digests of the files that a Signature.xml references. A reference always starts at the package root. Otherwise a
 // file could be moved to where this package finds it and a viewer does not.
 func (p *Package) compare(info *signedInfo) (r references) {
-	if !slices.Contains(sm3Names, strings.ToUpper(strings.TrimSpace(info.checkMethod))) {
+	method := digests.Named(info.checkMethod)
+	if !method.Accepted() {
 		return r
 	}
-	r = references{compared: true, covered: make(map[string]bool), altered: make(map[string]bool)}
+	r = references{method: method, covered: make(map[string]bool), altered: make(map[string]bool)}
 	for _, named := range info.references {
 		if p.budget.Take(1, budget.Element) != nil {
 			return r
@@ -92,8 +113,7 @@ func (p *Package) compare(info *signedInfo) (r references) {
 			r.missing++
 			continue
 		}
-		digest := p.digest(file)
-		if want, ok := decodeValue(named.value); ok && bytes.Equal(want, digest[:]) {
+		if want, ok := decodeValue(named.value); ok && p.hasDigest(file, method, want) {
 			r.covered[file] = true
 		} else {
 			r.altered[file] = true

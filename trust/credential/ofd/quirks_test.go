@@ -48,7 +48,7 @@ func TestBitStrings(t *testing.T) {
 	}
 }
 
-// A trailing zlib checksum passes with a defect. Other trailing bytes, and checksums that look like zip records, are rejected.
+// A checksum or padding after a deflate stream passes with a defect. Longer data, and bytes that look like zip records, are rejected.
 func TestChecksums(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	files := ofdtest.Document("ZZBH", "1").Sign(t, ofdtest.Signing{Value: value(t, a, ofdtest.V4)})
@@ -60,10 +60,12 @@ func TestChecksums(t *testing.T) {
 	if err != nil || !slices.Contains(c.Defects, credential.Defect{Code: "ofd", Detail: "zip-checksum"}) {
 		t.Errorf("Read = %+v, %v, want the defect zip-checksum", c, err)
 	}
-	last := bytes.Index(good, []byte("PK\x01\x02")) - 1
-	good[last]++
-	if _, err := ofd.Open(good, nil); err == nil {
-		t.Error("Open passed an entry behind whose data other bytes stand")
+	for more, want := range map[string]bool{
+		"\x00\x00": true, "size": true, string(make([]byte, 500)): true, "<p>a page of its own</p>": false, "PK\x03\x04": false, "PK\x07\x08": false,
+	} {
+		if _, err := ofd.Open(files.ZipWithChecksums(t, []byte(more)...), nil); (err == nil) != want {
+			t.Errorf("Open with %.30q after each checksum = %v, want it accepted: %v", more, err, want)
+		}
 	}
 	if _, err := ofd.Open(files.With("a", withSum(binary.BigEndian.Uint32([]byte("PK\x03\x04")))).ZipWithChecksums(t), nil); err == nil {
 		t.Error("Open passed a checksum that begins an entry")

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/digests"
 )
 
 // laterSignatures summarizes the intact signatures that follow the current one in the lists.
@@ -27,8 +29,8 @@ func (l *laterSignatures) add(j *verification) {
 // setReferences copies the result of the reference check into the report.
 func (j *verification) setReferences() {
 	r := &j.xml.references
-	if !r.compared {
-		// The method is missing, broken (MD5, SHA-1) or needs an unknown key (HMAC).
+	withRSA := j.Signer != nil && j.Signer.Can(certs.RS256) // so SHA-2 counts only under the grant of RSA
+	if r.method != digests.SM3 && !(r.method.Accepted() && withRSA) {
 		j.Record(sealcheck.StepReferences, sealcheck.Unknown, sealcheck.CodeCheckMethod, "check method "+quote(j.xml.info.checkMethod)+", want SM3")
 		return
 	}

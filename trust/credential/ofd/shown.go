@@ -42,6 +42,9 @@ func Signed(c *credential.Credential) (*Shown, error) {
 	if !ok {
 		return nil, ErrOtherFormat
 	}
+	if c.Unchecked {
+		return nil, trust.Refuse(trust.BadSignature, "the file is signed with an algorithm that is not accepted, so it was not checked")
+	}
 	r, err := x.p.Verify(sealcheck.Untrusted())
 	if err != nil {
 		return nil, err

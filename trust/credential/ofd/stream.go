@@ -37,7 +37,7 @@ func (h *header) readLocal(before []byte, b *budget.Budget) error {
 	case otherPath(extras, h.name):
 		return malformed("the entry %.64q has another path in its extra fields", h.name)
 	case flags&(flagEncrypted|flagStrong|flagMasked) != 0:
-		return malformed("an encrypted zip entry")
+		return errEncrypted
 	}
 	// The CRC is not compared. A wrong CRC can make a reader reject the entry, but cannot change its content.
 	compressed, uncompressed := u32(local[18:]), u32(local[22:])
@@ -68,6 +68,18 @@ func (h *header) checkRecords(before []byte) error {
 	return nil
 }
 
+// maxTail limits the bytes after a deflate stream, apart from zeros at their end. The trailer of zlib has 4, and that of gzip 8.
+const maxTail = 16
+
+// harmlessTail reports whether the last n bytes of the entry, which follow its deflate stream, may be ignored. Some vendors leave a
+// checksum or padding there. A streaming reader takes these bytes for the descriptor or the next header, and so loses its place. No record
+// may therefore start in them, and no entry in the real descriptor.
+func (h *header) harmlessTail(file []byte, n int) bool {
+	const overlap = len("PK\x03\x04") - 1 // the central directory follows, so the file has these bytes
+	return len(bytes.TrimRight(file[h.end-n:h.end], "\x00")) <= maxTail && !containsRecord(file[h.end-n:h.end+overlap]) &&
+		!bytes.Contains(file[h.end:h.next+overlap], []byte("PK\x03\x04"))
+}
+
 func containsRecord(data []byte) bool {
 	return slices.ContainsFunc(records, func(r string) bool { return bytes.Contains(data, []byte(r)) })
 }
@@ -88,7 +100,7 @@ func checkExtents(before []byte, headers []header) error {
 		if after := before[h.end:next]; (len(after) > 0 || h.hasDescriptor) && !h.isDescriptor(after) {
 			return malformed("the entry %.64q is followed by %d bytes that are not its data descriptor", h.name, len(after))
 		}
-		next = h.offset
+		h.next, next = next, h.offset
 	}
 	if next != 0 {
 		return malformed("%d bytes before the first entry", next)

@@ -88,6 +88,7 @@ func TestVariants(t *testing.T) {
 			return bytes.ReplaceAll(b, []byte("</ofd:CheckValue>"), []byte("\r\n</ofd:CheckValue>"))
 		}},
 		{name: "CheckMethod SM3 without a key", xml: xml("1.2.156.10197.1.401", "1.2.156.10197.1.401.1")},
+		{name: "CheckMethod SM3 under the OID for a key", xml: xml("1.2.156.10197.1.401", "1.2.156.10197.1.401.2")},
 		{name: "CheckMethod in small letters", xml: xml("1.2.156.10197.1.401", "sm3")},
 		{name: "time in digits, without a zone", xml: xml("20241231160000Z", "20250101000000")},
 		{name: "a mark of byte order", xml: func(b []byte) []byte { return append([]byte("\xef\xbb\xbf"), b...) }},

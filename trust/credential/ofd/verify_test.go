@@ -186,7 +186,7 @@ func TestFlow(t *testing.T) {
 		{name: "vendor file beside the signature", s: with(nothing), after: func(f ofdtest.Files) ofdtest.Files {
 			return f.With("Doc_0/Signs/Sign_0/signFilePaths.dat", []byte("x"))
 		}, step: sealcheck.StepCoverage, want: sealcheck.Passed},
-		{name: "HMAC check method", s: ofdtest.Signing{Value: v4, CheckMethod: "1.2.156.10197.1.401.2"}, step: sealcheck.StepReferences, want: sealcheck.Unknown, code: sealcheck.CodeCheckMethod},
+		{name: "SHA-256 references under SM2", s: ofdtest.Signing{Value: v4, CheckMethod: "SHA-256"}, step: sealcheck.StepReferences, want: sealcheck.Unknown, code: sealcheck.CodeCheckMethod},
 		{name: "MD5 check method", s: ofdtest.Signing{Value: v4, CheckMethod: "MD5"}, step: sealcheck.StepReferences, want: sealcheck.Unknown, code: sealcheck.CodeCheckMethod},
 		{name: "other data hash", s: with(func(v *ofdtest.Value) { v.DataHash = make([]byte, 32) }), step: sealcheck.StepContent, want: sealcheck.Failed, code: sealcheck.CodeContentDiffers},
 		{name: "short data hash", s: with(func(v *ofdtest.Value) { v.DataHash = []byte{} }), step: sealcheck.StepContent, want: sealcheck.Failed, code: sealcheck.CodeContentDiffers},

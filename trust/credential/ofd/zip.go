@@ -3,7 +3,6 @@ package ofd
 import (
 	"bytes"
 	"encoding/binary"
-	"hash/adler32"
 	"hash/crc32"
 	"io"
 	"sync"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
@@ -38,6 +38,11 @@ const (
 	flagMasked     = 1 << 13
 )
 
+// ErrMethod is returned for a zip compression method other than stored and deflated.
+const ErrMethod = credential.UnacceptedForm("a zip compression method other than stored and deflated")
+
+const errEncrypted = credential.UnacceptedForm("an encrypted zip entry")
+
 // deflateRatio is the maximum compression ratio that deflate can achieve.
 const deflateRatio = 1032
 
@@ -49,10 +54,10 @@ type header struct {
 	compressed, uncompressed uint32
 	crc                      uint32
 	offset, begin            int  // of the local header, and of the data
-	end                      int  // after the data
+	end, next                int  // after the data, and after its descriptor
 	hasDescriptor            bool // the local header says that a data descriptor follows
 	endUnknown               bool // a streaming reader must guess where the data ends
-	checksum                 bool // the data ends with a zlib checksum; set by decompress
+	tail                     bool // bytes follow the deflate stream; set by decompress
 }
 
 // readDirectory reads the central directory and checks the local headers against it.
@@ -210,24 +215,15 @@ func readEntry(rest []byte) (h header, length int, err error) {
 	case !sound:
 		return h, 0, malformed("a damaged zip64 entry, or one above 4 GiB")
 	case u16(rest[8:])&(flagEncrypted|flagStrong|flagMasked) != 0:
-		return h, 0, malformed("an encrypted zip entry")
+		return h, 0, errEncrypted
 	case h.method != stored && h.method != deflated:
-		return h, 0, malformed("compression method %d, want stored or deflated", h.method)
+		return h, 0, ErrMethod
 	case h.method == stored && h.compressed != h.uncompressed:
 		return h, 0, malformed("a stored entry with two sizes")
 	case u16(rest[34:]) != 0:
 		return h, 0, malformed("an entry on another disk")
 	}
 	return h, length, nil
-}
-
-const checksumSize = 4
-
-// endsInChecksum reports whether the compressed entry ends with the zlib checksum (RFC 1950), which some vendors leave in. No zip
-// record may start in those bytes, because a streaming reader would find it.
-func (h *header) endsInChecksum(file, data []byte) bool {
-	at := h.end - checksumSize
-	return binary.BigEndian.Uint32(file[at:]) == adler32.Checksum(data) && !containsRecord(file[at:min(h.end+3, len(file))])
 }
 
 // inflaters pools flate readers, which need about 40 KiB each. A custom in-memory inflater would make a verdict on a large font 10%
@@ -254,8 +250,8 @@ func (h *header) decompress(file []byte) (data []byte, err error) {
 		}
 		var more [1]byte
 		n, err := r.Read(more[:])
-		h.checksum = source.Len() == checksumSize && h.endsInChecksum(file, data)
-		if n != 0 || err != io.EOF || source.Len() != 0 && !h.checksum {
+		h.tail = source.Len() > 0
+		if n != 0 || err != io.EOF || h.tail && !h.harmlessTail(file, source.Len()) {
 			return nil, malformed("the entry %.64q does not have its declared size", h.name)
 		}
 	}

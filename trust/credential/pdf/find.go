@@ -13,7 +13,7 @@ import (
 type signature struct {
 	span
 	value  []byte         // /Contents, with its padding
-	stated trust.Time     // /M; 0 if absent or unreadable
+	stated trust.Time     // /M; 0 if absent, unreadable or encrypted
 	fields objects.Object // /HutongCopy as written, or nil
 }
 
@@ -133,10 +133,14 @@ func (w *walk) field(f field) {
 	case w.has(s):
 	case len(w.framed) == maxRanges:
 		w.fault = errTooManyRanges
+	case w.encrypted(): // its date and its fields are ciphertext
+		w.framed = append(w.framed, signature{span: s, value: value.Value})
 	default:
 		w.framed = append(w.framed, signature{s, value.Value, parseDate(as[objects.String](w, d.Get("M")).Value), d.Get(CopyName)})
 	}
 }
+
+func (w *walk) encrypted() bool { return w.f != nil && w.f.Encrypted() }
 
 func (w *walk) has(s span) bool {
 	return slices.ContainsFunc(w.framed, func(found signature) bool { return found.span == s })

@@ -11,7 +11,6 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/eseal"
-	"github.com/hutong-project/hutong/trust/credential/pdf/objects"
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
@@ -79,6 +78,9 @@ func (r *reader) read() (*credential.Credential, error) {
 		return nil, r.whyNone(w, declared)
 	}
 	c, err := r.credential(w.framed)
+	if _, damaged := err.(*trust.Refusal); damaged && w.encrypted() {
+		return nil, credential.ErrEncrypted // the value, or the fields of a copy, may be ciphertext
+	}
 	if err == nil && w.unframed > 0 && c.File.Sealed == len(r.file) {
 		return nil, credential.ErrRewritten // somebody signed a file whose earlier signature was broken already
 	}
@@ -91,7 +93,7 @@ func (r *reader) whyNone(w *walk, declared []declaration) error {
 	lacksLineEnd := func(d declaration) bool { return beyond(d) && d.delimited(r.file) && d.end-len(r.file) <= len("\r\n") }
 	displaced := func(d declaration) bool { return !d.delimited(r.file) || d.end != len(r.file) }
 	switch {
-	case errors.Is(w.damage, objects.ErrEncrypted):
+	case w.encrypted():
 		return credential.ErrEncrypted
 	case !endsWithMarker(r.file) && slices.ContainsFunc(declared, beyond), slices.ContainsFunc(declared, lacksLineEnd):
 		return trust.Refuse(trust.Malformed, "the PDF is cut short: its signature covers more bytes than it has")
@@ -113,6 +115,8 @@ func (r *reader) credential(framed []signature) (*credential.Credential, error) 
 			err = read.Unusable()
 		}
 		switch {
+		case i == 0 && errors.As(err, new(credential.UnacceptedForm)):
+			return nil, err
 		case err != nil && i == 0:
 			return nil, trust.Refuse(trust.Malformed, "the signature of the PDF: %v", err)
 		case err != nil:

@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/encoding/der"
 )
 
 type objects = pdfbuild.Objects
@@ -95,6 +96,7 @@ func TestReadRejects(t *testing.T) {
 		"two ranges in one dictionary":        {seal(plain, pdfbuild.Signature{Entries: "/ByteRange[0 1 2 3]"}).Data, "repeats a key"},
 		"cut short":                           {good[:len(good)-40], "cut short"},
 		"a value that is no signature":        {pdftest.Replace(good, func([]byte) []byte { return []byte{0x30, 1, 5} }), "the signature of the PDF"},
+		"a bare RSA value":                    {pdftest.Replace(good, func([]byte) []byte { return der.Octets(make([]byte, 128)) }), "not accepted: a bare RSA"},
 		"encrypted":                           {bytes.Replace(plain.Data, []byte("/Root"), []byte("/Encrypt<<>>/Root"), 1), "encrypted"},
 		"too large":                           {make([]byte, pdf.MaxFile+1), "want at most"},
 	} {
@@ -160,6 +162,32 @@ func TestSigningTime(t *testing.T) {
 		}
 		if c, err := read(f.Data); err != nil || c.Issued != want {
 			t.Errorf("/M(%s): Read = %+v, %v, want the time %s", written, c, err, want)
+		}
+	}
+}
+
+// The range and the value of an encrypted file are plain. Its other strings and its object streams are not.
+func TestEncrypted(t *testing.T) {
+	by := ofdtest.Root(t, "signer")
+	encrypted := func(layout pdfbuild.Layout, v ofdtest.Value) []byte {
+		f := pdfbuild.New(pdfbuild.Page{Layout: layout})
+		at := bytes.LastIndex(f.Data, []byte("/Root"))
+		f.Data = slices.Concat(f.Data[:at], []byte("/Encrypt<<>>"), f.Data[at:])
+		return pdftest.Seal(t, f, pdftest.Signing{Value: v}).Data
+	}
+	for attributes, want := range map[bool]trust.Time{true: ofdtest.Signed, false: 0} { // without them, only /M has a time
+		c, err := read(encrypted(pdfbuild.Table, ofdtest.Value{Form: ofdtest.Message, Signer: by, Attributes: attributes}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, intact := c.Sealed.Parties(nil); !intact || c.Issued != want || c.File.Sealed != c.File.Size {
+			t.Errorf("intact %v, issued %s, %+v, want the whole file sealed at %s", intact, c.Issued, c.File, want)
+		}
+	}
+	asCopy := ofdtest.Value{Form: ofdtest.V4, Signer: by, Seal: ofdtest.Seal{Version: 4, Maker: by}.Make(t), Property: pdf.CopyName}
+	for name, file := range map[string][]byte{"object streams": encrypted(pdfbuild.Streams, ofdtest.Value{Signer: by}), "a copy": encrypted(pdfbuild.Table, asCopy)} {
+		if _, err := read(file); !errors.Is(err, credential.ErrEncrypted) {
+			t.Errorf("%s: Read = %v, want %v", name, err, credential.ErrEncrypted)
 		}
 	}
 }

@@ -83,9 +83,9 @@ const stamperConfig = `[tsa]
 default_tsa = t
 [t]
 serial = serial
-signer_digest = sha256
+signer_digest = sha384
 default_policy = 1.2.3
-digests = sha1, sha256, sm3
+digests = sha1, sha256, sha512, sm3
 `
 
 func TestOpenSSLSigns(t *testing.T) {
@@ -96,21 +96,24 @@ func TestOpenSSLSigns(t *testing.T) {
 	w.write("sha1", w.run("dgst -sha1 -binary document"))
 	const long = "-signer long.pem -inkey long.key -md sha256 "
 	for options, want := range map[string]sealcheck.Outcome{
-		long + "-in document":                                       sealcheck.Passed,
-		long + "-in document -noattr":                               sealcheck.Passed,
-		long + "-in document -keyid -certfile short.pem":            sealcheck.Passed,
-		long + "-in document -nodetach -stream":                     sealcheck.Passed, // BER
-		long + "-in sha256 -nodetach -noattr":                       sealcheck.Passed,
-		long + "-in sha1 -nodetach":                                 sealcheck.Unknown,
-		long + "-in document -keyopt rsa_padding_mode:pss":          sealcheck.Unknown,
-		"-signer long.pem -inkey long.key -md sha1 -in document":    sealcheck.Unknown,
-		"-signer short.pem -inkey short.key -in document -noattr":   sealcheck.Unknown,
-		"-signer short.pem -inkey short.key -md sha1 -in document ": sealcheck.Unknown,
+		long + "-in document":                                              sealcheck.Passed,
+		long + "-in document -noattr":                                      sealcheck.Passed,
+		long + "-in document -keyid -certfile short.pem":                   sealcheck.Passed,
+		long + "-in document -nodetach -stream":                            sealcheck.Passed, // BER
+		long + "-in sha256 -nodetach -noattr":                              sealcheck.Passed,
+		"-signer long.pem -inkey long.key -md sha384 -in document":         sealcheck.Passed,
+		"-signer long.pem -inkey long.key -md sha512 -in document -noattr": sealcheck.Passed,
+		"-signer long.pem -inkey long.key -md sha224 -in document":         sealcheck.Unknown,
+		long + "-in sha1 -nodetach":                                        sealcheck.Unknown,
+		long + "-in document -keyopt rsa_padding_mode:pss":                 sealcheck.Unknown,
+		"-signer long.pem -inkey long.key -md sha1 -in document":           sealcheck.Unknown,
+		"-signer short.pem -inkey short.key -in document -noattr":          sealcheck.Unknown,
+		"-signer short.pem -inkey short.key -md sha1 -in document ":        sealcheck.Unknown,
 	} {
 		value := w.run("cms -sign -binary -outform DER " + options)
 		checkShape(t, options, value, want)
 		s := read(t, value, document)
-		if got := s.Credential("PDF").Algorithm; s.Unusable() != nil || (got == string(certs.RS256)) != (want == sealcheck.Passed) {
+		if got := s.Credential("PDF").Algorithm; s.Unusable() != nil || (certs.Algorithm(got).Family() == certs.RS256) != (want == sealcheck.Passed) {
 			t.Errorf("%s: algorithm %s, unusable: %v", options, got, s.Unusable())
 		}
 		if got := outcome(s, sealcheck.Trust{}); got != sealcheck.Unknown {
@@ -141,13 +144,14 @@ func TestTimeStampAttribute(t *testing.T) {
 		rsa   bool
 		want  sealcheck.Code
 	}{
-		"SM2":                      {bySM2, false, sealcheck.CodeStamped},
-		"RSA":                      {byOpenSSL("sha256"), true, sealcheck.CodeStamped},
-		"RSA with an SM3 imprint":  {byOpenSSL("sm3"), true, sealcheck.CodeStamped},
-		"RSA without a grant":      {byOpenSSL("sha256"), false, sealcheck.CodeStampNotCounted},
-		"a SHA-1 imprint":          {byOpenSSL("sha1"), true, sealcheck.CodeStampNotCounted},
-		"no token":                 {func([]byte) []byte { return der.Sequence(der.Int(1)) }, true, sealcheck.CodeStampNotCounted},
-		"over a different message": {byOpenSSL("sha256", 0), true, sealcheck.CodeStampInvalid},
+		"SM2":                        {bySM2, false, sealcheck.CodeStamped},
+		"RSA":                        {byOpenSSL("sha256"), true, sealcheck.CodeStamped},
+		"RSA with an SM3 imprint":    {byOpenSSL("sm3"), true, sealcheck.CodeStamped},
+		"RSA with a SHA-512 imprint": {byOpenSSL("sha512"), true, sealcheck.CodeStamped},
+		"RSA without a grant":        {byOpenSSL("sha256"), false, sealcheck.CodeStampNotCounted},
+		"a SHA-1 imprint":            {byOpenSSL("sha1"), true, sealcheck.CodeStampNotCounted},
+		"no token":                   {func([]byte) []byte { return der.Sequence(der.Int(1)) }, true, sealcheck.CodeStampNotCounted},
+		"over a different message":   {byOpenSSL("sha256", 0), true, sealcheck.CodeStampInvalid},
 	} {
 		value := withStamp(t, message, c.stamp)
 		checkShape(t, name, value, sealcheck.Passed)

@@ -12,7 +12,7 @@ import (
 
 // Read parses a signed value, which zeros may follow, and compares it with content. stated is the signing time that the document states
 // beside the value, or 0. All work on the signature, also later, is charged to b. The error is a budget error, an
-// *eseal.MalformedError, or wraps eseal.ErrTooLarge. Altered content is a finding of StepContent.
+// *eseal.MalformedError or an error of eseal.ParseValue. Altered content is a finding of StepContent.
 func Read(padded []byte, content *eseal.Content, stated trust.Time, b *budget.Budget) (*Signature, error) {
 	data, err := eseal.Unpad(padded)
 	if err != nil {

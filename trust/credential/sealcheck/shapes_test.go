@@ -63,6 +63,9 @@ func shapes(t testing.TB) map[string][]byte {
 		"message":                      {Form: ofdtest.Message},
 		"message with attributes":      {Form: ofdtest.Message, Attributes: true},
 		"message with a digest":        {Form: ofdtest.Message, AttachedDigest: true},
+		"SM3 under the OID for a key":  {Form: ofdtest.Message, Digest: []int{1, 2, 156, 10197, 1, 401, 2}},
+		"the same with attributes":     {Form: ofdtest.Message, Digest: []int{1, 2, 156, 10197, 1, 401, 2}, Attributes: true},
+		"SM3 named as the signature":   {Form: ofdtest.Message, Digest: []int{1, 2, 156, 10197, 1, 501}, Attributes: true},
 		"message with both":            {Form: ofdtest.Message, AttachedDigest: true, Attributes: true},
 	} {
 		v.Signer, v.Seal = a.Signer, seal

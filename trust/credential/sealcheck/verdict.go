@@ -21,7 +21,7 @@ func (s *Signature) Unusable() error {
 	case s.Signer == nil && s.Parsed.unreadable != nil:
 		return fmt.Errorf("the signer's certificate cannot be read: %w", s.Parsed.unreadable)
 	case s.Signer == nil:
-		return errors.New("the signature lacks its signer's certificate")
+		return credential.UnacceptedForm("a signature without its signer's certificate")
 	case s.Value == nil:
 		return errors.New("the signature value is malformed")
 	}
@@ -32,10 +32,12 @@ func (s *Signature) Unusable() error {
 // stated time. The format adds Sealed, Seals, Digest, Defects and the claims.
 func (s *Signature) Credential(format string) *credential.Credential {
 	keyID := s.Signer.KeyID()
-	algorithm, _ := s.signed.Algorithm(s.Signer) // the verdict reports one that is not accepted
+	algorithm, err := s.signed.Algorithm(s.Signer) // the verdict reports one that is not accepted
+	maker := s.Parsed.Maker
 	return &credential.Credential{
 		Format: format, Algorithm: string(algorithm), Chain: s.chain(), Signer: s.Signer, KID: keyID[:],
 		Message: s.Message, Signature: s.Value, Issued: s.SigningTime,
+		Unchecked: err != nil || s.Has(CodeCheckMethod) || maker != nil && !s.Seal.MakerAccepted(maker.Certificate),
 	}
 }
 

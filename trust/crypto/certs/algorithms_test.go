@@ -11,6 +11,7 @@ import (
 	"crypto/x509/pkix"
 	"errors"
 	"math/big"
+	"strings"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -108,7 +109,8 @@ func TestVerifyRS256(t *testing.T) {
 	}
 
 	ec := newStandard(t, "EC", ecKey(t, elliptic.P256()), nil, nil)
-	for name, alg := range map[string]x509.SignatureAlgorithm{"PKCS #1": x509.SHA256WithRSA, "PSS": x509.SHA256WithRSAPSS, "PSS 384": x509.SHA384WithRSAPSS} {
+	for name, alg := range map[string]x509.SignatureAlgorithm{"PKCS #1": x509.SHA256WithRSA, "PSS": x509.SHA256WithRSAPSS, "PSS 384": x509.SHA384WithRSAPSS,
+		"PKCS #1 384": x509.SHA384WithRSA, "PKCS #1 512": x509.SHA512WithRSA} {
 		below := newStandard(t, "Below", ec.key, c, func(t *x509.Certificate) { t.SignatureAlgorithm = alg })
 		if err := below.CheckSignatureFrom(c.Certificate); err != nil {
 			t.Errorf("CheckSignatureFrom with %s = %v", name, err)
@@ -166,8 +168,12 @@ func TestSignatureAlgorithmMustFitTheKey(t *testing.T) {
 		made := craftedFrom(root, newKey(t))
 		made.algorithm = algorithm
 		c := parse(t, made.sign(t, root.key))
-		if err := c.CheckSignatureFrom(root.Certificate); !errors.Is(err, certs.ErrSignature) {
-			t.Errorf("%s: CheckSignatureFrom = %v, want ErrSignature", name, err)
+		want := certs.ErrAlgorithm
+		if strings.HasSuffix(name, "with SHA-256") {
+			want = certs.ErrSignature
+		}
+		if err := c.CheckSignatureFrom(root.Certificate); !errors.Is(err, want) {
+			t.Errorf("%s: CheckSignatureFrom = %v, want %v", name, err, want)
 		}
 	}
 	made := craftedFrom(root, newKey(t))

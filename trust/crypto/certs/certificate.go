@@ -103,13 +103,13 @@ func (c *Certificate) SameSerial(other *Certificate) bool {
 // OrganizationCode returns the code in extension 1.2.156.10260.4.1.4 (组织机构代码 or 统一社会信用代码), or "".
 func (c *Certificate) OrganizationCode() string { return c.orgCode }
 
-// Algorithm returns the algorithm with which the key may verify credentials, or false if there is none.
+// Algorithm returns the family of algorithms with which the key may verify credentials, or false if there is none.
 func (c *Certificate) Algorithm() (Algorithm, bool) { return c.key.algorithm() }
 
 // Can reports whether the key may verify credentials with alg.
 func (c *Certificate) Can(alg Algorithm) bool {
 	own, ok := c.Algorithm()
-	return ok && own == alg
+	return ok && own == alg.Family()
 }
 
 // KeyName describes the key for people: "SM2", "RSA-1024", "P-256" or "?".

@@ -171,7 +171,7 @@ func (c *CRL) readTimes(tbs *cryptobyte.String) (err error) {
 var ErrNotCRLSigner = errors.New("issuer may not sign CRLs")
 
 // CheckSignatureFrom checks that ca is the CRL's named issuer, may sign CRLs, and made the signature. It does not check time or
-// revocation. The errors are ErrIssuerName, ErrNotCRLSigner, ErrCriticalExtension and ErrSignature.
+// revocation. The errors are ErrIssuerName, ErrNotCRLSigner, ErrCriticalExtension, ErrAlgorithm and ErrSignature.
 func (c *CRL) CheckSignatureFrom(ca *Certificate) error {
 	if c.Issuer() != ca.subject {
 		return ErrIssuerName
@@ -191,5 +191,5 @@ func (c *CRL) CheckSignatureFrom(ca *Certificate) error {
 	if rs, _ := sm2sig.Normalize(c.signature); ca.key.sm2.SignedWithoutID(c.rawTBS, rs) {
 		return fmt.Errorf("%w: the CA signed with an empty user ID and must use 1234567812345678 (OpenSSL: -sigopt distid:1234567812345678)", ErrSignature)
 	}
-	return ErrSignature
+	return c.SignatureError()
 }

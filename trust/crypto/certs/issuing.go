@@ -12,8 +12,10 @@ var (
 	ErrNotCA = errors.New("issuer may not sign certificates")
 	// ErrPathLength is returned when a path violates a CA's path length constraint. It wraps ErrNotCA.
 	ErrPathLength = fmt.Errorf("%w: path length constraint exceeded", ErrNotCA)
-	// ErrSignature is returned when the signature is invalid, or its algorithm is unsupported or does not match the issuer's key.
+	// ErrSignature is returned when the signature is invalid, or its algorithm does not match the issuer's key.
 	ErrSignature = errors.New("signature does not verify under the issuer's key")
+	// ErrAlgorithm is returned when the signature's algorithm is not accepted, such as SHA-1.
+	ErrAlgorithm = errors.New("the issuer's signature has an algorithm that is not accepted, so it was not checked")
 	// ErrIssuerName is returned when the certificate names another issuer.
 	ErrIssuerName = errors.New("issuer name does not match")
 )
@@ -60,7 +62,7 @@ func (c *Certificate) CheckSignatureFrom(parent *Certificate) error {
 		return err
 	}
 	if !c.VerifiesUnder(parent) {
-		return ErrSignature
+		return c.SignatureError()
 	}
 	return nil
 }

@@ -1,12 +1,11 @@
 package certs
 
 import (
-	"crypto"
 	"crypto/ecdsa"
 	"crypto/rsa"
-	"crypto/sha256"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/digests"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
@@ -14,11 +13,36 @@ import (
 // An Algorithm is a signature algorithm for credentials.
 type Algorithm string
 
-// Supported algorithms. RS256 is for sealed documents, where the national list grants it.
+// Supported algorithms. RSA is for sealed documents, where the national list grants it.
 const (
 	SM2   Algorithm = "SM2"   // SM2-with-SM3, default user id
 	RS256 Algorithm = "RS256" // RSASSA-PKCS1-v1_5 with SHA-256
+	RS384 Algorithm = "RS384" // with SHA-384
+	RS512 Algorithm = "RS512" // with SHA-512
 )
+
+var rsaDigests = map[Algorithm]digests.Algorithm{RS256: digests.SHA256, RS384: digests.SHA384, RS512: digests.SHA512}
+
+// RSAWith returns the algorithm of RSA with this digest, or "" if there is none.
+func RSAWith(digest digests.Algorithm) Algorithm {
+	for a, own := range rsaDigests {
+		if own == digest {
+			return a
+		}
+	}
+	return ""
+}
+
+// Family returns the name under which a key and a grant include a: SM2, or RS256 for RSA with any digest. It is "" if a is not supported.
+func (a Algorithm) Family() Algorithm {
+	switch {
+	case a == SM2:
+		return SM2
+	case rsaDigests[a] != "":
+		return RS256
+	}
+	return ""
+}
 
 // A publicKey contains at most one key. The zero value rejects all signatures.
 type publicKey struct {
@@ -53,9 +77,9 @@ func (k publicKey) verify(alg Algorithm, message, signature []byte) bool {
 	switch {
 	case alg == SM2 && k.sm2 != nil:
 		return k.sm2.VerifyRaw(message, signature)
-	case alg == RS256 && k.rsa != nil:
-		hash := sha256.Sum256(message)
-		return rsa.VerifyPKCS1v15(k.rsa, crypto.SHA256, hash[:], signature) == nil
+	case alg.Family() == RS256 && k.rsa != nil:
+		digest := rsaDigests[alg]
+		return rsa.VerifyPKCS1v15(k.rsa, digest.SHA2(), digest.Sum(message), signature) == nil
 	}
 	return false
 }

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 	"golang.org/x/crypto/cryptobyte/asn1"
 
+	"github.com/hutong-project/hutong/trust/crypto/digests"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
@@ -76,7 +77,7 @@ func parseCertificate(der []byte) (*Certificate, error) {
 	if err := c.envelope.parse(der, "tbsCertificate", c.parseTBS); err != nil {
 		return nil, err
 	}
-	if _, form := sm2sig.Normalize(c.signature); c.signatureAlg.kind == sm2Key && form != sm2sig.FormDER {
+	if _, form := sm2sig.Normalize(c.signature); c.signatureAlg.kind == digests.SM2 && form != sm2sig.FormDER {
 		c.Defects = append(c.Defects, "signature is not in DER")
 	}
 	var keyDefects []string

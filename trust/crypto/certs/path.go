@@ -117,7 +117,7 @@ func (s *step) path(length int) []*Certificate {
 func (s *search) climb(below *step, by *issuer) (above []*step, root *step) {
 	if by == nil {
 		if below.below == nil && len(s.pool.byName[below.certificate.issuer]) > 0 {
-			s.reason = ErrSignature
+			s.reason = below.certificate.SignatureError()
 		}
 		return nil, nil
 	}

@@ -8,13 +8,12 @@ import (
 	"errors"
 	"fmt"
 
-	_ "crypto/sha256" // the hashes of the schemes below
-	_ "crypto/sha512"
 	stdasn1 "encoding/asn1"
 
 	"golang.org/x/crypto/cryptobyte"
 	"golang.org/x/crypto/cryptobyte/asn1"
 
+	"github.com/hutong-project/hutong/trust/crypto/digests"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/encoding/der"
 )
@@ -52,31 +51,19 @@ func (e *envelope) parse(input cryptobyte.String, tbsName string, parseTBS func(
 	return nil
 }
 
-// A signatureScheme is the signature algorithm of a certificate or CRL. The zero value means unsupported.
-type signatureScheme struct {
-	kind keyKind
-	hash crypto.Hash // 0 for SM2, whose hash is always SM3
-	pss  bool
+// SignatureError returns the error for a signature that no key has verified: ErrAlgorithm if it cannot be checked, or else ErrSignature.
+func (e *envelope) SignatureError() error {
+	if e.signatureAlg.kind == digests.NoKey {
+		return ErrAlgorithm
+	}
+	return ErrSignature
 }
 
-type keyKind int
-
-const (
-	noKey keyKind = iota
-	sm2Key
-	ecKey
-	rsaKey
-)
-
-// SHA-1 and MD5 are left out on purpose.
-var schemes = map[string]signatureScheme{
-	"1.2.156.10197.1.501":   {kind: sm2Key},
-	"1.2.840.10045.4.3.2":   {kind: ecKey, hash: crypto.SHA256},
-	"1.2.840.10045.4.3.3":   {kind: ecKey, hash: crypto.SHA384},
-	"1.2.840.10045.4.3.4":   {kind: ecKey, hash: crypto.SHA512},
-	"1.2.840.113549.1.1.11": {kind: rsaKey, hash: crypto.SHA256},
-	"1.2.840.113549.1.1.12": {kind: rsaKey, hash: crypto.SHA384},
-	"1.2.840.113549.1.1.13": {kind: rsaKey, hash: crypto.SHA512},
+// A signatureScheme is the signature algorithm of a certificate or CRL. The zero value means unsupported.
+type signatureScheme struct {
+	kind digests.Key
+	hash crypto.Hash // 0 for SM2, whose hash is always SM3
+	pss  bool
 }
 
 const oidRSAPSS = "1.2.840.113549.1.1.10"
@@ -94,7 +81,10 @@ func parseScheme(alg cryptobyte.String) signatureScheme {
 	if !alg.Empty() && !bytes.Equal(alg, stdasn1.NullBytes) {
 		return signatureScheme{}
 	}
-	return schemes[oid.String()]
+	if named := digests.OfOID(oid.String()); named.Key != digests.NoKey && named.Digest.Accepted() {
+		return signatureScheme{kind: named.Key, hash: named.Digest.SHA2()}
+	}
+	return signatureScheme{}
 }
 
 // sameAlgorithm reports whether the signed and unsigned AlgorithmIdentifiers are equivalent. Some CAs write NULL parameters in only
@@ -122,26 +112,26 @@ func parsePSS(params cryptobyte.String) signatureScheme {
 	if !ok {
 		return signatureScheme{}
 	}
-	return signatureScheme{kind: rsaKey, hash: hash, pss: true}
+	return signatureScheme{kind: digests.RSA, hash: hash, pss: true}
 }
 
 // fits reports whether the key type matches the scheme.
 func (s signatureScheme) fits(key publicKey) bool {
-	return s.kind == sm2Key && key.sm2 != nil || s.kind == ecKey && key.ec != nil || s.kind == rsaKey && key.rsa != nil
+	return s.kind == digests.SM2 && key.sm2 != nil || s.kind == digests.ECDSA && key.ec != nil || s.kind == digests.RSA && key.rsa != nil
 }
 
 // verify checks a signature. The key type must match the scheme, so ECDSA and SM2 cannot be confused.
 func (s signatureScheme) verify(key publicKey, signed, signature []byte) bool {
 	switch {
-	case s.kind == sm2Key && key.sm2 != nil:
+	case s.kind == digests.SM2 && key.sm2 != nil:
 		rs, _ := sm2sig.Normalize(signature)
 		return key.sm2.VerifyRaw(signed, rs)
-	case s.kind == ecKey && key.ec != nil:
+	case s.kind == digests.ECDSA && key.ec != nil:
 		return ecdsa.VerifyASN1(key.ec, s.sum(signed), signature)
-	case s.kind == rsaKey && key.rsa != nil && s.pss:
+	case s.kind == digests.RSA && key.rsa != nil && s.pss:
 		options := &rsa.PSSOptions{SaltLength: rsa.PSSSaltLengthEqualsHash, Hash: s.hash}
 		return rsa.VerifyPSS(key.rsa, s.hash, s.sum(signed), signature, options) == nil
-	case s.kind == rsaKey && key.rsa != nil:
+	case s.kind == digests.RSA && key.rsa != nil:
 		return rsa.VerifyPKCS1v15(key.rsa, s.hash, s.sum(signed), signature) == nil
 	}
 	return false

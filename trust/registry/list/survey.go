@@ -77,5 +77,5 @@ func (t *table) chainOf(c *certs.Certificate, cas *authorities) ([]*certs.Certif
 			return chain, nil
 		}
 	}
-	return nil, fmt.Errorf("%w: %w", certs.ErrNoPath, certs.ErrSignature)
+	return nil, fmt.Errorf("%w: %w", certs.ErrNoPath, c.SignatureError())
 }

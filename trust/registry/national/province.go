@@ -173,4 +173,6 @@ func (p *Province) StatusAt(t trust.Time) (status Status, since trust.Time, reas
 }
 
 // MayUse reports whether the entry grants a signature algorithm.
-func (p *Province) MayUse(a certs.Algorithm) bool { return slices.Contains(p.Algorithms, string(a)) }
+func (p *Province) MayUse(a certs.Algorithm) bool {
+	return slices.Contains(p.Algorithms, string(a.Family()))
+}

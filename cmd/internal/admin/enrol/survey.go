@@ -146,6 +146,8 @@ func readSample(path string, known []*certs.Certificate, work *budget.Budget) (*
 	}
 	if errors.Is(err, credential.ErrRewritten) {
 		return nil, phrase.New("a PDF that was saved anew; use the file as it was issued")
+	} else if errors.As(err, new(credential.UnacceptedForm)) {
+		return nil, phrase.New("signed or packed in a form that is not accepted")
 	} else if err != nil {
 		return nil, phrase.New("not a signed credential in a known format")
 	}
@@ -165,6 +167,8 @@ func readSample(path string, known []*certs.Certificate, work *budget.Budget) (*
 		x.parties, intact = c.Sealed.Parties(known)
 	}
 	switch {
+	case c.Unchecked:
+		return nil, phrase.New("signed with an algorithm that is not accepted, such as SHA-1")
 	case !intact:
 		return nil, phrase.New("a signature does not verify, or does not cover the data")
 	case c.IsCopy():

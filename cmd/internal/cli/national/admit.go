@@ -31,7 +31,7 @@ func nationalAdmit() *cobra.Command {
 		"Add a province to the draft or replace its keys; with a root of your own, also issue its CA certificate")
 	c.Flags().StringArrayVar(&terms.Types, "type", nil, "credential type that the province may grant, or a prefix followed by * (default: all); may be repeated")
 	c.Flags().StringArrayVar(&terms.Authorities, "authority", nil, "code of an outside issuer or ministry that the province may list, or a prefix of at least 8 characters followed by *; may be repeated")
-	rsa := c.Flags().Bool("rsa", false, "let its sealed PDFs and time stamps use RSA of 2048 bits or more with SHA-256; --rsa=false ends that")
+	rsa := c.Flags().Bool("rsa", false, "let its sealed PDFs and time stamps use RSA of 2048 bits or more with SHA-2; --rsa=false ends that")
 	c.Flags().BoolVar(&terms.Replacing, "replace-keys", false, "allow replacing all list keys or all head keys, after theft or loss")
 	return coordinatorDir.WithKeys(c, func(f *coordinator.Coordinator, guard keyfile.Guard, args []string) error {
 		request, err := keydir.Read(args[0])

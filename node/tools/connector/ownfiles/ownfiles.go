@@ -28,9 +28,10 @@ type File struct {
 
 // Errors that Read returns for a readable PDF.
 var (
-	ErrAltered = errors.New("the file's signature does not verify, so it is not the file that was issued")
-	ErrCopy    = errors.New("the file is an annotated copy, which has the status of its licence; state that by the identifier")
-	ErrOthers  = errors.New("the file was not sealed under an anchor of this authority; only the issuer may state its status")
+	ErrAltered   = errors.New("the file's signature does not verify, so it is not the file that was issued")
+	ErrUnchecked = errors.New("the file is signed with an algorithm that is not accepted, so it was not checked")
+	ErrCopy      = errors.New("the file is an annotated copy, which has the status of its licence; state that by the identifier")
+	ErrOthers    = errors.New("the file was not sealed under an anchor of this authority; only the issuer may state its status")
 )
 
 // A Reader reads the files of one authority. It is immutable.
@@ -77,6 +78,9 @@ func (r *Reader) Read(data []byte) (f File, _ error) {
 		if _, intact := c.Sealed.Parties(nil); intact && !slices.Contains(f.Ranges, at.Digest) {
 			f.Ranges, f.Whole = append(f.Ranges, at.Digest), at.End == len(data)
 		}
+	}
+	if len(f.Ranges) == 0 && whole.Unchecked {
+		return f, ErrUnchecked
 	}
 	if len(f.Ranges) == 0 {
 		return f, ErrAltered

@@ -28,6 +28,7 @@ func TestRead(t *testing.T) {
 	countersigned, _ := seal(once, other.Signer)
 	thrice, third := seal(countersigned, own.Signer)
 	others, _ := seal(pdftest.Document(), other.Signer)
+	withSHA1 := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: ofdtest.Value{Signer: own.Signer, Digest: []int{1, 3, 14, 3, 2, 26}}})
 	neighbour := list.Anchor{Authority: "another", Certificate: other.Signer.Certificate.Raw}
 	for _, anchor := range []list.Anchor{
 		{Authority: code, Certificate: own.Signer.Certificate.Raw},
@@ -47,6 +48,7 @@ func TestRead(t *testing.T) {
 			{"countersigned", countersigned.Data, []trust.Digest{first}, false, nil},
 			{"extended", slices.Concat(once.Data, []byte("%\n")), []trust.Digest{first}, false, nil},
 			{"altered", pdftest.Alter(once.Data), nil, false, ownfiles.ErrAltered},
+			{"with SHA-1", withSHA1.Data, nil, false, ownfiles.ErrUnchecked},
 			{"another's", others.Data, nil, false, ownfiles.ErrOthers},
 			{"rewritten", pdftest.Rewrite(once.Data), nil, false, credential.ErrRewritten},
 			{"unsigned", pdftest.Document().Data, nil, false, credential.ErrUnsigned},

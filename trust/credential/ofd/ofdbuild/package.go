@@ -12,7 +12,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/crypto/digests"
 )
 
 // A File is one entry of a package. Name has no leading slash.
@@ -82,15 +82,18 @@ func (s SignedInfo) XML(files Files) []byte {
 	if s.Cover == nil {
 		s.Cover = func(name string) bool { return name != ListFile }
 	}
+	method := digests.Named(s.CheckMethod)
+	if !method.Accepted() {
+		method = digests.SM3
+	}
 	var b bytes.Buffer
 	fmt.Fprintf(&b, `<ofd:Signature xmlns:ofd="http://www.ofdspec.org/2016"><ofd:SignedInfo><ofd:Provider ProviderName="t"/>`+
 		`<ofd:SignatureMethod>1.2.156.10197.1.501</ofd:SignatureMethod><ofd:SignatureDateTime>%s</ofd:SignatureDateTime>`+
 		`<ofd:References CheckMethod="%s">`, s.DateTime, cmp.Or(s.CheckMethod, "1.2.156.10197.1.401"))
 	for _, file := range files {
 		if s.Cover(file.Name) {
-			sum := sm3.Sum(file.Data)
 			fmt.Fprintf(&b, `<ofd:Reference FileRef="%s"><ofd:CheckValue>%s</ofd:CheckValue></ofd:Reference>`,
-				s.Reference(file.Name), base64.StdEncoding.EncodeToString(sum[:]))
+				s.Reference(file.Name), base64.StdEncoding.EncodeToString(method.Sum(file.Data)))
 		}
 	}
 	b.WriteString(`</ofd:References>` + strings.Join(s.Stamps, ""))

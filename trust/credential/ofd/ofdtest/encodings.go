@@ -43,8 +43,8 @@ func (h Bits) timeStamp(token []byte) []byte {
 	return der.If(token != nil, der.Tagged(0, h.encode(token)))
 }
 
-// ZipWithChecksums is like Zip, but leaves the zlib checksum after each entry's deflated data, as some vendors do.
-func (f Files) ZipWithChecksums(t T) []byte {
+// ZipWithChecksums is like Zip, but leaves the zlib checksum after each entry's deflated data, as some vendors do, and then more.
+func (f Files) ZipWithChecksums(t T, more ...byte) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	w := zip.NewWriter(&b)
@@ -53,6 +53,7 @@ func (f Files) ZipWithChecksums(t T) []byte {
 		z := zlib.NewWriter(&packed)
 		_, err := z.Write(file.Data)
 		check(t, errors.Join(err, z.Close()))
+		packed.Write(more)
 		const header = 2
 		h := zip.FileHeader{Name: file.Name, Method: zip.Deflate, CRC32: crc32.ChecksumIEEE(file.Data),
 			CompressedSize64: uint64(packed.Len() - header), UncompressedSize64: uint64(len(file.Data))}

@@ -1,14 +1,13 @@
 package ofdtest
 
 import (
-	"crypto"
 	"crypto/rand"
 	"crypto/rsa"
-	"crypto/sha256"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"math/big"
 
+	"github.com/hutong-project/hutong/trust/crypto/digests"
 	"github.com/hutong-project/hutong/trust/encoding/der"
 )
 
@@ -27,12 +26,15 @@ func NewRSA(t T, name string, bits int, usages ...x509.ExtKeyUsage) Holder {
 	return h
 }
 
-// rsaMessage returns a detached PKCS #7 message with SHA-256, without attributes, and with only the signer's certificate.
+// rsaMessage returns a detached PKCS #7 message without attributes, and with only the signer's certificate.
 func (v Value) rsaMessage(t T, content []byte) []byte {
-	sum := sha256.Sum256(content)
-	signature, err := rsa.SignPKCS1v15(nil, v.Signer.RSA, crypto.SHA256, sum[:])
+	if v.Digest == nil {
+		v.Digest = []int{2, 16, 840, 1, 101, 3, 4, 2, 1}
+	}
+	named := digests.OfOID(v.Digest.String()).Digest
+	signature, err := rsa.SignPKCS1v15(nil, v.Signer.RSA, named.SHA2(), named.Sum(content))
 	check(t, err)
-	c, algorithm := v.Signer.Certificate, der.Sequence(der.OID(2, 16, 840, 1, 101, 3, 4, 2, 1))
+	c, algorithm := v.Signer.Certificate, der.Sequence(der.OID(v.Digest...))
 	signer := der.Sequence(der.Int(1), der.Sequence(c.RawIssuer, c.SerialDER), algorithm, der.Sequence(der.OID(1, 2, 840, 113549, 1, 1, 1)), der.Octets(signature))
 	signedData := der.Sequence(der.Int(1), der.Set(algorithm), der.Sequence(der.OID(1, 2, 840, 113549, 1, 7, 1)), der.Tagged(0, c.Raw), der.Set(signer))
 	return der.Sequence(der.OID(1, 2, 840, 113549, 1, 7, 2), der.Tagged(0, signedData))

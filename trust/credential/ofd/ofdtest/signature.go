@@ -39,6 +39,8 @@ type Value struct {
 
 	// Options of the Message form.
 	Attributes, Attached, AttachedDigest, NoCertificate, Unsorted bool
+
+	Digest stdasn1.ObjectIdentifier // default: SM3, or SHA-256 for RSA
 }
 
 // Make returns the signed value over data.
@@ -96,17 +98,21 @@ func (v Value) message(t T, content []byte) []byte {
 		}
 		signed = der.Set(attributes...)
 	}
-	signedData := der.Sequence(der.Int(1), der.Set(algorithmSM3),
+	algorithm := algorithmSM3
+	if v.Digest != nil {
+		algorithm = der.Sequence(der.OID(v.Digest...))
+	}
+	signedData := der.Sequence(der.Int(1), der.Set(algorithm),
 		der.Sequence(oidData, der.If(v.Attached || v.AttachedDigest, der.Tagged(0, der.Octets(content)))),
 		der.If(!v.NoCertificate, der.Tagged(0, v.Signer.Certificate.Raw)),
-		signerInfos(v.Signer, attributes, der.OID(1, 2, 156, 10197, 1, 301, 1), sign(t, v.Signer, signed, v.Raw, v.ZeroEnd)))
+		signerInfos(v.Signer, algorithm, attributes, der.OID(1, 2, 156, 10197, 1, 301, 1), sign(t, v.Signer, signed, v.Raw, v.ZeroEnd)))
 	return der.Sequence(der.OID(1, 2, 156, 10197, 6, 1, 4, 2, 2), der.Tagged(0, signedData))
 }
 
 var algorithmSM3 = der.Sequence(der.OID(1, 2, 156, 10197, 1, 401))
 
-func signerInfos(signer Holder, attributes [][]byte, algorithm, signature []byte) []byte {
-	return der.Set(der.Sequence(der.Int(1), der.Sequence(signer.Certificate.RawIssuer, signer.Certificate.SerialDER), algorithmSM3,
+func signerInfos(signer Holder, digestAlgorithm []byte, attributes [][]byte, algorithm, signature []byte) []byte {
+	return der.Set(der.Sequence(der.Int(1), der.Sequence(signer.Certificate.RawIssuer, signer.Certificate.SerialDER), digestAlgorithm,
 		der.If(attributes != nil, der.Tagged(0, attributes...)), der.Sequence(algorithm), der.Octets(signature)))
 }
 

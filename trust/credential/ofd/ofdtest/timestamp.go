@@ -43,7 +43,7 @@ func (s Stamp) Make(t T, value []byte) []byte {
 	signedData := der.Sequence(der.Int(3), der.Set(algorithmSM3),
 		der.Sequence(oidTSTInfo, der.Tagged(0, der.Octets(info))),
 		der.Tagged(0, s.By.Certificate.Raw),
-		signerInfos(s.By, attributes, der.OID(ofdbuild.SM2WithSM3...), sign(t, s.By, der.Set(attributes...), false, false)))
+		signerInfos(s.By, algorithmSM3, attributes, der.OID(ofdbuild.SM2WithSM3...), sign(t, s.By, der.Set(attributes...), false, false)))
 	token := der.Sequence(der.OID(1, 2, 840, 113549, 1, 7, 2), der.Tagged(0, signedData))
 	if s.Response {
 		return der.Sequence(der.Sequence(der.Int(s.Status)), token)

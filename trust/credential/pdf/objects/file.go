@@ -12,9 +12,10 @@ type File struct {
 	base   int // offset of the header, from which the file's own offsets count
 	budget *budget.Budget
 
-	trailer  Dict
-	entries  map[int]entry // by object number; the newest entry wins
-	sections map[int]bool  // the offsets in the chain of cross-reference sections, as written
+	trailer   Dict
+	encrypted bool
+	entries   map[int]entry // by object number; the newest entry wins
+	sections  map[int]bool  // the offsets in the chain of cross-reference sections, as written
 
 	read       map[int]result     // by object number
 	containers map[int]*container // object streams, by object number
@@ -64,6 +65,10 @@ func Open(data []byte, b *budget.Budget) (*File, error) {
 
 // Trailer returns the newest trailer, or the dictionary of the newest cross-reference stream. Its /Root is the catalog.
 func (f *File) Trailer() Dict { return f.trailer }
+
+// Encrypted reports whether a trailer has an /Encrypt entry. The file's strings are then ciphertext, except for the /Contents of a
+// signature (7.6.2), and its object streams cannot be read.
+func (f *File) Encrypted() bool { return f.encrypted }
 
 // Resolve follows o if it is a reference, and returns any other object as it is. A reference to a free or unlisted object gives nil
 // (7.3.10); one to a damaged object gives an error and leaves the others readable. Each call is charged, so a walk that resolves

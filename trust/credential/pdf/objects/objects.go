@@ -24,7 +24,7 @@ const (
 	MaxDepth    = 64       // arrays and dictionaries inside each other, or references that lead to references
 )
 
-// ErrEncrypted is returned by Open when the newest trailer has an /Encrypt entry.
+// ErrEncrypted is returned for an object in an object stream of an encrypted file.
 var ErrEncrypted = errors.New("the PDF is encrypted")
 
 // An Object is nil (null, or absent), or a bool, int64, Real, Name, String, Array, Dict, Stream or Ref.

@@ -175,8 +175,8 @@ func TestDamageElsewhereIsTolerated(t *testing.T) {
 
 func TestEncrypted(t *testing.T) {
 	for _, file := range []string{strings.Replace(with("1"), "/Root", "/Encrypt 9 0 R/Root", 1), streamed("0", "/W[1 1 1]/Size 0/Encrypt<<>>", "")} {
-		if _, err := read(file, 1, nil); !errors.Is(err, objects.ErrEncrypted) {
-			t.Errorf("reading %q = %v, want ErrEncrypted", file, err)
+		if f, err := objects.Open([]byte(file), nil); err != nil || !f.Encrypted() {
+			t.Errorf("Open(%q) = %v, want an encrypted file", file, err)
 		}
 	}
 }

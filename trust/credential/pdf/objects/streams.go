@@ -40,6 +40,9 @@ func (f *File) contained(stream, number int) (o Object, err error) {
 }
 
 func (f *File) unpack(number int, c *container) error {
+	if f.encrypted {
+		return ErrEncrypted
+	}
 	o, err := f.object(Ref{Number: number})
 	if err != nil {
 		return err

@@ -37,10 +37,9 @@ func (f *File) readSections(offset int) error {
 			return err
 		}
 		if len(f.sections) == 1 {
-			if f.trailer = trailer; trailer.Get("Encrypt") != nil {
-				return ErrEncrypted
-			}
+			f.trailer = trailer
 		}
+		f.encrypted = f.encrypted || trailer.Get("Encrypt") != nil
 		prev := trailer.Get("Prev")
 		if prev == nil || prev == Object(int64(0)) { // some writers give 0 for none
 			return nil

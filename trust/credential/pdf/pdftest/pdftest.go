@@ -44,7 +44,7 @@ func Seal(t ofdtest.T, f pdfbuild.File, s Signing) pdfbuild.File {
 	t.Helper()
 	s.Place.Sign = func(signed []byte) ([]byte, error) { return s.Make(t, signed), nil }
 	s.Place.Time = cmp.Or(s.Place.Time, s.Value.Time, ofdtest.Signed)
-	s.Place.Room = cmp.Or(s.Place.Room, len(s.Make(t, nil))+64)
+	s.Place.Room = cmp.Or(s.Place.Room, len(s.Make(t, []byte{0}))+64)
 	f, err := f.Seal(s.Place)
 	if err != nil {
 		t.Fatal(err)
