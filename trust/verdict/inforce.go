@@ -131,7 +131,7 @@ func (j *judgement) judgeLife(v *Verdict, log *registry.Log, life registry.Life)
 
 // judgeNames judges the status under each name. Each is folded alone, so an event under one name lifts nothing under another. stated
 // is true if the authority has spoken against the licence, or for it under its own name.
-func (j *judgement) judgeNames(v *Verdict, log *registry.Log, l *licence, n *names) (stated bool, _ error) {
+func (j *judgement) judgeNames(v *Verdict, log *registry.Log, l *licence, n *licenceNames) (stated bool, _ error) {
 	for i, name := range append([]name{{kind: n.kind, subjects: n.own}}, n.others...) {
 		state, err := j.stateOf(log, l, name)
 		if err != nil {
@@ -191,7 +191,7 @@ var statusCodes = map[statuslog.Status]Code{
 }
 
 // judgeState judges a status that the authority has stated.
-func (j *judgement) judgeState(v *Verdict, log *registry.Log, l *licence, n *names, state statuslog.State) {
+func (j *judgement) judgeState(v *Verdict, log *registry.Log, l *licence, n *licenceNames, state statuslog.State) {
 	code := cmp.Or(statusCodes[state.Status], CredentialStatusOther)
 	switch {
 	case state.Status == statuslog.StatusValid || state.Status == statuslog.StatusExpired:
@@ -214,7 +214,7 @@ func (j *judgement) judgeState(v *Verdict, log *registry.Log, l *licence, n *nam
 // judgeCoverage judges a licence without events. A province declares coverage from a date only if the log includes all earlier
 // revocations, so from that date the absence of events means valid. That never holds for a bare file: an authority seals letters too,
 // and they are in no table.
-func (j *judgement) judgeCoverage(v *Verdict, p *registry.Province, l *licence, n *names) {
+func (j *judgement) judgeCoverage(v *Verdict, p *registry.Province, l *licence, n *licenceNames) {
 	switch coverage := l.coverage; {
 	case l.file != nil:
 		v.report(FileStatusNotStated, "")

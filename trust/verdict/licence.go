@@ -53,8 +53,8 @@ type name struct {
 	shared   bool            // a licence of another type may have it too, so a status under it only casts doubt
 }
 
-// names are all names of a licence. docs/formats/status-batch.md lists them under "Names of a licence".
-type names struct {
+// licenceNames are all names of a licence. docs/formats/status-batch.md lists them under "Names of a licence".
+type licenceNames struct {
 	kind   statuslog.Kind  // of the events under own
 	own    []trust.Subject // of its identifier and its handle, or of the range that a bare file's affirmation names
 	others []name
@@ -63,8 +63,8 @@ type names struct {
 	strayHandle bool // the handle does not belong to the identifier, so an event by one name misses the other
 }
 
-func (l *licence) names(p *registry.Province, keys registry.SubjectKeys) names {
-	n := names{kind: statuslog.KindCredential}
+func (l *licence) names(p *registry.Province, keys registry.SubjectKeys) licenceNames {
+	n := licenceNames{kind: statuslog.KindCredential}
 	if l.file != nil {
 		n.kind = statuslog.KindAffirmation
 		n.own, n.missingKeys = p.FileSubjects(keys, l.file.Own)
