@@ -65,7 +65,10 @@ type Credential struct {
 	Sealed Sealed
 	// Seals are the electronic seals of a sealed document, starting with that of the issuer's signature if it has one.
 	Seals []Seal
-	// File describes the signed ranges of a sealed PDF. It is nil for other formats.
+	// Later has the signer of each signature that the issuer's first one does not cover, in the order of signing. An entry is nil if its
+	// certificate is unreadable. Such a signature has no effect unless Extend accepts it.
+	Later []*certs.Certificate
+	// File describes the signed ranges of a PDF, or of an OFD without an identifier. It is nil otherwise.
 	File *File
 
 	// PartOf names the input around the credential, such as "an image", if it can display content that no signature covers. Otherwise

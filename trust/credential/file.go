@@ -2,14 +2,17 @@ package credential
 
 import "github.com/hutong-project/hutong/trust"
 
-// A File describes a document whose signatures cover ranges of its bytes: a sealed PDF. Unless it is an annotated copy, it states
-// no type, identifier or dates.
+// A File describes a sealed document by its signed ranges. The range of a PDF signature is the bytes that its /ByteRange names. That of an
+// OFD signature is its Signature.xml, which has the digests of the covered files.
 //
 // The signature values lie outside the ranges, so anybody can replace them. A revocation must therefore be sought under all Ranges,
 // whoever signed, and also if there is a Flaw. A statement in the file's favour counts only under Own.
 type File struct {
-	Ranges []Range      // all that the file declares and contains, shortest revision first
-	Own    trust.Digest // of the range of the issuer's signature; zero if there is a Flaw
+	Ranges  []Range      // all that the file declares and contains, earliest first
+	Own     trust.Digest // of the range of the issuer's signature; zero if there is a Flaw
+	Partial bool         // the file has content that the issuer's signature does not cover
+
+	// The remaining fields are zero for an OFD.
 
 	Size   int // of the file, in bytes
 	Sealed int // the length of the revision that the issuer's signature covers; less than Size if the file was changed afterwards
@@ -20,11 +23,11 @@ type File struct {
 	Flaw error
 }
 
-// A Range is the signed part of one revision of a File.
+// A Range is the bytes that one signature of a File signs.
 type Range struct {
-	Digest trust.Digest // SM3 of the bytes before and after the signature value
-	End    int          // the length of the revision, in bytes
+	Digest trust.Digest // their SM3
+	End    int          // the length of the PDF's revision, in bytes
 }
 
-// IsBareFile reports whether c is a sealed PDF that states nothing, so that only its ranges lead to a status.
-func (c *Credential) IsBareFile() bool { return c.File != nil && !c.IsCopy() }
+// IsBareFile reports whether c is a sealed file without an identifier, so that only its ranges lead to a status.
+func (c *Credential) IsBareFile() bool { return c.File != nil && c.Identifier == "" }

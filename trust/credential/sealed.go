@@ -5,8 +5,13 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// Sealed is a document that needs checks beyond the issuer's signature: seals and their makers, file digests and further signatures.
+// Sealed is a document that needs checks beyond the issuer's signature: seals and their makers, file digests, and the signatures
+// that the issuer's first one covers.
 type Sealed interface {
+	// WithLater returns a copy of c in which the signature of c.Later[i] is the issuer's. c is the credential that has this Sealed. The
+	// result is nil if that signature is unreadable, or leaves content uncovered while the issuer's covers everything.
+	WithLater(c *Credential, i int) *Credential
+
 	// CheckSeals performs those checks. The caller checks the issuer's signature and certificate, and must verify that signature first. An
 	// empty result means that everything passed.
 	CheckSeals(SealTrust) []SealFinding
@@ -21,6 +26,17 @@ type Sealed interface {
 
 	// CacheSharedParts is called after a valid verdict. It may speed up documents that share parts with this one, and has no other effect.
 	CacheSharedParts()
+}
+
+// Extend returns c as covered by the last signature of its issuer. A parser knows no trust list, so it takes the first signature for the
+// issuer's. Extend offers the later ones in order, each as a credential, and issuers reports whether that one is the issuer's too.
+func (c *Credential) Extend(issuers func(next *Credential) bool) *Credential {
+	for i := range c.Later {
+		if next := c.Sealed.WithLater(c, i); next != nil && issuers(next) {
+			c = next
+		}
+	}
+	return c
 }
 
 // A Party is a certificate that took part in a sealed document beside the issuer's.
@@ -54,10 +70,9 @@ type Seal struct {
 	Additional *AdditionalSeal // nil for the seal of the issuer's signature
 }
 
-// An AdditionalSeal describes a sealing other than the issuer's signature.
+// An AdditionalSeal describes a sealing that the issuer's signature covers, and that is therefore older.
 type AdditionalSeal struct {
-	Signer  *certs.Certificate // nil if unreadable
-	Covered bool               // the issuer's signature covers this one, so this one is older
+	Signer *certs.Certificate // nil if unreadable
 	// Stamped is Sealed.Stamped for this signature.
 	Stamped func(func() SealTrust) trust.Time
 }

@@ -20,7 +20,7 @@ func (p *Province) Subjects(held SubjectKeys, id string) (subjects []trust.Subje
 	return p.derive(held, digests, func(k *statuslog.SubjectKey) trust.Subject { return k.Subject(id) })
 }
 
-// FileSubjects is Subjects for the SM3 of a signed range of a sealed PDF. The current key comes first.
+// FileSubjects is Subjects for the SM3 of a signed range of a sealed file. The current key comes first.
 func (p *Province) FileSubjects(held SubjectKeys, signedRange trust.Digest) (subjects []trust.Subject, missing int) {
 	return p.derive(held, p.List.SubjectKeys(), func(k *statuslog.SubjectKey) trust.Subject { return k.File(signedRange) })
 }

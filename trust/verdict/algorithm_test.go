@@ -70,10 +70,10 @@ var algorithmRows = []row{
 	}), verdict.Indeterminate, codes{verdict.AnchorRefused}},
 	{"a short key", rsaSigned(1024, true, nil), verdict.Indeterminate, codes{verdict.AlgorithmNotAccepted}},
 	{"a short key, altered", rsaSigned(1024, true, otherSignatureXML), verdict.Indeterminate, codes{verdict.AlgorithmNotAccepted}},
-	{"a further signature with RSA that is not granted", func(w *world) {
+	{"an older signature with RSA that is not granted", func(w *world) {
 		rsaSigned(2048, false, nil)(newWorld(w.t))
 		w.sealed(func(x *sealing) {
-			x.again = func(s *ofdtest.Signing) {
+			x.before = func(s *ofdtest.Signing) {
 				s.Value = ofdtest.Value{Form: ofdtest.Message, Signer: rsaSigners[2048], Time: issued}
 			}
 		})

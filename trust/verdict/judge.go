@@ -32,7 +32,7 @@ type judgement struct {
 //
 // Judge is safe for concurrent use. Its only side effects are reading s, spending the budget, and caching parts of valid documents.
 func Judge(v *registry.View, s registry.StatusReader, c *credential.Credential, in Input) *Verdict {
-	found := judge(v, s, c, in)
+	c, found := judgeSignatures(v, s, c, in)
 	if c != nil && c.File != nil {
 		found.judgeEnd(c.File)
 	}

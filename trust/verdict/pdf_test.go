@@ -133,6 +133,7 @@ var pdfRows = func() []row {
 		revoked   = statuslog.StatusRevoked
 	)
 	genuine, changed := codes{verdict.FileStatusNotStated}, codes{verdict.ChangedAfterSealing}
+	countersigned := codes{verdict.ChangedAfterSealing, verdict.LaterSignature}
 	revokedAndChanged := codes{verdict.CredentialRevoked, verdict.ChangedAfterSealing}
 	patent := func(w *world, _ pdfbuild.File) []byte { return pdftest.Seal(w.t, pdftest.Document(), asPatent(w)).Data }
 	with := func(change func(*world)) pdfChange {
@@ -161,9 +162,9 @@ var pdfRows = func() []row {
 		{"affirmed, and saved anew", shownPDF(affirmed, func(_ *world, f pdfbuild.File) []byte { return pdftest.Rewrite(f.Data) }), open, codes{verdict.FileRewritten}},
 		{"affirmed, and a line end is added", shownPDF(affirmed, appended("\n")), open, changed},
 		{"affirmed, and an update replaces the page", shownPDF(affirmed, updated(replacedPage())), open, changed},
-		{"affirmed, and another authority replaces the page and signs", shownPDF(affirmed, signedAgain(byHarbour, replacedPage())), open, changed},
-		{"affirmed, and another authority hides the signature and signs", shownPDF(affirmed, signedAgain(byHarbour, withoutSignature())), open, changed},
-		{"affirmed, and anybody signs it too", shownPDF(affirmed, signedAgain(byAnybody, nil)), open, changed},
+		{"affirmed, and another authority replaces the page and signs", shownPDF(affirmed, signedAgain(byHarbour, replacedPage())), open, countersigned},
+		{"affirmed, and another authority hides the signature and signs", shownPDF(affirmed, signedAgain(byHarbour, withoutSignature())), open, countersigned},
+		{"affirmed, and anybody signs it too", shownPDF(affirmed, signedAgain(byAnybody, nil)), open, countersigned},
 		{"affirmed, and other bytes than zeros follow the value", shownPDF(affirmed, inGap("01>")), verdict.NotRead, codes{verdict.Malformed}},
 		{"revoked", shownPDF(revoked, asIssued), bad, codes{verdict.CredentialRevoked}},
 		{"revoked, and signed again by its issuer", shownPDF(revoked, signedAgain(byPolice, nil)), bad, codes{verdict.CredentialRevoked}},

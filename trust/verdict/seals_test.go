@@ -26,6 +26,7 @@ type sealing struct {
 	metadata []string
 	after    func(ofdtest.Files) ofdtest.Files
 	again    func(*ofdtest.Signing) // adds a second signature with these changes
+	before   func(*ofdtest.Signing) // adds an older signature over the page, with these changes
 	carried  bool                   // the signer's certificate is not an anchor, but under the CA
 
 	by        ofdtest.Holder // the signer; none: the police
@@ -67,7 +68,14 @@ func (w *world) sealed(change func(*sealing)) {
 	x.signing.Value = ofdtest.Value{
 		Stamp: x.signing.Value.Stamp, Form: cmp.Or(x.form, ofdtest.V4), Signer: by, Seal: x.seal.Make(w.t), Time: cmp.Or(x.at, issued), Algorithm: x.algorithm,
 	}
-	files := ofdtest.Document(x.metadata...).Sign(w.t, x.signing)
+	files := ofdtest.Document(x.metadata...)
+	if x.before != nil {
+		older := x.signing
+		older.Cover = func(name string) bool { return name == pageFile }
+		x.before(&older)
+		files = files.Sign(w.t, older)
+	}
+	files = files.Sign(w.t, x.signing)
 	if x.again != nil {
 		other := x.signing
 		other.Cover = nil
@@ -150,7 +158,7 @@ const pageFile = "Doc_0/Pages/Page_0/Content.xml"
 func TestUnsignedPartsChooseNothing(t *testing.T) {
 	const document, side = "Doc_0/Document.xml", "Doc_0/CustomDatas.xml"
 	metadata := func(until string) []byte {
-		return []byte(`<CustomDatas><CustomData Name="ZZLXDM">` + residence + `</CustomData><CustomData Name="ZZYXQJZRQ">` + until + `</CustomData></CustomDatas>`)
+		return []byte(`<CustomDatas><CustomData Name="ZZBS">1</CustomData><CustomData Name="ZZLXDM">` + residence + `</CustomData><CustomData Name="ZZYXQJZRQ">` + until + `</CustomData></CustomDatas>`)
 	}
 	base := ofdtest.Document().With(side, metadata("20270101"))
 	twoRoots := base.With("Doc_0/Old.bin", slices.Concat([]byte(`<?xml version="1.0"?> <!-- a > b -->`), base.Data(document)))
@@ -228,7 +236,7 @@ var sealRows = []row{
 	}, verdict.Indeterminate, codes{verdict.ContentNotCovered, verdict.CoverageNone}},
 	{"check method SHA-1", func(w *world) { w.sealed(func(x *sealing) { x.signing.CheckMethod = "SHA1" }) },
 		verdict.Indeterminate, codes{verdict.ContentNotCovered, verdict.ContentUndecided, verdict.CoverageNone}},
-	{"no metadata", func(w *world) { w.sealed(func(x *sealing) { x.metadata = nil }) }, verdict.Indeterminate, codes{verdict.TypeNotGranted, verdict.CoverageNone}},
+	{"an identifier without a type", func(w *world) { w.sealed(func(x *sealing) { x.metadata[1] = "1" }) }, verdict.Indeterminate, codes{verdict.TypeNotGranted, verdict.CoverageNone}},
 	{"seal forged", func(w *world) { w.sealed(func(x *sealing) { x.seal.Forge = true }) }, verdict.Invalid, codes{verdict.SealInvalid, verdict.CoverageNone}},
 	{"seal by an authority without the role", func(w *world) {
 		w.sealed(func(x *sealing) {
@@ -246,13 +254,14 @@ var sealRows = []row{
 	{"another seal file", func(w *world) {
 		w.sealed(func(x *sealing) { x.signing.SealFile = func(s []byte) []byte { return s[2:] } })
 	}, verdict.Invalid, codes{verdict.SealFileDiffers, verdict.CoverageNone}},
-	{"another signature, not good", func(w *world) {
-		w.sealed(func(x *sealing) { x.again = func(s *ofdtest.Signing) { s.Value.Signer.Key = keys().harbourKey } })
+	{"an older signature, not good", func(w *world) {
+		w.sealed(func(x *sealing) { x.before = func(s *ofdtest.Signing) { s.Value.Signer.Key = keys().harbourKey } })
 	},
 		verdict.Invalid, codes{verdict.OtherSignatureBad, verdict.CoverageNone}},
 	{"another signature, good", func(w *world) { w.sealed(func(x *sealing) { x.again = func(*ofdtest.Signing) {} }) }, verdict.Valid, codes{verdict.CoverageNone}},
-	{"another signature, that says nothing", func(w *world) {
-		w.sealed(func(x *sealing) { x.again = func(s *ofdtest.Signing) { s.CheckMethod = "MD5" } })
+	{"an older signature, good", func(w *world) { w.sealed(func(x *sealing) { x.before = func(*ofdtest.Signing) {} }) }, verdict.Valid, codes{verdict.CoverageNone}},
+	{"an older signature, that says nothing", func(w *world) {
+		w.sealed(func(x *sealing) { x.before = func(s *ofdtest.Signing) { s.CheckMethod = "MD5" } })
 	}, verdict.Indeterminate, codes{verdict.OtherSignatureOpen, verdict.CoverageNone}},
 	{"another signature, after one over the list of signatures", func(w *world) {
 		w.sealed(func(x *sealing) {
@@ -263,14 +272,16 @@ var sealRows = []row{
 	{"another listed issuer's signature, after one over the list of signatures", func(w *world) {
 		w.sealed(func(x *sealing) {
 			x.signing.Cover = func(string) bool { return true }
-			x.again = func(s *ofdtest.Signing) { s.Value = sealedValue(w, holderOf(keys().leaf), keys().leafKey, x.seal) }
+			x.again = func(s *ofdtest.Signing) {
+				s.Value = sealedValue(w, holderOf(keys().harbour), keys().harbourKey, x.seal)
+			}
 		})
-	}, verdict.Indeterminate, codes{verdict.ContentAppended, verdict.CoverageNone}},
+	}, verdict.Indeterminate, codes{verdict.ContentAppended, verdict.LaterSignature, verdict.CoverageNone}},
 	{"maker revoked before the seal", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusRevoked, grant-day) }, verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.CoverageNone}},
 	{"maker revoked before two seals", func(w *world) {
-		w.sealed(func(x *sealing) { x.again = func(*ofdtest.Signing) {} })
+		w.sealed(func(x *sealing) { x.before = func(*ofdtest.Signing) {} })
 		w.aboutMaker(statuslog.StatusRevoked, grant-day)
-	}, verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.OtherSignatureRevoked, verdict.CoverageNone}},
+	}, verdict.Invalid, codes{verdict.OtherSignatureRevoked, verdict.SealMakerRevoked, verdict.CoverageNone}},
 	{"maker revoked before a forged seal", func(w *world) {
 		w.sealed(func(x *sealing) { x.seal.Forge = true })
 		w.aboutMaker(statuslog.StatusRevoked, grant-day)

@@ -96,16 +96,14 @@ func (j *judgement) sealAuthorities(s *signer, seal *credential.Seal) []string {
 	return authorities
 }
 
-// sealing returns the use of a seal. What proves the age of the issuer's signature proves that of an additional seal only if it covers it.
+// sealing returns the use of a seal. What proves the age of the issuer's signature also proves that of an additional seal.
 func (j *judgement) sealing(s *signer, seal *credential.Seal, detail func(string) string) signing {
 	use := j.issuersSigning(&sealCodes, detail)
 	a := seal.Additional
 	if a == nil {
 		return use
 	}
-	if use.at, use.covered = seal.Time, a.Covered; !a.Covered {
-		use.stamped = 0
-	}
+	use.at = seal.Time
 	if own := a.Stamped(func() credential.SealTrust { return j.sealTrust(s) }); own != 0 {
 		use.at, use.stamped = own, own
 	}

@@ -79,20 +79,18 @@ func withLibrarySeal(covered bool, stamp trust.Time) change {
 		other := anchor("the-library", library, k.harbour)
 		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, other)
 		w.sealed(func(x *sealing) {
-			x.again = func(s *ofdtest.Signing) {
+			byLibrary := func(s *ofdtest.Signing) {
 				seal := x.seal
 				seal.Name = "图书馆专用章"
 				s.Value = sealedValue(w, holderOf(k.harbour), k.harbourKey, seal)
 				if stamp != 0 {
 					s.Value.Stamp = &ofdtest.Stamp{By: ofdtest.Holder{Certificate: holderOf(k.stamper), Key: k.harbourKey}, Time: stamp}
 				}
-				if covered {
-					first := *s
-					first.Cover = func(name string) bool { return name == pageFile }
-					x.after = func(ofdtest.Files) ofdtest.Files {
-						return ofdtest.Document(x.metadata...).Sign(w.t, first).Sign(w.t, x.signing)
-					}
-				}
+			}
+			if covered {
+				x.before = byLibrary
+			} else {
+				x.again = byLibrary
 			}
 		})
 	}
@@ -187,12 +185,13 @@ var sealStatusRows = []row{
 		sealedPlainly, sealIs(sealSuspended, moment), aboutSeal(ownSeal, cityHall, sealValid, now, correctsFirst)),
 
 	sealRow("an additional seal was lost, says its owner", verdict.Invalid, codes{verdict.SealLost},
-		withLibrarySeal(false, 0), aboutSeal(librarySeal, library, sealLost, issued)),
-	sealRow("the owner of an additional seal ends the issuer's", verdict.Valid, nil, withLibrarySeal(false, 0), aboutSeal(ownSeal, library, sealLost, issued)),
-	sealRow("an additional seal that the issuance does not cover", verdict.Indeterminate, codes{verdict.SealLostUnproven},
-		withLibrarySeal(false, 0), registeredAt(police, issued), aboutSeal(librarySeal, library, sealLost, moment)),
+		withLibrarySeal(true, 0), aboutSeal(librarySeal, library, sealLost, issued)),
+	sealRow("the owner of an additional seal ends the issuer's", verdict.Valid, nil, withLibrarySeal(true, 0), aboutSeal(ownSeal, library, sealLost, issued)),
+	sealRow("a later seal was lost", verdict.Valid, codes{verdict.LaterSignature}, withLibrarySeal(false, 0), aboutSeal(librarySeal, library, sealLost, issued)),
+	sealRow("an additional seal was lost later", verdict.Indeterminate, codes{verdict.SealLostUnproven},
+		withLibrarySeal(true, 0), aboutSeal(librarySeal, library, sealLost, moment)),
 	sealRow("an additional seal with its own stamp", verdict.Valid, codes{verdict.SealLostLater},
-		withLibrarySeal(false, issued+1), aboutSeal(librarySeal, library, sealLost, moment)),
+		withLibrarySeal(true, issued+1), aboutSeal(librarySeal, library, sealLost, moment)),
 	sealRow("an additional seal that the issuance covers", verdict.Valid, codes{verdict.SealLostLater},
 		withLibrarySeal(true, 0), registeredAt(police, issued), aboutSeal(librarySeal, library, sealLost, moment)),
 

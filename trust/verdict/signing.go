@@ -19,7 +19,6 @@ type signing struct {
 
 	at      trust.Time // from a time stamp, or else as stated; 0 if unknown
 	stamped trust.Time // a trusted time stamp proves that the signature existed then; 0 if none does
-	covered bool       // the credential's issuance in the log covers the signature
 }
 
 // signingCodes are the findings about one kind of subject. Before and later say when the status began, relative to the signing.
@@ -38,7 +37,7 @@ func (j *judgement) judgeSigningMeans(v *Verdict, s *signer, f *statusFacts) {
 
 // issuersSigning returns the issuer's own signing.
 func (j *judgement) issuersSigning(codes *signingCodes, detail func(string) string) signing {
-	use := signing{detail: detail, codes: codes, at: j.cred.Issued, covered: true}
+	use := signing{detail: detail, codes: codes, at: j.cred.Issued}
 	if j.proved {
 		use.at, use.stamped = j.issued, j.issued
 	}
@@ -68,7 +67,7 @@ func (j *judgement) judgeSigning(v *Verdict, s *signer, f *statusFacts, use sign
 			v.report(unproven, detail)
 		case use.stamped != 0 && use.stamped < state.Since:
 			v.report(proven, detail+"; a time stamp proves that the signature is older")
-		case use.covered && j.registered(s.anchor, f, func(e statuslog.Entry) bool { return e.Recorded < state.Since }):
+		case j.registered(s.anchor, f, func(e statuslog.Entry) bool { return e.Recorded < state.Since }):
 			v.report(proven, detail+"; the log has an earlier issuance of this content")
 		default:
 			v.report(unproven, detail)

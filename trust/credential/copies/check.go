@@ -50,6 +50,9 @@ func Check(v *registry.View, s registry.StatusReader, q *ask.Question, file []by
 			return fmt.Errorf("%w: %s %s", ErrUndecided, step.Name, step.Code)
 		}
 	}
+	if found.Has(verdict.LaterSignature) { // its files are unsigned, and could contain the original
+		return fmt.Errorf("%w: %s", ErrUndecided, verdict.LaterSignature)
+	}
 	if found.Issuer.Province != q.Home && !found.Has(verdict.SeveralIssuers) {
 		return ErrOtherLicence
 	}

@@ -4,7 +4,6 @@
 package copies
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -84,7 +83,7 @@ func Make(original []byte, o Order, s Sealer) ([]byte, error) {
 	if err != nil || issued.Issued <= 0 || issued.Issued > o.Now.Add(maxSkew) {
 		return nil, fmt.Errorf("%w: want consistent metadata and a signature with a time in the past", ErrOriginal)
 	}
-	lock, err := s.accept(report, issued.Signature)
+	lock, err := s.accept(report, issued.Signer)
 	if err != nil {
 		return nil, err
 	}
@@ -137,9 +136,9 @@ func inspect(file []byte, now trust.Time) (*ofd.Package, *ofd.Report, error) {
 	return p, report, err
 }
 
-// accept returns the signature with the value issuer, which a verdict would judge, if it locks the original. Without these checks,
-// sealing would turn a forgery into a genuine copy.
-func (s Sealer) accept(r *ofd.Report, issuer []byte) (lock *ofd.Signature, err error) {
+// accept returns the first signature in the issuer's name that locks the original. Without these checks, sealing would turn a forgery
+// into a genuine copy. Only a trust list could show that a certificate with another name is the issuer's too.
+func (s Sealer) accept(r *ofd.Report, issuer *certs.Certificate) (lock *ofd.Signature, err error) {
 	m := r.Metadata
 	switch {
 	case m == nil || m.Identifier == "":
@@ -157,7 +156,7 @@ func (s Sealer) accept(r *ofd.Report, issuer []byte) (lock *ofd.Signature, err e
 		if !s.knows(signature.Signer) {
 			return nil, fmt.Errorf("%w: another key signed it", ErrOriginal)
 		}
-		if bytes.Equal(signature.Value, issuer) && locks(signature) && slices.Contains(signature.Covered, m.File) {
+		if lock == nil && signature.Signer.Subject() == issuer.Subject() && locks(signature) && slices.Contains(signature.Covered, m.File) {
 			lock = signature
 		}
 	}

@@ -76,6 +76,9 @@ func (p *Package) readAll() (*contents, error) {
 			r.signatureDirs[path.Dir(file)] = true
 		}
 	}
+	for _, j := range r.signatures {
+		j.whole = r.coversAll(p, j)
+	}
 	return r, nil
 }
 

@@ -49,10 +49,12 @@ func appendItem(items *[]Item, e *element) error {
 // sideFile matches the name of a separate metadata file.
 var sideFile = regexp.MustCompile(`(?i)^cus[tl]omdatas?\.xml$`)
 
-// readMetadata returns the metadata from the entry file, or else from a separate file. It returns nil if there is none.
+// readMetadata returns the metadata from the entry file if that describes a licence, or else from a separate file if there is one. It
+// returns nil if there is none.
 func (p *Package) readMetadata(items []Item) *Metadata {
 	m := &Metadata{File: entryFile, Items: items}
-	for i := 0; i < len(p.entries) && len(items) == 0; i++ {
+	inEntry := m.ofLicence()
+	for i := 0; i < len(p.entries) && !inEntry; i++ {
 		e := p.entries[i]
 		if !sideFile.MatchString(path.Base(e.path)) {
 			continue
@@ -62,7 +64,7 @@ func (p *Package) readMetadata(items []Item) *Metadata {
 		if scan(e.data, p.budget, "metadata", nothing, func(e *element) error { return appendItem(&side, e) }) != nil || len(side) == 0 {
 			continue
 		}
-		if len(m.Items) > 0 { // the order of the files is unsigned, so it must not choose
+		if m.File != entryFile { // the order of the files is unsigned, so it must not choose
 			m.Defects = append(m.Defects, "metadata-contradiction: "+path.Base(e.path))
 			break
 		}
@@ -73,6 +75,12 @@ func (p *Package) readMetadata(items []Item) *Metadata {
 	}
 	m.readFields()
 	return m
+}
+
+// ofLicence reports whether m states a field of a licence. Other metadata is the data of the file's maker, such as the name of its
+// program, and need not be signed. m may be nil.
+func (m *Metadata) ofLicence() bool {
+	return m != nil && slices.ContainsFunc(m.Items, func(item Item) bool { return fields.Of(item.Name) != 0 && !fields.Empty(item.Value) })
 }
 
 // MetadataOf interprets fields that come from elsewhere than an OFD file.

@@ -89,6 +89,10 @@ func sealTrust(a *ofdtest.Authority) credential.SealTrust {
 		Revoked: func(*certs.Certificate) (trust.Time, error) { return 0, nil }}
 }
 
+func signedBy(h ofdtest.Holder) func(*credential.Credential) bool {
+	return func(c *credential.Credential) bool { return c.Signer.KeyID() == h.Certificate.KeyID() }
+}
+
 // Each known quirk passes, is reported as a defect and appears in docs/evidence/conformance.md.
 func TestQuirks(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
@@ -102,6 +106,7 @@ func TestQuirks(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			c = c.Extend(signedBy(a.Signer))
 			if !a.Signer.Certificate.Verify(certs.SM2, c.Message, c.Signature) {
 				t.Error("the issuer's signature does not verify")
 			}
@@ -132,15 +137,15 @@ func TestSignedAgain(t *testing.T) {
 		want  []credential.SealCode
 	}{
 		"by the issuer":     {want: nil},
-		"by another signer": {again: func(s *ofdtest.Signing) { *s = signing(other) }, want: []credential.SealCode{credential.ContentAppended}},
+		"by another signer": {again: func(s *ofdtest.Signing) { *s = signing(other) }, want: []credential.SealCode{credential.ContentNotCovered}},
 		"without the new list": {again: func(s *ofdtest.Signing) {
 			s.Cover = func(n string) bool { return !strings.HasSuffix(n, "Annotations.xml") }
-		}, want: []credential.SealCode{credential.ContentNotCovered, credential.OtherSignatureOpen}},
-		"and added to once more":       {after: func(f ofdtest.Files) ofdtest.Files { return f.With("Doc_0/Annots/Page_1.xml", []byte("x")) }, want: []credential.SealCode{credential.ContentNotCovered, credential.OtherSignatureOpen}},
-		"with a page that was altered": {after: inText("Doc_0/Pages/Page_0/Content.xml", "证照", "改"), want: []credential.SealCode{credential.ContentAltered, credential.ContentNotCovered, credential.OtherSignatureBad}},
+		}, want: []credential.SealCode{credential.ContentNotCovered}},
+		"and added to once more":       {after: func(f ofdtest.Files) ofdtest.Files { return f.With("Doc_0/Annots/Page_1.xml", []byte("x")) }, want: []credential.SealCode{credential.ContentNotCovered}},
+		"with a page that was altered": {after: inText("Doc_0/Pages/Page_0/Content.xml", "证照", "改"), want: []credential.SealCode{credential.ContentAltered}},
 		"with the first one forged": {after: func(f ofdtest.Files) ofdtest.Files {
 			return f.With("Doc_0/Signs/Sign_0/SignedValue.dat", f.Data("Doc_0/Signs/Sign_1/SignedValue.dat"))
-		}, want: []credential.SealCode{credential.ContentAltered, credential.ContentNotCovered, credential.OtherSignatureBad}},
+		}, want: []credential.SealCode{credential.ContentAltered}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			again := signing(a.Signer)
@@ -156,7 +161,7 @@ func TestSignedAgain(t *testing.T) {
 				t.Fatal(err)
 			}
 			var got []credential.SealCode
-			for _, f := range read.Sealed.CheckSeals(sealTrust(a)) {
+			for _, f := range read.Extend(signedBy(a.Signer)).Sealed.CheckSeals(sealTrust(a)) {
 				got = append(got, f.Code)
 			}
 			if slices.Sort(got); !slices.Equal(got, c.want) {

@@ -9,18 +9,16 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/digests"
 )
 
-// laterSignatures summarizes the intact signatures that follow the current one in the lists.
+// laterSignatures summarizes the signatures that follow the current one in the lists.
 type laterSignatures struct {
-	found   bool // at least one exists
-	covered map[string]bool
+	found   bool            // at least one exists
+	covered map[string]bool // by the intact ones
 }
 
-// add includes j if it is intact.
 func (l *laterSignatures) add(j *verification) {
-	if !j.intact() {
+	if l.found = true; !j.intact() {
 		return
 	}
-	l.found = true
 	for _, file := range j.Covered {
 		l.covered[file] = true
 	}

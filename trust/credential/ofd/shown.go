@@ -20,6 +20,7 @@ type Shown struct {
 	Root    string  // path of the document's root
 	Stamps  []Stamp // in the order of the signatures
 	Partial bool    // the package has more that a viewer would display
+	Later   bool    // it has signatures that are neither the issuer's nor older; Stamps lacks them
 
 	files  *Package          // has only the files that may be drawn
 	folded map[string]string // their paths, by lower case
@@ -29,11 +30,11 @@ type Shown struct {
 type Stamp struct {
 	XML     []byte // its Signature.xml, which gives the places
 	Picture []byte // of its seal; nil if it has none, or does not verify under the certificates that it carries
-	Issuers bool   // it is the issuer's signature
+	Issuers bool   // it is one of the issuer's signatures
 }
 
-// Signed returns the files that the issuer's signature of c covers. That is the signature which a verdict on c judges. Signed verifies
-// it under its own certificate and consults no trust list. The work is charged to the budget of Read.
+// Signed returns the files that the issuer's signature of c covers. Signed verifies it under its own certificate and consults no trust
+// list. The work is charged to the budget of Read.
 //
 // The error is ErrOtherFormat, a budget error or a trust.Refusal. Signed refuses a signature that does not verify, altered files, and
 // an unsigned entry file that chooses among signed roots.
@@ -45,11 +46,12 @@ func Signed(c *credential.Credential) (*Shown, error) {
 	if c.Unchecked {
 		return nil, trust.Refuse(trust.BadSignature, "the file is signed with an algorithm that is not accepted, so it was not checked")
 	}
-	r, err := x.p.Verify(sealcheck.Untrusted())
+	counts := func(i int) bool { return slices.Contains(x.own, i) || slices.Contains(x.covered, i) }
+	r, err := x.p.verify(sealcheck.Untrusted(), -1, counts)
 	if err != nil {
 		return nil, err
 	}
-	own := &r.Signatures[x.issuer]
+	own := &r.Signatures[x.issuer()]
 	if !own.Verifies() {
 		return nil, trust.Refuse(trust.BadSignature, "the issuer's signature or seal does not verify, or a signed file was changed")
 	}
@@ -59,8 +61,12 @@ func Signed(c *credential.Credential) (*Shown, error) {
 	}
 	s.Partial = len(own.Uncovered) > 0
 	for i := range r.Signatures {
+		if !counts(i) {
+			s.Later = true
+			continue
+		}
 		signature := &r.Signatures[i]
-		stamp := Stamp{Issuers: i == x.issuer}
+		stamp := Stamp{Issuers: slices.Contains(x.own, i)}
 		stamp.XML, _ = x.p.File(signature.File)
 		if signature.Seal != nil && signature.Verifies() {
 			stamp.Picture = signature.Seal.Picture

@@ -12,10 +12,13 @@ import (
 
 // Verify checks each signature and reads the metadata. Problems with a signature appear in the report. The error is a budget error, or
 // a trust.Refusal if the entry file or a signature list cannot be parsed.
-func (p *Package) Verify(t sealcheck.Trust) (*Report, error) { return p.verify(t, -1) }
+func (p *Package) Verify(t sealcheck.Trust) (*Report, error) {
+	return p.verify(t, -1, func(int) bool { return true })
+}
 
-// verify is Verify for a caller that has verified the value of the signature with index proved, and checks its signer itself.
-func (p *Package) verify(t sealcheck.Trust, proved int) (*Report, error) {
+// verify is Verify for a caller that has verified the value of the signature with index proved, and checks its signer itself. It
+// skips the value of each signature that is not wanted. Such a signature covers nothing, and its report is incomplete.
+func (p *Package) verify(t sealcheck.Trust, proved int, wanted func(index int) bool) (*Report, error) {
 	read, err := p.read()
 	if err != nil {
 		return nil, err
@@ -24,7 +27,10 @@ func (p *Package) verify(t sealcheck.Trust, proved int) (*Report, error) {
 	all := make([]*verification, len(read.signatures))
 	for i, j := range read.signatures {
 		own := *j
-		own.Signature.Signature = *j.Verify(t, i == proved)
+		own.Checks = slices.Clip(j.Checks) // so that appending copies them
+		if wanted(i) {
+			own.Signature.Signature = *j.Verify(t, i == proved)
+		}
 		all[i] = &own
 	}
 	// Iterate backwards, because later signatures show which files were appended.
@@ -59,6 +65,7 @@ type verification struct {
 	valueFile string   // that of the signed value
 	sealFile  string   // the seal file among them, or ""
 	readable  bool
+	whole     bool // see contents.coversAll
 }
 
 // read performs steps a and e: it parses the signature and compares it with its Signature.xml.

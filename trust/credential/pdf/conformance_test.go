@@ -42,6 +42,7 @@ func TestConformanceSignaturesVerify(t *testing.T) {
 		if err != nil {
 			continue
 		}
+		c = c.Extend(func(*credential.Credential) bool { return true })
 		if _, intact := c.Sealed.Parties(nil); intact == want.altered || (c.File.Sealed < len(file)) != want.longer || c.Issued == 0 {
 			t.Errorf("Read(%s): intact %v, %d of %d bytes sealed at %s, want %+v", name, intact, c.File.Sealed, len(file), c.Issued, want)
 		}

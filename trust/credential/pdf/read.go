@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/eseal"
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
@@ -26,7 +27,7 @@ type reader struct {
 	hashed int // bytes
 }
 
-// Read parses a PDF as a credential. The issuer is whoever signed first, and the issuer's signature is the last one with that key. If
+// Read parses a PDF as a credential. The issuer's signature is the first one; see credential.Credential.Extend for the later ones. If
 // File.Sealed is less than File.Size, bytes follow that signature's revision; they are not examined.
 //
 // All work on the file, including CheckSeals, is charged to b. The error is a budget error, a trust.Refusal, or one of
@@ -81,10 +82,13 @@ func (r *reader) read() (*credential.Credential, error) {
 	if _, damaged := err.(*trust.Refusal); damaged && w.encrypted() {
 		return nil, credential.ErrEncrypted // the value, or the fields of a copy, may be ciphertext
 	}
-	if err == nil && w.unframed > 0 && c.File.Sealed == len(r.file) {
+	if err != nil || w.unframed == 0 {
+		return c, err
+	}
+	if c.Later = nil; c.File.Sealed == len(r.file) {
 		return nil, credential.ErrRewritten // somebody signed a file whose earlier signature was broken already
 	}
-	return c, err
+	return c, nil
 }
 
 // whyNone returns why a file has no signature that frames its value.
@@ -105,8 +109,8 @@ func (r *reader) whyNone(w *walk, declared []declaration) error {
 
 // credential reads the values of the signatures, which are in the order of signing.
 func (r *reader) credential(framed []signature) (*credential.Credential, error) {
-	var all sealed
-	issuer := 0
+	x := sealed{file: r.file}
+	var signers []*certs.Certificate
 	for i, s := range framed {
 		content := eseal.NewContent(r.budget, s.parts(r.file)...)
 		content.SetSM3(r.sums[s.span])
@@ -122,22 +126,17 @@ func (r *reader) credential(framed []signature) (*credential.Credential, error) 
 		case err != nil:
 			read = new(sealcheck.Signature)
 			read.Record(sealcheck.StepStructure, sealcheck.Unknown, sealcheck.CodeMalformed, err.Error())
-		case i > 0 && read.Signer.KeyID() == all[0].Signer.KeyID():
-			issuer = i
 		}
-		all = append(all, read)
+		x.signatures, signers = append(x.signatures, read), append(signers, read.Signer)
+		x.ranges = append(x.ranges, credential.Range{Digest: r.sums[s.span], End: s.end})
 	}
-	all = all[:issuer+1] // anybody can add the later ones, so they neither help nor harm
-	own, c := framed[issuer], all[issuer].Credential(Format)
-	c.Sealed, c.Seals = all, sealcheck.Seals(all, issuer, func(int) bool { return true })
-	c.File = &credential.File{Own: r.sums[own.span], Sealed: own.end, Revision: r.file[:own.end]}
-	if value := all[issuer].Parsed.Sealed; value != nil && value.Property == CopyName {
+	own, c := framed[0], x.under(&credential.Credential{Format: Format, File: new(credential.File), Later: signers[1:]}, 0)
+	if value := x.signatures[0].Parsed.Sealed; value != nil && value.Property == CopyName {
+		// A copy needs no affirmation. If a later signature could extend it, so could anybody who hands in a file for sealing.
+		c.Later = nil
 		if err := r.readCopy(c, own); err != nil {
 			return nil, err
 		}
-	}
-	for _, d := range all[issuer].Defects {
-		c.Defects = append(c.Defects, credential.Defect{Code: "pdf", Detail: d})
 	}
 	value, later := bytes.TrimRight(own.value, "\x00"), r.file[own.end:]
 	if err := r.budget.Take(len(value)+len(later), budget.Byte); err != nil {

@@ -116,7 +116,12 @@ func TestIssuerIsWhoSignedFirst(t *testing.T) {
 		ranges       int
 	}{{one, one, 1}, {two, one, 2}, {three, three, 3}, {second(three, pdfbuild.Signature{}), three, 4}} {
 		got, err := read(c.file.Data)
-		if err != nil || got.File.Sealed != len(c.sealed.Data) || len(got.File.Ranges) != c.ranges || got.File.Ranges[0].End != len(one.Data) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		issuer := got.Signer.KeyID()
+		got = got.Extend(func(next *credential.Credential) bool { return next.Signer.KeyID() == issuer })
+		if got.File.Sealed != len(c.sealed.Data) || len(got.File.Ranges) != c.ranges || got.File.Ranges[0].End != len(one.Data) {
 			t.Errorf("%d signatures: Read = %+v, %v, want %d bytes sealed", i+1, got.File, err, len(c.sealed.Data))
 		}
 	}

@@ -1,43 +1,56 @@
 package pdf
 
 import (
-	"fmt"
-
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// sealed implements credential.Sealed. Its last signature is the issuer's, which covers the others.
-type sealed []*sealcheck.Signature
+// sealed implements credential.Sealed.
+type sealed struct {
+	file       []byte
+	signatures []*sealcheck.Signature // in the order of signing
+	ranges     []credential.Range     // one for each signature
+	issuer     int                    // index of the issuer's signature
+}
 
-func (x sealed) issuer() int { return len(x) - 1 }
+// under returns a copy of c in which the signature with this index is the issuer's.
+func (x sealed) under(c *credential.Credential, issuer int) *credential.Credential {
+	x.issuer = issuer
+	s, own, file := x.signatures[issuer], x.ranges[issuer], *c.File
+	file.Own, file.Sealed, file.Revision, file.Partial = own.Digest, own.End, x.file[:own.End], own.End < len(x.file)
+	c = s.AsIssuers(c, "pdf")
+	c.Sealed, c.Seals, c.File = x, sealcheck.Seals(s), &file
+	return c
+}
+
+// WithLater implements credential.Sealed.
+func (x sealed) WithLater(c *credential.Credential, i int) *credential.Credential {
+	if x.signatures[i+1].Unusable() != nil {
+		return nil
+	}
+	return x.under(c, i+1)
+}
 
 // CheckSeals implements credential.Sealed.
 func (x sealed) CheckSeals(t credential.SealTrust) []credential.SealFinding {
 	by := sealcheck.TrustOf(t)
-	found := x[x.issuer()].Verify(by, true).Findings(by)
-	for i, s := range x[:x.issuer()] {
-		if code := s.Verify(by, false).Other(); code != "" {
-			found = append(found, credential.SealFinding{Code: code, Detail: fmt.Sprintf("signature %d", i+1)})
-		}
-	}
-	return found
+	return x.signatures[x.issuer].Verify(by, true).Findings(by)
 }
 
 // Stamped implements credential.Sealed.
 func (x sealed) Stamped(by func() credential.SealTrust) trust.Time {
-	return x[x.issuer()].StampedBy(by)
+	return x.signatures[x.issuer].StampedBy(by)
 }
 
 // Parties implements credential.Sealed.
 func (x sealed) Parties(known []*certs.Certificate) ([]credential.Party, bool) {
-	all := make([]*sealcheck.Signature, len(x))
-	for i, s := range x {
+	all := make([]*sealcheck.Signature, len(x.signatures))
+	for i, s := range x.signatures {
 		all[i] = s.Verify(sealcheck.Untrusted(), false)
 	}
-	return sealcheck.Parties(all, x.issuer(), known)
+	return sealcheck.Parties(all, x.issuer, known)
 }
 
 // CacheSharedParts implements credential.Sealed. PDFs share nothing that is worth keeping.

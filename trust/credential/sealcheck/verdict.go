@@ -41,6 +41,22 @@ func (s *Signature) Credential(format string) *credential.Credential {
 	}
 }
 
+// AsIssuers returns a copy of c whose issuer's signature is s, which must not be Unusable. It adds the defects of s under the given
+// code. The format replaces Sealed, Seals and File.
+//
+// The time of issue never moves back, or a key could sign after its withdrawal by stating a time before the document existed.
+func (s *Signature) AsIssuers(c *credential.Credential, defectCode string) *credential.Credential {
+	next, own := *c, s.Credential(c.Format)
+	next.Algorithm, next.Chain, next.Signer, next.KID = own.Algorithm, own.Chain, own.Signer, own.KID
+	next.Message, next.Signature, next.Unchecked, next.Issued = own.Message, own.Signature, own.Unchecked, max(c.Issued, own.Issued)
+	for _, detail := range s.Defects {
+		if d := (credential.Defect{Code: defectCode, Detail: detail}); !slices.Contains(next.Defects, d) {
+			next.Defects = append(slices.Clip(next.Defects), d)
+		}
+	}
+	return &next
+}
+
 // chain returns the signer's certificate and the carried ones above it.
 func (s *Signature) chain() [][]byte {
 	chain := [][]byte{s.Signer.Raw}
@@ -55,9 +71,8 @@ func (s *Signature) chain() [][]byte {
 	return chain
 }
 
-// Seals returns the seals of a document's signatures for credential.Credential.Seals. issuer is the index of the issuer's signature.
-// covered reports whether that signature covers the one with index i.
-func Seals(all []*Signature, issuer int, covered func(i int) bool) (seals []credential.Seal) {
+// Seals returns credential.Credential.Seals, given the issuer's signature and then those that it covers.
+func Seals(all ...*Signature) (seals []credential.Seal) {
 	for i, s := range all {
 		if s.Seal == nil {
 			continue
@@ -68,11 +83,9 @@ func Seals(all []*Signature, issuer int, covered func(i int) bool) (seals []cred
 		if s.Parsed.Maker != nil {
 			seal.Maker = s.Parsed.Maker.Certificate
 		}
-		if i == issuer {
-			seals = slices.Insert(seals, 0, seal)
-			continue
+		if i > 0 {
+			seal.Additional = &credential.AdditionalSeal{Signer: s.Signer, Stamped: s.StampedBy}
 		}
-		seal.Additional = &credential.AdditionalSeal{Signer: s.Signer, Covered: covered(i), Stamped: s.StampedBy}
 		seals = append(seals, seal)
 	}
 	return seals
@@ -112,7 +125,7 @@ func (s *Signature) Findings(t Trust) (found []credential.SealFinding) {
 	return found
 }
 
-// Other returns what credential.Sealed.CheckSeals reports about a signature beside the issuer's, or "" if it passed. s is the result of
+// Other returns what credential.Sealed.CheckSeals reports about a signature that the issuer's covers, or "" if it passed. s is the result of
 // Verify.
 func (s *Signature) Other() credential.SealCode {
 	switch outcome := s.Outcome(); {

@@ -140,9 +140,11 @@ func (a *Anchor) IssuesType(credentialType string) bool {
 	return a.HasRole(RoleIssuer) && slices.Contains(a.CredentialTypes, credentialType)
 }
 
-// MayIssueSomething reports whether the anchor has a type, or the format PDF, whose files name none. Otherwise it can only be a further
-// signer of others' documents.
-func (a *Anchor) MayIssueSomething() bool { return len(a.CredentialTypes) > 0 || a.AllowsFormat("PDF") }
+// MayIssueSomething reports whether the anchor has a type, or a format of sealed files, which need none. Otherwise it can only be a
+// further signer of others' documents.
+func (a *Anchor) MayIssueSomething() bool {
+	return len(a.CredentialTypes) > 0 || a.AllowsFormat("PDF") || a.AllowsFormat("OFD")
+}
 
 // AllowsFormat reports whether the anchor may issue in this format, such as "HT1".
 func (a *Anchor) AllowsFormat(format string) bool { return slices.Contains(a.Formats, format) }

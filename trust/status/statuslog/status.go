@@ -18,7 +18,7 @@ const (
 	KindDispute     Kind = 5 // an objection (异议) to a credential; it never affects the status
 	KindIssuance    Kind = 6 // the signed content of a credential; it proves the age of that content and never affects the status
 
-	// KindFile is the status of a signed range of a sealed PDF; see FileSubject. Its status valid only lifts another.
+	// KindFile is the status of a signed range of a sealed file; see FileSubject. Its status valid only lifts another.
 	KindFile Kind = 7
 	// KindAffirmation says that such a range is a credential in force unless KindFile says otherwise. It lifts nothing.
 	KindAffirmation Kind = 8

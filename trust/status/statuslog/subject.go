@@ -40,7 +40,7 @@ func IdentifierSubject(key []byte, id string) trust.Subject {
 	return HandleSubject(handle[:])
 }
 
-// FileSubject returns the subject of a signed range of a sealed PDF, given the range's SM3. It leaves out the signature, which anybody
+// FileSubject returns the subject of a signed range of a sealed file, given the range's SM3. It leaves out the signature, which anybody
 // can replace. The province's subject key prevents guessing a file from a template and a holder's data.
 func FileSubject(key []byte, signedRange trust.Digest) trust.Subject {
 	return trust.Subject(sm3.HMAC(key, []byte(filePrefix), signedRange[:]))

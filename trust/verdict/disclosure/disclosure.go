@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential/ofd/draw"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -38,8 +39,8 @@ func Show(v *verdict.Verdict, number int) *Showing {
 	s, file := &Showing{Verdict: v}, v.Document()
 	switch {
 	case file == nil:
-	case file.File != nil:
-		if s.PDF = file.File.Revision; len(s.PDF) < file.File.Size {
+	case file.Format == pdf.Format:
+		if s.PDF = file.File.Revision; file.File.Partial {
 			s.Omitted = []draw.Omission{laterBytes}
 		}
 	default:

@@ -37,8 +37,8 @@ type resources map[resourceID]*node
 type resourceID struct{ kind, id string }
 
 // Open returns the pages of c, an OFD file, on which v is the verdict. v need not be valid: a revoked licence has a page too. It decides
-// which seals are drawn. All work on the document is charged to b, except that the budget under which c was read pays for verifying
-// its signatures again.
+// which seals are drawn. The issuer's later signatures count only if c is from v.Document. All work on the document is charged to b,
+// except that the budget under which c was read pays for verifying its signatures again.
 //
 // The error is ErrNotJudged or one of ofd.Signed: ofd.ErrOtherFormat, a budget error or a trust.Refusal.
 func Open(c *credential.Credential, v *verdict.Verdict, b *budget.Budget) (*Document, error) {
@@ -59,21 +59,21 @@ func Open(c *credential.Credential, v *verdict.Verdict, b *budget.Budget) (*Docu
 }
 
 // OpenOwn is Open for a file that the caller vouches for, such as a licence in its own store. No trust list is consulted: the signatures
-// need only verify under the certificates that they carry. Never show a stranger's file with it. The errors are those of ofd.Read and
-// ofd.Signed.
+// need only verify under the certificates that they carry. All of them count as the issuer's, so never show a stranger's file
+// with it. The errors are those of ofd.Read and ofd.Signed.
 func OpenOwn(file []byte, b *budget.Budget) (*Document, error) {
 	c, err := ofd.Read(file, b)
 	if err != nil {
 		return nil, err
 	}
-	return openSigned(c, b)
+	return openSigned(c.Extend(func(*credential.Credential) bool { return true }), b)
 }
 
 func passed(v *verdict.Verdict, step verdict.Step) bool {
 	return slices.ContainsFunc(v.Checks, func(c verdict.Check) bool { return c.Step == step && c.Outcome == verdict.Passed })
 }
 
-// sealsPassed reports whether v accepts the seal of the issuer's signature, and those of the other signatures. A verdict does not say
+// sealsPassed reports whether v accepts the issuer's seals, and those of the older signatures. A verdict does not say
 // which of the others is at fault, so they pass or fail together.
 func sealsPassed(v *verdict.Verdict) (issuers, others bool) {
 	issuers = passed(v, verdict.StepChain) && passed(v, verdict.StepStanding) && !slices.ContainsFunc(v.Reasons, func(r verdict.Reason) bool {

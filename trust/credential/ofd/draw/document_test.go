@@ -109,12 +109,12 @@ func TestOnlyTheIssuersPartIsDrawn(t *testing.T) {
 		{"an unsigned list of annotations", x.issue(annotated(f), "Doc_0/Annots.xml"), "甲", 2, 1, "missing-part unsigned-part"},
 		{
 			"an annotation that another listed issuer signed", x.issue(annotated(f), "Doc_0/Annot.xml").Sign(t, by(x.second, x.maker)),
-			"甲", 2, 1, "missing-part seal-not-passed unsigned-part",
+			"甲", 2, 1, "later-signature missing-part unsigned-part",
 		},
 		{"an added file that makes a reference ambiguous", x.issue(f).With("Res/photo.png", grey(1, 1)), "甲", 2, 1, "unsigned-part"},
-		{"a second listed seal", x.issue(f).Sign(t, by(x.second, x.maker)), "甲", 3, 2, ""},
-		{"a stranger's seal", x.issue(f).Sign(t, by(x.stranger.Signer, x.stranger.Maker)), "甲", 2, 1, "seal-not-passed"},
-		{"a forged second seal", x.issue(f).Sign(t, forged), "甲", 2, 1, "seal-not-passed"},
+		{"a second listed seal", x.issue(f).Sign(t, by(x.second, x.maker)), "甲", 2, 1, "later-signature"},
+		{"a stranger's seal", x.issue(f).Sign(t, by(x.stranger.Signer, x.stranger.Maker)), "甲", 2, 1, "later-signature"},
+		{"a forged second seal", x.issue(f).Sign(t, forged), "甲", 2, 1, "later-signature"},
 		{"a seal of an unlisted maker", f.Sign(t, by(x.issuer, x.stranger.Maker)), "甲", 1, 0, "seal-not-passed"},
 		{"a seal without a picture", f.Sign(t, x.signing(x.issuer, x.maker, []byte("<svg/>"))), "甲", 1, 0, "seal-picture"},
 	} {

@@ -12,10 +12,12 @@ var (
 	missingPart  = Omission{"missing-part", "本页引用的模板、注释或图形缺失、未签名或无法读取。",
 		"A template, annotation or figure of this page is missing, unsigned or unreadable."}
 	sealNotPassed = Omission{"seal-not-passed", "有印章未通过核验，未予显示。", "A seal did not pass the checks. It is not shown."}
-	sealPicture   = Omission{"seal-picture", "有印章的图像无法读取。", "The picture of a seal cannot be read."}
-	missingImage  = Omission{"image", "有图像缺失、未签名或无法读取。", "An image is missing, unsigned or unreadable."}
-	imageEffect   = Omission{"image-effect", "有图像的蒙版或边框未予显示。", "The mask or border of an image is not shown."}
-	substitute    = Omission{"font", "内嵌字体无法读取或缺字，有文字改用其他字体显示，可能与原件不同。",
+	laterSeal     = Omission{"later-signature", "文件中有签发之后另加的签章或签名，不能认定为签发机构所加，未予显示。",
+		"The file has a later seal or signature that does not count as the issuer's. It is not shown."}
+	sealPicture  = Omission{"seal-picture", "有印章的图像无法读取。", "The picture of a seal cannot be read."}
+	missingImage = Omission{"image", "有图像缺失、未签名或无法读取。", "An image is missing, unsigned or unreadable."}
+	imageEffect  = Omission{"image-effect", "有图像的蒙版或边框未予显示。", "The mask or border of an image is not shown."}
+	substitute   = Omission{"font", "内嵌字体无法读取或缺字，有文字改用其他字体显示，可能与原件不同。",
 		"An embedded font is unreadable or lacks a glyph. Some text is in another font and may differ from the original."}
 	privateChar = Omission{"private-character", "有字符没有通用字形，以方框和编码表示。",
 		"A character has no agreed shape. A box with its code stands for it."}
@@ -30,7 +32,7 @@ var (
 // Omissions returns every omission that a page can have.
 func Omissions() []Omission {
 	return []Omission{
-		unsignedPart, missingPart, sealNotPassed, sealPicture, missingImage, imageEffect, substitute, privateChar, misplaced, plainColor,
-		brokenPath, textClip, unknown,
+		unsignedPart, missingPart, sealNotPassed, laterSeal, sealPicture, missingImage, imageEffect, substitute, privateChar, misplaced,
+		plainColor, brokenPath, textClip, unknown,
 	}
 }

@@ -82,6 +82,9 @@ func (d *Document) Page(n int) (*Page, error) {
 	if d.files.Partial {
 		w.omit(unsignedPart)
 	}
+	if d.files.Later {
+		w.omit(laterSeal)
+	}
 	omitted := slices.SortedFunc(maps.Keys(w.omitted), func(a, b Omission) int { return cmp.Compare(a.Code, b.Code) })
 	return &Page{Width: area[2], Height: area[3], Marks: marks, Omitted: omitted}, nil
 }

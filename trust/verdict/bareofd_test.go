@@ -1,0 +1,86 @@
+package verdict_test
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// rangeOfSignature computes the digest of an OFD's signature with this index without the reader.
+func rangeOfSignature(f ofdtest.Files, index int) trust.Digest {
+	return sm3.Sum(f.Data(fmt.Sprintf("Doc_0/Signs/Sign_%d/Signature.xml", index)))
+}
+
+func TestOFDWithoutAnIdentifier(t *testing.T) {
+	const affirmed, revoked = statuslog.StatusValid, statuslog.StatusRevoked
+	signing := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued}}
+	sign := func(metadata ...string) ofdtest.Files { return ofdtest.Document(metadata...).Sign(t, signing) }
+	withoutEntry := signing
+	withoutEntry.Cover = func(name string) bool { return name != "OFD.xml" && name != ofdbuild.ListFile }
+	ended := []byte(`<CustomDatas><CustomData Name="有效期至">20200101</CustomData></CustomDatas>`)
+	repacked := func(f ofdtest.Files) ofdtest.Files {
+		f = slices.Clone(f)
+		slices.Reverse(f)
+		return f.With(ofdbuild.ListFile, append(bytes.Clone(f.Data(ofdbuild.ListFile)), '\n'))
+	}
+	again := func(f ofdtest.Files) ofdtest.Files { return f.Sign(t, signing) }
+	byHarbour := func(f ofdtest.Files) ofdtest.Files {
+		return f.Sign(t, ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: byHarbour().Value.Signer, Time: issued}})
+	}
+	for name, row := range map[string]struct {
+		files  ofdtest.Files
+		status statuslog.Status
+		change func(ofdtest.Files) ofdtest.Files
+		want   verdict.Result
+		codes  codes
+	}{
+		"no statement":                      {sign(), 0, nil, verdict.Indeterminate, codes{verdict.FileStatusNotStated}},
+		"a placeholder as its identifier":   {sign("ZZBS", "无", "ZZLXDM", residence), 0, nil, verdict.Indeterminate, codes{verdict.FileStatusNotStated}},
+		"affirmed":                          {sign(), affirmed, nil, verdict.Valid, nil},
+		"affirmed, and packed anew":         {sign(), affirmed, repacked, verdict.Valid, nil},
+		"affirmed, and another signs":       {sign(), affirmed, byHarbour, verdict.Valid, codes{verdict.LaterSignature}},
+		"affirmed, and signed again":        {sign(), affirmed, again, verdict.Indeterminate, codes{verdict.FileStatusNotStated}},
+		"revoked":                           {sign(), revoked, nil, verdict.Invalid, codes{verdict.CredentialRevoked}},
+		"revoked, and packed anew":          {sign(), revoked, repacked, verdict.Invalid, codes{verdict.CredentialRevoked}},
+		"revoked, and signed again":         {sign(), revoked, again, verdict.Invalid, codes{verdict.CredentialRevoked}},
+		"a granted type":                    {sign("ZZLXDM", residence), affirmed, nil, verdict.Valid, nil},
+		"another type":                      {sign("ZZLXDM", "other"), affirmed, nil, verdict.Indeterminate, codes{verdict.TypeNotGranted}},
+		"an end that has passed":            {sign("有效期至", "20200101"), affirmed, nil, verdict.Invalid, codes{verdict.Expired}},
+		"unsigned data of its maker":        {ofdtest.Document("producer", "x").Sign(t, withoutEntry), affirmed, nil, verdict.Valid, nil},
+		"an unsigned field of a licence":    {ofdtest.Document("持证主体", "x").Sign(t, withoutEntry), affirmed, nil, verdict.Indeterminate, codes{verdict.ContentNotCovered}},
+		"unsigned data beside a signed end": {ofdtest.Document("producer", "x").With("CustomDatas.xml", ended).Sign(t, withoutEntry), affirmed, nil, verdict.Invalid, codes{verdict.Expired}},
+	} {
+		for _, coverage := range []list.Coverage{{Kind: list.CoverageNone}, {Kind: list.CoverageLog, Since: grant}} {
+			w := newWorld(t)
+			w.pdfWorld()
+			w.police().Formats, w.police().StatusCoverage = []string{ofd.Format}, coverage
+			if row.status != 0 {
+				affirms(police, rangeOfSignature(row.files, 0))(w)
+			}
+			if row.status == revoked {
+				states(police, rangeOfSignature(row.files, 0), revoked)(w)
+			}
+			files := row.files
+			if row.change != nil {
+				files = row.change(files)
+			}
+			v := w.present(files.Zip(t))
+			if v.Result != row.want || !slices.Equal(codesOf(v), row.codes) {
+				t.Errorf("%s, coverage %s: verdict = %s %v, want %s %v", name, coverage.Kind, v.Result, codesOf(v), row.want, row.codes)
+			}
+			if slices.ContainsFunc(v.Credential.Face, func(c verdict.Claim) bool { return c.Value == "x" }) {
+				t.Errorf("%s: face = %v, want no unsigned field", name, v.Credential.Face)
+			}
+		}
+	}
+}

@@ -1,0 +1,91 @@
+package verdict
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/registry"
+)
+
+// This file is the one rule for the later signatures of a sealed file, OFD or PDF (docs/formats/signed-values.md).
+
+// LaterSignature notes the signatures that a verdict has left out.
+var LaterSignature = define("later-signature", StepStructure, Passed, "文件中有其后另加的签章或签名，不能认定为签发机构所加，未予采信",
+	"The file has a later seal or signature that does not count as the issuer's.", Advice{
+		"只采信签发机构签署的内容。另加的签章可能遮盖内容，请以本系统显示的内容为准。",
+		"Rely only on what the issuer signed. A later seal can hide content, so read the file as this system shows it.",
+	})
+
+// aboutCoverage lists the findings against one of the issuer's signatures that a later one removes by covering more.
+var aboutCoverage = []Code{ContentNotCovered, ContentAppended, OtherSignatureOpen}
+
+// judgeSignatures returns c as covered by its issuer's last signature, and the verdict on that.
+//
+// The issuer is the authority that signed first. A later signature is the issuer's if its key is listed for that authority, and a verdict
+// under it has no finding that the verdict under the previous one lacks. Any other signature covers nothing and is only noted, because
+// anybody can add one. The findings against the issuer's earlier signatures remain.
+func judgeSignatures(view *registry.View, s registry.StatusReader, c *credential.Credential, in Input) (*credential.Credential, *Verdict) {
+	first := judge(view, s, c, in)
+	if c == nil || len(c.Later) == 0 || first.Credential == nil {
+		return c, first
+	}
+	issuers, latest, ignored := listing(view, c, in), first, len(c.Later)
+	var faults []string
+	last := c.Extend(func(next *credential.Credential) bool {
+		if next.Signer.KeyID() != c.Signer.KeyID() && !shareAuthority(issuers, listing(view, next, in)) {
+			return false
+		}
+		probe := *next
+		probe.File = c.File // with the same ranges the file has the same status, so a difference is due to the signature
+		v := judge(view, s, &probe, in)
+		if added := v.findingsBeyond(latest); len(added) > 0 {
+			faults = append(faults, string(added[0].Code))
+			return false
+		}
+		latest, ignored = v, ignored-1
+		return true
+	})
+	found, earlier := latest, first.findingsBeyond(latest)
+	if last.File != c.File {
+		found = judge(view, s, last, in)
+	}
+	for _, r := range earlier {
+		if !slices.Contains(aboutCoverage, r.Code) && !found.Has(r.Code) {
+			found.reportIn(r.Step, r.Code, "the first signature: "+r.Detail)
+		}
+	}
+	if ignored > 0 {
+		detail := fmt.Sprintf("%d of %d later signatures", ignored, len(c.Later))
+		if len(faults) > 0 {
+			detail += "; against the issuer's own: " + strings.Join(slices.Compact(faults), ", ")
+		}
+		found.report(LaterSignature, detail)
+	}
+	if signer := c.Later[len(c.Later)-1]; found.Claimed != nil && signer != nil && signer.KeyID() != c.Signer.KeyID() {
+		found.Claimed.LastSigner = printable(signer.CommonName())
+	}
+	return last, found.conclude()
+}
+
+// listing returns the anchors that cover the signer of c. It verifies no signature of the file.
+func listing(view *registry.View, c *credential.Credential, in Input) []signer {
+	search := signerSearch{view: view, cred: c, budget: in.Budget, attested: true}
+	signers, _, _ := search.run()
+	return signers
+}
+
+// shareAuthority reports whether one province lists signers of both a and b for one authority.
+func shareAuthority(a, b []signer) bool {
+	return slices.ContainsFunc(a, func(x signer) bool {
+		return slices.ContainsFunc(b, func(y signer) bool {
+			return x.anchor.Province == y.anchor.Province && x.anchor.Authority == y.anchor.Authority
+		})
+	})
+}
+
+// findingsBeyond returns the findings of v that did not pass, and whose codes other lacks.
+func (v *Verdict) findingsBeyond(other *Verdict) []Reason {
+	return slices.DeleteFunc(slices.Clone(v.Reasons), func(r Reason) bool { return r.Outcome == Passed || other.Has(r.Code) })
+}

@@ -1,0 +1,204 @@
+package verdict_test
+
+import (
+	"crypto/rand"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild/specimen"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
+	"github.com/hutong-project/hutong/trust/verdict/disclosure"
+)
+
+func policeHolder() ofdtest.Holder {
+	return ofdtest.Holder{Certificate: holderOf(keys().police), Key: keys().policeKey}
+}
+
+// furtherKey lists a new key for an authority of Shanghai, as the anchor "the-further".
+func (w *world) furtherKey(authority string) ofdtest.Holder {
+	k, key := keys(), must(sm2sig.Generate(rand.Reader))
+	der := must(certs.Issue(rand.Reader, certs.Template{CommonName: "further", NotBefore: begin, NotAfter: end}, key.Public(), k.root, k.rootKey))
+	return w.listFurther(authority, ofdtest.Holder{Certificate: holderOf(der), Key: key})
+}
+
+func (w *world) listFurther(authority string, h ofdtest.Holder) ofdtest.Holder {
+	a := anchor("the-further", authority, h.Certificate.Raw)
+	a.Formats, a.StatusCoverage = []string{ofd.Format, pdf.Format}, list.Coverage{Kind: list.CoverageNone}
+	w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
+	return h
+}
+
+func (w *world) present(file []byte) *verdict.Verdict {
+	w.q.Budget, w.q.Disclose = budget.New(verdict.MaxWork, nil), true
+	w.c = must(formats.Read(string(file), w.q.Budget))
+	return w.judge()
+}
+
+// Both formats count the same later signatures as the issuer's.
+func TestLaterSignatures(t *testing.T) {
+	further := func(w *world) *list.Anchor { return w.anchor(shanghai, "the-further") }
+	byCRL := func(status statuslog.Status, at trust.Time) func(*world) {
+		return func(w *world) {
+			e := certificateEvent(further(w).Certificate)
+			e.Status, e.Effective = status, at
+			w.say(shanghai, statuslog.CRLAuthority, 0, e)
+		}
+	}
+	stolenLater := func(w *world) { further(w).CompromisedSince, further(w).LastTrustedIndex = issued+day, new(uint64) }
+	for name, row := range map[string]struct {
+		authority string
+		change    func(*world)
+		at        trust.Time // that the later signature states
+		counts    bool
+	}{
+		"a second key of the issuer":               {police, func(*world) {}, issued, true},
+		"the same, withdrawn afterwards":           {police, func(w *world) { withdraw(further(w), issued+day) }, issued, true},
+		"the same, withdrawn before":               {police, func(w *world) { withdraw(further(w), issued-day) }, issued, false},
+		"the same, and the signature is backdated": {police, func(w *world) { withdraw(further(w), issued-day) }, issued - 2*day, false},
+		"the same, stolen says the list":           {police, stolenLater, issued, false},
+		"the same, stolen says a CRL":              {police, byCRL(statuslog.StatusRevoked, issued+day), issued, false},
+		"the same, not granted the format":         {police, func(w *world) { further(w).Formats = []string{"HT1"} }, issued, false},
+		"an unlisted key":                          {police, func(w *world) { drop(w, "the-further") }, issued, false},
+		"another authority":                        {library, func(*world) {}, issued, false},
+		"another authority, stolen says the list":  {library, stolenLater, issued, false},
+		"another authority, stolen says a CRL":     {library, byCRL(statuslog.StatusRevoked, issued+day), issued, false},
+		"another authority, superseded":            {library, byCRL(statuslog.StatusSuperseded, issued-day), issued, false},
+	} {
+		t.Run(name+"/OFD", func(t *testing.T) {
+			w := newWorld(t)
+			var seal ofdtest.Seal
+			w.sealed(func(x *sealing) { seal = x.seal })
+			seal.Maker, seal.Picture = ofdtest.Holder{Certificate: holderOf(keys().second), Key: keys().secondKey}, must(specimen.Seal("示例局"))
+			signing := func(by ofdtest.Holder, at trust.Time) ofdtest.Signing {
+				s := ofdtest.Signing{Value: sealedValue(w, by.Certificate, by.Key, seal), Stamps: []string{specimen.Stamp}}
+				s.Value.Time = at
+				return s
+			}
+			id := must(identifier.NewLicence(residence, police, "20260001", 1)).Text()
+			once := ofdtest.Files(specimen.Document("ZZBS", id)).Sign(t, signing(policeHolder(), issued))
+			twice := once.Sign(t, signing(w.furtherKey(row.authority), row.at))
+			row.change(w)
+			asIssued, shown := disclosure.Show(w.present(once.Zip(t)), 1), disclosure.Show(w.present(twice.Zip(t)), 1)
+			if v := shown.Verdict; v.Result != verdict.Valid || v.Has(verdict.LaterSignature) == row.counts {
+				t.Errorf("verdict = %s %v, want valid, with a note: %v", v.Result, v.Reasons, !row.counts)
+			}
+			named := len(shown.Omitted) == 1 && shown.Omitted[0].Code == "later-signature"
+			if drawn := shown.SVG != asIssued.SVG; shown.SVG == "" || drawn != row.counts || named == row.counts {
+				t.Errorf("the later seal is drawn: %v, omitted %v, want it drawn: %v, and otherwise named", drawn, shown.Omitted, row.counts)
+			}
+		})
+		t.Run(name+"/PDF", func(t *testing.T) {
+			w := newWorld(t)
+			w.pdfWorld()
+			once, later := pdftest.Seal(t, pdftest.Document(), byPolice()), messageBy(w.furtherKey(row.authority))
+			later.Value.Time = row.at
+			twice := pdftest.Seal(t, once, later).Data
+			affirms(police, rangeOf(twice))(w)
+			row.change(w)
+			want, sealed := verdict.Indeterminate, once.Data
+			if row.counts {
+				want, sealed = verdict.Valid, twice
+			}
+			v := w.present(twice)
+			if shown := disclosure.Show(v, 1).PDF; v.Result != want || v.Has(verdict.ChangedAfterSealing) == row.counts || len(shown) != len(sealed) {
+				t.Errorf("verdict = %s %v with %d bytes shown, want %s with %d", v.Result, v.Reasons, len(shown), want, len(sealed))
+			}
+		})
+	}
+}
+
+// Universities seal in these orders. S is the SM2 key, R the RSA key of the same authority, and x a stranger's.
+func TestOrdersOfSignatures(t *testing.T) {
+	rsa := ofdtest.NewRSA(t, "university", 2048)
+	for order, want := range map[string]verdict.Result{
+		"SSRRR": verdict.Valid, "SRS": verdict.Valid, "RS": verdict.Valid, "SxR": verdict.Valid, "SRx": verdict.Indeterminate, "xS": verdict.Indeterminate,
+	} {
+		w := newWorld(t)
+		w.pdfWorld()
+		w.national.Roots, w.province(shanghai).Algorithms = append(w.national.Roots, rsa.Certificate.Raw), []string{"SM2", "RS256"}
+		by := map[rune]pdftest.Signing{'S': byPolice(), 'R': messageBy(w.listFurther(police, rsa)), 'x': byAnybody()}
+		f := pdftest.Document()
+		for _, key := range order {
+			s := by[key]
+			s.Place.Room = 2000
+			f = pdftest.Seal(t, f, s)
+		}
+		affirms(police, rangeOf(f.Data))(w)
+		if v := w.present(f.Data); v.Result != want {
+			t.Errorf("%s: verdict = %s %v, want %s", order, v.Result, v.Reasons, want)
+		}
+	}
+}
+
+func TestLaterKeyHealsNothing(t *testing.T) {
+	w := newWorld(t)
+	w.pdfWorld()
+	file := pdftest.Seal(t, pdftest.Seal(t, pdftest.Document(), byPolice()), messageBy(w.furtherKey(police))).Data
+	affirms(police, rangeOf(file))(w)
+	withdraw(w.police(), issued-day)
+	if v := w.present(file); v.Result != verdict.Invalid || !slices.Equal(codesOf(v), codes{verdict.AnchorWithdrawn}) {
+		t.Errorf("verdict = %s %v, want only the withdrawal of the first key", v.Result, v.Reasons)
+	}
+}
+
+func TestUnlistedFileNamesItsLastSigner(t *testing.T) {
+	w := newWorld(t)
+	by := messageBy(w.furtherKey(police))
+	drop(w, "the-further")
+	once := pdftest.Seal(t, pdftest.Document(), byAnybody())
+	if v := w.present(pdftest.Seal(t, once, by).Data); v.Claimed.Name != "anybody" || v.Claimed.LastSigner != "further" {
+		t.Errorf("claimed = %+v, want both signers", v.Claimed)
+	}
+	if v := w.present(pdftest.Seal(t, once, byAnybody()).Data); v.Claimed.LastSigner != "" || v.Has(verdict.ChangedAfterSealing) {
+		t.Errorf("signed twice with one key: %v, claimed %+v, want one signer of the whole file", codesOf(v), v.Claimed)
+	}
+}
+
+// A later signer cannot become the issuer, or make the licence invalid.
+func TestLaterSignerTakesNothingOver(t *testing.T) {
+	for name, row := range map[string]struct {
+		change func(*sealing, ofdtest.Signing)
+		want   verdict.Result
+	}{
+		"its seal follows a signature without one": {func(x *sealing, later ofdtest.Signing) {
+			x.form, x.again = ofdtest.Message, func(s *ofdtest.Signing) { *s = later }
+		}, verdict.Valid},
+		"its signature is broken": {func(x *sealing, later ofdtest.Signing) {
+			later.Value.Signer.Key = keys().leafKey
+			x.again = func(s *ofdtest.Signing) { *s = later }
+		}, verdict.Valid},
+		"the same, and the issuer signed the list": {func(x *sealing, later ofdtest.Signing) {
+			later.Value.Signer.Key = keys().leafKey
+			x.signing.Cover, x.again = func(string) bool { return true }, func(s *ofdtest.Signing) { *s = later }
+		}, verdict.Indeterminate},
+		"its tool changes the entry file": {func(x *sealing, later ofdtest.Signing) {
+			x.after = func(f ofdtest.Files) ofdtest.Files {
+				return f.With("OFD.xml", []byte(strings.Replace(string(f.Data("OFD.xml")), "DocID>1", "DocID>2", 1))).Sign(t, later)
+			}
+		}, verdict.Indeterminate},
+	} {
+		w := newWorld(t)
+		by := w.furtherKey(library)
+		w.sealed(func(x *sealing) {
+			seal := x.seal
+			seal.Maker = by
+			row.change(x, ofdtest.Signing{Value: sealedValue(w, by.Certificate, by.Key, seal)})
+		})
+		if v := w.judge(); v.Result != row.want || v.Issuer.Authority != police || !v.Has(verdict.LaterSignature) {
+			t.Errorf("%s: verdict = %s %v by %s, want %s by the police", name, v.Result, v.Reasons, v.Issuer.Anchor, row.want)
+		}
+	}
+}
