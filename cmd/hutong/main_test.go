@@ -142,6 +142,7 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		"seal":       sealDocument,
 		"specimen":   sealSpecimen,
 		"sealed-pdf": sealedPDF,
+		"bare-ofd":   bareOFD,
 		// crl OUT DIR NUMBER ARG…
 		"crl": makeCRL,
 		// setenv NAME: sets $NAME to what the last command printed.

@@ -76,6 +76,14 @@ func holderOf(ts *testscript.TestScript, guard keyfile.Guard, province, id strin
 	return ofdtest.Holder{Certificate: listed[0], Key: key}
 }
 
+// bareOFD is the script command bare-ofd OUT PROVINCE SIGNER. It writes an OFD without an identifier that SIGNER signs.
+func bareOFD(ts *testscript.TestScript, _ bool, args []string) {
+	guard, t := guardOf(ts), fatal{ts}
+	defer guard.Close()
+	value := ofdtest.Value{Form: ofdtest.Message, Signer: holderOf(ts, guard, args[1], args[2]), Time: trust.TimeOf(time.Now())}
+	ts.Check(os.WriteFile(ts.MkAbs(args[0]), ofdtest.Document("producer", args[0]).Sign(t, ofdtest.Signing{Value: value}).Zip(t), 0o600))
+}
+
 // sealedPDF is the script command sealed-pdf OUT PROVINCE SIGNER [TWICE | OTHER COPY]. It writes a PDF that SIGNER signs, and sets RANGE
 // to the digest of its range and WHOLE to that of the file. TWICE gets the file with a second signature, and COPY the same range under
 // the signature of OTHER.

@@ -43,7 +43,7 @@ type Event struct {
 	Kind        string         `json:"kind,omitzero"`       // credential, certificate, seal, issuance, file or affirmation; default: seal with Seal, file with File, otherwise credential
 	Handle      string         `json:"handle,omitzero"`     // 32 hexadecimal digits: the credential's status handle
 	Identifier  string         `json:"identifier,omitzero"` // 证照标识; converted to a subject and never stored
-	File        trust.Digest   `json:"file,omitzero"`       // SM3 of a signed range of a sealed PDF; converted to a subject and never stored
+	File        trust.Digest   `json:"file,omitzero"`       // SM3 of a signed range of a sealed file; converted to a subject and never stored
 	Seal        *SealName      `json:"seal,omitzero"`       // converted to a subject
 	Subject     *trust.Subject `json:"subject,omitzero"`    // 64 hexadecimal digits
 	Status      string         `json:"status"`              // English word, Chinese word or certState code; of a seal also lost, 挂失, 停用 or ended

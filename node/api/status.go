@@ -13,7 +13,7 @@ type StatusRequest struct {
 	Province    trust.Province `json:"province"`
 	Handle      string         `json:"handle,omitzero"`      // 32 hexadecimal digits
 	Identifier  string         `json:"identifier,omitzero"`  // 证照标识, with its check character; needs an access token
-	File        trust.Digest   `json:"file,omitzero"`        // SM3 of a signed range of a sealed PDF; needs an access token
+	File        trust.Digest   `json:"file,omitzero"`        // SM3 of a signed range of a sealed file; needs an access token
 	Consistency string         `json:"consistency,omitzero"` // local (default) or linearizable
 	Index       uint64         `json:"index,omitzero"`       // index of a receipt whose write the response must reflect
 }

@@ -35,7 +35,10 @@ func (g *Group) correction(code verdict.Code) phrase.Text {
 	case verdict.KeyCompromisedUnproven:
 		return phrase.New("only a node can tell whether the status log proves an earlier issue")
 	case verdict.TypeNotGranted:
-		return phrase.New("if the authority may issue them, add the types %.40q with `hutong province anchor change`", g.kinds)
+		if len(g.kinds) == 0 {
+			return phrase.New("the samples state an identifier but no type, which no list can grant; the authority must add the type code to its files")
+		}
+		return phrase.New("if the authority may issue them, add the types %.40q with `hutong province anchor change --add-type`", g.kinds)
 	case verdict.FormatNotGranted:
 		return phrase.New("if the authority may use them, add the formats %q with `hutong province anchor change`", g.formats)
 	case verdict.RoleNotGranted, verdict.AuthorityMismatch, verdict.IssuersDisagree:
@@ -44,7 +47,7 @@ func (g *Group) correction(code verdict.Code) phrase.Text {
 		return phrase.New("the national list revokes a CA that the samples rely on; the owners need new certificates, and the licences must be reissued")
 	case verdict.SealUndecided, verdict.SealMakerLapse:
 		return phrase.New("check that the seal's maker is listed, from before the sealing")
-	case verdict.OtherSignatureOpen:
+	case verdict.OtherSignatureOpen, verdict.LaterSignature:
 		return phrase.New("check that the other signers of the file are listed")
 	case verdict.FileRewritten, verdict.ChangedAfterSealing:
 		return phrase.New("a PDF that was saved anew; use the file as it was issued")

@@ -106,6 +106,8 @@ func (s *supposition) judge(ctx context.Context, file, content string) (f findin
 	unknowable := false
 	for _, r := range v.Reasons {
 		switch {
+		case r.Code == verdict.LaterSignature && v.Has(verdict.ChangedAfterSealing):
+			f.reasons = append(f.reasons, r.Code)
 		case r.Outcome == verdict.Passed || slices.Contains(f.reasons, r.Code):
 		case s.lacksData(r.Code):
 			unknowable = true
@@ -144,6 +146,15 @@ func (s *supposition) foreign(c *credential.Credential) bool {
 type watchedSeals struct {
 	credential.Sealed
 	seen *[]*certs.Certificate
+}
+
+func (w watchedSeals) WithLater(c *credential.Credential, i int) *credential.Credential {
+	next := w.Sealed.WithLater(c, i)
+	if next != nil {
+		*w.seen = append(*w.seen, c.Signer, next.Signer)
+		next.Sealed = watchedSeals{next.Sealed, w.seen}
+	}
+	return next
 }
 
 func (w watchedSeals) CheckSeals(t credential.SealTrust) []credential.SealFinding {

@@ -45,7 +45,7 @@ func (k Keyring) Subjects(v *registry.View, code trust.Province, id string) ([]t
 	return complete(v.Provinces[code].Subjects(k.Held, id))
 }
 
-// FileSubjects is Subjects for the SM3 of a signed range of a sealed PDF.
+// FileSubjects is Subjects for the SM3 of a signed range of a sealed file.
 func (k Keyring) FileSubjects(v *registry.View, code trust.Province, signedRange trust.Digest) ([]trust.Subject, error) {
 	if _, err := k.Of(v, code); err != nil {
 		return nil, err

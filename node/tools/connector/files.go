@@ -23,10 +23,10 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A row of the source that names a sealed PDF becomes one row for each signed range. These follow the rules of any licence. Besides, the
+// A row of the source that names a sealed file becomes one row for each signed range. These follow the rules of any licence. Besides, the
 // last range of a valid row is affirmed.
 
-// namedFile is what a row of the source says about a PDF.
+// namedFile is what a row of the source says about a sealed file.
 type namedFile struct {
 	ownfiles.File
 	name     string         // for the report
@@ -86,7 +86,7 @@ func (p *parser) nameRange(file *namedFile, d trust.Digest, r *row) {
 	}
 }
 
-// file reads the PDF of a row. A digest goes first, because it cannot change.
+// file reads the sealed file of a row. A digest goes first, because it cannot change.
 func (p *parser) file(in *source.Row) (f namedFile, err error) {
 	fields := &in.Fields
 	f.name = cmp.Or(fields[source.Path], fields[source.Identifier], fields[source.Digest])
@@ -157,7 +157,7 @@ func (p *parser) readPath(path string, f *namedFile) (err error) {
 		f.bad = false
 		return nil
 	}
-	data, _ := os.ReadFile(path) // what an error leaves is no PDF
+	data, _ := os.ReadFile(path) // what an error leaves is no sealed file
 	found, err := p.files.Read(data)
 	switch {
 	case err != nil:

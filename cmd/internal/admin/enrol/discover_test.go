@@ -172,6 +172,23 @@ func TestConformanceDiscover(t *testing.T) {
 	}
 }
 
+func TestDiscoverFindsEachKeyOfAFile(t *testing.T) {
+	w := newWorld(t)
+	first, second := w.Issue(pkitest.Profile{Name: "示例大学", Code: w.Authorities[0].Code}), w.Issue(pkitest.Profile{Name: "示例大学"})
+	file := pdftest.Document()
+	for _, by := range []ofdtest.Holder{first.Holder, second.Holder, ofdtest.Root(t, "张三")} {
+		file = pdftest.Seal(t, file, pdftest.Signing{Value: ofdtest.Value{Signer: by, Time: now()}})
+	}
+	w.put("transcript.pdf", file.Data)
+	_, rows := w.discover()
+	if a, b := w.rowOf(rows, first, ""), w.rowOf(rows, second, ""); !a.OnlyBareFiles() || !b.OnlyBareFiles() {
+		t.Errorf("rows = %+v and %+v, want two signers of files", a, b)
+	}
+	if slices.ContainsFunc(rows, func(r *enrol.Row) bool { return r.Certificate.CommonName() == "张三" }) {
+		t.Error("the holder has a row")
+	}
+}
+
 func TestDiscoverPDF(t *testing.T) {
 	w := newWorld(t)
 	office := w.Issue(pkitest.Profile{Name: "示例登记中心", Code: w.Authorities[0].Code})
@@ -181,7 +198,7 @@ func TestDiscoverPDF(t *testing.T) {
 	w.put("altered.pdf", pdftest.Alter(file))
 	s, rows := w.discover()
 	r := w.rowOf(rows, office, "")
-	if r.Consent || r.Samples != 1 || !r.OnlyPDF() || len(r.Types) > 0 || len(r.Remarks) != 1 || len(s.Skipped) != 2 {
+	if r.Consent || r.Samples != 1 || !r.OnlyBareFiles() || len(r.Types) > 0 || len(r.Remarks) != 1 || len(s.Skipped) != 2 {
 		t.Fatalf("row = %+v, %d reasons to skip, want one sample, no type, and one remark in place of consent", r, len(s.Skipped))
 	}
 	r.Consent = true

@@ -10,7 +10,6 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
-	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -98,8 +97,8 @@ func (x *proposal) sighted(key sightingKey, seen *sighting) *Row {
 	for n := 1; n < len(path)-1; n++ {
 		x.ca(path[n]).Samples += r.Samples
 	}
-	if key.role == list.RoleIssuer && seen.formats[pdf.Format] && len(seen.types) == 0 && !r.Listed {
-		r.remark("companies and persons sign PDFs too; check that this signer is an issuing authority")
+	if key.role == list.RoleIssuer && r.OnlyBareFiles() && !r.Listed {
+		r.remark("companies and persons sign files too; check that this signer is an issuing authority")
 	}
 	if key.role == list.RoleTimeStamp && !r.Listed {
 		r.remark("anybody can add a time stamp to a file; check that the province trusts this service")
@@ -108,10 +107,10 @@ func (x *proposal) sighted(key sightingKey, seen *sighting) *Row {
 }
 
 // proposeStatusTerms keeps the terms of an authority that already reports. Any other must first give a sign of life, so that its
-// licences are not valid before its revocations have arrived. A PDF needs no such guard: it is valid only once it is affirmed.
+// licences are not valid before its revocations have arrived. A bare file needs no such guard: it is valid only once it is affirmed.
 func (x *proposal) proposeStatusTerms(r *Row) {
 	r.Signer, r.Coverage, r.Interval = list.SignerOperator, list.CoverageLog, DefaultInterval
-	if r.OnlyPDF() {
+	if r.OnlyBareFiles() {
 		r.Interval = 0
 	}
 	for _, a := range x.p.List.Draft.Anchors {

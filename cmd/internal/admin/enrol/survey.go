@@ -217,10 +217,17 @@ func (s *Survey) add(x *sample) {
 			}
 		case p.Part == credential.StampedTime:
 			s.sight(x, p.Certificate, list.RoleTimeStamp, "")
-		case review.OwnerOf(p.Certificate).Certified: // any other further signer may be the holder
+		case review.OwnerOf(p.Certificate).Certified || sameOwner(p.Certificate, x.chain[0]): // any other further signer may be the holder
 			s.sight(x, p.Certificate, list.RoleIssuer, "")
 		}
 	}
+}
+
+// sameOwner reports whether two certificates have one name or one authority code. An authority's second certificate is often from a CA
+// that certifies no code.
+func sameOwner(a, b *certs.Certificate) bool {
+	code := review.OwnerOf(a).Code
+	return a.CommonName() != "" && a.CommonName() == b.CommonName() || code != "" && code == review.OwnerOf(b).Code
 }
 
 // sight counts x for the row of c in a role. If claimed is no credit code, the authority is the one that c names.

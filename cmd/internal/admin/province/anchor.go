@@ -52,13 +52,16 @@ func rolesOrIssuer(roles []list.Role) []list.Role {
 	return slices.Compact(slices.Sorted(slices.Values(roles)))
 }
 
-// OnlyPDF reports whether the anchor issues nothing but sealed PDFs, which name no type.
-func (g AnchorGrant) OnlyPDF() bool {
-	return len(g.Formats) == 1 && strings.EqualFold(g.Formats[0], pdf.Format) && !slices.Contains(g.Roles, list.RoleCopyMaker)
+// OnlyBareFiles reports whether the anchor can issue nothing but sealed files without an identifier, which need no type.
+func (g AnchorGrant) OnlyBareFiles() bool {
+	other := func(format string) bool {
+		return !strings.EqualFold(format, pdf.Format) && (!strings.EqualFold(format, ofd.Format) || len(g.Types) > 0)
+	}
+	return len(g.Formats) > 0 && !slices.ContainsFunc(g.Formats, other) && !slices.Contains(g.Roles, list.RoleCopyMaker)
 }
 
 func (g AnchorGrant) needsTypes() bool {
-	return !g.OnlyPDF() && slices.ContainsFunc(rolesOrIssuer(g.Roles), func(r list.Role) bool { return r == list.RoleIssuer || r == list.RoleCopyMaker })
+	return !g.OnlyBareFiles() && slices.ContainsFunc(rolesOrIssuer(g.Roles), func(r list.Role) bool { return r == list.RoleIssuer || r == list.RoleCopyMaker })
 }
 
 // limitCopyMaker gives a copy maker the one format of copies, and removes its say in statuses: its keys lie in a store.

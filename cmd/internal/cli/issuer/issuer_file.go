@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/tools/connector/ownfiles"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -21,9 +22,9 @@ import (
 
 func issuerAffirm() *cobra.Command {
 	e := statuslog.Event{Kind: statuslog.KindAffirmation, Status: statuslog.StatusValid}
-	c := cli.Command("affirm --node URL FILE", cobra.ExactArgs(1), "State that a sealed PDF is a credential in force")
-	c.Long = `Without this statement, a sealed PDF is "genuine and unchanged, status not known". It lifts no suspension.
-The file has no dates that a node can read, so give --expires if the credential ends. Keep the printed digests: they revoke a file that is lost.`
+	c := cli.Command("affirm --node URL FILE", cobra.ExactArgs(1), "State that a sealed file without an identifier is a credential in force")
+	c.Long = `Without this statement, such a PDF or OFD is "genuine and unchanged, status not known". It lifts no suspension.
+A node reads no dates from the pages, so give --expires if the credential ends. Keep the printed digests: they revoke a file that is lost.`
 	cli.EndFlag(c, &e.Expires, "expires", "last day of the credential, such as 2031-11-22, or the time of its end (default: it has none)")
 	cli.TimeFlag(c, &e.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
 	return withSender(c, func(s *sender, args []string) error {
@@ -74,10 +75,13 @@ func (s *sender) warnUnlessValid(ctx context.Context, data string, index uint64)
 	return cli.ResultError(cli.ExitIndeterminate)
 }
 
-// isPDF reports whether the content of a file is meant as a PDF.
-func isPDF(data string) bool { return strings.Contains(data[:min(len(data), 1024)], "%PDF-") }
+// isBareFile reports whether data is a sealed file whose status is stated by its ranges.
+func isBareFile(data string) bool {
+	c, err := formats.Read(data, nil)
+	return err == nil && c.IsBareFile()
+}
 
-// readFile connects and returns what the authority has signed of a PDF.
+// readFile connects and returns what the authority has signed of a file.
 func (s *sender) readFile(ctx context.Context, data string) (none ownfiles.File, _ error) {
 	if err := s.connect(); err != nil {
 		return none, err
@@ -116,7 +120,7 @@ func (s *sender) lookUpRanges(ctx context.Context, digests []trust.Digest) (all 
 	return all, nil
 }
 
-// fileFlags select a sealed PDF by its ranges.
+// fileFlags select a sealed file by its ranges.
 type fileFlags struct {
 	digests []trust.Digest
 	unknown bool
@@ -124,7 +128,7 @@ type fileFlags struct {
 
 func addFileFlags(c *cobra.Command, adverse bool) *fileFlags {
 	f := new(fileFlags)
-	c.Flags().Func("digest", "SM3 of a signed range of a PDF, as affirm printed it; repeat it for each range", func(text string) error {
+	c.Flags().Func("digest", "SM3 of a signed range of a file, as affirm printed it; repeat it for each range", func(text string) error {
 		d, err := trust.ParseDigest(strings.ToLower(text))
 		if !slices.Contains(f.digests, d) {
 			f.digests = append(f.digests, d)
@@ -137,7 +141,7 @@ func addFileFlags(c *cobra.Command, adverse bool) *fileFlags {
 	return f
 }
 
-// changeFile gives the status of e to a PDF, or to the ranges of the flags if data is empty.
+// changeFile gives the status of e to a file, or to the ranges of the flags if data is empty.
 func (s *sender) changeFile(c *cobra.Command, f *fileFlags, data string, e statuslog.Event, wait bool) error {
 	digests := f.digests
 	if data != "" {

@@ -47,9 +47,9 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 		if err := which.read(c); err != nil {
 			return err
 		}
-		if len(file.digests) > 0 || isPDF(which.text) {
+		if len(file.digests) > 0 || isBareFile(which.text) {
 			if *wait && s.operator {
-				return errors.New("for a PDF, --wait-replicated needs the authority's own key")
+				return errors.New("for a file without an identifier, --wait-replicated needs the authority's own key")
 			}
 			return s.changeFile(c, file, which.text, e, *wait)
 		}
@@ -89,7 +89,7 @@ type pushedOutput struct {
 	Published    bool   `json:"published,omitzero"`    // another province has the batch; set only with --wait-replicated
 
 	Proposal *trust.Digest  `json:"proposal,omitzero"` // the events wait for a second officer, and the receipt is empty
-	Digests  []trust.Digest `json:"digests,omitzero"`  // of the signed ranges of a PDF
+	Digests  []trust.Digest `json:"digests,omitzero"`  // of the signed ranges of a sealed file
 }
 
 // prepare connects and sets the event's subject. It fails if the credential has a final status that the event would not change.

@@ -140,17 +140,25 @@ func sealsIn(text string) ([]credential.Seal, error) {
 	if read.Printout { // nobody could see which seal it means, and a loss would spare the seal's certificates
 		return nil, errors.New("the code of a printout does not name its seal; give the licence's file")
 	}
-	if len(read.Seals) == 0 {
+	var seals []credential.Seal
+	add := func(c *credential.Credential) bool {
+		for _, s := range c.Seals {
+			signer := c.Signer
+			if s.Additional != nil {
+				if signer = s.Additional.Signer; c != read {
+					break // read has it too
+				}
+			}
+			if signer != nil {
+				s.Signers = append(slices.Clip(s.Signers), signer.Raw)
+			}
+			seals = append(seals, s)
+		}
+		return false
+	}
+	add(read)
+	if read.Extend(add); len(seals) == 0 {
 		return nil, errors.New("the licence bears no seal")
 	}
-	for i := range read.Seals {
-		s, signer := &read.Seals[i], read.Signer
-		if s.Additional != nil {
-			signer = s.Additional.Signer
-		}
-		if signer != nil {
-			s.Signers = append(slices.Clip(s.Signers), signer.Raw)
-		}
-	}
-	return read.Seals, nil
+	return seals, nil
 }

@@ -35,7 +35,7 @@ type syncFlags struct {
 
 func issuerSync() *cobra.Command {
 	c := cli.Command("sync --node URL --state DIR (--query SQL | --file FILE)", cobra.NoArgs, "Keep the statuses in the log equal to the authority's database, or send a file")
-	c.Long = `The query or the file has the columns identifier or handle, and status; for sealed PDFs, file, content or digest. It may also have effective, expires, reason and changed.
+	c.Long = `The query or the file has the columns identifier or handle, and status; for sealed files without an identifier, file, content or digest. It may also have effective, expires, reason and changed.
 With a query, the command runs until it is stopped. Rows that need a person are listed in report.csv in the state directory.`
 	f, flags := new(syncFlags), c.Flags()
 	flags.StringVar(&f.Dir, "state", "", "directory for the connector's state and its report; created if missing")

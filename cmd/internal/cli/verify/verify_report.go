@@ -6,6 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -26,8 +27,8 @@ func printVerdict(w words.Printer, v *verdict.Verdict) {
 		cli.Indented(w, 2, "Disputed since %s. This does not change the result.", since)
 	}
 	var about cli.Table
-	if c := v.Credential; c != nil && c.Format == pdf.Format && c.Copy == nil {
-		describePDF(&about, c)
+	if c := v.Credential; c != nil && (c.Format == pdf.Format || c.Format == ofd.Format) && c.Type == "" && c.Copy == nil {
+		describeFile(&about, c)
 		describeFields(&about, c)
 	} else if c != nil {
 		kind := phrase.New("%s", c.Format)
@@ -96,6 +97,9 @@ func describeClaimed(about *cli.Table, c *verdict.Claimed) {
 	case c.Name != "":
 		about.Field("  certificate", phrase.New("from %q; it chains to no national root", c.CertifiedBy))
 	}
+	if c.LastSigner != "" {
+		about.Field("  signed last by", phrase.New("%q", c.LastSigner))
+	}
 	if c.Signed {
 		about.Field("  signature", phrase.New("intact under that certificate"))
 	} else {
@@ -103,9 +107,9 @@ func describeClaimed(about *cli.Table, c *verdict.Claimed) {
 	}
 }
 
-// describePDF names no type and no lifetime that the authority has not stated: the file may be a letter.
-func describePDF(about *cli.Table, c *verdict.Credential) {
-	about.Field("file", phrase.New("sealed PDF; read it to see what it is"))
+// describeFile names no type and no lifetime that the authority has not stated: the file may be a letter.
+func describeFile(about *cli.Table, c *verdict.Credential) {
+	about.Field("file", phrase.New("sealed %s; read it to see what it is", c.Format))
 	if !c.Issued.IsZero() {
 		about.Field("  sealed", c.Issued)
 	}

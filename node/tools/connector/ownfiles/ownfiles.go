@@ -1,6 +1,7 @@
-// Package ownfiles tells an authority which signed ranges of a PDF its statements must name. See docs/integrate/files.md.
+// Package ownfiles tells an authority which signed ranges of a sealed file its statements must name. See docs/integrate/files.md.
 //
-// It guards against the authority's mistakes, such as a damaged file or another's. It checks no chain: only a verdict says who signed.
+// It guards against the authority's mistakes, such as a damaged file or another's. It checks neither dates nor
+// revocations: only a verdict says whether a key could sign.
 package ownfiles
 
 import (
@@ -11,45 +12,50 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential"
-	"github.com/hutong-project/hutong/trust/credential/pdf"
+	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A File is what an authority has signed of a PDF.
+// A File is what an authority has signed of a PDF, or of an OFD without an identifier.
 type File struct {
 	// Ranges has the SM3 of each range that the authority has signed, the earliest first. A status must name them all, because the file
 	// can be cut back to any of them.
 	Ranges []trust.Digest
-	// Whole reports that the last of them reaches the file's last byte. Only then may it be affirmed.
+	// Whole reports that the last of them covers the whole file. Only then may it be affirmed.
 	Whole bool
 }
 
-// Errors that Read returns for a readable PDF.
+// Errors that Read returns for a readable file.
 var (
-	ErrAltered   = errors.New("the file's signature does not verify, so it is not the file that was issued")
-	ErrUnchecked = errors.New("the file is signed with an algorithm that is not accepted, so it was not checked")
-	ErrCopy      = errors.New("the file is an annotated copy, which has the status of its licence; state that by the identifier")
-	ErrOthers    = errors.New("the file was not sealed under an anchor of this authority; only the issuer may state its status")
+	ErrAltered    = errors.New("the file's signature does not verify, so it is not the file that was issued")
+	ErrIdentified = errors.New("the file states an identifier, so it has the status of that licence; state that by the identifier")
+	ErrOthers     = errors.New("the file was not sealed under an anchor of this authority; only the issuer may state its status")
+	ErrUnchecked  = errors.New("the file is signed with an algorithm that is not accepted, so it was not checked")
 )
+
+// maxWork is the budget for one file. Each check of a signature verifies the others again, and real files have up to 12.
+const maxWork = 16 * verdict.MaxWork
 
 // A Reader reads the files of one authority. It is immutable.
 type Reader struct {
-	keys     map[trust.KeyID]bool
-	subjects map[string]bool // that its CAs speak for
+	keys map[trust.KeyID]bool
+	cas  map[string][]*certs.Certificate // by the subjects that they speak for
 }
 
 // NewReader returns the Reader of an authority, given all anchors of its province. Withdrawn anchors count, because their files exist.
 func NewReader(anchors []list.Anchor, authority string) *Reader {
-	r := &Reader{keys: map[trust.KeyID]bool{}, subjects: map[string]bool{}}
+	r := &Reader{keys: map[trust.KeyID]bool{}, cas: map[string][]*certs.Certificate{}}
 	for i := range anchors {
-		if a := &anchors[i]; a.Authority == authority {
-			if c, err := certs.Parse(a.Certificate); err == nil {
-				r.keys[c.KeyID()] = true
-			}
+		a := &anchors[i]
+		if a.Authority != authority || !a.HasRole(list.RoleIssuer) {
+			continue
+		}
+		if c, err := certs.Parse(a.Certificate); err == nil {
+			r.keys[c.KeyID()] = true
 			for _, s := range a.Subjects {
-				r.subjects[s] = true
+				r.cas[s] = append(r.cas[s], c)
 			}
 		}
 	}
@@ -58,28 +64,38 @@ func NewReader(anchors []list.Anchor, authority string) *Reader {
 
 // Read returns a File with at least one range, or an error.
 func (r *Reader) Read(data []byte) (f File, _ error) {
-	whole, err := read(data)
-	if err != nil {
-		return f, fmt.Errorf("reading the PDF: %w", err)
+	work := budget.New(maxWork, nil)
+	first, err := formats.Read(string(data), work)
+	if err == nil && first.File != nil {
+		err = first.File.Flaw
 	}
-	if s := whole.Signer; !r.keys[s.KeyID()] && !r.subjects[s.OrganizationCode()] && !r.subjects[s.SubjectDigest().String()] {
+	switch {
+	case err != nil:
+		return f, fmt.Errorf("reading the file: %w", err)
+	case first.Identifier != "":
+		return f, ErrIdentified
+	case !first.IsBareFile():
+		return f, credential.ErrUnsigned
+	case !r.lists(first, work):
 		return f, ErrOthers
 	}
-	if whole.IsCopy() {
-		return f, ErrCopy
-	}
-	for _, at := range whole.File.Ranges {
-		c := whole
-		if at.Digest != whole.File.Own {
-			if c, err = read(data[:at.End]); err != nil || c.File.Own != at.Digest || c.Signer.KeyID() != whole.Signer.KeyID() {
-				continue
-			}
+	add := func(c *credential.Credential) bool {
+		if !r.lists(c, work) {
+			return false
 		}
-		if _, intact := c.Sealed.Parties(nil); intact && !slices.Contains(f.Ranges, at.Digest) {
-			f.Ranges, f.Whole = append(f.Ranges, at.Digest), at.End == len(data)
+		_, intact := c.Sealed.Parties(nil)
+		if intact && !slices.Contains(f.Ranges, c.File.Own) {
+			f.Ranges, f.Whole = append(f.Ranges, c.File.Own), !c.File.Partial
 		}
+		return intact
 	}
-	if len(f.Ranges) == 0 && whole.Unchecked {
+	if add(first) {
+		first.Extend(add)
+	}
+	if err := work.Err(); err != nil {
+		return File{}, fmt.Errorf("reading the file: %w", err)
+	}
+	if len(f.Ranges) == 0 && first.Unchecked {
 		return f, ErrUnchecked
 	}
 	if len(f.Ranges) == 0 {
@@ -88,10 +104,20 @@ func (r *Reader) Read(data []byte) (f File, _ error) {
 	return f, nil
 }
 
-func read(data []byte) (*credential.Credential, error) {
-	c, err := pdf.Read(data, budget.New(verdict.MaxWork, nil))
-	if err != nil {
-		return nil, err
+// lists reports whether an anchor of the authority covers the signer of c. Anybody can put a subject into a certificate, so the anchor's
+// CA must have issued it.
+func (r *Reader) lists(c *credential.Credential, work *budget.Budget) bool {
+	s := c.Signer
+	if r.keys[s.KeyID()] {
+		return true
 	}
-	return c, c.File.Flaw
+	var carried []*certs.Certificate
+	for _, der := range c.Chain[1:] {
+		if ca, err := certs.Parse(der); err == nil {
+			carried = append(carried, ca)
+		}
+	}
+	cas := slices.Concat(r.cas[s.OrganizationCode()], r.cas[s.SubjectDigest().String()])
+	_, err := certs.NewPool(cas, carried).Path(s, certs.PathOptions{}, work)
+	return err == nil
 }

@@ -29,12 +29,23 @@ func TestRead(t *testing.T) {
 	thrice, third := seal(countersigned, own.Signer)
 	others, _ := seal(pdftest.Document(), other.Signer)
 	withSHA1 := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: ofdtest.Value{Signer: own.Signer, Digest: []int{1, 3, 14, 3, 2, 26}}})
-	neighbour := list.Anchor{Authority: "another", Certificate: other.Signer.Certificate.Raw}
+	further := ofdtest.Root(t, "second key")
+	twoKeys, byFurther := seal(once, further)
+	impostor, _ := seal(once, ofdtest.NewAuthority(t, code).Signer)
+	sign := func(f ofdtest.Files, by ofdtest.Holder) ofdtest.Files {
+		return f.Sign(t, ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: by}})
+	}
+	bare := sign(ofdtest.Document(), own.Signer)
+	bareTwice := sign(bare, further)
+	xml := []trust.Digest{sm3.Sum(bare.Data("Doc_0/Signs/Sign_0/Signature.xml")), sm3.Sum(bareTwice.Data("Doc_0/Signs/Sign_1/Signature.xml"))}
+	issuer := []list.Role{list.RoleIssuer}
+	furtherAnchor := list.Anchor{Authority: code, Roles: issuer, Certificate: further.Certificate.Raw}
+	neighbour := list.Anchor{Authority: "another", Roles: issuer, Certificate: other.Signer.Certificate.Raw}
 	for _, anchor := range []list.Anchor{
-		{Authority: code, Certificate: own.Signer.Certificate.Raw},
-		{Authority: code, Certificate: own.CA.Certificate.Raw, Subjects: []string{code}},
+		{Authority: code, Roles: issuer, Certificate: own.Signer.Certificate.Raw},
+		{Authority: code, Roles: issuer, Certificate: own.CA.Certificate.Raw, Subjects: []string{code}},
 	} {
-		r := ownfiles.NewReader([]list.Anchor{neighbour, anchor}, code)
+		r := ownfiles.NewReader([]list.Anchor{neighbour, anchor, furtherAnchor}, code)
 		for _, c := range []struct {
 			name   string
 			data   []byte
@@ -46,6 +57,14 @@ func TestRead(t *testing.T) {
 			{"signed twice", twice.Data, []trust.Digest{first, second}, true, nil},
 			{"another has signed in between", thrice.Data, []trust.Digest{first, third}, true, nil},
 			{"countersigned", countersigned.Data, []trust.Digest{first}, false, nil},
+			{"two keys", twoKeys.Data, []trust.Digest{first, byFurther}, true, nil},
+			{"countersigned under the authority's code", impostor.Data, []trust.Digest{first}, false, nil},
+			{"an OFD", bare.Zip(t), xml[:1], true, nil},
+			{"an OFD with two keys", bareTwice.Zip(t), xml, true, nil},
+			{"a countersigned OFD", sign(bare, other.Signer).Zip(t), xml[:1], true, nil},
+			{"an extended OFD", bare.With("Doc_0/more.xml", nil).Zip(t), xml[:1], false, nil},
+			{"an altered OFD", bare.With("Doc_0/Document.xml", nil).Zip(t), nil, false, ownfiles.ErrAltered},
+			{"an OFD with an identifier", sign(ofdtest.Document("ZZBS", "1"), own.Signer).Zip(t), nil, false, ownfiles.ErrIdentified},
 			{"extended", slices.Concat(once.Data, []byte("%\n")), []trust.Digest{first}, false, nil},
 			{"altered", pdftest.Alter(once.Data), nil, false, ownfiles.ErrAltered},
 			{"with SHA-1", withSHA1.Data, nil, false, ownfiles.ErrUnchecked},

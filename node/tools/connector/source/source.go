@@ -20,7 +20,7 @@ const (
 	Identifier Column = iota
 	Handle
 	Subject
-	Path    // of a sealed PDF
+	Path    // of a sealed file
 	Digest  // of its signed ranges
 	Content // its bytes, which may be encoded
 	Status

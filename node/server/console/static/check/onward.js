@@ -3,7 +3,7 @@
 import { $, button, fill, h, notice } from "../lib/dom.js";
 import { holderIn } from "../lib/fields.js";
 import { deskPurpose, t } from "../lib/text.js";
-import { isPDF, typeNameOf, typeOf } from "../lib/verdict.js";
+import { isFile, typeNameOf, typeOf } from "../lib/verdict.js";
 import { officeHeaders } from "./code.js";
 import { post } from "./verify.js";
 
@@ -50,7 +50,7 @@ function errandButtons(inForce, find) {
 /** Returns the buttons that lead on from the verdict on a credential, or a sentence that says why there are none. */
 export function onwardFrom(v, credential) {
   if (!v.credential?.identified) {
-    return v.result === "valid" && !v.home && !isPDF(v) && searchInstead(t("此证照不带证照标识，不能由此调取加注件或提出异议。", "It carries no identifier, so no copy or objection can start here."));
+    return v.result === "valid" && !v.home && !isFile(v) && searchInstead(t("此证照不带证照标识，不能由此调取加注件或提出异议。", "It carries no identifier, so no copy or objection can start here."));
   }
   return errandButtons(v.result === "valid", async () => {
     const shown = await post("../v1/verify?disclose=true", credential, await officeHeaders()).catch(() => null); // The identifier is personal data.

@@ -3,7 +3,7 @@
 import { button, download, h, sign } from "../lib/dom.js";
 import { provinceName } from "../lib/shell.js";
 import { clock, date, setting, t } from "../lib/text.js";
-import { evidenceOf, explain, faceOf, findings, isPDF, provinceOf, sentenceOf, typeOf } from "../lib/verdict.js";
+import { evidenceOf, explain, faceOf, findings, isFile, provinceOf, sentenceOf, typeOf } from "../lib/verdict.js";
 
 function qrCode(base64) {
   const src = URL.createObjectURL(new Blob([Uint8Array.from(atob(base64), (c) => c.charCodeAt(0))], { type: "image/png" }));
@@ -16,13 +16,13 @@ export function renderReceipt({ verdict: v, province, node, envelope, png }, onC
   const pair = (name, value) => value && [h("dt", name), h("dd", value)];
   const warnings = v.result === "valid" ? findings(v).map(sentenceOf) : [];
   return h("article.receipt",
-    h("h1", t(isPDF(v) ? "签章文件核验回执" : "电子证照核验回执", "Verification receipt")),
+    h("h1", t(isFile(v) ? "签章文件核验回执" : "电子证照核验回执", "Verification receipt")),
     h("div.result", sign(kind), h("div", h("b", word), h("p", [explain(v), ...warnings].join(" ")))),
     h("dl.pairs",
       pair(t("核验时间", "Checked"), `${date(v.validAt)} ${clock(v.validAt, true)}`),
       pair(t("证照类型", "Type"), typeOf(v)),
       pair(t("签发机关", "Issued by"), v.issuer ? `${provinceOf(v)} · ${v.issuer.name}` : provinceOf(v)),
-      pair(t(isPDF(v) ? "文件摘要" : "证照摘要", "Digest"), v.credential && h("span.mono", v.credential.digest.slice(0, 16).match(/..../g).join(" "))),
+      pair(t(isFile(v) ? "文件摘要" : "证照摘要", "Digest"), v.credential && h("span.mono", v.credential.digest.slice(0, 16).match(/..../g).join(" "))),
       pair(t("答复编号", "Question"), v.home && h("span.mono", v.home.question)),
       pair(t("核验单位", "Desk"), setting("desk")),
       pair(t("核验节点", "Node"), `${provinceName(province)} ${node}`),

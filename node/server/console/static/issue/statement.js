@@ -63,8 +63,8 @@ export const ownSignature = (file) => [
 const aboutCredential = (e) => !e.kind || e.kind === "credential";
 
 /** Returns what an event does, and to what if that is no credential. */
-export const effectOf = (e) => e.kind === "affirmation" ? t("确认有效：一份盖章的 PDF", "Affirm: a sealed PDF")
-  : verbOf(e) + (aboutCredential(e) ? "" : e.kind === "file" ? t("：一份盖章的 PDF", ": a sealed PDF") : e.kind === "seal"
+export const effectOf = (e) => e.kind === "affirmation" ? t("确认有效：一份盖章文件", "Affirm: a sealed file")
+  : verbOf(e) + (aboutCredential(e) ? "" : e.kind === "file" ? t("：一份盖章文件", ": a sealed file") : e.kind === "seal"
   ? t("：印章及盖有该章的全部证照", ": a seal, with all licences that bear it") : t("：签发证书及其下全部证照", ": a certificate, with all its credentials"));
 
 const linkOf = (link) => `${link.province} ${numberOf(link.subject)}`;

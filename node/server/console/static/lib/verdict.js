@@ -35,14 +35,14 @@ export const typeOf = (v) =>
 /** Returns the name of the issuer's province, or "". */
 export const provinceOf = ({ issuer, home: from = issuer }) => (from ? t(from.provinceZh, from.provinceEn) : "");
 
-/** Reports whether a verdict is about a sealed PDF. That may be a letter, so the page calls it a file and gives it no type or lifetime. */
-export const isPDF = (v) => v.credential?.format === "PDF" && !v.credential.copy; // A copy states its licence.
+/** Reports whether a verdict is about a sealed file that states no type. That may be a letter, so the page calls it a file and gives it no type or lifetime. */
+export const isFile = (v) => ["PDF", "OFD"].includes(v.credential?.format) && !v.credential.type && !v.credential.copy;
 
 /** Returns the words on the button that shows what was judged. */
-export const showLabel = (v) => (isPDF(v) ? t("查看文件", "Show the file") : t("查看证照", "Show the licence"));
+export const showLabel = (v) => (isFile(v) ? t("查看文件", "Show the file") : t("查看证照", "Show the licence"));
 
-// Returns the reasons in the words for v: a PDF is a file.
-const reasonsOf = (v) => v.reasons.map((r) => (isPDF(v) ? { ...r, zh: r.zh.replace(/证照/g, "文件"), en: r.en.replace(/credential/g, "file") } : r));
+// Returns the reasons in the words for v, which may be a file.
+const reasonsOf = (v) => v.reasons.map((r) => (isFile(v) ? { ...r, zh: r.zh.replace(/证照/g, "文件"), en: r.en.replace(/credential/g, "file") } : r));
 
 /** Returns one sentence that explains the result. */
 export function explain(v) {
@@ -65,7 +65,7 @@ export function explain(v) {
   if (v.result !== "valid") return v.reasons.length > 0 ? sentenceOf(reasonsOf(v)[0]) : "";
   if (v.home) return t(`${provinceOf(v)}在线答复：此${v.home.name}所示证照目前有效。`, `${provinceOf(v)} answers online: what this ${v.home.name} shows is in force.`);
   const { name } = v.issuer;
-  if (isPDF(v)) return t(`文件真实，由${name}签章，未被改动；该机构声明其有效。`, `Genuine and unchanged, sealed by ${name}, which states that it is in force.`);
+  if (isFile(v)) return t(`文件真实，由${name}签章，未被改动；该机构声明其有效。`, `Genuine and unchanged, sealed by ${name}, which states that it is in force.`);
   if (findings(v).length > 0) return t(`证照真实，由${name}签发。`, `Genuine, issued by ${name}.`);
   return t(`证照真实，由${name}签发，目前有效。`, `Genuine, issued by ${name}, and in force.`);
 }
@@ -87,7 +87,7 @@ export function evidenceOf({ evidence: { nationalList, trustList, log, head } = 
 
 // Returns what to do with a valid credential. It names the button, if there is one.
 function nextStep(v) {
-  const check = isPDF(v)
+  const check = isFile(v)
     ? t("核对文件的内容和当事人，然后办理。", "Check what the file says and about whom, then proceed.")
     : t("核对出示的人就是持证人本人，然后办理。", "Check that this person is the holder, then proceed.");
   return v.credential?.intact ? [t(`按“${showLabel(v)}”`, `Press “${showLabel(v)}”`), h("span.desk-only", t("（F2）", " (F2)")), t("，", ". "), check] : check;
@@ -120,7 +120,7 @@ function refusal(v) {
     return t("文件上的章是真的，内容也没有改过。它现在是否仍然有效，系统查不到。",
       "The seal is genuine and the file is unchanged. The system cannot tell whether it is still in force.");
   }
-  if (isPDF(v) && !ended) return t("系统没能确认这份文件。您可以向盖章机构查询。", "The system could not confirm this file. The authority that sealed it can tell you more.");
+  if (isFile(v) && !ended) return t("系统没能确认这份文件。您可以向盖章机构查询。", "The system could not confirm this file. The authority that sealed it can tell you more.");
   if (reason?.code === "code-ambiguous") return t("请问您用的是哪里的应用？", "Which province's app is this?");
   if (v.result !== "invalid" && !/^code-(used|unknown)$/.test(reason?.code)) {
     return t("系统暂时无法确认，这不代表您的证照有问题。请您出示一下实体证照。",
@@ -160,10 +160,10 @@ function facts(v) {
   const { authority, head } = v.evidence;
   const [data, source] = authority ? [authority, v.issuer.name] : [head, province];
   const age = data?.ageSeconds >= 0 && !v.reasons.some((r) => r.code === "coverage-none") && ago(data.ageSeconds);
-  if (isPDF(v)) {
-    const { issued, expires } = v.credential;
+  if (isFile(v)) {
+    const { format, issued, expires } = v.credential;
     return h("dl.facts",
-      fact(t("文件", "File"), t("带签章的 PDF", "Sealed PDF"), t("是什么文件，请看其内容", "read it to see what it is")),
+      fact(t("文件", "File"), t(`带签章的 ${format}`, `Sealed ${format}`), t("是什么文件，请看其内容", "read it to see what it is")),
       fact(t("盖章机构", "Sealed by"), v.issuer.name, province),
       fact(t("签章时间", "Sealed"), issued ? date(issued) : "–"),
       (v.statusSince || expires) && dateFact(v));
@@ -183,7 +183,8 @@ function claims({ claimed: c }) {
     fact(t("自称的签发者", "Claims to be from"), quoted(c.name ?? c.authority) ?? "–", t("无人为此担保", "nobody vouches for this")),
     fact(t("自称的印章", "Claimed seal"), quoted(c.seal) ?? "–", c.name && c.authority),
     fact(t("所附证书", "Its certificate"), c.name ? root : t("没有", "none"), quoted(c.certifiedBy)),
-    fact(t("签名", "Signature"), c.signed ? t("与所附证书相符", "Matches that certificate") : t("无法验证", "Could not be checked")));
+    fact(t("签名", "Signature"), c.signed ? t("与所附证书相符", "Matches that certificate") : t("无法验证", "Could not be checked")),
+    c.lastSigner && fact(t("最后的签名者", "Signed last by"), quoted(c.lastSigner), t("无人为此担保", "nobody vouches for this")));
 }
 
 // Says whose own code a scan may be, and which app checks it if no node can.

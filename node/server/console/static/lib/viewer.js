@@ -3,7 +3,7 @@
 import { $, button, download, fill, h, notice } from "./dom.js";
 import { fieldRow, ordered } from "./fields.js";
 import { t } from "./text.js";
-import { isPDF, showLabel, textOf } from "./verdict.js";
+import { isFile, showLabel, textOf } from "./verdict.js";
 
 // Holds the address of one Blob, and gives it up when it leaves the document, whoever removes it.
 customElements.define("hutong-sheet", class extends HTMLElement {
@@ -110,7 +110,7 @@ export class Viewer {
     this.#pages = [];
     this.#element = section.classList.toggle("viewing") ? h("div.viewer", { "aria-live": "off" }, h("p.muted", t("正在打开…", "Opening…"))) : null;
     if (!this.#element) return this.#label(showLabel(this.#verdict));
-    this.#label(isPDF(this.#verdict) ? t("收起文件", "Hide the file") : t("收起证照", "Hide the licence"));
+    this.#label(isFile(this.#verdict) ? t("收起文件", "Hide the file") : t("收起证照", "Hide the licence"));
     $(".now", section).after(this.#element);
     this.#show(1);
   }
