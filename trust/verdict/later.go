@@ -59,7 +59,7 @@ func judgeSignatures(view *registry.View, s registry.StatusReader, c *credential
 	if ignored > 0 {
 		detail := fmt.Sprintf("%d of %d later signatures", ignored, len(c.Later))
 		if len(faults) > 0 {
-			detail += "; against the issuer's own: " + strings.Join(slices.Compact(faults), ", ")
+			detail = fmt.Sprintf("%d of %d later signatures; under a key of the issuer: %s", ignored, len(c.Later), strings.Join(slices.Compact(faults), ", "))
 		}
 		found.report(LaterSignature, detail)
 	}

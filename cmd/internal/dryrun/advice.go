@@ -50,7 +50,9 @@ func (g *Group) correction(code verdict.Code) phrase.Text {
 	case verdict.OtherSignatureOpen, verdict.LaterSignature:
 		return phrase.New("check that the other signers of the file are listed")
 	case verdict.FileRewritten, verdict.ChangedAfterSealing:
-		return phrase.New("a PDF that was saved anew; use the file as it was issued")
+		if !slices.Contains(g.Reasons, verdict.LaterSignature) {
+			return phrase.New("a PDF that was saved anew; use the file as it was issued")
+		}
 	case verdict.SubjectKeyMissing:
 		return phrase.New("add a subject key with `hutong province subject-key add`")
 	case verdict.StatusNotCovered:
