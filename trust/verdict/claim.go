@@ -25,7 +25,7 @@ type Claimed struct {
 	Authority   string `json:"authority,omitzero"`   // the code that the credential names, or else its certificate
 	Seal        string `json:"seal,omitzero"`        // the name of the electronic seal
 	CertifiedBy string `json:"certifiedBy,omitzero"` // the issuer that the certificate names
-	LastSigner  string `json:"lastSigner,omitzero"`  // the common name in the file's last signature, if that has another key
+	LastSigner  string `json:"lastSigner,omitzero"`  // the name in the file's last signature, if that has another key
 }
 
 // A claim is where a credential that no anchor covers says that it is from.

@@ -64,7 +64,7 @@ func judgeSignatures(view *registry.View, s registry.StatusReader, c *credential
 		found.report(LaterSignature, detail)
 	}
 	if signer := c.Later[len(c.Later)-1]; found.Claimed != nil && signer != nil && signer.KeyID() != c.Signer.KeyID() {
-		found.Claimed.LastSigner = printable(signer.CommonName())
+		found.Claimed.LastSigner = printable(signer.DisplayName())
 	}
 	return last, found.conclude()
 }
