@@ -7,6 +7,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
+// NoEnd, 9999-12-31T23:59:59Z, is the Expires of a valid event that renews a licence as 长期. An event without Expires keeps the earlier end.
+const NoEnd = maxTime
+
 // A State is the status of one subject at one time, according to one authority.
 type State struct {
 	Status  Status     // zero: no event is effective yet
@@ -70,7 +73,7 @@ func Fold(entries []Entry, at trust.Time) State {
 		}
 	}
 	state := State{Successor: successor, Licence: licence}
-	if expiring != nil {
+	if expiring != nil && expiring.Expires != NoEnd {
 		state.Expires = expiring.Expires
 	}
 	if descending != nil {

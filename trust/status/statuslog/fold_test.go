@@ -234,3 +234,13 @@ func TestRevokedCertificatePrevails(t *testing.T) {
 		}
 	}
 }
+
+func TestRenewalWithoutAnEnd(t *testing.T) {
+	var entries []Entry
+	for i, step := range []struct{ expires, want trust.Time }{{50, 50}, {0, 50}, {NoEnd, 0}, {60, 60}} {
+		entries = append(entries, Entry{Event: Event{Kind: KindCredential, Status: StatusValid, Effective: trust.Time(i + 1), Expires: step.expires}})
+		if got := Fold(entries, 10).Expires; got != step.want {
+			t.Errorf("Expires after event %d = %d, want %d", i, got, step.want)
+		}
+	}
+}

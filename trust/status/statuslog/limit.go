@@ -15,8 +15,8 @@ const MaxHistory = 64
 // last event is final: no correction can follow that one. Of a dispute only the last event counts. last may be nil if it is unknown.
 func Overflow(authority string, kind Kind, subject trust.Subject, first EventRef, last *Entry) []Entry {
 	entries := []Entry{{
-		Ref: first, Authority: authority, Recorded: firstEffective,
-		Event: Event{Kind: kind, Subject: subject, Status: StatusOther, Effective: firstEffective, SourceCode: overflowCode},
+		Ref: first, Authority: authority, Recorded: FirstEffective,
+		Event: Event{Kind: kind, Subject: subject, Status: StatusOther, Effective: FirstEffective, SourceCode: overflowCode},
 	}}
 	if last != nil && (last.Status.Final() || kind == KindDispute) {
 		entries = append(entries, *last)
@@ -28,7 +28,7 @@ const overflowCode = "too-many-events"
 
 // HistoryLength returns the number of events that one authority's entries stand for. It is above MaxHistory for an Overflow.
 func HistoryLength(entries []Entry) int {
-	if len(entries) > 0 && entries[0].SourceCode == overflowCode && entries[0].Recorded == firstEffective {
+	if len(entries) > 0 && entries[0].SourceCode == overflowCode && entries[0].Recorded == FirstEffective {
 		return MaxHistory + 1
 	}
 	n := 0

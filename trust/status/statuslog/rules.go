@@ -195,13 +195,14 @@ func (e *Event) CheckNew() error {
 	return nil
 }
 
-const firstEffective trust.Time = 86400 // 1970-01-02T00:00:00Z
+// FirstEffective, 1970-01-02T00:00:00Z, is the earliest effective time of a new event about a credential.
+const FirstEffective trust.Time = 86400
 
 func (e *Event) whyRejected() string {
 	switch {
 	case !e.Expires.IsZero() && e.Expires <= e.Effective:
 		return "expires is not after effective; leave it out where there is no such date"
-	case (e.Kind == KindCredential || e.Kind == KindSeal || e.Kind.OfFile()) && e.Effective < firstEffective: // CAs may use any revocation date
+	case (e.Kind == KindCredential || e.Kind == KindSeal || e.Kind.OfFile()) && e.Effective < FirstEffective: // CAs may use any revocation date
 		return "effective is before 1970-01-02; leave it out where there is no such date"
 	}
 	return ""

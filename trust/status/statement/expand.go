@@ -1,0 +1,229 @@
+package statement
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A Statement is an event with what its writer knows of the licence's names. Without any of that, it implies nothing.
+type Statement struct {
+	statuslog.Event
+	Name  string     // the identifier or local name of the licence: the event's subject, or what the affirmed file or the issuance shows
+	Local string     // the local name beside an identifier
+	Start trust.Time // when that version takes effect; zero: it has
+
+	File   statuslog.State // of the range, for an event of kind file
+	Linked *trust.Subject  // the licence that the log links the range to
+}
+
+// A Log has one authority's current states of licences.
+type Log interface {
+	// Named returns the subject that the authority uses for a name, and its state.
+	Named(name string) (trust.Subject, statuslog.State, error)
+	// State returns the state of a subject.
+	State(trust.Subject) (statuslog.State, error)
+}
+
+// ErrTooMany is returned when the statements and their implied events do not fit into one batch.
+var ErrTooMany = trust.Refuse(trust.TooLarge, "with lower versions and other names, the request has more than %d events; send fewer at a time", statuslog.MaxEvents)
+
+// Expand returns the events of the statements in their order, then the events that they imply, and each warning once. The result depends
+// only on the arguments, and has a time only where a statement has one.
+//
+// A batch cannot have two events with one subject and time. Of such a pair, the graver one takes the place of the first.
+//
+// Refusals: ErrTooMany; Contradiction for an affirmation that would lift a status; those of log.
+func Expand(statements []Statement, log Log, now trust.Time) (events []statuslog.Event, warnings []string, _ error) {
+	x := expansion{log: log, now: now, highest: map[string]int{}, corrected: map[trust.Subject]bool{}}
+	versions, lower := make([]int, len(statements)), 0
+	for i := range statements {
+		s := &statements[i]
+		x.events, versions[i] = append(x.events, s.Event), Version(s.Name)
+		if lower += max(versions[i]-1, 0); s.Corrects != nil {
+			x.corrected[s.Subject] = true
+		}
+		if s.Local != "" && Replaces(s.Status, s.Start, now) {
+			x.highest[s.Local] = max(x.highest[s.Local], versions[i])
+		}
+	}
+	if lower >= statuslog.MaxEvents { // this also bounds the lookups
+		return nil, nil, ErrTooMany
+	}
+	for i := range statements {
+		var err error
+		if s := &statements[i]; s.Name != "" {
+			err = x.named(i, s, versions[i])
+		} else if s.Kind == statuslog.KindFile && s.Linked != nil {
+			err = x.file(s)
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+	}
+	if len(x.events) > statuslog.MaxEvents {
+		return nil, nil, ErrTooMany
+	}
+	return x.events, x.warnings, nil
+}
+
+// An expansion is the state of one call of Expand.
+type expansion struct {
+	log       Log
+	now       trust.Time
+	highest   map[string]int         // the highest version in the request, by local name
+	corrected map[trust.Subject]bool // the request may reverse its final status
+
+	events   []statuslog.Event
+	index    map[moment]int // of events; nil until the first implied one
+	warnings []string
+}
+
+type moment struct {
+	subject   trust.Subject
+	effective trust.Time
+}
+
+// add adds an event of kind credential.
+func (x *expansion) add(e statuslog.Event) {
+	if x.index == nil {
+		x.index = map[moment]int{}
+		for i, stated := range x.events {
+			if stated.Kind == statuslog.KindCredential {
+				x.index[moment{stated.Subject, stated.Effective}] = i
+			}
+		}
+	}
+	e.Kind = statuslog.KindCredential
+	switch i, taken := x.index[moment{e.Subject, e.Effective}]; {
+	case !taken:
+		x.index[moment{e.Subject, e.Effective}], x.events = len(x.events), append(x.events, e)
+	case !x.events[i].Status.Final() && (e.Status.Final() || x.events[i].Status == statuslog.StatusValid && adverse(e.Status)):
+		e.Corrects = x.events[i].Corrects
+		x.events[i] = e
+	}
+}
+
+func (x *expansion) warn(warning string) {
+	if !slices.Contains(x.warnings, warning) {
+		x.warnings = append(x.warnings, warning)
+	}
+}
+
+// named expands the statement with index i, which has a name.
+func (x *expansion) named(i int, s *Statement, version int) error {
+	changes := s.Kind == statuslog.KindCredential // an affirmation or an issuance lifts nothing
+	if changes && adverse(s.Status) && version <= 1 && s.Local == "" {
+		if version == 0 && IsLocal(s.Name) {
+			x.warn(LocalOnly)
+		}
+		return nil
+	}
+	subject, own, err := x.log.Named(s.Name)
+	if err != nil {
+		return err
+	}
+	if s.Kind == statuslog.KindAffirmation {
+		if err := x.link(i, s, subject, own); err != nil {
+			return err
+		}
+	}
+	if changes && !adverse(s.Status) && adverse(own.Status) && own.Entry.SourceCode == fromFile {
+		x.warn(FileStays)
+	}
+	neverActive := own.Status == statuslog.StatusNotActive && (!changes || adverse(s.Status))
+	if version > 1 && (neverActive || !Replaces(s.Status, s.Start, x.now)) {
+		return nil
+	}
+	for _, name := range Lower(s.Name) {
+		subject, state, err := x.log.Named(name)
+		if err != nil {
+			return err
+		}
+		if !state.Final || x.corrected[subject] {
+			x.add(statuslog.Event{Subject: subject, Status: statuslog.StatusSuperseded, Effective: s.Effective})
+		}
+	}
+	if s.Local == "" || version < x.highest[s.Local] {
+		return nil
+	}
+	return x.local(s, version, own)
+}
+
+// link makes the affirmation with index i name its licence.
+func (x *expansion) link(i int, s *Statement, licence trust.Subject, own statuslog.State) error {
+	if s.Linked != nil && *s.Linked != licence {
+		before, err := x.log.State(*s.Linked)
+		if err != nil {
+			return err
+		}
+		if Binds(before.Status) {
+			return trust.Refuse(trust.Contradiction, "the file belongs to another licence, which is %s", before.Status)
+		}
+	}
+	if x.events[i].Licence = &licence; own.Entry == nil {
+		x.add(Pin(licence))
+	}
+	return nil
+}
+
+// local adds the event for the local name of s. own is the state under its identifier.
+func (x *expansion) local(s *Statement, version int, own statuslog.State) error {
+	if s.Corrects != nil {
+		own = statuslog.State{}
+	}
+	subject, state, err := x.log.Named(s.Local)
+	if err != nil {
+		return err
+	}
+	e, reaches := statuslog.Event{Subject: subject, Status: s.Status, Effective: s.Effective, SourceCode: SourceCode(version)}, false
+	if reaches, e.Corrects = Reaches(s.Status, version, own, state); !reaches || own.Final && !s.Status.Final() {
+		return nil
+	}
+	changes := s.Kind == statuslog.KindCredential
+	if changes {
+		e.Reason, e.Expires = s.Reason, s.Expires
+	}
+	if s.Corrects != nil && state.Final && versionOf(state) == version {
+		e.Corrects = new(state.Entry.Ref)
+	}
+	switch {
+	case e.Corrects != nil:
+		x.add(e)
+	case state.Final || !changes:
+		if adverse(state.Status) && !adverse(s.Status) {
+			x.warn(LocalStays)
+		}
+	case e.Status != cmp.Or(state.Status, statuslog.StatusValid) || !e.Expires.IsZero():
+		x.add(e)
+	}
+	return nil
+}
+
+// file adds the event for the licence of a file. A superseded file was replaced by another one, and no longer stands for the licence.
+func (x *expansion) file(s *Statement) error {
+	state, err := x.log.State(*s.Linked)
+	if err != nil {
+		return err
+	}
+	e := statuslog.Event{Subject: *s.Linked, Status: s.Status, Reason: s.Reason, Effective: s.Effective, SourceCode: fromFile}
+	// A file lifts only the status that it has passed on.
+	passedOn := adverse(state.Status) && state.Entry.SourceCode == fromFile && state.Status == s.File.Status
+	switch {
+	case s.Status == statuslog.StatusSuperseded:
+	case passedOn && s.Corrects != nil && *s.Corrects == s.File.Entry.Ref:
+		e.Corrects = new(state.Entry.Ref)
+		x.add(e)
+	case adverse(s.Status):
+		if s.File.Status != statuslog.StatusSuperseded && !state.Final && state.Status != s.Status {
+			x.add(e)
+		}
+	case passedOn && !state.Final:
+		x.add(e)
+	case adverse(state.Status):
+		x.warn(LinkedStays)
+	}
+	return nil
+}

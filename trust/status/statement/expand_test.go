@@ -1,0 +1,184 @@
+package statement_test
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/status/statement"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+const (
+	licenceType            = "11100000000013338W011"
+	issuer                 = "11430000006122244L"
+	start       trust.Time = 1_700_000_000
+)
+
+func version(n int) string {
+	l, err := identifier.NewLicence(licenceType, issuer, "1", n)
+	if err != nil {
+		panic(err)
+	}
+	return l.Text()
+}
+
+// names has the names of one licence. F is its file.
+var names = map[string]string{"1": version(1), "2": version(2), "3": version(3), "L": identifier.LocalName(licenceType, issuer, "N1"), "F": "file"}
+
+// A log implements statement.Log. A subject is the short form of its name.
+type log struct {
+	entries []statuslog.Entry
+	batches uint64
+}
+
+func subjectOf(short string) trust.Subject { return trust.Subject{short[0]} }
+
+func (l *log) fold(kind statuslog.Kind, s trust.Subject) statuslog.State {
+	return statuslog.Fold(slices.DeleteFunc(slices.Clone(l.entries), func(e statuslog.Entry) bool { return e.Kind != kind || e.Subject != s }), math.MaxInt64)
+}
+
+func (l *log) State(s trust.Subject) (statuslog.State, error) {
+	return l.fold(statuslog.KindCredential, s), nil
+}
+
+func (l *log) Named(name string) (trust.Subject, statuslog.State, error) {
+	for short, long := range names {
+		if long == name {
+			return subjectOf(short), l.fold(statuslog.KindCredential, subjectOf(short)), nil
+		}
+	}
+	return trust.Subject{}, statuslog.State{}, errors.New("an unknown name")
+}
+
+// read reads NAME=VERB. "+L" after the name adds the local name. The verb is a status, or affirm, issue, correct or future.
+func (l *log) read(text string, now trust.Time) (s statement.Statement) {
+	name, verb, _ := strings.Cut(text, "=")
+	name, both := strings.CutSuffix(name, "+L")
+	s.Event = statuslog.Event{Kind: statuslog.KindCredential, Subject: subjectOf(name), Status: statuslog.StatusValid, Effective: now}
+	if s.Name = names[name]; both {
+		s.Local = names["L"]
+	}
+	s.File, s.Linked = l.fold(statuslog.KindFile, subjectOf("F")), l.fold(statuslog.KindAffirmation, subjectOf("F")).Licence
+	if name == "F" {
+		s.Kind, s.Name = statuslog.KindFile, ""
+	}
+	switch verb {
+	case "affirm":
+		s.Kind, s.Subject = statuslog.KindAffirmation, subjectOf("F")
+	case "issue":
+		s.Kind = statuslog.KindIssuance
+	case "correct":
+		s.Corrects = &l.fold(s.Kind, s.Subject).Entry.Ref
+	case "future":
+		s.Start = now + 1
+	default:
+		s.Status, _ = statuslog.ParseStatus(verb)
+	}
+	return s
+}
+
+// play sends requests, which have statements separated by commas. It returns the statuses, and what the last request was told.
+func play(t *testing.T, story string) (statuses string, told []string) {
+	l := new(log)
+	for request := range strings.FieldsSeq(story) {
+		l.batches++
+		now := start + trust.Time(l.batches)
+		var all []statement.Statement
+		for text := range strings.SplitSeq(request, ",") {
+			all = append(all, l.read(text, now))
+		}
+		events, warnings, err := statement.Expand(all, l, now)
+		if told = warnings; err != nil {
+			told = []string{"refused"}
+			continue
+		}
+		b := statuslog.Batch{Province: "430000", Authority: issuer, Number: l.batches, Time: now, Events: events}
+		if err := errors.Join(b.Check(), b.CheckNew()); err != nil {
+			t.Errorf("%s: the batch of %s: %v", story, request, err)
+		}
+		for i, e := range events {
+			l.entries = append(l.entries, statuslog.Entry{Ref: statuslog.EventRef{Position: l.batches, Index: uint32(i)}, Event: e})
+		}
+	}
+	var found []string
+	for _, short := range []string{"1", "2", "3", "L"} {
+		if s := l.fold(statuslog.KindCredential, subjectOf(short)); s.Entry != nil {
+			found = append(found, fmt.Sprint(short, "=", s.Status))
+		}
+	}
+	return strings.Join(found, " "), told
+}
+
+func TestExpand(t *testing.T) {
+	for _, c := range []struct{ story, want, told string }{
+		{"3=revoked", "1=superseded 2=superseded 3=revoked", ""},
+		{"1=revoked 3=valid", "1=revoked 2=superseded 3=valid", ""},
+		{"1=suspended 2=issue", "1=superseded", ""},
+		{"2=affirm", "1=superseded 2=valid", ""},
+		{"2=valid 1=revoked", "1=superseded 2=valid", ""},
+		{"2=not-active", "2=not-active", ""},
+		{"2=not-active 2=cancelled", "2=cancelled", ""},
+		{"2=not-active 2=valid", "1=superseded 2=valid", ""},
+		{"2+L=future", "2=valid", ""},
+		{"1=valid,2=valid,3=valid", "1=superseded 2=superseded 3=valid", ""},
+		{"2=valid,1=revoked", "1=revoked 2=valid", ""},
+		{"1=revoked 1=correct,2=valid", "1=superseded 2=valid", ""},
+
+		{"L=revoked", "L=revoked", statement.LocalOnly},
+		{"1+L=suspended", "1=suspended L=suspended", ""},
+		{"1+L=suspended 1+L=valid", "1=valid L=valid", ""},
+		{"1+L=revoked 1+L=correct", "1=valid L=valid", ""},
+		{"1=revoked L=suspended 1+L=valid", "1=revoked L=suspended", ""},
+		{"L=valid,1+L=revoked", "1=revoked L=revoked", ""},
+		{"1+L=superseded", "1=superseded", ""},
+		{"2=valid 1+L=revoked", "1=superseded 2=valid", ""},
+		{"1+L=revoked,2+L=valid", "1=revoked 2=valid", ""},
+		{"1+L=lapsed 2+L=issue", "1=lapsed L=valid", ""},
+		{"1+L=lapsed 2+L=valid 1+L=revoked", "1=lapsed 2=valid L=valid", ""},
+		{"1+L=suspended 2+L=issue", "1=superseded L=suspended", statement.LocalStays},
+		{"L=revoked 2+L=valid", "1=superseded 2=valid L=revoked", statement.LocalStays},
+
+		{"1=suspended 1=affirm", "1=suspended", ""},
+		{"L=affirm F=revoked", "L=revoked", ""},
+		{"1=affirm F=suspended F=suspended F=valid", "1=valid", ""},
+		{"1=affirm F=revoked F=correct", "1=valid", ""},
+		{"1=affirm F=suspended 1=valid", "1=valid", statement.FileStays},
+		{"1=affirm 1=suspended F=suspended F=valid", "1=suspended", statement.LinkedStays},
+		{"1=affirm 1=revoked F=revoked F=correct", "1=revoked", statement.LinkedStays},
+		{"1=affirm F=superseded F=revoked", "1=valid", ""},
+		{"1=affirm 1=revoked 2=affirm", "1=revoked", "refused"},
+	} {
+		if got, told := play(t, c.story); got != c.want || strings.Join(told, "\n") != c.told {
+			t.Errorf("%s = %s with %q, want %s with %q", c.story, got, told, c.want, c.told)
+		}
+	}
+}
+
+func TestPinLiftsNothing(t *testing.T) {
+	suspension := statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusSuspended, Effective: start}
+	if got := statuslog.Fold([]statuslog.Entry{{Event: suspension}, {Event: statement.Pin(trust.Subject{})}}, start).Status; got != suspension.Status {
+		t.Errorf("the status after a pin = %s, want suspended", got)
+	}
+}
+
+func TestTooManyVersions(t *testing.T) {
+	all := slices.Repeat([]statement.Statement{{Name: version(999)}}, 5)
+	if _, _, err := statement.Expand(all, nil, start); !errors.Is(err, statement.ErrTooMany) {
+		t.Errorf("Expand(five times version 999) = %v, want ErrTooMany before any lookup", err)
+	}
+}
+
+func TestLocalNumber(t *testing.T) {
+	for number, want := range map[string]string{"JY-1": "JY-1", "沪字第1号": "", "/": "", "": ""} {
+		if got := statement.LocalNumber(version(1), issuer, []credential.Claim{{Name: "证照编号", Value: number}}); got != want {
+			t.Errorf("LocalNumber(%q) = %q, want %q", number, got, want)
+		}
+	}
+}

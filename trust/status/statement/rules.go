@@ -1,0 +1,123 @@
+// Package statement decides which further events an authority's statement about a licence implies.
+//
+// A licence has several names: the versions of its 证照标识, its local name, and the ranges of its files. The log stores only subjects, and
+// a reader cannot derive one name from another. So every writer states a status under all the names that it knows.
+//
+// Expand applies the rules to a request. The connector, which compares each name with the log separately, calls the single rules.
+// See "One status under all names" in docs/formats/status-batch.md.
+package statement
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/fields"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// Version returns the version of a 证照标识, and 0 for any other name.
+func Version(name string) int {
+	licence, _, _ := identifier.ParseLicence(identifier.Canonical(name))
+	return licence.Version
+}
+
+// Lower returns the identifiers of the versions below that of name, the highest first.
+func Lower(name string) (lower []string) {
+	licence, _, _ := identifier.ParseLicence(identifier.Canonical(name))
+	for version := licence.Version - 1; version > 0; version-- {
+		if l, err := identifier.NewLicence(licence.Type, licence.Issuer, licence.Serial, version); err == nil {
+			lower = append(lower, l.Text())
+		}
+	}
+	return lower
+}
+
+// Replaces reports whether a version with a status and a start, which may be zero, has taken the place of the lower ones. Until then it
+// supersedes none of them, and leaves their local name alone.
+func Replaces(status statuslog.Status, start, now trust.Time) bool {
+	return status != statuslog.StatusNotActive && start <= now
+}
+
+// LocalName returns the local name of an authority's licence with a 证照标识 and a local number. The error quotes neither.
+func LocalName(id, authority, number string) (string, error) {
+	licence, _, err := identifier.ParseLicence(identifier.Canonical(id))
+	if err != nil {
+		return "", trust.Refuse(trust.Malformed, "a local number needs a 证照标识 beside it; alone it is written LOCAL:TYPE:ISSUER:NUMBER")
+	}
+	name := identifier.LocalName(licence.Type, authority, number)
+	return name, identifier.Check(name)
+}
+
+// LocalNumber returns the 证照编号 that claims show beside a 证照标识, or "" if it cannot be part of a local name.
+func LocalNumber(id, authority string, face []credential.Claim) string {
+	number, _ := credential.ValueIn(face, fields.Number)
+	if _, err := LocalName(id, authority, number); err != nil {
+		return ""
+	}
+	return number
+}
+
+// The source codes of implied events. They tell a later writer where a status came from.
+const (
+	fromVersion = "of-version:"
+	fromFile    = "of-file"
+)
+
+// SourceCode returns the source code of the event that a version implies for its local name. A writer may put a prefix before it.
+func SourceCode(version int) string { return fmt.Sprintf("%s%03d", fromVersion, version) }
+
+// versionOf returns the version that gave a local name its state, or 0.
+func versionOf(local statuslog.State) (version int) {
+	if local.Entry != nil {
+		_, digits, _ := strings.Cut(local.Entry.SourceCode, fromVersion)
+		version, _ = strconv.Atoi(digits)
+	}
+	return version
+}
+
+// Reaches reports whether a new status of a version also belongs under its local name. own and local are the states under both names.
+//
+// Versions may share a local name, which then follows the highest. If it has a final status from a lower version, the event must reverse
+// that one, and corrects names it.
+func Reaches(status statuslog.Status, version int, own, local statuslog.State) (reaches bool, corrects *statuslog.EventRef) {
+	switch earlier := versionOf(local); {
+	case status == statuslog.StatusSuperseded, own.Status == statuslog.StatusSuperseded, earlier > version:
+		return false, nil
+	case earlier > 0 && earlier < version && local.Final && !own.Final && !status.Final():
+		return true, new(local.Entry.Ref)
+	}
+	return true, nil
+}
+
+// Pin returns the first event about a licence that an affirmation names. The reader of a file finds only that subject, and writers keep the
+// subject key of earlier events, so a new key cannot move the licence's events elsewhere. No event is earlier, so it lifts nothing.
+func Pin(licence trust.Subject) statuslog.Event {
+	return statuslog.Event{
+		Kind: statuslog.KindCredential, Subject: licence, Status: statuslog.StatusValid, Effective: statuslog.FirstEffective, SourceCode: fromFile,
+	}
+}
+
+// Binds reports whether the files of a licence with a status must stay linked to it. A link to another licence would lift the status.
+func Binds(status statuslog.Status) bool {
+	return adverse(status) && status != statuslog.StatusSuperseded && status != statuslog.StatusOther
+}
+
+func adverse(s statuslog.Status) bool { return s != 0 && s != statuslog.StatusValid }
+
+// The warnings of Expand. They say where a statement has no effect.
+const (
+	LocalOnly   = "a status under a local name alone does not reach credentials that show only a 证照标识; if the licence has one, give it together with the local number"
+	LocalStays  = "the licence's local name keeps its status, and so do the credentials that show that number; lift it under the local name"
+	FileStays   = "the status was stated for a file of the licence, and that file keeps it; reinstate the file too"
+	LinkedStays = "the file's licence keeps its status, and so does the file; lift it under the licence's identifier"
+)
+
+// IsLocal reports whether name is a local name.
+func IsLocal(name string) bool {
+	parsed, _ := identifier.ParseName(identifier.Canonical(name))
+	return parsed.LocalNumber() != ""
+}
