@@ -19,9 +19,11 @@ type Receipt struct {
 	Index     uint64         `json:"index"`  // Raft index; a node that has applied it has the batch
 	Digest    trust.Digest   `json:"digest"` // SM3 of the signed batch
 	First     uint32         `json:"first"`  // index in the batch of the request's first event
-	Count     uint32         `json:"count"`  // number of events in the request
+	Count     uint32         `json:"count"`  // number of events in the request, and of the implied ones after them
 	// Overruled lists the request's events, by index, that do not change the status because it was already final.
 	Overruled []int `json:"overruled,omitzero"`
+	// Warnings say, in the language of the request, which names or files of a licence the events do not reach.
+	Warnings []string `json:"warnings,omitzero"`
 	// Envelope is the province's signed statement of this receipt (docs/formats/receipt.md). It is absent if the node cannot sign now.
 	Envelope string `json:"envelope,omitzero"`
 }
@@ -38,15 +40,17 @@ type Events struct {
 	Number uint64 `json:"number,omitzero"`
 }
 
-// An Event is one change of status. Exactly one of Handle, Identifier, Seal and Subject must be set.
+// An Event is one change of status. Exactly one of Handle, Identifier, File, Seal and Subject must be set. An affirmation may also have the
+// Identifier of its licence. Only Identifier and File imply further events.
 type Event struct {
-	Kind        string         `json:"kind,omitzero"`       // credential, certificate, seal, issuance, file or affirmation; default: seal with Seal, file with File, otherwise credential
-	Handle      string         `json:"handle,omitzero"`     // 32 hexadecimal digits: the credential's status handle
-	Identifier  string         `json:"identifier,omitzero"` // 证照标识; converted to a subject and never stored
-	File        trust.Digest   `json:"file,omitzero"`       // SM3 of a signed range of a sealed file; converted to a subject and never stored
-	Seal        *SealName      `json:"seal,omitzero"`       // converted to a subject
-	Subject     *trust.Subject `json:"subject,omitzero"`    // 64 hexadecimal digits
-	Status      string         `json:"status"`              // English word, Chinese word or certState code; of a seal also lost, 挂失, 停用 or ended
+	Kind        string         `json:"kind,omitzero"`        // credential, certificate, seal, issuance, file or affirmation; default: seal with Seal, file with File, otherwise credential
+	Handle      string         `json:"handle,omitzero"`      // 32 hexadecimal digits: the credential's status handle
+	Identifier  string         `json:"identifier,omitzero"`  // 证照标识; converted to a subject and never stored
+	LocalNumber string         `json:"localNumber,omitzero"` // beside a 证照标识: the province's own number of the licence, which gets the same status
+	File        trust.Digest   `json:"file,omitzero"`        // SM3 of a signed range of a sealed file; converted to a subject and never stored
+	Seal        *SealName      `json:"seal,omitzero"`        // converted to a subject
+	Subject     *trust.Subject `json:"subject,omitzero"`     // 64 hexadecimal digits
+	Status      string         `json:"status"`               // English word, Chinese word or certState code; of a seal also lost, 挂失, 停用 or ended
 	Reason      string         `json:"reason,omitzero"`
 	SourceCode  string         `json:"sourceCode,omitzero"`
 	Effective   *trust.Time    `json:"effective,omitzero"` // default: when the cluster signs it

@@ -35,6 +35,8 @@ type EventPreview struct {
 	Status   statuslog.Status `json:"status,omitzero"`   // in force afterwards; not the event's if another event prevails
 	Logged   bool             `json:"logged,omitzero"`   // the authority has already stated this status with this effective time
 	Approval bool             `json:"approval,omitzero"` // it must be sent as a proposal, by its kind or by the number of events
+	Implied  int              `json:"implied,omitzero"`  // number of further events, about lower versions and other names
+	Warnings []string         `json:"warnings,omitzero"` // as in a receipt
 }
 
 // A Proposal is a change of status that one officer proposes and another approves.
@@ -49,4 +51,5 @@ type Proposal struct {
 	Count    uint32       `json:"count"`             // number of events
 	Events   []Event      `json:"events"`            // only the first in a list of proposals, and once recorded, rejected or outdated
 	Position *uint64      `json:"position,omitzero"` // in the status log, once recorded
+	Warnings []string     `json:"warnings,omitzero"` // as in a receipt; only in the response to the proposer
 }

@@ -68,6 +68,10 @@ type History struct {
 	Subject  trust.Subject    `json:"subject,omitzero"`  // absent if the verdict does not attribute the credential to the caller
 	Revision trust.Digest     `json:"revision,omitzero"` // changes with every event; see the field of the same name in Events
 	Events   []LoggedEvent    `json:"events"`            // in log order
+	// Identifier and LocalNumber are the names that the request gave or its credential shows. An event with them reaches more than one with Subject.
+	Identifier  string   `json:"identifier,omitzero"`
+	LocalNumber string   `json:"localNumber,omitzero"`
+	Warnings    []string `json:"warnings,omitzero"` // that a change under these names would get; as in a receipt
 	// DisputedSince is present while the province examines an objection.
 	DisputedSince trust.Time `json:"disputedSince,omitzero"`
 }

@@ -39,12 +39,13 @@ func (h *Handler) push(c *route.Call) error {
 	if wait && c.R.URL.Query().Encode() != "wait=published" {
 		return trust.Refuse(trust.Malformed, "the only allowed query is wait=published")
 	}
-	receipt, events, err := h.appendBatch(c)
+	receipt, ch, err := h.appendBatch(c)
 	if err != nil {
 		return err
 	}
 	resp := h.receiptOf(c.Log, receipt)
-	if resp.Overruled, err = h.overruled(c.R.Context(), receipt, events); err != nil {
+	resp.Warnings = ch.warnings
+	if resp.Overruled, err = h.overruled(c.R.Context(), receipt, ch.stated); err != nil {
 		// Not wrapped: the client must see an unknown outcome, never a rejection.
 		return fmt.Errorf("looking up the effect of the batch at position %d: %v", receipt.Position, err)
 	}
@@ -124,7 +125,7 @@ func (h *Handler) receiptOf(log *slog.Logger, r consensus.Receipt) api.Receipt {
 	}
 }
 
-func (h *Handler) appendBatch(c *route.Call) (none consensus.Receipt, _ []statuslog.Event, err error) {
+func (h *Handler) appendBatch(c *route.Call) (none consensus.Receipt, _ *change, err error) {
 	body, err := c.ReadBody(h.TokenBodies, statuslog.MaxBatchBytes)
 	if err != nil {
 		return none, nil, err
@@ -149,25 +150,25 @@ func (h *Handler) appendBatch(c *route.Call) (none consensus.Receipt, _ []status
 			return none, nil, err
 		}
 		receipt, err := h.cfg.StatusLog.AppendSigned(ctx, batch)
-		return receipt, batch.Events, err
+		return receipt, &change{stated: batch.Events}, err
 	case route.JSONType:
 		in, err := readRequest(c, body)
 		if err != nil {
 			return none, nil, err
 		}
-		events, key, err := h.readEvents(c, in, key, true)
+		ch, err := h.readEvents(c, in, key, true)
 		if err != nil {
 			return none, nil, err
 		}
-		if err := h.checkRoom(ctx, c.Principal.Authority, events, trust.Digest{}, key); err != nil {
+		if err := h.checkRoom(ctx, c.Principal.Authority, ch.events, trust.Digest{}, ch.key); err != nil {
 			return none, nil, err
 		}
 		if in.Number != 0 {
-			receipt, err := h.cfg.StatusLog.AppendAs(ctx, c.Principal.Authority, in.Number, events)
-			return receipt, events, err
+			receipt, err := h.cfg.StatusLog.AppendAs(ctx, c.Principal.Authority, in.Number, ch.events)
+			return receipt, ch, err
 		}
-		receipt, err := h.cfg.StatusLog.AppendOnce(ctx, c.Principal.Authority, key, events)
-		return receipt, events, err
+		receipt, err := h.cfg.StatusLog.AppendOnce(ctx, c.Principal.Authority, ch.key, ch.events)
+		return receipt, ch, err
 	}
 	return none, nil, errMediaType
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -57,30 +58,46 @@ func readRequest(c *route.Call, body []byte) (*api.Events, error) {
 	return in, nil
 }
 
-// readEvents returns the events of a request and their idempotency key, which is key unless they have a revision. direct is false for a
+// readEvents returns the change that a request asks for. Its idempotency key is key unless it has a revision. direct is false for a
 // proposal.
-func (h *Handler) readEvents(c *route.Call, in *api.Events, key string, direct bool) ([]statuslog.Event, string, error) {
+func (h *Handler) readEvents(c *route.Call, in *api.Events, key string, direct bool) (*change, error) {
 	if in.Number != 0 && (!direct || key != "" || in.Revision != trust.Digest{}) {
-		return nil, "", trust.Refuse(trust.Malformed, "number: not allowed in a proposal, with a revision or with an %s", api.IdempotencyKey)
+		return nil, trust.Refuse(trust.Malformed, "number: not allowed in a proposal, with a revision or with an %s", api.IdempotencyKey)
 	}
-	log, err := h.Source.OwnLogAt(c.R.Context(), "", 0, h.Now())
+	level, conditional := "", in.Revision != trust.Digest{}
+	if slices.ContainsFunc(in.Events, mayImply) {
+		level = route.Linearizable
+	}
+	log, err := h.Source.OwnLogAt(c.R.Context(), level, 0, h.Now())
 	if err != nil {
-		return nil, "", err
+		return nil, err
 	}
 	defer log.Close()
-	events, err := convertEvents(in, h.Keys.Resolver(log, in.Authority))
-	for i := range events {
+	own, ch := h.statesOf(log, in.Authority), &change{in: in, key: key}
+	if ch.stated, err = convertEvents(in, own.names); err != nil {
+		return nil, err
+	}
+	for i := range ch.stated {
 		if in.Events[i].Identifier != "" || in.Events[i].File != (trust.Digest{}) { // the others have their subject in the entry
-			c.Trail.NoteSubjects(events[i].Subject)
+			c.Trail.NoteSubjects(ch.stated[i].Subject)
 		}
 	}
-	if err != nil || in.Revision == (trust.Digest{}) {
-		return events, key, err
+	if conditional {
+		if len(ch.stated) != 1 || key != "" && key != in.Revision.String() {
+			return nil, trust.Refuse(trust.Malformed, "revision: want one event, and no other %s", api.IdempotencyKey)
+		}
+		ch.key = in.Revision.String()
+		if err := h.checkRevision(c.R.Context(), in.Authority, ch.stated[0], in.Revision, direct); err != nil {
+			return nil, err
+		}
 	}
-	if len(events) != 1 || key != "" && key != in.Revision.String() {
-		return nil, "", trust.Refuse(trust.Malformed, "revision: want one event, and no other %s", api.IdempotencyKey)
+	if direct {
+		err = own.expandBatch(ch)
+	} else {
+		err = own.expandProposal(ch)
 	}
-	return events, in.Revision.String(), h.checkRevision(c.R.Context(), in.Authority, events[0], in.Revision, direct)
+	ch.warnings = translated(c, ch.warnings)
+	return ch, err
 }
 
 // checkRevision rejects an event that was decided on an outdated history. Two concurrent requests may both pass. They share the
@@ -136,37 +153,52 @@ func (h *Handler) preview(c *route.Call) error {
 	if err != nil {
 		return err
 	}
-	limit, resp := h.approvalAbove(log.View), make([]api.EventPreview, len(in.Events))
+	resp, lower, total := make([]api.EventPreview, len(in.Events)), 0, 0
 	for i := range resp {
+		if lower += max(statement.Version(in.Events[i].Identifier)-1, 0); lower >= statuslog.MaxEvents {
+			return statement.ErrTooMany
+		}
 		resp[i], err = h.previewOne(log, &api.Events{Authority: in.Authority, Events: in.Events[i : i+1]})
-		resp[i].Approval = err == nil && limit > 0 && (resp[i].Approval || unapproved+len(resp) > limit)
 		if r, refused := trust.AsRefusal(err); refused && r.Code != trust.NotReady {
 			resp[i].Fault = r.Detail
 		} else if err := cmp.Or(err, c.R.Context().Err()); err != nil {
 			return err
 		}
+		resp[i].Warnings, total = translated(c, resp[i].Warnings), total+1+resp[i].Implied
+	}
+	limit := h.approvalAbove(log.View)
+	for i := range resp {
+		resp[i].Approval = resp[i].Fault == "" && limit > 0 && (resp[i].Approval || unapproved+total > limit)
 	}
 	return c.WritePrivateJSON(resp)
 }
 
-func (h *Handler) previewOne(log *route.OwnLog, in *api.Events) (none api.EventPreview, _ error) {
-	events, err := convertEvents(in, h.Keys.Resolver(log, in.Authority))
-	if err != nil {
-		return none, err
+func (h *Handler) previewOne(log *route.OwnLog, in *api.Events) (out api.EventPreview, err error) {
+	own, ch := h.statesOf(log, in.Authority), &change{in: in}
+	if ch.stated, err = convertEvents(in, own.names); err != nil {
+		return out, err
 	}
-	e, now := events[0], log.Now
-	if err := h.checkEvents(log.View, in.Authority, e); err != nil {
-		return none, err
+	if err := own.expand(ch); err != nil {
+		return out, err
 	}
-	entries, err := log.Events(in.Authority, e.Kind, e.Subject)
-	if limited(e) && statuslog.HistoryLength(entries) >= statuslog.MaxHistory {
-		return none, trust.Refuse(state.Conflict, "its subject has %d events, so only a final status is accepted", statuslog.MaxHistory)
+	if err := h.checkEvents(log.View, in.Authority, ch.events...); err != nil {
+		return out, err
 	}
+	var entries []statuslog.Entry // at the end, those of the stated event
+	for _, e := range slices.Backward(ch.events) {
+		if entries, err = log.Events(in.Authority, e.Kind, e.Subject); err != nil {
+			return api.EventPreview{}, err
+		}
+		if limited(e) && statuslog.HistoryLength(entries) >= statuslog.MaxHistory {
+			return api.EventPreview{}, trust.Refuse(state.Conflict, "its subject has %d events, so only a final status is accepted", statuslog.MaxHistory)
+		}
+		out.Approval = out.Approval || state.NeedsApproval(e) || slices.ContainsFunc(entries, state.VoidFinal)
+	}
+	e, now := ch.events[0], log.Now
 	e.Effective = cmp.Or(e.Effective, now)
 	next := statuslog.Entry{Ref: statuslog.EventRef{Position: statuslog.MaxNumber}, Authority: in.Authority, Recorded: now, Event: e}
-	after := statuslog.Fold(append(slices.Clip(entries), next), max(now, e.Effective))
-	return api.EventPreview{
-		Subject: e.Subject, Status: after.Status, Approval: state.NeedsApproval(e) || slices.ContainsFunc(entries, state.VoidFinal),
-		Logged: slices.ContainsFunc(entries, func(l statuslog.Entry) bool { return !l.Void && l.Status == e.Status && l.Effective == e.Effective }),
-	}, err
+	out.Subject, out.Status = e.Subject, statuslog.Fold(append(slices.Clip(entries), next), max(now, e.Effective)).Status
+	out.Logged = slices.ContainsFunc(entries, func(l statuslog.Entry) bool { return !l.Void && l.Status == e.Status && l.Effective == e.Effective })
+	out.Implied, out.Warnings = len(ch.events)-1, ch.warnings
+	return out, nil
 }

@@ -19,15 +19,20 @@ func convertEvents(in *api.Events, names route.Names) ([]statuslog.Event, error)
 	events := make([]statuslog.Event, len(in.Events))
 	for i := range in.Events {
 		e, err := convertEvent(&in.Events[i], names)
-		if errors.Is(err, route.ErrNoSubjectKey) || errors.Is(err, route.ErrSubjectKeyMissing) || errors.Is(err, consensus.ErrClosed) {
-			return nil, err
-		}
 		if err != nil {
-			return nil, route.Malformed(fmt.Sprintf("events[%d]", i), err)
+			return nil, faultAt(i, err)
 		}
 		events[i] = e
 	}
 	return events, nil
+}
+
+// faultAt blames the event with index i for err, unless the fault is the node's.
+func faultAt(i int, err error) error {
+	if errors.Is(err, route.ErrNoSubjectKey) || errors.Is(err, route.ErrSubjectKeyMissing) || errors.Is(err, consensus.ErrClosed) {
+		return err
+	}
+	return route.Malformed(fmt.Sprintf("events[%d]", i), err)
 }
 
 func convertEvent(in *api.Event, names route.Names) (e statuslog.Event, err error) {
@@ -41,7 +46,11 @@ func convertEvent(in *api.Event, names route.Names) (e statuslog.Event, err erro
 	if e.Kind, err = statuslog.ParseKind(in.Kind); err != nil {
 		return e, err
 	}
-	if e.Subject, err = route.EventSubject(in, e.Kind, names); err != nil {
+	named := *in
+	if e.Kind == statuslog.KindAffirmation && in.Licence == nil { // the identifier names its licence; see statementOf
+		named.Identifier = ""
+	}
+	if e.Subject, err = route.EventSubject(&named, e.Kind, names); err != nil {
 		return e, err
 	}
 	parse := statuslog.ParseStatus

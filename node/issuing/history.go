@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -73,7 +74,10 @@ func (h *Handler) identify(c *route.Call, log *route.OwnLog, in api.HistoryReque
 		named.Status = statuslog.StatusValid.String()
 		events, err := convertEvents(&api.Events{Events: []api.Event{named}}, h.Keys.Resolver(log, c.Principal.Authority))
 		if err == nil {
-			resp.Subject = events[0].Subject
+			resp.Subject, resp.Identifier = events[0].Subject, in.Identifier
+		}
+		if statement.IsLocal(in.Identifier) {
+			resp.Warnings = translated(c, []string{statement.LocalOnly})
 		}
 		return err
 	}
@@ -92,7 +96,8 @@ func (h *Handler) identify(c *route.Call, log *route.OwnLog, in api.HistoryReque
 		}
 	}
 	if !resp.Subject.IsZero() && parsed.Identifier != "" { // its events may be under an earlier subject key
-		resp.Subject, err = h.Keys.Resolver(log, c.Principal.Authority).Identifier(identifier.Verbatim + parsed.Identifier)
+		resp.Identifier, resp.LocalNumber = identifier.Verbatim+parsed.Identifier, statement.LocalNumber(parsed.Identifier, c.Principal.Authority, parsed.Face)
+		resp.Subject, err = h.Keys.Resolver(log, c.Principal.Authority).Identifier(resp.Identifier)
 	}
 	return err
 }

@@ -37,10 +37,11 @@ func (h *Handler) propose(c *route.Call) error {
 	if err != nil {
 		return err
 	}
-	if q.Events, q.Key, err = h.readEvents(c, in, q.Key, false); err != nil {
+	ch, err := h.readEvents(c, in, q.Key, false)
+	if err != nil {
 		return err
 	}
-	if q.Key == "" {
+	if q.Events, q.Key = ch.events, ch.key; q.Key == "" {
 		return trust.Refuse(trust.Malformed, "a proposal needs a revision or an %s", api.IdempotencyKey)
 	}
 	view := h.Source.View()
@@ -58,7 +59,7 @@ func (h *Handler) propose(c *route.Call) error {
 	if err := h.cfg.Proposals.OpenProposal(ctx, q); err != nil {
 		return err
 	}
-	return h.writeProposal(c, q.ID())
+	return h.writeProposal(c, q.ID(), ch.warnings...)
 }
 
 func (h *Handler) listProposals(c *route.Call) error {
@@ -140,12 +141,14 @@ func (h *Handler) loadProposal(c *route.Call, id trust.Digest) (*state.Proposal,
 	return p, events, err
 }
 
-func (h *Handler) writeProposal(c *route.Call, id trust.Digest) error {
+func (h *Handler) writeProposal(c *route.Call, id trust.Digest, warnings ...string) error {
 	p, events, err := h.loadProposal(c, id)
 	if err != nil {
 		return err
 	}
-	return c.WritePrivateJSON(h.proposalOf(c, p, events))
+	out := h.proposalOf(c, p, events)
+	out.Warnings = warnings
+	return c.WritePrivateJSON(out)
 }
 
 func (h *Handler) proposalOf(c *route.Call, p *state.Proposal, events []statuslog.Event) api.Proposal {

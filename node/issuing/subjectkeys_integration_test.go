@@ -47,24 +47,24 @@ func TestEventsByIdentifier(t *testing.T) {
 
 	k.name(k.two, k.one)
 	apitest.Read(t, f.Send(k.said(apitest.Licence, "valid")), &receipt) // must use the subject of the suspension
-	apitest.Read(t, f.Send(k.said(apitest.OtherLicence, "revoked")), &receipt)
+	status = api.CredentialStatus{}
+	apitest.Read(t, f.Send(k.asked(apitest.Licence, k.OperatedToken)), &status)
+	if len(status.Statuses) != 1 || status.Statuses[0].Status != statuslog.StatusValid {
+		t.Errorf("status after the lift = %+v, want valid", status)
+	}
+	apitest.Read(t, f.Send(k.said(apitest.OtherLicence, "revoked")), &receipt) // the next version, so it supersedes under that subject too
 	if err := k.WaitHead(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	reading := k.Registry.Reading()
 	defer reading.Close()
 	for subject, want := range map[trust.Subject]int{
-		k.one.Subject(apitest.Licence): 2, k.two.Subject(apitest.Licence): 0, k.one.Subject(apitest.OtherLicence): 0, k.two.Subject(apitest.OtherLicence): 1,
+		k.one.Subject(apitest.Licence): 3, k.two.Subject(apitest.Licence): 0, k.one.Subject(apitest.OtherLicence): 0, k.two.Subject(apitest.OtherLicence): 1,
 	} {
 		entries, err := reading.Events(sample.Code, "", statuslog.KindCredential, subject)
 		if err != nil || len(entries) != want {
 			t.Errorf("events of a subject = %d, %v, want %d", len(entries), err, want)
 		}
-	}
-	status = api.CredentialStatus{}
-	apitest.Read(t, f.Send(k.asked(apitest.Licence, k.OperatedToken)), &status)
-	if len(status.Statuses) != 1 || status.Statuses[0].Status != statuslog.StatusValid {
-		t.Errorf("status after the lift = %+v, want valid", status)
 	}
 
 	for _, secret := range []string{apitest.Licence, "20230000403", hex.EncodeToString(k.one.Bytes()), hex.EncodeToString(k.two.Bytes())} {

@@ -37,6 +37,8 @@ type keyed struct {
 	t   *testing.T
 	one *statuslog.SubjectKey
 	two *statuslog.SubjectKey
+
+	secondToken string // of another officer of Operated
 }
 
 func newKeyed(t *testing.T) *keyed {
@@ -51,11 +53,12 @@ func newKeyed(t *testing.T) *keyed {
 	w := &apitest.World{Province: p, Own: p.Issuers[0], Operated: p.Issuers[1]}
 	w.OwnToken = apitest.Must[string](t)(access.AddToken(tokens, "own", w.Own.Code))
 	w.OperatedToken = apitest.Must[string](t)(access.AddToken(tokens, "operated", w.Operated.Code))
+	second := apitest.Must[string](t)(access.AddToken(tokens, "second", w.Operated.Code))
 	w.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(tokens))
 	key := func(b byte) *statuslog.SubjectKey {
 		return apitest.Must[*statuslog.SubjectKey](t)(statuslog.ReadSubjectKey(bytes.Repeat([]byte{b}, statuslog.SubjectKeySize)))
 	}
-	return &keyed{w, t, key(0xA1), key(0xB2)}
+	return &keyed{w, t, key(0xA1), key(0xB2), second}
 }
 
 // name publishes a list that names these keys, the present one first.

@@ -19,6 +19,11 @@ func (c *Client) SubjectKeys(ctx context.Context, token string) (api.SubjectKeys
 	return call[api.SubjectKeys](ctx, c, request{path: "/v1/subject-keys", token: token, again: harmless})
 }
 
+// History returns the events of the token's authority about one credential.
+func (c *Client) History(ctx context.Context, token string, in api.HistoryRequest) (api.History, error) {
+	return call[api.History](ctx, c, request{path: "/v1/credentials/history", token: token, json: in, again: harmless})
+}
+
 // PushNumbered pushes changes for the cluster to sign as the batch with the number in.Number. If that is not the authority's next number,
 // the error is a *ProblemError with the code wrong-number. A retry therefore never logs the changes twice.
 func (c *Client) PushNumbered(ctx context.Context, token string, in api.Events) (api.Receipt, error) {

@@ -20,13 +20,15 @@ export function changeScreen({ page, show }, credential, chosen) {
   async function action(report) {
     const { event, fault } = await withSuccessor(draft());
     const retrying = () => report(notice("open", t("节点没有应答，还没有发出，正在重试。", "The node does not respond. Nothing was sent; retrying.")));
-    const [previewed] = fault ? [] : await persist(() => preview([event]), retrying);
+    const events = [named(event, credential)];
+    const [previewed] = fault ? [] : await persist(() => preview(events), retrying);
     const objection = fault || objectionTo(event, previewed);
     if (objection) return report(notice("no", t("没有发出。", "Nothing was sent. "), objection));
-    const change = { events: [event], approval: Boolean(previewed.approval), revision: credential.revision };
+    const change = { events, approval: Boolean(previewed.approval), revision: credential.revision };
     const result = await persist(() => declare(change), () => report(unknownOutcome()));
+    const remarks = result.warnings?.map((text) => notice("open", text));
     if (change.approval) go("approval", result.id, credential);
-    else go("progress", result.position, { credential, event, index: result.first, overruled: result.overruled?.length });
+    else go("progress", result.position, { credential, event, index: result.first, overruled: result.overruled?.length, remarks });
   }
 
   const cancel = button(t("不改变", "Change nothing"), () => go("credential", credential.query));
@@ -37,7 +39,7 @@ export function changeScreen({ page, show }, credential, chosen) {
     const verb = verbOf(event);
     form.elements.successor.parentElement.hidden = event.status !== "superseded";
     fill(says, speaker(), fault ? notice("no", fault) : statement(sentence(event, credential.typeName)), effect(event, needsApproval(event)));
-    if (!profile.operated) fill(ending, fileEnding(draft(), cancel));
+    if (!profile.operated) fill(ending, fileEnding(draft(), credential, cancel));
     $(".final", ending)?.replaceChildren(needsApproval(event) ? t(`提请复核${verb}`, `Ask for approval: ${verb}`) : t(`向全国声明${verb}`, `Say nationwide: ${verb}`));
   }
   form.addEventListener("input", update);
@@ -46,6 +48,9 @@ export function changeScreen({ page, show }, credential, chosen) {
   show(crumb(credential), h("h1", { tabindex: -1 }, corrects ? t("更正证照状态", "Correct the status") : t("改变证照状态", "Change the status")),
     h("div.two", form, h("section.says", says, ending)));
 }
+
+// An event with the licence's names also reaches its lower versions and its local number.
+const named = (event, credential) => ({ ...event, subject: undefined, ...credential.name });
 
 function changeForm(before, chosen) {
   const choice = (name) => h("div.choice", h("input", { type: "radio", name: "status", id: name, value: name, checked: name === chosen }),
@@ -99,12 +104,12 @@ function effect(event, approval) {
 }
 
 // Only NDJSON can express a correction or a successor.
-function fileEnding(draft, cancel) {
+function fileEnding(draft, credential, cancel) {
   const linked = draft.event.corrects || draft.event.status === "superseded";
   const [file, messages] = [linked ? "status.ndjson" : "status.csv", h("div")];
   const save = () => attempt(messages, async (report) => {
-    const { event, fault } = await withSuccessor(draft);
-    const columns = ["subject", "status", "reason", "effective"];
+    const { event: drafted, fault } = await withSuccessor(draft);
+    const [event, columns] = [named(drafted, credential), [...Object.keys(credential.name), "status", "reason", "effective"]];
     if (fault) return report(notice("no", fault));
     if (linked) download(file, "application/x-ndjson", `${JSON.stringify(event)}\n`);
     else download(file, "text/csv", toCSV([columns, columns.map((name) => event[name])]));

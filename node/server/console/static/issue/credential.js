@@ -43,7 +43,8 @@ function describe(query, history, proposals, names) {
   const { presentation, copy } = verdict?.credential ?? {};
   const typeName = verdict?.credential?.typeName ? typeNameOf(verdict.credential) : query.identifier && names.get(query.identifier.split(".")[5]);
   const { expires, issued } = presentation || copy ? {} : verdict?.credential ?? {}; // Their dates are not the licence's.
-  const credential = { query, subject, typeName, current, number: numberOf(subject), revision: history.revision };
+  const name = history.identifier ? { identifier: history.identifier, localNumber: history.localNumber } : { subject };
+  const credential = { query, subject, name, typeName, current, number: numberOf(subject), revision: history.revision };
   const facts = [
     typeName, t("编号 ", "number ") + credential.number, expires && t("有效期至 ", "expires ") + date(expires),
     query.handle && t("状态编号 ", "handle ") + query.handle, query.identifier && t("证照标识 ", "identifier ") + query.identifier,
@@ -54,6 +55,7 @@ function describe(query, history, proposals, names) {
   return [
     state(known ? status.sign : "open", title, facts.filter(Boolean).join(t("，", ", ")), actions(credential, status)),
     history.disputedSince && notice("open", disputeOf(history), " ", h("a", { href: "services.html#objections" }, t("处理异议", "Open the objections"))),
+    history.warnings?.map((text) => notice("open", text)),
     !known && notice("open", t("输错的号码也会这样显示。改变状态前请核对。", "A mistyped number looks the same. Check it before you change the status.")),
     verdict && verdict.result !== "valid" && status === statuses.valid &&
       notice("open", t("现在核验不会显示有效：", "A check does not show it as valid: "), message(verdict.reasons[0])),

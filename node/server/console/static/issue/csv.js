@@ -4,7 +4,7 @@ import { t } from "../lib/text.js";
 import { reasonFault, statuses } from "./words.js";
 
 const names = ["handle", "identifier", "subject"];
-const columns = [...names, "kind", "status", "reason", "sourceCode", "effective", "expires"];
+const columns = [...names, "localNumber", "kind", "status", "reason", "sourceCode", "effective", "expires"];
 const exportAgain = t("从签发系统重新导出这一行", "Export this line again");
 const statusByWord = new Map(Object.entries(statuses).flatMap(([name, s]) => [name, s.zh, ...s.also].map((word) => [word, name])));
 

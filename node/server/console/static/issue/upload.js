@@ -49,19 +49,24 @@ export async function uploadScreen(view, file) {
   const text = approval ? t(`提请复核 ${n} 行`, `Ask for approval of ${n} lines`) : t(`向全国声明 ${n} 行`, `Say ${n} lines nationwide`);
   view.show(crumb(),
     state("ok", t(`${n} 行都没有写错，还没有发出`, `All ${n} lines are correct; nothing was sent yet`), file.name, chooser(t("重新选择文件", "Choose another file"))),
+    [...new Set(good.flatMap((row) => row.warnings ?? []))].map((text) => notice("open", text)),
     totals,
     h("section.says", speaker(), statement([t(`以上 ${n} 个证照改变状态。`, `These ${n} credentials change their status.`)]),
       profile.operated ? confirmation({ lines: good.length, text, action: () => send(view, file, good, approval) }) : ownSignature("FILE.csv")));
 }
 
+// The node adds an event for each lower version of an identifier, and one for a local number.
+const mostEvents = ({ identifier, localNumber }) => (Number(/\.(\d{3})\..$/.exec(identifier ?? "")?.[1]) || 1) + (localNumber ? 1 : 0);
+
 function batchesOf(rows) {
   const batches = [];
-  let size = Infinity;
+  let [size, total] = [Infinity, 0];
   for (const row of rows) {
-    const bytes = utf8(row.event).length + 32; // a subject may be longer than its identifier
-    if ((size += bytes) > maxBytes || batches.slice(-1)[0].length === maxEvents) {
+    const events = mostEvents(row.event);
+    const bytes = events * (utf8(row.event).length + 32); // a subject may be longer than its identifier
+    if ((size += bytes) > maxBytes || (total += events) > maxEvents) {
       batches.push([]);
-      size = bytes;
+      [size, total] = [bytes, events];
     }
     batches.slice(-1)[0].push(row);
   }
@@ -72,8 +77,8 @@ function batchesOf(rows) {
 async function checkAtNode(rows) {
   const seen = new Map();
   for (const batch of batchesOf(rows.filter((row) => !row.problem))) {
-    for (const [i, { fault, subject, status, approval }] of (await preview(batch.map((row) => row.event))).entries()) {
-      const [row, earlier] = [Object.assign(batch[i], { subject, approval }), seen.get(subject)];
+    for (const [i, { fault, subject, status, approval, warnings }] of (await preview(batch.map((row) => row.event))).entries()) {
+      const [row, earlier] = [Object.assign(batch[i], { subject, approval, warnings }), seen.get(subject)];
       const remove = (problem) => Object.assign(row, { problem, remedy: t("删去这一行，单独办理", "Remove the line and handle it separately") });
       if (fault && new Date(row.event.effective) > Date.now()) remove(t("生效时间还没有到", "The effective time is in the future"));
       else if (fault) row.problem = t("节点不接受：", "The node rejects it: ") + fault;

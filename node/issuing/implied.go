@@ -1,0 +1,140 @@
+package issuing
+
+import (
+	"math"
+	"slices"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statement"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A change is a request with the events that it implies.
+type change struct {
+	in       *api.Events
+	key      string            // for idempotency; may be empty
+	stated   []statuslog.Event // one for each event of in
+	events   []statuslog.Event // to append: see statement.Expand
+	warnings []string
+}
+
+// mayImply reports whether the log decides which events e stands for.
+func mayImply(e api.Event) bool {
+	return e.File != trust.Digest{} || e.LocalNumber != "" || e.Identifier != "" && (e.Subject != nil || statement.Version(e.Identifier) > 1)
+}
+
+// states implements statement.Log for one authority.
+type states struct {
+	log       *route.OwnLog
+	keys      route.Keyring
+	names     *route.Resolver
+	authority string
+	before    uint64 // it ignores the batches from this position on
+}
+
+func (h *Handler) statesOf(log *route.OwnLog, authority string) states {
+	return states{log, h.Keys, h.Keys.Resolver(log, authority), authority, math.MaxUint64}
+}
+
+// Named implements statement.Log.
+func (s states) Named(name string) (trust.Subject, statuslog.State, error) {
+	subject, err := s.names.Identifier(name)
+	if err != nil {
+		return subject, statuslog.State{}, err
+	}
+	folded, err := s.State(subject)
+	return subject, folded, err
+}
+
+// State implements statement.Log.
+func (s states) State(subject trust.Subject) (statuslog.State, error) {
+	return s.fold(statuslog.KindCredential, subject)
+}
+
+// fold ignores the clock, because an event may take effect a few seconds from now, and a repeated request must get the same result.
+func (s states) fold(kind statuslog.Kind, subjects ...trust.Subject) (statuslog.State, error) {
+	entries, err := s.log.Events(s.authority, kind, subjects...)
+	if i := slices.IndexFunc(entries, func(e statuslog.Entry) bool { return e.Ref.Position >= s.before }); i >= 0 {
+		entries = entries[:i]
+	}
+	return statuslog.Fold(entries, math.MaxInt64), err
+}
+
+// expand sets the events and the warnings of ch.
+func (s states) expand(ch *change) (err error) {
+	all := make([]statement.Statement, len(ch.stated))
+	for i := range all {
+		if all[i], err = s.statementOf(&ch.in.Events[i], ch.stated[i]); err != nil {
+			return faultAt(i, err)
+		}
+	}
+	ch.events, ch.warnings, err = statement.Expand(all, s, s.log.Now)
+	return err
+}
+
+// statementOf returns e with the names that its request gives.
+func (s states) statementOf(in *api.Event, e statuslog.Event) (out statement.Statement, err error) {
+	out = statement.Statement{Event: e, Name: in.Identifier}
+	if in.LocalNumber != "" {
+		out.Local, err = statement.LocalName(in.Identifier, s.authority, in.LocalNumber)
+	}
+	if err != nil || in.File == (trust.Digest{}) {
+		return out, err
+	}
+	subjects, err := s.keys.FileSubjects(s.log.View, s.log.Province.Code, in.File)
+	if err != nil {
+		return out, err
+	}
+	if out.File, err = s.fold(statuslog.KindFile, subjects...); err != nil {
+		return out, err
+	}
+	affirmed, err := s.fold(statuslog.KindAffirmation, subjects...)
+	out.Linked = affirmed.Licence
+	return out, err
+}
+
+// expandBatch is expand for a request that may be a repetition. Its first attempt has changed the log, and the cluster accepts a key only
+// with the same events. So it reads the log as it was before that attempt.
+func (s states) expandBatch(ch *change) error {
+	if ch.key != "" {
+		prior, err := state.PriorResultOf(s.log.Reading.Store(), s.log.Province, s.authority, ch.key)
+		if err != nil {
+			return err
+		}
+		if prior != nil {
+			s.before = prior.Receipt.Position
+		}
+	}
+	return s.expand(ch)
+}
+
+// expandProposal is expandBatch for a proposal, whose ID depends on its key and its events.
+func (s states) expandProposal(ch *change) error {
+	all, err := state.Proposals(s.log.Reading.Store(), s.authority)
+	if err != nil {
+		return err
+	}
+	first := ch.stated[0]
+	for _, p := range all {
+		if p.Stage != state.StageRecorded || p.First.Subject != first.Subject {
+			continue
+		}
+		then := s
+		then.before = p.Position
+		if then.expand(ch) == nil && (&state.OpenProposal{Authority: s.authority, Key: ch.key, Events: ch.events}).ID() == p.ID {
+			return nil
+		}
+	}
+	return s.expand(ch)
+}
+
+// translated puts warnings into the language of the request, in place.
+func translated(c *route.Call, warnings []string) []string {
+	for i := range warnings {
+		route.Translate(c.W, c.R, &warnings[i])
+	}
+	return warnings
+}

@@ -1,0 +1,106 @@
+//go:build integration
+
+package issuing_test
+
+import (
+	"net/http"
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/node/testbed/sample"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/status/statement"
+)
+
+func TestImpliedEvents(t *testing.T) {
+	const kind = "11100000000013338W011"
+	k := newKeyed(t)
+	k.name(k.one)
+	f := k.holding(k.one, k.two)
+	id := func(serial string, version int) string {
+		return apitest.Must[identifier.Licence](t)(identifier.NewLicence(kind, k.Operated.Code, serial, version)).Text()
+	}
+	post := func(path, key string, body any) apitest.Request {
+		in := apitest.Request{Method: http.MethodPost, Path: path, Kind: route.JSONType, Token: k.OperatedToken, Body: string(apitest.Must[[]byte](t)(strictjson.Marshal(body)))}
+		if key != "" {
+			in.Header = http.Header{api.IdempotencyKey: {key}}
+		}
+		return in
+	}
+	of := func(events ...api.Event) api.Events { return api.Events{Authority: k.Operated.Code, Events: events} }
+	push := func(key string, in api.Events) (r api.Receipt) {
+		t.Helper()
+		apitest.Read(t, f.Send(post(apitest.BatchesPath, key, in)), &r)
+		return r
+	}
+	want := func(name, want string) {
+		t.Helper()
+		var found api.CredentialStatus
+		if apitest.Read(t, f.Send(k.asked(name, k.OperatedToken)), &found); len(found.Statuses) != 1 || found.Statuses[0].Status.String() != want {
+			t.Errorf("the statuses of %s = %+v, want %s", name, found.Statuses, want)
+		}
+	}
+
+	t.Run("repeated", func(t *testing.T) {
+		in := of(api.Event{Identifier: id("A", 1), Status: "valid"}, api.Event{Identifier: id("A", 3), LocalNumber: "N1", Status: "suspended"})
+		first, again := push("a", in), push("a", in)
+		if first.Count != 4 || again.Position != first.Position || again.Count != 4 || !slices.Equal(again.Overruled, []int{0}) {
+			t.Errorf("receipts %+v and %+v, want twice one batch of 4 events, the first overruled", first, again)
+		}
+		want(id("A", 1), "superseded")
+		want(id("A", 2), "superseded")
+		want(identifier.LocalName(kind, k.Operated.Code, "N1"), "suspended")
+
+		var history api.History
+		apitest.Read(t, f.Send(post("/v1/credentials/history", "", api.HistoryRequest{Identifier: id("B", 2)})), &history)
+		in = of(api.Event{Identifier: history.Identifier, Status: "revoked"})
+		in.Revision = history.Revision
+		if first, again := push("", in), push("", in); first.Count != 2 || again.Position != first.Position {
+			t.Errorf("receipts under a revision %+v and %+v, want twice one batch of 2 events", first, again)
+		}
+	})
+
+	t.Run("proposed", func(t *testing.T) {
+		in := of(api.Event{Identifier: id("C", 2), Status: "suspended"})
+		var previews []api.EventPreview
+		if apitest.Read(t, f.Send(post("/v1/status-previews", "", in)), &previews); previews[0].Implied != 1 {
+			t.Errorf("the preview = %+v, want one implied event", previews)
+		}
+		var first, again api.Proposal
+		apitest.Read(t, f.Send(post("/v1/status-proposals", "c", in)), &first)
+		approval := post("/v1/status-proposals/"+first.ID.String()+"/approve", "", struct{}{})
+		approval.Token = k.secondToken
+		apitest.Read(t, f.Send(approval), new(api.Proposal))
+		if apitest.Read(t, f.Send(post("/v1/status-proposals", "c", in)), &again); again.ID != first.ID || again.Stage != "recorded" || again.Count != 2 {
+			t.Errorf("the repeated proposal = %+v, want %s, recorded with 2 events", again, first.ID)
+		}
+	})
+
+	t.Run("a local name alone", func(t *testing.T) {
+		r := push("", of(api.Event{Identifier: identifier.LocalName(kind, k.Operated.Code, "N2"), Status: "revoked"}))
+		if !slices.Equal(r.Warnings, []string{statement.LocalOnly}) {
+			t.Errorf("the warnings = %q, want that of a local name", r.Warnings)
+		}
+	})
+
+	t.Run("a file across a rotation", func(t *testing.T) {
+		file := trust.Digest{9}
+		push("", of(api.Event{Kind: "affirmation", File: file, Identifier: id("D", 1), Status: "valid"}))
+		k.name(k.two, k.one)
+		var byFile, byName api.CredentialStatus
+		apitest.Read(t, f.Send(post(apitest.StatusPath, "", api.StatusRequest{Province: sample.Code, File: file})), &byFile)
+		apitest.Read(t, f.Send(k.asked(id("D", 1), k.OperatedToken)), &byName)
+		if linked := byFile.Affirmations[0].Licence; linked == nil || *linked != byName.Subject {
+			t.Errorf("the file is linked to %v, want %s, which the licence's next event gets", linked, byName.Subject)
+		}
+		push("", of(api.Event{File: file, Status: "suspended"}))
+		want(id("D", 1), "suspended")
+		push("", of(api.Event{File: file, Status: "valid"}))
+		want(id("D", 1), "valid")
+	})
+}
