@@ -23,7 +23,7 @@ type unsignedRequest struct {
 // for a receipt, a *trust.Refusal for a rejection, and any other error if the outcome is unknown.
 //
 // If the outcome is unknown, the request stays in the outbox. The next call sends it first and reports resent; the cluster counts it
-// once. If that call has the same events, it sends nothing else.
+// once. If that call has the same events, it sends nothing else. The implied events at their end may be missing, because the log has them now.
 func (a *Authority) PushEvents(events []api.Event, send func(key string, in api.Events) error) (resent bool, err error) {
 	unlock, err := a.lock()
 	if err != nil {
@@ -34,7 +34,7 @@ func (a *Authority) PushEvents(events []api.Event, send func(key string, in api.
 	path := filepath.Join(a.dir, eventsFile)
 	now := unsignedRequest{Key: client.NewKey(), Events: api.Events{Authority: a.Authority, Events: events}}
 	before, err := a.resendRequest(send)
-	if resent = before != nil; err != nil || reflect.DeepEqual(before, &now.Events) {
+	if resent = before != nil; err != nil || resent && reflect.DeepEqual(before.Events[:min(len(events), len(before.Events))], events) {
 		return resent, err
 	}
 	if err := keydir.WriteJSON(path, now); err != nil {

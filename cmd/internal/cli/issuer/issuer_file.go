@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -27,6 +28,9 @@ func issuerAffirm() *cobra.Command {
 A node reads no dates from the pages, so give --expires if the credential ends. Keep the printed digests: they revoke a file that is lost.`
 	cli.EndFlag(c, &e.Expires, "expires", "last day of the credential, such as 2031-11-22, or the time of its end (default: it has none)")
 	cli.TimeFlag(c, &e.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
+	var id, number string
+	c.Flags().StringVar(&id, "identifier", "", "the 证照标识 or local name of the licence that the file shows, so that both share one status")
+	localNumberFlag(c, &number)
 	return withSender(c, func(s *sender, args []string) error {
 		data, err := cli.CredentialText(c, args[0])
 		if err != nil {
@@ -47,8 +51,17 @@ A node reads no dates from the pages, so give --expires if the credential ends. 
 			st := ranges[i].Statuses[0]
 			return fmt.Errorf("the file or an earlier revision of it is %s since %s; nothing was sent. Only `hutong issuer reinstate` lifts that", st.Status, st.Since)
 		}
-		e.Subject = ranges[len(ranges)-1].Subject
-		out, err := s.send(c.Context(), []statuslog.Event{e}, false)
+		last := ranges[len(ranges)-1]
+		stated, err := s.statementOf(e, id, number)
+		if err != nil {
+			return err
+		}
+		stated.Subject, stated.Linked = last.Subject, last.licence()
+		events, err := s.expand(c.Context(), stated)
+		if err != nil {
+			return err
+		}
+		out, err := s.send(c.Context(), events, false)
 		if out == nil {
 			return err
 		}
@@ -101,6 +114,14 @@ func (s *sender) readFile(ctx context.Context, data string) (none ownfiles.File,
 type signedRange struct{ api.CredentialStatus }
 
 func (r signedRange) known() bool { return len(r.Statuses)+len(r.Affirmations) > 0 }
+
+// licence returns the subject of the licence that the range is linked to, or nil.
+func (r signedRange) licence() *trust.Subject {
+	if len(r.Affirmations) == 0 {
+		return nil
+	}
+	return r.Affirmations[0].Licence
+}
 
 func (r signedRange) adverse() bool {
 	return len(r.Statuses) > 0 && r.Statuses[0].Status != statuslog.StatusValid
@@ -158,7 +179,11 @@ func (s *sender) changeFile(c *cobra.Command, f *fileFlags, data string, e statu
 	if data == "" && !f.unknown && !slices.ContainsFunc(ranges, signedRange.known) {
 		return errors.New("this authority has stated nothing about that digest; nothing was sent. It must be the SM3 of the signed range, not of the whole file. Give the file itself, or add --never-affirmed if you are sure")
 	}
-	events, err := eventsAbout(ranges, e)
+	statements, err := statementsAbout(ranges, e)
+	if err != nil {
+		return err
+	}
+	events, err := s.expand(c.Context(), statements...)
 	if err != nil {
 		return err
 	}
@@ -178,10 +203,10 @@ func (s *sender) changeFile(c *cobra.Command, f *fileFlags, data string, e statu
 	return errors.Join(out.emit(c, e.Status), err)
 }
 
-// eventsAbout returns e for each range that it would change. A correction names the batch, and reaches each range's event in it.
-func eventsAbout(ranges []signedRange, e statuslog.Event) (events []statuslog.Event, _ error) {
+// statementsAbout returns e for each range that it would change. A correction names the batch, and reaches each range's event in it.
+func statementsAbout(ranges []signedRange, e statuslog.Event) (all []statement.Statement, _ error) {
 	for _, r := range ranges {
-		own := e
+		own := statement.Statement{Event: e, File: stateOf(r.Statuses), Linked: r.licence()}
 		own.Kind, own.Subject, own.Corrects = statuslog.KindFile, r.Subject, nil
 		switch {
 		case e.Status == statuslog.StatusValid && !r.adverse():
@@ -192,12 +217,15 @@ func eventsAbout(ranges []signedRange, e statuslog.Event) (events []statuslog.Ev
 		case r.Statuses[0].Status.Final():
 			return nil, errFinal(r.Statuses[0])
 		}
-		events = append(events, own)
+		all = append(all, own)
 	}
-	if len(events) == 0 {
+	if len(all) == 0 && slices.ContainsFunc(ranges, func(r signedRange) bool { return r.licence() != nil }) {
+		return nil, errors.New("the file has no status of its own; nothing was sent. Lift that of its licence with --identifier")
+	}
+	if len(all) == 0 {
 		return nil, errors.New("the file has no status to lift; nothing was sent. `hutong issuer affirm` states that a file is in force")
 	}
-	return events, nil
+	return all, nil
 }
 
 func printDigests(w words.Printer, digests []trust.Digest) {

@@ -22,6 +22,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/fields"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -48,7 +49,7 @@ func issuerIssue() *cobra.Command {
 	c.Flags().StringVar(&id, "identifier", "", "the licence's 证照标识, if it has one, so that all its forms share one status (default: the claim 证照标识)")
 	nodeclient.Flag(c.Flags(), &node, "with an identifier or --register: a node of your province")
 	c.Flags().BoolVar(&register, "register", false, "log the content, so that the credential stays valid after a theft of the key")
-	c.Flags().BoolVar(&operator, "operator", false, "with --register: let the cluster sign with its operator key")
+	c.Flags().BoolVar(&operator, "operator", false, "with --register or a version above 001: let the cluster sign with its operator key")
 	cli.LoginFlags(c)
 	openLoginKey := c.PreRunE
 	c.PreRunE = func(c *cobra.Command, args []string) error {
@@ -106,9 +107,16 @@ func issuerIssue() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		s := &sender{authority: f, operator: operator, notices: cli.Stderr(c), address: node, tokenFile: tokenFile}
+		defer s.close()
+		if statement.Version(id) > 1 && node == "" {
+			s.notices.Printf("WARNING: without --node, the lower versions of the licence are not superseded\n")
+		} else if statement.Version(id) > 1 {
+			if err := s.supersede(c.Context(), issuance, id, statement.LocalNumber(id, f.Authority, claims.Face)); err != nil {
+				return fmt.Errorf("superseding the lower versions: %w", err)
+			}
+		}
 		if register {
-			s := &sender{authority: f, operator: operator, notices: cli.Stderr(c), address: node, tokenFile: tokenFile}
-			defer s.close()
 			if _, err := s.register(c, []statuslog.Event{issuance}); err != nil {
 				return err
 			}

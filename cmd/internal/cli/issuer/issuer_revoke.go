@@ -16,7 +16,6 @@ import (
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -27,6 +26,7 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 	c := cli.Command(verb+" [--dir DIR] --node URL (FILE | --code TEXT | --handle HEX | --identifier ID | --digest HEX)", fileAsCode, short)
 	file := addFileFlags(c, status != statuslog.StatusValid)
 	which := addCredentialFlags(c, "digest")
+	localNumberFlag(c, &which.number)
 	c.Flags().StringVar(&e.Reason, "reason", "", "the reason, without personal data")
 	c.Flags().StringVar(&e.SourceCode, "source-code", "", "the status code of the authority's own system, verbatim")
 	cli.TimeFlag(c, &e.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
@@ -48,6 +48,9 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 			return err
 		}
 		if len(file.digests) > 0 || isBareFile(which.text) {
+			if which.number != "" {
+				return errors.New("--local-number needs --identifier")
+			}
 			if *wait && s.operator {
 				return errors.New("for a file without an identifier, --wait-replicated needs the authority's own key")
 			}
@@ -59,13 +62,19 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 		if err := s.prepare(c.Context(), which, &e); err != nil {
 			return err
 		}
-		if named, _ := identifier.ParseName(identifier.Canonical(which.identifier)); named.LocalNumber() != "" && e.Status != statuslog.StatusValid {
-			s.notices.Printf("WARNING: a status under a local name does not reach files and codes that carry a 证照标识. If the licence has one, run the command with that too\n")
+		stated, err := s.statementOf(e, which.identifier, which.number)
+		if err != nil {
+			return err
+		}
+		stated.Start = which.start
+		events, err := s.expand(c.Context(), stated)
+		if err != nil {
+			return err
 		}
 		if s.operator && !s.tokenOnly {
-			return s.pushUnsigned(c, e, *wait)
+			return s.pushUnsigned(c, events, *wait)
 		}
-		out, err := s.send(c.Context(), []statuslog.Event{e}, *wait)
+		out, err := s.send(c.Context(), events, *wait)
 		if out == nil {
 			return err
 		}
@@ -173,18 +182,12 @@ func (s *sender) pushSigned(ctx context.Context, events []statuslog.Event, waitR
 	return &out, unreplicated
 }
 
-// pushUnsigned asks the cluster to sign e. The cluster fills in a zero effective time, so a repeated command makes the same request.
-func (s *sender) pushUnsigned(c *cobra.Command, e statuslog.Event, waitReplicated bool) (err error) {
-	in := api.Event{Subject: &e.Subject, Status: e.Status.String(), Reason: e.Reason, SourceCode: e.SourceCode}
-	if !e.Effective.IsZero() {
-		in.Effective = &e.Effective
-	}
-	if ref := e.Corrects; ref != nil {
-		in.Corrects = &api.Position{Position: ref.Position, Index: ref.Index}
-	}
+// pushUnsigned asks the cluster to sign events. The cluster fills in a zero effective time, so a repeated command makes the same request.
+func (s *sender) pushUnsigned(c *cobra.Command, events []statuslog.Event, waitReplicated bool) (err error) {
+	request := (&eventSender{s, s.authority.Authority}).request(events)
 	var out pushedOutput
 	var nodeErr, unreplicated error
-	out.ResentEvents, err = s.authority.PushEvents([]api.Event{in}, func(key string, in api.Events) error {
+	out.ResentEvents, err = s.authority.PushEvents(request.Events, func(key string, in api.Events) error {
 		if out.Receipt, nodeErr = s.postEvents(c.Context(), key, in); nodeErr == nil && waitReplicated {
 			_, unreplicated = s.node.PushEventsPublished(c.Context(), s.token, key, in) // the same key, so it only waits
 			out.Published = unreplicated == nil
@@ -197,7 +200,7 @@ func (s *sender) pushUnsigned(c *cobra.Command, e statuslog.Event, waitReplicate
 	if err != nil {
 		return err
 	}
-	return errors.Join(out.emit(c, e.Status), unreplicated)
+	return errors.Join(out.emit(c, events[0].Status), unreplicated)
 }
 
 func (out *pushedOutput) emit(c *cobra.Command, status statuslog.Status) error {

@@ -1,6 +1,7 @@
 package issuer
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -20,6 +21,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -196,6 +198,9 @@ func (s *sender) lookUp(ctx context.Context, in api.StatusRequest) (api.Credenti
 type credentialFlags struct {
 	handle, identifier, code string
 	text                     string // the content of code; set by read
+
+	number string     // the local number; resolve takes the one that code shows, unless it is set
+	start  trust.Time // of the licence that code shows; set by resolve
 }
 
 // addCredentialFlags requires exactly one of its flags and of others, which must exist.
@@ -230,7 +235,8 @@ func (f *credentialFlags) resolve(c *cobra.Command, owner *authority.Authority) 
 	case err != nil:
 		return "", err
 	case read.Identifier != "": // it reaches every form, even if the handle does not belong to it
-		f.identifier = identifier.Verbatim + read.Identifier
+		f.identifier, f.start = identifier.Verbatim+read.Identifier, read.NotBefore
+		f.number = cmp.Or(f.number, statement.LocalNumber(read.Identifier, read.Authority, read.Face))
 	case len(read.Handle) == statuslog.HandleSize:
 		f.handle = hex.EncodeToString(read.Handle)
 	default:
