@@ -41,15 +41,17 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 	o.view, out.Rows = c.store.view(), in.count
 	defer func() { err = errors.Join(err, o.view.close()) }()
 	now := trust.TimeOf(time.Now())
+	var h history // of the row that each passes on
 	each := func(f func(r *row, e *statuslog.Event, p Problem) error) error {
 		for group, err := range in.rows.groups(ctx) {
 			if err != nil {
 				return err
 			}
-			h := o.view.history(&group[0])
+			group = prevailing(group)
+			h = o.view.history(&group[0])
 			for _, r := range statements(group) {
 				e, problem := decideChange(&r, &h, min(now, trust.TimeOf(in.AsOf)), now)
-				if r.byDigest && r.status != statuslog.StatusValid && o.view.historyOf(statuslog.KindAffirmation, &r).entries == nil {
+				if r.byDigest && r.status != statuslog.StatusValid && o.view.historyOf(statuslog.KindAffirmation, r.allSubjects()...).entries == nil {
 					problem = cmp.Or(problem, Unaffirmed) // the digest may be wrong
 				}
 				if err := cmp.Or(o.view.err, f(&r, e, problem)); err != nil {
@@ -75,7 +77,7 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 		err := each(func(r *row, e *statuslog.Event, p Problem) error {
 			if out.Hold == nil {
 				r.since = math.MaxUint64 // a person may propose again what was rejected
-				return o.addRow(ctx, r, e, p, now)
+				return o.addRow(ctx, r, h, e, p, now)
 			} else if e != nil {
 				p = cmp.Or(p, Unconfirmed)
 			}
@@ -150,7 +152,13 @@ func statements(group []row) []row {
 
 // decideChange is decide for a row of a list of changes, which was written at some time. It adds the event to h.
 func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event, Problem) {
-	s, want := h.state(), *r
+	s := h.state()
+	if reaches, corrects := reach(r, h, s); !reaches {
+		return nil, r.flaw
+	} else if corrects != "" {
+		r.links = corrects
+	}
+	want := *r
 	stated := cmp.Or(r.effective, trust.Time(r.at/1e6)) // zero if the row has no time
 	e, _ := r.event(h.subject, stated)
 	logged := slices.ContainsFunc(h.entries, func(l statuslog.Entry) bool {
@@ -160,7 +168,7 @@ func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event
 	// A row about a subject may settle a doubt that only other provinces have, so its time matters even if its status is in force here.
 	news := r.links != "" || e.Kind == statuslog.KindIssuance || e.Kind == statuslog.KindAffirmation && s.Entry == nil ||
 		r.bySubject && stated > s.Since ||
-		r.status == statuslog.StatusValid && !e.Expires.IsZero() && e.Expires != s.Expires
+		r.status == statuslog.StatusValid && e.Expires > now && e.Expires != s.Expires // see supplement for a passed end
 	adverse := s.Status != statuslog.StatusValid && s.Status != statuslog.StatusInDoubt
 	switch {
 	case r.key.kind() == 0, r.flaw.hidesStatus() && (s.Status != statuslog.StatusValid || e.Kind == statuslog.KindIssuance):

@@ -9,19 +9,19 @@ import (
 )
 
 // A comparison encodes and decodes each row several times, so rows have an encoding without reflection: the key, then varints, then texts
-// with their lengths.
+// with their lengths, then subjects.
 
 var errDamaged = errors.New("the state directory is damaged; remove it, and the next run reads the log and the table again")
 
-func (r *row) flags() [6]*bool {
-	return [...]*bool{&r.undated, &r.bySubject, &r.missing, &r.turned, &r.affirms, &r.byDigest}
+func (r *row) flags() [10]*bool {
+	return [...]*bool{&r.undated, &r.bySubject, &r.missing, &r.turned, &r.affirms, &r.byDigest, &r.stated, &r.lower, &r.local, &r.pins}
 }
 
 func (r *row) texts() [4]*string { return [...]*string{&r.name, &r.reason, &r.word, &r.links} }
 
 func (r *row) appendTo(b []byte) []byte {
 	b = append(b, r.key[:]...)
-	flags := int64(0)
+	flags := int64(r.version)<<16 | int64(len(r.other))<<32
 	for i, set := range r.flags() {
 		if *set {
 			flags |= 1 << i
@@ -32,6 +32,9 @@ func (r *row) appendTo(b []byte) []byte {
 	}
 	for _, text := range r.texts() {
 		b = append(binary.AppendVarint(b, int64(len(*text))), *text...)
+	}
+	for _, s := range r.other {
+		b = append(b, s[:]...)
 	}
 	for _, s := range r.subjects {
 		b = append(b, s[:]...)
@@ -55,6 +58,7 @@ func readRow(b []byte) (r row, err error) {
 	for i, set := range r.flags() {
 		*set = flags&(1<<i) != 0
 	}
+	r.version = int(flags >> 16 & 0xffff)
 	r.status, r.flaw, r.effective, r.expires = statuslog.Status(number()), Problem(number()), trust.Time(number()), trust.Time(number())
 	r.at, r.before, r.since, r.spelling = number(), number(), uint64(number()), number()
 	for _, text := range r.texts() {
@@ -65,7 +69,11 @@ func readRow(b []byte) (r row, err error) {
 		*text, b = string(b[:size]), b[size:]
 	}
 	for size := len(trust.Subject{}); len(b) >= size; b = b[size:] {
-		r.subjects = append(r.subjects, trust.Subject(b))
+		if int64(len(r.other)) < flags>>32 {
+			r.other = append(r.other, trust.Subject(b))
+		} else {
+			r.subjects = append(r.subjects, trust.Subject(b))
+		}
 	}
 	return r, err
 }

@@ -30,7 +30,7 @@ func TestDatabases(t *testing.T) {
 				"following": following, "bad rows": badRows, "first load": firstLoad, "mass changes": massChanges, "restored": restored,
 				"restored without times": restoredWithoutTimes, "zones": zones, "bad queries": badQueries, "two at once": twoAtOnce,
 				"spellings": spellings, "unnamed": unnamed, "time of a sign": timeOfSign, "restored in place": restoredInPlace,
-				"files by path": filesByPath, "files in rows": filesInRows,
+				"versions": versions, "files by path": filesByPath, "files in rows": filesInRows,
 				"killed": func(o *office) { killed(o, program) },
 			} {
 				t.Run(name, func(t *testing.T) { test(w.office(t, db, 100)) })

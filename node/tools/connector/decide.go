@@ -1,6 +1,7 @@
 package connector
 
 import (
+	"bytes"
 	"cmp"
 	"math"
 	"slices"
@@ -17,15 +18,25 @@ func marked(e *statuslog.Entry) bool {
 	return e.SourceCode == mark || strings.HasPrefix(e.SourceCode, mark+":")
 }
 
+// markedWord returns the source code of an event that follows from a table.
+func markedWord(word string) string {
+	if word == "" || len(mark)+1+len(word) > statuslog.MaxSourceCodeBytes {
+		return mark
+	}
+	return mark + ":" + word
+}
+
 // merge returns the one row that a table has about a licence. Rows that differ in their status leave it unknown.
 func merge(group []row) row {
+	group = prevailing(group)
 	r := slices.MaxFunc(group, func(a, b row) int { // any rule will do that ignores the order of the table
-		return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.effective, b.effective), cmp.Compare(a.expires, b.expires), cmp.Compare(a.reason, b.reason))
+		return cmp.Or(cmp.Compare(a.version, b.version), cmp.Compare(a.at, b.at), cmp.Compare(a.effective, b.effective), cmp.Compare(a.expires, b.expires),
+			cmp.Compare(a.reason, b.reason), slices.CompareFunc(a.other, b.other, func(a, b trust.Subject) int { return bytes.Compare(a[:], b[:]) }))
 	})
 	r.spelling = 0
 	for i := range group {
 		r.spelling += group[i].spelling
-		r.affirms = r.affirms || group[i].affirms
+		r.affirms, r.pins = r.affirms || group[i].affirms, r.pins || group[i].pins
 	}
 	if r.key.kind() != 0 && slices.ContainsFunc(group, func(other row) bool { return other.status != r.status }) {
 		r.status, r.flaw, r.at = statuslog.StatusOther, Twice, longAgo
@@ -41,7 +52,9 @@ func (r *row) partial(last *row) bool {
 		return true
 	case r.key.kind() == 0:
 		return r.spelling > last.spelling
-	case last.flaw == Twice:
+	case r.lower:
+		return !last.status.Final()
+	case last.flaw == Twice, last.lower, r.version < last.version: // the read may lack the higher version
 		return false
 	case r.spelling != 0 && r.spelling == last.spelling:
 		return true
@@ -80,12 +93,13 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 	}
 	r.since = last.since
 	return r, r.effective != last.effective || r.expires != last.expires || r.reason != last.reason || r.spelling != last.spelling ||
-		r.affirms != last.affirms || !slices.Equal(r.subjects, last.subjects)
+		r.affirms != last.affirms || !slices.Equal(r.subjects, last.subjects) ||
+		r.version != last.version || r.lower != last.lower || r.local != last.local || r.pins != last.pins || !slices.Equal(r.other, last.other)
 }
 
 // forgotten reports whether a missing row concerns no licence that could still pass.
 func (r *row) forgotten(now trust.Time) bool {
-	return r.missing && (r.key.kind() == 0 || !r.expires.IsZero() && r.expires < now)
+	return r.missing && (r.key.kind() == 0 || r.lower || !r.expires.IsZero() && r.expires < now)
 }
 
 // state ignores the clock, because an event may take effect a few seconds from now.
@@ -107,14 +121,20 @@ func decide(r *row, h history, now trust.Time) (*statuslog.Event, Problem) {
 	s, want, problem := h.state(), *r, r.flaw
 	if r.missing {
 		problem = Missing
+	} else if r.status == statuslog.StatusValid && h.opposed(s) {
+		problem = ByPerson
 	}
+	reaches, corrects := reach(r, &h, s)
 	if problem.hidesStatus() {
 		want = row{key: r.key, status: statuslog.StatusOther, word: problem.String()}
+	} else if corrects != "" && marked(s.Entry) {
+		want.links = corrects
 	}
 	open := s.Status == statuslog.StatusValid || s.Status == statuslog.StatusInDoubt // any adverse event applies
 	switch {
-	case r.key.kind() == 0, want.status == s.Status:
+	case r.key.kind() == 0, want.status == s.Status, !reaches:
 		return nil, problem
+	case want.links != "":
 	case s.Final && r.missing:
 		return nil, 0
 	case s.Final && !want.status.Final() && !problem.hidesStatus():
@@ -128,12 +148,10 @@ func decide(r *row, h history, now trust.Time) (*statuslog.Event, Problem) {
 			return nil, why
 		}
 	}
-	if !want.status.Final() { // the log would end a valid licence at this date, although the table may renew it
+	if !want.status.Final() && (want.status != statuslog.StatusValid || !due(want.expires, now)) {
 		want.expires = 0
 	}
-	if want.word = mark + ":" + want.word; len(want.word) > statuslog.MaxSourceCodeBytes || want.word == mark+":" {
-		want.word = mark
-	}
+	want.word = markedWord(want.word)
 	e, full := eventFor(&want, h, s, now)
 	return e, cmp.Or(full, problem)
 }
@@ -166,6 +184,9 @@ func eventFor(r *row, h history, s statuslog.State, now trust.Time) (*statuslog.
 		effective = cmp.Or(trust.Time(r.at/1e6), now)
 	}
 	e, _ := r.event(h.subject, max(min(effective, now), earliest)) // the parser has checked the links
+	if e.Kind == statuslog.KindCredential && e.Status == statuslog.StatusValid && !r.expires.IsZero() {
+		e.Expires = max(r.expires, e.Effective+1) // an event cannot end before it begins
+	}
 	switch length := statuslog.HistoryLength(h.entries); {
 	case e.Status.Final() || e.Corrects != nil || length < statuslog.MaxHistory-1:
 	case e.Status == statuslog.StatusValid: // the last place is kept for an adverse event

@@ -20,6 +20,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -46,8 +47,14 @@ func (p *parser) each(in *source.Row, f func(row) error) error {
 	}
 	fields := &in.Fields
 	hasFile := cmp.Or(fields[source.Path], fields[source.Digest], fields[source.Content]) != ""
+	var licence row
 	if !hasFile || cmp.Or(fields[source.Identifier], fields[source.Handle], fields[source.Subject]) != "" {
-		if err := emit(p.name); err != nil || !hasFile {
+		var err error
+		if licence, err = p.parse(in, p.name); err == nil {
+			licence.pins = hasFile && fields[source.Identifier] != "" && licence.key.kind() == statuslog.KindCredential
+			err = p.imply(in, licence, f)
+		}
+		if err != nil || !hasFile {
 			return err
 		}
 	}
@@ -67,7 +74,7 @@ func (p *parser) each(in *source.Row, f func(row) error) error {
 		})
 	}
 	for _, d := range ranges {
-		if err := emit(func(_ *source.Row, r *row) error { p.nameRange(&file, d, r); return nil }); err != nil {
+		if err := emit(func(_ *source.Row, r *row) error { p.nameRange(&file, d, &licence, r); return nil }); err != nil {
 			return err
 		}
 	}
@@ -75,7 +82,10 @@ func (p *parser) each(in *source.Row, f func(row) error) error {
 }
 
 // nameRange makes r the row about one range of a file. Like that of an identifier, its key is the subject under the oldest subject key.
-func (p *parser) nameRange(file *namedFile, d trust.Digest, r *row) {
+func (p *parser) nameRange(file *namedFile, d trust.Digest, licence, r *row) {
+	if licence.key.kind() == statuslog.KindCredential {
+		r.other, r.version = licence.allSubjects(), licence.version
+	}
 	for _, k := range p.keys {
 		r.subjects = append(r.subjects, k.File(d))
 	}
@@ -187,28 +197,34 @@ func union(a, b []trust.Digest) []trust.Digest {
 	return a
 }
 
-// affirmation returns the event that affirms the file of a valid row, or changes its end. It returns nil if the log needs none.
+// affirmation returns the event that affirms the file of a valid row, or changes its end or its licence. It returns nil if the log needs none.
 func (v *view) affirmation(r *row, now trust.Time) *statuslog.Event {
 	if !r.affirms || r.missing || r.links != "" || r.status != statuslog.StatusValid || r.flaw.hidesStatus() || r.flaw == BadTime || r.effective > now.Add(clockSlack) {
 		return nil
 	}
-	h := v.historyOf(statuslog.KindAffirmation, r)
+	h := v.historyOf(statuslog.KindAffirmation, r.allSubjects()...)
 	s := h.state()
 	e := &statuslog.Event{Kind: statuslog.KindAffirmation, Subject: h.subject, Status: statuslog.StatusValid, SourceCode: mark, Expires: r.expires}
-	ended := func(end trust.Time) bool { return !end.IsZero() && end <= now+1 }
+	if r.other != nil {
+		licence := v.historyOf(statuslog.KindCredential, r.other...).subject
+		if s.Licence == nil || *s.Licence != licence && !statement.Binds(new(v.historyOf(statuslog.KindCredential, *s.Licence)).state().Status) {
+			e.Licence = &licence
+		}
+	}
+	if r.expires.IsZero() && s.Entry != nil && !marked(s.Entry) { // a table without that column must not undo a person's date
+		e.Expires, e.SourceCode = s.Expires, ""
+	}
 	switch {
 	case s.Entry == nil && r.flaw == BadFile:
 		return nil
 	case s.Entry == nil:
-		if e.Effective = min(cmp.Or(r.effective, now), now); ended(r.expires) {
+		if e.Effective = min(cmp.Or(r.effective, now), now); ended(r.expires, now) {
 			e.Effective = min(e.Effective, r.expires-1)
 		}
-	case s.Expires == r.expires, ended(s.Expires) && ended(r.expires), len(h.entries) >= statuslog.MaxHistory:
-		return nil
-	case r.expires.IsZero() && !marked(s.Entry): // a table without that column must not undo a person's date
+	case e.Licence == nil && (s.Expires == e.Expires || ended(s.Expires, now) && ended(e.Expires, now)), len(h.entries) >= statuslog.MaxHistory:
 		return nil
 	default:
-		if e.Effective = max(now, s.Since); ended(r.expires) { // an event cannot end before it begins
+		if e.Effective = max(now, s.Since); ended(e.Expires, now) { // an event cannot end before it begins
 			e.Expires = e.Effective + 1
 		}
 	}

@@ -109,14 +109,14 @@ func filesInRows(o *office) {
 	o.sql("UPDATE $T SET sm3 = '%s' WHERE n = 3", trust.Digest(sm3.Sum(files[3].Data[:from], files[3].Data[to:])))
 	o.sql("UPDATE $T SET ends = '2020-01-01' WHERE n = 2")
 	o.database.Query = "SELECT id AS identifier, pdf AS content, sm3 AS digest, ends AS expires, zt AS status, changed FROM " + o.table + " WHERE n < 4"
-	o.once(4, false)
+	o.once(8, false) // each file is affirmed, and each licence is pinned or has ended
 	o.wantVerdict("valid", files[0], files[1], files[3])
 	o.wantVerdict("expired", files[2])
 
 	o.sql("UPDATE $T SET ends = '2999-01-01' WHERE n = 2; DELETE FROM $T WHERE n = 1")
 	o.set("吊销", "n = 3")
-	o.once(5, false)
-	o.want("- other - revoked")
+	o.once(6, false)
+	o.want("valid other valid revoked")
 	o.wantVerdict("credential-status-other", files[1])
 	o.wantVerdict("valid", files[2])
 	o.wantVerdict("credential-revoked", files[3])

@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/fields"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -46,8 +47,13 @@ type row struct {
 	undated            bool       // the source does not say when, so at is the time of a read
 	spelling           int64      // the sum of source.Row.Spelling over the licence's rows; 0: unknown. For the kind 0, their number
 	bySubject          bool
-	affirms            bool // it is about the range that reaches the end of a file
-	byDigest           bool // and the source gave only that range's digest
+	affirms            bool            // it is about the range that reaches the end of a file
+	byDigest           bool            // and the source gave only that range's digest
+	stated             bool            // it is from a list of changes
+	version            int             // of the 证照标识 in the source's row; 0: none
+	lower, local       bool            // a row about another name implies it: it is a lower version, or the local name
+	pins               bool            // a file is linked to it
+	other              []trust.Subject // like subjects: of the licence's other name, or of a file's licence; nil: none
 	flaw               Problem
 
 	missing bool   // the table has lost the row; the other fields are the last that it had
@@ -73,7 +79,7 @@ type parser struct {
 	store *store          // for its notes about files
 	codes map[string]bool // caches registry.GrantsCodes
 
-	sawLocal bool // some row had a local name
+	sawLocal bool // some row had only a local name
 }
 
 // parse fails only for a fault of the configuration, which is likely to concern every row. A fault of the row becomes its flaw. name
@@ -192,8 +198,8 @@ func (p *parser) identify(r *row) trust.Subject {
 	if err != nil {
 		local, _ = identifier.ParseName(identifier.Canonical(r.name))
 	}
-	if local.Issuer == p.Authority { // a local name of this authority is not odd
-		marked, p.sawLocal = true, true
+	if r.version = licence.Version; local.Issuer == p.Authority { // a local name of this authority is not odd
+		marked, p.sawLocal = true, p.sawLocal || !r.local
 	}
 	switch foreign := err == nil && licence.Issuer != p.Authority; {
 	case foreign && p.listed[licence.Issuer], local.Issuer != p.Authority && p.listed[local.Issuer]:
@@ -233,16 +239,16 @@ func (p *parser) times(in *source.Row, r *row) (err error) {
 		}
 		return t
 	}
-	effective, expires, changed := parse(source.Effective), parse(source.Expires), parse(source.Changed)
+	effective, changed := parse(source.Effective), parse(source.Changed)
 	latest := p.now.Add(clockSlack)
 	if !effective.IsZero() {
 		r.effective = trust.TimeOf(effective)
 	}
-	if !expires.IsZero() {
-		if len(in.Fields[source.Expires]) <= len(time.DateOnly) { // a licence is good through its last day
-			expires = expires.AddDate(0, 0, 1)
+	if text := in.Fields[source.Expires]; text != "" {
+		var readable bool
+		if r.expires, readable = fields.End(text, cmp.Or(p.zone, trust.China)); !readable {
+			r.flaw = max(r.flaw, BadTime)
 		}
-		r.expires = trust.TimeOf(expires)
 	}
 	if effective.After(latest) && r.status != statuslog.StatusValid {
 		r.flaw = max(r.flaw, Future)

@@ -30,7 +30,7 @@ type item struct {
 	event   statuslog.Event
 	row     *row
 	problem Problem
-	settles bool // the event is an affirmation, and the row has no other
+	settles bool // the event is a supplement, and the row has no other
 }
 
 // An outbox sends the events of one pass in batches.
@@ -114,19 +114,19 @@ func (o *outbox) proposed(it *item) (p Problem) {
 	return p
 }
 
-// addRow adds the event of a row, which may be nil, and its affirmation. If a crash loses only the latter, a comparison finds that.
-func (o *outbox) addRow(ctx context.Context, r *row, e *statuslog.Event, problem Problem, now trust.Time) (err error) {
-	affirmation := o.view.affirmation(r, now)
+// addRow adds the event of a row, which may be nil, and its supplement. If a crash loses only the latter, a comparison finds that.
+func (o *outbox) addRow(ctx context.Context, r *row, h history, e *statuslog.Event, problem Problem, now trust.Time) (err error) {
+	supplement := o.view.supplement(r, h, e, problem, now)
 	switch {
 	case e != nil:
 		err = o.add(ctx, item{event: *e, row: r, problem: problem})
-	case affirmation == nil:
+	case supplement == nil:
 		return o.done(&item{row: r, problem: problem}, 0)
 	}
-	if err != nil || affirmation == nil {
+	if err != nil || supplement == nil {
 		return err
 	}
-	return o.add(ctx, item{event: *affirmation, row: r, problem: problem, settles: e == nil})
+	return o.add(ctx, item{event: *supplement, row: r, problem: problem, settles: e == nil})
 }
 
 func (o *outbox) add(ctx context.Context, it item) error {
@@ -140,6 +140,9 @@ func (o *outbox) add(ctx context.Context, it item) error {
 		}
 	}
 	q.items, q.bytes = append(q.items, it), q.bytes+220+2*(len(it.event.Reason)+len(it.event.SourceCode)+len(it.row.links))
+	if it.event.Licence != nil || it.event.Corrects != nil {
+		q.bytes += 80
+	}
 	if len(q.items) < statuslog.MaxEvents && q.bytes < statuslog.MaxBatchBytes-16<<10 {
 		return nil
 	}

@@ -16,6 +16,7 @@ import (
 // A tally counts the pending rows that the guard has not cleared.
 type tally struct {
 	Counts
+	implied   int    // of Adverse, the rows that other rows imply
 	latest    uint64 // pass of the newest row that counts
 	undated   bool   // a row without a time lifts a status
 	backwards bool   // a row has lost its final status, as after a restore
@@ -29,12 +30,14 @@ func isAdverse(r *row, e *statuslog.Event) bool {
 func (t *tally) add(r *row, e *statuslog.Event, problem Problem, a *Allowance) {
 	before := *t
 	if isAdverse(r, e) && r.since > a.Adverse {
-		t.Adverse++
+		if t.Adverse++; r.implied() {
+			t.implied++
+		}
 	}
 	if r.since > a.Cleared {
 		if r.missing {
 			t.Missing++
-		} else if r.flaw != 0 {
+		} else if r.flaw != 0 && (!r.local || r.flaw == Twice) {
 			t.Flawed++
 		}
 		if e != nil && e.Status == statuslog.StatusValid {
@@ -73,7 +76,7 @@ func (c *Connector) guard(ctx context.Context, v *view, now time.Time) (*Hold, e
 	}
 	held, limits := s.Emptied > s.Cleared, c.limits(cmp.Or(s.Rows, rows))
 	if s.Rows == 0 { // the first load has years of changes, but few tables have mostly adverse rows or only bad ones
-		held = held || t.Adverse > max(rows/2, limits.Adverse) || t.Lifted > limits.Lifted || t.Flawed > min(limits.Flawed, max(rows-1, 0))
+		held = held || t.Adverse-t.implied > max(rows/2, limits.Adverse) || t.Lifted > limits.Lifted || t.Flawed > min(limits.Flawed, max(rows-1, 0))
 	} else {
 		held = held || s.exceeds(t.Counts, limits, now) || t.undated && (t.backwards || t.Missing > 0)
 		if adverse := (Counts{Adverse: t.Adverse}); !held {
@@ -180,7 +183,8 @@ func (c *Connector) sendPending(ctx context.Context, o *outbox, now trust.Time, 
 		return cmp.Or(v.err, ctx.Err(), w.commitIfLarge())
 	}
 	for r := range v.rows(tablePending) {
-		e, problem := decide(r, v.history(r), now)
+		h := v.history(r)
+		e, problem := decide(r, h, now)
 		switch cleared := r.since <= s.Cleared || isAdverse(r, e) && r.since <= s.Adverse; {
 		case v.err != nil:
 		case !cleared:
@@ -188,7 +192,7 @@ func (c *Connector) sendPending(ctx context.Context, o *outbox, now trust.Time, 
 				report(r, cmp.Or(problem, Unconfirmed))
 			}
 		default:
-			err = o.addRow(ctx, r, e, problem, now)
+			err = o.addRow(ctx, r, h, e, problem, now)
 		}
 		if err != nil {
 			return 0, err

@@ -137,13 +137,14 @@ type storedEntry struct {
 	SourceCode                   string
 	Predecessor, Successor       *statuslog.Link
 	Corrects                     *statuslog.EventRef
+	Licence                      *trust.Subject
 }
 
 func (c *change) putEntry(e *statuslog.Entry) error {
 	k := keyOf(e.Kind, e.Subject)
 	value, err := cbor.Marshal(storedEntry{
 		Status: e.Status, Effective: e.Effective, Expires: e.Expires, Recorded: e.Recorded, Void: e.Void, SourceCode: e.SourceCode,
-		Predecessor: e.Predecessor, Successor: e.Successor, Corrects: e.Corrects,
+		Predecessor: e.Predecessor, Successor: e.Successor, Corrects: e.Corrects, Licence: e.Licence,
 	})
 	c.set(tableLog, binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(k[:], e.Ref.Position), e.Ref.Index), value)
 	return err
@@ -227,15 +228,18 @@ func (v *view) rows(table byte) func(yield func(*row) bool) {
 type history struct {
 	entries []statuslog.Entry // in log order
 	subject trust.Subject     // for the next event
+	other   statuslog.State   // under the licence's other name, if its row has two
 }
 
-func (v *view) history(r *row) history { return v.historyOf(r.key.kind(), r) }
-
-func (v *view) historyOf(kind statuslog.Kind, r *row) history {
-	subjects := r.subjects
-	if subjects == nil {
-		subjects = []trust.Subject{r.key.subject()}
+func (v *view) history(r *row) history {
+	h := v.historyOf(r.key.kind(), r.allSubjects()...)
+	if r.other != nil && r.key.kind() == statuslog.KindCredential {
+		h.other = new(v.historyOf(statuslog.KindCredential, r.other...)).state()
 	}
+	return h
+}
+
+func (v *view) historyOf(kind statuslog.Kind, subjects ...trust.Subject) history {
 	h := history{subject: subjects[0]}
 	for _, subject := range subjects {
 		v.each(tableLog, keyOf(kind, subject), func(rest, value []byte) {
@@ -247,7 +251,7 @@ func (v *view) historyOf(kind statuslog.Kind, r *row) history {
 				Ref: statuslog.EventRef{Position: binary.BigEndian.Uint64(rest), Index: binary.BigEndian.Uint32(rest[8:])}, Recorded: s.Recorded, Void: s.Void,
 				Event: statuslog.Event{
 					Kind: kind, Subject: subject, Status: s.Status, Effective: s.Effective, Expires: s.Expires, SourceCode: s.SourceCode,
-					Predecessor: s.Predecessor, Successor: s.Successor, Corrects: s.Corrects,
+					Predecessor: s.Predecessor, Successor: s.Successor, Corrects: s.Corrects, Licence: s.Licence,
 				},
 			})
 		})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -47,9 +48,10 @@ func (c *Connector) read(ctx context.Context, a *authority, since time.Time, tab
 			switch {
 			case table && (r.links != "" || r.key.kind() > statuslog.KindCredential && in.Fields[source.Kind] != ""):
 				return errOnlyChanges
-			case !table && in.Fields[source.SourceCode] == "":
+			case !table && in.Fields[source.SourceCode] == "" && !r.local:
 				r.word = ""
 			}
+			r.stated = !table
 			out.newest = max(out.newest, min(r.at, p.now.UnixMicro()))
 			return out.rows.add(&r)
 		})
@@ -59,7 +61,7 @@ func (c *Connector) read(ctx context.Context, a *authority, since time.Time, tab
 		return nil, err
 	}
 	if p.sawLocal && !c.warnedLocal.Swap(true) {
-		c.cfg.Log.Warn("a status under a local name does not reach files and codes that carry a 证照标识; give such licences a second row with it")
+		c.cfg.Log.Warn(statement.LocalOnly)
 	}
 	return out, nil
 }
@@ -117,9 +119,10 @@ func differences(ctx context.Context, v *view, table *sorter, found func(*row) e
 	check := func(r row, last *row) {
 		next, changed := r.after(last, nil, 0)
 		if !changed {
-			e, problem := decide(&next, v.history(&next), now)
+			h := v.history(&next)
+			e, problem := decide(&next, h, now)
 			noted := cmp.Or(v.row(tableProblems, r.key), &row{})
-			changed = e != nil || v.affirmation(&next, now) != nil || problem != noted.flaw || next.forgotten(now)
+			changed = e != nil || v.supplement(&next, h, e, problem, now) != nil || problem != noted.flaw || next.forgotten(now)
 		}
 		if changed && err == nil {
 			err = found(&r)

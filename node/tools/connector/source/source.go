@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/hutong-project/hutong/trust/credential/fields"
 )
 
 // A Column is one meaning that a column of a source can have.
@@ -20,9 +22,10 @@ const (
 	Identifier Column = iota
 	Handle
 	Subject
-	Path    // of a sealed file
-	Digest  // of its signed ranges
-	Content // its bytes, which may be encoded
+	Path        // of a sealed file
+	Digest      // of its signed ranges
+	Content     // its bytes, which may be encoded
+	LocalNumber // beside an identifier
 	Status
 	Effective
 	Expires
@@ -38,11 +41,14 @@ const (
 
 // names has the names of each column, the English one first.
 var names = [columns][]string{
-	{"identifier", "证照标识"}, {"handle", "状态句柄"}, {"subject", "主体"},
-	{"file", "文件"}, {"digest", "文件摘要"}, {"content", "文件内容"}, {"status", "状态", "证照状态"},
-	{"effective", "生效时间", "生效日期"}, {"expires", "有效期截止日期", "证照有效期截止日期", "有效期至"}, {"reason", "原因"},
+	{"identifier", fields.Identifier.Chinese()}, {"handle", "状态句柄"}, {"subject", "主体"},
+	{"file", "文件"}, {"digest", "文件摘要"}, {"content", "文件内容"}, {"localNumber", "本省证照号码"}, {"status", "状态", "证照状态"},
+	{"effective", "生效时间", "生效日期"}, {"expires", fields.Until.Chinese()}, {"reason", "原因"},
 	{"sourceCode", "源状态码"}, {"changed", "更新时间", "修改时间"}, {"kind", "类别"}, {"predecessor"}, {"successor"}, {"corrects"},
 }
+
+// standard has the columns that are fields of a licence, and so also have all names of those.
+var standard = map[fields.Field]Column{fields.Identifier: Identifier, fields.Until: Expires}
 
 // A Row is one row of a source. An empty field is NULL or absent. A source reuses the Row for the next one.
 type Row struct {
@@ -65,7 +71,11 @@ func columnOf(name string) (Column, bool) {
 	i := slices.IndexFunc(names[:], func(all []string) bool {
 		return slices.ContainsFunc(all, func(n string) bool { return strings.EqualFold(n, name) })
 	})
-	return Column(i), i >= 0
+	if i < 0 {
+		c, known := standard[fields.Of(name)]
+		return c, known
+	}
+	return Column(i), true
 }
 
 // knownNames lists the columns that every source may have.

@@ -49,7 +49,7 @@ func readFile(text string) (rows []string, _ error) {
 }
 
 const known = "identifier (证照标识), handle (状态句柄), subject (主体), file (文件), digest (文件摘要), content (文件内容), " +
-	"status (状态), effective (生效时间), expires (有效期截止日期), reason (原因), " +
+	"localNumber (本省证照号码), status (状态), effective (生效时间), expires (证照有效期截止日期), reason (原因), " +
 	"sourceCode (源状态码), changed (更新时间)"
 
 var files = []struct{ name, text, want string }{
@@ -58,6 +58,7 @@ var files = []struct{ name, text, want string }{
 	{"GB 18030", "handle,\xd7\xb4\xcc\xac\nA,\xb5\xf5\xcf\xfa\n", "2 [A 吊销] false"},
 	{"GBK that is valid UTF-8", "handle,status\nA,\xca\xa7\xd0\xa7\n", "2 [A 失效] false"},
 	{"bytes of no encoding", "handle,status\nA,\xfe\x59\nB,\xff\n", "2 [A \u9fb4] false|3 [B \xff] true"},
+	{"the names of fields", "ZZBS,status,有效期止\nA,valid,长期\n", "2 [A valid 长期] false"},
 	{"a line that is cut", "HANDLE,status,reason\nA,valid\n", "2 [A valid] true"},
 	{"JSON", `{"handle":"A","状态":7,"reason":null,"corrects":{"position":3,"index":1}}` + "\n" + `{"handle":"B","statu":"x"}` + "\n{", "1 [A 7 3/1] false|2 [B] true|3 [] true"},
 	{"no header", "SECRET,valid\n", "line 1: column 1 has an unknown name; the first line must name the columns, from: " + known},

@@ -1,0 +1,166 @@
+package connector
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/fields"
+	"github.com/hutong-project/hutong/trust/status/statement"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A row of the source with a 证照标识 implies a row for each lower version, and one for its local number. Package statement has the rules.
+// Implied rows are compared with the log like any other, so a crash or a lost batch cannot leave a name behind.
+
+// imply calls f with r, which is the row about a licence, and with the rows that it implies.
+func (p *parser) imply(in *source.Row, r row, f func(row) error) error {
+	number := in.Fields[source.LocalNumber]
+	numbered := number != "" && !fields.Empty(number)
+	if r.version == 0 || r.version == 1 && !numbered || r.key.kind() != statuslog.KindCredential {
+		return f(r)
+	}
+	replaces := r.flaw != Future && statement.Replaces(r.status, r.effective, trust.TimeOf(p.now.Add(clockSlack)))
+	var implied []row
+	if replaces && !r.flaw.hidesStatus() { // a doubt must not cause a final status
+		for _, name := range statement.Lower(r.name) {
+			lower := row{name: name, status: statuslog.StatusSuperseded, effective: r.effective, at: r.at, lower: true}
+			lower.key = keyOf(statuslog.KindCredential, p.identify(&lower))
+			lower.flaw = 0 // the report has it for r
+			implied = append(implied, lower)
+		}
+	}
+	if numbered && (replaces || r.version == 1) {
+		local, err := r, error(nil)
+		if local.name, err = statement.LocalName(r.name, p.Authority, plain(number)); err != nil {
+			r.flaw = max(r.flaw, OddIdentifier)
+		} else {
+			local.subjects, local.links, local.pins, local.local = nil, "", false, true
+			local.key = keyOf(statuslog.KindCredential, p.identify(&local))
+			local.version, local.word, local.other, r.other = r.version, statement.SourceCode(r.version), r.allSubjects(), local.allSubjects()
+			implied = append(implied, local)
+		}
+	}
+	for _, r := range implied {
+		if err := f(r); err != nil {
+			return err
+		}
+	}
+	return f(r)
+}
+
+func (r *row) implied() bool { return r.lower || r.local }
+
+// allSubjects returns the subjects of r, the one for a first event first.
+func (r *row) allSubjects() []trust.Subject {
+	if r.subjects == nil {
+		return []trust.Subject{r.key.subject()}
+	}
+	return r.subjects
+}
+
+// prevailing removes from the rows about one name those that a higher version overrules. A lower version keeps only its own final status.
+func prevailing(group []row) []row {
+	if len(group) == 1 {
+		return group
+	}
+	rank := func(r row) int {
+		if r.status == statuslog.StatusSuperseded { // its successor has the number now
+			return 0
+		}
+		return r.version
+	}
+	var superseded, ended bool
+	var highest int
+	for _, r := range group {
+		if superseded, ended = superseded || r.lower, ended || !r.lower && r.status.Final(); r.local {
+			highest = max(highest, rank(r))
+		}
+	}
+	return slices.DeleteFunc(group, func(r row) bool {
+		return r.local && rank(r) < highest || r.lower && ended || superseded && !ended && !r.lower && r.links == ""
+	})
+}
+
+// reach reports whether the status of r belongs under its name. For a local name, it also returns the links that correct the final status
+// of a lower version, if there is one.
+func reach(r *row, h *history, s statuslog.State) (reaches bool, links string) {
+	if !r.local || r.missing {
+		return true, ""
+	}
+	reaches, corrects := statement.Reaches(r.status, r.version, h.other, s)
+	if corrects != nil && !r.flaw.hidesStatus() {
+		links = fmt.Sprintf("  %d/%d", corrects.Position, corrects.Index)
+	}
+	return reaches, links
+}
+
+// opposed reports whether a person has stated something against the licence under its other name only. s is the state under this name.
+func (h *history) opposed(s statuslog.State) bool {
+	o := h.other
+	return o.Entry != nil && o.Status != statuslog.StatusValid && o.Status != statuslog.StatusSuperseded && !marked(o.Entry) &&
+		(s.Status == statuslog.StatusValid || marked(s.Entry))
+}
+
+// notice is how long before its end a licence gets that end in the log. Far ends would cost an event for every licence.
+const notice trust.Time = 24 * 3600
+
+func due(end, now trust.Time) bool { return !end.IsZero() && end <= now+notice }
+
+func ended(end, now trust.Time) bool { return !end.IsZero() && end <= now+1 }
+
+// supplement returns the event that a valid row needs besides its status, or nil: the affirmation of a file, the end of a licence, or the
+// event that pins the subject of a licence with a file. e and problem are the decision on the row.
+func (v *view) supplement(r *row, h history, e *statuslog.Event, problem Problem, now trust.Time) *statuslog.Event {
+	switch {
+	case r.key.kind() != statuslog.KindCredential:
+		return v.affirmation(r, now)
+	case e != nil, r.status != statuslog.StatusValid && h.entries != nil:
+		return nil
+	case h.entries == nil && !r.pins && !due(r.expires, now): // most rows
+		return nil
+	}
+	s := h.state()
+	if reaches, _ := reach(r, &h, s); reaches && r.status == statuslog.StatusValid && s.Status == statuslog.StatusValid &&
+		!problem.hidesStatus() && r.links == "" && r.effective <= now.Add(clockSlack) {
+		if end := endOf(r, h, s, now); end != nil {
+			return end
+		}
+	}
+	if r.pins && h.entries == nil {
+		return new(statement.Pin(h.subject))
+	}
+	return nil
+}
+
+// endOf returns the event that gives a valid licence the end of its row, if that end or the one in the log is due.
+func endOf(r *row, h history, s statuslog.State, now trust.Time) *statuslog.Event {
+	last := &statuslog.Entry{} // the event that has the end in the log
+	for i := range h.entries {
+		if e := &h.entries[i]; !e.Void && e.Status == statuslog.StatusValid && !e.Expires.IsZero() && e.Effective >= last.Effective {
+			last = e
+		}
+	}
+	e := &statuslog.Event{Kind: statuslog.KindCredential, Subject: h.subject, Status: statuslog.StatusValid, SourceCode: markedWord(r.word)}
+	if r.stated {
+		e.SourceCode = r.word
+	}
+	// The latest effective time decides, and an event cannot end before it begins.
+	end := cmp.Or(r.expires, statuslog.NoEnd)
+	e.Effective = max(min(now, end-1), last.Effective, statuslog.FirstEffective)
+	e.Expires = max(end, e.Effective+1)
+	room := statuslog.MaxHistory - statuslog.HistoryLength(h.entries)
+	switch {
+	case !due(r.expires, now) && !due(s.Expires, now), e.Expires == s.Expires, ended(r.expires, now) && ended(s.Expires, now):
+		return nil
+	case r.stated && (!ended(r.expires, now) || slices.ContainsFunc(h.entries, func(l statuslog.Entry) bool { return l.Expires == end })):
+		return nil // a list of changes may be sent again after a renewal
+	case r.expires.IsZero() && (r.flaw >= BadTime || !marked(last)): // the row does not say that there is no end
+		return nil
+	case room < 1, room == 1 && !due(r.expires, now): // the last place is kept for an event against the licence
+		return nil
+	}
+	return e
+}

@@ -1,0 +1,191 @@
+//go:build integration
+
+package connector_test
+
+import (
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/tools/connector"
+	"github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+func (o *office) version(n, version int) string {
+	return must(identifier.NewLicence(licenceType, o.Code, fmt.Sprint(n), version)).Text()
+}
+
+func (o *office) local(n int) string {
+	return identifier.LocalName(licenceType, o.Code, fmt.Sprint("N", n))
+}
+
+// load compares lines as the whole table, twice. The second pass must send nothing.
+func (o *office) load(sent int, lines ...string) {
+	o.Helper()
+	o.cfg.Source = source.File{Content: strings.NewReader(strings.Join(lines, "\n")), Written: time.Now()}
+	o.once(sent, false)
+	o.once(0, false)
+}
+
+// wantNamed checks pairs of a name and its status.
+func (o *office) wantNamed(pairs ...string) {
+	o.Helper()
+	for pair := range slices.Chunk(pairs, 2) {
+		if got := o.status(pair[0]); got != pair[1] {
+			o.Errorf("%s is %s, want %s", pair[0], got, pair[1])
+		}
+	}
+}
+
+// folded returns the state that the log has for a licence or a file.
+func (o *office) folded(kind statuslog.Kind, subject trust.Subject) statuslog.State {
+	var entries []statuslog.Entry
+	for _, b := range must(o.node.OwnBatches(o.Context(), o.Token, "")).Batches {
+		entries = append(entries, slices.DeleteFunc(must(b.Entries()), func(e statuslog.Entry) bool { return e.Kind != kind || !subject.IsZero() && e.Subject != subject })...)
+	}
+	return statuslog.Fold(entries, trust.TimeOf(time.Now())+1)
+}
+
+func (o *office) subject(name string) trust.Subject {
+	return must(o.node.LookupStatus(o.Context(), o.Token, api.StatusRequest{Province: province, Identifier: name})).Subject
+}
+
+func TestImpliedRows(t *testing.T) {
+	w := newWorld(t, config.Rate{}, 0)
+	for name, test := range map[string]func(*office){
+		"lower versions": lowerVersions, "local numbers": localNumbers, "ends": ends, "linked files": linkedFiles, "a list of changes": impliedChanges,
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := &office{T: t, world: w, Authority: w.Provinces[province].Authorities[w.taken.Add(1)], table: name}
+			o.database.Address = "postgres://localhost/unused"
+			o.cfg = connector.Config{Node: w.node, Token: o.Token, Dir: t.TempDir(), Zone: trust.China, Log: slog.New(slog.DiscardHandler)}
+			test(o)
+		})
+	}
+}
+
+func lowerVersions(o *office) {
+	rows := []string{
+		"identifier,status,effective", o.version(0, 2) + ",revoked,", o.version(1, 1) + ",valid,", o.version(1, 2) + ",valid,",
+		o.version(2, 1) + ",cancelled,", o.version(2, 2) + ",valid,", o.version(3, 1) + ",valid,", o.version(3, 2) + ",valid,2999-01-01", o.version(4, 2) + ",not-active,",
+	}
+	for n := 10; n < 40; n++ { // more than the limit
+		rows = append(rows, o.version(n, 3)+",valid,")
+	}
+	o.load(65, rows...)
+	o.want("superseded superseded cancelled - -")
+	o.wantNamed(o.version(1, 2), "-", o.version(2, 2), "-", o.version(10, 2), "superseded")
+	o.wantReport()
+
+	for n := 10; n < 40; n++ { // a wrong query
+		rows[n-1] = o.version(n, 4) + ",valid,"
+	}
+	o.cfg.Source = source.File{Content: strings.NewReader(strings.Join(rows, "\n")), Written: time.Now()}
+	o.once(0, true)
+}
+
+func localNumbers(o *office) {
+	rows := []string{
+		"identifier,localNumber,status", o.id(0) + ",N0,revoked", o.id(1) + ",N1,valid", o.id(2) + ",N2,valid",
+		o.id(3) + ",N3,revoked", o.version(3, 2) + ",N3,valid", o.id(4) + ",N4,superseded", o.id(5) + ",/,revoked",
+	}
+	o.load(5, rows...)
+	o.wantNamed(o.local(0), "revoked", o.local(3), "-", o.local(4), "-")
+
+	say := func(name, status string) {
+		must(o.node.PushEvents(o.Context(), o.Token, api.Events{Authority: o.Code, Events: []api.Event{{Identifier: name, Status: status}}}))
+	}
+	say(o.id(1), "suspended")
+	say(o.local(2), "suspended")
+	rows = append(rows, o.version(0, 2)+",N0,valid")
+	o.load(3, rows...)
+	o.wantNamed(o.local(0), "valid", o.id(0), "revoked", o.local(1), "other", o.id(2), "other")
+	o.wantReport("by-person")
+
+	say(o.id(1), "valid")
+	say(o.local(2), "valid")
+	o.load(2, rows...)
+	o.wantNamed(o.local(1), "valid", o.id(2), "valid")
+	o.wantReport()
+}
+
+func ends(o *office) {
+	soon := time.Now().Add(time.Hour).UTC().Truncate(time.Minute).Add(time.Second).Format(time.RFC3339)
+	load := func(sent int, ends ...string) {
+		o.Helper()
+		rows := []string{"identifier,status,有效期至"}
+		for n, end := range ends {
+			rows = append(rows, o.id(n)+",valid,"+end)
+		}
+		o.load(sent, rows...)
+	}
+	want := func(n int, want string) {
+		o.Helper()
+		if got := o.folded(statuslog.KindCredential, o.subject(o.id(n))).Expires; got.IsZero() != (want == "") || want != "" && got.String() != want {
+			o.Errorf("the end of licence %d = %s, want %q", n, got, want)
+		}
+	}
+	load(3, "2020-01-01 00:00:00", "2020-01-01", soon, "2999-01-01", "长期")
+	want(0, "2020-01-01T15:59:59Z")
+	want(2, soon)
+	load(2, "2999-01-01", "长期", "unreadable", "2998-01-01", "")
+	want(0, "2999-01-01T15:59:59Z")
+	want(1, "")
+	want(2, soon)
+	load(1, "2021-01-01", "长期", soon, "2998-01-01", "")
+	if got := o.folded(statuslog.KindCredential, o.subject(o.id(0))).Expires; got > trust.TimeOf(time.Now())+1 {
+		o.Errorf("the end after a renewal was taken back = %s, want now", got)
+	}
+}
+
+func linkedFiles(o *office) {
+	path := filepath.Join(o.TempDir(), "1.pdf")
+	must(0, os.WriteFile(path, o.pdf(1).Data, 0o600))
+	o.load(1, "file,status", path+",valid")
+	o.load(2, "identifier,file,status", o.id(1)+","+path+",valid")
+	if got := o.folded(statuslog.KindAffirmation, trust.Subject{}).Licence; got == nil || *got != o.subject(o.id(1)) {
+		o.Errorf("the file is linked to %v, want its licence", got)
+	}
+	o.want("- valid")
+}
+
+func impliedChanges(o *office) {
+	o.cfg.Source = source.File{Written: time.Now(), Content: strings.NewReader(strings.Join([]string{
+		"identifier,localNumber,status,expires", o.id(0) + ",N0,valid,", o.version(0, 2) + ",N0,suspended,", o.id(1) + ",,valid,2020-01-01",
+	}, "\n"))}
+	for _, want := range []int{4, 0} {
+		c, done := o.open()
+		out := must(c.Apply(o.Context()))
+		if done(); out.Sent != want || out.Reported != 0 {
+			o.Errorf("Apply() = %+v, want %d sent and no report", out, want)
+		}
+	}
+	o.wantNamed(o.id(0), "superseded", o.local(0), "suspended")
+}
+
+// versions follows changes, which show the row of one version without the other.
+func versions(o *office) {
+	o.database.Query = "SELECT id AS identifier, CONCAT('N', n) AS localNumber, zt AS status, changed FROM " + o.table
+	o.cfg.Poll = time.Hour // no comparison follows the first
+	c, done := o.open()
+	must(c.Pass(o.Context()))
+	o.sql("INSERT INTO $T VALUES (0, '%s', '正常', CURRENT_TIMESTAMP(6))", o.version(0, 2))
+	must(c.Pass(o.Context()))
+	o.sql("UPDATE $T SET changed = %s", longAgo)
+	o.set("注销", fmt.Sprintf("id = '%s'", o.id(0)))
+	must(c.Pass(o.Context()))
+	done()
+	o.once(0, false)
+	o.wantNamed(o.id(0), "superseded", o.version(0, 2), "-", o.local(0), "-")
+	o.wantReport()
+}
