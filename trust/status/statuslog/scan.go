@@ -61,14 +61,14 @@ func (c *cursor) batch(b *Batch) (offsets []uint32) {
 
 // event reads into the zero event e. Texts that equal those of previous share their memory.
 func (c *cursor) event(e, previous *Event) {
-	fields := c.argument(majorMap, 10)
+	fields := c.argument(majorMap, 11)
 	c.require(fields >= 4)
 	e.Kind = Kind(c.expect(1).argument(majorUnsigned, math.MaxUint8))
 	e.Subject = c.expect(2).hash()
 	e.Status = Status(c.expect(3).argument(majorUnsigned, math.MaxUint8))
 	e.Effective = trust.Time(c.expect(4).integer())
 	for last := uint64(4); fields > 4; fields-- {
-		key := c.argument(majorUnsigned, 10)
+		key := c.argument(majorUnsigned, 11)
 		c.require(key > last)
 		switch last = key; key {
 		case 5:
@@ -85,6 +85,8 @@ func (c *cursor) event(e, previous *Event) {
 		case 10:
 			c.expect(majorArray | 2)
 			e.Corrects = &EventRef{Position: c.number(), Index: uint32(c.argument(majorUnsigned, math.MaxUint32))}
+		case 11:
+			e.Licence = new(trust.Subject(c.hash()))
 		}
 	}
 }
