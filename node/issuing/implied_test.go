@@ -21,7 +21,7 @@ func TestImpliedEvents(t *testing.T) {
 	const kind = "11100000000013338W011"
 	k := newKeyed(t)
 	k.name(k.one)
-	f := k.holding(k.one, k.two)
+	f := k.FrontWith(t, func(c *apitest.Config) { c.SubjectKeys, c.Issuing.Proposals = heldKeys{k.one, k.two}, k.Registry })
 	id := func(serial string, version int) string {
 		return apitest.Must[identifier.Licence](t)(identifier.NewLicence(kind, k.Operated.Code, serial, version)).Text()
 	}

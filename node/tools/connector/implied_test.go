@@ -136,9 +136,11 @@ func ends(o *office) {
 		}
 	}
 	load(3, "2020-01-01 00:00:00", "2020-01-01", soon, "2999-01-01", "长期")
+	o.want("expired expired valid - -")
 	want(0, "2020-01-01T15:59:59Z")
 	want(2, soon)
 	load(2, "2999-01-01", "长期", "unreadable", "2998-01-01", "")
+	o.want("valid valid valid - -")
 	want(0, "2999-01-01T15:59:59Z")
 	want(1, "")
 	want(2, soon)
@@ -149,14 +151,18 @@ func ends(o *office) {
 }
 
 func linkedFiles(o *office) {
-	path := filepath.Join(o.TempDir(), "1.pdf")
-	must(0, os.WriteFile(path, o.pdf(1).Data, 0o600))
+	file, path := o.pdf(1), filepath.Join(o.TempDir(), "1.pdf")
+	must(0, os.WriteFile(path, file.Data, 0o600))
 	o.load(1, "file,status", path+",valid")
 	o.load(2, "identifier,file,status", o.id(1)+","+path+",valid")
 	if got := o.folded(statuslog.KindAffirmation, trust.Subject{}).Licence; got == nil || *got != o.subject(o.id(1)) {
 		o.Errorf("the file is linked to %v, want its licence", got)
 	}
 	o.want("- valid")
+	o.wantVerdict("valid", file)
+	o.state(1, "revoked")
+	o.load(0, "identifier,file,status", o.id(1)+","+path+",valid")
+	o.wantVerdict("credential-revoked", file)
 }
 
 func impliedChanges(o *office) {

@@ -70,6 +70,9 @@ func stateOf(own []api.AuthorityStatus) statuslog.State {
 		return statuslog.State{}
 	}
 	st := own[0]
+	if st.Status == statuslog.StatusExpired { // an end is no event's status
+		st.Status = statuslog.StatusValid
+	}
 	deciding := &statuslog.Entry{Ref: statuslog.EventRef(st.Position), Event: statuslog.Event{Status: st.Status, SourceCode: st.Source}}
 	return statuslog.State{Status: st.Status, Since: st.Since, Final: st.Status.Final(), Entry: deciding}
 }
