@@ -153,10 +153,9 @@ func statements(group []row) []row {
 // decideChange is decide for a row of a list of changes, which was written at some time. It adds the event to h.
 func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event, Problem) {
 	s := h.state()
-	if reaches, corrects := reach(r, h, s); !reaches {
+	reaches, links := reach(r, h, s)
+	if r.links = links; !reaches {
 		return nil, r.flaw
-	} else if corrects != "" {
-		r.links = corrects
 	}
 	want := *r
 	stated := cmp.Or(r.effective, trust.Time(r.at/1e6)) // zero if the row has no time

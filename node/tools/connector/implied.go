@@ -37,7 +37,7 @@ func (p *parser) imply(in *source.Row, r row, f func(row) error) error {
 		if local.name, err = statement.LocalName(r.name, p.Authority, plain(number)); err != nil {
 			r.flaw = max(r.flaw, OddIdentifier)
 		} else {
-			local.subjects, local.links, local.pins, local.local = nil, "", false, true
+			local.subjects, local.pins, local.local = nil, false, true
 			local.key = keyOf(statuslog.KindCredential, p.identify(&local))
 			local.version, local.word, local.other, r.other = r.version, statement.SourceCode(r.version), r.allSubjects(), local.allSubjects()
 			implied = append(implied, local)
@@ -84,13 +84,14 @@ func prevailing(group []row) []row {
 	})
 }
 
-// reach reports whether the status of r belongs under its name. For a local name, it also returns the links that correct the final status
-// of a lower version, if there is one.
+// reach reports whether the status of r belongs under its name, and returns the links of its event. Those of a local name are not the
+// identifier's: it has at most a correction of its own.
 func reach(r *row, h *history, s statuslog.State) (reaches bool, links string) {
 	if !r.local || r.missing {
-		return true, ""
+		return true, r.links
 	}
-	reaches, corrects := statement.Reaches(r.status, r.version, h.other, s)
+	e, _ := r.event(h.subject, 0) // the parser has checked the links
+	reaches, corrects := statement.Reaches(e, r.version, h.other, s)
 	if corrects != nil && !r.flaw.hidesStatus() {
 		links = fmt.Sprintf("  %d/%d", corrects.Position, corrects.Index)
 	}

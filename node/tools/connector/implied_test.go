@@ -177,6 +177,17 @@ func impliedChanges(o *office) {
 		}
 	}
 	o.wantNamed(o.id(0), "superseded", o.local(0), "suspended")
+
+	apply := func(line string) {
+		o.cfg.Source = source.File{Written: time.Now(), Content: strings.NewReader("identifier,localNumber,status,corrects\n" + line)}
+		c, done := o.open()
+		defer done()
+		must(c.Apply(o.Context()))
+	}
+	apply(o.id(2) + ",N2,revoked,")
+	ref := o.folded(statuslog.KindCredential, o.subject(o.id(2))).Entry.Ref
+	apply(fmt.Sprintf("%s,N2,valid,%d/%d", o.id(2), ref.Position, ref.Index))
+	o.wantNamed(o.id(2), "valid", o.local(2), "valid")
 }
 
 // versions follows changes, which show the row of one version without the other.

@@ -171,23 +171,17 @@ func (x *expansion) link(i int, s *Statement, licence trust.Subject, own statusl
 
 // local adds the event for the local name of s. own is the state under its identifier.
 func (x *expansion) local(s *Statement, version int, own statuslog.State) error {
-	if s.Corrects != nil {
-		own = statuslog.State{}
-	}
 	subject, state, err := x.log.Named(s.Local)
 	if err != nil {
 		return err
 	}
 	e, reaches := statuslog.Event{Subject: subject, Status: s.Status, Effective: s.Effective, SourceCode: SourceCode(version)}, false
-	if reaches, e.Corrects = Reaches(s.Status, version, own, state); !reaches || own.Final && !s.Status.Final() {
+	if reaches, e.Corrects = Reaches(s.Event, version, own, state); !reaches || own.Final && !s.Status.Final() && s.Corrects == nil {
 		return nil
 	}
 	changes := s.Kind == statuslog.KindCredential
 	if changes {
 		e.Reason, e.Expires = s.Reason, s.Expires
-	}
-	if s.Corrects != nil && state.Final && versionOf(state) == version {
-		e.Corrects = new(state.Entry.Ref)
 	}
 	switch {
 	case e.Corrects != nil:

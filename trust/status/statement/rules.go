@@ -79,15 +79,15 @@ func versionOf(local statuslog.State) (version int) {
 	return version
 }
 
-// Reaches reports whether a new status of a version also belongs under its local name. own and local are the states under both names.
+// Reaches reports whether a new event about a version also belongs under its local name. own and local are the states under both names.
 //
-// Versions may share a local name, which then follows the highest. If it has a final status from a lower version, the event must reverse
-// that one, and corrects names it.
-func Reaches(status statuslog.Status, version int, own, local statuslog.State) (reaches bool, corrects *statuslog.EventRef) {
+// Versions may share a local name, which then follows the highest. If it has a final status from a lower version, or from this one and e is a
+// correction, the event under the local name must reverse that status, and corrects names it.
+func Reaches(e statuslog.Event, version int, own, local statuslog.State) (reaches bool, corrects *statuslog.EventRef) {
 	switch earlier := versionOf(local); {
-	case status == statuslog.StatusSuperseded, own.Status == statuslog.StatusSuperseded, earlier > version:
+	case e.Status == statuslog.StatusSuperseded, own.Status == statuslog.StatusSuperseded && e.Corrects == nil, earlier > version:
 		return false, nil
-	case earlier > 0 && earlier < version && local.Final && !own.Final && !status.Final():
+	case earlier > 0 && local.Final && (e.Corrects != nil || earlier < version && !own.Final && !e.Status.Final()):
 		return true, new(local.Entry.Ref)
 	}
 	return true, nil
