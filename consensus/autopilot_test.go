@@ -58,6 +58,31 @@ func TestAutopilotPromotes(t *testing.T) {
 	})
 }
 
+// A node that has caught up by a snapshot alone is healthy, although its log has no entry of the current term.
+func TestHealthyAfterASnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3, func(cfg *Config) { founded(cfg); cfg.TrailingLogs = 1 })
+		behind := c.follower()
+		c.settle()
+		c.cut(behind)
+		before := c.leader()
+		c.stop(before) // for a new term
+		c.start(before)
+		leader := c.leader()
+		for i := range byte(5) {
+			c.token(leader, i+1, time.Hour)
+		}
+		if err := leader.core.Raft().Snapshot().Error(); err != nil {
+			t.Fatal(err)
+		}
+		c.join(behind)
+		c.eventually("the node to be healthy after its snapshot", func() bool {
+			s, _ := c.leader().member(t, behind.id)
+			return behind.core.Store().Restored() > 0 && s.Health != nil && s.Health.Healthy
+		})
+	})
+}
+
 // A node that is down is unhealthy and is never promoted or removed. Autopilot moves with the leadership.
 func TestAutopilotWatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

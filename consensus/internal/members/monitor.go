@@ -73,7 +73,11 @@ func NewMonitor(cfg replica.Config, core *replica.Replica, p *Peers) *Monitor {
 func (m *Monitor) ownReport() report {
 	node := m.core.Raft()
 	r := report{Applied: m.core.Source().View().Applied, LastIndex: node.LastIndex(), Contact: never}
-	r.LastTerm, _ = strconv.ParseUint(node.Stats()["last_log_term"], 10, 64)
+	stats := node.Stats()
+	for _, name := range [...]string{"last_log_term", "last_snapshot_term"} { // after a snapshot is installed, the log has no newer entry
+		term, _ := strconv.ParseUint(stats[name], 10, 64)
+		r.LastTerm = max(r.LastTerm, term)
+	}
 	if node.State() == raft.Leader {
 		r.Contact = 0
 	} else if last := node.LastContact(); !last.IsZero() {
