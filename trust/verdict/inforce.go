@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/fields"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -137,7 +138,7 @@ func (j *judgement) judgeNames(v *Verdict, log *registry.Log, l *licence, n *lic
 		if err != nil {
 			return false, err
 		}
-		if state.Status == 0 {
+		if state.Status == 0 || state.Status == statuslog.StatusValid && statement.IsPin(state.Entry) && state.Expires.IsZero() {
 			continue
 		}
 		if i == 0 || state.Status != statuslog.StatusValid {
@@ -161,6 +162,13 @@ func (j *judgement) stateOf(log *registry.Log, l *licence, n name) (statuslog.St
 		return statuslog.State{}, err
 	}
 	state, err := log.State(entries, j.validAt)
+	// A licence with a 证照标识 has its own events under that. A copy under its number may be about another licence with the same number.
+	if n.local && state.Status != 0 && slices.ContainsFunc(entries, statement.OfVersion) && statement.Version(l.identifier) > 0 {
+		if state.Entry.Status == statuslog.StatusValid && statement.OfVersion(*state.Entry) {
+			return statuslog.State{}, err
+		}
+		state, err = log.State(slices.DeleteFunc(slices.Clone(entries), statement.OfVersion), j.validAt)
+	}
 	switch adverse := state.Status != 0 && state.Status != statuslog.StatusValid; {
 	case n.shared && !adverse:
 		state = statuslog.State{}

@@ -8,6 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -54,6 +55,10 @@ var nameRows = func() []row {
 	local := identifier.LocalName(residence, police, "L0001")
 	file, code := ofdShowing("ZZBS", licenceID, "证照编号", "l0001"), codeShowing("ZZBS", licenceID, "ZZBH", "L0001")
 	revoked, suspended := statedUnder(local, statuslog.StatusRevoked, 0), statedUnder(local, statuslog.StatusSuspended, 0)
+	copied := func(s statuslog.Status) func(*world) {
+		return fileEvent(police, trust.Digest{}, statuslog.Event{Subject: one.Subject(local), Status: s, SourceCode: "sync:" + statement.SourceCode(1)})
+	}
+	pinned := func(w *world) { w.say(shanghai, police, 0, statement.Pin(one.Subject(licenceID))) }
 	offline := func(w *world) { w.q.SubjectKeys, w.q.Offline = nil, true }
 	return []row{
 		{"a file with both names", file, verdict.Valid, nil},
@@ -66,6 +71,12 @@ var nameRows = func() []row {
 		{"one name lifts nothing under the other", inOrder(file, suspended, statedUnder(licenceID, statuslog.StatusValid, 0)), verdict.Invalid, codes{verdict.CredentialSuspended}},
 		{"lifted under its number", inOrder(file, suspended, statedUnder(local, statuslog.StatusValid, 0)), verdict.Valid, nil},
 		{"its bare number is revoked, perhaps for another type", inOrder(file, statedUnder("L0001", statuslog.StatusRevoked, 0)), verdict.Indeterminate, codes{verdict.CredentialStatusOther}},
+		{"a revoked licence with another identifier has its number", inOrder(file, copied(statuslog.StatusRevoked)), verdict.Valid, nil},
+		{"the same, and it is suspended under the number", inOrder(file, copied(statuslog.StatusRevoked), suspended), verdict.Invalid, codes{verdict.CredentialSuspended}},
+		{"a code with only the number of a revoked licence", inOrder(codeShowing("证照编号", "L0001"), copied(statuslog.StatusRevoked)), verdict.Invalid, codes{verdict.CredentialRevoked}},
+		{"suspended under its number, and reinstated under both", inOrder(file, suspended, copied(statuslog.StatusValid)), verdict.Valid, nil},
+		{"the link to its file does not replace coverage", inOrder(file, pinned, func(w *world) { w.police().StatusCoverage.Since = now - day; w.q.ValidAt = now - 2*day }),
+			verdict.Indeterminate, codes{verdict.StatusNotCovered}},
 		{"another number is revoked", inOrder(ofdShowing("ZZBS", licenceID, "证照编号", "L0002"), revoked), verdict.Valid, nil},
 	}
 }()

@@ -50,6 +50,7 @@ func licenceOf(c *credential.Credential, a *list.Anchor) *licence {
 type name struct {
 	kind     statuslog.Kind
 	subjects []trust.Subject // one for each available subject key
+	local    bool            // it is a local name
 	shared   bool            // a licence of another type may have it too, so a status under it only casts doubt
 }
 
@@ -86,7 +87,7 @@ func (l *licence) names(p *registry.Province, keys registry.SubjectKeys) licence
 		if text = identifier.Canonical(text); text != identifier.Canonical(l.identifier) && !slices.Contains(seen, text) {
 			subjects, missing := p.Subjects(keys, text)
 			seen, n.missingKeys = append(seen, text), max(n.missingKeys, missing)
-			n.others = append(n.others, name{statuslog.KindCredential, subjects, shared})
+			n.others = append(n.others, name{kind: statuslog.KindCredential, subjects: subjects, local: !shared, shared: shared})
 		}
 	}
 	for _, number := range l.numbers() {

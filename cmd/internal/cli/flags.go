@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/fields"
 )
 
 // Require marks flags as required.
@@ -87,13 +87,7 @@ func ParsedFlag[T any](c *cobra.Command, p *T, parse func(string) (T, error), na
 }
 
 // TimeFlag adds a flag for a time in a form that enrol.ParseTime reads.
-func TimeFlag(c *cobra.Command, p *trust.Time, name, usage string) { timeFlag(c, p, name, usage, 0) }
-
-// EndFlag is TimeFlag for the end of a period: a date without a time includes its day.
-func EndFlag(c *cobra.Command, p *trust.Time, name, usage string) { timeFlag(c, p, name, usage, 1) }
-
-// timeFlag adds days to a date that has no time.
-func timeFlag(c *cobra.Command, p *trust.Time, name, usage string, days int) {
+func TimeFlag(c *cobra.Command, p *trust.Time, name, usage string) {
 	ParsedFlag(c, p, func(text string) (trust.Time, error) {
 		t, ok := enrol.ParseTime(text)
 		if !ok {
@@ -102,10 +96,18 @@ func timeFlag(c *cobra.Command, p *trust.Time, name, usage string, days int) {
 		if trust.TimeOf(t).IsZero() || t.Format(time.DateTime) == "1970-01-01 00:00:00" { // zero would be an absent flag
 			return 0, errors.New("this is a null date; give the real time or omit the flag")
 		}
-		if !strings.Contains(text, ":") {
-			t = t.AddDate(0, 0, days)
-		}
 		return trust.TimeOf(t), nil
+	}, name, "", usage)
+}
+
+// EndFlag adds a flag for the end of a licence, in a form that fields.End reads.
+func EndFlag(c *cobra.Command, p *trust.Time, name, usage string) {
+	ParsedFlag(c, p, func(text string) (trust.Time, error) {
+		t, _ := fields.End(text, trust.China)
+		if t.IsZero() {
+			return 0, errors.New("want a last day such as 2031-11-22, or a time such as 2031-11-22T08:00:00Z; omit the flag if there is no end")
+		}
+		return t, nil
 	}, name, "", usage)
 }
 

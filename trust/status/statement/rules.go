@@ -70,6 +70,9 @@ const (
 // SourceCode returns the source code of the event that a version implies for its local name. A writer may put a prefix before it.
 func SourceCode(version int) string { return fmt.Sprintf("%s%03d", fromVersion, version) }
 
+// OfVersion reports whether e is the copy, under a local name, of an event about a 证照标识.
+func OfVersion(e statuslog.Entry) bool { return strings.Contains(e.SourceCode, fromVersion) }
+
 // versionOf returns the version that gave a local name its state, or 0.
 func versionOf(local statuslog.State) (version int) {
 	if local.Entry != nil {
@@ -99,6 +102,11 @@ func Pin(licence trust.Subject) statuslog.Event {
 	return statuslog.Event{
 		Kind: statuslog.KindCredential, Subject: licence, Status: statuslog.StatusValid, Effective: statuslog.FirstEffective, SourceCode: fromFile,
 	}
+}
+
+// IsPin reports whether e is the result of Pin, and so says nothing about the licence.
+func IsPin(e *statuslog.Entry) bool {
+	return e.Effective == statuslog.FirstEffective && e.SourceCode == fromFile
 }
 
 // Binds reports whether the files of a licence with a status must stay linked to it. A link to another licence would lift the status.
