@@ -248,7 +248,7 @@ func checkSilent(t *testing.T, ctx context.Context, n *nodetest.Node, code trust
 	if err != nil {
 		t.Fatal(err)
 	}
-	for anchor, want := range map[string]verdict.Code{namedAnchor: verdict.IssuerImpersonated, silentAnchor: verdict.IssuerImpersonated} {
+	for anchor, want := range map[string]verdict.Code{namedAnchor: verdict.IssuerInDoubt, silentAnchor: verdict.IssuerInDoubt} {
 		c := qrcode.Claims{Province: code, Anchor: fmt.Sprintf("%s-%03d", anchor, i), Type: genuineType, Authority: subject, Issued: now}
 		_, _ = rand.Read(c.Handle[:])
 		text, err := qrcode.Encode(c, key, [][]byte{der})
@@ -259,7 +259,7 @@ func checkSilent(t *testing.T, ctx context.Context, n *nodetest.Node, code trust
 		if err != nil {
 			t.Fatal(err)
 		}
-		if v.Result != verdict.Invalid || !v.Has(want) {
+		if v.Result != verdict.Indeterminate || !v.Has(want) {
 			t.Errorf("Verify() of a code under anchor %s of %s = %s, want invalid %s", c.Anchor, code, explain(v), want)
 		}
 	}

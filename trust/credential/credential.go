@@ -87,8 +87,9 @@ type Credential struct {
 type Original struct {
 	Signer   *certs.Certificate
 	Issued   trust.Time
+	Stamped  trust.Time    // the time in its time stamp, which nobody has verified; 0 if it has none
 	Issuance trust.Subject // see statuslog.IssuanceSubject
-	Seals    []Seal        // that of the signature, if it had one, with Subject, Time, and Maker or MakerUnnamed
+	Seals    []Seal        // that of the signature, if it had one, with Subject, Time, Maker and Made
 }
 
 // IsCopy reports whether c is an annotated copy (加注件).

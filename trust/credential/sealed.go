@@ -63,9 +63,8 @@ type Seal struct {
 	ID, Name string             // the esID and the seal's name
 	Signers  [][]byte           // the DER certificates that may use it; nil if it lists digests
 	Maker    *certs.Certificate // nil if unreadable
+	Made     trust.Time         // as Maker states it
 	Time     trust.Time         // of the sealing, as its signer states it; 0 if absent
-
-	MakerUnnamed bool // the format has no room for Maker, so it may be any of the province's seal makers
 
 	Additional *AdditionalSeal // nil for the seal of the issuer's signature
 }
@@ -77,21 +76,37 @@ type AdditionalSeal struct {
 	Stamped func(func() SealTrust) trust.Time
 }
 
-// SealAnchors looks up trust anchors for a certificate. It returns at least those that are c or have the name of its issuer. given is false
-// only if there are no anchors at all.
-type SealAnchors func(c *certs.Certificate) (anchors []*certs.Certificate, given bool)
+// ZoneError is the error of a China time that is labelled as UTC, in seconds. Real seal systems write such times.
+const ZoneError trust.Time = 8 * 3600
 
-// Among returns SealAnchors for a fixed set of certificates.
-func Among(anchors ...*certs.Certificate) SealAnchors {
-	return func(*certs.Certificate) ([]*certs.Certificate, bool) { return anchors, len(anchors) > 0 }
+// WithinZoneError reports whether at would lie in a period if it, or an end of the period, were wrong by ZoneError.
+func WithinZoneError(at, from, until trust.Time) bool {
+	return from-ZoneError <= at && at <= until+ZoneError
 }
 
-// For calls a, which may be nil.
-func (a SealAnchors) For(c *certs.Certificate) (anchors []*certs.Certificate, given bool) {
-	if a == nil {
-		return nil, false
-	}
-	return a(c)
+// A KeyUse is a signature in a document beside the issuer's.
+type KeyUse struct {
+	Part        Part // MadeSeal or SignedToo
+	Certificate *certs.Certificate
+	At          trust.Time // of making the seal or of signing
+	Stamped     trust.Time // of a trusted time stamp on the document's signature; 0 if it has none
+}
+
+// A Standing says whether the key of a KeyUse could sign. Package verdict decides it.
+type Standing int
+
+// The standings, from best to worst.
+const (
+	Good      Standing = iota
+	Unusual            // the certificate had expired or is for another use, but the list names that very certificate
+	Undecided          // no anchor covers it, or its status is unknown
+	Lapsed             // the certificate was not in force, or is for another use
+	Barred             // the certificate or a CA above it was revoked, the key stolen, or the anchor withdrawn
+)
+
+// OfMaker returns the finding for a seal's maker with this standing, or "".
+func (s Standing) OfMaker() SealCode {
+	return [...]SealCode{Unusual: SealMakerUnusual, Undecided: SealUndecided, Lapsed: SealMakerLapse, Barred: SealMakerRevoked}[s]
 }
 
 // SealTrust is the trusted input for checking a sealed document.
@@ -99,20 +114,15 @@ type SealTrust struct {
 	Now  trust.Time
 	Skew trust.Time // how many seconds a signing time may be ahead of Now
 
-	Issuers, Makers SealAnchors // nil: there are none
-
-	// MayMake reports whether a listed authority covers a seal maker's certificate. A chain to a listed CA is not enough, because such CAs
-	// also certify companies. MaySign does the same for the document's other signers.
-	MayMake, MaySign func(*certs.Certificate) bool
+	// Standing judges the key of a seal's maker or of a further signer, and gives a detail. If it is nil, every key is Undecided.
+	Standing func(KeyUse) (_ Standing, detail string)
 
 	Checks *certs.SignatureCache // optional
 	RSA    bool                  // the national list grants the province certs.RS256
 
-	// TimeStamper returns a time-stamping authority that satisfies named and was trusted at the given time, or nil.
+	// TimeStamper returns a time-stamping authority that satisfies named and could sign at the given time, or nil. If it is nil, no
+	// time stamp is trusted.
 	TimeStamper func(at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate
-
-	// Revoked returns when a certificate was revoked, or 0 if it was not. An error means that the status is unknown.
-	Revoked func(*certs.Certificate) (trust.Time, error)
 }
 
 // A SealCode identifies a finding of CheckSeals.
@@ -123,8 +133,9 @@ const (
 	SealInvalid           SealCode = "seal-invalid"            // fails: the maker's signature on the seal
 	SealMakerLapse        SealCode = "seal-maker-lapse"        // undecided: the maker's certificate was not in force, or is for another use
 	SealMakerUnusual      SealCode = "seal-maker-unusual"      // passes with a note: the same, but the list names that very certificate
-	SealMakerRevoked      SealCode = "seal-maker-revoked"      // fails: the maker's certificate, or a CA above it, was revoked when it made the seal
+	SealMakerRevoked      SealCode = "seal-maker-revoked"      // fails: the maker is Barred
 	SealNotInForce        SealCode = "seal-not-in-force"       // fails: the seal was not in force at the signing time
+	TimeZoneUnclear       SealCode = "time-zone-unclear"       // undecided: the same, by at most ZoneError
 	SealEndedLater        SealCode = "seal-ended-later"        // passes with a note
 	SealOfOthers          SealCode = "seal-of-others"          // fails: the seal does not list the signer
 	SealFileDiffers       SealCode = "seal-file-differs"       // fails
@@ -137,7 +148,7 @@ const (
 	TimeStampIgnored      SealCode = "time-stamp-ignored"      // passes with a note: the time stamp is malformed or untrusted
 	TimeStampInvalid      SealCode = "time-stamp-invalid"      // fails: wrong imprint or invalid signature
 	OtherSignatureBad     SealCode = "other-signature-bad"     // fails: another signature of the document
-	OtherSignatureRevoked SealCode = "other-signature-revoked" // fails: a revoked certificate is its only fault
+	OtherSignatureRevoked SealCode = "other-signature-revoked" // fails: a Barred key is its only fault
 	OtherSignatureOpen    SealCode = "other-signature-open"    // undecided: another signature of the document
 )
 

@@ -15,6 +15,7 @@ type index struct {
 	of     *list.Held
 	checks certs.SignatureCache // signatures verified under this list
 	series sync.Map             // *Partition without anchors, by partitionID
+	keys   sync.Map             // ListedKey, by the KeyID of a certificate
 
 	cas        func() map[certs.Name]namesakes
 	partitions func() partitions

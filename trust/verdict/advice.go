@@ -208,6 +208,10 @@ var (
 		"重要事项请向发证机关核实证照现状。",
 		"For important matters, ask the issuing authority whether it is still valid.",
 	}
+	crlByOtherMeans = Advice{
+		"重要事项请向发证机关核实其证书未被吊销。",
+		"For important matters, ask the issuing authority whether its certificate has been revoked.",
+	}
 	freshIfItMatters = Advice{
 		"重要事项请在数据更新后再次核验。",
 		"For important matters, check again when the data is fresh.",

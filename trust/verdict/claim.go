@@ -10,7 +10,6 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
-	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
@@ -33,9 +32,9 @@ type claim struct {
 	leaf         *certs.Certificate   // the carried certificate; nil if absent or unreadable
 	unreadable   error                // from parsing the carried certificates
 	signed       error                // from verifying the signature under leaf; nil without one
-	path         []*certs.Certificate // from leaf to below a national root, or leaf alone
+	path         []*certs.Certificate // from leaf to a national root, or leaf alone
 	rooted       bool                 // path leads to a national root
-	miscertified bool                 // path names a known CA, which did not or may not certify it
+	miscertified bool                 // path names a root or a listed CA, which did not or may not certify it
 
 	code    string           // the credit code in leaf, or ""
 	codes   []string         // the authorities that the credential, its identifier and leaf name
@@ -121,11 +120,19 @@ func (j *judgement) findRoot(c *claim, carried []*certs.Certificate) {
 	pool := certs.NewPool(j.view.National.Roots, between[1:])
 	path, _ := pool.Path(c.leaf, certs.PathOptions{}, j.in.Budget)
 	if c.rooted = len(path) > 1 || len(path) == 1 && !c.leaf.CA; c.rooted { // the latter is a single signer
-		c.path = path[:max(1, len(path)-1)]
+		c.path = path
 		return
 	}
 	c.path = carried[:1]
-	c.miscertified = pool.Top(c.leaf) == nil
+	// Anybody can carry a CA, so only a root or a listed one is known. A signature whose algorithm is not checked shows nothing.
+	known := slices.Concat(j.view.National.Roots, between[len(carried):])
+	namesKnown := func(below *certs.Certificate) bool {
+		return slices.ContainsFunc(known, func(ca *certs.Certificate) bool { return ca.Subject() == below.Issuer() })
+	}
+	unchecked := func(below *certs.Certificate) bool {
+		return below.SignatureError() == certs.ErrAlgorithm && below.Issuer() != below.Subject()
+	}
+	c.miscertified = pool.Top(c.leaf) == nil && slices.ContainsFunc(carried, namesKnown) && !slices.ContainsFunc(carried, unchecked)
 }
 
 // creditCode returns the unified social credit code of a certificate's owner, or "".
@@ -145,11 +152,6 @@ func (c *claim) belongsTo(a *list.Anchored) bool {
 		return true
 	}
 	return !a.Certificate.CA && (a.Certificate.Subject() == c.leaf.Subject() || c.code != "" && c.code == creditCode(a.Certificate))
-}
-
-// among reports whether the subjects of an anchor name the carried certificate.
-func (c *claim) among(subjects []string) bool {
-	return len(subjects) > 0 && (slices.Contains(subjects, c.leaf.OrganizationCode()) || slices.Contains(subjects, c.leaf.SubjectDigest().String()))
 }
 
 // authoritiesIn returns the claimed authorities that a province lists.
@@ -182,24 +184,4 @@ func printable(s string) string {
 		return r
 	}, s))
 	return string(runes[:min(len(runes), 64)])
-}
-
-// usurped reports whether the credential is that of an authority about which none of the signers' provinces may speak. Any province can
-// list a public certificate, and must not thereby make another's papers invalid.
-func (j *judgement) usurped(signers []signer) bool {
-	return j.cred.Province == "" && !slices.ContainsFunc(signers, func(s signer) bool { return j.speaksAbout(s.province, s.owner()) })
-}
-
-// speaksAbout reports whether p is a home of the credential's authority or of the owner of its certificate, or no code shows a home.
-func (j *judgement) speaksAbout(p *registry.Province, owner string) bool {
-	elsewhere := false
-	for _, code := range []string{j.cred.Authority, owner} {
-		homes := j.view.Homes(code)
-		if slices.Contains(homes, p.Code) || code != "" && p.Entry.Granted(code) {
-			return true
-		}
-		_, placed := identifier.Home(code)
-		elsewhere = elsewhere || placed || len(homes) > 0
-	}
-	return !elsewhere
 }

@@ -15,9 +15,7 @@ func (j *judgement) judgeDates(v *Verdict) {
 		return
 	}
 	v.pass(StepDates)
-	if j.validAt+j.skew < j.cred.Issued {
-		v.once(NotYetValid, fmt.Sprintf("from %s, requested time %s", j.cred.Issued, j.validAt))
-	}
+	j.judgeIssueTime(v)
 	switch c := j.cred; {
 	case v.Has(Expired): // the findings below say that the licence has not
 	case c.Presentation && !c.Expires.IsZero() && j.validAt > c.Expires:

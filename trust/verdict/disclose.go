@@ -23,7 +23,7 @@ var besideContent = []Code{
 // signature verifies, but the content may be a forgery.
 var signerInDoubt = []Code{
 	CertificateMayNotSign, RoleNotGranted, AuthorityMismatch, IssuerRuledOut, AnchorWithdrawn, KeyCompromised, KeyCompromisedUnproven,
-	CertificateRevoked, CertificateRevokedUnproven, SealLost, SealLostUnproven,
+	KeyInDoubt, CertificateRevoked, CertificateRevokedUnproven, SealLost, SealLostUnproven,
 }
 
 // intact reports whether a listed issuer's signature verified over all that the credential shows. The licence's dates and status do not

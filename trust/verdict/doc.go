@@ -11,6 +11,8 @@
 // note). Request.ValidAt decides steps 7 and 8. Input.Now alone decides the age of the evidence. Validity periods are inclusive:
 // a time equal to exp passes, and one second later fails. iat and nbf may be ahead by the policy's skew.
 //
+// couldsign.go alone decides whether a key could sign at a time, whoever used it.
+//
 // The package reads no clock and does I/O only through the given registry.StatusReader. It never panics on a credential. A verdict
 // contains personal data only as disclose.go allows: on request, or as the issuing province has chosen.
 // reasons.go defines all reason codes and is the source of docs/reference/verdicts.md.

@@ -21,5 +21,7 @@ func (j *judgement) judgeFormat(v *Verdict, s *signer) {
 	}
 	if j.cred.Sealed != nil {
 		j.judgeSeals(v, s)
+	} else {
+		j.judgeNamedMakers(v, s)
 	}
 }

@@ -1,89 +1,41 @@
 package verdict
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
-	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// judgeChain is step 3: every certificate of the path was in force at the time of issue, and the signer's may sign credentials. The
-// path's signatures were verified when the anchor was evaluated or, for carried certificates, by signerSearch.
-func (j *judgement) judgeChain(v *Verdict, s *signer) {
+// judgeSigner runs steps 3 to 5 for the issuer's signature, and the part of step 8 about its certificates and seals.
+//
+// If a time stamp proves a later time than the stated one, both need a grant. A stamp is only an upper bound, and must not validate a
+// credential that was issued before the grant or during a suspension.
+func (j *judgement) judgeSigner(v *Verdict, s *signer) {
 	v.pass(StepChain)
+	v.pass(StepStanding)
 	if j.issueAssumed {
 		v.report(IssueTimeAbsent, "")
 	}
-	err := s.path[0].CanSign(certs.SignDocuments)
-	if err == nil {
-		err = certs.CheckPath(s.path, certs.PathOptions{Use: certs.SignDocuments})
+	use := keyUse{
+		signing: j.issuersSigning(s), role: list.RoleIssuer, entry: &s.anchor.Anchor, path: s.path, carried: s.carried,
+		authorities: []string{s.anchor.Authority}, granted: j.issued,
 	}
-	usage := errors.Is(err, certs.ErrKeyUsage) || errors.Is(err, certs.ErrExtendedUsage)
-	switch {
-	case err == nil:
-	case usage && s.carried == 0 && s.anchor.SingleSigner():
-		// The lists name this very certificate as an issuer's. Real authorities seal with a web server's.
-		v.report(CertificateUsageUnusual, err.Error())
-	default:
-		v.report(CertificateMayNotSign, err.Error())
+	if j.proved && j.cred.Issued < j.issued {
+		use.stated = j.cred.Issued
 	}
-	if bad, ok := certs.AllInForce(s.path, j.issued); !ok {
-		v.report(CertificateNotInForce, fmt.Sprintf("certificate %d of the path runs from %s to %s, issue %s",
-			slices.Index(s.path, bad)+1, bad.NotBefore, bad.NotAfter, j.issued))
+	j.couldSign(v, &use)
+	j.judgeProvinceStanding(v, s.province.Entry, j.issued)
+	if then, _, _ := s.province.Entry.StatusAt(use.stated); then == national.Suspended || then == national.Withdrawn {
+		j.judgeProvinceStanding(v, s.province.Entry, use.stated)
 	}
-}
-
-// judgeStanding is step 4: the status of the anchor and its province at the time of issue, and any key compromise.
-func (j *judgement) judgeStanding(v *Verdict, s *signer, status *statusFacts) {
-	v.pass(StepStanding)
-	j.judgeAnchorStanding(v, s.anchor)
-	j.judgeProvinceStanding(v, s.province.Entry)
-	j.judgeOwnTime(v, s)
-	if !s.anchor.CompromisedSince.IsZero() {
-		j.judgeCompromise(v, s.anchor, status)
-	}
-}
-
-// judgeOwnTime also checks the stated time of issue if a time stamp proves a later one. A stamp is only an upper bound, and must not
-// validate a credential issued before the grant or during a suspension.
-func (j *judgement) judgeOwnTime(v *Verdict, s *signer) {
-	if !j.proved || j.cred.Issued.IsZero() || j.cred.Issued >= j.issued {
-		return
-	}
-	own := *j
-	own.issued = j.cred.Issued
-	if then, _, _ := s.anchor.StatusAt(own.issued); then != list.Granted {
-		own.judgeAnchorStanding(v, s.anchor)
-	}
-	if then, _, _ := s.province.Entry.StatusAt(own.issued); then == national.Suspended || then == national.Withdrawn {
-		own.judgeProvinceStanding(v, s.province.Entry)
-	}
-}
-
-func (j *judgement) judgeAnchorStanding(v *Verdict, a *list.Anchored) {
-	then, since, _ := a.StatusAt(j.issued)
-	switch then {
-	case list.Granted:
-		switch now, since, _ := a.StatusAt(j.in.Now); now {
-		case list.Withdrawn:
-			v.report(AnchorWithdrawnLater, sinceText(since, j.issued))
-		case list.Suspended:
-			v.report(AnchorSuspendedLater, sinceText(since, j.issued))
-		}
-	case list.Suspended:
-		v.report(AnchorSuspended, sinceText(since, j.issued))
-		// A later withdrawal does not change this finding.
-	case list.Withdrawn:
-		v.report(AnchorWithdrawn, sinceText(since, j.issued))
-	default:
-		v.report(AnchorNotYetGranted, fmt.Sprintf("issue %s", j.issued))
-	}
+	j.judgeGrant(v, s)
+	j.judgeSealStatuses(v, s, use.signing)
 }
 
 // judgeProvinceStanding applies the suspension or withdrawal of a province to all its anchors. For a credential issued before the
@@ -91,13 +43,13 @@ func (j *judgement) judgeAnchorStanding(v *Verdict, a *list.Anchored) {
 //
 // No stated time of issue makes a credential valid while its province is not admitted. A thief of its keys can state any time, and its
 // revocations no longer reach other provinces.
-func (j *judgement) judgeProvinceStanding(v *Verdict, p *national.Province) {
-	then, since, _ := p.StatusAt(j.issued)
+func (j *judgement) judgeProvinceStanding(v *Verdict, p *national.Province, at trust.Time) {
+	then, since, _ := p.StatusAt(at)
 	switch then {
 	case national.Suspended:
-		v.report(ProvinceSuspended, sinceText(since, j.issued))
+		v.report(ProvinceSuspended, sinceText(since, at))
 	case national.Withdrawn:
-		v.report(ProvinceWithdrawn, sinceText(since, j.issued))
+		v.report(ProvinceWithdrawn, sinceText(since, at))
 	default:
 		now, since, _ := p.StatusAt(j.in.Now)
 		if p.Status != national.Admitted { // nodes disconnect the province at once, even if this clock is behind
@@ -105,46 +57,11 @@ func (j *judgement) judgeProvinceStanding(v *Verdict, p *national.Province) {
 		}
 		switch now {
 		case national.Withdrawn:
-			v.report(ProvinceWithdrawnLater, sinceText(since, j.issued))
+			v.report(ProvinceWithdrawnLater, sinceText(since, at))
 		case national.Suspended:
-			v.report(ProvinceSuspendedLater, sinceText(since, j.issued))
+			v.report(ProvinceSuspendedLater, sinceText(since, at))
 		}
 	}
-}
-
-// judgeCompromise judges a signature by a compromised key. A thief can forge the time of issue but not the status log. Only a time
-// stamp, or an issuance at or before the last trusted position, proves that the credential predates the theft.
-func (j *judgement) judgeCompromise(v *Verdict, a *list.Anchored, status *statusFacts) {
-	detail := sinceText(a.CompromisedSince, j.issued)
-	if j.issued >= a.CompromisedSince {
-		v.report(KeyCompromised, detail)
-		return
-	}
-	if j.proved {
-		v.report(KeyCompromisedStamped, detail)
-		return
-	}
-	if last := a.LastTrustedIndex; last != nil && j.registered(a, status, func(e statuslog.Entry) bool { return e.Ref.Position <= *last }) {
-		v.report(KeyCompromisedLater, detail)
-		return
-	}
-	v.report(KeyCompromisedUnproven, detail)
-}
-
-// registered reports whether the anchor's authority has logged the issuance of the signed content in an entry that satisfies early.
-// Events about a handle or an identifier prove nothing, because a thief can sign other content under them. Nor does an unreadable log.
-func (j *judgement) registered(a *list.Anchored, f *statusFacts, early func(statuslog.Entry) bool) bool {
-	if f.incomplete != nil {
-		return false
-	}
-	subject := statuslog.IssuanceSubject(j.cred.Message, j.cred.Signature)
-	if j.ofOriginal {
-		subject = j.cred.Original.Issuance
-	}
-	entries, err := f.log.Events(a.Authority, statuslog.KindIssuance, subject)
-	return err == nil && slices.ContainsFunc(entries, func(e statuslog.Entry) bool {
-		return e.Status == statuslog.StatusValid && early(e) // the entry of a statuslog.Overflow has made-up dates
-	})
 }
 
 func sinceText(since, issued trust.Time) string {
@@ -172,19 +89,45 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 		v.reportIn(StepGrant, AlgorithmNotAccepted, "algorithm "+quote(j.cred.Algorithm))
 	}
 	if j.cred.Authority != "" && j.cred.Authority != a.Authority {
-		j.judgeAuthority(v, s)
+		code := AuthorityNonStandard
+		if j.namesOtherAuthority(*s) {
+			code = AuthorityMismatch
+		}
+		v.report(code, fmt.Sprintf("credential %s, issuer %s", quote(j.cred.Authority), a.Authority))
 	} else if j.cred.Handle != nil && j.cred.Identifier != "" && s.province.NamesOtherAuthority(j.cred.Identifier, a.Authority) {
 		v.report(AuthorityMismatch, "its identifier names another authority") // whose revocations would miss it
 	}
 }
 
-// judgeAuthority judges an authority code that differs from the anchor's. It fails if the code is well-formed or belongs to another
-// authority in the list. Otherwise it is a typo or an old form, which real credentials have, and is only noted.
-func (j *judgement) judgeAuthority(v *Verdict, s *signer) {
-	detail := fmt.Sprintf("credential %s, issuer %s", quote(j.cred.Authority), s.anchor.Authority)
-	if _, err := identifier.ParseUSCC(j.cred.Authority); err == nil || s.province.HasAuthority(j.cred.Authority) {
-		v.report(AuthorityMismatch, detail)
+// namesOtherAuthority reports whether the credential's authority differs from the anchor's, and is well-formed or in the list. Any other
+// code is a typo or an old form, which real credentials have.
+func (j *judgement) namesOtherAuthority(s signer) bool {
+	if j.cred.Authority == "" || j.cred.Authority == s.anchor.Authority {
+		return false
+	}
+	_, err := identifier.ParseUSCC(j.cred.Authority)
+	return err == nil || s.province.HasAuthority(j.cred.Authority)
+}
+
+// listedForOthers reports whether s says nothing about the credential, because it belongs to another authority. A platform's certificate
+// signs for many authorities, and the list may lack one. Only a credential that names the anchor contradicts itself.
+func (j *judgement) listedForOthers(s signer) bool {
+	return j.cred.Anchor == "" && j.namesOtherAuthority(s)
+}
+
+// judgeIssueTime is the part of step 7 that requires the signature to exist at the requested time.
+func (j *judgement) judgeIssueTime(v *Verdict) {
+	ahead := j.cred.Issued - (j.validAt + j.skew)
+	if ahead <= 0 {
 		return
 	}
-	v.report(AuthorityNonStandard, detail)
+	code := NotYetValid
+	if j.hasZonedTimes() && ahead <= credential.ZoneError {
+		code = TimeZoneUnclear
+	}
+	v.once(code, fmt.Sprintf("from %s, requested time %s", j.cred.Issued, j.validAt))
 }
+
+// hasZonedTimes reports whether the times of signing come from a sealed document, whose software may mislabel the time zone. A code has
+// Unix times.
+func (j *judgement) hasZonedTimes() bool { return j.cred.Sealed != nil || j.ofOriginal }

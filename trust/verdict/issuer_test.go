@@ -155,13 +155,13 @@ var severalIssuersRows = []row{
 	{"no province, its own one withdraws the authority", func(w *world) { twin(w).Authority = police; withdraw(w.police(), issued); w.c.Province = "" },
 		verdict.Invalid, codes{verdict.AnchorWithdrawn}},
 	{"one list, two authorities agree", func(w *world) { double(w, "twice", cityHall); w.c.Anchor, w.c.Authority = "", "" }, verdict.Valid, codes{verdict.SeveralIssuers}},
-	{"no province, another one lists the certificate as withdrawn", func(w *world) { withdraw(twin(w), issued); w.c.Province, w.c.Authority = "", "" }, verdict.Valid, nil},
-	{"no province, another one lists the certificate as suspended", func(w *world) { suspend(twin(w), issued); w.c.Province, w.c.Authority = "", "" }, verdict.Valid, nil},
+	{"no province, another one lists the certificate as withdrawn", func(w *world) { withdraw(twin(w), issued); w.c.Province, w.c.Authority = "", "" }, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
+	{"no province, another one lists the certificate as suspended", func(w *world) { suspend(twin(w), issued); w.c.Province, w.c.Authority = "", "" }, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
 	{"no province, another one ended before", func(w *world) {
 		twin(w)
 		preferGoodStanding(w.province(zhejiang), national.Withdrawn, issued)
 		w.c.Province, w.c.Authority = "", ""
-	}, verdict.Valid, nil},
+	}, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
 	{"no province, both withdrew it", func(w *world) {
 		withdraw(twin(w), issued)
 		withdraw(w.police(), issued)
@@ -265,14 +265,14 @@ var chainRows = []row{
 		w.c.Anchor = ""
 	},
 		verdict.Indeterminate, codes{verdict.TooManyCandidates}},
-	{"subject not listed", func(w *world) { w.carry(keys().unlisted) }, verdict.Invalid, codes{verdict.IssuerImpersonated}},
+	{"subject not listed", func(w *world) { w.carry(keys().unlisted) }, verdict.Indeterminate, inDoubt},
 	{"subject not listed, list stale", func(w *world) { stale(w); w.carry(keys().unlisted) }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead}},
 	{"no subject listed: the CA speaks for nobody", func(w *world) { w.anchor(shanghai, "ca").Subjects = []string{}; w.carry(keys().leaf) },
 		verdict.Indeterminate, codes{verdict.IssuerNotEnrolled}},
-	{"under another CA of the same subject", func(w *world) { w.carry(keys().foreignLeaf) }, verdict.Invalid, codes{verdict.IssuerImpersonated}},
-	{"under another CA, which is carried too", func(w *world) { w.carry(keys().foreignLeaf, keys().foreignCA.Raw) }, verdict.Invalid, codes{verdict.IssuerImpersonated}},
+	{"under another CA of the same subject", func(w *world) { w.carry(keys().foreignLeaf) }, verdict.Indeterminate, inDoubt},
+	{"under another CA, which is carried too", func(w *world) { w.carry(keys().foreignLeaf, keys().foreignCA.Raw) }, verdict.Indeterminate, inDoubt},
 	{"under another CA, list stale", func(w *world) { stale(w); w.carry(keys().foreignLeaf) }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead}},
-	{"carried CA missing", func(w *world) { w.carry(keys().deepLeaf) }, verdict.Invalid, codes{verdict.IssuerImpersonated}},
+	{"carried CA missing", func(w *world) { w.carry(keys().deepLeaf) }, verdict.Indeterminate, inDoubt},
 	{"the CA signs itself", func(w *world) {
 		c := claims()
 		c.Anchor = "ca"

@@ -1,9 +1,7 @@
 package verdict
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
@@ -78,24 +76,24 @@ func judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 	}
 	search := signerSearch{view: v, cred: c, budget: in.Budget, verified: in.Signature}
 	signers, why, detail := search.run()
+	if len(signers) > 0 && !slices.ContainsFunc(signers, func(s signer) bool { return !j.listedForOthers(s) }) {
+		why, detail = IssuerNotEnrolled, "its signer is listed only for other authorities"
+	}
 	var found *Verdict
 	switch {
 	case why == IssuerNotEnrolled:
 		return j.unlisted(detail)
 	case len(signers) == 0:
 		return j.withoutSigner(why, detail)
-	case len(signers) == 1:
+	case len(search.all) == 1:
 		found = j.assess(&signers[0])
 	default:
-		found = j.amongSigners(signers)
+		found = j.amongSigners(signers, search.all)
 	}
 	for _, s := range signers {
 		if !s.province.Counts() { // an anchor that speaks against the credential may have been unreadable
 			return j.withoutSigner(TrustListUnavailable, "province "+string(s.province.Code))
 		}
-	}
-	if found.Result == Invalid && j.usurped(signers) {
-		return j.unlisted("its signer is listed only outside the home of its authority")
 	}
 	return found
 }
@@ -147,15 +145,9 @@ func (j *judgement) assess(s *signer) *Verdict {
 
 	v.pass(StepStructure)
 	v.pass(StepSignature)
-	j.judgeChain(v, s)
-	status := j.readStatus(s)
-	j.judgeStanding(v, s, status)
-	j.judgeGrant(v, s)
+	j.judgeSigner(v, s)
 	j.judgeFormat(v, s)
 	v.nameByFace(j.view.National, j.cred.Face)
-	if status.incomplete == nil {
-		j.judgeSigningMeans(v, s, status)
-	}
 	if !a.HasRole(list.RoleCopyMaker) { // otherwise the original's anchor decides
 		j.inForce(v, s.province, licenceOf(j.cred, &a.Anchor))
 	}
@@ -163,70 +155,6 @@ func (j *judgement) assess(s *signer) *Verdict {
 	j.judgeDates(v)
 	j.judgeFreshness(v, a.Province)
 	return v.conclude()
-}
-
-// amongSigners returns the verdict if the signature verifies under several anchors. One certificate may appear in entries with
-// different grants, so anchors that may issue this credential take precedence. If the remaining results differ, the issuer is
-// undecided.
-func (j *judgement) amongSigners(signers []signer) *Verdict {
-	if granted := j.granting(signers); len(granted) > 0 {
-		signers = granted
-	}
-	verdicts := make([]*Verdict, len(signers))
-	for i := range signers {
-		verdicts[i] = j.assess(&signers[i])
-	}
-	verdicts = preferGoodStanding(withoutRenewed(signers, verdicts))
-	first := verdicts[0]
-	agree, oneIssuer := true, true
-	var summary strings.Builder
-	for i, v := range verdicts {
-		agree = agree && v.Result == first.Result
-		oneIssuer = oneIssuer && v.Issuer.Province == first.Issuer.Province && v.Issuer.Authority == first.Issuer.Authority
-		if i > 0 {
-			summary.WriteString("; ")
-		}
-		fmt.Fprintf(&summary, "%s/%s: %s", v.Issuer.Province, v.Issuer.Anchor, v.Result)
-	}
-	switch {
-	case !agree:
-		v := newVerdict(j.in)
-		v.Credential = describe(j.cred)
-		v.Evidence.NationalList = first.Evidence.NationalList
-		v.pass(StepStructure)
-		v.report(IssuersDisagree, summary.String())
-		return v.conclude()
-	case !oneIssuer:
-		first.report(SeveralIssuers, summary.String())
-		return first.conclude()
-	}
-	return first
-}
-
-// preferGoodStanding keeps only the provinces in which the issuer passed step 4, if there are any. Any province can list a public
-// certificate as withdrawn, and that must not override a province that grants it.
-func preferGoodStanding(verdicts []*Verdict) []*Verdict {
-	passed := map[trust.Province]bool{}
-	for _, v := range verdicts {
-		if v.Outcome(StepStanding) == Passed {
-			passed[v.Issuer.Province] = true
-		}
-	}
-	if len(passed) == 0 {
-		return verdicts
-	}
-	return slices.DeleteFunc(verdicts, func(v *Verdict) bool { return !passed[v.Issuer.Province] })
-}
-
-func (j *judgement) granting(signers []signer) []signer {
-	var granted []signer
-	for _, s := range signers {
-		if j.fitsRole(s.anchor) && j.typeGranted(s.anchor) && s.anchor.AllowsFormat(j.neededFormat()) &&
-			(j.cred.Authority == "" || j.cred.Authority == s.anchor.Authority) {
-			granted = append(granted, s)
-		}
-	}
-	return granted
 }
 
 // listedProvince returns the data of a province of the national list, or nil.

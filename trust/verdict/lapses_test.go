@@ -33,9 +33,9 @@ var lapseRows = []row{
 	{"maker under a CA, expired", madeBy(false, expiredEarly), verdict.Indeterminate, codes{verdict.SealMakerLapse, verdict.CoverageNone}},
 	{"maker under a CA, other usage", madeBy(false, forStamps), verdict.Indeterminate, codes{verdict.SealMakerLapse, verdict.CoverageNone}},
 	{"maker withdrawn", func(w *world) { w.sealed(func(*sealing) {}); withdraw(w.anchor(shanghai, "second"), issued-day) },
-		verdict.Invalid, codes{verdict.AnchorWithdrawn, verdict.SealUndecided, verdict.CoverageNone}},
-	{"maker compromised", func(w *world) { w.sealed(func(*sealing) {}); stolen(w.anchor(shanghai, "second")) },
-		verdict.Invalid, codes{verdict.KeyCompromised, verdict.SealUndecided, verdict.CoverageNone}},
+		verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.CoverageNone}},
+	{"maker compromised between the seal and the sealing", func(w *world) { w.sealed(func(*sealing) {}); stolen(w.anchor(shanghai, "second")) },
+		verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
 	{"listed time stamper without the usage", func(w *world) {
 		stampedAt(issued+3600, func(s *ofdtest.Stamp) { s.By.Certificate = holderOf(keys().harbour) })(w)
 		w.anchor(shanghai, "stamper").Certificate = keys().harbour

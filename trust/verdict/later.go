@@ -78,11 +78,7 @@ func listing(view *registry.View, c *credential.Credential, in Input) []signer {
 
 // shareAuthority reports whether one province lists signers of both a and b for one authority.
 func shareAuthority(a, b []signer) bool {
-	return slices.ContainsFunc(a, func(x signer) bool {
-		return slices.ContainsFunc(b, func(y signer) bool {
-			return x.anchor.Province == y.anchor.Province && x.anchor.Authority == y.anchor.Authority
-		})
-	})
+	return slices.ContainsFunc(a, func(x signer) bool { return slices.ContainsFunc(b, x.sameAuthority) })
 }
 
 // findingsBeyond returns the findings of v that did not pass, and whose codes other lacks.

@@ -85,7 +85,7 @@ func TestCaches(t *testing.T) {
 			w.say(shanghai, cityHall, 0, e)
 		}, true, verdict.SealMakerRevoked},
 		{"the trust list lists the signer no more", func(w *world) { w.anchor(shanghai, "ca").Subjects = []string{stranger} }, false, verdict.IssuerNotEnrolled},
-		{"the trust list drops the CA", func(w *world) { drop(w, "ca") }, false, verdict.IssuerImpersonated},
+		{"the trust list drops the CA", func(w *world) { drop(w, "ca") }, false, verdict.IssuerInDoubt},
 		{"the trust list drops the maker", func(w *world) {
 			drop(w, "second")
 			maker := anchor("z-maker", cityHall, keys().police)

@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
@@ -32,8 +33,9 @@ func (j *judgement) neededFormat() string {
 	return j.cred.Format
 }
 
-// judgeOriginal repeats steps 3 to 5 and the status of certificates and seal for the signature that a copy replaces. Otherwise a new seal would
-// validate a document that was sealed during a suspension or with a stolen key. It can only worsen v.
+// judgeOriginal judges the signature that a copy replaces: its signer, its seal and the seal's maker. Otherwise a new seal would validate
+// a document that was sealed during a suspension or with a stolen key. It can only worsen v. The copy's maker cannot tell whether the
+// original's time stamp is trusted, so that time must pass too, and proves nothing.
 //
 // If the sealer is a copy maker, the original must be of the same authority, and its anchor decides step 8.
 func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
@@ -44,37 +46,37 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 	cred, own, keyID := *j.cred, *j, o.Signer.KeyID()
 	cred.Province, cred.Issued, cred.Seals = sealer.anchor.Province, o.Issued, o.Seals
 	cred.Signer, cred.Chain, cred.KID = o.Signer, [][]byte{o.Signer.Raw}, keyID[:]
-	own.cred, own.issued, own.proved, own.ofOriginal = &cred, o.Issued, false, true
+	own.cred, own.proved, own.ofOriginal = &cred, false, true
 
-	found := newVerdict(j.in)
 	search := signerSearch{view: j.view, cred: &cred, budget: j.in.Budget, attested: true}
 	signers, why, detail := search.run()
 	copyMaker := sealer.anchor.HasRole(list.RoleCopyMaker)
 	if copyMaker && len(signers) > 0 {
-		signers = slices.DeleteFunc(signers, func(s signer) bool { return s.anchor.Authority != sealer.anchor.Authority })
+		signers = slices.DeleteFunc(signers, func(s signer) bool { return !s.sameAuthority(*sealer) })
 		why, detail = AuthorityMismatch, "its issuer is not the copy maker's authority"
 	}
 	if len(signers) == 0 {
-		found.report(why, detail)
-	} else if granted := own.granting(signers); len(granted) > 0 {
-		signers = granted
+		v.once(why, "the original's signature: "+detail)
+		return
 	}
-	for i := range signers {
-		s := signers[i].at(j.view.National, o.Issued)
-		status := own.readStatus(s)
-		own.judgeChain(found, s)
-		own.judgeStanding(found, s, status)
-		own.judgeGrant(found, s)
-		if copyMaker && i == 0 {
-			j.inForce(v, s.province, licenceOf(j.cred, &s.anchor.Anchor))
-		}
-		if status.incomplete == nil {
-			own.judgeSigningMeans(found, s, status)
+	signers = own.preferGranting(signers)
+	for _, own.issued = range slices.Compact([]trust.Time{o.Issued, cmp.Or(o.Stamped, o.Issued)}) {
+		for _, found := range underEach(signers, own.assessOriginal) {
+			for _, r := range found.Reasons {
+				if r.Outcome != Passed && !v.Has(r.Code) {
+					v.reportIn(r.Step, r.Code, "the original's signature: "+r.Detail)
+				}
+			}
 		}
 	}
-	for _, r := range found.Reasons {
-		if r.Outcome != Passed && !v.Has(r.Code) {
-			v.reportIn(r.Step, r.Code, "the original's signature: "+r.Detail)
-		}
+	if copyMaker {
+		j.inForce(v, signers[0].province, licenceOf(j.cred, &signers[0].anchor.Anchor))
 	}
+}
+
+func (j *judgement) assessOriginal(s *signer) *Verdict {
+	found := newVerdict(j.in)
+	j.judgeSigner(found, s.at(j.view.National, j.issued))
+	j.judgeNamedMakers(found, s)
+	return found
 }

@@ -1,79 +1,104 @@
 package verdict
 
 import (
+	"cmp"
 	"iter"
 	"slices"
+	"strings"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// parties are the anchors of one list that have any of some roles and were granted at a time. They may be thousands, so the methods load
-// only those that concern a certificate.
-type parties struct {
-	list  *list.Held
-	roles list.Marks
-	at    trust.Time
-	sound bool // leave out those that were compromised by then
+// The parties to a sealed document are the makers of its seals, its co-signers and its time stampers. This file finds their anchors in the
+// issuer's province, and translates the findings of couldSign.
+
+// partyStanding returns the best standing of a maker or a co-signer under the anchors that cover it.
+//
+// The anchor needs its grant at the time of issue, because a seal is often older than the list. The issuer's signature covers the party's,
+// so it proves that this existed at the time of issue.
+func (j *judgement) partyStanding(issuer *signer, k credential.KeyUse) (best credential.Standing, detail string) {
+	c, role, use := k.Certificate, list.RoleIssuer, j.issuersSigning(issuer)
+	use.at, use.undated, use.existed = k.At, false, min(j.issued, cmp.Or(k.Stamped, j.issued))
+	if k.Part == credential.MadeSeal {
+		role = list.RoleSealMaker
+		if k.At < c.NotBefore && c.NotBefore <= j.issued { // real seals carry the date of an order or of an earlier certificate
+			use.at = c.NotBefore
+		}
+	}
+	best, detail = credential.Undecided, "no anchor with the role "+string(role)+" covers the certificate"
+	covered := false
+	for a := range covering(issuer.province, c, role) {
+		s := &signer{anchor: a, province: issuer.province, path: a.Path}
+		if a.Certificate.Digest() != c.Digest() {
+			if _, err := s.province.Checks().Pool([]*certs.Certificate{a.Certificate}, nil).Path(c, certs.PathOptions{}, j.in.Budget); err != nil {
+				continue
+			}
+			s.path, s.carried = slices.Concat([]*certs.Certificate{c}, a.Path), 1
+		}
+		if standing, why := j.standingUnder(s, issuer, role, use, j.issued); !covered || standing < best {
+			best, detail, covered = standing, why, true
+		}
+		if best <= credential.Unusual {
+			break
+		}
+	}
+	return best, detail
 }
 
-// trustedAt returns the sound parties in the province of s.
-func trustedAt(s *signer, at trust.Time, roles list.Marks) parties {
-	return parties{list: s.province.List, roles: roles, at: at, sound: true}
+// timeStamper returns the certificate of a timeStamp anchor that a stamp names and that could sign at its time, or nil. Nothing proves
+// the age of a stamp, so none counts after a theft of the key.
+func (j *judgement) timeStamper(issuer *signer, at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
+	use := j.signingIn(issuer.province)
+	use.at, use.undated = at, false
+	for a := range issuer.province.List.Marked(list.RoleTimeStamp.Mark()).Anchors() {
+		if !use.logOpen || a.Certificate.CA || !named(a.Certificate) {
+			continue
+		}
+		s := &signer{anchor: a, province: issuer.province, path: a.Path}
+		if standing, _ := j.standingUnder(s, issuer, list.RoleTimeStamp, use, at); standing == credential.Good {
+			return a.Certificate
+		}
+	}
+	return nil
 }
 
-// among yields the parties in a selection.
-func (p parties) among(s list.Selection) iter.Seq[*list.Anchored] {
+// standingUnder returns the worst finding of couldSign about the party s. The events of its own and of the issuer's authority count.
+func (j *judgement) standingUnder(s, issuer *signer, role list.Role, use signing, granted trust.Time) (worst credential.Standing, detail string) {
+	s, found := s.at(j.view.National, use.at), newVerdict(j.in)
+	j.couldSign(found, &keyUse{
+		signing: use, role: role, entry: &s.anchor.Anchor, path: s.path, carried: s.carried,
+		authorities: slices.Compact([]string{s.anchor.Authority, issuer.anchor.Authority}), granted: granted,
+	})
+	for _, r := range found.Reasons {
+		standing := credential.Good
+		switch {
+		case r.Code == CertificateUsageUnusual:
+			standing = credential.Unusual
+		case r.Code == CertificateMayNotSign || r.Code == CertificateNotInForce:
+			standing = credential.Lapsed
+		case r.Outcome == Unknown:
+			standing = credential.Undecided
+		case r.Outcome == Failed:
+			standing = credential.Barred
+		}
+		if standing > worst {
+			worst, detail = standing, strings.TrimSuffix(string(r.Code)+": "+r.Detail, ": ")
+		}
+	}
+	return worst, detail
+}
+
+// covering yields the anchors with a role that speak for c. It does not check that a CA has issued c.
+func covering(p *registry.Province, c *certs.Certificate, role list.Role) iter.Seq[*list.Anchored] {
 	return func(yield func(*list.Anchored) bool) {
-		for a := range s.Marked(p.roles).ListedBy(p.at).Anchors() {
-			then, _, _ := a.StatusAt(p.at)
-			stolen := p.sound && !a.CompromisedSince.IsZero() && p.at >= a.CompromisedSince
-			if then == list.Granted && !stolen && !yield(a) {
+		for a := range p.List.Select(list.Covering(c)...).Marked(role.Mark()).Anchors() {
+			if a.SpeaksFor(c) && !yield(a) {
 				return
 			}
 		}
 	}
-}
-
-// around is a credential.SealAnchors.
-func (p parties) around(c *certs.Certificate) (anchors []*certs.Certificate, given bool) {
-	for a := range p.among(p.list.Select(list.ByCertificate(c.Digest()), list.ByName(c.Issuer()))) {
-		anchors = append(anchors, a.Certificate)
-	}
-	return anchors, len(anchors) > 0 || list.First(p.among(p.list.Marked(p.roles)), func(*list.Anchored) bool { return true }) != nil
-}
-
-// covering returns the parties that vouch for c.
-func (p parties) covering(c *certs.Certificate) []*list.Anchored {
-	found := slices.Collect(p.among(p.list.Select(list.Covering(c)...)))
-	return slices.DeleteFunc(found, func(a *list.Anchored) bool { return !a.SpeaksFor(c) })
-}
-
-// cover reports whether one of the parties vouches for c.
-func (p parties) cover(c *certs.Certificate) bool {
-	return list.First(p.among(p.list.Select(list.Covering(c)...)), func(a *list.Anchored) bool { return a.SpeaksFor(c) }) != nil
-}
-
-// ownerOf returns the authority that may withdraw c from the documents of others: the only one whose anchors rely on c or, among
-// several, the one that c names. It returns "" if there is none, as for a shared CA.
-func (p parties) ownerOf(c *certs.Certificate) string {
-	relies := func(a *list.Anchored) bool { return a.SpeaksFor(c) || slices.ContainsFunc(a.Path, c.SameSerial) }
-	near := p.list.Select(append(list.Covering(c), list.BySerial(c))...).Or(p.list.Below(c.SameSerial))
-	named := c.OrganizationCode()
-	isNamed := func(a *list.Anchored) bool { return a.Authority == named && relies(a) }
-	if !c.CA && list.First(p.among(near.And(p.list.Select(list.ByAuthority(named)))), isNamed) != nil {
-		return named
-	}
-	owner := ""
-	for a := range p.among(near) {
-		switch {
-		case !relies(a):
-		case owner == "":
-			owner = a.Authority
-		case owner != a.Authority:
-			return ""
-		}
-	}
-	return owner
 }

@@ -48,7 +48,7 @@ var pathRows = []row{
 		w.anchor(shanghai, "ca").Certificate = ca.Raw
 		sub := certify("sub CA", k.subCAKey, ca, k.caKey, authorityOf(begin, end, -1))
 		w.carry(certify("leaf", k.leafKey, sub, k.subCAKey, func(*certs.Template) {}).Raw, sub.Raw)
-	}, verdict.Invalid, codes{verdict.IssuerImpersonated}},
+	}, verdict.Indeterminate, inDoubt},
 
 	{"the CA has renewed its certificate", renewedCA(issued-day, issued-2*day), verdict.Valid, nil},
 	{"the CA's certificates leave a gap at the time of issue", renewedCA(issued-day, issued+day), verdict.Invalid, codes{verdict.CertificateNotInForce}},

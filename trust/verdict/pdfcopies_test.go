@@ -176,7 +176,7 @@ func TestPrintoutMustAgreeWithItsIdentifier(t *testing.T) {
 	}
 	claims := must(pdf.Read(c.copy, nil))
 	claims.Identifier, claims.Authority = must(identifier.NewLicence(residence, cityHall, "20260001", 1)).Text(), ""
-	if v := c.verify([]byte(must(qrcode.EncodeCopy(claims, keys().policeKey)))); !v.Has(verdict.AuthorityMismatch) {
-		t.Errorf("another authority's identifier alone: verdict = %s %v, want authority-mismatch", v.Result, codesOf(v))
+	if v := c.verify([]byte(must(qrcode.EncodeCopy(claims, keys().policeKey)))); !v.Has(verdict.IssuerNotEnrolled) {
+		t.Errorf("another authority's identifier alone: verdict = %s %v, want issuer-not-enrolled", v.Result, codesOf(v))
 	}
 }

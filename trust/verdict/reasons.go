@@ -129,7 +129,7 @@ var (
 	SealInvalid       = define(Code(credential.SealInvalid), StepFormat, Failed, "电子印章无效", "The maker's signature on the seal does not verify.", suspectForgery)
 	SealMakerLapse    = define(Code(credential.SealMakerLapse), StepFormat, Unknown, "制章时制章者的证书不在有效期内，或用途不符", "The certificate of the seal's maker was not in force, or is meant for another use.", issuersLapse)
 	SealMakerUnusual  = define(Code(credential.SealMakerUnusual), StepFormat, Passed, "制章者的证书已过期或用途不符，而信任清单指定其用于制章", "The certificate of the seal's maker had expired or is meant for another use; the trust list names it as a maker's.", nothing)
-	SealMakerRevoked  = define(Code(credential.SealMakerRevoked), StepFormat, Failed, "制章时制章者的证书或其 CA 已被吊销", "The certificate of the seal's maker, or its CA, had been revoked when the seal was made.", issuerToCorrect)
+	SealMakerRevoked  = define(Code(credential.SealMakerRevoked), StepFormat, Failed, "制章者的证书或其 CA 已被吊销，或其密钥已泄露、授权已撤销", "The seal's maker could not sign: its certificate or CA was revoked, its key stolen, or its entry withdrawn.", issuerToCorrect)
 	SealNotInForce    = define(Code(credential.SealNotInForce), StepFormat, Failed, "签章时间不在印章有效期内", "The signing time is outside the seal's validity period.", issuerToCorrect)
 	SealEndedLater    = define(Code(credential.SealEndedLater), StepFormat, Passed, "印章在签章之后到期", "The seal expired after the signing.", nothing)
 	SealOfOthers      = define(Code(credential.SealOfOthers), StepFormat, Failed, "签章人证书不在印章的签章人列表中", "The seal does not list the signer's certificate.", issuerToCorrect)
@@ -144,20 +144,21 @@ var (
 	TimeStampInvalid  = define(Code(credential.TimeStampInvalid), StepFormat, Failed, "时间戳无效", "The time stamp covers other data, or its signature does not verify.", suspectForgery)
 	OtherSignatureBad = define(Code(credential.OtherSignatureBad), StepFormat, Failed, "文件中另一签名无效", "Another signature of the file is invalid.", suspectForgery)
 
-	OtherSignatureRevoked = define(Code(credential.OtherSignatureRevoked), StepFormat, Failed, "文件中另一签名所依据的证书已被吊销", "Another signature of the file relies on a revoked certificate.", issuerToCorrect)
+	OtherSignatureRevoked = define(Code(credential.OtherSignatureRevoked), StepFormat, Failed, "文件中另一签名所用的证书已被吊销，或密钥已泄露、授权已撤销", "Another signature of the file relies on a revoked certificate, a stolen key or a withdrawn entry.", issuerToCorrect)
 	OtherSignatureOpen    = define(Code(credential.OtherSignatureOpen), StepFormat, Unknown, "文件中另一签名无法判定", "Another signature of the file could not be judged.", askIssuer)
 )
 
 // The codes of step 7, dates. ClockInDoubt also occurs in step 9.
 var (
-	CodeEnded      = define("code-ended", StepDates, Failed, "证照码已过时，请刷新后再出示；证照本身是否有效，此码不能说明", "This presentation code has expired; the credential itself may still be valid. Ask for a fresh code.", refreshCode)
-	AnnotatedCopy  = define("annotated-copy", StepDates, Passed, "这是加注件，仅限所注明的接收方和用途", "This is an annotated copy, only for the receiver and purpose marked on it.", compareMarks)
-	PrintedCopy    = define("printed-copy", StepDates, Passed, "仅核验了加注件上的核验码，未核验纸面内容", "Only the code on the copy was judged, not what is printed around it.", comparePrintout)
-	CopyEnded      = define("copy-ended", StepDates, Failed, "这份加注件已过有效期；证照本身没有到期", "This single-purpose copy has expired; the credential itself has not.", newCopy)
-	Expired        = define("expired", StepDates, Failed, "证照已过有效期", "The credential has expired.", renew)
-	NotYetValid    = define("not-yet-valid", StepDates, Failed, "证照尚未生效", "The credential is not yet valid.", waitUntilValid)
-	DateUnreadable = define("date-unreadable", StepDates, Unknown, "证照载明的有效期无法识别", "The period of validity that the credential states cannot be read.", askIssuer)
-	ClockInDoubt   = define("clock-in-doubt", StepDates, Unknown, "本节点时钟不可信", "This node's clock is in doubt.", askOperator)
+	CodeEnded       = define("code-ended", StepDates, Failed, "证照码已过时，请刷新后再出示；证照本身是否有效，此码不能说明", "This presentation code has expired; the credential itself may still be valid. Ask for a fresh code.", refreshCode)
+	AnnotatedCopy   = define("annotated-copy", StepDates, Passed, "这是加注件，仅限所注明的接收方和用途", "This is an annotated copy, only for the receiver and purpose marked on it.", compareMarks)
+	PrintedCopy     = define("printed-copy", StepDates, Passed, "仅核验了加注件上的核验码，未核验纸面内容", "Only the code on the copy was judged, not what is printed around it.", comparePrintout)
+	CopyEnded       = define("copy-ended", StepDates, Failed, "这份加注件已过有效期；证照本身没有到期", "This single-purpose copy has expired; the credential itself has not.", newCopy)
+	Expired         = define("expired", StepDates, Failed, "证照已过有效期", "The credential has expired.", renew)
+	NotYetValid     = define("not-yet-valid", StepDates, Failed, "证照尚未生效", "The credential is not yet valid.", waitUntilValid)
+	DateUnreadable  = define("date-unreadable", StepDates, Unknown, "证照载明的有效期无法识别", "The period of validity that the credential states cannot be read.", askIssuer)
+	ClockInDoubt    = define("clock-in-doubt", StepDates, Unknown, "本节点时钟不可信", "This node's clock is in doubt.", askOperator)
+	TimeZoneUnclear = define(Code(credential.TimeZoneUnclear), StepDates, Unknown, "签章时间晚于查询时间，或在证书、印章有效期之外，相差不超过八小时；时区可能标错", "The signing time is up to eight hours ahead, or outside the period of a certificate or seal. A time zone may be mislabelled.", askAgainLater)
 )
 
 // The codes of step 8, status of the credential and of the certificates.
@@ -181,6 +182,8 @@ var (
 	CertificateRevokedLater       = define("certificate-revoked-later", StepStatus, Passed, "签发所用证书在签发之后被吊销或注销", "A certificate in the signer's chain was revoked or cancelled after the time of issue.", nothing)
 	CertificateRevokedUnproven    = define("certificate-revoked-unproven", StepStatus, Unknown, "签发所用证书其后被吊销，无法证明证照签发在先", "A certificate in the signer's chain was revoked later, and nothing proves that the credential is older.", askIssuer)
 	CertificateSuspendedLater     = define("certificate-suspended-later", StepStatus, Unknown, "签发所用证书在签发之后被冻结", "A certificate in the signer's chain was suspended after the time of issue.", askIssuer)
+	KeyInDoubt                    = define("key-in-doubt", StepStatus, Unknown, "同一密钥的另一证书被吊销或冻结，或登记了该密钥的另一机构如此声明；密钥可能已泄露", "Another certificate of the signing key is revoked or suspended, or another authority that lists the key says so. The key may be stolen.", askIssuer)
+	CRLNotChecked                 = define("crl-not-checked", StepStatus, Passed, "签发所用证书载有吊销列表地址，发证省份未获取该列表", "The signer's certificate names a revocation list that its province does not fetch.", crlByOtherMeans)
 	CRLStale                      = define("crl-stale", StepStatus, Passed, "证书机构的吊销列表已过更新时间，仍在宽限期内", "The CA's last revocation list is past its next update, within grace.", nothing)
 	CRLNotLoaded                  = define("crl-not-loaded", StepStatus, Unknown, "发证省份尚未取得证书机构的吊销列表，与持证人无关", "The issuing province has not yet obtained the CA's revocation list. This is not the holder's fault.", askAgainLater)
 	CRLPastGrace                  = define("crl-past-grace", StepStatus, Unknown, "证书机构的吊销列表已超过宽限期，证书现状不明", "The CA's last revocation list is past its grace period; the certificate's status is unknown.", askAgainLater)

@@ -31,18 +31,18 @@ var renewalRows = []row{
 	}, verdict.Valid, nil},
 	{"an earlier certificate is revoked, so its key may be stolen", func(w *world) {
 		endCertificate(w, sameKey(w, begin, issued+day).Certificate, statuslog.StatusRevoked, issued-day)
-	}, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
+	}, verdict.Indeterminate, codes{verdict.KeyInDoubt}},
 	{"the anchor of an earlier certificate is suspended", func(w *world) {
 		a := sameKey(w, begin, issued+day)
 		a.History, a.Status, a.Since = []list.Period{{Status: list.Granted, Since: begin}}, list.Suspended, issued-day
 	}, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
 	{"the renewal is revoked, so a thief may have chosen the time", func(w *world) {
 		endCertificate(w, sameKey(w, issued+day, end+day).Certificate, statuslog.StatusRevoked, issued+2*day)
-	}, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
+	}, verdict.Indeterminate, codes{verdict.KeyInDoubt}},
 	{"the key of an earlier certificate is compromised", func(w *world) {
 		a := sameKey(w, begin, issued-day)
 		a.CompromisedSince, a.LastTrustedIndex = issued-2*day, new(uint64)
-	}, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
+	}, verdict.Invalid, codes{verdict.KeyCompromised}},
 	{"the renewal is of another authority", func(w *world) { sameKey(w, issued+day, end+day).Authority, w.c.Authority = cityHall, "" },
 		verdict.Indeterminate, codes{verdict.IssuersDisagree}},
 }

@@ -28,6 +28,7 @@ var tables = map[string][]row{
 	"chain":              chainRows,
 	"renewal":            renewalRows,
 	"standing":           standingRows,
+	"keys":               keyRows,
 	"compromise":         compromiseRows,
 	"grant":              grantRows,
 	"dates":              dateRows,
@@ -167,7 +168,7 @@ func TestStepOutcomes(t *testing.T) {
 	}{
 		{"forged", func(w *world) { w.c.Signature[0] ^= 1 }, []verdict.Outcome{p, f, s, s, s, s, s, s, p}},
 		{"unknown issuer", func(w *world) { w.c.Anchor = "nobody" }, []verdict.Outcome{p, u, s, s, s, s, s, s, p}},
-		{"carried certificate not listed", func(w *world) { w.carry(keys().unlisted) }, []verdict.Outcome{p, f, s, s, s, s, s, s, p}},
+		{"carried certificate not listed", func(w *world) { w.carry(keys().unlisted) }, []verdict.Outcome{p, u, s, s, s, s, s, s, p}},
 		{"presentation", func(w *world) { w.c.Presentation, w.c.Issued, w.c.Expires = true, now, now+60 }, []verdict.Outcome{p, p, p, p, p, p, p, p, p}},
 		{"no national list", func(w *world) { w.noNational = true }, []verdict.Outcome{p, u, s, s, s, s, s, s, s}},
 		{"issuers disagree", func(w *world) { withdraw(double(w, "twice", police), issued); w.c.Anchor = "" }, []verdict.Outcome{p, u, s, s, s, s, s, s, s}},

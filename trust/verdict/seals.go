@@ -1,13 +1,9 @@
 package verdict
 
 import (
-	"cmp"
-	"fmt"
-
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
-	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 // judgeSeals is step 6 for a sealed document.
@@ -16,37 +12,15 @@ func (j *judgement) judgeSeals(v *Verdict, s *signer) {
 	for _, f := range j.cred.Sealed.CheckSeals(j.sealTrust(s)) {
 		v.report(Code(f.Code), f.Detail)
 	}
-	for i, seal := range j.cred.Seals {
-		if seal.Additional == nil && v.Has(SealUndecided) {
-			j.judgeBarred(v, s, seal.Maker, list.RoleSealMaker, "the maker of the seal")
-		} else if seal.Additional != nil && v.Has(OtherSignatureOpen) {
-			j.judgeBarred(v, s, seal.Additional.Signer, list.RoleIssuer, fmt.Sprintf("the signer of seal %d", i+1))
-		}
-	}
 }
 
-// judgeBarred reports a party to a document whose anchors were all withdrawn or compromised by the time of issue. To sealTrust it looks
-// like one that was never listed. c may be nil.
-func (j *judgement) judgeBarred(v *Verdict, s *signer, c *certs.Certificate, role list.Role, who string) {
-	if c == nil {
-		return
-	}
-	var code Code
-	for a := range s.province.List.Select(list.Covering(c)...).Marked(role.Mark()).Anchors() {
-		if !a.SpeaksFor(c) {
-			continue
+// judgeNamedMakers judges the makers of seals that a copy only names: that of its original, and that of a printout.
+func (j *judgement) judgeNamedMakers(v *Verdict, s *signer) {
+	for _, seal := range j.cred.Seals {
+		standing, detail := j.partyStanding(s, credential.KeyUse{Part: credential.MadeSeal, Certificate: seal.Maker, At: seal.Made})
+		if code := standing.OfMaker(); code != "" {
+			v.report(Code(code), detail)
 		}
-		switch then, _, _ := a.StatusAt(j.issued); {
-		case !a.CompromisedSince.IsZero() && j.issued >= a.CompromisedSince:
-			code = KeyCompromised
-		case then == list.Withdrawn:
-			code = cmp.Or(code, AnchorWithdrawn)
-		default:
-			return
-		}
-	}
-	if code != "" {
-		v.report(code, who)
 	}
 }
 
@@ -64,21 +38,13 @@ func (j *judgement) stamped(s *signer) *judgement {
 	return &own
 }
 
-// sealTrust returns the anchors of the issuer's province that were granted at the time of issue: seal makers for a document's seals,
-// and issuers for its other signatures.
+// sealTrust lets the checks of a document ask about the other keys in it. The anchors of the issuer's province decide.
 func (j *judgement) sealTrust(s *signer) credential.SealTrust {
-	t := credential.SealTrust{Now: j.in.Now, Skew: j.skew, Checks: s.province.Checks(), RSA: s.province.Entry.MayUse(certs.RS256)}
-	issuers, makers := trustedAt(s, j.issued, list.RoleIssuer.Mark()), trustedAt(s, j.issued, list.RoleSealMaker.Mark())
-	both := trustedAt(s, j.issued, issuers.roles|makers.roles)
-	t.Issuers, t.Makers, t.MaySign, t.MayMake = issuers.around, makers.around, issuers.cover, makers.cover
-	log := j.certificateLog(s)
-	t.Revoked = func(c *certs.Certificate) (trust.Time, error) {
-		if owner := both.ownerOf(c); owner != "" && owner != s.anchor.Authority {
-			return log.revoked(c, s.anchor.Authority, owner)
-		}
-		return log.revoked(c, s.anchor.Authority)
+	return credential.SealTrust{
+		Now: j.in.Now, Skew: j.skew, Checks: s.province.Checks(), RSA: s.province.Entry.MayUse(certs.RS256),
+		Standing: func(k credential.KeyUse) (credential.Standing, string) { return j.partyStanding(s, k) },
+		TimeStamper: func(at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
+			return j.timeStamper(s, at, named)
+		},
 	}
-	t.Revoked = log.withCAs(t.Revoked, j.issued, issuers, makers)
-	t.TimeStamper = log.timeStamper
-	return t
 }

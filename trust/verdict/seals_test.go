@@ -248,7 +248,7 @@ var sealRows = []row{
 		m := w.anchor(shanghai, "second")
 		m.Roles = []list.Role{list.RoleTimeStamp}
 	}, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
-	{"seal ended before", func(w *world) { w.sealed(func(x *sealing) { x.seal.Until = issued - 1 }) }, verdict.Invalid, codes{verdict.SealNotInForce, verdict.CoverageNone}},
+	{"seal ended before", func(w *world) { w.sealed(func(x *sealing) { x.seal.Until = issued - day }) }, verdict.Invalid, codes{verdict.SealNotInForce, verdict.CoverageNone}},
 	{"seal ended since", func(w *world) { w.sealed(func(x *sealing) { x.seal.Until = issued + 1 }) }, verdict.Valid, codes{verdict.SealEndedLater, verdict.CoverageNone}},
 	{"seal of somebody else", func(w *world) { w.sealed(func(x *sealing) { x.seal.Signers = [][]byte{keys().harbour} }) }, verdict.Invalid, codes{verdict.SealOfOthers, verdict.CoverageNone}},
 	{"another seal file", func(w *world) {
@@ -286,10 +286,12 @@ var sealRows = []row{
 		w.sealed(func(x *sealing) { x.seal.Forge = true })
 		w.aboutMaker(statuslog.StatusRevoked, grant-day)
 	}, verdict.Invalid, codes{verdict.SealInvalid, verdict.SealMakerRevoked, verdict.CoverageNone}},
-	{"maker revoked after the seal", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusRevoked, issued) }, verdict.Valid, codes{verdict.CoverageNone}},
+	{"maker revoked after the sealing", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusRevoked, issued+1) }, verdict.Valid, codes{verdict.CoverageNone}},
+	{"maker cancelled after the seal", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusCancelled, grant+1) }, verdict.Valid, codes{verdict.CoverageNone}},
+	{"maker revoked after the seal, which a thief may have backdated", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusRevoked, issued) }, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
 	{"maker revoked by the document's issuer", sharedMaker(police), verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.CoverageNone}},
 	{"maker revoked by a CRL", sharedMaker(statuslog.CRLAuthority), verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.CoverageNone}},
-	{"maker revoked by one of two authorities that list it", sharedMaker(cityHall), verdict.Valid, codes{verdict.CoverageNone}},
+	{"maker revoked by one of two authorities that list it", sharedMaker(cityHall), verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
 	{"maker revoked by the authority that its certificate names", func(w *world) {
 		k := keys()
 		own := must(certs.Issue(rand.Reader, certs.Template{CommonName: "maker", OrganizationCode: library, NotBefore: begin, NotAfter: end}, k.secondKey.Public(), k.root, k.rootKey))
@@ -330,7 +332,7 @@ var sealRows = []row{
 		w.say(shanghai, cityHall, 0, revokedLongAgo(keys().unlisted))
 	}, verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.CoverageNone}},
 	{"signed by a clock that is as far ahead as clocks may be", func(w *world) { w.sealed(func(x *sealing) { x.at = now + skew }) }, verdict.Valid, codes{verdict.CoverageNone}},
-	{"signed a second further ahead", func(w *world) { w.sealed(func(x *sealing) { x.at = now + skew + 1 }) }, verdict.Invalid, codes{verdict.NotYetValid, verdict.ContentUndecided, verdict.CoverageNone}},
+	{"signed a second further ahead", func(w *world) { w.sealed(func(x *sealing) { x.at = now + skew + 1 }) }, verdict.Indeterminate, codes{verdict.TimeZoneUnclear, verdict.CoverageNone}},
 	{"time stamp", stampedAt(issued+3600, plainStamp), verdict.Valid, codes{verdict.TimeStamped, verdict.CoverageNone}},
 	{"time stamp by nobody", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)

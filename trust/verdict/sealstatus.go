@@ -7,6 +7,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -43,24 +44,24 @@ var sealCodes = signingCodes{
 	suspendedPastGrace: SealSuspendedPastGrace, other: SealStatusOther,
 }
 
-// judgeSealStatuses checks the status of each seal of the document. Each authority's events are folded alone, so none can lift another's.
-func (j *judgement) judgeSealStatuses(v *Verdict, s *signer, f *statusFacts) {
+// judgeSealStatuses checks the status of each seal of the document. own is the issuer's signing. Each authority's events are folded alone,
+// so none can lift another's.
+func (j *judgement) judgeSealStatuses(v *Verdict, s *signer, own signing) {
+	if !own.logOpen {
+		return
+	}
 	for i := range j.cred.Seals {
 		seal := &j.cred.Seals[i]
 		for _, authority := range j.sealAuthorities(s, seal) {
-			if authority != s.anchor.Authority && f.log.Life(authority).Silent { // the log may lack its report of a loss
+			if authority != s.anchor.Authority && own.log.Life(authority).Silent { // the log may lack its report of a loss
 				v.report(SealStatusOther, fmt.Sprintf("seal %d: the authority %s owes a sign of life", i+1, authority))
 			}
-			entries, err := f.log.Events(authority, statuslog.KindSeal, seal.Subject)
+			entries, err := own.log.Events(authority, statuslog.KindSeal, seal.Subject)
 			if err != nil {
-				if code := statusErrorCode(err); !v.Has(code) {
-					v.report(code, "")
-				}
-				continue
-			}
-			if len(entries) > 0 {
-				use := j.sealing(s, seal, func(status string) string { return fmt.Sprintf("seal %d, according to %s: %s", i+1, authority, status) })
-				j.judgeSigning(v, s, f, use, entries, j.sealState(entries, f.log.Now, seal.Time, use.at))
+				v.once(statusErrorCode(err), "")
+			} else if len(entries) > 0 {
+				use, what := j.sealing(s, seal, own), fmt.Sprintf("seal %d, according to %s", i+1, authority)
+				j.judgeSigning(v, &use, &sealCodes, what, entries, j.sealState(entries, own.log.Now, seal.Time, use.at))
 			}
 		}
 	}
@@ -72,8 +73,7 @@ func (j *judgement) sealAuthorities(s *signer, seal *credential.Seal) []string {
 	authorities := []string{s.anchor.Authority}
 	add := func(c *certs.Certificate, role list.Role) {
 		for _, at := range [...]trust.Time{j.issued, j.in.Now} {
-			granted := parties{list: s.province.List, roles: role.Mark(), at: at}
-			if owner := granted.ownerOf(c); owner != "" && !slices.Contains(authorities, owner) {
+			if owner := ownerOf(s.province, c, role, at); owner != "" && !slices.Contains(authorities, owner) {
 				authorities = append(authorities, owner)
 			}
 		}
@@ -81,31 +81,42 @@ func (j *judgement) sealAuthorities(s *signer, seal *credential.Seal) []string {
 	if seal.Maker != nil {
 		add(seal.Maker, list.RoleSealMaker)
 	}
-	if seal.MakerUnnamed {
-		for a := range s.province.List.Marked(list.RoleSealMaker.Mark()).Anchors() {
-			then, _, _ := a.StatusAt(j.issued)
-			now, _, _ := a.StatusAt(j.in.Now)
-			if (then == list.Granted || now == list.Granted) && !slices.Contains(authorities, a.Authority) {
-				authorities = append(authorities, a.Authority)
-			}
-		}
-	}
 	if a := seal.Additional; a != nil && a.Signer != nil {
 		add(a.Signer, list.RoleIssuer)
 	}
 	return authorities
 }
 
+// ownerOf returns the only authority that was granted c in a role at a time or, among several, the one that c names. Otherwise it
+// returns "".
+func ownerOf(p *registry.Province, c *certs.Certificate, role list.Role, at trust.Time) (owner string) {
+	named, several := c.OrganizationCode(), false
+	for a := range covering(p, c, role) {
+		if then, _, _ := a.StatusAt(at); then != list.Granted {
+			continue
+		}
+		if a.Authority == named {
+			return named
+		}
+		if several, owner = several || owner != "" && owner != a.Authority, a.Authority; several && !p.HasAuthority(named) {
+			break
+		}
+	}
+	if several {
+		return ""
+	}
+	return owner
+}
+
 // sealing returns the use of a seal. What proves the age of the issuer's signature also proves that of an additional seal.
-func (j *judgement) sealing(s *signer, seal *credential.Seal, detail func(string) string) signing {
-	use := j.issuersSigning(&sealCodes, detail)
+func (j *judgement) sealing(s *signer, seal *credential.Seal, use signing) signing {
 	a := seal.Additional
 	if a == nil {
 		return use
 	}
-	use.at = seal.Time
+	use.at, use.undated = seal.Time, false
 	if own := a.Stamped(func() credential.SealTrust { return j.sealTrust(s) }); own != 0 {
-		use.at, use.stamped = own, own
+		use.at, use.existed = own, own
 	}
 	return use
 }

@@ -64,6 +64,8 @@ type signerSearch struct {
 	budget   *budget.Budget
 	verified Signature // the result of VerifyTogether, if any
 	attested bool      // the signature is absent; the maker of a copy verified it under cred.Signer
+
+	all []signer // set by run: the signers before it preferred those of the home
 }
 
 // run is step 2, plus the part of step 3 that chains a carried certificate to an anchor. It tries every matching anchor and returns a
@@ -114,7 +116,7 @@ func (s *signerSearch) run() (found []signer, why Code, detail string) {
 			found = append(found, signer{anchor: a, province: p, path: whole, carried: below})
 		}
 	}
-	if len(found) > 0 {
+	if s.all = found; len(found) > 0 {
 		return s.preferHome(found, dropped)
 	}
 	switch {

@@ -12,14 +12,19 @@ import (
 // Certificates and seals share one rule. Their end spares earlier signatures, but the signer states the signing time. That time is trusted
 // only if the status rules out a theft, or if a time stamp or an earlier issuance in the log confirms it.
 
-// A signing is one use of a certificate or a seal.
+// A signing is one use of a certificate or a seal, with the data by which it is judged.
 type signing struct {
-	detail func(status string) string // names the certificate or seal
-	codes  *signingCodes
+	province *registry.Province
+	log      registry.Log // of province
+	logOpen  bool
 
-	at      trust.Time // from a time stamp, or else as stated; 0 if unknown
-	stamped trust.Time // a trusted time stamp proves that the signature existed then; 0 if none does
+	at      trust.Time // from a time stamp, or else as stated
+	undated bool       // the signer states no time, so at is assumed
+	existed trust.Time // a trusted time stamp, or the issuer's signature over it, proves that the signature existed then; 0 if none does
+	issuer  string     // the authority whose issuance of the credential in the log covers the signature; "" if none does
 }
+
+func (s *signing) existedBefore(t trust.Time) bool { return s.existed != 0 && s.existed < t }
 
 // signingCodes are the findings about one kind of subject. Before and later say when the status began, relative to the signing.
 type signingCodes struct {
@@ -29,17 +34,17 @@ type signingCodes struct {
 	suspendedPastGrace, other                                     Code
 }
 
-// judgeSigningMeans checks the status of all that made the credential: its signer's certificates and its seals.
-func (j *judgement) judgeSigningMeans(v *Verdict, s *signer, f *statusFacts) {
-	j.judgeCertificates(v, s, f)
-	j.judgeSealStatuses(v, s, f)
+// signingIn returns a signing at the time of issue, as a province sees it. Nothing proves its age.
+func (j *judgement) signingIn(p *registry.Province) signing {
+	log, err := j.log(p.Code)
+	return signing{province: p, log: log, logOpen: err == nil, at: j.issued, undated: j.cred.Issued.IsZero() && !j.proved}
 }
 
 // issuersSigning returns the issuer's own signing.
-func (j *judgement) issuersSigning(codes *signingCodes, detail func(string) string) signing {
-	use := signing{detail: detail, codes: codes, at: j.cred.Issued}
-	if j.proved {
-		use.at, use.stamped = j.issued, j.issued
+func (j *judgement) issuersSigning(s *signer) signing {
+	use := j.signingIn(s.province)
+	if use.issuer = s.anchor.Authority; j.proved {
+		use.existed = j.issued
 	}
 	return use
 }
@@ -55,29 +60,29 @@ func (j *judgement) signingState(entries []statuslog.Entry, now trust.Time) stat
 	return state
 }
 
-// judgeSigning judges a signing by a state of the entries.
-func (j *judgement) judgeSigning(v *Verdict, s *signer, f *statusFacts, use signing, entries []statuslog.Entry, state statuslog.State) {
+// judgeSigning judges a signing by a state of the entries. what names the certificate or seal.
+func (j *judgement) judgeSigning(v *Verdict, use *signing, c *signingCodes, what string, entries []statuslog.Entry, state statuslog.State) {
 	if state.Status == 0 || state.Status == statuslog.StatusValid {
 		return
 	}
-	detail := use.detail(fmt.Sprintf("%s since %s", state.Status, state.Since))
+	detail := fmt.Sprintf("%s: %s since %s", what, state.Status, state.Since)
 	byProof := func(proven, unproven Code) {
 		switch {
 		case proven == unproven:
 			v.report(unproven, detail)
-		case use.stamped != 0 && use.stamped < state.Since:
+		case use.existedBefore(state.Since):
 			v.report(proven, detail+"; a time stamp proves that the signature is older")
-		case j.registered(s.anchor, f, func(e statuslog.Entry) bool { return e.Recorded < state.Since }):
+		case j.registered(use, func(e statuslog.Entry) bool { return e.Recorded < state.Since }):
 			v.report(proven, detail+"; the log has an earlier issuance of this content")
 		default:
 			v.report(unproven, detail)
 		}
 	}
-	c, later := use.codes, !use.at.IsZero() && use.at < state.Since
+	later := !use.undated && !use.at.IsZero() && use.at < state.Since
 	switch suspended, stolen := state.Status == statuslog.StatusSuspended, state.Status == statuslog.StatusRevoked; {
 	case state.Status == statuslog.StatusInDoubt:
 		v.report(StatusInDoubt, detail)
-	case suspended && j.pastGrace(s.province):
+	case suspended && use.logOpen && j.pastGrace(use.province):
 		v.report(c.suspendedPastGrace, detail)
 	case !suspended && !state.Status.Final():
 		v.report(c.other, detail)
@@ -100,6 +105,22 @@ func (j *judgement) judgeSigning(v *Verdict, s *signer, f *statusFacts, use sign
 	}
 }
 
+// registered reports whether the issuer's authority has logged the issuance of the signed content in an entry that satisfies early.
+// Events about a handle or an identifier prove nothing, because a thief can sign other content under them. Nor does an unreadable log.
+func (j *judgement) registered(use *signing, early func(statuslog.Entry) bool) bool {
+	if !use.logOpen || use.issuer == "" {
+		return false
+	}
+	subject := statuslog.IssuanceSubject(j.cred.Message, j.cred.Signature)
+	if j.ofOriginal {
+		subject = j.cred.Original.Issuance
+	}
+	entries, err := use.log.Events(use.issuer, statuslog.KindIssuance, subject)
+	return err == nil && slices.ContainsFunc(entries, func(e statuslog.Entry) bool {
+		return e.Status == statuslog.StatusValid && early(e) // the entry of a statuslog.Overflow has made-up dates
+	})
+}
+
 // hidesDoubt reports whether a void entry would affect a signing at the given time, and the authority has neither denied nor repeated it.
 // A fold shows no doubt beside an adverse status, but that status may spare the signing.
 func hidesDoubt(entries []statuslog.Entry, at trust.Time) bool {
@@ -109,15 +130,4 @@ func hidesDoubt(entries []statuslog.Entry, at trust.Time) bool {
 		}
 		return void.Void && (void.Status == statuslog.StatusRevoked || void.Effective <= at) && !slices.ContainsFunc(entries, settles)
 	})
-}
-
-type statusFacts struct {
-	log        registry.Log
-	incomplete error // why log is not open
-}
-
-func (j *judgement) readStatus(s *signer) *statusFacts {
-	f := new(statusFacts)
-	f.log, f.incomplete = j.log(s.anchor.Province)
-	return f
 }

@@ -82,7 +82,7 @@ func TestSignersOfPDFs(t *testing.T) {
 		"a ministry's, withdrawn by another province": {plain, func(w *world, by signer) {
 			w.single(by, central)
 			withdraw(w.alsoInZhejiang(by), issued-day)
-		}, open, codes{verdict.FileStatusNotStated}},
+		}, open, codes{verdict.IssuersDisagree}},
 		"a ministry's with its code, granted by another province too": {coded, func(w *world, by signer) {
 			w.single(by, central)
 			stolen(w.police())

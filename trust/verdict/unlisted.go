@@ -3,7 +3,6 @@ package verdict
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -13,7 +12,6 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
-	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // An outsider is a credential that no anchor covers. Absence from the lists is no evidence, so it is invalid only if something speaks
@@ -23,6 +21,7 @@ type outsider struct {
 	claim
 	v       *Verdict
 	doubted string // the first cause for doubt
+	shared  bool   // a home lists its signer for another authority, as it would a platform's
 }
 
 // unlisted returns the verdict on an outsider. detail says why no anchor covers it.
@@ -39,7 +38,7 @@ func (j *judgement) unlisted(detail string) *Verdict {
 	o.judgeListedKey()
 	o.judgeRevocations()
 	if refused := o.judgeRefused(); o.rsaUngranted(o.searched()...) { // no list could have its key, so its absence shows nothing
-		o.once(AlgorithmNotAccepted, rsaDetail)
+		o.v.once(AlgorithmNotAccepted, rsaDetail)
 	} else if !refused {
 		o.judgeClaim()
 	}
@@ -63,13 +62,6 @@ func (j *judgement) unlisted(detail string) *Verdict {
 	return v.conclude()
 }
 
-// once reports a finding unless the verdict has it already.
-func (o *outsider) once(code Code, detail string) {
-	if !o.v.Has(code) {
-		o.v.report(code, detail)
-	}
-}
-
 func (o *outsider) doubt(format string, args ...any) {
 	o.doubted = cmp.Or(o.doubted, fmt.Sprintf(format, args...))
 }
@@ -79,15 +71,9 @@ func (o *outsider) judgeContent() {
 	if o.cred.Sealed == nil {
 		return
 	}
-	none := func(*certs.Certificate) bool { return false }
-	nobody := credential.SealTrust{
-		Now: o.in.Now, Skew: o.skew, MayMake: none, MaySign: none,
-		TimeStamper: func(trust.Time, func(*certs.Certificate) bool) *certs.Certificate { return nil },
-		Revoked:     func(*certs.Certificate) (trust.Time, error) { return 0, nil },
-	}
-	for _, f := range o.cred.Sealed.CheckSeals(nobody) {
+	for _, f := range o.cred.Sealed.CheckSeals(credential.SealTrust{Now: o.in.Now, Skew: o.skew}) {
 		r := reasons[Code(f.Code)]
-		if r.Advice == suspectForgery || r.Outcome == Unknown && !slices.Contains([]Code{SealUndecided, SealMakerLapse, OtherSignatureOpen}, r.Code) {
+		if r.Advice == suspectForgery || r.Outcome == Unknown && !slices.Contains([]Code{SealUndecided, OtherSignatureOpen}, r.Code) {
 			o.v.report(r.Code, f.Detail)
 		}
 	}
@@ -108,8 +94,13 @@ func (o *outsider) judgeListedKey() {
 		signers, _, _ := search.run()
 		for i := range signers {
 			s := &signers[i]
-			o.doubt("its signer is listed as %s of %s, which does not cover this credential", s.anchor.ID, s.anchor.Province)
-			if slices.Contains(o.homes, s.anchor.Province) {
+			home := slices.Contains(o.homes, s.anchor.Province)
+			if home && o.listedForOthers(*s) {
+				o.shared = true
+			} else {
+				o.doubt("its signer is listed as %s of %s, which does not cover this credential", s.anchor.ID, s.anchor.Province)
+			}
+			if home {
 				o.keep(o.assess(s), func(r Reason) bool { return r.Outcome == Failed && (r.Step == StepStanding || r.Step == StepStatus) })
 			}
 		}
@@ -122,7 +113,7 @@ func (o *outsider) judgeListedKey() {
 func (o *outsider) keep(found *Verdict, wanted func(Reason) bool) {
 	for _, r := range found.Reasons {
 		if wanted(r) {
-			o.once(r.Code, r.Detail)
+			o.v.once(r.Code, r.Detail)
 		}
 	}
 	o.v.StatusSince = max(o.v.StatusSince, found.StatusSince)
@@ -130,24 +121,14 @@ func (o *outsider) keep(found *Verdict, wanted func(Reason) bool) {
 
 // judgeRevocations looks up the carried certificates everywhere, and the credential and its seals under the authorities that it claims.
 func (o *outsider) judgeRevocations() {
-	for at, c := range o.path {
-		o.judgeEnded(nationalState(o.view.National, c, o.validAt), at, "the national list")
+	if o.leaf != nil {
+		nationalAlone := signing{province: new(registry.Province), at: o.issued}
+		o.judgeKey(&keyUse{signing: nationalAlone, path: o.path}, true)
 		for _, code := range o.view.Codes() {
-			p := o.view.Provinces[code]
-			if !p.Counts() {
-				continue
-			}
-			log := certificateLog{province: p, national: o.view.National, now: o.in.Now, validAt: o.validAt}
-			log.log, log.incomplete = o.log(code)
-			home := slices.Contains(o.homes, code)
-			if !home && len(p.CAs(c.Issuer())) == 0 {
-				continue
-			}
-			switch since, err := log.revoked(c, o.authoritiesIn(code)...); {
-			case since != 0 && home:
-				o.judgeEnded(statuslog.State{Status: statuslog.StatusRevoked, Since: since}, at, string(code))
-			case since != 0 || errors.Is(err, errSuspended):
-				o.doubt("%s has certificate %d of the path as revoked or suspended", code, at+1)
+			p, home := o.view.Provinces[code], slices.Contains(o.homes, code)
+			knows := func(c *certs.Certificate) bool { return len(p.CAs(c.Issuer())) > 0 || len(p.Key(c).Stolen) > 0 }
+			if p.Counts() && (home || slices.ContainsFunc(o.path, knows)) {
+				o.judgeKey(&keyUse{signing: o.signingIn(p), path: o.path, authorities: o.authoritiesIn(code)}, home)
 			}
 		}
 	}
@@ -159,33 +140,17 @@ func (o *outsider) judgeRevocations() {
 		}
 		seen[key] = true
 		s, found := &signer{anchor: a, province: o.view.Provinces[a.Province]}, newVerdict(o.in)
-		f := o.readStatus(s)
-		if f.incomplete != nil {
+		use := o.issuersSigning(s)
+		if !use.logOpen {
 			continue
 		}
 		l := licenceOf(o.cred, &a.Anchor)
 		names := l.names(s.province, o.in.SubjectKeys)
-		if _, err := o.judgeNames(found, &f.log, l, &names); err != nil {
+		if _, err := o.judgeNames(found, &use.log, l, &names); err != nil {
 			found.report(statusErrorCode(err), "")
 		}
-		o.judgeSealStatuses(found, s, f)
+		o.judgeSealStatuses(found, s, use)
 		o.keep(found, func(r Reason) bool { return r.Outcome != Passed && r.Code != NotKnownOffline })
-	}
-}
-
-// judgeEnded reports the state of a carried certificate. Nothing proves the time that an outsider states.
-func (o *outsider) judgeEnded(state statuslog.State, at int, source string) {
-	if state.Status == 0 {
-		return
-	}
-	before, later := CertificateRevoked, CertificateRevokedUnproven
-	if state.Status == statuslog.StatusSuspended {
-		before, later = CertificateSuspended, CertificateSuspendedLater
-	}
-	if detail := fmt.Sprintf("certificate %d of the path: since %s, says %s", at+1, state.Since, source); state.Since <= o.issued {
-		o.once(before, detail)
-	} else {
-		o.once(later, detail)
 	}
 }
 
@@ -197,76 +162,75 @@ func (o *outsider) judgeRefused() (found bool) {
 		if !p.Counts() {
 			continue
 		}
-		refused, own := p.Refused(o.cred, func(c *certs.Certificate) bool { return search.verifyUnder(c) == nil })
-		ok := own
+		refused, ok := p.Refused(o.cred, func(c *certs.Certificate) bool { return search.verifyUnder(c) == nil })
 		if !ok && o.leaf != nil {
 			refused, ok = o.refusedCA(p)
-			own = ok && o.among(refused.Entry.Subjects)
 		}
 		if !ok {
 			continue
 		}
 		if found = true; o.rsaUngranted(code) {
-			o.once(AlgorithmNotAccepted, rsaDetail)
+			o.v.once(AlgorithmNotAccepted, rsaDetail)
 		} else {
-			o.once(AnchorRefused, fmt.Sprintf("anchor %s of %s: %s", refused.ID, code, refused.Code))
+			o.v.once(AnchorRefused, fmt.Sprintf("anchor %s of %s: %s", refused.ID, code, refused.Code))
 		}
-		if own {
-			o.judgeEntry(code, refused.Entry)
-		}
+		o.judgeEntry(code, refused.Entry)
 	}
 	return found
 }
 
 // judgeEntry keeps what an entry that was not used says against its signer. Removing a stolen signer's root must not hide the theft.
 func (o *outsider) judgeEntry(code trust.Province, a *list.Anchor) {
-	then, since, _ := a.StatusAt(o.issued)
+	p := o.view.Provinces[code]
 	replaces := func(other *list.Anchor) bool { // an operator corrects an entry by withdrawing it and listing the certificate again
 		return other.Status == list.Granted && bytes.Equal(other.Certificate, a.Certificate) && other.ID != a.ID && slices.Equal(other.Subjects, a.Subjects)
 	}
-	switch stolen := !a.CompromisedSince.IsZero(); {
-	case !stolen && (then != list.Withdrawn || list.First(o.view.Provinces[code].List.Select(list.ByCertificate(sm3.Sum(a.Certificate))).Entries(), replaces) != nil):
-	case !slices.Contains(o.homes, code):
-		o.doubt("%s has its signer as withdrawn or compromised, in anchor %s", code, a.ID)
-	case stolen && o.issued >= a.CompromisedSince:
-		o.once(KeyCompromised, sinceText(a.CompromisedSince, o.issued))
-	case then == list.Withdrawn:
-		o.once(AnchorWithdrawn, sinceText(since, o.issued))
-	default:
-		o.once(KeyCompromisedUnproven, sinceText(a.CompromisedSince, o.issued))
+	if !a.CompromisedSince.IsZero() || list.First(p.List.Select(list.ByCertificate(sm3.Sum(a.Certificate))).Entries(), replaces) == nil {
+		o.judgeKey(&keyUse{signing: o.signingIn(p), entry: a, granted: o.issued}, slices.Contains(o.homes, code))
 	}
 }
 
-// refusedCA returns a rejected anchor that issued the carried certificate and has it among its subjects. In a home, any that issued it
-// will do if no path leads from the certificate to a root.
-func (o *outsider) refusedCA(p *registry.Province) (found list.RefusedAnchor, ok bool) {
-	tried, anyCA := 0, !o.rooted && slices.Contains(o.homes, p.Code)
-	for r := range p.List.Select(list.ByName(o.leaf.Issuer())).Refused() {
-		if r.Certificate == nil || r.Certificate.Subject() != o.leaf.Issuer() {
-			continue
-		}
-		covers := o.among(r.Entry.Subjects)
-		if !covers && (ok || !anyCA) {
-			continue
-		}
-		if tried++; tried > maxCandidates || o.in.Budget.Verify(len(o.leaf.Raw)) != nil {
-			break
-		}
-		if o.leaf.VerifiesUnder(r.Certificate) {
-			if found, ok = *r, true; covers {
-				break
-			}
+// The findings of couldSign that speak against an outsider, and those that only cast doubt. The others need a listed issuer.
+var (
+	againstKey = []Code{
+		AnchorWithdrawn, KeyCompromised, KeyCompromisedUnproven, CertificateRevoked, CertificateRevokedUnproven, CertificateSuspended, CertificateSuspendedLater,
+	}
+	doubtsKey = []Code{KeyInDoubt, StatusInDoubt, CertificateStatusOther, CertificateSuspendedPastGrace}
+)
+
+// judgeKey translates the findings of couldSign. They cast only doubt unless their source may speak about the credential.
+func (o *outsider) judgeKey(use *keyUse, maySpeak bool) {
+	found := newVerdict(o.in)
+	o.couldSign(found, use)
+	for _, r := range found.Reasons {
+		switch against := slices.Contains(againstKey, r.Code); {
+		case o.v.Has(r.Code):
+		case against && maySpeak:
+			o.v.report(r.Code, r.Detail)
+		case against || slices.Contains(doubtsKey, r.Code):
+			o.doubt("%s says of its signer: %s, %s", use.province.Code, r.Code, r.Detail)
 		}
 	}
-	return found, ok
+}
+
+// refusedCA returns a rejected anchor that issued the carried certificate and has it among its subjects.
+func (o *outsider) refusedCA(p *registry.Province) (list.RefusedAnchor, bool) {
+	for r := range p.List.Select(list.ByName(o.leaf.Issuer())).Refused() {
+		if r.Certificate != nil && namedAmong(o.leaf, r.Entry.Subjects) && o.in.Budget.Verify(len(o.leaf.Raw)) == nil && o.leaf.VerifiesUnder(r.Certificate) {
+			return *r, true
+		}
+	}
+	return list.RefusedAnchor{}, false
 }
 
 // judgeClaim compares who the credential says that it is from with the lists.
 func (o *outsider) judgeClaim() {
 	renewed := o.rooted && slices.ContainsFunc(o.named, o.belongsTo)
 	for _, a := range o.anchors {
-		if why := o.impersonates(a); why != "" && !renewed {
-			o.once(IssuerImpersonated, fmt.Sprintf("anchor %s of %s is impersonated: %s", a.ID, a.Province, why))
+		// An anchor never changes its key, so no newer list can help. A certificate proves no impersonation: an authority may change its CA,
+		// or sign under a vendor's certificate.
+		if o.leaf == nil && a.Province == o.cred.Province && a.ID == o.cred.Anchor && !a.Certificate.CA {
+			o.v.once(IssuerImpersonated, fmt.Sprintf("it names anchor %s of %s and has another key", a.ID, a.Province))
 			return
 		}
 	}
@@ -274,7 +238,7 @@ func (o *outsider) judgeClaim() {
 		p := listedProvince(o.view, code)
 		listed := renewed && slices.ContainsFunc(o.named, func(a *list.Anchored) bool { return a.IssuesType(o.cred.Type) })
 		if !listed && o.rulesOut(p) {
-			o.once(IssuerRuledOut, fmt.Sprintf("%s has listed all its issuers of the type %s", code, typeLabel(o.view.National, o.cred.Type)))
+			o.v.once(IssuerRuledOut, fmt.Sprintf("%s has listed all its issuers of the type %s", code, typeLabel(o.view.National, o.cred.Type)))
 			return
 		}
 	}
@@ -286,31 +250,14 @@ func (o *outsider) judgeClaim() {
 			o.doubt("it claims to be from the authority of %s of %s, which has listed other keys", a.ID, a.Province)
 		}
 	}
-	for _, code := range o.homes {
+	for _, code := range o.searched() {
 		if p := listedProvince(o.view, code); p != nil && (p.Shrunk != "" || p.Entry.Compromised != nil) {
 			o.doubt("entries of %s were dropped, or discarded after a theft of its keys", code)
 		}
 	}
-	if o.leaf != nil && !renewed {
+	if o.leaf != nil && !renewed && !o.shared {
 		o.judgeLikeness()
 	}
-}
-
-// impersonates returns why the credential cannot be from the authority of a, an anchor of its home, or "".
-func (o *outsider) impersonates(a *list.Anchored) string {
-	switch {
-	case o.leaf == nil && a.Province == o.cred.Province && a.ID == o.cred.Anchor && !a.Certificate.CA:
-		return "it names the anchor and has another key" // an anchor never changes its key, so no newer list can help
-	case o.leaf == nil || !o.fresh(a.Province):
-		return ""
-	case !o.rooted && slices.ContainsFunc(o.anchors, (*list.Anchored).SingleSigner):
-		return "" // the authority has a single signer because its CA is under no root, and neither is its next certificate
-	case !o.rooted:
-		return "it claims to be from that authority, under a certificate that leads to no national root"
-	case o.code != "" && !o.belongsTo(a):
-		return "it claims to be from that authority, under a certificate of " + o.code
-	}
-	return ""
 }
 
 // judgeLikeness casts doubt on a certificate that resembles a listed one. Anybody can choose a name, and so can any province.

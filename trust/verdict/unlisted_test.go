@@ -82,10 +82,9 @@ func (w *world) codeOfNewKey(province trust.Province, authority string, chain ..
 }
 
 var (
-	notEnrolled  = codes{verdict.IssuerNotEnrolled}
-	inDoubt      = codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}
-	impersonated = codes{verdict.IssuerImpersonated}
-	ruledOut     = codes{verdict.IssuerRuledOut}
+	notEnrolled = codes{verdict.IssuerNotEnrolled}
+	inDoubt     = codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}
+	ruledOut    = codes{verdict.IssuerRuledOut}
 )
 
 var unlistedRows = []row{
@@ -118,11 +117,11 @@ var unlistedRows = []row{
 		})
 	}, verdict.Indeterminate, codes{verdict.IssuerNotEnrolled, verdict.ContentNotCovered}},
 
-	// Impersonation.
-	{"listed authority, self-made certificate", func(w *world) { w.paper(police, selfMade("police", "", keys().leafKey)) }, verdict.Invalid, impersonated},
-	{"listed authority only in the self-made certificate", func(w *world) { w.paper("", selfMade("x", police, keys().leafKey)) }, verdict.Invalid, impersonated},
-	{"listed authority, a company's certificate", func(w *world) { w.paper(police, certified("company", stranger)) }, verdict.Invalid, impersonated},
-	{"listed authority, another listed one's renewed certificate", func(w *world) { w.paper(police, certified("harbour", harbour)) }, verdict.Invalid, impersonated},
+	// A certificate shows no impersonation.
+	{"listed authority, self-made certificate", func(w *world) { w.paper(police, selfMade("police", "", keys().leafKey)) }, verdict.Indeterminate, inDoubt},
+	{"listed authority only in the self-made certificate", func(w *world) { w.paper("", selfMade("x", police, keys().leafKey)) }, verdict.Indeterminate, inDoubt},
+	{"listed authority, a company's certificate", func(w *world) { w.paper(police, certified("company", stranger)) }, verdict.Indeterminate, inDoubt},
+	{"listed authority, another listed one's renewed certificate", func(w *world) { w.paper(police, certified("harbour", harbour)) }, verdict.Indeterminate, inDoubt},
 	{"listed authority, a certificate without a code", func(w *world) { w.paper(police, certified("somebody", "")) }, verdict.Indeterminate, inDoubt},
 	{"listed authority, its renewed certificate", func(w *world) { w.paper(harbour, certified("港务局", harbour)) }, verdict.Indeterminate, notEnrolled},
 	{"the same, known by its subject", func(w *world) { w.paper(harbour, certified("harbour", "")) }, verdict.Indeterminate, notEnrolled},
@@ -156,16 +155,16 @@ var unlistedRows = []row{
 	{"other provinces have listed all issuers", func(w *world) { strangersPaper(w); complete(w, shanghai); complete(w, zhejiang) }, verdict.Indeterminate, notEnrolled},
 
 	// Withdrawals and revocations are not escaped.
-	{"withdrawn CA, certificate retouched", func(w *world) { w.paper(police, retouched()); withdraw(w.anchor(shanghai, "ca"), issued-day) }, verdict.Invalid, impersonated},
+	{"withdrawn CA, certificate retouched", func(w *world) { w.paper(police, retouched()); withdraw(w.anchor(shanghai, "ca"), issued-day) }, verdict.Indeterminate, inDoubt},
 	{"compromised CA, self-made certificate of the same key", func(w *world) {
 		w.paper(police, selfMade("x", "", keys().leafKey))
 		stolen(w.anchor(shanghai, "ca"))
-	}, verdict.Invalid, impersonated},
+	}, verdict.Indeterminate, inDoubt},
 	{"withdrawn CA, the authority only among its subjects", func(w *world) {
 		w.paper("", selfMade("x", unenrolled, keys().leafKey))
 		w.anchor(shanghai, "ca").Subjects = []string{unenrolled}
 		withdraw(w.anchor(shanghai, "ca"), issued-day)
-	}, verdict.Invalid, impersonated},
+	}, verdict.Indeterminate, inDoubt},
 	{"withdrawn CA, the certificate's code retouched and no other named", func(w *world) {
 		der := bytes.Replace(keys().leaf, []byte(police), []byte(stranger), 1)
 		w.paper("", ofdtest.Holder{Certificate: holderOf(der), Key: keys().leafKey})

@@ -147,8 +147,7 @@ type Verdict struct {
 	// because it would make uses of a credential linkable.
 	Subject trust.Subject `json:"-"`
 
-	keySuspect bool // the status of the signer's certificate does not rule out a stolen key
-	document   *Document
+	document *Document
 }
 
 // A Reason is one finding: why a step failed, was undecided, or passed with a note.

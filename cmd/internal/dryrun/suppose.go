@@ -158,14 +158,14 @@ func (w watchedSeals) WithLater(c *credential.Credential, i int) *credential.Cre
 }
 
 func (w watchedSeals) CheckSeals(t credential.SealTrust) []credential.SealFinding {
-	watch := func(may func(*certs.Certificate) bool) func(*certs.Certificate) bool {
-		return func(c *certs.Certificate) bool {
-			*w.seen = append(*w.seen, c)
-			return may(c)
-		}
+	if t.Standing == nil { // no anchor covers the issuer
+		return w.Sealed.CheckSeals(t)
 	}
-	stamper := t.TimeStamper
-	t.MayMake, t.MaySign = watch(t.MayMake), watch(t.MaySign)
+	standing, stamper := t.Standing, t.TimeStamper
+	t.Standing = func(k credential.KeyUse) (credential.Standing, string) {
+		*w.seen = append(*w.seen, k.Certificate)
+		return standing(k)
+	}
 	t.TimeStamper = func(at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
 		c := stamper(at, named)
 		if c != nil {

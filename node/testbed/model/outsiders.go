@@ -27,7 +27,7 @@ func judgeOutsider(c Credential, of *[kinds][]*Fact) Answer {
 		return Unknown
 	case c.Outsider != Impostor && judgeCertificate(c, of[RootCRL]) == Invalid:
 		return Invalid
-	case speaks && listed && c.Outsider == Impostor, speaks && !listed && lastIs(of[Completeness], "stated"):
+	case speaks && (!listed || c.Outsider == Impostor) && lastIs(of[Completeness], "stated"):
 		return Invalid
 	}
 	return Unknown

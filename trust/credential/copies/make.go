@@ -4,6 +4,7 @@
 package copies
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -87,6 +88,9 @@ func Make(original []byte, o Order, s Sealer) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !namesAll(report, lock) {
+		return nil, fmt.Errorf("%w: an earlier signature has another key or seal, whose revocation would not reach the copy", ErrOriginal)
+	}
 	if s.Certificate == nil {
 		s.Certificate = lock.Signer.Raw
 	}
@@ -166,6 +170,21 @@ func (s Sealer) accept(r *ofd.Report, issuer *certs.Certificate) (lock *ofd.Sign
 	return lock, nil
 }
 
+// namesAll reports whether a copy that names lock names every key and seal on which a verdict on the original depends. Those are the ones
+// of lock and of the signatures before it.
+func namesAll(r *ofd.Report, lock *ofd.Signature) bool {
+	for i := range r.Signatures {
+		s := &r.Signatures[i]
+		if s == lock {
+			break
+		}
+		if s.Signer == nil || s.Signer.Digest() != lock.Signer.Digest() || s.Seal != nil && (lock.Seal == nil || !bytes.Equal(s.Seal.Raw, lock.Seal.Raw)) {
+			return false
+		}
+	}
+	return true
+}
+
 func (s Sealer) knows(signer *certs.Certificate) bool {
 	return signer != nil && signer.SM2Key() != nil && (signer.SM2Key().Equal(s.Key.Public()) || s.Copies(signer.KeyID()))
 }
@@ -180,12 +199,16 @@ func locks(s *ofd.Signature) bool {
 	return passes(&s.Signature, sealcheck.StepSignature, sealcheck.StepContent, sealcheck.StepReferences, sealcheck.StepCoverage)
 }
 
-// passes reports whether s passed these steps and failed no other.
+// passes reports whether s passed these steps and failed no other, and whether its certificate and seal were in force. A copy does not state
+// the period of its original's seal, so that must include the time of any stamp too.
 func passes(s *sealcheck.Signature, steps ...sealcheck.Step) bool {
 	for _, step := range steps {
 		if outcome, checked := s.Step(step); !checked || outcome != sealcheck.Passed {
 			return false
 		}
 	}
-	return s.Outcome() != sealcheck.Failed
+	if stamped := s.StampTime(); s.Seal != nil && stamped > s.Seal.Until {
+		return false
+	}
+	return s.Outcome() != sealcheck.Failed && !s.Has(sealcheck.CodeZoneUnclear) && s.Signer.InForce(s.SigningTime)
 }

@@ -6,6 +6,7 @@ import (
 	"html"
 	"testing"
 
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
@@ -159,6 +160,32 @@ func TestCosignerCannotAddContent(t *testing.T) {
 	for want, files := range map[error]ofdbuild.Files{nil: good, ErrOriginal: good.With("Doc_0/more.xml", []byte("<Page/>"))} {
 		if _, err := Make(must(issue(sealerOf(t, a.Signer, a.Maker, 4), files).Zip()), order, s); !errors.Is(err, want) {
 			t.Errorf("Make = %v, want %v", err, want)
+		}
+	}
+}
+
+// A copy names one key and one seal, and not the seal's period.
+func TestCopyHidesNothingOfItsOriginal(t *testing.T) {
+	s, a := newSealer(t, 4), ofdtest.NewAuthority(t, authority)
+	s.Originals = []*certs.Certificate{a.Signer.Certificate}
+	signing := func(by ofdtest.Holder, until trust.Time, stamp *ofdtest.Stamp) ofdtest.Signing {
+		seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{by.Certificate.Raw}, Until: until}
+		return ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.V4, Signer: by, Seal: seal.Make(t), Stamp: stamp}}
+	}
+	plain, own := ofdtest.Files(document()), ofdtest.Holder{Certificate: must(certs.Parse(s.Certificate)), Key: s.Key}
+	cosigning := signing(a.Signer, ofdtest.End, nil)
+	cosigning.Cover = func(name string) bool { return name == ofdbuild.PageFile }
+	for name, row := range map[string]struct {
+		files ofdtest.Files
+		want  error
+	}{
+		"stamped":                      {plain.Sign(t, signing(own, ofdtest.End, &ofdtest.Stamp{By: a.Maker, Time: ofdtest.Signed + 2})), nil},
+		"stamped after the seal's end": {plain.Sign(t, signing(own, ofdtest.Signed+1, &ofdtest.Stamp{By: a.Maker, Time: ofdtest.Signed + 2})), ErrOriginal},
+		"sealed just after its end":    {plain.Sign(t, signing(own, ofdtest.Signed-1, nil)), ErrOriginal},
+		"another key signed first":     {plain.Sign(t, cosigning).Sign(t, signing(own, ofdtest.End, nil)), ErrOriginal},
+	} {
+		if _, err := Make(row.files.Zip(t), order, s); !errors.Is(err, row.want) {
+			t.Errorf("%s: Make = %v, want %v", name, err, row.want)
 		}
 	}
 }

@@ -25,7 +25,11 @@ func claimsOf(items []ofd.Item, now trust.Time, s Sealer) (*credential.Credentia
 	if err != nil || sealErr != nil {
 		return nil, ErrSealer
 	}
-	c := &credential.Credential{Issued: now, Signer: signer, Seals: []credential.Seal{{Subject: statuslog.SealSubject(seal.ID, seal.Name)}}}
+	own := credential.Seal{Subject: statuslog.SealSubject(seal.ID, seal.Name), Made: seal.Created}
+	if own.Maker, err = certs.Parse(seal.Maker); err != nil {
+		return nil, ErrSealer
+	}
+	c := &credential.Credential{Issued: now, Signer: signer, Seals: []credential.Seal{own}}
 	if err := ofd.MetadataOf(items).Describe(c); err != nil || c.Identifier == "" || len(c.CopyCauses) != 1 {
 		return nil, fmt.Errorf("%w: want consistent metadata with an identifier, and a cause that is no placeholder", ErrOriginal)
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
@@ -112,9 +111,7 @@ func TestCacheComparesBytes(t *testing.T) {
 	if data, _ := p.File("/" + fontFile); !bytes.Equal(data, other) || len(knownFiles(p)) > 0 {
 		t.Error("another file was taken for the known one")
 	}
-	cas := []*certs.Certificate{a.CA.Certificate}
-	found := c.Sealed.CheckSeals(credential.SealTrust{Now: ofdtest.Now, Issuers: credential.Among(cas...), Makers: credential.Among(cas...),
-		Revoked: func(*certs.Certificate) (trust.Time, error) { return 0, nil }})
+	found := c.Sealed.CheckSeals(credential.SealTrust{Now: ofdtest.Now, Standing: ofdtest.WhileInForce})
 	if !slices.ContainsFunc(found, func(f credential.SealFinding) bool { return f.Code == credential.ContentAltered }) {
 		t.Errorf("CheckSeals = %v, want %s", found, credential.ContentAltered)
 	}

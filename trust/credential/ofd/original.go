@@ -19,36 +19,49 @@ const OriginalField = "HutongOriginal"
 // OriginalItem returns the metadata field in which a copy names its original's signature (docs/formats/copy.md).
 func OriginalItem(s *Signature) Item {
 	issuance := statuslog.IssuanceSubject(s.Message, s.Value)
-	value := fmt.Sprintf("%d %x %s", int64(s.SigningTime), issuance[:], base64.StdEncoding.EncodeToString(s.Signer.Raw))
+	value := fmt.Sprint(int64(s.SigningTime))
+	if stamped := s.StampTime(); stamped != 0 {
+		value += fmt.Sprint("/", int64(stamped))
+	}
+	value += fmt.Sprintf(" %x %s", issuance[:], base64.StdEncoding.EncodeToString(s.Signer.Raw))
 	if s.Seal != nil {
 		seal := statuslog.SealSubject(s.Seal.ID, s.Seal.Name)
-		value += fmt.Sprintf(" %x %s", seal[:], base64.StdEncoding.EncodeToString(s.Seal.Maker))
+		value += fmt.Sprintf(" %x %s %d", seal[:], base64.StdEncoding.EncodeToString(s.Seal.Maker), int64(max(1, s.Seal.Created)))
 	}
 	return Item{OriginalField, value}
 }
 
 // parseOriginal reverses OriginalItem. It returns nil for a malformed value.
 func parseOriginal(value string) *credential.Original {
-	fields := strings.SplitN(value, " ", 6)
+	fields := strings.SplitN(value, " ", 7)
 	if len(fields) == 2 { // without the issuance, nothing can prove the original's age
 		fields = slices.Insert(fields, 1, strings.Repeat("0", 64))
 	}
-	issued, err := strconv.ParseUint(fields[0], 10, 37) // ends before the year 9999
-	if err != nil || issued == 0 || len(fields) != 3 && len(fields) != 5 {
+	issued, stamped, hasStamp := strings.Cut(fields[0], "/")
+	o := &credential.Original{Issued: parseSeconds(issued), Stamped: parseSeconds(stamped)}
+	if o.Issued == 0 || hasStamp && o.Stamped == 0 || len(fields) != 3 && len(fields) != 6 {
 		return nil
 	}
-	o := &credential.Original{Issued: trust.Time(issued)}
 	if o.Issuance, o.Signer = parsePair(fields[1], fields[2]); o.Signer == nil {
 		return nil
 	}
-	if len(fields) == 5 {
-		seal := credential.Seal{Time: o.Issued}
-		if seal.Subject, seal.Maker = parsePair(fields[3], fields[4]); seal.Maker == nil {
+	if len(fields) == 6 {
+		seal := credential.Seal{Time: o.Issued, Made: parseSeconds(fields[5])}
+		if seal.Subject, seal.Maker = parsePair(fields[3], fields[4]); seal.Maker == nil || seal.Made == 0 {
 			return nil
 		}
 		o.Seals = []credential.Seal{seal}
 	}
 	return o
+}
+
+// parseSeconds parses a Unix time before the year 9999. It returns 0 for any other text.
+func parseSeconds(text string) trust.Time {
+	n, err := strconv.ParseUint(text, 10, 37)
+	if err != nil {
+		return 0
+	}
+	return trust.Time(n)
 }
 
 // parsePair parses a subject in hexadecimal and a certificate in base64. The certificate is nil if either is malformed.

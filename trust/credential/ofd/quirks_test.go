@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
@@ -82,11 +81,9 @@ func withSum(want uint32) []byte {
 	return data
 }
 
-// sealTrust returns a SealTrust that trusts a.
-func sealTrust(a *ofdtest.Authority) credential.SealTrust {
-	cas := []*certs.Certificate{a.CA.Certificate}
-	return credential.SealTrust{Now: ofdtest.Now, Skew: 60, Issuers: credential.Among(cas...), Makers: credential.Among(cas...),
-		Revoked: func(*certs.Certificate) (trust.Time, error) { return 0, nil }}
+// sealTrust returns a SealTrust that accepts the keys of a test's authority.
+func sealTrust(*ofdtest.Authority) credential.SealTrust {
+	return credential.SealTrust{Now: ofdtest.Now, Skew: 60, Standing: ofdtest.WhileInForce}
 }
 
 func signedBy(h ofdtest.Holder) func(*credential.Credential) bool {

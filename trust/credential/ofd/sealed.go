@@ -82,7 +82,7 @@ func (x *sealed) CheckSeals(t credential.SealTrust) (found []credential.SealFind
 	if !read.coversClaims(read.signatures[issuer]) {
 		note(credential.ContentNotCovered, "the metadata")
 	}
-	return append(found, r.Signatures[issuer].Findings(by)...)
+	return append(found, r.Signatures[issuer].Findings()...)
 }
 
 // CacheSharedParts implements credential.Sealed. It offers the cache the files that the issuer signed, the seal and both certificates.

@@ -18,14 +18,6 @@ func TestTimeStamp(t *testing.T) {
 	forger := tsa
 	forger.Key = stranger.Key
 	const at = ofdtest.Signed + 3600
-	compromised := func(tr *sealcheck.Trust) {
-		tr.Status = func(c *certs.Certificate) (sealcheck.Revocation, error) {
-			if c == nil || c.Digest() != a.Signer.Certificate.Digest() {
-				return sealcheck.Revocation{}, nil
-			}
-			return sealcheck.Revocation{Since: at + 1, Compromised: true}, nil
-		}
-	}
 	for _, c := range []struct {
 		name  string
 		stamp ofdtest.Stamp
@@ -36,7 +28,6 @@ func TestTimeStamp(t *testing.T) {
 		{name: "good", stamp: ofdtest.Stamp{By: tsa}, code: sealcheck.CodeStamped},
 		{name: "in a response", stamp: ofdtest.Stamp{By: tsa, Response: true}, code: sealcheck.CodeStamped},
 		{name: "with an accuracy", stamp: ofdtest.Stamp{By: tsa, AfterTime: []byte{0x30, 3, 2, 1, 1}}, code: sealcheck.CodeStamped},
-		{name: "the signer's key lost later", stamp: ofdtest.Stamp{By: tsa}, trust: compromised, code: sealcheck.CodeStamped},
 		{name: "a stranger's", stamp: ofdtest.Stamp{By: stranger}, code: sealcheck.CodeStampNotCounted},
 		{name: "nobody is trusted", stamp: ofdtest.Stamp{By: tsa}, trust: func(tr *sealcheck.Trust) { tr.TimeStamper = nil }, code: sealcheck.CodeStampNotCounted},
 		{name: "not trusted then", stamp: ofdtest.Stamp{By: tsa, Time: at + 10}, code: sealcheck.CodeStampNotCounted},

@@ -3,9 +3,7 @@ package ofd_test
 import (
 	"bytes"
 	stdasn1 "encoding/asn1"
-	"errors"
 	"slices"
-	"strings"
 	"testing"
 
 	"golang.org/x/crypto/cryptobyte"
@@ -38,9 +36,13 @@ func value(t testing.TB, a *ofdtest.Authority, form string) ofdtest.Value {
 }
 
 func trusting(a *ofdtest.Authority) sealcheck.Trust {
-	cas := []*certs.Certificate{a.CA.Certificate}
-	return sealcheck.Trust{Now: ofdtest.Now, Skew: 60, Issuers: credential.Among(cas...), Makers: credential.Among(cas...), Signers: []*certs.Certificate{a.Signer.Certificate},
-		Status: func(*certs.Certificate) (sealcheck.Revocation, error) { return sealcheck.Revocation{}, nil }}
+	underCA := func(k credential.KeyUse) (credential.Standing, string) {
+		if !k.Certificate.VerifiesUnder(a.CA.Certificate) {
+			return credential.Undecided, "another CA"
+		}
+		return ofdtest.WhileInForce(k)
+	}
+	return sealcheck.Trust{Now: ofdtest.Now, Skew: 60, Standing: underCA, Signers: []*certs.Certificate{a.Signer.Certificate}}
 }
 
 func verify(t testing.TB, file []byte, trust sealcheck.Trust) *ofd.Report {
@@ -138,31 +140,14 @@ func TestFlow(t *testing.T) {
 		}
 		return with(func(v *ofdtest.Value) { v.Seal = s.Make(t) })
 	}
-	by := func(h ofdtest.Holder) ofdtest.Signing {
-		return with(func(v *ofdtest.Value) {
-			v.Signer = h
-			v.Seal = ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{h.Certificate.Raw}}.Make(t)
-		})
-	}
-	late := a.Issue(t, certs.Template{CommonName: "late", NotBefore: ofdtest.Signed + day, NotAfter: ofdtest.End})
-	early := a.Issue(t, certs.Template{CommonName: "early", NotBefore: ofdtest.Begin, NotAfter: ofdtest.Signed - day})
-	ended := a.Issue(t, certs.Template{CommonName: "ended", NotBefore: ofdtest.Begin, NotAfter: ofdtest.Signed + day})
-	own := ofdtest.Root(t, "its own issuer")
-	caAsSigner := a.CA
-
-	chain := a.CA
-	for range 50 {
-		chain = chain.Issue(t, certs.Template{CommonName: "deep", CA: true, PathLen: -1, NotBefore: ofdtest.Begin, NotAfter: ofdtest.End})
-	}
-	deep := chain.Issue(t, certs.Template{CommonName: "deep leaf", NotBefore: ofdtest.Begin, NotAfter: ofdtest.End})
-
-	revoked := func(name string, since trust.Time, compromised bool) func(*sealcheck.Trust) {
+	// standing gives one key of the document a standing, if it is asked about the right time.
+	standing := func(of ofdtest.Holder, at trust.Time, is credential.Standing) func(*sealcheck.Trust) {
 		return func(tr *sealcheck.Trust) {
-			tr.Status = func(c *certs.Certificate) (sealcheck.Revocation, error) {
-				if strings.Contains(c.SubjectText, name) {
-					return sealcheck.Revocation{Since: since, Compromised: compromised}, nil
+			tr.Standing = func(k credential.KeyUse) (credential.Standing, string) {
+				if k.Certificate.Digest() == of.Certificate.Digest() && k.At == at {
+					return is, ""
 				}
-				return sealcheck.Revocation{}, nil
+				return credential.Good, ""
 			}
 		}
 	}
@@ -192,33 +177,16 @@ func TestFlow(t *testing.T) {
 		{name: "short data hash", s: with(func(v *ofdtest.Value) { v.DataHash = []byte{} }), step: sealcheck.StepContent, want: sealcheck.Failed, code: sealcheck.CodeContentDiffers},
 		{name: "RSA algorithm named", s: with(func(v *ofdtest.Value) { v.Algorithm = stdasn1.ObjectIdentifier{1, 2, 840, 113549, 1, 1, 11} }), step: sealcheck.StepSignature, want: sealcheck.Unknown, code: sealcheck.CodeAlgorithm},
 		{name: "another key signed", s: with(func(v *ofdtest.Value) { v.Signer.Key = stranger.Signer.Key }), step: sealcheck.StepSignature, want: sealcheck.Failed, code: sealcheck.CodeSignatureInvalid},
-		{name: "signer of another CA", s: by(stranger.Signer), step: sealcheck.StepSigner, want: sealcheck.Failed, code: sealcheck.CodeNotAnchored},
-		{name: "signer is its own issuer", s: by(own), step: sealcheck.StepSigner, want: sealcheck.Failed, code: sealcheck.CodeNotAnchored},
-		{name: "signer may only sign certificates", s: by(caAsSigner), step: sealcheck.StepSigner, want: sealcheck.Failed, code: sealcheck.CodeMayNotSign},
-		{name: "a chain of 50", s: by(deep), step: sealcheck.StepSigner, want: sealcheck.Failed, code: sealcheck.CodeNotAnchored},
-		{name: "nothing to chain to", s: with(nothing), trust: func(tr *sealcheck.Trust) { tr.Issuers = nil }, step: sealcheck.StepSigner, want: sealcheck.Unknown, code: sealcheck.CodeNoAnchors},
-		{name: "signer pinned", s: by(own), trust: func(tr *sealcheck.Trust) { tr.Issuers = credential.Among(own.Certificate) }, step: sealcheck.StepTime, want: sealcheck.Passed},
-		{name: "signed before the certificate", s: by(late), step: sealcheck.StepTime, want: sealcheck.Failed, code: sealcheck.CodeNotInForce},
-		{name: "signed after the certificate", s: by(early), step: sealcheck.StepTime, want: sealcheck.Failed, code: sealcheck.CodeNotInForce},
-		{name: "certificate ended since", s: by(ended), step: sealcheck.StepTime, want: sealcheck.Passed, code: sealcheck.CodeCertificateEnded},
 		{name: "signed in the future", s: with(func(v *ofdtest.Value) { v.Time = ofdtest.Now + day }), step: sealcheck.StepTime, want: sealcheck.Failed, code: sealcheck.CodeTimeFuture},
-		{name: "revoked before signing", s: with(nothing), trust: revoked("Test Signer", ofdtest.Signed, false), step: sealcheck.StepRevocation, want: sealcheck.Failed, code: sealcheck.CodeRevokedBefore},
-		{name: "revoked after signing", s: with(nothing), trust: revoked("Test Signer", ofdtest.Signed+1, false), step: sealcheck.StepRevocation, want: sealcheck.Passed, code: sealcheck.CodeRevokedAfter},
-		{name: "compromised after signing", s: with(nothing), trust: revoked("Test Signer", ofdtest.Signed+1, true), step: sealcheck.StepRevocation, want: sealcheck.Unknown, code: sealcheck.CodeCompromisedUnproven},
-		{name: "status not known", s: with(nothing), trust: func(tr *sealcheck.Trust) {
-			tr.Status = func(*certs.Certificate) (sealcheck.Revocation, error) {
-				return sealcheck.Revocation{}, errors.New("no CRL")
-			}
-		}, step: sealcheck.StepRevocation, want: sealcheck.Unknown, code: sealcheck.CodeRevocationUnknown},
-		{name: "no status given", s: with(nothing), trust: func(tr *sealcheck.Trust) { tr.Status = nil }, step: sealcheck.StepRevocation, want: sealcheck.Unknown, code: sealcheck.CodeRevocationUnknown},
+		{name: "signer barred", s: with(nothing), trust: standing(a.Signer, ofdtest.Signed, credential.Barred), step: sealcheck.StepSigner, want: sealcheck.Failed, code: sealcheck.CodeKeyBarred},
+		{name: "signer lapsed", s: with(nothing), trust: standing(a.Signer, ofdtest.Signed, credential.Lapsed), step: sealcheck.StepSigner, want: sealcheck.Unknown, code: sealcheck.CodeKeyLapsed},
+		{name: "maker barred", s: seal(ofdtest.Seal{Created: ofdtest.Begin + day}), trust: standing(a.Maker, ofdtest.Begin+day, credential.Barred), step: sealcheck.StepSealMaker, want: sealcheck.Failed, code: sealcheck.CodeKeyBarred},
+		{name: "nobody judges keys", s: with(nothing), trust: func(tr *sealcheck.Trust) { tr.Standing = nil }, step: sealcheck.StepSigner, want: sealcheck.Unknown, code: sealcheck.CodeKeyUndecided},
 		{name: "seal forged", s: seal(ofdtest.Seal{Forge: true}), step: sealcheck.StepSealMaker, want: sealcheck.Failed, code: sealcheck.CodeMakerInvalid},
-		{name: "seal of a stranger", s: seal(ofdtest.Seal{Maker: stranger.Maker}), step: sealcheck.StepSealMaker, want: sealcheck.Failed, code: sealcheck.CodeNotAnchored},
-		{name: "maker revoked before", s: with(nothing), trust: revoked("Test Seal Maker", ofdtest.Begin, false), step: sealcheck.StepSealMaker, want: sealcheck.Failed, code: sealcheck.CodeRevokedBefore},
-		{name: "no makers given", s: with(nothing), trust: func(tr *sealcheck.Trust) { tr.Makers = nil }, step: sealcheck.StepSealMaker, want: sealcheck.Unknown, code: sealcheck.CodeNoAnchors},
 		{name: "seal dated before its maker", s: seal(ofdtest.Seal{Created: ofdtest.Begin - day}), step: sealcheck.StepSealMaker, want: sealcheck.Passed},
-		{name: "seal made after its maker", s: seal(ofdtest.Seal{Created: ofdtest.End + day}), step: sealcheck.StepSealMaker, want: sealcheck.Failed, code: sealcheck.CodeNotInForce},
-		{name: "seal not yet valid", s: seal(ofdtest.Seal{From: ofdtest.Signed + 1}), step: sealcheck.StepSealTime, want: sealcheck.Failed, code: sealcheck.CodeSealNotInForce},
-		{name: "seal ended before", s: seal(ofdtest.Seal{Until: ofdtest.Signed - 1}), step: sealcheck.StepSealTime, want: sealcheck.Failed, code: sealcheck.CodeSealNotInForce},
+		{name: "seal not yet valid", s: seal(ofdtest.Seal{From: ofdtest.Signed + credential.ZoneError + 1}), step: sealcheck.StepSealTime, want: sealcheck.Failed, code: sealcheck.CodeSealNotInForce},
+		{name: "seal ended before", s: seal(ofdtest.Seal{Until: ofdtest.Signed - credential.ZoneError - 1}), step: sealcheck.StepSealTime, want: sealcheck.Failed, code: sealcheck.CodeSealNotInForce},
+		{name: "seal begins within the error of a time zone", s: seal(ofdtest.Seal{From: ofdtest.Signed + credential.ZoneError}), step: sealcheck.StepSealTime, want: sealcheck.Unknown, code: sealcheck.CodeZoneUnclear},
 		{name: "seal ended since", s: seal(ofdtest.Seal{Until: ofdtest.Signed}), step: sealcheck.StepSealTime, want: sealcheck.Passed, code: sealcheck.CodeSealExpiredSince},
 		{name: "signer not in the seal", s: seal(ofdtest.Seal{Signers: [][]byte{stranger.Signer.Certificate.Raw}}), step: sealcheck.StepSealSigner, want: sealcheck.Failed, code: sealcheck.CodeSignerNotListed},
 		{name: "critical extension", s: seal(ofdtest.Seal{Extensions: 1, Critical: true}), step: sealcheck.StepStructure, want: sealcheck.Unknown, code: sealcheck.CodeUnsupported},

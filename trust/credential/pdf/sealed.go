@@ -36,7 +36,7 @@ func (x sealed) WithLater(c *credential.Credential, i int) *credential.Credentia
 // CheckSeals implements credential.Sealed.
 func (x sealed) CheckSeals(t credential.SealTrust) []credential.SealFinding {
 	by := sealcheck.TrustOf(t)
-	return x.signatures[x.issuer].Verify(by, true).Findings(by)
+	return x.signatures[x.issuer].Verify(by, true).Findings()
 }
 
 // Stamped implements credential.Sealed.

@@ -19,7 +19,7 @@ import (
 
 const (
 	claimCopy    = -70002
-	copyElements = 12
+	copyElements = 13
 
 	maxIdentifier = 256  // bytes
 	maxCause      = 1360 // bytes: 340 characters
@@ -35,25 +35,26 @@ type (
 		Own    copyClaims `cbor:"-70002,keyasint"`
 	}
 	copyClaims struct {
-		_                           struct{} `cbor:",toarray"`
-		Type, Authority, Identifier string
-		NotBefore, Expires          int64
-		Cause                       string
-		Face                        [][2]string
-		Seal                        []byte
-		OriginalIssued              int64
-		Issuance, Signer            []byte
-		OriginalSeal                []byte
+		_                               struct{} `cbor:",toarray"`
+		Type, Authority, Identifier     string
+		NotBefore, Expires              int64
+		Cause                           string
+		Face                            [][2]string
+		Seal                            []any
+		OriginalIssued, OriginalStamped int64
+		Issuance, Signer                []byte
+		OriginalSeal                    []any
 	}
 )
 
-// EncodeCopy returns the code for the printouts of the copy c, which needs Signer, Original and one cause. key is Signer's. The code has
+// EncodeCopy returns the code for the printouts of the copy c, which needs Signer, Original, one cause, and the makers of both seals. key is Signer's. The code has
 // those of c.Face that HT1 can hold. It fails if the text would exceed MaxPrintable, or if Decode would reject it.
 func EncodeCopy(c *credential.Credential, key *sm2sig.PrivateKey) (string, error) {
 	own := copyClaims{
 		Type: c.Type, Authority: c.Authority, Identifier: c.Identifier, NotBefore: int64(max(0, c.NotBefore)), Expires: int64(c.Expires),
-		Cause: c.CopyCauses[0], Face: [][2]string{}, Seal: sealSubject(c.Seals),
-		OriginalIssued: int64(c.Original.Issued), Issuance: c.Original.Issuance[:], Signer: c.Original.Signer.Raw, OriginalSeal: sealSubject(c.Original.Seals),
+		Cause: c.CopyCauses[0], Face: [][2]string{}, Seal: namedSeal(c.Seals),
+		OriginalIssued: int64(c.Original.Issued), OriginalStamped: int64(c.Original.Stamped),
+		Issuance: c.Original.Issuance[:], Signer: c.Original.Signer.Raw, OriginalSeal: namedSeal(c.Original.Seals),
 	}
 	for _, claim := range c.Face {
 		if fitsCopy(claim) && len(own.Face) < MaxFace {
@@ -67,14 +68,18 @@ func fitsCopy(c credential.Claim) bool {
 	return isFaceText(c.Name, MaxFaceName) && isFaceText(c.Value, MaxFaceValue) && fields.Of(c.Name) != fields.Identifier
 }
 
-func sealSubject(seals []credential.Seal) []byte {
+// namedSeal returns the subject, the maker and the date of the first seal, or nothing. Decode rejects a seal without its maker.
+func namedSeal(seals []credential.Seal) []any {
 	if len(seals) == 0 {
-		return []byte{}
+		return []any{}
 	}
-	return seals[0].Subject[:]
+	if s := seals[0]; s.Maker != nil {
+		return []any{s.Subject[:], s.Maker.Raw, int64(max(1, s.Made))}
+	}
+	return []any{seals[0].Subject[:]}
 }
 
-// appendDeflated compresses, because the two certificates and the two seals of a copy are often the same.
+// appendDeflated compresses, because a copy and its original often have the same signer and seal.
 func appendDeflated(dst, data []byte) []byte {
 	out := bytes.NewBuffer(dst)
 	w, _ := zlib.NewWriterLevel(out, zlib.BestCompression) // the level is valid
@@ -99,6 +104,7 @@ func readCopyClaims(c *credential.Credential, payload []byte) string {
 	c.Face = readFace(&r)
 	c.Seals = readSeal(&r, c.Issued)
 	o := &credential.Original{Issued: trust.Time(r.positive(maxTime, "the original's time"))}
+	o.Stamped = readOptionalTime(&r, "the original's time stamp")
 	copy(o.Issuance[:], r.bytes(len(o.Issuance), len(o.Issuance), "the original's issuance"))
 	signer := r.bytes(1, MaxCertificate, "the original's certificate")
 	o.Seals = readSeal(&r, o.Issued)
@@ -141,14 +147,22 @@ func readOptionalTime(r *reader, what string) trust.Time {
 	return trust.Time(min(n, maxTime))
 }
 
-// readSeal reads the subject of a seal that was used at the given time, or no bytes for none.
+// readSeal reads the result of namedSeal, for a seal that was used at the given time.
 func readSeal(r *reader, at trust.Time) []credential.Seal {
-	switch subject := r.bytes(0, len(trust.Subject{}), "a seal"); len(subject) {
+	switch n := r.head(majorArray, "a seal"); n {
 	case 0:
-	case len(trust.Subject{}):
-		return []credential.Seal{{Subject: trust.Subject(subject), Time: at, MakerUnnamed: true}}
+		return nil
+	case 3:
 	default:
-		r.fail("a seal's subject has %d bytes", len(subject))
+		r.fail("a seal has %d elements, want 0 or 3", n)
+		return nil
 	}
-	return nil
+	seal := credential.Seal{Time: at}
+	copy(seal.Subject[:], r.bytes(len(seal.Subject), len(seal.Subject), "a seal's subject"))
+	var err error
+	if seal.Maker, err = certs.Parse(r.bytes(1, MaxCertificate, "a seal's maker")); err != nil {
+		r.fail("the certificate of a seal's maker is unreadable")
+	}
+	seal.Made = trust.Time(r.positive(maxTime, "a seal's date"))
+	return []credential.Seal{seal}
 }

@@ -11,10 +11,11 @@ import (
 
 func sampleCopy(t testing.TB) (*credential.Credential, ofdtest.Holder) {
 	signer := ofdtest.NewAuthority(t, "").Signer
+	seal := credential.Seal{Subject: trust.Subject{2}, Maker: signer.Certificate, Made: 40}
 	return &credential.Credential{
 		Type: "T", Authority: "A", Identifier: "local-1", Issued: 200, NotBefore: 50, Expires: 900, CopyUntil: 300, CopyCauses: []string{"入学"},
 		Signer: signer.Certificate, Face: []credential.Claim{{Name: "持证主体", Value: "王𠅤明"}, {Name: "ZZBS", Value: "local-2"}, {Name: "a", Value: "\n"}},
-		Original: &credential.Original{Signer: signer.Certificate, Issued: 100, Issuance: trust.Subject{1}, Seals: []credential.Seal{{Subject: trust.Subject{2}}}},
+		Original: &credential.Original{Signer: signer.Certificate, Issued: 100, Stamped: 110, Issuance: trust.Subject{1}, Seals: []credential.Seal{seal}},
 	}, signer
 }
 
@@ -31,7 +32,8 @@ func TestCopyRoundTrip(t *testing.T) {
 	o := c.Original
 	if !c.Printout || c.Presentation || c.Handle != nil || c.Identifier != "local-1" || c.Type != "T" || c.Authority != "A" ||
 		c.Issued != 200 || c.NotBefore != 50 || c.Expires != 900 || c.CopyUntil != 300 || !slices.Equal(c.Face, want.Face[:1]) || c.Seals != nil ||
-		o.Issued != 100 || o.Issuance != want.Original.Issuance || o.Seals[0].Subject != (trust.Subject{2}) || o.Seals[0].Time != 100 {
+		o.Issued != 100 || o.Issuance != want.Original.Issuance || o.Seals[0].Subject != (trust.Subject{2}) || o.Seals[0].Time != 100 ||
+		o.Stamped != 110 || o.Seals[0].Made != 40 || o.Seals[0].Maker.Digest() != signer.Certificate.Digest() {
 		t.Errorf("Decode = %+v with %+v, want %+v", c, o, want)
 	}
 	for name, change := range map[string]func(*credential.Credential){
@@ -39,6 +41,7 @@ func TestCopyRoundTrip(t *testing.T) {
 		"no identifier":  func(c *credential.Credential) { c.Identifier = "" },
 		"a space in it":  func(c *credential.Credential) { c.Identifier = "a b" },
 		"reversed cause": func(c *credential.Credential) { c.CopyCauses = []string{"\u202e"} },
+		"no maker":       func(c *credential.Credential) { c.Seals = []credential.Seal{{Subject: trust.Subject{3}}} },
 		"no time":        func(c *credential.Credential) { c.Original = &credential.Original{Signer: c.Signer} },
 	} {
 		bad := *want

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/eseal"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
@@ -148,17 +149,14 @@ func (s *Signature) readSeal(g *eseal.Signature) {
 	}
 	if maker := s.Parsed.Maker; maker != nil {
 		s.certificateDefects("maker: ", maker)
-		if datedBefore(s.Seal, maker.Certificate) {
+		if s.Seal.Created < maker.NotBefore {
 			s.Defect("seal: dated before its maker's certificate begins")
 		}
 	}
 }
 
-// eightHours is the error of a China time that is mislabelled as UTC.
-const (
-	eightHours = trust.Time(8 * 3600)
-	timeSlack  = trust.Time(5 * 60) // the two times of a signature are not written simultaneously
-)
+// timeSlack allows for the two times of a signature, which are not written simultaneously.
+const timeSlack = trust.Time(5 * 60)
 
 // setTime prefers the time in the signed value to the document's. It reports a defect unless they differ by about 0 or 8 hours.
 func (s *Signature) setTime(own trust.Time) {
@@ -170,7 +168,7 @@ func (s *Signature) setTime(own trust.Time) {
 	if stated == 0 {
 		return
 	}
-	for _, allowed := range []trust.Time{0, eightHours, -eightHours} {
+	for _, allowed := range []trust.Time{0, credential.ZoneError, -credential.ZoneError} {
 		if off := stated - own - allowed; -timeSlack <= off && off <= timeSlack {
 			return
 		}

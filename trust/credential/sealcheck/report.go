@@ -30,9 +30,8 @@ type Step string
 const (
 	StepStructure  Step = "structure"   // a: the signature and its seal have a known form
 	StepSignature  Step = "signature"   // b: the value verifies under the signer's certificate
-	StepSigner     Step = "signer"      // c: the signer's certificate chains to an anchor and may sign
-	StepTime       Step = "time"        // d: it was in force at the signing time
-	StepRevocation Step = "revocation"  // d: it was not revoked before the signing time
+	StepSigner     Step = "signer"      // c, d: the signer's key could sign at the signing time
+	StepTime       Step = "time"        // d: the signing time is known and has passed
 	StepContent    Step = "content"     // e: the signature covers these bytes
 	StepReferences Step = "references"  // e: all referenced files are unchanged
 	StepCoverage   Step = "coverage"    // the references cover all displayed files
@@ -55,17 +54,12 @@ const (
 	CodeAlgorithm            Code = "algorithm-unsupported"
 	CodeSignerUnknown        Code = "signer-unknown"        // no embedded certificate, and none of Trust.Signers matches
 	CodeCertificate          Code = "certificate-malformed" // a certificate cannot be read
-	CodeNotAnchored          Code = "not-anchored"
-	CodeNotListed            Code = "not-listed" // the chain is valid, but MaySign or MayMake rejects the certificate
-	CodeNoAnchors            Code = "no-anchors" // the caller supplied no anchors
-	CodeMayNotSign           Code = "may-not-sign"
-	CodeNotInForce           Code = "not-in-force"
+	CodeKeyUnusual           Code = "key-unusual"           // this and the next three: see credential.Standing
+	CodeKeyUndecided         Code = "key-undecided"
+	CodeKeyLapsed            Code = "key-lapsed"
+	CodeKeyBarred            Code = "key-barred"
 	CodeTimeAbsent           Code = "time-absent"
 	CodeTimeFuture           Code = "time-future"
-	CodeRevokedBefore        Code = "revoked-before-signing"
-	CodeRevokedAfter         Code = "revoked-after-signing"
-	CodeCompromisedUnproven  Code = "compromised-unproven" // the key was compromised later, and the signing time is unproven
-	CodeRevocationUnknown    Code = "revocation-unknown"
 	CodeContentDiffers       Code = "content-differs"
 	CodeCheckMethod          Code = "check-method-unsupported"
 	CodeNoReferences         Code = "no-references"
@@ -73,11 +67,10 @@ const (
 	CodeAltered              Code = "altered"
 	CodeAppended             Code = "appended-after-signing"
 	CodePartiallyCovered     Code = "partially-covered"
-	CodeMakerUnusual         Code = "maker-unusual" // the listed certificate of the maker had expired, or is for another use
 	CodeMakerInvalid         Code = "maker-signature-invalid"
 	CodeSealNotInForce       Code = "seal-not-in-force"
+	CodeZoneUnclear          Code = "time-zone-unclear" // the seal was not in force, by at most credential.ZoneError
 	CodeSealExpiredSince     Code = "seal-expired-since"
-	CodeCertificateEnded     Code = "certificate-expired-since"
 	CodeSignerNotListed      Code = "signer-not-in-seal"
 	CodeSignerListUnreadable Code = "signer-list-unreadable"
 	CodeSealDiffers          Code = "seal-file-differs"

@@ -72,3 +72,16 @@ func (s *Signature) StampedBy(by func() credential.SealTrust) trust.Time {
 	at, _, _ := t.stamp(token, over)
 	return at
 }
+
+// StampTime returns the time that the time stamp on s states, or 0 if it has no readable one. It verifies nothing.
+func (s *Signature) StampTime() trust.Time {
+	if s.Parsed == nil {
+		return 0
+	}
+	token, _ := s.Parsed.Stamp()
+	stamp, err := eseal.ParseTimeStamp(token)
+	if err != nil {
+		return 0
+	}
+	return max(0, stamp.Time)
+}

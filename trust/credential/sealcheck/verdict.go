@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust/credential"
-	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -78,7 +77,8 @@ func Seals(all ...*Signature) (seals []credential.Seal) {
 			continue
 		}
 		seal := credential.Seal{
-			Subject: statuslog.SealSubject(s.Seal.ID, s.Seal.Name), ID: s.Seal.ID, Name: s.Seal.Name, Signers: s.Seal.Signers, Time: s.SigningTime,
+			Subject: statuslog.SealSubject(s.Seal.ID, s.Seal.Name), ID: s.Seal.ID, Name: s.Seal.Name, Signers: s.Seal.Signers,
+			Made: s.Seal.Created, Time: s.SigningTime,
 		}
 		if s.Parsed.Maker != nil {
 			seal.Maker = s.Parsed.Maker.Certificate
@@ -93,29 +93,19 @@ func Seals(all ...*Signature) (seals []credential.Seal) {
 
 // TrustOf converts the trusted input of a verdict.
 func TrustOf(t credential.SealTrust) Trust {
-	return Trust{
-		Now: t.Now, Skew: t.Skew, Issuers: t.Issuers, Makers: t.Makers, TimeStamper: t.TimeStamper,
-		MaySign: t.MaySign, MayMake: t.MayMake, Checks: t.Checks, RSA: t.RSA,
-		Status: func(c *certs.Certificate) (Revocation, error) {
-			since, err := t.Revoked(c)
-			return Revocation{Since: since}, err
-		},
-	}
+	return Trust{Now: t.Now, Skew: t.Skew, Standing: t.Standing, TimeStamper: t.TimeStamper, Checks: t.Checks, RSA: t.RSA}
 }
 
 // checkedByVerdict lists the steps that package verdict performs itself for the issuer's signature.
-var checkedByVerdict = []Step{StepSignature, StepSigner, StepTime, StepRevocation}
+var checkedByVerdict = []Step{StepSignature, StepSigner, StepTime}
 
-// Findings returns what credential.Sealed.CheckSeals reports about the issuer's signature. s is the result of Verify under t.
-func (s *Signature) Findings(t Trust) (found []credential.SealFinding) {
+// Findings returns what credential.Sealed.CheckSeals reports about the issuer's signature. s is the result of Verify.
+func (s *Signature) Findings() (found []credential.SealFinding) {
 	note := func(code credential.SealCode, detail string) {
 		found = append(found, credential.SealFinding{Code: code, Detail: detail})
 	}
 	if s.SigningTime == 0 {
 		note(credential.ContentUndecided, "no signing time")
-	}
-	if s.SigningTime > t.Now+t.Skew {
-		note(credential.ContentUndecided, "the signing time is in the future")
 	}
 	for _, c := range s.Checks {
 		if code := sealCode(c); code != "" && !slices.Contains(checkedByVerdict, c.Step) {
@@ -132,24 +122,24 @@ func (s *Signature) Other() credential.SealCode {
 	case outcome == Passed:
 		return ""
 	case slices.ContainsFunc(s.Checks, func(c Check) bool {
-		return c.Outcome == Failed && c.Code != CodeRevokedBefore && !slices.Contains(lapses, c.Code)
+		return c.Outcome == Failed && c.Code != CodeKeyBarred && !slices.Contains(lapses, c.Code)
 	}):
 		return credential.OtherSignatureBad
-	case s.Has(CodeRevokedBefore):
+	case s.Has(CodeKeyBarred):
 		return credential.OtherSignatureRevoked
 	}
 	return credential.OtherSignatureOpen
 }
 
-// lapses fail a signature by GM/T 0031, but prove nothing against the document: a list lacks its signer, or its signer has erred.
+// lapses fail a signature by GM/T 0031, but prove nothing against the document: its signer has erred.
 var lapses = []Code{
-	CodeMalformed, CodeCertificate, CodeNotAnchored, CodeNotListed, CodeMayNotSign, CodeNotInForce, CodeTimeFuture, CodeSealNotInForce,
-	CodeSignerNotListed, CodeBaseNotGood,
+	CodeMalformed, CodeCertificate, CodeTimeFuture, CodeSealNotInForce, CodeSignerNotListed, CodeBaseNotGood,
 }
 
 // sealCode maps a check of the issuer's signature to a finding for the verdict, or to "" if there is nothing to report.
 func sealCode(c Check) credential.SealCode {
 	maker := c.Step == StepSealMaker || c.Step == StepSealSigner || c.Step == StepSealTime
+	standing := slices.IndexFunc(standings[:], func(of Check) bool { return of.Code == c.Code })
 	switch {
 	case c.Code == CodeStamped:
 		return credential.TimeStamped
@@ -159,8 +149,10 @@ func sealCode(c Check) credential.SealCode {
 		return credential.TimeStampInvalid
 	case c.Code == CodeSealExpiredSince:
 		return credential.SealEndedLater
-	case c.Code == CodeMakerUnusual:
-		return credential.SealMakerUnusual
+	case c.Code == CodeZoneUnclear:
+		return credential.TimeZoneUnclear
+	case standing > 0:
+		return credential.Standing(standing).OfMaker()
 	case c.Outcome == Passed:
 		return ""
 	case c.Outcome == Unknown && maker:
@@ -173,10 +165,6 @@ func sealCode(c Check) credential.SealCode {
 		return credential.OtherSignatureOpen
 	case c.Outcome == Unknown:
 		return credential.ContentUndecided
-	case c.Step == StepSealMaker && c.Code == CodeRevokedBefore:
-		return credential.SealMakerRevoked
-	case c.Step == StepSealMaker && (c.Code == CodeMayNotSign || c.Code == CodeNotInForce):
-		return credential.SealMakerLapse
 	case c.Step == StepSealMaker && slices.Contains(lapses, c.Code):
 		return credential.SealUndecided
 	case c.Step == StepSealMaker:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/eseal"
 )
 
@@ -100,13 +101,17 @@ func (s *Signature) checkSeal(t *Trust) {
 		default:
 			s.Record(StepSealMaker, Failed, CodeMakerInvalid, "the seal's own signature does not verify")
 		}
-		t.checkMaker(s, maker.Certificate)
+		t.checkKey(s, StepSealMaker, credential.KeyUse{Part: credential.MadeSeal, Certificate: maker.Certificate, At: s.Seal.Created})
 	}
 	switch at := s.SigningTime; {
 	case at == 0:
 		s.Record(StepSealTime, Unknown, CodeTimeAbsent, "neither the signature nor the document states a time")
 	case at < s.Seal.From || at > s.Seal.Until:
-		s.Record(StepSealTime, Failed, CodeSealNotInForce, fmt.Sprintf("the seal is valid from %s to %s, signed %s", s.Seal.From, s.Seal.Until, at))
+		outcome, code := Failed, CodeSealNotInForce
+		if credential.WithinZoneError(at, s.Seal.From, s.Seal.Until) {
+			outcome, code = Unknown, CodeZoneUnclear
+		}
+		s.Record(StepSealTime, outcome, code, fmt.Sprintf("the seal is valid from %s to %s, signed %s", s.Seal.From, s.Seal.Until, at))
 	case t.Now > s.Seal.Until:
 		s.Record(StepSealTime, Passed, CodeSealExpiredSince, fmt.Sprintf("the seal expired %s, signed %s", s.Seal.Until, at))
 	default:

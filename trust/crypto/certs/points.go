@@ -46,6 +46,9 @@ func (c *Certificate) CRLPoints() []crladdress.Point {
 	return pointNames{c.CRLAddresses(), c.pointNames().dns}.points()
 }
 
+// NamesCRL reports whether c has the extension cRLDistributionPoints.
+func (c *Certificate) NamesCRL() bool { return len(c.crlPoints) > 0 }
+
 // pointNames reads cRLDistributionPoints up to the first malformed part.
 func (c *Certificate) pointNames() (names pointNames) {
 	var list, point, name cryptobyte.String

@@ -198,3 +198,18 @@ func (l *TrustList) ChangeAnchor(id string, c AnchorChange, now trust.Time) (*li
 	}
 	return a, l.saveDraft(draft, now)
 }
+
+// SameKey returns the ids of the other anchors in the draft whose certificates have the key of a's. Its theft applies to them too.
+func (l *TrustList) SameKey(a *list.Anchor) (ids []string) {
+	own, err := certs.Parse(a.Certificate)
+	if err != nil {
+		return nil
+	}
+	for i := range l.Draft.Anchors {
+		other := &l.Draft.Anchors[i]
+		if c, err := certs.Parse(other.Certificate); err == nil && other.ID != a.ID && c.SigningKey() == own.SigningKey() {
+			ids = append(ids, other.ID)
+		}
+	}
+	return ids
+}

@@ -193,6 +193,23 @@ func TestAnchorAddWarnsEarly(t *testing.T) {
 	}
 }
 
+func TestTheftNamesTheAnchorsOfTheKey(t *testing.T) {
+	w := newWorld(t, province.Options{})
+	w.join()
+	raw, _ := w.issuer("police")
+	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, guard, now); err != nil {
+		t.Fatal(err)
+	}
+	draft := &w.province.List.Draft.Anchors
+	own := (*draft)[slices.IndexFunc(*draft, func(a list.Anchor) bool { return a.ID == "police" })]
+	shared := own
+	shared.ID = "shared"
+	*draft = append(*draft, shared)
+	if got := w.province.List.SameKey(&own); !slices.Equal(got, []string{"shared"}) {
+		t.Errorf("SameKey(police) = %q, want only shared", got)
+	}
+}
+
 func TestAnchorChangeKeepsThePast(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()

@@ -26,10 +26,15 @@ type anchorOutput struct {
 	Reason    string      `json:"reason,omitzero"`
 	// StatusKeys are the keys of a withdrawn anchor that stay valid.
 	StatusKeys []trust.KeyID `json:"statusKeys,omitzero"`
+	// SameKey are the other anchors with the key of a compromised one.
+	SameKey []string `json:"sameKey,omitzero"`
 }
 
 func emitAnchor(c *cobra.Command, p *province.Province, x *list.Anchor) error {
-	out := anchorOutput{x.ID, x.Name, x.Authority, x.CredentialTypes, x.Formats, x.Status, x.Since, x.Reason, nil}
+	out := anchorOutput{x.ID, x.Name, x.Authority, x.CredentialTypes, x.Formats, x.Status, x.Since, x.Reason, nil, nil}
+	if !x.CompromisedSince.IsZero() {
+		out.SameKey = p.List.SameKey(x)
+	}
 	for _, k := range x.StatusKeys {
 		if x.Status == list.Withdrawn && k.Until == nil {
 			out.StatusKeys = append(out.StatusKeys, k.Key.ID())
@@ -39,6 +44,9 @@ func emitAnchor(c *cobra.Command, p *province.Province, x *list.Anchor) error {
 		w.Printf("%s %s (%s) is %s since %s in the draft\n", out.ID, out.Name, out.Authority, phrase.Word(out.Status), out.Since)
 		for _, t := range out.Types {
 			w.Printf("  may issue %s\n", p.National.Types().Label(t))
+		}
+		for _, id := range out.SameKey {
+			w.Printf("  the theft also applies to anchor %s, which has the same key\n", id)
 		}
 		for _, id := range out.StatusKeys {
 			w.Printf("  its status key %s stays valid for revocations; if it was also stolen, close it with `hutong province status-key close`\n", id.Short())

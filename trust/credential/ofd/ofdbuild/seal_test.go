@@ -3,12 +3,10 @@ package ofdbuild_test
 import (
 	"testing"
 
-	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
-	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
 func TestSealedDocumentVerifies(t *testing.T) {
@@ -23,14 +21,12 @@ func TestSealedDocumentVerifies(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	roots := []*certs.Certificate{a.CA.Certificate}
-	notRevoked := func(*certs.Certificate) (sealcheck.Revocation, error) { return sealcheck.Revocation{}, nil }
 	for want, files := range map[sealcheck.Outcome]ofdbuild.Files{sealcheck.Passed: files, sealcheck.Failed: files.With(ofdbuild.PageFile, []byte("<a/>"))} {
 		p, err := ofd.Open(ofdtest.Files(files).Zip(t), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := p.Verify(sealcheck.Trust{Now: ofdtest.Now, Issuers: credential.Among(roots...), Makers: credential.Among(roots...), Status: notRevoked})
+		r, err := p.Verify(sealcheck.Trust{Now: ofdtest.Now, Standing: ofdtest.WhileInForce})
 		if err != nil || r.Outcome() != want || len(r.Signatures[0].Defects) > 0 {
 			t.Errorf("Verify = %+v, %v, want %v without defects", r, err, want)
 		}

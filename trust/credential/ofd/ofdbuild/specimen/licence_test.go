@@ -9,13 +9,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/draw"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild/specimen"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
-	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
 const markup = `<b a="1">&`
@@ -42,9 +40,7 @@ func TestSpecimenVerifiesAndKeepsMarkupAsText(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	roots := []*certs.Certificate{a.CA.Certificate}
-	notRevoked := func(*certs.Certificate) (sealcheck.Revocation, error) { return sealcheck.Revocation{}, nil }
-	r, err := p.Verify(sealcheck.Trust{Now: ofdtest.Now, Issuers: credential.Among(roots...), Makers: credential.Among(roots...), Status: notRevoked})
+	r, err := p.Verify(sealcheck.Trust{Now: ofdtest.Now, Standing: ofdtest.WhileInForce})
 	if err != nil || r.Outcome() != sealcheck.Passed || len(r.Signatures[0].Defects) > 0 {
 		t.Fatalf("Verify = %+v, %v, want passed without defects", r, err)
 	}

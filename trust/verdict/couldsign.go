@@ -1,0 +1,232 @@
+package verdict
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A keyUse is one signature whose key is in question.
+type keyUse struct {
+	signing
+	role        list.Role
+	entry       *list.Anchor         // under which the key signed; nil if none covers it
+	path        []*certs.Certificate // from the signing certificate to a national root, or as far as it is known
+	carried     int                  // number of certificates in path below that of entry
+	authorities []string             // those whose events about the certificates count, beside the CRLs
+
+	granted trust.Time // when entry must have been granted
+	stated  trust.Time // an earlier time at which it must have been granted too, or 0
+}
+
+// couldSign reports in v whether a key could sign at the time of use. It is the only place of that rule: the issuer, the original behind
+// a copy, a seal's maker, a co-signer, a time stamper and an unlisted signer differ only in their keyUse, and in how the caller words
+// the findings. These belong to steps 3, 4 and 8.
+//
+// The caller has verified the signature and those of the path. If the status log is not open, couldSign judges by the lists alone,
+// and the caller must not call the result valid.
+func (j *judgement) couldSign(v *Verdict, use *keyUse) {
+	if use.entry != nil {
+		j.judgeEntryGrant(v, use)
+	}
+	var key registry.ListedKey
+	if len(use.path) > 0 {
+		j.judgePath(v, use)
+		key = use.province.Key(use.path[0])
+	}
+	j.judgeTheft(v, use, key)
+	for i, c := range use.path {
+		if i == len(use.path)-1 && i > use.carried {
+			break // the national list governs its roots
+		}
+		for entries, state := range j.statements(v, use, c) {
+			j.judgeSigning(v, &use.signing, &certificateCodes, fmt.Sprintf("certificate %d of the path", i+1), entries, state)
+		}
+		if use.logOpen {
+			j.judgeCRL(v, use, i)
+		}
+	}
+	j.judgeSameKey(v, use, key)
+}
+
+// judgePath checks the usage and the validity periods of the certificates.
+//
+// Real authorities seal with a web server's certificate, and real seal systems use expired ones. So if the lists name the very certificate
+// of a single signer or of a maker, an odd usage is only a note. So is a maker's expiry: it states the date of its seal itself, and the
+// expiry would stop no thief.
+func (j *judgement) judgePath(v *Verdict, use *keyUse) {
+	path, purpose := use.path, certs.SignDocuments
+	maker := use.role == list.RoleSealMaker && use.carried == 0
+	named := maker || len(path) == 1 && !path[0].CA
+	if maker {
+		path = path[:1]
+	} else if use.role == list.RoleTimeStamp {
+		purpose, named = certs.StampTime, false
+	}
+	err := path[0].CanSign(purpose)
+	if err == nil {
+		err = certs.CheckPath(path, certs.PathOptions{Use: purpose})
+	}
+	switch {
+	case err == nil:
+	case named && (errors.Is(err, certs.ErrKeyUsage) || errors.Is(err, certs.ErrExtendedUsage)) && path[0].CanSignAsListed() == nil:
+		v.report(CertificateUsageUnusual, err.Error())
+	default:
+		v.report(CertificateMayNotSign, err.Error())
+	}
+	bad, ok := certs.AllInForce(path, use.at)
+	if ok {
+		return
+	}
+	code := CertificateNotInForce
+	if maker && use.at > bad.NotAfter {
+		code = CertificateUsageUnusual
+	} else if j.hasZonedTimes() && !slices.ContainsFunc(path, func(c *certs.Certificate) bool {
+		return !credential.WithinZoneError(use.at, c.NotBefore, c.NotAfter)
+	}) {
+		code = TimeZoneUnclear
+	}
+	v.report(code, fmt.Sprintf("certificate %d of the path runs from %s to %s, used %s", slices.Index(path, bad)+1, bad.NotBefore, bad.NotAfter, use.at))
+}
+
+// judgeEntryGrant checks the status of the entry in its trust list.
+func (j *judgement) judgeEntryGrant(v *Verdict, use *keyUse) {
+	if grantedAt(v, use.entry, use.granted) {
+		switch now, since, _ := use.entry.StatusAt(j.in.Now); now {
+		case list.Withdrawn:
+			v.report(AnchorWithdrawnLater, sinceText(since, use.granted))
+		case list.Suspended:
+			v.report(AnchorSuspendedLater, sinceText(since, use.granted))
+		}
+	}
+	if use.stated != 0 {
+		grantedAt(v, use.entry, use.stated)
+	}
+}
+
+// grantedAt reports whether a was granted at a time, and adds a finding if it was not.
+func grantedAt(v *Verdict, a *list.Anchor, at trust.Time) bool {
+	switch then, since, _ := a.StatusAt(at); then {
+	case list.Granted:
+		return true
+	case list.Suspended:
+		v.report(AnchorSuspended, sinceText(since, at))
+	case list.Withdrawn:
+		v.report(AnchorWithdrawn, sinceText(since, at))
+	default:
+		v.report(AnchorNotYetGranted, fmt.Sprintf("issue %s", at))
+	}
+	return false
+}
+
+// judgeTheft applies the earliest theft that any entry of the province states for a key with which a thief could have made the
+// signature: the signer's, and those of the CAs up to the anchor. A CA above the anchor cannot forge a listed certificate, so its entry
+// counts only if it names the signer among its subjects.
+//
+// A thief can forge the time of signing but not the status log. So the signature needs a proof of its age, or an issuance at or before
+// the last trusted position.
+func (j *judgement) judgeTheft(v *Verdict, use *keyUse, key registry.ListedKey) {
+	marked := slices.Clip(key.Stolen)
+	if use.entry != nil && !use.entry.CompromisedSince.IsZero() {
+		marked = append(marked, use.entry)
+	}
+	for i := 1; i < len(use.path); i++ {
+		for _, a := range use.province.Key(use.path[i]).Stolen {
+			if i <= use.carried || namedAmong(use.path[0], a.Subjects) {
+				marked = append(marked, a)
+			}
+		}
+	}
+	if len(marked) == 0 {
+		return
+	}
+	first, trusted := marked[0], *marked[0].LastTrustedIndex
+	for _, a := range marked {
+		if trusted = min(trusted, *a.LastTrustedIndex); a.CompromisedSince < first.CompromisedSince {
+			first = a
+		}
+	}
+	code := KeyCompromisedUnproven
+	switch since := first.CompromisedSince; {
+	case use.at >= since:
+		code = KeyCompromised
+	case use.existedBefore(since):
+		code = KeyCompromisedStamped
+	case j.registered(&use.signing, func(e statuslog.Entry) bool { return e.Ref.Position <= trusted }):
+		code = KeyCompromisedLater
+	}
+	v.report(code, fmt.Sprintf("%s, says anchor %s", sinceText(first.CompromisedSince, use.at), first.ID))
+}
+
+// namedAmong reports whether the subjects of an anchor name c.
+func namedAmong(c *certs.Certificate, subjects []string) bool {
+	return len(subjects) > 0 && (slices.Contains(subjects, c.OrganizationCode()) || slices.Contains(subjects, c.SubjectDigest().String()))
+}
+
+// judgeSameKey looks for signs of a theft among the other certificates of the key, and among the events of the other authorities that
+// list it. Otherwise a thief would choose the certificate or the authority that has reported nothing. A revocation need not mean a
+// theft, so it leaves the verdict undecided, unless the authority that the certificate names has revoked this very one.
+func (j *judgement) judgeSameKey(v *Verdict, use *keyUse, key registry.ListedKey) {
+	for _, c := range key.Certificates {
+		own := c.Digest() == use.path[0].Digest()
+		if !own {
+			for entries, state := range j.statements(v, use, c.Certificate) {
+				if mayBeStolen(state.Status) {
+					j.judgeSigning(v, &use.signing, &sameKeyCodes, "another certificate of the key", entries, state)
+				}
+			}
+		}
+		for _, authority := range otherSpeakers(use, c) {
+			codes := &sameKeyCodes
+			if own && authority == c.OrganizationCode() {
+				codes = &certificateCodes
+			}
+			if entries, state := j.statement(v, use, statuslog.CertificateSubject(c.Issuer(), c.SerialDER), authority); mayBeStolen(state.Status) {
+				j.judgeSigning(v, &use.signing, codes, "the key, according to "+authority, entries, state)
+			}
+		}
+	}
+}
+
+// mayBeStolen reports whether a certificate has an adverse status other than an orderly end.
+func mayBeStolen(s statuslog.Status) bool {
+	return s == statuslog.StatusRevoked || s != 0 && s != statuslog.StatusValid && !s.Final()
+}
+
+// judgeCRL checks the presence and the age of the CRL for certificate i of the path. A listed CRL must have arrived, and each further one
+// must arrive in time. A certificate needs none after its expiry, and the data of a withdrawn province does not age.
+func (j *judgement) judgeCRL(v *Verdict, use *keyUse, i int) {
+	c, p := use.path[i], use.province
+	var partition *registry.Partition
+	var newest *statuslog.Entry
+	if i+1 < len(use.path) { // the lists have no CA of a single signer
+		var err error
+		partition = p.PartitionOf(c)
+		if newest, err = use.log.CRLOf(partition, c.Issuer()); err != nil {
+			v.once(StatusUnavailable, "")
+			return
+		}
+	}
+	switch moment := min(j.validAt, c.NotAfter); {
+	case newest == nil && partition != nil:
+		v.report(CRLNotLoaded, fmt.Sprintf("certificate %d of the path: no CRL of its CA has arrived", i+1))
+	case newest == nil:
+		if i == 0 && c.NamesCRL() {
+			v.report(CRLNotChecked, "")
+		}
+	case moment > newest.Expires && p.Entry.Status != national.Withdrawn:
+		code := CRLStale
+		if moment > newest.Expires+trust.Time(p.Entry.ClocksOf(j.view.National.Policy).Grace) {
+			code = CRLPastGrace
+		}
+		v.report(code, fmt.Sprintf("certificate %d of the path: the last CRL of its CA was valid until %s", i+1, newest.Expires))
+	}
+}

@@ -1,0 +1,81 @@
+package verdict
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/revocation"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// This file reads the statements about a certificate for couldSign.
+
+var certificateCodes = signingCodes{
+	stolenBefore: CertificateRevoked, stolenLaterProven: CertificateRevokedLater, stolenLaterUnproven: CertificateRevokedUnproven,
+	suspendedBefore: CertificateSuspended, suspendedLaterProven: CertificateSuspendedLater, suspendedLaterUnproven: CertificateSuspendedLater,
+	endedBefore: CertificateRevoked, endedLater: CertificateRevokedLater,
+	suspendedPastGrace: CertificateSuspendedPastGrace, other: CertificateStatusOther,
+}
+
+var sameKeyCodes = signingCodes{
+	stolenBefore: KeyInDoubt, stolenLaterProven: CertificateRevokedLater, stolenLaterUnproven: KeyInDoubt,
+	suspendedBefore: KeyInDoubt, suspendedLaterProven: KeyInDoubt, suspendedLaterUnproven: KeyInDoubt,
+	endedBefore: KeyInDoubt, endedLater: CertificateRevokedLater,
+	suspendedPastGrace: KeyInDoubt, other: KeyInDoubt,
+}
+
+// statements yields the states of c, with their events, according to the national list, the authorities of use and the CRLs. Each source is
+// folded alone, so that none can correct or lift another's. As in the log, a possible theft in the national list applies to any
+// requested time.
+func (j *judgement) statements(v *Verdict, use *keyUse, c *certs.Certificate) iter.Seq2[[]statuslog.Entry, statuslog.State] {
+	return func(yield func([]statuslog.Entry, statuslog.State) bool) {
+		r, listed := j.view.National.Revocation(c)
+		if listed && (r.Since <= j.validAt || r.Reason.MayBeTheft()) && !yield(nil, statuslog.State{Status: revocation.StatusOf(r.Reason), Since: r.Since}) {
+			return
+		}
+		subject := statuslog.CertificateSubject(c.Issuer(), c.SerialDER)
+		for i := range len(use.authorities) + 1 {
+			authority := statuslog.CRLAuthority
+			if i < len(use.authorities) {
+				authority = use.authorities[i]
+			}
+			if entries, state := j.statement(v, use, subject, authority); len(entries) > 0 && !yield(entries, state) {
+				return
+			}
+		}
+	}
+}
+
+// statement returns one authority's events about a certificate, and their state. It reports in v if they cannot be read.
+func (j *judgement) statement(v *Verdict, use *keyUse, subject trust.Subject, authority string) ([]statuslog.Entry, statuslog.State) {
+	if !use.logOpen {
+		return nil, statuslog.State{}
+	}
+	entries, err := use.log.Events(authority, statuslog.KindCertificate, subject)
+	if err != nil {
+		v.once(statusErrorCode(err), "")
+	}
+	if len(entries) == 0 {
+		return nil, statuslog.State{}
+	}
+	return entries, j.signingState(entries, use.log.Now)
+}
+
+// otherSpeakers returns the authorities beside those of use that list c and may have events about it. They may be thousands, so one
+// look-up leaves out the silent ones. An offline pack cannot answer that look-up.
+func otherSpeakers(use *keyUse, c registry.ListedCertificate) (others []string) {
+	if !use.logOpen || len(c.Authorities) == 1 && slices.Contains(use.authorities, c.Authorities[0]) {
+		return nil
+	}
+	all, err := use.log.Events("", statuslog.KindCertificate, statuslog.CertificateSubject(c.Issuer(), c.SerialDER))
+	for _, authority := range c.Authorities {
+		spoke := err != nil || slices.ContainsFunc(all, func(e statuslog.Entry) bool { return e.Authority == authority })
+		if spoke && !slices.Contains(use.authorities, authority) {
+			others = append(others, authority)
+		}
+	}
+	return others
+}

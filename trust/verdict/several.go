@@ -1,0 +1,120 @@
+package verdict
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+// A signature may verify under several anchors: a CA renews a certificate and keeps its key, or one platform signs for many authorities.
+
+// amongSigners returns the verdict for such a signature. signers are those of all that the search prefers. If the results that remain
+// differ, the issuer is undecided.
+func (j *judgement) amongSigners(signers, all []signer) *Verdict {
+	signers = j.preferGranting(signers)
+	verdicts := underEach(signers, j.assess)
+	if j.cred.IsBareFile() { // it names no authority, so no authority's statement about it may be passed over
+		others := slices.DeleteFunc(slices.Clone(all), func(s signer) bool {
+			return !s.anchor.HasRole(list.RoleIssuer) || slices.ContainsFunc(signers, s.sameAuthority)
+		})
+		verdicts = withoutSilent(append(verdicts, slices.DeleteFunc(underEach(others, j.assess), statesNothing)...))
+	}
+	first := verdicts[0]
+	agree, oneIssuer := true, true
+	var summary strings.Builder
+	for i, v := range verdicts {
+		agree = agree && v.Result == first.Result
+		oneIssuer = oneIssuer && v.Issuer.Province == first.Issuer.Province && v.Issuer.Authority == first.Issuer.Authority
+		if i > 0 {
+			summary.WriteString("; ")
+		}
+		fmt.Fprintf(&summary, "%s/%s: %s", v.Issuer.Province, v.Issuer.Anchor, v.Result)
+	}
+	switch {
+	case !agree:
+		v := newVerdict(j.in)
+		v.Credential = describe(j.cred)
+		v.Evidence.NationalList = first.Evidence.NationalList
+		v.pass(StepStructure)
+		v.report(IssuersDisagree, summary.String())
+		return v.conclude()
+	case !oneIssuer:
+		first.report(SeveralIssuers, summary.String())
+		return first.conclude()
+	}
+	return first
+}
+
+func (s signer) sameAuthority(other signer) bool {
+	return s.province == other.province && s.anchor.Authority == other.anchor.Authority
+}
+
+// preferGranting keeps the signers whose anchors may issue this credential, if there are any.
+func (j *judgement) preferGranting(signers []signer) (granted []signer) {
+	for _, s := range signers {
+		if j.fitsRole(s.anchor) && j.typeGranted(s.anchor) && s.anchor.AllowsFormat(j.neededFormat()) &&
+			(j.cred.Authority == "" || j.cred.Authority == s.anchor.Authority) {
+			granted = append(granted, s)
+		}
+	}
+	if len(granted) > 0 {
+		return granted
+	}
+	if own := slices.DeleteFunc(slices.Clone(signers), j.listedForOthers); len(own) > 0 {
+		return own
+	}
+	return signers
+}
+
+// statesNothing reports whether the authority of a verdict on a bare file has neither affirmed the file nor stated a status against it.
+func statesNothing(v *Verdict) bool { return v.Has(FileStatusNotStated) }
+
+// withoutSilent drops the verdicts of the authorities that have stated nothing about a bare file, if another has. A theft reaches only
+// the anchors of one province. So a verdict with a further finding never yields to a valid one of another province.
+func withoutSilent(verdicts []*Verdict) []*Verdict {
+	stated := slices.DeleteFunc(slices.Clone(verdicts), statesNothing)
+	if len(stated) == 0 {
+		return verdicts
+	}
+	return slices.DeleteFunc(verdicts, func(v *Verdict) bool {
+		objects := slices.ContainsFunc(v.Reasons, func(r Reason) bool { return r.Outcome != Passed && r.Code != FileStatusNotStated })
+		return statesNothing(v) && !(objects && stated[0].Result == Valid && stated[0].Issuer.Province != v.Issuer.Province)
+	})
+}
+
+// underEach returns the verdicts under the signers, without those that yield to another certificate of the same key. Otherwise a
+// signature would fail under the certificate that was not in force.
+func underEach(signers []signer, assess func(*signer) *Verdict) (kept []*Verdict) {
+	verdicts := make([]*Verdict, len(signers))
+	for i := range signers {
+		verdicts[i] = assess(&signers[i])
+	}
+	for i, v := range verdicts {
+		yields := false
+		for k, other := range verdicts {
+			yields = yields || yieldsTo(&signers[i], v, &signers[k], other)
+		}
+		if !yields {
+			kept = append(kept, v)
+		}
+	}
+	return kept
+}
+
+// yieldsTo reports whether the verdict under other replaces the verdict under s. The newest certificate that covers the time of issue
+// decides. A theft shows in both verdicts. A suspension of the anchor does not, so such an anchor never yields.
+func yieldsTo(s *signer, v *Verdict, other *signer, others *Verdict) bool {
+	a, b := s.anchor.Certificate, other.anchor.Certificate
+	renewal := s.carried+other.carried == 0 && s.sameAuthority(*other) && a.SigningKey() == b.SigningKey() && a.NotAfter != b.NotAfter
+	if !renewal || s.anchor.Status == list.Suspended || !coversIssue(others) {
+		return false
+	}
+	return a.NotAfter < b.NotAfter || !coversIssue(v) && !v.Outcome(StepStatus).worseThan(others.Outcome(StepStatus))
+}
+
+// coversIssue reports whether the anchor's certificates and its grant had begun and not expired at the time of issue.
+func coversIssue(v *Verdict) bool {
+	return !v.Has(CertificateNotInForce) && !v.Has(TimeZoneUnclear) && !v.Has(AnchorNotYetGranted)
+}
