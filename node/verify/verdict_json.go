@@ -124,6 +124,7 @@ func (w *writer) verdict(v *verdict.Verdict) {
 		w.textUnlessEmpty(`,"authority":`, c.Authority)
 		w.textUnlessEmpty(`,"seal":`, c.Seal)
 		w.textUnlessEmpty(`,"certifiedBy":`, c.CertifiedBy)
+		w.textUnlessEmpty(`,"lastSigner":`, c.LastSigner)
 		w.raw(`}`)
 	}
 	if s := v.Successor; s != nil {
