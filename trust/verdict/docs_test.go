@@ -101,13 +101,13 @@ var about = map[verdict.Step]string{
 		"- Withdrawn since T: a credential issued before T passes with a note. One issued at or after T fails.\n" +
 		"- Suspended since T: before T passes. During the suspension is unknown, even if it was lifted later.\n" +
 		"- Compromised since T: at or after T fails. Before T passes only with a time stamp from before T, or if its own authority logged the [issuance](../formats/status-batch.md#issuances) of this very content at or before the last trusted log position.\n" +
-		"- If entries of several provinces match, those in good standing take precedence, because any province can list a public certificate as withdrawn.\n" +
+		"- A compromise applies to every anchor of the province that has the key. If anchors of several provinces give different results, the issuer is undecided.\n" +
 		"- If an authority has several certificates for one key, the one that ends last decides, of those in force at the time of issue. An anchor with a compromised key, or a later one with a revoked certificate, is still consulted.\n" +
 		"- With a time stamp, anchor and province must also have been in good standing at the time that the signer stated.",
 	verdict.StepGrant: "The anchor must be allowed to issue this credential and must be the authority that the credential names.\n" +
 		"A `copyMaker` anchor may seal only [copies](../formats/copy.md#copy-makers) of what an issuer of its authority may issue.",
 	verdict.StepFormat: "- A QR code that is itself a credential has no further rules. A presentation code is valid for at most 24 hours.\n" +
-		"- In a sealed document (OFD), the signature must reference all displayed content and the metadata, and every referenced part must be unchanged. All other signatures in the file must be valid too.\n" +
+		"- In a sealed document (OFD), the signature must reference all displayed content and the metadata, and every referenced part must be unchanged. Earlier signatures must be valid too. A [later one](../formats/signed-values.md#later-signatures) counts only if it is the issuer's.\n" +
 		"- The seal must be valid at the signing time, list the signer, and be made under a `sealMaker` anchor of the issuer's province.\n" +
 		"- A time stamp over the issuer's signature counts if a `timeStamp` anchor of the province made it. That anchor must be an end entity, granted and in force at that time, and never revoked. An untrusted time stamp has no effect.",
 	verdict.StepDates: "`clock-in-doubt` means that the cluster has committed a time more than `skew` ahead of the verifier's clock, or that the cluster's voters contradict that clock. It also ends step 9.",
@@ -121,6 +121,7 @@ var about = map[verdict.Step]string{
 		"For the certificates in its chain:\n\n" +
 		"- Only the [national list's revocations](../formats/national-list.md#revoked-certificates), imported CRLs and the events of the anchor's own authority count. " +
 		"None of them lifts another. The national list alone governs national roots.\n" +
+		"- A revocation of another certificate of the same key, or by another authority that lists the key, leaves the step unknown.\n" +
 		"- Certificates are judged at `validAt`. A revocation (吊销) applies to every requested time, because a thief of the key can backdate signatures.\n" +
 		"- A final status at or before the time of issue fails.\n" +
 		"- A later final status passes with a note if it rules out key theft (all but 吊销), or if a time stamp or an earlier issuance in the log proves the credential older. Otherwise the step is unknown.\n" +
