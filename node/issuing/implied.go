@@ -88,7 +88,7 @@ func (s states) statementOf(in *api.Event, e statuslog.Event) (out statement.Sta
 	if err != nil {
 		return out, err
 	}
-	if out.File, err = s.fold(statuslog.KindFile, subjects...); err != nil {
+	if out.Own, err = s.fold(statuslog.KindFile, subjects...); err != nil {
 		return out, err
 	}
 	affirmed, err := s.fold(statuslog.KindAffirmation, subjects...)

@@ -19,9 +19,9 @@ type ListedCertificate struct {
 	Authorities []string // ascending
 }
 
-// Key returns what p's list says about the key of c. A platform's or a CA's key may have thousands of entries, so the result is cached
+// ListedKey returns what p's list says about the key of c. A platform's or a CA's key may have thousands of entries, so the result is cached
 // for a key that has several.
-func (p *Province) Key(c *certs.Certificate) (key ListedKey) {
+func (p *Province) ListedKey(c *certs.Certificate) (key ListedKey) {
 	if p.index == nil {
 		return key
 	}

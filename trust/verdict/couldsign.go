@@ -40,7 +40,8 @@ func (j *judgement) couldSign(v *Verdict, use *keyUse) {
 	var key registry.ListedKey
 	if len(use.path) > 0 {
 		j.judgePath(v, use)
-		key = use.province.Key(use.path[0])
+		j.judgeTheftElsewhere(v, use)
+		key = use.province.ListedKey(use.path[0])
 	}
 	j.judgeTheft(v, use, key)
 	for i, c := range use.path {
@@ -139,7 +140,7 @@ func (j *judgement) judgeTheft(v *Verdict, use *keyUse, key registry.ListedKey) 
 		marked = append(marked, use.entry)
 	}
 	for i := 1; i < len(use.path); i++ {
-		for _, a := range use.province.Key(use.path[i]).Stolen {
+		for _, a := range use.province.ListedKey(use.path[i]).Stolen {
 			if i <= use.carried || namedAmong(use.path[0], a.Subjects) {
 				marked = append(marked, a)
 			}
@@ -164,6 +165,21 @@ func (j *judgement) judgeTheft(v *Verdict, use *keyUse, key registry.ListedKey) 
 		code = KeyCompromisedLater
 	}
 	v.report(code, fmt.Sprintf("%s, says anchor %s", sinceText(first.CompromisedSince, use.at), first.ID))
+}
+
+// judgeTheftElsewhere applies the thefts of the signer's key that other provinces state. One platform may serve several, and its thief
+// would choose the one that has reported nothing. Any province can list a public key, so this leaves the verdict undecided.
+func (j *judgement) judgeTheftElsewhere(v *Verdict, use *keyUse) {
+	for _, code := range j.view.Codes() {
+		p := j.view.Provinces[code]
+		if p == use.province || !p.List.HasMarked(list.Stolen) || !p.Counts() {
+			continue
+		}
+		for _, a := range p.ListedKey(use.path[0]).Stolen {
+			theft := statuslog.State{Status: statuslog.StatusRevoked, Since: a.CompromisedSince}
+			j.judgeSigning(v, &use.signing, &sameKeyCodes, "the key, according to "+string(code), nil, theft)
+		}
+	}
 }
 
 // namedAmong reports whether the subjects of an anchor name c.

@@ -203,6 +203,9 @@ var keyRows = func() []row {
 		{"a platform seals for one that has listed other keys", func(w *world) { w.paper(harbour, ofdtest.Holder{}) }, verdict.Indeterminate, inDoubt},
 		{"a stolen platform key seals for one that is not listed", func(w *world) { w.paper(unenrolled, ofdtest.Holder{}); stolen(w.police()) },
 			verdict.Invalid, codes{verdict.KeyCompromised}},
+		{"the listed authority has left the platform", func(w *world) { w.paper(unenrolled, ofdtest.Holder{}); withdraw(w.police(), issued-day) },
+			verdict.Indeterminate, notEnrolled},
+		{"another province reports the key as stolen", func(w *world) { stolen(w.inZhejiang(keys().police)) }, verdict.Indeterminate, codes{verdict.KeyInDoubt}},
 
 		{"a shared key, no statement", sharedPDF(library, nil), verdict.Indeterminate, codes{verdict.FileStatusNotStated, verdict.SeveralIssuers}},
 		{"a shared key, affirmed by one", sharedPDF(library, said{library: affirmed}), verdict.Valid, nil},
@@ -213,7 +216,7 @@ var keyRows = func() []row {
 		}), verdict.Indeterminate, disagree},
 		{"a shared key, affirmed in one province", sharedPDF(harbour, said{harbour: affirmed}), verdict.Valid, nil},
 		{"the same, revoked in the other", sharedPDF(harbour, said{harbour: affirmed, police: revoked}), verdict.Indeterminate, disagree},
-		{"the same, stolen in the other", sharedPDF(harbour, said{harbour: affirmed}, func(w *world) { stolen(w.police()) }), verdict.Indeterminate, disagree},
+		{"the same, stolen in the other", sharedPDF(harbour, said{harbour: affirmed}, func(w *world) { stolen(w.police()) }), verdict.Indeterminate, codes{verdict.KeyInDoubt}},
 		{"a vendor's certificate", underVendor, verdict.Valid, nil},
 		{"a vendor's certificate, revoked", steps(underVendor, revokeFile), verdict.Invalid, codes{verdict.CredentialRevoked}},
 		{"the same, and the vendor's province affirms it", steps(underVendor, revokeFile, func(w *world) {
@@ -251,6 +254,17 @@ func TestCarriedCACastsNoDoubt(t *testing.T) {
 		if v := w.judge(); !slices.Equal(codesOf(v), notEnrolled) {
 			t.Errorf("%s: verdict = %s %v, want only issuer-not-enrolled", name, v.Result, codesOf(v))
 		}
+	}
+}
+
+func TestCopyOfAPlatformsPaperIsNoForgery(t *testing.T) {
+	k, c := keys(), &copying{world: newWorld(t)}
+	c.sealed(plain)
+	c.police().Authority = library
+	seal := ofdtest.Seal{Version: 4, Created: grant, From: grant, Until: end, Signers: [][]byte{k.leaf}, Maker: ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey}}
+	by := copies.Sealer{Key: k.leafKey, Certificate: k.leaf, Seal: seal.Make(t), Originals: []*certs.Certificate{holderOf(k.police)}}
+	if v := c.verify(must(copies.Make(c.file, copies.Order{Cause: "入学", Now: now}, by))); v.Result != verdict.Indeterminate || !v.Has(verdict.IssuerNotEnrolled) {
+		t.Errorf("verdict = %s %v, want issuer-not-enrolled, like its original", v.Result, codesOf(v))
 	}
 }
 

@@ -101,7 +101,7 @@ var about = map[verdict.Step]string{
 		"- Withdrawn since T: a credential issued before T passes with a note. One issued at or after T fails.\n" +
 		"- Suspended since T: before T passes. During the suspension is unknown, even if it was lifted later.\n" +
 		"- Compromised since T: at or after T fails. Before T passes only with a time stamp from before T, or if its own authority logged the [issuance](../formats/status-batch.md#issuances) of this very content at or before the last trusted log position.\n" +
-		"- A compromise applies to every anchor of the province that has the key. If anchors of several provinces give different results, the issuer is undecided.\n" +
+		"- A compromise applies to every anchor of the province that has the key, and leaves step 8 unknown in other provinces. If anchors of several provinces give different results, the issuer is undecided.\n" +
 		"- If an authority has several certificates for one key, the one that ends last decides, of those in force at the time of issue. An anchor with a compromised key, or a later one with a revoked certificate, is still consulted.\n" +
 		"- With a time stamp, anchor and province must also have been in good standing at the time that the signer stated.",
 	verdict.StepGrant: "The anchor must be allowed to issue this credential and must be the authority that the credential names.\n" +

@@ -109,6 +109,8 @@ func (j *judgement) namesOtherAuthority(s signer) bool {
 	return err == nil || s.province.HasAuthority(j.cred.Authority)
 }
 
+const onlyForOthers = "its signer is listed only for other authorities"
+
 // listedForOthers reports whether s says nothing about the credential, because it belongs to another authority. A platform's certificate
 // signs for many authorities, and the list may lack one. Only a credential that names the anchor contradicts itself.
 func (j *judgement) listedForOthers(s signer) bool {

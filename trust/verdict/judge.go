@@ -77,7 +77,7 @@ func judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 	search := signerSearch{view: v, cred: c, budget: in.Budget, verified: in.Signature}
 	signers, why, detail := search.run()
 	if len(signers) > 0 && !slices.ContainsFunc(signers, func(s signer) bool { return !j.listedForOthers(s) }) {
-		why, detail = IssuerNotEnrolled, "its signer is listed only for other authorities"
+		why, detail = IssuerNotEnrolled, onlyForOthers
 	}
 	var found *Verdict
 	switch {

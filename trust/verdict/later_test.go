@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild/specimen"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/pdf"
@@ -117,6 +118,26 @@ func TestLaterSignatures(t *testing.T) {
 				t.Errorf("verdict = %s %v with %d bytes shown, want %s with %d", v.Result, v.Reasons, len(shown), want, len(sealed))
 			}
 		})
+	}
+}
+
+// The list of signatures is not signed, so the holder can edit it.
+func TestRevokedCosignerCannotBeDropped(t *testing.T) {
+	w := newWorld(t)
+	w.sealed(plain)
+	sign := func(by ofdtest.Holder, cover func(string) bool) ofdtest.Signing {
+		return ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: by, Time: issued}, Cover: cover}
+	}
+	notList := func(name string) bool { return name != ofdbuild.ListFile }
+	content := func(name string) bool { return notList(name) && name != "OFD.xml" }
+	files := ofdtest.Document("ZZBS", licenceID).Sign(t, sign(w.furtherKey(library), content)).Sign(t, sign(policeHolder(), notList))
+	stolen(w.anchor(shanghai, "the-further"))
+	if v := w.present(files.Zip(t)); !v.Has(verdict.OtherSignatureRevoked) {
+		t.Errorf("as issued: verdict = %s %v, want other-signature-revoked", v.Result, codesOf(v))
+	}
+	entries := strings.SplitAfter(string(files.Data(ofdbuild.ListFile)), "<ofd:Signature ")
+	if v := w.present(files.With(ofdbuild.ListFile, []byte(entries[0]+entries[2])).Zip(t)); !v.Has(verdict.OtherSignatureOpen) {
+		t.Errorf("without the first entry: verdict = %s %v, want other-signature-open", v.Result, codesOf(v))
 	}
 }
 

@@ -50,6 +50,9 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 
 	search := signerSearch{view: j.view, cred: &cred, budget: j.in.Budget, attested: true}
 	signers, why, detail := search.run()
+	if len(signers) > 0 {
+		signers, why, detail = slices.DeleteFunc(signers, own.listedForOthers), IssuerNotEnrolled, onlyForOthers
+	}
 	copyMaker := sealer.anchor.HasRole(list.RoleCopyMaker)
 	if copyMaker && len(signers) > 0 {
 		signers = slices.DeleteFunc(signers, func(s signer) bool { return !s.sameAuthority(*sealer) })

@@ -71,8 +71,8 @@ func (j *judgement) preferGranting(signers []signer) (granted []signer) {
 // statesNothing reports whether the authority of a verdict on a bare file has neither affirmed the file nor stated a status against it.
 func statesNothing(v *Verdict) bool { return v.Has(FileStatusNotStated) }
 
-// withoutSilent drops the verdicts of the authorities that have stated nothing about a bare file, if another has. A theft reaches only
-// the anchors of one province. So a verdict with a further finding never yields to a valid one of another province.
+// withoutSilent drops the verdicts of the authorities that have stated nothing about a bare file, if another has. A revoked certificate
+// may be known in only one province. So a verdict with a further finding never yields to a valid one of another province.
 func withoutSilent(verdicts []*Verdict) []*Verdict {
 	stated := slices.DeleteFunc(slices.Clone(verdicts), statesNothing)
 	if len(stated) == 0 {

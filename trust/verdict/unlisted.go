@@ -95,11 +95,11 @@ func (o *outsider) judgeListedKey() {
 		for i := range signers {
 			s := &signers[i]
 			home := slices.Contains(o.homes, s.anchor.Province)
-			if home && o.listedForOthers(*s) {
+			if home && o.listedForOthers(*s) { // its grant and its statuses concern that authority; judgeRevocations finds a theft
 				o.shared = true
-			} else {
-				o.doubt("its signer is listed as %s of %s, which does not cover this credential", s.anchor.ID, s.anchor.Province)
+				continue
 			}
+			o.doubt("its signer is listed as %s of %s, which does not cover this credential", s.anchor.ID, s.anchor.Province)
 			if home {
 				o.keep(o.assess(s), func(r Reason) bool { return r.Outcome == Failed && (r.Step == StepStanding || r.Step == StepStatus) })
 			}
@@ -126,7 +126,7 @@ func (o *outsider) judgeRevocations() {
 		o.judgeKey(&keyUse{signing: nationalAlone, path: o.path}, true)
 		for _, code := range o.view.Codes() {
 			p, home := o.view.Provinces[code], slices.Contains(o.homes, code)
-			knows := func(c *certs.Certificate) bool { return len(p.CAs(c.Issuer())) > 0 || len(p.Key(c).Stolen) > 0 }
+			knows := func(c *certs.Certificate) bool { return len(p.CAs(c.Issuer())) > 0 || len(p.ListedKey(c).Stolen) > 0 }
 			if p.Counts() && (home || slices.ContainsFunc(o.path, knows)) {
 				o.judgeKey(&keyUse{signing: o.signingIn(p), path: o.path, authorities: o.authoritiesIn(code)}, home)
 			}

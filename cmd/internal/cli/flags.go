@@ -104,8 +104,8 @@ func TimeFlag(c *cobra.Command, p *trust.Time, name, usage string) {
 func EndFlag(c *cobra.Command, p *trust.Time, name, usage string) {
 	ParsedFlag(c, p, func(text string) (trust.Time, error) {
 		t, _ := fields.End(text, trust.China)
-		if t.IsZero() {
-			return 0, errors.New("want a last day such as 2031-11-22, or a time such as 2031-11-22T08:00:00Z; omit the flag if there is no end")
+		if t.IsZero() && text != "长期" {
+			return 0, errors.New("want a last day such as 2031-11-22, or a time such as 2031-11-22T08:00:00Z; 长期 if there is no end")
 		}
 		return t, nil
 	}, name, "", usage)

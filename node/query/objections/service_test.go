@@ -70,6 +70,20 @@ func TestSeveralObjectionsShareOneMark(t *testing.T) {
 	}
 }
 
+func TestCorrectionFollowsTheVersions(t *testing.T) {
+	w := newWorld(t)
+	w.claim.Identifier = w.version(2)
+	later := w.file()
+	w.want(w.decide(later, accept), "")
+	w.want(w.decide(later, api.Decision{State: api.ObjectionCorrected, Successor: w.version(3), Supersede: true}), "")
+	w.wantLog("superseded;superseded;")
+
+	w.claim.Identifier = w.version(1) // superseded without a successor
+	first := w.file()
+	w.want(w.decide(first, accept), "")
+	w.want(w.decide(first, api.Decision{State: api.ObjectionCorrected, Successor: w.version(3)}), "")
+}
+
 func TestMarkSurvivesFailures(t *testing.T) {
 	for _, row := range []struct {
 		written, decided bool

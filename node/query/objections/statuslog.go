@@ -3,13 +3,16 @@ package objections
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"slices"
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -78,10 +81,11 @@ func (s *Service) missingMarks(id string, disputed bool) (events []statuslog.Eve
 
 // correct ensures that the status log names d.Successor as the credential's successor. With d.Supersede it appends the missing event.
 func (s *Service) correct(ctx context.Context, r *record, d api.Decision) error {
-	if d.Successor == r.Filing.Claim.Identifier {
+	id := r.Filing.Claim.Identifier
+	if d.Successor == id {
 		return trust.BadField("successor", "want another credential")
 	}
-	old, entries, err := s.history(r.Issuer, r.Filing.Claim.Identifier)
+	old, entries, err := s.history(r.Issuer, id)
 	successors, _, failure := s.history(r.Issuer, d.Successor)
 	if err := cmp.Or(err, failure); err != nil {
 		return err
@@ -90,16 +94,41 @@ func (s *Service) correct(ctx context.Context, r *record, d api.Decision) error 
 	switch link := now.Successor; {
 	case link != nil && link.Province == s.cfg.Own && slices.Contains(successors, link.Subject):
 		return nil
+	case link == nil && now.Status == statuslog.StatusSuperseded && slices.Contains(statement.Lower(d.Successor), identifier.Canonical(id)):
+		return nil // stating the successor has superseded it
 	case now.Final:
 		return trust.Refuse(state.Conflict, "the credential is already %s, without this successor", now.Status)
 	case !d.Supersede:
 		return trust.Refuse(state.Conflict, "set supersede, or first log the status superseded with the successor's subject %s", successors[0])
 	}
-	_, err = s.cfg.StatusLog.AppendOnce(ctx, r.Issuer, r.id.String(), []statuslog.Event{{
+	events, _, err := statement.Expand([]statement.Statement{{Name: id, Event: statuslog.Event{
 		Kind: statuslog.KindCredential, Subject: old[0], Status: statuslog.StatusSuperseded,
 		Successor: &statuslog.Link{Province: s.cfg.Own, Subject: successors[0]},
-	}})
+	}}}, namedStates{s, r.Issuer}, s.cfg.Now())
+	if err == nil {
+		_, err = s.cfg.StatusLog.AppendOnce(ctx, r.Issuer, r.id.String(), events)
+	}
 	return err
+}
+
+// namedStates implements statement.Log for statements about identifiers.
+type namedStates struct {
+	*Service
+	issuer string
+}
+
+// Named implements statement.Log.
+func (n namedStates) Named(name string) (trust.Subject, statuslog.State, error) {
+	subjects, entries, err := n.history(n.issuer, name)
+	if err != nil {
+		return trust.Subject{}, statuslog.State{}, err
+	}
+	return subjects[0], statuslog.Fold(entries, endOfTime), nil
+}
+
+// State implements statement.Log. Only a file needs it.
+func (namedStates) State(trust.Subject) (statuslog.State, error) {
+	return statuslog.State{}, errors.ErrUnsupported
 }
 
 // history returns the events of a credential and its subjects, starting with the one for further events.

@@ -103,7 +103,7 @@ func (c *Connector) guardChanges(in *reading, each func(func(*row, *statuslog.Ev
 		encoded = r.appendTo(encoded[:0])
 		sum.Write(encoded)
 		if r.since = 1; r.key.kind() != statuslog.KindIssuance && (e != nil || r.key.kind() == 0) {
-			t.add(r, e, p, &Allowance{})
+			t.add(r, effectOf(r, e), p, &Allowance{})
 		}
 		return nil
 	})

@@ -88,7 +88,8 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 		r.turned = settled != nil && settled.status != statuslog.StatusValid && settled.status != statuslog.StatusOther
 		return r, true
 	}
-	if last.missing || r.flaw != last.flaw || r.key.kind() == 0 && r.spelling > last.spelling {
+	if last.missing || r.flaw != last.flaw || r.key.kind() == 0 && r.spelling > last.spelling ||
+		r.status == statuslog.StatusValid && r.expires != last.expires { // the guard must see it
 		return r, true
 	}
 	r.since = last.since

@@ -198,9 +198,9 @@ func union(a, b []trust.Digest) []trust.Digest {
 }
 
 // affirmation returns the event that affirms the file of a valid row, or changes its end or its licence. It returns nil if the log needs none.
-func (v *view) affirmation(r *row, now trust.Time) *statuslog.Event {
+func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem Problem) {
 	if !r.affirms || r.missing || r.links != "" || r.status != statuslog.StatusValid || r.flaw.hidesStatus() || r.flaw == BadTime || r.effective > now.Add(clockSlack) {
-		return nil
+		return nil, problem
 	}
 	h := v.historyOf(statuslog.KindAffirmation, r.allSubjects()...)
 	s := h.state()
@@ -213,20 +213,22 @@ func (v *view) affirmation(r *row, now trust.Time) *statuslog.Event {
 	}
 	if r.expires.IsZero() && s.Entry != nil && !marked(s.Entry) { // a table without that column must not undo a person's date
 		e.Expires, e.SourceCode = s.Expires, ""
+	} else if v.endedByPerson(r, s.Entry) {
+		e.Expires, e.SourceCode, problem = s.Expires, "", overruled(r, s, now)
 	}
 	switch {
 	case s.Entry == nil && r.flaw == BadFile:
-		return nil
+		return nil, problem
 	case s.Entry == nil:
 		if e.Effective = min(cmp.Or(r.effective, now), now); ended(r.expires, now) {
 			e.Effective = min(e.Effective, r.expires-1)
 		}
 	case e.Licence == nil && (s.Expires == e.Expires || ended(s.Expires, now) && ended(e.Expires, now)), len(h.entries) >= statuslog.MaxHistory:
-		return nil
+		return nil, problem
 	default:
 		if e.Effective = max(now, s.Since); ended(e.Expires, now) { // an event cannot end before it begins
 			e.Expires = e.Effective + 1
 		}
 	}
-	return e
+	return e, problem
 }

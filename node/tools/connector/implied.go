@@ -112,38 +112,79 @@ func due(end, now trust.Time) bool { return !end.IsZero() && end <= now+notice }
 
 func ended(end, now trust.Time) bool { return !end.IsZero() && end <= now+1 }
 
-// supplement returns the event that a valid row needs besides its status, or nil: the affirmation of a file, the end of a licence, or the
-// event that pins the subject of a licence with a file. e and problem are the decision on the row.
-func (v *view) supplement(r *row, h history, e *statuslog.Event, problem Problem, now trust.Time) *statuslog.Event {
-	switch {
-	case r.key.kind() != statuslog.KindCredential:
-		return v.affirmation(r, now)
-	case e != nil, r.status != statuslog.StatusValid && h.entries != nil:
-		return nil
-	case h.entries == nil && !r.pins && !due(r.expires, now): // most rows
-		return nil
+// editedEnd returns the end that a valid row had when it was last settled, and whether it has another now.
+func (v *view) editedEnd(r *row) (before trust.Time, edited bool) {
+	if r.status != statuslog.StatusValid || r.missing {
+		return 0, false
 	}
-	s := h.state()
-	if reaches, _ := reach(r, &h, s); reaches && r.status == statuslog.StatusValid && s.Status == statuslog.StatusValid &&
-		!problem.hidesStatus() && r.links == "" && r.effective <= now.Add(clockSlack) {
-		if end := endOf(r, h, s, now); end != nil {
-			return end
-		}
+	if last := v.row(tableSettled, r.key); last != nil && last.status == statuslog.StatusValid {
+		return last.expires, last.expires != r.expires
 	}
-	if r.pins && h.entries == nil {
-		return new(statement.Pin(h.subject))
-	}
-	return nil
+	return 0, false
 }
 
-// endOf returns the event that gives a valid licence the end of its row, if that end or the one in the log is due.
-func endOf(r *row, h history, s statuslog.State, now trust.Time) *statuslog.Event {
-	last := &statuslog.Entry{} // the event that has the end in the log
+// lastEnd returns the event that has a licence's end in the log, or the zero entry.
+func (h *history) lastEnd() *statuslog.Entry {
+	last := &statuslog.Entry{}
 	for i := range h.entries {
 		if e := &h.entries[i]; !e.Void && e.Status == statuslog.StatusValid && !e.Expires.IsZero() && e.Effective >= last.Effective {
 			last = e
 		}
 	}
+	return last
+}
+
+// endedByPerson reports whether last is a person's statement of an earlier end than the row's. That end stays until the row's is edited,
+// or else an unchanged table would undo it.
+func (v *view) endedByPerson(r *row, last *statuslog.Entry) bool {
+	if last == nil || last.Expires.IsZero() || marked(last) || r.stated || r.expires <= last.Expires {
+		return false
+	}
+	_, edited := v.editedEnd(r)
+	return !edited
+}
+
+// supplement returns the event that a valid row needs besides its status, or nil: the affirmation of a file, the end of a licence, or the
+// event that pins the subject of a licence with a file. e and problem are the decision on the row, and the result has its final problem.
+func (v *view) supplement(r *row, h history, e *statuslog.Event, problem Problem, now trust.Time) (*statuslog.Event, Problem) {
+	switch {
+	case r.key.kind() != statuslog.KindCredential:
+		affirmation, other := v.affirmation(r, now)
+		return affirmation, cmp.Or(problem, other)
+	case e != nil, r.status != statuslog.StatusValid && h.entries != nil:
+		return nil, problem
+	case h.entries == nil && !r.pins && !due(r.expires, now): // most rows
+		return nil, problem
+	}
+	s := h.state()
+	if reaches, _ := reach(r, &h, s); reaches && r.status == statuslog.StatusValid && s.Status == statuslog.StatusValid &&
+		!problem.hidesStatus() && r.links == "" && r.effective <= now.Add(clockSlack) {
+		if v.endedByPerson(r, h.lastEnd()) {
+			return nil, cmp.Or(problem, overruled(r, s, now))
+		}
+		if end := endOf(r, h, s, now); end != nil {
+			return end, problem
+		}
+	}
+	if r.pins && h.entries == nil {
+		return new(statement.Pin(h.subject)), problem
+	}
+	return nil, problem
+}
+
+// overruled returns the line in the report for a row that a person's end is about to contradict, or 0.
+func overruled(r *row, s statuslog.State, now trust.Time) Problem {
+	if due(s.Expires, now) && !ended(r.expires, now) {
+		return ByPerson
+	}
+	return 0
+}
+
+// endOf returns the event that gives a valid licence the end of its row, if that end or the one in the log is due. A person's end is
+// replaced at once, because a later pass could not tell that the row was edited.
+func endOf(r *row, h history, s statuslog.State, now trust.Time) *statuslog.Event {
+	last := h.lastEnd()
+	renewed := !last.Expires.IsZero() && !marked(last) && r.expires > last.Expires
 	e := &statuslog.Event{Kind: statuslog.KindCredential, Subject: h.subject, Status: statuslog.StatusValid, SourceCode: markedWord(r.word)}
 	if r.stated {
 		e.SourceCode = r.word
@@ -154,7 +195,7 @@ func endOf(r *row, h history, s statuslog.State, now trust.Time) *statuslog.Even
 	e.Expires = max(end, e.Effective+1)
 	room := statuslog.MaxHistory - statuslog.HistoryLength(h.entries)
 	switch {
-	case !due(r.expires, now) && !due(s.Expires, now), e.Expires == s.Expires, ended(r.expires, now) && ended(s.Expires, now):
+	case !due(r.expires, now) && !due(s.Expires, now) && !renewed, e.Expires == s.Expires, ended(r.expires, now) && ended(s.Expires, now):
 		return nil
 	case r.stated && (!ended(r.expires, now) || slices.ContainsFunc(h.entries, func(l statuslog.Entry) bool { return l.Expires == end })):
 		return nil // a list of changes may be sent again after a renewal

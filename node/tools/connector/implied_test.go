@@ -64,6 +64,7 @@ func TestImpliedRows(t *testing.T) {
 	w := newWorld(t, config.Rate{}, 0)
 	for name, test := range map[string]func(*office){
 		"lower versions": lowerVersions, "local numbers": localNumbers, "ends": ends, "linked files": linkedFiles, "a list of changes": impliedChanges,
+		"many ends": manyEnds, "a person's end": personsEnd,
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := &office{T: t, world: w, Authority: w.Provinces[province].Authorities[w.taken.Add(1)], table: name}
@@ -148,6 +149,41 @@ func ends(o *office) {
 	if got := o.folded(statuslog.KindCredential, o.subject(o.id(0))).Expires; got > trust.TimeOf(time.Now())+1 {
 		o.Errorf("the end after a renewal was taken back = %s, want now", got)
 	}
+}
+
+// withEnd returns a table of n valid rows that end together.
+func (o *office) withEnd(n int, end string) []string {
+	rows := []string{"identifier,status,expires"}
+	for i := range n {
+		rows = append(rows, o.id(i)+",valid,"+end)
+	}
+	return rows
+}
+
+func manyEnds(o *office) {
+	held := func(end string) {
+		o.Helper()
+		o.cfg.Source = source.File{Content: strings.NewReader(strings.Join(o.withEnd(30, end), "\n")), Written: time.Now()}
+		o.once(0, true)
+	}
+	o.load(30, o.withEnd(30, "2020-01-01")...)
+	held("")
+	o.cfg.Dir = o.TempDir()
+	o.load(30, o.withEnd(30, "2999-01-01")...)
+	held("2020-01-01")
+}
+
+func personsEnd(o *office) {
+	o.load(0, o.withEnd(1, "2998-01-01")...)
+	now := trust.TimeOf(time.Now())
+	ending := api.Event{Identifier: o.id(0), Status: "valid", Effective: new(now - 7200), Expires: now - 3600}
+	must(o.node.PushEvents(o.Context(), o.Token, api.Events{Authority: o.Code, Events: []api.Event{ending}}))
+	o.load(0, o.withEnd(1, "2998-01-01")...)
+	o.want("expired")
+	o.wantReport("by-person")
+	o.load(1, o.withEnd(1, "2999-01-01")...)
+	o.want("valid")
+	o.wantReport()
 }
 
 func linkedFiles(o *office) {

@@ -116,7 +116,7 @@ func (o *outbox) proposed(it *item) (p Problem) {
 
 // addRow adds the event of a row, which may be nil, and its supplement. If a crash loses only the latter, a comparison finds that.
 func (o *outbox) addRow(ctx context.Context, r *row, h history, e *statuslog.Event, problem Problem, now trust.Time) (err error) {
-	supplement := o.view.supplement(r, h, e, problem, now)
+	supplement, problem := o.view.supplement(r, h, e, problem, now)
 	switch {
 	case e != nil:
 		err = o.add(ctx, item{event: *e, row: r, problem: problem})

@@ -22,14 +22,31 @@ type tally struct {
 	backwards bool   // a row has lost its final status, as after a restore
 }
 
-// isAdverse reports whether the event of a row is the row's own adverse status.
-func isAdverse(r *row, e *statuslog.Event) bool {
-	return e != nil && e.Status != statuslog.StatusValid && !r.missing && !r.flaw.hidesStatus()
+// An effect is what a row does to its licence.
+type effect struct{ adverse, lifts bool }
+
+// effectOf returns the effect of a row's event, which may be nil. Only the row's own status is adverse.
+func effectOf(r *row, e *statuslog.Event) effect {
+	return effect{
+		adverse: e != nil && e.Status != statuslog.StatusValid && !r.missing && !r.flaw.hidesStatus(),
+		lifts:   e != nil && e.Status == statuslog.StatusValid,
+	}
 }
 
-func (t *tally) add(r *row, e *statuslog.Event, problem Problem, a *Allowance) {
+// effect is effectOf for a row of a table. An edit that moves its end into or out of the past counts like a status.
+func (v *view) effect(r *row, e *statuslog.Event, now trust.Time) effect {
+	if e == nil {
+		if before, edited := v.editedEnd(r); edited {
+			was, is := ended(before, now), ended(r.expires, now)
+			return effect{adverse: is && !was, lifts: was && !is}
+		}
+	}
+	return effectOf(r, e)
+}
+
+func (t *tally) add(r *row, does effect, problem Problem, a *Allowance) {
 	before := *t
-	if isAdverse(r, e) && r.since > a.Adverse {
+	if does.adverse && r.since > a.Adverse {
 		if t.Adverse++; r.implied() {
 			t.implied++
 		}
@@ -40,7 +57,7 @@ func (t *tally) add(r *row, e *statuslog.Event, problem Problem, a *Allowance) {
 		} else if r.flaw != 0 && (!r.local || r.flaw == Twice) {
 			t.Flawed++
 		}
-		if e != nil && e.Status == statuslog.StatusValid {
+		if does.lifts {
 			t.Lifted, t.undated = t.Lifted+1, t.undated || r.undated
 		}
 		t.backwards = t.backwards || problem == Final && r.turned
@@ -68,7 +85,7 @@ func (c *Connector) guard(ctx context.Context, v *view, now time.Time) (*Hold, e
 	for r := range v.rows(tablePending) {
 		if r.since > s.Cleared && !r.forgotten(trust.TimeOf(now)) {
 			e, problem := decide(r, v.history(r), trust.TimeOf(now))
-			t.add(r, e, problem, &s.Allowance)
+			t.add(r, v.effect(r, e, trust.TimeOf(now)), problem, &s.Allowance)
 		}
 	}
 	if err := cmp.Or(v.err, ctx.Err()); err != nil {
@@ -185,10 +202,10 @@ func (c *Connector) sendPending(ctx context.Context, o *outbox, now trust.Time, 
 	for r := range v.rows(tablePending) {
 		h := v.history(r)
 		e, problem := decide(r, h, now)
-		switch cleared := r.since <= s.Cleared || isAdverse(r, e) && r.since <= s.Adverse; {
+		switch cleared := r.since <= s.Cleared || r.since <= s.Adverse && v.effect(r, e, now).adverse; {
 		case v.err != nil:
 		case !cleared:
-			if kept = true; e != nil || problem != 0 {
+			if kept = true; e != nil || problem != 0 || v.effect(r, e, now) != (effect{}) {
 				report(r, cmp.Or(problem, Unconfirmed))
 			}
 		default:

@@ -121,8 +121,9 @@ func differences(ctx context.Context, v *view, table *sorter, found func(*row) e
 		if !changed {
 			h := v.history(&next)
 			e, problem := decide(&next, h, now)
+			supplement, problem := v.supplement(&next, h, e, problem, now)
 			noted := cmp.Or(v.row(tableProblems, r.key), &row{})
-			changed = e != nil || v.supplement(&next, h, e, problem, now) != nil || problem != noted.flaw || next.forgotten(now)
+			changed = e != nil || supplement != nil || problem != noted.flaw || next.forgotten(now)
 		}
 		if changed && err == nil {
 			err = found(&r)

@@ -2,7 +2,9 @@ package ofd
 
 import (
 	"errors"
+	"path"
 	"slices"
+	"strings"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
@@ -77,6 +79,12 @@ func (x *sealed) CheckSeals(t credential.SealTrust) (found []credential.SealFind
 		extended := s.appendedTo() && read.signatures[issuer].whole // and the issuer signed the result
 		if code := s.Other(); code != "" && !extended {
 			note(code, "signature "+quote(s.ID))
+		}
+	}
+	for file := range read.signatures[issuer].xml.references.covered { // anybody can edit the list, and drop a revoked co-signer
+		if !read.structural[file] && strings.EqualFold(path.Base(file), "Signature.xml") {
+			note(credential.OtherSignatureOpen, "the list lacks a signature that the issuer's covers")
+			break
 		}
 	}
 	if !read.coversClaims(read.signatures[issuer]) {

@@ -126,6 +126,7 @@ const (
 	copyMaking
 	sealMaking
 	timeStamping
+	Stolen // it has CompromisedSince
 )
 
 var roleMarks = map[Role]Marks{
@@ -153,6 +154,7 @@ func (a *Anchor) marks(c *certs.Certificate, l *List) (m Marks) {
 	set(Vouching, x.Vouches())
 	set(WithCRLs, len(a.CRLs) > 0)
 	set(Uncovered, a.Status == Granted && a.StatusCoverage.Kind == CoverageNone)
+	set(Stolen, !a.CompromisedSince.IsZero())
 	set(Watched, x.watched(l.Issued))
 	return m
 }

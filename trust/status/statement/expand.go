@@ -15,8 +15,9 @@ type Statement struct {
 	Local string     // the local name beside an identifier
 	Start trust.Time // when that version takes effect; zero: it has
 
-	File   statuslog.State // of the range, for an event of kind file
-	Linked *trust.Subject  // the licence that the log links the range to
+	// Linked is the licence of a file, or of a code that is named by its handle: the one of its affirmation, or else its local name.
+	Linked *trust.Subject
+	Own    statuslog.State // of the event's subject, if there is Linked
 }
 
 // A Log has one authority's current states of licences.
@@ -56,8 +57,8 @@ func Expand(statements []Statement, log Log, now trust.Time) (events []statuslog
 		var err error
 		if s := &statements[i]; s.Name != "" {
 			err = x.named(i, s, versions[i])
-		} else if s.Kind == statuslog.KindFile && s.Linked != nil {
-			err = x.file(s)
+		} else if s.Kind != statuslog.KindAffirmation && s.Linked != nil {
+			err = x.linked(s)
 		}
 		if err != nil {
 			return nil, nil, err
@@ -115,6 +116,9 @@ func (x *expansion) warn(warning string) {
 // named expands the statement with index i, which has a name.
 func (x *expansion) named(i int, s *Statement, version int) error {
 	changes := s.Kind == statuslog.KindCredential // an affirmation or an issuance lifts nothing
+	if version == 0 && laterVersion.MatchString(s.Name) {
+		x.warn(LowerStay)
+	}
 	if changes && adverse(s.Status) && version <= 1 && s.Local == "" {
 		if version == 0 && IsLocal(s.Name) {
 			x.warn(LocalOnly)
@@ -196,22 +200,22 @@ func (x *expansion) local(s *Statement, version int, own statuslog.State) error 
 	return nil
 }
 
-// file adds the event for the licence of a file. A superseded file was replaced by another one, and no longer stands for the licence.
-func (x *expansion) file(s *Statement) error {
+// linked adds the event for the licence of a file or a code. A superseded one was replaced by another, and no longer stands for the licence.
+func (x *expansion) linked(s *Statement) error {
 	state, err := x.log.State(*s.Linked)
 	if err != nil {
 		return err
 	}
 	e := statuslog.Event{Subject: *s.Linked, Status: s.Status, Reason: s.Reason, Effective: s.Effective, SourceCode: fromFile}
 	// A file lifts only the status that it has passed on.
-	passedOn := adverse(state.Status) && state.Entry.SourceCode == fromFile && state.Status == s.File.Status
+	passedOn := adverse(state.Status) && state.Entry.SourceCode == fromFile && state.Status == s.Own.Status
 	switch {
 	case s.Status == statuslog.StatusSuperseded:
-	case passedOn && s.Corrects != nil && *s.Corrects == s.File.Entry.Ref:
+	case passedOn && s.Corrects != nil && *s.Corrects == s.Own.Entry.Ref:
 		e.Corrects = new(state.Entry.Ref)
 		x.add(e)
 	case adverse(s.Status):
-		if s.File.Status != statuslog.StatusSuperseded && !state.Final && state.Status != s.Status {
+		if s.Own.Status != statuslog.StatusSuperseded && !state.Final && state.Status != s.Status {
 			x.add(e)
 		}
 	case passedOn && !state.Final:

@@ -30,7 +30,10 @@ func version(n int) string {
 }
 
 // names has the names of one licence. F is its file.
-var names = map[string]string{"1": version(1), "2": version(2), "3": version(3), "L": identifier.LocalName(licenceType, issuer, "N1"), "F": "file"}
+var names = map[string]string{
+	"1": version(1), "2": version(2), "3": version(3), "L": identifier.LocalName(licenceType, issuer, "N1"), "F": "file",
+	"X": identifier.Verbatim + strings.Replace(version(2), ".1.002", ".1-1.002", 1),
+}
 
 // A log implements statement.Log. A subject is the short form of its name.
 type log struct {
@@ -65,7 +68,7 @@ func (l *log) read(text string, now trust.Time) (s statement.Statement) {
 	if s.Name = names[name]; both {
 		s.Local = names["L"]
 	}
-	s.File, s.Linked = l.fold(statuslog.KindFile, subjectOf("F")), l.fold(statuslog.KindAffirmation, subjectOf("F")).Licence
+	s.Own, s.Linked = l.fold(statuslog.KindFile, subjectOf("F")), l.fold(statuslog.KindAffirmation, subjectOf("F")).Licence
 	if name == "F" {
 		s.Kind, s.Name = statuslog.KindFile, ""
 	}
@@ -130,6 +133,7 @@ func TestExpand(t *testing.T) {
 		{"1=valid,2=valid,3=valid", "1=superseded 2=superseded 3=valid", ""},
 		{"2=valid,1=revoked", "1=revoked 2=valid", ""},
 		{"1=revoked 1=correct,2=valid", "1=superseded 2=valid", ""},
+		{"X=revoked", "", statement.LowerStay},
 
 		{"L=revoked", "L=revoked", statement.LocalOnly},
 		{"1+L=suspended", "1=suspended L=suspended", ""},

@@ -9,6 +9,7 @@ package statement
 
 import (
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -24,6 +25,9 @@ func Version(name string) int {
 	licence, _, _ := identifier.ParseLicence(identifier.Canonical(name))
 	return licence.Version
 }
+
+// laterVersion matches a 证照标识 with a version above 001, also one that breaks the standard.
+var laterVersion = regexp.MustCompile(`1\.2\.156\.3005\.2\..*\.(00[2-9]|0[1-9]\d|[1-9]\d\d)\.?.$`)
 
 // Lower returns the identifiers of the versions below that of name, the highest first.
 func Lower(name string) (lower []string) {
@@ -118,7 +122,8 @@ func adverse(s statuslog.Status) bool { return s != 0 && s != statuslog.StatusVa
 
 // The warnings of Expand. They say where a statement has no effect.
 const (
-	LocalOnly   = "a status under a local name alone does not reach credentials that show only a 证照标识; if the licence has one, give it together with the local number"
+	LocalOnly   = "a status under a local name alone does not reach credentials that show only a 证照标识, nor files that are linked to one; if the licence has one, give it together with the local number"
+	LowerStay   = "the 证照标识 breaks the standard, so those of its lower versions cannot be derived; supersede each yourself"
 	LocalStays  = "the licence's local name keeps its status, and so do the credentials that show that number; lift it under the local name"
 	FileStays   = "the status was stated for a file of the licence, and that file keeps it; reinstate the file too"
 	LinkedStays = "the file's licence keeps its status, and so does the file; lift it under the licence's identifier"

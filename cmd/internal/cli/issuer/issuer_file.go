@@ -1,6 +1,7 @@
 package issuer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,11 +27,10 @@ func issuerAffirm() *cobra.Command {
 	c := cli.Command("affirm --node URL FILE", cobra.ExactArgs(1), "State that a sealed file without an identifier is a credential in force")
 	c.Long = `Without this statement, such a PDF or OFD is "genuine and unchanged, status not known". It lifts no suspension.
 A node reads no dates from the pages, so give --expires if the credential ends. Keep the printed digests: they revoke a file that is lost.`
-	cli.EndFlag(c, &e.Expires, "expires", "last day of the credential, such as 2031-11-22, or the time of its end (default: it has none)")
+	cli.EndFlag(c, &e.Expires, "expires", "last day of the credential, such as 2031-11-22, the time of its end, or 长期 (default: as affirmed before, or 长期)")
 	cli.TimeFlag(c, &e.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
-	var id, number string
+	var id string
 	c.Flags().StringVar(&id, "identifier", "", "the 证照标识 or local name of the licence that the file shows, so that both share one status")
-	localNumberFlag(c, &number)
 	return withSender(c, func(s *sender, args []string) error {
 		data, err := cli.CredentialText(c, args[0])
 		if err != nil {
@@ -51,12 +51,17 @@ A node reads no dates from the pages, so give --expires if the credential ends. 
 			st := ranges[i].Statuses[0]
 			return fmt.Errorf("the file or an earlier revision of it is %s since %s; nothing was sent. Only `hutong issuer reinstate` lifts that", st.Status, st.Since)
 		}
-		last := ranges[len(ranges)-1]
-		stated, err := s.statementOf(e, id, number)
-		if err != nil {
-			return err
+		stated := statement.Statement{Event: e, Name: id}
+		stated.Subject = ranges[len(ranges)-1].Subject
+		for _, r := range ranges { // a repeated affirmation or a further seal must not lift the end or the licence's status
+			if stated.Linked = cmp.Or(r.licence(), stated.Linked); len(r.Affirmations) > 0 && !c.Flags().Changed("expires") {
+				stated.Expires = r.Affirmations[0].Expires
+			}
 		}
-		stated.Subject, stated.Linked = last.Subject, last.licence()
+		if stated.Licence = stated.Linked; !stated.Expires.IsZero() && !c.Flags().Changed("expires") {
+			stated.Expires = max(stated.Expires, cmp.Or(e.Effective, cli.Now())+1) // an event cannot end before it begins
+			stated.Effective = cmp.Or(e.Effective, cli.Now())
+		}
 		events, err := s.expand(c.Context(), stated)
 		if err != nil {
 			return err
@@ -179,7 +184,7 @@ func (s *sender) changeFile(c *cobra.Command, f *fileFlags, data string, e statu
 	if data == "" && !f.unknown && !slices.ContainsFunc(ranges, signedRange.known) {
 		return errors.New("this authority has stated nothing about that digest; nothing was sent. It must be the SM3 of the signed range, not of the whole file. Give the file itself, or add --never-affirmed if you are sure")
 	}
-	statements, err := statementsAbout(ranges, e)
+	statements, err := statementsAbout(ranges, e, s.shownLicence(c.Context(), data))
 	if err != nil {
 		return err
 	}
@@ -204,9 +209,10 @@ func (s *sender) changeFile(c *cobra.Command, f *fileFlags, data string, e statu
 }
 
 // statementsAbout returns e for each range that it would change. A correction names the batch, and reaches each range's event in it.
-func statementsAbout(ranges []signedRange, e statuslog.Event) (all []statement.Statement, _ error) {
+// shown is the licence of ranges that no affirmation links to one, or nil.
+func statementsAbout(ranges []signedRange, e statuslog.Event, shown *trust.Subject) (all []statement.Statement, _ error) {
 	for _, r := range ranges {
-		own := statement.Statement{Event: e, File: stateOf(r.Statuses), Linked: r.licence()}
+		own := statement.Statement{Event: e, Own: stateOf(r.Statuses), Linked: cmp.Or(r.licence(), shown)}
 		own.Kind, own.Subject, own.Corrects = statuslog.KindFile, r.Subject, nil
 		switch {
 		case e.Status == statuslog.StatusValid && !r.adverse():

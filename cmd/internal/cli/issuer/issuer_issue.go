@@ -103,7 +103,7 @@ func issuerIssue() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		issuance, err := issuanceOf(f, text)
+		issuance, _, err := issuanceOf(f, text)
 		if err != nil {
 			return err
 		}
@@ -111,10 +111,8 @@ func issuerIssue() *cobra.Command {
 		defer s.close()
 		if statement.Version(id) > 1 && node == "" {
 			s.notices.Printf("WARNING: without --node, the lower versions of the licence are not superseded\n")
-		} else if statement.Version(id) > 1 {
-			if err := s.supersede(c.Context(), issuance, id, statement.LocalNumber(id, f.Authority, claims.Face)); err != nil {
-				return fmt.Errorf("superseding the lower versions: %w", err)
-			}
+		} else if err := s.supersede(c.Context(), issuance, id, claims.Face); err != nil {
+			return fmt.Errorf("superseding the lower versions: %w", err)
 		}
 		if register {
 			if _, err := s.register(c, []statuslog.Event{issuance}); err != nil {

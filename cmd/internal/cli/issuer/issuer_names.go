@@ -8,6 +8,10 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/fields"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -32,7 +36,31 @@ func (s *sender) expand(ctx context.Context, statements ...statement.Statement) 
 	for _, warning := range warnings {
 		s.notices.Printf("WARNING: %s\n", phrase.Word(warning))
 	}
+	if implied := len(events) - len(statements); implied > 0 && statements[0].Kind != statuslog.KindIssuance {
+		s.notices.Printf("further events for the licence's other names and lower versions: %d\n", implied)
+	}
 	return events, err
+}
+
+// shownLicence returns the subject of the local name that a credential without an identifier shows, or nil. text may be empty.
+// A failure is only a warning: a province without a subject key must still be able to revoke by the handle.
+func (s *sender) shownLicence(ctx context.Context, text string) *trust.Subject {
+	c, err := formats.Read(text, nil)
+	if err != nil || c.Identifier != "" {
+		return nil
+	}
+	number, _ := credential.ValueIn(c.Face, fields.Number)
+	name := identifier.LocalName(c.Type, s.authority.Authority, number)
+	if identifier.Check(name) != nil {
+		return nil
+	}
+	subject, err := s.Subject(ctx, name)
+	if err != nil {
+		s.notices.Printf("WARNING: the status does not reach the local number that the credential shows: %v\n", err)
+		return nil
+	}
+	s.notices.Printf("WARNING: %s\n", phrase.Word(statement.LocalOnly))
+	return &subject
 }
 
 // nodeStates implements statement.Log for one command. The sender must be connected.
@@ -77,11 +105,18 @@ func stateOf(own []api.AuthorityStatus) statuslog.State {
 	return statuslog.State{Status: st.Status, Since: st.Since, Final: st.Status.Final(), Entry: deciding}
 }
 
-// supersede sends what the issuance of a licence with an identifier implies, if anything.
-func (s *sender) supersede(ctx context.Context, issuance statuslog.Event, id, number string) error {
-	issued, err := s.statementOf(issuance, id, number)
+// supersede sends what the issuance of a credential with an identifier and a face implies, if anything.
+func (s *sender) supersede(ctx context.Context, issuance statuslog.Event, id string, face []credential.Claim) error {
+	if statement.Version(id) <= 1 {
+		return nil
+	}
+	issued, err := s.statementOf(issuance, id, statement.LocalNumber(id, s.authority.Authority, face))
 	if err != nil {
 		return err
+	}
+	from, _ := credential.ValueIn(face, fields.From)
+	if issued.Start, _ = fields.Start(from, trust.China); issued.Start > cli.Now() {
+		s.notices.Printf("WARNING: this version starts later, so the lower ones stay in force; once it has started, run `hutong issuer reinstate --identifier` for it\n")
 	}
 	if err := s.connect(); err != nil {
 		return err

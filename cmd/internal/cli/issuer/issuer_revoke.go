@@ -67,6 +67,12 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 			return err
 		}
 		stated.Start = which.start
+		if shown := s.shownLicence(c.Context(), which.text); shown != nil && *shown != e.Subject {
+			stated.Linked = shown
+			if stated.Own, err = (nodeStates{c.Context(), s}).State(e.Subject); err != nil {
+				return err
+			}
+		}
 		events, err := s.expand(c.Context(), stated)
 		if err != nil {
 			return err

@@ -30,7 +30,7 @@ type File struct {
 // Errors that Read returns for a readable file.
 var (
 	ErrAltered    = errors.New("the file's signature does not verify, so it is not the file that was issued")
-	ErrIdentified = errors.New("the file states an identifier, so it has the status of that licence; state that by the identifier")
+	ErrIdentified = errors.New("the file states an identifier, so it has the status of that licence; `hutong issuer reinstate --identifier` states that it is in force")
 	ErrOthers     = errors.New("the file was not sealed under an anchor of this authority; only the issuer may state its status")
 	ErrUnchecked  = errors.New("the file is signed with an algorithm that is not accepted, so it was not checked")
 )
