@@ -54,7 +54,7 @@ func TestServicesInACluster(t *testing.T) {
 		q.Consent.ID = trusttest.Must(nodes[1].Client.Consents(ctx, s.HoldersToken, "")).Consents[0].ID
 		check(nodes[2].Client.DecideConsent(ctx, s.HoldersToken, q.Consent.ID, api.ConsentDecision{Granted: true}))
 		q.HolderCode = trusttest.Must(nodes[0].Client.Ask(ctx, hall, q)).Consent.Grants[0].HolderCode
-		q.Operation = ask.Copy
+		q.Operation, q.Consent = ask.Copy, ask.ConsentRequest{}
 		results := make([]string, len(nodes))
 		var group sync.WaitGroup
 		for i, n := range nodes {
