@@ -188,7 +188,7 @@ func askOwnBatches(v *visit) {
 	}
 	status := ""
 	if s := statuslog.Fold(entries, now()); s.Status != 0 {
-		status = s.Status.String()
+		status = withEnd(s.Status.String(), s.Expires)
 	}
 	v.hearStatus(status, page.Standing == "fresh" && !page.Silent)
 }

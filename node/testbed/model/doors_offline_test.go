@@ -34,6 +34,7 @@ type feedChange struct {
 	feedRow
 	Position uint64
 	Status   string
+	Expires  trust.Time
 }
 
 type feedPage struct {
@@ -76,7 +77,7 @@ func askFeed(v *visit) {
 		}
 	}
 	v.detail += page.Standing
-	v.hearStatus(last.Status, page.Standing == "fresh" && !slices.Contains(page.Silent, l.authority().Code))
+	v.hearStatus(withEnd(last.Status, last.Expires), page.Standing == "fresh" && !slices.Contains(page.Silent, l.authority().Code))
 }
 
 // A reading is a pack that has been verified. Nodes that agree hand out the same content, so they share the reading.
@@ -98,6 +99,9 @@ func askPack(v *visit) {
 	v.excused = v.Scope >= model.Sealed || slices.ContainsFunc(v.truth.Facts(), func(f *model.Fact) bool {
 		return f.About == v.licence.anchor.id && f.Kind.Record() == model.StatusLog
 	})
+	// Nor does it have dates, so it refers to a node for a licence that ends while the pack may be in use.
+	lastUse := int64(now()) + maxHeadAge + int64(v.National().Policy.Clocks.Grace) + hour
+	v.excused = v.excused || v.truth.Healed(v.node.truth, v.licence.truth, model.Status, lastUse)&model.Invalid != 0
 	r := v.send(request{body: object{"provinces": []object{{"province": v.licence.home().Code}}}}, nil)
 	if !r.ok() {
 		return

@@ -120,7 +120,7 @@ func (w *world) ask(l *licence, doors []*door) []*visit {
 				}
 			}
 			err := w.truth.Check(n.truth, l.truth, statements, int64(now()))
-			if found := w.truth.Contradiction(l.truth, statements, int64(now())); found != nil && again {
+			if found := model.Contradiction(statements); found != nil && again {
 				err = cmp.Or(err, found)
 			} else if found != nil {
 				contradiction = true
@@ -227,6 +227,14 @@ func (v *visit) hearStatus(status string, fresh bool) {
 	default:
 		v.Says = model.Invalid
 	}
+}
+
+// withEnd returns "expired" for a valid status whose end has passed. The doors that hand out events leave that comparison to their reader.
+func withEnd(status string, end trust.Time) string {
+	if status == "valid" && !end.IsZero() && end < now() {
+		return "expired"
+	}
+	return status
 }
 
 func askVerify(v *visit) {
@@ -384,21 +392,25 @@ func askStatus(v *visit) {
 func askHistory(v *visit) {
 	var h struct {
 		Events []struct {
-			Event         struct{ Status string }
+			Event         api.Event
 			InForce, Void bool
 		}
 	}
 	if !v.send(request{token: v.licence.authority().Token, body: v.licence.name(v.turn%2 == 0)}, &h).ok() {
 		return
 	}
-	status := ""
+	var status string
+	var since, end trust.Time
 	for _, e := range h.Events {
 		if e.InForce {
 			status = e.Event.Status
 		}
+		if !e.Void && e.Event.Status == "valid" && !e.Event.Expires.IsZero() && *e.Event.Effective >= since {
+			since, end = *e.Event.Effective, e.Event.Expires
+		}
 		v.excused = v.excused || e.Void
 	}
-	if v.excused && (status == "" || status == "valid") {
+	if status = withEnd(status, end); v.excused && (status == "" || status == "valid") {
 		status = "in-doubt" // the officer sees the void event
 	}
 	v.EventsOnly = true // the authority reads what it has reported itself

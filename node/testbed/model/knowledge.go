@@ -253,10 +253,7 @@ func (w *World) Check(n *Node, c Credential, statements []Statement, now int64) 
 
 // Contradiction returns an error if one state of a node has made one door say valid and another invalid. The log may be in order
 // while a verdict fails for another reason.
-func (w *World) Contradiction(c Credential, statements []Statement, now int64) error {
-	if slices.ContainsFunc(w.facts, func(f *Fact) bool { return f.About == c.Licence && f.Expires != 0 && f.Expires < now }) {
-		return nil // see judgeEvents
-	}
+func Contradiction(statements []Statement) error {
 	for _, s := range statements {
 		for _, other := range statements {
 			if s.Live && other.Live && s.Says == Valid && other.Says == Invalid && other.Scope <= s.Scope {

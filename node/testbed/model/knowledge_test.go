@@ -108,9 +108,8 @@ func TestWhatANodeMustKnow(t *testing.T) {
 }
 
 func TestDoorsOfOneNodeAgree(t *testing.T) {
-	w, c := new(World), Credential{Licence: "licence", Province: "310000"}
 	both := []Statement{{Door: "a", Says: Valid, Live: true}, {Door: "b", Says: Invalid, Live: true}}
-	if err := w.Contradiction(c, both, 2); err == nil {
+	if err := Contradiction(both); err == nil {
 		t.Error("Contradiction = nil for valid and invalid from one state")
 	}
 }

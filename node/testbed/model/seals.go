@@ -5,14 +5,11 @@ import "slices"
 // SealOf returns the name by which facts know the seal of an anchor's files.
 func SealOf(anchor string) string { return "the seal of " + anchor }
 
-// judgeSeal follows step 8 of docs/reference/verdicts.md for one authority's events. No history has a proof of a sealing's age.
+// judgeSeal follows step 8 of docs/reference/verdicts.md for one authority's events.
 func judgeSeal(c Credential, events []*Fact) Answer {
 	earlier := slices.DeleteFunc(slices.Clone(events), func(e *Fact) bool { return e.Since > c.Issued })
 	if then := fold(earlier); then != nil && then.Status != "valid" {
 		return Invalid // whatever followed
 	}
-	if a := judgeCertificate(c, events); a&Unknown == 0 {
-		return a
-	}
-	return Unknown
+	return judgeCertificate(c, events)
 }

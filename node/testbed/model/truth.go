@@ -156,9 +156,6 @@ func judge(c Credential, s Scope, facts []*Fact, now int64) Answer {
 	if c.File && len(of[Affirmation]) == 0 || s == Extended {
 		a = worst(a, Unknown)
 	}
-	if len(of[Hearsay]) > 0 && a&Valid != 0 {
-		a |= Unknown // if it is older than the affirmation
-	}
 	if c.Forged {
 		a |= Invalid // never wrong about a forgery
 	}
@@ -188,17 +185,27 @@ func fold(events []*Fact) (decides *Fact) {
 	return decides
 }
 
+// endOf returns the end of the licence, or 0. Of the valid events that state one, that with the latest effective time decides.
+func endOf(events []*Fact) (end int64) {
+	var since int64
+	for _, e := range events {
+		if e.Status == "valid" && e.Expires != 0 && e.Since >= since {
+			end, since = e.Expires, e.Since
+		}
+	}
+	return end
+}
+
 func judgeEvents(events []*Fact, now int64) Answer {
-	ended := func(e *Fact) bool { return e.Expires != 0 && e.Expires < now }
-	switch e := fold(events); {
+	switch e, end := fold(events), endOf(events); {
 	case e == nil:
 		return Valid
-	case e.Status == "valid" && slices.ContainsFunc(events, ended):
-		return Valid | Invalid // a verdict reads the credential's own dates, a question reads the log's
-	case e.Status == "valid":
+	case e.Status == "valid" && (end == 0 || now <= end):
 		return Valid
+	case e.Status == "valid" && now == end+1:
+		return Valid | Invalid // the door may have read its clock in the second before
 	case e.Status == "transferred" || e.Status == "other":
-		return Unknown | Invalid
+		return Unknown
 	}
 	return Invalid
 }
@@ -213,17 +220,9 @@ func judgeCertificate(c Credential, events []*Fact) Answer {
 	case e.Status == "suspended":
 		return Unknown
 	case slices.ContainsFunc(events, func(e *Fact) bool { return e.Status == "revoked" }):
-		return beforeTheft(c)
+		return Unknown // no history has a proof of a signature's age
 	}
 	return Valid
-}
-
-// beforeTheft judges a credential that claims to be older than the theft of its key. Only a genuine one can have a proof of that.
-func beforeTheft(c Credential) Answer {
-	if c.Forged {
-		return Unknown
-	}
-	return Valid | Unknown
 }
 
 // judgeAnchor follows step 4 of docs/reference/verdicts.md.
@@ -233,7 +232,7 @@ func judgeAnchor(c Credential, periods, thefts []*Fact) Answer {
 		if c.Issued >= theft.Since {
 			return Invalid
 		}
-		a = worst(a, beforeTheft(c))
+		a = worst(a, Unknown)
 	}
 	return a
 }
