@@ -180,7 +180,7 @@ func (x *expansion) local(s *Statement, version int, own statuslog.State) error 
 		return err
 	}
 	e, reaches := statuslog.Event{Subject: subject, Status: s.Status, Effective: s.Effective, SourceCode: SourceCode(version)}, false
-	if reaches, e.Corrects = Reaches(s.Event, version, own, state); !reaches || own.Final && !s.Status.Final() && s.Corrects == nil {
+	if reaches, e.Corrects = Reaches(s.Event, version, own, state); !reaches {
 		return nil
 	}
 	changes := s.Kind == statuslog.KindCredential
@@ -190,11 +190,17 @@ func (x *expansion) local(s *Statement, version int, own statuslog.State) error 
 	switch {
 	case e.Corrects != nil:
 		x.add(e)
+	case staysFinal(own, s.Event) && !s.Status.Final():
+		if changes && state.Final && versionOf(state) == version { // it applies under both names after a correction
+			x.add(e)
+		}
 	case state.Final || !changes:
 		if adverse(state.Status) && !adverse(s.Status) {
 			x.warn(LocalStays)
 		}
 	case e.Status != cmp.Or(state.Status, statuslog.StatusValid) || !e.Expires.IsZero():
+		x.add(e)
+	case adverse(e.Status) && cmp.Or(e.Effective, x.now) > state.Since: // or a valid event between the two times would lift only this name
 		x.add(e)
 	}
 	return nil

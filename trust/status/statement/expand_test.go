@@ -61,6 +61,7 @@ func (l *log) Named(name string) (trust.Subject, statuslog.State, error) {
 }
 
 // read reads NAME=VERB. "+L" after the name adds the local name. The verb is a status, or affirm, issue, correct or future.
+// The verbs late and correct-late state valid from two requests before.
 func (l *log) read(text string, now trust.Time) (s statement.Statement) {
 	name, verb, _ := strings.Cut(text, "=")
 	name, both := strings.CutSuffix(name, "+L")
@@ -72,12 +73,16 @@ func (l *log) read(text string, now trust.Time) (s statement.Statement) {
 	if name == "F" {
 		s.Kind, s.Name = statuslog.KindFile, ""
 	}
+	if strings.HasSuffix(verb, "late") {
+		s.Effective = now - 2
+	}
 	switch verb {
+	case "late":
 	case "affirm":
 		s.Kind, s.Subject = statuslog.KindAffirmation, subjectOf("F")
 	case "issue":
 		s.Kind = statuslog.KindIssuance
-	case "correct":
+	case "correct", "correct-late":
 		s.Corrects = &l.fold(s.Kind, s.Subject).Entry.Ref
 	case "future":
 		s.Start = now + 1
@@ -139,6 +144,10 @@ func TestExpand(t *testing.T) {
 		{"1+L=suspended", "1=suspended L=suspended", ""},
 		{"1+L=suspended 1+L=valid", "1=valid L=valid", ""},
 		{"1+L=revoked 1+L=correct", "1=valid L=valid", ""},
+		{"1+L=revoked 1+L=cancelled 1+L=correct", "1=cancelled L=revoked", ""},
+		{"1+L=revoked 1+L=cancelled 1+L=correct 1+L=correct", "1=valid L=valid", ""},
+		{"1+L=suspended 1+L=suspended 1+L=late", "1=suspended L=suspended", ""},
+		{"1+L=revoked 1+L=suspended 1+L=correct-late", "1=suspended L=suspended", ""},
 		{"1=revoked L=suspended 1+L=valid", "1=revoked L=suspended", ""},
 		{"L=valid,1+L=revoked", "1=revoked L=revoked", ""},
 		{"1+L=superseded", "1=superseded", ""},

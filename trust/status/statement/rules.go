@@ -89,15 +89,20 @@ func versionOf(local statuslog.State) (version int) {
 // Reaches reports whether a new event about a version also belongs under its local name. own and local are the states under both names.
 //
 // Versions may share a local name, which then follows the highest. If it has a final status from a lower version, or from this one and e is a
-// correction, the event under the local name must reverse that status, and corrects names it.
+// correction that ends its final status, the event under the local name must reverse that status, and corrects names it.
 func Reaches(e statuslog.Event, version int, own, local statuslog.State) (reaches bool, corrects *statuslog.EventRef) {
 	switch earlier := versionOf(local); {
 	case e.Status == statuslog.StatusSuperseded, own.Status == statuslog.StatusSuperseded && e.Corrects == nil, earlier > version:
 		return false, nil
-	case earlier > 0 && local.Final && (e.Corrects != nil || earlier < version && !own.Final && !e.Status.Final()):
+	case earlier > 0 && local.Final && (e.Corrects != nil && !staysFinal(own, e) || earlier < version && !own.Final && !e.Status.Final()):
 		return true, new(local.Entry.Ref)
 	}
 	return true, nil
+}
+
+// staysFinal reports whether a subject in state s has a final status that e does not reverse.
+func staysFinal(s statuslog.State, e statuslog.Event) bool {
+	return s.Final && (s.Several || e.Corrects == nil || *e.Corrects != s.Entry.Ref)
 }
 
 // Pin returns the first event about a licence that an affirmation names. The reader of a file finds only that subject, and writers keep the

@@ -15,6 +15,7 @@ type State struct {
 	Status  Status     // zero: no event is effective yet
 	Since   trust.Time // effective time of the deciding event
 	Final   bool       // only a correction reverses it
+	Several bool       // it has more than one final event, so one correction does not reverse it
 	Expires trust.Time // of the deciding final event, or else of the latest affirmation or valid event that has one; zero: 长期 or unknown
 	Entry   *Entry     // the deciding event, in the slice passed to Fold; nil if Status is zero
 
@@ -39,6 +40,7 @@ func Fold(entries []Entry, at trust.Time) State {
 	var standing, final, theft, expiring, descending *Entry
 	var successor *Link
 	var licence *trust.Subject
+	var several bool
 	withdrawn := corrected(entries, at)
 	for i := range entries {
 		e := &entries[i]
@@ -54,7 +56,7 @@ func Fold(entries []Entry, at trust.Time) State {
 		licence = cmp.Or(e.Licence, licence)
 		switch {
 		case e.Status.Final():
-			if final == nil || e.Effective < final.Effective {
+			if several = final != nil; final == nil || e.Effective < final.Effective {
 				final = e
 			}
 			if (e.Kind == KindCertificate || e.Kind == KindSeal) && e.Status == StatusRevoked { // only this status stops backdated signatures
@@ -72,7 +74,7 @@ func Fold(entries []Entry, at trust.Time) State {
 			successor = e.Successor
 		}
 	}
-	state := State{Successor: successor, Licence: licence}
+	state := State{Several: several, Successor: successor, Licence: licence}
 	if expiring != nil && expiring.Expires != NoEnd {
 		state.Expires = expiring.Expires
 	}

@@ -2,6 +2,7 @@ package issuer
 
 import (
 	"context"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -32,7 +33,8 @@ func (s *sender) statementOf(e statuslog.Event, id, number string) (out statemen
 // expand returns the events of statements, and after them the implied ones. It prints the warnings. The node supplies only subjects and
 // states, so it cannot dictate what the authority signs.
 func (s *sender) expand(ctx context.Context, statements ...statement.Statement) ([]statuslog.Event, error) {
-	events, warnings, err := statement.Expand(statements, nodeStates{ctx, s}, cli.Now())
+	corrects := slices.ContainsFunc(statements, func(s statement.Statement) bool { return s.Corrects != nil && s.Local != "" })
+	events, warnings, err := statement.Expand(statements, nodeStates{ctx, s, corrects}, cli.Now())
 	for _, warning := range warnings {
 		s.notices.Printf("WARNING: %s\n", phrase.Word(warning))
 	}
@@ -67,6 +69,7 @@ func (s *sender) shownLicence(ctx context.Context, text string) *trust.Subject {
 type nodeStates struct {
 	ctx context.Context
 	*sender
+	corrects bool // a correction may reach a local name, so the states need Several
 }
 
 // Named implements statement.Log.
@@ -74,7 +77,30 @@ func (n nodeStates) Named(name string) (trust.Subject, statuslog.State, error) {
 	found, err := whileBusy(n.ctx, n.notices, func() (api.CredentialStatus, error) {
 		return n.lookUp(n.ctx, api.StatusRequest{Identifier: name, Consistency: "linearizable"})
 	})
-	return found.Subject, stateOf(found.Statuses), err
+	state := stateOf(found.Statuses)
+	if err == nil && state.Final && n.corrects {
+		var history api.History
+		history, err = n.node.History(n.ctx, n.token, api.HistoryRequest{Subject: &found.Subject})
+		state.Several = finalEvents(history.Events) > 1
+	}
+	return found.Subject, state, err
+}
+
+// finalEvents counts the final events of a history that no correction has reversed.
+func finalEvents(events []api.LoggedEvent) int {
+	standing := map[api.Position]bool{}
+	for _, logged := range events {
+		if logged.Void {
+			continue
+		}
+		if wrong := logged.Event.Corrects; wrong != nil {
+			delete(standing, *wrong)
+		}
+		if status, _ := statuslog.ParseStatus(logged.Event.Status); status.Final() {
+			standing[logged.Position] = true
+		}
+	}
+	return len(standing)
 }
 
 // State implements statement.Log.
