@@ -23,16 +23,24 @@ func (w *world) issueFile() bool     { return w.issue(false, true) }
 func (w *world) issueAllForms() bool { return w.issue(true, true) }
 
 func (w *world) issue(codes, file bool) bool {
-	p := w.someProvince()
-	a := pick(w, "anchor", p.anchors)
-	l := w.newLicence(a, now(), codes, file)
-	l.sign()
-	if l.identifier != "" {
-		must(p.store.Add(l.forms[len(l.forms)-1].data))
-	}
-	w.notef("%s, as codes: %v, as a file: %v", l, codes, file)
-	w.touch(l)
+	return w.issueUnder(pick(w, "anchor", w.someProvince().anchors), codes, file)
+}
+
+func (w *world) issueUnder(a *anchor, codes, file bool) bool {
+	w.release(w.newLicence(a, now(), codes, file))
 	return true
+}
+
+// release signs a new licence, and puts its file into the store.
+func (w *world) release(l *licence) {
+	if l.sign(); l.identifier != "" {
+		must(l.home().store.Add(l.forms[len(l.forms)-1].data))
+		if w.chance("second seals", 30) {
+			w.sealAgain(l)
+		}
+	}
+	w.notef("%s, as codes: %v, as a file: %v", l, l.hasCodes(), l.identifier != "")
+	w.touch(l)
 }
 
 var statuses = []string{
@@ -47,6 +55,9 @@ func describe(f *model.Fact) string {
 	text := fmt.Sprintf("%s %s since %s", f.About, f.Status, trust.Time(f.Since))
 	if f.Expires != 0 {
 		text += fmt.Sprint(", expires ", trust.Time(f.Expires))
+	}
+	if f.Supersedes != nil {
+		text += fmt.Sprint(", supersedes ", f.Supersedes)
 	}
 	if f.Corrects != nil {
 		text += ", corrects (" + describe(f.Corrects) + ")"
@@ -66,7 +77,7 @@ type draft struct {
 // draftEvent returns an event about some genuine licence whose cluster is running, or nil.
 func (w *world) draftEvent(keep func(*licence) bool) *draft {
 	l := w.someLicence(func(l *licence) bool {
-		return l.drafts < maxEvents && len(running(l.home().nodes)) > 0 && keep(l)
+		return l.drafts < maxEvents && len(running(l.home().nodes)) > 0 && keep(l) && (l.shows == nil || w.linked(l))
 	})
 	if l == nil {
 		return nil
@@ -78,9 +89,11 @@ func (w *world) draftEvent(keep func(*licence) bool) *draft {
 		f.Since -= int64(w.number("seconds", 60))
 	}
 	if !model.Final(f.Status) && w.chance("expires", 50) && !l.truth.File {
-		f.Expires = int64(now()) + hour
+		f.Expires = int64(pick(w, "end", []trust.Time{now() + 3, now() + 20, now() + hour, now() + year, statuslog.NoEnd}))
 	}
-	return &draft{by: l.authority(), licence: l, fact: f, name: l.name(w.chance("by identifier", 50))}
+	d := &draft{by: l.authority(), licence: l, fact: f, name: l.name(w.chance("by identifier", 50))}
+	w.relate(d)
+	return d
 }
 
 func (w *world) statusEvent() bool {
@@ -117,7 +130,7 @@ func (w *world) correction() bool {
 	final := func(e loggedEvent) bool {
 		return model.Final(e.fact.Status) && w.inLog(e) && !slices.Contains(w.moved, e.fact)
 	}
-	d := w.draftEvent(func(l *licence) bool { return slices.ContainsFunc(l.events, final) })
+	d := w.draftEvent(func(l *licence) bool { return l.shows == nil && !l.byNumber && slices.ContainsFunc(l.events, final) })
 	if d == nil {
 		return false
 	}
@@ -255,7 +268,7 @@ func (w *world) approve(n *member, p *proposal) {
 }
 
 func (w *world) proposal() bool {
-	d := w.draftEvent(func(l *licence) bool { return l.authority().Operated })
+	d := w.draftEvent(func(l *licence) bool { return l.authority().Operated && !l.related() })
 	if d == nil {
 		return false
 	}
@@ -280,9 +293,11 @@ func (w *world) approval() bool {
 }
 
 // usedAnchor returns the anchor of some licence whose cluster is running, or nil.
-func (w *world) usedAnchor() *anchor {
+func (w *world) usedAnchor(keep func(*anchor) bool) *anchor {
 	anyStatus := w.chance("whatever its status", 30)
-	l := w.someLicence(func(l *licence) bool { return len(running(l.home().nodes)) > 0 && (anyStatus || w.inForce(l)) })
+	l := w.someLicence(func(l *licence) bool {
+		return keep(l.anchor) && len(running(l.home().nodes)) > 0 && (anyStatus || w.inForce(l))
+	})
 	if l == nil {
 		return nil
 	}
@@ -300,7 +315,7 @@ func (w *world) certificateDraft(by *authority, about *anchor, status string) *d
 }
 
 func (w *world) ownCertificateEvent() bool {
-	a := w.usedAnchor()
+	a := w.usedAnchor(unshared)
 	if a != nil {
 		w.submit(w.certificateDraft(a.authority, a, pick(w, "status", []string{"suspended", "valid", "valid", "cancelled", "revoked"})))
 	}
@@ -309,7 +324,7 @@ func (w *world) ownCertificateEvent() bool {
 
 // foreignCertificateEvent has an authority revoke the certificate of another. That must have no effect.
 func (w *world) foreignCertificateEvent() bool {
-	a := w.usedAnchor()
+	a := w.usedAnchor(unshared)
 	if a == nil {
 		return false
 	}
@@ -327,7 +342,7 @@ var crlStatuses = map[certs.Reason]string{
 
 // crl has the CA list a certificate or lift its hold. The authority that lists the CA imports the CRL.
 func (w *world) crl() bool {
-	a := w.usedAnchor()
+	a := w.usedAnchor(func(a *anchor) bool { return !a.otherCA })
 	if a == nil {
 		return false
 	}
@@ -346,7 +361,7 @@ func (w *world) crl() bool {
 	var stated []*model.Fact
 	for _, e := range entries {
 		i := slices.IndexFunc(p.anchors, func(a *anchor) bool { return slices.Equal(e.SerialDER, a.certificate.SerialDER) })
-		stated = append(stated, w.state(p, model.CRL, p.anchors[i].id, crlStatuses[e.Reason], e.Revoked))
+		stated = append(stated, w.state(p, model.CRL, p.anchors[i].keyName(), crlStatuses[e.Reason], e.Revoked))
 		w.notef("the CA states: %s", describe(stated[len(stated)-1]))
 	}
 	published := p.crl

@@ -8,7 +8,6 @@ import (
 
 	"github.com/hutong-project/hutong/node/testbed/model"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -18,10 +17,9 @@ import (
 // The ceremonies of provinces and of the coordinator.
 
 // listAnchor publishes a trust list with a new anchor of an authority.
-func (w *world) listAnchor(of *authority, since trust.Time) *anchor {
+func (w *world) listAnchor(of *authority, since trust.Time, ca *trusttest.CA) *anchor {
 	p := of.home
-	a := &anchor{id: fmt.Sprintf("%s.%d", of.ID, len(w.history)), authority: of, key: trusttest.NewKey()}
-	a.certificate = p.CA.Certify(certs.Template{CommonName: a.id, OrganizationCode: of.Code}, a.key.Public())
+	a := newAnchor(fmt.Sprintf("%s.%d", of.ID, len(w.history)), of, ca)
 	p.anchors, p.NewAnchors = append(p.anchors, a), []list.Anchor{w.entryOf(a, since)}
 	w.notef("%s is granted since %s", a.id, since)
 	w.publishList(p, func(*list.List) {})
@@ -29,7 +27,8 @@ func (w *world) listAnchor(of *authority, since trust.Time) *anchor {
 }
 
 func (w *world) addAnchor() bool {
-	w.listAnchor(pick(w, "authority", w.someProvince().authorities), now())
+	p := w.someProvince()
+	w.listAnchor(pick(w, "authority", p.authorities), now(), p.CA)
 	return true
 }
 
@@ -46,7 +45,7 @@ func (w *world) setStanding(a *anchor, e *list.Anchor, status list.Status) {
 
 // anchorStanding suspends, grants or withdraws an anchor.
 func (w *world) anchorStanding() bool {
-	a := w.usedAnchor()
+	a := w.usedAnchor(unshared)
 	if a == nil || entryIn(&a.authority.home.list().List, a.id).Status == list.Withdrawn {
 		return false
 	}

@@ -2,6 +2,7 @@ package model_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,6 +19,7 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/model"
 	"github.com/hutong-project/hutong/node/tools/connector"
 	rows "github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -37,6 +39,12 @@ func (t *table) Read(_ context.Context, _ time.Time, each func(*rows.Row) error)
 		} else {
 			r.Fields[rows.Identifier], r.Fields[rows.Handle] = l.identifier, l.handleText()
 		}
+		if r.Fields[rows.LocalNumber] = l.localNumber; l.file != nil {
+			r.Fields[rows.Content] = string(l.file.forms[0].data)
+		}
+		if row.Expires != 0 {
+			r.Fields[rows.Expires] = time.Unix(row.Expires, 0).Format(time.RFC3339)
+		}
 		r.Fields[rows.Status], r.Fields[rows.Changed] = row.Status, time.Unix(row.Changed, 0).Format(time.RFC3339)
 		if err := each(&r); err != nil {
 			return rows.Result{}, err
@@ -45,15 +53,37 @@ func (t *table) Read(_ context.Context, _ time.Time, each func(*rows.Row) error)
 	return rows.Result{AsOf: time.Now()}, nil
 }
 
-// synchronize changes a table a few times. The connector starts anew after each change, and sometimes crashes.
-func (w *world) synchronize() bool {
-	l := w.someLicence(func(l *licence) bool {
-		return l.authority().Operated && l.drafts < maxEvents-3 && l.home().list().ApprovalAbove == 0 && len(running(l.home().nodes)) > 0
-	})
-	if l == nil {
-		return false
+// fitsTable reports whether l can have a row, and a connector can run now. A file that shows a licence is in that licence's row.
+func (l *licence) fitsTable() bool {
+	return l.authority().Operated && l.drafts < maxEvents-3 && l.home().list().ApprovalAbove == 0 && len(running(l.home().nodes)) > 0 &&
+		l.shows == nil && !l.byNumber && l.forms[0].format != pdfTwoKeys
+}
+
+// replaces reports whether a row supersedes the lower versions of its licence.
+func replaces(row model.Row) bool { return row.Status != "" && row.Status != "gibberish" }
+
+// rowOf returns what the table says about l, for the event that a connector states.
+func (t *table) rowOf(l *licence, status string) model.Row {
+	for higher := l.higher; higher != nil && status == "superseded"; higher = higher.higher {
+		if replaces(t.rows[higher]) {
+			return model.Row{Status: status}
+		}
 	}
+	return t.rows[cmp.Or(l.shows, l)]
+}
+
+func (w *world) synchronize() bool {
+	l := w.someLicence((*licence).fitsTable)
+	if l != nil {
+		w.changeTable(l)
+	}
+	return l != nil
+}
+
+// changeTable changes the row of l a few times. The connector starts anew after each change, and sometimes crashes.
+func (w *world) changeTable(l *licence) {
 	w.touch(l)
+	l.tabled = true
 	a := l.authority()
 	if a.table == nil {
 		a.table = &table{rows: map[*licence]model.Row{}, seen: map[*licence]bool{}}
@@ -77,12 +107,15 @@ func (w *world) synchronize() bool {
 				t.backup = maps.Clone(t.rows)
 			}
 			word := pick(w, "word", []string{"valid", "valid", "valid", "valid", "suspended", "suspended", "suspended", "revoked", "gibberish"})
-			t.rows[l] = model.Row{Status: word, Changed: int64(now())}
-			w.notef("the row of %s says %s", l, word)
+			row := model.Row{Status: word, Changed: int64(now())}
+			if word == "valid" && !l.truth.File && l.file == nil {
+				row.Expires = pick(w, "end", []int64{0, 0, row.Changed - 5, row.Changed + 20, row.Changed + int64(year)})
+			}
+			t.rows[l] = row
+			w.notef("the row of %s says %+v", l, row)
 		}
 		w.pass(a, dir)
 	}
-	return true
 }
 
 func (w *world) pass(a *authority, dir string) {
@@ -108,6 +141,11 @@ func (w *world) pass(a *authority, dir string) {
 		for l := range t.seen {
 			if !w.truth.Reflects(n.truth, l.truth, t.rows[l], int64(now())) {
 				w.failf("%s is valid after a complete pass, and its row is %+v", l, t.rows[l])
+			}
+			for lower := l.lower; lower != nil && replaces(t.rows[l]); lower = lower.lower {
+				if !w.truth.Reflects(n.truth, lower.truth, model.Row{}, int64(now())) {
+					w.failf("%s is valid after a complete pass, and the table has the higher version %s", lower, l)
+				}
 			}
 		}
 	}
@@ -136,22 +174,27 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	var licences []*licence
 	var facts []*model.Fact
+	var indexes []uint32
 	var wrong error
 	for i := range in.Events {
 		e := &in.Events[i]
-		l := where(t.licences, func(l *licence) bool {
+		named := where(t.licences, func(l *licence) bool {
 			return !l.truth.Forged && slices.Contains(l.subjects(l.home().subjectKeys), *e.Subject)
-		})[0]
-		f := model.Fact{Kind: model.Event, Province: l.home().name(), About: l.truth.Licence, Status: e.Status, Since: int64(*e.Effective)}
+		})
+		if len(named) == 0 || *e.Effective == statuslog.FirstEffective {
+			continue // the copy for a local name, which the doors check, or the event that only fixes a subject
+		}
+		l := named[0]
+		f := model.Fact{Kind: model.Event, Province: l.home().name(), About: l.truth.Licence, Status: e.Status, Since: int64(*e.Effective), Expires: int64(e.Expires)}
 		about := l
 		if e.Kind == "affirmation" {
-			f.Kind, about = model.Affirmation, nil
+			f.Kind, f.Links, about = model.Affirmation, l.shows != nil, nil
 		}
 		t.notef("the connector states: %s", describe(&f))
-		wrong = errors.Join(wrong, t.truth.FromTable(f, t.by.table.rows[l]))
+		wrong = errors.Join(wrong, t.truth.FromTable(f, t.by.table.rowOf(l, f.Status)))
 		l.drafts++
 		licences, facts = append(licences, about), append(facts, t.truth.State(f))
-		e.Reason = label(facts[i])
+		e.Reason, indexes = label(facts[len(facts)-1]), append(indexes, uint32(i))
 	}
 	var receipt api.Receipt
 	answer := t.write(t.node, request{route: "POST /v1/status-batches", token: t.by.Token, body: in}, &receipt)
@@ -162,7 +205,7 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 		if answer.refused() {
 			t.truth.Drop(f)
 		} else if answer.ok() {
-			t.logged(t.node, &draft{licence: licences[i]}, f, api.Position{Position: receipt.Position, Index: uint32(i)}, false)
+			t.logged(t.node, &draft{licence: licences[i]}, f, api.Position{Position: receipt.Position, Index: indexes[i]}, false)
 		}
 	}
 	if !answer.ok() && !answer.refused() || t.chance("crash after", 15) {
@@ -174,21 +217,28 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 // askOwnBatches folds the batches from which a connector decides.
 func askOwnBatches(v *visit) {
 	var entries []statuslog.Entry
-	page, subjects := api.OwnBatches{More: true}, v.licence.subjects(v.licence.home().subjectKeys)
+	page := api.OwnBatches{More: true}
 	for page.More {
 		q := request{route: v.route + "?after=" + page.Next, token: v.licence.authority().Token}
 		if page = (api.OwnBatches{}); !v.send(q, &page).ok() {
 			return
 		}
 		for _, b := range page.Batches {
-			entries = append(entries, where(must(b.Entries()), func(e statuslog.Entry) bool {
-				return slices.Contains(subjects, e.Subject) && e.Kind != statuslog.KindAffirmation
-			})...)
+			entries = append(entries, must(b.Entries())...)
 		}
 	}
-	status := ""
-	if s := statuslog.Fold(entries, now()); s.Status != 0 {
-		status = withEnd(s.Status.String(), s.Expires)
+	fold := func(affirmations bool, subjects ...trust.Subject) statuslog.State {
+		return statuslog.Fold(where(entries, func(e statuslog.Entry) bool {
+			return slices.Contains(subjects, e.Subject) && (e.Kind == statuslog.KindAffirmation) == affirmations
+		}), now())
+	}
+	subjects, status := v.subjects(v.licence.home().subjectKeys), ""
+	states := []statuslog.State{fold(false, subjects...)}
+	if linked := fold(true, subjects...).Licence; linked != nil {
+		states = append(states, fold(false, *linked))
+	}
+	for _, s := range where(states, func(s statuslog.State) bool { return s.Status != 0 }) {
+		status = gravest(status, withEnd(s.Status.String(), s.Expires))
 	}
 	v.hearStatus(status, page.Standing == "fresh" && !page.Silent)
 }

@@ -32,6 +32,9 @@ func askCode(v *visit) {
 	if v.turn%2 == 0 {
 		body["holderName"], body["holderNumber"] = v.licence.holder, v.licence.number
 	}
+	if v.turn%4 == 2 {
+		body["holderName"], body["holderNumber"] = v.demandAnother()
+	}
 	if !v.send(request{token: v.node.home.askerToken, body: body}, &out).ok() {
 		return
 	}
@@ -42,7 +45,9 @@ func askCode(v *visit) {
 		check(json.Unmarshal(envelope.Payload, &signed))
 		out.judgement, out.Result = out.Verdict, signed.Result
 	}
-	v.hear(out.judgement)
+	if v.hear(out.judgement); v.WrongDemand && v.Says == model.Invalid {
+		v.Says = model.Unknown // that may be about the holder, and not about the licence
+	}
 }
 
 // askByQRCode presents a live code as existing clients do. They take any data for a licence in force.

@@ -35,6 +35,7 @@ type feedChange struct {
 	Position uint64
 	Status   string
 	Expires  trust.Time
+	Licence  *trust.Subject
 }
 
 type feedPage struct {
@@ -71,13 +72,18 @@ func askFeed(v *visit) {
 	if l.truth.File {
 		kind = "file"
 	}
-	for _, s := range l.subjects(reader.keys) {
+	var linked feedChange
+	for _, s := range v.subjects(reader.keys) {
+		if licence := reader.rows[feedRow{l.authority().Code, "affirmation", s}].Licence; licence != nil {
+			linked = reader.rows[feedRow{l.authority().Code, "credential", *licence}]
+		}
 		if c, ok := reader.rows[feedRow{l.authority().Code, kind, s}]; ok && c.Position >= last.Position {
 			last = c
 		}
 	}
 	v.detail += page.Standing
-	v.hearStatus(withEnd(last.Status, last.Expires), page.Standing == "fresh" && !slices.Contains(page.Silent, l.authority().Code))
+	status := gravest(withEnd(last.Status, last.Expires), withEnd(linked.Status, linked.Expires))
+	v.hearStatus(status, page.Standing == "fresh" && !slices.Contains(page.Silent, l.authority().Code))
 }
 
 // A reading is a pack that has been verified. Nodes that agree hand out the same content, so they share the reading.
@@ -96,8 +102,8 @@ func (v *visit) judgeBy(f form, content []byte, read reading) {
 func askPack(v *visit) {
 	f := v.choose(v.licence.forms)
 	// A phone has no subject keys, and a pack does not say what has happened to a certificate.
-	v.excused = v.Scope >= model.Sealed || slices.ContainsFunc(v.truth.Facts(), func(f *model.Fact) bool {
-		return f.About == v.licence.anchor.id && f.Kind.Record() == model.StatusLog
+	v.excused = v.Scope >= model.Sealed || v.licence.localNumber != "" || slices.ContainsFunc(v.truth.Facts(), func(f *model.Fact) bool {
+		return (f.About == v.licence.anchor.id || f.About == v.licence.truth.Key) && f.Kind.Record() == model.StatusLog
 	})
 	// Nor does it have dates, so it refers to a node for a licence that ends while the pack may be in use.
 	lastUse := int64(now()) + maxHeadAge + int64(v.National().Policy.Clocks.Grace) + hour

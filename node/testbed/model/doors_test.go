@@ -14,8 +14,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/testbed/model"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/credential/ofd"
-	"github.com/hutong-project/hutong/trust/credential/pdf"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -59,10 +58,11 @@ var doors = []*door{
 	{name: "batch", routes: []string{"POST /v1/verify/batch"}, scope: model.Verdict, serves: coded, at: everywhere, ask: askBatch},
 	{name: "status look-up", routes: []string{"GET /v1/credentials/status", "POST /v1/credentials/status"}, at: everywhere, ask: askStatus},
 	{name: "receipt", routes: []string{"POST /v1/verify/receipt"}, scope: model.Verdict, ask: askReceipt},
+	{name: "verify, with a holder", routes: []string{"POST /v1/verify"}, scope: model.Verdict, serves: always, at: everywhere, ask: askDemand},
 	{name: "page", routes: []string{"POST /v1/verify/pages/{number}"}, scope: model.Verdict, at: everywhere, ask: askPage},
 	{name: "verifyfile", routes: []string{"verifyfile", "/certshare/verifyfile"}, scope: model.Verdict, ask: askVerifyFile},
-	{name: "verifyinfo", routes: []string{"verifyinfo", "/certshare/verifycertinfo"}, source: homeState, serves: stored, ask: askVerifyInfo},
-	{name: "questions", routes: []string{"POST /v1/questions"}, source: homeState, serves: stored, at: everywhere, ask: askQuestion},
+	{name: "verifyinfo", routes: []string{"verifyinfo", "/certshare/verifycertinfo"}, source: homeState, serves: identified, ask: askVerifyInfo},
+	{name: "questions", routes: []string{"POST /v1/questions"}, source: homeState, serves: identified, at: everywhere, ask: askQuestion},
 	{name: "live code", routes: []string{"POST /v1/verify", "POST /v1/verify/receipt"}, source: homeState, serves: stored, at: everywhere, ask: askCode},
 	{name: "live code, old clients", routes: []string{"/certshare/querycertinfobyqrcode", "/certshare/getdatebyqrcode", "verifyqrcode.do"}, source: homeState, serves: stored, ask: askByQRCode},
 	{name: "identity check", routes: []string{"POST /v1/identity-checks"}, source: homeState, neverInvalid: true, serves: stored, at: everywhere, ask: askIdentity},
@@ -76,10 +76,14 @@ var doors = []*door{
 // cheapDoors need one signature check at most.
 var cheapDoors = doors[:3]
 
+func always(*member, *licence) bool        { return true }
 func coded(_ *member, l *licence) bool     { return l.hasCodes() }
 func stored(_ *member, l *licence) bool    { return l.identifier != "" }
 func atHome(n *member, l *licence) bool    { return n.home == l.home() }
 func inConsole(n *member, l *licence) bool { return atHome(n, l) && !l.truth.File }
+
+// identified reports whether a question by 证照标识 has all statuses of l. The store's answer need not have the local number.
+func identified(n *member, l *licence) bool { return stored(n, l) && !l.byNumber }
 
 // A visit is one question at one door, and its answer.
 type visit struct {
@@ -91,6 +95,7 @@ type visit struct {
 	route   string
 	turn    int // selects a form or a variant of the question
 
+	form    string // empty unless the door is shown one
 	detail  string
 	inDoubt bool // the status look-up has found a void event
 	excused bool // the door cannot answer this question even if all is healed
@@ -113,6 +118,9 @@ func (w *world) ask(l *licence, doors []*door) []*visit {
 				w.tally.add("routes of doors", v.door.name+": "+v.route, v.Says.String())
 				if l.truth.File {
 					w.tally.add("doors, about a PDF", v.door.name, v.Says.String())
+				}
+				for _, c := range v.cases() {
+					w.tally.add("cases", c, v.Says.String())
 				}
 				statements = append(statements, v.Statement)
 				if kind := l.truth.Outsider; kind != 0 {
@@ -155,6 +163,28 @@ func (w *world) visitAll(l *licence, doors []*door, turn int) (all []*visit) {
 	return all
 }
 
+// cases returns the names under which the tally counts the answer.
+func (v *visit) cases() (names []string) {
+	l := v.licence
+	var end int64
+	var renewed bool
+	for _, e := range where(l.events, func(e loggedEvent) bool { return e.fact.Status == "valid" && e.fact.Expires != 0 }) {
+		end, renewed = e.fact.Expires, end != 0 && end < int64(now()) && e.fact.Expires > end
+	}
+	for name, applies := range map[string]bool{
+		v.form: v.form != "", "another holder": v.WrongDemand,
+		"an old version in a table": l.higher != nil && l.higher.tabled,
+		"an old version":            l.higher != nil, "a new version": l.lower != nil, "a file that shows a licence": l.shows != nil,
+		"revoked by its number alone": l.byNumber, "an end that has passed": end != 0 && end < int64(now()), "a renewal": renewed,
+		"a shared certificate": l.anchor.twin != nil, "a stolen shared key": l.anchor.twin != nil && l.anchor.stolen, "a second CA": l.anchor.otherCA,
+	} {
+		if applies {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 func (v *visit) String() string {
 	return fmt.Sprintf("\t%s at %s says %s (%s)\n", v.Door, v.node.name, v.Says, v.detail)
 }
@@ -173,11 +203,12 @@ func (v *visit) send(q request, out any) response {
 
 func (v *visit) choose(forms []form) form {
 	f := forms[v.turn%len(forms)]
-	switch v.detail = f.format; f.format {
-	case ofd.Format, pdf.Format, pdfCopy, printout:
-		v.Scope = model.Sealed
-	case extendedPDF:
+	switch v.form, v.detail = f.format, f.format; f.format {
+	case qrcode.FormatHT1, numberOnly:
+	case extendedPDF, pdfStranger:
 		v.Scope = model.Extended
+	default:
+		v.Scope = model.Sealed
 	}
 	return f
 }
@@ -217,16 +248,22 @@ func (v *visit) hearVerdict(in *verdict.Verdict) {
 // hearStatus records a status of the log or of a question. The empty status means that the log has no event.
 func (v *visit) hearStatus(status string, fresh bool) {
 	v.detail += " " + status
+	if a := answerOf(status); a == model.Invalid {
+		v.Says = a
+	} else if a == model.Valid && fresh {
+		v.Says = a
+		v.claimsFresh()
+	}
+}
+
+func answerOf(status string) model.Answer {
 	switch status {
 	case "", "valid", "active":
-		if fresh {
-			v.Says = model.Valid
-			v.claimsFresh()
-		}
+		return model.Valid
 	case "unknown", "in-doubt", "transferred", "other":
-	default:
-		v.Says = model.Invalid
+		return model.Unknown
 	}
+	return model.Invalid
 }
 
 // withEnd returns "expired" for a valid status whose end has passed. The doors that hand out events leave that comparison to their reader.
@@ -363,26 +400,26 @@ func (l *licence) name(byIdentifier bool) object {
 func askStatus(v *visit) {
 	l := v.licence
 	q := request{route: fmt.Sprintf("%s?province=%s&handle=%s", v.route, l.home().Code, l.handleText())}
-	if !l.hasCodes() {
+	if !l.hasCodes() || v.underNumber() {
 		v.route = "POST /v1/credentials/status"
 	}
 	if strings.HasPrefix(v.route, "POST") {
-		body := l.name(v.turn%3 != 0)
+		body := v.name(v.turn%3 != 0)
 		body["province"] = l.home().Code
 		q = request{token: v.node.home.operatorToken, body: body}
 	}
 	var out struct {
-		Standing string
-		Silent   []string
-		Statuses []struct{ Authority, Status string }
+		Standing               string
+		Silent                 []string
+		Statuses, Affirmations []struct{ Authority, Status string }
 	}
 	if !v.send(q, &out).ok() {
 		return
 	}
 	status := ""
-	for _, s := range out.Statuses {
+	for _, s := range append(out.Statuses, out.Affirmations...) {
 		if s.Authority == l.authority().Code {
-			status = s.Status
+			status = gravest(status, s.Status)
 		}
 	}
 	v.detail, v.inDoubt = v.detail+out.Standing, status == "in-doubt"
@@ -396,7 +433,7 @@ func askHistory(v *visit) {
 			InForce, Void bool
 		}
 	}
-	if !v.send(request{token: v.licence.authority().Token, body: v.licence.name(v.turn%2 == 0)}, &h).ok() {
+	if !v.send(request{token: v.licence.authority().Token, body: v.name(v.turn%2 == 0)}, &h).ok() {
 		return
 	}
 	var status string

@@ -17,18 +17,34 @@ import (
 // extendedPDF names the form with bytes after the signature.
 const extendedPDF = "extended PDF"
 
-// issuePDF seals a PDF, and mostly affirms it.
-func (w *world) issuePDF() bool {
-	a := pick(w, "anchor", w.someProvince().anchors)
+// newPDF seals a PDF under a, and then perhaps with a further key of its authority.
+func (w *world) newPDF(a *anchor, twoKeys bool) *licence {
 	l := w.newLicence(a, now(), false, false)
-	value := ofdtest.Value{Form: ofdtest.V4, Signer: ofdtest.Holder{Certificate: a.certificate, Key: a.key}, Seal: l.seal(), Time: trust.Time(l.truth.Issued)}
-	data := pdftest.Seal(w.rapid, pdfbuild.New(pdfbuild.Page{Lines: []string{l.truth.Licence}}), pdftest.Signing{Value: value}).Data
+	seal := func(f pdfbuild.File, by *anchor) pdfbuild.File {
+		value := ofdtest.Value{Form: ofdtest.V4, Signer: ofdtest.Holder{Certificate: by.certificate, Key: by.key}, Seal: l.seal(by), Time: trust.Time(l.truth.Issued)}
+		return pdftest.Seal(w.rapid, f, pdftest.Signing{Value: value})
+	}
+	file, format := seal(pdfbuild.New(pdfbuild.Page{Lines: []string{l.truth.Licence}}), a), pdf.Format
+	if twoKeys {
+		file, format = seal(file, a.authority.spare), pdfTwoKeys
+	}
+	data := file.Data
 	from, to := pdftest.Gap(data)
 	l.truth.File, l.signed = true, sm3.Sum(data[:from], data[to:])
-	l.forms = []form{{pdf.Format, data}, {pdf.Format, data}, {extendedPDF, slices.Concat(data, []byte("%later\n"))}}
-	w.notef("%s, as a PDF", l)
+	l.forms = []form{{format, data}, {format, data}, {extendedPDF, slices.Concat(data, []byte("%later\n"))}, {format, data}}
+	l.forms = append(l.forms, form{pdfStranger, seal(file, w.stranger(l)).Data})
+	w.notef("%s, as %s", l, format)
+	w.touch(l)
+	return l
+}
+
+func (w *world) issuePDF() bool { return w.issuePDFUnder(pick(w, "anchor", w.someProvince().anchors)) }
+
+// issuePDFUnder seals a PDF, and mostly affirms it.
+func (w *world) issuePDFUnder(a *anchor) bool {
+	l := w.newPDF(a, w.chance("two keys", 30))
 	w.ask(l, cheapDoors[:1]) // nobody has affirmed it yet
-	if w.touch(l); len(running(l.home().nodes)) > 0 && w.chance("affirmed", 75) {
+	if len(running(l.home().nodes)) > 0 && w.chance("affirmed", 75) {
 		w.speakOfPDF(l.authority(), l, model.Affirmation, "valid")
 	}
 	return true
@@ -52,11 +68,13 @@ func (w *world) affirmation() bool {
 	return l != nil
 }
 
-// hearsay has an authority revoke the PDF of another. That must not make it invalid.
+// hearsay has an authority revoke the PDF of another. That must have no effect, unless both list the certificate.
 func (w *world) hearsay() bool {
 	l := w.somePDF()
 	if l != nil {
-		others := where(l.home().authorities, func(other *authority) bool { return other != l.authority() })
+		others := where(l.home().authorities, func(other *authority) bool {
+			return other != l.authority() && (unshared(l.anchor) || other != l.anchor.twin.authority)
+		})
 		w.speakOfPDF(pick(w, "authority", others), l, model.Hearsay, "revoked")
 	}
 	return l != nil
@@ -65,8 +83,12 @@ func (w *world) hearsay() bool {
 func (w *world) speakOfPDF(by *authority, l *licence, kind model.Kind, status string) {
 	l.drafts++
 	name := l.name(false)
+	f := model.Fact{Kind: kind, Province: l.home().name(), About: l.truth.Licence, Status: status, Since: int64(now())}
 	if kind == model.Affirmation {
 		name["kind"] = "affirmation"
 	}
-	w.submit(&draft{by: by, name: name, fact: model.Fact{Kind: kind, Province: l.home().name(), About: l.truth.Licence, Status: status, Since: int64(now())}})
+	if kind == model.Affirmation && l.shows != nil {
+		name["identifier"], f.Links = l.shows.identifier, true
+	}
+	w.submit(&draft{by: by, name: name, fact: f})
 }

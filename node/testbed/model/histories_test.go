@@ -22,6 +22,16 @@ var (
 	firstSeed  = flag.Uint64("seed", 1, "seed of the first history; the next ones count on; 0 picks one at random")
 )
 
+var either = []model.Answer{model.Valid, model.Invalid}
+
+// requiredCases are the answers that a long run must have seen. The names are those of visit.cases.
+var requiredCases = map[string][]model.Answer{
+	"an old version": either, "a new version": either, "a file that shows a licence": either, "revoked by its number alone": {model.Invalid},
+	"an end that has passed": {model.Invalid}, "a renewal": {model.Valid}, "a shared certificate": either, "a stolen shared key": {model.Unknown},
+	"a second CA": {model.Valid}, "an old version in a table": {model.Invalid}, "another holder": {model.Unknown},
+	numberOnly: either, ofdTwoKeys: either, ofdStranger: either, pdfTwoKeys: either, pdfStranger: {model.Unknown, model.Invalid},
+}
+
 // TestModel drives a federation through random histories, and checks every door against the model after each step. See docs/evidence/model.md.
 func TestModel(t *testing.T) {
 	checkOnce(t)
@@ -29,6 +39,13 @@ func TestModel(t *testing.T) {
 	defer func() { t.Logf("%d steps in %v\n%s", counts.steps, time.Since(start).Round(time.Second), counts) }()
 	for seed := cmp.Or(*firstSeed, uint64(rand.Uint32())); counts.steps < *totalSteps; seed++ {
 		runHistory(t, counts, seed, *length)
+	}
+	for name, answers := range requiredCases {
+		for _, a := range answers {
+			if *totalSteps >= 2000 && *only+*without == "" && counts.counts[[3]string{"cases", name, a.String()}] == 0 {
+				t.Errorf("no door has said %s in the case %q", a, name)
+			}
+		}
 	}
 	for _, d := range doors {
 		for _, route := range d.routes {

@@ -175,6 +175,8 @@ type Statement struct {
 	Live bool
 	// EventsOnly is true if valid means only that the log has nothing against the credential, whatever its authority has yet to report.
 	EventsOnly bool
+	// WrongDemand is true if the request has demanded another holder. No facts make valid right then.
+	WrongDemand bool
 }
 
 // split returns the facts that bear on a statement, and those of them that the door may lack.
@@ -233,6 +235,9 @@ func (w *World) Check(n *Node, c Credential, statements []Statement, now int64) 
 	for _, s := range statements {
 		if s.Says == Unknown {
 			continue
+		}
+		if s.WrongDemand && s.Says == Valid {
+			return fmt.Errorf("%s says valid; the request demands another holder", s.Door)
 		}
 		if w.hidesSilence(n, c, s) {
 			return fmt.Errorf("%s says valid; it must know that the authority is silent", s.Door)

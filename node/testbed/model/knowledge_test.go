@@ -113,3 +113,32 @@ func TestDoorsOfOneNodeAgree(t *testing.T) {
 		t.Error("Contradiction = nil for valid and invalid from one state")
 	}
 }
+
+func TestNames(t *testing.T) {
+	old, file := Credential{Licence: "version 1"}, Credential{Licence: "file", Shows: "version 1"}
+	event := func(about, status string) *Fact { return &Fact{About: about, Status: status} }
+	next := &Fact{About: "version 2", Status: "valid", Supersedes: []string{old.Licence}}
+	link := &Fact{Kind: Affirmation, About: file.Licence, Status: "valid", Links: true}
+	ends := func(since, end int64) *Fact {
+		return &Fact{About: old.Licence, Status: "valid", Since: since, Expires: end}
+	}
+	for _, row := range []struct {
+		name  string
+		c     Credential
+		facts []*Fact
+		want  Answer
+	}{
+		{"a new version", old, []*Fact{next}, Invalid},
+		{"an old version is revoked", Credential{Licence: next.About}, []*Fact{next, event(old.Licence, "revoked")}, Valid},
+		{"a linked file", file, []*Fact{link, next}, Invalid},
+		{"a file without its link", file, []*Fact{next}, Valid},
+		{"a file's revocation", old, []*Fact{{About: file.Licence, Status: "revoked", PassesTo: old.Licence}}, Invalid},
+		{"an end", old, []*Fact{ends(1, 5), event(old.Licence, "valid")}, Invalid},
+		{"a renewal", old, []*Fact{ends(1, 5), ends(6, 20)}, Valid},
+		{"a renewal that is older than the end", old, []*Fact{ends(2, 5), ends(1, 20)}, Invalid},
+	} {
+		if got := judge(row.c, Status, row.facts, 10); got != row.want {
+			t.Errorf("%s: judge = %s, want %s", row.name, got, row.want)
+		}
+	}
+}

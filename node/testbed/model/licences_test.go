@@ -31,7 +31,13 @@ type licence struct {
 	identifier     string           // empty if it has no OFD form
 	handle         trusttest.Handle // zero if it has no codes
 	signed         trust.Digest     // of the signed range; zero unless it is a PDF, which has no other form
+	localNumber    string           // may be empty
 	forms          []form
+
+	lower, higher *licence // the adjacent versions; may be nil
+	file, shows   *licence // a PDF that shows this licence, or the reverse; may be nil
+	byNumber      bool     // a status was stated under the local number alone
+	tabled        bool     // a connector's table has had it
 
 	events []loggedEvent
 	drafts int // events, logged or not
@@ -51,9 +57,13 @@ func (l *licence) home() *province       { return l.anchor.authority.home }
 func (l *licence) authority() *authority { return l.anchor.authority }
 func (l *licence) handleText() string    { return hex.EncodeToString(l.handle[:]) }
 
+func (f form) isText() bool {
+	return f.format == qrcode.FormatHT1 || f.format == numberOnly || f.format == printout
+}
+
 // codes returns the forms that are text.
 func (l *licence) codes() []form {
-	return where(l.forms, func(f form) bool { return f.format != ofd.Format && f.format != pdfCopy })
+	return where(l.forms, func(f form) bool { return f.isText() })
 }
 
 func (l *licence) String() string {
@@ -68,17 +78,23 @@ func (w *world) newLicence(a *anchor, issued trust.Time, codes, file bool) *lice
 	serial := len(w.licences) + 1
 	l := &licence{anchor: a, holder: "张三", number: citizenNumber(serial), truth: model.Credential{
 		Licence: fmt.Sprint("licence-", serial), Anchor: a.id, Authority: a.authority.Code, Province: a.authority.home.name(), Issued: int64(issued),
+		Key: a.keyName(), OtherCA: a.otherCA,
 	}}
 	if file {
-		l.identifier = must(identifier.NewLicence(licenceType, a.authority.Code, fmt.Sprintf("MODEL%011d", serial), 1)).Text()
-	}
-	if codes && file {
-		l.handle = statuslog.IdentifierHandle(l.home().subjectKeys[0].Bytes(), l.identifier)
+		l.identify(fmt.Sprintf("MODEL%011d", serial), 1, codes)
 	} else if codes {
 		must(rand.Read(l.handle[:]))
 	}
 	w.licences = append(w.licences, l)
 	return l
+}
+
+// identify gives l a 证照标识, and the handle that belongs to it if l has codes.
+func (l *licence) identify(serial string, version int, codes bool) {
+	l.identifier = must(identifier.NewLicence(licenceType, l.authority().Code, serial, version)).Text()
+	if codes {
+		l.handle = statuslog.IdentifierHandle(l.home().subjectKeys[0].Bytes(), l.identifier)
+	}
 }
 
 // citizenNumber returns a 公民身份号码 with the check character of GB 11643.
@@ -95,10 +111,13 @@ func (l *licence) hasCodes() bool { return l.handle != trusttest.Handle{} }
 // sign makes the forms of a licence. The file is the last.
 func (l *licence) sign() {
 	if l.forms = nil; l.hasCodes() {
-		l.signCode()
+		l.forms = []form{{qrcode.FormatHT1, l.code(l.handle)}}
+	}
+	if l.localNumber != "" {
+		l.forms = append(l.forms, l.codeWithNumberOnly())
 	}
 	if l.identifier != "" {
-		l.sealFile()
+		l.forms = append(l.forms, form{ofd.Format, must(l.sealed().Zip())})
 		l.forms = slices.Insert(l.forms, len(l.forms)-1, l.copies()...)
 	}
 }
@@ -114,25 +133,30 @@ func (l *licence) copies() []form {
 	return []form{{pdfCopy, file}, {printout, []byte(must(qrcode.EncodeCopy(must(pdf.Read(file, nil)), l.anchor.key)))}}
 }
 
-func (l *licence) signCode() {
-	a, p, issued := l.anchor, l.home(), trust.Time(l.truth.Issued)
-	code := must(qrcode.Encode(qrcode.Claims{
-		Province: p.Code, Anchor: a.id, Type: licenceType, Authority: a.authority.Code, Handle: l.handle, Issued: issued,
-		Face: []credential.Claim{{Name: "姓名", Value: l.holder}},
-	}, a.key, nil))
-	l.forms = []form{{qrcode.FormatHT1, []byte(code)}}
+func (l *licence) code(handle trusttest.Handle) []byte {
+	a, face := l.anchor, []credential.Claim{{Name: "姓名", Value: l.holder}}
+	if l.localNumber != "" {
+		face = append(face, credential.Claim{Name: "证照编号", Value: l.localNumber})
+	}
+	return []byte(must(qrcode.Encode(qrcode.Claims{
+		Province: l.home().Code, Anchor: a.id, Type: licenceType, Authority: a.authority.Code, Handle: handle, Issued: trust.Time(l.truth.Issued), Face: face,
+	}, a.key, nil)))
 }
 
-func (l *licence) seal() []byte {
-	a, maker, issued := l.anchor, l.home().sealMaker, trust.Time(l.truth.Issued)
+// seal returns the seal with which a signs l.
+func (l *licence) seal(a *anchor) []byte {
+	maker, issued := l.home().sealMaker, trust.Time(l.truth.Issued)
 	info := ofdbuild.SealInfo{Version: 4, ID: sealID, Name: a.id, Signers: [][]byte{a.certificate.Raw}, Created: issued, From: issued, Until: issued + year}
 	return must(ofdbuild.Sign(info.DER(), maker.Key, maker.Certificate.Raw))
 }
 
-func (l *licence) sealFile() {
-	a, issued := l.anchor, trust.Time(l.truth.Issued)
-	document := ofdbuild.Document("证照标识", l.identifier, "证照名称", "居民身份证", "持证主体", l.holder, "持证主体代码", l.number)
-	l.forms = append(l.forms, form{ofd.Format, must(must(document.Seal(l.seal(), a.key, a.certificate.Raw, issued)).Zip())})
+// sealed returns the OFD file of l.
+func (l *licence) sealed() ofdbuild.Files {
+	a, metadata := l.anchor, []string{"证照标识", l.identifier, "证照名称", "居民身份证", "持证主体", l.holder, "持证主体代码", l.number}
+	if l.localNumber != "" {
+		metadata = append(metadata, "证照编号", l.localNumber)
+	}
+	return must(ofdbuild.Document(metadata...).Seal(l.seal(a), a.key, a.certificate.Raw, trust.Time(l.truth.Issued)))
 }
 
 // subjects returns the subjects under which a reader with these keys looks for l in the log.

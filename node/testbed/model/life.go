@@ -41,7 +41,7 @@ func (w *World) UnderSilence(c Credential, healed Answer, now int64) Answer {
 	if w.brokenPromise(c, now) == nil {
 		return healed
 	}
-	if slices.ContainsFunc(w.facts, func(f *Fact) bool { return f.About == c.Licence && f.Status == "suspended" }) {
+	if slices.ContainsFunc(w.facts, func(f *Fact) bool { return (f.About == c.Licence || f.About == c.Shows) && f.Status == "suspended" }) {
 		healed |= Unknown
 	}
 	return worst(healed, Unknown)

@@ -10,6 +10,7 @@ const (
 	Stranger   Outsider = 1 + iota // of a province that has not joined
 	Unenrolled                     // of an unlisted authority, certified by its province's CA
 	Renewed                        // of a listed authority, under a new certificate from that CA
+	Moved                          // of a listed authority, under a new certificate from another CA
 	Impostor                       // in the name of a listed authority, under a self-made certificate
 )
 
@@ -25,7 +26,7 @@ func judgeOutsider(c Credential, of *[kinds][]*Fact) Answer {
 	switch {
 	case c.Outsider == Stranger:
 		return Unknown
-	case c.Outsider != Impostor && judgeCertificate(c, of[RootCRL]) == Invalid:
+	case (c.Outsider == Unenrolled || c.Outsider == Renewed) && judgeCertificate(c, of[RootCRL]) == Invalid:
 		return Invalid
 	case speaks && (!listed || c.Outsider == Impostor) && lastIs(of[Completeness], "stated"):
 		return Invalid
@@ -34,10 +35,10 @@ func judgeOutsider(c Credential, of *[kinds][]*Fact) Answer {
 }
 
 // judgeUnanchored judges a credential whose anchor the reader lacks or rejects. Whether it finds evidence depends on the form.
-func judgeUnanchored(c Credential, of *[kinds][]*Fact) Answer {
+func judgeUnanchored(c Credential, status Answer, of *[kinds][]*Fact) Answer {
 	stated := func(k Kind) bool { return len(of[k]) > 0 }
 	barred := len(of[Standing]) > 0 && judgeAnchor(c, of[Standing], of[Compromise]) == Invalid // a rejected entry still speaks against its signer
-	if c.Forged || barred || lastIs(of[Completeness], "stated") || slices.ContainsFunc([]Kind{Event, Certificate, Seal, SealByMaker, CRL, RootCRL}, stated) {
+	if c.Forged || barred || status != Valid || lastIs(of[Completeness], "stated") || slices.ContainsFunc([]Kind{Certificate, Seal, SealByMaker, CRL, RootCRL}, stated) {
 		return Unknown | Invalid
 	}
 	return Unknown

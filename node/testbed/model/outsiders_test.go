@@ -15,7 +15,7 @@ import (
 
 const notJoined = "530000"
 
-var outsiders = map[model.Outsider]string{model.Stranger: "stranger", model.Unenrolled: "unenrolled", model.Renewed: "renewed", model.Impostor: "impostor"}
+var outsiders = map[model.Outsider]string{model.Stranger: "stranger", model.Unenrolled: "unenrolled", model.Renewed: "renewed", model.Moved: "moved", model.Impostor: "impostor"}
 
 // enrolled reports whether a listed authority issued l under an anchor, and so keeps its status.
 func (l *licence) enrolled() bool { return !l.truth.Forged && l.truth.Outsider == 0 }
@@ -33,6 +33,9 @@ func (w *world) outsider() bool {
 	if kind == model.Stranger {
 		region, ca = notJoined, w.Root
 	}
+	if kind == model.Moved {
+		ca = w.Root
+	}
 	if kind == model.Stranger || kind == model.Unenrolled {
 		a.authority = &authority{Authority: &trusttest.Authority{Grant: trusttest.Grant{Code: string(must(identifier.MakeUSCC("11", region, "99999999")))}}, home: p}
 	}
@@ -49,7 +52,7 @@ func (w *world) outsider() bool {
 
 // disguise withdraws an anchor, whose key then seals a file under a self-made certificate. That must not make it an outsider.
 func (w *world) disguise() bool {
-	listed := w.usedAnchor()
+	listed := w.usedAnchor(unshared)
 	if listed == nil {
 		return false
 	}

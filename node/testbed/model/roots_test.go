@@ -14,7 +14,7 @@ import (
 // rootCRL has the coordinator list the CA of a province, make its entry worse, or lift its hold. A final entry ends all new licences of
 // the province, so holds are more frequent.
 func (w *world) rootCRL() bool {
-	a := w.usedAnchor()
+	a := w.usedAnchor(func(*anchor) bool { return true })
 	if a == nil {
 		return false
 	}

@@ -11,7 +11,7 @@ const sealID = "esID"
 // sealEvent has an authority state the status of some anchor's seal. Only the anchor's own authority and the seal's maker count.
 func (w *world) sealEvent() bool {
 	l := w.someLicence(func(l *licence) bool {
-		return (l.identifier != "" || l.truth.File) && l.anchor.sealDrafts < maxSealEvents && len(running(l.home().nodes)) > 0
+		return (l.identifier != "" || l.truth.File) && unshared(l.anchor) && l.anchor.sealDrafts < maxSealEvents && len(running(l.home().nodes)) > 0
 	})
 	if l == nil {
 		return false

@@ -9,6 +9,7 @@ import (
 type Row struct {
 	Status  string // a status, another word, or empty if the row was deleted
 	Changed int64
+	Expires int64 // 0 if it states no end
 }
 
 // FromTable returns an error if a connector must not append the event f, given the licence's row. Call it before f is stated. It judges
@@ -20,11 +21,12 @@ func (w *World) FromTable(f Fact, row Row) error {
 	if f.Kind == Affirmation {
 		return nil
 	}
-	events := slices.DeleteFunc(w.Facts(), func(e *Fact) bool { return e.Kind != Event || e.About != f.About })
-	if slices.ContainsFunc(events, func(e *Fact) bool { return e.Open() || e.VoidedBy != nil }) {
+	if slices.ContainsFunc(w.facts, func(e *Fact) bool { return e.reaches(f.About) && (e.Open() || e.VoidedBy != nil) }) {
 		return nil
 	}
+	events := eventsUnder(f.About, w.facts)
 	switch e := fold(events); {
+	case f.Status == "valid" && f.Expires != 0 && f.Expires != endOf(events) && (e == nil || e.Status == "valid"): // an end or a renewal
 	case e == nil && f.Status == "valid", e != nil && e.Status == f.Status:
 		return errors.New("that status is in force already")
 	case e == nil || e.Status == "valid":
@@ -38,5 +40,6 @@ func (w *World) FromTable(f Fact, row Row) error {
 
 // Reflects reports whether the log has what a row says against a licence, as it must after a connector's complete pass.
 func (w *World) Reflects(n *Node, c Credential, row Row, now int64) bool {
-	return row.Status == "valid" || w.Healed(n, c, Status, now) != Valid
+	inForce := row.Status == "valid" && (row.Expires == 0 || row.Expires >= now)
+	return inForce || w.Healed(n, c, Status, now+2) != Valid // an event cannot end before it begins
 }

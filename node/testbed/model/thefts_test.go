@@ -11,27 +11,35 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// anchorTheft has a thief forge a licence with a stolen key. The province then lists the key as compromised.
+// anchorTheft has a thief forge a licence with a stolen key.
 func (w *world) anchorTheft() bool {
 	l := w.someLicence(func(l *licence) bool {
 		return !l.anchor.stolen && !l.truth.File && len(l.events) > 0 && w.admitted(l.home())
 	})
-	if l == nil {
-		return false
+	if l != nil {
+		w.steal(l)
 	}
+	return l != nil
+}
+
+// steal has a thief forge l with its key. The province then lists the key as compromised, but only at one anchor: if the certificate is
+// shared, at the other authority's.
+func (w *world) steal(l *licence) {
 	a, last := l.anchor, max(w.nextPosition(l.home()), 1)-1
 	time.Sleep(time.Second)
-	a.stolen = true
+	if a.stolen = true; a.twin != nil {
+		a, a.twin.stolen = a.twin, true
+		w.tally.add("operations", "theft of a shared key", "run")
+	}
 	w.touch(w.forge(l))
 	w.notef("a thief has the key of %s, and makes %s", a.id, w.recent[0])
-	w.state(l.home(), model.Compromise, a.id, "", now())
+	w.state(l.home(), model.Compromise, a.keyName(), "", now())
 	w.publishList(l.home(), func(next *list.List) {
 		e := entryIn(next, a.id)
 		if e.CompromisedSince, e.LastTrustedIndex = now(), &last; e.Status != list.Withdrawn {
 			w.setStanding(a, e, list.Withdrawn)
 		}
 	})
-	return true
 }
 
 // stealProvince has a thief with a province's keys list a backdated anchor, issue under it, and declare a licence valid. It returns the
@@ -44,10 +52,10 @@ func (w *world) stealProvince() (*province, []*model.Fact) {
 	w.heal()
 	honest := len(w.truth.Facts())
 	time.Sleep(time.Second)
-	a := w.listAnchor(p.authorities[0], now()-100*trusttest.Day)
+	a := w.listAnchor(p.authorities[0], now()-100*trusttest.Day, p.CA)
 	p.anchors = p.anchors[:len(p.anchors)-1] // no honest operation uses it
 	time.Sleep(time.Second)
-	if d := w.draftEvent(func(l *licence) bool { return l.home() == p && l.authority().Operated }); d != nil {
+	if d := w.draftEvent(func(l *licence) bool { return l.home() == p && l.authority().Operated && !l.related() }); d != nil {
 		d.fact.Status = "valid"
 		w.submit(d)
 	}

@@ -41,11 +41,16 @@ func worst(a, b Answer) Answer {
 type Credential struct {
 	Licence, Anchor, Authority, Province string
 
+	Key   string // of the anchor; several anchors may have it, with one certificate
+	Shows string // the licence that a file shows; may be empty
+
 	Outsider Outsider
 
 	Issued int64 // as the credential states it
 	Forged bool  // a thief signed it with the anchor's key
 	File   bool  // it is a sealed PDF, which is in force only if it is affirmed
+
+	OtherCA bool // the province's CA has not certified the key
 }
 
 // A Kind says what a fact is about.
@@ -59,9 +64,9 @@ const (
 	Certificate              // an anchor; such a status, from the anchor's own authority
 	Seal                     // see SealOf; such a status, from the anchor's own authority
 	SealByMaker              // the same, from the authority of the seal's maker
-	CRL                      // an anchor; such a status, from its CA
+	CRL                      // a key; such a status, from its CA
 	Standing                 // an anchor; granted, suspended or withdrawn
-	Compromise               // an anchor
+	Compromise               // a key
 	Completeness             // a province; stated or dropped: it has listed all issuers
 	Promise                  // an authority; made or dropped
 	Grant                    // an authority; granted, or refused because its anchors claim too much
@@ -103,6 +108,10 @@ type Fact struct {
 	Corrects        *Fact // may be nil
 	VoidedBy        *Fact // the pin after which a thief's statement counts for nothing; may be nil
 
+	Supersedes []string // the lower versions of the licence that the statement names
+	PassesTo   string   // of an event about a file: the licence that the file shows
+	Links      bool     // of an affirmation: it names that licence
+
 	fate
 }
 
@@ -114,28 +123,32 @@ const (
 	Status   Scope = iota // the events about the licence
 	Verdict               // also its signer, certificate and province
 	Sealed                // also the seal: the verdict on a sealed file
-	Extended              // the verdict on a sealed PDF with bytes after its signature
+	Extended              // the verdict on a sealed PDF with bytes after its issuer's last signature
 )
 
 func (f *Fact) concerns(c Credential, s Scope) bool {
-	if s == Status {
-		return f.About == c.Licence && f.Kind == Event || f.About == c.Province && f.Kind == Pin
-	}
-	if f.About == SealOf(c.Anchor) {
+	switch {
+	case f.reaches(c.Licence), f.reaches(c.Shows), f.About == c.Licence && f.Links:
+		return true
+	case s == Status:
+		return f.About == c.Province && f.Kind == Pin
+	case f.About == SealOf(c.Anchor), f.Kind == RootCRL && f.About == c.Province && c.OtherCA: // that CA has certified the seal's maker
 		return s >= Sealed
 	}
-	return f.About == c.Licence || f.About == c.Anchor || f.About == c.Authority || f.About == c.Province
+	return f.About == c.Licence || f.About == c.Anchor || f.About == c.Key || f.About == c.Authority || f.About == c.Province
 }
 
 // judge returns the right answers about c for a reader that knows exactly these facts, which concern c and are in order.
 func judge(c Credential, s Scope, facts []*Fact, now int64) Answer {
 	var of [kinds][]*Fact
+	var counting []*Fact
 	for _, f := range facts {
 		if !slices.Contains(facts, f.VoidedBy) {
+			counting = append(counting, f)
 			of[f.Kind] = append(of[f.Kind], f)
 		}
 	}
-	a := judgeEvents(of[Event], now)
+	a := judgeNames(c, counting, now)
 	if s == Status {
 		return a
 	}
@@ -143,17 +156,17 @@ func judge(c Credential, s Scope, facts []*Fact, now int64) Answer {
 		return judgeOutsider(c, &of)
 	}
 	if len(of[Standing]) == 0 || lastIs(of[Grant], "refused") {
-		return judgeUnanchored(c, &of)
+		return judgeUnanchored(c, a, &of)
 	}
 	for _, step := range []Answer{
 		judgeCertificate(c, of[Certificate]), judgeCertificate(c, of[CRL]),
-		judgeCertificate(c, of[RootCRL]),
+		judgeCA(c, of[RootCRL]),
 		judgeSeal(c, of[Seal]), judgeSeal(c, of[SealByMaker]),
 		judgeAnchor(c, of[Standing], of[Compromise]), judgeProvince(c, of[Membership]),
 	} {
 		a = worst(a, step)
 	}
-	if c.File && len(of[Affirmation]) == 0 || s == Extended {
+	if c.File && !slices.ContainsFunc(of[Affirmation], func(f *Fact) bool { return f.About == c.Licence }) || s == Extended {
 		a = worst(a, Unknown)
 	}
 	if c.Forged {
@@ -223,6 +236,16 @@ func judgeCertificate(c Credential, events []*Fact) Answer {
 		return Unknown // no history has a proof of a signature's age
 	}
 	return Valid
+}
+
+// judgeCA judges the status of the province's CA. If that has certified only the seal's maker, the issuer's signature proves the age of
+// the seal: see docs/formats/ofd.md.
+func judgeCA(c Credential, events []*Fact) Answer {
+	a := judgeCertificate(c, events)
+	if c.OtherCA && a == Unknown {
+		return Valid
+	}
+	return a
 }
 
 // judgeAnchor follows step 4 of docs/reference/verdicts.md.

@@ -98,12 +98,13 @@ func (p *province) name() string { return string(p.Code) }
 type authority struct {
 	*trusttest.Authority
 	home        *province
-	secondToken string // of another officer
-	table       *table // of its connector; may be nil
-	ownType     string // a type that only its anchors claim
-	covered     bool   // the log covers its credentials
-	promises    bool   // the latest trust list has an interval for it
-	reporting   bool   // it sends signs of life while the test waits for the doors
+	secondToken string  // of another officer
+	spare       *anchor // a further key, which makes only second signatures
+	table       *table  // of its connector; may be nil
+	ownType     string  // a type that only its anchors claim
+	covered     bool    // the log covers its credentials
+	promises    bool    // the latest trust list has an interval for it
+	reporting   bool    // it sends signs of life while the test waits for the doors
 }
 
 type anchor struct {
@@ -114,6 +115,8 @@ type anchor struct {
 	key         *sm2sig.PrivateKey
 	certificate *certs.Certificate
 	stolen      bool
+	otherCA     bool    // the province's CA has not certified it
+	twin        *anchor // of another authority, with the same certificate; may be nil
 }
 
 // A member is one node of a cluster, or a mirror.
@@ -182,6 +185,10 @@ func (w *world) addProvince(c *localnet.Cluster, askerToken string) {
 			entry.StatusKeys = []list.StatusKey{{Key: a.authority.StatusKey.Public()}}
 		}
 		p.NewAnchors = append(p.NewAnchors, entry)
+	}
+	for _, a := range p.authorities {
+		a.spare = newAnchor(a.ID+".spare", a, p.CA)
+		p.NewAnchors = append(p.NewAnchors, w.entryOf(a.spare, a.spare.certificate.NotBefore))
 	}
 
 	check(licences.Create(p.storeDir(), nodetest.Guard))
