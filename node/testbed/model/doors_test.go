@@ -439,7 +439,7 @@ func askHistory(v *visit) {
 	var status string
 	var since, end trust.Time
 	for _, e := range h.Events {
-		if e.InForce {
+		if e.InForce && !e.Void {
 			status = e.Event.Status
 		}
 		if !e.Void && e.Event.Status == "valid" && !e.Event.Expires.IsZero() && *e.Event.Effective >= since {
