@@ -132,14 +132,14 @@ func (w *world) relate(d *draft) {
 	}
 }
 
-// revokeByNumber revokes a licence under its local number alone. The code of a printout has no room for the number, so it is left out.
+// revokeByNumber revokes a licence under its local number alone.
 func (w *world) revokeByNumber() bool {
 	d := w.draftEvent(func(l *licence) bool { return l.localNumber != "" && !l.tabled })
 	if d == nil {
 		return false
 	}
 	l := d.licence
-	l.byNumber, l.forms = true, where(l.forms, func(f form) bool { return f.format != printout })
+	l.byNumber = true
 	d.fact.Status, d.fact.Expires, d.name = "revoked", 0, object{"identifier": l.localName()}
 	w.submit(d)
 	return true

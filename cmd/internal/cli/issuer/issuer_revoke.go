@@ -69,7 +69,7 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 		stated.Start = which.start
 		if shown := s.shownLicence(c.Context(), which.text); shown != nil && *shown != e.Subject {
 			stated.Linked = shown
-			if stated.Own, err = (nodeStates{c.Context(), s}).State(e.Subject); err != nil {
+			if stated.Own, err = (nodeStates{ctx: c.Context(), sender: s}).State(e.Subject); err != nil {
 				return err
 			}
 		}
