@@ -112,10 +112,6 @@ var (
 		"盖章机构没有声明这份文件是否仍然有效。请阅读文件内容；如需确认现状，请向该机构核实。",
 		"The authority that sealed it has not stated whether it is in force. Read what it says, and ask that authority if its status matters.",
 	}
-	askBoth = Advice{
-		"请勿凭此文件办理。请向详情中列出的机构核实，并请出示者提供签发时的原始文件。",
-		"Do not rely on this file. Ask the authority that the detail names, and ask for the file as it was issued.",
-	}
 	checkOnline = Advice{
 		"请联网核验，或请能联网的同事代查。不要仅凭这个结果认定证照无效。",
 		"Check it online, or ask a colleague who has a network. This result alone does not make it invalid.",

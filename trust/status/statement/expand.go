@@ -221,7 +221,8 @@ func (x *expansion) linked(s *Statement) error {
 		e.Corrects = new(state.Entry.Ref)
 		x.add(e)
 	case adverse(s.Status):
-		if s.Own.Status != statuslog.StatusSuperseded && !state.Final && state.Status != s.Status {
+		repeats := passedOn && cmp.Or(s.Effective, x.now) > state.Since // or a valid event between the two times would lift only the licence
+		if s.Own.Status != statuslog.StatusSuperseded && !state.Final && (state.Status != s.Status || repeats) {
 			x.add(e)
 		}
 	case passedOn && !state.Final:

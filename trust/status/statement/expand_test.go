@@ -161,6 +161,7 @@ func TestExpand(t *testing.T) {
 		{"1=suspended 1=affirm", "1=suspended", ""},
 		{"L=affirm F=revoked", "L=revoked", ""},
 		{"1=affirm F=suspended F=suspended F=valid", "1=valid", ""},
+		{"1=affirm F=suspended F=suspended F=late", "1=suspended", ""},
 		{"1=affirm F=revoked F=correct", "1=valid", ""},
 		{"1=affirm F=suspended 1=valid", "1=valid", statement.FileStays},
 		{"1=affirm 1=suspended F=suspended F=valid", "1=suspended", statement.LinkedStays},
