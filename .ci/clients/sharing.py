@@ -38,7 +38,7 @@ def exchanges(licence, tokens, documents):
         verdict = verify(licence["url"], file)
         assert verdict["result"] == result, (name, verdict)
         text += string.Template(VERIFY_FILE).substitute(
-            values, file=base64.b64encode(file).decode(), national=national, certshare=certshare,
+            values, file=base64.b64encode(file).decode(), national=national, certshare=certshare, type=verdict["credential"]["type"],
             verdict=" ".join([result] + [reason["code"] for reason in verdict["reasons"]]))
     return [line for line in text.splitlines() if line and not line.startswith("#")]
 
