@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,17 +25,29 @@ func TestDue(t *testing.T) {
 	}
 }
 
+// A lineCounter counts the warnings of a logger in another goroutine.
+type lineCounter struct{ atomic.Int64 }
+
+func (c *lineCounter) Write(line []byte) (int, error) {
+	c.Add(int64(bytes.Count(line, []byte("needs renewal"))))
+	return len(line), nil
+}
+
 // A due item is logged once a day until it is renewed.
 func TestWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var log bytes.Buffer
+		var log lineCounter
 		now := func() trust.Time { return trust.TimeOf(time.Now()) }
 		day := trust.Time(24 * 60 * 60)
-		d := Deadline{Kind: TrustList, Province: "310000", Name: "trust list 1", From: now(), Until: now() + 36*day}
+		var d atomic.Pointer[Deadline]
+		renew := func() {
+			d.Store(&Deadline{Kind: TrustList, Province: "310000", Name: "trust list 1", From: now(), Until: now() + 36*day})
+		}
+		renew()
 		ctx, stop := context.WithCancel(t.Context())
 		ended := make(chan error)
 		go func() {
-			ended <- Watch(ctx, func() []Deadline { return []Deadline{d} }, now, slog.New(slog.NewTextHandler(&log, nil)))
+			ended <- Watch(ctx, func() []Deadline { return []Deadline{*d.Load()} }, now, slog.New(slog.NewTextHandler(&log, nil)))
 		}()
 		for _, step := range []struct {
 			days int
@@ -42,16 +55,15 @@ func TestWatch(t *testing.T) {
 		}{{23, 0}, {4, 3}, {12, 12}} { // 24 days are two thirds
 			time.Sleep(time.Duration(step.days)*24*time.Hour + time.Second) // fake time
 			synctest.Wait()
-			if got := strings.Count(log.String(), "needs renewal"); got < step.want || got > 2*(step.want+1) {
-				t.Errorf("after %d more days the log has %d lines, want about %d:\n%s", step.days, got, step.want, log.String())
+			if got := int(log.Swap(0)); got < step.want || got > 2*(step.want+1) {
+				t.Errorf("after %d more days the log has %d lines, want about %d", step.days, got, step.want)
 			}
-			log.Reset()
 		}
-		d.From, d.Until = now(), now()+36*day
+		renew()
 		time.Sleep(10 * 24 * time.Hour)
 		synctest.Wait()
-		if log.Len() > 0 {
-			t.Errorf("after the renewal the log says %s, want nothing", log.String())
+		if got := log.Load(); got > 0 {
+			t.Errorf("after the renewal the log has %d lines, want none", got)
 		}
 		stop()
 		if err := <-ended; err != nil {
