@@ -42,7 +42,7 @@ const batchStatement = (b) => h("p.then", t(`回执记载：${provinceName(b.pro
 
 /** Asks the node about a receipt, which is text or a Blob, and returns the element with the answer. */
 export async function checkReceipt(input) {
-  const f = await post("../v1/receipts/check", input).catch(() => unanswered);
+  const f = await post("../v1/receipts/check", input.slice()).catch(() => unanswered); // without a file's name, for which the route has no parameter
   const names = f.receipt?.home && (await typeNames());
   const [kind, title, advice] = outcomes[f.outcome] ?? outcomes.undecided;
   return h(`section.sheet.pad.past.${f.outcome}`,
