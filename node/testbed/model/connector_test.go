@@ -28,7 +28,8 @@ import (
 // A table is an authority's database.
 type table struct {
 	rows, backup map[*licence]model.Row
-	seen         map[*licence]bool // by a complete pass with the present state directory
+	seen         map[*licence]bool  // by a complete pass with the present state directory
+	ends         map[*licence]int64 // of each licence's last row that a pass may have read
 }
 
 func (t *table) Read(_ context.Context, _ time.Time, each func(*rows.Row) error) (rows.Result, error) {
@@ -86,7 +87,7 @@ func (w *world) changeTable(l *licence) {
 	l.tabled = true
 	a := l.authority()
 	if a.table == nil {
-		a.table = &table{rows: map[*licence]model.Row{}, seen: map[*licence]bool{}}
+		a.table = &table{rows: map[*licence]model.Row{}, seen: map[*licence]bool{}, ends: map[*licence]int64{}}
 	}
 	t, dir := a.table, filepath.Join(a.home.dir, "sync-"+a.ID)
 	for range 3 {
@@ -125,6 +126,9 @@ func (w *world) pass(a *authority, dir string) {
 	defer func() { check(c.Close()) }()
 	ctx, cancel := context.WithTimeout(context.Background(), writeWithin)
 	defer cancel()
+	for l, row := range t.rows {
+		t.ends[l] = row.Expires
+	}
 	out, err := c.Pass(ctx)
 	w.notef("the connector of %s at %s: %+v, %v", a.ID, n.name, out, err)
 	switch {
@@ -139,6 +143,9 @@ func (w *world) pass(a *authority, dir string) {
 			t.seen[l] = true
 		}
 		for l := range t.seen {
+			if _, has := t.rows[l]; !has && t.ends[l] != 0 && t.ends[l] < int64(now()) {
+				continue // a connector forgets an expired licence whose row is archived, and an officer may renew it
+			}
 			if !w.truth.Reflects(n.truth, l.truth, t.rows[l], int64(now())) {
 				w.failf("%s is valid after a complete pass, and its row is %+v", l, t.rows[l])
 			}
