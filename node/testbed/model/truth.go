@@ -239,10 +239,10 @@ func judgeCertificate(c Credential, events []*Fact) Answer {
 }
 
 // judgeCA judges the status of the province's CA. If that has certified only the seal's maker, the issuer's signature proves the age of
-// the seal: see docs/formats/ofd.md.
+// the seal: see docs/formats/ofd.md. No proof helps during a suspension.
 func judgeCA(c Credential, events []*Fact) Answer {
 	a := judgeCertificate(c, events)
-	if c.OtherCA && a == Unknown {
+	if c.OtherCA && a == Unknown && fold(events).Status != "suspended" {
 		return Valid
 	}
 	return a
