@@ -100,7 +100,7 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 
 // forgotten reports whether a missing row concerns no licence that could still pass.
 func (r *row) forgotten(now trust.Time) bool {
-	return r.missing && (r.key.kind() == 0 || r.lower || !r.expires.IsZero() && r.expires < now)
+	return r.missing && (r.key.kind() == 0 || !r.expires.IsZero() && r.expires < now)
 }
 
 // state ignores the clock, because an event may take effect a few seconds from now.

@@ -64,7 +64,7 @@ func TestImpliedRows(t *testing.T) {
 	w := newWorld(t, config.Rate{}, 0)
 	for name, test := range map[string]func(*office){
 		"lower versions": lowerVersions, "local numbers": localNumbers, "ends": ends, "linked files": linkedFiles, "a list of changes": impliedChanges,
-		"many ends": manyEnds, "a person's end": personsEnd,
+		"many ends": manyEnds, "a person's end": personsEnd, "deleted versions": deletedVersions,
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := &office{T: t, world: w, Authority: w.Provinces[province].Authorities[w.taken.Add(1)], table: name}
@@ -93,6 +93,19 @@ func lowerVersions(o *office) {
 	}
 	o.cfg.Source = source.File{Content: strings.NewReader(strings.Join(rows, "\n")), Written: time.Now()}
 	o.once(0, true)
+}
+
+// A lower version whose row is gone must not pass after a correction, even if the higher one is gone too.
+func deletedVersions(o *office) {
+	const header = "identifier,status"
+	other := o.id(1) + ",valid"
+	o.load(1, header, other, o.id(0)+",revoked")
+	revocation := o.folded(statuslog.KindCredential, o.subject(o.id(0))).Entry.Ref
+	o.load(0, header, other, o.version(0, 2)+",valid")
+	correction := api.Event{Identifier: o.id(0), Status: "valid", Corrects: new(api.Position(revocation))}
+	must(o.node.PushEvents(o.Context(), o.Token, api.Events{Authority: o.Code, Events: []api.Event{correction}}))
+	o.load(2, header, other)
+	o.wantNamed(o.id(0), "other", o.version(0, 2), "other")
 }
 
 func localNumbers(o *office) {

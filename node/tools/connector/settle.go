@@ -52,9 +52,9 @@ func (t *tally) add(r *row, does effect, problem Problem, a *Allowance) {
 		}
 	}
 	if r.since > a.Cleared {
-		if r.missing {
+		if r.missing && !r.lower { // its higher version counts
 			t.Missing++
-		} else if r.flaw != 0 && (!r.local || r.flaw == Twice) {
+		} else if !r.missing && r.flaw != 0 && (!r.local || r.flaw == Twice) {
 			t.Flawed++
 		}
 		if does.lifts {
