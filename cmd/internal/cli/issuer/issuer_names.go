@@ -1,8 +1,9 @@
 package issuer
 
 import (
+	"cmp"
 	"context"
-	"slices"
+	"math"
 
 	"github.com/spf13/cobra"
 
@@ -33,8 +34,7 @@ func (s *sender) statementOf(e statuslog.Event, id, number string) (out statemen
 // expand returns the events of statements, and after them the implied ones. It prints the warnings. The node supplies only subjects and
 // states, so it cannot dictate what the authority signs.
 func (s *sender) expand(ctx context.Context, statements ...statement.Statement) ([]statuslog.Event, error) {
-	corrects := slices.ContainsFunc(statements, func(s statement.Statement) bool { return s.Corrects != nil && s.Local != "" })
-	events, warnings, err := statement.Expand(statements, nodeStates{ctx, s, corrects}, cli.Now())
+	events, warnings, err := statement.Expand(statements, nodeStates{ctx, s}, cli.Now())
 	for _, warning := range warnings {
 		s.notices.Printf("WARNING: %s\n", phrase.Word(warning))
 	}
@@ -69,7 +69,6 @@ func (s *sender) shownLicence(ctx context.Context, text string) *trust.Subject {
 type nodeStates struct {
 	ctx context.Context
 	*sender
-	corrects bool // a correction may reach a local name, so the states need Several
 }
 
 // Named implements statement.Log.
@@ -77,45 +76,32 @@ func (n nodeStates) Named(name string) (trust.Subject, statuslog.State, error) {
 	found, err := whileBusy(n.ctx, n.notices, func() (api.CredentialStatus, error) {
 		return n.lookUp(n.ctx, api.StatusRequest{Identifier: name, Consistency: "linearizable"})
 	})
-	state := stateOf(found.Statuses)
-	if err == nil && state.Final && n.corrects {
-		var history api.History
-		history, err = n.node.History(n.ctx, n.token, api.HistoryRequest{Subject: &found.Subject})
-		state.Several = finalEvents(history.Events) > 1
+	if err != nil || len(found.Statuses) == 0 {
+		return found.Subject, statuslog.State{}, err
 	}
+	state, err := n.State(found.Subject)
 	return found.Subject, state, err
 }
 
-// finalEvents counts the final events of a history that no correction has reversed.
-func finalEvents(events []api.LoggedEvent) int {
-	standing := map[api.Position]bool{}
-	for _, logged := range events {
-		if logged.Void {
-			continue
-		}
-		if wrong := logged.Event.Corrects; wrong != nil {
-			delete(standing, *wrong)
-		}
-		if status, _ := statuslog.ParseStatus(logged.Event.Status); status.Final() {
-			standing[logged.Position] = true
-		}
-	}
-	return len(standing)
-}
-
-// State implements statement.Log.
+// State implements statement.Log. Like a node that expands a request, it folds all events whatever the clock says.
 func (n nodeStates) State(subject trust.Subject) (statuslog.State, error) {
-	history, err := n.node.History(n.ctx, n.token, api.HistoryRequest{Subject: &subject})
-	for _, logged := range history.Events {
-		if logged.InForce {
-			status := statuslog.StatusInDoubt
-			if !logged.Void {
-				status, err = statuslog.ParseStatus(logged.Event.Status)
-			}
-			return stateOf([]api.AuthorityStatus{{Status: status, Position: logged.Position, Source: logged.Event.SourceCode}}), err
-		}
+	history, err := whileBusy(n.ctx, n.notices, func() (api.History, error) {
+		return n.node.History(n.ctx, n.token, api.HistoryRequest{Subject: &subject})
+	})
+	if err != nil {
+		return statuslog.State{}, err
 	}
-	return statuslog.State{}, err
+	entries := make([]statuslog.Entry, len(history.Events))
+	for i, logged := range history.Events {
+		e, to := &logged.Event, &entries[i]
+		if to.Status, err = statuslog.ParseStatus(e.Status); err != nil {
+			return statuslog.State{}, err
+		}
+		to.Ref, to.Recorded, to.Void, to.Kind = statuslog.EventRef(logged.Position), logged.Recorded, logged.Void, statuslog.KindCredential
+		to.Effective, to.Expires, to.SourceCode = *cmp.Or(e.Effective, &logged.Recorded), e.Expires, e.SourceCode
+		to.Corrects, to.Licence = (*statuslog.EventRef)(e.Corrects), e.Licence
+	}
+	return statuslog.Fold(entries, math.MaxInt64), nil
 }
 
 // stateOf converts the statuses of an authority's own lookup, which has at most one.
